@@ -68,7 +68,7 @@ func (s *Store) remove(ctx context.Context, invalid error, topic string, write f
 	if err := s.waitWritten(ctx); err != nil {
 		return err
 	}
-	s.retention.reclaims.Store(true)
+	s.retention.Reclaims.Store(true)
 	if err := write(); err != nil {
 		return err
 	}

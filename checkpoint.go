@@ -158,7 +158,7 @@ func (s *Store) settledUpTo(offset int64, lags bool) int64 {
 
 // recordCleanStop makes everything durable and records that in the store's note.
 func (s *Store) recordCleanStop(ctx context.Context) error {
-	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress(), s.retention.forgetIdle()); err != nil {
+	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress(), s.retention.ForgetIdle()); err != nil {
 		return err
 	}
 	mark, err := s.indexMark() // the checkpoint has synced it

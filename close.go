@@ -86,7 +86,7 @@ func (s *Store) stopBackground() {
 		s.stop()
 	}
 	s.background.Wait()
-	s.retention.wait()
+	_ = s.retention.Do(context.Background(), func() error { return nil }) // a running Expire ends at its next step
 	s.dispatch.Close()
 }
 

@@ -50,8 +50,8 @@ func (s *Store) checkAcceptsPuts() error {
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	if full := s.retention.full.Load(); full != nil {
-		return full
+	if full := s.retention.Full(); full != nil {
+		return (*DiskFullError)(full)
 	}
 	return nil
 }

@@ -135,7 +135,7 @@ func (s *opener) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.retention = newRetainer(s.Store)
+	s.createRetention()
 	if s.opts.ReadOnly {
 		return s.adopt(ctx, parts)
 	}
@@ -253,7 +253,7 @@ func (s *opener) createWriter() {
 	s.chooseEncoding()
 	s.writer = &write.Writer{FS: s.fsys, Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress}
 	if s.opts.Retention.MaxBytes > 0 {
-		s.writer.Size = &s.retention.size
+		s.writer.Size = &s.retention.Size
 	}
 	s.role.configure(s.writer)
 }
@@ -300,6 +300,6 @@ func (s *Store) startBackground() {
 	s.background.Go(func() { s.watchLog(ctx) })
 	s.role.start(ctx)
 	s.background.Go(func() { s.compactor.Run(ctx) })
-	s.retention.armSizeWatch(true)
-	s.background.Go(func() { s.retention.run(ctx) })
+	s.retention.ArmSizeWatch(true)
+	s.background.Go(func() { s.retention.Run(ctx) })
 }

@@ -115,7 +115,7 @@ func (s *opener) resumeEnds() error {
 		if !ok || q == nil || !first {
 			continue
 		}
-		if s.retention.idle[key] = next; len(q.Segments()) == 0 {
+		if s.retention.Idle[key] = next; len(q.Segments()) == 0 {
 			assigned := ends.Assigned(q)
 			if err := q.Resume(next); err != nil {
 				return err
@@ -149,14 +149,14 @@ func (s *opener) saveGaps() error {
 		if _, written := s.log.Bounds(); written < s.log.SegmentSize() {
 			s.writer.LeaveFirst.Store(true)
 		}
-		if key := config.IdleKey(q.Topic(), q.ID()); next > s.retention.idle[key] {
-			s.retention.idle[key], changed = next, true
+		if key := config.IdleKey(q.Topic(), q.ID()); next > s.retention.Idle[key] {
+			s.retention.Idle[key], changed = next, true
 		}
 	}
 	if !changed {
 		return nil
 	}
-	return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.idle)
+	return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.Idle)
 }
 
 // showGaps lets readers see where each queue continues. Nobody may put meanwhile.
@@ -190,16 +190,16 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		if tail.From < max(end, tail.End) || empties {
 			tails[q] = tail
 		}
-		unnoted := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.idle[config.IdleKey(q.Topic(), q.ID())] < tail.End
+		unnoted := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Idle[config.IdleKey(q.Topic(), q.ID())] < tail.End
 		if tail.End < end || empties && end > 0 || unnoted { // a copy or a later opening may drop the fillers
 			cuts = true
-			s.retention.idle[config.IdleKey(q.Topic(), q.ID())] = q.NextOffset()
+			s.retention.Idle[config.IdleKey(q.Topic(), q.ID())] = q.NextOffset()
 			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
 		}
 	}
 	var err error
 	if cuts {
-		err = config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.idle)
+		err = config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.Idle)
 	}
 	for q := range s.queues.All() {
 		if tail, ok := tails[q]; ok && err == nil {

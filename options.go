@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -153,7 +154,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if c.Recovery.Logger == nil {
 		c.Recovery.Logger = c.Logger
 	}
-	retention, errs := c.Retention.withDefaults()
+	rules, errs := (*retention.Rules)(&c.Retention).WithDefaults()
 	if c.FS != nil && len(c.LogDirs)+len(c.ReadOnlyLogDirs) > 0 {
 		errs = append(errs, errors.New("rocketstore: LogDirs need a directory, not an FS"))
 	}
@@ -163,7 +164,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if _, err := c.Compaction.sizes(); err != nil {
 		errs = append(errs, fmt.Errorf("rocketstore: %w", err))
 	}
-	c.Retention, errs = retention, append(errs, c.Checks.validate()...)
+	c.Retention, errs = Retention(rules), append(errs, c.Checks.validate()...)
 	for _, s := range []struct {
 		name  string
 		value int64

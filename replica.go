@@ -95,8 +95,8 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 		return err
 	}
 	r := s.retention
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.Lock()
+	defer r.Unlock()
 	drop := func() error {
 		if _, newer, err := firstUnitFrom(q, before); err != nil || newer {
 			return err
@@ -108,9 +108,9 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 			}
 		}
 		err := s.progress.Save(s.fsys, s.log)
-		if key := config.IdleKey(topic, queueID); err == nil && r.idle[key] > 0 {
-			delete(r.idle, key)
-			err = config.SaveIdleQueues[mappedfile.File](s.fsys, r.idle)
+		if key := config.IdleKey(topic, queueID); err == nil && r.Idle[key] > 0 {
+			delete(r.Idle, key)
+			err = config.SaveIdleQueues[mappedfile.File](s.fsys, r.Idle)
 		}
 		if err == nil {
 			err = cmp.Or(s.noteDropped(q), s.compactor.Drop(q))

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -69,7 +70,7 @@ func (r *memberRole) allowExpiry(before int64) error {
 	if err := r.replicator.Expire(before); err != nil {
 		return err
 	}
-	return r.store.compactor.Secure(context.Background(), before) // the group may have agreed on a compacted topic first
+	return r.store.compactor.Secure(context.Background(), service.Deletion{Before: before}) // the group may have agreed on a compacted topic first
 }
 
 func (r *memberRole) membership() *compactor.Membership {
@@ -104,7 +105,7 @@ func (r *memberRole) resume(*opener) error { return nil }
 func (r *memberRole) start(ctx context.Context) {
 	s := r.store
 	if group, ok := r.replicator.(mend.BrokerGroup); ok {
-		s.reader.MendFrom(reader.Mending{BrokerGroup: group, RunJob: s.dispatch.RunJob, Deleting: s.retention.deleting, Logger: s.opts.Logger})
+		s.reader.MendFrom(reader.Mending{BrokerGroup: group, RunJob: s.dispatch.RunJob, Deleting: s.retention.Held, Logger: s.opts.Logger})
 	}
 	s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })
 	s.background.Go(func() {

@@ -30,6 +30,7 @@ func (s *opener) createServices() error {
 	s.batches = batches.New(store, s.opts.DedupWindow, s.opts.Logger)
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.opts.ReadOnly, Widen: s.widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
+		Refusal: s.checkWritable, Hold: func() bool { return s.opts.HoldDelayed || s.writer.IsCopy() && s.writer.Uncounted() },
 	})
 	s.dispatch.Gate.OnTrailer, s.dispatch.Gate.OnPass = s.batches.CatchUp, s.removals.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
@@ -48,8 +49,9 @@ func (s *opener) createServices() error {
 	s.createJobs()
 	s.createCompactor()
 	s.services = services{s.compactor, s.removals, s.delays, s.engine, s.batches, s.timers, s.jobs}
+	s.attachRetention()
 	s.accessor = inside.NewAccessor(&inside.Parts{
-		Compactor: s.compactor, Jobs: s.jobs, Progress: s.progress, Reader: s.reader, Removals: s.removals,
+		Compactor: s.compactor, Jobs: s.jobs, Progress: s.progress, Reader: s.reader, Removals: s.removals, Readers: &s.retention.Readers,
 		PutEach: s.putEach, SetOffset: s.setOffset, ContinueQueues: s.continueQueues,
 	})
 	if err := s.attachTiered(); err != nil {
@@ -84,6 +86,10 @@ func (s serviceStore) Encoder() *change.Encoder   { return s.store.encoder }
 func (s serviceStore) Progress() *progress.Tables { return s.store.progress }
 func (s serviceStore) SaveProgress() error        { return s.store.saveProgress() }
 func (s serviceStore) Now() int64                 { return s.store.now() }
+
+func (s serviceStore) SaveOrOweProgress() error {
+	return s.store.progress.SaveOrOwe(s.store.fsys, s.store.log)
+}
 
 func (s serviceStore) Removed(r *commitlog.Record) bool { return s.store.removals.Hides(r) }
 func (s serviceStore) LastDeletion() int64              { return s.store.removals.LastDeletion() }

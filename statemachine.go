@@ -93,8 +93,8 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 
 func (m *StateMachine) adoptCatalog(shared []byte) error {
 	s := m.store
-	s.retention.mu.Lock()
-	defer s.retention.mu.Unlock()
+	s.retention.Lock()
+	defer s.retention.Unlock()
 	s.checkpoints.mu.Lock()
 	defer s.checkpoints.mu.Unlock()
 	return s.removals.Adopt(shared)
@@ -145,7 +145,7 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	for _, d := range state.Delays {
 		m.SetDelay(d)
 	}
-	short := s.reader.MendBounds(state.Next, s.retention.endsIdle)
+	short := s.reader.MendBounds(state.Next, s.retention.EndsIdle)
 	if err := s.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}
@@ -166,8 +166,8 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 // offset that the queue's files do not show.
 func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int64) error {
 	r := s.retention
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.Lock()
+	defer r.Unlock()
 	return s.dispatch.RunJob(ctx, func() error {
 		changed := false
 		for topic, queues := range next {
@@ -185,14 +185,14 @@ func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int6
 				}
 				if _, end := q.Bounds(); at > end || len(q.Segments()) == 0 {
 					key := config.IdleKey(topic, id)
-					r.idle[key], changed = at, changed || r.idle[key] != at
+					r.Idle[key], changed = at, changed || r.Idle[key] != at
 				}
 			}
 		}
 		if !changed {
 			return nil
 		}
-		return config.SaveIdleQueues[mappedfile.File](s.fsys, r.idle)
+		return config.SaveIdleQueues[mappedfile.File](s.fsys, r.Idle)
 	})
 }
 
@@ -216,15 +216,7 @@ func (m *StateMachine) Expire(ctx context.Context, before int64) error {
 	if err := m.store.removals.Restore(); err != nil { // the last chance for a damaged record of the catalog
 		return err
 	}
-	r := m.store.retention
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	due := func(f mappedfile.SegmentInfo, _ int64) urgency { return tooBig.when(f.Start < before) }
-	run := r.newRound(due)
-	if run.agreed = true; r.watchesSize() {
-		run.files = 0 // a follower must keep up with its leader
-	}
-	return r.expire(ctx, run)
+	return m.store.retention.ExpireAgreed(ctx, before)
 }
 
 // Progress returns the physical offsets up to which the log is synced and dispatched. It never waits for the disk.

@@ -24,6 +24,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -66,7 +67,7 @@ type Store struct {
 	dispatch    *dispatch.Dispatcher
 	checkpoints *checkpointer // nil when read-only
 	progress    *progress.Tables
-	retention   *retainer
+	retention   *retention.Retainer
 	cuts        cutHistory
 	census      census
 

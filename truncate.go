@@ -90,8 +90,8 @@ func (c *truncation) run(ctx context.Context) error {
 	if !c.opts.HoldDelayed || c.opts.Checks.Checker != nil {
 		return errors.New("the store appends messages by itself: open it with HoldDelayed and without a Checker")
 	}
-	c.retention.mu.Lock()
-	defer c.retention.mu.Unlock()
+	c.retention.Lock()
+	defer c.retention.Unlock()
 	end, _, err := c.log.Sync()
 	if err != nil || end == c.offset {
 		return err
@@ -113,7 +113,7 @@ func (c *truncation) run(ctx context.Context) error {
 	if err := c.jobs.Truncate(ctx, c.apply); err != nil {
 		return err
 	}
-	c.retention.armSizeWatch(true)
+	c.retention.ArmSizeWatch(true)
 	c.timers.Export(context.WithoutCancel(ctx))
 	return c.checkpoints.write(context.WithoutCancel(ctx))
 }
@@ -222,7 +222,7 @@ func (c *truncation) findQueueEnds() error {
 
 // noteEnds saves where the shortened queues continue, if their units will not show that. Until the log is cut, it lowers no note.
 func (c *truncation) noteEnds(isCut bool) error {
-	idle, changed := c.retention.idle, false
+	idle, changed := c.retention.Idle, false
 	for q, next := range c.firstCut {
 		if key := config.IdleKey(q.Topic, q.ID); next > max(c.ends[q], idle[key]) || isCut && next < idle[key] {
 			idle[key], changed = next, true

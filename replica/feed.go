@@ -5,12 +5,15 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 )
 
@@ -29,11 +32,16 @@ const linger = 25 * time.Millisecond
 // Feed sends the log of s to the follower on conn, until ctx ends or the connection fails. An empty follower receives the
 // whole log. Feed closes conn and always returns an error: [ErrBehind] if the follower needs deleted segments, and
 // [ErrInvalid] if it claims bytes that it cannot have.
+//
+// A segment that is old or emptied by removals waits for the follower, for up to ten minutes. Limits on size do not wait.
 func Feed(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FeedOptions) error {
 	f := &feeder{store: s, conn: timedConn{conn}, started: make(chan struct{}), cuts: s.Truncations()}
 	if o != nil {
 		f.opts = *o
 	}
+	var leave func()
+	f.hold, leave = inside.Of(s).Readers.Add(fmt.Sprint("the live copy at ", conn.RemoteAddr()), math.MaxInt64)
+	defer leave()
 	return runTogether(ctx, conn, f.readReports, f.sendLog)
 }
 
@@ -56,9 +64,10 @@ type feeder struct {
 	store   *rocketstore.Store
 	conn    timedConn
 	opts    FeedOptions
-	started chan struct{} // closed when the first report has set sent
-	sent    atomic.Int64  // end of the bytes that are sent or being sent
-	cuts    int           // truncations of the store when the connection began
+	hold    *retention.Reader // keeps the log that the follower has not confirmed
+	started chan struct{}     // closed when the first report has set sent
+	sent    atomic.Int64      // end of the bytes that are sent or being sent
+	cuts    int               // truncations of the store when the connection began
 	header  [headerSize]byte
 }
 
@@ -75,14 +84,17 @@ func (f *feeder) readReports(context.Context) error {
 			}
 		case offset < 0 || offset > f.sent.Load():
 			return fmt.Errorf("%w: the follower acknowledges offset %d, but was sent only %d", ErrInvalid, offset, f.sent.Load())
-		case f.opts.Acknowledged != nil:
-			f.opts.Acknowledged(offset)
+		default:
+			if f.hold.Next.Store(offset); f.opts.Acknowledged != nil {
+				f.opts.Acknowledged(offset)
+			}
 		}
 	}
 }
 
 // startAt handles the first report. For an offset outside the log, a last heartbeat tells the follower the nearest bound.
 func (f *feeder) startAt(offset int64) error {
+	f.hold.Next.Store(offset)
 	switch start, end := f.store.Bounds(); {
 	case offset == 0:
 		offset = start

@@ -37,6 +37,8 @@ type Store interface {
 	Progress() *progress.Tables
 	// SaveProgress calls Save on all services and makes the progress durable.
 	SaveProgress() error
+	// SaveOrOweProgress makes the progress durable as it is. On a full disk it leaves that to the next put instead of failing.
+	SaveOrOweProgress() error
 
 	// Now returns the store's time in ms.
 	Now() int64
@@ -59,12 +61,11 @@ type Service interface {
 	Review(ctx context.Context, from int64) error
 	// Settled returns the physical offset from which the next opening must review the log, or progress.All.
 	Settled() int64
-	// Debt returns what the service still needs of the dispatched log.
-	Debt() (Debt, error)
+	Holder
 }
 
 // Passive gives a service that embeds it the methods for which it has no work.
-type Passive struct{}
+type Passive struct{ NeedsNothing }
 
 // Lead does nothing.
 func (Passive) Lead(context.Context) {}
@@ -83,16 +84,3 @@ func (Passive) Review(context.Context, int64) error { return nil }
 
 // Settled asks for no review.
 func (Passive) Settled() int64 { return progress.All }
-
-// Debt is what a service owed at one moment. It adds the owed messages between two physical offsets to n. Whatever the
-// service settled before that moment is in the log, but may not be durable yet.
-type Debt func(from, to int64, n *Owed) error
-
-// Owed counts what keeps a part of the log from deletion. The root package's Owed explains the fields.
-type Owed struct {
-	Delayed      int64
-	Transactions int64
-	IDs          int64
-	Jobs         int64
-	Movable      int64 // those of Delayed that can be written again at the end of the log
-}

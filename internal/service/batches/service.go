@@ -4,6 +4,7 @@ package batches
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"sync"
@@ -68,7 +69,7 @@ func (l *Service) Restore() error {
 
 // Debt counts the ids that are within the window. Without a window in the options, that of their writer applies, so that a
 // tool does not delete what the store's program still needs.
-func (l *Service) Debt() (service.Debt, error) {
+func (l *Service) Debt(service.Deletion) (service.Debt, error) {
 	q, now := l.trailers(), l.store.Now()
 	return func(from, to int64, n *service.Owed) error {
 		if q == nil {
@@ -88,6 +89,22 @@ func (l *Service) Debt() (service.Debt, error) {
 		}
 		return nil
 	}, nil
+}
+
+// Secure saves the consumer offsets of batches, which only the log may hold so far.
+func (l *Service) Secure(_ context.Context, d service.Deletion) error {
+	if d.Later || l.store.Progress().NextTrailer() == 0 {
+		return nil
+	}
+	return l.store.SaveOrOweProgress()
+}
+
+// Outlive saves the offsets for which a full disk had no room before.
+func (l *Service) Outlive(_ service.Deletion, drop func() error) error {
+	if err := drop(); err != nil || !l.store.Progress().Overdue() {
+		return err
+	}
+	return l.store.SaveOrOweProgress()
 }
 
 // trailers returns the queue of the trailers, or nil.

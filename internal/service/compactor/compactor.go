@@ -155,11 +155,6 @@ func each(queues []*queue, f func(*queue) error) (err error) {
 	return err
 }
 
-// Debt is empty, because [Service.Secure] settles it on the spot.
-func (s *Service) Debt() (service.Debt, error) {
-	return func(int64, int64, *service.Owed) error { return nil }, nil
-}
-
 // Pause calls f while no file changes.
 func (s *Service) Pause(ctx context.Context, f func() error) error {
 	return s.rewriting.Do(ctx, func() error { return s.copying.Do(ctx, f) })

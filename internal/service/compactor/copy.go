@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -114,8 +115,9 @@ func (s *Service) Checkpoint(ctx context.Context) error {
 	return s.takeInventory(ctx, 0)
 }
 
-// Secure returns nil once the compaction logs no longer need the commit log before a physical offset.
-func (s *Service) Secure(ctx context.Context, before int64) error {
+// Secure returns nil once the compaction logs no longer need the commit log before d.Before.
+func (s *Service) Secure(ctx context.Context, d service.Deletion) error {
+	before := d.Before
 	if known := s.knownUpTo.Load(); known != nil && before > *known {
 		return errPolicyUnknown
 	}

@@ -203,7 +203,7 @@ func (s *Service) Review(ctx context.Context, from int64) error {
 func (s *Service) Settled() int64 { return s.store.Progress().Settled() }
 
 // Debt counts the messages that still wait.
-func (s *Service) Debt() (service.Debt, error) {
+func (s *Service) Debt(service.Deletion) (service.Debt, error) {
 	levels := s.resumeLevels()
 	return func(from, to int64, n *service.Owed) error {
 		for _, l := range levels {

@@ -30,6 +30,7 @@ import (
 //
 // Lock order: a stripe, then reading, then halfSet.mu. A put takes only halfSet.mu, after the append.
 type Engine struct {
+	service.NeedsNothing
 	// Timed returns what to store for a committed message with timer properties. It may be nil.
 	Timed func(message.Message) (message.Message, error)
 

@@ -169,7 +169,7 @@ func (e *Engine) current() (*Engine, error) {
 }
 
 // Debt counts the open transactions.
-func (e *Engine) Debt() (service.Debt, error) {
+func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
 	saved := e.stored(names.HalfTopic)
 	e, err := e.current()
 	if err != nil {

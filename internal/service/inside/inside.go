@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/message"
@@ -20,6 +21,7 @@ type Parts struct {
 	Jobs      *jobs.Service
 	Progress  *progress.Tables
 	Reader    *reader.Reader
+	Readers   *retention.Readers
 	Removals  *removals.Service
 
 	// PutEach stores messages for any queues under one lock, in their order, and waits for one sync. It sets the outcome of each

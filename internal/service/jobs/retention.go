@@ -128,31 +128,35 @@ func (d debt) within(from, to int64) (n, bytes int64, err error) {
 }
 
 // Debt counts the jobs and the retry copies that wait for a worker.
-func (s *Service) Debt() (service.Debt, error) {
-	all, _, err := s.debt(context.Background())
+func (s *Service) Debt(d service.Deletion) (service.Debt, error) {
+	all, fixed, err := s.debt(context.Background())
+	if d.Dry && !s.Hold && s.rollPays(all, d.Before) {
+		return fixed.count, err
+	}
 	return all.count, err
 }
 
-func (d debt) count(from, to int64, owed *service.Owed) (err error) {
-	owed.Jobs, _, err = d.within(from, to)
+func (d debt) count(from, to int64, owed *service.Owed) error {
+	n, _, err := d.within(from, to)
+	owed.Jobs += n
 	return err
 }
 
-// Fence keeps the messages before a physical offset from becoming jobs, because retention is about to delete them.
-func (s *Service) Fence(before int64) { s.fence.Store(before) }
-
-// Vacate writes the owed messages before the fence again at the end of the log, if that frees at least half of the space.
+// BeginRun keeps the messages before d.Before from becoming jobs. It writes the owed ones again at the end of the log, if that
+// frees at least half of the space.
 //
-// Unless the caller insists, they move on only after deletion has used the last move. Something else may keep the oldest
-// segment, and each run would then add another copy to the log.
-func (s *Service) Vacate(ctx context.Context, insist bool) {
-	if !s.Hold {
-		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, s.fence.Load(), insist) }))
+// In the background they move on only after deletion has used the last move. Something else may keep the oldest segment, and
+// each run would then add another copy to the log.
+func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func()) {
+	if s.fence.Store(d.Before); d.MayMove && !s.Hold {
+		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, d.Before, d.Asked || d.Urgency == service.Forced) }))
 	}
+	s.dropFinished(ctx)
+	return s.unfence
 }
 
-// DropFinished keeps retention from rolling the check points of finished jobs.
-func (s *Service) DropFinished(ctx context.Context) {
+// dropFinished keeps retention from rolling the check points of finished jobs.
+func (s *Service) dropFinished(ctx context.Context) {
 	if b := s.book.Load(); s.Hold || b == nil || len(b.groups) == 0 {
 		return
 	}
@@ -163,21 +167,11 @@ func (s *Service) DropFinished(ctx context.Context) {
 	s.complain(err)
 }
 
-// Unfence ends what Fence has begun.
-func (s *Service) Unfence() {
+func (s *Service) unfence() {
 	s.fence.Store(0)
 	for _, q := range s.queues.Range {
 		q.(*Queue).wake()
 	}
-}
-
-// DebtAfterVacate is the dry run of Vacate. Its count replaces that of Debt.
-func (s *Service) DebtAfterVacate(ctx context.Context, before int64) (service.Debt, error) {
-	all, fixed, err := s.debt(ctx)
-	if !s.Hold && s.rollPays(all, before) {
-		return fixed.count, err
-	}
-	return all.count, err
 }
 
 func (s *Service) rollPays(d debt, before int64) bool {

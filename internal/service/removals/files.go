@@ -8,6 +8,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -119,9 +120,10 @@ func (k *Service) saveBase() (err error) {
 	return err
 }
 
-// Outlive saves the result of the records before a physical offset, and then lets drop delete them. On a full disk the file
-// has to wait for the room that drop makes. Unless forced is set, that needs another copy of the values.
-func (k *Service) Outlive(before int64, forced bool, drop func() error) error {
+// Outlive saves the result of the records before d.Before, and then lets drop delete them. On a full disk the file
+// has to wait for the room that drop makes. Without force, that needs another copy of the values.
+func (k *Service) Outlive(d service.Deletion, drop func() error) error {
+	before, forced := d.Before, d.Urgency == service.Forced || d.Agreed
 	present, _ := k.snapshot()
 	k.saving.Lock()
 	defer k.saving.Unlock()

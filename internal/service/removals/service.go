@@ -28,7 +28,11 @@ type Options struct {
 	Widen func(q *consumequeue.Queue, first, end int64) (int64, int64)
 	// OffsetAt finds a store time in a queue with its archive.
 	OffsetAt func(q *consumequeue.Queue, time int64) (int64, error)
-	Logger   *slog.Logger
+	// Hold reports whether the store must not append by itself. Its values then rely on catalog.BaseFile.
+	Hold func() bool
+	// Refusal returns why the store cannot append at present, or nil.
+	Refusal func() error
+	Logger  *slog.Logger
 }
 
 // Service implements [service.Service]. Lock order: turn, saving, following, mu.
@@ -71,11 +75,6 @@ func New(store service.Store, o Options) *Service {
 
 // queue returns the queue of the catalog's records, or nil.
 func (k *Service) queue() *consumequeue.Queue { return k.store.Reader().Queue(names.CatalogTopic, 0) }
-
-// Debt is empty: removals concern only earlier records, and values move to a file.
-func (k *Service) Debt() (service.Debt, error) {
-	return func(int64, int64, *service.Owed) error { return nil }, nil
-}
 
 // Removed is signalled after messages were removed.
 func (k *Service) Removed() <-chan struct{} { return k.removed }

@@ -88,8 +88,8 @@ func (k *Service) checkRoom(ctx context.Context, entries []catalog.Entry) error 
 	return err
 }
 
-// ValuesBefore returns the values whose records lie before a physical offset.
-func (k *Service) ValuesBefore(physical int64) (old []catalog.Entry) {
+// valuesBefore returns the values whose records lie before a physical offset.
+func (k *Service) valuesBefore(physical int64) (old []catalog.Entry) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	for e := range k.table.Values("") {
@@ -100,8 +100,32 @@ func (k *Service) ValuesBefore(physical int64) (old []catalog.Entry) {
 	return old
 }
 
-// Roll writes the values before a physical offset again at the end of the log. A new copy of the log has no other source for them.
-func (k *Service) Roll(ctx context.Context, before int64) error {
+// Debt counts the values. Removals are no debt, because they concern only earlier records.
+func (k *Service) Debt(service.Deletion) (service.Debt, error) {
+	return func(_, to int64, n *service.Owed) error {
+		if !k.opts.Hold() {
+			n.Values += int64(len(k.valuesBefore(to)))
+		}
+		return nil
+	}, nil
+}
+
+// Move writes the values before d.Before again at the end of the log. A new copy of the log has no other source for them.
+func (k *Service) Move(ctx context.Context, d service.Deletion) error {
+	if k.opts.Hold() || len(k.valuesBefore(d.Before)) == 0 {
+		return nil
+	}
+	err := k.opts.Refusal()
+	if err == nil {
+		err = k.roll(ctx, d.Before)
+	}
+	if errors.Is(err, syscall.ENOSPC) { // the file has them until the next deletion
+		return nil
+	}
+	return err
+}
+
+func (k *Service) roll(ctx context.Context, before int64) error {
 	defer k.writers.resume()
 	if err := k.writers.pause(ctx); err != nil {
 		return err
@@ -109,7 +133,7 @@ func (k *Service) Roll(ctx context.Context, before int64) error {
 	return k.turn.Do(ctx, func() error {
 		err := k.store.WaitReadable(ctx)
 		k.following.Lock()
-		next, old := k.next, k.ValuesBefore(before)
+		next, old := k.next, k.valuesBefore(before)
 		k.following.Unlock()
 		for len(old) > 0 && err == nil {
 			var part []catalog.Entry

@@ -79,6 +79,9 @@ func (s *Store) Progress() *progress.Tables { return s.progress }
 // SaveProgress syncs the log and saves the offsets.
 func (s *Store) SaveProgress() error { return s.progress.Save(s.Parts.FS, s.Parts.Log) }
 
+// SaveOrOweProgress is SaveProgress.
+func (s *Store) SaveOrOweProgress() error { return s.SaveProgress() }
+
 // WaitDispatched never has to wait.
 func (s *Store) WaitDispatched(context.Context, int64) error { return nil }
 
@@ -155,7 +158,7 @@ func (s *Store) Bodies(t *testing.T, topic string) (bodies []string) {
 // Owed returns a service's debt in the whole log.
 func Owed(t *testing.T, s service.Service) (n service.Owed) {
 	t.Helper()
-	debt, err := s.Debt()
+	debt, err := s.Debt(service.Deletion{})
 	require.NoError(t, err)
 	require.NoError(t, debt(0, math.MaxInt64, &n))
 	return n

@@ -199,7 +199,7 @@ func (e *Engine) Restore() error {
 }
 
 // Debt counts the open transactions.
-func (e *Engine) Debt() (service.Debt, error) {
+func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
 	var offsets []int64
 	for t, err := range e.Open() {
 		if err == nil {

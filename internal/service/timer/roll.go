@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Debt counts the waiting timers. Unless the service holds them, they count as movable too; see [Service.Roll].
-func (s *Service) Debt() (service.Debt, error) {
+// Debt counts the waiting timers. Unless the service holds them, they count as movable too; see [Service.Move].
+func (s *Service) Debt(service.Deletion) (service.Debt, error) {
 	if s.unused() {
 		return func(int64, int64, *service.Owed) error { return nil }, nil
 	}
@@ -58,12 +58,15 @@ func (s *Service) within(timers timerindex.Set, from, to int64) (iter.Seq[int64]
 	return timers.Within(first, end), errors.Join(err1, err2)
 }
 
-// Roll writes the waiting timers before a physical offset again at the end of the log, and syncs the log.
-func (s *Service) Roll(ctx context.Context, before int64) error {
+// Move writes the waiting timers before d.Before again at the end of the log, and syncs the log.
+func (s *Service) Move(ctx context.Context, d service.Deletion) error {
+	if start, _ := s.store.Reader().Bounds(); d.Before <= start || s.opts.Hold || s.unused() {
+		return nil
+	}
 	var timers iter.Seq[int64]
 	err := s.update(ctx, func() (err error) {
 		if err = s.settle(ctx); err == nil {
-			timers, err = s.within(s.index.Waiting(timerindex.Any), 0, before)
+			timers, err = s.within(s.index.Waiting(timerindex.Any), 0, d.Before)
 		}
 		return err
 	})

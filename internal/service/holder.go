@@ -1,0 +1,114 @@
+package service
+
+import "context"
+
+// Holder is the contract with retention. Each service is a holder, and so is anything else that needs old segments: tiered
+// storage, a live copy.
+//
+// One run of retention calls BeginRun and Debt once. For each segment it then calls Keeps, the [Debt], Move, Secure and Outlive,
+// until one of them stops it. Runs never overlap. servicetest.Retention tests a holder against these rules.
+type Holder interface {
+	// BeginRun announces a run that wants to get as far as d.Before. The holder may move what is best moved together. It takes on
+	// no new debt in that range until end is called. A dry run does not call it.
+	BeginRun(ctx context.Context, d Deletion) (end func())
+	// Debt returns what the holder still needs of the dispatched log. It changes nothing. In a dry run it leaves out what
+	// BeginRun would have moved.
+	Debt(d Deletion) (Debt, error)
+	// Keeps returns why the log before d.Before must stay, if that cannot be counted. A [Wait] is no failure.
+	Keeps(d Deletion) error
+	// Move writes what the debt counts as Movable or Values again at the end of the log. It may be called again after a failure.
+	Move(ctx context.Context, d Deletion) error
+	// Secure saves what must outlive the log before d.Before. The deletion may still fail, or be refused by a broker group.
+	Secure(ctx context.Context, d Deletion) error
+	// Outlive calls drop once, which deletes the segment, and goes on after it. If it cannot, it returns an error instead.
+	Outlive(d Deletion, drop func() error) error
+}
+
+// Deletion describes what retention is about to do.
+type Deletion struct {
+	Before  int64 // physical offset at which the log will start
+	Urgency Urgency
+	Later   bool // the run has deleted a segment already, so what was settled before it began is secure
+	Asked   bool // a call of Expire waits for it
+	Agreed  bool // the leader of a broker group has settled the debts
+	Dry     bool // nothing will be deleted
+	MayMove bool // records may be written again at the end of the log
+}
+
+// Urgency is what the rules say about a segment. What is owed keeps it, unless it is Forced.
+type Urgency int
+
+// The urgencies, in ascending order.
+const (
+	NotDue Urgency = iota
+	Dead           // removals have left no message in it
+	Aged
+	TooBig // the log, the directory or the disk is over its limit
+	Forced
+)
+
+// When returns u if a condition holds, and else NotDue.
+func (u Urgency) When(holds bool) Urgency {
+	if holds {
+		return u
+	}
+	return NotDue
+}
+
+// Wait is the name of a reader that needs a segment for a limited time.
+type Wait string
+
+func (w Wait) Error() string { return "old segments stay for " + string(w) }
+
+// Debt is what a holder owed at one moment. It adds the owed messages between two physical offsets to n. Whatever the
+// holder settled before that moment is in the log, but may not be durable yet.
+type Debt func(from, to int64, n *Owed) error
+
+// Owed counts what keeps a part of the log from deletion. The root package's Owed explains the first four fields.
+type Owed struct {
+	Delayed      int64
+	Transactions int64
+	IDs          int64
+	Jobs         int64
+	Movable      int64 // those of Delayed that Move takes away
+	Values       int64 // Move takes them away too, but even force does not lose them
+}
+
+// Add adds another count.
+func (o *Owed) Add(more Owed) {
+	o.Delayed += more.Delayed
+	o.Transactions += more.Transactions
+	o.IDs += more.IDs
+	o.Jobs += more.Jobs
+	o.Movable += more.Movable
+	o.Values += more.Values
+}
+
+// Fixed returns what is left after Move.
+func (o Owed) Fixed() Owed {
+	o.Delayed, o.Movable, o.Values = o.Delayed-o.Movable, 0, 0
+	return o
+}
+
+// NeedsNothing gives a holder that embeds it the methods for which it has no work.
+type NeedsNothing struct{}
+
+// BeginRun does nothing.
+func (NeedsNothing) BeginRun(context.Context, Deletion) (end func()) { return func() {} }
+
+// Debt is empty.
+func (NeedsNothing) Debt(Deletion) (Debt, error) {
+	return func(int64, int64, *Owed) error { return nil }, nil
+}
+
+// Keeps returns nil.
+func (NeedsNothing) Keeps(Deletion) error { return nil }
+
+// Move does nothing.
+func (NeedsNothing) Move(context.Context, Deletion) error { return nil }
+
+// Secure does nothing.
+func (NeedsNothing) Secure(context.Context, Deletion) error { return nil }
+
+// Outlive calls drop.
+func (NeedsNothing) Outlive(_ Deletion, drop func() error) error { return drop() }

@@ -1,0 +1,168 @@
+package retention
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// debts is what all holders owed at one moment.
+type debts struct {
+	upTo int64          // physical offset; later records are not covered
+	list []service.Debt // in the order of the holders
+}
+
+// deletion describes a run to the holders.
+func (run *expiry) deletion(before int64, due service.Urgency) service.Deletion {
+	return service.Deletion{Before: before, Urgency: due, Later: len(run.Files) > 0, Asked: run.asked, Agreed: run.agreed, Dry: run.dry, MayMove: run.rolls}
+}
+
+// beginRun announces a run to the holders, and returns what they owe then. The leader has already settled that for a deletion
+// that the group agreed on. Call end even after an error.
+func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion) (_ *debts, end func(), _ error) {
+	var ends []func()
+	end = func() {
+		for _, f := range ends {
+			f()
+		}
+	}
+	holders := r.engine.Holders
+	if d.Agreed {
+		return &debts{upTo: r.engine.Dispatch.Offset.Load()}, end, nil
+	}
+	if !d.Dry {
+		r.countRolled(run, func() {
+			for _, h := range holders {
+				ends = append(ends, h.BeginRun(ctx, d))
+			}
+		})
+	}
+	all := &debts{upTo: r.engine.Dispatch.Offset.Load()}
+	if r.engine.Dispatch.TornAfter(all.upTo) {
+		all.upTo-- // a restart cuts what follows, and must not leave the log empty
+	}
+	for _, h := range holders {
+		debt, err := h.Debt(d)
+		if err != nil {
+			return nil, end, err
+		}
+		all.list = append(all.list, debt)
+	}
+	return all, end, nil
+}
+
+// keeps asks the holders whether a segment must stay for a reason that is not counted.
+func (r *Retainer) keeps(run *expiry, d service.Deletion) (stays bool, _ error) {
+	if d.Urgency == service.Forced || d.Agreed {
+		return false, nil
+	}
+	for _, h := range r.engine.Holders {
+		err := h.Keeps(d)
+		if reader, ok := errors.AsType[service.Wait](err); ok {
+			run.KeptFor = string(reader)
+			return true, nil
+		} else if err != nil {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// moveCost is how many bytes a dead segment must free for each message that it moves.
+const moveCost = 2 << 10
+
+// settle returns what keeps a due segment, or is lost with it. If all of that can move, it moves it first.
+func (r *Retainer) settle(ctx context.Context, run *expiry, all *debts, f mappedfile.SegmentInfo, d service.Deletion) (service.Owed, error) {
+	var owed service.Owed
+	shares := make([]service.Owed, len(all.list))
+	for i, debt := range all.list {
+		if err := debt(f.Start, d.Before, &shares[i]); err != nil {
+			return owed, err
+		}
+		owed.Add(shares[i])
+	}
+	left, forced := owed.Fixed(), d.Urgency == service.Forced
+	switch none := (service.Owed{}); {
+	case d.Urgency == service.Dead && owed.Movable*moveCost > f.Length: // they are live, and too many to copy without need
+		return owed, nil
+	case d.Dry || run.Kept != none || left != none && !forced:
+		return left, nil
+	case !d.MayMove && !forced:
+		return owed, nil
+	}
+	for i, share := range shares {
+		if share == share.Fixed() {
+			continue
+		}
+		var err error
+		r.countRolled(run, func() { err = r.engine.Holders[i].Move(ctx, d) })
+		if forced && errors.Is(err, syscall.ENOSPC) {
+			left.Delayed += share.Movable
+		} else if err != nil {
+			return owed, err
+		}
+	}
+	return left, nil
+}
+
+// moveLeftovers moves what the log no longer holds at all. A tool or a full disk may have left that to a file, which a new copy
+// of the log would lack.
+func (r *Retainer) moveLeftovers(ctx context.Context) (err error) {
+	d := service.Deletion{MayMove: true}
+	d.Before, _ = r.files.Log.Bounds()
+	for _, h := range r.engine.Holders {
+		err = errors.Join(err, h.Move(ctx, d))
+	}
+	return err
+}
+
+// drop deletes one segment, after the holders have saved what must outlive it. It returns the names of the deleted files.
+func (r *Retainer) drop(ctx context.Context, d service.Deletion) (names []string, err error) {
+	for _, h := range r.engine.Holders {
+		if err := h.Secure(ctx, d); err != nil {
+			return nil, err
+		}
+	}
+	if !d.Agreed {
+		if err := r.store.Agree(d.Before); err != nil {
+			return nil, err
+		}
+	}
+	drop := func() (err error) {
+		names, err = r.files.Log.DeleteBefore(d.Before)
+		return err
+	}
+	for _, h := range r.engine.Holders {
+		inner := drop
+		drop = func() error { return h.Outlive(d, inner) }
+	}
+	err = drop()
+	return names, err
+}
+
+func (r *Retainer) countRolled(run *expiry, roll func()) {
+	before := r.engine.Writer.Urgent.Load()
+	roll()
+	run.rolled += r.engine.Writer.Urgent.Load() - before
+}
+
+// longestRollPause lets an idle store, or one that refuses puts, try again.
+const longestRollPause = 15 * time.Minute
+
+// pauseRolling follows a run. If that has written more than half of what it freed, the next roll waits until others have written
+// as much. A store with more timers and jobs than its limit allows would otherwise copy them without end.
+func (r *Retainer) pauseRolling(run *expiry) {
+	if run.rolled > run.Bytes/2 {
+		r.rollFrom, r.rollAt = r.files.Log.Queue().Written()+run.rolled, time.Now().Add(longestRollPause)
+	}
+}
+
+// mayRoll reports whether a round that starts at a segment may roll. Age always allows it, since a copy is young again.
+func (r *Retainer) mayRoll(f mappedfile.SegmentInfo) bool {
+	return r.files.Log.Queue().Written() >= r.rollFrom || time.Now().After(r.rollAt) ||
+		r.rules.MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.Now()), r.rules.MaxAge)
+}

@@ -1,0 +1,96 @@
+package retention
+
+import (
+	"context"
+	"time"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// ForgetIdle drops the saved offset of each queue whose synced files start at or after it. While earlier units
+// exist, the saved offset explains the hole after them.
+func (r *Retainer) ForgetIdle() error {
+	r.Lock()
+	defer r.Unlock()
+	changed := false
+	for q := range r.files.Queues.All() {
+		key := config.IdleKey(q.Topic(), q.ID())
+		if first, end := q.Bounds(); len(q.Segments()) > 0 && end > first && first >= r.Idle[key] && r.Idle[key] > 0 {
+			delete(r.Idle, key)
+			changed = true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	return config.SaveIdleQueues[mappedfile.File](r.files.FS, r.Idle)
+}
+
+// isIdle reports whether all records of a queue are deleted, so that its files can be removed.
+func (r *Retainer) isIdle(q *consumequeue.Queue, start int64) bool {
+	end := q.MaxPhysical()
+	return end >= 0 && end <= start && len(q.Segments()) > 0 && !r.store.NeedsFiles(q)
+}
+
+// EndsIdle reports whether a queue is known to continue at an offset that its files do not show.
+func (r *Retainer) EndsIdle(q *consumequeue.Queue, next int64) bool {
+	r.Lock()
+	defer r.Unlock()
+	first, end := q.Bounds()
+	return first == end && r.Idle[config.IdleKey(q.Topic(), q.ID())] == next
+}
+
+// sweep removes the idle queues, after saving their next offsets.
+func (r *Retainer) sweep(ctx context.Context, run *expiry) error {
+	var found []*consumequeue.Queue
+	for q := range r.files.Queues.All() {
+		key := config.IdleKey(q.Topic(), q.ID())
+		_, end := q.Bounds()
+		if r.isIdle(q, run.LogStart) && r.Idle[key] <= end { // else the queue continues after a hole
+			found = append(found, q)
+			r.Idle[key] = end
+		}
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	if err := config.SaveIdleQueues[mappedfile.File](r.files.FS, r.Idle); err != nil {
+		return err
+	}
+	for _, q := range found {
+		var files []mappedfile.SegmentInfo
+		err := r.engine.Dispatch.RunJob(ctx, func() error {
+			_, end := q.Bounds()
+			if !r.isIdle(q, run.LogStart) || r.Idle[config.IdleKey(q.Topic(), q.ID())] != end {
+				return nil // there are messages again
+			}
+			files = q.Segments()
+			return q.Retire()
+		})
+		if err != nil {
+			return err
+		}
+		if len(files) == 0 {
+			continue
+		}
+		run.Queues = append(run.Queues, q.Dir())
+		names := make([]string, 0, len(files)+1)
+		for _, f := range files {
+			run.Files, run.Bytes = append(run.Files, File{f.Name, f.Length}), run.Bytes+f.Length
+			names = append(names, f.Name)
+		}
+		r.announce(append(names, q.Dir()))
+	}
+	return nil
+}
+
+// sweepDue reports whether this run removes idle queues, and then restarts the interval. The caller holds the turn.
+func (r *Retainer) sweepDue() bool {
+	if r.rules.KeepQueues || time.Since(r.swept) < sweepEvery {
+		return false
+	}
+	r.swept = time.Now()
+	return true
+}

@@ -1,0 +1,227 @@
+// Package retention deletes the oldest segments of an open store, with the files that depend on them.
+//
+// [Rules] say which segments are due. Whatever still needs a segment is a [service.Holder]; the package knows none by name.
+// It changes derived files only through the dispatcher.
+package retention
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/write"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Store is what retention asks of its store.
+type Store interface {
+	// Now returns the store's time in ms.
+	Now() int64
+	// Leads reports whether the store decides by itself what to delete.
+	Leads() bool
+	// Agree returns nil once a broker group allows deleting the log before a physical offset.
+	Agree(before int64) error
+
+	// Removed is signalled after messages were removed.
+	Removed() <-chan struct{}
+	// DeadEnd returns a physical offset before which removals have left nothing to read.
+	DeadEnd() int64
+	// FirstUnconsumed returns the physical offset of the oldest message that a group has yet to consume, with its topic@group.
+	FirstUnconsumed() (physical int64, consumer string)
+	// TrimAged applies Rules.TopicAge.
+	TrimAged(ctx context.Context) error
+
+	// InLog returns the queue offsets of the messages that a queue serves from the log.
+	InLog(q *consumequeue.Queue) (first, end int64)
+	// Unarchived counts the offsets in a range of a queue that become unreadable when the log loses them.
+	Unarchived(q *consumequeue.Queue, from, to int64) int64
+	// NeedsFiles reports whether other files refer to the offsets of a queue, so that it must stay even without records.
+	NeedsFiles(q *consumequeue.Queue) bool
+}
+
+// Files are the files of a store.
+type Files struct {
+	FS     mappedfile.FS
+	Log    *commitlog.Log
+	Queues *consumequeue.Table
+	Index  *index.Index           // may be nil
+	Tx     *recovery.Transactions // may be nil
+}
+
+// Engine holds the parts of a store that exist only after recovery.
+type Engine struct {
+	Dispatch *dispatch.Dispatcher
+	Reader   *reader.Reader
+	Writer   *write.Writer
+	Holders  []service.Holder
+}
+
+// Retainer applies the rules to one store.
+type Retainer struct {
+	// Turn is held during a run. It guards Idle, and the fields from trimmedTo on.
+	service.Turn
+	// Idle holds the next offsets of queues whose files do not show them.
+	Idle config.IdleQueues
+	// Size lets puts start a deletion.
+	Size write.SizeWatch
+	// Readers is the holder of those who read the log from outside.
+	Readers Readers
+	// Reclaims is false for a tool or a backup: a store that delivers nothing, has no rules, and has removed nothing itself.
+	Reclaims atomic.Bool
+
+	store  Store
+	files  Files
+	engine Engine
+	rules  *Rules
+	logger *slog.Logger
+	full   atomic.Pointer[Full] // set while RefuseRatio refuses puts
+
+	trimmedTo int64     // log start to which the derived files were last trimmed, or -1
+	swept     time.Time // last removal of idle queues
+	ages      *reader.SegmentAges
+	rollFrom  int64 // physical offset and time that end the pause of pauseRolling
+	rollAt    time.Time
+	keptFor   string // the last Result.KeptFor that was logged
+	yielding  bool   // the log has said that owed messages keep a due segment
+}
+
+// New returns the retainer of a store that is being opened. Only Turn, Idle and Size work before [Retainer.Attach].
+func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
+	r := &Retainer{
+		Turn: service.NewTurn(), Idle: config.IdleQueues{}, store: store, files: f, rules: rules, logger: logger,
+		trimmedTo: -1, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
+	}
+	r.Size.Exceeded = make(chan struct{}, 1)
+	r.Size.Set(math.MaxInt64, math.MaxInt64)
+	return r
+}
+
+// Attach completes the retainer.
+func (r *Retainer) Attach(e Engine) {
+	r.engine = e
+	r.engine.Holders = append(e.Holders, &r.Readers)
+}
+
+// Run applies the rules in rounds until ctx ends.
+func (r *Retainer) Run(ctx context.Context) {
+	if r.rules.byDisk() {
+		if _, err := r.Usage(); err != nil {
+			r.logger.Warn("disk use is unknown; the retention ratios have no effect", "err", err)
+		}
+	}
+	r.applyRefuseRatio()
+	timer := time.NewTimer(firstRound)
+	defer timer.Stop()
+	last := ""
+	var retry <-chan time.Time   // set while the log is too long
+	var reclaim <-chan time.Time // set after a removal
+	defer r.Size.Set(math.MaxInt64, math.MaxInt64)
+	for {
+		var err error
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.Size.Exceeded:
+			err = r.shrink(ctx)
+		case <-retry:
+			err = r.shrink(ctx)
+		case <-r.store.Removed():
+			if reclaim == nil {
+				reclaim = time.After(min(reclaimDelay, r.rules.Every))
+			}
+			continue
+		case <-reclaim:
+			reclaim, err = nil, r.reclaim(ctx)
+		case <-timer.C:
+			err = errors.Join(r.shrink(ctx), r.round(ctx), r.reclaim(ctx))
+			timer.Reset(r.rules.Every)
+		}
+		if retry = nil; r.tooLong() {
+			retry = time.After(r.rules.Every)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			last = ""
+		case err.Error() != last:
+			last = err.Error()
+			r.logger.Error("old messages not deleted", "err", err)
+		}
+	}
+}
+
+// round applies the rules once.
+func (r *Retainer) round(ctx context.Context) error {
+	if !r.store.Leads() || !r.rules.Automatic() {
+		return nil
+	}
+	r.Lock()
+	defer r.Unlock()
+	r.applyRefuseRatio()
+	defer r.applyRefuseRatio()
+	run := r.newRound(r.byRules(time.UnixMilli(r.store.Now())))
+	r.keepUnconsumed(run)
+	return errors.Join(r.store.TrimAged(ctx), r.expire(ctx, run))
+}
+
+// newRound returns a run at the pace of the rules. The caller holds the turn.
+func (r *Retainer) newRound(due func(mappedfile.SegmentInfo, int64) service.Urgency) *expiry {
+	return &expiry{due: due, files: cmp.Or(r.rules.FilesPerRound, defaultFilesPerRound), pause: r.interval(), sweep: r.sweepDue()}
+}
+
+func (r *Retainer) interval() time.Duration { return cmp.Or(r.rules.Interval, defaultInterval) }
+
+// Request is the root package's ExpireOptions.
+type Request struct {
+	OlderThan time.Duration
+	MaxBytes  int64
+	Files     int
+	Force     bool
+	DryRun    bool
+}
+
+// Expire runs one deletion on request.
+func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
+	o.OlderThan, o.MaxBytes = cmp.Or(o.OlderThan, r.rules.MaxAge), cmp.Or(o.MaxBytes, r.rules.MaxBytes)
+	now := time.UnixMilli(r.store.Now())
+	run := &expiry{files: o.Files, pause: r.interval(), sweep: !r.rules.KeepQueues, asked: true, dry: o.DryRun}
+	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
+		due := max(service.TooBig.When(o.MaxBytes > 0 && total > o.MaxBytes), service.Aged.When(o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)))
+		return max(due, service.Forced.When(o.Force && due != service.NotDue))
+	}
+	r.Lock()
+	defer r.Unlock()
+	if r.keepUnconsumed(run); o.DryRun {
+		r.addDead(run)
+		err := r.preview(ctx, run, &run.Result)
+		return run.Result, err
+	}
+	err := r.store.TrimAged(ctx)
+	r.addDead(run)
+	err = cmp.Or(r.expire(ctx, run), err)
+	return run.Result, err
+}
+
+// ExpireAgreed deletes the segments before a physical offset that a broker group has agreed on.
+func (r *Retainer) ExpireAgreed(ctx context.Context, before int64) error {
+	r.Lock()
+	defer r.Unlock()
+	run := r.newRound(func(f mappedfile.SegmentInfo, _ int64) service.Urgency { return service.TooBig.When(f.Start < before) })
+	if run.agreed = true; r.watchesSize() {
+		run.files = 0 // a follower must keep up with its leader
+	}
+	return r.expire(ctx, run)
+}

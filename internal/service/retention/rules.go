@@ -1,0 +1,123 @@
+package retention
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Rules is the root package's Retention, which explains the fields.
+type Rules struct {
+	MaxAge         time.Duration
+	Hours          []int
+	Location       *time.Location
+	MaxBytes       int64
+	TopicAge       func(topic string) time.Duration
+	KeepUnconsumed bool
+	IgnoreUploads  bool
+	DiskRatio      float64
+	ForceRatio     float64
+	RefuseRatio    float64
+	Usage          func() (mappedfile.Usage, error)
+	Every          time.Duration
+	FilesPerRound  int
+	Interval       time.Duration
+	KeepQueues     bool
+	OnDelete       func(names []string)
+}
+
+const (
+	firstRound = time.Minute // after Open
+	sweepEvery = time.Hour   // between removals of idle queues
+
+	defaultFilesPerRound = 10
+	defaultInterval      = 100 * time.Millisecond
+)
+
+// byDisk reports whether a rule on disk use is set.
+func (r *Rules) byDisk() bool { return r.DiskRatio > 0 || r.ForceRatio > 0 || r.RefuseRatio > 0 }
+
+// above reports whether a limit is set and the disk is fuller.
+func above(u mappedfile.Usage, limit float64) bool { return limit > 0 && u.Ratio() > limit }
+
+// Automatic reports whether any rule is set.
+func (r *Rules) Automatic() bool {
+	return r.MaxAge > 0 || r.MaxBytes > 0 || r.byDisk() || r.TopicAge != nil
+}
+
+// WithDefaults returns a copy with the defaults filled in, and an error for each invalid field.
+func (r *Rules) WithDefaults() (Rules, []error) {
+	c := *r
+	var errs []error
+	wrong := func(format string, args ...any) {
+		errs = append(errs, fmt.Errorf("rocketstore: Retention."+format, args...))
+	}
+	if len(c.Hours) == 0 {
+		c.Hours = []int{4}
+	}
+	for _, h := range c.Hours {
+		if h < 0 || h > 23 {
+			wrong("Hours has %d, want 0 to 23", h)
+		}
+	}
+	if c.Location == nil {
+		c.Location = time.Local
+	}
+	low := 0.0
+	for _, ratio := range []struct {
+		name  string
+		value float64
+	}{{"DiskRatio", c.DiskRatio}, {"ForceRatio", c.ForceRatio}, {"RefuseRatio", c.RefuseRatio}} {
+		if ratio.value == 0 {
+			continue
+		}
+		if !(ratio.value >= low && ratio.value <= 1) { // also rejects NaN
+			wrong("%s is %v, want %v to 1", ratio.name, ratio.value, low)
+		}
+		low = ratio.value
+	}
+	if c.Every == 0 {
+		c.Every = 10 * time.Second
+	}
+	for _, n := range []struct {
+		name  string
+		value int64
+	}{
+		{"MaxAge", int64(c.MaxAge)},
+		{"MaxBytes", c.MaxBytes},
+		{"Every", int64(c.Every)},
+		{"FilesPerRound", int64(c.FilesPerRound)},
+		{"Interval", int64(c.Interval)},
+	} {
+		if n.value < 0 {
+			wrong("%s is %d, want 0 or more", n.name, n.value)
+		}
+	}
+	return c, errs
+}
+
+// byRules returns the test for expiry.due at the given time.
+func (r *Retainer) byRules(now time.Time) func(f mappedfile.SegmentInfo, total int64) service.Urgency {
+	o := r.rules
+	hour := slices.Contains(o.Hours, now.In(o.Location).Hour())
+	return func(f mappedfile.SegmentInfo, total int64) service.Urgency {
+		old := o.MaxAge > 0 && r.hasAge(f, now, o.MaxAge)
+		due := max(service.Aged.When(old && hour), service.TooBig.When(o.MaxBytes > 0 && total > o.MaxBytes))
+		if !o.byDisk() {
+			return due
+		}
+		u, err := r.Usage()
+		if err == nil && above(u, o.ForceRatio) {
+			return service.Forced
+		}
+		return max(due, service.TooBig.When(err == nil && above(u, o.DiskRatio) && (old || o.MaxAge == 0)))
+	}
+}
+
+// hasAge reports whether the last record of a segment was stored at least age ago. The caller holds the turn.
+func (r *Retainer) hasAge(f mappedfile.SegmentInfo, now time.Time, age time.Duration) bool {
+	return r.ages.StoreTime(f, now.UnixMilli()) <= now.UnixMilli()-age.Milliseconds()
+}

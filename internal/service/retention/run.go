@@ -1,0 +1,236 @@
+package retention
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Result is the root package's Expired.
+type Result struct {
+	LogStart      int64
+	Files         []File
+	Queues        []string
+	Bytes         int64
+	Messages      int64
+	Kept, Dropped service.Owed
+	KeptFor       string
+}
+
+// File is a deleted file.
+type File struct {
+	Name  string
+	Bytes int64
+}
+
+// expiry is one run of deletion.
+type expiry struct {
+	due    func(f mappedfile.SegmentInfo, total int64) service.Urgency // total is the length of f and all later segments
+	files  int                                                         // limit on log segments, or 0
+	pause  time.Duration                                               // between two segments
+	sweep  bool                                                        // also remove queues without records
+	asked  bool                                                        // by Store.Expire: trim and count completely
+	dry    bool                                                        // change nothing
+	agreed bool                                                        // the group has already agreed on the deletion
+	rolls  bool                                                        // timers and jobs may be written again at the end of the log
+	rolled int64                                                       // bytes that this has taken
+
+	unconsumed func() (physical int64, consumer string) // Store.FirstUnconsumed before the run; nil without the rule
+	Result
+}
+
+// expire performs a run. The caller holds the turn.
+func (r *Retainer) expire(ctx context.Context, run *expiry) error {
+	errs := []error{r.deleteLog(ctx, run)}
+	run.LogStart, _ = r.files.Log.Bounds()
+	// A segment that could not be removed returns at the next opening, and then needs its units and keys.
+	if _, err := r.files.Log.DeleteBefore(run.LogStart); err != nil {
+		return cmp.Or(errs[0], err)
+	}
+	if run.asked || run.LogStart != r.trimmedTo {
+		err := r.trimDerived(ctx, run)
+		if err == nil {
+			r.trimmedTo = run.LogStart
+		}
+		errs = append(errs, err)
+	}
+	if run.sweep && ctx.Err() == nil {
+		errs = append(errs, r.sweep(ctx, run))
+	}
+	return errors.Join(errs...)
+}
+
+// dueFiles yields the log segments to delete, oldest first, each with the owed messages that are lost with it. It yields
+// only dispatched segments, and never the one that is being written.
+func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedfile.SegmentInfo, service.Deletion, service.Owed) error) error {
+	_, end := r.files.Log.Bounds()
+	files := slices.DeleteFunc(r.files.Log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
+	total := int64(0)
+	for _, f := range files {
+		total += f.Length
+	}
+	var debts *debts
+	var dueEnd int64
+	for n, f := range files[:max(0, len(files)-1)] {
+		due := run.due(f, total)
+		if run.files > 0 && n >= run.files || due == service.NotDue {
+			break
+		}
+		end := f.Start + r.files.Log.SegmentSize()
+		if stays, err := r.keeps(run, run.deletion(end, due)); stays {
+			return err
+		}
+		if debts == nil {
+			dueEnd = r.dueEnd(run, files, total)
+			run.rolls = run.asked || due == service.Forced || r.mayRoll(f)
+			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
+			defer endRun()
+			if debts = all; err != nil {
+				return err
+			}
+		}
+		if end > min(debts.upTo, dueEnd) {
+			break
+		}
+		d := run.deletion(end, due)
+		owed, err := r.settle(ctx, run, debts, f, d)
+		switch {
+		case err != nil:
+			return err
+		case run.Kept == service.Owed{} && (owed == service.Owed{} || due == service.Forced):
+			if err := yield(f, d, owed); err != nil {
+				return err
+			}
+		case due == service.Dead && !run.asked:
+			return nil
+		case !run.asked:
+			run.Kept = owed
+			return nil
+		default:
+			run.Kept.Add(owed)
+		}
+		total -= f.Length
+	}
+	return nil
+}
+
+// errStopDeleting ends dueFiles early.
+var errStopDeleting = errors.New("no more segments can be deleted")
+
+// deleteLog deletes the due segments one by one.
+func (r *Retainer) deleteLog(ctx context.Context, run *expiry) error {
+	defer r.logOwed(run)
+	defer r.logUnconsumed(run)
+	defer r.pauseRolling(run)
+	first := true
+	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, d service.Deletion, owed service.Owed) (err error) {
+		switch {
+		case first:
+			if first, err = false, r.syncDerived(ctx); run.unconsumed != nil {
+				run.unconsumed() // while the messages are there
+			}
+		case r.rules.Interval == 0 && r.tooLong():
+			err = ctx.Err()
+		default:
+			err = r.pause(ctx, run.pause)
+		}
+		if err != nil {
+			return err
+		}
+		names, err := r.drop(ctx, d)
+		if r.recordDeleted(run, names, f.Length); len(names) > 0 {
+			run.Dropped.Add(owed)
+		} else if err == nil {
+			err = errStopDeleting // the log ends there
+		}
+		return err
+	})
+	if errors.Is(err, errStopDeleting) {
+		return nil
+	}
+	return err
+}
+
+// logOwed reports the owed messages that a run has deleted. It reports those that it has kept only once, until deletion
+// gets past them.
+func (r *Retainer) logOwed(run *expiry) {
+	log := r.logger
+	if run.Dropped.IDs > 0 {
+		log.Warn("ids of batches deleted by force; after a restart they count as new", "ids", run.Dropped.IDs)
+	}
+	if run.Dropped.Delayed+run.Dropped.Transactions+run.Dropped.Jobs > 0 {
+		log.Error("owed messages deleted by force; they will never be delivered",
+			"delayed", run.Dropped.Delayed, "transactions", run.Dropped.Transactions, "jobs", run.Dropped.Jobs)
+	}
+	switch kept := run.Kept != (service.Owed{}); {
+	case kept && !r.yielding:
+		start, _ := r.files.Log.Bounds()
+		log.Warn("retention keeps old segments, even above MaxBytes, because delayed messages, open transactions, jobs, values or ids of batches wait in them",
+			"offset", start, "delayed", run.Kept.Delayed, "transactions", run.Kept.Transactions, "ids", run.Kept.IDs, "jobs", run.Kept.Jobs,
+			"values", run.Kept.Values)
+		r.yielding = true
+	case !kept && len(run.Files) > 0:
+		r.yielding = false
+	}
+}
+
+// syncDerived syncs the log and the derived files. Only the log and the queues know the queue offsets, so the queues
+// must be durable before a segment is deleted. So must the deliveries and commits of the messages in that segment.
+func (r *Retainer) syncDerived(ctx context.Context) error {
+	if _, _, err := r.files.Log.Sync(); err != nil {
+		return err
+	}
+	return r.engine.Dispatch.Live.Sync(ctx)
+}
+
+// pause sleeps for d, unless ctx ends or the store closes.
+func (r *Retainer) pause(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return ctx.Err()
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-r.engine.Dispatch.Done():
+		return mappedfile.ErrClosed
+	case <-timer.C:
+		return nil
+	}
+}
+
+// recordDeleted adds deleted files of equal length to the result and announces them.
+func (r *Retainer) recordDeleted(run *expiry, names []string, length int64) {
+	if len(names) == 0 {
+		return
+	}
+	for _, n := range names {
+		run.Files = append(run.Files, File{n, length})
+		run.Bytes += length
+	}
+	r.announce(names)
+}
+
+func (r *Retainer) announce(names []string) {
+	r.logger.Info("deleted", "files", names)
+	if r.rules.OnDelete != nil {
+		r.rules.OnDelete(names)
+	}
+}
+
+// dueEnd returns the physical offset up to which a run wants to delete. total is the length of all files.
+func (r *Retainer) dueEnd(run *expiry, files []mappedfile.SegmentInfo, total int64) (end int64) {
+	for _, f := range files[:max(0, len(files)-1)] {
+		if run.due(f, total) == service.NotDue {
+			break
+		}
+		end, total = f.Start+r.files.Log.SegmentSize(), total-f.Length
+	}
+	return end
+}

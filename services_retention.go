@@ -1,0 +1,103 @@
+package rocketstore
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// createRetention creates the retainer, before recovery.
+func (s *Store) createRetention() {
+	rules := (*retention.Rules)(&s.opts.Retention)
+	files := retention.Files{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx}
+	s.retention = retention.New(retainedStore{s}, files, rules, s.opts.Logger)
+	s.retention.Reclaims.Store(!s.opts.HoldDelayed || rules.Automatic())
+}
+
+// attachRetention tells the retainer who needs the log.
+func (s *Store) attachRetention() {
+	var holders []service.Holder
+	for _, h := range s.services {
+		holders = append(holders, h)
+	}
+	holders = append(holders, tieredHolder{storage: s.tiered, ignoreUploads: s.opts.Retention.IgnoreUploads})
+	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Holders: holders})
+}
+
+// retainedStore is a store as retention sees it.
+type retainedStore struct{ store *Store }
+
+func (r retainedStore) Now() int64               { return r.store.now() }
+func (r retainedStore) Leads() bool              { return r.store.role.leads() }
+func (r retainedStore) Agree(before int64) error { return r.store.role.allowExpiry(before) }
+func (r retainedStore) Removed() <-chan struct{} { return r.store.removals.Removed() }
+
+func (r retainedStore) DeadEnd() int64 { return r.store.removals.DeadEnd(r.store.jobs.IsParking) }
+
+func (r retainedStore) FirstUnconsumed() (int64, string) { return r.store.removals.FirstUnconsumed() }
+
+func (r retainedStore) TrimAged(ctx context.Context) error {
+	s := r.store
+	if s.opts.Retention.TopicAge == nil || s.writer.IsCopy() && s.writer.Uncounted() || s.dispatch.HoldsBack() { // a copy gets its master's trims
+		return nil
+	}
+	if err := s.checkWritable(); err != nil {
+		return err
+	}
+	unread := sync.OnceValue(s.removals.Unconsumed)
+	owed, err := s.jobs.FirstOwed(ctx)
+	if err != nil {
+		return err
+	}
+	return s.removals.TrimAged(ctx, s.opts.Retention.TopicAge, func(q *consumequeue.Queue) int64 {
+		limit, ok := owed[q]
+		if !ok {
+			limit = math.MaxInt64
+		}
+		if u, ok := unread()[q]; ok && s.opts.Retention.KeepUnconsumed {
+			limit = min(limit, u.Offset)
+		}
+		return limit
+	})
+}
+
+func (r retainedStore) InLog(q *consumequeue.Queue) (first, end int64) { return r.store.inLog(q) }
+
+func (r retainedStore) Unarchived(q *consumequeue.Queue, from, to int64) int64 {
+	if r.store.compactor.Has(q.Topic()) {
+		return 0
+	}
+	first, end := r.store.tiered.Bounds(q)
+	return max(0, to-from) - max(0, min(to, end)-max(from, first))
+}
+
+func (r retainedStore) NeedsFiles(q *consumequeue.Queue) bool {
+	return names.ReadByStore(q.Topic()) || q.Topic() == names.TimerTopic || r.store.tiered != nil || r.store.encoder.Compacted.Has(q.Topic())
+}
+
+// tieredHolder keeps what RocketMQ has yet to upload, and lets removals outlive their records.
+type tieredHolder struct {
+	service.NeedsNothing
+	storage       *tiered.Storage
+	ignoreUploads bool
+}
+
+func (t tieredHolder) Keeps(d service.Deletion) error {
+	if t.ignoreUploads {
+		return nil
+	}
+	return t.storage.CheckUploaded(d.Before)
+}
+
+func (t tieredHolder) Secure(context.Context, service.Deletion) error { return t.storage.SaveFloors() }
+
+func (t tieredHolder) Outlive(_ service.Deletion, drop func() error) error {
+	return errors.Join(drop(), t.storage.SaveFloors()) // a full disk has room now
+}
