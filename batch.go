@@ -42,6 +42,7 @@ type Batch struct {
 	store  *Store
 	draft  *batches.Draft // nil after Commit
 	puts   int
+	rules  change.Version // the compacted topics before the first put
 	values []catalog.Entry
 	err    error
 	jobAcks
@@ -51,7 +52,9 @@ type Batch struct {
 type jobAcks = jobs.Acks
 
 // NewBatch returns an empty batch.
-func (s *Store) NewBatch() *Batch { return &Batch{store: s, draft: s.batches.NewDraft()} }
+func (s *Store) NewBatch() *Batch {
+	return &Batch{store: s, draft: s.batches.NewDraft(), rules: s.encoder.Compacted.Version()}
+}
 
 func (b *Batch) usable() bool { return b.err == nil && b.draft != nil }
 
@@ -168,6 +171,10 @@ func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	defer d.Release()
 	if b.draft = nil; b.err != nil {
 		return nil, b.err
+	}
+	defer s.encoder.Compacted.BeginPut().End()
+	if err := d.CheckAgain(b.rules); err != nil {
+		return nil, fmt.Errorf("a message of the batch: %w", err)
 	}
 	if err := s.admitBatch(ctx, d); err != nil {
 		return nil, err

@@ -18,8 +18,9 @@ import (
 // KEYS, and counts within one queue. An empty body deletes it. Rounds in the background drop the older messages; the others keep
 // their queue offsets. The PhysicalOffset and the ID of such a record may not lead into the commit log.
 //
-// Messages without a key are refused from now on, and so is a topic that has one. The setting is durable, and lasts until
-// [Store.DeleteTopic]. A second call does nothing. docs/compaction.md has the details.
+// Messages without a key are refused from now on. So is a topic that has one, even as a timer, a delayed message or an open
+// transaction, and a topic with an open work queue or open jobs. The setting is durable, and lasts until [Store.DeleteTopic].
+// A second call does nothing. docs/compaction.md has the details.
 func (s *Store) SetCompacted(topic string) error {
 	ctx := context.Background()
 	err := cmp.Or(checkPlace(topic, 0, 0), s.checkOpenForWriting())
@@ -32,7 +33,7 @@ func (s *Store) SetCompacted(topic string) error {
 	default:
 		if err = s.tiered.CheckInLog(topic, nil); err != nil {
 			err = fmt.Errorf("%w, which compaction does not read; trim the queue there, or use a new topic", err)
-		} else if err = s.waitWritten(ctx); err == nil {
+		} else {
 			err = s.compactor.Set(ctx, topic)
 		}
 	}
@@ -98,5 +99,6 @@ func (s *Store) createCompactor() {
 		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, ReadOnly: s.opts.ReadOnly, Removals: s.removals,
 		Bounds: s.dispatch.Gate.Bounds, Sync: s.syncLog, RunJob: s.dispatch.RunJob, EditTopics: s.editTopics, SharedTables: s.role.sharesTables(),
 		Member: s.role.membership(), Logger: s.opts.Logger,
+		Others: compactor.Others{CheckNoJobs: s.jobs.CheckUnused, Transactions: s.openTransactions, WithTimers: s.timers.WithIndex, WaitWritten: s.waitWritten},
 	})
 }

@@ -42,6 +42,7 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // again once there is room. If the wait for the disk ends with [ErrSyncTimeout] or the error of ctx, the result has a
 // Size: the message is stored, but may not be durable yet.
 func (s *Store) Put(ctx context.Context, m *message.Message) (res PutResult, err error) {
+	defer s.encoder.Compacted.BeginPut().End()
 	var a putProperties
 	if err = s.admitTimed(m, &a); err == nil {
 		err = s.put(ctx, m, &a, &res)
@@ -64,6 +65,7 @@ func (s *Store) CancelTimer(ctx context.Context, offset int64) error {
 // PutAgain is Put for a copy of a message that the store accepted before, such as a retry or a dead letter.
 // [Options.MaxMessageSize] does not apply to it, and its timer properties are ignored.
 func (s *Store) PutAgain(ctx context.Context, m *message.Message) (res PutResult, err error) {
+	defer s.encoder.Compacted.BeginPut().End()
 	var a putProperties
 	a.read(m.Properties)
 	if err = s.admit(m); err == nil && change.HasZeros(m.Properties) {
@@ -77,6 +79,7 @@ func (s *Store) PutAgain(ctx context.Context, m *message.Message) (res PutResult
 
 // PutNow is Put that ignores the DELAY and timer properties. Use it for a delivered or committed message that still has them.
 func (s *Store) PutNow(ctx context.Context, m *message.Message) (res PutResult, err error) {
+	defer s.encoder.Compacted.BeginPut().End()
 	if err = s.admitNew(m); err == nil {
 		err = s.writer.Put(ctx, m, waits(m), (*change.Result)(&res))
 	}
@@ -85,6 +88,7 @@ func (s *Store) PutNow(ctx context.Context, m *message.Message) (res PutResult, 
 
 // PutLoose is Put without waiting for a sync. [Store.WaitDurable] waits for it later.
 func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult, err error) {
+	defer s.encoder.Compacted.BeginPut().End()
 	var a putProperties
 	if err = s.admitTimed(m, &a); err == nil {
 		a.wait = "false"

@@ -16,6 +16,7 @@ import (
 // cut before the sync, may keep only the first messages: each one whole, in order and without a gap. Readers may also see
 // the first ones before the rest. For all or none, use [Store.NewBatch].
 func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutResult, error) {
+	defer s.encoder.Compacted.BeginPut().End()
 	if len(batch) == 0 {
 		return nil, nil
 	}
@@ -58,6 +59,7 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 
 // putEach implements PutEach of [inside.Parts].
 func (s *Store) putEach(ctx context.Context, messages []message.Message, outcomes []change.Outcome) {
+	defer s.encoder.Compacted.BeginPut().End()
 	c := s.encoder.NewChange()
 	defer c.Release()
 	for i := range messages {

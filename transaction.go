@@ -85,15 +85,18 @@ func (s *Store) OpenTransactions(ctx context.Context) iter.Seq2[OpenTransaction,
 			yield(OpenTransaction{}, err)
 			return
 		}
-		s.cuts.RLock()
-		open := s.engine.Open()
-		s.cuts.RUnlock()
-		for t, err := range open {
+		for t, err := range s.openTransactions() {
 			if !yield(OpenTransaction(t), err) {
 				return
 			}
 		}
 	}
+}
+
+func (s *Store) openTransactions() iter.Seq2[transaction.Open, error] {
+	s.cuts.RLock()
+	defer s.cuts.RUnlock()
+	return s.engine.Open()
 }
 
 // StateTableInfo describes the state table and the redo log.

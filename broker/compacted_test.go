@@ -184,6 +184,19 @@ func TestATopicStaysCompactedWhenItsTableIsLost(t *testing.T) {
 	}
 }
 
+func TestATopicForWhichAMessageWithoutAKeyWaitsIsNotCreatedCompacted(t *testing.T) {
+	inWorld(t, compacting("5.3"), func(t *testing.T, w *world) {
+		store, m := w.broker.Store(), &message.Message{Topic: "T", Body: []byte("x")}
+		m.SetDeliverAt(time.Now().Add(time.Hour))
+		timer, err := store.Put(t.Context(), m)
+		require.NoError(t, err)
+		p := w.peer()
+		require.Contains(t, p.expect(remoting.SystemError, creation("T", compaction)), "a timer waits for topic T")
+		require.NoError(t, store.CancelTimer(t.Context(), timer.PhysicalOffset))
+		p.expect(remoting.Success, creation("T", compaction))
+	})
+}
+
 func TestTheNextLeaderKeepsACompactedTopic(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()

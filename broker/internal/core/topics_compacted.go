@@ -3,6 +3,8 @@ package core
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -65,7 +67,8 @@ func (c *Topics) putWithPolicies(ctx context.Context, list []meta.TopicSpec) err
 	if err := c.checkNewCompacted(ctx, fresh); err != nil {
 		return err
 	}
-	return c.editPolicies(meta.Set(list))
+	maps.DeleteFunc(fresh, func(_ string, compacted bool) bool { return !compacted })
+	return inside.Of(c.store).Compactor.Admit(ctx, slices.Collect(maps.Keys(fresh)), func() error { return c.editPolicies(meta.Set(list)) })
 }
 
 func (c *Topics) checkNewCompacted(ctx context.Context, topics map[string]bool) error {

@@ -77,7 +77,7 @@ func (e *Encoder) WithoutTransaction(m *message.Message) *message.Message {
 
 // Check refuses a message that the store can never hold in its queue.
 func (e *Encoder) Check(m *message.Message) error {
-	if err := e.CheckHeader(m); err != nil || !e.Compacted.Any() {
+	if err := e.CheckHeader(m); err != nil || e.Compacted.rules.Load() == nil {
 		return err
 	}
 	return e.Compacted.Check(m, 0)

@@ -72,6 +72,9 @@ func (d *Draft) encode(m *message.Message) error {
 	return nil
 }
 
+// CheckAgain is [change.Change.CheckAgain] for the messages that were added.
+func (d *Draft) CheckAgain(checked change.Version) error { return d.change.CheckAgain(checked) }
+
 // IfEnd adds a condition.
 func (d *Draft) IfEnd(e change.End) { d.change.Ends = append(d.change.Ends, e) }
 

@@ -46,6 +46,7 @@ type Options struct {
 	Garbage  int64
 	ReadOnly bool
 	Removals Removals
+	Others   Others
 	// Bounds returns the bounds of a queue, which may be nil, without a batch that is only partly dispatched.
 	Bounds func(*consumequeue.Queue) (first, end int64)
 	// Sync makes the commit log durable.
@@ -61,12 +62,13 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Service implements [service.Service]. Lock order: rewriting, copying, a queue's keys, mu.
+// Service implements [service.Service]. Lock order: admitting, rewriting, copying, a queue's keys, mu.
 type Service struct {
 	service.Passive
 	store service.Store
 	opts  Options
 
+	admitting  service.Turn // held while topics become compacted
 	rewriting  service.Turn // held while files are replaced or removed, or an index changes
 	copying    service.Turn // held while messages are appended
 	used       chan struct{}
@@ -96,7 +98,7 @@ type Service struct {
 func New(store service.Store, o Options) *Service {
 	o.Every = cmp.Or(o.Every, 15*time.Minute)
 	s := &Service{
-		store: store, opts: o, rewriting: service.NewTurn(), copying: service.NewTurn(), used: make(chan struct{}),
+		store: store, opts: o, admitting: service.NewTurn(), rewriting: service.NewTurn(), copying: service.NewTurn(), used: make(chan struct{}),
 		grown: make(chan struct{}, 1), queues: map[compactlog.Name]*queue{},
 	}
 	s.use = sync.OnceFunc(func() { close(s.used) })

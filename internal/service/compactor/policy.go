@@ -1,10 +1,8 @@
 package compactor
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -52,16 +50,14 @@ func (s *Service) Set(ctx context.Context, topic string) error {
 	if s.Has(topic) {
 		return s.saveAgain()
 	}
-	for of := range s.store.Reader().Queues(topic) {
-		if err := s.queueOf(of).checkMessages(ctx); err != nil {
-			return err
-		}
-	}
-	if err := s.editTopics(func(table *config.Topics) bool {
-		s.EnterMissing(table)
-		s.enter(table, topic)
-		return true
-	}); err != nil {
+	err := s.Admit(ctx, []string{topic}, func() error {
+		return s.editTopics(func(table *config.Topics) bool {
+			s.EnterMissing(table)
+			s.enter(table, topic)
+			return true
+		})
+	})
+	if err != nil {
 		return err
 	}
 	return s.Checkpoint(ctx)
@@ -78,27 +74,6 @@ func (s *Service) saveAgain() error {
 	})
 	if err != nil {
 		s.unsaved.Store(true)
-	}
-	return err
-}
-
-// checkMessages refuses a queue with a message that compaction would lose.
-func (q *queue) checkMessages(ctx context.Context) (err error) {
-	check := func(e *compactlog.Entry) bool {
-		if limit := q.dir.Sizes().MaxRecord(); e.Err == nil && (compactlog.Key(&e.Record) == nil || int64(e.Size) > limit) {
-			err = fmt.Errorf("queue %d, offset %d: want a key and at most %d bytes in each message; "+
-				"use a new topic, or trim the queue past it, which removes all earlier messages",
-				q.name.QueueID, e.QueueOffset, limit)
-		}
-		return true
-	}
-	first, end := q.logged()
-	if q.unchecked.Load() && !q.orphan { // the topic was compacted before, and has left such messages out
-		first = max(first, q.copied())
-	}
-	for at := end - 1; at >= max(first, q.floor()) && err == nil; at-- {
-		failure := q.readLogged(at, check)
-		err = cmp.Or(err, failure, ctx.Err())
 	}
 	return err
 }

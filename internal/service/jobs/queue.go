@@ -138,7 +138,7 @@ func (s *Service) checkNames(k pops.Key, c Config) error {
 		return errors.New("invalid broker name: want at most 255 bytes without control characters")
 	case names.ReadByStore(k.Topic) || strings.HasPrefix(k.Topic, names.SystemPrefix):
 		return errors.New("the topic is reserved for the store")
-	case encoder.Compacted.Has(k.Topic):
+	case encoder.Compacted.Restricts(k.Topic):
 		return errors.New("a compacted topic cannot hold jobs, because a round drops messages; read it with a Cursor")
 	case from != pops.FromTopic || k.Topic == k.DeadLetters():
 		return errors.New("a group cannot work on its own retry topic or dead letters; use another group")

@@ -287,7 +287,7 @@ func (s *Service) Stats() (n int64, age time.Duration) {
 		g.mu.Lock()
 		for _, l := range g.lanes {
 			for _, j := range l.jobs {
-				if !g.isRemoved(j) && !g.isPassed(j) && j.physical >= start && (j.size > 0 || !j.lost) {
+				if g.isOpen(j, start) {
 					n, oldest = n+1, min(oldest, j.since)
 				}
 			}

@@ -53,8 +53,9 @@ func (k *Service) FirstUnconsumed() (physical int64, consumer string) {
 	return physical, consumer
 }
 
-// DeadEnd returns a physical offset before which consumers can read nothing, because of removals. Retry copies count as dead once
-// their group has read them. isParking reports the queues that only work queues know; their debts keep what they need.
+// DeadEnd returns a physical offset before which consumers need nothing of the log, because of removals. Retry copies count as dead
+// once their group has read them. A compacted topic has what is live in its own files. isParking reports the queues that only work
+// queues know; their debts keep what they need.
 func (k *Service) DeadEnd(isParking func(*consumequeue.Queue) bool) int64 {
 	rd, last := k.store.Reader(), k.lastRemoval.Load()
 	start, _ := rd.Bounds()
@@ -66,7 +67,7 @@ func (k *Service) DeadEnd(isParking func(*consumequeue.Queue) bool) int64 {
 		switch {
 		case end < start+rd.SegmentSize():
 			return start
-		case names.OfStore(q.Topic()):
+		case names.OfStore(q.Topic()), k.store.Encoder().Compacted.Has(q.Topic()):
 		case !isRetry(q):
 			end = min(end, k.firstFrom(q, 0))
 		case !isParking(q):

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -20,7 +21,7 @@ const MaxDelay int64 = (10*365 + 4) * 24 * 60 * 60 * 1000
 
 const (
 	// growth is the most bytes that rolling and delivery add to a record.
-	growth = 128
+	growth = change.MaxGrowth
 	// passOverhead is the most bytes that the head and the done list add to a pass with one timer.
 	passOverhead = 512
 )

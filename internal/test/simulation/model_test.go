@@ -173,7 +173,8 @@ func (m *model) deleted(start int64) {
 		if at < m.start || at >= start {
 			continue
 		}
-		if !m.segmentAt(at).ruled && isMessage(r) && !m.hides(r) && !m.drops.has(r) {
+		copied := string(r.Topic) == keyedTopic && (m.keyed.on || m.keyed.unsure) // checkServed demands the live ones
+		if !m.segmentAt(at).ruled && isMessage(r) && !m.hides(r) && !m.drops.has(r) && !copied {
 			fail("the live #%d at %d was deleted without a rule", r.Flag, at)
 		}
 		forced := m.segmentAt(at).forced

@@ -1,0 +1,59 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// CheckUnused returns an error if a topic has an open work queue, or jobs that only a work queue can finish.
+func (s *Service) CheckUnused(ctx context.Context, topic string) error {
+	return s.turn.Do(ctx, func() error {
+		for k := range s.queues.Range {
+			if k := k.(pops.Key); k.Topic == topic {
+				return fmt.Errorf("group %s has an open work queue on topic %s; finish its jobs and close it, or use a new topic", k.Name, topic)
+			}
+		}
+		groups, err := s.groups(ctx)
+		for k, g := range groups {
+			if k.Topic != topic {
+				continue
+			}
+			if n := g.unfinished(); n > 0 {
+				return fmt.Errorf("group %s has %d open jobs in topic %s; finish them with a work queue, or use a new topic", k.Name, n, topic)
+			}
+		}
+		return err
+	})
+}
+
+// isOpen reports whether a job still has its message in a log that starts at a physical offset. The caller holds mu.
+func (g *group) isOpen(j *job, logStart int64) bool {
+	return !g.isRemoved(j) && !g.isPassed(j) && j.physical >= logStart && (j.size > 0 || !j.lost)
+}
+
+// unfinished counts the open jobs, and the retry copies that the group has yet to read.
+func (g *group) unfinished() (n int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	rd := g.store.Reader()
+	start, _ := rd.Bounds()
+	for _, l := range g.lanes {
+		for _, j := range l.jobs {
+			if g.isOpen(j, start) {
+				n++
+			}
+		}
+		if l.From == pops.FromTopic || l.ID == pops.ParkingQueue {
+			continue
+		}
+		first, end := rd.QueueBounds(l.topic, l.ID)
+		for at := max(first, l.next, g.Removals.Floor(rd.Queue(l.topic, l.ID))); at < end; at++ {
+			if l.jobs[at] == nil && !l.done[at] {
+				n++
+			}
+		}
+	}
+	return n
+}
