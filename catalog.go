@@ -35,7 +35,8 @@ func (s *Store) Trim(ctx context.Context, topic string, queueID int32, before in
 }
 
 // DeleteTopic removes a topic's messages as [Store.Trim] does, together with its consumer offsets, its jobs, and the timed and
-// delayed messages that wait for it. Deleting an unknown topic is not an error.
+// delayed messages that wait for it. The topic and its retry topics leave config/topics.json, unless that is one of [Options].Tables.
+// Deleting an unknown topic is not an error.
 //
 // The next put makes the topic again, and its queues continue at their old offsets. So does the commit of a transaction that is
 // still open. Dead letters belong to their groups and stay. A compacted topic loses its files, and is an ordinary one afterwards.
@@ -49,6 +50,9 @@ func (s *Store) DeleteTopic(ctx context.Context, topic string) error {
 		})
 	}
 	err := s.compactor.Delete(ctx, topic, func() error { return s.remove(ctx, checkPlace(topic, 0, 0), topic, write) })
+	if err == nil {
+		err = s.jobs.Unlist(ctx, topic)
+	}
 	if err != nil {
 		return fmt.Errorf("delete topic %q: %w", topic, err)
 	}

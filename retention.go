@@ -59,7 +59,7 @@ type Retention struct {
 	// Interval is the pause between deleting two segments. Default 100 ms. Java: deleteCommitLogFilesInterval.
 	Interval time.Duration
 	// KeepQueues keeps the last file of a queue whose records are all deleted. By default such queues are removed once an
-	// hour, and continue at their old offset with the next message. A real broker restarts them at 0, as it does after
+	// hour, and those of deleted topics at once. They continue at their old offset with the next message. A real broker restarts them at 0, as it does after
 	// its own cleanup.
 	KeepQueues bool
 	// OnDelete receives the deleted files and folders after each step, as paths in the store. It must not call the store.

@@ -82,6 +82,27 @@ func (r retainedStore) NeedsFiles(q *consumequeue.Queue) bool {
 	return names.ReadByStore(q.Topic()) || q.Topic() == names.TimerTopic || r.store.tiered != nil || r.store.encoder.Compacted.Has(q.Topic())
 }
 
+func (r retainedStore) HasDeletedTopics() bool { return r.store.removals.LastDeletion() > 0 }
+
+func (r retainedStore) DeletedAt(topic string) int64 { return r.store.removals.DeletedAt(topic) }
+
+func (r retainedStore) IsDeleted(q *consumequeue.Queue) bool { return r.store.removals.IsDeleted(q) }
+
+func (r retainedStore) Shelve(ctx context.Context, topics []string) error {
+	s := r.store
+	defer s.removals.ForgetShelved()
+	return errors.Join(s.compactor.Forget(ctx, topics), s.dispatch.RunJob(ctx, func() error {
+		s.log.Hold(func() {
+			for _, topic := range topics {
+				if s.queues.Shelve(topic) {
+					delete(s.deriver.Next, topic)
+				}
+			}
+		})
+		return nil
+	}))
+}
+
 // tieredHolder keeps what RocketMQ has yet to upload, and lets removals outlive their records.
 type tieredHolder struct {
 	service.NeedsNothing

@@ -113,12 +113,18 @@ func (m *StateMachine) Lead(ctx context.Context) {
 // State returns the state with which a store founds a group. Nothing may change the store meanwhile.
 func (s *Store) State() State {
 	next := map[string]map[int32]int64{}
-	for q := range s.queues.All() {
-		if next[q.Topic()] == nil {
-			next[q.Topic()] = map[int32]int64{}
+	set := func(topic string, id int32, end int64) {
+		if next[topic] == nil {
+			next[topic] = map[int32]int64{}
 		}
-		next[q.Topic()][q.ID()] = ends.Assigned(q)
+		next[topic][id] = end
 	}
+	s.log.Hold(func() { // no topic is shelved meanwhile
+		s.queues.VisitShelved(set)
+		for q := range s.queues.All() {
+			set(q.Topic(), q.ID(), ends.Assigned(q))
+		}
+	})
 	if s.tx != nil {
 		next[""] = map[int32]int64{0: s.tx.States.Next()}
 	}

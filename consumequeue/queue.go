@@ -22,10 +22,11 @@ type Queue struct {
 	dir     string
 	segs    *mappedfile.Queue
 
-	reserved atomic.Int64 // see Reserved
-	overlay  *overlay     // nil unless Table.InMemory has changed the queue
+	reserved   atomic.Int64 // see Reserved
+	unmappedAt atomic.Int64 // the end at the last call of Unmap, or 0
+	overlay    *overlay     // nil unless Table.InMemory has changed the queue
 
-	_ [24]byte // makes the size 320 bytes, at which the fields above get a cache line of their own
+	_ [16]byte // makes the size 320 bytes, at which the fields above get a cache line of their own
 
 	loadMu sync.Mutex
 	loaded atomic.Bool // max is known; set once, under loadMu
@@ -49,9 +50,10 @@ type Queue struct {
 
 	scratch [UnitSize]byte // for the appending goroutine: keeps the unit's bytes off the heap
 
-	_    [64]byte // separates next from the fields above, because another processor writes it
-	next int64    // see NextOffset
-	_    [64]byte
+	_       [64]byte // separates next from the fields above, because another processor writes it
+	next    int64    // see NextOffset
+	shelved bool     // see counter; guarded as next is
+	_       [63]byte
 }
 
 // Topic returns the topic's name, which is also the folder's name.
@@ -63,8 +65,8 @@ func (q *Queue) ID() int32 { return q.id }
 // Dir returns the folder of the queue's files, relative to the store directory.
 func (q *Queue) Dir() string { return q.dir }
 
-// Removed reports whether [Table.Remove] was called for the queue. A caller that keeps a queue must check this before it
-// uses the queue again.
+// Removed reports whether [Table.Remove] or [Table.Shelve] has taken the queue from its table. A caller that keeps a queue
+// must check this before it uses the queue again.
 func (q *Queue) Removed() bool { return q.removed.Load() }
 
 // Segments lists the queue's files.
@@ -76,13 +78,13 @@ func (q *Queue) HolesFilled() int64 { return q.holes.Load() }
 // NextOffset returns the queue offset for the next message. It is ahead of the queue's end, because a message is written to
 // the log before it is queued. This package only stores the value for the code that assigns offsets; it starts at 0. The
 // caller protects NextOffset, Advance and SetNext with one lock of its own.
-func (q *Queue) NextOffset() int64 { return q.next }
+func (q *Queue) NextOffset() int64 { return *q.counter() }
 
 // Advance assigns n queue offsets.
-func (q *Queue) Advance(n int64) { q.next += n }
+func (q *Queue) Advance(n int64) { *q.counter() += n }
 
 // SetNext sets the queue offset for the next message.
-func (q *Queue) SetNext(n int64) { q.next = n }
+func (q *Queue) SetNext(n int64) { *q.counter() = n }
 
 // Reserved returns the offset that [Queue.Reserve] has set, or 0. Any goroutine may call it.
 func (q *Queue) Reserved() int64 { return q.reserved.Load() }
@@ -144,6 +146,11 @@ func (q *Queue) unit(index int64) (Unit, error) {
 			return Unit{}, err
 		}
 		return decode(b), nil
+	}
+	if q.staysUnmapped() {
+		if b := make([]byte, UnitSize); q.ReadRaw(index, b) == nil { // after a failure, mapping the file reports the cause
+			return decode(b), nil
+		}
 	}
 	v, err := q.segs.Peek(index*UnitSize, UnitSize)
 	if err != nil {
@@ -269,6 +276,11 @@ func (q *Queue) MaxPhysical() int64 {
 	if u, ok := q.edges.Load().unit(end - 1); ok && u.real() {
 		return u.End()
 	}
+	if q.staysUnmapped() {
+		if u, err := q.Peek(end - 1); err == nil && u.real() {
+			return u.End()
+		}
+	}
 	u, ok, err := q.lastReal(0, end)
 	if err != nil {
 		q.table.opts.Logger.Warn("read the last unit of a queue", "topic", q.topic, "queue", q.id, "err", err)
@@ -282,6 +294,7 @@ func (q *Queue) MaxPhysical() int64 {
 // Sync makes appended and set units durable if at least leastPages pages of 4096 bytes are dirty, or a file is full; 0
 // means all. The first failure is final: every later Sync and Append returns it.
 func (q *Queue) Sync(leastPages int) error {
+	defer q.unmapAgain()
 	if err := q.segs.Sync(leastPages); err != nil {
 		return fmt.Errorf("sync queue %s/%d: %w", q.topic, q.id, err)
 	}

@@ -212,6 +212,7 @@ func (q *Queue) withUnits(from int64, f func(b []byte) error) error {
 		}
 		return f(b)
 	}
+	defer q.unmapAgain()
 	v, err := q.segs.ViewFrom(from * UnitSize)
 	if err != nil {
 		return q.fail(from, err)
@@ -223,6 +224,7 @@ func (q *Queue) withUnits(from int64, f func(b []byte) error) error {
 
 // withSegment calls f with the bytes of a whole file, and perhaps again: see [mappedfile.Queue.WithSegment].
 func (q *Queue) withSegment(start int64, f func(b []byte) error) error {
+	defer q.unmapAgain()
 	err := q.segs.WithSegment(start, f)
 	if errors.Is(err, mappedfile.ErrOutOfRange) {
 		return q.fail(start/UnitSize, err)

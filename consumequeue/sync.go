@@ -44,6 +44,8 @@ func (t *Table) Sync(leastPages int) error {
 			err = q.Sync(0)
 		case synced == nil || !synced[i]:
 			err = q.Sync(leastPages)
+		default:
+			q.unmapAgain()
 		}
 		if q.removed.Load() {
 			continue

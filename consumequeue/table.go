@@ -31,7 +31,7 @@ const recentQueues = 64
 
 // Table holds all consume queues of a store. Its methods may be called from many goroutines.
 //
-// Lock order: mu and dirtyMu are never held together, and no lock of package mappedfile is taken under them.
+// Lock order: mu and dirtyMu are never held together, and no lock of a registered queue is taken under them.
 type Table struct {
 	fsys mappedfile.FS
 	dir  string
@@ -43,6 +43,7 @@ type Table struct {
 	topics  map[string]map[int32]*Queue // for lookups without allocation; guarded by mu
 	order   ordered.Set[*Queue]         // the same queues by topic and id; guarded by mu
 	notices []mappedfile.Notice         // guarded by mu
+	shelf   map[string][]shelved        // the topics that Shelve has put away; guarded by mu
 
 	recent [recentQueues]atomic.Pointer[Queue] // recently used queues at the index that Slot returns; found without a lock; may include removed queues
 
@@ -74,6 +75,7 @@ func OpenTable(fsys mappedfile.FS, dir string, o *Options) (*Table, error) {
 	t := &Table{
 		fsys: fsys, dir: dir, opts: opts,
 		topics: make(map[string]map[int32]*Queue),
+		shelf:  make(map[string][]shelved),
 		order:  btree.NewG(btreeDegree, (*Queue).before),
 	}
 	t.buffers.New = func() any { return new(searchBuffer) }
@@ -199,9 +201,13 @@ func parseID(name string) (int32, bool) {
 	return int32(id), true
 }
 
+func (t *Table) newQueue(topic string, id int32) *Queue {
+	return &Queue{table: t, topic: topic, id: id, dir: path.Join(t.dir, topic, strconv.FormatInt(int64(id), 10))}
+}
+
 // open returns the queue for a folder, which may be missing.
 func (t *Table) open(topic string, id int32) (*Queue, error) {
-	q := &Queue{table: t, topic: topic, id: id, dir: path.Join(t.dir, topic, strconv.FormatInt(int64(id), 10))}
+	q := t.newQueue(topic, id)
 	segs, err := mappedfile.Open(t.fsys, q.dir, t.opts.segmentOptions())
 	if err != nil {
 		return nil, fmt.Errorf("open queue %s/%d: %w", topic, id, err)
@@ -260,8 +266,12 @@ func lookup[T string | []byte](t *Table, topic T, id int32) *Queue {
 		return q
 	}
 	t.mu.RLock()
-	defer t.mu.RUnlock()
 	q := t.topics[string(topic)][id]
+	isShelved := q == nil && t.shelf[string(topic)] != nil
+	t.mu.RUnlock()
+	if isShelved {
+		q = t.lookupShelved(string(topic), id)
+	}
 	if q != nil {
 		recent.Store(q)
 	}
@@ -301,6 +311,7 @@ func (t *Table) Declare(topic string, id int32) (*Queue, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.unshelve(topic)
 	if q := t.topics[topic][id]; q != nil {
 		return q, nil
 	}
@@ -359,7 +370,11 @@ func (t *Table) Topics() iter.Seq[string] {
 // Queues yields the queues of a topic by id.
 func (t *Table) Queues(topic string) iter.Seq[*Queue] {
 	return func(yield func(*Queue) bool) {
-		t.snapshot().AscendRange(&Queue{topic: topic}, &Queue{topic: topic + "\x00"}, yield)
+		t.mu.Lock()
+		t.unshelve(topic)
+		order := ordered.Clone(t.order)
+		t.mu.Unlock()
+		order.AscendRange(&Queue{topic: topic}, &Queue{topic: topic + "\x00"}, yield)
 	}
 }
 

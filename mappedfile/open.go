@@ -11,12 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 )
 
-// Open reads the names and lengths of the files in dir. A missing dir is an empty queue. Open creates, repairs and maps
-// nothing. Until SetEnd is called, the queue ends with its last file, or with a short file if there is one.
-//
-// A foreign file, a gap, or a short segment followed only by all-zero files is a [Notice]. A name that is not a multiple
-// of the segment size, an oversized file, or a short file in the middle is a [CorruptError].
-func Open(fsys FS, dir string, o *Options) (*Queue, error) {
+// New is [Open] for a dir that is known to have no segments. It touches no file.
+func New(fsys FS, dir string, o *Options) (*Queue, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
 		return nil, err
@@ -24,6 +20,19 @@ func Open(fsys FS, dir string, o *Options) (*Queue, error) {
 	q := &Queue{fsys: fsys, dir: path.Clean(dir), opts: opts}
 	q.bg = newBackground(q)
 	q.stage.done.L = &q.mu
+	return q, nil
+}
+
+// Open reads the names and lengths of the files in dir. A missing dir is an empty queue. Open creates, repairs and maps
+// nothing. Until SetEnd is called, the queue ends with its last file, or with a short file if there is one.
+//
+// A foreign file, a gap, or a short segment followed only by all-zero files is a [Notice]. A name that is not a multiple
+// of the segment size, an oversized file, or a short file in the middle is a [CorruptError].
+func Open(fsys FS, dir string, o *Options) (*Queue, error) {
+	q, err := New(fsys, dir, o)
+	if err != nil {
+		return nil, err
+	}
 	entries, err := fsys.ReadDir(q.dir)
 	if isNotExist(err) {
 		return q, nil

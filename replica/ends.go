@@ -76,6 +76,7 @@ func (l *link) deletedQueues() (deleted []names.Queue) {
 			deleted = append(deleted, names.Queue{Topic: q.Topic(), ID: q.ID()})
 		}
 	}
+	parts.Reader.VisitShelved(func(topic string, id int32, _ int64) { deleted = append(deleted, names.Queue{Topic: topic, ID: id}) })
 	return deleted
 }
 

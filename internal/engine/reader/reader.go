@@ -66,6 +66,11 @@ func (rd *Reader) Queue(topic string, id int32) *consumequeue.Queue {
 // Queues yields the queues of a topic.
 func (rd *Reader) Queues(topic string) iter.Seq[*consumequeue.Queue] { return rd.queues.Queues(topic) }
 
+// VisitShelved visits the queues that AllQueues leaves out: those of deleted topics of which only the ends are left.
+func (rd *Reader) VisitShelved(visit func(topic string, id int32, end int64)) {
+	rd.queues.VisitShelved(visit)
+}
+
 // AllQueues yields the queues of all topics, even of deleted ones.
 func (rd *Reader) AllQueues() iter.Seq[*consumequeue.Queue] { return rd.queues.All() }
 

@@ -57,8 +57,8 @@ func (q *queue) wrap(err error) error {
 
 // source returns the consume queue, or nil.
 func (q *queue) source() *consumequeue.Queue {
-	if q.known.Load() == nil {
-		q.known.CompareAndSwap(nil, q.store.Reader().Queue(q.name.Topic, q.name.QueueID))
+	if known := q.known.Load(); known == nil || known.Removed() {
+		q.known.CompareAndSwap(known, q.store.Reader().Queue(q.name.Topic, q.name.QueueID))
 	}
 	return q.known.Load()
 }

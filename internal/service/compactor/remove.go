@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -114,6 +115,28 @@ func (s *Service) Drop(of *consumequeue.Queue) error {
 			return nil
 		}
 		return q.removeAll(context.Background())
+	})
+}
+
+// Forget frees the memory of the deleted topics that were compacted, once their files are gone.
+func (s *Service) Forget(ctx context.Context, topics []string) error {
+	gone := func(q *queue) bool {
+		return slices.Contains(topics, q.name.Topic) && !s.Has(q.name.Topic) && len(q.log.Files()) == 0 && q.dir.Covered(q.name) == 0
+	}
+	if !slices.ContainsFunc(s.all(), gone) { // a round may take long
+		return nil
+	}
+	return s.Pause(ctx, func() error {
+		return each(s.all(), func(q *queue) error {
+			if !gone(q) {
+				return nil
+			}
+			s.mu.Lock()
+			delete(s.queues, q.name)
+			s.mu.Unlock()
+			defer q.index.Close()
+			return q.log.Close()
+		})
 	})
 }
 

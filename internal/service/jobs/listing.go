@@ -97,7 +97,7 @@ func (s *Service) enter(files TableFiles, l Listing) error {
 		}
 	}
 	listTopic(l.DeadLetters(), 1, l.Dead)
-	listTopic(l.TopicOf(pops.FromRetry), 1, s.hasRetryTopic(l.Key))
+	listTopic(l.TopicOf(pops.FromRetry), 1, s.hasRetryTopic(l.Key) && (l.Queues > 0 || l.Retries))
 	listTopic(l.Topic, l.Queues, l.Queues > 0)
 	var err error
 	if changed {

@@ -269,6 +269,7 @@ func (q *Queue) Close(ctx context.Context) error {
 			g.list(g.listing())
 			return g.flush(ctx, true)
 		})
+		s.outdated = s.outdated || s.Removals.DeletedAt(g.Topic) > 0
 		return errors.Join(err, s.saveOrder(g), s.saveOffsets())
 	})
 }

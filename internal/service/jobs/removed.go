@@ -3,7 +3,6 @@ package jobs
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -36,14 +35,9 @@ func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(top
 		if err != nil {
 			return err
 		}
-		var groups []*group
-		topics := []string{topic}
-		// Batches claim groups in this order too.
-		for _, k := range slices.SortedFunc(maps.Keys(all), func(a, b pops.Key) int { return strings.Compare(a.Name, b.Name) }) {
-			if k.Topic != topic {
-				continue
-			}
-			groups = append(groups, all[k])
+		groups, topics := groupsOf(topic, all), []string{topic}
+		for _, g := range groups {
+			k := g.Key
 			if name := k.TopicOf(pops.FromRetryV2); s.store.Reader().Queue(name, 0) != nil {
 				topics = append(topics, name)
 			}
@@ -53,6 +47,17 @@ func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(top
 		}
 		return whilePaused(ctx, groups, func() error { return remove(topics) })
 	})
+}
+
+// groupsOf returns the groups of a topic, in the order in which batches claim them.
+func groupsOf(topic string, all map[pops.Key]*group) (groups []*group) {
+	for k, g := range all {
+		if k.Topic == topic {
+			groups = append(groups, g)
+		}
+	}
+	slices.SortFunc(groups, func(a, b *group) int { return strings.Compare(a.Name, b.Name) })
+	return groups
 }
 
 // sharesRetries reports whether another group may use the retry topic of a group.
@@ -93,7 +98,7 @@ func (g *group) startOver() {
 		g.seek(l, g.storedOffset(l))
 		clear(l.done)
 	}
-	if g.unclean, g.announcedAt = false, -1; g.queue != nil {
+	if g.unclean, g.announcedAt, g.outdated = false, -1, true; g.queue != nil {
 		g.queue.resets.Clear()
 	}
 }

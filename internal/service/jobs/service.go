@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -82,9 +83,11 @@ type Service struct {
 	queues   sync.Map // pops.Key to *Queue
 	opened   atomic.Int32
 	unsaved  bool
-	unmended bool  // the last attempt to mend has failed
-	untraced error // tells each group that is opened of a hole whose jobs are unknown
-	vacated  int64 // physical offset before which retention has last moved the jobs
+	unmended bool     // the last attempt to mend has failed
+	outdated bool     // the book may have closed groups of deleted topics
+	leftover []string // deleted topics that Unlist has yet to take from the table
+	untraced error    // tells each group that is opened of a hole whose jobs are unknown
+	vacated  int64    // physical offset before which retention has last moved the jobs
 }
 
 // book holds all groups. Its map never changes.
@@ -131,7 +134,7 @@ func (s *Service) Lead(ctx context.Context) {
 	for u := (upkeep{Service: s}); ctx.Err() == nil; {
 		var next <-chan time.Time
 		s.turn <- struct{}{}
-		if pause := u.step(ctx); pause > 0 {
+		if pause := cmp.Or(u.step(ctx), u.retryUnlisting(ctx)); pause > 0 {
 			next = time.After(pause)
 		}
 		<-s.turn
@@ -186,6 +189,7 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 		}
 	}
 	s.book.Store(b)
+	s.outdated = false
 	err = s.mend(ctx, b, found)
 	s.unmended = err != nil
 	return found, err
@@ -246,6 +250,7 @@ func (s *Service) Close(ctx context.Context) {
 	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropBook(mappedfile.ErrClosed)
+		s.complain(s.unlistLeftovers(ctx))
 		if pops.Journal(s.source()).To == 0 || s.Hold && s.book.Load() == nil {
 			return nil
 		}

@@ -27,6 +27,7 @@ const (
 type upkeep struct {
 	*Service
 	nextTick, nextSweep time.Time
+	nextUnlisting       time.Time
 	restated            int64 // records that the last compaction wrote
 }
 
@@ -249,7 +250,7 @@ func (u *upkeep) sweep(ctx context.Context) error {
 		return nil
 	}
 	defer func() { u.nextSweep = began.Add(max(sweepEvery, 20*time.Since(began))) }()
-	if !slices.ContainsFunc(pops.Unrevived(u.source()), func(q pops.Range) bool { return q.From < q.To }) {
+	if !u.outdated && !slices.ContainsFunc(pops.Unrevived(u.source()), func(q pops.Range) bool { return q.From < q.To }) {
 		return nil
 	}
 	found, err := u.refresh(ctx)

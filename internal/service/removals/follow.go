@@ -234,16 +234,36 @@ func (k *Service) raiseFloors(entries []catalog.Entry) (err error) {
 				raise(q, &e)
 			}
 		case catalog.DeleteTopic:
+			k.lastDeletion.Store(max(k.lastDeletion.Load(), e.At))
+			if k.store.Encoder().Queues.IsShelved(e.Name) {
+				break // it has no units
+			}
 			for q := range rd.Queues(e.Name) {
 				raise(q, &e)
+				if _, end := q.Bounds(); k.floors[q] >= end {
+					q.Unmap()
+				}
 			}
-			k.lastDeletion.Store(max(k.lastDeletion.Load(), e.At))
 		default:
 			continue
 		}
 		k.lastRemoval.Store(max(k.lastRemoval.Load(), e.At))
 	}
 	return err
+}
+
+// ForgetShelved drops the floors of the queues that their table has put away.
+func (k *Service) ForgetShelved() {
+	k.following.Lock()
+	defer k.following.Unlock()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for q := range k.floors {
+		if q.Removed() {
+			delete(k.floors, q)
+			delete(k.archived, q)
+		}
+	}
 }
 
 // Restart forgets the floor of a queue that starts again at 0.

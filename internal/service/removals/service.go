@@ -7,6 +7,7 @@ package removals
 
 import (
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -120,12 +121,20 @@ func (k *Service) DeletedAt(topic string) int64 {
 // IsDeleted reports whether a queue has had no message since its topic was deleted.
 func (k *Service) IsDeleted(q *consumequeue.Queue) bool {
 	at := k.DeletedAt(q.Topic())
+	if at == 0 {
+		return false
+	}
 	first, end := k.served(q)
-	return at > 0 && first == end && q.MaxPhysical() <= at
+	return first == end && q.MaxPhysical() <= at
 }
 
-// isBack reports whether each queue of a deleted topic has had messages since.
+// isBack reports whether each queue of a deleted topic has had messages since. A retry topic without queues counts too, because it
+// is deleted with its topic even if it was never used.
 func (k *Service) isBack(deletion catalog.Entry) (back bool) {
+	if k.store.Encoder().Queues.IsShelved(deletion.Name) {
+		return false
+	}
+	back = strings.HasPrefix(deletion.Name, names.RetryPrefix)
 	for q := range k.store.Reader().Queues(deletion.Name) {
 		if back = q.MaxPhysical() > deletion.At; !back {
 			break

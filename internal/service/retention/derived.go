@@ -132,7 +132,7 @@ func (r *Retainer) previewQueues(run *expiry, out *Result, add func([]mappedfile
 			return err
 		}
 		out.Messages += r.store.Unarchived(q, before, after)
-		if run.sweep && r.isIdle(q, out.LogStart) {
+		if r.sweeps(run, q, out.LogStart) {
 			out.Queues = append(out.Queues, q.Dir())
 			add(q.Segments())
 			continue

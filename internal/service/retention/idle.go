@@ -2,6 +2,8 @@ package retention
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -42,13 +44,62 @@ func (r *Retainer) EndsIdle(q *consumequeue.Queue, next int64) bool {
 	return first == end && r.Idle[config.IdleKey(q.Topic(), q.ID())] == next
 }
 
-// sweep removes the idle queues, after saving their next offsets.
+// sweeps reports whether a run removes the files of a queue. Those of a deleted topic do not wait for the hourly sweep.
+func (r *Retainer) sweeps(run *expiry, q *consumequeue.Queue, start int64) bool {
+	return (run.sweep || !r.rules.KeepQueues && r.store.IsDeleted(q)) && r.isIdle(q, start)
+}
+
+// tidy frees what is left of deleted topics, apart from a run: after an opening, or if their records went before the deletion.
+func (r *Retainer) tidy(ctx context.Context) error {
+	if !r.store.HasDeletedTopics() {
+		return nil
+	}
+	r.Lock()
+	defer r.Unlock()
+	run := new(expiry)
+	run.LogStart, _ = r.files.Log.Bounds()
+	if !r.Reclaims.Load() {
+		return r.shelve(ctx, run.LogStart)
+	}
+	if _, err := r.files.Log.DeleteBefore(run.LogStart); err != nil { // see expire
+		return err
+	}
+	return r.sweep(ctx, run)
+}
+
+// shelve frees the memory of the deleted topics that have neither files nor records. No cut can bring them back.
+func (r *Retainer) shelve(ctx context.Context, start int64) error {
+	var topics []string
+	for q := range r.files.Queues.All() {
+		if at := r.store.DeletedAt(q.Topic()); at > 0 && at < start && len(q.Segments()) == 0 && !r.store.NeedsFiles(q) {
+			topics = append(topics, q.Topic())
+		}
+	}
+	for part := range slices.Chunk(slices.Compact(topics), queueBatch) {
+		if err := r.store.Shelve(ctx, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sweep removes the files of idle queues, and then the memory of deleted topics.
 func (r *Retainer) sweep(ctx context.Context, run *expiry) error {
+	if !run.sweep && !r.store.HasDeletedTopics() {
+		return nil
+	}
+	return errors.Join(r.removeIdle(ctx, run), r.shelve(ctx, run.LogStart))
+}
+
+// removeIdle removes the idle queues, after saving their next offsets.
+func (r *Retainer) removeIdle(ctx context.Context, run *expiry) error {
 	var found []*consumequeue.Queue
 	for q := range r.files.Queues.All() {
+		if !r.sweeps(run, q, run.LogStart) {
+			continue
+		}
 		key := config.IdleKey(q.Topic(), q.ID())
-		_, end := q.Bounds()
-		if r.isIdle(q, run.LogStart) && r.Idle[key] <= end { // else the queue continues after a hole
+		if _, end := q.Bounds(); r.Idle[key] <= end { // else the queue continues after a hole
 			found = append(found, q)
 			r.Idle[key] = end
 		}

@@ -49,6 +49,15 @@ type Store interface {
 	Unarchived(q *consumequeue.Queue, from, to int64) int64
 	// NeedsFiles reports whether other files refer to the offsets of a queue, so that it must stay even without records.
 	NeedsFiles(q *consumequeue.Queue) bool
+
+	// HasDeletedTopics reports whether the store remembers a deletion.
+	HasDeletedTopics() bool
+	// DeletedAt returns the physical offset of a topic's last deletion, or 0.
+	DeletedAt(topic string) int64
+	// IsDeleted reports whether a queue has had no message since its topic was deleted.
+	IsDeleted(q *consumequeue.Queue) bool
+	// Shelve frees the memory of those of some topics whose queues have no files.
+	Shelve(ctx context.Context, topics []string) error
 }
 
 // Files are the files of a store.
@@ -143,9 +152,9 @@ func (r *Retainer) Run(ctx context.Context) {
 			}
 			continue
 		case <-reclaim:
-			reclaim, err = nil, r.reclaim(ctx)
+			reclaim, err = nil, errors.Join(r.reclaim(ctx), r.tidy(ctx))
 		case <-timer.C:
-			err = errors.Join(r.shrink(ctx), r.round(ctx), r.reclaim(ctx))
+			err = errors.Join(r.shrink(ctx), r.round(ctx), r.reclaim(ctx), r.tidy(ctx))
 			timer.Reset(r.rules.Every)
 		}
 		if retry = nil; r.tooLong() {

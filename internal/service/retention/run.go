@@ -33,7 +33,7 @@ type expiry struct {
 	due    func(f mappedfile.SegmentInfo, total int64) service.Urgency // total is the length of f and all later segments
 	files  int                                                         // limit on log segments, or 0
 	pause  time.Duration                                               // between two segments
-	sweep  bool                                                        // also remove queues without records
+	sweep  bool                                                        // also remove the empty queues of live topics
 	asked  bool                                                        // by Store.Expire: trim and count completely
 	dry    bool                                                        // change nothing
 	agreed bool                                                        // the group has already agreed on the deletion
@@ -59,7 +59,7 @@ func (r *Retainer) expire(ctx context.Context, run *expiry) error {
 		}
 		errs = append(errs, err)
 	}
-	if run.sweep && ctx.Err() == nil {
+	if ctx.Err() == nil {
 		errs = append(errs, r.sweep(ctx, run))
 	}
 	return errors.Join(errs...)

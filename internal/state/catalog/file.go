@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"math"
 	"slices"
 
@@ -122,7 +121,7 @@ func (t *Table) Rewind(logStart int64) {
 	}
 	t.earlier = nil
 	clear(t.trims)
-	maps.DeleteFunc(t.deleted, func(_ string, e Entry) bool { return e.At >= logStart })
+	t.forgetDeletions(func(e Entry) bool { return e.At >= logStart })
 }
 
 // Load returns the best table that the files offer, and whether that is the cache. The caller applies the log's records after

@@ -22,7 +22,8 @@ type Table struct {
 
 	prunedTo   int64 // removals before this physical offset may be missing
 	trims      map[names.Queue]Entry
-	deleted    map[string]Entry
+	deleted    map[string]int64  // physical offsets by topic; they outlive the log, so they take less room than entries
+	described  map[string]string // the values of those deletions that have one
 	values     ordered.Set[Entry]
 	valueBytes int64
 	// earlier holds the values that count instead, while the log starts before the physical offset in their field Before.
@@ -32,7 +33,7 @@ type Table struct {
 // NewTable returns a table that has read nothing.
 func NewTable() *Table {
 	return &Table{
-		Last: Position{At: -1}, trims: map[names.Queue]Entry{}, deleted: map[string]Entry{},
+		Last: Position{At: -1}, trims: map[names.Queue]Entry{}, deleted: map[string]int64{}, described: map[string]string{},
 		values: btree.NewG(16, func(a, b Entry) bool { return a.Name < b.Name }),
 	}
 }
@@ -40,7 +41,7 @@ func NewTable() *Table {
 // Clone returns an independent copy.
 func (t *Table) Clone() *Table {
 	c := *t
-	c.trims, c.deleted, c.values = maps.Clone(t.trims), maps.Clone(t.deleted), ordered.Clone(t.values)
+	c.trims, c.deleted, c.described, c.values = maps.Clone(t.trims), maps.Clone(t.deleted), maps.Clone(t.described), ordered.Clone(t.values)
 	return &c
 }
 
@@ -62,7 +63,10 @@ func (t *Table) add(e Entry) {
 	case Trim:
 		t.trims[names.Queue{Topic: e.Name, ID: e.QueueID}] = e
 	case DeleteTopic:
-		t.deleted[e.Name] = e
+		t.deleted[e.Name] = e.At
+		if delete(t.described, e.Name); e.Value != "" {
+			t.described[e.Name] = e.Value
+		}
 	case SetValue:
 		e.Before = 0 // in a file it marks an earlier value
 		old, had = t.values.ReplaceOrInsert(e)
@@ -77,7 +81,10 @@ func (t *Table) add(e Entry) {
 
 // Removals returns the last trim of each queue and the last deletion of each topic, in the order of the log.
 func (t *Table) Removals() []Entry {
-	all := slices.AppendSeq(slices.Collect(maps.Values(t.trims)), maps.Values(t.deleted))
+	all := slices.Collect(maps.Values(t.trims))
+	for topic := range t.deleted {
+		all = append(all, t.deletionOf(topic))
+	}
 	slices.SortFunc(all, func(a, b Entry) int {
 		return cmp.Or(cmp.Compare(a.At, b.At), strings.Compare(a.Name, b.Name), cmp.Compare(a.QueueID, b.QueueID))
 	})
@@ -89,15 +96,33 @@ func (t *Table) Removals() []Entry {
 func (t *Table) Prune(logStart int64, isBack func(deletion Entry) bool) {
 	t.prunedTo = logStart
 	maps.DeleteFunc(t.trims, func(_ names.Queue, e Entry) bool { return e.At < logStart })
-	maps.DeleteFunc(t.deleted, func(_ string, e Entry) bool { return e.At < logStart && isBack(e) })
+	t.forgetDeletions(func(e Entry) bool { return e.At < logStart && isBack(e) })
+}
+
+func (t *Table) forgetDeletions(match func(Entry) bool) {
+	for topic := range t.deleted {
+		if match(t.deletionOf(topic)) {
+			delete(t.deleted, topic)
+			delete(t.described, topic)
+		}
+	}
+}
+
+// deletionOf returns a topic's last deletion, or the zero Entry.
+func (t *Table) deletionOf(topic string) Entry {
+	at, ok := t.deleted[topic]
+	if !ok {
+		return Entry{}
+	}
+	return Entry{Kind: DeleteTopic, Name: topic, Value: t.described[topic], At: at}
 }
 
 // DeletedAt returns the physical offset of a topic's last deletion, or 0.
-func (t *Table) DeletedAt(topic string) int64 { return t.deleted[topic].At }
+func (t *Table) DeletedAt(topic string) int64 { return t.deleted[topic] }
 
 // RemovalsOf returns the last deletion and the last trim of a queue. A missing one is the zero Entry.
 func (t *Table) RemovalsOf(topic string, id int32) [2]Entry {
-	return [2]Entry{t.deleted[topic], t.trims[names.Queue{Topic: topic, ID: id}]}
+	return [2]Entry{t.deletionOf(topic), t.trims[names.Queue{Topic: topic, ID: id}]}
 }
 
 // RemovalOf returns the entry that has removed a record, if there is one. That includes the delayed and timed messages of a
@@ -113,8 +138,8 @@ func (t *Table) RemovalOf(r *commitlog.Record) (Entry, bool) {
 			origin = timer.Origin
 		}
 	}
-	if e := t.deleted[string(topic)]; origin < e.At {
-		return e, true
+	if origin < t.deleted[string(topic)] {
+		return t.deletionOf(string(topic)), true
 	}
 	// RocketMQ may have started the queue again at 0, so the queue offset alone does not decide.
 	e := t.trims[names.Queue{Topic: string(r.Topic), ID: r.QueueID}]

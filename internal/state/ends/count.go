@@ -1,6 +1,11 @@
 package ends
 
-import "github.com/rocketstore/rocketstore/consumequeue"
+import (
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+)
 
 // Counter adds up how far all queues reach before a place in the log. A checkpoint saves the sum. After a crash, a lower
 // sum shows that a queue has lost durable units, which the end of the log cannot show for an idle queue.
@@ -16,7 +21,14 @@ func (c *Counter) Before(table *consumequeue.Table, physical int64, logEnd func(
 		c.counted = make(map[*consumequeue.Queue]int64, table.Stats().Queues)
 	}
 	c.physical = physical
-	for q := range table.All() {
+	maps.DeleteFunc(c.counted, func(q *consumequeue.Queue, _ int64) bool { return q.Removed() })
+	// In this order, a queue that is shelved or brought back meanwhile never counts twice.
+	queues := slices.Collect(table.All())
+	table.VisitShelved(func(_ string, _ int32, end int64) { sum += end })
+	for _, q := range queues {
+		if q.Removed() {
+			continue
+		}
 		_, at := q.Bounds()
 		if c.counted[q] != at && logEnd() > physical {
 			if at, err = q.MinFor(physical); err != nil {

@@ -1,0 +1,112 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// Unlist takes a topic and its retry topics from RocketMQ's table. The deletion of the topic must be durable, because RocketMQ
+// drops the check points of a topic that its table lacks. If the table cannot be saved, as on a full disk, the service logs that
+// and tries again later. It leaves a table alone that the program keeps.
+func (s *Service) Unlist(ctx context.Context, topic string) error {
+	ctx = context.WithoutCancel(ctx)
+	return s.turn.Do(ctx, func() error {
+		if !slices.Contains(s.leftover, topic) {
+			s.leftover = append(s.leftover, topic)
+		}
+		if err := s.unlistLeftovers(ctx); err != nil {
+			s.logger.Warn("a deleted topic is still listed; will retry", "topic", topic, "file", layout.Topics, "err", err)
+			signal(s.nudged)
+		}
+		return nil
+	})
+}
+
+// retryUnlisting returns the time until the next attempt, or 0 if none is needed. The caller holds the turn.
+func (u *upkeep) retryUnlisting(ctx context.Context) time.Duration {
+	if len(u.leftover) > 0 && !time.Now().Before(u.nextUnlisting) {
+		u.nextUnlisting = time.Now().Add(sweepEvery)
+		_ = u.unlistLeftovers(ctx) // Unlist has logged it
+	}
+	if len(u.leftover) == 0 {
+		return 0
+	}
+	return sweepEvery
+}
+
+// unlistLeftovers stops at the first failure. The caller holds the turn.
+func (s *Service) unlistLeftovers(ctx context.Context) error {
+	for ; len(s.leftover) > 0; s.leftover = s.leftover[1:] {
+		var all map[pops.Key]*group
+		if b := s.book.Load(); b != nil {
+			all = b.groups
+		}
+		groups := groupsOf(s.leftover[0], all)
+		err := whilePaused(ctx, groups, func() error { return s.unlist(s.leftover[0], all) })
+		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+		for _, g := range groups {
+			g.mu.Lock()
+			closed := g.queue == nil
+			if g.mu.Unlock(); closed {
+				s.complain(s.saveOrder(g))
+			}
+		}
+	}
+	return nil
+}
+
+// unlist edits the table, unless the topic has messages again. The groups of the topic stand still.
+func (s *Service) unlist(topic string, all map[pops.Key]*group) error {
+	s.Tables.Lock()
+	defer s.Tables.Unlock()
+	if s.lister.Load() != nil || s.isInUse(topic) {
+		return nil
+	}
+	for _, g := range groupsOf(topic, all) {
+		g.mu.Lock()
+		g.listed.Queues = -1 // the next listing differs
+		g.mu.Unlock()
+	}
+	header := config.Header{Line: s.store.Encoder().Dialect.Name}
+	topics, groups := &config.Topics{Header: header}, &config.SubscriptionGroups{Header: header}
+	if err := errors.Join(s.Files.LoadTable(topics), s.Files.LoadTable(groups)); err != nil {
+		return err
+	}
+	before := topics.Table.Len()
+	topics.Table.Delete(topic)
+	for name := range groups.Table.All() { // the book lacks the groups that were closed without a job
+		k := pops.Key{Topic: topic, Name: name}
+		_, clashes := groups.Table.Get(name + "_" + topic)
+		for _, from := range []pops.From{pops.FromRetry, pops.FromRetryV2} {
+			retries := k.TopicOf(from)
+			if _, listed := topics.Table.Get(retries); !listed || s.isInUse(retries) {
+				continue
+			}
+			if from == pops.FromRetryV2 || !clashes && !s.sharesRetries(k, all) {
+				topics.Table.Delete(retries)
+			}
+		}
+	}
+	if topics.Table.Len() == before {
+		return nil
+	}
+	return s.Files.SaveTable(topics)
+}
+
+// isInUse reports whether a topic has had a message or a policy since it was last deleted.
+func (s *Service) isInUse(topic string) bool {
+	for q := range s.store.Reader().Queues(topic) {
+		if !s.Removals.IsDeleted(q) {
+			return true
+		}
+	}
+	return s.store.Encoder().Compacted.Has(topic)
+}
