@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -58,6 +59,9 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 // OffsetAt returns the queue offset of the first message stored at or after a time (ms), or the end of the queue if
 // all messages are older. It returns [ErrNotFound] for an unknown queue. While a full disk keeps messages out of the
 // queues, it returns [ErrDiskFull] if the answer may be among them.
+//
+// Store times need not be sorted. A message that is dated in the future counts with the time of the next record that is not,
+// unless the time that you ask for is in the future too.
 func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time int64) (int64, error) {
 	stalled := s.waitReadable(ctx)
 	if stalled != nil && !errors.Is(stalled, ErrDiskFull) {
@@ -70,25 +74,30 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	s.cuts.RLock()
 	defer s.cuts.RUnlock()
 	first, end := s.stored(q)
-	at, err := s.offsetAt(q, time)
-	if at = max(at, first); err == nil && at >= end {
+	at, err := s.offsetAt(q, ages.Since(time, s.now()), first, end)
+	if err == nil && at >= end {
 		at, err = s.skipGap(q, end), stalled
 	}
 	return at, err
 }
 
-// offsetAt searches the archive of a queue, and then the queue.
-func (s *Store) offsetAt(q *consumequeue.Queue, time int64) (int64, error) {
-	if a := s.archiveOf(q); a != nil {
-		if at, found, err := a.OffsetAt(time); found || err != nil {
-			return at, err
+// offsetAt searches a queue with its archive, between two queue offsets.
+func (s *Store) offsetAt(q *consumequeue.Queue, search ages.Search, from, to int64) (int64, error) {
+	logged, a := s.reader.Times(q, search.Clock), s.archiveOf(q)
+	if a == nil {
+		return search.First(logged, from, to)
+	}
+	archived := a.End()
+	_, end := s.stored(q)
+	both := func(from, to int64) (int64, int64, error) {
+		if before := min(to, archived); from < before {
+			if at, time, err := a.StoreTime(from, before); at < before || err != nil {
+				return at, time, err
+			}
 		}
+		return logged(max(from, archived), to)
 	}
-	at, err := q.OffsetAt(time, s.reader.StoreTime)
-	if _, end := s.tiered.Bounds(q); s.inTiered(q, at) { // the log has lost the last uploaded messages
-		at = end
-	}
-	return at, err
+	return search.First(search.Believed(both, end), from, to)
 }
 
 // queueInfo returns the bounds of a queue, including every earlier put. A queue that may still be created is empty.

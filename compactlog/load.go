@@ -19,9 +19,9 @@ const blockUnits = 64
 
 // block is what memory holds of some units. So a search needs one read, and later damage cannot mislead it.
 type block struct {
-	first    int64 // queue offset
-	lastTime int64
-	sum      uint32
+	first  int64 // queue offset
+	newest int64 // the highest store time; the last one may be wrong
+	sum    uint32
 }
 
 // pair is a log file with its queue file.
@@ -42,7 +42,11 @@ func (p *pair) add(units []byte) {
 			p.blocks = append(p.blocks, block{first: first.QueueOffset})
 		}
 		b := &p.blocks[len(p.blocks)-1]
-		b.lastTime, b.sum = last.StoreTime, crc32.Update(b.sum, crc32.IEEETable, units[:n])
+		for at := 0; at < n; at += UnitSize {
+			u, _ := DecodeUnit(units[at:])
+			b.newest = max(b.newest, u.StoreTime)
+		}
+		b.sum = crc32.Update(b.sum, crc32.IEEETable, units[:n])
 		p.First, p.End, p.Bytes = p.blocks[0].first, last.QueueOffset+1, last.Position+int64(last.Size)-p.Start
 		p.Records, units = p.Records+n/UnitSize, units[n:]
 	}

@@ -380,3 +380,15 @@ func TestACutInAGapEndsTheLogAfterItsLastRecord(t *testing.T) {
 		require.EqualValues(t, 6, end)
 	}
 }
+
+func TestOffsetAtFindsARecordBeforeOlderOnes(t *testing.T) {
+	l := filled(t, memfs.New(), 3)
+	behind, err := commitlog.Decode(record(3))
+	require.NoError(t, err)
+	behind.StoreTimestamp = 1
+	require.NoError(t, l.Append(behind.AppendTo(nil), 0))
+	at, found, err := l.OffsetAt(20)
+	require.NoError(t, err)
+	require.True(t, found)
+	require.EqualValues(t, 2, at)
+}

@@ -169,13 +169,14 @@ func (l *Log) check(e *Entry, start int64) {
 	e.Err = &mappedfile.CorruptError{File: e.File, Offset: e.Position - start, Err: fmt.Errorf("queue offset %d: %w", e.QueueOffset, e.Err)}
 }
 
-// OffsetAt returns the queue offset of the first record stored at or after a time in ms, if there is one.
+// OffsetAt returns the queue offset of the first record stored at or after a time in ms, if there is one. Store times need
+// not be sorted.
 func (l *Log) OffsetAt(time int64) (at int64, found bool, err error) {
 	l.mu.RLock()
 	end := l.end()
 	from := end
 	for _, p := range l.pairs {
-		if i := sort.Search(len(p.blocks), func(i int) bool { return p.blocks[i].lastTime >= time }); i < len(p.blocks) {
+		if i := slices.IndexFunc(p.blocks, func(b block) bool { return b.newest >= time }); i >= 0 {
 			from = p.blocks[i].first
 			break
 		}

@@ -26,6 +26,8 @@ const (
 	// A chain whose entries are at most shortStep bytes apart is read from the disk chainAhead bytes at a time.
 	shortStep  = 8 << 10
 	chainAhead = 128 << 10
+	// trialSteps limits the entries that a query reads in a file whose header excludes it.
+	trialSteps = 1024
 )
 
 // Hide makes later queries omit the records for which hidden returns true. It changes no file.
@@ -36,9 +38,11 @@ func (x *Index) Hide(hidden func(physicalOffset int64) bool) {
 }
 
 // Query yields the entries of a key, newest first, whose messages may have been stored from begin to end (ms, both
-// included). It never misses one, provided that the times of a file are right to within an hour. But entries hold only
-// seconds and a hash, so the caller must compare each hit with its record. Query skips files outside the range, also newer
-// ones. It finds entries of every line of RocketMQ, because it tries the signed and the absolute hash.
+// included). Entries hold only seconds and a hash, so the caller must compare each hit with its record. Query finds
+// entries of every line of RocketMQ, because it tries the signed and the absolute hash.
+//
+// A header has only the times of the file's first and last message, and a wrong clock may have stamped both. So Query also
+// looks into a file outside the range. It leaves that file after 1024 entries, unless one of them matches or contradicts the header.
 //
 // It yields damage as a [*mappedfile.CorruptError] with a zero Hit: a damaged header once for each file, and a broken
 // chain, which ends the search in that file. It then searches the next file. A chain leads to ever smaller numbers, so a
@@ -65,7 +69,7 @@ func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error]
 			}
 		}
 		for _, f := range slices.Backward(files) {
-			q.f, q.next, q.started = f, 0, false
+			q.f, q.next, q.started, q.trial = f, 0, false, -1
 			for more := true; more; {
 				var err error
 				more, err = q.batch()
@@ -93,6 +97,7 @@ type search struct {
 	header  Header // of f
 	damaged error  // of f
 	started bool
+	trial   int   // steps left in a file whose header excludes the query, or -1
 	next    int32 // number of the next entry, 0: none
 	last    int   // position of the entry before
 	hits    []Hit
@@ -117,6 +122,9 @@ func (q *search) batch() (more bool, err error) {
 		}
 		return q.walk()
 	})
+	if q.trial > 0 && errors.Is(err, mappedfile.ErrCorrupt) { // nothing shows that the file matters
+		err = nil
+	}
 	return q.next > 0, err
 }
 
@@ -143,8 +151,8 @@ func (q *search) start() error {
 	last := min(q.header.IndexCount, q.f.shape.Entries-1)
 	if q.damaged != nil {
 		last = q.f.shape.Entries - 1 // as far as the chain goes
-	} else if !q.header.overlaps(q.begin, q.end) {
-		return nil
+	} else if q.header.excludes(q.begin, q.end) {
+		q.trial = trialSteps
 	}
 	if newest < 0 || newest > last {
 		return cmp.Or(q.damaged, q.f.corrupt(pos, fmt.Errorf("%w: slot %d begins with entry %d of %d", errChain, q.slot, newest, last)))
@@ -170,6 +178,13 @@ func (q *search) walk() error {
 		if e.KeyHash == q.signed || e.KeyHash == q.absolute {
 			if q.damaged != nil || q.header.mayMatch(number, e, q.begin, q.end) {
 				q.hits = append(q.hits, Hit{q.f.path, number, e})
+			}
+		}
+		if q.trial > 0 {
+			if q.trial--; len(q.hits) > 0 || q.header.endsBefore(e) {
+				q.trial = -1
+			} else if q.trial == 0 {
+				return nil
 			}
 		}
 		if q.next = e.Previous; q.next == 0 || len(q.hits) >= batchHits || waited {

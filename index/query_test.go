@@ -312,3 +312,17 @@ func TestNoLockIsHeldWhileTheCallerHasAHit(t *testing.T) {
 	}
 	require.Equal(t, []int64{5, 4, 1, 0}, found)
 }
+
+func TestAWrongTimeInTheHeaderHidesNoKey(t *testing.T) {
+	const year = 365 * 24 * hour
+	for _, skews := range [][2]int64{{0, -year}, {-year, -year}, {year, year}, {-year, 0}, {year, 0}, {5 - start, 9 - start}} {
+		x := open(t, memfs.New(), wide, nil)
+		put(t, x, 0, start+skews[0], "same")
+		for i := range int64(2000) {
+			put(t, x, i+1, start+i, "same")
+		}
+		put(t, x, 2001, start+2000+skews[1], "same")
+		require.Contains(t, offsetsIn(t, x, "T", "same", start, start+1), int64(1), skews)
+		require.Contains(t, offsetsIn(t, x, "T", "same", start+1999, start+1999), int64(2000), skews)
+	}
+}

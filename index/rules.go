@@ -62,10 +62,15 @@ func (r *rules) timeDiff(storeTime, begin int64) int32 {
 // clockSlack is how far a file's times may be wrong, in ms, because the clock was set back while the file was written.
 const clockSlack = 3_600_000
 
-// overlaps reports whether the file may hold a message stored from begin to end.
-func (h Header) overlaps(begin, end int64) bool {
-	lo, hi := min(h.BeginTimestamp, h.EndTimestamp), max(h.BeginTimestamp, h.EndTimestamp)
-	return (lo <= end || lo-end <= clockSlack) && (begin <= hi || begin-hi <= clockSlack)
+// excludes reports whether the times of the file are in order, and far from those between begin and end.
+func (h Header) excludes(begin, end int64) bool {
+	lo, hi := h.BeginTimestamp, h.EndTimestamp
+	return 0 < lo && lo <= hi && (lo > end && lo-end > clockSlack || begin > hi && begin-hi > clockSlack)
+}
+
+// endsBefore reports whether an entry shows that the end time of the file is wrong.
+func (h Header) endsBefore(e Entry) bool {
+	return int64(e.TimeDiff)*1000 > h.EndTimestamp-h.BeginTimestamp+clockSlack
 }
 
 // mayMatch reports whether an entry may belong to a message stored from begin to end, as far as its seconds tell. It never

@@ -54,8 +54,8 @@ func (d *Dir) ByPlace(ctx context.Context, topic string, queueID int32, queueOff
 	return find.ByPlace(ctx, d.configured(), topic, queueID, queueOffset, o, report)
 }
 
-// FromTime yields the records that match f and were stored at or after ms. It starts at the last segment whose first
-// record is older.
+// FromTime yields the records that match f and were stored at or after ms. In a long log it skips the segments before
+// that time, going by their first records. It reads the whole log if those show a wrong clock.
 func (d *Dir) FromTime(ctx context.Context, ms int64, f Filter, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return find.FromTime(ctx, d.configured(), ms, f, report)
 }

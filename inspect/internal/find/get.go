@@ -4,10 +4,12 @@ import (
 	"context"
 	"iter"
 	"math"
+	"time"
 
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/format/dledger"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 )
 
 // ByKey yields the records of a topic that have a key, either in KEYS or as the unique key.
@@ -44,8 +46,10 @@ func ByPlace(ctx context.Context, d *read.Dir, topic string, queueID int32, queu
 	}
 }
 
-// FromTime yields the records that match f and were stored at or after ms. It starts at the last segment whose first
-// record is older.
+// readWhole is the length in bytes up to which FromTime reads a whole log. That finds every record, whatever the clock did.
+const readWhole = 64 << 20
+
+// FromTime yields the records that match f and were stored at or after ms. See inspect.Dir.FromTime for the details.
 func FromTime(ctx context.Context, d *read.Dir, ms int64, f Filter, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
 	return func(yield func(read.LogRecord, error) bool) {
 		segs, _, err := d.Segments(report)
@@ -54,18 +58,19 @@ func FromTime(ctx context.Context, d *read.Dir, ms int64, f Filter, report func(
 			return
 		}
 		r := read.LogRange{}
-		for _, seg := range segs {
-			first, ok, err := d.RecordIn(seg, seg.Start, finding.Ignore)
-			if err == nil && !ok {
-				first, ok, err = d.RecordIn(seg, seg.Start+dledger.HeaderSize, finding.Ignore)
+		if n := len(segs); n > 1 && segs[n-1].Start-segs[0].Start > readWhole {
+			firsts := make([]int64, n)
+			for i, seg := range segs {
+				first, ok, err := d.RecordIn(seg, seg.Start, finding.Ignore)
+				if err == nil && !ok {
+					first, ok, err = d.RecordIn(seg, seg.Start+dledger.HeaderSize, finding.Ignore)
+				}
+				if err == nil && ok && first.Damaged == "" {
+					firsts[i] = first.StoreTimestamp
+				}
 			}
-			if err != nil || !ok || first.Damaged != "" {
-				continue // an earlier segment is a safe start
-			}
-			if first.StoreTimestamp >= ms {
-				break
-			}
-			r.From = seg.Start
+			from, _ := ages.At(time.Now().UnixMilli()).Parts(firsts, ms, 0)
+			r.From = segs[from].Start
 		}
 		f.Since = ms
 		for r, err := range d.Log(ctx, r, report) {

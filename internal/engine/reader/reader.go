@@ -9,10 +9,12 @@ import (
 	"iter"
 	"path"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -48,6 +50,9 @@ type Reader struct {
 	mender     *mender // nil without other copies
 	crowds     crowds
 	aheadEnd   atomic.Int64 // about the last physical offset that was read ahead
+
+	laterMu sync.Mutex
+	later   ages.Later
 }
 
 // New returns a reader for a store's files. All records before the physical offset in dispatched are in their queues.
@@ -137,17 +142,6 @@ func (rd *Reader) Find(offset int64) (r commitlog.Record, v mappedfile.View, err
 		return commitlog.Record{}, mappedfile.View{}, err
 	}
 	return r, v, nil
-}
-
-// StoreTime returns the store time of the record that a unit points to, in ms.
-func (rd *Reader) StoreTime(u consumequeue.Unit) (int64, error) {
-	h, err := rd.log.Peek(u.PhysicalOffset)
-	if rd.mender != nil && isDamage(err) {
-		r, v, err := rd.Read(u.PhysicalOffset)
-		v.Release()
-		return r.StoreTimestamp, err
-	}
-	return h.StoreTimestamp, err
 }
 
 // Unstage makes the record at a physical offset readable if it is still in the buffer of mappedfile.Staged.

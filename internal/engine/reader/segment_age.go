@@ -1,83 +1,96 @@
 package reader
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/binary"
+	"errors"
+	"maps"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// SegmentAges finds out when the last record of a segment was stored. The date of the file does not show that, because
+// SegmentAges finds out how old segments are, by the rule of package ages. The date of the file does not show that, because
 // copies and archives change it.
 type SegmentAges struct {
-	log    *commitlog.Log
-	queues *consumequeue.Table
-	// The last result. Each round of retention asks about the same oldest segment.
-	cachedStart, cachedTime int64
+	log   logTimes
+	later ages.Later
+	start int64                  // of the log, when known was last pruned
+	known map[int64]segmentTimes // by start; each round of retention asks about the same segments
+}
+
+type segmentTimes struct {
+	ages.Summary
+	next commitlog.Header // of the next segment's first record; it changes if the log is cut and written again
 }
 
 // NewSegmentAges returns a finder for one goroutine at a time.
 func NewSegmentAges(log *commitlog.Log, queues *consumequeue.Table) *SegmentAges {
-	return &SegmentAges{log: log, queues: queues, cachedStart: -1}
+	return &SegmentAges{log: logTimes{log, queues}, known: map[int64]segmentTimes{}}
 }
 
-// StoreTime returns the store time of a full segment's last record in ms.
-//
-// A time that is unreadable or in the future must not block retention for ever. The first record of the next segment
-// was written later, so its time is used instead. Without any record, only the date of the file is left.
+// StoreTime returns the store time that counts for a full segment, in ms. Damage does not block retention for ever: an
+// unreadable record counts like one with a wrong time.
 func (a *SegmentAges) StoreTime(f mappedfile.SegmentInfo, now int64) int64 {
-	if a.cachedStart != f.Start {
-		a.cachedStart, a.cachedTime = f.Start, a.readStoreTime(f.Start)
+	if start, _ := a.log.Bounds(); start != a.start {
+		a.start = start
+		maps.DeleteFunc(a.known, func(at int64, _ segmentTimes) bool { return at < start })
 	}
-	if a.cachedTime > 0 && a.cachedTime <= now {
-		return a.cachedTime
+	clock, end := ages.At(now), f.Start+a.log.SegmentSize()
+	next, err := a.log.Peek(end)
+	s, ok := a.known[f.Start]
+	if ok && err == nil && s.next != next {
+		ok, a.later = false, ages.Later{}
 	}
-	if h, err := a.log.Peek(f.Start + a.log.SegmentSize()); err == nil && h.StoreTimestamp > 0 {
-		return h.StoreTimestamp
+	if !ok || !s.HoldsAt(clock) {
+		s = segmentTimes{clock.NewSummary(), next}
+		if a.summarize(f.Start, &s.Summary) != nil { // the next round tries again
+			return now
+		}
+		a.known[f.Start] = s
 	}
-	return cmp.Or(a.cachedTime, f.ModTime.UnixMilli())
+	return s.Time(func() int64 { return a.later.StoredBy(clock, a.log, end-1) })
 }
 
-// readStoreTime returns the store time at the end of a segment, or 0 if the end is unreadable.
-func (a *SegmentAges) readStoreTime(start int64) int64 {
+// readWhole is the size in bytes up to which samples of a segment save too little.
+const readWhole = 1 << 20
+
+// summarize adds the records of a segment to s. It returns only errors that are not damage.
+func (a *SegmentAges) summarize(start int64, s *ages.Summary) error {
 	v, err := a.log.Queue().ViewFrom(start)
-	if err != nil {
-		return 0
+	if err == nil {
+		defer v.Release()
+		err = mappedfile.Guard(v.File(), func() error {
+			scan := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
+			scan.CheckCRC = false // the CRC does not cover the time
+			if len(v.Bytes()) > readWhole {
+				last := a.log.last(start, v.Bytes())
+				if enough, err := s.Sample(a.log.first, start, last+1); enough && err == nil {
+					scan.SeekTo(last)
+				}
+			}
+			addRecords(scan, s)
+			return nil
+		})
 	}
-	defer v.Release()
-	newest := int64(0)
-	err = mappedfile.Guard(v.File(), func() error {
-		scan := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
-		scan.SeekTo(a.lastQueued(start, v.Bytes()))
-		for scan.Next() {
-			newest = max(newest, scan.Record().StoreTimestamp)
-		}
-		return scan.Err()
-	})
-	if err != nil {
-		return 0
+	if errors.Is(err, mappedfile.ErrFault) || errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, mappedfile.ErrOutOfRange) {
+		s.AddUnreadable()
+		return nil
 	}
-	return newest
+	return err
 }
 
-// lastQueued returns the physical offset of the segment's last record that is in a queue, or start if there is none.
-// It searches backwards to avoid reading the whole segment. A body may look like a record, but no unit points to it.
-func (a *SegmentAges) lastQueued(start int64, segment []byte) int64 {
-	const magicAt = 4                                                  // after the record's size
-	magic := binary.BigEndian.AppendUint32(nil, commitlog.MagicV1)[:3] // shared with MagicV2
-	for i := bytes.LastIndex(segment, magic); i > magicAt; i = bytes.LastIndex(segment[:i], magic) {
-		r, err := commitlog.Decode(segment[i-magicAt:])
-		if err != nil {
-			continue
+// addRecords adds the rest of a segment to s.
+func addRecords(scan *commitlog.Scanner, s *ages.Summary) {
+	for {
+		for scan.Next() {
+			s.Add(scan.Record().StoreTimestamp)
 		}
-		if q := a.queues.LookupBytes(r.Topic, r.QueueID); q != nil {
-			if u, err := q.Get(r.QueueOffset); err == nil && u.PhysicalOffset == start+int64(i-magicAt) {
-				return u.PhysicalOffset
-			}
+		if scan.Err() == nil {
+			return
+		}
+		if s.AddUnreadable(); !scan.Resume() {
+			return
 		}
 	}
-	return start
 }

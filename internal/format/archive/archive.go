@@ -15,8 +15,10 @@ type Queue interface {
 	// Read adds the checked records between two queue offsets to b, until b is full. It may stop earlier, and returns the
 	// offset at which to go on. With an error, that is the offset of the message which it could not read.
 	Read(from, to int64, b *Batch) (next int64, err error)
-	// OffsetAt returns the queue offset of the first message stored at or after a time in ms, if the archive has one.
-	OffsetAt(time int64) (at int64, found bool, err error)
+	// End returns the queue offset after the last message for which StoreTime answers.
+	End() int64
+	// StoreTime returns the queue offset and store time of the first message between two queue offsets, or the offset to.
+	StoreTime(from, to int64) (at, time int64, err error)
 }
 
 // Batch collects copies of records.

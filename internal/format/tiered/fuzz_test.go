@@ -28,7 +28,7 @@ func scanAll(t *testing.T, f files) {
 			}
 			return true
 		}))
-		_, _, err = q.OffsetAt(1)
+		_, _, err = q.StoreTime(q.Bounds())
 		require.NoError(t, err)
 	}
 }

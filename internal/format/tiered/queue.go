@@ -147,20 +147,14 @@ func (q *Queue) report(f File, format string, args ...any) {
 	q.notices = append(q.notices, Notice{File: q.dir.Show(f.Path), Text: fmt.Sprintf(format, args...)})
 }
 
-// OffsetAt returns the queue offset of the first message within [Queue.Bounds] that was stored at or after a time in ms.
-func (q *Queue) OffsetAt(time int64) (at int64, found bool, err error) {
-	first, end := q.Bounds()
-	return q.offsetIn(first, end, time)
-}
-
-func (q *Queue) offsetIn(first, end, time int64) (at int64, found bool, err error) {
+// StoreTime returns the queue offset and store time of the first undamaged message between two queue offsets, or the offset to.
+func (q *Queue) StoreTime(from, to int64) (at, time int64, err error) {
 	c := q.cursor()
 	defer c.release()
-	at = search(first, end, func(at int64) bool {
-		e := c.firstValid(at, end)
-		return e == nil || e.Record.StoreTimestamp >= time
-	})
-	return at, at < end, c.err
+	if e := c.firstValid(from, min(to, q.end)); e != nil {
+		return max(from, e.QueueOffset), e.Record.StoreTimestamp, nil // a batch may begin earlier
+	}
+	return to, 0, c.err
 }
 
 // search is [sort.Search] for a range of offsets.

@@ -117,9 +117,16 @@ func (q *served) Read(from, to int64, b *archive.Batch) (next int64, err error) 
 	return next, err
 }
 
-func (q *served) OffsetAt(time int64) (at int64, found bool, err error) {
-	first, end := q.span()
-	return q.uploads.offsetIn(first, end, time)
+func (q *served) End() int64 {
+	if first, end := q.span(); first < end {
+		return end
+	}
+	return 0
+}
+
+func (q *served) StoreTime(from, to int64) (at, time int64, err error) {
+	first, _ := q.span()
+	return q.uploads.StoreTime(max(from, first), to)
 }
 
 // idleCursors keeps the open files and buffers of recent reads, oldest first.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 )
 
 // ErrDuplicate reports an id that was committed within the window.
@@ -28,11 +29,10 @@ func (l *Service) claim(ctx context.Context, d *Draft) error {
 			return err
 		}
 	}
-	now := l.store.Now()
+	now := l.pruneIDs()
 	if err := l.readIDs(ctx, now); err != nil {
 		return fmt.Errorf("read the ids of earlier batches: %w", err)
 	}
-	l.ids.prune(now)
 	for i, k := range d.keys {
 		if l.ids.has(k, now) {
 			return fmt.Errorf("%w: %.100q; nothing was stored", ErrDuplicate, d.IDs[i])
@@ -54,7 +54,7 @@ func (l *Service) settle(d *Draft) {
 	_, stored := d.Stored()
 	for _, k := range d.keys {
 		if delete(l.claimed, k); stored {
-			l.ids.add(k, d.last().StoreTimestamp)
+			l.ids.add(k, d.last().PhysicalOffset, d.last().StoreTimestamp)
 		}
 	}
 	if stored && l.read == d.last().QueueOffset {
@@ -63,33 +63,46 @@ func (l *Service) settle(d *Draft) {
 	l.released.Broadcast()
 }
 
-// alwaysRead is how many of the last trailers are read whatever their age. A search by time misses those before a step back of the clock.
-const alwaysRead = 1024
+// The clock may step that far back and ahead, in ms, without another reading of the ids.
+const smallStepBack, smallStepAhead = 100, 60_000
+
+// pruneIDs frees the ids that have left the window, and returns the clock. A wrong clock may have freed young ids, so
+// its correction makes readIDs start again. The caller holds mu.
+func (l *Service) pruneIDs() ages.Clock {
+	now := l.store.Now()
+	if now < l.latest-smallStepBack || now > l.latest+max(smallStepAhead, l.ids.window) {
+		l.read, l.latest = -1, now
+	}
+	l.latest = max(l.latest, now)
+	clock := ages.At(now)
+	l.ids.prune(clock)
+	return clock
+}
 
 // readIDs adds the ids of the dispatched trailers that the set may lack. The caller holds mu.
-func (l *Service) readIDs(ctx context.Context, now int64) error {
+func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 	q, rd := l.trailers(), l.store.Reader()
 	if q == nil {
 		return nil
 	}
 	first, end := q.Bounds()
 	if l.read < 0 {
-		at, err := q.OffsetAt(now-l.ids.window, rd.StoreTime)
+		at, err := ages.Younger(l.ids.window, now.Now()).First(rd.Times(q, now), first, end)
 		if err != nil {
 			return err
 		}
-		l.read = max(0, min(at, end-alwaysRead))
+		l.read = at
 	}
 	for l.read = max(l.read, first); l.read < end && ctx.Err() == nil; l.read++ {
 		trailer, err := l.trailerAt(q, l.read, rd.RecordOf)
 		if err != nil {
 			return err
 		}
-		if now-trailer.storeTime >= l.ids.window {
+		if len(trailer.IDs) == 0 || now.Now()-rd.TimeOf(now, trailer.physical, trailer.storeTime) >= l.ids.window {
 			continue
 		}
 		for _, id := range trailer.IDs {
-			l.ids.add(l.ids.key(id), trailer.storeTime)
+			l.ids.add(l.ids.key(id), trailer.physical, trailer.storeTime)
 		}
 	}
 	return ctx.Err()

@@ -5,6 +5,8 @@ import (
 	"hash/maphash"
 	"math"
 	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 )
 
 // idKey is a hash of an id. Among a billion ids, two share one with a probability below one in 10^11.
@@ -18,16 +20,18 @@ type idSet struct {
 	window int64 // ms
 	seeds  [2]maphash.Seed
 	parts  []generation
+	timeOf func(c ages.Clock, offset, storeTime int64) int64 // reader.Reader.TimeOf
 }
 
 // generation holds the ids of one period.
 type generation struct {
 	first, last int64            // store times, ms
+	offset      int64            // physical offset of the last trailer
 	times       map[idKey]uint32 // ms after first
 }
 
-func newIDSet(window int64) idSet {
-	return idSet{window: window, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
+func newIDSet(window int64, timeOf func(ages.Clock, int64, int64) int64) idSet {
+	return idSet{window: window, timeOf: timeOf, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 }
 
 func (s *idSet) key(id string) (k idKey) {
@@ -36,26 +40,32 @@ func (s *idSet) key(id string) (k idKey) {
 	return k
 }
 
-func (s *idSet) add(k idKey, storeTime int64) {
+func (s *idSet) add(k idKey, offset, storeTime int64) {
 	period := min(s.window/generations, math.MaxUint32)
 	i := slices.IndexFunc(s.parts, func(g generation) bool { return g.first <= storeTime && storeTime-g.first <= period })
 	if i < 0 {
-		i, s.parts = len(s.parts), append(s.parts, generation{storeTime, storeTime, map[idKey]uint32{}})
+		i, s.parts = len(s.parts), append(s.parts, generation{storeTime, storeTime, offset, map[idKey]uint32{}})
 	}
 	g := &s.parts[i]
-	g.last, g.times[k] = max(g.last, storeTime), uint32(storeTime-g.first)
+	g.last, g.offset, g.times[k] = max(g.last, storeTime), max(g.offset, offset), uint32(storeTime-g.first)
 }
 
-func (s *idSet) has(k idKey, now int64) bool {
+func (s *idSet) has(k idKey, now ages.Clock) bool {
 	for _, g := range s.parts {
-		if after, ok := g.times[k]; ok && now-(g.first+int64(after)) < s.window {
+		if after, ok := g.times[k]; ok && s.within(now, g.offset, g.first+int64(after)) {
 			return true
 		}
 	}
 	return false
 }
 
+func (s *idSet) within(now ages.Clock, offset, storeTime int64) bool {
+	return now.Now()-s.timeOf(now, offset, storeTime) < s.window
+}
+
 // prune frees the generations that have left the window.
-func (s *idSet) prune(now int64) {
-	s.parts = slices.DeleteFunc(s.parts, func(g generation) bool { return now-g.last >= s.window })
+func (s *idSet) prune(now ages.Clock) {
+	s.parts = slices.DeleteFunc(s.parts, func(g generation) bool {
+		return !s.within(now, g.offset, g.last) && !s.within(now, g.offset, g.first)
+	})
 }

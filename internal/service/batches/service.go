@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -35,6 +36,7 @@ type Service struct {
 	mu       sync.Mutex
 	ids      idSet
 	read     int64          // queue offset of the first trailer that ids may lack, or -1 until the first id is asked for
+	latest   int64          // the highest time at which ids were freed, ms
 	claimed  map[idKey]bool // ids of the commits in progress
 	released sync.Cond      // on mu: claims have ended
 }
@@ -45,14 +47,15 @@ func New(store service.Store, window time.Duration, logger *slog.Logger) *Servic
 	if window > 0 {
 		l.asked = max(1, window.Milliseconds())
 	}
-	l.ids, l.released.L = newIDSet(cmp.Or(l.asked, defaultWindow.Milliseconds())), &l.mu
+	timeOf := func(c ages.Clock, offset, storeTime int64) int64 { return store.Reader().TimeOf(c, offset, storeTime) }
+	l.ids, l.released.L = newIDSet(cmp.Or(l.asked, defaultWindow.Milliseconds()), timeOf), &l.mu
 	return l
 }
 
 // Save frees the ids that have left the window, and applies trailers again after a copy has taken over older offsets.
 func (l *Service) Save() error {
 	l.mu.Lock()
-	l.ids.prune(l.store.Now())
+	l.pruneIDs()
 	l.mu.Unlock()
 	return l.CatchUp()
 }
@@ -63,6 +66,7 @@ func (l *Service) Restore() error {
 	defer l.committing.Unlock()
 	l.mu.Lock()
 	l.ids.parts, l.read = nil, -1
+	l.store.Reader().ForgetTimes()
 	l.mu.Unlock()
 	return l.CatchUp()
 }
@@ -80,15 +84,36 @@ func (l *Service) Debt(service.Deletion) (service.Debt, error) {
 		if err := errors.Join(err1, err2); err != nil {
 			return err
 		}
-		for at := end - 1; at >= first; at-- {
-			trailer, err := l.trailerAt(q, at, l.store.Reader().RecordOf)
-			if err != nil || trailer.Window > 0 && now-trailer.storeTime >= cmp.Or(l.asked, trailer.Window) {
-				return err
-			}
-			n.IDs += int64(len(trailer.IDs))
-		}
-		return nil
+		ids, err := l.countIDs(q, first, end, now)
+		n.IDs += ids
+		return err
 	}, nil
+}
+
+// countIDs counts the ids within the window, in the trailers between two queue offsets.
+func (l *Service) countIDs(q *consumequeue.Queue, first, end, now int64) (ids int64, err error) {
+	rd, window := l.store.Reader(), l.asked
+	for at := end - 1; at >= first && window == 0; at-- {
+		trailer, err := l.trailerAt(q, at, rd.RecordOf)
+		if err != nil {
+			return 0, err
+		}
+		window = trailer.Window
+	}
+	young := ages.Younger(window, now)
+	if first, err = young.First(rd.Times(q, young.Clock), first, end); err != nil {
+		return 0, err
+	}
+	for at := first; at < end; at++ {
+		trailer, err := l.trailerAt(q, at, rd.RecordOf)
+		if err != nil {
+			return 0, err
+		}
+		if len(trailer.IDs) > 0 && now-rd.TimeOf(young.Clock, trailer.physical, trailer.storeTime) < cmp.Or(l.asked, trailer.Window) {
+			ids += int64(len(trailer.IDs))
+		}
+	}
+	return ids, nil
 }
 
 // Secure saves the consumer offsets of batches, which only the log may hold so far.
@@ -115,11 +140,11 @@ func (l *Service) trailers() *consumequeue.Queue {
 // storedTrailer is a trailer from the log.
 type storedTrailer struct {
 	batchlog.Trailer
-	number, storeTime int64 // queue offset; ms
+	number, physical, storeTime int64 // queue offset; physical offset; ms
 }
 
 func decode(r *commitlog.Record) (n storedTrailer, err error) {
-	n.number, n.storeTime = r.QueueOffset, r.StoreTimestamp
+	n.number, n.physical, n.storeTime = r.QueueOffset, r.PhysicalOffset, r.StoreTimestamp
 	n.Trailer, err = batchlog.DecodeTrailer(r.Body)
 	return n, err
 }

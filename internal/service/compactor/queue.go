@@ -94,7 +94,16 @@ func (q *queue) Widen(_, end int64) (int64, int64) {
 // Serves also accepts an offset before the first message, because a reader misses nothing there.
 func (q *queue) Serves(at int64) bool { return at >= q.floor() }
 
-func (q *queue) OffsetAt(time int64) (int64, bool, error) { return q.log.OffsetAt(time) }
+func (q *queue) End() int64 { return q.copied() }
+
+func (q *queue) StoreTime(from, to int64) (at, time int64, err error) {
+	at = to
+	err = q.log.Scan(from, to, 1, func(e *compactlog.Entry) bool {
+		at, time = e.QueueOffset, e.StoreTime
+		return false
+	})
+	return at, time, err
+}
 
 func (q *queue) Read(from, to int64, b *archive.Batch) (next int64, err error) {
 	next = from

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -111,13 +112,14 @@ func (k *Service) TrimAged(ctx context.Context, ageOf func(topic string) time.Du
 		if age <= 0 {
 			continue
 		}
+		young := ages.Younger(age.Milliseconds(), now)
 		for q := range rd.Queues(topic) {
-			before, failure := k.opts.OffsetAt(q, now-age.Milliseconds()+1)
-			first, _ := k.served(q)
-			if err = cmp.Or(err, failure); before > first {
-				before = min(before, limit(q))
+			first, end := k.served(q)
+			before, failure := k.opts.OffsetAt(q, young, first, min(first+1, end)) // mostly the first message is young
+			if failure == nil && before > first {
+				before, failure = k.opts.OffsetAt(q, young, first, min(end, limit(q)))
 			}
-			if before > first {
+			if err = cmp.Or(err, failure); failure == nil && before > first {
 				trims = append(trims, catalog.Entry{Kind: catalog.Trim, Name: topic, QueueID: q.ID(), Before: before})
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -27,8 +28,8 @@ type Options struct {
 	ReadOnly bool
 	// Widen adds the archive of a queue to its bounds. It may be nil.
 	Widen func(q *consumequeue.Queue, first, end int64) (int64, int64)
-	// OffsetAt finds a store time in a queue with its archive.
-	OffsetAt func(q *consumequeue.Queue, time int64) (int64, error)
+	// OffsetAt searches a queue with its archive, between two queue offsets.
+	OffsetAt func(q *consumequeue.Queue, search ages.Search, from, to int64) (int64, error)
 	// Hold reports whether the store must not append by itself. Its values then rely on catalog.BaseFile.
 	Hold func() bool
 	// Refusal returns why the store cannot append at present, or nil.

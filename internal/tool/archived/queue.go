@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -142,7 +143,9 @@ func (q *Queue) offsetAt(time int64) int64 {
 		lower(q.log.OffsetAt(time))
 	}
 	if q.uploaded != nil {
-		lower(q.uploaded.OffsetAt(time))
+		first, end := q.uploaded.Bounds()
+		at, err := ages.Stamped(time).First(q.uploaded.StoreTime, first, end)
+		lower(at, at < end, err)
 	}
 	return lowest
 }

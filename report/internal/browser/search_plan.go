@@ -4,12 +4,11 @@ import (
 	"context"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 )
-
-// clockSlack is how far, in ms, a clock may have gone back without hiding messages from a time range.
-const clockSlack = 5 * 60_000
 
 // piecesPerBudget gives pieces of 16 MiB by default.
 const piecesPerBudget = 32
@@ -79,23 +78,13 @@ func totalBytes(spans []span) (n int64) {
 	return n
 }
 
-// withinTimes leaves out the spans outside the time range, going by their first records. It keeps all if those are out of order.
+// withinTimes leaves out the spans outside the time range, going by their first records.
 func (s *run[T]) withinTimes(ctx context.Context, spans []span) []span {
-	from, to, latest := 0, len(spans), int64(0)
+	firsts := make([]int64, len(spans))
 	for i, p := range spans {
-		first := s.firstTime(ctx, p.LogRange)
-		switch {
-		case first == 0:
-			continue
-		case first < latest:
-			return spans
-		case first+clockSlack < s.Filter.Since:
-			from = i
-		case s.Filter.Until > 0 && first-clockSlack > s.Filter.Until:
-			to = min(to, i)
-		}
-		latest = first
+		firsts[i] = s.firstTime(ctx, p.LogRange)
 	}
+	from, to := ages.At(time.Now().UnixMilli()).Parts(firsts, s.Filter.Since, s.Filter.Until)
 	return spans[from:to]
 }
 
