@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
@@ -176,7 +178,7 @@ func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	if err := d.CheckAgain(b.rules); err != nil {
 		return nil, fmt.Errorf("a message of the batch: %w", err)
 	}
-	if err := s.admitBatch(ctx, d); err != nil {
+	if err := b.admit(ctx, d); err != nil {
 		return nil, err
 	}
 	err := s.removals.WithValues(ctx, d, b.values, func() error { return s.jobs.Commit(ctx, d, b.jobAcks) })
@@ -194,8 +196,14 @@ func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
 	return results, err
 }
 
-func (s *Store) admitBatch(ctx context.Context, d *batches.Draft) error {
-	if err := s.checkAcceptsPuts(); err != nil {
+// admit lets a batch that only acknowledges or deletes pass where a put is refused for lack of room.
+func (b *Batch) admit(ctx context.Context, d *batches.Draft) error {
+	s, check := b.store, (*Store).checkAcceptsPuts
+	if b.puts+len(d.IDs) == 0 && !slices.ContainsFunc(b.values, func(e catalog.Entry) bool { return e.Kind == catalog.SetValue }) {
+		check = (*Store).checkWritable
+		d.MayUse(reserve.Owed)
+	}
+	if err := check(s); err != nil {
 		return err
 	}
 	if ctx.Err() == nil && len(d.IDs) > 0 && s.writer.Uncounted() {

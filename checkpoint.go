@@ -73,7 +73,7 @@ func (c *checkpointer) writeFile(next recovery.Checkpoint, resumed int64, staleN
 	if next == c.last && !c.blank && !staleNote || c.suspended > 0 || c.resumed.Load() != resumed {
 		return false, nil
 	}
-	if err := recovery.WriteCheckpoint(c.store.fsys, next, filePerm); err != nil {
+	if err := c.store.saveState(func() error { return recovery.WriteCheckpoint(c.store.fsys, next, filePerm) }); err != nil {
 		return false, err
 	}
 	c.last, c.blank = next, false
@@ -115,7 +115,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 		return err
 	}
 	s.removals.Checkpoint(s.syncLog)
-	if err := s.compactor.Checkpoint(ctx); err != nil {
+	if err := s.saveState(func() error { return s.compactor.Checkpoint(ctx) }); err != nil {
 		return err
 	}
 	next := c.last
@@ -158,7 +158,7 @@ func (s *Store) settledUpTo(offset int64, lags bool) int64 {
 
 // recordCleanStop makes everything durable and records that in the store's note.
 func (s *Store) recordCleanStop(ctx context.Context) error {
-	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress(), s.retention.ForgetIdle()); err != nil {
+	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress(), s.saveState(s.retention.ForgetIdle)); err != nil {
 		return err
 	}
 	mark, err := s.indexMark() // the checkpoint has synced it
@@ -238,7 +238,7 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 // other files do not always show the dialect. If the old note claims too much of the log, m is owed: no record is appended until
 // it is saved. The caller holds checkpointer.note.
 func (s *Store) writeNote(m *config.Marker) error {
-	err := config.SaveMarker[mappedfile.File](s.fsys, m)
+	err := s.saveState(func() error { return config.SaveMarker[mappedfile.File](s.fsys, m) })
 	if errors.Is(err, ErrDiskFull) {
 		if second := config.OverwriteMarker[mappedfile.File](s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no note
 			err = second

@@ -96,7 +96,8 @@ func (c *Compaction) sizes() (compactlog.Sizes, error) {
 
 func (s *Store) createCompactor() {
 	s.compactor = compactor.New(serviceStore{s.writer, s}, compactor.Options{
-		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, ReadOnly: s.opts.ReadOnly, Removals: s.removals,
+		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, Garbage: s.opts.Retention.MaxDisk / 16,
+		ReadOnly: s.opts.ReadOnly, Removals: s.removals,
 		Bounds: s.dispatch.Gate.Bounds, Sync: s.syncLog, RunJob: s.dispatch.RunJob, EditTopics: s.editTopics, SharedTables: s.role.sharesTables(),
 		Member: s.role.membership(), Logger: s.opts.Logger,
 		Others: compactor.Others{CheckNoJobs: s.jobs.CheckUnused, Transactions: s.openTransactions, WithTimers: s.timers.WithIndex, WaitWritten: s.waitWritten},

@@ -3,6 +3,7 @@ package rocketstore
 import (
 	"fmt"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -28,3 +29,6 @@ func (s *Store) DiskUse() (float64, error) {
 
 // DiskSpace returns the used and total bytes of the file system that [Store.DiskUse] describes.
 func (s *Store) DiskSpace() (mappedfile.Usage, error) { return s.retention.Usage() }
+
+// saveState runs a save that can be repeated. On a full disk it may use the reserve.
+func (s *Store) saveState(save func() error) error { return s.reserve.Do(reserve.State, save) }

@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -8,11 +9,12 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Err returns the reason why the store refuses all puts, or nil. A put may fail although Err is nil, for example when
-// the log finds no room for its next file.
+// Err returns the reason why the store refuses all puts, or nil. A put may fail although Err is nil, for example the
+// first one that finds the disk full.
 //
-// An error that matches [ErrDiskFull] usually ends when there is room again. A failed sync lasts until the store is
-// opened again. So does the removal of the log file in use, which the store notices within two seconds.
+// An error that matches [ErrDiskFull] ends when there is room again. If retention cannot make room, it says why, and what to do.
+// A failed sync lasts until the store is opened again.
+// So does the removal of the log file in use, which the store notices within two seconds.
 // A closed store returns [ErrClosed], and a read-only one mappedfile.ErrReadOnly.
 //
 // Err never waits for the disk. A disk that hangs has not failed: it shows in [Stats].Unsynced. In a group, Err describes
@@ -21,13 +23,15 @@ func (s *Store) Err() error {
 	if err := s.log.Queue().Err(); err != nil {
 		return err
 	}
-	return s.checkAcceptsPuts()
+	err := cmp.Or(s.checkRefuseRatio(), s.reserve.Err(), s.retention.Size.Err(s.log.Queue().Written()))
+	return s.retention.Explain(err)
 }
 
 // watchEvery is the interval at which the store looks for its newest log files.
 const watchEvery = 2 * time.Second
 
-// watchLog makes the log refuse puts once another program has removed a file that they go to.
+// watchLog makes the log refuse puts once another program has removed a file that they go to. It also notices when a full
+// disk has room again.
 func (s *Store) watchLog(ctx context.Context) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
@@ -37,6 +41,7 @@ func (s *Store) watchLog(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
+		s.reserve.Check()
 		_, end := s.log.Bounds()
 		if s.log.Queue().VerifyFiles(from) != nil {
 			return // the log has reported it
@@ -45,8 +50,19 @@ func (s *Store) watchLog(ctx context.Context) {
 	}
 }
 
-// checkAcceptsPuts is checkWritable plus the limit of [Retention].RefuseRatio.
+// checkAcceptsPuts returns an error if an ordinary put must be refused. What makes room, or is owed, asks only checkWritable.
 func (s *Store) checkAcceptsPuts() error {
+	if err := s.checkRefuseRatio(); err != nil {
+		return err
+	}
+	if err := s.reserve.Admit(); err != nil && s.writer.Propose == nil { // a group decides by its majority
+		return s.retention.Explain(err)
+	}
+	return nil
+}
+
+// checkRefuseRatio is checkWritable plus the limit of [Retention].RefuseRatio.
+func (s *Store) checkRefuseRatio() error {
 	if err := s.checkWritable(); err != nil {
 		return err
 	}

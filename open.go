@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -44,6 +45,10 @@ func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store
 	if errors.Is(err, ErrDiskFull) && errors.Is(err, mappedfile.ErrFault) {
 		// A full copy-on-write disk cannot repair the last index file in place. Rebuilding it frees its space first.
 		try.ignoreIndexMark = true
+		s, err = openStore(ctx, dir, opts, newRole, &try)
+	}
+	if errors.Is(err, ErrDiskFull) && !opts.ReadOnly {
+		try.useReserve = true
 		return openStore(ctx, dir, opts, newRole, &try)
 	}
 	return s, err
@@ -52,6 +57,7 @@ func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store
 // attempt is what one try to open a store leaves for the next.
 type attempt struct {
 	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
+	useReserve      bool // give up the reserve before recovery
 	collected       bool // see collectOldFailures
 }
 
@@ -139,9 +145,15 @@ func (s *opener) open(ctx context.Context) error {
 	if s.opts.ReadOnly {
 		return s.adopt(ctx, parts)
 	}
+	if s.reserve = reserve.Open(s.fsys, s.log.Queue(), reserve.SizeFor(s.shape.segment, s.opts.Sparse), s.opts.Logger); s.useReserve {
+		s.reserve.GiveUp()
+	}
 	if err := s.runRecovery(ctx, parts); err != nil {
 		s.collected = s.collected || parts.Unclean && s.collectOldFailures(ctx, err)
 		return err
+	}
+	if s.reserve.Check(); s.report.LogEnd > 0 && !s.opts.HoldDelayed { // an empty store and a tool wait for the first put
+		_ = s.reserve.Admit() // a full disk must still open
 	}
 	s.startBackground()
 	return nil
@@ -191,6 +203,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	}
 	s.report.Warnings = append(s.report.Warnings, s.warnings...)
 	s.dispatch = dispatch.New(parts, live, live.Offset(), s.opts.Logger)
+	s.dispatch.Reserve = s.reserve
 	s.reader = reader.New(parts, &s.dispatch.Offset)
 	s.checkpoints = &checkpointer{store: s.Store, last: parts.Checkpoint}
 	if known := s.lastStop != nil && s.lastStop.Settled != nil; known || !report.Unclean { // see progress.Tables.Replay
@@ -251,8 +264,8 @@ func (s *opener) warned(kind string) bool {
 // createWriter builds the way into the log, after recovery.
 func (s *opener) createWriter() {
 	s.chooseEncoding()
-	s.writer = &write.Writer{FS: s.fsys, Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress}
-	if s.opts.Retention.MaxBytes > 0 {
+	s.writer = &write.Writer{FS: s.fsys, Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress, Reserve: s.reserve}
+	if s.opts.Retention.MaxBytes > 0 || s.opts.Retention.MaxDisk > 0 {
 		s.writer.Size = &s.retention.Size
 	}
 	s.role.configure(s.writer)
@@ -270,7 +283,7 @@ func (s *opener) saveLoweredProgress() error {
 	if !s.progress.Unsaved() {
 		return nil
 	}
-	return s.progress.SaveOrOwe(s.fsys, s.log)
+	return s.saveOrOweProgress()
 }
 
 // resumedMark returns the mark of the last index file for the store's note. After a trusted clean stop it reuses the

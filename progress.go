@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -97,5 +98,18 @@ func (s *Store) saveProgress() error {
 			return err
 		}
 	}
-	return s.progress.Save(s.fsys, s.log)
+	return s.saveOffsets()
+}
+
+// saveOffsets saves the progress as it is.
+func (s *Store) saveOffsets() error {
+	return s.saveState(func() error { return s.progress.Save(s.fsys, s.log) })
+}
+
+// saveOrOweProgress is saveOffsets that leaves the save to the next put if even the reserve has no room.
+func (s *Store) saveOrOweProgress() error {
+	if err := s.saveOffsets(); !errors.Is(err, ErrDiskFull) {
+		return err
+	}
+	return s.progress.SaveOrOwe(s.fsys, s.log)
 }

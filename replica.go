@@ -25,7 +25,8 @@ import (
 // A replica accepts puts when its log ends with a whole record or batch, and no dispatch limit holds records back.
 // Do not call AppendRaw and Put at the same time.
 func (s *Store) AppendRaw(ctx context.Context, offset int64, b []byte) error {
-	if err := s.checkAcceptsPuts(); err != nil {
+	_ = s.reserve.Admit() // these bytes never take from it, and may hold what makes room
+	if err := s.checkRefuseRatio(); err != nil {
 		return err
 	}
 	return s.writer.AppendRaw(ctx, offset, b)

@@ -20,13 +20,19 @@ type Retention struct {
 	// 0 means no limit. Java: fileReservedTime, 72 h.
 	MaxAge time.Duration
 	// Hours are the hours of the day, 0 to 23, in which MaxAge applies. Default 4 o'clock; see [EveryHour].
-	// Java: deleteWhen.
+	// On a full disk it applies at any hour. Java: deleteWhen.
 	Hours []int
 	// Location is the time zone of Hours. Default time.Local.
 	Location *time.Location
 	// MaxBytes limits the total length of the commit log, at any hour. 0 means no limit. It acts as soon as a put exceeds
 	// it, and slows puts down if they outrun deletion. If you set FilesPerRound or Interval, they come first.
 	MaxBytes int64
+	// MaxDisk limits the disk space of the whole directory, in bytes. 0 means no limit. It deletes what MaxBytes may, at once and
+	// at any pace. If that is not enough, puts fail with [ErrDiskFull]; what is [Owed] is still delivered.
+	//
+	// A new store chooses the sizes of its files to fit, unless the options give them. A segment then has up to a sixteenth of
+	// the limit, and a message must fit into one. Open refuses a limit that the sizes cannot meet, and names the smallest.
+	MaxDisk int64
 
 	// TopicAge returns how long a topic keeps its messages, or 0 for no limit of its own. Each round trims older messages as
 	// [Store.Trim] does, at any hour, but not from an open job on. An age above MaxAge has no effect. TopicAge may read

@@ -68,7 +68,7 @@ func (r loneRole) loadTable(t config.Table) error {
 }
 
 func (r loneRole) saveTable(t config.Table) error {
-	return config.SaveChanges[mappedfile.File](r.store.fsys, t)
+	return r.store.saveState(func() error { return config.SaveChanges[mappedfile.File](r.store.fsys, t) })
 }
 
 func (r loneRole) membership() *compactor.Membership { return nil }

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
@@ -34,7 +35,7 @@ const maxReplicatedRun = 16 << 20
 func (r *memberRole) propose(c *change.Change) error {
 	proposal := r.proposals.Get().(*Change)
 	defer r.proposals.Put(proposal)
-	*proposal = Change{Records: c.Records, Ends: proposal.Ends[:0], Results: proposal.Results[:0]}
+	*proposal = Change{Records: c.Records, Owed: c.Reserve != reserve.None, Ends: proposal.Ends[:0], Results: proposal.Results[:0]}
 	for _, run := range c.Runs {
 		proposal.Ends = append(proposal.Ends, run.To)
 	}

@@ -26,16 +26,16 @@ import (
 // createServices creates the services after recovery.
 func (s *opener) createServices() error {
 	store, checks := serviceStore{s.writer, s.Store}, s.opts.Checks.options(s.dialect, s.opts.Logger)
-	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Logger: s.opts.Logger})
+	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkWritable, Logger: s.opts.Logger})
 	s.batches = batches.New(store, s.opts.DedupWindow, s.opts.Logger)
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.opts.ReadOnly, Widen: s.widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
-		Refusal: s.checkWritable, Hold: func() bool { return s.opts.HoldDelayed || s.writer.IsCopy() && s.writer.Uncounted() },
+		Reserve: s.reserve, Refusal: s.checkWritable, Hold: func() bool { return s.opts.HoldDelayed || s.writer.IsCopy() && s.writer.Uncounted() },
 	})
 	s.dispatch.Gate.OnTrailer, s.dispatch.Gate.OnPass = s.batches.CatchUp, s.removals.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{
-		FS: s.fsys, Batches: s.batches, Hold: s.opts.HoldDelayed, Refusal: s.checkAcceptsPuts, Copies: s.writer.IsCopy,
+		FS: s.fsys, Batches: s.batches, Hold: s.opts.HoldDelayed, Refusal: s.checkWritable, Copies: s.writer.IsCopy,
 		Sync: s.syncLog, LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
 	if s.tx == nil {
@@ -88,7 +88,7 @@ func (s serviceStore) SaveProgress() error        { return s.store.saveProgress(
 func (s serviceStore) Now() int64                 { return s.store.now() }
 
 func (s serviceStore) SaveOrOweProgress() error {
-	return s.store.progress.SaveOrOwe(s.store.fsys, s.store.log)
+	return s.store.saveOrOweProgress()
 }
 
 func (s serviceStore) Removed(r *commitlog.Record) bool { return s.store.removals.Hides(r) }

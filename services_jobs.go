@@ -43,7 +43,7 @@ func (s jobsStore) Topics() iter.Seq[string] { return s.store.queues.Topics() }
 
 func (s jobsStore) Refusal() error { return s.store.checkOpenForWriting() }
 
-func (s jobsStore) SaveOffsets() error { return s.store.progress.Save(s.store.fsys, s.store.log) }
+func (s jobsStore) SaveOffsets() error { return s.store.saveOffsets() }
 
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.inLog(q) }
 

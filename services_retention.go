@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -28,7 +29,7 @@ func (s *Store) attachRetention() {
 		holders = append(holders, h)
 	}
 	holders = append(holders, tieredHolder{storage: s.tiered, ignoreUploads: s.opts.Retention.IgnoreUploads})
-	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Holders: holders})
+	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Reserve: s.reserve, Holders: holders})
 }
 
 // retainedStore is a store as retention sees it.
@@ -38,6 +39,16 @@ func (r retainedStore) Now() int64               { return r.store.now() }
 func (r retainedStore) Leads() bool              { return r.store.role.leads() }
 func (r retainedStore) Agree(before int64) error { return r.store.role.allowExpiry(before) }
 func (r retainedStore) Removed() <-chan struct{} { return r.store.removals.Removed() }
+
+func (r retainedStore) Tidy() { r.store.compactor.Hurry() }
+
+func (r retainedStore) Touch(ctx context.Context) error {
+	s := r.store
+	if s.opts.HoldDelayed || s.writer.IsCopy() {
+		return nil
+	}
+	return cmp.Or(s.batches.Touch(ctx), s.waitWritten(ctx))
+}
 
 func (r retainedStore) DeadEnd() int64 { return r.store.removals.DeadEnd(r.store.jobs.IsParking) }
 

@@ -69,6 +69,9 @@ func (s *opener) identify() error {
 		return err
 	}
 	if id.Empty { // a store without messages may change its sizes
+		if err := s.fitSizes(); err != nil {
+			return err
+		}
 		o := &s.opts
 		note.SegmentSize, note.QueueSegmentSize = cmp.Or(o.SegmentSize, note.SegmentSize), cmp.Or((o.QueueSegmentSize+19)/20*20, note.QueueSegmentSize)
 		note.StateSegmentSize, note.RedoSegmentSize = cmp.Or(o.StateSegmentSize, note.StateSegmentSize), cmp.Or(o.RedoSegmentSize, note.RedoSegmentSize)
@@ -82,6 +85,9 @@ func (s *opener) identify() error {
 	}
 	s.shape.delayLevels, s.shape.recordCRC = note.DelayLevels, note.RecordCRC
 	s.shape.compaction = compactlog.Sizes{Log: note.CompactionLogSize, Units: note.CompactionQueueSize}
+	if err := s.checkFit(); err != nil {
+		return err
+	}
 	if h := note.Clean; h != nil {
 		s.lastStop = h
 		s.shape.hint = &recovery.Hint{

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -62,6 +63,7 @@ type Store struct {
 	// The parts.
 	role        role
 	writer      *write.Writer
+	reserve     *reserve.Reserve // nil when read-only
 	encoder     *change.Encoder
 	reader      *reader.Reader
 	dispatch    *dispatch.Dispatcher

@@ -66,9 +66,10 @@ type OpenTransaction struct {
 //
 // A second end returns [ErrAlreadyEnded] and changes nothing. A request that does not match the prepared message returns
 // [ErrNoPrepared], [ErrWrongGroup] or [ErrWrongNumber]. In dialect 5.3, an Unasked end after the message's
-// CHECK_IMMUNITY_TIME_IN_SECONDS returns [ErrTooLate]. The errors of Put also apply.
+// CHECK_IMMUNITY_TIME_IN_SECONDS returns [ErrTooLate]. The errors of Put also apply, but an end may use the store's reserve
+// on a full disk.
 func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult, error) {
-	if err := s.checkAcceptsPuts(); err != nil {
+	if err := s.checkWritable(); err != nil {
 		return PutResult{}, err
 	}
 	if err := s.reader.Unstage(e.PreparedOffset); err != nil {

@@ -166,7 +166,7 @@ func (g *background) commit() {
 func (g *background) makeAhead() {
 	g.mu.Lock()
 	start := g.want
-	if start < 0 || g.stopped || g.q.failure() != nil {
+	if start < 0 || g.stopped || g.q.failure() != nil || g.q.scarce.Load() {
 		g.mu.Unlock()
 		return
 	}

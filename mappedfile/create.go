@@ -89,7 +89,7 @@ func (q *Queue) reuseZeroFile(s *segment, f File) error {
 
 // reserveBlocks applies Options.Reserve to a new segment.
 func (q *Queue) reserveBlocks(s *segment, f File) error {
-	if q.opts.Reserve == ReserveStep {
+	if q.opts.Reserve == ReserveStep || q.scarce.Load() {
 		return nil
 	}
 	if err := f.Allocate(0, q.opts.SegmentSize); err != nil {

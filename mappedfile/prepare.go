@@ -177,7 +177,7 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	end := q.Written()
 	from := g.nextToZero(end, ahead, n)
 	s := g.segmentAt(from)
-	if s == nil || g.zeroing || g.held || g.stopped {
+	if s == nil || g.zeroing || g.held || g.stopped || q.scarce.Load() {
 		g.mu.Unlock()
 		return false
 	}

@@ -26,6 +26,7 @@ type Queue struct {
 	segs    atomic.Pointer[[]*segment] // ascending by start; a new slice for each change, stored under mu
 	failed  atomic.Pointer[error]      // the first failed sync, or ErrClosed
 	closed  atomic.Bool
+	scarce  atomic.Bool // see SetScarce
 
 	_ [64]byte // prevents false sharing: appends write the fields below, readers load those above
 
@@ -213,6 +214,10 @@ func (q *Queue) DropAhead() (dropped bool, err error) {
 	}
 	return true, q.removeFile(ahead, ErrOutOfRange)
 }
+
+// SetScarce is for a full disk. While it is on, the queue prepares nothing ahead, and new segments get their blocks one
+// [Options].Step at a time.
+func (q *Queue) SetScarce(on bool) { q.scarce.Store(on) }
 
 // Abandon closes the queue as a crash would, without syncing, committing or removing anything. It releases memory, files
 // and goroutines.

@@ -217,6 +217,9 @@ const maxGrowth = 1 << 20
 
 // growth returns the number of steps to reserve at step i. Doubling limits fragmentation when many files grow together.
 func (s *segment) growth(i int64) int64 {
+	if s.q.scarce.Load() {
+		return 1
+	}
 	step := s.q.opts.Step
 	most := min(maxGrowth/step, (s.q.opts.SegmentSize-1)/step+1-i)
 	n := int64(0)

@@ -1,7 +1,11 @@
 package replica_test
 
 import (
+	"encoding/binary"
 	"errors"
+	"io"
+	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,8 +14,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/replica"
 )
 
 func setValue(t *testing.T, s *rocketstore.Store, value string) {
@@ -80,6 +86,47 @@ func TestACopyThatBeginsAfterExpiryHasTheValues(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			require.NoError(t, connect(t, master, backup, nil))
 			requireSameCatalog(t, master, backup)
+		})
+	}
+}
+
+// stalledCopy connects a follower that confirms an offset and then reads without storing anything, until the test ends.
+func stalledCopy(t *testing.T, master *rocketstore.Store) (confirm func(offset int64)) {
+	near, far := net.Pipe()
+	var confirmed atomic.Int64
+	go func() { _ = replica.Feed(t.Context(), master, far, nil) }() // it always fails in the end
+	go func() { _, _ = io.Copy(io.Discard, near) }()
+	go func() {
+		for err := error(nil); err == nil; sleep.For(t.Context(), time.Second) {
+			_, err = near.Write(binary.BigEndian.AppendUint64(nil, uint64(confirmed.Load())))
+		}
+	}()
+	synctest.Wait()
+	return confirmed.Store
+}
+
+func TestEmptiedSegmentsWaitForAConnectedCopy(t *testing.T) {
+	for name, release := range map[string]func(t *testing.T, master *rocketstore.Store, confirm func(int64)){
+		"until it has them":  func(_ *testing.T, master *rocketstore.Store, confirm func(int64)) { confirm(endOf(master)) },
+		"for a limited time": func(*testing.T, *rocketstore.Store, func(int64)) { time.Sleep(10 * time.Minute) },
+		"but not for a size": func(t *testing.T, master *rocketstore.Store, _ func(int64)) { expire(t, master) },
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			master := newStore(t)
+			put(t, master, "a", 80)
+			confirm := stalledCopy(t, master)
+			require.NoError(t, master.Trim(t.Context(), "T", 0, 80))
+			time.Sleep(2 * time.Minute)
+			kept, err := master.Expire(t.Context(), rocketstore.ExpireOptions{})
+			require.NoError(t, err)
+			require.Zero(t, kept.LogStart)
+			require.Contains(t, kept.KeptFor, "live copy")
+
+			release(t, master, confirm)
+			time.Sleep(time.Minute)
+			start, _ := master.Bounds()
+			require.Positive(t, start)
+			require.NoError(t, master.Close(t.Context()))
 		})
 	}
 }

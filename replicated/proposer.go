@@ -77,7 +77,7 @@ func (r replicator) propose(c *rocketstore.Change, e *edit) error {
 	if t == nil || !t.serving.Load() {
 		return ErrNotLeader
 	}
-	if err := t.noRoom.Load(); err != nil && c != nil && !onlyRemoves(c) {
+	if err := t.noRoom.Load(); err != nil && c != nil && !onlyRemoves(c) && !t.affords(c) {
 		return *err
 	}
 	kind, batch := kindOf(c)

@@ -3,6 +3,7 @@ package replicated
 import (
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -42,6 +43,29 @@ func (m *Member) fullestDisk() (mappedfile.Usage, error) {
 	return fullest, err
 }
 
+// spending counts the bytes that a group without room has taken since the log last began at another offset.
+type spending struct {
+	sync.Mutex
+	start, bytes int64
+}
+
+// affords reports whether a group without room takes a change all the same. What is owed may fill half a segment for each
+// deletion, because a member counts as short while it still has about one.
+func (t *Term) affords(c *rocketstore.Change) bool {
+	now, segment := t.member.current(), t.member.Status().Layout.SegmentSize
+	t.spent.Lock()
+	defer t.spent.Unlock()
+	if t.spent.start != now.Start {
+		t.spent.start, t.spent.bytes = now.Start, 0
+	}
+	bytes := t.spent.bytes + int64(len(c.Records))
+	if !c.Owed || bytes > segment/2 {
+		return false
+	}
+	t.spent.bytes = bytes
+	return true
+}
+
 // checkRoom refuses records while every majority would include a member that is short of disk.
 func (t *Term) checkRoom(reports map[string]Status) {
 	voters, roomy := t.voters(), 0
@@ -56,6 +80,9 @@ func (t *Term) checkRoom(reports map[string]Status) {
 	log := t.member.opts.Logger
 	if len(short) == 0 || 2*roomy > len(voters) {
 		if t.noRoom.Swap(nil) != nil {
+			t.spent.Lock()
+			t.spent.bytes = 0
+			t.spent.Unlock()
 			log.Info("the group has room; puts are accepted again")
 		}
 		return

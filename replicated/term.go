@@ -31,6 +31,7 @@ type Term struct {
 	serving   atomic.Bool
 	reports   atomic.Pointer[map[string]Status] // the members that answered last, by address
 	noRoom    atomic.Pointer[error]             // why records are refused
+	spent     spending                          // of what is owed, while records are refused
 	changing  sync.Mutex                        // held while the members change
 	sending   sync.RWMutex                      // held by replicateOffsets, and for reading by proposeBatch
 	offsetsAt atomic.Pointer[time.Time]         // the group has the consumer offsets of this moment

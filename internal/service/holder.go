@@ -27,6 +27,7 @@ type Holder interface {
 // Deletion describes what retention is about to do.
 type Deletion struct {
 	Before  int64 // physical offset at which the log will start
+	Tight   int64 // on a full disk: the end of the oldest segment, past which nothing should move yet; otherwise 0
 	Urgency Urgency
 	Later   bool // the run has deleted a segment already, so what was settled before it began is secure
 	Asked   bool // a call of Expire waits for it

@@ -25,10 +25,10 @@ type inode struct {
 	unlinked bool
 }
 
-func (i *inode) stat() (int64, time.Time) {
+func (i *inode) stat() (size, taken int64, modified time.Time) {
 	i.mu.RLock()
 	defer i.mu.RUnlock()
-	return int64(len(i.data)), i.modTime
+	return int64(len(i.data)), i.reserved * page, i.modTime
 }
 
 // resize sets the length. The caller holds mu.
@@ -87,7 +87,7 @@ func (f *file) Size() (int64, error) {
 	if err := f.check("stat", false); err != nil {
 		return 0, err
 	}
-	size, _ := f.stat()
+	size, _, _ := f.stat()
 	return size, nil
 }
 

@@ -282,6 +282,6 @@ func (n *node) info(name string) fs.FileInfo {
 	if n.file == nil {
 		return fileinfo.New(name, 0, n.mode, time.Time{})
 	}
-	size, modified := n.file.stat()
-	return fileinfo.New(name, size, n.mode, modified)
+	size, taken, modified := n.file.stat()
+	return fileinfo.Taking(fileinfo.New(name, size, n.mode, modified), taken)
 }

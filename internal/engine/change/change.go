@@ -14,6 +14,7 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -33,6 +34,8 @@ type Change struct {
 	Wait bool
 	// Urgent keeps the change from waiting for deletion, because deletion may wait for the change.
 	Urgent bool
+	// Reserve says how much of the reserve the change may take on a full disk. Any use also exempts it from a limit on the directory.
+	Reserve reserve.Use
 	// Results receives one result for each run that was stored, even if the change fails.
 	Results []Result
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/watch"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -32,6 +33,7 @@ type Dispatcher struct {
 	log     *commitlog.Log
 	Live    *recovery.Dispatcher // nil when read-only
 	Gate    *batchlog.Gate
+	Reserve *reserve.Reserve // set before Run
 	logger  *slog.Logger
 	jobs    chan func()           // run by the goroutine between two records
 	done    chan struct{}         // closed when the goroutine has ended, or if there is none
@@ -94,7 +96,7 @@ func (d *Dispatcher) Run(ctx context.Context) {
 	retry.Stop()
 	for {
 		_, end := d.log.Bounds()
-		err := d.Live.CatchUp(ctx)
+		err := d.Reserve.Do(reserve.State, func() error { return d.Live.CatchUp(ctx) })
 		d.Records.Store(d.Live.Count())
 		d.Offset.Store(d.Gate.Settled(d.Live.Offset()))
 		if end = min(end, d.Live.LastLimit()); err == nil && end > d.Live.Offset() {
@@ -128,17 +130,10 @@ func (d *Dispatcher) Run(ctx context.Context) {
 	}
 }
 
-// stall makes puts fail with cause. On a full disk it frees the preallocated segment, because retention can only
-// delete what is dispatched.
+// stall makes puts fail with cause.
 func (d *Dispatcher) stall(cause error) {
 	if d.failure.Swap(&cause) == nil {
 		d.logger.Error("dispatch failed; puts are refused until it recovers", "err", cause)
-	}
-	if !errors.Is(cause, syscall.ENOSPC) {
-		return
-	}
-	if dropped, err := d.log.Queue().DropAhead(); err != nil || dropped {
-		d.logger.Info("the disk is full; removing the preallocated segment", "dropped", dropped, "err", err)
 	}
 }
 

@@ -36,7 +36,9 @@ func (w *Writer) IsCopy() bool { return w.feed.copied.Load() }
 func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if w.Propose == nil { // a member must not wait for deletion, because deletion waits for these bytes
 		if w.feed.copied.Store(true); w.Size != nil {
-			w.Size.keepUp(ctx, w.Log.Queue().Written(), false)
+			if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary); err != nil {
+				return err
+			}
 		}
 	}
 	if err := w.Dispatch.Throttle(ctx); err != nil {
@@ -49,7 +51,7 @@ func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if err := w.fillBefore(ctx, offset); err != nil {
 		return err
 	}
-	return w.Log.AppendRaw(ctx, offset, b, true)
+	return w.Reserve.Refused(w.Log.AppendRaw(ctx, offset, b, true))
 }
 
 // fillBefore lets an empty log start in the middle of a segment. Readers start at a segment's first byte, so it fills

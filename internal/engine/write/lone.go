@@ -1,6 +1,7 @@
 package write
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -17,11 +18,14 @@ func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
 		return w.appendWhole(ctx, c)
 	}
 	for i, run := range c.Runs {
-		if err := w.prepare(ctx, c.Urgent); err != nil {
+		if err := w.prepare(ctx, c); err != nil {
 			return err
 		}
 		var at commitlog.Result
-		err := w.Log.AppendInto(ctx, c.Records[run.From:run.To], run.Sequence, c.Wait && i == len(c.Runs)-1, &at)
+		err := w.withRoom(c, func() (bool, error) {
+			err := w.Log.AppendInto(ctx, c.Records[run.From:run.To], run.Sequence, c.Wait && i == len(c.Runs)-1, &at)
+			return at.Size > 0, err
+		})
 		if at.Size > 0 {
 			c.Stored(at)
 		}
@@ -50,7 +54,7 @@ func (w *Writer) followClaims(ctx context.Context, c *change.Change) error {
 }
 
 func (w *Writer) appendWhole(ctx context.Context, c *change.Change) error {
-	err := w.prepare(ctx, c.Urgent)
+	err := w.prepare(ctx, c)
 	switch {
 	case err != nil:
 	case int64(len(c.Records)) <= w.Encoder.MaxRun:
@@ -76,16 +80,34 @@ func (w *Writer) appendWhole(ctx context.Context, c *change.Change) error {
 
 // appendAll leaves the change with results only if the log has taken its records.
 func (w *Writer) appendAll(c *change.Change) error {
-	stored, err := w.Log.AppendAll(c.Records, c, c.Wait)
-	if !stored {
-		c.Results = c.Results[:0]
+	return w.withRoom(c, func() (bool, error) {
+		stored, err := w.Log.AppendAll(c.Records, c, c.Wait)
+		if !stored {
+			c.Results = c.Results[:0]
+		}
+		return stored, err
+	})
+}
+
+// withRoom runs an append of a change. If that stores nothing on a full disk, it runs it again with what the change may take
+// of the reserve.
+func (w *Writer) withRoom(c *change.Change, try func() (stored bool, err error)) error {
+	stored, err := try()
+	if stored || err == nil {
+		return err
 	}
-	return err
+	refusal := w.Reserve.Retry(c.Reserve, err, func() error {
+		if stored, err = try(); stored {
+			return nil
+		}
+		return err
+	})
+	return cmp.Or(w.Reserve.Refused(refusal), err)
 }
 
 // prepare blocks until a new record can be appended.
-func (w *Writer) prepare(ctx context.Context, urgent bool) error {
-	if err := w.catchUp(ctx, urgent); err != nil {
+func (w *Writer) prepare(ctx context.Context, c *change.Change) error {
+	if err := w.catchUp(ctx, c); err != nil {
 		return err
 	}
 	if w.LeaveFirst.Load() {

@@ -7,7 +7,7 @@ import (
 )
 
 func (w *Writer) applyAsMember(ctx context.Context, c *change.Change) error {
-	if err := w.catchUp(ctx, c.Urgent); err != nil {
+	if err := w.catchUp(ctx, c); err != nil {
 		return err
 	}
 	defer w.locks.Unlock(w.locks.Lock(c))

@@ -2,47 +2,105 @@ package write
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 )
 
-// longestStall limits how long one put waits for deletion, because the disk may hang.
-const longestStall = 100 * time.Millisecond
+// How long one put waits for deletion, because the disk may hang.
+const (
+	longestStall = 100 * time.Millisecond // then it goes on
+	longestStop  = 10 * time.Second       // then it fails
+)
 
-// SizeWatch lets the puts enforce the size limit of retention between two rounds. Its limits are ends of the log.
+// Limits are ends of the log.
+type Limits struct {
+	Wake  int64 // past it, a put wakes retention
+	Stall int64 // past it, the put also waits for the deletion
+	Stop  int64 // past it, no ordinary put goes on
+	Full  error // for the puts that are stopped
+	Stuck bool  // deletion has nothing to take, so they fail at once
+}
+
+// NoLimits holds up no put.
+func NoLimits() Limits { return Limits{Wake: math.MaxInt64, Stall: math.MaxInt64, Stop: math.MaxInt64} }
+
+// SizeWatch lets the puts enforce the size limits of retention between two rounds.
 type SizeWatch struct {
-	wakeAt   atomic.Int64                  // past it, a put wakes retention
-	stallAt  atomic.Int64                  // past it, the put also waits for the deletion
-	Exceeded chan struct{}                 // wakes retention; capacity 1
-	deleted  atomic.Pointer[chan struct{}] // closed and replaced when the limits move
+	Exceeded chan struct{} // wakes retention; capacity 1
+	from     atomic.Int64  // the lowest limit
+	limits   atomic.Pointer[setLimits]
+}
+
+type setLimits struct {
+	Limits
+	moved chan struct{} // closed when the next limits are set
 }
 
 // Set moves the limits and releases the waiting puts.
-func (w *SizeWatch) Set(wakeAt, stallAt int64) {
-	w.wakeAt.Store(wakeAt)
-	w.stallAt.Store(stallAt)
-	next := make(chan struct{})
-	if old := w.deleted.Swap(&next); old != nil {
-		close(*old)
+func (w *SizeWatch) Set(l Limits) {
+	old := w.limits.Swap(&setLimits{l, make(chan struct{})})
+	if w.from.Store(min(l.Wake, l.Stall, l.Stop)); old != nil {
+		close(old.moved)
 	}
 }
 
-// keepUp is called before a put. It starts a deletion if the log is too long. Unless the put is urgent, it waits if deletion
-// is far behind.
-func (w *SizeWatch) keepUp(ctx context.Context, end int64, urgent bool) {
-	if end <= w.wakeAt.Load() {
-		return
+// Err returns the error for a put at an end of the log, if that is certain to fail.
+func (w *SizeWatch) Err(end int64) error {
+	if l := w.limits.Load(); l.Stuck && end > l.Stop {
+		return l.Full
 	}
-	deleted := *w.deleted.Load()
+	return nil
+}
+
+// keepUp is called before a put. It starts a deletion if the log is too long.
+func (w *SizeWatch) keepUp(ctx context.Context, end int64, c *change.Change) error {
+	if end <= w.from.Load() {
+		return nil
+	}
+	return w.await(ctx, end, c)
+}
+
+// await waits if deletion is far behind, unless the change is urgent.
+func (w *SizeWatch) await(ctx context.Context, end int64, c *change.Change) error {
+	var timeout <-chan time.Time
+	for {
+		l := w.limits.Load()
+		stopped := end > l.Stop && c.Reserve == reserve.None && (c == ordinary || len(c.Runs) > 0)
+		if stopped && l.Stuck {
+			return l.Full
+		}
+		if stopped || end > l.Wake {
+			select {
+			case w.Exceeded <- struct{}{}:
+			default:
+			}
+		}
+		if !stopped {
+			if !c.Urgent && end > l.Stall && timeout == nil {
+				l.stall(ctx)
+			}
+			return nil
+		}
+		if timeout == nil {
+			timeout = time.After(longestStop)
+		}
+		select {
+		case <-l.moved:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-timeout:
+			return l.Full
+		}
+	}
+}
+
+func (l *setLimits) stall(ctx context.Context) {
 	select {
-	case w.Exceeded <- struct{}{}:
-	default:
-	}
-	if urgent || end <= w.stallAt.Load() {
-		return
-	}
-	select {
-	case <-deleted:
+	case <-l.moved:
 	case <-ctx.Done():
 	case <-time.After(longestStall):
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -27,7 +28,8 @@ type Writer struct {
 	Encoder  *change.Encoder
 	Dispatch *dispatch.Dispatcher
 	Progress *progress.Tables
-	Size     *SizeWatch // nil without a limit on the log's size
+	Reserve  *reserve.Reserve // nil when read-only
+	Size     *SizeWatch       // nil without a limit on the log's size
 	// Propose returns once a broker group has stored the change on this member, with AppendRaw. It is nil for a lone store.
 	Propose func(*change.Change) error
 
@@ -78,7 +80,7 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 		*res, err = w.Encoder.Append(ctx, w, m, queue, wait)
 		return err
 	}
-	if err := w.prepare(ctx, false); err != nil {
+	if err := w.prepare(ctx, ordinary); err != nil {
 		return err
 	}
 	var at commitlog.Result
@@ -87,14 +89,21 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 	if at.Size > 0 {
 		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
 		res.StoreHost = *host
+	} else if err != nil {
+		return w.Reserve.Refused(err)
 	}
 	return err
 }
 
-// catchUp lets deletion and overdue saves go before new records.
-func (w *Writer) catchUp(ctx context.Context, urgent bool) error {
+// ordinary stands for a change without privileges. It is only read.
+var ordinary = new(change.Change)
+
+// catchUp lets deletion and overdue saves go before the records of a change.
+func (w *Writer) catchUp(ctx context.Context, c *change.Change) error {
 	if w.Size != nil {
-		w.Size.keepUp(ctx, w.Log.Queue().Written(), urgent)
+		if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
+			return err
+		}
 	}
 	if w.Progress.Overdue() {
 		if err := w.Progress.Save(w.FS, w.Log); err != nil {

@@ -26,6 +26,7 @@ const (
 	Abort         = "abort"
 	AbortBackup   = Abort + Backup
 	Lock          = "lock"
+	Reserve       = "rocketstore.reserve"
 	TimerWheel    = "timerwheel"
 	DLedgerPrefix = "dledger-"
 	// AsidePrefix starts the name of a segment that is being created. Such a file may also lie in a top-level folder, or

@@ -64,6 +64,7 @@ var table = []File{
 	{Name: Config + "/users", Since: v5, Traits: Folder},
 	{Name: Config + "/acls", Since: v5, Traits: Folder},
 
+	{Name: Reserve, Owner: Ours, Traits: Transient},
 	{Name: Note, Owner: Ours, Traits: Offsets, Limit: 1 << 20},
 	{Name: IdleQueues, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
 	{Name: QueueLocks, Owner: Ours, Limit: MaxSettings},

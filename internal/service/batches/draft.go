@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -29,6 +30,18 @@ func (l *Service) NewDraft() *Draft {
 		return d
 	}
 	return &Draft{Trailer: batchlog.Trailer{Window: l.ids.window}, service: l, change: l.store.Encoder().NewChange()}
+}
+
+// Touch stores a batch that has only an empty trailer.
+func (l *Service) Touch(ctx context.Context) error {
+	d := l.NewDraft()
+	defer d.Release()
+	d.Hurry()
+	d.MayUse(reserve.Removal)
+	if err := d.Add(&message.Message{Topic: names.BatchTopic, QueueID: batchlog.TrailerQueue, Body: d.AppendTo(nil)}, false); err != nil {
+		return err
+	}
+	return d.Commit(ctx)
 }
 
 // maxKept is the size in bytes up to which the memory of a draft is used again.
@@ -101,6 +114,9 @@ func (d *Draft) RemoveOffsets(topics []string, noteSize int64) error {
 
 // Hurry makes the draft's change urgent.
 func (d *Draft) Hurry() { d.change.Urgent = true }
+
+// MayUse lets the commit take from the reserve on a full disk.
+func (d *Draft) MayUse(u reserve.Use) { d.change.Reserve = u }
 
 func (d *Draft) hasTrailer() bool { return len(d.Offsets)+len(d.IDs) > 0 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -209,6 +210,7 @@ func (l *level) endPass(ctx context.Context, q *consumequeue.Queue, before posit
 // apply stores the staged change. After a failure it goes on from what was stored.
 func (l *level) apply(ctx context.Context, q *consumequeue.Queue, stored progress.Delay, before position) error {
 	c := l.staged
+	c.Reserve = reserve.Owed
 	err := l.store.Apply(ctx, c)
 	switch n := len(c.Results); {
 	case err == nil:

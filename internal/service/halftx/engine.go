@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -294,6 +295,7 @@ func (e *Engine) applyWithOp(ctx context.Context, c *change.Change, number int64
 	if err := c.Add(&op, queue); err != nil {
 		return err
 	}
+	c.Reserve = reserve.Owed
 	err = e.store.Apply(ctx, c)
 	if res := c.Result(len(c.Runs) - 1); res.Size > 0 {
 		e.set.op(res, number)

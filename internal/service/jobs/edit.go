@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
@@ -215,7 +216,7 @@ func (e *edit) commit(ctx context.Context) error {
 		l.Retries, l.Dead = l.Retries || e.retries, l.Dead || e.dead
 		e.g.list(l)
 	}
-	if e.g.fence.Load() > 0 {
+	if e.draft.MayUse(reserve.Owed); e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
 	}
 	e.g.mu.Unlock()

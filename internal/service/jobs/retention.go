@@ -149,7 +149,7 @@ func (d debt) count(from, to int64, owed *service.Owed) error {
 // each run would then add another copy to the log.
 func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func()) {
 	if s.fence.Store(d.Before); d.MayMove && !s.Hold {
-		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, d.Before, d.Asked || d.Urgency == service.Forced) }))
+		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, d) }))
 	}
 	s.dropFinished(ctx)
 	return s.unfence
@@ -199,7 +199,8 @@ func (j *job) waits(now int64) bool { return j.index >= 0 && j.deadline > now }
 // rollCost estimates the bytes that a moved job adds to the log besides its message.
 const rollCost = 128
 
-func (s *Service) roll(ctx context.Context, before int64, insist bool) error {
+func (s *Service) roll(ctx context.Context, d service.Deletion) error {
+	before, insist := d.Before, d.Asked || d.Urgency == service.Forced
 	if s.book.Load() == nil {
 		if _, err := s.refresh(ctx); err != nil {
 			return err
@@ -212,6 +213,9 @@ func (s *Service) roll(ctx context.Context, before int64, insist bool) error {
 	}
 	if start, _ := s.store.Reader().Bounds(); start < s.vacated && !insist {
 		before = min(before, s.vacated)
+	}
+	if d.Tight > 0 && d.Urgency != service.Forced {
+		before = min(before, d.Tight)
 	}
 	s.vacated = before
 	var err error

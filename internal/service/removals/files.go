@@ -8,6 +8,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -114,7 +115,7 @@ func (k *Service) loadBase(present *catalog.Table) error {
 
 func (k *Service) saveBase() (err error) {
 	if k.unsaved {
-		err = k.base.Save(k.opts.FS, catalog.BaseFile)
+		err = k.opts.Reserve.Do(reserve.State, func() error { return k.base.Save(k.opts.FS, catalog.BaseFile) })
 		k.unsaved = err != nil
 	}
 	return err

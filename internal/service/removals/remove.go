@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -31,7 +32,7 @@ func (k *Service) Trim(ctx context.Context, trims ...catalog.Entry) error {
 		if err := k.addEntries(d, trims, false); err != nil {
 			return err
 		}
-		return k.commit(ctx, d) // even an empty draft shows that the store still leads
+		return k.commit(ctx, d, reserve.Removal) // even an empty draft shows that the store still leads
 	})
 }
 
@@ -50,7 +51,7 @@ func (k *Service) DeleteTopics(ctx context.Context, describe func(topic string) 
 		if err := cmp.Or(k.addEntries(d, entries, false), d.RemoveOffsets(topics, k.recordRoom())); err != nil {
 			return err
 		}
-		return k.commit(ctx, d)
+		return k.commit(ctx, d, reserve.Removal)
 	})
 }
 
@@ -89,8 +90,9 @@ func (k *Service) addEntries(d *batches.Draft, entries []catalog.Entry, wait boo
 }
 
 // commit stores a draft of the service's own. Once it is stored, it takes effect even if ctx ends or dispatch is stalled.
-func (k *Service) commit(ctx context.Context, d *batches.Draft) error {
+func (k *Service) commit(ctx context.Context, d *batches.Draft, use reserve.Use) error {
 	d.Hurry()
+	d.MayUse(use)
 	err := d.Commit(ctx)
 	if _, stored := d.Stored(); !stored {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
@@ -31,7 +32,8 @@ type Options struct {
 	// OffsetAt searches a queue with its archive, between two queue offsets.
 	OffsetAt func(q *consumequeue.Queue, search ages.Search, from, to int64) (int64, error)
 	// Hold reports whether the store must not append by itself. Its values then rely on catalog.BaseFile.
-	Hold func() bool
+	Hold    func() bool
+	Reserve *reserve.Reserve
 	// Refusal returns why the store cannot append at present, or nil.
 	Refusal func() error
 	Logger  *slog.Logger

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
@@ -152,7 +153,7 @@ func (k *Service) restate(ctx context.Context, values []catalog.Entry, next int6
 	d.IfEnd(change.End{Topic: names.CatalogTopic, Next: next})
 	err := k.addEntries(d, values, false)
 	if err == nil {
-		err = k.commit(ctx, d)
+		err = k.commit(ctx, d, reserve.Owed)
 	}
 	if conflict, ok := errors.AsType[*change.ConflictError](err); ok && k.endsAt(ctx, next) {
 		return k.restate(ctx, values, conflict.Next) // the offsets between belonged to lost records

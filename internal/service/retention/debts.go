@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -18,7 +19,7 @@ type debts struct {
 
 // deletion describes a run to the holders.
 func (run *expiry) deletion(before int64, due service.Urgency) service.Deletion {
-	return service.Deletion{Before: before, Urgency: due, Later: len(run.Files) > 0, Asked: run.asked, Agreed: run.agreed, Dry: run.dry, MayMove: run.rolls}
+	return service.Deletion{Before: before, Urgency: due, Tight: run.tight, Asked: run.asked, Agreed: run.agreed, Dry: run.dry, MayMove: run.rolls}
 }
 
 // beginRun announces a run to the holders, and returns what they owe then. The leader has already settled that for a deletion
@@ -123,7 +124,7 @@ func (r *Retainer) moveLeftovers(ctx context.Context) (err error) {
 // drop deletes one segment, after the holders have saved what must outlive it. It returns the names of the deleted files.
 func (r *Retainer) drop(ctx context.Context, d service.Deletion) (names []string, err error) {
 	for _, h := range r.engine.Holders {
-		if err := h.Secure(ctx, d); err != nil {
+		if err := r.engine.Reserve.Do(reserve.State, func() error { return h.Secure(ctx, d) }); err != nil {
 			return nil, err
 		}
 	}

@@ -1,8 +1,14 @@
 package retention
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
+	"strings"
+	"syscall"
 )
 
 // Full is the root package's DiskFullError.
@@ -37,4 +43,63 @@ func (r *Retainer) applyRefuseRatio() {
 	case was != nil && full == nil:
 		r.logger.Info("the disk has room; puts are accepted again")
 	}
+}
+
+// isFull reports whether puts are refused for lack of room on the disk.
+func (r *Retainer) isFull() bool { return r.engine.Reserve.Err() != nil || r.full.Load() != nil }
+
+// relieve applies the rules at once if the disk is full.
+func (r *Retainer) relieve(ctx context.Context) error {
+	if !r.isFull() {
+		return nil
+	}
+	r.store.Tidy()
+	return errors.Join(r.reclaim(ctx), r.round(ctx))
+}
+
+// leaveOnlySegment begins a second segment if the only one is used up and due, and a full disk keeps puts from doing that.
+// The last segment is never deleted.
+func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
+	log := r.files.Log
+	if start, end := log.Bounds(); run.agreed || end-start != log.SegmentSize() || !r.isFull() {
+		return nil
+	}
+	if f := log.Queue().Segments()[0]; run.due(f, f.Length) == service.NotDue {
+		return nil
+	}
+	return r.store.Touch(ctx)
+}
+
+// noteBlocked remembers what has ended a run, for Explain.
+func (r *Retainer) noteBlocked(run *expiry) {
+	if kept := run.Kept; kept != (service.Owed{}) {
+		r.blocked.Store(&kept)
+	} else if len(run.Files) > 0 {
+		r.blocked.Store(nil)
+	}
+}
+
+// Explain adds to an error about a full disk why retention has not made room, and what to do.
+func (r *Retainer) Explain(err error) error {
+	if !errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
+	owed := r.blocked.Load()
+	if owed == nil {
+		return fmt.Errorf("%w; no segment is due for deletion: free some space, trim or delete topics, or keep less", err)
+	}
+	var parts []string
+	for _, kind := range []struct {
+		n    int64
+		name string
+	}{
+		{owed.Delayed, "delayed or timed messages"}, {owed.Transactions, "open transactions"}, {owed.Jobs, "jobs"},
+		{owed.IDs, "ids of batches"}, {owed.Values, "values"},
+	} {
+		if kind.n > 0 {
+			parts = append(parts, fmt.Sprint(kind.name, ": ", kind.n))
+		}
+	}
+	return fmt.Errorf("%w; the oldest segments hold what the store still owes (%s), which cannot move or does not fit into the reserve of %d bytes: "+
+		"let it finish, make more room, or give it up with `storectl expire --force` or ExpireOptions.Force", err, strings.Join(parts, ", "), r.engine.Reserve.Size())
 }

@@ -12,7 +12,7 @@ import (
 const LongestWait = 10 * time.Minute
 
 // Readers is the holder of those who read the log from outside, such as live copies. They keep a segment that is dead or aged,
-// but not against a limit on size.
+// but not against a limit on size or on a full disk.
 type Readers struct {
 	service.NeedsNothing
 	all sync.Map // of *Reader
@@ -38,7 +38,7 @@ func (rs *Readers) Add(name string, next int64) (r *Reader, leave func()) {
 
 // Keeps returns the name of a reader that has yet to pass the segment.
 func (rs *Readers) Keeps(d service.Deletion) error {
-	if d.Urgency > service.Aged {
+	if d.Urgency > service.Aged || d.Tight > 0 {
 		return nil
 	}
 	for key := range rs.all.Range {

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -42,6 +42,11 @@ type Store interface {
 	FirstUnconsumed() (physical int64, consumer string)
 	// TrimAged applies Rules.TopicAge.
 	TrimAged(ctx context.Context) error
+
+	// Touch appends a record without meaning, unless the store must not append by itself. It may use the reserve.
+	Touch(ctx context.Context) error
+	// Tidy asks those who keep files of their own to free what they can, soon.
+	Tidy()
 
 	// InLog returns the queue offsets of the messages that a queue serves from the log.
 	InLog(q *consumequeue.Queue) (first, end int64)
@@ -74,6 +79,7 @@ type Engine struct {
 	Dispatch *dispatch.Dispatcher
 	Reader   *reader.Reader
 	Writer   *write.Writer
+	Reserve  *reserve.Reserve // nil when read-only
 	Holders  []service.Holder
 }
 
@@ -90,12 +96,14 @@ type Retainer struct {
 	// Reclaims is false for a tool or a backup: a store that delivers nothing, has no rules, and has removed nothing itself.
 	Reclaims atomic.Bool
 
-	store  Store
-	files  Files
-	engine Engine
-	rules  *Rules
-	logger *slog.Logger
-	full   atomic.Pointer[Full] // set while RefuseRatio refuses puts
+	store   Store
+	files   Files
+	engine  Engine
+	rules   *Rules
+	logger  *slog.Logger
+	full    atomic.Pointer[Full]         // set while RefuseRatio refuses puts
+	blocked atomic.Pointer[service.Owed] // what has ended the last deletion, or nil
+	gauge   gauge
 
 	trimmedTo int64     // log start to which the derived files were last trimmed, or -1
 	swept     time.Time // last removal of idle queues
@@ -112,8 +120,9 @@ func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 		Turn: service.NewTurn(), Idle: config.IdleQueues{}, store: store, files: f, rules: rules, logger: logger,
 		trimmedTo: -1, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
 	}
+	r.measure(true)
 	r.Size.Exceeded = make(chan struct{}, 1)
-	r.Size.Set(math.MaxInt64, math.MaxInt64)
+	r.Size.Set(write.NoLimits())
 	return r
 }
 
@@ -134,9 +143,12 @@ func (r *Retainer) Run(ctx context.Context) {
 	timer := time.NewTimer(firstRound)
 	defer timer.Stop()
 	last := ""
-	var retry <-chan time.Time   // set while the log is too long
+	var retry <-chan time.Time // set while there may be too little room
+	if pause, needed := r.nextLook(); needed {
+		retry = time.After(pause)
+	}
 	var reclaim <-chan time.Time // set after a removal
-	defer r.Size.Set(math.MaxInt64, math.MaxInt64)
+	defer r.Size.Set(write.NoLimits())
 	for {
 		var err error
 		select {
@@ -144,8 +156,10 @@ func (r *Retainer) Run(ctx context.Context) {
 			return
 		case <-r.Size.Exceeded:
 			err = r.shrink(ctx)
+		case <-r.engine.Reserve.Filled():
+			err = r.relieve(ctx)
 		case <-retry:
-			err = r.shrink(ctx)
+			retry, err = nil, errors.Join(r.shrink(ctx), r.relieve(ctx))
 		case <-r.store.Removed():
 			if reclaim == nil {
 				reclaim = time.After(min(reclaimDelay, r.rules.Every))
@@ -157,8 +171,8 @@ func (r *Retainer) Run(ctx context.Context) {
 			err = errors.Join(r.shrink(ctx), r.round(ctx), r.reclaim(ctx), r.tidy(ctx))
 			timer.Reset(r.rules.Every)
 		}
-		if retry = nil; r.tooLong() {
-			retry = time.After(r.rules.Every)
+		if pause, needed := r.nextLook(); needed && retry == nil {
+			retry = time.After(pause)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -208,11 +222,12 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	now := time.UnixMilli(r.store.Now())
 	run := &expiry{files: o.Files, pause: r.interval(), sweep: !r.rules.KeepQueues, asked: true, dry: o.DryRun}
 	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-		due := max(service.TooBig.When(o.MaxBytes > 0 && total > o.MaxBytes), service.Aged.When(o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)))
+		due := max(service.TooBig.When(o.MaxBytes > 0 && total > o.MaxBytes || total > r.logBudget()), service.Aged.When(o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)))
 		return max(due, service.Forced.When(o.Force && due != service.NotDue))
 	}
 	r.Lock()
 	defer r.Unlock()
+	r.measure(true)
 	if r.keepUnconsumed(run); o.DryRun {
 		r.addDead(run)
 		err := r.preview(ctx, run, &run.Result)
@@ -221,6 +236,9 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	err := r.store.TrimAged(ctx)
 	r.addDead(run)
 	err = cmp.Or(r.expire(ctx, run), err)
+	if r.applyRefuseRatio(); r.rules.MaxDisk > 0 {
+		r.ArmSizeWatch(true)
+	}
 	return run.Result, err
 }
 
@@ -229,7 +247,7 @@ func (r *Retainer) ExpireAgreed(ctx context.Context, before int64) error {
 	r.Lock()
 	defer r.Unlock()
 	run := r.newRound(func(f mappedfile.SegmentInfo, _ int64) service.Urgency { return service.TooBig.When(f.Start < before) })
-	if run.agreed = true; r.watchesSize() {
+	if run.agreed = true; r.watchesSize() || r.rules.MaxDisk > 0 {
 		run.files = 0 // a follower must keep up with its leader
 	}
 	return r.expire(ctx, run)

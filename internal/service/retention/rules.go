@@ -15,6 +15,7 @@ type Rules struct {
 	Hours          []int
 	Location       *time.Location
 	MaxBytes       int64
+	MaxDisk        int64
 	TopicAge       func(topic string) time.Duration
 	KeepUnconsumed bool
 	IgnoreUploads  bool
@@ -45,7 +46,7 @@ func above(u mappedfile.Usage, limit float64) bool { return limit > 0 && u.Ratio
 
 // Automatic reports whether any rule is set.
 func (r *Rules) Automatic() bool {
-	return r.MaxAge > 0 || r.MaxBytes > 0 || r.byDisk() || r.TopicAge != nil
+	return r.MaxAge > 0 || r.MaxBytes > 0 || r.MaxDisk > 0 || r.byDisk() || r.TopicAge != nil
 }
 
 // WithDefaults returns a copy with the defaults filled in, and an error for each invalid field.
@@ -88,6 +89,7 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 	}{
 		{"MaxAge", int64(c.MaxAge)},
 		{"MaxBytes", c.MaxBytes},
+		{"MaxDisk", c.MaxDisk},
 		{"Every", int64(c.Every)},
 		{"FilesPerRound", int64(c.FilesPerRound)},
 		{"Interval", int64(c.Interval)},
@@ -102,7 +104,7 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 // byRules returns the test for expiry.due at the given time.
 func (r *Retainer) byRules(now time.Time) func(f mappedfile.SegmentInfo, total int64) service.Urgency {
 	o := r.rules
-	hour := slices.Contains(o.Hours, now.In(o.Location).Hour())
+	hour := slices.Contains(o.Hours, now.In(o.Location).Hour()) || r.isFull()
 	return func(f mappedfile.SegmentInfo, total int64) service.Urgency {
 		old := o.MaxAge > 0 && r.hasAge(f, now, o.MaxAge)
 		due := max(service.Aged.When(old && hour), service.TooBig.When(o.MaxBytes > 0 && total > o.MaxBytes))

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -38,6 +40,7 @@ type expiry struct {
 	dry    bool                                                        // change nothing
 	agreed bool                                                        // the group has already agreed on the deletion
 	rolls  bool                                                        // timers and jobs may be written again at the end of the log
+	tight  int64                                                       // see service.Deletion
 	rolled int64                                                       // bytes that this has taken
 
 	unconsumed func() (physical int64, consumer string) // Store.FirstUnconsumed before the run; nil without the rule
@@ -60,7 +63,11 @@ func (r *Retainer) expire(ctx context.Context, run *expiry) error {
 		errs = append(errs, err)
 	}
 	if ctx.Err() == nil {
-		errs = append(errs, r.sweep(ctx, run))
+		errs = append(errs, r.engine.Reserve.Do(reserve.State, func() error { return r.sweep(ctx, run) }))
+	}
+	if len(run.Files) > 0 {
+		r.engine.Reserve.Check()
+		r.measure(false)
 	}
 	return errors.Join(errs...)
 }
@@ -76,9 +83,13 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 	}
 	var debts *debts
 	var dueEnd int64
+	limit := run.files - len(run.Files)
+	if run.tight = 0; len(files) > 0 && r.isFull() {
+		run.tight = files[0].Start + r.files.Log.SegmentSize()
+	}
 	for n, f := range files[:max(0, len(files)-1)] {
 		due := run.due(f, total)
-		if run.files > 0 && n >= run.files || due == service.NotDue {
+		if run.files > 0 && n >= limit || due == service.NotDue {
 			break
 		}
 		end := f.Start + r.files.Log.SegmentSize()
@@ -100,6 +111,9 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		d := run.deletion(end, due)
 		owed, err := r.settle(ctx, run, debts, f, d)
 		switch {
+		case errors.Is(err, syscall.ENOSPC):
+			run.Kept = owed
+			return err
 		case err != nil:
 			return err
 		case run.Kept == service.Owed{} && (owed == service.Owed{} || due == service.Forced):
@@ -122,19 +136,35 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 // errStopDeleting ends dueFiles early.
 var errStopDeleting = errors.New("no more segments can be deleted")
 
-// deleteLog deletes the due segments one by one.
+// deleteLog deletes the due segments. On a full disk each deletion may make the room to move what keeps the next segment.
 func (r *Retainer) deleteLog(ctx context.Context, run *expiry) error {
 	defer r.logOwed(run)
 	defer r.logUnconsumed(run)
 	defer r.pauseRolling(run)
-	first := true
+	defer r.noteBlocked(run)
+	if err := r.leaveOnlySegment(ctx, run); err != nil {
+		return err
+	}
+	for {
+		before := len(run.Files)
+		err := r.deleteDue(ctx, run)
+		if err != nil || run.tight == 0 || run.Kept == (service.Owed{}) || len(run.Files) == before {
+			return err
+		}
+		run.Kept = service.Owed{}
+	}
+}
+
+// deleteDue deletes segments one by one, as far as one look at the debts allows.
+func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
+	later := false
 	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, d service.Deletion, owed service.Owed) (err error) {
 		switch {
-		case first:
-			if first, err = false, r.syncDerived(ctx); run.unconsumed != nil {
+		case !later:
+			if err = r.syncDerived(ctx); run.unconsumed != nil {
 				run.unconsumed() // while the messages are there
 			}
-		case r.rules.Interval == 0 && r.tooLong():
+		case r.rules.Interval == 0 && r.tooLong() || r.overBudget():
 			err = ctx.Err()
 		default:
 			err = r.pause(ctx, run.pause)
@@ -142,6 +172,7 @@ func (r *Retainer) deleteLog(ctx context.Context, run *expiry) error {
 		if err != nil {
 			return err
 		}
+		d.Later, later = later, true
 		names, err := r.drop(ctx, d)
 		if r.recordDeleted(run, names, f.Length); len(names) > 0 {
 			run.Dropped.Add(owed)

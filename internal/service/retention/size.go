@@ -3,7 +3,9 @@ package retention
 import (
 	"context"
 	"math"
+	"time"
 
+	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -13,9 +15,18 @@ func (r *Retainer) watchesSize() bool { return r.rules.MaxBytes > 0 && r.rules.F
 
 // sizeLimit returns the greatest end at which the log is within MaxBytes. Its last segment counts in full.
 func (r *Retainer) sizeLimit() int64 {
+	return r.endWithin(max(r.rules.MaxBytes, r.files.Log.SegmentSize()))
+}
+
+// endWithin returns the greatest end at which the log's segments have at most some bytes. Without room for one, it lies before
+// the log.
+func (r *Retainer) endWithin(bytes int64) int64 {
 	start, _ := r.files.Log.Bounds()
 	segment := r.files.Log.SegmentSize()
-	return start + min(max(1, r.rules.MaxBytes/segment)*segment, math.MaxInt64/2)
+	if bytes < segment {
+		return -1
+	}
+	return start + min(bytes/segment*segment, math.MaxInt64/2)
 }
 
 // tooLong reports whether the log exceeds a MaxBytes that acts at once.
@@ -26,25 +37,40 @@ func (r *Retainer) tooLong() bool {
 // ArmSizeWatch sets the limits for the log's present start. Puts wait only while deletion works, so they never wait for
 // owed messages, for a pause that the options ask for, or after a failure.
 func (r *Retainer) ArmSizeWatch(works bool) {
-	if !r.watchesSize() {
-		r.Size.Set(math.MaxInt64, math.MaxInt64)
-		return
+	l, segment, end := write.NoLimits(), r.files.Log.SegmentSize(), r.files.Log.Queue().Written()
+	nextSegment := end - end%segment + segment
+	switch limit := r.sizeLimit(); {
+	case !r.watchesSize():
+	case end > limit && !works:
+		l.Wake = nextSegment // try again then
+	case r.rules.Interval > 0:
+		l.Wake = limit
+	default:
+		l.Wake, l.Stall = limit, limit+max(2*segment, r.rules.MaxBytes/8)
 	}
-	limit, segment, end := r.sizeLimit(), r.files.Log.SegmentSize(), r.files.Log.Queue().Written()
-	if end > limit && !works {
-		r.Size.Set(end-end%segment+segment, math.MaxInt64) // try again with the next segment
-		return
+	if r.rules.MaxDisk > 0 {
+		limit := r.endWithin(r.logBudget())
+		l.Stop, l.Stuck = r.endWithin(r.logBudget()+segment), end > limit && !works
+		if l.Full = r.errMaxDisk(); !l.Stuck {
+			l.Wake = min(l.Wake, limit)
+		}
+		l.Wake = min(l.Wake, end+segment/2) // the other files grow too
 	}
-	stallAt := limit + max(2*segment, r.rules.MaxBytes/8)
-	if r.rules.Interval > 0 {
-		stallAt = math.MaxInt64
-	}
-	r.Size.Set(limit, stallAt)
+	r.Size.Set(l)
 }
 
-// shrink deletes what exceeds MaxBytes.
+// nextLook returns the time after which the sizes need another look, without a put or a round.
+func (r *Retainer) nextLook() (pause time.Duration, needed bool) {
+	if r.rules.MaxDisk > 0 || r.isFull() {
+		return min(r.rules.Every, time.Second), true
+	}
+	return r.rules.Every, r.tooLong()
+}
+
+// shrink deletes what exceeds MaxBytes or MaxDisk.
 func (r *Retainer) shrink(ctx context.Context) error {
-	if leads := r.store.Leads(); !leads || !r.tooLong() {
+	r.measure(false)
+	if leads := r.store.Leads(); !leads || !r.tooLong() && !r.overBudget() {
 		r.ArmSizeWatch(leads) // puts may have passed the limit by now, which is no failure of deletion
 		return nil
 	}
@@ -56,7 +82,11 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	defer r.Unlock()
 	run := &expiry{pause: r.rules.Interval}
 	run.due = func(_ mappedfile.SegmentInfo, total int64) service.Urgency {
-		return service.TooBig.When(total > r.rules.MaxBytes)
+		return service.TooBig.When(r.watchesSize() && total > r.rules.MaxBytes || total > r.logBudget())
+	}
+	if r.Size.Err(r.files.Log.Queue().Written()) != nil { // the last run was not enough
+		r.store.Tidy()
+		run.sweep = !r.rules.KeepQueues
 	}
 	r.keepUnconsumed(run)
 	start, _ := r.files.Log.Bounds()

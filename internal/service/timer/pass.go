@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -48,6 +49,7 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 		return err
 	}
 	p.draft.Hurry()
+	p.draft.MayUse(reserve.Owed)
 	err := p.draft.Commit(ctx)
 	if _, stored := p.draft.Stored(); !stored {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -28,16 +29,17 @@ func TestForcedDeletionMakesRoomOnAFullDisk(t *testing.T) {
 
 func forcedDeletion(t *testing.T, segment, limit int64) {
 	fsys := memfs.New()
-	used := func() float64 { return float64(fsys.Used()) / float64(limit) }
+	kept := reserve.SizeFor(segment, false) // it would be most of so small a disk
+	used := func() float64 { return float64(fsys.Used()-kept) / float64(limit) }
 	o := small()
 	o.FS, o.SegmentSize, o.HoldDelayed, o.FlushEvery, o.CheckpointEvery = fsys, segment, true, time.Hour, time.Hour
 	o.Retention = rocketstore.Retention{ForceRatio: 0.85, DiskRatio: 0.85, Usage: func() (mappedfile.Usage, error) {
-		return mappedfile.Usage{Used: fsys.Used(), Total: limit}, nil
+		return mappedfile.Usage{Used: fsys.Used() - kept, Total: limit}, nil
 	}}
 	s, err := rocketstore.Open("", o)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Abandon() })
-	fsys.Limit(limit)
+	fsys.Limit(limit + kept)
 	put := func() error {
 		_, err := s.Put(t.Context(), msg("T", 0, strings.Repeat("x", 1000), "", "key"))
 		return err

@@ -252,7 +252,7 @@ func TestDamagedTimerHoldsUpNoOtherAndArrivesOnceRestored(t *testing.T) {
 	})
 }
 
-func TestTimersWaitWhileTheStoreRefusesPuts(t *testing.T) {
+func TestTimersArriveWhileTheStoreRefusesPuts(t *testing.T) {
 	var used atomic.Int64
 	withAlarms(t, func(t *testing.T, s alarms) {
 		s.put(s.timed("a", time.Second))
@@ -260,11 +260,8 @@ func TestTimersWaitWhileTheStoreRefusesPuts(t *testing.T) {
 		require.ErrorIs(t, err, rocketstore.ErrMessageIllegal)
 		used.Store(99)
 		pass(2 * time.Minute)
-		require.Empty(t, s.after(time.Second))
-		pass(time.Minute)
-		used.Store(0)
-		pass(time.Minute)
-		require.Equal(t, "a", s.after(0))
+		require.ErrorIs(t, s.Err(), rocketstore.ErrDiskFull)
+		require.Equal(t, "a", s.after(time.Second))
 	}, func(o *rocketstore.Options) {
 		o.Retention.RefuseRatio = 0.9
 		o.Retention.Usage = func() (mappedfile.Usage, error) { return mappedfile.Usage{Used: used.Load(), Total: 100}, nil }

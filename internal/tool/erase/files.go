@@ -93,7 +93,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 			switch {
 			case err != nil:
 				return err
-			case name == recovery.CommitLogDir, name == recovery.LockFile, strings.HasPrefix(name, derive.EraseJournal), holdsOnlyNumbers(name):
+			case name == recovery.CommitLogDir, name == recovery.LockFile, name == layout.Reserve, strings.HasPrefix(name, derive.EraseJournal), holdsOnlyNumbers(name):
 			case strings.HasPrefix(e.Name(), layout.AsidePrefix) && strings.Count(name, "/") < 2: // Apply removes it
 			case e.IsDir():
 				dirs = append(dirs, name)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
@@ -27,7 +28,7 @@ type Fresh struct {
 
 // emptyStoreNames returns the names that an empty store may have in its root.
 func emptyStoreNames() []string {
-	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, derive.ConfigDir}
+	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, derive.ConfigDir, layout.Reserve}
 }
 
 // FreshAt examines a directory. It refuses one that has files but no store, because the path is probably a mistake.

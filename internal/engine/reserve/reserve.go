@@ -1,0 +1,284 @@
+// Package reserve keeps a little disk space for the work that makes room on a full disk.
+//
+// The space is an unwritten file, so no other program can take it. Work that may use it gets one piece after another until it
+// succeeds. Ordinary puts are refused until the file is whole again.
+package reserve
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Use says how much of the reserve some work may take. Each kind leaves enough for the next.
+type Use uint8
+
+// The uses.
+const (
+	None    Use = iota
+	Owed        // deliveries, acknowledgements, ends of transactions, and what retention moves: half
+	Removal     // trims and deletions of topics: three quarters
+	State       // derived files and saved state: all
+)
+
+// pieces is the number of parts in which the reserve is given up.
+const pieces = 16
+
+// leaves returns the pieces that a use must not take.
+func (u Use) leaves() int64 { return [...]int64{pieces, pieces / 2, pieces / 4, 0}[u] }
+
+// least is the size of the smallest reserve, and the unit of all others.
+const least = pieces * mappedfile.PageSize
+
+// SizeFor returns the size of a store's reserve in bytes: two segments, from 64 KiB to 2 MiB. A store that takes very large
+// segments whole can afford a thirty-second of one, up to 32 MiB, which is enough to begin an index file.
+func SizeFor(segment int64, sparse bool) int64 {
+	size := min(max(2*segment, min(4*segment, 4*least), least), 2<<20)
+	if !sparse {
+		size = min(max(size, segment/32), 32<<20)
+	}
+	return size - size%least
+}
+
+// Reserve is the reserve of one store. The nil value has no space, and admits all puts.
+type Reserve struct {
+	fsys   mappedfile.FS
+	log    *mappedfile.Queue
+	size   int64
+	logger *slog.Logger
+
+	whole   atomic.Bool             // the file has all its blocks
+	short   atomic.Bool             // it lacks some because the disk is full
+	refusal atomic.Pointer[refusal] // of the last put that found the disk full
+	filled  chan struct{}           // capacity 1
+
+	mu     sync.Mutex
+	have   int64 // bytes of the file
+	users  int   // calls of Do that have begun to take pieces
+	wanted bool  // Admit was called, or the file was there
+}
+
+// refusal is the error of a put, with the end of the log at that time.
+type refusal struct {
+	err error
+	end int64
+}
+
+// Open finds the reserve of a store. [Reserve.Admit] creates it. On a small disk it is less than size.
+func Open(fsys mappedfile.FS, log *mappedfile.Queue, size int64, logger *slog.Logger) *Reserve {
+	if u, err := mappedfile.DiskUsage(fsys); err == nil {
+		size = min(size, max(1, u.Total/16/least)*least)
+	}
+	r := &Reserve{fsys: fsys, log: log, size: size, logger: logger, filled: make(chan struct{}, 1)}
+	entries, _ := fsys.ReadDir(".") // Admit allocates what is not found
+	for _, e := range entries {
+		if e.Name() != layout.Reserve {
+			continue
+		}
+		if info, err := e.Info(); err == nil {
+			r.have, r.wanted = min(info.Size(), size), true
+			if fileinfo.Blocks(info) < r.have { // a copy has left holes
+				r.have = 0
+			}
+		}
+	}
+	r.whole.Store(r.have == size)
+	return r
+}
+
+// Size returns the bytes of the whole reserve.
+func (r *Reserve) Size() int64 { return r.size }
+
+// Filled is signalled when the disk turns out to be full.
+func (r *Reserve) Filled() <-chan struct{} { return r.filled }
+
+var errShort = fmt.Errorf("puts are refused, because the disk has no room for the store's reserve: %w", syscall.ENOSPC)
+
+// Admit returns nil if an ordinary put may go ahead. It first makes the reserve whole.
+func (r *Reserve) Admit() error {
+	if r == nil || r.whole.Load() {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.wanted = true; !r.refill() && r.users == 0 && r.dropAhead() {
+		r.refill()
+	}
+	if r.short.Load() {
+		return errShort
+	}
+	return nil
+}
+
+// Err returns why puts find no room, or nil. It never waits for the disk.
+func (r *Reserve) Err() error {
+	if r == nil {
+		return nil
+	}
+	if r.short.Load() {
+		return errShort
+	}
+	if last := r.refusal.Load(); last != nil && last.end == r.log.Written() {
+		return last.err
+	}
+	return nil
+}
+
+// Refused notes the error of a write, if that shows a full disk. It returns the error.
+func (r *Reserve) Refused(err error) error {
+	if r != nil && errors.Is(err, syscall.ENOSPC) {
+		if r.Err() == nil {
+			r.signal()
+		}
+		r.refusal.Store(&refusal{err, r.log.Written()})
+	}
+	return err
+}
+
+func (r *Reserve) signal() {
+	select {
+	case r.filled <- struct{}{}:
+	default:
+	}
+}
+
+// Do calls f. While that finds the disk full, Do gives up a piece of the reserve and calls it again. Afterwards it takes back what
+// f has not used.
+func (r *Reserve) Do(u Use, f func() error) error { return r.Retry(u, f(), f) }
+
+// Retry is Do after a first call that has returned err.
+func (r *Reserve) Retry(u Use, err error, f func() error) error {
+	if r == nil || u == None || !errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
+	r.mu.Lock()
+	r.users++
+	r.log.SetScarce(true)
+	r.mu.Unlock()
+	for err = f(); errors.Is(err, syscall.ENOSPC) && r.release(u); {
+		err = f()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.users--; r.wanted {
+		r.refill()
+	} else if r.users == 0 {
+		r.log.SetScarce(false)
+	}
+	return err
+}
+
+// GiveUp frees the whole reserve, for an opening that has failed without it.
+func (r *Reserve) GiveUp() {
+	r.log.SetScarce(true)
+	for r.release(State) {
+	}
+}
+
+// release frees one piece, or else the log's next segment. It reports whether there is more room now.
+func (r *Reserve) release(u Use) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	piece := r.size / pieces
+	left := max(r.have-piece, u.leaves()*piece)
+	if left >= r.have {
+		return r.dropAhead()
+	}
+	r.whole.Store(false)
+	r.setShort(true)
+	err := r.withFile(0, func(f mappedfile.File) error { return f.Truncate(left) })
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		r.have = left
+	}
+	return r.have == left
+}
+
+func (r *Reserve) dropAhead() bool {
+	dropped, err := r.log.DropAhead()
+	if dropped {
+		r.logger.Info("the disk is full; removing the preallocated segment", "err", err)
+	}
+	return dropped
+}
+
+// refill allocates as much as it can, unless the pieces are in use. It reports whether the reserve is whole.
+func (r *Reserve) refill() bool {
+	if r.users > 0 {
+		return r.whole.Load()
+	}
+	var err error
+	if r.have < r.size {
+		err = r.withFile(os.O_CREATE, r.allocate)
+	}
+	if err != nil && !errors.Is(err, syscall.ENOSPC) { // no reason to refuse puts; Check tries again
+		r.logger.Warn("the reserve for a full disk is not complete", "file", layout.Reserve, "err", err)
+	}
+	short := errors.Is(err, syscall.ENOSPC)
+	r.log.SetScarce(short)
+	r.setShort(short)
+	r.whole.Store(!short)
+	return !short
+}
+
+func (r *Reserve) allocate(f mappedfile.File) (err error) {
+	if f.Allocate(r.have, r.size-r.have) == nil {
+		r.have = r.size
+	}
+	for err == nil && r.have < r.size {
+		n := min(r.size/pieces, r.size-r.have)
+		if err = f.Allocate(r.have, n); err == nil {
+			r.have += n
+		}
+	}
+	return err
+}
+
+func (r *Reserve) setShort(short bool) {
+	if r.short.Swap(short) != short && short {
+		r.signal()
+	}
+}
+
+func (r *Reserve) withFile(flag int, use func(mappedfile.File) error) error {
+	f, err := r.fsys.OpenFile(layout.Reserve, os.O_RDWR|flag, 0o640)
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(f), f.Close())
+}
+
+// Check looks whether a full disk has room again, so that Err recovers without a put.
+func (r *Reserve) Check() {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.wanted || r.users > 0 || !r.refill() {
+		return
+	}
+	if last := r.refusal.Load(); last != nil && (last.end != r.log.Written() || r.logHasRoom()) {
+		r.refusal.CompareAndSwap(last, nil)
+	}
+}
+
+// logHasRoom reports whether the disk has room for the log's next step.
+func (r *Reserve) logHasRoom() bool {
+	need := r.size / 2
+	if r.log.Remaining() == r.log.SegmentSize() {
+		need = r.log.SegmentSize()
+	}
+	if u, err := mappedfile.FolderUsage(r.fsys, layout.CommitLog); err == nil {
+		return u.Total-u.Used >= need
+	}
+	return r.withFile(0, func(f mappedfile.File) error { return errors.Join(f.Allocate(r.size, need), f.Truncate(r.size)) }) == nil
+}

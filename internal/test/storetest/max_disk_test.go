@@ -1,0 +1,102 @@
+package storetest
+
+import (
+	"regexp"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// limitedTo leaves all sizes to the store.
+func limitedTo(limit int64, dialect string) func(*rocketstore.Options) {
+	return func(o *rocketstore.Options) {
+		*o = rocketstore.Options{FS: o.FS, Dialect: dialect, DelayLevels: o.DelayLevels, Retention: rocketstore.Retention{MaxDisk: limit}}
+	}
+}
+
+func TestMaxDiskLimitsAllFiles(t *testing.T) {
+	const limit = 2 << 20
+	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
+		inDepot(t, limitedTo(limit, dialect), func(d *depot) {
+			require.NoError(d, d.SetCompacted("Prices"))
+			most := int64(0)
+			for i := range 20_000 {
+				key := strconv.Itoa(i % 50)
+				d.put(msg([]string{"Prices", "A", "B", "C"}[i%4], 0, strconv.Itoa(i), "tag", key))
+				if most = max(most, d.disk.Used()); i%100 == 0 {
+					time.Sleep(100 * time.Millisecond)
+				}
+			}
+			require.Positive(d, d.start())
+			require.LessOrEqual(d, most, int64(limit+limit/8), dialect)
+			require.Greater(d, most, int64(limit/2), "it uses the room")
+			last, ok, err := d.Last(d.Context(), "Prices", 0, "0")
+			require.NoError(d, err)
+			require.True(d, ok)
+			require.Equal(d, "19900", string(last.Body))
+		})
+	}
+}
+
+func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsOwed(t *testing.T) {
+	const limit = 2 << 20
+	inDepot(t, limitedTo(limit, ""), func(d *depot) {
+		debtors()[0].owe(d)
+		err := d.tryPut()
+		for err == nil {
+			err = d.tryPut()
+		}
+		require.ErrorIs(d, err, rocketstore.ErrDiskFull)
+		require.LessOrEqual(d, d.disk.Used(), int64(limit+limit/8))
+		require.ErrorContains(d, d.Err(), "MaxDisk")
+		require.ErrorContains(d, d.Err(), "delayed or timed messages: 1")
+		require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.SetOffset("Busy", "g", 0, 1) }))
+
+		d.restart()
+		require.ErrorIs(d, d.tryPut(), rocketstore.ErrDiskFull)
+		debtors()[0].settle(d)
+		time.Sleep(5 * time.Second)
+		require.NoError(d, d.Err())
+		require.NoError(d, d.tryPut())
+	})
+}
+
+func TestATooSmallMaxDiskIsRefusedWithTheSmallestThatWorks(t *testing.T) {
+	for name, made := range map[string]*rocketstore.Options{"new": nil, "existing": {SegmentSize: 1 << 20, QueueSegmentSize: 20_000, IndexSlots: 100, IndexEntries: 400}} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := memfs.New()
+			if made != nil {
+				made.FS = disk
+				s, err := rocketstore.Open("", made)
+				require.NoError(t, err)
+				_, err = s.Put(t.Context(), &message.Message{Topic: "T"})
+				require.NoError(t, err)
+				require.NoError(t, s.Close(t.Context()))
+			}
+			try := func(limit int64) error {
+				s, err := rocketstore.Open("", &rocketstore.Options{FS: disk, Retention: rocketstore.Retention{MaxDisk: limit}})
+				if err != nil {
+					return err
+				}
+				for range 400 {
+					_, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: make([]byte, 30_000)})
+					require.NoError(t, err, name)
+				}
+				return s.Close(t.Context())
+			}
+			err := try(1000)
+			require.ErrorContains(t, err, "MaxDisk is 1000", name)
+			least, err := strconv.ParseInt(regexp.MustCompile(`at least (\d+)`).FindStringSubmatch(err.Error())[1], 10, 64)
+			require.NoError(t, err)
+			require.Error(t, try(least-1), name)
+			require.NoError(t, try(least), name)
+		})
+	}
+}

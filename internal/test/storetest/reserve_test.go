@@ -1,0 +1,124 @@
+package storetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+func TestAFullDiskHealsWithoutACall(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge = time.Second }, func(d *depot) {
+		m := &message.Message{Topic: "T", Body: []byte("owed")}
+		m.SetDeliverAt(time.Now().Add(time.Minute))
+		d.put(m)
+		d.fill(6)
+		d.fillDisk()
+		time.Sleep(5 * time.Second) // before the first round, and not at 4 o'clock
+		require.NoError(d, d.Err())
+		require.NoError(d, d.tryPut())
+		awaitArrival(d)
+		require.Equal(d, []string{"owed"}, d.arrived("T"))
+	})
+}
+
+func TestAFullDiskWithOneSegmentHeals(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge = time.Second }, func(d *depot) {
+		require.NoError(d, d.tryPut())
+		require.NoError(d, d.Close(d.Context())) // it removes the segment that was made ahead
+		d.open()
+		d.disk.Limit(d.disk.Used())
+		d.fillDisk()
+		require.EqualValues(d, 1, d.Stats().Segments)
+		time.Sleep(5 * time.Second)
+		require.Positive(d, d.start())
+		require.NoError(d, d.tryPut())
+		d.restart()
+		require.Empty(d, d.Report().Warnings)
+	})
+}
+
+func TestRemovalsMakeRoomOnAFullDisk(t *testing.T) {
+	for name, remove := range map[string]func(*depot) error{
+		"DeleteTopic": func(d *depot) error { return d.DeleteTopic(d.Context(), "Busy") },
+		"Trim":        func(d *depot) error { return d.Trim(d.Context(), "Busy", 0, 64) },
+	} {
+		for _, sparse := range []bool{false, true} {
+			t.Run(name, func(t *testing.T) {
+				inDepot(t, func(o *rocketstore.Options) { o.Sparse = sparse }, func(d *depot) {
+					d.fill(6)
+					d.fillDisk()
+					require.NoError(d, d.Close(d.Context()))
+					d.disk.Limit(d.disk.Used())
+					d.open()
+					d.fillDisk()
+					require.ErrorContains(d, d.Err(), "trim or delete topics")
+					require.NoError(d, remove(d))
+					time.Sleep(5 * time.Second)
+					require.NoError(d, d.Err())
+					require.NoError(d, d.tryPut())
+				})
+			})
+		}
+	}
+}
+
+func TestDeliveriesLeaveRoomForARemoval(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		const timers = 200
+		for range timers {
+			m := &message.Message{Topic: "T", Body: []byte(strings.Repeat("x", 4000))}
+			m.SetDeliverAt(time.Now().Add(time.Minute))
+			d.put(m)
+		}
+		d.fillDisk()
+		time.Sleep(2 * time.Minute) // deliveries take their half of the reserve
+		d.disk.Limit(d.disk.Used())
+		require.Less(d, len(d.arrived("T")), timers)
+		require.ErrorIs(d, d.Err(), rocketstore.ErrDiskFull)
+		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"), "a removal has its own share")
+
+		d.disk.Limit(0)
+		time.Sleep(time.Minute)
+		require.NoError(d, d.Err(), "it recovers without a put")
+		require.Len(d, d.arrived("T"), timers)
+	})
+}
+
+func TestHealthNamesWhatExceedsTheReserve(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Retention.MaxAge = 4<<20, time.Second }, func(d *depot) {
+		const timers = 30
+		for range timers {
+			m := &message.Message{Topic: "T", Body: make([]byte, 100<<10)}
+			m.SetDeliverAt(time.Now().Add(time.Minute))
+			d.put(m)
+		}
+		d.fillDisk()
+		time.Sleep(5 * time.Second)
+		require.ErrorContains(d, d.Err(), "delayed or timed messages: ")
+		require.Zero(d, d.start())
+
+		d.disk.Limit(d.disk.Used() + 3<<20)
+		time.Sleep(5 * time.Second)
+		require.Positive(d, d.start())
+		d.disk.Limit(0)
+		time.Sleep(2 * time.Minute)
+		require.Len(d, d.arrived("T"), timers)
+	})
+}
+
+func TestHealthNamesADebtThatCannotMove(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge = time.Second }, func(d *depot) {
+		debtors()[0].owe(d)
+		d.fill(3)
+		d.fillDisk()
+		time.Sleep(5 * time.Second)
+		for _, text := range []string{"delayed or timed messages: 1", "reserve of 262144 bytes", "expire --force"} {
+			require.ErrorContains(d, d.Err(), text)
+		}
+	})
+}
