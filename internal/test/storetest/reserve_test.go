@@ -27,7 +27,7 @@ func TestAFullDiskHealsWithoutACall(t *testing.T) {
 }
 
 func TestAFullDiskWithOneSegmentHeals(t *testing.T) {
-	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge = time.Second }, func(d *depot) {
+	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Retention.MaxAge = 1<<20, time.Second }, func(d *depot) {
 		require.NoError(d, d.tryPut())
 		require.NoError(d, d.Close(d.Context())) // it removes the segment that was made ahead
 		d.open()
