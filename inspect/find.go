@@ -55,7 +55,8 @@ func (d *Dir) ByPlace(ctx context.Context, topic string, queueID int32, queueOff
 }
 
 // FromTime yields the records that match f and were stored at or after ms. In a long log it skips the segments before
-// that time, going by their first records. It reads the whole log if those show a wrong clock.
+// that time, going by their first records. It reads the whole log if those show a wrong clock. A record that is dated in the
+// future counts with the time of the next one that is not.
 func (d *Dir) FromTime(ctx context.Context, ms int64, f Filter, report func(Finding)) iter.Seq2[LogRecord, error] {
 	return find.FromTime(ctx, d.configured(), ms, f, report)
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 func TestFindSaysHowFarItLooked(t *testing.T) {
@@ -95,4 +97,29 @@ func BenchmarkMatchWhere(b *testing.B) {
 	for b.Loop() {
 		d.Match(f, &inspect.LogRecord{})
 	}
+}
+
+func TestFromTimeStepsOverWrongTimes(t *testing.T) {
+	const dawn, future = 1_700_000_000_000, 1 << 50
+	files, offset := fstest.MapFS{}, int64(0)
+	r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("T"), BodyCRC: message.CRC(nil)}
+	r.Size = int32(r.EncodedSize())
+	for _, times := range [][]int64{{dawn, future}, {dawn + 1, dawn + 5}, {7, future}, {dawn + 6, 8}} {
+		var b []byte
+		for _, r.StoreTimestamp = range times {
+			r.PhysicalOffset = offset + int64(len(b))
+			b = r.AppendTo(b)
+		}
+		b = append(b, 0, 0, 0, 8, 0xcb, 0xd4, 0x31, 0x94) // a blank
+		files[fmt.Sprintf("commitlog/%020d", offset)] = &fstest.MapFile{Data: b}
+		offset += int64(len(b))
+	}
+	d, err := inspect.Open(files)
+	require.NoError(t, err)
+	var got []int64
+	for r, err := range d.FromTime(t.Context(), dawn+2, inspect.Filter{}, func(inspect.Finding) {}) {
+		require.NoError(t, err)
+		got = append(got, r.StoreTimestamp)
+	}
+	require.Equal(t, []int64{dawn + 5, future, dawn + 6}, got)
 }

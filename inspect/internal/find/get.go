@@ -73,10 +73,34 @@ func FromTime(ctx context.Context, d *read.Dir, ms int64, f Filter, report func(
 			r.From = segs[from].Start
 		}
 		f.Since = ms
+		clock := ages.Since(ms, time.Now().UnixMilli()).Clock
+		var next, nextTime int64 // the believed record after the last one that was not
 		for r, err := range d.Log(ctx, r, report) {
-			if (err != nil || Match(d, &f, &r)) && !yield(r, err) {
+			if err == nil && !Match(d, &f, &r) {
+				continue
+			}
+			if err == nil && !clock.Believes(r.StoreTimestamp) {
+				if r.PhysicalOffset >= next {
+					next, nextTime = nextBelieved(ctx, d, clock, r.PhysicalOffset)
+				}
+				if nextTime < ms {
+					continue
+				}
+			}
+			if !yield(r, err) {
 				return
 			}
 		}
 	}
+}
+
+// nextBelieved returns the physical offset and store time of the first record from an offset on whose time is believed.
+// Without one, both are the highest number.
+func nextBelieved(ctx context.Context, d *read.Dir, c ages.Clock, from int64) (at, time int64) {
+	for r, err := range d.Log(ctx, read.LogRange{From: from}, finding.Ignore) {
+		if err == nil && r.Damaged == "" && c.Believes(r.StoreTimestamp) {
+			return r.PhysicalOffset, r.StoreTimestamp
+		}
+	}
+	return math.MaxInt64, math.MaxInt64
 }
