@@ -25,6 +25,7 @@ type batch struct {
 	tight    bool   // the store may refuse it as illegal
 
 	began  time.Time     // world.forward before its commit
+	skew   int64         // of the clock at that time
 	window time.Duration // the shortest DedupWindow since then
 
 	records []*record // from its head on; nil while the log lacks it
@@ -167,9 +168,12 @@ func (w *world) remembers(m *model, ids []string) (must, may bool) {
 			continue
 		}
 		window := w.window()
-		may = may || w.now()-b.last().StoreTimestamp < window.Milliseconds()
+		age := w.now() - b.last().StoreTimestamp
+		may = may || age < window.Milliseconds() || !believed(b.last(), w.now())
 		if b.last().PhysicalOffset < m.start {
 			window = b.window
+		} else if b.skew == w.skew.Load() && age < window.Milliseconds() { // whatever the clock has shown in between
+			must = must || !b.excused
 		}
 		must = must || !b.excused && w.forward().Sub(b.began) < window
 	}
@@ -181,6 +185,7 @@ func (w *world) owesIDs() bool {
 	return slices.ContainsFunc(w.model.batches, func(b *batch) bool {
 		const longestRound = 10 * time.Second // retention notices the end of a window only in its next round
 		age := w.now() - b.last().StoreTimestamp
-		return len(b.ids) > 0 && b.last().PhysicalOffset >= w.model.start && age <= (w.window()+longestRound).Milliseconds()
+		return len(b.ids) > 0 && b.last().PhysicalOffset >= w.model.start &&
+			(age <= (w.window()+longestRound).Milliseconds() || !believed(b.last(), w.now()))
 	})
 }

@@ -17,12 +17,9 @@ var batchIDs = []string{"a", "b", "c", "d", "e", "f", "a\x00", "\x01\x02\xff"}
 
 func (w *world) window() time.Duration { return cmp.Or(w.opts.DedupWindow, 10*time.Minute) }
 
-// forward returns the time of a clock that has made only the forward jumps.
-func (w *world) forward() time.Time { return time.Now().Add(w.jumped).Truncate(time.Millisecond) }
-
 // drawBatch returns a batch without conditions. It may be empty, or longer than a segment.
 func (w *world) drawBatch() *batch {
-	b, long := &batch{began: w.forward(), window: w.window()}, w.oneIn(4)
+	b, long := &batch{began: w.forward(), skew: w.skew.Load(), window: w.window()}, w.oneIn(4)
 	for range pick(w, 0, 1, 2, 3, 5, 8) {
 		m := w.drawMessage(pick(w, plain, plain, plain, plain, delayed, timed))
 		if long && w.opts.MaxMessageSize == 0 {

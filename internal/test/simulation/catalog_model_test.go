@@ -124,16 +124,15 @@ func topicAge(topic string) time.Duration {
 
 // checkAged checks a removal that no call has asked for.
 func (m *model) checkAged(e entry, now int64) {
-	age := topicAge(e.Name).Milliseconds()
+	age := topicAge(e.Name)
 	if !m.ages || age == 0 || e.Kind != catalog.Trim {
 		fail("nobody has asked for the entry at %d: %v", e.At, e)
 	}
 	taken := slices.DeleteFunc(m.readable(), func(r *record) bool { return !removes(e, r) })
-	// A message before an old one is old too, whatever the clock has said.
-	if n := len(taken); n > 0 && !slices.ContainsFunc(m.log, func(r *record) bool {
-		return queueOf(r) == queueOf(taken[0]) && r.PhysicalOffset >= taken[n-1].PhysicalOffset && now-r.StoreTimestamp >= age
-	}) {
-		fail("TopicAge trims #%d after %d ms", taken[n-1].Flag, now-taken[n-1].StoreTimestamp)
+	for _, r := range taken {
+		if !m.mayBeOld(r, age, now) {
+			fail("TopicAge trims #%d after %d ms", r.Flag, now-r.StoreTimestamp)
+		}
 	}
 	for _, c := range m.crews {
 		for _, r := range taken {

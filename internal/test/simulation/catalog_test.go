@@ -175,15 +175,17 @@ func (w *world) keepUnconsumed(f func()) {
 // checkTrimmedByAge checks that TopicAge has taken the messages before a physical offset that were too old at a time.
 func (w *world) checkTrimmedByAge(before, now int64) {
 	rules := &w.opts.Retention
-	if rules.TopicAge == nil || !w.unharmed() || !inTimeOrder(w.model.log) {
+	if rules.TopicAge == nil || !w.unharmed() {
 		return
 	}
 	hasJobs := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.jobs != nil })
+	afterYoung := map[queue]bool{}
 	for _, r := range w.model.readable() {
 		topic := string(r.Topic)
-		age := topicAge(topic).Milliseconds()
+		age := topicAge(topic)
+		afterYoung[queueOf(r)] = afterYoung[queueOf(r)] || !w.isOld(r, age, now)
 		kept := !isMessage(r) || age == 0 || hasJobs && topic == jobTopic || rules.KeepUnconsumed && len(w.store.ConsumerGroups(topic)) > 0
-		if !kept && r.PhysicalOffset < before && now-r.StoreTimestamp >= age {
+		if !kept && r.PhysicalOffset < before && !afterYoung[queueOf(r)] {
 			fail("TopicAge has left #%d at the age of %d ms", r.Flag, now-r.StoreTimestamp)
 		}
 	}

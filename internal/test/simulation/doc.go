@@ -17,6 +17,9 @@
 // The log also says which messages are removed and which values hold. Each trim, each rolled value and each deleted segment
 // needs a call or a rule as its reason.
 //
+// The clock may be in 1970 or a year off until it is corrected, also across restarts. No message goes before its age, and
+// retention passes all wrong times once the clock is right.
+//
 // Every third seed has a compacted topic. Its model does not know when rounds run. It accepts any part of the queue that gives each
 // key its last value, and all readers must then get just that part. -sim.from=3 -sim.stride=3 runs only those histories.
 //

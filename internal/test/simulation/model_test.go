@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -43,6 +44,9 @@ type removedSegment struct {
 	ruled  bool // a rule or a call may have selected it
 	noBase bool // the disk had no room for the catalog's base file
 	rolls  bool // the store was able to write timers and values again
+
+	age time.Duration // that its messages had to have, or 0
+	now int64         // the store's clock, ms
 }
 
 // model says what the log may and must hold. It reads the log from the disk, accepts each record only with a reason, and
@@ -76,6 +80,7 @@ type model struct {
 	values   []entry // the changes of values in log
 	asked    []entry // the removals that may still appear
 	ages     bool    // TopicAge has been set
+	mayBeOld func(r *record, age time.Duration, now int64) bool
 
 	removed  map[int64]removedSegment
 	deletes  bool        // a rule or a call has allowed the store to delete segments

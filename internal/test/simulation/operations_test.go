@@ -92,6 +92,11 @@ func operations() []operation {
 		{"compare the ways to cut", 1, (*world).compareCuts},
 		{"time passes", 6, (*world).wait},
 		{"the clock jumps", 1, (*world).jumpClock},
+		{"the clock goes wrong", 1, (*world).setClockWrong},
+		{"boot with a wrong clock", 1, (*world).bootWithWrongClock},
+		{"the clock is corrected", 3, (*world).correctClock},
+		{"write wrong times", 2, (*world).writeWrongTimes},
+		{"outlive wrong times", 2, (*world).outliveWrongTimes},
 		{"the disk's use changes", 1, (*world).changeDiskUse},
 		{"the kernel writes pages back", 2, func(w *world) { check(w.disk.power.Writeback(w.rng.Uint64())) }},
 		{"a call will fail", 5, func(w *world) { w.arm(alive) }},
@@ -313,13 +318,16 @@ func (w *world) expireWith(o rocketstore.ExpireOptions) {
 	w.observe()
 	end, now := w.model.end, w.now()
 	w.expiring = o
+	var done rocketstore.Expired
 	w.keepUnconsumed(func() {
-		_, err := w.store.Expire(w.ctx, o)
+		var err error
+		done, err = w.store.Expire(w.ctx, o)
 		w.ok("Expire", err)
 		w.observe()
 	})
 	if w.expiring = (rocketstore.ExpireOptions{}); !o.DryRun {
 		w.checkTrimmedByAge(end, now)
+		w.checkExpiredByAge(o, done, end, now)
 	}
 }
 
@@ -342,14 +350,6 @@ func (w *world) wait() {
 	for ; d > 0 && len(w.model.log) < mostRecords; d -= part {
 		w.sleep(min(d, part))
 	}
-}
-
-func (w *world) jumpClock() {
-	by := pick[time.Duration](w, -1, 1) * pick(w, 50*time.Millisecond, 20*time.Second, 2*time.Hour, 30*24*time.Hour)
-	w.say("by %v", by)
-	w.passDeadlines()
-	w.skew.Add(by.Milliseconds())
-	w.jumped += max(0, by)
 }
 
 func (w *world) changeDiskUse() {

@@ -192,15 +192,26 @@ func inTimeOrder(records []*record) bool {
 	return slices.IsSortedFunc(records, func(a, b *record) int { return int(a.StoreTimestamp - b.StoreTimestamp) })
 }
 
+// offsetAt checks that a search by time skips no message with a believed time, and starts at none that is too old.
 func (r reading) offsetAt(q queue, want []*record) {
-	if len(want) == 0 || !inTimeOrder(r.model.storedIn(q)) {
-		return // the clock has gone back
+	if len(want) == 0 {
+		return
 	}
-	when := pick(r.world, want...).StoreTimestamp
-	i := slices.IndexFunc(want, func(rec *record) bool { return rec.StoreTimestamp >= when })
+	asked, now := pick(r.world, want...), r.now()
+	when := asked.StoreTimestamp
 	got, err := r.store.OffsetAt(r.ctx, q.topic, q.id, when)
-	if r.ok("OffsetAt", err) && r.healthy() && (got > want[i].QueueOffset || i > 0 && got <= want[i-1].QueueOffset) {
-		fail("OffsetAt in %v returns %d, want %d", q, got, want[i].QueueOffset)
+	if !r.ok("OffsetAt", err) || !r.healthy() {
+		return
+	}
+	future := func(rec *record) bool { return rec.StoreTimestamp > now && !believed(rec, now) }
+	for _, rec := range want {
+		counts, after := future(asked) || !future(rec), rec.QueueOffset >= got
+		if counts && after != (rec.StoreTimestamp >= when) {
+			fail("OffsetAt %d in %v returns %d, but the message at %d shows %d", when, q, got, rec.QueueOffset, rec.StoreTimestamp)
+		}
+		if after {
+			return
+		}
 	}
 }
 
@@ -215,6 +226,11 @@ func (r reading) keys() {
 	})
 	slices.Reverse(want)
 	req := rocketstore.QueryRequest{Topic: "Orders", Key: key, Begin: math.MinInt64}
+	if len(want) > 0 && r.oneIn(2) {
+		a, b := pick(r.world, want...).StoreTimestamp, pick(r.world, want...).StoreTimestamp
+		req.Begin, req.End = min(a, b), max(a, b)
+		want = slices.DeleteFunc(want, func(rec *record) bool { return rec.StoreTimestamp < req.Begin || rec.StoreTimestamp > req.End })
+	}
 	r.expect("Query", queue{topic: key}, r.store.Query(r.ctx, req), want)
 }
 

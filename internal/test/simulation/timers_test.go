@@ -132,8 +132,7 @@ func (w *world) rollTimers() {
 // stayOff stops the store for a month.
 func (w *world) stayOff() {
 	w.stop(pick(w, alive, killed, powerCut))
-	w.skew.Add((30 * day).Milliseconds())
-	w.jumped += 30 * day
+	w.moveClock((30 * day).Milliseconds())
 	w.open()
 }
 
@@ -195,7 +194,7 @@ func (w *world) promote(what string, o rocketstore.Options, m *model) {
 	if !slices.ContainsFunc(m.live(), isTimer) && len(m.removals)+len(m.values) == 0 {
 		return
 	}
-	o.HoldDelayed, o.Now = false, func() int64 { return w.now() + afterAllTimers.Milliseconds() }
+	o.HoldDelayed, o.Now = false, func() int64 { return w.now() - w.clock.wrong + afterAllTimers.Milliseconds() }
 	s := must(rocketstore.Open("", &o))
 	defer func() { _ = s.Abandon() }() // nothing needs it any more
 	w.catchUp()

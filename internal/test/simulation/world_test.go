@@ -22,14 +22,14 @@ import (
 
 // world is a store with its disk, its clock and its model. It lives in a synctest bubble.
 type world struct {
-	ctx    context.Context
-	rng    *rand.Rand // of the current step
-	disk   *disk
-	shape  rocketstore.Options // what all lives of the store share
-	model  *model
-	skew   atomic.Int64  // of the store's clock, ms
-	used   atomic.Int64  // of the disk, percent
-	jumped time.Duration // sum of the clock's forward jumps
+	ctx   context.Context
+	rng   *rand.Rand // of the current step
+	disk  *disk
+	shape rocketstore.Options // what all lives of the store share
+	model *model
+	skew  atomic.Int64 // of the store's clock, ms
+	used  atomic.Int64 // of the disk, percent
+	clock clockState
 
 	usesKeys bool // the history has keyedTopic
 	holds    bool // the next life must be able to truncate
@@ -64,6 +64,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed)}
 	w.shape = w.drawShape()
 	w.model = newModel(&w.shape)
+	w.model.mayBeOld = w.mayBeOld
 	w.model.crews = pick(w, newCrews(), newCrews()[:1], newCrews()[:1], newCrews()[1:2], newCrews()[2:])
 	for _, c := range w.model.crews {
 		c.pops = pops(seed)
@@ -71,11 +72,11 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w.disk = &disk{power: crashfs.New(memfs.New()), boot: w.rng.IntN(2), links: map[string]bool{}}
 	w.disk.removing = func(start int64, b []byte) {
 		forced, noBase := w.model.forcing.Load(), w.disk.noBase
-		now := time.Now()
+		now, shown := time.Now(), w.now()
 		w.later(func() {
 			// After a fault, the store may finish the deletion of an earlier call.
 			ruled := w.limitsSize() || w.opts.Retention.MaxAge > 0 || w.expiring.OlderThan > 0 || w.model.deletes && !w.unharmed()
-			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, noBase, w.delivers()}, now
+			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, noBase, w.delivers(), w.leastAge(), shown}, now
 		})
 	}
 	w.say("store: dialect %s, engine %v, segments of %d, no index %t", w.shape.Dialect, w.shape.Transactions, w.shape.SegmentSize, w.shape.NoIndex)
@@ -161,7 +162,10 @@ func (w *world) settle() {
 func (w *world) observe() {
 	if w.catchUp(); w.store != nil {
 		start, end := w.store.Bounds()
+		from := w.model.start
 		w.model.observe(w.disk.power, start, end)
+		w.checkAgesOfDeleted(from)
+		w.noteLogEnd()
 		w.model.keyed.follow(isCompacted(w.store))
 	}
 }
@@ -313,6 +317,7 @@ func (w *world) finish() {
 	w.used.Store(0)
 	w.examineBackup()
 	w.stop(pick(w, alive, killed, powerCut))
+	w.correctClock()
 	w.model.ending = true
 	w.open()
 	w.checkIDs(w.store, w.model)

@@ -1,0 +1,157 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+)
+
+// clockState is what the simulation knows about the store's clock, besides its skew.
+type clockState struct {
+	wrong   int64     // the part of the skew that a correction will take back, ms
+	jumped  int64     // sum of the forward jumps, ms
+	moved   time.Time // of the last jump
+	seen    []sighting
+	witness int64 // physical offset of a record that is old by a clock that has not gone back since; usually 0
+}
+
+// sighting says that the log ended at a physical offset, at a time of world.forward.
+type sighting struct {
+	end  int64
+	when time.Time
+}
+
+// forward returns the time of a clock that has made only the forward jumps.
+func (w *world) forward() time.Time { return time.UnixMilli(time.Now().UnixMilli() + w.clock.jumped) }
+
+// moveClock makes the clock jump by some ms. It never shows a time before 1970.
+func (w *world) moveClock(by int64) {
+	by = max(by, 1-w.now())
+	w.passDeadlines()
+	w.skew.Add(by)
+	w.clock.jumped, w.clock.moved = w.clock.jumped+max(0, by), time.Now()
+	w.say("the clock shows %v", time.UnixMilli(w.now()).UTC())
+}
+
+func (w *world) jumpClock() {
+	w.moveClock(pick[int64](w, -1, 1) * pick(w, 50*time.Millisecond, 20*time.Second, 2*time.Hour, 30*day).Milliseconds())
+}
+
+// setClockWrong makes the clock wrong until correctClock, also across restarts.
+func (w *world) setClockWrong() {
+	w.correctClock()
+	w.clock.wrong = pick(w, 5000-w.now(), -300*day.Milliseconds(), 300*day.Milliseconds())
+	w.moveClock(w.clock.wrong)
+}
+
+func (w *world) correctClock() {
+	if w.clock.wrong != 0 {
+		w.moveClock(-w.clock.wrong)
+		w.clock.wrong = 0
+	}
+}
+
+// bootWithWrongClock starts the machine with a wrong clock.
+func (w *world) bootWithWrongClock() {
+	w.stop(pick(w, alive, killed, powerCut))
+	w.setClockWrong()
+	w.open()
+}
+
+// writeWrongTimes leaves a run of wrong times in the log, and lets retention meet it.
+func (w *world) writeWrongTimes() {
+	w.setClockWrong()
+	pick(w, w.putBurst, w.flood, w.commitBatch)()
+	w.settle()
+	if w.correctClock(); w.oneIn(2) {
+		w.putBurst()
+	}
+	w.expireWith(rocketstore.ExpireOptions{OlderThan: time.Minute})
+}
+
+// outliveWrongTimes checks that retention passes all wrong times once the clock is right.
+func (w *world) outliveWrongTimes() {
+	w.correctClock()
+	m := w.drawMessageTo(plain, queues[0])
+	m.waited = w.waits(m)
+	res, err := w.store.Put(w.ctx, m.Message)
+	if w.answered(m, res, err); err != nil {
+		return
+	}
+	w.sync()
+	w.moveClock((15 * time.Minute).Milliseconds())
+	w.sleep(2 * time.Second)
+	w.clock.witness = res.PhysicalOffset
+	w.expireWith(rocketstore.ExpireOptions{OlderThan: time.Minute})
+	w.clock.witness = 0
+}
+
+// believed reports whether the store must take a record's time as it is.
+func believed(r *record, now int64) bool {
+	neverSet := time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
+	return r.StoreTimestamp <= now+time.Minute.Milliseconds() && (r.StoreTimestamp >= neverSet || now < neverSet)
+}
+
+// noteLogEnd remembers that the records after the present end of the log are younger than now.
+func (w *world) noteLogEnd() { w.clock.seen = append(w.clock.seen, sighting{w.model.end, w.forward()}) }
+
+// mayBeOld reports whether a record may have reached an age, at a time of the store's clock. A record with a wrong time must
+// really be that old, where a jump forward counts as time that has passed.
+func (w *world) mayBeOld(r *record, age time.Duration, now int64) bool {
+	if believed(r, now) {
+		return now-r.StoreTimestamp >= age.Milliseconds()
+	}
+	i := slices.IndexFunc(w.clock.seen, func(s sighting) bool { return s.end > r.PhysicalOffset })
+	if i < 0 {
+		i = len(w.clock.seen)
+	}
+	return i == 0 || w.forward().Sub(w.clock.seen[i-1].when) >= age
+}
+
+// isOld reports whether the store must know that a record has reached an age.
+func (w *world) isOld(r *record, age time.Duration, now int64) bool {
+	young := func(r *record) bool { return believed(r, now) && now-r.StoreTimestamp < age.Milliseconds() }
+	if believed(r, now) {
+		return !young(r)
+	}
+	return r.PhysicalOffset < w.clock.witness && !slices.ContainsFunc(w.model.log, func(later *record) bool {
+		return later.PhysicalOffset > r.PhysicalOffset && later.PhysicalOffset <= w.clock.witness && young(later)
+	})
+}
+
+// leastAge returns the age that a message needs for the deletion of its segment now, or 0 if it needs none.
+func (w *world) leastAge() (age time.Duration) {
+	const longestRun = 2 * time.Second // a run reads the clock only at its start
+	if w.limitsSize() || !w.unharmed() || time.Since(w.clock.moved) < longestRun && w.opts.Retention.MaxAge > 0 {
+		return 0
+	}
+	for _, rule := range []time.Duration{w.opts.Retention.MaxAge, w.expiring.OlderThan} {
+		if rule > 0 && (age == 0 || rule < age) {
+			age = rule
+		}
+	}
+	return age
+}
+
+// checkAgesOfDeleted checks that no message has lost its segment before its age.
+func (w *world) checkAgesOfDeleted(from int64) {
+	m := w.model
+	for _, r := range m.log {
+		at := r.PhysicalOffset
+		if s := m.segmentAt(at); at >= from && at < m.start && s.age > 0 && isMessage(r) && !m.hides(r) && !m.drops.has(r) && !w.mayBeOld(r, s.age, s.now) {
+			fail("#%d at %d was deleted before its age of %v: it shows %d, and the clock %d", r.Flag, at, s.age, r.StoreTimestamp, s.now)
+		}
+	}
+}
+
+// checkExpiredByAge checks that a call has left no old segment, of those that were full at a time and a physical offset.
+func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.Expired, end, now int64) {
+	next := w.model.start + w.shape.SegmentSize
+	if o.OlderThan == 0 || o.Files > 0 || done.Kept != (rocketstore.Owed{}) || done.KeptFor != "" || next >= end || !w.unharmed() || w.model.skipped {
+		return
+	}
+	if !slices.ContainsFunc(w.model.live(), func(r *record) bool { return r.PhysicalOffset < next && !w.isOld(r, o.OlderThan, now) }) {
+		fail("Expire has left the old segment at %d", w.model.start)
+	}
+}
