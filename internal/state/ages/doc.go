@@ -14,7 +14,7 @@
 // # What is read
 //
 // To know the youngest record for certain, one must read them all. This package does so in a short range. In a long range it
-// reads evenly spaced samples, and bisects wherever the time between two of them steps back or leaps ahead. A step back
-// also makes it take far more samples. So the cost on a sorted log is logarithmic. A run of records is overlooked only if it
-// lies between two samples whose own times are close together and in order.
+// reads evenly spaced samples, and bisects wherever the time between two of them steps back or leaps ahead. A step back,
+// or a time before 1980, also makes it take far more samples. So the cost on a sorted log is logarithmic. A run of records is
+// overlooked only if it lies between two samples whose own times are close together and in order.
 package ages
