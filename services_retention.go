@@ -42,10 +42,13 @@ func (r retainedStore) Removed() <-chan struct{} { return r.store.removals.Remov
 
 func (r retainedStore) Tidy() { r.store.compactor.Hurry() }
 
-func (r retainedStore) Touch(ctx context.Context) error {
+func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
 	s := r.store
-	if s.opts.HoldDelayed || s.writer.IsCopy() {
+	if s.opts.HoldDelayed || s.writer.IsCopy() || s.writer.Propose != nil { // a group stops earlier, while it still has room
 		return nil
+	}
+	if err := s.log.LeaveSegment(start); err != nil {
+		return err
 	}
 	return cmp.Or(s.batches.Touch(ctx), s.waitWritten(ctx))
 }

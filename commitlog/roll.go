@@ -5,13 +5,16 @@ package commitlog
 //
 // The store calls it before it writes a message after missing queue offsets. When RocketMQ's consumers meet a unit without
 // a message, they skip the rest of the first segment.
-func (l *Log) LeaveFirstSegment() error {
+func (l *Log) LeaveFirstSegment() error { return l.LeaveSegment(0) }
+
+// LeaveSegment ends the segment at a physical offset with a blank, unless the log is already past it.
+func (l *Log) LeaveSegment(start int64) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.refused(); err != nil {
 		return err
 	}
-	if l.queue.Written() >= l.opts.SegmentSize {
+	if l.queue.Written() >= start+l.opts.SegmentSize {
 		return nil
 	}
 	defer l.signalGrown() // dispatch must skip the blank even if no record follows

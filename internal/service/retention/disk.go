@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -57,17 +58,21 @@ func (r *Retainer) relieve(ctx context.Context) error {
 	return errors.Join(r.reclaim(ctx), r.round(ctx))
 }
 
-// leaveOnlySegment begins a second segment if the only one is used up and due, and a full disk keeps puts from doing that.
-// The last segment is never deleted.
+// leaveOnlySegment begins a second segment on a full disk, because the last one is never deleted. The only one must be due,
+// and used up or old.
 func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	log := r.files.Log
-	if start, end := log.Bounds(); run.agreed || end-start != log.SegmentSize() || !r.isFull() {
+	start, end := log.Bounds()
+	if run.agreed || end == start || end-start > log.SegmentSize() || !r.isFull() {
 		return nil
 	}
-	if f := log.Queue().Segments()[0]; run.due(f, f.Length) == service.NotDue {
+	known := r.ages
+	r.ages = reader.NewSegmentAges(log, r.files.Queues) // it may still grow, so its age must not be remembered
+	due := run.due(log.Queue().Segments()[0], log.SegmentSize())
+	if r.ages = known; due == service.NotDue || due != service.Aged && end-start < log.SegmentSize() {
 		return nil
 	}
-	return r.store.Touch(ctx)
+	return r.store.LeaveSegment(ctx, start)
 }
 
 // noteBlocked remembers what has ended a run, for Explain.

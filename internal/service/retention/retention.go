@@ -43,8 +43,8 @@ type Store interface {
 	// TrimAged applies Rules.TopicAge.
 	TrimAged(ctx context.Context) error
 
-	// Touch appends a record without meaning, unless the store must not append by itself. It may use the reserve.
-	Touch(ctx context.Context) error
+	// LeaveSegment ends a segment and begins the next with the reserve, unless the store must not append by itself.
+	LeaveSegment(ctx context.Context, start int64) error
 	// Tidy asks those who keep files of their own to free what they can, soon.
 	Tidy()
 

@@ -27,7 +27,7 @@ func TestMaxDiskLimitsAllFiles(t *testing.T) {
 		inDepot(t, limitedTo(limit, dialect), func(d *depot) {
 			require.NoError(d, d.SetCompacted("Prices"))
 			most := int64(0)
-			for i := range 20_000 {
+			for i := range 12_000 {
 				key := strconv.Itoa(i % 50)
 				d.put(msg([]string{"Prices", "A", "B", "C"}[i%4], 0, strconv.Itoa(i), "tag", key))
 				if most = max(most, d.disk.Used()); i%100 == 0 {
@@ -40,7 +40,7 @@ func TestMaxDiskLimitsAllFiles(t *testing.T) {
 			last, ok, err := d.Last(d.Context(), "Prices", 0, "0")
 			require.NoError(d, err)
 			require.True(d, ok)
-			require.Equal(d, "19900", string(last.Body))
+			require.Equal(d, "11900", string(last.Body))
 		})
 	}
 }

@@ -27,19 +27,23 @@ func TestAFullDiskHealsWithoutACall(t *testing.T) {
 }
 
 func TestAFullDiskWithOneSegmentHeals(t *testing.T) {
-	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Retention.MaxAge = 1<<20, time.Second }, func(d *depot) {
-		require.NoError(d, d.tryPut())
-		require.NoError(d, d.Close(d.Context())) // it removes the segment that was made ahead
-		d.open()
-		d.disk.Limit(d.disk.Used())
-		d.fillDisk()
-		require.EqualValues(d, 1, d.Stats().Segments)
-		time.Sleep(5 * time.Second)
-		require.Positive(d, d.start())
-		require.NoError(d, d.tryPut())
-		d.restart()
-		require.Empty(d, d.Report().Warnings)
-	})
+	for _, queueFile := range []int64{4000, 16_000} { // with the first, the queue runs out of room before the log
+		inDepot(t, func(o *rocketstore.Options) {
+			o.SegmentSize, o.QueueSegmentSize, o.Retention.MaxAge = 1<<20, queueFile, time.Second
+		}, func(d *depot) {
+			require.NoError(d, d.tryPut())
+			require.NoError(d, d.Close(d.Context())) // it removes the segment that was made ahead
+			d.open()
+			d.disk.Limit(d.disk.Used())
+			d.fillDisk()
+			require.EqualValues(d, 1, d.Stats().Segments)
+			time.Sleep(5 * time.Second)
+			require.Positive(d, d.start())
+			require.NoError(d, d.tryPut())
+			d.restart()
+			require.Empty(d, d.Report().Warnings)
+		})
+	}
 }
 
 func TestRemovalsMakeRoomOnAFullDisk(t *testing.T) {

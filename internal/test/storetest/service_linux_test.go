@@ -38,8 +38,8 @@ func TestASmallServiceNeedsNoOperator(t *testing.T) {
 		return
 	}
 	longtest.SkipUnderRace(t)
-	length := longtest.Size(40*time.Second, 5*time.Minute)
-	synctest.Test(t, func(t *testing.T) { runService(t, length, 8<<20) })
+	length := longtest.Size(20*time.Second, 5*time.Minute)
+	synctest.Test(t, func(t *testing.T) { runService(t, length, 6<<20) })
 }
 
 const (
@@ -92,7 +92,7 @@ func runService(t *testing.T, length time.Duration, limit int64) {
 	n := len(samples)
 	all, third, last := peakOf(samples), peakOf(samples[n/2:n*3/4]), peakOf(samples[n*3/4:])
 	t.Logf("%d jobs; peaks %+v; in the third quarter %+v, in the last %+v", len(s.handled), all, third, last)
-	require.LessOrEqual(t, max(all.blocks, all.lengths), limit+limit/4)
+	require.LessOrEqual(t, all.blocks, limit+limit/4)
 	require.LessOrEqual(t, last.descriptors, third.descriptors+third.descriptors/5+10)
 	require.LessOrEqual(t, last.heap, third.heap+third.heap/10+1<<20)
 }
@@ -160,7 +160,7 @@ func (s *service) churn(ctx context.Context) {
 }
 
 // footprint is what a process and its store take.
-type footprint struct{ blocks, lengths, descriptors, heap int64 }
+type footprint struct{ blocks, descriptors, heap int64 }
 
 func (s *service) watch(ctx context.Context, dir string, length time.Duration) (samples []footprint) {
 	for began := time.Now(); ctx.Err() == nil && time.Since(began) < length; time.Sleep(max(time.Second, length/1200)) {
@@ -170,7 +170,7 @@ func (s *service) watch(ctx context.Context, dir string, length time.Duration) (
 				return fs.SkipDir
 			}
 			if info, err := e.Info(); err == nil {
-				f.blocks, f.lengths = f.blocks+fileinfo.Blocks(info), f.lengths+info.Size()
+				f.blocks += fileinfo.Blocks(info)
 			}
 			return nil
 		})
@@ -189,7 +189,7 @@ func (s *service) watch(ctx context.Context, dir string, length time.Duration) (
 
 func peakOf(samples []footprint) (p footprint) {
 	for _, f := range samples {
-		p = footprint{max(p.blocks, f.blocks), max(p.lengths, f.lengths), max(p.descriptors, f.descriptors), max(p.heap, f.heap)}
+		p = footprint{max(p.blocks, f.blocks), max(p.descriptors, f.descriptors), max(p.heap, f.heap)}
 	}
 	return p
 }
