@@ -43,14 +43,21 @@ type Options struct {
 // Service is the [service.Service] of the delay levels. Between two calls, all its state is in the store's progress.
 type Service struct {
 	service.Passive
-	store service.Store
-	opts  Options
-	turn  service.Turn // held during a pass over a level
+	store  service.Store
+	opts   Options
+	strays *service.Strays
+	turn   service.Turn // held during a pass over a level
 }
 
 // New returns the service of a store.
 func New(store service.Store, o Options) *Service {
-	return &Service{store: store, opts: o, turn: service.NewTurn()}
+	return &Service{store: store, opts: o, strays: service.NewStrays(store), turn: service.NewTurn()}
+}
+
+// Restore forgets what is known about damaged units.
+func (s *Service) Restore() error {
+	s.strays.Reset()
+	return nil
 }
 
 // Pause calls f between two passes.
@@ -151,7 +158,7 @@ func (s *Service) lastLevel() int {
 func (s *Service) resumeLevels() []*level {
 	levels := make([]*level, s.lastLevel())
 	for i := range levels {
-		levels[i] = &level{store: s.store, opts: &s.opts, number: i + 1}
+		levels[i] = &level{store: s.store, opts: &s.opts, strays: s.strays, number: i + 1}
 		levels[i].resume()
 	}
 	return levels

@@ -28,6 +28,7 @@ import (
 type level struct {
 	store  service.Store
 	opts   *Options
+	strays *service.Strays
 	number int
 	position
 	resumed delays.Level // as of the last call of resume
@@ -86,7 +87,15 @@ func (l *level) pass(ctx context.Context, q *consumequeue.Queue) (next time.Dura
 	l.staged.Reset()
 	l.sources = l.sources[:0]
 	before := l.position
-	first, end := q.Bounds()
+	waiting := l.next
+	if len(l.postponed) > 0 {
+		waiting = l.postponed[0].from
+	}
+	first, err := l.strays.First(q, waiting)
+	if err != nil {
+		return idle, err
+	}
+	_, end := q.Bounds()
 	next, err = l.deliverPostponed(ctx, q, first)
 	l.next = min(max(l.next, first), end)
 	longest := l.opts.Deriver.Levels.DeliverAt(l.number, 0)
@@ -293,24 +302,4 @@ func (l *level) stage(q *consumequeue.Queue, at int64, u consumequeue.Unit) erro
 	}
 	l.sources = append(l.sources, at)
 	return nil
-}
-
-// countWaiting adds the waiting messages between two physical offsets to n.
-func (l *level) countWaiting(from, to int64, n *service.Owed) error {
-	q := l.queue()
-	return reader.EachUnitWithin(q, from, to, func(at int64, u consumequeue.Unit) error {
-		if !l.resumed.Waits(at) {
-			return nil
-		}
-		// It may be postponed for damage that would keep the segment for ever, or its topic may be deleted.
-		if at < l.next || u.PhysicalOffset < l.store.LastDeletion() {
-			r, v, err := l.store.Reader().RecordOf(q, at, &u)
-			removed := err == nil && l.store.Removed(&r)
-			if v.Release(); removed || err != nil && !errors.Is(err, reader.ErrNotMended) {
-				return err
-			}
-		}
-		n.Delayed++
-		return nil
-	})
 }

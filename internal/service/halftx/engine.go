@@ -40,6 +40,9 @@ type Engine struct {
 	opts   Options
 	rounds *rounds
 	set    *halfSet
+	strays *service.Strays
+	// readsStrays makes the set take in the half messages whose units are damaged. Such an engine only counts.
+	readsStrays bool
 	// opProperties are the properties of every op message.
 	opProperties message.Properties
 	// reading is held while the two topics are read into the set.
@@ -65,7 +68,7 @@ type Options struct {
 
 // New creates the engine after recovery.
 func New(store service.Store, o Options) *Engine {
-	e := &Engine{store: store, logger: o.Checks.Logger, opts: o, set: newHalfSet(halves.Progress{})}
+	e := &Engine{store: store, logger: o.Checks.Logger, opts: o, strays: service.NewStrays(store), set: newHalfSet(halves.Progress{})}
 	e.rounds = newRounds(e, o.Checks)
 	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, halves.OpTag, message.PropertyWait, "true") // constants are valid
 	e.reload()

@@ -7,8 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/service"
-	"github.com/rocketstore/rocketstore/internal/service/transaction"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -27,24 +26,34 @@ func (e *Engine) refresh() error {
 func (e *Engine) read() error {
 	rd := e.store.Reader()
 	_, endOps := rd.QueueBounds(names.OpTopic, 0)
-	firstHalf, endHalves := rd.QueueBounds(names.HalfTopic, 0)
+	_, endHalves := rd.QueueBounds(names.HalfTopic, 0)
 	ops, queue := rd.Queue(names.OpTopic, 0), rd.Queue(names.HalfTopic, 0)
 	for at, ok := e.set.nextHalf(endHalves); ok; at, ok = e.set.nextHalf(endHalves) {
 		u, err := queue.Get(at)
 		var h *halves.Half
+		describe := func(r *commitlog.Record) {
+			read := halves.Of(r)
+			read.Number = at
+			h = &read
+		}
 		if err == nil && !u.IsFiller() {
-			err = e.withUnit(queue, at, u, func(r *commitlog.Record) {
-				read := halves.Of(r)
-				read.Number = at
-				h = &read
-			})
+			err = e.withUnit(queue, at, u, describe)
+		}
+		if e.readsStrays && reader.IsGone(err) {
+			err = e.withStray(queue, at, describe)
 		}
 		if err := e.skipUnreadable(names.HalfTopic, at, err); err != nil {
 			return err
 		}
 		e.set.read(at, h, err != nil)
 	}
-	e.set.forgetUnreadable(firstHalf)
+	if oldest, ok := e.set.oldestUnreadable(); ok {
+		first, err := e.strays.First(queue, oldest)
+		if err != nil {
+			return err
+		}
+		e.set.forgetUnreadable(first)
+	}
 	for at, ok := e.set.nextOp(endOps); ok; at, ok = e.set.nextOp(endOps) {
 		u, err := ops.Get(at)
 		var numbers []int64
@@ -83,6 +92,15 @@ func (e *Engine) withUnit(q *consumequeue.Queue, at int64, u consumequeue.Unit, 
 	return nil
 }
 
+// withStray calls f with the record of an unreadable message, if the log has it intact.
+func (e *Engine) withStray(q *consumequeue.Queue, at int64, f func(*commitlog.Record)) error {
+	stray, found, err := e.strays.Find(q, at)
+	if found {
+		_, err = e.strays.Read(stray, f)
+	}
+	return err
+}
+
 // stored returns how far the store's progress says that one of the two topics is finished.
 func (e *Engine) stored(topic string) int64 {
 	at, _ := e.store.Progress().Offset(topic, names.TransactionGroup, 0)
@@ -96,6 +114,13 @@ func (e *Engine) setStored(topic string, at int64) {
 // first returns the queue offset of the oldest message in one of the two topics.
 func (e *Engine) first(topic string) int64 {
 	first, _ := e.store.Reader().QueueBounds(topic, 0)
+	if topic == names.HalfTopic {
+		stray, err := e.strays.First(e.store.Reader().Queue(topic, 0), e.stored(topic))
+		if err != nil { // reading the topic meets the failure again
+			return e.stored(topic)
+		}
+		first = min(first, stray)
+	}
 	return first
 }
 
@@ -142,44 +167,19 @@ func (e *Engine) reload() {
 	e.reading.Lock()
 	defer e.reading.Unlock()
 	at := func(topic string) int64 {
-		first, end := e.store.Reader().QueueBounds(topic, 0)
+		_, end := e.store.Reader().QueueBounds(topic, 0)
 		stored := e.stored(topic)
 		if stored > end && !e.opts.ReadOnly {
 			e.logger.Warn("transaction progress was past the end of its topic", "topic", topic, "offset", stored, "end", end)
 			e.setStored(topic, end)
 			e.store.Progress().MarkUnsaved()
 		}
-		return max(first, min(stored, end))
+		return max(e.first(topic), min(stored, end))
 	}
 	e.pendingEnd = 0
+	e.strays.Reset()
 	e.set.restart(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})
 }
 
 // Undo has nothing to drop, because Restore reads both topics again.
 func (e *Engine) Undo(*cut.Plan) error { return nil }
-
-// current returns an engine that has read both topics. An engine that nobody has used stays unused, because it would start to
-// move the progress, which a replica gets from its master.
-func (e *Engine) current() (*Engine, error) {
-	if !e.set.isLoaded() {
-		at := func(topic string) int64 { return max(e.stored(topic), e.first(topic)) }
-		e = &Engine{store: e.store, logger: e.logger, set: newHalfSet(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})}
-	}
-	return e, e.refresh()
-}
-
-// Debt counts the open transactions.
-func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
-	saved := e.stored(names.HalfTopic)
-	e, err := e.current()
-	if err != nil {
-		return nil, err
-	}
-	var offsets []int64
-	for h := range e.set.all() {
-		if h.Number >= saved { // RocketMQ 4 gives a transaction up by moving the progress past it
-			offsets = append(offsets, h.PhysicalOffset)
-		}
-	}
-	return transaction.Debt(e.store.Reader(), offsets), nil
-}

@@ -91,6 +91,21 @@ func (s *halfSet) forgetUnreadable(before int64) {
 	s.unreadable = s.unreadable[n:]
 }
 
+func (s *halfSet) oldestUnreadable() (number int64, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.unreadable) == 0 {
+		return 0, false
+	}
+	return s.unreadable[0], true
+}
+
+func (s *halfSet) unreadableNumbers() []int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.unreadable)
+}
+
 // nextHalf returns the queue offset of the next unknown half message before end.
 func (s *halfSet) nextHalf(end int64) (int64, bool) {
 	s.mu.Lock()

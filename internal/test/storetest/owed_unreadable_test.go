@@ -1,6 +1,9 @@
 package storetest
 
 import (
+	"encoding/binary"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -115,6 +119,103 @@ func TestDamagedOwedMessagesDoNotStopRetention(t *testing.T) {
 		halves, _ := s.ConsumerOffset(rocketstore.HalfTopicName, rocketstore.TransactionGroup, 0)
 		require.EqualValues(t, 3, halves)
 		require.EqualValues(t, 3, s.DelayOffsets()[1])
+		require.NoError(t, s.Close(t.Context()))
+	})
+}
+
+// replaceUnits overwrites a unit in the queues of delayed and of half messages.
+func replaceUnits(t *testing.T, fsys mappedfile.FS, at int64, harm func(*consumequeue.Unit)) {
+	t.Helper()
+	for _, topic := range []string{"SCHEDULE_TOPIC_XXXX", rocketstore.HalfTopicName} {
+		f, err := fsys.OpenFile("consumequeue/"+topic+"/0/"+mappedfile.SegmentName(0), os.O_RDWR, 0)
+		require.NoError(t, err)
+		b := make([]byte, consumequeue.UnitSize)
+		_, err = f.ReadAt(b, at*consumequeue.UnitSize)
+		require.NoError(t, err)
+		be := binary.BigEndian
+		u := consumequeue.Unit{PhysicalOffset: int64(be.Uint64(b)), Size: int32(be.Uint32(b[8:])), TagsCode: int64(be.Uint64(b[12:]))}
+		harm(&u)
+		_, err = f.WriteAt(u.AppendTo(nil), at*consumequeue.UnitSize)
+		require.NoError(t, errors.Join(err, f.Close()))
+	}
+}
+
+func TestOwedMessagesWithDamagedUnitsKeepTheirSegment(t *testing.T) {
+	for name, harm := range map[string]func(*consumequeue.Unit){
+		"into its record":  func(u *consumequeue.Unit) { u.PhysicalOffset ^= 4 },
+		"an older segment": func(u *consumequeue.Unit) { u.PhysicalOffset ^= 8192 },
+		"past the log":     func(u *consumequeue.Unit) { u.PhysicalOffset ^= 1 << 40 },
+	} {
+		for _, paysFirst := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, " ", paysFirst), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					o, _ := owing("4.9")
+					second := oweThree(t, o)
+					replaceUnits(t, o.FS, 1, harm)
+					for round := range 2 {
+						s := open(t, "", o)
+						want := rocketstore.Owed{Delayed: 3, Transactions: 3}
+						if paysFirst || round > 0 {
+							payWhatIsReadable(t, s)
+							want = rocketstore.Owed{Delayed: 1, Transactions: 1}
+						}
+						noise(t, s, 2)
+						gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+						require.NoError(t, err)
+						require.Equal(t, want, gone.Kept)
+						require.LessOrEqual(t, gone.LogStart, second[0].PhysicalOffset)
+						pass(time.Minute)
+						require.NoError(t, s.Close(t.Context()))
+					}
+
+					replaceUnits(t, o.FS, 1, harm)
+					s := open(t, "", o)
+					require.Equal(t, 1, payWhatIsReadable(t, s))
+					require.Equal(t, []string{"a", "c", "b"}, bodies(t, s, "Later", 0))
+					require.NoError(t, s.Close(t.Context()))
+				})
+			})
+		}
+	}
+}
+
+// The minimum of a queue passes an impossible unit as soon as the message before it has expired.
+func TestOwedMessagesWithImpossibleUnitsArriveAfterTheNextOpening(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, _ := owing("4.9")
+		oweThree(t, o)
+		s := open(t, "", o)
+		replaceUnits(t, o.FS, 1, func(u *consumequeue.Unit) { u.Size = -1 })
+		require.Equal(t, 2, payWhatIsReadable(t, s))
+		for range 2 {
+			gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+			require.NoError(t, err)
+			require.Equal(t, rocketstore.Owed{Delayed: 1, Transactions: 1}, gone.Kept)
+			pass(time.Minute)
+		}
+		require.NoError(t, s.Close(t.Context()))
+		s = open(t, "", o)
+		require.Equal(t, 1, payWhatIsReadable(t, s))
+		require.Equal(t, []string{"a", "c", "b"}, bodies(t, s, "Later", 0))
+		require.NoError(t, s.Close(t.Context()))
+	})
+}
+
+func TestAnEndedTransactionWithADamagedUnitKeepsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, _ := owing("4.9")
+		second := oweThree(t, o)
+		s := open(t, "", o)
+		commit(t, s, second[1]) // the first transaction holds the progress
+		pass(11 * time.Minute)
+		require.NoError(t, s.Close(t.Context()))
+		replaceUnits(t, o.FS, 1, func(u *consumequeue.Unit) { u.PhysicalOffset ^= 4 })
+		s = open(t, "", o)
+		require.Equal(t, 2, payWhatIsReadable(t, s))
+		noise(t, s, 2)
+		gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+		require.NoError(t, err)
+		require.Zero(t, gone.Kept)
 		require.NoError(t, s.Close(t.Context()))
 	})
 }
