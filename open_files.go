@@ -195,5 +195,8 @@ func (s *opener) attachTiered() error {
 		}
 		s.report.Warnings = append(s.report.Warnings, w)
 	}
-	return err
+	if err != nil || s.opts.ReadOnly {
+		return err
+	}
+	return s.tiered.SaveFloors() // RocketMQ may be the one that deletes the evidence of a restart
 }

@@ -19,6 +19,8 @@ type floor struct {
 	Offset int64 `json:"offset"`
 	// Time is when the removal was stored, in ms. A queue that RocketMQ began later is another one, and has no floor.
 	Time int64 `json:"time"`
+	// Restarted says that the hidden messages belong to an earlier queue of that name. Time is then that of the last one.
+	Restarted bool `json:"restarted,omitempty"`
 }
 
 // floors is the content of [FloorsFile], by "TOPIC/QUEUE".

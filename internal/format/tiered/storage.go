@@ -94,8 +94,12 @@ func (s *Storage) attach(n Name) (err error) {
 	}
 	s.queues[q.local] = q
 	text, err := q.compare()
-	if text != "" {
-		s.notices = append(s.notices, Notice{File: s.dir.Show(path.Join(s.dir.root, n.String())), Text: text, Loss: q.restarted})
+	if err != nil {
+		return err
+	}
+	hidden, err := q.hideEarlierQueue()
+	if text = cmp.Or(hidden, text); text != "" {
+		s.notices = append(s.notices, Notice{File: s.dir.Show(path.Join(s.dir.root, n.String())), Text: text, Loss: q.restarted || hidden != ""})
 	}
 	return err
 }

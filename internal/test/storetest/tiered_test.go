@@ -164,6 +164,18 @@ func TestAQueueThatRestartedHidesItsTieredPast(t *testing.T) {
 	require.Contains(t, s.warnings(), "begun again")
 	require.Empty(t, s.find(coldTopic, "a0", 0))
 	require.EqualValues(t, 1, s.put(coldTopic))
+
+	s.opts.Retention.IgnoreUploads = true
+	_, err := s.reopen().expireAll(false)
+	require.NoError(t, err)
+	for range 2 {
+		info, _ := s.Queue(coldTopic, 0)
+		require.Equal(t, []int64{2, 2}, []int64{info.Min, info.Max})
+		require.Empty(t, s.find(coldTopic, "a0", 0))
+		s.reopen()
+	}
+	require.EqualValues(t, 2, s.put(coldTopic))
+	s.has(coldTopic, 2, 3)
 }
 
 func TestTieredStorageThatIsNotFoundIsRespected(t *testing.T) {
