@@ -48,8 +48,11 @@ type checkpointer struct {
 	suspended int
 	resumed   atomic.Int64 // counts the ends of suspensions
 
-	note sync.Mutex     // held while the note is written; taken after mu
-	owed *config.Marker // see writeNote; usually nil
+	note     sync.Mutex     // held while the note is written; taken after mu
+	owed     *config.Marker // see writeNote; usually nil
+	latest   *config.Marker // the last note that was written, or tried
+	behind   bool           // the file lacks latest
+	startsBy int64          // physical offset before which retention may have deleted the log
 }
 
 // suspend blanks the checkpoint file. It stays so until a checkpoint that begins after resume. Call resume even after an error.
@@ -238,6 +241,8 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 // other files do not always show the dialect. If the old note claims too much of the log, m is owed: no record is appended until
 // it is saved. The caller holds checkpointer.note.
 func (s *Store) writeNote(m *config.Marker) error {
+	s.checkpoints.latest, s.checkpoints.behind = m, true
+	s.boundLogStart(m)
 	err := s.saveState(func() error { return config.SaveMarker[mappedfile.File](s.fsys, m) })
 	if errors.Is(err, ErrDiskFull) {
 		if second := config.OverwriteMarker[mappedfile.File](s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no note
@@ -249,7 +254,7 @@ func (s *Store) writeNote(m *config.Marker) error {
 		}
 	}
 	if err == nil {
-		s.checkpoints.owed = nil
+		s.checkpoints.owed, s.checkpoints.behind = nil, false
 		s.writer.Overdue.Store(nil)
 	}
 	return err

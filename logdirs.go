@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -70,4 +71,42 @@ func (s *Store) logPlaces() *config.LogPlaces {
 		places.Start = &start
 	}
 	return places
+}
+
+// boundLogStart enters into a note how late the log may start. The caller holds checkpointer.note.
+func (s *Store) boundLogStart(m *config.Marker) {
+	if m.Log == nil {
+		return
+	}
+	start, _ := s.log.Bounds()
+	if mayCopy := s.opts.HoldDelayed || s.role.membership() != nil; mayCopy && m.Clean.Dispatched <= start && s.checkpoints.startsBy == 0 {
+		return // an empty copy begins wherever its master's log does
+	}
+	m.Log.StartsBy = new(max(start, s.checkpoints.startsBy))
+}
+
+// logStartHolder notes the log's start before each deletion. After a crash, an unmounted disk then cannot pass for retention.
+type logStartHolder struct {
+	service.NeedsNothing
+	store *Store
+}
+
+// Outlive deletes even if the note cannot be saved, because a full disk needs that room.
+func (h logStartHolder) Outlive(d service.Deletion, drop func() error) error {
+	s, c := h.store, h.store.checkpoints
+	save := func() error {
+		c.note.Lock()
+		defer c.note.Unlock()
+		if c.latest == nil || c.latest.Log == nil || c.startsBy >= d.Before && !c.behind {
+			return nil
+		}
+		c.startsBy = max(c.startsBy, d.Before)
+		return s.writeNote(c.latest)
+	}
+	_ = save() // the second call tries again
+	err := drop()
+	if failure := save(); failure != nil {
+		s.opts.Logger.Warn("the start of the log is not noted", "file", config.MarkerFile, "err", failure)
+	}
+	return err
 }

@@ -42,6 +42,9 @@ type LogPlaces struct {
 	Dirs     []string `json:"dirs"`               // absolute paths
 	ReadOnly []string `json:"readOnly,omitempty"` // further directories that receive no new files
 	Start    *int64   `json:"start,omitempty"`    // physical offset of the first segment; nil in notes of earlier releases
+	// StartsBy is the highest physical offset at which the log can start, unless another program has run. It is raised before each
+	// deletion. It is nil if that is unknown.
+	StartsBy *int64 `json:"startsBy,omitempty"`
 }
 
 // CleanStop records the last clean stop or checkpoint. Offsets are physical, or -1 for none.

@@ -40,6 +40,8 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	log.Dirs = slices.DeleteFunc(log.Dirs, func(d string) bool { return slices.Contains(log.ReadOnly, d) })
 	if noted != nil && noted.Store != resolved(dir) {
 		note = &config.Marker{}
+	} else if noted != nil && anotherHasRun(dir, note) { // it may have deleted segments
+		noted.Start, noted.StartsBy = nil, nil
 	}
 	if len(log.ReadOnly) > 0 || !slices.Equal(log.Dirs, []string{own}) {
 		return log, checkLog(log, note, own)
@@ -163,14 +165,29 @@ func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
 	return checkLeftOut(known, chosen, starts)
 }
 
-// lacksAnEnd describes how the segments fall short of the log in the note, or returns "". The note's start counts only
-// after a clean stop, because retention may have run since a checkpoint.
+// anotherHasRun reports whether RocketMQ has used the store since the note was saved. It rewrites the checkpoint long before it
+// deletes a segment, whereas we save the note after the checkpoint. Our earlier releases replace the note.
+func anotherHasRun(dir string, note *config.Marker) bool {
+	stat := func(name string) (fs.FileInfo, error) { return os.Stat(filepath.Join(dir, filepath.FromSlash(name))) }
+	if _, err := stat(recovery.AbortFile); err != nil && note.Clean != nil && note.Clean.LogEnd < 0 { // we did not stop it
+		return true
+	}
+	checkpoint, err := stat(derive.CheckpointFile)
+	saved, failure := stat(config.MarkerFile)
+	return err == nil && failure == nil && checkpoint.ModTime().After(saved.ModTime())
+}
+
+// lacksAnEnd describes how the segments fall short of the log in the note, or returns "". The start in the note of an earlier
+// release counts only after a clean stop, because retention may have run since a checkpoint.
 func lacksAnEnd(note *config.Marker, start, end int64) string {
 	switch {
 	case note.Clean == nil:
 	case end < note.Clean.Dispatched:
 		return fmt.Sprintf("the segments end at %d, but the log reached %d", end, note.Clean.Dispatched)
-	case note.Clean.LogEnd >= 0 && note.Log != nil && note.Log.Start != nil && start > *note.Log.Start:
+	case note.Log == nil:
+	case note.Log.StartsBy != nil && start > *note.Log.StartsBy:
+		return fmt.Sprintf("the segments start at %d, but the log started at %d", start, *note.Log.StartsBy)
+	case note.Clean.LogEnd >= 0 && note.Log.Start != nil && start > *note.Log.Start:
 		return fmt.Sprintf("the segments start at %d, but the log started at %d", start, *note.Log.Start)
 	}
 	return ""

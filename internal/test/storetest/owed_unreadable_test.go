@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,7 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
-	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -220,30 +220,76 @@ func TestAnEndedTransactionWithADamagedUnitKeepsNothing(t *testing.T) {
 	})
 }
 
-func TestUnmountedDiskWithTheOldestSegmentsIsNotTakenForRetention(t *testing.T) {
-	longtest.Only(t)
+// twoDisks returns a store whose oldest segments lie in the directory old.
+func twoDisks(t *testing.T) (s *rocketstore.Store, dir, old string, o *rocketstore.Options) {
+	t.Helper()
 	root, o := golden.TempDir(t), small()
-	dir, old, next := filepath.Join(root, "store"), filepath.Join(root, "old"), filepath.Join(root, "next")
-	o.LogDirs = []string{old}
-	s := open(t, dir, o)
-	noise(t, s, 1)
-	require.NoError(t, s.Close(t.Context()))
-	o.LogDirs, o.ReadOnlyLogDirs = []string{next}, []string{old}
+	dir, old = filepath.Join(root, "store"), filepath.Join(root, "old")
+	o.LogDirs, o.Retention.Interval = []string{old}, 1
 	s = open(t, dir, o)
-	noise(t, s, 4)
+	noise(t, s, 2)
 	require.NoError(t, s.Close(t.Context()))
-
-	require.NoError(t, os.Rename(old, old+".disk"))
-	require.NoError(t, os.Mkdir(old, 0o750))
-	_, err := rocketstore.Open(dir, o)
-	require.ErrorContains(t, err, old+" is empty: mount its disk")
-
-	require.NoError(t, os.Remove(old))
-	require.NoError(t, os.Rename(old+".disk", old))
+	o.LogDirs, o.ReadOnlyLogDirs = []string{filepath.Join(root, "next")}, []string{old}
 	s = open(t, dir, o)
-	_, err = s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
-	require.NoError(t, err)
-	require.NoError(t, s.Abandon())
+	noise(t, s, 3)
+	return s, dir, old, o
+}
+
+func TestUnmountedDiskWithTheOldestSegmentsIsNotTakenForRetention(t *testing.T) {
+	s, dir, old, o := twoDisks(t)
+	expire := func(files int) {
+		_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Files: files})
+		require.NoError(t, errors.Join(err, s.Abandon()))
+	}
+	for _, stop := range []func(){func() { require.NoError(t, s.Close(t.Context())) }, func() { require.NoError(t, s.Abandon()) }, func() { expire(1) }} {
+		stop()
+		require.NoError(t, errors.Join(os.Rename(old, old+".disk"), os.Mkdir(old, 0o750)))
+		_, err := rocketstore.Open(dir, o)
+		require.ErrorContains(t, err, old+" is empty: mount its disk")
+		require.NoError(t, errors.Join(os.Remove(old), os.Rename(old+".disk", old)))
+		s = open(t, dir, o)
+	}
+	expire(0)
 	require.NoError(t, open(t, dir, o).Close(t.Context()))
+	open(t, dir, o)
+}
+
+func TestADirectoryThatAnotherProgramHasEmptiedIsNoMissingDisk(t *testing.T) {
+	rewriteCheckpoint := func(dir string) error {
+		return os.Chtimes(filepath.Join(dir, "checkpoint"), time.Time{}, time.Now().Add(time.Second))
+	}
+	for name, tt := range map[string]struct {
+		clean bool
+		run   func(dir string) error
+	}{
+		"RocketMQ after our stop":  {true, rewriteCheckpoint},
+		"RocketMQ, killed too":     {false, rewriteCheckpoint},
+		"RocketMQ after our crash": {false, func(dir string) error { return os.Remove(filepath.Join(dir, "abort")) }},
+		"an earlier release": {false, func(dir string) error {
+			name := filepath.Join(dir, "config", "rocketstore.json")
+			note, err := os.ReadFile(name)
+			return errors.Join(err, os.WriteFile(name, bytes.Replace(note, []byte("startsBy"), []byte("unknown"), 1), 0o600))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, dir, old, o := twoDisks(t)
+			if tt.clean {
+				require.NoError(t, s.Close(t.Context()))
+			}
+			_ = s.Abandon()
+			require.NoError(t, errors.Join(tt.run(dir), os.RemoveAll(old), os.Mkdir(old, 0o750)))
+			open(t, dir, o)
+		})
+	}
+}
+
+func TestADeletionGoesOnIfTheStartOfTheLogCannotBeNoted(t *testing.T) {
+	s, dir, _, o := twoDisks(t)
+	obstacle := filepath.Join(dir, "config", "rocketstore.json.tmp")
+	require.NoError(t, os.MkdirAll(filepath.Join(obstacle, "in the way"), 0o750))
+	gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Files: 1})
+	require.NoError(t, err)
+	require.EqualValues(t, 8192, gone.LogStart)
+	require.NoError(t, errors.Join(os.RemoveAll(obstacle), s.Abandon()))
 	open(t, dir, o)
 }
