@@ -64,7 +64,8 @@ func (s *Store) Last(ctx context.Context, topic string, queueID int32, key strin
 
 // Compact runs a round of a compacted topic now, while puts and reads go on. Unlike the rounds in the background, it covers every
 // earlier put. A deletion stays as long as it is the last message of its queue, or a loop over [Store.Messages] or [Store.Tail] has
-// yet to reach it. In a group the call concerns only this member.
+// yet to reach it. It stays for [Compaction].KeepDeletions if that is set; otherwise for a day, and only while a consumer group that has
+// begun the queue has yet to reach it. In a group the call concerns only this member.
 func (s *Store) Compact(ctx context.Context, topic string) error {
 	err := s.checkOpenForWriting()
 	if err == nil {
@@ -80,6 +81,9 @@ func (s *Store) Compact(ctx context.Context, topic string) error {
 type Compaction struct {
 	// Every is the time between two rounds, and before the first. Default 15 minutes. Java: compactionScheduleInternal.
 	Every time.Duration
+	// KeepDeletions is how long a deletion stays after the round that has dropped its key's value, so that slow readers get it.
+	// Below 0 means not at all. Default: a day, and see [Store.Compact]. Under Retention.MaxDisk, many deletions may go sooner.
+	KeepDeletions time.Duration
 	// SegmentSize and QueueSegmentSize are about the lengths of the files in bytes; see [compactlog.SizesFor]. A message must fit into
 	// one segment. Existing files keep their sizes; unless those are 100 and 10 MiB, other values here are an error. Default: the
 	// sizes that the store last had, or else 100 and 10 MiB. Java: compactionMappedFileSize, compactionCqMappedFileSize.
@@ -99,7 +103,7 @@ func (s *Store) createCompactor() {
 		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, Garbage: s.opts.Retention.MaxDisk / 16,
 		ReadOnly: s.opts.ReadOnly, Removals: s.removals,
 		Bounds: s.dispatch.Gate.Bounds, Sync: s.syncLog, RunJob: s.dispatch.RunJob, EditTopics: s.editTopics, SharedTables: s.role.sharesTables(),
-		Member: s.role.membership(), Logger: s.opts.Logger,
+		KeepDeletions: s.opts.Compaction.KeepDeletions, Member: s.role.membership(), Logger: s.opts.Logger,
 		Others: compactor.Others{CheckNoJobs: s.jobs.CheckUnused, Transactions: s.openTransactions, WithTimers: s.timers.WithIndex, WaitWritten: s.waitWritten},
 	})
 }

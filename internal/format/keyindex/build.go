@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"path"
 	"slices"
@@ -18,10 +19,15 @@ type Builder struct {
 	most    int // entries in memory
 	entries []entry
 	runs    []*Run
+
+	// KeepFrom is the queue offset from which a run from 0 also has the keys that are deleted. Default: none has.
+	KeepFrom int64
 }
 
 // NewBuilder returns a builder that keeps at most 12 MiB of keys in memory.
-func (x *Index) NewBuilder() *Builder { return &Builder{index: x, most: 1 << 19} }
+func (x *Index) NewBuilder() *Builder {
+	return &Builder{index: x, most: 1 << 19, KeepFrom: math.MaxInt64}
+}
 
 // Add notes a record.
 func (b *Builder) Add(h Hash, offset int64, deletes bool) error {
@@ -65,7 +71,9 @@ func (b *Builder) Finish(ctx context.Context, s Span) (*Run, error) {
 	}
 	b.entries = nil
 	return b.write(s, func(w *writer) error {
-		w.onlyLive = s.From == 0
+		if s.From == 0 {
+			w.keepFrom = b.KeepFrom
+		}
 		return merge(ctx, sources, w)
 	})
 }

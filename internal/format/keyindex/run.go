@@ -163,12 +163,12 @@ type writer struct {
 	page     []byte
 	last     Hash
 	begun    bool
-	onlyLive bool
+	keepFrom int64 // queue offset of the first deletion that is written
 }
 
 func (w *writer) add(e entry) {
 	older := w.begun && e.Hash == w.last
-	if w.last, w.begun = e.Hash, true; older || w.onlyLive && e.value&1 != 0 {
+	if w.last, w.begun = e.Hash, true; older || e.value&1 != 0 && e.value>>1 < w.keepFrom {
 		return
 	}
 	w.page = binary.BigEndian.AppendUint64(e.appendTo(w.page), uint64(e.value))

@@ -43,10 +43,12 @@ type Options struct {
 	Every time.Duration
 	// Garbage, if above 0, starts rounds when they may free more bytes than this, over all queues. A queue counts once its garbage
 	// may be a quarter of its live bytes.
-	Garbage  int64
-	ReadOnly bool
-	Removals Removals
-	Others   Others
+	Garbage int64
+	// KeepDeletions is how long a round's deletions stay. 0 means a day, but not in [Service.Compact]; below 0 means not at all.
+	KeepDeletions time.Duration
+	ReadOnly      bool
+	Removals      Removals
+	Others        Others
 	// Bounds returns the bounds of a queue, which may be nil, without a batch that is only partly dispatched.
 	Bounds func(*consumequeue.Queue) (first, end int64)
 	// Sync makes the commit log durable.

@@ -128,7 +128,7 @@ func (q *queue) collectNow(ctx context.Context) bool {
 		if !q.Has(q.name.Topic) { // it was deleted meanwhile
 			return nil
 		}
-		return cmp.Or(q.wrap(q.remove(ctx, q.floor(), true)), q.roundsToEnd(ctx, q))
+		return cmp.Or(q.wrap(q.remove(ctx, q.floor(), true)), q.roundsToEnd(ctx, (*queue).youngFrom, q))
 	})
 	if err == nil {
 		q.pace = pace{last: time.Now()}

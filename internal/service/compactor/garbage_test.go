@@ -3,6 +3,7 @@ package compactor_test
 import (
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -170,4 +171,32 @@ func TestAFailedRoundForGarbageIsRepeatedEverMoreRarely(t *testing.T) {
 		pass(time.Minute)
 		require.Less(t, k.held(), int64(2000))
 	})
+}
+
+func TestKeptDeletionsStayWithinTheLimitOfGarbage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 20_000
+		k := newKeyed(t, limit)
+		for from := 0; from < 300; from += 30 {
+			for queue := range int32(3) {
+				k.set(queue, from, from+30, 10)
+				k.set(queue, from, from+30, 0)
+			}
+			pass(time.Second)
+			require.Less(t, k.held(), int64(2*limit))
+		}
+		k.service.Hurry()
+		pass(2 * time.Minute)
+		require.Less(t, k.held(), int64(limit/2))
+		for queue := range int32(3) {
+			_, err := k.Message(t.Context(), "K", queue, 595)
+			require.NoError(t, err, "the newest deletions stay")
+		}
+	})
+}
+
+func FuzzParseSightings(f *testing.F) {
+	f.Add([]byte(`[{"end":3,"time":9},{"end":7,"time":12}]`))
+	f.Add([]byte(`[{"end":7},{"end":3}]`))
+	f.Fuzz(func(t *testing.T, text []byte) { require.True(t, slices.IsSorted(compactor.ParseSightings(text))) })
 }

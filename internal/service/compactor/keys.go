@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
@@ -56,7 +57,7 @@ func (q *queue) extendIndex(ctx context.Context) error {
 	}
 	b := q.index.NewBuilder()
 	defer b.Discard()
-	run, _, err := q.sortKeys(ctx, b, q.index.End(), q.copied())
+	run, _, err := q.sortKeys(ctx, b, q.index.End(), q.copied(), &tally{from: math.MaxInt64})
 	if err != nil {
 		q.badIndex.Store(errors.Is(err, keyindex.ErrDamaged))
 		return err

@@ -21,13 +21,14 @@ import (
 // queue is one compacted queue. It implements [archive.Queue].
 type queue struct {
 	*Service
-	name  compactlog.Name
-	dir   *compactlog.Dir
-	log   *compactlog.Log
-	index *keyindex.Index
-	loops loops
-	pace  pace
-	known atomic.Pointer[consumequeue.Queue]
+	name      compactlog.Name
+	dir       *compactlog.Dir
+	log       *compactlog.Log
+	index     *keyindex.Index
+	loops     loops
+	pace      pace
+	deletions deletions
+	known     atomic.Pointer[consumequeue.Queue]
 
 	// unchecked is set while the files are left over from a time when the topic was compacted.
 	unchecked atomic.Bool

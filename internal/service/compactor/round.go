@@ -19,11 +19,12 @@ func (s *Service) roundOfAll(ctx context.Context) error {
 			if err := q.remove(ctx, q.floor(), true); err != nil {
 				return err
 			}
-			if cut.CoveredOf(q.log, q.floor()) > q.log.Covered() { // the position is lost, and the next must not be lower
-				return s.roundsToEnd(ctx, q)
+			lost := cut.CoveredOf(q.log, q.floor()) > q.log.Covered() // the next position must not be lower than the lost one
+			if lost || q.keepsBelow(q.youngFrom()) {
+				return s.roundsToEnd(ctx, (*queue).youngFrom, q)
 			}
 			files := q.log.Files()
-			return q.round(ctx, files[:max(0, len(files)-1)])
+			return q.round(ctx, files[:max(0, len(files)-1)], q.youngFrom())
 		})
 	})
 }
@@ -35,32 +36,33 @@ func (s *Service) Compact(ctx context.Context, topic string) error {
 	}
 	return s.rewriting.Do(ctx, func() error {
 		queues := s.queuesOf(topic)
-		return cmp.Or(each(queues, func(q *queue) error { return q.remove(ctx, q.floor(), true) }), s.roundsToEnd(ctx, queues...))
+		return cmp.Or(each(queues, func(q *queue) error { return q.remove(ctx, q.floor(), true) }), s.roundsToEnd(ctx, (*queue).askedFrom, queues...))
 	})
 }
 
-// roundsToEnd compacts all dispatched messages of some queues. The caller holds the turn to rewrite.
-func (s *Service) roundsToEnd(ctx context.Context, queues ...*queue) error {
+// roundsToEnd compacts all dispatched messages of some queues. keepFrom returns the queue offset from which deletions stay.
+// The caller holds the turn to rewrite.
+func (s *Service) roundsToEnd(ctx context.Context, keepFrom func(*queue) int64, queues ...*queue) error {
 	sealed := map[*queue][]compactlog.File{}
 	err := s.copyAll(ctx, queues, func(q *queue, err error) error {
-		if err == nil && q.copied() > q.log.Covered() {
+		if err == nil && (q.copied() > q.log.Covered() || q.keepsBelow(keepFrom(q))) {
 			if err = q.log.Seal(); err == nil {
 				sealed[q] = q.log.Files()
 			}
 		}
 		return err
 	})
-	return cmp.Or(err, each(queues, func(q *queue) error { return q.round(ctx, sealed[q]) }))
+	return cmp.Or(err, each(queues, func(q *queue) error { return q.round(ctx, sealed[q], keepFrom(q)) }))
 }
 
 // round leaves only the last record of each key in the first files of the log. It reads the keys from the records instead of
-// trusting the index, because a mistake here loses messages.
-func (q *queue) round(ctx context.Context, files []compactlog.File) error {
+// trusting the index, because a mistake here loses messages. That record goes too if it is a deletion below keepFrom.
+func (q *queue) round(ctx context.Context, files []compactlog.File, keepFrom int64) error {
 	var records, to int64
 	for _, f := range files {
 		records, to = records+int64(f.Records), f.End
 	}
-	if to <= q.log.Covered() {
+	if covered := q.log.Covered(); to < covered || to == covered && !q.keepsBelow(keepFrom) {
 		return nil
 	}
 	if q.floor() > 0 && q.opts.Member == nil { // after the round, opening could not tell a trim from dropped values
@@ -70,7 +72,8 @@ func (q *queue) round(ctx context.Context, files []compactlog.File) error {
 	}
 	b := q.index.NewBuilder()
 	defer b.Discard()
-	run, damage, err := q.sortKeys(ctx, b, 0, to)
+	kept := q.newTally(keepFrom)
+	run, damage, err := q.sortKeys(ctx, b, 0, to, kept)
 	if damage != nil {
 		return fmt.Errorf("no round can pass a record with an unknown key; `storectl check` says how to repair it: %w", damage)
 	}
@@ -88,6 +91,7 @@ func (q *queue) round(ctx context.Context, files []compactlog.File) error {
 	if err != nil {
 		return err
 	}
+	q.noteDeletions(kept)
 	return q.changeIndex(ctx, func() error { return q.index.Add(run) })
 }
 
@@ -100,7 +104,7 @@ func (q *queue) rewrite(ctx context.Context, run *keyindex.Run, unread int64) er
 	return q.log.Rewrite(run.To, run.To, func(e *compactlog.Entry) (bool, error) {
 		stays, err := live.Has(e.QueueOffset)
 		if deletes(e) {
-			if stays = e.QueueOffset >= unread; !stays {
+			if stays = stays || e.QueueOffset >= unread; !stays {
 				dropped = e.QueueOffset
 			}
 		}
@@ -131,7 +135,7 @@ func (s *Service) stopped(ctx context.Context) error {
 }
 
 // sortKeys returns the run for the copies between two queue offsets, and the damage of a record whose key is unknown.
-func (q *queue) sortKeys(ctx context.Context, b *keyindex.Builder, from, to int64) (_ *keyindex.Run, damage, err error) {
+func (q *queue) sortKeys(ctx context.Context, b *keyindex.Builder, from, to int64, kept *tally) (_ *keyindex.Run, damage, err error) {
 	if err := q.log.Sync(); err != nil {
 		return nil, nil, err
 	}
@@ -139,6 +143,9 @@ func (q *queue) sortKeys(ctx context.Context, b *keyindex.Builder, from, to int6
 		h := hashOf(q.mended(e))
 		if h == unknownKey && damage == nil {
 			damage = e.Err
+		}
+		if deletes(e) {
+			kept.add(e)
 		}
 		err = cmp.Or(b.Add(h, e.QueueOffset, deletes(e)), q.stopped(ctx))
 		return err == nil
@@ -149,6 +156,7 @@ func (q *queue) sortKeys(ctx context.Context, b *keyindex.Builder, from, to int6
 	if q.copied() < to {
 		return nil, nil, fmt.Errorf("a failed write has removed the copies before queue offset %d", to)
 	}
+	b.KeepFrom = kept.keptFrom()
 	run, err := b.Finish(ctx, keyindex.Span{From: from, To: to, Witness: q.witness(to)})
 	return run, damage, err
 }

@@ -41,6 +41,12 @@ func sameMessage(a, b *record) bool {
 
 func (m *model) compacts(q queue) bool { return m.keyed.on && q.topic == keyedTopic }
 
+// forGood outlasts every history, with all its jumps of the clock.
+const forGood = 200 * 365 * day
+
+// keepsDeletions reports whether the last deletion of each key must stay.
+func (m *model) keepsDeletions() bool { return m.shape.Compaction.KeepDeletions == forGood }
+
 func (c *compaction) add(r *record) {
 	if string(r.Topic) == keyedTopic && r.SysFlag.Queued() {
 		c.updates = append(c.updates, update{record: r})
@@ -216,7 +222,7 @@ func (m *model) checkServed(q queue, got []*record) (served []*record) {
 	values, decided := valuesOf(served), map[string]bool{}
 	for _, u := range slices.Backward(all) {
 		switch key := keyOf(u.record); {
-		case slices.Contains(served, u.record), m.keyed.rounds && len(u.Body) == 0 && values[key] == nil:
+		case slices.Contains(served, u.record), m.keyed.rounds && len(u.Body) == 0 && values[key] == nil && !m.keepsDeletions():
 			decided[key] = true
 		case u.optional, m.keyed.rounds && decided[key]:
 		default:

@@ -27,7 +27,10 @@ func (w *world) drawShape() rocketstore.Options {
 		o.Transactions = rocketstore.StateTable
 	}
 	if w.usesKeys { // any record of the log fits
-		o.Compaction = rocketstore.Compaction{SegmentSize: o.SegmentSize + 2000, QueueSegmentSize: pick[int64](w, 3, 5, 12, 12, 70) * compactlog.UnitSize}
+		o.Compaction = rocketstore.Compaction{
+			SegmentSize: o.SegmentSize + 2000, QueueSegmentSize: pick[int64](w, 3, 5, 12, 12, 70) * compactlog.UnitSize,
+			KeepDeletions: pick(w, 0, -1, 3*time.Second, forGood),
+		}
 	}
 	return o
 }

@@ -136,7 +136,7 @@ func TestEveryReaderGetsTheLastValuesAfterTheLogHasExpired(t *testing.T) {
 
 func TestRoundsRunByThemselvesEvenIfNothingRemains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPrices(t, func(o *rocketstore.Options) { o.Compaction.Every = 3 * time.Second })
+		p := newPrices(t, func(o *rocketstore.Options) { o.Compaction.Every, o.Compaction.KeepDeletions = 3*time.Second, -1 })
 		for i := range 11 {
 			p.set(strconv.Itoa(i), "x")
 			p.set(strconv.Itoa(i), "")
