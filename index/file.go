@@ -33,6 +33,8 @@ type file struct {
 	damaged error // the header is impossible: the file is read as far as possible and never written
 	gone    bool  // closed or dropped
 
+	pending *Proof // see Index.TakeUp; the file's header and slots do not show it yet
+
 	reserved           int64 // entries up to here have blocks; 0: header and slots have none either
 	dirty              bool  // written since the last sync
 	dirtyFrom, dirtyTo int64 // the range of entry bytes written since then
@@ -135,12 +137,16 @@ func (f *file) reserve() error {
 			return fmt.Errorf("reserve %s: %w", f.path, err)
 		}
 	}
-	at = max(at, f.reserved)
-	n := min(reserveStep, f.shape.Size()-at)
-	if err := f.h.Allocate(at, n); err != nil {
+	// The steps have fixed places. After an opening, the first one then needs no block that the file lacks.
+	first := f.shape.entryPos(1)
+	end := min(first+(at+EntrySize-first+reserveStep-1)/reserveStep*reserveStep, f.shape.Size())
+	if at = max(at, f.reserved); at >= end {
+		return nil // the file is full
+	}
+	if err := f.h.Allocate(at, end-at); err != nil {
 		return fmt.Errorf("reserve %s: %w", f.path, err)
 	}
-	f.reserved = at + n
+	f.reserved = end
 	return nil
 }
 

@@ -2,8 +2,10 @@ package index
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -174,7 +176,7 @@ func (p *Proof) compare(d *Dump) error {
 
 // TakeUp makes the index end where a proof ends, which must be in the last file. It removes everything after the proof's
 // entries and rebuilds the slots from them. Later puts continue there. The next [Index.Sync] makes the change durable.
-// Errors are those of [Index.Put].
+// Errors are those of [Index.Put]. On a full disk the change may wait for the next key; queries follow the proof meanwhile.
 func (x *Index) TakeUp(p *Proof) error {
 	x.syncMu.Lock()
 	defer x.syncMu.Unlock()
@@ -187,13 +189,33 @@ func (x *Index) TakeUp(p *Proof) error {
 		return fmt.Errorf("%w: a proof of %s, which is not the last file", errHeader, p.File)
 	}
 	f := x.files[len(x.files)-1]
-	f.header = p.Header
-	if err := f.reserve(); err != nil {
+	f.resume(&p.Mark)
+	visible := f.header != p.Header // the next opening would notice that the change is missing
+	f.header, f.pending = p.Header, p
+	err := x.prepareWrite(f)
+	switch {
+	case !errors.Is(err, syscall.ENOSPC):
+		return err
+	case visible:
+		return nil
+	}
+	return x.applyPending(f) // usually no byte differs
+}
+
+// prepareWrite makes sure that the next entry can be written.
+func (x *Index) prepareWrite(f *file) error {
+	if err := f.reserve(); err != nil || f.pending == nil {
 		return err
 	}
-	if err := mappedfile.Guard(f.path, func() error { return f.applyProof(p) }); err != nil {
+	return x.applyPending(f)
+}
+
+func (x *Index) applyPending(f *file) error {
+	if err := mappedfile.Guard(f.path, func() error { return f.applyProof(f.pending) }); err != nil {
+		f.reserved = 0 // no put may pass prepareWrite
 		return x.failWrite(f, err)
 	}
+	f.pending = nil
 	return nil
 }
 
@@ -222,6 +244,5 @@ func (f *file) applyProof(p *Proof) error {
 	if !slices.Equal(f.b[:HeaderSize], p.Header.AppendTo(nil)) { // on btrfs even an identical write needs space
 		p.Header.put(f.b)
 	}
-	f.resume(&p.Mark)
 	return nil
 }

@@ -201,7 +201,7 @@ func (x *Index) putSome(h *Hashed) error {
 	if err != nil {
 		return err
 	}
-	if err := f.reserve(); err != nil {
+	if err := x.prepareWrite(f); err != nil {
 		return err
 	}
 	n := min(len(h.Hashes), f.fit())

@@ -140,7 +140,7 @@ func (q *search) start() error {
 	}
 	newest := int32(binary.BigEndian.Uint32(b))
 	q.header, q.damaged = q.f.header, q.f.damaged
-	if proof := q.x.adopted.proofOf(q.f); proof != nil {
+	if proof := cmp.Or(q.f.pending, q.x.adopted.proofOf(q.f)); proof != nil {
 		newest, q.header = proof.slots[q.slot], proof.Header
 	} else if q.x.opts.ReadOnly {
 		if q.header, q.damaged, err = q.f.readHeader(); err != nil {

@@ -15,7 +15,8 @@ const rewriteChunk = 1 << 20
 // failed sync, Linux keeps the pages readable but marks them clean, and no later sync writes them. Nobody else may write
 // the range meanwhile. The file may end before to.
 //
-// On a full disk Rewrite skips holes, and stops without an error if the file system copies on write.
+// On a full disk Rewrite skips holes, and stops without an error if the file system copies on write. XFS does that
+// only for blocks that a copy shares, so a refused page that holds data counts too.
 func Rewrite(fsys FS, name string, from, to int64) (err error) {
 	if from >= to {
 		return nil
@@ -36,10 +37,12 @@ func Rewrite(fsys FS, name string, from, to int64) (err error) {
 			return err
 		}
 		if _, err = f.WriteAt(buf[:n], from); errors.Is(err, syscall.ENOSPC) {
-			if copiesOnWrite(f) {
+			if !copiesOnWrite(f) {
+				err = writeNonZero(f, buf[:n], from)
+			}
+			if errors.Is(err, syscall.ENOSPC) {
 				return nil // the store must open, so that messages can be deleted
 			}
-			err = writeNonZero(f, buf[:n], from)
 		}
 		if err != nil {
 			return err

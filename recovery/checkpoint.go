@@ -124,10 +124,11 @@ func MarkOpen(fsys mappedfile.FS, d *dialect.Dialect, perm fs.FileMode) (err err
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if d.AbortHoldsPID {
 		pid := strconv.Itoa(os.Getpid())
-		if err := f.Truncate(int64(len(pid))); err != nil {
-			return err
+		err := f.Truncate(int64(len(pid)))
+		if err == nil {
+			_, err = f.WriteAt([]byte(pid), 0)
 		}
-		if _, err := f.WriteAt([]byte(pid), 0); err != nil && !errors.Is(err, syscall.ENOSPC) { // only the existence of the file matters
+		if err != nil && !errors.Is(err, syscall.ENOSPC) { // only the existence of the file matters
 			return err
 		}
 	}

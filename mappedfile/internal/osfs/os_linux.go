@@ -42,11 +42,15 @@ func syncFileSystem(f *os.File) error {
 	return nil
 }
 
-// allocate reserves blocks with fallocate, or by writing if the file system lacks it.
+// allocate reserves blocks with fallocate, or by writing if the file system lacks it. A full XFS refuses even the blocks that a
+// file has, so that refusal is checked.
 func allocate(f *os.File, off, n int64) error {
 	err := retry(func() error { return unix.Fallocate(int(f.Fd()), 0, off, n) })
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
 		return allocateByWriting(f, off, n)
+	}
+	if (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) && ownsBlocks(f, off, n) {
+		return nil
 	}
 	return err
 }
