@@ -29,6 +29,8 @@ type Identity struct {
 	// Clean is false if the abort file exists, which means that a broker is running or was killed.
 	Clean bool       `json:"clean"`
 	Sizes read.Sizes `json:"sizes"`
+	// BrokerConf holds the sizes that RocketMQ needs to open the store, under the names of its settings.
+	BrokerConf map[string]int64 `json:"brokerConf"`
 	// Checkpoint is nil if the file is missing or damaged.
 	Checkpoint *Checkpoint    `json:"checkpoint"`
 	CommitLog  LogSummary     `json:"commitLog"`
@@ -109,6 +111,7 @@ func Run(ctx context.Context, d *read.Dir) (*Identity, error) {
 	}
 	s.sort()
 	s.id.Sizes, _ = d.Sizes() // read errors are already findings
+	s.id.BrokerConf = s.brokerConf()
 	return s.id, nil
 }
 

@@ -1,6 +1,9 @@
 package stores
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -43,6 +46,12 @@ func PrintIdentity(a *cli.App, id *inspect.Identity) {
 	}
 	for _, name := range id.Other {
 		a.Labeled("unknown", "%s", name)
+	}
+	if len(id.BrokerConf) > 0 {
+		a.Labeled("broker.conf", "RocketMQ needs these lines to open the store:")
+	}
+	for _, name := range slices.Sorted(maps.Keys(id.BrokerConf)) {
+		a.Labeled("", "%s=%d", name, id.BrokerConf[name])
 	}
 	t := a.Table(cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("RECORDS", 10), cli.Right("UNITS", 10),
 		cli.Right("MIN", 10), cli.Right("MAX", 10), cli.Left("", 0))

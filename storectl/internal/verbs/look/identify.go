@@ -17,6 +17,9 @@ func identifyVerb(a *cli.App) *cobra.Command {
 		Long: `Show which release line of RocketMQ wrote a store, and the evidence for that. Also show whether it
 was stopped cleanly, its file sizes, and what the log, the queues and the index hold.
 
+The lines after "broker.conf" give the sizes under the names of RocketMQ's settings. Paste them into
+that file before RocketMQ opens the store.
+
 With --json the result is one object that includes the findings.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
