@@ -215,6 +215,7 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,
 	}
+	m.KeepUnconsumed = s.opts.Retention.KeepUnconsumed
 	if _, end := bounds(s.queues.Lookup(names.CatalogTopic, 0)); end > 0 { // a refused change leaves an empty queue
 		m.FormatVersion = catalog.FormatVersion
 	}

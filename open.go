@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
@@ -37,7 +38,7 @@ func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 
 // openWith opens a store in the role that newRole returns.
 func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store) role) (*Store, error) {
-	var try attempt
+	try := attempt{obeysNote: inside.ObeysNote(ctx)}
 	s, err := openStore(ctx, dir, opts, newRole, &try)
 	if try.collected {
 		s, err = openStore(ctx, dir, opts, newRole, &try)
@@ -59,6 +60,7 @@ type attempt struct {
 	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
 	useReserve      bool // give up the reserve before recovery
 	collected       bool // see collectOldFailures
+	obeysNote       bool // see inside.ObeyNote
 }
 
 func openStore(ctx context.Context, dir string, opts Options, newRole func(*Store) role, try *attempt) (*Store, error) {

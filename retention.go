@@ -40,6 +40,7 @@ type Retention struct {
 	TopicAge func(topic string) time.Duration
 	// KeepUnconsumed keeps a message past MaxAge and TopicAge until every group with an offset in its topic has passed it.
 	// MaxBytes and the ratios still delete it, and log that.
+	// Opening for writing records the value in the store, and storectl obeys it.
 	KeepUnconsumed bool
 	// IgnoreUploads lets the rules delete messages that RocketMQ has yet to upload to tiered storage. Set it once RocketMQ will
 	// not return: it destroys the tiered copy of a queue whose next message is gone.
@@ -65,8 +66,8 @@ type Retention struct {
 	// Interval is the pause between deleting two segments. Default 100 ms. Java: deleteCommitLogFilesInterval.
 	Interval time.Duration
 	// KeepQueues keeps the last file of a queue whose records are all deleted. By default such queues are removed once an
-	// hour, and those of deleted topics at once. They continue at their old offset with the next message. A real broker restarts them at 0, as it does after
-	// its own cleanup.
+	// hour, and those of deleted topics at once. They continue at their old offset with the next message. A real broker
+	// restarts them at 0, as it does after its own cleanup.
 	KeepQueues bool
 	// OnDelete receives the deleted files and folders after each step, as paths in the store. It must not call the store.
 	OnDelete func(names []string)

@@ -52,7 +52,7 @@ func (s *opener) createServices() error {
 	s.attachRetention()
 	s.accessor = inside.NewAccessor(&inside.Parts{
 		Compactor: s.compactor, Jobs: s.jobs, Progress: s.progress, Reader: s.reader, Removals: s.removals, Readers: &s.retention.Readers,
-		PutEach: s.putEach, SetOffset: s.setOffset, ContinueQueues: s.continueQueues,
+		PutEach: s.putEach, SetOffset: s.setOffset, ContinueQueues: s.continueQueues, KeepUnconsumed: s.opts.Retention.KeepUnconsumed,
 	})
 	if err := s.attachTiered(); err != nil {
 		return err

@@ -88,6 +88,7 @@ func (s *opener) identify() error {
 	if err := s.checkFit(); err != nil {
 		return err
 	}
+	s.opts.Retention.KeepUnconsumed = s.opts.Retention.KeepUnconsumed || s.obeysNote && note.KeepUnconsumed
 	if h := note.Clean; h != nil {
 		s.lastStop = h
 		s.shape.hint = &recovery.Hint{

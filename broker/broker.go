@@ -58,7 +58,7 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.store, err = rocketstore.OpenContext(ctx, b.opts.Dir, b.storeOptions()); err != nil {
+	if b.store, err = rocketstore.OpenContext(b.opts.forOpening(ctx), b.opts.Dir, b.storeOptions()); err != nil {
 		return nil, nameSizeSetting(err)
 	}
 	tiered := b.logOpening()

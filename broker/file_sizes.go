@@ -73,6 +73,9 @@ func (o *Options) storeExists() (exists bool) {
 
 // nameSizeSetting adds the name of the setting to the store's error about a size that contradicts its files.
 func nameSizeSetting(err error) error {
+	if strings.Contains(err.Error(), "Retention.MaxDisk is") {
+		return fmt.Errorf("%w; the setting is maxDisk", err)
+	}
 	for option, name := range map[string]string{
 		"SegmentSize": "mappedFileSizeCommitLog", "QueueSegmentSize": "mappedFileSizeConsumeQueue",
 		"IndexSlots": "maxHashSlotNum", "IndexEntries": "maxIndexNum",

@@ -131,6 +131,7 @@ func (h host) effectiveOptions() *Options {
 	s.IndexSlots, s.IndexEntries = layout.IndexSlots, layout.IndexEntries
 	s.MaxMessageSize = cmp.Or(s.MaxMessageSize, h.store.Dialect().MaxMessageSize)
 	s.StateSegmentSize, s.RedoSegmentSize = layout.StateSegmentSize, layout.RedoSegmentSize
+	s.Retention.KeepUnconsumed, o.keepNamed = inside.Of(h.store).KeepUnconsumed, true
 	s.Compaction = h.effectiveCompaction(s.Compaction)
 	return &o
 }

@@ -57,7 +57,7 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
-	m.brokerGroup, err = replicated.Start(ctx, &replicated.Options{
+	m.brokerGroup, err = replicated.Start(opts.forOpening(ctx), &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,
 		Store:      m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,

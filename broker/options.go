@@ -204,6 +204,7 @@ type Options struct {
 	useTLS             bool   // NameServerTLS defaults to clientFiles
 	clientFiles        remoting.CertificateFiles
 	verifyCRC          bool
+	keepNamed          bool // keepUnconsumed is set
 	defaultMode        config.RequestMode
 	popFromEnd         bool
 	noBalancing        bool

@@ -203,6 +203,8 @@ func storeSettings() []setting {
 		{Name: "cleanFileForciblyEnable", Get: func(o *Options) string { return strconv.FormatBool(o.Store.Retention.ForceRatio != 1) }, Set: setForce},
 		properties.Time("deleteCommitLogFilesInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Interval }),
 		properties.Time("cleanResourceInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Every }),
+		keepUnconsumedSetting(),
+		properties.Number("maxDisk", 1, maxInt64, func(o *Options) *int64 { return &o.Store.Retention.MaxDisk }),
 		properties.Number("deleteFileBatchMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Retention.FilesPerRound }),
 	}
 	return slices.Concat(list, transactionSettings(), compactionSettings(),

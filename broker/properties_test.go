@@ -6,9 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -47,5 +51,47 @@ func TestEnableLmqSelectsTheOffsetsFile(t *testing.T) {
 			got, _ := w.broker.Store().ConsumerOffset("T", "G", 0)
 			require.Equal(t, want, got, text)
 		})
+	}
+}
+
+func TestMaxDiskLetsTheStoreChooseTheSizesThatAreNotSet(t *testing.T) {
+	o := small("4.9")
+	o.Store = rocketstore.Options{FS: memfs.New()}
+	_, err := o.SetProperties("maxDisk=8388608\nmaxHashSlotNum=77")
+	require.NoError(t, err)
+	b, err := broker.New(t.Context(), &o)
+	require.NoError(t, err)
+	require.EqualValues(t, 512<<10, b.Store().Layout().SegmentSize)
+	require.EqualValues(t, 77, b.Store().Layout().IndexSlots)
+	for range 200 {
+		_, err := b.Store().Put(t.Context(), &message.Message{Topic: "T", Body: make([]byte, 60_000)})
+		require.NoError(t, err)
+	}
+	start, end := b.Store().Bounds()
+	require.Less(t, end-start, int64(8<<20))
+	require.NoError(t, b.Shutdown(t.Context()))
+
+	_, err = o.SetProperties("maxDisk=1000000")
+	require.NoError(t, err)
+	_, err = broker.New(t.Context(), &o)
+	require.ErrorContains(t, err, "need at least")
+	require.ErrorContains(t, err, "the setting is maxDisk")
+}
+
+func TestOnlyTheSettingChangesTheRecordedKeepUnconsumedUnderStorectl(t *testing.T) {
+	base := small("4.9")
+	for _, step := range []struct {
+		text string
+		want bool
+	}{{"keepUnconsumed=true", true}, {"", true}, {"keepUnconsumed=false", false}, {"", false}} {
+		o := base
+		_, err := o.SetProperties(step.text)
+		require.NoError(t, err)
+		b, err := broker.New(inside.ObeyNote(t.Context(), true), &o)
+		require.NoError(t, err)
+		require.NoError(t, b.Shutdown(t.Context()))
+		note, err := config.LoadMarker[mappedfile.File](o.Store.FS)
+		require.NoError(t, err)
+		require.Equal(t, step.want, note.KeepUnconsumed, step.text)
 	}
 }

@@ -2,8 +2,12 @@ package broker
 
 import (
 	"cmp"
+	"context"
+	"strconv"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/text/properties"
 )
 
 // RocketMQ's disk ratios for deleting expired files, deleting any files, and refusing puts.
@@ -28,6 +32,26 @@ func fillRatios(r *rocketstore.Retention) {
 		}
 		low = *v.ratio
 	}
+}
+
+// keepUnconsumedSetting returns keepUnconsumed. An empty value leaves the rule to the store's note, if storectl runs the broker.
+func keepUnconsumedSetting() setting {
+	return setting{Name: "keepUnconsumed", Get: func(o *Options) string {
+		if !o.keepNamed && !o.Store.Retention.KeepUnconsumed {
+			return ""
+		}
+		return strconv.FormatBool(o.Store.Retention.KeepUnconsumed)
+	}, Set: func(o *Options, v string) (err error) {
+		if o.keepNamed = v != ""; o.keepNamed {
+			o.Store.Retention.KeepUnconsumed, err = properties.ParseSwitch(v)
+		}
+		return err
+	}}
+}
+
+// forOpening returns the context for opening the store. With keepUnconsumed, the broker decides the rule as any program does.
+func (o *Options) forOpening(ctx context.Context) context.Context {
+	return inside.ObeyNote(ctx, inside.ObeysNote(ctx) && !o.keepNamed)
 }
 
 // diskSettings holds the settings that adjust the disk ratios. Unlike the store, RocketMQ accepts ratios in any order.

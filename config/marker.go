@@ -31,6 +31,9 @@ type Marker struct {
 	Log               *LogPlaces `json:"log,omitempty"`         // nil if the commit log is inside the store
 	Clean             *CleanStop `json:"clean,omitempty"`       // nil if nothing is known about the last stop
 
+	// KeepUnconsumed is that rule of retention, as the store's program has last set it. Tools obey it.
+	KeepUnconsumed bool `json:"keepUnconsumed,omitempty"`
+
 	// The lengths in bytes that were chosen for the files of compaction logs, or 0. Existing files may have the default lengths instead.
 	CompactionLogSize   int64 `json:"compactionLogSize,omitempty"`
 	CompactionQueueSize int64 `json:"compactionQueueSize,omitempty"`

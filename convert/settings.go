@@ -51,6 +51,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 	}
 	if old, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(c.source.FS())); err == nil {
 		marker.DelayLevels, marker.FormatVersion = cmp.Or(marker.DelayLevels, old.DelayLevels), old.FormatVersion
+		marker.KeepUnconsumed = old.KeepUnconsumed
 	}
 	return config.SaveMarker[mappedfile.File](c.target, marker)
 }

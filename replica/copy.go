@@ -126,7 +126,9 @@ func (c *Copy) openStore(ctx context.Context, m *master) (*rocketstore.Store, er
 	if err := c.adoptCompaction(&o.Compaction, settings); err != nil {
 		return nil, err
 	}
-	return rocketstore.OpenContext(ctx, c.Dir, &o)
+	keeps := settings.Get("keepUnconsumed") // RocketMQ has no such rule
+	o.Retention.KeepUnconsumed = o.Retention.KeepUnconsumed || keeps == "true"
+	return rocketstore.OpenContext(inside.ObeyNote(ctx, keeps == ""), c.Dir, &o)
 }
 
 // isNew reports whether the directory holds no messages yet.

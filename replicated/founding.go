@@ -14,9 +14,12 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // enterGroup gives a directory its raft files: as the founder, or as a member that waits for the leader's call.
@@ -110,7 +113,13 @@ const firstSnapshot = 2
 func (m *Member) found() (err error) {
 	o := m.opts.Store
 	o.HoldDelayed, o.Checks, o.Retention, o.Tables = true, rocketstore.Checks{}, rocketstore.Retention{}, brokerTables()
-	store, err := rocketstore.OpenContext(m.ctx, m.opts.Dir, &o)
+	_ = m.withFiles(func(fsys mappedfile.FS) error { // opening reports a failure
+		if segments, _ := fsys.ReadDir(recovery.CommitLogDir); len(segments) == 0 {
+			o.Retention.MaxDisk = m.opts.Store.Retention.MaxDisk // it chooses the group's sizes, and has nothing to delete
+		}
+		return nil
+	})
+	store, err := rocketstore.OpenContext(inside.ObeyNote(m.ctx, true), m.opts.Dir, &o)
 	if err != nil {
 		return err
 	}

@@ -228,3 +228,10 @@ func TestProblemNamesWhyAMemberIsNotReady(t *testing.T) {
 		require.Contains(t, s.Problem(), want)
 	}
 }
+
+func TestANewGroupChoosesSizesThatFitMaxDisk(t *testing.T) {
+	g := startGroup(t, func(_ int, o *Options) {
+		o.Store.SegmentSize, o.Store.Retention.MaxDisk = 0, 64<<20
+	})
+	require.EqualValues(t, 4<<20, g.members[g.leader()].Store().Layout().SegmentSize)
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
@@ -79,7 +80,7 @@ that file.`,
 		}
 		root.AddCommand(g.verbs...)
 	}
-	verb, err := root.ExecuteContextC(ctx)
+	verb, err := root.ExecuteContextC(inside.ObeyNote(ctx, true))
 	if err != nil && verb == root {
 		err = suggestVerb(err)
 	}

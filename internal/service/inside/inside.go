@@ -24,6 +24,9 @@ type Parts struct {
 	Readers   *retention.Readers
 	Removals  *removals.Service
 
+	// KeepUnconsumed is that rule of retention, which may come from the store's note.
+	KeepUnconsumed bool
+
 	// PutEach stores messages for any queues under one lock, in their order, and waits for one sync. It sets the outcome of each
 	// message, and a refused one fails alone. Like PutBatch, it refuses delayed, timed and prepared messages, and a crash may keep
 	// only the first ones.

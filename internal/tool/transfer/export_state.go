@@ -128,6 +128,7 @@ func (s *stateExporter) begin(ctx context.Context) error {
 	if err == nil && !deriver.Dialect.HasStateTable && note.TransactionEngine == rocketstore.StateTable.String() {
 		line.Transactions = note.TransactionEngine
 	}
+	line.KeepUnconsumed = err == nil && note.KeepUnconsumed
 	return s.w.State(line)
 }
 

@@ -20,7 +20,7 @@ import (
 // StateLine is a line of an export that holds no record. Names are spelled as the store has them.
 //
 //	State   other fields
-//	begin   Dialect, DelayLevels, Transactions, File (of the consumer offsets)
+//	begin   Dialect, DelayLevels, Transactions, File (of the consumer offsets), KeepUnconsumed
 //	file    File, Text: a table of settings
 //	queue   Topic, QueueID, Offset: where the queue ends
 //	offset  Topic, QueueID, Group, Offset: what the group reads next
@@ -36,6 +36,8 @@ type StateLine struct {
 	QueueID      *int32 `json:"queueId,omitempty"`
 	Group        string `json:"group,omitempty"`
 	Offset       *int64 `json:"offset,omitempty"` // a queue offset
+
+	KeepUnconsumed bool `json:"keepUnconsumed,omitempty"` // the rule of retention that the store has recorded
 }
 
 // The values of StateLine.State.
@@ -202,4 +204,5 @@ func (s *sourceState) configure(o *rocketstore.Options) {
 	o.Dialect = cmp.Or(o.Dialect, s.begin.Dialect)
 	o.Recovery.DelayLevels = cmp.Or(o.Recovery.DelayLevels, o.DelayLevels, s.begin.DelayLevels)
 	o.ConsumerOffsetsFile = cmp.Or(o.ConsumerOffsetsFile, s.begin.File)
+	o.Retention.KeepUnconsumed = o.Retention.KeepUnconsumed || s.begin.KeepUnconsumed
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
@@ -29,6 +30,7 @@ type expired struct {
 	Queues   []string     `json:"queues"`           // queue folders that are removed entirely
 	Kept     owedRow      `json:"kept,omitzero"`    // in segments that are due, but stay
 	Dropped  owedRow      `json:"dropped,omitzero"` // deleted by --force
+	KeptFor  string       `json:"keptFor,omitzero"` // the topic@group that has yet to consume a segment that is old enough
 }
 
 // owedRow counts messages that no consumer could read yet, and the remembered ids of batches.
@@ -62,6 +64,9 @@ Deletion stops at a segment with a delayed message that still waits, or with an 
 --force deletes such segments too, and their messages are never delivered. Add --dry-run to see
 how many. The same holds for the ids of atomic batches that the store still remembers.
 
+If the store's program has set KeepUnconsumed, --older-than also stops at a message that a consumer
+group has yet to read. --force overrides that, and so does --max-bytes, as in the program.
+
 Queue, index, state table and redo log files that refer only to deleted messages are deleted too.
 Without either flag, expire deletes only such files.
 
@@ -92,7 +97,7 @@ old offset, but RocketMQ restarts it at 0.`,
 	f.Var((*flags.Age)(&o.OlderThan), "older-than", "delete segments whose last record is older than this, such as 72h or 3d")
 	f.Int64Var(&o.MaxBytes, "max-bytes", 0, "delete segments until the commit log has at most this many bytes")
 	f.BoolVar(&o.DryRun, "dry-run", false, "list the files without deleting them")
-	f.BoolVar(&o.Force, "force", false, "also delete waiting delayed messages, open transactions and remembered ids")
+	f.BoolVar(&o.Force, "force", false, "also delete waiting delayed messages, open transactions, remembered ids and unconsumed messages")
 	f.BoolVar(&w.Options.Retention.IgnoreUploads, "ignore-uploads", false, "also delete what RocketMQ has yet to upload to tiered storage")
 	f.BoolVar(&queues, "queues", false, "remove queues that have no message left")
 	return cmd
@@ -106,9 +111,20 @@ func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.
 	if err != nil {
 		return done, err
 	}
-	done, err = s.Expire(ctx, o)
+	unread, consumer := int64(0), ""
+	if parts := inside.Of(s); parts.KeepUnconsumed {
+		unread, consumer = parts.Removals.FirstUnconsumed()
+	}
+	if done, err = s.Expire(ctx, o); consumer != "" && unread < done.LogStart {
+		a.Remark("despite KeepUnconsumed, this deletion includes messages that " + consumer + " has not consumed")
+	}
 	report := s.Report()
-	if err = errors.Join(err, s.Close(context.WithoutCancel(ctx))); err == nil && o.DryRun && !report.Trusted && report.Start < done.LogStart {
+	closed := s.Close(context.WithoutCancel(ctx))
+	if errors.Is(closed, rocketstore.ErrDiskFull) && len(done.Files) > 0 { // a copy that shares the blocks keeps them in use
+		a.Remark("the disk is still full, so the next opening completes the recovery: " + closed.Error())
+		closed = nil
+	}
+	if err = errors.Join(err, closed); err == nil && o.DryRun && !report.Trusted && report.Start < done.LogStart {
 		err = warnOfStaleCounts(ctx, a, dir, opts)
 	}
 	return done, err
@@ -136,7 +152,7 @@ func warnOfStaleCounts(ctx context.Context, a *cli.App, dir string, opts *rocket
 }
 
 func printExpired(a *cli.App, done rocketstore.Expired, dryRun bool) error {
-	row := expired{dryRun, done.LogStart, done.Bytes, done.Messages, []expiredRow{}, append([]string{}, done.Queues...), owedRow(done.Kept), owedRow(done.Dropped)}
+	row := expired{dryRun, done.LogStart, done.Bytes, done.Messages, []expiredRow{}, append([]string{}, done.Queues...), owedRow(done.Kept), owedRow(done.Dropped), done.KeptFor}
 	for _, f := range done.Files {
 		row.Files = append(row.Files, expiredRow{f.Name, f.Bytes})
 	}
@@ -155,6 +171,9 @@ func printExpired(a *cli.App, done rocketstore.Expired, dryRun bool) error {
 	}
 	if row.Kept.Delayed+row.Kept.Transactions > 0 {
 		fmt.Fprintf(a.Out, "more segments are due, but stay for %v; --force deletes them\n", row.Kept)
+	}
+	if row.KeptFor != "" {
+		fmt.Fprintf(a.Out, "more segments are due, but stay until %s has consumed them; --force deletes them\n", cli.Printable(row.KeptFor))
 	}
 	if row.Kept.Jobs > 0 {
 		fmt.Fprintf(a.Out, "more segments are due, but stay for %d unacknowledged jobs; --force deletes them\n", row.Kept.Jobs)

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// withProgram opens a store as its program does. A new one gets old messages that the group slow has not read.
+func withProgram(t *testing.T, dir string, keep bool) {
+	s, err := rocketstore.Open(dir, &rocketstore.Options{
+		SegmentSize: 4096, QueueSegmentSize: 2000, IndexSlots: 10, IndexEntries: 100, Retention: rocketstore.Retention{KeepUnconsumed: keep},
+		Now: func() int64 { return time.Now().Add(-48 * time.Hour).UnixMilli() },
+	})
+	require.NoError(t, err)
+	if _, ok := s.Queue("T", 0); !ok {
+		for range 6 {
+			_, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: make([]byte, 1500)})
+			require.NoError(t, err)
+		}
+		s.SetConsumerOffset("T", "slow", 0, 0)
+	}
+	require.NoError(t, s.Close(t.Context()))
+}
+
+func TestExpireObeysTheRecordedKeepUnconsumed(t *testing.T) {
+	root := golden.TempDir(t)
+	at := func(name string) string { return filepath.Join(root, name) }
+	expire := func(name string, flags ...string) string {
+		return exits(t, 0, append([]string{"expire", at(name), "--older-than=1h"}, flags...)...)
+	}
+	withProgram(t, at("store"), true)
+	exits(t, 0, "recover", at("store"))
+	exits(t, 0, "snapshot", at("store"), "--to", at("snapshot"))
+	exits(t, 0, "convert", at("store"), "--to", at("converted"))
+	require.NoError(t, os.WriteFile(at("lines"), []byte(exits(t, 0, "export", at("store"), "--state")), 0o600))
+	exits(t, 0, "import", at("imported"), at("lines"), "--segment-size=4096", "--index-slots=10", "--index-entries=100")
+	master, err := broker.Start(t.Context(), &broker.Options{
+		Name: "b", Port: -1, HA: true, Dir: at("store"), Store: rocketstore.Options{Retention: rocketstore.Retention{KeepUnconsumed: true}},
+	})
+	require.NoError(t, err)
+	exits(t, 0, "follow", master.Addr(), at("followed"), "--until-caught-up")
+	require.NoError(t, master.Shutdown(t.Context()))
+	for _, name := range []string{"store", "snapshot", "converted", "imported", "followed"} {
+		for _, flags := range [][]string{{"--dry-run"}, nil, nil} {
+			out := expire(name, flags...)
+			require.Contains(t, out, "stay until T@slow has consumed them", name)
+			require.True(t, strings.HasSuffix(out, "the log begins at 0\n"), out)
+		}
+	}
+	require.Contains(t, expire("snapshot", "--force"), "the log begins at 8192")
+	withProgram(t, at("store"), false)
+	require.Contains(t, expire("store"), "the log begins at 8192")
+}
+
+func TestIdentifyNamesTheSizesThatNoFileShowsYet(t *testing.T) {
+	dir := golden.TempDir(t)
+	s, err := rocketstore.Open(dir, &rocketstore.Options{
+		Dialect: "5.3", SegmentSize: 65536, QueueSegmentSize: 2000, IndexSlots: 10, IndexEntries: 100,
+		Compaction: rocketstore.Compaction{SegmentSize: 92_000, QueueSegmentSize: 9200},
+	})
+	require.NoError(t, err)
+	_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("no key")})
+	require.NoError(t, err)
+	require.NoError(t, s.Close(t.Context()))
+	require.Subset(t, strings.Fields(exits(t, 0, "identify", dir)), []string{
+		"mappedFileSizeCommitLog=65536", "mappedFileSizeConsumeQueue=2000", "maxHashSlotNum=10", "maxIndexNum=100",
+		"compactionMappedFileSize=92000", "compactionCqMappedFileSize=9200",
+	})
+}
