@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -153,7 +154,7 @@ func (p *planner) keepMisnamed() {
 
 // countPastEnd counts a record past the end as good or stale.
 func (w *walk) countPastEnd(r *commitlog.Record) {
-	stale := r.StoreTimestamp < w.lastTime && r.PhysicalOffset >= w.ownEnd
+	stale := ages.Earlier(r.StoreTimestamp, w.lastTime) && r.PhysicalOffset >= w.ownEnd
 	_ = w.derive.Units(r, func(p Placement) error {
 		sp := w.queues[names.Queue{Topic: string(p.Topic), ID: p.QueueID}]
 		if sp != nil && p.QueueOffset <= sp.last || sp == nil && w.offsetTaken != nil && w.offsetTaken(p, w.end) {

@@ -64,6 +64,7 @@ func (a *SegmentAges) summarize(start int64, s *ages.Summary) error {
 			scan := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
 			scan.CheckCRC = false // the CRC does not cover the time
 			if len(v.Bytes()) > readWhole {
+				v.Load(len(v.Bytes())-2*probeSize, 2*probeSize, nil) // a page fault would read far more
 				last := a.log.last(start, v.Bytes())
 				if enough, err := s.Sample(a.log.first, start, last+1); enough && err == nil {
 					scan.SeekTo(last)

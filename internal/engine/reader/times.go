@@ -143,6 +143,6 @@ func (l logTimes) queued(offset int64, b []byte) (time int64, ok bool) {
 	if q == nil {
 		return 0, false
 	}
-	u, err := q.Get(r.QueueOffset)
+	u, err := q.Peek(r.QueueOffset)
 	return r.StoreTimestamp, err == nil && u.PhysicalOffset == offset
 }

@@ -63,5 +63,12 @@ func (c Clock) Believed(s Series, end int64) Series {
 	}
 }
 
+// farBack is half a year in ms.
+const farBack = 183 * 24 * 3_600_000
+
+// Earlier reports whether one store time shows that its record was written before that of another. A time that lies half a
+// year back shows a wrong clock instead. Recovery asks this, so a doubt must not make a record look left over.
+func Earlier(time, than int64) bool { return time < than && distance(time, than) < farBack }
+
 // distance returns the ms between two times. It does not overflow, whatever damage has made of them.
 func distance(a, b int64) uint64 { return uint64(max(a, b)) - uint64(min(a, b)) }

@@ -2,6 +2,7 @@ package derive
 
 import (
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -21,7 +22,7 @@ type hiddenQueue struct {
 
 // Add counts a record, unless it is older than the last record before the blank. It reports whether the record counts.
 func (h *Hidden) Add(r *commitlog.Record, lastTime int64) bool {
-	if r.StoreTimestamp < lastTime {
+	if ages.Earlier(r.StoreTimestamp, lastTime) {
 		return false
 	}
 	if h.Records++; !r.SysFlag.Queued() {

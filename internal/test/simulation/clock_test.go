@@ -61,8 +61,12 @@ func (w *world) bootWithWrongClock() {
 
 // writeWrongTimes leaves a run of wrong times in the log, and lets retention meet it.
 func (w *world) writeWrongTimes() {
+	if w.oneIn(2) { // the run follows young messages in the oldest segment
+		w.outliveWrongTimes()
+		w.put(w.drawMessage(plain))
+	}
 	w.setClockWrong()
-	pick(w, w.putBurst, w.flood, w.commitBatch)()
+	pick(w, w.putBurst, w.flood, w.flood, w.commitBatch)()
 	w.settle()
 	if w.correctClock(); w.oneIn(2) {
 		w.putBurst()

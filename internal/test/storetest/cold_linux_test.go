@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -107,6 +108,23 @@ func TestColdReadsTakeFewBytesAndWaitInNoPageFault(t *testing.T) {
 		}
 		require.Equal(t, coldMessages, n)
 	})
+}
+
+func TestTheAgesOfColdSegmentsTakeFewBytes(t *testing.T) {
+	longtest.Only(t)
+	s := newColdDir(t).open(t, true)
+	var bytes [2]int64
+	var due rocketstore.Expired
+	for i := range bytes {
+		var err error
+		before := coldstore.DiskBytes("self")
+		due, err = s.Expire(t.Context(), rocketstore.ExpireOptions{OlderThan: time.Hour, DryRun: true})
+		require.NoError(t, err)
+		bytes[i] = coldstore.DiskBytes("self") - before
+	}
+	require.Empty(t, due.Files)
+	require.LessOrEqual(t, bytes[0], int64(2*coldSegment), "only the oldest segment is read")
+	require.Less(t, bytes[1], int64(100<<10))
 }
 
 func TestColdReadsMeetDamageRetentionAndACut(t *testing.T) {

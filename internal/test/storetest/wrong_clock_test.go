@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 const (
@@ -221,5 +223,21 @@ func TestASearchByTimeInACompactedTopicStepsOverWrongTimes(t *testing.T) {
 		at, err := s.OffsetAt(t.Context(), "Prices", 0, want.StoreTimestamp)
 		require.NoError(t, err)
 		require.Equal(t, want.QueueOffset, at, name)
+	}
+}
+
+func TestRecordsFromAWrongClockAfterDamageAreNoLeftovers(t *testing.T) {
+	for name, skew := range wrongClocks() {
+		s := newBatcher(t)
+		s.skewed(max(0, skew), func() { s.fill("T", 0, 3) })
+		s.clock.Add(min(0, skew))
+		damaged := s.fill("T", 0, 3)[0]
+		require.NoError(t, s.Close(t.Context()))
+		s.removeAll(config.MarkerFile) // as RocketMQ leaves it
+		overwriteLog(t, s.disk, damaged.PhysicalOffset+4, []byte{1})
+		_, err := rocketstore.Open("", s.opts)
+		require.ErrorIs(t, err, rocketstore.ErrCorrupt, name)
+		s.opts.Recovery.OnDamage = recovery.Skip
+		require.Len(t, bodies(t, open(t, "", s.opts), "T", 0), 5, name)
 	}
 }
