@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -118,7 +119,8 @@ func (c *checkpointer) write(ctx context.Context) error {
 		return err
 	}
 	s.removals.Checkpoint(s.syncLog)
-	if err := s.saveState(func() error { return s.compactor.Checkpoint(ctx) }); err != nil {
+	// The copies stay, and make no room. So they must not take what deletion needs.
+	if err := s.reserve.Do(reserve.Owed, func() error { return s.compactor.Checkpoint(ctx) }); err != nil {
 		return err
 	}
 	next := c.last

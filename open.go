@@ -247,6 +247,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	if err := s.role.resume(s); err != nil { // again, with the archives and the offsets of batches
 		return err
 	}
+	s.reserve.Check()                                   // the copies must not take what recovery has left of it
 	if err := s.compactor.Checkpoint(ctx); err != nil { // a full disk must still open
 		s.opts.Logger.Warn("compaction logs are not up to date", "err", err)
 	}

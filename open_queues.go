@@ -156,7 +156,7 @@ func (s *opener) saveGaps() error {
 	if !changed {
 		return nil
 	}
-	return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.Idle)
+	return s.saveIdleQueues()
 }
 
 // showGaps lets readers see where each queue continues. Nobody may put meanwhile.
@@ -199,7 +199,7 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 	}
 	var err error
 	if cuts {
-		err = config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.Idle)
+		err = s.saveIdleQueues()
 	}
 	for q := range s.queues.All() {
 		if tail, ok := tails[q]; ok && err == nil {
@@ -210,4 +210,9 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		return err
 	}
 	return s.queues.Sync(0)
+}
+
+// saveIdleQueues saves where the queues continue whose files do not show that.
+func (s *Store) saveIdleQueues() error {
+	return s.saveState(func() error { return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.Idle) })
 }

@@ -108,10 +108,10 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 				s.SetConsumerOffset(topic, p.Group, queueID, 0)
 			}
 		}
-		err := s.progress.Save(s.fsys, s.log)
+		err := s.saveOffsets()
 		if key := config.IdleKey(topic, queueID); err == nil && r.Idle[key] > 0 {
 			delete(r.Idle, key)
-			err = config.SaveIdleQueues[mappedfile.File](s.fsys, r.Idle)
+			err = s.saveIdleQueues()
 		}
 		if err == nil {
 			err = cmp.Or(s.noteDropped(q), s.compactor.Drop(q))
@@ -227,9 +227,10 @@ func (s *Store) noteDropped(q *consumequeue.Queue) error {
 			return err
 		case err == nil:
 			newest := max(last.StoreTimestamp, s.newestStoreTime(q))
-			return derive.EditDeletions(s.fsys, func(d *derive.Deletions) bool {
+			add := func(d *derive.Deletions) bool {
 				return d.AddQueue(names.Queue{Topic: q.Topic(), ID: q.ID()}, u.PhysicalOffset, newest)
-			})
+			}
+			return s.saveState(func() error { return derive.EditDeletions(s.fsys, add) })
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ import (
 func (s *Store) createJobs() {
 	s.jobs = jobs.New(jobsStore{serviceStore{s.writer, s}}, s.batches, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: jobsTables{s},
-		CheckInLog: s.tiered.CheckInLog,
+		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve,
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
@@ -47,7 +48,7 @@ func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
 	if s.opts.HoldDelayed || s.writer.IsCopy() || s.writer.Propose != nil { // a group stops earlier, while it still has room
 		return nil
 	}
-	if err := s.log.LeaveSegment(start); err != nil {
+	if err := s.reserve.Do(reserve.Removal, func() error { return s.log.LeaveSegment(start) }); err != nil {
 		return err
 	}
 	return cmp.Or(s.batches.Touch(ctx), s.waitWritten(ctx))

@@ -200,7 +200,7 @@ func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int6
 		if !changed {
 			return nil
 		}
-		return config.SaveIdleQueues[mappedfile.File](s.fsys, r.Idle)
+		return s.saveIdleQueues()
 	})
 }
 

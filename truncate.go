@@ -231,7 +231,7 @@ func (c *truncation) noteEnds(isCut bool) error {
 	if !changed {
 		return nil
 	}
-	return config.SaveIdleQueues[mappedfile.File](c.fsys, idle)
+	return c.saveIdleQueues()
 }
 
 // firstUnitFrom returns the queue offset of the first message at or after a physical offset, if the queue has one.

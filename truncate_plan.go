@@ -49,7 +49,7 @@ func (c *truncation) takeBack() error {
 	}); err != nil {
 		return err
 	}
-	return c.progress.Save(c.fsys, c.log)
+	return c.saveOffsets()
 }
 
 // endOf returns where a queue ends after the cut.

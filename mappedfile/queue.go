@@ -215,8 +215,7 @@ func (q *Queue) DropAhead() (dropped bool, err error) {
 	return true, q.removeFile(ahead, ErrOutOfRange)
 }
 
-// SetScarce is for a full disk. While it is on, the queue prepares nothing ahead, and new segments get their blocks one
-// [Options].Step at a time.
+// SetScarce is for a full disk. While it is on, the queue prepares nothing ahead, and each append reserves only its own blocks.
 func (q *Queue) SetScarce(on bool) { q.scarce.Store(on) }
 
 // Abandon closes the queue as a crash would, without syncing, committing or removing anything. It releases memory, files

@@ -196,6 +196,9 @@ func (s *segment) reserve(f File, pos int64, n int) error {
 		if s.hasStep(i) {
 			continue
 		}
+		if s.q.scarce.Load() {
+			return s.reserveError(f.Allocate(pos, int64(n)))
+		}
 		steps := s.growth(i)
 		err := f.Allocate(i*step, min(steps*step, size-i*step))
 		if err != nil && steps > 1 { // a nearly full disk may still have room for one step
@@ -203,7 +206,7 @@ func (s *segment) reserve(f File, pos int64, n int) error {
 			err = f.Allocate(i*step, min(step, size-i*step))
 		}
 		if err != nil {
-			return fmt.Errorf("reserve blocks of %s: %w", s.name, err)
+			return s.reserveError(err)
 		}
 		for k := i; k < i+steps; k++ {
 			s.reserved[k/64] |= 1 << (k % 64)
@@ -212,14 +215,18 @@ func (s *segment) reserve(f File, pos int64, n int) error {
 	return nil
 }
 
+func (s *segment) reserveError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("reserve blocks of %s: %w", s.name, err)
+}
+
 // maxGrowth limits one reservation, in bytes.
 const maxGrowth = 1 << 20
 
 // growth returns the number of steps to reserve at step i. Doubling limits fragmentation when many files grow together.
 func (s *segment) growth(i int64) int64 {
-	if s.q.scarce.Load() {
-		return 1
-	}
 	step := s.q.opts.Step
 	most := min(maxGrowth/step, (s.q.opts.SegmentSize-1)/step+1-i)
 	n := int64(0)

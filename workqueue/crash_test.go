@@ -185,7 +185,7 @@ func TestJobsComeAgainOnAFullDisk(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.start("a", "b")
 		time.Sleep(time.Second)
-		r.disk.Limit(r.disk.Used())
+		r.disk.Limit(1) // not even the reserve helps
 		for err := error(nil); err == nil; {
 			_, err = r.store.Put(r.ctx, &message.Message{Topic: topic, Body: []byte("filler")})
 		}

@@ -1,6 +1,10 @@
 package service
 
-import "context"
+import (
+	"context"
+
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+)
 
 // Holder is the contract with retention. Each service is a holder, and so is anything else that needs old segments: tiered
 // storage, a live copy.
@@ -34,6 +38,15 @@ type Deletion struct {
 	Agreed  bool // the leader of a broker group has settled the debts
 	Dry     bool // nothing will be deleted
 	MayMove bool // records may be written again at the end of the log
+}
+
+// UseToPay returns how much of the reserve a change may take that pays the debt at a physical offset. Debts in the oldest segment
+// have a share of their own. Otherwise later ones could spend everything, and that segment would stay for ever.
+func UseToPay(s Store, physical int64) reserve.Use {
+	if start, _ := s.Reader().Bounds(); physical < start+s.Reader().SegmentSize() {
+		return reserve.Freeing
+	}
+	return reserve.Owed
 }
 
 // Urgency is what the rules say about a segment. What is owed keeps it, unless it is Forced.

@@ -25,8 +25,9 @@ type Use uint8
 // The uses.
 const (
 	None    Use = iota
-	Owed        // deliveries, acknowledgements, ends of transactions, and what retention moves: half
-	Removal     // trims and deletions of topics: three quarters
+	Owed        // deliveries, acknowledgements and ends of transactions: half
+	Freeing     // the same for a record of the oldest segment, and what retention moves: three quarters
+	Removal     // trims and deletions of topics: seven eighths
 	State       // derived files and saved state: all
 )
 
@@ -34,7 +35,7 @@ const (
 const pieces = 16
 
 // leaves returns the pieces that a use must not take.
-func (u Use) leaves() int64 { return [...]int64{pieces, pieces / 2, pieces / 4, 0}[u] }
+func (u Use) leaves() int64 { return [...]int64{pieces, pieces / 2, pieces / 4, pieces / 8, 0}[u] }
 
 // least is the size of the smallest reserve, and the unit of all others.
 const least = pieces * mappedfile.PageSize
@@ -110,14 +111,33 @@ func (r *Reserve) Admit() error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.wanted = true; !r.refill() && r.users == 0 && r.dropAhead() {
-		r.refill()
-	}
+	r.wanted = true
+	r.makeWhole()
 	if r.short.Load() {
 		return errShort
 	}
 	return nil
 }
+
+// Allow returns nil if a write that may use the reserve may go ahead. Room that has become free goes to the reserve first.
+//
+// A record that fits into the log still needs room in derived files. So [Owed] work stops once its share is gone.
+func (r *Reserve) Allow(u Use) error {
+	if r == nil || r.whole.Load() {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.wanted && r.users == 0 && !r.makeWhole() && u == Owed && r.have < u.leaves()*(r.size/pieces) {
+		return errSpent
+	}
+	return nil
+}
+
+var errSpent = fmt.Errorf("the disk is full, and the rest of the store's reserve is kept for making room: %w", syscall.ENOSPC)
+
+// makeWhole is refill that also gives up the log's next segment.
+func (r *Reserve) makeWhole() bool { return r.refill() || r.users == 0 && r.dropAhead() && r.refill() }
 
 // Err returns why puts find no room, or nil. It never waits for the disk.
 func (r *Reserve) Err() error {
@@ -126,6 +146,14 @@ func (r *Reserve) Err() error {
 	}
 	if r.short.Load() {
 		return errShort
+	}
+	return r.Refusal()
+}
+
+// Refusal returns the error of the last write, if that has found the disk full.
+func (r *Reserve) Refusal() error {
+	if r == nil {
+		return nil
 	}
 	if last := r.refusal.Load(); last != nil && last.end == r.log.Written() {
 		return last.err

@@ -7,12 +7,21 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
 	if err := w.followClaims(ctx, c); err != nil {
 		return err
+	}
+	if len(c.Runs) > 0 && c.Reserve != reserve.None {
+		if err := w.Reserve.Allow(c.Reserve); err != nil {
+			return err
+		}
+		if refusal := w.Reserve.Refusal(); refusal != nil { // its success does not show that puts find room
+			defer func() { _ = w.Reserve.Refused(refusal) }()
+		}
 	}
 	if c.Whole {
 		return w.appendWhole(ctx, c)

@@ -35,7 +35,7 @@ type Writer struct {
 
 	Numbers    Numbers
 	LeaveFirst atomic.Bool  // the next put follows a hole in queue offsets; see commitlog.Log.LeaveFirstSegment
-	Urgent     atomic.Int64 // bytes of the urgent changes so far, which include all rolls
+	Urgent     atomic.Int64 // bytes of the urgent changes stored so far, which include all rolls
 	Spanning   sync.RWMutex // held while a batch of several segments is written
 	// Overdue is a save that must succeed before the log grows, or nil.
 	Overdue atomic.Pointer[func() error]
@@ -55,14 +55,16 @@ func (n *Numbers) Advance(by int64) { n.Next += by }
 
 // Apply stores the records of a change, and then its progress. After an error, c.Results shows which runs are stored: a lone log
 // may keep the first ones of a change that is not Whole.
-func (w *Writer) Apply(ctx context.Context, c *change.Change) error {
-	if c.Urgent {
+func (w *Writer) Apply(ctx context.Context, c *change.Change) (err error) {
+	if w.Propose != nil {
+		err = w.applyAsMember(ctx, c)
+	} else {
+		err = w.applyAlone(ctx, c)
+	}
+	if c.Urgent && len(c.Results) > 0 {
 		w.Urgent.Add(int64(len(c.Records)))
 	}
-	if w.Propose != nil {
-		return w.applyAsMember(ctx, c)
-	}
-	return w.applyAlone(ctx, c)
+	return err
 }
 
 // longBody is the length in bytes above which a message is encoded before the append lock is taken.
@@ -106,7 +108,7 @@ func (w *Writer) catchUp(ctx context.Context, c *change.Change) error {
 		}
 	}
 	if w.Progress.Overdue() {
-		if err := w.Progress.Save(w.FS, w.Log); err != nil {
+		if err := w.Reserve.Do(reserve.State, func() error { return w.Progress.Save(w.FS, w.Log) }); err != nil {
 			return err
 		}
 	}

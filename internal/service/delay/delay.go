@@ -6,8 +6,10 @@ package delay
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -105,7 +107,7 @@ func (s *Service) Lead(ctx context.Context) {
 		case <-timer.C:
 		}
 		next := idle
-		if s.store.Now() >= pause {
+		if isOver(pause, s.store.Now()) {
 			var err error
 			if next, err = s.deliverDue(ctx, levels); err != nil && ctx.Err() == nil {
 				pause = s.store.Now() + retryAfter.Milliseconds()
@@ -127,9 +129,13 @@ func (s *Service) Lead(ctx context.Context) {
 	}
 }
 
+// isOver reports whether a pause until a time in ms has ended. A clock that is set back does not prolong it.
+func isOver(until, now int64) bool { return now >= until || until-now > retryAfter.Milliseconds() }
+
 // deliverDue makes one pass over the levels and returns the time until the next message is due.
 // Here and in level, an error means that the store accepts no messages at present.
 func (s *Service) deliverDue(ctx context.Context, levels []*level) (time.Duration, error) {
+	var full error
 	next := idle
 	for _, l := range levels {
 		err := s.turn.Do(ctx, func() error {
@@ -137,9 +143,14 @@ func (s *Service) deliverDue(ctx context.Context, levels []*level) (time.Duratio
 			next = min(next, rest)
 			return err
 		})
-		if err != nil {
+		if errors.Is(err, syscall.ENOSPC) { // a later level may hold the oldest segment, which has its own share of the reserve
+			full = err
+		} else if err != nil {
 			return idle, err
 		}
+	}
+	if full != nil {
+		return idle, full
 	}
 	return next, nil
 }

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
-	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -31,6 +31,7 @@ type level struct {
 	strays *service.Strays
 	number int
 	position
+	full    bool         // the last change has found the disk full
 	resumed delays.Level // as of the last call of resume
 
 	began   time.Time      // start of the current call of deliver
@@ -126,7 +127,7 @@ func (l *level) deliverPostponed(ctx context.Context, q *consumequeue.Queue, fir
 	l.postponed, next = nil, idle
 	for _, w := range left {
 		w.from = max(w.from, first) // older ones were deleted
-		if w.from < w.to && err == nil && w.retryAt <= l.store.Now() && ctx.Err() == nil {
+		if w.from < w.to && err == nil && isOver(w.retryAt, l.store.Now()) && ctx.Err() == nil {
 			var rest int64
 			w.from, rest, err = l.deliverRun(ctx, q, w)
 			w.retryAt = l.store.Now() + min(rest, retryAfter.Milliseconds())
@@ -168,6 +169,11 @@ func (l *level) deliverRun(ctx context.Context, q *consumequeue.Queue, run waiti
 			if rest := l.timeUntilDue(q, u); rest > 0 {
 				return at, rest, nil
 			}
+			use := service.UseToPay(l.store, u.PhysicalOffset)
+			if l.full && len(l.sources) > 0 && use != l.staged.Reserve { // a change has one share of the reserve
+				return at, 0, nil
+			}
+			l.staged.Reserve = use
 			err = l.stage(q, at, u)
 		}
 		if err == nil {
@@ -219,8 +225,8 @@ func (l *level) endPass(ctx context.Context, q *consumequeue.Queue, before posit
 // apply stores the staged change. After a failure it goes on from what was stored.
 func (l *level) apply(ctx context.Context, q *consumequeue.Queue, stored progress.Delay, before position) error {
 	c := l.staged
-	c.Reserve = reserve.Owed
 	err := l.store.Apply(ctx, c)
+	l.full = errors.Is(err, syscall.ENOSPC)
 	switch n := len(c.Results); {
 	case err == nil:
 	case !l.isStored(stored): // the change took effect after all

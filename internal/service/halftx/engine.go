@@ -17,7 +17,6 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -140,11 +139,11 @@ func (e *Engine) End(ctx context.Context, t transaction.End) (change.Result, err
 	res, committed := e.set.committed(h.Number)
 	switch {
 	case committed: // its op message could not be written last time
-		err = e.op(ctx, h.Number)
+		err = e.op(ctx, h.Number, h.PhysicalOffset)
 	case t.Commit:
 		res, err = e.commit(ctx, borrowed(&r), t.PreparedOffset, &h)
 	default:
-		res, err = change.Result{PhysicalOffset: -1, QueueOffset: -1}, e.op(ctx, h.Number)
+		res, err = change.Result{PhysicalOffset: -1, QueueOffset: -1}, e.op(ctx, h.Number, h.PhysicalOffset)
 	}
 	if err != nil {
 		return res, err
@@ -154,7 +153,7 @@ func (e *Engine) End(ctx context.Context, t transaction.End) (change.Result, err
 	}
 	if h.Number != t.Number && t.Number >= e.set.progress().Half {
 		// The transaction has ended, but a real broker would still ask about the older copy.
-		if err := e.op(ctx, t.Number); err != nil {
+		if err := e.op(ctx, t.Number, t.PreparedOffset); err != nil {
 			e.logger.Warn("op message for an older copy of a half message not written", "offset", t.Number, "err", err)
 		}
 	}
@@ -273,7 +272,7 @@ func (e *Engine) appendOutcome(ctx context.Context, m *message.Message, q *consu
 	ending := &e.ending[e.stripeOf(h.Key)]
 	ending.Store(e.store.Reader().Dispatched() + 1)
 	defer ending.Store(0)
-	err := e.applyWithOp(ctx, c, h.Number)
+	err := e.applyWithOp(ctx, c, h.Number, h.PhysicalOffset)
 	if err != nil && c.Result(0).Size > 0 {
 		e.set.commit(h.Number, c.Result(0))
 	}
@@ -281,14 +280,14 @@ func (e *Engine) appendOutcome(ctx context.Context, m *message.Message, q *consu
 }
 
 // op stores the op message that ends a half message.
-func (e *Engine) op(ctx context.Context, number int64) error {
+func (e *Engine) op(ctx context.Context, number, physical int64) error {
 	c := e.store.Encoder().NewChange()
 	defer c.Release()
-	return e.applyWithOp(ctx, c, number)
+	return e.applyWithOp(ctx, c, number, physical)
 }
 
 // applyWithOp ends a change with an op message and applies it. The body is a single queue offset, which every line can read.
-func (e *Engine) applyWithOp(ctx context.Context, c *change.Change, number int64) error {
+func (e *Engine) applyWithOp(ctx context.Context, c *change.Change, number, physical int64) error {
 	queue, err := e.store.Encoder().Queue(names.OpTopic, 0)
 	if err != nil {
 		return err
@@ -298,7 +297,7 @@ func (e *Engine) applyWithOp(ctx context.Context, c *change.Change, number int64
 	if err := c.Add(&op, queue); err != nil {
 		return err
 	}
-	c.Reserve = reserve.Owed
+	c.Reserve = service.UseToPay(e.store, physical)
 	err = e.store.Apply(ctx, c)
 	if res := c.Result(len(c.Runs) - 1); res.Size > 0 {
 		e.set.op(res, number)

@@ -72,5 +72,5 @@ func (e *Engine) complete(ctx context.Context, h *halves.Half) error {
 	if _, ended := e.set.committed(h.Number); !ended || h.Key == "" {
 		return nil
 	}
-	return e.op(ctx, h.Number)
+	return e.op(ctx, h.Number, h.PhysicalOffset)
 }

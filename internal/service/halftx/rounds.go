@@ -234,14 +234,14 @@ func (r *rounds) storeCopy(ctx context.Context, run *transaction.CheckRun, h *ha
 	}
 	ctx = context.WithoutCancel(ctx)
 	if _, committed := e.set.committed(h.Number); committed { // its op message could not be written
-		return nil, change.Result{}, e.op(ctx, h.Number)
+		return nil, change.Result{}, e.op(ctx, h.Number, h.PhysicalOffset)
 	}
 	rec, v, err := r.store.Reader().Find(h.PhysicalOffset)
 	if errors.Is(err, reader.ErrNotFound) || errors.Is(err, mappedfile.ErrCorrupt) {
 		run.Orphans++
 		r.WarnOnce(h.Key, "open transaction without its message", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
 		if errors.Is(err, reader.ErrNotFound) { // deleted for good
-			return nil, change.Result{}, e.op(ctx, h.Number)
+			return nil, change.Result{}, e.op(ctx, h.Number, h.PhysicalOffset)
 		}
 		return nil, change.Result{}, nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -24,10 +25,11 @@ type edit struct {
 	jobs                  []*job // busy until the edit ends
 	marks                 []pops.Mark
 	revives               []reviveRecord
-	bytes                 int      // of the copies
-	points, retries, dead bool     // what it adds; see Listing
-	issued                int64    // ms: the time of a new receipt, which its check point needs too
-	effects               []func() // change the memory once the edit is stored
+	bytes                 int         // of the copies
+	points, retries, dead bool        // what it adds; see Listing
+	use                   reserve.Use // of the reserve, if it is more than reserve.Owed
+	issued                int64       // ms: the time of a new receipt, which its check point needs too
+	effects               []func()    // change the memory once the edit is stored
 }
 
 type reviveRecord struct {
@@ -67,6 +69,7 @@ func (e *edit) finish(j *job) {
 
 // leave makes sure that the job's present record does not come again.
 func (e *edit) leave(j *job) {
+	e.use = max(e.use, service.UseToPay(e.g.store, j.physical))
 	e.ackPoints(j)
 	if l, at := j.lane, j.offset; l.IsRead() && at >= l.saved && j.physical >= 0 {
 		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
@@ -216,8 +219,9 @@ func (e *edit) commit(ctx context.Context) error {
 		l.Retries, l.Dead = l.Retries || e.retries, l.Dead || e.dead
 		e.g.list(l)
 	}
-	if e.draft.MayUse(reserve.Owed); e.g.fence.Load() > 0 {
+	if e.draft.MayUse(max(e.use, reserve.Owed)); e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
+		e.draft.MayUse(reserve.Freeing)
 	}
 	e.g.mu.Unlock()
 	defer e.g.mu.Lock()

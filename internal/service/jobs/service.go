@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
@@ -47,6 +48,7 @@ type Store interface {
 // Options configure a [Service].
 type Options struct {
 	FS       mappedfile.FS
+	Reserve  *reserve.Reserve // may be nil
 	Removals Removals
 	// Hold forbids writes for groups that are not open.
 	Hold bool
@@ -259,7 +261,7 @@ func (s *Service) Close(ctx context.Context) {
 			g.mu.Lock()
 			l, forgotten := g.listing(), g.forgotten()
 			if g.mu.Unlock(); !forgotten {
-				err = errors.Join(err, s.enter(ownFiles{s.FS}, l))
+				err = errors.Join(err, s.Reserve.Do(reserve.State, func() error { return s.enter(ownFiles{s.FS}, l) }))
 			}
 		}
 		return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -96,5 +97,7 @@ func (s *Service) saveOrder(g *group) error {
 	if orders[key] = queues; len(queues) == 0 {
 		delete(orders, key)
 	}
-	return safefile.Replace[mappedfile.File](s.FS, revive.OrderFile, orders.AppendTo(nil), 0o640)
+	return s.Reserve.Do(reserve.State, func() error {
+		return safefile.Replace[mappedfile.File](s.FS, revive.OrderFile, orders.AppendTo(nil), 0o640)
+	})
 }

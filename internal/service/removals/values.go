@@ -153,7 +153,7 @@ func (k *Service) restate(ctx context.Context, values []catalog.Entry, next int6
 	d.IfEnd(change.End{Topic: names.CatalogTopic, Next: next})
 	err := k.addEntries(d, values, false)
 	if err == nil {
-		err = k.commit(ctx, d, reserve.Owed)
+		err = k.commit(ctx, d, reserve.Freeing)
 	}
 	if conflict, ok := errors.AsType[*change.ConflictError](err); ok && k.endsAt(ctx, next) {
 		return k.restate(ctx, values, conflict.Next) // the offsets between belonged to lost records

@@ -88,7 +88,7 @@ func (r *Retainer) settle(ctx context.Context, run *expiry, all *debts, f mapped
 	}
 	left, forced := owed.Fixed(), d.Urgency == service.Forced
 	switch none := (service.Owed{}); {
-	case d.Urgency == service.Dead && owed.Movable*moveCost > f.Length: // they are live, and too many to copy without need
+	case d.Urgency == service.Dead && d.Tight == 0 && owed.Movable*moveCost > f.Length: // they are live, and too many to copy without need
 		return owed, nil
 	case d.Dry || run.Kept != none || left != none && !forced:
 		return left, nil
@@ -142,6 +142,7 @@ func (r *Retainer) drop(ctx context.Context, d service.Deletion) (names []string
 		drop = func() error { return h.Outlive(d, inner) }
 	}
 	err = drop()
+	r.engine.Reserve.Check() // before anything else takes the room
 	return names, err
 }
 

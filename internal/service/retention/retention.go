@@ -148,6 +148,7 @@ func (r *Retainer) Run(ctx context.Context) {
 		retry = time.After(pause)
 	}
 	var reclaim <-chan time.Time // set after a removal
+	filled := r.engine.Reserve.Filled()
 	defer r.Size.Set(write.NoLimits())
 	for {
 		var err error
@@ -156,10 +157,12 @@ func (r *Retainer) Run(ctx context.Context) {
 			return
 		case <-r.Size.Exceeded:
 			err = r.shrink(ctx)
-		case <-r.engine.Reserve.Filled():
-			err = r.relieve(ctx)
+		case <-filled:
+			if err = r.relieve(ctx); r.isFull() { // a move that has failed would signal it again at once
+				filled, retry = nil, time.After(min(r.rules.Every, time.Second))
+			}
 		case <-retry:
-			retry, err = nil, errors.Join(r.shrink(ctx), r.relieve(ctx))
+			retry, filled, err = nil, r.engine.Reserve.Filled(), errors.Join(r.shrink(ctx), r.relieve(ctx))
 		case <-r.store.Removed():
 			if reclaim == nil {
 				reclaim = time.After(min(reclaimDelay, r.rules.Every))

@@ -98,7 +98,7 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		}
 		if debts == nil {
 			dueEnd = r.dueEnd(run, files, total)
-			run.rolls = run.asked || due == service.Forced || r.mayRoll(f)
+			run.rolls = run.asked || due == service.Forced || due == service.Dead && run.tight > 0 || r.mayRoll(f)
 			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
 			defer endRun()
 			if debts = all; err != nil {
@@ -120,7 +120,7 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 			if err := yield(f, d, owed); err != nil {
 				return err
 			}
-		case due == service.Dead && !run.asked:
+		case due == service.Dead && !run.asked && run.tight == 0:
 			return nil
 		case !run.asked:
 			run.Kept = owed

@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
-	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -152,7 +151,7 @@ func (e *Engine) appendEnd(ctx context.Context, t transaction.End, r *commitlog.
 	if err := c.AddCopy(&end, seq); err != nil {
 		return change.Result{}, err
 	}
-	c.Reserve = reserve.Owed
+	c.Reserve = service.UseToPay(e.store, t.PreparedOffset)
 	err := e.store.Apply(ctx, c)
 	return c.Result(0), err
 }

@@ -22,6 +22,7 @@ type pass struct {
 	draft      *batches.Draft
 	doneList   timerindex.DoneList
 	size       int64 // about the bytes so far
+	moving     bool  // retention waits for the pass
 	properties properties
 	message    message.Message
 	body       []byte
@@ -49,7 +50,9 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 		return err
 	}
 	p.draft.Hurry()
-	p.draft.MayUse(reserve.Owed)
+	if p.draft.MayUse(reserve.Owed); p.moving {
+		p.draft.MayUse(reserve.Freeing)
+	}
 	err := p.draft.Commit(ctx)
 	if _, stored := p.draft.Stored(); !stored {
 		return err

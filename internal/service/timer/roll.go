@@ -85,15 +85,24 @@ func (s *Service) Move(ctx context.Context, d service.Deletion) error {
 		return nil
 	}
 	for more && err == nil { // delivery goes on between two passes
-		err = s.update(ctx, func() error {
+		err = s.updateToMove(ctx, func() error {
 			defer func() { s.rolled = s.written }()
 			return s.runPass(ctx, fill)
 		})
 	}
 	if err == nil { // a recall may have come just before its target was rolled
-		err = s.update(ctx, func() error { return errors.Join(s.settle(ctx), s.listEnded(ctx)) })
+		err = s.updateToMove(ctx, func() error { return errors.Join(s.settle(ctx), s.listEnded(ctx)) })
 	}
 	return errors.Join(err, s.opts.Sync())
+}
+
+// updateToMove is update for passes that retention waits for.
+func (s *Service) updateToMove(ctx context.Context, f func() error) error {
+	return s.update(ctx, func() error {
+		s.pass.moving = true
+		defer func() { s.pass.moving = false }()
+		return f()
+	})
 }
 
 // roll adds a new record for a timer that still waits. It returns false if the pass is full.

@@ -1,0 +1,178 @@
+package storetest
+
+import (
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+// putTimers puts timed messages of a size.
+func (d *depot) putTimers(topic string, n, size int, after time.Duration) {
+	for range n {
+		m := &message.Message{Topic: topic, Body: make([]byte, size)}
+		m.SetDeliverAt(time.Now().Add(after))
+		d.put(m)
+	}
+}
+
+// putDelayed puts delayed messages of 4000 bytes.
+func (d *depot) putDelayed(topic string, n, level int) {
+	for range n {
+		m := &message.Message{Topic: topic, Body: make([]byte, 4000)}
+		m.SetDelayLevel(level)
+		d.put(m)
+	}
+}
+
+func TestLaterDeliveriesLeaveRoomForTheOldestSegment(t *testing.T) {
+	forEachDebtor(t, noRules, func(d *depot, c debtor) {
+		d.putTimers("Later", 60, 4000, time.Second)
+		d.putDelayed("Later", 60, 1) // its level is served first
+		d.fillDisk()
+		time.Sleep(5 * time.Second)
+		d.disk.Limit(d.disk.Used())
+		require.Less(d, len(d.arrived("Later")), 120, "they have spent their share")
+
+		moves := c.counted == rocketstore.Owed{}
+		if !moves {
+			c.settle(d)
+		}
+		d.expire(rocketstore.ExpireOptions{Files: 5})
+		require.EqualValues(d, 5*depotSegment, d.start())
+		if moves {
+			d.disk.Limit(0)
+			c.settle(d)
+		}
+	})
+}
+
+func TestDeliveriesToNewQueuesLeaveRoomForARemoval(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		d.fill(6)
+		for i := range 100 { // each takes little of the log, and a block for its queue
+			d.putTimers("T"+strconv.Itoa(i), 1, 0, time.Second+time.Duration(i)*10*time.Millisecond)
+		}
+		d.fill(1)
+		d.disk.Limit(d.disk.Used())
+		time.Sleep(5 * time.Second)
+		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))
+		time.Sleep(5 * time.Second)
+		require.Positive(d, d.start())
+	})
+}
+
+func TestAFullDiskMovesManyTimersOutOfAnEmptiedSegment(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		d.putTimers("T", 50, 0, time.Hour)
+		d.fill(6)
+		d.fillDisk()
+		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))
+		time.Sleep(5 * time.Second)
+		require.NoError(d, d.tryPut())
+		require.EqualValues(d, 50, d.Stats().Timers)
+	})
+}
+
+func TestHealthNamesADebtInAnEmptiedSegment(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		debtors()[0].owe(d)
+		d.fill(3)
+		d.fillDisk()
+		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))
+		d.fillDisk()
+		time.Sleep(5 * time.Second)
+		require.ErrorContains(d, d.Err(), "delayed or timed messages: 1")
+	})
+}
+
+// Time would never pass in this test if retention tried again without a pause.
+func TestRetentionRestsAfterAMoveThatFindsNoRoom(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Sparse = 2<<20, true }, func(d *depot) {
+		d.putTimers("T", 1, 1800<<10, time.Hour)
+		d.put(&message.Message{Topic: "Busy", Body: make([]byte, 1<<20)})
+		d.fillDisk()
+		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))
+		time.Sleep(5 * time.Second)
+		require.Zero(d, d.start())
+
+		d.disk.Limit(d.disk.Used() + 1<<20)
+		d.expire(rocketstore.ExpireOptions{})
+		require.Positive(d, d.start())
+	})
+}
+
+func TestHealthStillReportsAFullDiskAfterADelivery(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		d.putTimers("T", 1, 0, time.Second)
+		d.put(&message.Message{Topic: "T"})
+		require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.Put(&message.Message{Topic: "T"}) }))
+		d.fillDisk()
+		d.disk.Limit(d.disk.Used() + 40<<10) // enough for the delivery, but not for a segment
+		time.Sleep(5 * time.Second)
+		require.Len(d, d.arrived("T"), 3)
+		require.ErrorIs(d, d.Err(), rocketstore.ErrDiskFull)
+	})
+}
+
+func TestDropQueueWorksOnAFullDisk(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		d.put(&message.Message{Topic: "T"})
+		d.SetConsumerOffset("T", "g", 0, 1)
+		d.fillDisk()
+		_, end := d.Bounds()
+		require.NoError(d, d.DropQueue(d.Context(), "T", 0, end))
+		require.Empty(d, d.arrived("T"))
+	})
+}
+
+func TestAnOrderedWorkQueueClosesOnAFullDisk(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		d.put(&message.Message{Topic: "Jobs"})
+		q, err := workqueue.Open(d.Store, "Jobs", "g", &workqueue.Options{Ordered: true})
+		require.NoError(d, err)
+		jobs, err := q.Receive(d.Context(), 1)
+		require.NoError(d, err)
+		require.NoError(d, jobs[0].Retry(d.Context(), time.Hour))
+		d.fillDisk()
+		require.NoError(d, q.Close(d.Context()))
+	})
+}
+
+func TestCopiesOfACompactedTopicLeaveRoomForARemoval(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		require.NoError(d, d.SetCompacted("T"))
+		d.fill(6)
+		for i := range 100 {
+			d.put(msg("T", 0, strings.Repeat("x", 4000), "tag", strconv.Itoa(i)))
+		}
+		d.fillDisk()
+		require.ErrorIs(d, d.Checkpoint(d.Context()), rocketstore.ErrDiskFull)
+		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))
+		time.Sleep(5 * time.Second)
+		require.Positive(d, d.start())
+		require.Len(d, d.arrived("T"), 100)
+	})
+}
+
+func TestDelayedMessagesArriveAfterAFullDiskAndAClockSetBack(t *testing.T) {
+	var back atomic.Int64
+	inDepot(t, func(o *rocketstore.Options) { o.Now = func() int64 { return time.Now().UnixMilli() - back.Load() } }, func(d *depot) {
+		d.fill(1)
+		d.putDelayed("T", 60, 1)
+		d.fillDisk()
+		time.Sleep(2 * time.Second)
+		require.Less(d, len(d.arrived("T")), 60)
+		back.Store(time.Hour.Milliseconds())
+		d.disk.Limit(0)
+		time.Sleep(time.Minute)
+		require.Len(d, d.arrived("T"), 60)
+	})
+}
