@@ -79,7 +79,7 @@ func (m *model) acceptBatch(records []*record) bool {
 		return false
 	}
 	i := slices.IndexFunc(m.pending, func(b *batch) bool { return b.matches(records[1:]) })
-	if isDoneNote(records[len(records)-1]) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
+	if isDoneNote(records[len(records)-1]) || i < 0 && onlyBeginsSegment(records) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
 		i, m.pending = len(m.pending), append(m.pending, &batch{})
 	}
 	if b := catalogBatch(records[1:]); i < 0 && b != nil {

@@ -146,7 +146,7 @@ func (w *world) growOld() {
 // limitsSize reports whether a rule or a call may delete messages of any age.
 func (w *world) limitsSize() bool {
 	r := &w.opts.Retention
-	return r.MaxBytes > 0 || r.DiskRatio > 0 || r.ForceRatio > 0 || w.expiring.MaxBytes > 0 || w.expiring.Force
+	return r.MaxBytes > 0 || r.MaxDisk > 0 || r.DiskRatio > 0 || r.ForceRatio > 0 || w.expiring.MaxBytes > 0 || w.expiring.Force
 }
 
 // inDeletion reports whether retention may be pausing between two segments.
@@ -158,7 +158,7 @@ func (w *world) keepUnconsumed(f func()) {
 	// A run that is under way has read the offsets before its first deletion.
 	if w.opts.Retention.KeepUnconsumed && !w.limitsSize() && len(w.model.asked) == 0 && !w.inDeletion() {
 		unread = slices.DeleteFunc(w.model.readable(), func(r *record) bool {
-			return !isMessage(r) || !slices.ContainsFunc([]string{consumerGroup, batchGroup}, func(group string) bool {
+			return !isMessage(r) || w.model.compacts(queueOf(r)) || !slices.ContainsFunc([]string{consumerGroup, batchGroup}, func(group string) bool {
 				offsets := w.store.GroupOffsets(string(r.Topic), group)
 				return len(offsets) > 0 && offsets[r.QueueID] <= r.QueueOffset
 			})

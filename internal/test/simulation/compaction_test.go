@@ -240,7 +240,7 @@ func (w *world) overtakeReader() {
 			w.compact()
 		}
 	}
-	if want, ok := (reading{w, w.store, w.model}).served(q); ok && w.unharmed() && !maps.EqualFunc(valuesOf(got), valuesOf(want), sameMessage) {
+	if want, ok := (reading{w, w.store, w.model}).served(q); ok && w.unharmed() && w.disk.space().inStep == plenty && !maps.EqualFunc(valuesOf(got), valuesOf(want), sameMessage) {
 		fail("a loop that a round has overtaken yields %v, but the queue has %v", numbers(got), numbers(want))
 	}
 }

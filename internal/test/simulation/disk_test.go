@@ -56,7 +56,8 @@ type harm struct {
 type disk struct {
 	mu      sync.Mutex // held during each call
 	power   *crashfs.FS
-	boot    int // 0: unknown
+	room    *room // nil for the disk of a second store
+	boot    int   // 0: unknown
 	fault   *fault
 	handles int // open files and mappings
 	links   map[string]bool
@@ -208,15 +209,21 @@ func (f *file) ReadAt(b []byte, off int64) (n int, err error) {
 // WriteAt may write the first sectors of b if a fault strikes it. The files of config/ are too short for that.
 func (f *file) WriteAt(b []byte, off int64) (n int, err error) {
 	was := f.disk.state().death
-	err = f.disk.call(crashfs.OpWrite, f.Name(), func() (err error) { n, err = f.File.WriteAt(b, off); return err })
-	if part := (off+int64(len(b))/2)/512*512 - off; err != nil && was == alive && part > 0 && path.Dir(f.Name()) != "config" {
+	struck := true
+	err = f.disk.call(crashfs.OpWrite, f.Name(), func() error {
+		struck = false
+		return f.disk.grow(f.Name(), func() (err error) { n, err = f.File.WriteAt(b, off); return err })
+	})
+	if part := (off+int64(len(b))/2)/512*512 - off; struck && was == alive && part > 0 && path.Dir(f.Name()) != "config" {
 		n, _ = f.File.WriteAt(b[:part], off)
 	}
 	return n, err
 }
 
 func (f *file) Allocate(off, n int64) error {
-	return f.disk.call(crashfs.OpAllocate, f.Name(), func() error { return f.File.Allocate(off, n) })
+	return f.disk.call(crashfs.OpAllocate, f.Name(), func() error {
+		return f.disk.grow(f.Name(), func() error { return f.File.Allocate(off, n) })
+	})
 }
 
 func (f *file) Truncate(size int64) error {

@@ -20,6 +20,10 @@
 // The clock may be in 1970 or a year off until it is corrected, also across restarts. No message goes before its age, and
 // retention passes all wrong times once the clock is right.
 //
+// Every fifth seed has a small disk that another program shares, Retention.MaxDisk, or both. A refusal for lack of room excuses
+// only the calls whose share of the reserve is gone. Once the faults end and consumers catch up, puts must work again.
+// -sim.from=2 -sim.stride=5 runs only those histories.
+//
 // Every third seed has a compacted topic. Its model does not know when rounds run. It accepts any part of the queue that gives each
 // key its last value, and all readers must then get just that part. -sim.from=3 -sim.stride=3 runs only those histories.
 //

@@ -139,6 +139,7 @@ func (g *group) Append(c *rocketstore.Change) error {
 		c.Results, from = append(c.Results, res), to
 	}
 	if err := s.AppendRaw(g.world.ctx, end, b); err != nil {
+		g.world.disk.locked(func() { g.world.disk.recent = g.world.disk.recent || errors.Is(err, rocketstore.ErrDiskFull) })
 		g.halt()
 		return err
 	}

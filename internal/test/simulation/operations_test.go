@@ -127,6 +127,7 @@ func (w *world) answered(m *sent, res rocketstore.PutResult, err error) {
 		return
 	}
 	w.catchUp()
+	m.refused = errors.Is(err, rocketstore.ErrDiskFull) && w.healthy() && w.group == nil
 	if w.ok("put", err) {
 		w.acknowledged(m.Flag, res, m.waited)
 		w.ok("Err", w.store.Err())

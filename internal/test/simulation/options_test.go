@@ -70,6 +70,7 @@ func (w *world) drawOptions() rocketstore.Options {
 	if w.holds {
 		o.HoldDelayed, o.Checks = true, rocketstore.Checks{}
 	}
+	w.drawMaxDisk(&o.Retention)
 	if w.model.ending {
 		o.HoldDelayed, o.Retention, o.Checks = false, rocketstore.Retention{}, rocketstore.Checks{}
 	}

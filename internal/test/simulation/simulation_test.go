@@ -53,6 +53,9 @@ func drawHistory(seed uint64) []step {
 	if usesKeys(seed) {
 		all = append(all, compactionOperations()...)
 	}
+	if isSmall(seed) {
+		all = append(all, roomOperations()...)
+	}
 	for _, op := range all {
 		pool = append(pool, slices.Repeat([]*operation{&op}, op.weight*[]int{0, 1, 1, 3}[rng.IntN(4)])...)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
-	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -69,7 +68,8 @@ func newWorld(seed uint64, log io.Writer) *world {
 	for _, c := range w.model.crews {
 		c.pops = pops(seed)
 	}
-	w.disk = &disk{power: crashfs.New(memfs.New()), boot: w.rng.IntN(2), links: map[string]bool{}}
+	space := w.drawRoom(isSmall(seed))
+	w.disk = &disk{power: crashfs.New(space.files), room: space, boot: w.rng.IntN(2), links: map[string]bool{}}
 	w.disk.removing = func(start int64, b []byte) {
 		forced, noBase := w.model.forcing.Load(), w.disk.noBase
 		now, shown := time.Now(), w.now()
@@ -125,7 +125,7 @@ func (w *world) ok(what string, err error) bool {
 	if err == nil {
 		return true
 	}
-	if _, full := errors.AsType[*rocketstore.DiskFullError](err); w.healthy() && (!full || !w.refusing) {
+	if _, full := errors.AsType[*rocketstore.DiskFullError](err); w.healthy() && (!full || !w.refusing) && !w.lacksRoom(what, err) {
 		fail(what+" fails without a fault: %v", err)
 	}
 	w.say("%s: %.200v", what, err)
@@ -137,6 +137,7 @@ func (w *world) do(s step) {
 	w.rng = rand.New(rand.NewPCG(s.seed, 3))
 	w.say("step %d: %s", s.number, s.op.name)
 	w.trace[len(w.trace)-1] = w.trace[len(w.trace)-1][4:]
+	w.beginStep()
 	s.op.run(w)
 	w.settle()
 	if h := w.disk.state(); w.store == nil || h.death != alive || h.lasting && w.oneIn(3) {
@@ -180,6 +181,7 @@ func (w *world) catchUp() {
 		w.say("FAULT %s", f)
 		w.model.troubles++
 	}
+	w.judgeShortage()
 	var notes []func()
 	w.mu.Lock()
 	notes, w.notes = w.notes, nil
@@ -232,7 +234,7 @@ func (w *world) revive() {
 		w.examineBackup()
 		image := pick(w, 0, 1, w.rng.Uint64(), w.rng.Uint64(), w.rng.Uint64())
 		w.say("power cut, image %d", image)
-		w.disk.power = crashfs.New(w.disk.power.Image(image))
+		w.disk.restart(w.disk.power.Image(image))
 		w.disk.boot += min(1, w.disk.boot)
 		w.model.keptEnd, w.whole = w.model.durableEnd, w.whole && w.model.clean
 	} else if !w.model.clean {
@@ -242,6 +244,7 @@ func (w *world) revive() {
 		w.model.troubles++
 	}
 	w.disk.harm = harm{}
+	w.disk.useTools(true)
 	w.checkNames(".")
 	w.group.mendClosed()
 }
@@ -263,7 +266,8 @@ func (w *world) open() {
 		}
 		before := w.lookFirst()
 		w.model.clean = false
-		if w.ok("Open", w.openStore()) {
+		if w.beginLife(); w.ok("Open", w.openStore()) {
+			w.disk.useTools(false)
 			r := w.store.Report()
 			w.say("opened: log %d to %d, %d warnings", r.LogStart, r.LogEnd, len(r.Warnings))
 			if plan != nil && plan.LogEnd != r.LogEnd {
@@ -316,6 +320,7 @@ func (w *world) finish() {
 	w.disk.locked(func() { w.disk.fault = nil })
 	w.used.Store(0)
 	w.examineBackup()
+	w.checkProgress()
 	w.stop(pick(w, alive, killed, powerCut))
 	w.correctClock()
 	w.model.ending = true
@@ -323,6 +328,7 @@ func (w *world) finish() {
 	w.checkIDs(w.store, w.model)
 	w.skew.Add(afterAllTimers.Milliseconds())
 	time.Sleep(2 * time.Second)
+	w.makeRoomForDebts()
 	w.sync()
 	for _, r := range w.model.openTransactions() {
 		w.end(r)

@@ -1,0 +1,258 @@
+package simulation
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+)
+
+var retentionPauses = []time.Duration{time.Second, 10 * time.Second}
+
+func roomOperations() []operation {
+	return []operation{
+		{"another program uses the disk", 8, (*world).shareDisk},
+		{"put until there is no room", 6, func(w *world) { w.fillUp(plain) }},
+		{"owe until there is no room", 2, func(w *world) { w.fillUp(pick(w, delayed, timed, prepared)) }},
+		{"make room on a full disk", 4, (*world).makeRoom},
+		{"consumers catch up", 3, (*world).checkProgress},
+	}
+}
+
+// shareDisk lets another program take all that is free or nearly all, or give its space back.
+func (w *world) shareDisk() {
+	leaves, greedy := pick[int64](w, 0, 0, 4096, 3*w.shape.SegmentSize, 64<<10, 1<<40, 1<<40), w.oneIn(4)
+	w.leave(leaves, greedy && leaves == 0)
+}
+
+// leave makes the other program take all of a limited disk but some bytes.
+func (w *world) leave(free int64, greedy bool) {
+	w.disk.locked(func() {
+		r := w.disk.room
+		r.other, r.greedy = max(0, r.size-r.files.Used()-free), greedy && r.size > 0
+	})
+	w.say("the other program holds %d, greedy %t", w.disk.space().other, greedy)
+}
+
+// putLarge puts a message that takes a third of a segment.
+func (w *world) putLarge(k kind) error {
+	m := w.drawMessage(k)
+	m.Body, m.forged, m.tight, m.waited = make([]byte, w.shape.SegmentSize/3), false, true, w.waits(m)
+	res, err := w.store.Put(w.ctx, m.Message)
+	if w.answered(m, res, err); errors.Is(err, rocketstore.ErrMessageIllegal) {
+		return nil
+	}
+	return err
+}
+
+// fillUp puts until a put is refused for lack of room. If retention cannot change that, Err must say so.
+func (w *world) fillUp(k kind) {
+	var err error
+	for n := 0; n < 60 && err == nil; n++ {
+		err = w.putLarge(k)
+	}
+	w.settle()
+	if limit := w.opts.Retention.MaxDisk; err == nil && limit > 0 && w.unharmed() && w.group == nil && w.opts.MaxMessageSize == 0 && w.taken() > limit*5/4 {
+		fail("puts go on, although the store takes %d bytes and MaxDisk is %d: %v", w.taken(), limit, w.usage())
+	}
+	if !errors.Is(err, rocketstore.ErrDiskFull) || w.group != nil {
+		return
+	}
+	w.sleep(pick(w, 0, 0, 5*time.Second))
+	health := w.store.Err()
+	if err = w.putLarge(plain); health == nil && errors.Is(err, rocketstore.ErrDiskFull) && w.healthy() && w.staysFull() {
+		fail("Err was nil, although puts are still refused: %v", err)
+	}
+}
+
+// staysFull reports whether retention leaves a store as it is.
+func (w *world) staysFull() bool {
+	start := w.model.start
+	w.sleep(3 * time.Second)
+	return w.model.start == start && w.healthy()
+}
+
+// makeRoom checks that a whole reserve is enough for a removal or an acknowledgement, when nothing else is free.
+func (w *world) makeRoom() {
+	if w.disk.space().size == 0 || w.group != nil {
+		return
+	}
+	c, q := pick(w, w.model.crews...), w.drawQueue()
+	var held []*receipt
+	if w.oneIn(2) && w.openQueue(c) {
+		held = w.receive(c, 1)
+	}
+	w.leave(0, false)
+	for n := 0; n < 4 && w.putLarge(plain) == nil; n++ {
+	}
+	w.settle()
+	w.disk.locked(func() { r := w.disk.room; r.strict = r.reserveLeft() == r.reserve && !w.refusing })
+	defer w.disk.locked(func() { w.disk.room.strict = false })
+	switch {
+	case len(held) > 0:
+		w.useReceipt(c, held[0], pick(w, "Ack", "Reject"), 0)
+	case w.oneIn(2):
+		w.trim(q, w.model.nextOffset(q))
+	case q.topic != keyedTopic:
+		w.deleteMessages(q.topic)
+	}
+}
+
+// endFaults gives the disk to a lone store that delivers. It keeps a store that runs, because memory can be stuck too.
+func (w *world) endFaults() {
+	w.disk.locked(func() { w.disk.fault = nil })
+	w.used.Store(0)
+	w.correctClock()
+	w.leave(1<<40, false)
+	w.remove(layout.LostAndFound) // an operator has looked at it
+	for w.settle(); w.store == nil || w.group != nil || w.opts.HoldDelayed || !w.healthy(); w.settle() {
+		w.stop(pick(w, alive, killed))
+		w.whole = false
+		w.open()
+	}
+}
+
+// checkProgress ends the faults, and lets producers and consumers finish their work. Then puts must work again, all that is due
+// must arrive, and the directory must be within MaxDisk.
+func (w *world) checkProgress() {
+	if !w.disk.room.small() {
+		return
+	}
+	w.endFaults()
+	if w.oneIn(2) && w.whyStuck() == "" {
+		return
+	}
+	useRule := w.oneIn(4)
+	for idle := 0; len(w.model.log) < 2*mostRecords; idle++ {
+		w.endFaults()
+		start := w.model.start
+		w.finishWork(useRule)
+		w.sleep(3 * time.Second)
+		why := w.whyStuck()
+		if why == "" {
+			return
+		}
+		if w.say("no progress yet: %s", why); w.model.start > start {
+			idle = 0
+		}
+		switch idle {
+		case 1:
+			w.sleep(12 * time.Second) // a round of retention
+		case 2: // the longest delay level, and the ids of batches
+			w.moveClock((2 * time.Hour).Milliseconds())
+		case 4:
+			w.followAdvice(why)
+			idle = 0
+		}
+	}
+}
+
+// finishWork ends the open transactions, acknowledges the jobs that come, and removes all messages by trims or by a rule.
+func (w *world) finishWork(useRule bool) {
+	w.sync()
+	for _, r := range w.model.openTransactions() {
+		w.end(r)
+	}
+	for _, c := range w.model.crews {
+		for more := c.jobs != nil && w.openQueue(c); more; {
+			got := w.receive(c, 100)
+			for _, h := range got {
+				w.useReceipt(c, h, "Ack", 0)
+			}
+			more = len(got) > 0 && !slices.ContainsFunc(got, func(h *receipt) bool { return !h.ended })
+		}
+	}
+	w.sync()
+	ends := map[queue]int64{}
+	for _, r := range w.model.readable() {
+		if isMessage(r) && !useRule {
+			ends[queueOf(r)] = r.QueueOffset + 1
+		}
+	}
+	for _, q := range keyedQueues { // the log may not have their messages any more
+		if w.model.compacts(q) {
+			ends[q] = w.model.nextOffset(q)
+		}
+	}
+	for _, q := range slices.SortedFunc(maps.Keys(ends), compareQueues) {
+		w.trim(q, ends[q])
+	}
+	if useRule {
+		w.expireWith(rocketstore.ExpireOptions{MaxBytes: 1})
+	}
+}
+
+func compareQueues(a, b queue) int {
+	return 1000*strings.Compare(a.topic, b.topic) + int(a.id-b.id)
+}
+
+// whyStuck returns what shows that the store has not recovered, or "".
+func (w *world) whyStuck() string {
+	if limit := w.opts.Retention.MaxDisk; limit > 0 && w.taken() > limit {
+		return "the directory exceeds MaxDisk"
+	}
+	if err := w.store.Err(); err != nil {
+		return "Err: " + err.Error()
+	}
+	for _, t := range w.model.waitingTimers() {
+		if w.now()-t.latest() > time.Second.Milliseconds() {
+			return "overdue: " + t.String()
+		}
+	}
+	for range 4 { // they need a new segment
+		if err := w.putLarge(plain); err != nil {
+			return "put: " + err.Error()
+		}
+	}
+	return ""
+}
+
+// followAdvice gives more room to a store that owes more than its reserve can move, and says so. Nothing else may be stuck.
+func (w *world) followAdvice(why string) {
+	owed, r, health := w.model.owedBytes(), w.disk.space(), w.store.Err()
+	if owed < r.reserve/2 || health == nil || !strings.Contains(health.Error(), "still owes") {
+		fail("the store is stuck: %s\nErr: %v\nit owes %d bytes, has the log from %d to %d, and %v", why, health, owed, w.model.start, w.model.end, w.usage())
+	}
+	w.say("the store owes %d bytes, and gets more room", owed)
+	w.disk.locked(func() {
+		r := w.disk.room
+		r.size, r.maxDisk = r.size+min(r.size, owed), r.maxDisk+min(r.maxDisk, owed)
+	})
+	if r.maxDisk > 0 {
+		w.stop(alive)
+		w.open()
+	}
+}
+
+// owedBytes returns the size of the records that the store must still deliver or move.
+func (m *model) owedBytes() (n int64) {
+	owed := m.openTransactions()
+	for _, t := range m.waitingTimers() {
+		owed = append(owed, t.newest())
+	}
+	for _, r := range m.live() {
+		if s := m.sent[r.Flag]; s != nil && s.kind == delayed && waits(r) && !m.hides(r) && !m.wasPaid(r) {
+			owed = append(owed, r)
+		}
+	}
+	m.eachJob(func(j *job) {
+		if j.touched() && j.owed() {
+			owed = append(owed, j.record)
+		}
+	})
+	for _, r := range owed {
+		n += int64(r.Size)
+	}
+	return n
+}
+
+// makeRoomForDebts waits until the store has delivered what the end of a history has made due.
+func (w *world) makeRoomForDebts() {
+	if w.checkProgress(); w.disk.room.small() {
+		w.disk.locked(func() { w.disk.room.size = 0 }) // the last checks know no shortage
+	}
+}

@@ -1,0 +1,259 @@
+package simulation
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"path"
+	"strings"
+	"syscall"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// isSmall reports whether the history of a seed has a small disk, Retention.MaxDisk, or both.
+func isSmall(seed uint64) bool { return seed%5 == 2 }
+
+// shortage says how much of the reserve was gone when the disk refused a call. Each level excuses more.
+type shortage int
+
+const (
+	plenty     shortage = iota
+	noPuts              // ordinary puts may fail, and nothing else
+	noPayments          // half: deliveries, acknowledgements and moves may fail too
+	noRemovals          // seven eighths
+	noReserve           // anything may fail
+)
+
+// excuses holds the shortage from which a call may return ErrDiskFull. All other calls need noReserve, which counts as a fault.
+var excuses = map[string]shortage{
+	"put": noPuts, "Batch.Commit": noPuts, "AckIn": noPuts, "IfEnd": noPuts, "IfNew": noPuts, "Err": noPuts, "Compact": noPuts,
+	"Truncate": noPuts, "SetCompacted": noPuts, // they copy records
+	"Ack":      noPayments, "Retry": noPayments, "Extend": noPayments, "Reject": noPayments, "Receive": noPayments, "Queue.Close": noPayments,
+	"EndTransaction": noPayments, "CancelTimer": noPayments, "Expire": noPayments,
+	"a removal": noRemovals,
+}
+
+// room is the space of a disk. Its limit binds only the calls of the store and its tools. The disk's mutex guards it.
+type room struct {
+	files   *memfs.FS
+	size    int64 // bytes; 0: no limit
+	other   int64 // bytes that another program holds
+	greedy  bool  // that program takes what becomes free, after each step
+	maxDisk int64 // for the lives that set Retention.MaxDisk
+	reserve int64 // bytes of the whole reserve
+	shown   int64 // its bytes, as the trace last gave them
+
+	tool    bool     // no store is open, or it works as a repair does
+	lent    bool     // the operator has made room for that tool
+	inStep  shortage // the worst since the step began
+	inLife  shortage
+	peak    int64 // the most bytes in use in this life
+	starved int   // calls that were refused without any reserve, since the other program last gave way
+	strict  bool  // the reserve was whole before this call, so nothing excuses its failure
+}
+
+// drawRoom returns a new disk's files.
+func (w *world) drawRoom(small bool) *room {
+	r := &room{files: memfs.New(), reserve: reserve.SizeFor(w.shape.SegmentSize, false)}
+	if !small {
+		return r
+	}
+	o, kind := &w.shape, w.rng.IntN(4)
+	// A file takes a whole block. With three entries in each, the derived files would be ten times the log.
+	o.QueueSegmentSize, o.IndexEntries, o.StateSegmentSize, o.RedoSegmentSize = max(o.QueueSegmentSize, 400), 300, 240, 400
+	if kind < 3 {
+		r.size = r.reserve + 4*o.SegmentSize + pick[int64](w, 160, 256, 512)<<10
+	}
+	if kind > 1 {
+		r.maxDisk = pick[int64](w, 0, 0, 64<<10) + retention.Sizes{
+			Segment: o.SegmentSize, Queue: o.QueueSegmentSize, State: o.StateSegmentSize, Redo: o.RedoSegmentSize, IndexSlots: o.IndexSlots,
+			IndexEntries: o.IndexEntries, NoIndex: o.NoIndex, StateTable: o.Transactions == rocketstore.StateTable,
+		}.SmallestLimit(1)
+	}
+	w.say("a disk of %d, MaxDisk %d", r.size, r.maxDisk)
+	return r
+}
+
+func (r *room) small() bool { return r.size > 0 || r.maxDisk > 0 }
+
+// drawMaxDisk adds the limit to the options of most lives.
+func (w *world) drawMaxDisk(r *rocketstore.Retention) {
+	if limit := w.disk.room.maxDisk; limit > 0 && !w.model.ending && !w.oneIn(5) {
+		r.MaxDisk, r.Every = limit, cmp.Or(r.Every, pick(w, retentionPauses...))
+		w.say("MaxDisk %d", limit)
+	}
+}
+
+// grow runs a call that may need blocks. The caller holds the disk's mutex.
+func (d *disk) grow(name string, call func() error) error {
+	r := d.room
+	if r == nil {
+		return call()
+	}
+	if r.size > 0 && !r.lent {
+		r.files.Limit(max(1, r.size-r.other))
+		defer r.files.Limit(0)
+	}
+	err := call()
+	if r.peak = max(r.peak, r.files.Used()); !errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
+	level := noPuts
+	switch left, refills := r.reserveLeft(), name == layout.Reserve; {
+	case !refills && (r.tool || strings.HasPrefix(name, layout.LostAndFound)):
+		level, r.lent = noReserve, true
+	case !refills && left == 0:
+		level = noReserve
+		r.starved++
+	case refills && left >= r.reserve/2:
+	case left <= r.reserve/8:
+		level = noRemovals
+	case left <= r.reserve/2:
+		level = noPayments
+	}
+	if level == noReserve {
+		d.fired, d.recent = append(d.fired, "no room for "+name+", and no reserve"), true
+		d.noBase = d.noBase || name == layout.Catalog+".tmp"
+	}
+	r.inStep, r.inLife = max(r.inStep, level), max(r.inLife, level)
+	return err
+}
+
+func (r *room) reserveLeft() int64 {
+	for _, e := range must(r.files.ReadDir(".")) {
+		if e.Name() == layout.Reserve {
+			return must(e.Info()).Size()
+		}
+	}
+	return 0
+}
+
+// space returns a copy of the disk's room.
+func (d *disk) space() (r room) {
+	d.locked(func() { r = *d.room })
+	return r
+}
+
+// restart replaces the files with those that a power cut has left. Deleted files may be back, and holes are filled.
+func (d *disk) restart(image mappedfile.FS) {
+	d.room.files, d.power = image.(*memfs.FS), crashfs.New(image)
+	d.room.fit()
+}
+
+// fit makes the disk at least as large as its files.
+func (r *room) fit() {
+	if used := r.files.Used(); r.size > 0 {
+		r.size = max(r.size, used)
+		r.other = min(r.other, r.size-used)
+	}
+}
+
+// beginLife takes back the room that a tool has borrowed. An opening that saves damaged records needs room, as a tool does.
+func (w *world) beginLife() {
+	w.disk.locked(func() {
+		r := w.disk.room
+		r.fit()
+		r.reserve, r.inLife, r.peak = reserve.SizeFor(w.shape.SegmentSize, w.opts.Sparse), plenty, r.files.Used()
+		r.tool, r.lent = w.model.onDamage != recovery.Refuse, r.lent && w.model.onDamage != recovery.Refuse
+	})
+}
+
+// useTools says whether the next calls come from a tool. The first one that finds the disk full fails, and then gets room.
+func (d *disk) useTools(on bool) {
+	d.locked(func() {
+		if d.room.tool = on; !on {
+			d.room.lent = false
+			d.room.fit()
+		}
+	})
+}
+
+// beginStep lets a greedy program take what is free.
+func (w *world) beginStep() {
+	w.disk.locked(func() {
+		r := w.disk.room
+		r.inStep, r.lent = plenty, false
+		if r.fit(); r.greedy {
+			r.other = r.size - r.files.Used()
+		}
+	})
+}
+
+// mostStarved is how many calls fail without any reserve before the other program gives way.
+const mostStarved = 6
+
+// judgeShortage notes what a full disk excuses. A store that has the disk to itself must not get stuck without its reserve.
+func (w *world) judgeShortage() {
+	r := w.disk.space()
+	if left := r.reserveLeft(); r.size > 0 && left != r.shown {
+		w.say("the reserve has %d bytes", left)
+		w.disk.locked(func() { w.disk.room.shown = left })
+	}
+	if r.inLife >= noPayments && !w.faulty {
+		w.say("half of the reserve is gone")
+		w.faulty = true
+	}
+	if r.starved < mostStarved {
+		return
+	}
+	if r.other == 0 && r.starved > 20*mostStarved {
+		fail("the store has filled its disk, and has no reserve left")
+	}
+	if r.other > 0 {
+		w.say("the other program gives way")
+		w.disk.locked(func() { w.disk.room.other, w.disk.room.greedy, w.disk.room.starved = 0, false, 0 })
+	}
+}
+
+// lacksRoom reports whether a full disk or MaxDisk is a reason for the error of a call.
+func (w *world) lacksRoom(what string, err error) bool {
+	r, need := w.disk.space(), cmp.Or(excuses[what], noReserve)
+	switch limit := w.opts.Retention.MaxDisk; {
+	case !errors.Is(err, rocketstore.ErrDiskFull) || r.strict:
+		return false
+	case need == noPuts && limit > 0 && r.peak+3*w.shape.SegmentSize > limit:
+		return true
+	case w.group != nil: // the group writes the log and the tables, and has no reserve
+		return r.inLife >= noPuts
+	case w.usesKeys && (what == "Checkpoint" || what == "Close" || what == "DropQueue"): // compaction's copies come first
+		return r.inLife >= noPayments
+	case what == "Err":
+		return r.inLife >= need
+	}
+	return r.inStep >= need
+}
+
+// taken returns the bytes of the blocks of all files.
+func (w *world) taken() int64 { return w.disk.space().files.Used() }
+
+// usage lists the bytes of each top-level file and folder.
+func (w *world) usage() map[string]int64 {
+	all := map[string]int64{}
+	for name, f := range copyFiles(w.disk.power) {
+		for path.Dir(name) != "." {
+			name = path.Dir(name)
+		}
+		if f.Mode&fs.ModeDir == 0 {
+			all[name] += (int64(len(f.Data)) + mappedfile.PageSize - 1) / mappedfile.PageSize * mappedfile.PageSize
+		}
+	}
+	return all
+}
+
+// onlyBeginsSegment reports whether a batch says nothing. A store on a full disk writes that to leave its only segment.
+func onlyBeginsSegment(batch []*record) bool {
+	if len(batch) != 2 || !batchlog.IsTrailer(batch[1]) {
+		return false
+	}
+	note := must(batchlog.DecodeTrailer(batch[1].Body))
+	return len(note.Offsets)+len(note.IDs) == 0
+}
