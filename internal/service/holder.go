@@ -10,7 +10,7 @@ import (
 // storage, a live copy.
 //
 // One run of retention calls BeginRun and Debt once. For each segment it then calls Keeps, the [Debt], Move, Secure and Outlive,
-// until one of them stops it. Runs never overlap. servicetest.Retention tests a holder against these rules.
+// until one of them stops it. Runs never overlap. holders_test.go in internal/test/storetest tests each service.
 type Holder interface {
 	// BeginRun announces a run that wants to get as far as d.Before. The holder may move what is best moved together. It takes on
 	// no new debt in that range until end is called. A dry run does not call it.
