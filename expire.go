@@ -12,7 +12,7 @@ import (
 
 // ExpireOptions select what [Store.Expire] deletes.
 type ExpireOptions struct {
-	// OlderThan deletes segments whose last record was stored at least this long ago. Default: Retention.MaxAge.
+	// OlderThan deletes segments whose youngest record was stored at least this long ago. Default: Retention.MaxAge.
 	OlderThan time.Duration
 	// MaxBytes deletes segments while the commit log is larger than this. Default: Retention.MaxBytes.
 	MaxBytes int64

@@ -16,7 +16,7 @@ import (
 // It also stops at a segment with anything [Owed], such as a delayed message that still waits, and logs that once.
 // Only ForceRatio overrides this. Waiting timers are written again at the end of the log instead.
 type Retention struct {
-	// MaxAge is how long a segment is kept after the store time of its last record, whatever the date of the file.
+	// MaxAge is how long a segment is kept after the store time of its youngest record, whatever the date of the file.
 	// 0 means no limit. Java: fileReservedTime, 72 h.
 	MaxAge time.Duration
 	// Hours are the hours of the day, 0 to 23, in which MaxAge applies. Default 4 o'clock; see [EveryHour].

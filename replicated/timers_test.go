@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -205,4 +206,32 @@ func TestAWorkQueueRecordsItsFirstJobWhileAMemberIsDown(t *testing.T) {
 	g.await("a quick job", func() bool { return work(func(j *workqueue.Job) error { return j.Ack(t.Context()) }) == nil })
 	g.kill(g.leader())
 	require.NoError(t, work(func(j *workqueue.Job) error { return j.Retry(t.Context(), time.Hour) }))
+}
+
+func TestAFullGroupDeliversAndMovesItsTimers(t *testing.T) {
+	longtest.Only(t)
+	const total = 1 << 40
+	var used atomic.Int64
+	g := newTimedGroup(t)
+	for _, o := range g.opts {
+		o.Store.Retention.RefuseRatio = 0.9
+		o.Store.Retention.Usage = func() (mappedfile.Usage, error) { return mappedfile.Usage{Used: used.Load(), Total: total}, nil }
+	}
+	g.startAll()
+	g.set("soon", hour)
+	g.set("late", 3*hour)
+	g.put("T", 70)
+	used.Store(total / 100 * 95)
+	g.await("a refusal", func() bool {
+		return errors.Is(g.setting("k", "v")(g.members[g.leader()].Store()), rocketstore.ErrDiskFull)
+	})
+	g.now.Add(2 * hour)
+	g.await("a delivery", func() bool { return g.queueEnd("Due") == 1 })
+	g.change(func(s *rocketstore.Store) error {
+		_, err := s.Expire(g.Context(), rocketstore.ExpireOptions{OlderThan: time.Hour})
+		return err
+	})
+	require.Positive(t, g.members[g.leader()].current().Start)
+	used.Store(0)
+	g.requireDelivered()
 }

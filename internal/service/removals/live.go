@@ -47,6 +47,9 @@ func isRetry(q *consumequeue.Queue) bool { return strings.HasPrefix(q.Topic(), n
 func (k *Service) FirstUnconsumed() (physical int64, consumer string) {
 	physical = k.store.Reader().Dispatched()
 	for q, unread := range k.Unconsumed() {
+		if k.store.Encoder().Compacted.Has(q.Topic()) { // its own files serve the group
+			continue
+		}
 		if at := k.firstFrom(q, unread.Offset); at < physical {
 			physical, consumer = at, q.Topic()+"@"+unread.Group
 		}

@@ -166,7 +166,8 @@ func (w *world) keepUnconsumed(f func()) {
 	}
 	f()
 	for _, r := range unread {
-		if r.PhysicalOffset < w.model.start || w.model.hides(r) {
+		copied := w.model.compacts(queue{topic: string(r.Topic)}) // the model of compaction checks what is served
+		if r.PhysicalOffset < w.model.start && !copied || w.model.hides(r) {
 			fail("retention has taken the unconsumed #%d at %d", r.Flag, r.PhysicalOffset)
 		}
 	}
