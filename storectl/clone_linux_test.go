@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -68,7 +69,7 @@ func TestASnapshotOfClonesTakesNoRoom(t *testing.T) {
 		require.Equal(t, cli.StatusFine, status, out+errOut)
 		require.Less(t, before-room(t, disk), int64(6<<20), "five files of 2 MiB are shared")
 		for name := range original {
-			if name == "lock" {
+			if layout.Of(name).Is(layout.Transient) {
 				continue
 			}
 			info, err := os.Stat(filepath.Join(to, name))
