@@ -301,7 +301,7 @@ func (r *Reserve) Check() {
 
 // logHasRoom reports whether the disk has room for the log's next step.
 func (r *Reserve) logHasRoom() bool {
-	need := r.size / 2
+	need := min(r.size/2, r.log.SegmentSize())
 	if r.log.Remaining() == r.log.SegmentSize() {
 		need = r.log.SegmentSize()
 	}

@@ -88,7 +88,7 @@ func (r *Retainer) settle(ctx context.Context, run *expiry, all *debts, f mapped
 	}
 	left, forced := owed.Fixed(), d.Urgency == service.Forced
 	switch none := (service.Owed{}); {
-	case d.Urgency == service.Dead && d.Tight == 0 && owed.Movable*moveCost > f.Length: // they are live, and too many to copy without need
+	case d.Urgency == service.Dead && !r.lacksRoom() && owed.Movable*moveCost > f.Length: // they are live, and too many to copy without need
 		return owed, nil
 	case d.Dry || run.Kept != none || left != none && !forced:
 		return left, nil
@@ -152,19 +152,26 @@ func (r *Retainer) countRolled(run *expiry, roll func()) {
 	run.rolled += r.engine.Writer.Urgent.Load() - before
 }
 
-// longestRollPause lets an idle store, or one that refuses puts, try again.
-const longestRollPause = 15 * time.Minute
+// An idle store tries again after the longest pause. One that refuses puts begins with the shortest, and doubles it each time.
+const (
+	shortestRollPause = 5 * time.Second
+	longestRollPause  = 15 * time.Minute
+)
 
 // pauseRolling follows a run. If that has written more than half of what it freed, the next roll waits until others have written
 // as much. A store with more timers and jobs than its limit allows would otherwise copy them without end.
 func (r *Retainer) pauseRolling(run *expiry) {
 	if run.rolled > run.Bytes/2 {
-		r.rollFrom, r.rollAt = r.files.Log.Queue().Written()+run.rolled, time.Now().Add(longestRollPause)
+		r.rollFrom, r.rolledAt = r.files.Log.Queue().Written()+run.rolled, time.Now()
+		r.rollPause = min(max(shortestRollPause, 2*r.rollPause), longestRollPause)
+	} else if len(run.Files) > 0 {
+		r.rollPause = 0
 	}
 }
 
 // mayRoll reports whether a round that starts at a segment may roll. Age always allows it, since a copy is young again.
 func (r *Retainer) mayRoll(f mappedfile.SegmentInfo) bool {
-	return r.files.Log.Queue().Written() >= r.rollFrom || time.Now().After(r.rollAt) ||
+	rested := time.Since(r.rolledAt)
+	return r.files.Log.Queue().Written() >= r.rollFrom || rested > longestRollPause || rested > r.rollPause && r.lacksRoom() ||
 		r.rules.MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.Now()), r.rules.MaxAge)
 }

@@ -49,6 +49,11 @@ func (r *Retainer) applyRefuseRatio() {
 // isFull reports whether puts are refused for lack of room on the disk.
 func (r *Retainer) isFull() bool { return r.engine.Reserve.Err() != nil || r.full.Load() != nil }
 
+// lacksRoom reports whether a full disk or MaxDisk refuses puts.
+func (r *Retainer) lacksRoom() bool {
+	return r.isFull() || r.Size.Err(r.files.Log.Queue().Written()) != nil
+}
+
 // relieve applies the rules at once if the disk is full.
 func (r *Retainer) relieve(ctx context.Context) error {
 	if !r.isFull() {

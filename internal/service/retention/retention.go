@@ -108,10 +108,11 @@ type Retainer struct {
 	trimmedTo int64     // log start to which the derived files were last trimmed, or -1
 	swept     time.Time // last removal of idle queues
 	ages      *reader.SegmentAges
-	rollFrom  int64 // physical offset and time that end the pause of pauseRolling
-	rollAt    time.Time
-	keptFor   string // the last Result.KeptFor that was logged
-	yielding  bool   // the log has said that owed messages keep a due segment
+	rollFrom  int64         // physical offset that ends the pause of pauseRolling
+	rolledAt  time.Time     // when that pause began
+	rollPause time.Duration // its length while puts are refused
+	keptFor   string        // the last Result.KeptFor that was logged
+	yielding  bool          // the log has said that owed messages keep a due segment
 }
 
 // New returns the retainer of a store that is being opened. Only Turn, Idle and Size work before [Retainer.Attach].

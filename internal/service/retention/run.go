@@ -49,7 +49,9 @@ type expiry struct {
 
 // expire performs a run. The caller holds the turn.
 func (r *Retainer) expire(ctx context.Context, run *expiry) error {
+	full := r.isFull()
 	errs := []error{r.deleteLog(ctx, run)}
+	run.sweep = run.sweep || full && len(run.Files) > 0 && !r.rules.KeepQueues
 	run.LogStart, _ = r.files.Log.Bounds()
 	// A segment that could not be removed returns at the next opening, and then needs its units and keys.
 	if _, err := r.files.Log.DeleteBefore(run.LogStart); err != nil {
@@ -98,7 +100,7 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		}
 		if debts == nil {
 			dueEnd = r.dueEnd(run, files, total)
-			run.rolls = run.asked || due == service.Forced || due == service.Dead && run.tight > 0 || r.mayRoll(f)
+			run.rolls = run.asked || due == service.Forced || due == service.Dead && r.lacksRoom() || r.mayRoll(f)
 			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
 			defer endRun()
 			if debts = all; err != nil {

@@ -126,7 +126,7 @@ func (w *world) checkProgress() {
 	if w.oneIn(2) && w.whyStuck() == "" {
 		return
 	}
-	useRule := w.oneIn(4)
+	useRule, end := w.oneIn(4), w.model.end
 	for idle := 0; len(w.model.log) < 2*mostRecords; idle++ {
 		w.endFaults()
 		start := w.model.start
@@ -136,7 +136,7 @@ func (w *world) checkProgress() {
 		if why == "" {
 			return
 		}
-		if w.say("no progress yet: %s", why); w.model.start > start {
+		if w.say("no progress yet: %s", why); w.model.start > start && start < end {
 			idle = 0
 		}
 		switch idle {
@@ -144,7 +144,9 @@ func (w *world) checkProgress() {
 			w.sleep(12 * time.Second) // a round of retention
 		case 2: // the longest delay level, and the ids of batches
 			w.moveClock((2 * time.Hour).Milliseconds())
-		case 4:
+		case 3: // the longest time for which a job is invisible
+			w.moveClock((401 * day).Milliseconds())
+		case 5:
 			w.followAdvice(why)
 			idle = 0
 		}

@@ -71,7 +71,7 @@ func (w *world) drawRoom(small bool) *room {
 	// A file takes a whole block. With three entries in each, the derived files would be ten times the log.
 	o.QueueSegmentSize, o.IndexEntries, o.StateSegmentSize, o.RedoSegmentSize = max(o.QueueSegmentSize, 400), 300, 240, 400
 	if kind < 3 {
-		r.size = r.reserve + 4*o.SegmentSize + pick[int64](w, 160, 256, 512)<<10
+		r.size = r.reserve + 4*o.SegmentSize + 16*o.QueueSegmentSize + pick[int64](w, 160, 256, 512)<<10
 	}
 	if kind > 1 {
 		r.maxDisk = pick[int64](w, 0, 0, 64<<10) + retention.Sizes{
@@ -79,6 +79,7 @@ func (w *world) drawRoom(small bool) *room {
 			IndexEntries: o.IndexEntries, NoIndex: o.NoIndex, StateTable: o.Transactions == rocketstore.StateTable,
 		}.SmallestLimit(1)
 	}
+	w.model.keyed.rounds = w.usesKeys // lack of room starts them
 	w.say("a disk of %d, MaxDisk %d", r.size, r.maxDisk)
 	return r
 }

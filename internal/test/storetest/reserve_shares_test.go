@@ -176,3 +176,39 @@ func TestDelayedMessagesArriveAfterAFullDiskAndAClockSetBack(t *testing.T) {
 		require.Len(d, d.arrived("T"), 60)
 	})
 }
+
+func TestAFullDiskRemovesTheFilesOfIdleQueuesAtOnce(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		d.put(&message.Message{Topic: "T"})
+		require.NoError(d, d.Trim(d.Context(), "T", 0, 1))
+		d.fill(3)
+		d.fillDisk()
+		require.NoError(d, d.Trim(d.Context(), "Busy", 0, 40))
+		time.Sleep(5 * time.Second)
+		files, _ := d.disk.ReadDir("consumequeue/T/0") // the folder may be gone too
+		require.Empty(d, files)
+	})
+}
+
+func TestMaxDiskRollsAgainSoonWhilePutsAreRefused(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxDisk = 1 << 20 }, func(d *depot) {
+		var timers []int64
+		for {
+			m := &message.Message{Topic: "T", Body: make([]byte, 4000)}
+			m.SetDeliverAt(time.Now().Add(time.Hour))
+			res, err := d.Put(d.Context(), m)
+			if err != nil {
+				require.ErrorIs(d, err, rocketstore.ErrDiskFull)
+				break
+			}
+			timers = append(timers, res.PhysicalOffset)
+		}
+		for i, at := range timers { // some stay in each segment
+			if i%8 != 0 {
+				require.NoError(d, d.CancelTimer(d.Context(), at))
+			}
+		}
+		time.Sleep(time.Minute)
+		require.NoError(d, d.tryPut())
+	})
+}
