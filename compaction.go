@@ -103,7 +103,7 @@ func (s *Store) createCompactor() {
 		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, Garbage: s.opts.Retention.MaxDisk / 16,
 		ReadOnly: s.opts.ReadOnly, Removals: s.removals,
 		Bounds: s.dispatch.Gate.Bounds, Sync: s.syncLog, RunJob: s.dispatch.RunJob, EditTopics: s.editTopics, SharedTables: s.role.sharesTables(),
-		KeepDeletions: s.opts.Compaction.KeepDeletions, Member: s.role.membership(), Logger: s.opts.Logger,
+		KeepDeletions: s.opts.Compaction.KeepDeletions, Member: s.role.membership(), Reserve: s.reserve, Logger: s.opts.Logger,
 		Others: compactor.Others{CheckNoJobs: s.jobs.CheckUnused, Transactions: s.openTransactions, WithTimers: s.timers.WithIndex, WaitWritten: s.waitWritten},
 	})
 }

@@ -180,20 +180,23 @@ func (r *Reserve) signal() {
 }
 
 // Do calls f. While that finds the disk full, Do gives up a piece of the reserve and calls it again. Afterwards it takes back what
-// f has not used.
+// f has not used. If f calls Do itself, the share of that call binds.
 func (r *Reserve) Do(u Use, f func() error) error { return r.Retry(u, f(), f) }
 
 // Retry is Do after a first call that has returned err.
 func (r *Reserve) Retry(u Use, err error, f func() error) error {
-	if r == nil || u == None || !errors.Is(err, syscall.ENOSPC) {
+	if r == nil || u == None || !needsRoom(err) {
 		return err
 	}
 	r.mu.Lock()
 	r.users++
 	r.log.SetScarce(true)
 	r.mu.Unlock()
-	for err = f(); errors.Is(err, syscall.ENOSPC) && r.release(u); {
+	for err = f(); needsRoom(err) && r.release(u); {
 		err = f()
+	}
+	if needsRoom(err) {
+		err = spentError{err}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -203,6 +206,19 @@ func (r *Reserve) Retry(u Use, err error, f func() error) error {
 		r.log.SetScarce(false)
 	}
 	return err
+}
+
+// spentError is the error of work that has had its share.
+type spentError struct{ error }
+
+func (e spentError) Unwrap() error { return e.error }
+
+func needsRoom(err error) bool {
+	if !errors.Is(err, syscall.ENOSPC) {
+		return false
+	}
+	_, spent := errors.AsType[spentError](err)
+	return !spent
 }
 
 // GiveUp frees the whole reserve, for an opening that has failed without it.

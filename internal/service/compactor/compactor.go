@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
@@ -38,9 +39,10 @@ type Removals interface {
 
 // Options configure a [Service].
 type Options struct {
-	FS    mappedfile.FS
-	Sizes compactlog.Sizes // apply unless the files have others; see [ChooseSizes]
-	Every time.Duration
+	FS      mappedfile.FS
+	Reserve *reserve.Reserve // may be nil
+	Sizes   compactlog.Sizes // apply unless the files have others; see [ChooseSizes]
+	Every   time.Duration
 	// Garbage, if above 0, starts rounds when they may free more bytes than this, over all queues. A queue counts once its garbage
 	// may be a quarter of its live bytes.
 	Garbage int64

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -17,6 +19,11 @@ import (
 
 // copyAll copies the dispatched messages of some queues. It passes the result for each one to then, and returns what that makes of them.
 func (s *Service) copyAll(ctx context.Context, queues []*queue, then func(*queue, error) error) error {
+	return s.copyBefore(ctx, queues, math.MaxInt64, then)
+}
+
+// copyBefore is copyAll for the messages before a physical offset.
+func (s *Service) copyBefore(ctx context.Context, queues []*queue, before int64, then func(*queue, error) error) error {
 	if len(queues) == 0 || s.unreadable != nil {
 		return nil
 	}
@@ -29,6 +36,11 @@ func (s *Service) copyAll(ctx context.Context, queues []*queue, then func(*queue
 		for _, q := range queues {
 			_ = q.log.Flush() // it reports a failure of the past, which next takes into account
 			_, end := q.logged()
+			if before < math.MaxInt64 && q.source() != nil {
+				if need, err := q.source().MinFor(before); err == nil {
+					end = min(end, need)
+				}
+			}
 			from := q.next()
 			spans[q], work = [2]int64{from, end}, work || from < end
 		}
@@ -121,16 +133,8 @@ func (s *Service) Secure(ctx context.Context, d service.Deletion) error {
 	if known := s.knownUpTo.Load(); known != nil && before > *known {
 		return errPolicyUnknown
 	}
-	_ = s.listQueues() // a checkpoint reports a failure, which must not keep a full disk full
-	err := s.copyAll(ctx, s.compacted(), func(q *queue, err error) error {
-		if err = errors.Join(err, q.sync()); err == nil || q.source() == nil {
-			return nil
-		}
-		if need, failure := q.source().MinFor(before); failure == nil && q.log.Sync() == nil && q.next() >= need {
-			return nil // a full disk gets room from the segments that are copied
-		}
-		return fmt.Errorf("old segments stay until their messages are copied: %w", err)
-	})
+	_ = s.listQueues()                                                                   // a checkpoint reports a failure, which must not keep a full disk full
+	err := s.opts.Reserve.Do(reserve.Freeing, func() error { return s.copyDue(ctx, d) }) // a trim of the topic must stay possible
 	if err != nil {
 		return err
 	}
@@ -146,6 +150,23 @@ func (s *Service) Secure(ctx context.Context, d service.Deletion) error {
 		return nil
 	})
 	return cmp.Or(err, s.takeInventory(ctx, before))
+}
+
+// copyDue copies at least the messages before d.Before. On a full disk it copies no others, because they make no room.
+func (s *Service) copyDue(ctx context.Context, d service.Deletion) error {
+	upTo := int64(math.MaxInt64)
+	if d.Tight > 0 {
+		upTo = d.Before
+	}
+	return s.copyBefore(ctx, s.compacted(), upTo, func(q *queue, err error) error {
+		if err = errors.Join(err, q.sync()); err == nil || q.source() == nil {
+			return nil
+		}
+		if need, failure := q.source().MinFor(d.Before); failure == nil && q.log.Sync() == nil && q.next() >= need {
+			return nil // a full disk gets room from the segments that are copied
+		}
+		return fmt.Errorf("old segments stay until their messages are copied: %w", err)
+	})
 }
 
 // Prefill adds a record to the compaction log of a queue whose commit log will begin later. It ignores a queue offset that the

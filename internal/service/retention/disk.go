@@ -80,10 +80,16 @@ func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	return r.store.LeaveSegment(ctx, start)
 }
 
+// obstacle is what has kept a due segment: a debt, or else a failure.
+type obstacle struct {
+	service.Owed
+	err error
+}
+
 // noteBlocked remembers what has ended a run, for Explain.
-func (r *Retainer) noteBlocked(run *expiry) {
-	if kept := run.Kept; kept != (service.Owed{}) {
-		r.blocked.Store(&kept)
+func (r *Retainer) noteBlocked(run *expiry, err error) {
+	if run.Kept != (service.Owed{}) || errors.Is(err, syscall.ENOSPC) {
+		r.blocked.Store(&obstacle{run.Kept, err})
 	} else if len(run.Files) > 0 {
 		r.blocked.Store(nil)
 	}
@@ -97,6 +103,9 @@ func (r *Retainer) Explain(err error) error {
 	owed := r.blocked.Load()
 	if owed == nil {
 		return fmt.Errorf("%w; no segment is due for deletion: free some space, trim or delete topics, or keep less", err)
+	}
+	if owed.Owed == (service.Owed{}) {
+		return fmt.Errorf("%w; the oldest segment cannot be deleted (%w): free some space, or trim the topic that it names", err, owed.err)
 	}
 	var parts []string
 	for _, kind := range []struct {

@@ -101,8 +101,8 @@ type Retainer struct {
 	engine  Engine
 	rules   *Rules
 	logger  *slog.Logger
-	full    atomic.Pointer[Full]         // set while RefuseRatio refuses puts
-	blocked atomic.Pointer[service.Owed] // what has ended the last deletion, or nil
+	full    atomic.Pointer[Full]     // set while RefuseRatio refuses puts
+	blocked atomic.Pointer[obstacle] // what has ended the last deletion, or nil
 	gauge   gauge
 
 	trimmedTo int64     // log start to which the derived files were last trimmed, or -1

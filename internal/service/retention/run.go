@@ -139,11 +139,11 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 var errStopDeleting = errors.New("no more segments can be deleted")
 
 // deleteLog deletes the due segments. On a full disk each deletion may make the room to move what keeps the next segment.
-func (r *Retainer) deleteLog(ctx context.Context, run *expiry) error {
+func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 	defer r.logOwed(run)
 	defer r.logUnconsumed(run)
 	defer r.pauseRolling(run)
-	defer r.noteBlocked(run)
+	defer func() { r.noteBlocked(run, failure) }()
 	if err := r.leaveOnlySegment(ctx, run); err != nil {
 		return err
 	}

@@ -181,6 +181,9 @@ func (w *world) checkTrimmedByAge(before, now int64) {
 	}
 	hasJobs := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.jobs != nil })
 	afterYoung := map[queue]bool{}
+	for _, r := range w.model.log[:len(w.model.log)-len(w.model.live())] { // the call may have deleted them after its trims
+		afterYoung[queueOf(r)] = afterYoung[queueOf(r)] || !w.isOld(r, topicAge(string(r.Topic)), now) && !w.model.hides(r)
+	}
 	for _, r := range w.model.readable() {
 		topic := string(r.Topic)
 		age := topicAge(topic)

@@ -205,6 +205,9 @@ func (w *world) whyStuck() string {
 			return "overdue: " + t.String()
 		}
 	}
+	if waiting := w.model.waitingDelays(); w.model.ending && len(waiting) > 0 {
+		return "overdue: " + w.model.sent[waiting[0].Flag].String()
+	}
 	for range 4 { // they need a new segment
 		if err := w.putLarge(plain); err != nil {
 			return "put: " + err.Error()
@@ -230,16 +233,19 @@ func (w *world) followAdvice(why string) {
 	}
 }
 
+// waitingDelays returns the records of the delayed messages that must still arrive.
+func (m *model) waitingDelays() []*record {
+	return slices.DeleteFunc(slices.Clone(m.live()), func(r *record) bool {
+		s := m.sent[r.Flag]
+		return s == nil || s.kind != delayed || s.excused || !waits(r) || m.hides(r) || m.wasPaid(r)
+	})
+}
+
 // owedBytes returns the size of the records that the store must still deliver or move.
 func (m *model) owedBytes() (n int64) {
-	owed := m.openTransactions()
+	owed := append(m.openTransactions(), m.waitingDelays()...)
 	for _, t := range m.waitingTimers() {
 		owed = append(owed, t.newest())
-	}
-	for _, r := range m.live() {
-		if s := m.sent[r.Flag]; s != nil && s.kind == delayed && waits(r) && !m.hides(r) && !m.wasPaid(r) {
-			owed = append(owed, r)
-		}
 	}
 	m.eachJob(func(j *job) {
 		if j.touched() && j.owed() {

@@ -212,3 +212,19 @@ func TestMaxDiskRollsAgainSoonWhilePutsAreRefused(t *testing.T) {
 		require.NoError(d, d.tryPut())
 	})
 }
+
+func TestACompactedTopicCanBeTrimmedWhenItsCopiesFindNoRoom(t *testing.T) {
+	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Retention.MaxAge = 4<<20, time.Second }, func(d *depot) {
+		require.NoError(d, d.SetCompacted("T"))
+		for i := range 100 { // more than the reserve
+			d.put(msg("T", 0, strings.Repeat("x", 40_000), "tag", strconv.Itoa(i)))
+		}
+		d.fillDisk()
+		time.Sleep(5 * time.Second)
+		require.Zero(d, d.start())
+		require.ErrorContains(d, d.Err(), "compacted queue T/0")
+		require.NoError(d, d.Trim(d.Context(), "T", 0, 100))
+		time.Sleep(5 * time.Second)
+		require.NoError(d, d.tryPut())
+	})
+}
