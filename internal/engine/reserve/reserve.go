@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
@@ -63,9 +64,10 @@ type Reserve struct {
 	filled  chan struct{}           // capacity 1
 
 	mu     sync.Mutex
-	have   int64 // bytes of the file
-	users  int   // calls of Do that have begun to take pieces
-	wanted bool  // Admit was called, or the file was there
+	have   int64         // bytes of the file
+	users  int           // calls of Do that have begun to take pieces
+	unused chan struct{} // closed when the last of them ends
+	wanted bool          // Admit was called, or the file was there
 }
 
 // refusal is the error of a put, with the end of the log at that time.
@@ -112,11 +114,29 @@ func (r *Reserve) Admit() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.wanted = true
+	r.awaitUsers()
 	r.makeWhole()
 	if r.short.Load() {
 		return errShort
 	}
 	return nil
+}
+
+// longestWait limits how long a put waits for those who use the reserve, because the disk may hang.
+const longestWait = 100 * time.Millisecond
+
+// awaitUsers lets running work finish, so that a put is not refused although there is room again. It releases mu meanwhile.
+func (r *Reserve) awaitUsers() {
+	if r.users == 0 {
+		return
+	}
+	unused := r.unused
+	r.mu.Unlock()
+	defer r.mu.Lock()
+	select {
+	case <-unused:
+	case <-time.After(longestWait):
+	}
 }
 
 // Allow returns nil if a write that may use the reserve may go ahead. Room that has become free goes to the reserve first.
@@ -189,7 +209,9 @@ func (r *Reserve) Retry(u Use, err error, f func() error) error {
 		return err
 	}
 	r.mu.Lock()
-	r.users++
+	if r.users++; r.users == 1 {
+		r.unused = make(chan struct{})
+	}
 	r.log.SetScarce(true)
 	r.mu.Unlock()
 	for err = f(); needsRoom(err) && r.release(u); {
@@ -200,9 +222,12 @@ func (r *Reserve) Retry(u Use, err error, f func() error) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.users--; r.wanted {
+	if r.users--; r.users > 0 {
+		return err
+	}
+	if close(r.unused); r.wanted {
 		r.refill()
-	} else if r.users == 0 {
+	} else {
 		r.log.SetScarce(false)
 	}
 	return err

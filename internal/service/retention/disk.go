@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"syscall"
+
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
-	"strings"
-	"syscall"
 )
 
 // Full is the root package's DiskFullError.
@@ -112,8 +113,11 @@ func (r *Retainer) Explain(err error) error {
 		n    int64
 		name string
 	}{
-		{owed.Delayed, "delayed or timed messages"}, {owed.Transactions, "open transactions"}, {owed.Jobs, "jobs"},
-		{owed.IDs, "ids of batches"}, {owed.Values, "values"},
+		{owed.Delayed, "delayed or timed messages"},
+		{owed.Transactions, "open transactions"},
+		{owed.Jobs, "jobs"},
+		{owed.IDs, "ids of batches"},
+		{owed.Values, "values"},
 	} {
 		if kind.n > 0 {
 			parts = append(parts, fmt.Sprint(kind.name, ": ", kind.n))

@@ -37,7 +37,7 @@ const (
 var excuses = map[string]shortage{
 	"put": noPuts, "Batch.Commit": noPuts, "AckIn": noPuts, "IfEnd": noPuts, "IfNew": noPuts, "Err": noPuts, "Compact": noPuts,
 	"Truncate": noPuts, "SetCompacted": noPuts, // they copy records
-	"Ack":      noPayments, "Retry": noPayments, "Extend": noPayments, "Reject": noPayments, "Receive": noPayments, "Queue.Close": noPayments,
+	"Ack": noPayments, "Retry": noPayments, "Extend": noPayments, "Reject": noPayments, "Receive": noPayments, "Queue.Close": noPayments,
 	"EndTransaction": noPayments, "CancelTimer": noPayments, "Expire": noPayments,
 	"a removal": noRemovals,
 }

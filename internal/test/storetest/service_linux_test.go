@@ -16,7 +16,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -97,6 +96,14 @@ func runService(t *testing.T, length time.Duration, limit int64) {
 	require.LessOrEqual(t, last.heap, third.heap+third.heap/10+1<<20)
 }
 
+// fails reports an error from any goroutine, and whether there is one.
+func (s *service) fails(err error) bool {
+	if err != nil {
+		s.Error(err)
+	}
+	return err != nil
+}
+
 // produce puts the jobs at their pace: a tenth as timers. Now and then it also sets a price and a value.
 func (s *service) produce() {
 	began, body := time.Now(), make([]byte, 300)
@@ -128,16 +135,16 @@ func (s *service) produce() {
 // work fails the first attempt of one job in twenty.
 func (s *service) work(ctx context.Context, q *workqueue.Queue) {
 	for j, err := range q.Jobs(ctx) {
-		if ctx.Err() != nil || !assert.NoError(s, err) {
+		if ctx.Err() != nil || s.fails(err) {
 			return
 		}
 		i := binary.BigEndian.Uint32(j.Message.Body)
 		if i%20 == 3 && j.Attempt == 1 {
-			assert.NoError(s, j.Retry(s.Context(), 2*time.Second))
+			s.fails(j.Retry(s.Context(), 2*time.Second))
 			continue
 		}
 		s.handled[i].Add(1)
-		assert.NoError(s, j.Ack(s.Context()))
+		s.fails(j.Ack(s.Context()))
 		s.done.Add(1)
 	}
 }
@@ -148,11 +155,11 @@ func (s *service) churn(ctx context.Context) {
 		topic := "Inbox" + strconv.Itoa(i)
 		_, err := s.Put(s.Context(), &message.Message{Topic: topic})
 		q, openErr := workqueue.Open(s.Store, topic, "owner", nil)
-		if !assert.NoError(s, errors.Join(err, openErr)) {
+		if s.fails(errors.Join(err, openErr)) {
 			return
 		}
 		got, err := q.Receive(s.Context(), 1)
-		if !assert.NoError(s, err) || !assert.NoError(s, errors.Join(got[0].Ack(s.Context()), q.Close(s.Context()), s.DeleteTopic(s.Context(), topic))) {
+		if s.fails(err) || s.fails(errors.Join(got[0].Ack(s.Context()), q.Close(s.Context()), s.DeleteTopic(s.Context(), topic))) {
 			return
 		}
 		time.Sleep(time.Second / 2)
@@ -175,7 +182,7 @@ func (s *service) watch(ctx context.Context, dir string, length time.Duration) (
 			return nil
 		})
 		open, err := os.ReadDir("/proc/self/fd")
-		assert.NoError(s, err)
+		s.fails(err)
 		var memory runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&memory)
