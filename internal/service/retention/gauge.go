@@ -74,7 +74,9 @@ func (r *Retainer) logBudget() int64 {
 	if r.rules.MaxDisk == 0 {
 		return math.MaxInt64
 	}
-	return r.rules.MaxDisk - r.gauge.others.Load() - 2*r.files.Log.SegmentSize()
+	segment := r.files.Log.SegmentSize()
+	blocks := (segment + mappedfile.PageSize - 1) / mappedfile.PageSize * mappedfile.PageSize
+	return ((r.rules.MaxDisk-r.gauge.others.Load())/blocks - 2) * segment
 }
 
 // overBudget reports whether MaxDisk calls for a deletion.

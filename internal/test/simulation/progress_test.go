@@ -38,10 +38,14 @@ func (w *world) leave(free int64, greedy bool) {
 	w.say("the other program holds %d, greedy %t", w.disk.space().other, greedy)
 }
 
-// putLarge puts a message that takes a third of a segment.
+// putLarge puts a message that takes a third of a segment, if the store allows that.
 func (w *world) putLarge(k kind) error {
 	m := w.drawMessage(k)
-	m.Body, m.forged, m.tight, m.waited = make([]byte, w.shape.SegmentSize/3), false, true, w.waits(m)
+	size := w.shape.SegmentSize / 3
+	if limit := int64(w.opts.MaxMessageSize); limit > 0 {
+		size = min(size, limit/2)
+	}
+	m.Body, m.forged, m.tight, m.waited = make([]byte, size), false, true, w.waits(m)
 	res, err := w.store.Put(w.ctx, m.Message)
 	if w.answered(m, res, err); errors.Is(err, rocketstore.ErrMessageIllegal) {
 		return nil
@@ -62,18 +66,17 @@ func (w *world) fillUp(k kind) {
 	if !errors.Is(err, rocketstore.ErrDiskFull) || w.group != nil {
 		return
 	}
-	w.sleep(pick(w, 0, 0, 5*time.Second))
-	health := w.store.Err()
-	if err = w.putLarge(plain); health == nil && errors.Is(err, rocketstore.ErrDiskFull) && w.healthy() && w.staysFull() {
-		fail("Err was nil, although puts are still refused: %v", err)
+	for range 2 { // Err may miss that the room is gone again, until a put finds that
+		w.sleep(pick(w, 0, 0, 5*time.Second))
+		start, health := w.model.start, w.store.Err()
+		if err = w.putLarge(plain); health != nil || !errors.Is(err, rocketstore.ErrDiskFull) {
+			return
+		}
+		if w.sleep(3 * time.Second); w.model.start != start || !w.healthy() {
+			return
+		}
 	}
-}
-
-// staysFull reports whether retention leaves a store as it is.
-func (w *world) staysFull() bool {
-	start := w.model.start
-	w.sleep(3 * time.Second)
-	return w.model.start == start && w.healthy()
+	fail("Err is nil, although puts are still refused: %v", err)
 }
 
 // makeRoom checks that a whole reserve is enough for a removal or an acknowledgement, when nothing else is free.

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
@@ -36,7 +38,7 @@ const (
 // excuses holds the shortage from which a call may return ErrDiskFull. All other calls need noReserve, which counts as a fault.
 var excuses = map[string]shortage{
 	"put": noPuts, "Batch.Commit": noPuts, "AckIn": noPuts, "IfEnd": noPuts, "IfNew": noPuts, "Err": noPuts, "Compact": noPuts,
-	"Truncate": noPuts, "SetCompacted": noPuts, // they copy records
+	"Truncate": noPuts, "SetCompacted": noPuts, "Snapshot": noPuts, // they copy records
 	"Ack": noPayments, "Retry": noPayments, "Extend": noPayments, "Reject": noPayments, "Receive": noPayments, "Queue.Close": noPayments,
 	"EndTransaction": noPayments, "CancelTimer": noPayments, "Expire": noPayments,
 	"a removal": noRemovals,
@@ -78,6 +80,7 @@ func (w *world) drawRoom(small bool) *room {
 			Segment: o.SegmentSize, Queue: o.QueueSegmentSize, State: o.StateSegmentSize, Redo: o.RedoSegmentSize, IndexSlots: o.IndexSlots,
 			IndexEntries: o.IndexEntries, NoIndex: o.NoIndex, StateTable: o.Transactions == rocketstore.StateTable,
 		}.SmallestLimit(1)
+		o.Compaction.KeepDeletions = min(o.Compaction.KeepDeletions, time.Hour) // the limit overrides it
 	}
 	w.model.keyed.rounds = w.usesKeys // lack of room starts them
 	w.say("a disk of %d, MaxDisk %d", r.size, r.maxDisk)
@@ -144,27 +147,37 @@ func (d *disk) space() (r room) {
 	return r
 }
 
-// restart replaces the files with those that a power cut has left. Deleted files may be back, and holes are filled.
+// restart replaces the files with those that a power cut has left. Deleted files may be back, and holes are filled. Neither
+// takes the blocks of the reserve.
 func (d *disk) restart(image mappedfile.FS) {
+	had := d.room.reserveLeft()
 	d.room.files, d.power = image.(*memfs.FS), crashfs.New(image)
-	d.room.fit()
+	d.room.fit(had)
 }
 
-// fit makes the disk at least as large as its files.
-func (r *room) fit() {
-	if used := r.files.Used(); r.size > 0 {
-		r.size = max(r.size, used)
-		r.other = min(r.other, r.size-used)
+// fit makes the disk large enough for its files, with a reserve of some bytes.
+func (r *room) fit(reserve int64) {
+	if need := r.files.Used() + max(0, reserve-r.reserveLeft()); r.size > 0 {
+		r.size = max(r.size, need)
+		r.other = min(r.other, r.size-need)
 	}
 }
 
-// beginLife takes back the room that a tool has borrowed. An opening that saves damaged records needs room, as a tool does.
+// endLoan brings the limit back after a tool. The files that it has saved stay, and the operator leaves room for the reserve.
+func (r *room) endLoan() {
+	if r.lent {
+		r.fit(r.reserve)
+	}
+	r.lent = false
+}
+
+// beginLife precedes an opening. One that saves damaged records counts as a tool.
 func (w *world) beginLife() {
 	w.disk.locked(func() {
 		r := w.disk.room
-		r.fit()
 		r.reserve, r.inLife, r.peak = reserve.SizeFor(w.shape.SegmentSize, w.opts.Sparse), plenty, r.files.Used()
-		r.tool, r.lent = w.model.onDamage != recovery.Refuse, r.lent && w.model.onDamage != recovery.Refuse
+		r.tool = w.model.onDamage != recovery.Refuse
+		r.fit(0)
 	})
 }
 
@@ -172,8 +185,7 @@ func (w *world) beginLife() {
 func (d *disk) useTools(on bool) {
 	d.locked(func() {
 		if d.room.tool = on; !on {
-			d.room.lent = false
-			d.room.fit()
+			d.room.endLoan()
 		}
 	})
 }
@@ -182,9 +194,9 @@ func (d *disk) useTools(on bool) {
 func (w *world) beginStep() {
 	w.disk.locked(func() {
 		r := w.disk.room
-		r.inStep, r.lent = plenty, false
-		if r.fit(); r.greedy {
-			r.other = r.size - r.files.Used()
+		r.inStep, r.starved = plenty, 0
+		if r.endLoan(); r.greedy {
+			r.other = max(0, r.size-r.files.Used())
 		}
 	})
 }
@@ -209,6 +221,9 @@ func (w *world) judgeShortage() {
 	if r.other == 0 && r.starved > 20*mostStarved {
 		fail("the store has filled its disk, and has no reserve left")
 	}
+	if r.other == 0 && w.usage()[layout.LostAndFound] > 0 { // those files are the operator's
+		w.remove(layout.LostAndFound)
+	}
 	if r.other > 0 {
 		w.say("the other program gives way")
 		w.disk.locked(func() { w.disk.room.other, w.disk.room.greedy, w.disk.room.starved = 0, false, 0 })
@@ -225,7 +240,7 @@ func (w *world) lacksRoom(what string, err error) bool {
 		return true
 	case w.group != nil: // the group writes the log and the tables, and has no reserve
 		return r.inLife >= noPuts
-	case w.usesKeys && (what == "Checkpoint" || what == "Close" || what == "DropQueue"): // compaction's copies come first
+	case w.usesKeys && slices.Contains([]string{"Checkpoint", "Close", "DropQueue"}, what): // they wait for the copies
 		return r.inLife >= noPayments
 	case what == "Err":
 		return r.inLife >= need

@@ -228,3 +228,12 @@ func TestACompactedTopicCanBeTrimmedWhenItsCopiesFindNoRoom(t *testing.T) {
 		require.NoError(d, d.tryPut())
 	})
 }
+
+func TestMaxDiskCountsTheBlocksOfSegments(t *testing.T) {
+	const limit = 512 << 10
+	inDepot(t, func(o *rocketstore.Options) { o.SegmentSize, o.Retention.MaxDisk = 5000, limit }, func(d *depot) {
+		d.fill(10)
+		time.Sleep(5 * time.Second)
+		require.LessOrEqual(d, d.disk.Used(), int64(limit))
+	})
+}
