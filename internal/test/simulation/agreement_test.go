@@ -69,6 +69,7 @@ func (w *world) keepForWays(cuts bool) {
 		case way.Name == "recovery" && needsRecord, // it destroys the record at the cut, so it knows less than the others
 			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote), // an import knows more: it goes by names
 			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
+			way.Name == "follow" && w.model.hasLost(isKeyed),                     // the protocol carries only the commit log, where those bytes are gone
 			way.Name == "why" && w.model.hasLost(isJobRecord):                    // one message may then be two jobs
 			continue
 		}
@@ -88,6 +89,8 @@ func (m *model) lostWorkBefore(at int64) bool {
 			!waits(r) && !isFirstDelivery(r) || b != nil && slices.ContainsFunc(b.records, isJobRecord))
 	})
 }
+
+func isKeyed(r *record) bool { return string(r.Topic) == keyedTopic }
 
 // hasLost reports whether a skip has taken a record of some kind.
 func (m *model) hasLost(is func(*record) bool) bool {
