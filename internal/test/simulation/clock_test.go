@@ -142,6 +142,9 @@ func (w *world) leastAge() (age time.Duration) {
 func (w *world) checkAgesOfDeleted(from int64) {
 	m := w.model
 	for _, r := range m.log {
+		if string(r.Topic) == keyedTopic && (m.keyed.on || m.keyed.unsure) {
+			continue // its segment may count as emptied; checkServed demands the live ones
+		}
 		at := r.PhysicalOffset
 		if s := m.segmentAt(at); at >= from && at < m.start && s.age > 0 && isMessage(r) && !m.hides(r) && !m.drops.has(r) && !w.mayBeOld(r, s.age, s.now) {
 			fail("#%d at %d was deleted before its age of %v: it shows %d, and the clock %d", r.Flag, at, s.age, r.StoreTimestamp, s.now)
