@@ -91,7 +91,7 @@ func (w *world) undelete() {
 	if len(gone) == 0 {
 		return
 	}
-	if len(m.queued()[droppedQueue]) > 0 {
+	if len(m.storedIn(droppedQueue)) > 0 {
 		if !w.refusesUndelete() {
 			fail("Undelete is not refused, although the queue has had messages since")
 		}

@@ -125,8 +125,12 @@ func TestHealthStillReportsAFullDiskAfterADelivery(t *testing.T) {
 func TestDropQueueWorksOnAFullDisk(t *testing.T) {
 	inDepot(t, noRules, func(d *depot) {
 		d.put(&message.Message{Topic: "T"})
-		d.SetConsumerOffset("T", "g", 0, 1)
+		for i := range 1000 { // their file is larger than one piece of the reserve
+			d.SetConsumerOffset("T", "group"+strconv.Itoa(i), 0, 1)
+		}
 		d.fillDisk()
+		require.NoError(d, d.Checkpoint(d.Context()))
+		d.disk.Limit(d.disk.Used())
 		_, end := d.Bounds()
 		require.NoError(d, d.DropQueue(d.Context(), "T", 0, end))
 		require.Empty(d, d.arrived("T"))
@@ -192,22 +196,18 @@ func TestAFullDiskRemovesTheFilesOfIdleQueuesAtOnce(t *testing.T) {
 
 func TestMaxDiskRollsAgainSoonWhilePutsAreRefused(t *testing.T) {
 	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxDisk = 1 << 20 }, func(d *depot) {
-		var timers []int64
-		for {
-			m := &message.Message{Topic: "T", Body: make([]byte, 4000)}
+		var err error
+		for i := 0; err == nil; i++ {
+			m := &message.Message{Topic: "Gone", Body: make([]byte, 4000)}
+			if i%8 == 0 { // some stay in each segment
+				m.Topic = "T"
+			}
 			m.SetDeliverAt(time.Now().Add(time.Hour))
-			res, err := d.Put(d.Context(), m)
-			if err != nil {
-				require.ErrorIs(d, err, rocketstore.ErrDiskFull)
-				break
-			}
-			timers = append(timers, res.PhysicalOffset)
+			_, err = d.Put(d.Context(), m)
 		}
-		for i, at := range timers { // some stay in each segment
-			if i%8 != 0 {
-				require.NoError(d, d.CancelTimer(d.Context(), at))
-			}
-		}
+		require.ErrorIs(d, err, rocketstore.ErrDiskFull)
+		time.Sleep(time.Second)
+		require.NoError(d, d.DeleteTopic(d.Context(), "Gone"))
 		time.Sleep(time.Minute)
 		require.NoError(d, d.tryPut())
 	})
