@@ -36,6 +36,7 @@ type file struct {
 	pending *Proof // see Index.TakeUp; the file's header and slots do not show it yet
 
 	reserved           int64 // entries up to here have blocks; 0: header and slots have none either
+	singly             int   // so many more keys get only their own blocks; see reserveKey
 	dirty              bool  // written since the last sync
 	dirtyFrom, dirtyTo int64 // the range of entry bytes written since then
 	durable            bool  // full, and synced after that
@@ -147,6 +148,21 @@ func (f *file) reserve() error {
 		return fmt.Errorf("reserve %s: %w", f.path, err)
 	}
 	f.reserved = end
+	return nil
+}
+
+// singleKeys is how many keys get their own blocks before reserve is tried again. Its failure may keep the blocks that it has got.
+const singleKeys = 4096
+
+// reserveKey is reserve for a nearly full disk. It takes only the blocks that the next key writes to.
+func (f *file) reserveKey(hash int32) error {
+	for _, part := range [...]struct{ at, n int64 }{
+		{0, HeaderSize}, {f.shape.slotPos(Slot(hash, f.shape.Slots)), SlotSize}, {f.shape.entryPos(f.header.IndexCount), EntrySize},
+	} {
+		if err := f.h.Allocate(part.at, part.n); err != nil {
+			return fmt.Errorf("reserve %s: %w", f.path, err)
+		}
+	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -76,7 +77,7 @@ func (x *Index) putBehind(records []Hashed) (n int, err error) {
 		return 0, err
 	}
 	f, touched := x.files[len(x.files)-1], int32(0)
-	if f.damaged != nil {
+	if f.damaged != nil || f.reserved == 0 { // even reading a slot may need a block
 		return 0, nil
 	}
 	err = mappedfile.Guard(f.path, func() error {
@@ -201,10 +202,10 @@ func (x *Index) putSome(h *Hashed) error {
 	if err != nil {
 		return err
 	}
-	if err := x.prepareWrite(f); err != nil {
+	n, err := x.prepareKeys(f, h.Hashes)
+	if err != nil {
 		return err
 	}
-	n := min(len(h.Hashes), f.fit())
 	err = mappedfile.Guard(f.path, func() error {
 		for _, hash := range h.Hashes[:n] {
 			f.put(&x.rules, hash, h)
@@ -216,6 +217,22 @@ func (x *Index) putSome(h *Hashed) error {
 	}
 	h.Hashes = h.Hashes[n:]
 	return nil
+}
+
+// prepareKeys reserves blocks for the first of some keys, and returns how many can be written.
+func (x *Index) prepareKeys(f *file, hashes []int32) (int, error) {
+	if f.singly == 0 {
+		err := x.prepareWrite(f)
+		if !errors.Is(err, syscall.ENOSPC) || f.pending != nil {
+			return min(len(hashes), f.fit()), err
+		}
+		f.singly = singleKeys
+	}
+	if err := f.reserveKey(hashes[0]); err != nil {
+		return 0, err
+	}
+	f.singly--
+	return 1, nil
 }
 
 // failWrite is fail for a fault while writing to f. A full disk is not final, because the write can be repeated.
@@ -286,13 +303,18 @@ func (x *Index) prepare(f *file) error {
 	if err := f.h.Truncate(f.shape.Size()); err != nil {
 		return fmt.Errorf("make %s: %w", f.path, err)
 	}
-	if err := f.reserve(); err != nil {
+	err := f.reserve()
+	if errors.Is(err, syscall.ENOSPC) { // the cut frees what the failure has kept
+		f.reserved, f.singly = 0, singleKeys
+		err = cmp.Or(f.h.Truncate(0), f.h.Truncate(f.shape.Size()), f.h.Allocate(0, HeaderSize))
+	}
+	if err != nil {
 		return err
 	}
 	if err := f.mapAll(); err != nil {
 		return err
 	}
-	err := mappedfile.Guard(f.path, func() error {
+	err = mappedfile.Guard(f.path, func() error {
 		h := f.header
 		h.IndexCount = 0 // as in Java until the first entry
 		h.put(f.b)

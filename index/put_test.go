@@ -1,6 +1,7 @@
 package index_test
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -238,6 +239,9 @@ var wide = index.Shape{Slots: 50_000, Entries: 200_000}
 func TestFullDiskIsAnErrorAndNothingIsLost(t *testing.T) {
 	fsys := memfs.New()
 	x := open(t, fsys, wide, nil)
+	other, err := fsys.OpenFile("other", os.O_CREATE|os.O_RDWR, 0o640)
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(other.Allocate(0, 4096), other.Close()))
 	fsys.Limit(4096)
 	require.ErrorIs(t, x.Put(record(0, start, "a b c")), syscall.ENOSPC)
 	require.Empty(t, names(t, fsys)) // nothing half made is left

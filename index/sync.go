@@ -55,8 +55,10 @@ func (x *Index) beforeSync() error {
 		if binary.BigEndian.Uint32(count) != 0 {
 			return nil
 		}
-		if err := f.reserve(); err != nil {
-			return err
+		if f.reserved == 0 {
+			if err := f.h.Allocate(0, HeaderSize); err != nil {
+				return err
+			}
 		}
 		binary.BigEndian.PutUint32(count, 1)
 		f.dirty = true

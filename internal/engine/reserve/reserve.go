@@ -42,7 +42,7 @@ func (u Use) leaves() int64 { return [...]int64{pieces, pieces / 2, pieces / 4, 
 const least = pieces * mappedfile.PageSize
 
 // SizeFor returns the size of a store's reserve in bytes: two segments, from 128 KiB to 2 MiB. A store that takes very large
-// segments whole can afford a thirty-second of one, up to 32 MiB, which is enough to begin an index file.
+// segments whole can afford a thirty-second of one, up to 32 MiB.
 func SizeFor(segment int64, sparse bool) int64 {
 	size := min(max(2*segment, min(4*segment, 4*least), 2*least), 2<<20)
 	if !sparse {

@@ -71,6 +71,29 @@ func TestRemovalsMakeRoomOnAFullDisk(t *testing.T) {
 	}
 }
 
+func TestAnIndexFileLargerThanTheReserveDoesNotStopARemoval(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		inDepot(t, func(o *rocketstore.Options) { o.IndexSlots, o.IndexEntries = 1<<18, 1<<17 }, func(d *depot) {
+			d.fill(6)
+			d.disk.Limit(d.disk.Used())
+			d.put(msg("T", 0, "the first with a key", "tag", "key"))
+			if d.fillDisk(); restart {
+				d.restart()
+			}
+			require.NoError(d, d.Trim(d.Context(), "Busy", 0, 64))
+			time.Sleep(5 * time.Second)
+			d.put(msg("T", 0, "the second", "tag", "key"))
+			found := 0
+			for _, err := range d.Query(d.Context(), rocketstore.QueryRequest{Topic: "T", Key: "key"}) {
+				require.NoError(d, err)
+				found++
+			}
+			require.Equal(d, 2, found)
+			require.Empty(d, d.disk.Unreserved())
+		})
+	}
+}
+
 func TestDeliveriesLeaveRoomForARemoval(t *testing.T) {
 	inDepot(t, noRules, func(d *depot) {
 		const timers = 200
