@@ -32,6 +32,7 @@ type Holder interface {
 type Deletion struct {
 	Before  int64 // physical offset at which the log will start
 	Tight   int64 // on a full disk: the end of the oldest segment, past which nothing should move yet; otherwise 0
+	Room    int64 // for BeginRun with Tight: about the bytes that still fit into the log
 	Urgency Urgency
 	Later   bool // the run has deleted a segment already, so what was settled before it began is secure
 	Asked   bool // a call of Expire waits for it

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -184,10 +185,10 @@ func (r *Reserve) Refusal() error {
 // Refused notes the error of a write, if that shows a full disk. It returns the error.
 func (r *Reserve) Refused(err error) error {
 	if r != nil && errors.Is(err, syscall.ENOSPC) {
-		if r.Err() == nil {
+		known := r.Err() != nil
+		if r.refusal.Store(&refusal{err, r.log.Written()}); !known { // in this order, so that retention sees it
 			r.signal()
 		}
-		r.refusal.Store(&refusal{err, r.log.Written()})
 	}
 	return err
 }
@@ -338,6 +339,29 @@ func (r *Reserve) Check() {
 	if last := r.refusal.Load(); last != nil && (last.end != r.log.Written() || r.logHasRoom()) {
 		r.refusal.CompareAndSwap(last, nil)
 	}
+}
+
+// Room returns about how many bytes a use could still add to the log, or math.MaxInt64 if the file system does not tell.
+func (r *Reserve) Room(u Use) int64 {
+	if r == nil {
+		return math.MaxInt64
+	}
+	usage, err := mappedfile.FolderUsage(r.fsys, layout.CommitLog)
+	files, listErr := r.fsys.ReadDir(layout.CommitLog)
+	if err != nil || listErr != nil {
+		return math.MaxInt64
+	}
+	end := r.log.Written()
+	used := end % r.log.SegmentSize()
+	room, last := usage.Total-usage.Used+usage.Reserved-used, mappedfile.SegmentName(end-used)
+	for _, e := range files {
+		if info, err := e.Info(); err == nil && e.Name() >= last {
+			room += fileinfo.Blocks(info)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return room + max(0, r.have-u.leaves()*(r.size/pieces))
 }
 
 // logHasRoom reports whether the disk has room for the log's next step.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -93,12 +94,20 @@ func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 		}
 		l.read = at
 	}
+	youngest := int64(math.MinInt64) // an id is as young as those before it
 	for l.read = max(l.read, first); l.read < end && ctx.Err() == nil; l.read++ {
 		trailer, err := l.trailerAt(q, l.read, rd.RecordOf)
 		if err != nil {
 			return err
 		}
-		if len(trailer.IDs) == 0 || now.Now()-rd.TimeOf(now, trailer.physical, trailer.storeTime) >= l.ids.window {
+		if len(trailer.IDs) == 0 {
+			continue
+		}
+		if now.Believes(trailer.storeTime) {
+			youngest = max(youngest, trailer.storeTime)
+			trailer.storeTime = youngest
+		}
+		if now.Now()-rd.TimeOf(now, trailer.physical, trailer.storeTime) >= l.ids.window {
 			continue
 		}
 		for _, id := range trailer.IDs {

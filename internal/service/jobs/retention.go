@@ -199,6 +199,9 @@ func (j *job) waits(now int64) bool { return j.index >= 0 && j.deadline > now }
 // rollCost estimates the bytes that a moved job adds to the log besides its message.
 const rollCost = 128
 
+// worstRollCost is rollCost for a job with a check point and a mark of its own.
+const worstRollCost = 1 << 10
+
 func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	before, insist := d.Before, d.Asked || d.Urgency == service.Forced
 	if s.book.Load() == nil {
@@ -208,7 +211,8 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	}
 	_ = s.store.WaitReadable(ctx) // for the newest copies; those that are missed keep their segment
 	groups := s.book.Load().groups
-	if all, _ := debtOf(groups); !s.rollPays(all, before) {
+	all, _ := debtOf(groups)
+	if !s.rollPays(all, before) {
 		return nil
 	}
 	if start, _ := s.store.Reader().Bounds(); start < s.vacated && !insist {
@@ -216,6 +220,9 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	}
 	if d.Tight > 0 && d.Urgency != service.Forced {
 		before = min(before, d.Tight)
+		if n, bytes, _ := all.within(0, before); bytes+n*worstRollCost > d.Room { // half a move would take the room for acknowledgements
+			return nil
+		}
 	}
 	s.vacated = before
 	var err error

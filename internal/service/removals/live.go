@@ -67,9 +67,10 @@ func (k *Service) DeadEnd(isParking func(*consumequeue.Queue) bool) int64 {
 		return start
 	}
 	end, unread := min(rd.Dispatched(), last+rd.SegmentSize()), k.Unconsumed()
+	useful := min(end, start+rd.SegmentSize()) // a segment, or the whole log
 	for q := range k.store.Encoder().Queues.All() {
 		switch {
-		case end < start+rd.SegmentSize():
+		case end < useful:
 			return start
 		case names.OfStore(q.Topic()), k.store.Encoder().Compacted.Has(q.Topic()):
 		case !isRetry(q):

@@ -35,6 +35,9 @@ func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion
 	if d.Agreed {
 		return &debts{upTo: r.engine.Dispatch.Offset.Load()}, end, nil
 	}
+	if d.Tight > 0 {
+		d.Room = r.engine.Reserve.Room(reserve.Freeing)
+	}
 	if !d.Dry {
 		r.countRolled(run, func() {
 			for _, h := range holders {

@@ -55,9 +55,9 @@ func (r *Retainer) lacksRoom() bool {
 	return r.isFull() || r.Size.Err(r.files.Log.Queue().Written()) != nil
 }
 
-// relieve applies the rules at once if the disk is full.
+// relieve applies the rules at once if puts lack room.
 func (r *Retainer) relieve(ctx context.Context) error {
-	if !r.isFull() {
+	if !r.lacksRoom() {
 		return nil
 	}
 	r.store.Tidy()
@@ -76,6 +76,15 @@ func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	r.ages = reader.NewSegmentAges(log, r.files.Queues) // it may still grow, so its age must not be remembered
 	due := run.due(log.Queue().Segments()[0], log.SegmentSize())
 	if r.ages = known; due == service.NotDue || due != service.Aged && end-start < log.SegmentSize() {
+		return nil
+	}
+	return r.store.LeaveSegment(ctx, start)
+}
+
+// leaveDeadSegment is leaveOnlySegment for one in which removals have left nothing. It also keeps the files of the deleted topics.
+func (r *Retainer) leaveDeadSegment(ctx context.Context) error {
+	start, end := r.files.Log.Bounds()
+	if end == start || end-start > r.files.Log.SegmentSize() || !r.lacksRoom() || r.store.DeadEnd() < end {
 		return nil
 	}
 	return r.store.LeaveSegment(ctx, start)
@@ -124,5 +133,5 @@ func (r *Retainer) Explain(err error) error {
 		}
 	}
 	return fmt.Errorf("%w; the oldest segments hold what the store still owes (%s), which cannot move or does not fit into the reserve of %d bytes: "+
-		"let it finish, make more room, or give it up with `storectl expire --force` or ExpireOptions.Force", err, strings.Join(parts, ", "), r.engine.Reserve.Size())
+		"make more room, end what you can of it, or give it up with `storectl expire --force` or ExpireOptions.Force", err, strings.Join(parts, ", "), r.engine.Reserve.Size())
 }

@@ -19,6 +19,9 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 	}
 	r.Lock()
 	defer r.Unlock()
+	if err := r.leaveDeadSegment(ctx); err != nil {
+		return err
+	}
 	run := &expiry{files: r.rules.FilesPerRound, pause: r.rules.Interval, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }}
 	if !r.addDead(run) {
 		return r.moveLeftovers(ctx)

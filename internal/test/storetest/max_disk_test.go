@@ -100,3 +100,20 @@ func TestATooSmallMaxDiskIsRefusedWithTheSmallestThatWorks(t *testing.T) {
 		})
 	}
 }
+
+func TestDeletingTopicsEndsMaxDiskEvenIfTheLogHasOneSegment(t *testing.T) {
+	inDepot(t, limitedTo(2<<20, ""), func(d *depot) {
+		topics := 0
+		for err := error(nil); err == nil; topics++ {
+			_, err = d.Put(d.Context(), &message.Message{Topic: "T" + strconv.Itoa(topics)})
+			time.Sleep(100 * time.Millisecond)
+		}
+		require.ErrorIs(d, d.Err(), rocketstore.ErrDiskFull)
+		require.Zero(d, d.start())
+		for i := range topics {
+			require.NoError(d, d.DeleteTopic(d.Context(), "T"+strconv.Itoa(i)))
+		}
+		time.Sleep(5 * time.Second)
+		require.NoError(d, d.tryPut())
+	})
+}

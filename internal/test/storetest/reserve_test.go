@@ -3,12 +3,16 @@ package storetest
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 func TestAFullDiskHealsWithoutACall(t *testing.T) {
@@ -147,5 +151,42 @@ func TestHealthNamesADebtThatCannotMove(t *testing.T) {
 		for _, text := range []string{"delayed or timed messages: 1", "reserve of 262144 bytes", "expire --force"} {
 			require.ErrorContains(d, d.Err(), text)
 		}
+	})
+}
+
+// measuredDisk tells how full it is.
+type measuredDisk struct {
+	*memfs.FS
+	size int64
+}
+
+func (m measuredDisk) Usage() (mappedfile.Usage, error) {
+	return mappedfile.Usage{Used: m.Used(), Total: m.size}, nil
+}
+
+func TestJobsThatAreTooManyToMoveCanStillBeAcknowledged(t *testing.T) {
+	const size, jobs = 16 << 20, 900
+	inDepot(t, func(o *rocketstore.Options) {
+		o.FS, o.SegmentSize, o.Retention.MaxAge = measuredDisk{o.FS.(*memfs.FS), size}, 1<<20, time.Second
+	}, func(d *depot) {
+		d.disk.Limit(size)
+		for range jobs {
+			d.put(&message.Message{Topic: "Jobs", Body: make([]byte, 1000)})
+		}
+		d.withJobs(func(q *workqueue.Queue, _ func() []*workqueue.Job) {
+			held, err := q.Receive(d.Context(), jobs)
+			require.NoError(d, err)
+			require.Len(d, held, jobs)
+			for d.tryPut() == nil {
+				synctest.Wait()
+			}
+			time.Sleep(10 * time.Second)
+			require.ErrorContains(d, d.Err(), "jobs: ")
+			for _, j := range held {
+				require.NoError(d, j.Ack(d.Context()))
+			}
+			time.Sleep(10 * time.Second)
+			require.NoError(d, d.tryPut())
+		})
 	})
 }

@@ -3,7 +3,9 @@ package storetest
 import (
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -240,4 +242,21 @@ func TestRecordsFromAWrongClockAfterDamageAreNoLeftovers(t *testing.T) {
 		s.opts.Recovery.OnDamage = recovery.Skip
 		require.Len(t, bodies(t, open(t, "", s.opts), "T", 0), 5, name)
 	}
+}
+
+func TestAnIDFromAClockThatWasADayBehindIsAsYoungAsThoseBeforeIt(t *testing.T) {
+	var skew atomic.Int64
+	inDepot(t, func(o *rocketstore.Options) {
+		o.Now = func() int64 { return time.Now().Add(time.Duration(skew.Load())).UnixMilli() }
+	}, func(d *depot) {
+		commit := func(id string) error { return d.commit(func(b *rocketstore.Batch) { b.IfNew(id) }) }
+		require.NoError(d, commit("before"))
+		skew.Store(int64(-24 * time.Hour))
+		require.NoError(d, commit("behind"))
+		synctest.Wait()
+		skew.Store(0)
+		require.ErrorIs(d, commit("behind"), rocketstore.ErrDuplicate)
+		time.Sleep(d.opts.DedupWindow)
+		require.NoError(d, commit("behind"))
+	})
 }
