@@ -3,7 +3,6 @@ package storetest
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -154,22 +153,21 @@ func TestHealthNamesADebtThatCannotMove(t *testing.T) {
 	})
 }
 
-// measuredDisk tells how full it is.
-type measuredDisk struct {
-	*memfs.FS
-	size int64
-}
+// usedUpDisk tells that it has no free block, once it is larger than 8 MiB.
+type usedUpDisk struct{ *memfs.FS }
 
-func (m measuredDisk) Usage() (mappedfile.Usage, error) {
-	return mappedfile.Usage{Used: m.Used(), Total: m.size}, nil
+func (m usedUpDisk) Usage() (mappedfile.Usage, error) {
+	if used := m.Used(); used > 8<<20 {
+		return mappedfile.Usage{Used: used, Total: used}, nil
+	}
+	return mappedfile.Usage{Used: m.Used(), Total: 1 << 30}, nil
 }
 
 func TestJobsThatAreTooManyToMoveCanStillBeAcknowledged(t *testing.T) {
-	const size, jobs = 16 << 20, 900
+	const jobs = 900
 	inDepot(t, func(o *rocketstore.Options) {
-		o.FS, o.SegmentSize, o.Retention.MaxAge = measuredDisk{o.FS.(*memfs.FS), size}, 1<<20, time.Second
+		o.FS, o.SegmentSize, o.Retention.MaxAge = usedUpDisk{o.FS.(*memfs.FS)}, 1<<20, time.Second
 	}, func(d *depot) {
-		d.disk.Limit(size)
 		for range jobs {
 			d.put(&message.Message{Topic: "Jobs", Body: make([]byte, 1000)})
 		}
@@ -177,9 +175,8 @@ func TestJobsThatAreTooManyToMoveCanStillBeAcknowledged(t *testing.T) {
 			held, err := q.Receive(d.Context(), jobs)
 			require.NoError(d, err)
 			require.Len(d, held, jobs)
-			for d.tryPut() == nil {
-				synctest.Wait()
-			}
+			d.fill(128)
+			d.fillDisk()
 			time.Sleep(10 * time.Second)
 			require.ErrorContains(d, d.Err(), "jobs: ")
 			for _, j := range held {
