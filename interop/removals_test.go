@@ -72,7 +72,8 @@ func (r *removals) write() {
 	b.SetOffset("Gone", "Readers", 0, 1)
 	b.SetValue("k", []byte{0, 1})
 	_, err = b.Commit(ctx)
-	require.NoError(t, errors.Join(err, s.SaveTable(&topics), s.Checkpoint(ctx), s.Trim(ctx, r.trimmed, 0, 1), s.DeleteTopic(ctx, "Gone")))
+	require.NoError(t, errors.Join(err, s.Checkpoint(ctx), s.Trim(ctx, r.trimmed, 0, 1), s.DeleteTopic(ctx, "Gone")))
+	require.NoError(t, s.SaveTable(&topics), "it lists Gone, as after a kill during the deletion")
 	if r.kill {
 		require.NoError(t, s.Abandon())
 	} else {

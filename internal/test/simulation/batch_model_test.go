@@ -163,13 +163,14 @@ func (w *world) remembers(m *model, ids []string) (must, may bool) {
 	shares := func(b *batch) bool {
 		return slices.ContainsFunc(b.ids, func(id string) bool { return slices.Contains(ids, id) })
 	}
+	young := false // an id is as young as those before it
 	for _, b := range m.batches {
-		if !shares(b) {
-			continue
-		}
 		window := w.window()
 		age := w.now() - b.last().StoreTimestamp
-		may = may || age < window.Milliseconds() || !believed(b.last(), w.now())
+		if young = young || len(b.ids) > 0 && age < window.Milliseconds(); !shares(b) {
+			continue
+		}
+		may = may || young || !believed(b.last(), w.now())
 		if b.last().PhysicalOffset < m.start {
 			window = b.window
 		} else if b.skew == w.skew.Load() && age < window.Milliseconds() { // whatever the clock has shown in between
