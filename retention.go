@@ -39,7 +39,7 @@ type Retention struct {
 	// [Store.Value]. It is not asked about compacted topics.
 	TopicAge func(topic string) time.Duration
 	// KeepUnconsumed keeps a message past MaxAge and TopicAge until every group with an offset in its topic has passed it.
-	// MaxBytes and the ratios still delete it, and log that.
+	// MaxBytes, MaxDisk and the ratios still delete it, and log that.
 	// Opening for writing records the value in the store, and storectl obeys it.
 	KeepUnconsumed bool
 	// IgnoreUploads lets the rules delete messages that RocketMQ has yet to upload to tiered storage. Set it once RocketMQ will
