@@ -158,6 +158,9 @@ func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.
 	if o.OlderThan == 0 || o.Files > 0 || done.Kept != (rocketstore.Owed{}) || done.KeptFor != "" || next >= end || !w.unharmed() || w.model.skipped {
 		return
 	}
+	if live := w.model.live(); len(live) == 0 || live[0].PhysicalOffset >= next { // without a record it is as old as the next one
+		return
+	}
 	if !slices.ContainsFunc(w.model.live(), func(r *record) bool { return r.PhysicalOffset < next && !w.isOld(r, o.OlderThan, now) }) {
 		fail("Expire has left the old segment at %d", w.model.start)
 	}

@@ -118,7 +118,7 @@ func (w *world) drawRetention() rocketstore.Retention {
 			w.model.forcing.Store(true)
 		}
 		if r.RefuseRatio > 0 && used > 90 {
-			w.later(func() { w.refusing = true })
+			w.later(func() { w.refusing, w.model.keyed.rounds = true, w.model.keyed.rounds || w.usesKeys }) // lack of room starts rounds
 		}
 		return mappedfile.Usage{Used: used, Total: 100}, nil
 	}

@@ -7,8 +7,10 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing/synctest"
 	"time"
 
@@ -180,6 +182,9 @@ func (w *world) catchUp() {
 	for _, f := range fired {
 		w.say("FAULT %s", f)
 		w.model.troubles++
+		if strings.HasSuffix(f, syscall.ENOSPC.Error()) && w.usesKeys {
+			w.model.keyed.rounds = true // lack of room starts them
+		}
 	}
 	w.judgeShortage()
 	var notes []func()
