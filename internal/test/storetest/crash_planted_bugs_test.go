@@ -88,7 +88,7 @@ func TestCrashImagesCatchPlantedBugs(t *testing.T) {
 	seeds := *crashBugs
 	if seeds == 0 {
 		longtest.Only(t)
-		seeds = 6
+		seeds = 16
 	}
 	t.Parallel()
 	for _, bug := range plantedBugs() {

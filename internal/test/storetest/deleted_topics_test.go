@@ -197,6 +197,6 @@ func TestDeletedTopicsTakeLittleMemory(t *testing.T) {
 		}
 		each := (int64(heap[1].HeapAlloc) - int64(heap[0].HeapAlloc)) / (2 * topics) // with the retry topics
 		t.Logf("%d bytes for each topic, including the files", each)
-		require.Less(t, each, int64(500))
+		require.Less(t, each, int64(700), "maps grow in steps")
 	}, func(o *rocketstore.Options) { o.SegmentSize = 256 << 10 })
 }

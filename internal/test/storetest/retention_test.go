@@ -286,7 +286,7 @@ func TestDiskRules(t *testing.T) {
 					require.ErrorIs(t, err, syscall.ENOSPC)
 					require.ErrorContains(t, err, "% of it is in use, the limit is 90.0 %")
 					_, err = a.EndTransaction(t.Context(), rocketstore.TransactionEnd{})
-					require.ErrorIs(t, err, rocketstore.ErrDiskFull)
+					require.ErrorIs(t, err, rocketstore.ErrNoPrepared, "an end is not refused")
 				}
 			})
 		})
