@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -241,5 +242,30 @@ func TestALostCheckPointOfRocketMQIsAnError(t *testing.T) {
 		r.store.SetConsumerOffset(topic, group, 0, 0)
 		require.Equal(r, []string{"a"}, r.drain())
 		r.finished()
+	})
+}
+
+func TestALostCheckPointWaitsForRoom(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("open")
+		r.expect("open", 1)
+		r.ok(r.queue.Close(r.ctx))
+		r.put(0, "later")
+		for range 4 {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+		}
+		points := r.records(isCheckPoint)
+		r.ok(r.store.Close(r.ctx))
+		harms["bit"](r, &points[0])
+		r.ok(r.disk.WriteFile(layout.Reserve, nil))
+		r.disk.Limit(r.disk.Used() + segment/2) // too little of the reserve for any record
+
+		r.start()
+		require.Equal(r, []string{"later"}, r.drain())
+		done, _ := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1}) // it may find no room
+		require.Zero(r, done.LogStart)
+		r.disk.Limit(0)
+		time.Sleep(5 * time.Second)
+		require.Contains(r, r.drain(), "open")
 	})
 }

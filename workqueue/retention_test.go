@@ -192,3 +192,23 @@ func TestRetentionLetsNoOrderedJobOvertake(t *testing.T) {
 		require.Equal(r, []string{"first", "second"}, r.drain())
 	})
 }
+
+func TestTheRetryOfANewGroupOutlivesAKillAndRetention(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("retried")
+		job := r.expect("retried", 1)
+		for range 2 {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+		}
+		r.ok(job.Retry(r.ctx, 0))
+		r.ok(r.store.Abandon()) // before the group's first tick
+		r.openStore()
+		_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1}) // takes the mark of the handout
+		r.ok(err)
+		r.ok(r.store.Close(r.ctx))
+		r.openStore()
+		r.expire()
+		r.openQueue(topic, group)
+		require.Equal(r, []string{"retried"}, r.drain())
+	})
+}

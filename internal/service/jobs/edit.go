@@ -158,6 +158,16 @@ func (e *edit) setOffset(l *lane, kind pops.MarkKind, offset int64) {
 	})
 }
 
+// addFirstOffset gives a new group an offset with its first recorded job. After a crash it would otherwise count as forgotten, and
+// retention would take its retries.
+func (e *edit) addFirstOffset() {
+	if g := e.g; g.queue != nil && len(e.jobs) > 0 {
+		if l := e.jobs[0].lane; l.saved < 0 && l.IsRead() && e.jobs[0].physical >= 0 && !g.hasOffsets() {
+			e.setOffset(l, pops.MarkPassed, 0)
+		}
+	}
+}
+
 // seal adds the revive records and the marks to the draft.
 func (e *edit) seal() error {
 	for i := range e.revives {
@@ -211,6 +221,7 @@ func (e *edit) commit(ctx context.Context) error {
 	if len(e.marks)+len(e.revives)+e.bytes == 0 {
 		return nil
 	}
+	e.addFirstOffset()
 	if err := cmp.Or(ctx.Err(), context.Cause(e.g.term), e.seal()); err != nil {
 		return err
 	}

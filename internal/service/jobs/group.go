@@ -194,8 +194,10 @@ func (g *group) remove(j *job) {
 }
 
 // forgotten reports whether the offsets of a closed group were removed, which deletes the group.
-func (g *group) forgotten() bool {
-	return g.queue == nil && !g.unclean && !slices.ContainsFunc([]pops.From{pops.FromTopic, pops.FromRetry, pops.FromRetryV2}, func(from pops.From) bool {
+func (g *group) forgotten() bool { return g.queue == nil && !g.unclean && !g.hasOffsets() }
+
+func (g *group) hasOffsets() bool {
+	return slices.ContainsFunc([]pops.From{pops.FromTopic, pops.FromRetry, pops.FromRetryV2}, func(from pops.From) bool {
 		return g.store.Progress().GroupOffsets(g.TopicOf(from), g.Name) != nil
 	})
 }

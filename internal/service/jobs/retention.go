@@ -26,9 +26,10 @@ type unreadCopies struct {
 	except   map[int64]bool
 }
 
-// debtors is groups for retention. Without a book it also returns the messages that wait for a hole to be mended.
+// debtors is groups for retention. It also returns the messages that wait for a hole to be mended.
 func (s *Service) debtors(ctx context.Context) (map[pops.Key]*group, []pops.Place, error) {
-	if b := s.book.Load(); b != nil {
+	b := s.book.Load()
+	if b != nil && !s.unmended.Load() {
 		return b.groups, nil, nil
 	}
 	found, err := s.scan(ctx, true)
@@ -36,6 +37,9 @@ func (s *Service) debtors(ctx context.Context) (map[pops.Key]*group, []pops.Plac
 		return nil, nil, err
 	}
 	risked, err := s.atRisk(ctx, found)
+	if b != nil {
+		return b.groups, risked, err
+	}
 	return found.groups, risked, err
 }
 

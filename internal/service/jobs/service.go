@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -75,6 +76,7 @@ type Service struct {
 	started    atomic.Int64           // end of the log when the store opened or was restored
 	complained atomic.Int64           // time of the last logged failure, s
 	lister     atomic.Pointer[Lister] // see ListWith
+	unmended   atomic.Bool            // the last attempt to mend has failed
 	bulks      sync.Pool              // of *bulk
 	unreadable sync.Map               // the errors of damaged records that were logged
 
@@ -85,7 +87,6 @@ type Service struct {
 	queues   sync.Map // pops.Key to *Queue
 	opened   atomic.Int32
 	unsaved  bool
-	unmended bool     // the last attempt to mend has failed
 	outdated bool     // the book may have closed groups of deleted topics
 	leftover []string // deleted topics that Unlist has yet to take from the table
 	untraced error    // tells each group that is opened of a hole whose jobs are unknown
@@ -193,7 +194,10 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	s.book.Store(b)
 	s.outdated = false
 	err = s.mend(ctx, b, found)
-	s.unmended = err != nil
+	if s.unmended.Store(err != nil); errors.Is(err, syscall.ENOSPC) { // workers must be able to make room
+		s.complain(err)
+		return found, nil
+	}
 	return found, err
 }
 

@@ -28,6 +28,7 @@ type upkeep struct {
 	*Service
 	nextTick, nextSweep time.Time
 	nextUnlisting       time.Time
+	nextMend            time.Time
 	restated            int64 // records that the last compaction wrote
 }
 
@@ -40,7 +41,8 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		}
 	}
 	b := u.book.Load()
-	if (b == nil || u.unmended) && !u.Hold {
+	if b == nil && !u.Hold || u.unmended.Load() && (!u.Hold || u.opened.Load() > 0) && !time.Now().Before(u.nextMend) {
+		u.nextMend = time.Now().Add(sweepEvery)
 		if _, err := u.refresh(ctx); err != nil {
 			u.complain(err)
 			return sweepEvery
@@ -254,7 +256,7 @@ func (u *upkeep) sweep(ctx context.Context) error {
 		return nil
 	}
 	found, err := u.refresh(ctx)
-	if err != nil {
+	if err != nil || u.unmended.Load() { // the offsets must not pass a hole
 		return err
 	}
 	return cmp.Or(u.commitOffsets(ctx, found.ReviveOffsets()...), found.dropFinished(ctx))
