@@ -79,6 +79,19 @@ func believed(a *cli.App, from, bytes int64, unclean bool) string {
 		"%s reads everything", from, from+bytes, why, remedy.Run("check").TextFor(a.Store()))
 }
 
+// RemarkOnUnread says that a choice about damage has no effect on the bytes that opening does not read.
+func RemarkOnUnread(a *cli.App, choice recovery.OnDamage, unread int64) {
+	if choice == recovery.Refuse || unread == 0 {
+		return
+	}
+	repair := remedy.Run("repair", "cut")
+	if choice == recovery.Skip {
+		repair = remedy.Run("repair", "skip")
+	}
+	a.Remark(fmt.Sprintf("--on-damage does not reach the first %d bytes of the log, which opening does not read; for damage there, run %s",
+		unread, repair.TextFor(a.Store())))
+}
+
 func printLastStop(a *cli.App, unclean bool) {
 	stop := "clean"
 	if unclean {

@@ -38,6 +38,7 @@ The exit status is 1 if the store was refused or messages are missing, and other
 			if out.Error != nil || opening.LostUnasked(out.Lost, out.Warnings) {
 				a.Raise(cli.StatusFindings)
 			}
+			opening.RemarkOnUnread(a, w.Options.Recovery.OnDamage, out.Believed)
 			if a.JSON {
 				return a.Line(out)
 			}

@@ -39,6 +39,7 @@ Plan takes no lock. Beside a running writer it shows what opening would do if th
 			if p.Error != nil || p.TruncatedAt != nil || opening.LostUnasked(p.Lost, p.Warnings) {
 				a.Raise(cli.StatusFindings)
 			}
+			opening.RemarkOnUnread(a, w.Options.Recovery.OnDamage, p.Believed)
 			if a.JSON {
 				return a.Line(p)
 			}
