@@ -4,7 +4,6 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
@@ -78,7 +77,8 @@ func (w *tracer) followDelay(ctx context.Context) error {
 		return err
 	}
 	if finished(&waits.Record) && message.Lookup(waits.Properties, message.PropertyUniqueKey) == nil {
-		if delivered, err = w.findInLog(ctx, waits, delays.IsCopyOf(&waits.Record)); err != nil {
+		isCopy := delays.IsCopyOf(&waits.Record)
+		if delivered, err = w.findInLog(ctx, waits, func(r *read.LogRecord) bool { return isCopy(&r.Record) }); err != nil {
 			return err
 		} else if delivered != nil {
 			defer w.keep(delivered) // it moves the records that waits points to
@@ -98,12 +98,12 @@ func (w *tracer) followDelay(ctx context.Context) error {
 }
 
 // findInLog returns the first good record after another one that matches, or nil. It is for messages without a key to search by.
-func (w *tracer) findInLog(ctx context.Context, after *read.LogRecord, match func(*commitlog.Record) bool) (*read.LogRecord, error) {
+func (w *tracer) findInLog(ctx context.Context, after *read.LogRecord, match func(*read.LogRecord) bool) (*read.LogRecord, error) {
 	for r, err := range w.dir.Log(ctx, read.LogRange{From: after.PhysicalOffset + int64(after.Size)}, finding.Ignore) {
 		if err != nil {
 			return nil, err
 		}
-		if r.Damaged == "" && match(&r.Record) {
+		if r.Damaged == "" && match(&r) {
 			return new(read.Clone(&r)), nil
 		}
 	}

@@ -117,24 +117,22 @@ func (w *tracer) followHalf(ctx context.Context) error {
 
 // followKeyless searches the log for the last copy and the commit of a half message that has no key to search by.
 func (w *tracer) followKeyless(ctx context.Context, h *read.LogRecord) (last, commit *read.LogRecord, _ error) {
-	open := halves.NewSet()
-	open.Add(new(halves.Of(&h.Record)))
-	for r, err := range w.dir.Log(ctx, read.LogRange{From: h.PhysicalOffset + int64(h.Size)}, finding.Ignore) {
-		switch {
-		case err != nil:
-			return nil, nil, err
-		case r.Damaged != "":
-		case halves.Is(&r.Record):
-			if later := halves.Of(&r.Record); later.Key == halves.Of(&h.Record).Key {
-				open.Add(&later)
-				h = new(read.Clone(&r))
-			}
-		case r.SysFlag.Transaction() == message.FlagCommit && open.OutcomeOf(&r.Record) != nil:
-			w.keep(&r)
-			return h, new(read.Clone(&r)), nil
+	open, first := halves.NewSet(), halves.Of(&h.Record)
+	open.Add(new(first))
+	commit, err := w.findInLog(ctx, h, func(r *read.LogRecord) bool {
+		if !halves.Is(&r.Record) {
+			return r.SysFlag.Transaction() == message.FlagCommit && open.OutcomeOf(&r.Record) != nil
 		}
+		if later := halves.Of(&r.Record); later.Key == first.Key {
+			open.Add(&later)
+			h = new(read.Clone(r))
+		}
+		return false
+	})
+	if commit != nil {
+		w.keep(commit)
 	}
-	return h, nil, nil
+	return h, commit, err
 }
 
 // findOp finds the op message that ends a half message. It uses the op queue, or the log if that queue is missing.
@@ -169,13 +167,5 @@ func (w *tracer) findOp(ctx context.Context, h *read.LogRecord) (*read.LogRecord
 	if queued {
 		return nil, nil
 	}
-	for r, err := range w.dir.Log(ctx, read.LogRange{From: h.PhysicalOffset}, finding.Ignore) {
-		if err != nil {
-			return nil, err
-		}
-		if found(&r) {
-			return &r, nil
-		}
-	}
-	return nil, nil
+	return w.findInLog(ctx, h, found)
 }
