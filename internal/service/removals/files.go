@@ -122,9 +122,9 @@ func (k *Service) saveBase() (err error) {
 }
 
 // Outlive saves the result of the records before d.Before, and then lets drop delete them. On a full disk the file
-// has to wait for the room that drop makes. Without force, that needs another copy of the values.
+// has to wait for the room that drop makes. That needs another copy of the values, even with force.
 func (k *Service) Outlive(d service.Deletion, drop func() error) error {
-	before, forced := d.Before, d.Urgency == service.Forced || d.Agreed
+	before := d.Before
 	present, _ := k.snapshot()
 	k.saving.Lock()
 	defer k.saving.Unlock()
@@ -154,8 +154,8 @@ func (k *Service) Outlive(d service.Deletion, drop func() error) error {
 	}
 	if err := k.saveBase(); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return err
-	} else if err != nil && !hasCopy && !forced {
-		return fmt.Errorf("the oldest segment has the only copy of a value; make room for %s, or delete by force: %w", catalog.BaseFile, err)
+	} else if err != nil && !hasCopy {
+		return fmt.Errorf("the oldest segment has the only copy of a value; free %d bytes for %s: %w", len(k.base.AppendTo(nil)), catalog.BaseFile, err)
 	}
 	err = drop()
 	_ = k.saveBase() // the next deletion or checkpoint tries again

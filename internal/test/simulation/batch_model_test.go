@@ -29,7 +29,7 @@ type batch struct {
 	window time.Duration // the shortest DedupWindow since then
 
 	records []*record // from its head on; nil while the log lacks it
-	unsure  bool      // a repair may have changed its offsets
+	unsure  []queue   // where a repair may have changed its offsets
 	excused bool      // damage or force has taken its ids
 }
 
@@ -132,14 +132,6 @@ func (m *model) cutBatches(end int64) {
 	}
 }
 
-// doubtOffsets allows batchGroup any offset, until a new batch sets one.
-func (m *model) doubtOffsets() {
-	m.unsure = true
-	for _, b := range m.batches {
-		b.unsure = true
-	}
-}
-
 // checkBatchOffsets checks that a store has the offsets of exactly the batches in its log.
 func (m *model) checkBatchOffsets(s *rocketstore.Store) {
 	for _, q := range distinctQueues {
@@ -151,7 +143,7 @@ func (m *model) checkBatchOffsets(s *rocketstore.Store) {
 				}
 			}
 		}
-		if got := s.Cursor(q.topic, batchGroup, q.id).Offset(); got != want && !unsure {
+		if got := s.Cursor(q.topic, batchGroup, q.id).Offset(); got != want && !slices.Contains(unsure, q) {
 			fail("the offset in %v is %d, but the batches in the log make it %d", q, got, want)
 		}
 	}

@@ -159,7 +159,7 @@ func (m *model) hasRetryCopy(c *crew, j *job, upTo int32) bool {
 	return slices.ContainsFunc(m.copiesOf(c, j), func(r *record) bool { return r.QueueID <= upTo })
 }
 
-// unknownValue is the kind of a change that damage or force has taken. A file may still have its result.
+// unknownValue is the kind of a change that damage has taken. A file may still have its result.
 const unknownValue catalog.Kind = 0xff
 
 // lastValues returns the last change of each key.
@@ -177,15 +177,6 @@ func (m *model) checkValuesRolled(start int64) {
 	for _, key := range slices.Sorted(maps.Keys(last)) {
 		if e := last[key]; e.Kind == catalog.SetValue && e.At >= m.start && e.At < start && m.segmentAt(e.At).rolls {
 			fail("the only record of %q is deleted, at %d", e, e.At)
-		}
-	}
-}
-
-// doubtForcedValues notes that force deletes a segment even if a full disk has no room for its values.
-func (m *model) doubtForcedValues(start int64) {
-	for i, e := range m.values {
-		if s := m.segmentAt(e.At); e.At >= m.start && e.At < start && s.forced && s.noBase {
-			m.values[i].Kind = unknownValue
 		}
 	}
 }

@@ -84,7 +84,9 @@ func (w *world) feedReplica() {
 	m := w.model.view(w.model.end)
 	m.batches = slices.DeleteFunc(m.batches, func(b *batch) bool { return !slices.Contains(m.live(), b.last()) })
 	for _, b := range m.batches { // a deletion lists only the offsets that the master had, and a lost note may have removed some
-		b.unsure = b.unsure || w.model.skipped && len(b.offsets) > 0 && b.offsets[0].Offset < 0
+		if w.model.skipped && len(b.offsets) > 0 && b.offsets[0].Offset < 0 {
+			b.unsure = distinctQueues
+		}
 	}
 	m.values = slices.DeleteFunc(m.values, func(e entry) bool { return e.At < m.start })
 	m.keyed = compaction{on: m.keyed.on}

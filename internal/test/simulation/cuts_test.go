@@ -144,10 +144,6 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 	if part := m.partBefore(damaged); len(part) > 0 {
 		at = part[0].PhysicalOffset
 	}
-	if batchlog.IsTrailer(damaged) { // only the trailer knew the offsets before its batch
-		m.offsets.forget()
-		m.doubtOffsets()
-	}
 	if catalog.Is(damaged) {
 		m.keyed.unsure = m.keyed.unsure || m.undeletes(at)
 		m.undoRemovals(at, math.MaxInt64, false)
@@ -156,7 +152,10 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 	if m.aloneShowsLoss(damaged, at) {
 		gone = append(gone, "delayed messages, transactions or timers") // the plan could not know
 	}
-	m.undo(at, gone)
+	if m.undo(at, gone); batchlog.IsTrailer(damaged) { // only the trailer knew the offsets before its batch
+		m.doubtOffsets(damaged)
+		m.allowSetBack(at)
+	}
 	if says(gone, "compacted") {
 		m.keyed.giveUpBefore(at)
 		m.loseOriginals(at, math.MaxInt64)
@@ -212,13 +211,9 @@ func (m *model) undo(at int64, gone []string) {
 	m.keptEnd, m.durableEnd = min(m.keptEnd, at), min(m.durableEnd, at)
 	m.troubles++
 	m.offsets.undo(m.log, at)
-	if slices.ContainsFunc(m.lost, concernsOffsets) {
-		m.offsets.forget()
-		m.doubtOffsets()
+	for _, r := range m.lost {
+		if m.doubtOffsets(r); batchlog.IsTrailer(r) {
+			m.allowSetBack(at)
+		}
 	}
-}
-
-// concernsOffsets reports whether a cut may need a lost record. It cannot take back a lost trailer, nor return to a lost message.
-func concernsOffsets(lost *record) bool {
-	return batchlog.IsTrailer(lost) || catalog.Is(lost) || slices.Contains(distinctQueues, queueOf(lost))
 }

@@ -16,7 +16,6 @@ import (
 	"testing/fstest"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 )
@@ -48,7 +47,6 @@ type harm struct {
 	recent   bool     // a call has failed, and the store may not have recovered yet
 	lasting  bool     // a call has failed in a way that only a new Open mends
 	unsynced bool     // a write or a sync of the commit log has failed, or an open or a map that it may need
-	noBase   bool     // the last try to save the catalog's base file has found no room
 	death    death
 }
 
@@ -104,7 +102,6 @@ func (d *disk) strike(op crashfs.Op, name string) error {
 	d.lasting = d.lasting || f.err == syscall.EIO || op != crashfs.OpSyncDir && slices.Contains(writesAndSyncs, op)
 	d.unsynced = d.unsynced || strings.HasPrefix(strings.TrimPrefix(name, layout.AsidePrefix), "commitlog") &&
 		(op == "open" || op == "map" || slices.Contains(writesAndSyncs, op))
-	d.noBase = d.noBase || f.err == syscall.ENOSPC && strings.TrimSuffix(name, ".tmp") == catalog.BaseFile
 	return f.err
 }
 
@@ -161,7 +158,6 @@ func (d *disk) MkdirAll(name string, perm fs.FileMode) error {
 func (d *disk) Rename(oldname, newname string) error {
 	return d.call(crashfs.OpRename, newname, func() error {
 		d.links[newname], d.links[oldname] = d.links[oldname], false
-		d.noBase = d.noBase && newname != catalog.BaseFile
 		return d.power.Rename(oldname, newname)
 	})
 }

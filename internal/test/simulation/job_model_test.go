@@ -99,7 +99,7 @@ func (m *model) jobsOf(c *crew) (list []*job) {
 			continue
 		}
 		j := c.job(r)
-		if twin := seen[r.Flag]; twin != nil { // a worker cannot tell two deliveries of a delayed message apart
+		if twin := seen[r.Flag]; twin != nil && m.sent[r.Flag].undone { // a worker cannot tell two deliveries of a timer apart
 			twin.excused, j.excused = true, true
 		}
 		j.dropped, j.hidden = j.dropped || j.handouts == 0 && r.PhysicalOffset < m.start, j.handouts == 0 && m.hides(r)

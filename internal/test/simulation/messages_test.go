@@ -43,6 +43,7 @@ type sent struct {
 	waited  bool // its put waited for a sync
 	ended   bool // its producer has asked for the end of its transaction, or of its timer
 	excused bool // damage or force has taken a record of it, or a cut has said that it is lost
+	undone  bool // damage has taken the list that calls this timer finished
 }
 
 // commits reports whether the producer commits the transaction with this message.

@@ -42,7 +42,6 @@ type removedSegment struct {
 	bytes  []byte
 	forced bool // the store was allowed to delete what it owed
 	ruled  bool // a rule or a call may have selected it
-	noBase bool // the disk had no room for the catalog's base file
 	rolls  bool // the store was able to write timers and values again
 
 	age time.Duration // that its messages had to have, or 0
@@ -74,7 +73,7 @@ type model struct {
 	skipped bool                  // a repair has skipped a record
 	lost    []*record             // those records
 	partial bool                  // an unfinished batch follows end
-	unsure  bool                  // a repair may have left offsets of batches that are gone
+	unsure  []queue               // where a repair may have left offsets of batches that are gone
 
 	removals []entry // the trims and deletions in log
 	values   []entry // the changes of values in log
@@ -171,7 +170,6 @@ func (m *model) deleted(start int64) {
 		fail("the log before %d was deleted without a rule", start)
 	}
 	m.checkValuesRolled(start)
-	m.doubtForcedValues(start)
 	m.keyed.expire(m.start, start)
 	for _, r := range m.log {
 		at := r.PhysicalOffset
@@ -358,9 +356,9 @@ func (m *model) accept(r *record) {
 		fail("%v arrived in %v", s, queueOf(r))
 	case s.kind == delayed && len(earlier) > 0 && waits(earlier[0]) && m.hides(earlier[0]):
 		fail("%v arrived after the deletion of its topic", s)
-	case s.excused:
 	case repeats:
 		fail("%v arrived twice", s)
+	case s.excused:
 	case s.kind == prepared && (!s.ended || commits(r.Flag) != (r.SysFlag.Transaction() == message.FlagCommit)):
 		fail("%v got an end that its producer did not ask for", s)
 	case s.kind == delayed && (len(earlier) == 0 || early(earlier[0], r, s.level)):

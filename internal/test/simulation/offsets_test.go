@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 )
 
 const consumerGroup = "billing"
@@ -35,11 +36,43 @@ func (o offsets) saved() {
 	}
 }
 
-// forget allows any offset, because the records that would decide are lost.
-func (o offsets) forget() {
-	for q := range o {
-		o[q] = nil
+// doubtOffsets allows the offsets that a cut cannot know without a lost record. It cannot take back a lost trailer or deletion,
+// nor return to a lost message.
+func (m *model) doubtOffsets(lost *record) {
+	for _, q := range distinctQueues {
+		deletes := func(e entry) bool { return e.Kind == catalog.DeleteTopic && e.Name == q.topic }
+		if q == queueOf(lost) || len(offsetsIn(lost, q)) > 0 || slices.ContainsFunc(entriesOf(lost), deletes) {
+			m.offsets[q], m.unsure = nil, append(m.unsure, q)
+			for _, b := range m.batches {
+				b.unsure = append(b.unsure, q)
+			}
+		}
 	}
+}
+
+// allowSetBack lets the group return to its last batch before a cut. Nobody can tell whose offsets a lost trailer had.
+func (m *model) allowSetBack(at int64) {
+	for _, q := range distinctQueues {
+		last := rocketstore.FromOldest
+		for _, r := range m.live() {
+			for _, o := range offsetsIn(r, q) {
+				if r.PhysicalOffset < at && o.Group == consumerGroup {
+					last = o.Offset
+				}
+			}
+		}
+		if last >= 0 {
+			m.offsets.set(q, last)
+		}
+	}
+}
+
+// offsetsIn returns the offsets that a record sets in a queue.
+func offsetsIn(r *record, q queue) []batchlog.Offset {
+	if !batchlog.IsTrailer(r) {
+		return nil
+	}
+	return slices.DeleteFunc(must(batchlog.DecodeTrailer(r.Body)).Offsets, func(o batchlog.Offset) bool { return q != queue{o.Topic, o.QueueID} })
 }
 
 // undo moves the group back to where it was before the first batch that a cut takes. It stays if it was set further back since.
@@ -48,7 +81,7 @@ func (o offsets) undo(log []*record, at int64) {
 		var after []move
 		for _, offset := range o.possible(q) {
 			for _, r := range slices.Backward(log) {
-				if r.PhysicalOffset >= at && batchlog.IsTrailer(r) {
+				if r.PhysicalOffset >= at {
 					offset = offsetBefore(r, q, offset)
 				}
 			}
@@ -59,8 +92,8 @@ func (o offsets) undo(log []*record, at int64) {
 }
 
 func offsetBefore(trailer *record, q queue, now int64) int64 {
-	for _, set := range must(batchlog.DecodeTrailer(trailer.Body)).Offsets {
-		if set.Group == consumerGroup && q == (queue{set.Topic, set.QueueID}) && (set.Offset < 0 || now >= 0 && (now == set.Offset || now >= set.Before)) {
+	for _, set := range offsetsIn(trailer, q) {
+		if set.Group == consumerGroup && (set.Offset < 0 || now >= 0 && (now == set.Offset || now >= set.Before)) {
 			return set.Before
 		}
 	}
@@ -83,11 +116,11 @@ func (m *model) interruptCut(at int64, uncut offsets) {
 		}
 		m.offsets[q] = list
 		for _, b := range m.batches {
-			if b.last().PhysicalOffset < at || !batchlog.IsTrailer(b.last()) {
+			if b.last().PhysicalOffset < at {
 				continue
 			}
-			for _, o := range must(batchlog.DecodeTrailer(b.last().Body)).Offsets { // a deletion names only the offsets that existed
-				if o.Group == consumerGroup && q == (queue{o.Topic, o.QueueID}) {
+			for _, o := range offsetsIn(b.last(), q) { // a deletion names only the offsets that existed
+				if o.Group == consumerGroup {
 					m.offsets.add(q, move{offset: o.Offset, batch: b})
 				}
 			}

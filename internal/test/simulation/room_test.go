@@ -126,7 +126,6 @@ func (d *disk) grow(name string, call func() error) error {
 	}
 	if level == noReserve {
 		d.fired, d.recent = append(d.fired, "no room for "+name+", and no reserve"), true
-		d.noBase = d.noBase || name == layout.Catalog+".tmp"
 	}
 	r.inStep, r.inLife = max(r.inStep, level), max(r.inLife, level)
 	return err

@@ -127,7 +127,7 @@ func (m *model) acceptTimed(r *record, s *sent) {
 		fail("%v arrived in %v", s, queueOf(r))
 	case !isTimer(r) && r.StoreTimestamp < s.due:
 		fail("%v arrived %d ms before its time", s, s.due-r.StoreTimestamp)
-	case s.excused:
+	case s.excused && (t == nil || t.end == nil || t.end.Flag != s.Flag || s.undone):
 	case t == nil:
 		fail("%v is copied, but never waited", s)
 	case t.end == nil:
@@ -159,6 +159,7 @@ func (m *model) checkTimersKept(before int64) {
 func (m *model) loseTimerEnd(lost *record) {
 	named := func(r *record) bool { return isDoneNote(lost) && slices.Contains(doneBy(lost), r.QueueOffset) }
 	for _, t := range m.timers() {
-		t.excused = t.excused || t.end == lost || slices.ContainsFunc(t.records, named)
+		t.undone = t.undone || slices.ContainsFunc(t.records, named)
+		t.excused = t.excused || t.end == lost || t.undone
 	}
 }

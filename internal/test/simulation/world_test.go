@@ -73,12 +73,12 @@ func newWorld(seed uint64, log io.Writer) *world {
 	space := w.drawRoom(isSmall(seed))
 	w.disk = &disk{power: crashfs.New(space.files), room: space, boot: w.rng.IntN(2), links: map[string]bool{}}
 	w.disk.removing = func(start int64, b []byte) {
-		forced, noBase := w.model.forcing.Load(), w.disk.noBase
+		forced := w.model.forcing.Load()
 		now, shown := time.Now(), w.now()
 		w.later(func() {
 			// After a fault, the store may finish the deletion of an earlier call.
 			ruled := w.limitsSize() || w.opts.Retention.MaxAge > 0 || w.expiring.OlderThan > 0 || w.model.deletes && !w.unharmed()
-			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, noBase, w.delivers(), w.leastAge(), shown}, now
+			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, w.delivers(), w.leastAge(), shown}, now
 		})
 	}
 	w.say("store: dialect %s, engine %v, segments of %d, no index %t", w.shape.Dialect, w.shape.Transactions, w.shape.SegmentSize, w.shape.NoIndex)

@@ -115,11 +115,9 @@ func TestFullDiskKeepsTheOnlyCopyOfAValue(t *testing.T) {
 			}
 			disk.Fail(crashfs.OpCreate, catalog.BaseFile+".tmp", syscall.ENOSPC)
 			_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: way == "forced"})
-			require.Equal(t, way == "only copy", errors.Is(err, rocketstore.ErrDiskFull))
-			require.Equal(t, way == "only copy", s.logStart() == 0)
-			if disk.Fail(crashfs.OpCreate, catalog.BaseFile+".tmp", nil); way == "forced" {
-				require.NoError(t, s.Checkpoint(t.Context()))
-			}
+			require.Equal(t, way != "cached", errors.Is(err, rocketstore.ErrDiskFull))
+			require.Equal(t, way != "cached", s.logStart() == 0)
+			disk.Fail(crashfs.OpCreate, catalog.BaseFile+".tmp", nil)
 			s.kill()
 			s.requireValues("", "a:1")
 		})
