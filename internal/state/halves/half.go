@@ -110,8 +110,12 @@ func Ended(op *commitlog.Record) iter.Seq[int64] {
 	}
 }
 
-// IsOutcome reports whether a record is a committed message, or one that was given up.
+// IsOutcome reports whether a record is a committed message, one that was given up, or the empty rollback that an export writes
+// for a removed commit.
 func IsOutcome(r *commitlog.Record) bool {
+	if r.SysFlag.Transaction() == message.FlagRollback {
+		return message.Lookup(r.Properties, message.PropertyRealTopic) != nil
+	}
 	return r.SysFlag.Transaction() == message.FlagCommit || string(r.Topic) == names.GiveUpTopic
 }
 

@@ -108,9 +108,13 @@ func RollBack(r *commitlog.Record) bool {
 	if r.SysFlag.Transaction() != message.FlagCommit || message.Lookup(r.Properties, message.PropertyRealTopic) != nil {
 		return false
 	}
+	makeRollback(r)
+	return true
+}
+
+func makeRollback(r *commitlog.Record) {
 	r.SysFlag, r.QueueOffset = r.SysFlag|message.FlagRollback, 0
 	setBody(r, nil)
-	return true
 }
 
 func setBody(r *commitlog.Record, body []byte) {

@@ -91,6 +91,19 @@ func TestACommitWithoutItsOpMessageDoesNotReopenInAnImport(t *testing.T) {
 				}
 				require.Equal(t, []string{"0=paid"}, served(t, s, "T"))
 			})
+
+			trimmed, held := imported(t, lines[1:3]), small()
+			held.HoldDelayed = true // so the op message stays missing
+			s, err := rocketstore.Open(trimmed, held)
+			require.NoError(t, err)
+			require.NoError(t, s.Trim(t.Context(), "T", 0, 1))
+			require.NoError(t, s.Close(t.Context()))
+			using(t, copyWithState(t, trimmed), func(s *rocketstore.Store) {
+				for open, err := range s.OpenTransactions(t.Context()) {
+					t.Errorf("open after the trim: %v, %v", open, err)
+				}
+				require.Empty(t, served(t, s, "T"))
+			})
 		})
 	}
 }

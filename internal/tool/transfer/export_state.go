@@ -153,11 +153,7 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 		s.hasDamage = true
 		return nil
 	case s.isDeleted(ctx, &r.Record):
-		s.leftOut++
-		if outcome := r.Record; RollBack(&outcome) {
-			return s.w.writeBytes(&outcome, inspect.WithPlainBody(&outcome, nil), Marks{})
-		}
-		return nil
+		return s.leaveOut(&r.Record)
 	case string(r.Topic) == names.JobsTopic:
 		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})
 	case !batchlog.IsTrailer(&r.Record):

@@ -41,6 +41,7 @@ type Exporter struct {
 	archives      *archived.Set
 	delays        finishedRecords
 	timers        finishedRecords
+	commits       *removedCommits
 	hasReadTimers bool
 	marked        map[string]bool // the compacted topics that have a line
 	leftOut       int64           // removed messages
@@ -55,7 +56,7 @@ var ErrLeftOut = errors.New("the record is left out")
 func NewExporter(d *inspect.Dir, removals *inspect.Catalog, w *Writer, o ExportOptions) *Exporter {
 	deleted := d.DeletedByRocketMQ(func(f inspect.Finding) { w.Warn(errors.New(f.Text)) })
 	return &Exporter{
-		dir: d, w: w, o: o, removals: removals, deleted: deleted, archives: d.Archives(),
+		dir: d, w: w, o: o, removals: removals, deleted: deleted, archives: d.Archives(), commits: newRemovedCommits(),
 		written: map[string]bool{}, outlived: map[string]bool{}, marked: map[string]bool{},
 	}
 }
@@ -86,14 +87,16 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 		if err != nil {
 			x.w.Warn(fmt.Errorf("the record at %d is left out: %w", r.PhysicalOffset, err))
 		}
+		if err := x.commits.flush(x.w); err != nil {
+			return err
+		}
 		return x.writeEntries(r, decoded.Entries)
 	}
 	if _, removed := x.removals.RemovalOf(&r.Record); !x.o.WithRemoved && (removed || x.deleted(ctx, &r.Record)) {
-		x.leftOut++
-		if outcome := r.Record; RollBack(&outcome) {
-			return x.w.writeBytes(&outcome, inspect.WithPlainBody(&outcome, nil), Marks{})
-		}
-		return ErrLeftOut
+		return x.leaveOut(&r.Record)
+	}
+	if x.removals.Last.Next > 0 {
+		x.commits.follow(&r.Record)
 	}
 	marks := Marks{Compacted: x.archives.IsCompacted(string(r.Topic))}
 	switch topic := string(r.Topic); {
@@ -118,6 +121,16 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 		return err
 	}
 	return x.w.Write(r, marks)
+}
+
+// leaveOut omits a removed message. A transaction that it has ended stays ended.
+func (x *Exporter) leaveOut(r *commitlog.Record) error {
+	x.leftOut++
+	if outcome := *r; RollBack(&outcome) {
+		return x.w.writeBytes(&outcome, inspect.WithPlainBody(&outcome, nil), Marks{})
+	}
+	x.commits.add(r)
+	return ErrLeftOut
 }
 
 // finishedRecords tells the finished records of a topic from those that wait.
