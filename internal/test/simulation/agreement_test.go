@@ -65,6 +65,7 @@ func (w *world) keepForWays(cuts bool) {
 		}
 		s.Cut = r.PhysicalOffset
 		needsRecord = w.model.lostWorkBefore(s.Cut) || w.model.start > 0 && (waits(r) || w.model.aloneShowsLoss(r, s.Cut))
+		needsRecord = needsRecord || w.model.keyed.gaveUp // it may be the original of a copy that an earlier cut has left
 		w.say("at %d", s.Cut)
 	}
 	for _, way := range agreement.Ways() {
