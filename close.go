@@ -28,6 +28,9 @@ func (s *Store) Close(ctx context.Context) error {
 	if err == nil {
 		err = s.log.Queue().VerifyFiles(end)
 	}
+	if err == nil { // after the note of a clean stop, the remains of a failed put could pass for a record
+		_, err = s.log.Queue().Append(nil)
+	}
 	if err == nil {
 		_, _, err = s.log.Sync()
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 // Append writes b at the end and returns the offset of its first byte. At a segment boundary it creates the next segment.
-// After an error, nothing is written and the end is unchanged.
+// After an error, nothing is written and the end is unchanged. If the disk has kept some of the bytes, the next call erases them,
+// even one without bytes.
 //
 // It returns [ErrSegmentFull] if b does not fit in the rest of the segment, and [ErrFault] for a fault in the mapping. A
 // full disk matches syscall.ENOSPC; a later call may succeed. After a failed sync, Append returns that sync's error.
@@ -21,7 +22,7 @@ func (q *Queue) Append(b []byte) (off int64, err error) {
 	}
 	off = q.Written()
 	if len(b) == 0 {
-		return off, nil
+		return off, q.eraseTorn()
 	}
 	end := off + int64(len(b))
 	if q.fillRunway(len(b), func(dst []byte) { q.copyHeadLast(dst, b, q.opts.HeadLast) }) {

@@ -86,33 +86,22 @@ func (p *plan) undelete(owed *cut.Plan) error {
 	return err
 }
 
+const cutCopies = "copies of messages that the cut takes back"
+
 // cutArchives removes the copies of the cut messages from the compaction logs.
 func (p *plan) cutArchives(owed *cut.Plan) error {
-	const why = "copies of messages that the cut takes back"
 	first, covered, emptied := len(p.steps), map[compactlog.Name]int64{}, false
 	err := owed.Archives(true, func(a cut.Archive, log *compactlog.Log) error {
 		if a.Empties(log) && !emptied {
 			emptied = true
-			p.moveAside(layout.Beginnings, why)
+			p.moveAside(layout.Beginnings, cutCopies)
 		}
-		if a.From < log.Covered() {
-			covered[a.Name] = a.From
+		was := log.Covered()
+		err := cmp.Or(p.cutArchive(log, a.From), log.Truncate(a.From)) // a read-only log changes only in memory
+		if log.Covered() < was {
+			covered[a.Name] = log.Covered()
 		}
-		for _, f := range slices.Backward(log.Files()) {
-			if f.First >= a.From {
-				p.steps = append(p.steps, Step{Op: Move, File: f.Units, Why: why}, Step{Op: Move, File: f.Log, Why: why})
-				continue
-			}
-			var records, bytes int64
-			err := log.Scan(f.First, min(a.From, f.End), 0, func(e *compactlog.Entry) bool {
-				records, bytes = records+1, e.Position+int64(e.Size)-f.Start
-				return true
-			})
-			p.zeroRest(f.Units, records*compactlog.UnitSize, why)
-			p.zeroRest(f.Log, bytes, why)
-			return err
-		}
-		return nil
+		return err
 	})
 	if err != nil || len(covered) == 0 {
 		return err
@@ -120,10 +109,29 @@ func (p *plan) cutArchives(owed *cut.Plan) error {
 	text, err := compactlog.LowerPositions(p.fsys, covered)
 	files := slices.Clone(p.steps[first:])
 	p.steps = p.steps[:first]
-	p.moveAside(compactlog.PositionFile+".bak", why)
-	p.replace(compactlog.PositionFile, text, why)
+	p.moveAside(compactlog.PositionFile+".bak", cutCopies)
+	p.replace(compactlog.PositionFile, text, cutCopies)
 	p.steps = append(p.steps, files...)
 	return err
+}
+
+// cutArchive adds the steps that end a compaction log before a queue offset.
+func (p *plan) cutArchive(log *compactlog.Log, from int64) error {
+	for _, f := range slices.Backward(log.Files()) {
+		if f.First >= from {
+			p.steps = append(p.steps, Step{Op: Move, File: f.Units, Why: cutCopies}, Step{Op: Move, File: f.Log, Why: cutCopies})
+			continue
+		}
+		var records, bytes int64
+		err := log.Scan(f.First, min(from, f.End), 0, func(e *compactlog.Entry) bool {
+			records, bytes = records+1, e.Position+int64(e.Size)-f.Start
+			return true
+		})
+		p.zeroRest(f.Units, records*compactlog.UnitSize, cutCopies)
+		p.zeroRest(f.Log, bytes, cutCopies)
+		return err
+	}
+	return nil
 }
 
 // zeroRest adds a step that zeroes a file from an offset on.

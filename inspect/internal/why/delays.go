@@ -46,7 +46,8 @@ func (w *tracer) followDelay(ctx context.Context) error {
 				}
 			}
 			queued, _ := index.Position()
-			if err := w.followTimer(r, index.Waits(r.QueueOffset) || r.QueueOffset >= queued, target != nil); err != nil {
+			again := target != nil && target.PhysicalOffset > r.PhysicalOffset && index.Waits(r.QueueOffset) // its done list is lost
+			if err := w.followTimer(r, index.Waits(r.QueueOffset) || r.QueueOffset >= queued, target != nil && !again); err != nil {
 				return err
 			}
 		case topic == names.ScheduleTopic && (waits == nil || w.isRequested(r) || !w.isRequested(waits)):

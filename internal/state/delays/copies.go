@@ -60,8 +60,9 @@ type copies struct {
 }
 
 type twins struct {
-	n          int
-	last, born int64 // physical offset of the last copy; ms
+	n            int
+	last         int64 // physical offset of the last copy
+	born, stored int64 // its times, ms
 }
 
 // collect adds a record to the copies of its level, if it is one.
@@ -74,7 +75,7 @@ func collect(byLevel map[int]*copies, r *commitlog.Record) {
 		byLevel[level] = &copies{byIdentity: map[identity]twins{}}
 	}
 	c, id := byLevel[level], identityOf(r)
-	c.byIdentity[id] = twins{c.byIdentity[id].n + 1, r.PhysicalOffset, r.BornTimestamp}
+	c.byIdentity[id] = twins{c.byIdentity[id].n + 1, r.PhysicalOffset, r.BornTimestamp, r.StoreTimestamp}
 	c.left++
 }
 

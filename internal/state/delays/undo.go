@@ -157,10 +157,12 @@ func (u *Undo) countGone(l *Level, c *copies, laterStays bool) (n int, err error
 	if err := c.takeForWaiting(u.Source, l, func(int64) {}); err != nil || u.Start == 0 || first == 0 && end > 0 {
 		return 0, err
 	}
-	var began int64 // a program may put a received message again, but that one is born later
+	// A program may put a received message again. That one is born after the log's start, and stored at once.
+	const shortestDelay = 1000 // ms
+	var began int64
 	err = u.Walk(u.Start, u.Start+1, func(r *commitlog.Record) { began = r.StoreTimestamp })
 	for _, t := range c.byIdentity {
-		if t.born <= began || !laterStays && l.Next > 0 {
+		if waited := t.stored - t.born; t.born <= began || waited < 0 || waited >= shortestDelay || !laterStays && l.Next > 0 {
 			n += t.n
 		}
 	}

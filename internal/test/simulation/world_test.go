@@ -275,6 +275,9 @@ func (w *world) open() {
 			w.disk.useTools(false)
 			r := w.store.Report()
 			w.say("opened: log %d to %d, %d warnings", r.LogStart, r.LogEnd, len(r.Warnings))
+			if w.log != nil && len(r.Warnings) > 0 {
+				w.say("unclean %t: %v", r.Unclean, r.Warnings)
+			}
 			if plan != nil && plan.LogEnd != r.LogEnd {
 				fail("Plan ends the log at %d, Open at %d", plan.LogEnd, r.LogEnd)
 			}

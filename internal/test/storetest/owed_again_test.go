@@ -527,3 +527,49 @@ func TestACutNamesTheKeysThatATrimOfAWholeQueueHasRemoved(t *testing.T) {
 		require.Contains(w, strings.Join(j.Gone, "\n"), "which a trim has removed")
 	})
 }
+
+func TestACutNamesAnExpiredDelayThatALaterOneHasOvertaken(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.stop()
+		w.reopen(func(o *rocketstore.Options) { o.DelayLevels = "1m" })
+		early := &message.Message{Topic: "T", Body: []byte("early"), BornTimestamp: time.Now().Add(time.Hour).UnixMilli()} // by another clock
+		early.SetDelayLevel(1)
+		w.put(early)
+		w.stop()
+		w.reopen(running)
+		w.put(&message.Message{Topic: "Busy", Body: make([]byte, workshopSegment*3/4)})
+		w.put(&message.Message{Topic: "Busy", Body: make([]byte, workshopSegment/3)})
+		w.delay("late")
+		require.Equal(w, []string{"late"}, w.arrived())
+		at := w.end()
+		time.Sleep(time.Minute)
+		_, err := w.Expire(w.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+		require.NoError(w, err)
+		w.stop()
+		w.reopen(holding)
+		require.ErrorContains(w, w.Truncate(w.Context(), at), "delayed messages of level 1")
+	})
+}
+
+func TestARepairThatEmptiesACompactionLogDropsItsPosition(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		update := func() int64 {
+			return w.put(&message.Message{Topic: "T", Body: []byte("v"), Properties: "KEYS\x01k\x02"}).PhysicalOffset
+		}
+		require.NoError(w, w.SetCompacted("T"))
+		update()
+		require.NoError(w, w.Compact(w.Context(), "T"))
+		w.expire()
+		at := update()
+		update()
+		require.NoError(w, w.Trim(w.Context(), "T", 0, 2))
+		w.stop()
+		w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(w.Context(), at) })
+		w.reopen(running)
+		w.stop()
+		for f, err := range w.inspect().Check(w.Context(), inspect.CheckOptions{}) {
+			require.NoError(w, err)
+			require.NotEqual(w, inspect.Error, f.Severity, "%v", f)
+		}
+	})
+}
