@@ -58,6 +58,9 @@ func (s *Store) checkAcceptsPuts() error {
 	if err := s.reserve.Admit(); err != nil && s.writer.Propose == nil { // a group decides by its majority
 		return s.retention.Explain(err)
 	}
+	if s.opts.Retention.MaxDisk > 0 {
+		s.retention.AwaitNewQueues()
+	}
 	return nil
 }
 

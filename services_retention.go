@@ -41,7 +41,9 @@ func (r retainedStore) Leads() bool              { return r.store.role.leads() }
 func (r retainedStore) Agree(before int64) error { return r.store.role.allowExpiry(before) }
 func (r retainedStore) Removed() <-chan struct{} { return r.store.removals.Removed() }
 
-func (r retainedStore) Tidy() { r.store.compactor.Hurry() }
+func (r retainedStore) Tidy()             { r.store.compactor.Hurry() }
+func (r retainedStore) IsTidying() bool   { return r.store.compactor.HasGarbage() }
+func (r retainedStore) StaleBytes() int64 { return r.store.removals.StaleBytes() }
 
 func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
 	s := r.store

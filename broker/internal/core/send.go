@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
@@ -250,6 +251,8 @@ func outcome(err error, lacksSlave bool) (Durability, error) {
 		return 0, refusal.Unavailable.Errorf("the broker lost the lead of its group during the send; %s", UnknownOutcome)
 	case errors.Is(err, rocketstore.ErrMessageIllegal):
 		return 0, refusal.IllegalMessage.Errorf("the message is illegal: %v", err)
+	case errors.Is(err, change.ErrMaxDisk):
+		return 0, refusal.Unavailable.Errorf("service not available now: the store has reached the broker's maxDisk")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, rocketstore.ErrDiskFull):
 		return 0, refusal.Unavailable.Errorf("service not available now: the disk is full")
 	case errors.Is(err, replicated.ErrNotLeader):

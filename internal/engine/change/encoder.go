@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -16,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Encoder turns messages into the records of one store. Only Compacted may change after the first use.
+// Encoder turns messages into the records of one store. Only Compacted and NewQueues may change after the first use.
 type Encoder struct {
 	Dialect    *dialect.Dialect
 	Host       message.Host // for messages without a store host
@@ -26,6 +27,9 @@ type Encoder struct {
 	MaxBatch   int64 // the most bytes that the records of a batch may have
 	RecordCRC  bool  // every record ends with the CRC property
 	StateTable bool  // the store keeps its transactions in a state table
+
+	// NewQueues counts the queues that were created. Their files follow at dispatch.
+	NewQueues atomic.Int64
 
 	changes sync.Pool
 }
@@ -38,6 +42,7 @@ func (e *Encoder) Queue(topic string, id int32) (*consumequeue.Queue, error) {
 	if e.Compacted.Has(topic) && e.Compacted.BeforeQueue != nil {
 		e.Compacted.BeforeQueue(topic, id)
 	}
+	e.NewQueues.Add(1)
 	return e.Queues.Ensure(topic, id)
 }
 

@@ -73,6 +73,14 @@ func (q *queue) estimate() estimate {
 
 func (e estimate) pays() bool { return fairShare*e.garbage >= e.live }
 
+// HasGarbage reports whether a round would pay for some queue.
+func (s *Service) HasGarbage() bool {
+	return slices.ContainsFunc(s.compacted(), func(q *queue) bool {
+		e := q.estimate()
+		return e.garbage > s.opts.Garbage && e.pays()
+	})
+}
+
 // collectGarbage runs the rounds that garbage or [Service.Hurry] calls for, until ctx ends. It sleeps while the files stay the same.
 func (s *Service) collectGarbage(ctx context.Context) {
 	for {

@@ -230,9 +230,8 @@ func (e *edit) commit(ctx context.Context) error {
 		l.Retries, l.Dead = l.Retries || e.retries, l.Dead || e.dead
 		e.g.list(l)
 	}
-	if e.draft.MayUse(max(e.use, reserve.Owed)); e.g.fence.Load() > 0 {
+	if e.draft.MayUse(cmp.Or(e.g.moving, max(e.use, reserve.Owed))); e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
-		e.draft.MayUse(reserve.Freeing)
 	}
 	e.g.mu.Unlock()
 	defer e.g.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -102,6 +103,7 @@ type group struct {
 	announcedAt int64 // physical offset of the last MarkLimit, or -1
 	listed      listed
 
+	moving  reserve.Use   // while retention moves jobs: how much of the reserve that may take
 	written int64         // physical offset after the last stored edit
 	writes  int           // edits in progress
 	pauses  int           // while it is not 0, users start no edits

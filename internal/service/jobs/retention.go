@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
@@ -228,16 +229,22 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 			return nil
 		}
 	}
+	use := reserve.Owed // a move of many segments must leave the share of the oldest one
+	if d.Tight > 0 || d.Urgency == service.Forced {
+		use = reserve.Freeing
+	}
 	s.vacated = before
 	var err error
 	for _, g := range groups {
-		err = errors.Join(err, g.exclusively(ctx, func() error { return g.roll(ctx, before) }))
+		err = errors.Join(err, g.exclusively(ctx, func() error { return g.roll(ctx, before, use) }))
 	}
 	return err
 }
 
 // roll moves the group's owed messages out of the log before a physical offset.
-func (g *group) roll(ctx context.Context, before int64) error {
+func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
+	g.moving = use
+	defer func() { g.moving = reserve.None }()
 	if err := g.followResets(ctx); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -121,6 +122,17 @@ func (k *Service) saveBase() (err error) {
 	return err
 }
 
+// StaleBytes returns about how much the base file shrinks once the present records of the log are deleted.
+func (k *Service) StaleBytes() int64 {
+	size, _ := safefile.Size(k.opts.FS, catalog.BaseFile) // a missing file has none
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	if start, _ := k.store.Reader().Bounds(); k.table.Last.At < start {
+		return 0
+	}
+	return size - k.table.ValueBytes()
+}
+
 // Outlive saves the result of the records before d.Before, and then lets drop delete them. On a full disk the file
 // has to wait for the room that drop makes. That needs another copy of the values, even with force.
 func (k *Service) Outlive(d service.Deletion, drop func() error) error {
@@ -158,6 +170,10 @@ func (k *Service) Outlive(d service.Deletion, drop func() error) error {
 		return fmt.Errorf("the oldest segment has the only copy of a value; free %d bytes for %s: %w", len(k.base.AppendTo(nil)), catalog.BaseFile, err)
 	}
 	err = drop()
+	if start, _ = k.store.Reader().Bounds(); err == nil && start >= before && k.base.EarlierBytes() > mappedfile.PageSize {
+		k.base.Rewind(start) // no cut can return to the earlier values any more
+		k.unsaved = true
+	}
 	_ = k.saveBase() // the next deletion or checkpoint tries again
 	return err
 }

@@ -65,11 +65,17 @@ func (r *Retainer) relieve(ctx context.Context) error {
 }
 
 // leaveOnlySegment begins a second segment on a full disk, because the last one is never deleted. The only one must be due,
-// and used up or old.
+// and used up or old. Under MaxDisk it goes if it keeps more than its own size in other files.
 func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	log := r.files.Log
 	start, end := log.Bounds()
-	if run.agreed || end == start || end-start > log.SegmentSize() || !r.isFull() {
+	if run.agreed || end == start || end-start > log.SegmentSize() || !r.lacksRoom() {
+		return nil
+	}
+	if r.overBudget() && r.store.StaleBytes() > log.SegmentSize() {
+		return r.store.LeaveSegment(ctx, start)
+	}
+	if !r.isFull() {
 		return nil
 	}
 	known := r.ages
@@ -132,6 +138,6 @@ func (r *Retainer) Explain(err error) error {
 			parts = append(parts, fmt.Sprint(kind.name, ": ", kind.n))
 		}
 	}
-	return fmt.Errorf("%w; the oldest segments hold what the store still owes (%s), which cannot move or does not fit into the reserve of %d bytes: "+
+	return fmt.Errorf("%w; the oldest segments hold what the store still owes (%s), which cannot move or does not fit into what is left of the reserve of %d bytes: "+
 		"make more room, end what you can of it, or give it up with `storectl expire --force` or ExpireOptions.Force", err, strings.Join(parts, ", "), r.engine.Reserve.Size())
 }

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -18,6 +20,7 @@ import (
 // gauge knows how much disk the files beside the log take.
 type gauge struct {
 	others atomic.Int64 // bytes
+	queues atomic.Int64 // Encoder.NewQueues when AwaitNewQueues last measured
 
 	mu    sync.Mutex // held during a measurement
 	state [3]int64   // bounds of the log and Unix time in steps of idleMeasure, at the last one
@@ -47,6 +50,22 @@ func (r *Retainer) measure(insist bool) {
 	}
 	g.others.Store(taken(r.files.FS, ".", 0))
 	g.state, g.rest = state, time.Now().Add(restFactor*time.Since(began))
+}
+
+// AwaitNewQueues precedes a put under MaxDisk. Each time that new queues may take a thirty-second of the limit, it measures their files.
+// A burst of small messages to new topics would otherwise pass the limit unseen.
+func (r *Retainer) AwaitNewQueues() {
+	made, each := r.engine.Writer.Encoder.NewQueues.Load(), r.files.Queues.SegmentSize()+2*mappedfile.PageSize
+	if (made-r.gauge.queues.Load())*each < r.rules.MaxDisk/32 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // the disk may hang
+	defer cancel()
+	_ = r.engine.Dispatch.WaitAllowed(ctx, r.files.Log.Queue().Written())
+	if r.gauge.queues.Swap(made) != made && !r.lacksRoom() {
+		r.measure(true)
+		r.ArmSizeWatch(r.store.Leads())
+	}
 }
 
 // taken returns the disk space of a folder without the log. What cannot be read counts as empty, since files come and go.
@@ -85,6 +104,6 @@ func (r *Retainer) overBudget() bool {
 }
 
 func (r *Retainer) errMaxDisk() error {
-	return fmt.Errorf("puts are refused, because the store has reached Retention.MaxDisk of %d bytes, of which %d are outside the log: %w",
-		r.rules.MaxDisk, r.gauge.others.Load(), syscall.ENOSPC)
+	return fmt.Errorf("puts are refused, because %w of %d bytes, of which %d are outside the log: %w",
+		change.ErrMaxDisk, r.rules.MaxDisk, r.gauge.others.Load(), syscall.ENOSPC)
 }

@@ -47,6 +47,10 @@ type Store interface {
 	LeaveSegment(ctx context.Context, start int64) error
 	// Tidy asks those who keep files of their own to free what they can, soon.
 	Tidy()
+	// IsTidying reports whether that is likely to free much more.
+	IsTidying() bool
+	// StaleBytes returns the bytes in other files that go only with the last records of the log.
+	StaleBytes() int64
 
 	// InLog returns the queue offsets of the messages that a queue serves from the log.
 	InLog(q *consumequeue.Queue) (first, end int64)

@@ -97,6 +97,21 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	if futile && len(r.Size.Exceeded) > 0 {
 		<-r.Size.Exceeded // only this goroutine receives
 	}
-	r.ArmSizeWatch(err == nil && len(run.Files) > 0 && run.Kept == service.Owed{} && !futile)
+	works := err == nil && len(run.Files) > 0 && run.Kept == service.Owed{} && !futile
+	if !works && r.overBudget() && !r.lacksRoom() {
+		r.awaitTidying(ctx)
+	}
+	r.ArmSizeWatch(works)
 	return err
+}
+
+// awaitTidying precedes the refusal of puts at MaxDisk. Fast puts can outrun compaction, and should wait for it instead.
+func (r *Retainer) awaitTidying(ctx context.Context) {
+	const step, longest = 10 * time.Millisecond, 5 * time.Second
+	for waited := time.Duration(0); waited < longest && r.store.IsTidying(); waited += step {
+		if r.store.Tidy(); r.pause(ctx, step) != nil {
+			return
+		}
+	}
+	r.measure(r.files.Log.Queue().Written() > r.endWithin(r.logBudget()+r.files.Log.SegmentSize()))
 }

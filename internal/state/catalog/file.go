@@ -94,6 +94,14 @@ func (t *Table) KeepEarlier(old *Table, before int64) {
 	}
 }
 
+// EarlierBytes returns the size of the values that only [Table.KeepEarlier] keeps.
+func (t *Table) EarlierBytes() (n int64) {
+	for i := range t.earlier {
+		n += t.earlier[i].Size()
+	}
+	return n
+}
+
 // Revert gives the keys that a record changes their values in old.
 func (t *Table) Revert(r Record, old *Table) {
 	for _, e := range r.Entries {

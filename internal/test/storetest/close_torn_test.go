@@ -30,7 +30,7 @@ func TestCloseNeverVouchesForTheRemainsOfAFailedPut(t *testing.T) {
 	inDepot(t, func(o *rocketstore.Options) { o.FS, o.Write = faultfs.On(o.FS, faultfs.Write, tear), mappedfile.Pwrite }, func(d *depot) {
 		d.put(&message.Message{Topic: "T", Body: []byte("whole")})
 		full.Store(true)
-		_, err := d.Put(d.Context(), msg("T", 0, "torn", strings.Repeat("t", 1000), "key"))
+		_, err := d.Put(d.Context(), &message.Message{Topic: "T", Properties: message.Properties("a\x01" + strings.Repeat("\x00", 600) + "end\x02")})
 		require.ErrorIs(d, err, rocketstore.ErrDiskFull)
 		time.Sleep(time.Second)
 		require.ErrorIs(d, d.Close(d.Context()), rocketstore.ErrDiskFull)

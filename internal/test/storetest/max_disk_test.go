@@ -117,3 +117,62 @@ func TestDeletingTopicsEndsMaxDiskEvenIfTheLogHasOneSegment(t *testing.T) {
 		require.NoError(d, d.tryPut())
 	})
 }
+
+func TestDeletedKeysAndValuesEndMaxDisk(t *testing.T) {
+	const limit = 2 << 20
+	for name, set := range map[string]func(d *depot, key string, body []byte) error{
+		"keys": func(d *depot, key string, body []byte) error {
+			_, err := d.Put(d.Context(), msg("Prices", 0, string(body), "tag", key))
+			return err
+		},
+		"values": func(d *depot, key string, body []byte) error {
+			return d.commit(func(b *rocketstore.Batch) {
+				if body == nil {
+					b.DeleteValue(key)
+				} else {
+					b.SetValue(key, body)
+				}
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inDepot(t, limitedTo(limit, ""), func(d *depot) {
+				require.NoError(d, d.SetCompacted("Prices"))
+				n := 0
+				for set(d, strconv.Itoa(n), make([]byte, 16_000)) == nil {
+					n++
+				}
+				time.Sleep(time.Minute)
+				require.ErrorIs(d, d.Err(), rocketstore.ErrDiskFull)
+				for i := range n {
+					require.NoError(d, set(d, strconv.Itoa(i), nil))
+				}
+				time.Sleep(2 * time.Minute)
+				for range 200 {
+					require.NoError(d, d.tryPut())
+				}
+				start, end := d.Bounds()
+				require.Greater(d, end-start, int64(limit/4), "the log has the room again")
+			})
+		})
+	}
+}
+
+func TestABurstOfNewTopicsStaysWithinMaxDisk(t *testing.T) {
+	const limit = 2 << 20
+	inDepot(t, limitedTo(limit, ""), func(d *depot) {
+		for i, err := 0, error(nil); err == nil; i++ {
+			_, err = d.Put(d.Context(), &message.Message{Topic: "T" + strconv.Itoa(i)})
+			require.Less(d, i*4096, limit, "each queue takes a block")
+		}
+	})
+}
+
+func TestFastUpdatesWaitForCompactionAtMaxDisk(t *testing.T) {
+	inDepot(t, limitedTo(2<<20, ""), func(d *depot) {
+		require.NoError(d, d.SetCompacted("Prices"))
+		for i := range 1000 {
+			d.put(msg("Prices", 0, string(make([]byte, 8000)), "tag", strconv.Itoa(i%40)))
+		}
+	})
+}
