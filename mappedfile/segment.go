@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/invariant"
@@ -205,7 +206,9 @@ func (s *segment) reserve(f File, pos int64, n int) error {
 			steps = 1
 			err = f.Allocate(i*step, min(step, size-i*step))
 		}
-		if err != nil {
+		if errors.Is(err, syscall.ENOSPC) && s.start+pos+int64(n) <= s.q.Written() { // an overwrite usually has its blocks
+			return s.reserveError(f.Allocate(pos, int64(n)))
+		} else if err != nil {
 			return s.reserveError(err)
 		}
 		for k := i; k < i+steps; k++ {

@@ -18,13 +18,13 @@ import (
 )
 
 // checkSettings checks that the topic and group settings allow reading the record.
-func (w *tracer) checkSettings(r *read.LogRecord) error {
+func (w *tracer) checkSettings(ctx context.Context, r *read.LogRecord) error {
 	topic := string(r.Topic)
 	if t, ok := w.Topics.Table.Get(topic); ok && !pops.IsParked(&r.Record) { // check points lead to a parked job, whatever the table says
 		switch {
 		case t.Perm&config.PermRead == 0:
 			return w.step("topic", StepBroken, w.Topics.File(), 0, "topic %s is not readable (perm %d)", topic, t.Perm)
-		case r.QueueID >= t.ReadQueues:
+		case r.QueueID >= t.ReadQueues && !w.isJob(ctx, r):
 			return w.step("topic", StepBroken, w.Topics.File(), 0, "topic %s has readQueueNums %d: no consumer reads queue %d", topic, t.ReadQueues, r.QueueID)
 		}
 		if err := w.step("topic", StepOK, w.Topics.File(), 0, "readable, %d read queues", t.ReadQueues); err != nil {
@@ -39,6 +39,16 @@ func (w *tracer) checkSettings(r *read.LogRecord) error {
 		return w.step("group", StepBroken, w.Groups.File(), 0, "group %s may not consume (consumeEnable is false)", w.q.Group)
 	}
 	return nil
+}
+
+// isJob reports whether the requested group has popped a record. Its check point brings it back from any queue.
+func (w *tracer) isJob(ctx context.Context, r *read.LogRecord) bool {
+	jobs, err := timers.Jobs(ctx, w.dir, pops.InQueues)
+	if err != nil {
+		return false
+	}
+	job, _ := jobs.At(string(r.Topic), w.q.Group, r.QueueID, r.QueueOffset)
+	return job != nil
 }
 
 // checkGroups compares the stored group offsets with the record and the end of its queue.

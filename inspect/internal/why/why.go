@@ -158,7 +158,7 @@ func (w *tracer) follow(ctx context.Context) error {
 	if err := w.checkPlace(ctx, r); err != nil {
 		return err
 	}
-	if err := w.checkSettings(r); err != nil {
+	if err := w.checkSettings(ctx, r); err != nil {
 		return err
 	}
 	return w.checkGroups(ctx, r)

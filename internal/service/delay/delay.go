@@ -48,6 +48,7 @@ type Service struct {
 	store  service.Store
 	opts   Options
 	strays *service.Strays
+	late   service.LateReview
 	turn   service.Turn // held during a pass over a level
 }
 
@@ -135,6 +136,16 @@ func isOver(until, now int64) bool { return now >= until || until-now > retryAft
 // deliverDue makes one pass over the levels and returns the time until the next message is due.
 // Here and in level, an error means that the store accepts no messages at present.
 func (s *Service) deliverDue(ctx context.Context, levels []*level) (time.Duration, error) {
+	reviewed, err := s.late.Finish(s.store, func(from int64) error {
+		err := s.review(ctx, from)
+		for _, l := range levels {
+			l.resume()
+		}
+		return err
+	})
+	if !reviewed {
+		return idle, err
+	}
 	var full error
 	next := idle
 	for _, l := range levels {
@@ -192,6 +203,11 @@ func (s *Service) LowerProgress() {
 
 // Review finishes the messages whose deliveries the progress lacks.
 func (s *Service) Review(ctx context.Context, from int64) error {
+	s.late.Note(s.store, from)
+	return s.review(ctx, from)
+}
+
+func (s *Service) review(ctx context.Context, from int64) error {
 	rd, tables := s.store.Reader(), s.store.Progress()
 	_, end := rd.Bounds()
 	if from >= end {
@@ -218,7 +234,7 @@ func (s *Service) Review(ctx context.Context, from int64) error {
 }
 
 // Settled returns the physical offset before which the saved progress has all deliveries.
-func (s *Service) Settled() int64 { return s.store.Progress().Settled() }
+func (s *Service) Settled() int64 { return min(s.late.Settled(), s.store.Progress().Settled()) }
 
 // Debt counts the messages that still wait.
 func (s *Service) Debt(service.Deletion) (service.Debt, error) {

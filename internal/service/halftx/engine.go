@@ -34,12 +34,13 @@ type Engine struct {
 	// Timed returns what to store for a committed message with timer properties. It may be nil.
 	Timed func(message.Message) (message.Message, error)
 
-	store  service.Store
-	logger *slog.Logger
-	opts   Options
-	rounds *rounds
-	set    *halfSet
-	strays *service.Strays
+	store      service.Store
+	logger     *slog.Logger
+	opts       Options
+	rounds     *rounds
+	set        *halfSet
+	strays     *service.Strays
+	lateReview service.LateReview
 	// readsStrays makes the set take in the half messages whose units are damaged. Such an engine only counts.
 	readsStrays bool
 	// opProperties are the properties of every op message.
@@ -186,7 +187,7 @@ func (e *Engine) late(r *commitlog.Record, h *halves.Half) bool {
 
 // find returns the open copy of a half message's transaction. The caller holds its stripe.
 func (e *Engine) find(ctx context.Context, named halves.Half) (halves.Half, error) {
-	if err := e.refresh(); err != nil {
+	if err := e.refreshReviewed(ctx); err != nil {
 		return halves.Half{}, err
 	}
 	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(named)) {
@@ -195,7 +196,7 @@ func (e *Engine) find(ctx context.Context, named halves.Half) (halves.Half, erro
 	if err := e.store.WaitDispatched(ctx, named.PhysicalOffset+1); err != nil {
 		return halves.Half{}, err
 	}
-	if err := e.refresh(); err != nil {
+	if err := e.refreshReviewed(ctx); err != nil {
 		return halves.Half{}, err
 	}
 	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(named)) {
@@ -315,7 +316,7 @@ func borrowed(r *commitlog.Record) message.Message {
 
 // Open reads the two topics to their ends. The result yields the open transactions, oldest first.
 func (e *Engine) Open() iter.Seq2[transaction.Open, error] {
-	err := e.refresh()
+	err := e.refreshReviewed(context.Background())
 	return func(yield func(transaction.Open, error) bool) {
 		if err != nil {
 			yield(transaction.Open{}, err)

@@ -1,6 +1,7 @@
 package halftx
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -8,11 +9,21 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
-	"github.com/rocketstore/rocketstore/internal/state/progress"
 )
 
 // Review finds the outcomes that lack their op messages, from a physical offset on.
 func (e *Engine) Review(ctx context.Context, from int64) error {
+	e.lateReview.Note(e.store, from)
+	return e.review(ctx, from)
+}
+
+// refreshReviewed is refresh for those who act on open transactions.
+func (e *Engine) refreshReviewed(ctx context.Context) error {
+	_, err := e.lateReview.Finish(e.store, func(from int64) error { return e.review(ctx, from) })
+	return cmp.Or(err, e.refresh())
+}
+
+func (e *Engine) review(ctx context.Context, from int64) error {
 	_, end := e.store.Reader().Bounds()
 	if from >= end {
 		return nil
@@ -42,7 +53,7 @@ func (e *Engine) Review(ctx context.Context, from int64) error {
 
 // Settled returns the physical offset before which all outcomes have their op messages.
 func (e *Engine) Settled() int64 {
-	settled := int64(progress.All)
+	settled := e.lateReview.Settled()
 	for i := range e.ending { // first, because an outcome moves from here to the set
 		if from := e.ending[i].Load(); from > 0 {
 			settled = min(settled, from-1)

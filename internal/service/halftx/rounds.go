@@ -82,7 +82,7 @@ func (r *rounds) RunDue(ctx context.Context, now time.Time) time.Time {
 // round checks the half messages that are open when it starts, and saves the progress.
 func (r *rounds) round(ctx context.Context) {
 	run := transaction.CheckRun{File: names.HalfTopic, Began: r.store.Now()}
-	if run.Err = errors.Join(r.store.WaitReadable(ctx), r.engine.refresh()); run.Err == nil {
+	if run.Err = errors.Join(r.store.WaitReadable(ctx), r.engine.refreshReviewed(ctx)); run.Err == nil {
 		r.walk(ctx, &run)
 	}
 	if ctx.Err() != nil {

@@ -12,12 +12,18 @@ import (
 type Undo struct {
 	lowest int64           // the lowest number that a cut op message names, minus math.MaxInt64
 	wanted map[string]bool // by key: the cut has a later copy, or gives the transaction up. False if it has the original too.
+	// A give-up without a key does not name its half message, but the next op message does.
+	awaitsOp bool
+	givenUp  []int64
 }
 
 // Add takes in a record that is cut.
 func (u *Undo) Add(r *commitlog.Record) {
 	for number := range Ended(r) {
 		u.lowest = min(u.lowest, number-math.MaxInt64)
+		if u.awaitsOp {
+			u.givenUp, u.awaitsOp = append(u.givenUp, number), false
+		}
 	}
 	key, isLater := "", true
 	switch {
@@ -26,6 +32,7 @@ func (u *Undo) Add(r *commitlog.Record) {
 		key, isLater = h.Key, h.Checks > 0 || h.First >= 0
 	case string(r.Topic) == names.GiveUpTopic: // RocketMQ 4 writes no op message for it
 		if key = keyOfOutcome(r); key == noKey {
+			u.awaitsOp = true
 			return
 		}
 	default:
@@ -48,7 +55,7 @@ func (u *Undo) Lowest(src state.Source, at int64) (lowest int64, gone int, _ err
 			gone++
 		}
 	}
-	if gone == 0 {
+	if gone+len(u.givenUp) == 0 {
 		return lowest, 0, nil
 	}
 	first, end := src.Bounds(names.HalfTopic, 0)
@@ -62,6 +69,11 @@ func (u *Undo) Lowest(src state.Source, at int64) (lowest int64, gone int, _ err
 		}
 		if key := Of(r).Key; u.wanted[key] {
 			lowest, gone, u.wanted[key] = min(lowest, number), gone-1, false
+		}
+	}
+	for _, number := range u.givenUp {
+		if number < first || first == end {
+			gone++
 		}
 	}
 	return lowest, gone, nil

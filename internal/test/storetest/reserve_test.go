@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -186,4 +187,25 @@ func TestJobsThatAreTooManyToMoveCanStillBeAcknowledged(t *testing.T) {
 			require.NoError(d, d.tryPut())
 		})
 	})
+}
+
+func TestADelayedMessageArrivesOnceIfAFullDiskPostponesTheReplay(t *testing.T) {
+	for _, saved := range []bool{false, true} {
+		inDepot(t, noRules, func(d *depot) {
+			m := &message.Message{Topic: "T", Body: []byte("once")}
+			m.SetDelayLevel(1)
+			d.put(m)
+			if time.Sleep(2 * time.Second); saved {
+				require.NoError(d, d.SaveConsumerOffsets())
+			}
+			require.NoError(d, d.Abandon())
+			require.NoError(d, safefile.RemoveAll(d.disk, "consumequeue")) // as after a power cut
+			d.disk.Limit(1)
+			d.open()
+			time.Sleep(time.Second)
+			d.disk.Limit(0)
+			time.Sleep(time.Minute)
+			require.Equal(d, []string{"once"}, d.arrived("T"))
+		})
+	}
 }
