@@ -334,7 +334,8 @@ func TestOneConnectionHoldsManyPulls(t *testing.T) {
 		}
 		p.puts("T", "b")
 		for i, answers := range held {
-			require.Equal(t, []string{"b"}, bodies(t, <-answers), strconv.Itoa(i))
+			answer := <-answers
+			require.Equal(t, []string{"b"}, bodies(t, answer), "pull %d: code %d, %s", i, answer.Code, answer.Remark)
 		}
 	})
 }

@@ -137,7 +137,9 @@ func (c *conversion) addDeliveries(ctx context.Context) error {
 	if _, err := c.source.ApplyDeliveries(ctx, &delays); err != nil {
 		c.lostf("the last deliveries of delayed messages, which may arrive a second time: %v", err)
 	}
-	if !c.source.Clean() || delays.Delivered.Len() > 0 {
+	note, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(c.source.FS()))
+	unsettled := err == nil && (progress.Opening{Stop: note.Clean}).Unsettled(0, 1) != progress.All
+	if !c.source.Clean() || unsettled || delays.Delivered.Len() > 0 {
 		c.clean.Settled = new(int64(0))
 	}
 	if maps.Equal(before, maps.Collect(delays.Table.All())) {

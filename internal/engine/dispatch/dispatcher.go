@@ -91,6 +91,7 @@ func (d *Dispatcher) Connect(queued func(derive.Placement)) {
 
 // Run dispatches new records until ctx ends.
 func (d *Dispatcher) Run(ctx context.Context) {
+	defer d.broadcast() // stopping the store waits for goroutines that may wait here
 	defer close(d.done)
 	retry := time.NewTimer(time.Hour)
 	retry.Stop()

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -87,7 +88,7 @@ func (g *group) readJob(j *job, to *Stored) error {
 // learn notes what a job's record says about it.
 func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
 	if j.physical, j.size = u.PhysicalOffset, u.Size; j.lane.From != pops.FromTopic {
-		j.earlier = max(0, m.ReconsumeTimes)
+		j.earlier, j.origin = max(0, m.ReconsumeTimes), m.QueueID
 	}
 }
 
@@ -163,6 +164,7 @@ func (e *edit) move(j *job, reject bool) error {
 		return nil
 	case err != nil:
 	case !reject && !g.exhausted(j):
+		defer func(use reserve.Use) { e.use = use }(e.use) // a retry pays nothing, and the job can come again in place
 		err = e.addRetryCopy(j, &read, 0, j.attempt())
 	case e.addCopy(m, g.DeadLetters(), 0, j.attempt(), message.PropertyRetryTopic, g.Topic) != nil:
 		m.Properties = m.Properties.Delete(message.PropertyRetryTopic) // it would name another topic

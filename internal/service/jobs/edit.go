@@ -70,6 +70,9 @@ func (e *edit) finish(j *job) {
 // leave makes sure that the job's present record does not come again.
 func (e *edit) leave(j *job) {
 	e.use = max(e.use, service.UseToPay(e.g.store, j.physical))
+	if e.g.ordered() && j.lane.From != pops.FromTopic { // the jobs in the oldest segment wait for this one
+		e.use = reserve.Freeing
+	}
 	e.ackPoints(j)
 	if l, at := j.lane, j.offset; l.IsRead() && at >= l.saved && j.physical >= 0 {
 		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
@@ -150,6 +153,13 @@ func (e *edit) countAttempt(j *job) {
 
 // setOffset moves the group's offset in a lane.
 func (e *edit) setOffset(l *lane, kind pops.MarkKind, offset int64) {
+	if l.From != pops.FromTopic { // a retry copy keeps its segment until the offset has passed it
+		q := e.g.store.Reader().Queue(l.topic, l.ID)
+		first, _ := e.g.store.Visible(q)
+		if u, err := unitAt(q, max(first, l.saved)); err == nil && offset > max(first, l.saved) {
+			e.use = max(e.use, service.UseToPay(e.g.store, u.PhysicalOffset))
+		}
+	}
 	e.draft.Offsets = append(e.draft.Offsets, batchlog.Offset{Topic: l.topic, Group: e.g.Name, QueueID: l.ID, Offset: offset})
 	e.marks = append(e.marks, pops.Mark{Kind: kind, Lane: l.LaneKey, Offset: offset})
 	e.then(func() {

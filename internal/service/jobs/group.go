@@ -60,6 +60,7 @@ type job struct {
 	renewal          *renewal   // or nil
 	attemptID        string
 	index            int    // in group.timeline, or -1
+	origin           int32  // of a retry copy that was read: the queue id of its original
 	size             int32  // bytes of the record
 	earlier, tries   int32  // attempts with earlier copies, and with this record
 	lease            uint32 // changes when a receipt ends
@@ -73,6 +74,7 @@ type job struct {
 	adopted  bool // only revive.OrderFile knows its last attempt
 	lost     bool // its record is a retry copy that damage has taken
 	removed  bool // its message was found to be removed, rather than lost
+	refused  bool // its acknowledgement has found no room, and no worker has touched it since
 	finished bool
 }
 

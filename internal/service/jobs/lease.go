@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -113,6 +114,7 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 	if err := l.group.admit(ctx, now, l); err != nil {
 		return err
 	}
+	l.job.refused = false
 	return f(l.group, l.job)
 }
 
@@ -130,7 +132,9 @@ func (l Lease) Ack(ctx context.Context) error {
 		if e.finish(j); overtakes {
 			e.then(func() { j.lane.overtakers = append(j.lane.overtakers, j) })
 		}
-		return e.commit(ctx)
+		err := e.commit(ctx)
+		j.refused = !overtakes && errors.Is(err, syscall.ENOSPC)
+		return err
 	})
 }
 

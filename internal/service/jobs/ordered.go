@@ -55,14 +55,25 @@ func (g *group) beginRun(l *lane) bool {
 // last attempts are then in order. The log has them as finished, so a restart spares them.
 func (g *group) reviveOvertakers(l *lane) {
 	for _, old := range l.overtakers {
-		if at := old.offset; g.overtakes(old) && l.done[at] && !g.exhausted(old) {
+		if at := old.offset; g.breaksOrder(old) && l.done[at] && !g.exhausted(old) {
 			delete(l.done, at)
 			j := l.job(at)
 			j.physical, j.size, j.tries, j.since, j.deadline, j.issued = old.physical, old.size, old.tries, old.since, old.since, -1
+			j.origin = old.origin
 			g.release(j)
 		}
 	}
 	l.overtakers = nil
+}
+
+// breaksOrder is overtakes among the jobs from one queue. A retry queue has copies from all queues of the topic.
+func (g *group) breaksOrder(j *job) bool {
+	for at, other := range j.lane.jobs {
+		if at < j.offset && len(other.points) == 0 && other.origin == j.origin {
+			return g.overtakes(j)
+		}
+	}
+	return false
 }
 
 // overtakes reports whether an earlier job of an ordered run is open. The group's offset then cannot pass this one.

@@ -338,7 +338,7 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 		r.Max = 1 // if it kills the process again, no other job of this call gets the blame
 	}
 	j.tries++
-	j.attemptID, j.recorded, j.slow, j.alone, j.adopted = r.AttemptID, false, false, false, false
+	j.attemptID, j.recorded, j.slow, j.alone, j.adopted, j.refused = r.AttemptID, false, false, false, false, false
 	r.schedule(j, r.now+millis(r.Invisible))
 	r.deliver(j, d)
 }

@@ -216,6 +216,9 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	}
 	_ = s.store.WaitReadable(ctx) // for the newest copies; those that are missed keep their segment
 	groups := s.book.Load().groups
+	for _, g := range groups {
+		s.complain(g.exclusively(ctx, func() error { return g.finishRefused(ctx, cmp.Or(d.Tight, before)) }))
+	}
 	all, _ := debtOf(groups)
 	if !s.rollPays(all, before) {
 		return nil
@@ -239,6 +242,12 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 		err = errors.Join(err, g.exclusively(ctx, func() error { return g.roll(ctx, before, use) }))
 	}
 	return err
+}
+
+// finishRefused stores the acknowledgements that have found no room, for the jobs before a physical offset. That takes much less
+// than moving them.
+func (g *group) finishRefused(ctx context.Context, before int64) error {
+	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.refused && j.physical < before }), (*edit).finish)
 }
 
 // roll moves the group's owed messages out of the log before a physical offset.

@@ -29,3 +29,12 @@ func TestACutOfAGiveUpCountsTheExpiredTransaction(t *testing.T) {
 		require.Equal(t, want, gone, "%q", properties)
 	}
 }
+
+func TestTheOpMessageNamesTheTransactionOfAKeylessGiveUp(t *testing.T) {
+	var u Undo
+	u.Add(&commitlog.Record{Topic: []byte(names.GiveUpTopic)})
+	u.Add(&commitlog.Record{Topic: []byte(names.OpTopic), Body: []byte("4"), Properties: []byte("TAGS\x01d\x02")})
+	_, gone, err := u.Lowest(expired{}, 0)
+	require.NoError(t, err)
+	require.Equal(t, 1, gone)
+}

@@ -265,6 +265,11 @@ func (w *world) loseCompactionFile() {
 
 // unstage shows the model the staged puts that Last would bring out in the middle of a reading.
 func (w *world) unstage(m *model) {
+	if m == w.model && w.opts.Write == mappedfile.Staged { // after a refused put, the first read may sync the log
+		res, _ := w.store.Get(w.ctx, rocketstore.GetRequest{Topic: jobTopic, Offset: m.nextOffset(queue{topic: jobTopic})})
+		res.Release()
+		w.observe()
+	}
 	for end := int64(-1); m == w.model && m.keyed.on && w.opts.Write == mappedfile.Staged && end != m.end; w.observe() {
 		end = m.end
 		_, _, err := w.store.Last(w.ctx, keyedTopic, int32(len(keyedQueues)), "a")

@@ -111,6 +111,7 @@ func (w *world) endFaults() {
 	w.used.Store(0)
 	w.correctClock()
 	w.leave(1<<40, false)
+	w.catchUp()
 	w.remove(layout.LostAndFound) // an operator has looked at it
 	for w.settle(); w.store == nil || w.group != nil || w.opts.HoldDelayed || !w.healthy(); w.settle() {
 		w.stop(pick(w, alive, killed))
@@ -147,8 +148,10 @@ func (w *world) checkProgress() {
 			w.sleep(12 * time.Second) // a round of retention
 		case 2: // the longest delay level, and the ids of batches
 			w.moveClock((2 * time.Hour).Milliseconds())
-		case 3: // the longest time for which a job is invisible
-			w.moveClock((401 * day).Milliseconds())
+		case 3: // the longest time for which a job is invisible, even if the clock has gone back since
+			longest := (400 * day).Milliseconds()
+			w.model.eachJob(func(j *job) { longest = max(longest, j.latest-w.now()) })
+			w.moveClock(longest + day.Milliseconds())
 		case 5:
 			w.followAdvice(why)
 			idle = 0

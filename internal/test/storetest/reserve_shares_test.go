@@ -237,3 +237,27 @@ func TestMaxDiskCountsTheBlocksOfSegments(t *testing.T) {
 		require.LessOrEqual(d, d.disk.Used(), int64(limit))
 	})
 }
+
+func TestRetentionCompletesTheAcknowledgementsThatFoundNoRoom(t *testing.T) {
+	const jobs = 1000
+	inDepot(t, noRules, func(d *depot) {
+		for range jobs {
+			d.put(&message.Message{Topic: "Jobs", Body: make([]byte, 1000)})
+		}
+		d.withJobs(func(q *workqueue.Queue, _ func() []*workqueue.Job) {
+			held, err := q.Receive(d.Context(), jobs)
+			require.NoError(d, err)
+			time.Sleep(time.Second) // they are recorded
+			d.fillDisk()
+			for _, j := range held {
+				err = j.Ack(d.Context())
+			}
+			require.ErrorIs(d, err, rocketstore.ErrDiskFull)
+			for range 3 {
+				d.expire(rocketstore.ExpireOptions{})
+			}
+			require.Zero(d, d.Stats().Jobs)
+			require.NoError(d, d.tryPut())
+		})
+	})
+}
