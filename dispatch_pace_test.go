@@ -87,3 +87,15 @@ func TestNoReaderWaitsForTheRestBehindBriskPuts(t *testing.T) {
 		})
 	}
 }
+
+// Retention waits like this, and stopping waits for retention.
+func TestStoppingEndsAWaitForDispatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openInMemory(t, nil)
+		var err error
+		s.background.Go(func() { err = s.dispatch.Wait(context.Background(), 1) })
+		synctest.Wait()
+		require.NoError(t, s.Abandon())
+		require.ErrorIs(t, err, ErrClosed)
+	})
+}

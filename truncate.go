@@ -280,7 +280,22 @@ func (c *truncation) cutFiles(ctx context.Context) error {
 	if err := derive.EditDeletions(c.fsys, func(d *derive.Deletions) bool { return d.Limit(start, c.offset) }); err != nil {
 		return err
 	}
-	return c.endQueues(nil) // a queue may have only the fillers before its first message left
+	if err := c.endQueues(nil); err != nil { // a queue may have only the fillers before its first message left
+		return err
+	}
+	return c.resumeEmptied()
+}
+
+// resumeEmptied gives the queues that have lost all files the bounds that an opening would. A checkpoint counts those.
+func (c *truncation) resumeEmptied() (err error) {
+	c.log.Hold(func() {
+		for name, next := range c.firstCut {
+			if q := c.queues.Lookup(name.Topic, name.ID); len(q.Segments()) == 0 {
+				err = errors.Join(err, q.Resume(next))
+			}
+		}
+	})
+	return err
 }
 
 // withdrawCheckpoint makes a recovery compare the whole log with the derived files.

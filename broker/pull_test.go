@@ -325,7 +325,9 @@ func TestAPullCommitsTheOffsetThatItCarries(t *testing.T) {
 }
 
 func TestOneConnectionHoldsManyPulls(t *testing.T) {
-	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+	o := small("4.9")
+	o.MaxPullBytes = 1 << 30 // each pull reserves room for a response, and all may wake at once
+	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
 		var held []<-chan *remoting.Command

@@ -30,6 +30,20 @@
 // Some steps give the closed store to package agreement. All its ways to ask, to copy and to cut must then agree. The slow ways
 // take turns, unless -sim.allways is set.
 //
+// # What the model accepts
+//
+// A loss or a repeat needs one of two reasons. The first is that the bytes are gone:
+//
+//   - A crash takes what was not durable, including an Ack that was not recorded yet.
+//   - Damage takes its record. A lost done list repeats its timers, and a lost record about jobs repeats jobs. A cut cannot know the
+//     offsets in a lost trailer or deletion. The copy of a lost record in a compaction log may stay or go.
+//   - A cut cannot bring back what has expired. Its plan must say so, unless only the damaged record showed it.
+//
+// The second is that the user has asked: force, retention, compaction, trim, deletion, erase, recall, rollback or a cut. An ordered pop
+// also asks that an acknowledged job comes again after an earlier one of its queue that has failed.
+//
+// keepForWays lists the ways that know less than the others after damage, and are then not compared.
+//
 // # A new feature
 //
 // Add its operations to the table in operations_test.go, its options to options_test.go, and its promises to the model.
