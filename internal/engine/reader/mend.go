@@ -266,6 +266,7 @@ type unitWalk struct {
 	*mender
 	only    *consumequeue.Queue // nil: all queues
 	appends bool                // even an empty queue gets the units after its end
+	deleted *derive.Deletions   // nil until a unit differs
 	wrong   map[*consumequeue.Queue][]derive.Placement
 }
 
@@ -288,6 +289,12 @@ func (w *unitWalk) visit(r *commitlog.Record) {
 		}
 		if oldest, sound := w.soundUnit(q, first); sound && p.QueueOffset > first && oldest.PhysicalOffset > r.PhysicalOffset {
 			return nil // the record belongs to a deleted topic of the same name
+		}
+		if w.deleted == nil {
+			w.deleted, _ = derive.LoadDeletions(w.fsys) // opening has reported damage
+		}
+		if w.deleted.Has(r) && q.Topic() == string(r.Topic) {
+			return nil
 		}
 		if w.wrong == nil {
 			w.wrong = map[*consumequeue.Queue][]derive.Placement{}
