@@ -138,7 +138,7 @@ func (l *Log) Sync() error {
 	return l.change(func() error {
 		err := l.sync()
 		if err == nil {
-			l.saveRebuilt()
+			_ = l.saveRebuilt() // the records are safe without those files
 		}
 		return err
 	})

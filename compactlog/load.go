@@ -193,17 +193,23 @@ func (l *Log) writeUnits(p *pair, units []byte) error {
 	return errors.Join(l.files.closeAll(), l.create(p.Units, units, l.dir.sizes.Units))
 }
 
-// saveRebuilt tries again to write the queue files that loading could not. RocketMQ needs them. The caller holds writing.
-func (l *Log) saveRebuilt() {
+// SaveUnits writes the queue files that opening has rebuilt, but could not save. RocketMQ needs them. [Log.Sync] tries that too,
+// and ignores a failure.
+func (l *Log) SaveUnits() error { return l.change(l.saveRebuilt) }
+
+// saveRebuilt is SaveUnits for a caller that holds writing.
+func (l *Log) saveRebuilt() (failures error) {
 	for _, p := range l.pairs {
 		if p.rebuilt != nil {
 			l.mu.Lock()
-			if l.writeUnits(p, p.rebuilt) == nil { // the records are safe without it
+			err := l.writeUnits(p, p.rebuilt)
+			if failures = errors.Join(failures, err); err == nil {
 				p.rebuilt = nil
 			}
 			l.mu.Unlock()
 		}
 	}
+	return failures
 }
 
 // readUnits reads a queue file up to the first unit that does not fit, and reports whether the file ends there.

@@ -107,7 +107,8 @@ func (s *Service) mendHole(ctx context.Context, b *book, h pops.Hole) (bool, err
 	if src.Release(); err != nil {
 		return false, err
 	}
-	if (h.From < first || h.From >= end) && len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced {
+	// Beside a broken batch, a hole at the start needs its mark. Otherwise each opening would take the jobs that have ended since for lost.
+	if (h.From < first && loss.Back == nil || h.From >= end) && len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced {
 		return true, nil // its records may have expired, or be on their way to the queue
 	}
 	if loss.Untraced {

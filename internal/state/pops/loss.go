@@ -30,7 +30,7 @@ type Place struct {
 type Loss struct {
 	// Jobs lists the messages that come again singly.
 	Jobs []Place
-	// Back holds the offsets that go back.
+	// Back holds the offsets that go back. It is nil if the hole cannot have had a check point.
 	Back map[GroupLane]Rewind
 	// Untraced is true if RocketMQ may have written a check point there. Nothing then tells which jobs it had.
 	Untraced bool
