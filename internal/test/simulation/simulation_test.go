@@ -172,3 +172,27 @@ func TestSimulation(t *testing.T) {
 	}
 	t.Logf("seeds %d to %d: %d steps in %v", *firstSeed, seed-*stride, steps, time.Since(began).Round(time.Second))
 }
+
+// These histories have met faults that no smaller test shows. A new operation changes what a seed draws.
+func TestHistoriesWithRareMeetings(t *testing.T) {
+	longtest.Only(t)
+	longtest.SkipUnderRace(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	for seed, meeting := range map[uint64]string{
+		2021:   "a skip before the first timer, and jobs that end later",
+		2217:   "a full disk, and a compaction log without its units",
+		502820: "why, and a delivered timer without its done list",
+		503237: "a full disk during a move of jobs from many segments",
+		510026: "why, and a job in a queue that the table of topics lacks",
+		520192: "a member that mends a record on a full disk",
+		525607: "a full disk, and the retry copy of an ordered job",
+		530426: "convert, and a commit without its op message",
+		530537: "ordered jobs of two queues in one retry queue",
+		541047: "a cut that empties a queue, and a lost unit",
+		542477: "a member that mends a unit of a dropped queue",
+	} {
+		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
+			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
+		}
+	}
+}
