@@ -120,6 +120,21 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 
 // Ack finishes the job. It writes only if the log knows the job, or the job overtakes another of its run.
 func (l Lease) Ack(ctx context.Context) error {
+	const pause, mostTries = 10 * time.Millisecond, 100
+	err := l.ack(ctx)
+	// Between a move and its deletion, retention has taken the room that it is about to free.
+	for n, deleting := 0, true; err != nil && errors.Is(err, syscall.ENOSPC) && deleting && n < mostTries && ctx.Err() == nil; n++ {
+		if deleting = l.group.fence.Load() > 0; deleting {
+			time.Sleep(pause)
+		}
+		if again := l.ack(ctx); !errors.Is(again, ErrExpired) {
+			err = again
+		}
+	}
+	return err
+}
+
+func (l Lease) ack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		overtakes := g.overtakes(j)
 		if !j.marked && len(j.points) == 0 && !overtakes {

@@ -36,8 +36,11 @@ func (r *Retainer) tooLong() bool {
 
 // ArmSizeWatch sets the limits for the log's present start. Puts wait only while deletion works, so they never wait for
 // owed messages, for a pause that the options ask for, or after a failure.
-func (r *Retainer) ArmSizeWatch(works bool) {
-	l, segment, end := write.NoLimits(), r.files.Log.SegmentSize(), r.files.Log.Queue().Written()
+func (r *Retainer) ArmSizeWatch(works bool) { r.armAt(r.files.Log.Queue().Written(), works) }
+
+// armAt is ArmSizeWatch for an end of the log.
+func (r *Retainer) armAt(end int64, works bool) {
+	l, segment := write.NoLimits(), r.files.Log.SegmentSize()
 	nextSegment := end - end%segment + segment
 	switch limit := r.sizeLimit(); {
 	case !r.watchesSize():
@@ -50,8 +53,9 @@ func (r *Retainer) ArmSizeWatch(works bool) {
 	}
 	if r.rules.MaxDisk > 0 {
 		limit := r.endWithin(r.logBudget())
-		l.Stop, l.Stuck = r.endWithin(r.logBudget()+segment), end > limit && !works
-		if l.Full = r.errMaxDisk(); !l.Stuck {
+		l.Stop, l.Full = r.endWithin(r.logBudget()+segment), r.errMaxDisk()
+		l.Stuck = end > l.Stop && !works // the first put past it waits for one more try
+		if works || end <= limit {
 			l.Wake = min(l.Wake, limit)
 		}
 		l.Wake = min(l.Wake, end+segment/2) // the other files grow too
@@ -75,7 +79,8 @@ func (r *Retainer) shrink(ctx context.Context) error {
 		return nil
 	}
 	// Only dispatched segments can be deleted. A stalled dispatch must not prevent making room.
-	if _ = r.engine.Dispatch.WaitAllowed(ctx, r.files.Log.Queue().Written()-r.files.Log.SegmentSize()); ctx.Err() != nil {
+	last := r.lastSegment()
+	if _ = r.engine.Dispatch.WaitAllowed(ctx, last); ctx.Err() != nil {
 		return ctx.Err()
 	}
 	r.Lock()
@@ -97,12 +102,19 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	if futile && len(r.Size.Exceeded) > 0 {
 		<-r.Size.Exceeded // only this goroutine receives
 	}
-	works := err == nil && len(run.Files) > 0 && run.Kept == service.Owed{} && !futile
+	unhindered := err == nil && run.Kept == service.Owed{} && !futile
+	works := unhindered && len(run.Files) > 0
 	if !works && r.overBudget() && !r.lacksRoom() {
 		r.awaitTidying(ctx)
 	}
-	r.ArmSizeWatch(works)
+	end := r.files.Log.Queue().Written()
+	r.armAt(end, works || unhindered && r.lastSegment() > last) // the run may not have seen the segment that puts have just left
 	return err
+}
+
+// lastSegment returns the physical offset at which the segment of the last record begins.
+func (r *Retainer) lastSegment() int64 {
+	return max(0, r.files.Log.Queue().Written()-1) / r.files.Log.SegmentSize() * r.files.Log.SegmentSize()
 }
 
 // awaitTidying precedes the refusal of puts at MaxDisk. Fast puts can outrun compaction, and should wait for it instead.
