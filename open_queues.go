@@ -123,10 +123,15 @@ func (s *opener) resumeEnds() error {
 			ends.Set(q, assigned)
 		}
 	}
-	if s.replayPostponed() { // a queue that looks short may only wait for its units
+	if s.endsPostponed = s.replayPostponed(); s.endsPostponed { // a queue that looks short may only wait for its units
 		s.showGaps()
 		return nil
 	}
+	return s.writeEnds()
+}
+
+// writeEnds makes the files show where the queues end. The queues must have all their units.
+func (s *Store) writeEnds() error {
 	if err := s.endQueues(s.report.Lost); err != nil {
 		return err
 	}
@@ -134,7 +139,7 @@ func (s *opener) resumeEnds() error {
 }
 
 // saveGaps saves the next offset of each queue that ends with a gap.
-func (s *opener) saveGaps() error {
+func (s *Store) saveGaps() error {
 	changed := false
 	for q := range s.queues.All() {
 		next := q.NextOffset()

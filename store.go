@@ -48,6 +48,8 @@ type Store struct {
 	tiered  *tiered.Storage // nil without tiered storage
 	// inherited holds the queues in which RocketMQ, at a clean stop, has left the offset of a group past the end.
 	inherited map[*consumequeue.Queue]bool
+	// endsPostponed is set if a full disk has left writeEnds to Close.
+	endsPostponed bool
 
 	// The files.
 	dir    string

@@ -1,10 +1,12 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -82,7 +84,7 @@ func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult
 // OpenTransactions yields the open transactions in the order they were prepared. It reflects every earlier end.
 func (s *Store) OpenTransactions(ctx context.Context) iter.Seq2[OpenTransaction, error] {
 	return func(yield func(OpenTransaction, error) bool) {
-		if err := s.waitReadable(ctx); err != nil {
+		if err := cmp.Or(s.waitReadable(ctx), s.reviewCopied(ctx)); err != nil {
 			yield(OpenTransaction{}, err)
 			return
 		}
@@ -92,6 +94,17 @@ func (s *Store) OpenTransactions(ctx context.Context) iter.Seq2[OpenTransaction,
 			}
 		}
 	}
+}
+
+// reviewCopied finds the outcomes in a copy whose op messages the master has yet to write.
+func (s *Store) reviewCopied(ctx context.Context) error {
+	if !s.writer.IsCopy() || s.closed.Load() {
+		return nil
+	}
+	s.cuts.RLock()
+	defer s.cuts.RUnlock()
+	_, end := s.log.Bounds()
+	return s.engine.Review(ctx, progress.Recent(end, s.log.SegmentSize()))
 }
 
 func (s *Store) openTransactions() iter.Seq2[transaction.Open, error] {

@@ -225,8 +225,12 @@ func (l *level) endPass(ctx context.Context, q *consumequeue.Queue, before posit
 // apply stores the staged change. After a failure it goes on from what was stored.
 func (l *level) apply(ctx context.Context, q *consumequeue.Queue, stored progress.Delay, before position) error {
 	c := l.staged
+	_, began := l.store.Reader().Bounds()
 	err := l.store.Apply(ctx, c)
 	l.full = errors.Is(err, syscall.ENOSPC)
+	if _, end := l.store.Reader().Bounds(); l.full && len(c.Results) == 0 && end > began { // a member may have written a part
+		l.store.Progress().Doubt(began)
+	}
 	switch n := len(c.Results); {
 	case err == nil:
 	case !l.isStored(stored): // the change took effect after all

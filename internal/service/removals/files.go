@@ -133,6 +133,13 @@ func (k *Service) StaleBytes() int64 {
 	return size - k.table.ValueBytes()
 }
 
+// staysAfter reports whether a damaged record lies in the log from a physical offset on. In doubt it does not.
+func (k *Service) staysAfter(queueOffset, physical int64) bool {
+	_, end := k.store.Reader().Bounds()
+	u, err := k.queue().Get(queueOffset)
+	return err == nil && u.Valid() && physical <= u.PhysicalOffset && u.PhysicalOffset < end
+}
+
 // Outlive saves the result of the records before d.Before, and then lets drop delete them. On a full disk the file
 // has to wait for the room that drop makes. That needs another copy of the values, even with force.
 func (k *Service) Outlive(d service.Deletion, drop func() error) error {
@@ -151,7 +158,7 @@ func (k *Service) Outlive(d service.Deletion, drop func() error) error {
 	if err != nil {
 		return err
 	}
-	if len(p.damaged) > 0 { // they may have been readable when the present table was made
+	if len(p.damaged) > 0 && !k.staysAfter(p.damaged[0], before) { // they may have been readable when the present table was made
 		base = present
 	} else {
 		base.KeepEarlier(old, before)

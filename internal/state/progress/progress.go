@@ -53,6 +53,7 @@ type Tables struct {
 	// forgotten holds the offsets that Forget has removed since the last save.
 	forgotten  []Offset
 	deliveries deliveries
+	doubted    int64                    // see Doubt
 	newer      map[batchlog.Offset]bool // during Replay, if another program has written the offsets
 }
 
@@ -63,7 +64,7 @@ func New(line, offsetsFile string) *Tables {
 
 // Of returns tables that work on the given files.
 func Of(offsets *config.ConsumerOffsets, delayed *config.DelayOffsets) *Tables {
-	return &Tables{changed: make(chan struct{}, 1), offsets: offsets, delayed: delayed, deliveries: deliveries{All, All, All}}
+	return &Tables{changed: make(chan struct{}, 1), offsets: offsets, delayed: delayed, deliveries: deliveries{All, All, All}, doubted: All}
 }
 
 // Files returns the tables for loading, before any other use.

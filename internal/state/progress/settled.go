@@ -70,5 +70,12 @@ func (p *Tables) Delivering(from int64, deliver func() error) error {
 func (p *Tables) Settled() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.deliveries.unsaved
+	return min(p.deliveries.unsaved, p.doubted)
+}
+
+// Doubt makes the next opening review the log from a physical offset on, because a failed delivery may be stored there.
+func (p *Tables) Doubt(from int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.doubted = min(p.doubted, from)
 }

@@ -73,7 +73,7 @@ func (w *world) keepForWays(cuts bool) {
 		case way.Name == "recovery" && needsRecord, // it destroys the record at the cut, so it knows less than the others
 			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote), // an import knows more: it goes by names
 			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
-			way.Name == "follow" && w.model.hasLost(isKeyed),                     // the protocol carries only the commit log, where those bytes are gone
+			follows(&way) && w.model.hasLost(isKeyed),                            // the protocol carries only the commit log, where those bytes are gone
 			way.Name == "why" && w.model.hasLost(isJobRecord):                    // one message may then be two jobs
 			continue
 		}
@@ -92,6 +92,10 @@ func (m *model) lostWorkBefore(at int64) bool {
 		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || string(r.Topic) == names.OpTopic ||
 			!waits(r) && !isFirstDelivery(r) || b != nil && slices.ContainsFunc(b.records, isJobRecord))
 	})
+}
+
+func follows(w *agreement.Way) bool {
+	return strings.HasPrefix(w.Name, "follow") || w.Name == "cut-back"
 }
 
 func isKeyed(r *record) bool { return string(r.Topic) == keyedTopic }

@@ -134,6 +134,7 @@ func (m *model) checkAged(e entry, now int64) {
 			fail("TopicAge trims #%d after %d ms", r.Flag, now-r.StoreTimestamp)
 		}
 	}
+	taken = slices.DeleteFunc(taken, func(r *record) bool { return m.segmentAt(r.PhysicalOffset).forced }) // force has come first
 	for _, c := range m.crews {
 		for _, r := range taken {
 			if j := c.jobs[r]; j != nil && j.taken != 0 && j.owed() && !m.hasRetryCopy(c, j, parkingQueue) &&

@@ -181,6 +181,11 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	for seed, meeting := range map[uint64]string{
 		2021:   "a skip before the first timer, and jobs that end later",
 		2217:   "a full disk, and a compaction log without its units",
+		3082:   "a damaged record of the catalog, the deletion of an earlier segment, and a cut",
+		6200:   "a copy, and a commit whose op message is cut",
+		7805:   "a cut that leaves only fillers in a queue, and a full disk that postpones the replay",
+		8760:   "an import, and a skipped value that was stored in 1970",
+		9962:   "a member that fills its disk during a delivery, and then runs alone",
 		502820: "why, and a delivered timer without its done list",
 		503237: "a full disk during a move of jobs from many segments",
 		510026: "why, and a job in a queue that the table of topics lacks",

@@ -17,12 +17,18 @@ import (
 // Archived reports whether the record was exported from a compaction log or tiered storage. It then has no physical offset.
 func (r *Record) Archived() bool { return r.PhysicalOffset < 0 }
 
+// loggedPlace is the queue offset of a record, and a physical offset after its start.
+type loggedPlace struct{ queueOffset, after int64 }
+
 // trackArchived adds the record in a range of the file to the runs of its queue. previous is the queue offset of the record before it.
-func (s *Spool) trackArchived(r *Record, from, to, previous int64) {
+func (s *Spool) trackArchived(r *Record, from, to, previous int64, logged loggedPlace) {
 	key := queueOf(r)
 	runs := s.archived[key]
 	if len(runs) == 0 || runs[len(runs)-1].to != from || r.QueueOffset <= previous {
 		runs = append(runs, run{from: from, order: r.QueueOffset, storeTime: r.StoreTimestamp})
+		if logged.queueOffset < r.QueueOffset { // the log has lost it, and a clock may have gone back
+			runs[len(runs)-1].after = logged.after
+		}
 	}
 	runs[len(runs)-1].to = to
 	s.archived[key] = runs
@@ -36,7 +42,7 @@ type archivedQueue struct {
 }
 
 func (q *archivedQueue) before(other *archivedQueue) bool {
-	return cmp.Or(cmp.Compare(q.runs[0].storeTime, other.runs[0].storeTime),
+	return cmp.Or(cmp.Compare(q.runs[0].after, other.runs[0].after), cmp.Compare(q.runs[0].storeTime, other.runs[0].storeTime),
 		q.key.Compare(other.key)) < 0
 }
 
@@ -65,7 +71,7 @@ func (s *Spool) newArchiveMerge(yield func(*Record, error) bool) *archiveMerge {
 func (m *archiveMerge) upTo(next *Record) bool {
 	for m.waiting.Len() > 0 {
 		q, _ := m.waiting.Min()
-		if next != nil && q.runs[0].storeTime >= next.StoreTimestamp {
+		if next != nil && (q.runs[0].storeTime >= next.StoreTimestamp || q.runs[0].after > next.PhysicalOffset) {
 			if q = m.queues[queueOf(next)]; q == nil || q.Len() == 0 || !next.keepsOffset() || q.runs[0].order > next.QueueOffset {
 				break
 			}

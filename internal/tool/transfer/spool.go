@@ -76,6 +76,7 @@ type run struct {
 	from, to  int64
 	order     int64 // the physical offset, or the queue offset of an archived record
 	storeTime int64
+	after     int64 // of archived records: the physical offset after an earlier record of their queue, or 0
 }
 
 // NewSpool reads a whole export into a temporary file in dir. An empty dir means the system's temporary directory.
@@ -114,6 +115,7 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 	w := bufio.NewWriterSize(s.file, bufferSize)
 	var b []byte
 	var end, physical, queueOffset int64
+	logged := map[names.Queue]loggedPlace{} // of the last record that has a physical offset
 	for r, err := range readWithState(in, s.state.add) {
 		select {
 		case <-ctx.Done():
@@ -141,13 +143,15 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 		to := end + int64(len(b))
 		switch {
 		case r.Archived():
-			s.trackArchived(r, end, to, queueOffset)
+			s.trackArchived(r, end, to, queueOffset, logged[queueOf(r)])
 		case end == 0 || physical < 0 || r.PhysicalOffset <= physical:
-			s.runs = append(s.runs, run{end, to, r.PhysicalOffset, r.StoreTimestamp})
+			s.runs = append(s.runs, run{end, to, r.PhysicalOffset, r.StoreTimestamp, 0})
 		default:
 			s.runs[len(s.runs)-1].to = to
 		}
-		end, physical, queueOffset = to, r.PhysicalOffset, r.QueueOffset
+		if end, physical, queueOffset = to, r.PhysicalOffset, r.QueueOffset; !r.Archived() && r.keepsOffset() {
+			logged[queueOf(r)] = loggedPlace{queueOffset, physical + 1}
+		}
 		if r.compacted && !s.compacted[string(r.Topic)] {
 			s.compacted[string(r.Topic)] = true
 		}
