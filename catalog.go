@@ -61,27 +61,40 @@ func (s *Store) DeleteTopic(ctx context.Context, topic string) error {
 
 // remove runs a removal unless its arguments are invalid, and makes it durable. It ignores RefuseRatio, because it makes room.
 func (s *Store) remove(ctx context.Context, invalid error, topic string, write func() error) error {
-	switch err := cmp.Or(invalid, s.checkWritable(), ctx.Err()); {
-	case err != nil:
-		return err
-	case names.OfStore(topic):
+	if invalid != nil {
+		return invalid
+	}
+	if names.OfStore(topic) {
 		return fmt.Errorf("topic %s belongs to the store; only retention deletes from it", topic)
-	case s.dispatch.HoldsBack():
+	}
+	err := s.durably(ctx, func() error {
+		s.retention.Reclaims.Store(true)
+		return write()
+	})
+	if err != nil {
+		return err
+	}
+	return s.tiered.SaveFloors()
+}
+
+// durably calls write once all earlier records are in their queues, and waits until the log is durable.
+func (s *Store) durably(ctx context.Context, write func() error) error {
+	if err := cmp.Or(s.checkWritable(), ctx.Err()); err != nil {
+		return err
+	}
+	if s.dispatch.HoldsBack() {
 		return dispatch.ErrHeldBack
 	}
 	if err := s.waitWritten(ctx); err != nil {
 		return err
 	}
-	s.retention.Reclaims.Store(true)
 	if err := write(); err != nil {
 		return err
 	}
-	if start, end := s.log.Bounds(); end > start { // a removal without effect may rest on one that is not durable yet
-		if err := s.log.WaitDurable(ctx, end-1); err != nil {
-			return err
-		}
+	if start, end := s.log.Bounds(); end > start { // a change without effect may rest on one that is not durable yet
+		return s.log.WaitDurable(ctx, end-1)
 	}
-	return s.tiered.SaveFloors()
+	return nil
 }
 
 // Value returns a copy of the value that [Batch.SetValue] has stored under a key, and whether there is one.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -15,6 +16,8 @@ import (
 //
 // Commit each record after handling it, and every message is handled at least once. A cursor does not share out
 // messages: give each queue one reader per group. Its methods may be called from many goroutines.
+//
+// Its loops obey the [ConsumerGroup]: they keep to its rate, and continue at the new position after a reset.
 type Cursor struct {
 	store *Store
 	group string
@@ -36,11 +39,17 @@ func (c Cursor) Offset() int64 {
 }
 
 // Messages is [Store.Messages] from where the group stopped. Reading does not move the cursor. If the position is outside
-// the queue, the first value is an [*OffsetError], as in [Store.Tail].
+// the queue, the first value is an [*OffsetError], as in [Store.Tail]. The loop ends when the group is paused.
 func (c Cursor) Messages() iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
+		(&cursorLoop{Cursor: c, yield: yield}).run(context.Background(), c.messages)
+	}
+}
+
+func (c Cursor) messages(ctx context.Context) iter.Seq2[commitlog.Record, error] {
+	return func(yield func(commitlog.Record, error) bool) {
 		from := c.Offset()
-		info, err := c.store.queueInfo(context.Background(), c.queue)
+		info, err := c.store.queueInfo(ctx, c.queue)
 		if err != nil {
 			yield(commitlog.Record{}, err)
 			return
@@ -59,15 +68,17 @@ func (c Cursor) Messages() iter.Seq2[commitlog.Record, error] {
 	}
 }
 
-// Tail is [Store.Tail] from where the group stopped. Reading does not move the cursor.
+// Tail is [Store.Tail] from where the group stopped. Reading does not move the cursor. It waits while the group is paused.
 func (c Cursor) Tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		c.store.Tail(ctx, c.queue.Topic, c.queue.ID, c.Offset())(yield)
+		(&cursorLoop{Cursor: c, yield: yield, patient: true}).run(ctx, func(ctx context.Context) iter.Seq2[commitlog.Record, error] {
+			return c.store.Tail(ctx, c.queue.Topic, c.queue.ID, c.Offset())
+		})
 	}
 }
 
 // Commit marks r and all earlier records of the queue as handled. It never moves the cursor back;
-// [Store.SetConsumerOffset] does.
+// [Store.SetConsumerOffset] does. It ignores a record that a loop has yielded before a reset or the deletion of the group, and not since.
 //
 // Commit does not wait for the disk. The position is saved every 10 seconds, by [Store.Close] and by
 // [Store.SaveConsumerOffsets]. After a crash the group reads again from the last saved position.
@@ -83,14 +94,19 @@ func (c Cursor) Commit(r commitlog.Record) error {
 		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
 			r.Topic, r.QueueID, c.queue.Topic, c.queue.ID)
 	}
-	c.store.progress.RaiseOffset(c.queue.Topic, c.group, c.queue.ID, r.QueueOffset+1)
+	c.store.groups.Raise(c.lane(), r.QueueOffset+1)
 	return c.store.checkOpenForWriting() // a concurrent Close may have saved the offsets already
 }
 
-// Lag returns how many queue offsets the group has yet to commit. Deleted messages do not count, nor does a gap at the end
-// of the queue. The result is never negative.
+// Lag returns how many queue offsets the group has yet to commit, plus its open jobs and their retries. Deleted messages do not
+// count, nor does a gap at the end of the queue. The result is never negative.
 func (c Cursor) Lag(ctx context.Context) (int64, error) {
-	info, err := c.store.queueInfo(ctx, c.queue)
-	_, end := c.store.stored(c.store.queues.Lookup(info.Topic, info.QueueID))
-	return max(0, min(end, info.Max)-max(info.Min, c.Offset())), err
+	if _, err := c.store.queueInfo(ctx, c.queue); err != nil {
+		return 0, err
+	}
+	return c.store.groups.Lag(ctx, c.lane().Key, c.queue.ID)
+}
+
+func (c Cursor) lane() pops.GroupLane {
+	return pops.Key{Topic: c.queue.Topic, Name: c.group}.Lane(pops.FromTopic, c.queue.ID)
 }

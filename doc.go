@@ -29,6 +29,7 @@
 //   - [Store.Tail] then waits for more.
 //   - [Store.Poll] waits on many queues, and lends batches of records without copying them.
 //   - [Store.Cursor] remembers where a consumer group stopped. Package workqueue acknowledges messages singly.
+//   - [Store.ConsumerGroup] shows, pauses, resets and deletes a group.
 //   - [Store.Queue] returns the bounds of a queue.
 //   - [Store.DeleteTopic] removes a topic.
 //   - [Store.Close] leaves a directory that real RocketMQ opens as cleanly stopped.

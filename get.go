@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -46,7 +47,7 @@ type GetRequest struct {
 	// MaxBytes ends the result after the record that reaches this total size. Default 256 KiB.
 	MaxBytes int
 	// Filter selects records by tags code; nil selects all. The code is a hash, so also compare the tag itself.
-	// If you use [Store.Truncate], Filter must not call the store.
+	// It runs under a lock that [Store.Truncate] takes. If you use that, Filter must not call the store.
 	Filter func(tagsCode int64) bool
 	// Trust skips the CRC check of bodies, or all checks. Default commitlog.TrustNothing.
 	Trust commitlog.Trust
@@ -67,6 +68,7 @@ type GetResult struct {
 	views []mappedfile.View // a later view may be part of an earlier view; records from an archive have none
 	size  int               // bytes of the records
 	spare *spare            // where the slices go on Release
+	loan  uint64            // spare.returns when the result got it
 }
 
 // Raw returns the stored bytes of record i, valid until Release. Do not write to them.
@@ -77,14 +79,14 @@ func (r *GetResult) Raw(i int) []byte {
 	return r.views[i].Bytes()[:r.Records[i].Size]
 }
 
-// Release returns the borrowed memory and empties the result. Call it once for each result of Get.
+// Release returns the borrowed memory and empties the result. A second call does nothing, even on a copy of the result.
 // Slices copied out before, such as a Body, become invalid: reading one may crash the process.
 // Use [commitlog.Record.Clone] to keep a record.
 func (r *GetResult) Release() {
-	for i := range r.views {
-		r.views[i].Release()
-	}
-	if used := r.spare; used != nil {
+	if used := r.spare; used != nil && used.returns.CompareAndSwap(r.loan, r.loan+1) {
+		for i := range r.views {
+			r.views[i].Release()
+		}
 		clear(r.views)
 		clear(r.Records)
 		used.records, used.offsets, used.views = r.Records[:0], r.Offsets[:0], r.views[:0]
@@ -96,6 +98,7 @@ func (r *GetResult) Release() {
 // spare holds the slices of a result between two Gets.
 type spare struct {
 	pool      *sync.Pool
+	returns   atomic.Uint64 // counts the releases
 	records   []commitlog.Record
 	offsets   []int64
 	views     []mappedfile.View
@@ -173,7 +176,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		}
 	default:
 		res.spare = s.spares.Get().(*spare)
-		res.Records, res.Offsets, res.views = res.spare.records, res.spare.offsets, res.spare.views
+		res.Records, res.Offsets, res.views, res.loan = res.spare.records, res.spare.offsets, res.spare.views, res.spare.returns.Load()
 		var err error
 		if old != nil {
 			err = res.collectArchived(old, &req, end)

@@ -109,9 +109,10 @@ type Options struct {
 	Compaction Compaction
 	// Recovery configures recovery, above all what it does about damage.
 	Recovery recovery.Options
-	// Now is the store's clock, ms since 1970 UTC. Default: the system's.
+	// Now is the store's clock, ms since 1970 UTC. Default: the system's. It runs under locks, so it must not call the store.
 	Now func() int64
 	// Logger receives the events and failures of background work, never a line per message. Default: discard.
+	// Its handler runs under locks, so it must not call the store.
 	Logger *slog.Logger
 }
 

@@ -22,16 +22,28 @@ func (s *Store) ConsumerOffset(topic, group string, queueID int32) (int64, bool)
 
 // SetConsumerOffset sets the queue offset that a group reads next. Offsets are saved every 10 seconds, and by
 // [Store.SaveConsumerOffsets], [Store.Checkpoint] and [Store.Close]. An open work queue of the group continues at the offset,
-// and forgets its jobs from the lower of the old and the new offset on.
+// and forgets its jobs from the lower of the old and the new offset on. The offset may be [FromOldest] or [FromEnd].
+// [ConsumerGroup.Reset] also ends retries, and reaches running consumers.
 //
 // A group's name has 1 to 120 letters, digits and %, |, - or _; message.EscapeName makes any name valid. A group that already
-// has offsets keeps working, whatever its name. For any other name nothing is set: the error is logged, and the next
-// SaveConsumerOffsets returns it. Only this call can move the store's own groups, such as [TransactionGroup].
+// has offsets keeps working, whatever its name. For any other name, or another negative offset, nothing is set: the error is logged,
+// and the next SaveConsumerOffsets returns it. [Batch.SetOffset] reports it at once.
+// Only this call can move the store's own groups, such as [TransactionGroup].
 func (s *Store) SetConsumerOffset(topic, group string, queueID int32, offset int64) {
-	if err := s.progress.CheckGroup(group); err != nil && !names.StoreGroup(group) {
+	var err error
+	if offset < FromEnd {
+		err = fmt.Errorf("the offset is %d, want 0 or more, FromOldest or FromEnd", offset)
+	} else if !names.StoreGroup(group) {
+		err = s.progress.CheckGroup(group)
+	}
+	if err != nil {
 		s.opts.Logger.Error("consumer offset not set", "topic", topic, "queue", queueID, "err", err)
 		s.progress.RememberRefusal(fmt.Errorf("SetConsumerOffset has refused an offset in topic %q: %w", topic, err))
 		return
+	}
+	if offset == FromEnd {
+		info, _ := s.Queue(topic, queueID)
+		offset = info.Max
 	}
 	s.setOffset(topic, group, queueID, offset)
 }
@@ -63,7 +75,8 @@ func (s *Store) GroupOffsets(topic, group string) map[int32]int64 {
 }
 
 // ForgetConsumerOffsets removes the offsets for which forget returns true, except the store's own.
-// The change is saved like one made by [Store.SetConsumerOffset].
+// The change is saved like one made by [Store.SetConsumerOffset]. forget may call the store. [ConsumerGroup.Delete] also ends
+// jobs and retries.
 func (s *Store) ForgetConsumerOffsets(forget func(topic, group string) bool) {
 	s.progress.Forget(forget)
 }

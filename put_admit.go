@@ -32,7 +32,10 @@ func (s *Store) admitNew(m *message.Message) error {
 	if err := s.encoder.CheckRoomForCRC(m); err != nil {
 		return err
 	}
-	return commitlog.CheckSize(m, s.dialect, s.opts.MaxMessageSize)
+	if err := commitlog.CheckSize(m, s.dialect, s.opts.MaxMessageSize); err != nil {
+		return err
+	}
+	return s.encoder.CheckRoomForLetter(m)
 }
 
 // admit returns an error if the store cannot accept the message.

@@ -36,7 +36,7 @@ type Retention struct {
 
 	// TopicAge returns how long a topic keeps its messages, or 0 for no limit of its own. Each round trims older messages as
 	// [Store.Trim] does, at any hour, but not from an open job on. An age above MaxAge has no effect. TopicAge may read
-	// [Store.Value]. It is not asked about compacted topics.
+	// [Store.Value]. It is not asked about compacted topics. It runs under retention's lock, so it must not change or close the store.
 	TopicAge func(topic string) time.Duration
 	// KeepUnconsumed keeps a message past MaxAge and TopicAge until every group with an offset in its topic has passed it.
 	// MaxBytes, MaxDisk and the ratios still delete it, and log that.
@@ -55,7 +55,7 @@ type Retention struct {
 	ForceRatio float64
 	// Above RefuseRatio, puts fail with a [*DiskFullError]. Java: 0.90.
 	RefuseRatio float64
-	// Usage returns how full the log's disk is. Default: mappedfile.FolderUsage.
+	// Usage returns how full the log's disk is. Default: mappedfile.FolderUsage. It runs under locks, so it must not call the store.
 	Usage func() (mappedfile.Usage, error)
 
 	// Every is the time between two rounds; the first comes a minute after the store is opened. Default 10 s.
@@ -69,7 +69,8 @@ type Retention struct {
 	// hour, and those of deleted topics at once. They continue at their old offset with the next message. A real broker
 	// restarts them at 0, as it does after its own cleanup.
 	KeepQueues bool
-	// OnDelete receives the deleted files and folders after each step, as paths in the store. It must not call the store.
+	// OnDelete receives the deleted files and folders after each step, as paths in the store.
+	// It runs under retention's lock, so it must not call the store.
 	OnDelete func(names []string)
 }
 

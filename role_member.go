@@ -130,6 +130,8 @@ func (r *memberRole) lead(ctx context.Context) {
 		defer close(ended)
 		defer context.AfterFunc(open, cancel)()
 		r.leading.Store(true)
+		r.store.groups.Restart()
+		defer r.store.groups.Restart()
 		defer r.leading.Store(false)
 		r.store.services.lead(ctx)
 		<-ctx.Done()

@@ -26,7 +26,9 @@ import (
 // createServices creates the services after recovery.
 func (s *opener) createServices() error {
 	store, checks := serviceStore{s.writer, s.Store}, s.opts.Checks.options(s.dialect, s.opts.Logger)
-	s.delays = delay.New(store, delay.Options{Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkWritable, Logger: s.opts.Logger})
+	s.delays = delay.New(store, delay.Options{
+		Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkWritable, Ended: s.hasEnded, Logger: s.opts.Logger,
+	})
 	s.batches = batches.New(store, s.opts.DedupWindow, s.opts.Logger)
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.opts.ReadOnly, Widen: s.widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
@@ -52,7 +54,7 @@ func (s *opener) createServices() error {
 	s.attachRetention()
 	s.accessor = inside.NewAccessor(&inside.Parts{
 		Compactor: s.compactor, Jobs: s.jobs, Progress: s.progress, Reader: s.reader, Removals: s.removals, Readers: &s.retention.Readers,
-		PutEach: s.putEach, SetOffset: s.setOffset, ContinueQueues: s.continueQueues, KeepUnconsumed: s.opts.Retention.KeepUnconsumed,
+		Groups: s.groups, PutEach: s.putEach, SetOffset: s.setOffset, ContinueQueues: s.continueQueues, KeepUnconsumed: s.opts.Retention.KeepUnconsumed,
 	})
 	if err := s.attachTiered(); err != nil {
 		return err
@@ -95,6 +97,8 @@ func (s serviceStore) Removed(r *commitlog.Record) bool { return s.store.removal
 func (s serviceStore) LastDeletion() int64              { return s.store.removals.LastDeletion() }
 
 func (s serviceStore) WaitReadable(ctx context.Context) error { return s.store.waitReadable(ctx) }
+
+func (s serviceStore) WaitWritten(ctx context.Context) error { return s.store.waitWritten(ctx) }
 
 func (s serviceStore) WaitDispatched(ctx context.Context, upTo int64) error {
 	return s.store.dispatch.Wait(ctx, upTo)

@@ -10,18 +10,23 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// createJobs creates the service behind work queues.
+// createJobs creates the services behind work queues and consumer groups.
 func (s *Store) createJobs() {
+	s.groups = groups.New(groupsStore{serviceStore{s.writer, s}, jobsTables{s}}, s.topicTable, s.opts.Logger)
 	s.jobs = jobs.New(jobsStore{serviceStore{s.writer, s}}, s.batches, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: jobsTables{s},
-		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve,
+		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Gate: s.groups.Gate,
 	})
+	if s.groups.Jobs = s.jobs; s.role.sharesTables() { // the consumers of any other store can read all queues
+		s.encoder.Reroute = s.groups.ReadQueue
+	}
 }
 
 // jobsTables are the tables that a store saves for RocketMQ. Those of a member pass through its broker group.
@@ -63,6 +68,10 @@ func (s jobsStore) Subscribe(topic, group string) error {
 
 func (s jobsStore) WithTimers(ctx context.Context, f func(*timerindex.Index) error) error {
 	return s.store.timers.WithIndex(ctx, f)
+}
+
+func (s jobsStore) PauseDelays(ctx context.Context, f func() error) error {
+	return s.store.delays.Pause(ctx, f)
 }
 
 func (s jobsStore) EndTimers(ctx context.Context, sets [][]int64) error {

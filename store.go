@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/delay"
+	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
@@ -83,10 +84,11 @@ type Store struct {
 	timers    *timer.Service
 	engine    transaction.Engine
 	jobs      *jobs.Service
+	groups    *groups.Service
 	compactor *compactor.Service
 	accessor
 
-	topicTable service.Turn // held while config/topics.json is edited
+	topicTable service.Turn // held while the table of topics or of groups is edited
 
 	spares sync.Pool // of *spare, for the results of Get
 

@@ -8,7 +8,7 @@ import (
 )
 
 // SaveTable writes one of [Options.Tables] if it has changed. No other goroutine may change or save that table meanwhile.
-// A table of topics decides from then on which topics are compacted.
+// A table of topics decides from then on which topics are compacted, and one of groups which groups are paused.
 func (s *Store) SaveTable(t config.Table) error {
 	if err := s.checkOpenForWriting(); err != nil {
 		return err
@@ -17,6 +17,7 @@ func (s *Store) SaveTable(t config.Table) error {
 }
 
 func (s *Store) saveTable(t config.Table) error {
+	defer s.groups.Reload(t.File())
 	topics, _ := t.(*config.Topics)
 	if frozen, ok := t.(interface{ Attributes() *config.Topics }); ok {
 		topics = frozen.Attributes()

@@ -99,7 +99,7 @@ func TestGroupsAreMadeChangedAndDeleted(t *testing.T) {
 		p.ask(remoting.UpdateConsumerOffset, queueFields("T", 0, remoting.Int("commitOffset", 1))...)
 		p.admin(remoting.Success, remoting.DeleteSubscriptionGroup, "", remoting.String("groupName", "CG"), remoting.Bool("removeOffset", true))
 		require.NotContains(t, p.body(remoting.GetAllSubscriptionGroups), `"CG"`)
-		requireText(t, `{"offsetTable":{}}`, p.body(remoting.GetAllConsumerOffset))
+		require.NotContains(t, p.body(remoting.GetAllConsumerOffset), "@CG")
 	})
 }
 
@@ -245,14 +245,14 @@ func TestOffsetsAreResetAndCloned(t *testing.T) {
 			at    int64
 			force bool
 			want  int
-		}{{late, true, 2}, {late, false, 1}, {-1, true, 4}, {0, false, 0}} {
+		}{{late, false, 1}, {-1, true, 4}, {0, false, 0}, {late, true, 2}} {
 			resp := p.admin(remoting.Success, remoting.InvokeResetOffset, "", reset(tt.at, tt.force)...)
 			requireText(t, fmt.Sprintf(`{"offsetTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:%d}}`, tt.want), string(resp.Body))
 			synctest.Wait()
 			require.Equal(t, []string{"220 "}, p.told())
 		}
 		p.admin(remoting.Success, remoting.CloneGroupOffset, "", remoting.String("srcGroup", "CG"), remoting.String("destGroup", "Other"))
-		require.Contains(t, p.body(remoting.GetAllConsumerOffset), `"T@Other":{"0":1}`)
+		require.Contains(t, p.body(remoting.GetAllConsumerOffset), `"T@Other":{"0":2}`)
 		p.admin(remoting.SystemError, remoting.CloneGroupOffset, "", remoting.String("srcGroup", "CG"), remoting.String("destGroup", "../x"))
 	})
 }

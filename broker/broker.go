@@ -211,7 +211,7 @@ func (b *Broker) startTimers() {
 	b.every(b.opts.ScanEvery, b.opts.ScanEvery, func() { b.core.CloseSilent(b.opts.ClientTimeout) })
 	if !b.core.Follows() {
 		b.every(10*time.Second, b.opts.SaveOffsetsEvery, b.newSaver())
-		b.every(time.Second, time.Second, b.core.TendPops)
+		b.every(time.Second, time.Second, func() { b.core.TendPops(b.ctx) })
 	}
 	b.every(time.Second, time.Second, b.core.Traffic().Tick)
 }

@@ -47,8 +47,13 @@ func TestNoRequestFindsARemovedMessage(t *testing.T) {
 				go func() { held <- p.pull(pulling{topic: "T", offset: 2, flags: subscribes | 2, wait: time.Minute}) }()
 				synctest.Wait()
 				remove(p)
+				synctest.Wait()
 				p.puts("T", "new")
-				require.Equal(t, []string{"new"}, bodies(t, <-held))
+				if answer := <-held; name == "delete" {
+					require.Equal(t, remoting.TopicNotExist, answer.Code)
+				} else {
+					require.Equal(t, []string{"new"}, bodies(t, answer))
+				}
 
 				moved := p.pull(pulling{topic: "T"})
 				require.Equal(t, remoting.PullOffsetMoved, moved.Code)

@@ -6,30 +6,50 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Lag is how far a consumer group is behind on a topic.
 type Lag struct {
 	Group, Topic string
-	// Messages is the number of messages after the group's committed offsets.
+	// Messages is the number of unfinished messages. The retries that wait in "%RETRY%" + Group count for that topic.
 	Messages int64
 	// Oldest is the store time of the oldest of these messages, or the zero time.
 	Oldest time.Time
 }
 
-// Lags returns the lag of each group on each topic for which it has offsets. The error is the context's or
+// Backlog is a lag with its parts, which are as in [rocketstore.GroupStatus].
+type Backlog struct {
+	Lag
+	Unread, InFlight, Retrying int64
+}
+
+// Backlogs returns the backlog of each group on each topic for which it has offsets or jobs. The error is the context's or
 // [rocketstore.ErrClosed].
+func (b *Broker) Backlogs(ctx context.Context) ([]Backlog, error) {
+	all, err := b.core.Lags(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var list []Backlog
+	for _, s := range all {
+		list = append(list, Backlog{Lag{s.Name, s.Topic, s.Lag(), s.Oldest}, s.Unread, s.InFlight, s.Retrying})
+	}
+	return list, nil
+}
+
+// Lags returns the lags of [Broker.Backlogs].
 func (b *Broker) Lags(ctx context.Context) ([]Lag, error) {
 	var lags []Lag
-	all, err := b.core.Lags(ctx)
-	for _, l := range all {
-		lags = append(lags, Lag(l))
+	all, err := b.Backlogs(ctx)
+	for _, backlog := range all {
+		lags = append(lags, backlog.Lag)
 	}
 	return lags, err
 }
 
-// DeadLetters returns the number of dead letters by group.
+// DeadLetters returns the number of dead letters by group, without those that were redriven.
 func (b *Broker) DeadLetters(ctx context.Context) (map[string]int64, error) {
 	counts := map[string]int64{}
 	for queue, err := range b.store.Queues(ctx) {
@@ -40,5 +60,9 @@ func (b *Broker) DeadLetters(ctx context.Context) (map[string]int64, error) {
 			counts[group] += queue.Max - queue.Min
 		}
 	}
-	return counts, nil
+	redriven, err := inside.Of(b.store).Groups.Redriven(ctx)
+	for group, n := range counts {
+		counts[group] = max(0, n-redriven[group])
+	}
+	return counts, err
 }

@@ -176,7 +176,7 @@ func TestASettingMakesNewGroupsSkipAYoungQueue(t *testing.T) {
 
 func TestOddPropertiesDoNotSpoilAHandle(t *testing.T) {
 	all := []message.Properties{"POP_CK\x010 1 1 0 0 old 0 0\x02"}
-	for size := 32600; size < 32720; size += 15 { // some copies have no room for a handle
+	for size := 32600; size < 32720; size += 4 { // some copies have no room for a handle
 		all = append(all, message.Properties("a\x01"+strings.Repeat("x", size)))
 	}
 	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
@@ -184,7 +184,7 @@ func TestOddPropertiesDoNotSpoilAHandle(t *testing.T) {
 		for _, properties := range all {
 			require.Equal(t, remoting.Success, p.put(outgoing{topic: "T", body: "a", properties: properties}).Code)
 			require.Empty(t, p.pop("invisibleTime=100")[0].Message().Property("POP_CK"))
-			again := p.pop("pollTime=5000")[0]
+			again := p.pop("pollTime=5000", "invisibleTime=10000000000")[0]
 			require.EqualValues(t, 1, again.ReconsumeTimes)
 			topics[string(again.Topic)] = true
 			p.ack(again)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -68,4 +69,30 @@ func TestMembersAgreeOnAWorkQueuesTablesBeforeItsFirstRetry(t *testing.T) {
 	require.NoError(t, jobs[0].Retry(ctx, 0))
 	require.Contains(t, string(leader.Table("config/topics.json")), `"%RETRY%workers_Jobs"`)
 	require.Contains(t, string(leader.Table("config/subscriptionGroup.json")), `"workers"`)
+}
+
+func TestTheChangesOfAConsumerGroupOutlastTheirLeader(t *testing.T) {
+	g, ctx := startGroup(t), t.Context()
+	g.put("Jobs", 3)
+	first := g.leader()
+	store := g.members[first].Store()
+	q, err := workqueue.Open(store, "Jobs", "workers", nil)
+	require.NoError(t, err)
+	jobs, err := q.Receive(ctx, 2)
+	require.NoError(t, err)
+	workers, gone := store.ConsumerGroup("workers"), store.ConsumerGroup("gone")
+	require.NoError(t, errors.Join(jobs[0].Reject(ctx), jobs[1].Retry(ctx, time.Hour), workers.Reset(ctx, "Jobs", time.Now().Add(time.Hour)),
+		workers.Pause(ctx), workers.SetRate(ctx, 2.5), gone.Reset(ctx, "Jobs", time.Time{}), gone.Delete(ctx)))
+	_, err = workers.Redrive(ctx, "Jobs")
+	require.NoError(t, err)
+
+	g.transfer((first + 1) % 3)
+	store = g.members[g.leader()].Store()
+	s, err := store.ConsumerGroup("workers").Status(ctx, "Jobs")
+	require.NoError(t, err)
+	require.Equal(t, rocketstore.GroupStatus{Retrying: 1, Paused: true, Rate: 2.5, Oldest: s.Oldest, Queues: s.Queues}, s)
+	require.Empty(t, store.ConsumedTopics("gone"))
+	g.await("the refusals of a follower", func() bool {
+		return errors.Is(workers.Resume(ctx), ErrNotLeader) && errors.Is(workers.Delete(ctx), ErrNotLeader)
+	})
 }

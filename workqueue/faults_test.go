@@ -122,7 +122,7 @@ func TestRolledJobsDoNotStartTheNextDeletion(t *testing.T) {
 		r.options.SegmentSize, r.options.Retention = size, rocketstore.Retention{MaxBytes: size}
 		r.start(slices.Repeat([]string{"a"}, 6)...)
 		require.Len(r, r.receive(6), 6)
-		r.send(&message.Message{Topic: "Noise", Body: make([]byte, size-200)})
+		r.send(&message.Message{Topic: "Noise", Body: make([]byte, size-280)})
 		time.Sleep(time.Second)
 		_, end := r.store.Bounds()
 		require.Less(r, end, int64(8*size))

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Job is one attempt at a message. Ack, AckIn, Retry or Reject settles it; after that its methods return [ErrExpired].
+// Job is one attempt at a message. Ack, AckIn, Retry, Release or Reject settles it; after that its methods return [ErrExpired].
 //
 // After any other error the job is still open. As with a put, the call may have taken effect if only the wait for the disk
 // failed, or if a group reports replicated.ErrUnknownOutcome.
@@ -20,6 +20,10 @@ type Job struct {
 	Attempt int
 	// Receipt names this attempt, for example in logs. Its form may change.
 	Receipt string
+	// Offset is the queue offset of the original message in the queue Message.QueueID, and StoreTime is when that was stored.
+	// A retry that RocketMQ or an earlier release has made has the Offset -1, and the time of its first attempt.
+	Offset    int64
+	StoreTime time.Time
 
 	lease   jobs.Lease
 	message message.Message
@@ -40,6 +44,15 @@ func (j *Job) Retry(ctx context.Context, after time.Duration) error {
 		return err
 	}
 	return j.lease.Retry(ctx, after)
+}
+
+// Release gives the job back without using an attempt. It comes again at once. Release is for a clean shutdown, so it works even
+// if ctx has already ended.
+func (j *Job) Release(ctx context.Context) error {
+	if ctx.Err() != nil {
+		ctx = context.WithoutCancel(ctx)
+	}
+	return j.lease.Release(ctx)
 }
 
 // Extend makes the invisible time end d from now. The attempt and the receipt stay the same.

@@ -37,7 +37,10 @@ type Options struct {
 	// Invisible is how long a worker has for a job, by the store's clock. Then the job comes again. Default 30 s.
 	Invisible time.Duration
 	// MaxAttempts is how often a job is handed out before it goes to the topic "%DLQ%" + group. Default 17, as in RocketMQ.
+	// Use math.MaxInt for no limit.
 	MaxAttempts int
+	// FromEnd starts a new group after the messages that the topic has at Open. A group that exists continues where it was.
+	FromEnd bool
 	// Ordered hands out one job of each queue at a time. The next one follows when that job is acknowledged or a dead letter.
 	Ordered bool
 	// Filter is a tag expression such as "paid || sent". The group passes over other messages for good. Default: all.
@@ -98,7 +101,10 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 		byTag := q.request.Match
 		q.request.Match = func(m *message.Message) bool { return (byTag == nil || byTag(m)) && s.Matches(m.Properties) }
 	}
-	q.core, err = inside.Of(store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: cmp.Or(o.MaxAttempts, 17), Ordered: o.Ordered, Cluster: o.Cluster, Broker: o.BrokerName})
+	attempts := cmp.Or(o.MaxAttempts, 17)
+	q.core, err = inside.Of(store).Jobs.Open(topic, group, jobs.Config{
+		MaxAttempts: func() int { return attempts }, FromEnd: o.FromEnd, Ordered: o.Ordered, Cluster: o.Cluster, Broker: o.BrokerName,
+	})
 	return q, err
 }
 
@@ -110,6 +116,7 @@ func checkDuration(what string, d time.Duration) error {
 }
 
 // Receive waits for at least one job, and returns at most n. It returns jobs or an error, never both.
+// It also waits while the [rocketstore.ConsumerGroup] is paused or over its rate.
 //
 // An error that matches [rocketstore.ErrCorrupt] reports a damaged message, and the next call continues after it. A closed
 // queue or store returns [rocketstore.ErrClosed]. A member of a group returns replicated.ErrNotLeader unless it leads.
@@ -132,7 +139,8 @@ func (q *Queue) Receive(ctx context.Context, n int) ([]*Job, error) {
 		receipt, from := d.Receipt(), receipts.Len()
 		receipts.Grow(len(receipt) * (len(got) - i))
 		receipts.Write(receipt[:])
-		j.message, j.lease = d.Message, d.Lease
+		original := d.Original()
+		j.message, j.lease, j.Offset, j.StoreTime = d.Message, d.Lease, original.Offset, time.UnixMilli(original.StoreTime)
 		j.Message, j.Attempt, j.Receipt, list[i] = &j.message, d.Attempt, receipts.String()[from:], j
 	}
 	clear(got)

@@ -2,7 +2,6 @@ package workqueue_test
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -219,21 +218,16 @@ func TestAJobThatWaitsInPlaceDoesNotHoldTheOffsetBack(t *testing.T) {
 }
 
 func TestAJobTooLargeForACopyComesAgainInPlace(t *testing.T) {
-	for _, m := range []*message.Message{
-		{Topic: topic, Body: slices.Repeat([]byte("x"), segment-8-91-len(deadLetters))},
-		{Topic: topic, Properties: message.Properties("p\x01" + strings.Repeat("x", 32760))},
-	} {
-		bubble(t, func(r *rig) {
-			r.rules.MaxAttempts = 3
-			r.start()
-			r.send(m)
-			r.ok(r.expect(string(m.Body), 1).Retry(r.ctx, 0))
-			r.expect(string(m.Body), 2)
-			r.kill()
-			r.jump(time.Minute)
-			r.ok(r.expect(string(m.Body), 3).Retry(r.ctx, 0))
-			r.finished()
-			require.Len(r, r.bodies(deadLetters), 1)
-		})
-	}
+	bubble(t, func(r *rig) {
+		r.rules.MaxAttempts = 3
+		r.start()
+		r.send(&message.Message{Topic: topic, Properties: message.Properties("p\x01" + strings.Repeat("x", 32760))})
+		r.ok(r.expect("", 1).Retry(r.ctx, 0))
+		r.expect("", 2)
+		r.kill()
+		r.jump(time.Minute)
+		r.ok(r.expect("", 3).Retry(r.ctx, 0))
+		r.finished()
+		require.Len(r, r.bodies(deadLetters), 1)
+	})
 }

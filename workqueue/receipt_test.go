@@ -21,7 +21,7 @@ type remote struct {
 
 func (r *rig) startRemote(bodies ...string) remote {
 	r.openStore()
-	q, err := inside.Of(r.store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: 9, Ordered: r.rules.Ordered})
+	q, err := inside.Of(r.store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }, Ordered: r.rules.Ordered})
 	r.ok(err)
 	r.put(0, bodies...)
 	return remote{r, q}
@@ -93,7 +93,7 @@ func TestRetentionKeepsTheOrderOfAnAbandonedRun(t *testing.T) {
 		r.rules.Ordered = true
 		w := r.startRemote()
 		fill := func() {
-			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment-200)})
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment-280)})
 		}
 		for _, body := range []string{"a", "b"} {
 			r.put(0, body+strings.Repeat(" ", 200))

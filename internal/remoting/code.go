@@ -122,6 +122,9 @@ const (
 	Notification        int32 = 200054
 	PollingInfo         int32 = 200055
 	BatchAckMessage     int32 = 200151
+
+	// SteerGroup is our own request for "storectl group"; see package steer.
+	SteerGroup int32 = 29001
 )
 
 // Response codes.

@@ -38,6 +38,7 @@ func (c *Admin) Configure(ctx context.Context, who *Caller, properties string) e
 		return err
 	}
 	was := c.current.Swap(changed)
+	c.owner.Gate.Announce()
 	c.audit(who, "configuration changed", "properties", strings.TrimSpace(properties))
 	if err := c.addSystemTopics(); err != nil { // adds or removes TBW102
 		return err
@@ -96,6 +97,7 @@ func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) error {
 	if err := c.acl.Edit(e.Change); err != nil {
 		return err
 	}
+	c.owner.Gate.Announce()
 	c.audit(who, "access rules changed", "entry", e.Entry)
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -38,7 +39,7 @@ type Core struct {
 	Admin        *Admin
 
 	ready, noChecks atomic.Bool // the store is open; transaction checks are off
-	disown          func()      // gives the edits of the topics back to the store
+	disown          func()      // gives the edits of the tables back to the store
 }
 
 // state is what all operations share.
@@ -63,9 +64,11 @@ type state struct {
 	traffic *rates.Traffic
 
 	selectors selectorCache
+	pullers   pullers
 
 	// Set by Open.
 	store   *rocketstore.Store
+	owner   *groups.Service
 	popping *pop.Table
 	dialect *dialect.Dialect
 	member  Member
@@ -113,15 +116,17 @@ func (c *Core) Wire(o *rocketstore.Options) {
 // Open connects the core to its store. Operations may be called after that.
 func (c *Core) Open(ctx context.Context, s Storage) error {
 	c.store, c.dialect, c.member, c.term, c.tiered = s.Store, s.Store.Dialect(), s.Member, s.Term, s.Tiered
+	c.owner = inside.Of(c.store).Groups
 	if err := c.Topics.prepareTables(ctx); err != nil {
 		return err
 	}
-	c.popping = pop.NewTable(inside.Of(c.store).Jobs, c.settings().Cluster, c.settings().Name, c.log)
+	c.popping = pop.NewTable(inside.Of(c.store).Jobs, c.settings().Cluster, c.settings().Name, c.maxAttempts, c.log)
 	c.locks.Restore(time.Now())
 	c.Sends.stamp = newStamp(c.settings(), c.dialect, c.Address().Addr)
 	if !c.follows() {
 		policies, listings := inside.Of(c.store).Compactor.EditWith(c.Topics.editPolicies), inside.Of(c.store).Jobs.ListWith(c.listJobs)
-		c.disown = func() { policies(); listings() }
+		rules := c.owner.KeepWith(c.groups)
+		c.disown = func() { policies(); listings(); rules() }
 	}
 	c.ready.Store(true)
 	return nil
@@ -149,6 +154,9 @@ func (c *state) settings() *Settings { return c.current.Load() }
 
 // Settings returns the current settings, which must not be changed.
 func (c *Core) Settings() *Settings { return c.settings() }
+
+// Changed returns a channel that the next change of a topic, a group or the settings closes.
+func (c *Core) Changed() <-chan struct{} { return c.owner.Gate.Changed() }
 
 // Dialect returns the store's dialect.
 func (c *Core) Dialect() *dialect.Dialect { return c.dialect }

@@ -155,9 +155,8 @@ func TestAWaiterWakesOnlyForWhatItWants(t *testing.T) {
 			w := c.waiting.Enter(tt.wish)
 			_, err := c.store.Put(t.Context(), &message.Message{Topic: "T", QueueID: 2, Body: []byte("x"), Properties: "TAGS\x01a\x02"})
 			require.NoError(t, err)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			require.Equal(t, tt.woken, w.Wait(ctx, nil, time.Hour), "%v", tt.wish)
-			cancel()
+			time.Sleep(time.Second)
+			require.Equal(t, tt.woken, len(w.Woken()) > 0, "%v", tt.wish)
 			w.Leave()
 		}
 		require.Zero(t, c.Census().Waiting)

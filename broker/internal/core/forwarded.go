@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -85,13 +86,13 @@ type sieve struct {
 	*state
 	account      *acl.Account
 	topic, group string
-	shared       bool // the topic holds the retries of the group, and perhaps those of others
+	shared       bool // the topic holds the retries of the group, and perhaps ended ones or those of others
 }
 
 // sieveFor returns nil if the consumer gets every record of a topic.
 func (c *state) sieveFor(a *acl.Account, topic, group string) *sieve {
 	name, retries := strings.CutPrefix(topic, names.RetryPrefix)
-	shared := retries && name == group && strings.Contains(name, "_")
+	shared := retries && name == group
 	if !shared && (a == nil || !origin.Derived(topic)) {
 		return nil
 	}
@@ -99,7 +100,7 @@ func (c *state) sieveFor(a *acl.Account, topic, group string) *sieve {
 }
 
 // judge reports whether a record is meant for the group. If so, the error tells that this consumer may not read it.
-func (s *sieve) judge(r *commitlog.Record) (meant bool, err error) {
+func (s *sieve) judge(ctx context.Context, r *commitlog.Record) (meant bool, err error) {
 	if s == nil {
 		return true, nil
 	}
@@ -107,21 +108,27 @@ func (s *sieve) judge(r *commitlog.Record) (meant bool, err error) {
 	if s.shared && !origin.IsFor(s.group, s.topic, p) {
 		return false, nil
 	}
+	if s.shared {
+		place := pops.Place{GroupLane: laneOf(s.group, names.Queue{Topic: s.topic, ID: r.QueueID}), Offset: r.QueueOffset}
+		if ended, _ := s.owner.Jobs.HasEnded(ctx, place); ended { // in doubt it comes again
+			return false, nil
+		}
+	}
 	return true, s.checkRead(s.account, string(r.Topic), p)
 }
 
 // cut ends a result before the first record that the consumer does not get. If the result starts with the retries of other
 // groups, it loses its records, and Next skips those. If it starts with a forbidden record, cut refuses the consumer.
-func (s *sieve) cut(res rocketstore.GetResult) (rocketstore.GetResult, error) {
+func (s *sieve) cut(ctx context.Context, res rocketstore.GetResult) (rocketstore.GetResult, error) {
 	if s == nil || len(res.Records) == 0 {
 		return res, nil
 	}
-	meant, err := s.judge(&res.Records[0])
+	meant, err := s.judge(ctx, &res.Records[0])
 	if err != nil {
 		return res, s.refuse(res.Offsets[0], err)
 	}
 	for n := 1; n < len(res.Records); n++ {
-		if also, err := s.judge(&res.Records[n]); also != meant || err != nil {
+		if also, err := s.judge(ctx, &res.Records[n]); also != meant || err != nil {
 			res.Records, res.Next = res.Records[:n], res.Offsets[n]
 		}
 	}
@@ -162,7 +169,7 @@ func (s *sieve) pass(ctx context.Context, id int32, from, to int64) (next int64,
 	}
 	return max(res.Next, from+1), mappedfile.Guard("commitlog", func() error {
 		for i := range res.Records {
-			if _, err := s.judge(&res.Records[i]); err != nil && res.Offsets[i] < to {
+			if _, err := s.judge(ctx, &res.Records[i]); err != nil && res.Offsets[i] < to {
 				return s.refuse(res.Offsets[i], err)
 			}
 		}

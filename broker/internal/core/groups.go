@@ -4,12 +4,14 @@ import (
 	"context"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/steer"
 )
 
 // Groups are the operations on the settings of consumer groups.
@@ -34,24 +36,72 @@ func (c *Groups) Save(ctx context.Context, who *Caller, list []*config.Group) er
 	return nil
 }
 
-// Delete removes a group, and optionally its offsets.
+// Delete removes a group, and optionally its offsets, jobs and retries.
 func (c *Groups) Delete(ctx context.Context, who *Caller, name string, offsets bool) error {
 	if err := c.admit(ctx, who, administrator()); err != nil {
 		return err
 	}
-	if _, err := c.groups.Remove(name); err != nil {
-		return err
-	}
-	c.popping.Drop(func(k pop.Key) bool { return k.Group == name })
-	c.traffic.Forget(func(k rates.Key) bool { return k.Group == name })
 	if offsets {
-		c.store.ForgetConsumerOffsets(func(_, group string) bool { return group == name })
-		if err := c.secureOffsets(); err != nil {
+		if err := c.deleteWork(context.WithoutCancel(ctx), name); err != nil {
 			return err
 		}
 	}
+	if err := c.forget(name); err != nil {
+		return err
+	}
 	c.audit(who, "group deleted", "group", name, "offsets", offsets)
 	return nil
+}
+
+// deleteWork removes a group's offsets, jobs and retries. If the store cannot write that, it removes only the offsets.
+func (c *Groups) deleteWork(ctx context.Context, name string) error {
+	if c.owner.CheckGroup(name) == nil {
+		if err := c.owner.Delete(ctx, name); !c.onlyOffsetsMove(err) {
+			return err
+		}
+	}
+	c.popping.Drop(func(k pop.Key) bool { return k.Group == name })
+	c.store.ForgetConsumerOffsets(func(_, group string) bool { return group == name })
+	return c.secureOffsets()
+}
+
+// forget removes what the broker itself holds about a group.
+func (c *Groups) forget(name string) error {
+	_, err := c.groups.Remove(name)
+	c.popping.Drop(func(k pop.Key) bool { return k.Group == name })
+	c.traffic.Forget(func(k rates.Key) bool { return k.Group == name })
+	return err
+}
+
+// Steer carries out a verb of "storectl group". After a reset, the front passes the new offsets on to the members.
+func (c *Groups) Steer(ctx context.Context, who *Caller, r *steer.Request) (rows []steer.Row, members []clients.Member, err error) {
+	may := anyAccount()
+	if r.Writes() {
+		may = administrator()
+	}
+	if err := c.admit(ctx, who, may); err != nil {
+		return nil, nil, err
+	}
+	if rows, err = steer.Run(ctx, c.owner, r); err != nil || len(rows) == 0 || !r.Writes() {
+		return rows, nil, popRefusal(err)
+	}
+	c.audit(who, "group changed", "verb", r.Verb, "group", r.Group, "topic", r.Topic, "time", r.Time, "rate", r.Rate)
+	switch r.Verb {
+	case steer.Delete:
+		err = c.forget(r.Group)
+	case steer.Reset:
+		members = c.noteReset(r.Group, PositionsOf(&rows[0]))
+	}
+	return rows, members, err
+}
+
+// PeekGroup calls read with a group's settings, if it has any. The front must have admitted a member of the group before.
+func (c *Core) PeekGroup(name string, read func(*config.Group)) {
+	c.groups.Read(func(file *config.SubscriptionGroups) {
+		if g, ok := file.Table.Get(name); ok {
+			read(g)
+		}
+	})
 }
 
 // Read calls read with a group's settings, which read must neither change nor keep. As in RocketMQ, it creates a missing

@@ -90,15 +90,26 @@ func (c *Offsets) Commit(ctx context.Context, who *Caller, r CommitRequest) erro
 			return err
 		}
 	}
-	offset, err := c.checkMove(context.WithoutCancel(ctx), who, group, r.Queue, offset)
-	if err != nil {
+	if err := c.commit(context.WithoutCancel(ctx), who, group, r.Queue, offset); err != nil {
 		return err
 	}
-	inside.Of(c.store).SetOffset(topic, group, id, offset)
 	if c.term != nil && !r.Unconfirmed && c.term.AwaitOffsets() != nil {
 		return refusal.Unavailable.Errorf("this broker has lost the lead: commit the offset again at the next leader")
 	}
 	return nil
+}
+
+// commit stores the offset of a pull consumer. As in RocketMQ 5, a position from before a reset is dropped without an error.
+func (c *state) commit(ctx context.Context, who *Caller, group string, q names.Queue, offset int64) error {
+	offset, err := c.checkMove(ctx, who, group, q, offset)
+	if err != nil {
+		return err
+	}
+	stored, err := c.owner.Commit(ctx, laneOf(group, q), offset)
+	if !stored && err == nil {
+		c.log.Debug("commit dropped, because the group was reset", "group", group, "topic", q.Topic, "queue", q.ID, "offset", offset)
+	}
+	return err
 }
 
 // secureOffsets makes the offsets outlast a crash or a change of leader, unless the disk is full.

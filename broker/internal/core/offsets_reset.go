@@ -1,9 +1,11 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
@@ -11,7 +13,10 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/steer"
 )
 
 // ResetRequest moves a group to another place in a topic.
@@ -21,7 +26,7 @@ type ResetRequest struct {
 	Force        bool  // offsets may also move forward
 	Queue        int32 // -1: all queues
 	Offset       int64 // for one queue; -1: use the time
-	Store        bool  // the broker stores the offsets itself, so the group may be new or offline
+	Store        bool  // the group may be new or offline
 }
 
 // Position is an offset in a queue.
@@ -30,112 +35,143 @@ type Position struct {
 	Offset int64
 }
 
-// Reset finds a group's new offsets. The front passes them on to the members that it returns.
+// PositionsOf returns the targets in the row of a reset.
+func PositionsOf(row *steer.Row) (list []Position) {
+	for _, m := range row.Moves {
+		list = append(list, Position{names.Queue{Topic: row.Topic, ID: m.ID}, m.To})
+	}
+	return list
+}
+
+// Reset moves a group. The front passes the new offsets on to the members that it returns, so that they drop what they have fetched.
 func (c *Offsets) Reset(ctx context.Context, who *Caller, r *ResetRequest) (list []Position, members []clients.Member, err error) {
 	if err := c.admit(ctx, who, readerOf(r.Topic).in(r.Group)); err != nil {
 		return nil, nil, err
 	}
-	switch t, ok := c.topics.Get(r.Topic); {
-	case !ok:
-		err = refusal.Invalid.Errorf("[reset-offset] reset offset failed, no topic in this broker. topic=%s", r.Topic)
-	case r.Queue >= max(t.ReadQueues, t.WriteQueues):
-		err = fmt.Errorf("topic %s has no queue %d", r.Topic, r.Queue)
-	case r.Queue >= 0:
-		list, err = c.resetQueue(ctx, who, r)
-	default:
-		list, err = c.resetTopic(ctx, who, r, t.WriteQueues)
+	k := pops.Key{Topic: r.Topic, Name: r.Group}
+	targets, err := c.targets(ctx, k, r)
+	for i := 0; err == nil && i < len(targets.Moves); i++ {
+		m := &targets.Moves[i]
+		m.To, err = c.checkMove(ctx, who, r.Group, names.Queue{Topic: r.Topic, ID: m.ID}, m.To)
 	}
 	if err == nil {
-		err = c.secureOffsets()
+		err = c.move(context.WithoutCancel(ctx), k, targets)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
+	for _, m := range targets.Moves {
+		list = append(list, Position{names.Queue{Topic: r.Topic, ID: m.ID}, m.To})
+	}
+	if r.Queue >= 0 {
+		c.audit(who, "offset reset", "group", r.Group, "topic", r.Topic, "queue", r.Queue, "offset", list[0].Offset)
+	} else {
+		c.audit(who, "offsets reset", "group", r.Group, "topic", r.Topic, "time", r.Time, "force", r.Force)
+	}
+	return list, c.noteReset(r.Group, list), nil
+}
+
+// noteReset corrects the counters of a group, and returns its members.
+func (c *state) noteReset(group string, list []Position) []clients.Member {
 	for _, p := range list {
-		c.traffic.SetPullOffset(p.Topic, r.Group, p.ID, p.Offset)
+		c.traffic.SetPullOffset(p.Topic, group, p.ID, p.Offset)
 	}
-	_, members = c.clients.Consumers(r.Group)
-	return list, members, nil
-}
-
-// resetTopic resets all queues to a time.
-func (c *Offsets) resetTopic(ctx context.Context, who *Caller, r *ResetRequest, queues int32) ([]Position, error) {
-	_, known := c.groups.Get(r.Group)
-	stores := known && (r.Store || c.pops(r.Group, r.Topic))
-	list := make([]Position, queues)
-	for id := range queues {
-		q := names.Queue{Topic: r.Topic, ID: id}
-		committed, ok := c.store.ConsumerOffset(r.Topic, r.Group, id)
-		if !ok && !stores {
-			return nil, refusal.Invalid.Errorf("THe consumer group <%s> not exist", r.Group)
-		}
-		offset, err := c.offsetAt(ctx, q, r.Time)
-		if err != nil {
-			return nil, err
-		}
-		if ok && !r.Force {
-			offset = min(offset, committed)
-		}
-		if offset, err = c.checkMove(ctx, who, r.Group, q, offset); err != nil {
-			return nil, err
-		}
-		list[id] = Position{q, offset}
-	}
-	if stores {
-		for _, p := range list {
-			inside.Of(c.store).SetOffset(p.Topic, r.Group, p.ID, p.Offset)
-		}
-	} else if _, _, online := c.clients.Subscription(r.Group, r.Topic); !online {
-		return nil, refusal.Offline.Errorf("Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", r.Group, r.Topic, r.Time)
-	}
-	c.audit(who, "offsets reset", "group", r.Group, "topic", r.Topic, "time", r.Time, "force", r.Force)
-	return list, nil
-}
-
-// pops reports whether a group has POP consumers. Only the broker can move their offsets.
-func (c *Offsets) pops(group, topic string) bool {
 	_, members := c.clients.Consumers(group)
-	return c.popping.Has(pop.Key{Topic: topic, Group: group}) || slices.ContainsFunc(members, func(m clients.Member) bool { return m.Pops })
+	return members
 }
 
-// resetQueue resets one queue. It stores the offset itself, so the group need not be online.
-func (c *Offsets) resetQueue(ctx context.Context, who *Caller, r *ResetRequest) ([]Position, error) {
-	if _, ok := c.groups.Get(r.Group); !ok {
-		return nil, noGroup(r.Group)
+// targets translates a request.
+func (c *Offsets) targets(ctx context.Context, k pops.Key, r *ResetRequest) (*backlog.Reset, error) {
+	t, ok := c.topics.Get(r.Topic)
+	switch {
+	case !ok:
+		return nil, refusal.Invalid.Errorf("[reset-offset] reset offset failed, no topic in this broker. topic=%s", r.Topic)
+	case r.Queue >= max(t.ReadQueues, t.WriteQueues):
+		return nil, fmt.Errorf("topic %s has no queue %d", r.Topic, r.Queue)
 	}
-	if err := c.checkGroup(r.Group); err != nil && !names.StoreGroup(r.Group) {
-		return nil, err
-	}
-	q, offset := names.Queue{Topic: r.Topic, ID: r.Queue}, r.Offset
-	first, end, err := c.bounds(ctx, q.Topic, q.ID)
-	if offset >= 0 && c.isCompacted(q.Topic) { // any round may raise the minimum
-		offset = max(offset, first)
-	}
-	if err == nil && offset == -1 {
-		offset, err = c.offsetAt(ctx, q, r.Time)
-	} else if err == nil && (offset < first || offset > end) {
-		err = fmt.Errorf("offset %d is outside the queue: want %d to %d", offset, first, end)
-	}
-	if err == nil {
-		offset, err = c.checkMove(ctx, who, r.Group, q, offset)
-	}
+	targets, err := c.owner.Targets(ctx, k, steer.TimeOf(r.Time))
 	if err != nil {
 		return nil, err
 	}
-	inside.Of(c.store).SetOffset(q.Topic, r.Group, q.ID, offset)
-	c.audit(who, "offset reset", "group", r.Group, "topic", q.Topic, "queue", q.ID, "offset", offset)
-	return []Position{{q, offset}}, nil
+	if r.Queue >= 0 {
+		return targets, c.narrow(ctx, r, targets)
+	}
+	if err := c.checkOnline(ctx, r, targets); err != nil || r.Force {
+		return targets, err
+	}
+	targets.OnlyBack = true
+	_, err = c.owner.Plan(ctx, k, targets)
+	return targets, err
 }
 
-// offsetAt returns the offset of the first message stored at or after a time. The time -1 means the end.
-func (c *Offsets) offsetAt(ctx context.Context, q names.Queue, at int64) (int64, error) {
-	if at == -1 {
-		_, end, err := c.bounds(ctx, q.Topic, q.ID)
-		return end, err
+// checkOnline refuses a group without consumers to the tools before 5.x. They then commit the offsets themselves, which would
+// not end a job.
+func (c *Offsets) checkOnline(ctx context.Context, r *ResetRequest, targets *backlog.Reset) error {
+	if !c.groups.Lacks(r.Group) && (r.Store || c.pops(r.Group, r.Topic)) {
+		return nil
 	}
-	offset, err := c.store.OffsetAt(ctx, q.Topic, q.ID, at)
-	if errors.Is(err, rocketstore.ErrNotFound) {
-		return 0, nil
+	if len(c.store.GroupOffsets(r.Topic, r.Group)) == 0 {
+		return refusal.Invalid.Errorf("THe consumer group <%s> not exist", r.Group)
 	}
-	return offset, err
+	if _, _, online := c.clients.Subscription(r.Group, r.Topic); online {
+		return nil
+	}
+	for _, m := range targets.Moves {
+		c.owner.Settle(ctx, laneOf(r.Group, names.Queue{Topic: r.Topic, ID: m.ID}))
+	}
+	return refusal.Offline.Errorf("Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", r.Group, r.Topic, r.Time)
+}
+
+// pops reports whether a group has POP consumers, or their work.
+func (c *Offsets) pops(group, topic string) bool {
+	_, members := c.clients.Consumers(group)
+	return slices.Contains(c.owner.Jobs.Left(), pops.Key{Topic: topic, Name: group}) ||
+		c.popping.Has(pop.Key{Topic: topic, Group: group}) || slices.ContainsFunc(members, func(m clients.Member) bool { return m.Pops })
+}
+
+// narrow keeps the one queue that a request names. The group need not be online.
+func (c *Offsets) narrow(ctx context.Context, r *ResetRequest, targets *backlog.Reset) error {
+	if c.groups.Lacks(r.Group) {
+		return noGroup(r.Group)
+	}
+	if err := c.checkGroup(r.Group); err != nil && !names.StoreGroup(r.Group) {
+		return err
+	}
+	m := backlog.Move{Span: backlog.Span{ID: r.Queue}}
+	if i := slices.IndexFunc(targets.Moves, func(m backlog.Move) bool { return m.ID == r.Queue }); i >= 0 {
+		m = targets.Moves[i]
+	}
+	if r.Offset != -1 {
+		first, end, err := c.bounds(ctx, r.Topic, r.Queue)
+		if m.To, targets.Time = r.Offset, math.MaxInt64; m.To >= 0 && c.isCompacted(r.Topic) { // any round may raise the minimum
+			m.To = max(m.To, first)
+		}
+		if err != nil || m.To < first || m.To > end {
+			return cmp.Or(err, fmt.Errorf("offset %d is outside the queue: want %d to %d", m.To, first, end))
+		}
+	}
+	targets.Moves, targets.Partial = []backlog.Move{m}, true
+	return nil
+}
+
+// move lets the store reset a group. It only sets the offsets of a system group, in a retry topic of POP, or if the store cannot do more.
+func (c *Offsets) move(ctx context.Context, k pops.Key, targets *backlog.Reset) error {
+	if c.owner.Check(k) == nil {
+		if _, err := c.owner.Reset(ctx, k, targets); !c.onlyOffsetsMove(err) {
+			return popRefusal(err)
+		}
+	}
+	for _, m := range targets.Moves {
+		inside.Of(c.store).SetOffset(k.Topic, k.Name, m.ID, m.To)
+	}
+	return c.secureOffsets()
+}
+
+// onlyOffsetsMove reports and logs that a full disk or an old member has kept the store from writing a change of a group.
+func (c *state) onlyOffsetsMove(err error) bool {
+	only := errors.Is(err, rocketstore.ErrDiskFull) || errors.Is(err, errors.ErrUnsupported)
+	if only {
+		c.log.Warn("only the group's offsets change, and its retries stay; repeat the request later", "err", err)
+	}
+	return only
 }

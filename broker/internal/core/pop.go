@@ -10,12 +10,14 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -61,13 +63,17 @@ type PopRequest struct {
 
 // Pop is a pop that has passed its checks. One goroutine at a time may use it.
 type Pop struct {
-	pops        *Pops
-	key         pop.Key
-	request     jobs.Request
-	wait        time.Duration
-	codes       filter.TagCodes
-	maxAttempts int
-	fromStart   bool
+	pops      *Pops
+	key       pop.Key
+	request   jobs.Request
+	wait      time.Duration
+	codes     filter.TagCodes
+	byGroup   bool
+	queueID   int32 // negative: all
+	session   clients.Session
+	accessKey string
+	account   *acl.Account // as of the last check
+	fromStart bool
 }
 
 // Pop checks a pop. The front then takes the messages, when it has room for the answer.
@@ -81,24 +87,22 @@ func (c *Pops) Pop(ctx context.Context, who *Caller, r *PopRequest) (*Pop, error
 	case len(r.AttemptID) > maxAttemptID:
 		return nil, refusal.Invalid.Errorf("the attempt id has %d bytes: want at most %d", len(r.AttemptID), maxAttemptID)
 	}
-	reads, asPull := Reads{state: c.state}, PullRequest{Group: r.Group, Topic: r.Topic, QueueID: max(0, r.QueueID)}
-	if err := cmp.Or(checkInvisible(r.Invisible), reads.checkQueue(&asPull)); err != nil {
+	_, unreadable := c.checkQueue(names.Queue{Topic: r.Topic, ID: max(0, r.QueueID)})
+	if err := cmp.Or(checkInvisible(r.Invisible), unreadable); err != nil {
 		return nil, err
 	}
-	g, err := reads.groupForPull(&asPull)
+	g, err := c.groupForPull(r.Group, r.Topic, true)
 	if err != nil {
 		return nil, err
 	}
-	t, _ := c.topics.Get(r.Topic)
 	p := &Pop{
 		pops: c, key: pop.Key{Topic: strings.Clone(r.Topic), Group: strings.Clone(r.Group)},
-		wait: min(r.Wait, MaxWait), maxAttempts: math.MaxInt, fromStart: r.FromStart,
-		request: jobs.Request{Max: r.Count, MaxBytes: max(0, r.MaxBytes), Invisible: r.Invisible, Holder: r.Holder, Runs: r.Ordered, EndQueue: t.ReadQueues},
+		wait: min(r.Wait, MaxWait), byGroup: r.ByGroup, queueID: r.QueueID, session: who.session, accessKey: strings.Clone(who.accessKey),
+		fromStart: r.FromStart,
+		request:   jobs.Request{Max: r.Count, MaxBytes: max(0, r.MaxBytes), Invisible: r.Invisible, Holder: r.Holder, Runs: r.Ordered},
 	}
-	if r.ByGroup {
-		if p.request.Runs = g.Ordered; g.RetryMax >= 0 {
-			p.maxAttempts = int(g.RetryMax) + 1
-		}
+	if p.request.Admit = p.check; r.ByGroup {
+		p.request.Runs = g.Ordered
 	}
 	if r.QueueID >= 0 {
 		p.request.FirstQueue, p.request.EndQueue, p.request.Picky = r.QueueID, r.QueueID+1, true
@@ -113,9 +117,33 @@ func (c *Pops) Pop(ctx context.Context, who *Caller, r *PopRequest) (*Pop, error
 		return nil, err
 	}
 	if c.acl != nil {
-		p.guard(who.session, strings.Clone(who.accessKey))
+		p.guard()
 	}
+	c.pullers.set(p.key, false)
 	return p, nil
+}
+
+// check applies the present rights and settings.
+func (p *Pop) check() (err error) {
+	c := p.pops
+	if p.account, err = c.recheck(p.session, p.accessKey, p.key.Topic, p.key.Group); err != nil {
+		return err
+	}
+	t, err := c.checkReadable(p.key.Group, names.Queue{Topic: p.key.Topic, ID: max(0, p.queueID)})
+	if p.queueID < 0 {
+		p.request.EndQueue = t.ReadQueues
+	}
+	return err
+}
+
+// MaxAttempts returns how often a message is handed out to a group with a limit of retries.
+func MaxAttempts(retries int32) int32 { return meta.RetryLimit(retries, -1) + 1 }
+
+func (c *state) maxAttempts(group string) int {
+	if g, known := c.groups.Get(group); known {
+		return int(MaxAttempts(g.RetryMax))
+	}
+	return math.MaxInt
 }
 
 func checkInvisible(d time.Duration) error {
@@ -148,19 +176,14 @@ func (p *Pop) setFilter(r *PopRequest) (err error) {
 	return err
 }
 
-// guard makes the pop check its caller's rights after each wait, and for each copy.
-func (p *Pop) guard(s clients.Session, accessKey string) {
+// guard makes the pop check its caller's rights for each copy.
+func (p *Pop) guard() {
 	c, r := p.pops, &p.request
-	var account *acl.Account
-	r.Admit = func() (err error) {
-		account, err = c.recheck(s, accessKey, p.key.Topic, p.key.Group)
-		return err
-	}
 	r.Check = func(topic string, properties message.Properties) error {
 		if topic == p.key.Topic && !origin.Derived(topic) {
 			return nil
 		}
-		if err := c.checkRead(account, topic, properties); err != nil {
+		if err := c.checkRead(p.account, topic, properties); err != nil {
 			return c.deny(err)
 		}
 		return nil
@@ -205,7 +228,7 @@ func (p *Pop) receive(ctx context.Context, wait bool) ([]Popped, error) {
 	if q.Crowded() {
 		return nil, refusal.Busy.Errorf("group %s has %d unacknowledged messages of topic %s, which is the limit", q.Group, pop.MaxJobs, q.Topic)
 	}
-	q.SetMaxAttempts(p.maxAttempts)
+	q.Limited.Store(p.byGroup)
 	p.request.NoWait = !wait
 	_, unread := q.Load(&p.request)
 	room := make([]Popped, 0, min(int64(p.request.Max), unread))

@@ -83,8 +83,9 @@ func (c *Pops) beginning(ctx context.Context, topic string, id int32, fromStart 
 	return max(first, end-1), nil
 }
 
-// TendPops closes the idle work queues, and lists the topics that the others have begun. Call it each second.
-func (c *Core) TendPops() {
+// TendPops closes the idle work queues, lists the topics that the others have begun, and moves retries. Call it each second.
+func (c *Core) TendPops(ctx context.Context) {
+	c.handOverRetries(ctx)
 	for _, k := range c.popping.Sweep() {
 		c.listCopies(k)
 	}

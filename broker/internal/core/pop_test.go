@@ -198,7 +198,7 @@ func TestTheGroupLimitsTheAttempts(t *testing.T) {
 			p.expect("a1 b1")
 			require.NoError(p, p.Pops.Reject(p.Context(), p.who, name, "T", p.expect("a2 b2")[1]))
 			p.expect("")
-			p.TendPops()
+			p.TendPops(context.Background())
 			require.Equal(p, name != "G", p.topics.Lacks("%RETRY%G_T"))
 			p.finished()
 			_, err := p.Topics.Delete(p.Context(), p.who, "T")
@@ -244,7 +244,7 @@ func TestANewGroupSkipsAnOldQueueOnlyOnce(t *testing.T) {
 		p.put(0, "a b")
 		require.NoError(p, p.ack(p.expect("b1")...))
 		for range 100 {
-			p.TendPops()
+			p.TendPops(context.Background())
 		}
 		require.False(p, p.popping.Has(pop.Key{Topic: "T", Group: "G"}))
 		p.put(1, "c d")

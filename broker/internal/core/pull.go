@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Reads are the operations that return messages.
@@ -54,7 +55,7 @@ func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, e
 	count, bytes := c.settings().PullLimits(r.Large)
 	p := &Pull{
 		reads: c, session: who.session, accessKey: who.accessKey, group: r.Group, count: min(max(r.Count, 1), count), enough: bytes, maxBytes: r.MaxBytes,
-		wish: waiting.Wish{Topic: r.Topic, QueueID: r.QueueID, From: r.Offset}, wait: min(r.Wait, MaxWait),
+		wish: waiting.Wish{Topic: r.Topic, QueueID: r.QueueID, From: r.Offset}, asked: r.Offset, wait: min(r.Wait, MaxWait),
 	}
 	if c.follows() {
 		if r.Commits { // clients do not commit at a broker that they know as a slave
@@ -65,59 +66,69 @@ func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, e
 	if o := c.settings(); o.NoLongPolling {
 		p.wait = min(p.wait, o.ShortPolling)
 	}
-	g, err := c.groupForPull(r)
+	g, err := c.groupForPull(r.Group, r.Topic, true)
 	if err != nil {
 		return nil, err
 	}
 	if r.Commits {
 		defer c.uses.enter(r.Topic).RUnlock()
 	}
-	if err := c.checkQueue(r); err != nil {
+	if _, err := c.checkQueue(p.Queue()); err != nil {
 		return nil, err
 	}
 	if err := c.setFilter(p, r, &g); err != nil {
 		return nil, err
 	}
-	if r.Commits {
-		offset, err := c.checkMove(ctx, who, r.Group, p.Queue(), r.CommitOffset)
-		if err != nil {
+	if c.pullers.set(pop.Key{Topic: r.Topic, Group: r.Group}, true); r.Commits {
+		if err := c.commit(ctx, who, r.Group, p.Queue(), r.CommitOffset); err != nil {
 			return nil, err
 		}
-		inside.Of(c.store).SetOffset(r.Topic, r.Group, r.QueueID, offset)
 	}
 	return p, nil
 }
 
-// groupForPull returns a group that may read the topic. The order of all checks of a pull is RocketMQ's.
-func (c *Reads) groupForPull(p *PullRequest) (meta.ConsumerGroup, error) {
+// groupForPull returns a group that may read a topic. The order of all checks of a pull is RocketMQ's.
+func (c *state) groupForPull(group, topic string, mayCreate bool) (g meta.ConsumerGroup, err error) {
 	if c.settings().Permission&config.PermRead == 0 {
-		return meta.ConsumerGroup{}, refusal.Forbidden.Errorf("the broker[%s] pulling message is forbidden", c.settings().AdvertisedIP)
+		return g, refusal.Forbidden.Errorf("the broker[%s] pulling message is forbidden", c.settings().AdvertisedIP)
 	}
-	g, known, err := c.findGroup(p.Group)
+	g, known := c.groups.Get(group)
+	if !known && mayCreate {
+		g, known, err = c.findGroup(group)
+	}
 	switch {
 	case err != nil:
 		return g, err
 	case !known:
-		return g, noGroup(p.Group)
+		return g, noGroup(group)
 	case !g.Enabled:
-		return g, refusal.Forbidden.Errorf("subscription group no permission, %s", p.Group)
-	case !c.groups.MayPull(p.Group, p.Topic):
-		return g, refusal.Forbidden.Errorf("group %s is forbidden to read topic %s", p.Group, p.Topic)
+		return g, refusal.Forbidden.Errorf("subscription group no permission, %s", group)
+	case !c.groups.MayPull(group, topic):
+		return g, refusal.Forbidden.Errorf("group %s is forbidden to read topic %s", group, topic)
 	}
 	return g, nil
 }
 
-// checkQueue refuses a queue that cannot be read.
-func (c *Reads) checkQueue(p *PullRequest) error {
-	switch t, exists := c.topics.Get(p.Topic); {
+// checkQueue returns the topic of a queue that can be read.
+func (c *state) checkQueue(q names.Queue) (t meta.Topic, err error) {
+	t, exists := c.topics.Get(q.Topic)
+	switch {
 	case !exists:
-		return refusal.NoTopic.Errorf("topic[%s] not exist, apply first please!", p.Topic)
+		err = refusal.NoTopic.Errorf("topic[%s] not exist, apply first please!", q.Topic)
 	case t.Perm&config.PermRead == 0:
-		return refusal.Forbidden.Errorf("the topic[%s] pulling message is forbidden", p.Topic)
-	case p.QueueID < 0 || p.QueueID >= t.ReadQueues:
-		return refusal.BadName.Errorf("queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", p.QueueID, p.Topic, t.ReadQueues)
+		err = refusal.Forbidden.Errorf("the topic[%s] pulling message is forbidden", q.Topic)
+	case q.ID < 0 || q.ID >= t.ReadQueues:
+		err = refusal.BadName.Errorf("queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", q.ID, q.Topic, t.ReadQueues)
 	}
-	return nil
+	return t, err
+}
+
+// checkReadable repeats both checks for a pull or a pop that is under way.
+func (c *state) checkReadable(group string, q names.Queue) (meta.Topic, error) {
+	if _, err := c.groupForPull(group, q.Topic, false); err != nil {
+		return meta.Topic{}, err
+	}
+	return c.checkQueue(q)
 }
 
 // setFilter gives a pull its own filter, or else its group's subscription.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
@@ -34,6 +35,11 @@ type Pull struct {
 	waiter           *waiting.Waiter // set while the pull is parked
 	send             Sender          // may be nil
 	fault            error           // the log was cut under a read, which ends the pull
+
+	asked   int64           // the queue offset in the request
+	granted int             // messages that the pull has taken from its group's rate, and not yet sent
+	due     bool            // the queue has news, and the pull waits only for the rate
+	changed <-chan struct{} // closed by the first change of settings after the last check
 }
 
 // PullStatus tells a consumer how to go on.
@@ -62,13 +68,9 @@ type Sender func(pulled *Pulled, records [][]byte, size int) bool
 // SendWith makes later reads offer their records to send, before they copy them.
 func (p *Pull) SendWith(send Sender) { p.send = send }
 
-// Read returns what the queue has now. It copies the records into buffer if they fit.
-func (p *Pull) Read(ctx context.Context, buffer []byte) (pulled Pulled, err error) {
+// read is Read for a pull that may have p.granted messages.
+func (p *Pull) read(ctx context.Context, account *acl.Account, buffer []byte) (pulled Pulled, err error) {
 	c := p.reads
-	account, err := c.recheck(p.session, p.accessKey, p.wish.Topic, p.group)
-	if err != nil {
-		return Pulled{}, err
-	}
 	get := rocketstore.GetRequest{
 		Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: p.wish.From, Max: p.countToGet(ctx), MaxBytes: p.enough,
 	}
@@ -127,7 +129,7 @@ const fewRecords = 32
 // countToGet returns how many records to read. A large pull of old records must not load many more than it may send.
 func (p *Pull) countToGet(ctx context.Context) int {
 	c, o := p.reads, p.reads.settings()
-	count, few := p.count, max(fewRecords, o.CountOnDisk)
+	count, few := p.granted, max(fewRecords, o.CountOnDisk)
 	if count <= few {
 		return count
 	}
@@ -176,7 +178,7 @@ func (c *Reads) skipDamage(ctx context.Context, get rocketstore.GetRequest, next
 
 // deliver passes on and counts the records that the consumer may read and that fit into one answer.
 func (p *Pull) deliver(ctx context.Context, s *sieve, all *rocketstore.GetResult, buffer []byte) (Pulled, error) {
-	res, err := s.cut(*all)
+	res, err := s.cut(ctx, *all)
 	if err != nil {
 		return Pulled{}, err
 	}
@@ -196,6 +198,10 @@ func (p *Pull) deliver(ctx context.Context, s *sieve, all *rocketstore.GetResult
 
 func (p *Pull) countPulled(n, size int, next int64) {
 	c, topic := p.reads, p.wish.Topic
+	p.granted -= n
+	if c.owner.Served(p.lane(), p.asked, next); strings.HasPrefix(topic, names.RetryPrefix) {
+		c.owner.Jobs.NotePulledRetries(p.group)
+	}
 	c.traffic.CountPulled(topic, p.group, n, size)
 	c.traffic.SetPullOffset(topic, p.group, p.wish.QueueID, next)
 	if c.pulled != nil {
@@ -278,34 +284,3 @@ func statusOf(s rocketstore.GetStatus, offset int64) PullStatus {
 
 // Queue returns the queue that is read.
 func (p *Pull) Queue() names.Queue { return names.Queue{Topic: p.wish.Topic, ID: p.wish.QueueID} }
-
-// MayWait reports whether the pull should be parked if there is nothing new.
-func (p *Pull) MayWait() bool { return p.wait > 0 }
-
-// Park lets later messages wake the pull. The front reads once more, because a message may have come just before.
-// Then it calls Wait or Unpark.
-func (p *Pull) Park() error {
-	p.group, p.wish.Topic, p.accessKey = strings.Clone(p.group), strings.Clone(p.wish.Topic), strings.Clone(p.accessKey) // do not retain the request
-	if p.waiter = p.reads.waiting.Enter(p.wish); p.waiter == nil {
-		p.reads.traffic.Busy.Add(1)
-		return refusal.Busy.Errorf("[OVERLOAD]more than %d pulls are waiting", p.reads.settings().MaxHeld)
-	}
-	return nil
-}
-
-// Unpark reverses Park.
-func (p *Pull) Unpark() {
-	p.waiter.Leave()
-	p.waiter = nil
-}
-
-// Wait blocks until a parked pull should be read for the last time, and unparks it. It returns false if ctx or the session ends.
-func (p *Pull) Wait(ctx context.Context) bool {
-	defer p.Unpark()
-	for until := time.Now().Add(p.wait); p.waiter.Wait(ctx, p.session.Done(), time.Until(until)); {
-		if p.selector == nil || time.Until(until) <= 0 || !p.passUnselected(ctx) {
-			return true
-		}
-	}
-	return false
-}

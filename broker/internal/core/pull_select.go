@@ -60,13 +60,13 @@ func (p *Pull) copySelected(ctx context.Context, s *sieve, res *rocketstore.GetR
 	o, cached := p.reads.settings(), p.reads.cachedFrom(p.wish.Topic)
 	pulled.Next = p.search(ctx, res, func(i int) (added, more bool) {
 		r, size := &res.Records[i], len(pulled.Records)+len(res.Raw(i))
-		if meant, err := s.judge(r); !meant || err != nil || n > 0 && size > p.maxBytes {
+		if meant, err := s.judge(ctx, r); !meant || err != nil || n > 0 && size > p.maxBytes {
 			return false, false
 		}
 		p.copyRecord(ctx, res, i, pulled)
 		n++
 		fullFromDisk := r.PhysicalOffset < cached && (n >= o.CountOnDisk || size >= o.BytesOnDisk)
-		return true, n < p.count && size < p.enough && !fullFromDisk
+		return true, n < p.granted && size < p.enough && !fullFromDisk
 	})
 	pulled.Max = max(pulled.Max, pulled.Next) // the queue may have grown
 	return n

@@ -83,7 +83,7 @@ func (c *Retries) retry(ctx context.Context, who *Caller, s *RetryRequest) error
 		return refusal.Forbidden.Errorf("no right to read this message")
 	}
 	restoreTopic(m, s.Group)
-	from, last := m.Topic, m.ReconsumeTimes >= s.limit(&g) || s.Level < 0
+	from, last := m.Topic, m.ReconsumeTimes >= meta.RetryLimit(g.RetryMax, s.MaxRetries) || s.Level < 0
 	if !last {
 		// Consumers read only the topic's read queues.
 		err = c.storeRetry(ctx, s, *m, rand.Int32N(max(min(g.RetryQueues, t.ReadQueues), 1)))
@@ -125,6 +125,9 @@ func (c *Retries) failed(ctx context.Context, s *RetryRequest) (*message.Message
 
 // restoreTopic gives a copy in a retry topic of POP its original topic, and removes what would be untrue in the next copy.
 func restoreTopic(m *message.Message, group string) {
+	if !origin.OfGroup(m.Topic) {
+		m.Properties = m.Properties.Delete(reserved.Original)
+	}
 	if owner, named := m.Properties.Get(reserved.Owner); named {
 		group, _, _ = strings.Cut(owner, " ")
 	}
@@ -163,26 +166,22 @@ func (c *Retries) storeDead(ctx context.Context, s *RetryRequest, m message.Mess
 	}
 	m.Properties = terminated(c.dialect, trimToFit(m.Properties))
 	_, err := c.store.PutAgain(ctx, &m)
+	if errors.Is(err, rocketstore.ErrMessageIllegal) { // the put has left room only for the name of the topic
+		m.Properties = terminated(c.dialect, m.Properties.Delete(message.PropertyWait).Delete(propertyOriginID).Delete(reserved.Original))
+		_, err = c.store.PutAgain(ctx, &m)
+	}
 	return err
 }
 
 // trimToFit removes retry properties until the rest fits into a record. A dead letter does not need them, and the
 // original properties are known to fit.
 func trimToFit(p message.Properties) message.Properties {
-	for _, name := range []string{message.PropertyWait, propertyOriginID, message.PropertyRetryTopic} {
+	for _, name := range []string{message.PropertyWait, reserved.Original, propertyOriginID, message.PropertyRetryTopic} {
 		if len(p) > math.MaxInt16 {
 			p = p.Delete(name)
 		}
 	}
 	return p
-}
-
-// limit returns the maximum number of retries.
-func (s *RetryRequest) limit(g *meta.ConsumerGroup) int32 {
-	if s.MaxRetries >= 0 {
-		return s.MaxRetries
-	}
-	return g.RetryMax
 }
 
 // delay returns the delay level of the next retry. The store caps it at the highest level.

@@ -28,6 +28,7 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 	if origin.OfGroup(s.Topic) {
 		return Sent{}, refusal.IllegalMessage.Errorf("batch request does not support retry group %s", s.Topic)
 	}
+	key, named := s.Properties.Get(message.PropertyUniqueKey)
 	shared, err := c.stamp.applyToBatch(s.Properties, !c.settings().NoTrace)
 	if err != nil {
 		return Sent{}, refusal.IllegalMessage.Errorf("%v", err)
@@ -40,7 +41,7 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 		u = new(unpacked)
 	}
 	defer c.release(u)
-	if err := c.unpack(u, common, shared); err != nil {
+	if err := c.unpack(u, common, shared, named || c.dialect.NamesRegion); err != nil {
 		return Sent{}, err
 	}
 	results, err := c.store.PutBatch(ctx, u.pointers)
@@ -50,14 +51,12 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 	}
 	ids, records := joinIDs(results)
 	c.traffic.CountSent(common.Topic, int64(len(results)), len(s.Body), records)
-	key, _ := shared.Get(message.PropertyUniqueKey)
 	return Sent{Durability: durability, IDs: ids, UniqueKey: key, QueueID: common.QueueID, QueueOffset: results[0].QueueOffset}, nil
 }
 
 // unpack makes a message of each item in the body of common. The shared properties follow each message's own.
-func (c *Sends) unpack(u *unpacked, common *message.Message, shared message.Properties) error {
-	_, sharedKey := shared.Get(message.PropertyUniqueKey)
-	needsKeys := c.dialect.NamesRegion && !sharedKey
+// With needsKeys, a message without a unique key gets one.
+func (c *Sends) unpack(u *unpacked, common *message.Message, shared message.Properties, needsKeys bool) error {
 	for item, err := range batchbody.Scan(common.Body) {
 		if err != nil {
 			return refusal.IllegalMessage.Errorf("%v", err)

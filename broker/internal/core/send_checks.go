@@ -73,13 +73,9 @@ func (c *Sends) resend(s *SendRequest) error {
 	s.again = true
 	// A committed message still carries its transaction flags.
 	s.SysFlag = s.SysFlag.WithTransaction(0)
-	limit := g.RetryMax
-	if s.MaxRetries >= 0 {
-		limit = s.MaxRetries
-	}
 	// The count already includes this attempt. An ordered group retries locally, and sends a message back only after the
 	// last attempt.
-	if s.ReconsumeTimes <= limit && !c.locks.InUse(name, time.Now()) {
+	if s.ReconsumeTimes <= meta.RetryLimit(g.RetryMax, s.MaxRetries) && !c.locks.InUse(name, time.Now()) {
 		s.Properties, err = withOwner(s.Topic, s.Properties)
 		return err
 	}

@@ -60,10 +60,10 @@ func (s *stamp) apply(p message.Properties, drop string, trace bool) (message.Pr
 	return s.applySlowly(p.Rewrite(drop, ""), trace)
 }
 
-// applyToBatch is apply for the header of a batch. It adds no unique key, which would replace those of the messages.
+// applyToBatch is apply for the header of a batch. The result has no unique key, which would replace those of the messages.
 func (s *stamp) applyToBatch(p message.Properties, trace bool) (message.Properties, error) {
 	stamped, err := s.apply(p, "", trace)
-	if _, had := p.Get(message.PropertyUniqueKey); !had {
+	if stamped.Mentions(message.PropertyUniqueKey) {
 		stamped = stamped.Delete(message.PropertyUniqueKey)
 	}
 	return stamped, err

@@ -31,7 +31,7 @@ func (c *Topics) prepareTables(ctx context.Context) error {
 	if err := c.adoptTopics(ctx); err != nil {
 		return err
 	}
-	err := errors.Join(c.addSystemTopics(), c.groups.Create(meta.SystemGroups()), c.topics.Save(), c.groups.Save())
+	err := errors.Join(c.addSystemTopics(), c.groups.Create(names.SystemGroups()), c.topics.Save(), c.groups.Save())
 	if errors.Is(err, rocketstore.ErrDiskFull) {
 		c.log.Warn("the disk is full: topics and groups are saved when there is room", "err", err)
 		return nil

@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/service/groups"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -52,7 +54,7 @@ func (c *View) AllConsumption(ctx context.Context, ordered bool) (all []GroupCon
 				continue
 			}
 			var one Consumption
-			if err := c.addProgress(ctx, &one, group, topic, t.WriteQueues); err != nil {
+			if err := c.addProgress(ctx, &one, group, topic, max(t.ReadQueues, t.WriteQueues)); err != nil {
 				return nil, err
 			}
 			g.Topics = append(g.Topics, one)
@@ -64,19 +66,35 @@ func (c *View) AllConsumption(ctx context.Context, ordered bool) (all []GroupCon
 
 // addProgress adds a group's progress in the first n queues of a topic.
 func (c *View) addProgress(ctx context.Context, sum *Consumption, group, topic string, n int32) error {
+	queues, err := c.backlogOf(ctx, group, topic)
+	if err != nil {
+		return err
+	}
 	for id := range n {
 		_, end, err := c.bounds(ctx, topic, id)
 		if err != nil {
 			return err
 		}
-		offset, _ := c.store.ConsumerOffset(topic, group, id)
-		offset = min(max(offset, inside.Of(c.store).Removals.FloorOf(topic, id)), end) // tools subtract it from the end to get the lag
-		q := names.Queue{Topic: topic, ID: id}
-		pulled := min(max(c.traffic.PullOffset(topic, group, id), offset), end)
+		q, b := names.Queue{Topic: topic, ID: id}, queues[id]
+		offset := max(0, b.End-b.Lag()) // tools subtract it from the end to get the lag
+		if b.End == 0 {
+			offset = end
+		}
+		pulled := min(max(c.traffic.PullOffset(topic, group, id), offset+b.InFlight), end)
 		sum.Queues = append(sum.Queues, Progress{q, end, offset, pulled, c.storeTime(ctx, q, offset-1)})
 	}
 	sum.PerSecond += c.traffic.PerSecond(topic, group)
 	return nil
+}
+
+// backlogOf returns a group's unread messages and jobs, by queue id.
+func (c *View) backlogOf(ctx context.Context, group, topic string) (map[int32]backlog.Queue, error) {
+	all, err := c.owner.Statuses(ctx, groups.JobsOnly, pops.Key{Topic: topic, Name: group})
+	queues := map[int32]backlog.Queue{}
+	for _, q := range all[0].Queues {
+		queues[q.ID] = q
+	}
+	return queues, err
 }
 
 // TimeSpan is a group's progress in one queue, in milliseconds.
@@ -92,14 +110,21 @@ func (c *View) TimeSpans(ctx context.Context, group, topic string) ([]TimeSpan, 
 	if !ok {
 		return nil, noTopic(topic)
 	}
+	queues, err := c.backlogOf(ctx, group, topic)
+	if err != nil {
+		return nil, err
+	}
 	var spans []TimeSpan
-	for id := range t.WriteQueues {
+	for id := range max(t.ReadQueues, t.WriteQueues) {
 		q := names.Queue{Topic: topic, ID: id}
 		first, end, err := c.bounds(ctx, topic, id)
 		if err != nil {
 			return nil, err
 		}
-		offset, _ := c.store.ConsumerOffset(topic, group, id)
+		offset := end
+		if b, ok := queues[id]; ok {
+			offset = b.Unfinished
+		}
 		behind := int64(0)
 		if stored := c.storeTime(ctx, q, max(offset, first)); stored > 0 {
 			behind = max(time.Now().UnixMilli()-stored, 0)

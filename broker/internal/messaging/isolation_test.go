@@ -2,6 +2,7 @@ package messaging
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -82,7 +83,7 @@ func (h *tenancy) consume() {
 		h.received = append(h.received, string(m.Body))
 		h.receipt = must(parseReceipt(m.SystemProperties.GetReceiptHandle(), u.service.scopeOf(&call{group: "Once", topic: "Wages"})))
 	}
-	u.core.TendPops()
+	u.core.TendPops(context.Background())
 }
 
 func oneOf[T any](h *tenancy, list ...T) T { return list[h.rng.IntN(len(list))] }

@@ -137,7 +137,7 @@ func TestARetryWakesAPollAndTheLastBecomesADeadLetter(t *testing.T) {
 			wantCode(t, pb.Code_OK, u.change(u.receive("NORMAL", "1", autoRenew)[0], time.Second))
 		}
 		u.receive("NORMAL", "")
-		b.core.TendPops()
+		b.core.TendPops(context.Background())
 		reader := b.user("b", "G")
 		dead := reader.receive("%DLQ%Once", "1")[0]
 		require.Equal(t, (&pb.DeadLetterQueue{Topic: "NORMAL", MessageId: "1"}).String(), dead.SystemProperties.DeadLetterQueue.String())

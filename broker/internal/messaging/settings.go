@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
@@ -84,6 +85,18 @@ func (s *Service) applyConsumer(ctx context.Context, settings *pb.Settings) (*cl
 	})
 }
 
+// renewSettings returns a consumer's settings with its group's present retry policy, or nil if it has that already.
+// A push consumer counts attempts itself, and would ask again only after minutes.
+func (s *Service) renewSettings(sent *pb.Settings) (renewed *pb.Settings) {
+	s.core.PeekGroup(sent.GetSubscription().GetGroup().GetName(), func(g *config.Group) {
+		if policy := retryPolicyOf(g); !proto.Equal(policy, sent.BackoffPolicy) {
+			renewed = proto.CloneOf(sent)
+			renewed.BackoffPolicy = policy
+		}
+	})
+	return renewed
+}
+
 func readSubscriptions(entries []*pb.SubscriptionEntry) (map[string]*clients.Subscription, error) {
 	all, size := map[string]*clients.Subscription{}, 0
 	for _, e := range entries {
@@ -129,7 +142,7 @@ func retryPolicyOf(g *config.Group) *pb.RetryPolicy {
 	e := &stored.ExponentialRetryPolicy
 	e.Initial, e.Max, e.Multiplier = 5*second, 2*hour, 2
 	_ = json.Unmarshal(g.RetryPolicy.AppendJSON(nil), &stored) // a value of the wrong type keeps its default
-	policy := &pb.RetryPolicy{MaxAttempts: max(g.RetryMaxTimes+1, 1)}
+	policy := &pb.RetryPolicy{MaxAttempts: core.MaxAttempts(g.RetryMaxTimes)}
 	if stored.Type == "EXPONENTIAL" {
 		policy.Strategy = exponential(e.Initial, e.Max, e.Multiplier)
 		return policy

@@ -52,8 +52,18 @@ func (s *Service) serveTelemetry(stream pb.MessagingService_TelemetryServer) err
 	go t.read(ctx, settings)
 	detach := t.attach(c, end)
 	defer func() { detach() }()
-	for {
+	var sent *pb.Settings
+	send := func(next *pb.Settings) {
+		sent = next
+		_ = t.enqueue(ctx, &pb.TelemetryCommand{Status: statusOK, Command: &pb.TelemetryCommand_Settings{Settings: next}}) // fails only with ctx
+	}
+	for changed := s.core.Changed(); ; {
 		select {
+		case <-changed:
+			changed = s.core.Changed()
+			if next := s.renewSettings(sent); next != nil {
+				send(next)
+			}
 		case <-ctx.Done():
 			return status.Error(codes.Unavailable, context.Cause(ctx).Error())
 		case next, open := <-settings:
@@ -68,7 +78,7 @@ func (s *Service) serveTelemetry(stream pb.MessagingService_TelemetryServer) err
 				detach()
 				detach = t.attach(current, end)
 			}
-			_ = t.enqueue(ctx, &pb.TelemetryCommand{Status: statusOK, Command: &pb.TelemetryCommand_Settings{Settings: next}}) // fails only with ctx
+			send(next)
 		}
 	}
 }

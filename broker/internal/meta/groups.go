@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -15,6 +16,21 @@ type ConsumerGroup struct {
 	Enabled, Broadcast, Notify bool
 	Ordered                    bool // for gRPC consumers
 	RetryQueues, RetryMax      int32
+}
+
+// clientRetries is the limit that clients send if their user has chosen none.
+const clientRetries = 16
+
+// RetryLimit returns how often a message is retried, in every protocol. A limit that a client has chosen outranks its group's.
+// For a group, a negative limit means none. For a client, it leaves the choice to the group.
+func RetryLimit(ofGroup, ofClient int32) int32 {
+	switch {
+	case ofGroup < 0 && (ofClient < 0 || ofClient == clientRetries):
+		return math.MaxInt32 - 1 // the number of attempts must fit too
+	case ofClient >= 0:
+		return ofClient
+	}
+	return min(ofGroup, math.MaxInt32-1)
 }
 
 // ConsumerGroups is config/subscriptionGroup.json in memory.
@@ -49,14 +65,6 @@ func CheckGroup(g *config.Group) error {
 			"0 to %d queues and -1 to %d retries", g.Name, g.RetryQueues, g.RetryMaxTimes, names.MaxGroup, maxRetryQueues, maxRetries)
 	}
 	return nil
-}
-
-// SystemGroups returns the groups that every broker has.
-func SystemGroups() []string {
-	return []string{
-		"TOOLS_CONSUMER", "FILTERSRV_CONSUMER", "SELF_TEST_C_GROUP", "CID_ONS-HTTP-PROXY", "CID_ONSAPI_PULL", "CID_ONSAPI_PERMISSION",
-		"CID_ONSAPI_OWNER",
-	}
 }
 
 // Get returns a group's settings.
@@ -193,6 +201,12 @@ func (g *ConsumerGroups) Read(read func(*config.SubscriptionGroups)) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	read(g.file.(*config.SubscriptionGroups))
+}
+
+// Edit lets edit change the whole file, and saves it if edit reports a change.
+func (g *ConsumerGroups) Edit(edit func(*config.SubscriptionGroups) bool) error {
+	_, err := g.update(func() bool { return edit(g.file.(*config.SubscriptionGroups)) })
+	return err
 }
 
 // Follow gives a follower the groups that its member has applied.

@@ -81,7 +81,7 @@ func (g *ConsumerGroups) owns(topic string) bool {
 
 // checkRoom refuses a new group at the limit. The caller holds mu.
 func (g *ConsumerGroups) checkRoom(name string) error {
-	limit, system := g.quota().Groups, SystemGroups()
+	limit, system := g.quota().Groups, names.SystemGroups()
 	if limit == 0 || g.entries.Len()+len(g.unlisted)-len(system) < limit || g.unlisted[name] || slices.Contains(system, name) {
 		return nil
 	}

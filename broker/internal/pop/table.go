@@ -38,6 +38,8 @@ type Queue struct {
 	*jobs.Queue
 	Key
 	Ordered bool
+	// Limited is set while the group's limit of attempts holds. Other consumers count for themselves.
+	Limited atomic.Bool
 
 	users, idle     atomic.Int32
 	crowded, closed atomic.Bool
@@ -52,13 +54,14 @@ func (q *Queue) Release() {
 // Crowded reports whether the group had MaxJobs at the last sweep.
 func (q *Queue) Crowded() bool { return q.crowded.Load() }
 
-// Closed reports whether the table has closed the queue.
-func (q *Queue) Closed() bool { return q.closed.Load() }
+// Closed reports whether the table or the deletion of its group has closed the queue.
+func (q *Queue) Closed() bool { return q.closed.Load() || q.Deleted() }
 
 // Table holds the open queues.
 type Table struct {
 	service *jobs.Service
 	config  jobs.Config
+	limit   func(group string) int // of attempts
 	log     *slog.Logger
 
 	changing sync.Mutex // held while a queue opens or closes, which may wait for the disk; guards closed
@@ -68,9 +71,9 @@ type Table struct {
 }
 
 // NewTable returns an empty table for the broker of these names. Its queues begin without a limit of attempts.
-func NewTable(s *jobs.Service, cluster, broker string, log *slog.Logger) *Table {
-	config := jobs.Config{MaxAttempts: math.MaxInt, Cluster: cluster, Broker: broker, LongNames: true}
-	return &Table{service: s, config: config, log: log, queues: map[Key]*Queue{}}
+func NewTable(s *jobs.Service, cluster, broker string, limit func(group string) int, log *slog.Logger) *Table {
+	config := jobs.Config{Cluster: cluster, Broker: broker, LongNames: true}
+	return &Table{service: s, config: config, limit: limit, log: log, queues: map[Key]*Queue{}}
 }
 
 // Use begins a use of an open queue, or returns nil.
@@ -78,9 +81,10 @@ func (t *Table) Use(k Key) *Queue {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	q := t.queues[k]
-	if q != nil {
-		q.users.Add(1)
+	if q == nil || q.Deleted() {
+		return nil
 	}
+	q.users.Add(1)
 	return q
 }
 
@@ -105,7 +109,13 @@ func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, erro
 		return nil, refusal.Busy.Errorf("%d pairs of topic and group pop already, which is the limit; try again later", maxQueues)
 	}
 	k, config := Key{strings.Clone(k.Topic), strings.Clone(k.Group)}, t.config // do not retain the request
-	config.Ordered = ordered
+	q := &Queue{Key: k, Ordered: ordered}
+	config.Ordered, config.MaxAttempts = ordered, func() int {
+		if q.Limited.Load() {
+			return t.limit(k.Group)
+		}
+		return math.MaxInt
+	}
 	if err := t.service.Check(k.Topic, k.Group, config); err != nil {
 		return nil, refusal.Invalid.Errorf("group %s cannot pop topic %s: %v", k.Group, k.Topic, err)
 	}
@@ -117,9 +127,10 @@ func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, erro
 		return nil, fmt.Errorf("group %s cannot pop topic %s: %w", k.Group, k.Topic, err)
 	}
 	t.mu.Lock()
-	t.queues[k] = &Queue{Queue: opened, Key: k, Ordered: ordered}
-	t.mu.Unlock()
-	return t.Use(k), nil
+	defer t.mu.Unlock()
+	q.Queue, t.queues[k] = opened, q
+	q.users.Add(1)
+	return q, nil
 }
 
 // Sweep closes the idle queues, and returns the keys of the others. Call it each second.
@@ -132,7 +143,7 @@ func (t *Table) Sweep() []Key {
 			q.idle.Store(0)
 		}
 	}
-	t.drop(func(q *Queue) bool { return q.users.Load() == 0 && q.idle.Add(1) > idleSweeps })
+	t.drop(func(q *Queue) bool { return q.Deleted() || q.users.Load() == 0 && q.idle.Add(1) > idleSweeps })
 	return slices.Collect(maps.Keys(t.queues))
 }
 
@@ -141,6 +152,13 @@ func (t *Table) Drop(match func(Key) bool) {
 	t.changing.Lock()
 	defer t.changing.Unlock()
 	t.drop(func(q *Queue) bool { return match(q.Key) })
+}
+
+// DropIdle closes a queue, unless a request uses it.
+func (t *Table) DropIdle(k Key) {
+	t.changing.Lock()
+	defer t.changing.Unlock()
+	t.drop(func(q *Queue) bool { return q.Key == k && q.users.Load() == 0 })
 }
 
 // Close closes all queues for good.

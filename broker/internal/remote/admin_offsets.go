@@ -2,12 +2,15 @@ package remote
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/internal/tool/steer"
 )
 
 // resetOffsets moves a group, and sends the new offsets to its members and to the caller.
@@ -22,6 +25,29 @@ func resetOffsets(ctx context.Context, x *call) (*remoting.Command, error) {
 	if err != nil {
 		return nil, err
 	}
+	return x.body(announceReset(x, &r, positions, members))
+}
+
+// steerGroup serves "storectl group".
+func steerGroup(ctx context.Context, x *call) (*remoting.Command, error) {
+	var r steer.Request
+	x.invalid = json.Unmarshal(x.req.Body, &r)
+	rows, members, err := x.core.Groups.Steer(ctx, &x.who, &r)
+	if err != nil {
+		return nil, err
+	}
+	if len(members) > 0 {
+		announceReset(x, &core.ResetRequest{Topic: r.Topic, Group: r.Group, Time: r.Time, Force: true}, core.PositionsOf(&rows[0]), members)
+	}
+	body, err := json.Marshal(rows)
+	if err != nil {
+		return nil, err
+	}
+	return x.body(body)
+}
+
+// announceReset sends new offsets to the members of a group, and returns them as a table.
+func announceReset(x *call, r *core.ResetRequest, positions []core.Position, members []clients.Member) []byte {
 	table, list := encodePositions(x, positions)
 	for _, m := range members {
 		reset := remoting.NewRequest(remoting.ResetConsumerOffset, remoting.String("topic", r.Topic), remoting.String("group", r.Group),
@@ -31,7 +57,7 @@ func resetOffsets(ctx context.Context, x *call) (*remoting.Command, error) {
 		}
 		x.tell(m.Session, reset)
 	}
-	return x.body(table)
+	return table
 }
 
 // encodePositions returns offsets as a table, and as the list that C++ clients need.

@@ -2,10 +2,8 @@
 package waiting
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 )
@@ -88,20 +86,8 @@ func (w *Waiter) Leave() {
 	}
 }
 
-// Wait blocks until a wanted message has arrived or the time is over. It returns false if ctx ends or the client is gone first.
-func (w *Waiter) Wait(ctx context.Context, gone <-chan struct{}, most time.Duration) bool {
-	timer := time.NewTimer(most)
-	defer timer.Stop()
-	select {
-	case <-w.wake:
-	case <-timer.C:
-	case <-gone:
-		return false
-	case <-ctx.Done():
-		return false
-	}
-	return true
-}
+// Woken delivers a value when a wanted message has arrived.
+func (w *Waiter) Woken() <-chan struct{} { return w.wake }
 
 // Queued announces a message that can be read now. It never waits for a consumer.
 func (r *Room) Queued(topic []byte, queueID int32, offset, tagsCode int64) {

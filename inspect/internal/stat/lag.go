@@ -1,12 +1,16 @@
 package stat
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/find"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -29,42 +33,47 @@ func (s *counter) computeLags(ctx context.Context) error {
 		if !find.AllowsTopic(&s.o.Filter, topic) || group == names.BatchGroup {
 			continue
 		}
-		for queue, offset := range table.All() {
-			l := GroupLag{Group: group, Topic: topic, QueueID: queue, Offset: offset}
-			if err := s.computeLag(ctx, &l); err != nil {
-				return err
-			}
-			s.out.Lags = append(s.out.Lags, l)
-		}
-	}
-	return nil
-}
-
-// countJobs counts the open jobs.
-func (s *counter) countJobs(ctx context.Context) error {
-	jobs, err := timers.Jobs(ctx, s.dir, pops.InQueues)
-	if err != nil {
-		return s.handleError(ctx, derive.QueueDir, err)
-	}
-	for l := range jobs.Open() {
-		if find.AllowsTopic(&s.o.Filter, l.Topic) {
-			s.out.Jobs++
-		}
-	}
-	for _, e := range jobs.UnreadableFiles() {
-		if err := s.handleError(ctx, e.File, e.Err); err != nil {
+		if err := s.addGroup(ctx, pops.Key{Topic: topic, Name: group}, table); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// computeLag sets the end and the lag. A gap at the end of the queue is no lag.
-func (s *counter) computeLag(ctx context.Context, l *GroupLag) (err error) {
+// addGroup adds a row for each queue of a topic, also for those in which the group has no offset yet.
+func (s *counter) addGroup(ctx context.Context, k pops.Key, offsets *config.Offsets) error {
+	ids := slices.Collect(maps.Keys(maps.Collect(offsets.All())))
+	if _, from := pops.KeyOf(k.Topic, k.Name); s.topics[k.Topic] != nil && from == pops.FromTopic && !names.OfStore(k.Topic) {
+		ids = slices.AppendSeq(ids, maps.Keys(s.topics[k.Topic].queues))
+	}
+	slices.Sort(ids)
+	g := groupRows{first: len(s.out.Lags)}
+	for _, id := range slices.Compact(ids) {
+		l := GroupLag{Group: k.Name, Topic: k.Topic, QueueID: id}
+		l.Offset, _ = offsets.Get(id)
+		span, err := s.computeLag(ctx, &l)
+		if err != nil {
+			return err
+		}
+		s.out.Lags, g.spans = append(s.out.Lags, l), append(g.spans, span)
+	}
+	s.groups[k] = g
+	return nil
+}
+
+// groupRows says which of the lags are those of one group and topic.
+type groupRows struct {
+	first int // index
+	spans []backlog.Span
+}
+
+// computeLag sets the end, and the lag as far as the offset shows it. A gap at the end of the queue is no lag.
+func (s *counter) computeLag(ctx context.Context, l *GroupLag) (_ backlog.Span, err error) {
 	var logged, queued int64 // where the records and the units end
 	floor := s.removals.Floors(l.Topic)[l.QueueID]
 	if t := s.topics[l.Topic]; t != nil && t.queues[l.QueueID] != nil {
-		logged, floor = t.queues[l.QueueID].end, max(floor, t.queues[l.QueueID].floor)
+		q := t.queues[l.QueueID]
+		logged, floor = q.end, max(floor, q.floor, q.first)
 	}
 	light := strings.HasPrefix(l.Topic, names.LightQueuePrefix)
 	if logged == 0 && light || !s.o.LogOnly { // units outlive expired and lost messages
@@ -73,6 +82,65 @@ func (s *counter) computeLag(ctx context.Context, l *GroupLag) (err error) {
 	if logged == 0 && light { // its records carry another topic
 		logged = queued
 	}
-	l.End, l.Lag = s.ends.Next(l.Topic, l.QueueID, max(logged, queued)), max(0, logged-max(l.Offset, floor))
-	return s.handleError(ctx, derive.QueueDir, err)
+	span := backlog.Span{ID: l.QueueID, First: min(floor, logged), End: logged}
+	l.End, l.Lag = s.ends.Next(l.Topic, l.QueueID, max(logged, queued)), afterOffset(l, span)
+	return span, s.handleError(ctx, derive.QueueDir, err)
+}
+
+func afterOffset(l *GroupLag, q backlog.Span) int64 { return max(0, q.End-max(l.Offset, q.First)) }
+
+// countWork counts the open jobs, and adds the jobs and retries to the lags.
+func (s *counter) countWork(ctx context.Context) error {
+	return s.handleError(ctx, derive.QueueDir, timers.WithBacklog(ctx, s.dir, s.out.At, func(v *backlog.View) (err error) {
+		for l := range v.Jobs.Open() {
+			if find.AllowsTopic(&s.o.Filter, l.Topic) {
+				s.out.Jobs++
+			}
+		}
+		for _, e := range v.Jobs.UnreadableFiles() {
+			err = cmp.Or(err, s.handleError(ctx, e.File, e.Err))
+		}
+		for k, g := range s.groups {
+			err = cmp.Or(err, s.addWork(ctx, v, k, g))
+		}
+		return cmp.Or(err, s.countDeadLetters(ctx, v))
+	}))
+}
+
+func (s *counter) addWork(ctx context.Context, v *backlog.View, k pops.Key, g groupRows) error {
+	rows := s.out.Lags[g.first:][:len(g.spans)]
+	if original, from := pops.KeyOf(k.Topic, k.Name); from != pops.FromTopic {
+		for i := 0; i < len(rows) && len(s.groups[original].spans) > 0; i++ {
+			rows[i].Lag = 0 // the rows of that topic count them
+		}
+		return nil
+	}
+	work, err := v.Unfinished(ctx, k)
+	for i, q := range v.Sum(k, g.spans, work).Queues {
+		l := &rows[i]
+		archived := l.Lag - afterOffset(l, q.Span) // what the archives have added or dropped
+		l.Lag, l.InFlight, l.Retrying = max(0, q.Lag()+archived), q.InFlight, q.Retrying
+	}
+	return err
+}
+
+func (s *counter) countDeadLetters(ctx context.Context, v *backlog.View) error {
+	counts := map[string]int64{}
+	for topic, t := range s.topics {
+		if group, ok := strings.CutPrefix(topic, names.DeadLetterPrefix); ok && find.AllowsTopic(&s.o.Filter, topic) {
+			for id, q := range t.queues {
+				counts[group] += max(0, q.end-max(q.first, q.floor, v.Floor(topic, id)))
+			}
+			s.out.DeadLetters = counts
+		}
+	}
+	for _, l := range v.Jobs.Lanes {
+		if l.Redriven > 0 && counts[l.Name] > 0 {
+			n, err := v.Redriven(ctx, l.Key)
+			if counts[l.Name] -= n; err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -55,7 +55,10 @@ type GroupLag struct {
 	QueueID int32  `json:"queueId"`
 	Offset  int64  `json:"offset"` // the stored offset: the next message to read
 	End     int64  `json:"end"`    // the queue's next offset according to the log
-	Lag     int64  `json:"lag"`    // without removed and compacted messages; 0 if Offset is past End
+	// Lag counts the unread messages, the jobs and the retries. The retries in "%RETRY%" + Group count for that topic instead.
+	Lag      int64 `json:"lag"`
+	InFlight int64 `json:"inFlight,omitempty"`
+	Retrying int64 `json:"retrying,omitempty"`
 }
 
 // Result describes what uses the space in a store. Topics, ByQueue and Tags are sorted by bytes, largest first.
@@ -76,6 +79,8 @@ type Result struct {
 	// Jobs counts the open jobs of work queues and of POP, in the topics that the filter allows.
 	Jobs     int64    `json:"jobs,omitempty"`
 	Archived Archived `json:"archived,omitzero"`
+	// DeadLetters counts those that were neither removed nor redriven, by group.
+	DeadLetters map[string]int64 `json:"deadLetters,omitempty"`
 	// Producers has the senders' addresses without their ports. Keys counts a message for each of its keys. Both are sorted by
 	// bytes, and keep only the largest shares if there are more than 65536.
 	Producers []Share `json:"producers,omitempty"`

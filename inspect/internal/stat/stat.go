@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -40,7 +41,7 @@ const maxShares = 1 << 16
 func Run(ctx context.Context, d *read.Dir, o Options, report func(finding.Finding)) (*Result, error) {
 	id, unread := d.LineBestEffort()
 	s := &counter{
-		dir: d, o: o, report: report,
+		dir: d, o: o, report: report, groups: map[pops.Key]groupRows{},
 		out: &Result{
 			Line: read.LineName(id.Line), Clean: d.Clean(), At: time.Now().UnixMilli(),
 			Index: []IndexUse{}, Lags: []GroupLag{},
@@ -54,7 +55,7 @@ func Run(ctx context.Context, d *read.Dir, o Options, report func(finding.Findin
 	if err := s.handleError(ctx, derive.CommitLogDir, unread); err != nil {
 		return nil, err
 	}
-	if err := finding.RunSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags, s.countJobs, s.countArchives); err != nil {
+	if err := finding.RunSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags, s.countArchives, s.countWork); err != nil {
 		return nil, err
 	}
 	s.sort()
@@ -73,6 +74,7 @@ type counter struct {
 	removals *removal.Catalog
 	ends     *ends.Evidence
 	topics   map[string]*topicShare
+	groups   map[pops.Key]groupRows
 	queues   int
 	hours    map[int64]*Share
 	tags     map[string]*Share

@@ -35,18 +35,22 @@ func Jobs(ctx context.Context, d *read.Dir, where pops.Where) (jobs *pops.State,
 		}
 	}
 	err = withState(ctx, d, locate, func(t *state) (err error) {
-		jobs, err = t.readJobs(ctx, where)
+		src := t.jobSource(ctx)
+		if where == pops.InLog {
+			src.messages = t.dir.Source()
+			defer src.messages.Close()
+		}
+		jobs, err = t.readJobs(ctx, src)
 		return err
 	})
 	return jobs, err
 }
 
-func (t *state) readJobs(ctx context.Context, where pops.Where) (_ *pops.State, err error) {
-	src := &jobSource{ctx: ctx, dir: t.dir, own: t.Source, messages: t.Source, batchQueues: map[names.Queue][2]int64{}}
-	if where == pops.InLog {
-		src.messages = t.dir.Source()
-		defer src.messages.Close()
-	}
+func (t *state) jobSource(ctx context.Context) *jobSource {
+	return &jobSource{ctx: ctx, dir: t.dir, own: t.Source, messages: t.Source, batchQueues: map[names.Queue][2]int64{}}
+}
+
+func (t *state) readJobs(ctx context.Context, src *jobSource) (_ *pops.State, err error) {
 	if err := cmp.Or(t.dir.LoadTable(&src.offsets, finding.Ignore), t.dir.ApplyBatchOffsets(ctx, &src.offsets)); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
-	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 )
 
@@ -36,7 +35,7 @@ func ReadWaiting(ctx context.Context, d *read.Dir) (*Waiting, error) {
 	w := &Waiting{Popped: make(map[PoppedMessage]int64)}
 	err := withState(ctx, d, useQueues, func(t *state) error {
 		w.Timers, w.TimersInRocksDB = int(t.index.Waiting(timerindex.Messages).Len()), t.inRocksDB
-		jobs, err := t.readJobs(ctx, pops.InQueues)
+		jobs, err := t.readJobs(ctx, t.jobSource(ctx))
 		if err != nil {
 			return err
 		}

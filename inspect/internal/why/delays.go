@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -84,6 +85,13 @@ func (w *tracer) followDelay(ctx context.Context) error {
 		} else if delivered != nil {
 			defer w.keep(delivered) // it moves the records that waits points to
 			return w.stepAt(delivered, "delivery after the delay", StepOK, "%s", archived.Describe(&delivered.Record))
+		}
+	}
+	if place, ok := pops.ScheduledRetry(&waits.Record); ok {
+		if jobs, err := timers.Jobs(ctx, w.dir, pops.InQueues); err != nil {
+			return err
+		} else if jobs.HasEnded(&waits.Record) {
+			return w.stepAt(waits, "retry", StepOK, "a reset or the deletion of group %s has ended it", place.Name)
 		}
 	}
 	progress, _ := w.Delays.Table.Get(waits.QueueID + 1)

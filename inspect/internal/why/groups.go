@@ -145,6 +145,9 @@ func (w *tracer) checkRetries(jobs *pops.State) error {
 func (w *tracer) checkRetry(r *read.LogRecord, group string, popped bool, jobs *pops.State) error {
 	topic, where := string(r.Topic), archived.Describe(&r.Record)
 	if strings.HasPrefix(topic, names.DeadLetterPrefix) {
+		if k, _ := pops.KeyOf(string(message.Lookup(r.Properties, message.PropertyRetryTopic)), group); r.QueueOffset < jobs.Redriven(k) {
+			return w.stepAt(r, "retry", StepOK, "group %s gave up on it, and it was redriven: %s", group, where)
+		}
 		return w.stepAt(r, "retry", StepBroken, "group %s gave up on it: %s, after %d attempts", group, where, r.ReconsumeTimes)
 	}
 	cause := fmt.Sprintf("group %s sent it back (%d times)", group, r.ReconsumeTimes)

@@ -28,6 +28,9 @@ type Encoder struct {
 	RecordCRC  bool  // every record ends with the CRC property
 	StateTable bool  // the store keeps its transactions in a state table
 
+	// Reroute decides for ArrivalQueue, and must not keep the topic. It may be nil.
+	Reroute func(topic string, id int32) int32
+
 	// NewQueues counts the queues that were created. Their files follow at dispatch.
 	NewQueues atomic.Int64
 
@@ -44,6 +47,14 @@ func (e *Encoder) Queue(topic string, id int32) (*consumequeue.Queue, error) {
 	}
 	e.NewQueues.Add(1)
 	return e.Queues.Ensure(topic, id)
+}
+
+// ArrivalQueue returns the id of the queue in which a timed, delayed or committed message arrives.
+func (e *Encoder) ArrivalQueue(topic string, id int32) int32 {
+	if e.Reroute == nil {
+		return id
+	}
+	return e.Reroute(topic, id)
 }
 
 // StoreHost returns the store host of the message's record.
@@ -112,6 +123,30 @@ func (e *Encoder) CheckDeliverable(m *message.Message, growth int) error {
 	if err := cmp.Or(e.CheckRoomForCRC(m), e.Compacted.Check(m, growth)); err != nil {
 		return err
 	}
+	return e.checkRecord(m, e.maxCopy()-int64(growth+letterGrowth))
+}
+
+// letterGrowth is how many bytes a record needs to become a dead letter: for the longest name of that topic, for the property
+// that names its own, and for the longest header, which CheckRoomForCRC assumes.
+const letterGrowth = len(names.DeadLetterPrefix) + names.MaxGroup + len("\x02"+message.PropertyRetryTopic+"\x01\x02") + headerGrowth
+
+// maxCopy returns the most bytes that the copy of a job may have. Its batch needs room for other records.
+func (e *Encoder) maxCopy() int64 { return min(e.MaxRun, e.MaxBatch-2<<20) }
+
+// CheckRoomForLetter refuses a message that could not become a dead letter.
+func (e *Encoder) CheckRoomForLetter(m *message.Message) error { return e.CheckCopy(m, letterGrowth) }
+
+// CheckCopy refuses a message if its record, with some more bytes, is too large for the copy of a job.
+func (e *Encoder) CheckCopy(m *message.Message, growth int) error {
+	limit := e.maxCopy() - int64(growth)
+	if int64(maxOverhead+len(m.Topic)+len(m.Body)+len(m.Properties)) <= limit {
+		return nil
+	}
+	return e.checkRecord(m, limit)
+}
+
+// checkRecord refuses a message that cannot be encoded in a number of bytes.
+func (e *Encoder) checkRecord(m *message.Message, limit int64) error {
 	c := e.NewChange()
 	defer c.Release()
 	head := *m
@@ -119,7 +154,7 @@ func (e *Encoder) CheckDeliverable(m *message.Message, growth int) error {
 	if err := c.Encode(&head); err != nil {
 		return err
 	}
-	if size, limit := int64(len(c.Records)+len(m.Body)), e.MaxRun-int64(growth); size > limit {
+	if size := int64(len(c.Records) + len(m.Body)); size > limit {
 		return &commitlog.LimitError{What: "record", Size: size, Limit: limit}
 	}
 	return nil
@@ -145,8 +180,11 @@ func (e *Encoder) EncodesPlainly(p message.Properties) bool {
 	return !e.needsCRC(p) && !endsWithCRC(p) && !p.Mentions(message.PropertyMultiQueueOffset)
 }
 
-// maxOverhead is the most that a record needs besides topic, body and properties: with IPv6, a long topic, a separator and a checksum.
-const maxOverhead = commitlog.MinRecordSize + 2*12 + 1 + 1 + commitlog.PropertyCRCSize
+// headerGrowth is what IPv6 and a long topic add to a record.
+const headerGrowth = 2*12 + 1
+
+// maxOverhead is the most that a record needs besides topic, body and properties. It includes a separator and a checksum.
+const maxOverhead = commitlog.MinRecordSize + headerGrowth + 1 + commitlog.PropertyCRCSize
 
 // CheckRoomForCRC refuses a message that needs the CRC property and leaves no room for it.
 func (e *Encoder) CheckRoomForCRC(m *message.Message) error {

@@ -39,6 +39,7 @@ type Pop struct {
 //	ck     it           Invisible
 //	ck     n d bm       count, distances from so (default 0 to n-1), bits of those that are acknowledged
 //	ck     tries        Tries; RocketMQ ignores it
+//	ck     waits        Failed; RocketMQ ignores it
 //	ack    ao           queue offset
 //	bAck   aol          queue offsets
 type Record struct {
@@ -48,6 +49,7 @@ type Record struct {
 	Offsets    []int64 // the open messages of a check point, or the acknowledged ones
 	Invisible  int64   // ms
 	Tries      int32   // how often these very records were handed out; default 1
+	Failed     bool    // their workers have asked for a retry
 }
 
 // Decode reads the body of a record with a tag.
@@ -74,6 +76,8 @@ func Decode(tag string, body []byte) (Record, error) {
 			r.Invisible = in.Int64()
 		case "tries":
 			r.Tries = in.Int32()
+		case "waits":
+			r.Failed = in.Bool()
 		case "n":
 			count = in.Int64()
 		case "bm":
@@ -165,6 +169,9 @@ func (r *Record) AppendTo(b []byte) []byte {
 	o.Text("t", r.Topic)
 	if r.CheckPoint && r.Tries != 1 {
 		o.Int("tries", int64(r.Tries))
+	}
+	if r.Failed {
+		o.Bool("waits", true)
 	}
 	return o.Close()
 }

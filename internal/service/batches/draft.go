@@ -91,26 +91,35 @@ func (d *Draft) CheckAgain(checked change.Version) error { return d.change.Check
 // IfEnd adds a condition.
 func (d *Draft) IfEnd(e change.End) { d.change.Ends = append(d.change.Ends, e) }
 
-// RemoveOffsets makes the draft remove the offsets of all groups in some topics. It starts another trailer whenever one has reached
-// a size in bytes, so it must follow the last call of Add.
-func (d *Draft) RemoveOffsets(topics []string, noteSize int64) error {
-	const overhead = 32 // bytes of an offset besides its names
-	size := int64(0)
-	for _, o := range d.service.store.Progress().Removable(topics...) {
-		if o.QueueID < 0 {
-			continue
+// RemoveOffsets makes the draft remove the matching offsets.
+func (d *Draft) RemoveOffsets(match func(topic, group string) bool) {
+	for _, o := range d.service.store.Progress().Removable(match) {
+		if o.QueueID >= 0 {
+			d.Offsets = append(d.Offsets, batchlog.Offset{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID, Offset: -1})
 		}
-		if size >= noteSize {
+	}
+}
+
+// SplitOffsets spreads the offsets over as many trailers as they need. It must follow the last call of Add.
+func (d *Draft) SplitOffsets() error {
+	const overhead = 32 // bytes of an offset besides its names
+	all, from, size := d.Offsets, 0, int64(0)
+	for i, o := range all {
+		if size >= d.service.RecordRoom() {
+			d.Offsets, from, size = all[from:i], i, 0
 			if err := d.addTrailer(); err != nil {
 				return err
 			}
-			d.Offsets, size = d.Offsets[:0], 0
 		}
-		d.Offsets = append(d.Offsets, batchlog.Offset{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID, Offset: -1})
 		size += int64(overhead + len(o.Topic) + len(o.Group))
 	}
+	d.Offsets = all[from:]
 	return nil
 }
+
+// RecordRoom returns the size in bytes at which a record of the store's own is full. RocketMQ 3.1 cannot recover one of more
+// than 512 KiB.
+func (l *Service) RecordRoom() int64 { return min(256<<10, l.store.Encoder().MaxRun/4) }
 
 // Hurry makes the draft's change urgent.
 func (d *Draft) Hurry() { d.change.Urgent = true }

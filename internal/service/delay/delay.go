@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
@@ -39,7 +40,9 @@ type Options struct {
 	Hold bool
 	// Refusal returns why the store accepts no messages at present, or nil.
 	Refusal func() error
-	Logger  *slog.Logger
+	// Ended reports whether a waiting record is a retry that its group no longer wants. It may be nil.
+	Ended  func(context.Context, *commitlog.Record) (bool, error)
+	Logger *slog.Logger
 }
 
 // Service is the [service.Service] of the delay levels. Between two calls, all its state is in the store's progress.

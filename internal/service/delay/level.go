@@ -174,7 +174,7 @@ func (l *level) deliverRun(ctx context.Context, q *consumequeue.Queue, run waiti
 				return at, 0, nil
 			}
 			l.staged.Reserve = use
-			err = l.stage(q, at, u)
+			err = l.stage(ctx, q, at, u)
 		}
 		if err == nil {
 			if run.failed {
@@ -282,7 +282,7 @@ func (l *level) timeUntilDue(q *consumequeue.Queue, u consumequeue.Unit) int64 {
 }
 
 // stage adds a waiting message to the change, for its real topic. It logs and skips a message that names no queue.
-func (l *level) stage(q *consumequeue.Queue, at int64, u consumequeue.Unit) error {
+func (l *level) stage(ctx context.Context, q *consumequeue.Queue, at int64, u consumequeue.Unit) error {
 	s := l.store
 	offset := u.PhysicalOffset
 	r, v, err := s.Reader().RecordOf(q, at, &u)
@@ -290,8 +290,11 @@ func (l *level) stage(q *consumequeue.Queue, at int64, u consumequeue.Unit) erro
 		return service.MessageError(err) // also for damage: a rebuild or a restored segment may bring the message back
 	}
 	m, removed := r.Message(), s.Removed(&r)
-	if v.Release(); removed {
-		return nil
+	if !removed && l.opts.Ended != nil {
+		removed, err = l.opts.Ended(ctx, &r)
+	}
+	if v.Release(); removed || err != nil {
+		return err
 	}
 	topic, id, ok := derive.RealQueue(m.Properties)
 	if !ok {
@@ -299,7 +302,7 @@ func (l *level) stage(q *consumequeue.Queue, at int64, u consumequeue.Unit) erro
 		l.opts.Logger.Warn("delayed message skipped: invalid destination queue", "offset", offset, "topic", topic, "queue", text)
 		return nil
 	}
-	m.Topic, m.QueueID = topic, id
+	m.Topic, m.QueueID = topic, s.Encoder().ArrivalQueue(topic, id)
 	if err := cmp.Or(l.opts.Refusal(), s.Encoder().Check(m)); err != nil {
 		return err
 	}

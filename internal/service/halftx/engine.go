@@ -245,7 +245,7 @@ func (e *Engine) commit(ctx context.Context, m message.Message, preparedOffset i
 	if !ok {
 		return res, &commitlog.LimitError{What: "half message", Text: "invalid REAL_TOPIC or REAL_QID"}
 	}
-	m.Topic, m.QueueID = topic, id
+	m.Topic, m.QueueID = topic, e.store.Encoder().ArrivalQueue(topic, id)
 	if err := e.store.Encoder().Compacted.Check(&m, 0); err != nil {
 		return res, err
 	}

@@ -21,7 +21,7 @@ func newHalf(res change.Result, m *message.Message) halves.Half {
 		Number: res.QueueOffset, PhysicalOffset: res.PhysicalOffset, Size: int32(res.Size), StoreTimestamp: res.StoreTimestamp,
 		Born: cmp.Or(m.BornTimestamp, res.StoreTimestamp),
 	}
-	h.Describe(m.Properties)
+	h.Describe(m.Properties, message.CRC(m.Body))
 	return h
 }
 

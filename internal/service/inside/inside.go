@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
@@ -18,6 +19,7 @@ import (
 // Parts is what a store shares with this module.
 type Parts struct {
 	Compactor *compactor.Service
+	Groups    *groups.Service
 	Jobs      *jobs.Service
 	Progress  *progress.Tables
 	Reader    *reader.Reader

@@ -1,16 +1,17 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -46,19 +47,19 @@ func (g *group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *con
 		to.topic = string(r.Topic)
 	}
 	if from == pops.FromTopic {
+		to.original = backlog.Original{QueueID: q.ID(), Offset: at, StoreTime: r.StoreTimestamp}
 		return nil
 	}
+	to.original, m.Properties = backlog.OriginalOf(&r), m.Properties.Delete(reserved.Original)
 	if u.PhysicalOffset < g.Removals.DeletedAt(g.Topic) {
 		return errRemoved
 	}
 	if !origin.IsFor(g.Name, q.Topic(), m.Properties) {
 		return errForeign
 	}
-	if owner, ok := m.Properties.Get(reserved.Owner); ok {
+	if _, ok := m.Properties.Get(reserved.Owner); ok {
 		to.topic = g.Topic
-		_, queue, _ := strings.Cut(owner, " ")
-		id, _ := strconv.ParseUint(queue, 10, 31) // it only informs the worker
-		m.QueueID, m.Properties = int32(id), m.Properties.Delete(reserved.Owner)
+		m.QueueID, m.Properties = max(0, to.original.QueueID), m.Properties.Delete(reserved.Owner)
 		if _, to.inOrder = m.Properties.Get(reserved.InOrder); to.inOrder {
 			m.Properties = m.Properties.Delete(reserved.InOrder)
 		}
@@ -115,23 +116,20 @@ func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, 
 	if m.Properties, err = encoder.WithProperties(m.Properties, more...); err != nil {
 		return err
 	}
-	if err := encoder.CheckRoomForCRC(&m); err != nil {
+	if err := cmp.Or(encoder.CheckRoomForCRC(&m), encoder.CheckCopy(&m, 0)); err != nil {
 		return err
 	}
-	size := commitlog.MinRecordSize + len(m.Body) + len(m.Properties)
-	if limit := encoder.MaxBatch - 2*maxEditBytes; int64(size) > limit {
-		return &commitlog.LimitError{What: "copy of a job", Size: int64(size), Limit: limit}
-	}
+	size := commitlog.MinRecordSize + len(topic) + len(m.Body) + len(m.Properties)
 	if err = e.draft.Add(encoder.WithoutTransaction(&m), true); err == nil {
 		dead := topic == e.g.DeadLetters()
-		e.bytes, e.retries, e.dead = e.bytes+size, e.retries || !dead, e.dead || dead
+		e.bytes, e.retries, e.dead = e.bytes+size, e.retries || !dead && topic != e.g.Pulled().Topic, e.dead || dead
 	}
 	return err
 }
 
 func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error {
 	m := &read.Message
-	more := []string{reserved.Owner, e.g.Name + " " + strconv.Itoa(int(m.QueueID))}
+	more := read.withOriginal(reserved.Owner, e.g.Name+" "+strconv.Itoa(int(m.QueueID)))
 	if e.g.queue == nil && (j.marked || read.inOrder) {
 		more = append(more, reserved.InOrder, "true")
 	}
@@ -139,6 +137,27 @@ func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error 
 		more = append(more, reserved.FirstPop, strconv.FormatInt(j.since, 10))
 	}
 	return e.addCopy(*m, e.g.TopicOf(pops.FromRetry), id, attempts, more...)
+}
+
+// withOriginal adds the property that names the original, if that is known.
+func (s *Stored) withOriginal(namesAndValues ...string) []string {
+	if s.original.Offset < 0 {
+		return namesAndValues
+	}
+	return append(namesAndValues, reserved.Original, s.original.String())
+}
+
+// addDeadLetter leaves out as many of the store's properties as it must. The put has left room for the rest.
+func (e *edit) addDeadLetter(read *Stored, attempts int) error {
+	g, m := e.g, read.Message
+	if e.addCopy(m, g.DeadLetters(), 0, attempts, read.withOriginal(message.PropertyRetryTopic, g.Topic)...) == nil {
+		return nil
+	}
+	m.Properties = m.Properties.Delete(reserved.Original).Delete(reserved.FirstPop).Delete(message.PropertyRetryTopic)
+	if e.addCopy(m, g.DeadLetters(), 0, attempts, message.PropertyRetryTopic, g.Topic) == nil {
+		return nil
+	}
+	return e.addCopy(m, g.DeadLetters(), 0, attempts)
 }
 
 // move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.
@@ -155,7 +174,7 @@ func (e *edit) move(j *job, reject bool) error {
 			return nil
 		}
 	}
-	switch m := read.Message; {
+	switch {
 	case reader.IsGone(err):
 		e.finish(j)
 		if j.size > 0 || len(j.points) > 0 || !j.lost || errors.Is(err, mappedfile.ErrCorrupt) { // a filler may be the gap of a cut
@@ -166,9 +185,8 @@ func (e *edit) move(j *job, reject bool) error {
 	case !reject && !g.exhausted(j):
 		defer func(use reserve.Use) { e.use = use }(e.use) // a retry pays nothing, and the job can come again in place
 		err = e.addRetryCopy(j, &read, 0, j.attempt())
-	case e.addCopy(m, g.DeadLetters(), 0, j.attempt(), message.PropertyRetryTopic, g.Topic) != nil:
-		m.Properties = m.Properties.Delete(message.PropertyRetryTopic) // it would name another topic
-		err = e.addCopy(m, g.DeadLetters(), 0, j.attempt())
+	default:
+		err = e.addDeadLetter(&read, j.attempt())
 	}
 	if err == nil {
 		e.finish(j)
@@ -177,7 +195,7 @@ func (e *edit) move(j *job, reject bool) error {
 }
 
 func (g *group) exhausted(j *job) bool {
-	return g.queue != nil && int64(j.attempt()) >= g.queue.maxAttempts.Load()
+	return g.queue != nil && j.attempt() > 0 && j.attempt() >= g.queue.config.MaxAttempts()
 }
 
 // hasDue reports whether expire has work.

@@ -18,5 +18,9 @@
 //
 // The memory of all groups is a book. A book is read from the log, and ends with its term or at a truncation.
 //
-// Lock order: Service.turn before group.mu before group.reading. No write holds group.mu; its jobs are busy instead.
+// A reset, a redrive, a deletion and a move of retries change several groups in one batch; see joint.go. The retries of pull
+// consumers have groups too, which hold nothing but marks.
+//
+// Lock order: Service.turn, the delivery of delays, Service.surveying, group.mu, group.reading.
+// No write holds group.mu; its jobs are busy instead.
 package jobs

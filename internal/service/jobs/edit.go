@@ -75,9 +75,13 @@ func (e *edit) leave(j *job) {
 	}
 	e.ackPoints(j)
 	if l, at := j.lane, j.offset; l.IsRead() && at >= l.saved && j.physical >= 0 {
-		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
-		e.then(func() { l.done[at] = true })
+		e.markDone(l, at)
 	}
+}
+
+func (e *edit) markDone(l *lane, at int64) {
+	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
+	e.then(func() { l.done[at] = true })
 }
 
 func (e *edit) ackPoints(j *job) {
@@ -99,7 +103,7 @@ func (e *edit) addRevive(p *pops.Point, r revive.Record) {
 func (e *edit) record(j *job, deadline int64) {
 	var points []*pops.Point
 	if e.g.staysInPlace(j) {
-		e.marks = append(e.marks, j.heldMark(deadline))
+		e.marks = j.appendHeld(e.marks, deadline)
 	} else {
 		points = []*pops.Point{e.addPoint(j, deadline)}
 		e.ackPoints(j)
@@ -108,6 +112,15 @@ func (e *edit) record(j *job, deadline int64) {
 		j.points, j.marked, j.recorded = points, points == nil, true
 		e.g.schedule(j, deadline)
 	})
+}
+
+// recordAs is record with other values for two fields. The job gets them once the edit is stored.
+func (e *edit) recordAs(j *job, tries int32, failed bool, deadline int64) {
+	swap := func() { j.tries, tries, j.failed, failed = tries, j.tries, failed, j.failed }
+	swap()
+	e.record(j, deadline)
+	swap()
+	e.then(swap)
 }
 
 // addPoint enters a job into the edit's last check point if it fits there, or else into a new one.
@@ -119,7 +132,7 @@ func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	}
 	if n := len(e.revives); n > 0 {
 		r, p := &e.revives[n-1].Record, e.revives[n-1].Point
-		same := r.CheckPoint && r.Topic == l.topic && r.QueueID == l.ID && r.Time == pop.Time && r.Time+r.Invisible == deadline
+		same := r.CheckPoint && r.Topic == l.topic && r.QueueID == l.ID && r.Time == pop.Time && r.Time+r.Invisible == deadline && r.Failed == j.failed
 		if distance := j.offset - r.StartOffset; same && r.Tries == j.tries && len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32 {
 			r.Offsets = append(r.Offsets, j.offset)
 			return p
@@ -129,7 +142,7 @@ func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	// Queue 0 is the only revive queue that every broker reads.
 	p := &pops.Point{Pop: pop, Invisible: deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
 	l.maxPop, e.points = max(l.maxPop, pop.Time), true
-	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries})
+	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries, Failed: j.failed})
 	return p
 }
 
@@ -147,7 +160,7 @@ func (e *edit) countAttempt(j *job) {
 		e.record(j, j.deadline)
 		return
 	}
-	e.marks = append(e.marks, j.heldMark(0))
+	e.marks = j.appendHeld(e.marks, 0)
 	e.claim(j, func() { j.marked = true })
 }
 
@@ -235,17 +248,22 @@ func (e *edit) commit(ctx context.Context) error {
 	if err := cmp.Or(ctx.Err(), context.Cause(e.g.term), e.seal()); err != nil {
 		return err
 	}
-	if e.points || e.retries || e.dead {
-		l := e.g.listing()
-		l.Retries, l.Dead = l.Retries || e.retries, l.Dead || e.dead
-		e.g.list(l)
-	}
+	e.list()
 	if e.draft.MayUse(cmp.Or(e.g.moving, max(e.use, reserve.Owed))); e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
 	}
 	e.g.mu.Unlock()
 	defer e.g.mu.Lock()
 	return e.g.store.Commit(ctx, e.draft)
+}
+
+// list saves the listing that the edit's records need. It releases group.mu meanwhile.
+func (e *edit) list() {
+	if e.points || e.retries || e.dead {
+		l := e.g.listing()
+		l.Retries, l.Dead = l.Retries || e.retries, l.Dead || e.dead
+		e.g.list(l)
+	}
 }
 
 // editEach applies f to each unfinished job, in as many edits as needed. The caller has the group exclusively.

@@ -15,6 +15,7 @@ import (
 // lane is one queue as one group reads it. All offsets are queue offsets.
 type lane struct {
 	pops.LaneKey
+	pops.Steering
 	topic string
 	next  int64          // the first message that was not looked at
 	saved int64          // the group's offset in the store's table, or -1
@@ -75,13 +76,19 @@ type job struct {
 	lost     bool // its record is a retry copy that damage has taken
 	removed  bool // its message was found to be removed, rather than lost
 	refused  bool // its acknowledgement has found no room, and no worker has touched it since
+	failed   bool // its worker has asked for a retry
 	finished bool
 }
 
 func (j *job) attempt() int { return int(j.earlier) + int(j.tries) }
 
-func (j *job) heldMark(deadline int64) pops.Mark {
-	return pops.Mark{Kind: pops.MarkHeld, Lane: j.lane.LaneKey, Offset: j.offset, Tries: j.tries, Since: j.since, Deadline: deadline}
+// appendHeld appends the marks of a job that keeps its place.
+func (j *job) appendHeld(marks []pops.Mark, deadline int64) []pops.Mark {
+	marks = append(marks, pops.Mark{Kind: pops.MarkHeld, Lane: j.lane.LaneKey, Offset: j.offset, Tries: j.tries, Since: j.since, Deadline: deadline})
+	if j.failed {
+		marks = append(marks, pops.Mark{Kind: pops.MarkFailed, Lane: j.lane.LaneKey, Offset: j.offset})
+	}
+	return marks
 }
 
 // group is the state of one consumer group in one topic.
@@ -103,6 +110,8 @@ type group struct {
 
 	unclean     bool  // the log had limits when it was read
 	announcedAt int64 // physical offset of the last MarkLimit, or -1
+	worked      bool  // it has been open
+	takenOver   int64 // the sum of the ends of its pull retry queues, when it last took their retries
 	listed      listed
 
 	moving  reserve.Use   // while retention moves jobs: how much of the reserve that may take
@@ -110,6 +119,13 @@ type group struct {
 	writes  int           // edits in progress
 	pauses  int           // while it is not 0, users start no edits
 	changed chan struct{} // closed when an edit or a pause ends; nil without waiters
+}
+
+func (s *Service) newGroup(k pops.Key) *group {
+	g := &group{Key: k, Service: s, byKey: map[pops.LaneKey]*lane{}, parked: map[position]*job{}, announcedAt: -1}
+	g.lane(pops.LaneKey{From: pops.FromRetry})
+	g.lane(pops.LaneKey{From: pops.FromRetryV2})
+	return g
 }
 
 // lane returns a lane, which it adds if needed.
@@ -133,7 +149,7 @@ func (g *group) storedOffset(l *lane) int64 {
 
 // seek makes a lane continue at a stored offset, or at the end of a queue that is shorter.
 func (g *group) seek(l *lane, saved int64) {
-	l.saved, l.next = saved, pops.Resume(g.source(), l.topic, l.ID, saved)
+	l.saved, l.next = saved, max(l.Ended, pops.Resume(g.source(), l.topic, l.ID, saved))
 	l.limit, l.suspect = l.next+window, l.next+window
 }
 
@@ -206,6 +222,13 @@ func (g *group) hasOffsets() bool {
 	})
 }
 
+func (g *group) hasJobs() bool {
+	return slices.ContainsFunc(g.lanes, func(l *lane) bool { return len(l.jobs) > 0 })
+}
+
+// works reports whether the group has used jobs. Cursors and pull consumers have a group too, once they are reset.
+func (g *group) works() bool { return g.worked || g.hasJobs() || g.hasRetryQueue(g.Key) }
+
 func (g *group) ordered() bool { return g.queue != nil && g.queue.config.Ordered }
 
 // staysInPlace reports whether a job keeps its place in the queue when it comes again.
@@ -260,7 +283,8 @@ func (g *group) resume() {
 	g.broadcast()
 }
 
-// exclusively calls f with mu held, while nobody else edits the group or receives from it. The caller holds the turn.
+// exclusively calls f with mu held, while nobody else edits the group or receives from it. Unless f only reads, the caller
+// holds the turn.
 func (g *group) exclusively(ctx context.Context, f func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

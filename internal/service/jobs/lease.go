@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -28,8 +29,9 @@ type Stored struct {
 	Message        message.Message
 	StoreTimestamp int64 // ms
 
-	topic   string // for Request.Check
-	inOrder bool   // the record has reserved.InOrder
+	topic    string           // for Request.Check
+	original backlog.Original // not set by readBulk
+	inOrder  bool             // the record has reserved.InOrder
 }
 
 // Delivery is one attempt at a job.
@@ -42,6 +44,14 @@ type Delivery struct {
 	since, deadline int64
 	unread          *consumequeue.Queue // set if the round reads the message after it has released the lock
 	unit            consumequeue.Unit
+}
+
+// Original describes the message in the topic, also if the job is a retry.
+func (d *Delivery) Original() backlog.Original {
+	if d.source == pops.FromTopic {
+		return backlog.Original{QueueID: d.queueID, Offset: d.offset, StoreTime: d.StoreTimestamp}
+	}
+	return d.original
 }
 
 // Lease is the right to settle a job.
@@ -158,12 +168,34 @@ func (l Lease) Retry(ctx context.Context, after time.Duration) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
 		if moves := g.exhausted(j) || after == 0 && !g.staysInPlace(j); !moves || e.move(j, false) != nil {
-			e.record(j, g.store.Now()+millis(after))
+			e.recordAs(j, j.tries, true, g.store.Now()+millis(after))
 			e.then(func() { j.lease, j.issued, j.attemptID, j.renewal = j.lease+1, -1, "", nil })
 			e.then(l.queue.wake)
 		}
 		return e.commit(ctx)
 	})
+}
+
+// Release ends the lease, and takes its attempt back. The job comes again at once. It writes only if the log knows the job.
+func (l Lease) Release(ctx context.Context) error {
+	return l.settle(ctx, func(g *group, j *job) error {
+		if !j.marked && len(j.points) == 0 {
+			j.tries--
+			g.handBack(j)
+			return nil
+		}
+		e := g.newEdit()
+		e.recordAs(j, j.tries-1, false, min(j.since, g.store.Now()))
+		e.then(func() { g.handBack(j) })
+		return e.commit(ctx)
+	})
+}
+
+// handBack lets a job come again at once, in place.
+func (g *group) handBack(j *job) {
+	g.release(j)
+	j.deadline = min(j.since, g.store.Now()) // or recording it would hide it
+	j.issued, j.attemptID, j.renewal = -1, "", nil
 }
 
 // Extend makes the lease end d from now.

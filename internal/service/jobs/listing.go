@@ -35,6 +35,7 @@ type TableFiles interface {
 // The lister runs while the service may stand still, so it must not call the service.
 func (s *Service) ListWith(l Lister) (undo func()) {
 	s.lister.Store(&l)
+	s.brokered.Store(true)
 	return func() { s.lister.CompareAndSwap(&l, nil) }
 }
 
@@ -91,7 +92,7 @@ func (s *Service) enter(files TableFiles, l Listing) error {
 	}
 	changed := false
 	listTopic := func(name string, queues int32, needed bool) {
-		if needed {
+		if _, known := topics.Table.Get(name); needed && (!known || !s.brokered.Load()) {
 			_, grown := state.ListTopic(topics, name, queues)
 			changed = changed || grown
 		}

@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/sys/bell"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -19,8 +20,11 @@ import (
 
 // Config holds the rules of an open group.
 type Config struct {
-	MaxAttempts int
-	Ordered     bool
+	// MaxAttempts returns the present limit. The group is locked meanwhile.
+	MaxAttempts func() int
+	// FromEnd starts a new group at the end of the topic.
+	FromEnd bool
+	Ordered bool
 	// Cluster and Broker go into check points. Default: the names in the store.
 	Cluster, Broker string
 	// LongNames accepts a group whose retry topic would be too long for the dialect. Its jobs come again in place.
@@ -37,11 +41,9 @@ type Queue struct {
 	close    context.CancelCauseFunc
 	group    atomic.Pointer[group]
 	woken    chan struct{} // capacity 1; each woken receiver wakes the next
-	wokenAll bell          // for the picky receivers
+	wokenAll bell.Bell     // for the picky receivers
 	sleepers atomic.Int32
-	asleep   bell // rings when a receiver begins to sleep
-
-	maxAttempts atomic.Int64
+	asleep   bell.Bell // rings when a receiver begins to sleep
 
 	resets    sync.Map // pops.LaneKey to the offset that was set from outside
 	hasResets atomic.Bool
@@ -50,17 +52,21 @@ type Queue struct {
 // Open opens a group.
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q := &Queue{service: s, key: pops.Key{Topic: topic, Name: name}, config: c, woken: make(chan struct{}, 1)}
-	q.SetMaxAttempts(c.MaxAttempts)
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
-		if err := cmp.Or(s.store.Refusal(), s.Check(topic, name, c), s.checkInLog(q.key)); err != nil {
+		if err := cmp.Or(s.store.Refusal(), s.Check(topic, name, c)); err != nil {
+			return err
+		}
+		if err := s.checkInLog(q.key); err != nil && (!c.FromEnd || s.store.Progress().GroupOffsets(topic, name) != nil) {
 			return err
 		}
 		if s.queueOf(q.key) != nil {
 			return fmt.Errorf("%w; share that Queue, or close it first", ErrInUse)
 		}
-		if err := s.store.Subscribe(topic, name); err != nil { // workers must be able to start on a full disk, or before their member leads
-			s.logger.Warn("retention may not know the new group before its first job", "topic", topic, "group", name, "err", err)
+		if !c.FromEnd {
+			if err := s.store.Subscribe(topic, name); err != nil { // workers must be able to start on a full disk, or before their member leads
+				s.logger.Warn("retention may not know the new group before its first job", "topic", topic, "group", name, "err", err)
+			}
 		}
 		q.open, q.close = context.WithCancelCause(s.open)
 		if err := s.attach(ctx, q); err != nil && !errors.Is(err, errNotLeading) {
@@ -82,8 +88,10 @@ func (s *Service) Check(topic, name string, c Config) error {
 	return cmp.Or(s.checkNames(pops.Key{Topic: topic, Name: name}, c), s.checkTakeover(c))
 }
 
-// SetMaxAttempts replaces Config.MaxAttempts.
-func (q *Queue) SetMaxAttempts(n int) { q.maxAttempts.Store(int64(n)) }
+// Deleted reports whether the deletion of its group has closed the queue.
+func (q *Queue) Deleted() bool {
+	return q.open.Err() != nil && errors.Is(context.Cause(q.open), ErrDeleted)
+}
 
 // Load returns the number of the group's jobs whose time runs, and of the messages and retries that a request has yet to look at.
 func (q *Queue) Load(r *Request) (jobs int, unread int64) {
@@ -109,13 +117,17 @@ func RetryTopic(topic, group string) string {
 
 // checkInLog refuses a group that would skip messages, because jobs are read from the commit log.
 func (s *Service) checkInLog(k pops.Key) error {
-	if s.CheckInLog == nil {
-		return nil
-	}
 	for _, topic := range []string{k.Topic, k.TopicOf(pops.FromRetry), k.TopicOf(pops.FromRetryV2)} {
-		if err := s.CheckInLog(topic, s.store.Progress().GroupOffsets(topic, k.Name)); err != nil {
-			return fmt.Errorf("topic %s: %w, which a work queue does not read; read them with a Cursor, or set the group's offset there", topic, err)
+		if err := s.checkOffsetsInLog(topic, s.store.Progress().GroupOffsets(topic, k.Name)); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (s *Service) checkOffsetsInLog(topic string, from map[int32]int64) error {
+	if err := s.CheckInLog(topic, from); err != nil {
+		return fmt.Errorf("topic %s: %w, which a work queue does not read; read them with a Cursor, or set the group's offset there", topic, err)
 	}
 	return nil
 }
@@ -174,10 +186,15 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 		s.unsaved = true
 		s.complain(s.saveOffsets())
 	}
+	if q.config.FromEnd && q.group.Load() == nil {
+		if err := s.startAtEnd(ctx, q.key); err != nil {
+			return err
+		}
+	}
 	g := found.groups[q.key]
 	q.names = s.readSetup(q, found.names())
 	g.mu.Lock()
-	g.queue, g.damage = q, s.untraced
+	g.queue, g.damage, g.worked = q, s.untraced, true
 	for id := range s.store.Progress().GroupOffsets(g.Topic, g.Name) {
 		g.lane(pops.LaneKey{From: pops.FromTopic, ID: max(0, id)})
 	}
@@ -209,7 +226,7 @@ func (q *Queue) current(ctx context.Context) (*group, error) {
 		}
 		err := s.turn.Do(ctx, func() error { return s.attach(ctx, q) })
 		if errors.Is(err, errNotLeading) {
-			err = s.awaitLead(ctx)
+			err = s.AwaitLead(ctx)
 		}
 		if err != nil {
 			return nil, err
@@ -217,8 +234,8 @@ func (q *Queue) current(ctx context.Context) (*group, error) {
 	}
 }
 
-// awaitLead pauses if the store is about to call Lead. Otherwise it returns the store's reason to refuse changes.
-func (s *Service) awaitLead(ctx context.Context) error {
+// AwaitLead pauses if the store is about to call Lead. Otherwise it returns the store's reason to refuse changes.
+func (s *Service) AwaitLead(ctx context.Context) error {
 	c := s.store.Encoder().NewChange()
 	defer c.Release()
 	c.Whole, c.Wait = true, true
@@ -256,10 +273,9 @@ func (q *Queue) Close(ctx context.Context) error {
 		ctx = context.WithoutCancel(ctx)
 	}
 	return s.turn.Do(context.WithoutCancel(ctx), func() error {
-		if !s.queues.CompareAndDelete(q.key, q) {
+		if !s.unregister(q) {
 			return nil
 		}
-		s.opened.Add(-1)
 		g := q.group.Load()
 		if g == nil || g.term.Err() != nil {
 			return nil
@@ -272,6 +288,15 @@ func (q *Queue) Close(ctx context.Context) error {
 		s.outdated = s.outdated || s.Removals.DeletedAt(g.Topic) > 0
 		return errors.Join(err, s.saveOrder(g), s.saveOffsets())
 	})
+}
+
+// unregister reports whether a queue has counted as open. The caller holds the turn.
+func (s *Service) unregister(q *Queue) bool {
+	was := s.queues.CompareAndDelete(q.key, q)
+	if was {
+		s.opened.Add(-1)
+	}
+	return was
 }
 
 // TrackReset tells an open group that its offset was set from outside.

@@ -99,7 +99,7 @@ func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err erro
 			e.recordEarlier(j)
 		}
 		e.issued = r.Time
-		e.record(j, now+millis(d))
+		e.recordAs(j, j.tries, j.renewal != nil, now+millis(d)) // a worker whose time is renewed has no other reason
 		e.then(func() { j.lease, j.issued, j.attemptID, j.renewal = j.lease+1, r.Time, "", nil })
 		e.then(l.queue.wake)
 		return e.commit(ctx)
@@ -114,8 +114,6 @@ func (l Lease) Undo() {
 	defer g.mu.Unlock()
 	if g.admit(g.term, 0, l) == nil { // else it is settled, or comes again at its time
 		j.tries--
-		g.release(j)
-		j.deadline = j.since // or recording it would hide it
-		j.issued, j.attemptID, j.renewal = -1, "", nil
+		g.handBack(j)
 	}
 }

@@ -21,7 +21,8 @@ type Request struct {
 	// Code and Match select new messages, by tags code and by content. The group passes over the others. Nil selects all.
 	Code  func(tagsCode int64) bool
 	Match func(*message.Message) bool
-	// Admit is called before each search, also after a wait. Its error ends the request. It may be nil.
+	// Admit is called before each search, and after each change of settings. It may change the request, and its error ends it.
+	// It may be nil.
 	Admit func() error
 	// Check may refuse a retry, or any message that Match would see. The message and those after it then wait for another
 	// request. Check receives what package origin needs. It may be nil.
@@ -73,13 +74,24 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		if req.Max > 1 || req.NoWait {
 			_ = g.store.WaitReadable(ctx) // what is in the queues stays readable
 		}
+		changed := g.Gate.Changed()
 		if req.Admit != nil {
 			if err := req.Admit(); err != nil {
 				q.wake() // this request may have taken the signal for a new message
 				return nil, err
 			}
 		}
+		granted, delay, err := g.Gate.Take(g.Name, req.Max)
+		if granted == 0 {
+			if err != nil || req.NoWait {
+				q.wake()
+				return nil, err
+			}
+			q.holdBack(ctx, g, delay, changed)
+			continue
+		}
 		r, woken := round{group: g, Request: *req, got: room[:0]}, q.alarm(req)
+		r.Max = granted
 		g.lockSoon()
 		err = r.run(ctx, q)
 		g.reading.RLock()
@@ -89,7 +101,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		for _, l := range failed {
 			l.Undo() // the next round reads the message again, and reports the failure
 		}
-		if len(r.got) > 0 {
+		if g.Gate.Return(g.Name, granted-len(r.got)); len(r.got) > 0 {
 			q.wake() // there may be more
 			return r.got, nil
 		}
@@ -100,7 +112,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		switch {
 		case r.again:
 		case !req.NoWait:
-			q.sleep(ctx, g, woken)
+			q.sleep(ctx, g, woken, changed)
 		case len(failed) == 0:
 			return nil, nil
 		}
@@ -338,7 +350,7 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 		r.Max = 1 // if it kills the process again, no other job of this call gets the blame
 	}
 	j.tries++
-	j.attemptID, j.recorded, j.slow, j.alone, j.adopted, j.refused = r.AttemptID, false, false, false, false, false
+	j.attemptID, j.recorded, j.slow, j.alone, j.adopted, j.refused, j.failed = r.AttemptID, false, false, false, false, false, false
 	r.schedule(j, r.now+millis(r.Invisible))
 	r.deliver(j, d)
 }

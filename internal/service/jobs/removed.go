@@ -72,7 +72,7 @@ func (s *Service) sharesRetries(k pops.Key, all map[pops.Key]*group) bool {
 		slices.ContainsFunc(progress.Groups(retries), func(name string) bool { return name != k.Name })
 }
 
-// whilePaused has each group exclusively during a deletion.
+// whilePaused has each group exclusively during a call, and notes if that has deleted its topic.
 func whilePaused(ctx context.Context, groups []*group, remove func() error) error {
 	if len(groups) == 0 {
 		return remove()
@@ -95,6 +95,7 @@ func (g *group) startOver() {
 		g.abandon(j)
 	}
 	for _, l := range g.lanes {
+		l.Steering = pops.Steering{Redriven: l.Redriven}
 		g.seek(l, g.storedOffset(l))
 		clear(l.done)
 	}

@@ -99,7 +99,7 @@ func (g *group) unreadCopies(l *lane) unreadCopies {
 	if g.queue == nil {
 		c.from = g.storedOffset(l)
 	}
-	if c.from = max(c.from, g.Removals.Floor(c.queue)); g.forgotten() {
+	if c.from = max(c.from, l.Ended, g.Removals.Floor(c.queue)); g.forgotten() {
 		c.queue = nil
 	}
 	for at := range l.jobs {

@@ -71,9 +71,8 @@ func (s *Service) readState(ctx context.Context, evenStalled bool) (*pops.State,
 func (c *scan) group(k pops.Key) *group {
 	g := c.groups[k]
 	if g == nil {
-		g = &group{Key: k, Service: c.Service, byKey: map[pops.LaneKey]*lane{}, parked: map[position]*job{}, announcedAt: -1, unclean: c.Unclean[k]}
-		g.lane(pops.LaneKey{From: pops.FromRetry})
-		g.lane(pops.LaneKey{From: pops.FromRetryV2})
+		g = c.newGroup(k)
+		g.unclean, g.worked = c.Unclean[k], c.Worked[k]
 		c.groups[k] = g
 	}
 	return g
@@ -82,6 +81,7 @@ func (c *scan) group(k pops.Key) *group {
 // adopt takes over a lane as the log has it, and schedules its jobs.
 func (g *group) adopt(from *pops.Lane) {
 	l := g.lane(from.LaneKey)
+	l.Steering = from.Steering
 	g.seek(l, from.Saved)
 	l.done, l.owed, l.suspect, l.rewound = from.Done, from.Owed, max(l.suspect, from.Limit), from.Rewound
 	if from.LastPop > 0 {
@@ -90,7 +90,7 @@ func (g *group) adopt(from *pops.Lane) {
 	for _, at := range slices.Sorted(maps.Keys(from.Jobs)) {
 		found, j := from.Jobs[at], l.job(at)
 		j.physical, j.size, j.since, j.deadline, j.tries = max(0, found.Physical), found.Size, found.Since, found.Deadline, found.Tries
-		j.points, j.attemptID = found.Points, found.AttemptID
+		j.points, j.attemptID, j.failed = found.Points, found.AttemptID, found.Failed
 		j.marked, j.recorded, j.alone, j.adopted = found.Marked, found.Recorded, !found.Recorded, found.Adopted
 		switch {
 		case found.Physical < 0 && !found.Removed && l.From != pops.FromTopic && at < pops.Resume(g.source(), l.topic, l.ID, at+1):
@@ -107,9 +107,8 @@ func (g *group) adopt(from *pops.Lane) {
 
 // addRetryTopics adds the groups that may have nothing but retry copies.
 func (c *scan) addRetryTopics() {
-	rd := c.store.Reader()
 	for _, o := range c.store.Progress().List() {
-		if k, _ := pops.KeyOf(o.Topic, o.Group); rd.Queue(k.TopicOf(pops.FromRetry), 0) != nil || rd.Queue(k.TopicOf(pops.FromRetryV2), 0) != nil {
+		if k, _ := pops.KeyOf(o.Topic, o.Group); c.hasRetryQueue(k) {
 			c.group(k)
 		}
 	}

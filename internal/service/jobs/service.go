@@ -16,6 +16,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/service/gate"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -36,6 +38,10 @@ type Store interface {
 	WithTimers(ctx context.Context, f func(*timerindex.Index) error) error
 	// EndTimers ends each set of timers of which all still wait.
 	EndTimers(ctx context.Context, sets [][]int64) error
+	// WaitWritten is WaitReadable that includes the records in the write buffer.
+	WaitWritten(ctx context.Context) error
+	// PauseDelays calls f while no delayed message is delivered.
+	PauseDelays(ctx context.Context, f func() error) error
 	// Commit stores a draft and applies its offsets.
 	Commit(ctx context.Context, d *batches.Draft) error
 	// SaveOffsets makes the offsets of groups durable.
@@ -51,9 +57,10 @@ type Options struct {
 	FS       mappedfile.FS
 	Reserve  *reserve.Reserve // may be nil
 	Removals Removals
+	Gate     *gate.Gate
 	// Hold forbids writes for groups that are not open.
 	Hold bool
-	// CheckInLog returns an error if only tiered storage has messages from a group's offsets on. It may be nil.
+	// CheckInLog returns an error if only tiered storage has messages from a group's offsets on.
 	CheckInLog func(topic string, from map[int32]int64) error
 	// Tables is held while the table of topics is edited.
 	Tables sync.Locker
@@ -72,13 +79,22 @@ type Service struct {
 	stop    context.CancelCauseFunc
 	nudged  chan struct{} // capacity 1
 
-	fence      atomic.Int64           // physical offset before which no new job is handed out
-	started    atomic.Int64           // end of the log when the store opened or was restored
-	complained atomic.Int64           // time of the last logged failure, s
-	lister     atomic.Pointer[Lister] // see ListWith
-	unmended   atomic.Bool            // the last attempt to mend has failed
-	bulks      sync.Pool              // of *bulk
-	unreadable sync.Map               // the errors of damaged records that were logged
+	fence      atomic.Int64              // physical offset before which no new job is handed out
+	started    atomic.Int64              // end of the log when the store opened or was restored
+	complained atomic.Int64              // time of the last logged failure, s
+	lister     atomic.Pointer[Lister]    // see ListWith
+	unmended   atomic.Bool               // the last attempt to mend has failed
+	bulks      sync.Pool                 // of *bulk
+	unreadable sync.Map                  // the errors of damaged records that were logged
+	pulled     sync.Map                  // by group: when a pull consumer has last received a retry
+	marks      atomic.Pointer[readMarks] // while there is no book
+	brokered   atomic.Bool               // a broker has decided how many queues the topics have
+
+	// surveying is held to use the fields below.
+	surveying    service.Turn
+	copies       backlog.Copies
+	surveyedFrom int64       // start of the log at the last use
+	restored     atomic.Bool // the copies are outdated
 
 	// turn is held for all work that concerns more than one job, and to change the fields below.
 	turn     service.Turn
@@ -112,7 +128,9 @@ var (
 
 // New returns the service of a store.
 func New(store Store, l *batches.Service, logger *slog.Logger, o Options) *Service {
-	s := &Service{Options: o, store: store, batches: l, logger: logger, nudged: make(chan struct{}, 1), turn: service.NewTurn()}
+	s := &Service{
+		Options: o, store: store, batches: l, logger: logger, nudged: make(chan struct{}, 1), turn: service.NewTurn(), surveying: service.NewTurn(),
+	}
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	_ = s.Restore() // it cannot fail
 	return s
@@ -212,6 +230,11 @@ func (s *Service) awaitOwnRecords(ctx context.Context) error {
 			written = max(written, g.written)
 		}
 	}
+	return s.awaitRecords(ctx, written)
+}
+
+// awaitRecords fails unless the queues get the records before a physical offset.
+func (s *Service) awaitRecords(ctx context.Context, written int64) error {
 	if err := s.store.WaitReadable(ctx); err != nil || s.store.Reader().Dispatched() >= written {
 		return err
 	}
@@ -222,7 +245,7 @@ func (s *Service) awaitOwnRecords(ctx context.Context) error {
 func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error) error {
 	return s.turn.Do(ctx, func() error {
 		s.dropBook(errTruncated)
-		return cut(ctx)
+		return s.surveying.Do(ctx, func() error { return cut(ctx) })
 	})
 }
 
@@ -240,6 +263,8 @@ func (s *Service) lowerOffsets() (changed bool) {
 func (s *Service) Restore() error {
 	_, end := s.store.Reader().Bounds()
 	s.started.Store(end)
+	s.restored.Store(true)
+	s.marks.Store(nil)
 	return nil
 }
 
@@ -263,8 +288,8 @@ func (s *Service) Close(ctx context.Context) {
 		groups, err := s.groups(ctx)
 		for _, g := range groups {
 			g.mu.Lock()
-			l, forgotten := g.listing(), g.forgotten()
-			if g.mu.Unlock(); !forgotten {
+			l, needed := g.listing(), g.works() && !g.forgotten()
+			if g.mu.Unlock(); needed {
 				err = errors.Join(err, s.Reserve.Do(reserve.State, func() error { return s.enter(ownFiles{s.FS}, l) }))
 			}
 		}

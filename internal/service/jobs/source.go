@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -65,3 +67,25 @@ func (s source) Floor(topic string, id int32) int64 {
 }
 
 func (s source) DeletedAt(topic string) int64 { return s.Removals.DeletedAt(topic) }
+
+func (s source) QueueIDs(topic string) (ids []int32) {
+	for q := range s.store.Reader().Queues(topic) {
+		ids = append(ids, q.ID())
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func (s source) OffsetTopics(group string) []string { return s.store.Progress().Topics(group) }
+
+func (s source) Delay(level int) progress.Delay { return s.store.Progress().Delay(level) }
+
+func (s source) RecordAt(physical int64) *commitlog.Record {
+	r, v, err := s.store.Reader().Find(physical)
+	defer v.Release()
+	if err != nil {
+		return nil
+	}
+	r.Topic, r.Body, r.Properties = slices.Clone(r.Topic), nil, nil
+	return &r
+}

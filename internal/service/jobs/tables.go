@@ -69,8 +69,10 @@ func (s *Service) warnOfClash(k pops.Key) {
 	}
 }
 
-// saveOrder tells RocketMQ which jobs block the queues of a closed group. The caller holds the turn.
+// saveOrder tells RocketMQ which jobs block the queues of a group. The caller holds the turn.
 func (s *Service) saveOrder(g *group) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	queues := map[int32]revive.Order{}
 	for _, l := range g.lanes {
 		if j := l.jobs[l.saved]; j != nil && j.marked && l.From == pops.FromTopic {
@@ -90,7 +92,8 @@ func (s *Service) saveOrder(g *group) error {
 		return err
 	}
 	for id, o := range orders[key] { // a pop of RocketMQ stays until the group has passed it
-		if l, n := g.byKey[pops.LaneKey{From: pops.FromTopic, ID: id}], len(o.Messages); l != nil && n > 1 && o.Messages[0].Offset <= l.saved && l.saved <= o.Messages[n-1].Offset {
+		l, n := g.byKey[pops.LaneKey{From: pops.FromTopic, ID: id}], len(o.Messages)
+		if l != nil && n > 1 && o.Time > l.ResetAt && o.Messages[0].Offset <= l.saved && l.saved <= o.Messages[n-1].Offset {
 			queues[id] = o
 		}
 	}

@@ -62,11 +62,12 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 				g.list(g.listing())
 				return cmp.Or(g.flush(ctx, false), g.renew(ctx))
 			}))
+			u.complain(u.takeOver(ctx, g))
 		}
 	}
 	if tick {
 		u.nextTick = time.Now().Add(tickEvery)
-		u.complain(cmp.Or(u.saveOffsets(), u.compact(ctx, b), u.sweep(ctx)))
+		u.complain(cmp.Or(u.saveOffsets(), u.compact(ctx, u.book.Load()), u.sweep(ctx)))
 	}
 	if u.opened.Load() == 0 {
 		return tickEvery
@@ -135,7 +136,7 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 // if the offset is not the group's to move.
 func (g *group) advance(l *lane) (floor int64, ok bool) {
 	floor = l.floor()
-	if !l.IsRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved || l.saved < 0 && g.isDeleted(l) {
+	if !l.IsRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved || l.saved < 0 && (g.isDeleted(l) || g.forgotten()) {
 		return floor, false
 	}
 	trimmed := max(0, l.saved) < g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID)) // a cut may take the removal back
@@ -168,7 +169,7 @@ func (l *lane) restsOnRecords(floor int64) bool {
 			return true
 		}
 	}
-	return false
+	return max(0, l.saved) < l.Ended
 }
 
 // followResets obeys the offsets that were set from outside. The caller has the group exclusively, or it is closed.
@@ -217,21 +218,15 @@ func (g *group) isPassed(j *job) bool {
 // first, so that a crash loses no job.
 func (g *group) reset(ctx context.Context, l *lane, to int64) error {
 	e, from := g.newEdit(), min(l.saved, to)
-	e.setOffset(l, pops.MarkReset, to)
-	e.then(func() {
-		g.seek(l, to)
-		l.minPop, l.owed = l.maxPop+1, 0
-		clear(l.done)
-		g.queue.wake()
-	})
+	e.restart(l, to)
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
 	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.lane == l && (j.offset >= from || len(j.points) == 0) }), func(e *edit, j *job) {
-		if e.ackPoints(j); len(j.points) == 0 {
+		if len(j.points) == 0 {
 			g.remove(j)
 		} else {
-			e.claim(j, func() { g.remove(j) })
+			e.drop(j)
 		}
 	})
 }
@@ -302,16 +297,20 @@ func (g *group) validMarks() (marks []pops.Mark) {
 		if l.owed > max(0, l.saved) {
 			marks = append(marks, pops.Mark{Kind: pops.MarkOwed, Lane: l.LaneKey, Offset: l.owed})
 		}
+		marks = append(marks, l.Marks(g.source(), g.Lane(l.From, l.ID))...)
+		if first, _ := g.store.Reader().QueueBounds(l.topic, l.ID); g.Key == g.Scheduled() { // no offset passes these
+			l.dropDoneBefore(first)
+		}
 		for _, at := range slices.Sorted(maps.Keys(l.done)) {
 			marks = append(marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
 		}
 	}
 	for _, j := range g.selectJobs(func(j *job) bool { return j.marked }) {
-		m := j.heldMark(j.deadline)
-		if !j.recorded {
-			m.Deadline = 0
+		if j.recorded {
+			marks = j.appendHeld(marks, j.deadline)
+		} else {
+			marks = j.appendHeld(marks, 0)
 		}
-		marks = append(marks, m)
 	}
 	return marks
 }

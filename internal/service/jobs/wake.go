@@ -2,27 +2,8 @@ package jobs
 
 import (
 	"context"
-	"sync/atomic"
+	"time"
 )
-
-// bell wakes all who listen. Without listeners, ringing costs one load.
-type bell struct{ next atomic.Pointer[chan struct{}] }
-
-// listen returns a channel that the next ring closes.
-func (b *bell) listen() <-chan struct{} {
-	for {
-		if c := b.next.Load(); c != nil {
-			return *c
-		}
-		b.next.CompareAndSwap(nil, new(make(chan struct{})))
-	}
-}
-
-func (b *bell) ring() {
-	if c := b.next.Load(); c != nil && b.next.CompareAndSwap(c, nil) {
-		close(*c)
-	}
-}
 
 // watch wakes a receiver whenever a queue grows. While none sleeps it rests, so a group that is behind costs producers nothing.
 func (q *Queue) watch(term context.Context, topic string, id int32) {
@@ -33,7 +14,7 @@ func (q *Queue) watch(term context.Context, topic string, id int32) {
 		_, end := store.Visible(store.Reader().Queue(topic, id))
 		q.wake()
 		store.WaitQueue(ctx, topic, id, end)
-		if asleep := q.asleep.listen(); q.sleepers.Load() == 0 {
+		if asleep := q.asleep.Listen(); q.sleepers.Load() == 0 {
 			select {
 			case <-asleep:
 			case <-ctx.Done():
@@ -46,14 +27,14 @@ func (q *Queue) watch(term context.Context, topic string, id int32) {
 func (q *Queue) wake() {
 	if q != nil {
 		signal(q.woken)
-		q.wokenAll.ring()
+		q.wokenAll.Ring()
 	}
 }
 
 // alarm returns the channel that wakes a request if its next round finds nothing.
 func (q *Queue) alarm(r *Request) <-chan struct{} {
 	if r.Picky && !r.NoWait {
-		return q.wokenAll.listen()
+		return q.wokenAll.Listen()
 	}
 	return q.woken
 }
@@ -65,12 +46,24 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-func (q *Queue) sleep(ctx context.Context, g *group, woken <-chan struct{}) {
+func (q *Queue) sleep(ctx context.Context, g *group, woken, changed <-chan struct{}) {
 	q.sleepers.Add(1)
 	defer q.sleepers.Add(-1)
-	q.asleep.ring()
+	q.asleep.Ring()
 	select {
 	case <-woken:
+	case <-changed:
+	case <-ctx.Done():
+	case <-q.open.Done():
+	case <-g.term.Done():
+	}
+}
+
+// holdBack is sleep for a receiver whose group is paused or over its rate.
+func (q *Queue) holdBack(ctx context.Context, g *group, delay time.Duration, changed <-chan struct{}) {
+	select {
+	case <-time.After(delay):
+	case <-changed:
 	case <-ctx.Done():
 	case <-q.open.Done():
 	case <-g.term.Done():

@@ -48,7 +48,8 @@ func (k *Service) DeleteTopics(ctx context.Context, describe func(topic string) 
 				entries = append(entries, catalog.Entry{Kind: catalog.DeleteTopic, Name: topic, Value: value})
 			}
 		}
-		if err := cmp.Or(k.addEntries(d, entries, false), d.RemoveOffsets(topics, k.recordRoom())); err != nil {
+		d.RemoveOffsets(func(topic, _ string) bool { return slices.Contains(topics, topic) })
+		if err := cmp.Or(k.addEntries(d, entries, false), d.SplitOffsets()); err != nil {
 			return err
 		}
 		return k.commit(ctx, d, reserve.Removal)
@@ -62,16 +63,13 @@ func (k *Service) isKnown(topic string) bool {
 			return true
 		}
 	}
-	return len(k.store.Progress().Removable(topic)) > 0
+	return len(k.store.Progress().Removable(func(t, _ string) bool { return t == topic })) > 0
 }
-
-// recordRoom returns the size in bytes at which a record is full. RocketMQ 3.1 cannot recover one of more than 512 KiB.
-func (k *Service) recordRoom() int64 { return min(MaxValue, k.store.Encoder().MaxRun/4) }
 
 // split returns the first entries that fit into one record, at least one, and the others.
 func (k *Service) split(entries []catalog.Entry) (part, rest []catalog.Entry) {
 	n := 1
-	for room := k.recordRoom() - entries[0].Size(); n < len(entries) && entries[n].Size() <= room; n++ {
+	for room := k.opts.Batches.RecordRoom() - entries[0].Size(); n < len(entries) && entries[n].Size() <= room; n++ {
 		room -= entries[n].Size()
 	}
 	return entries[:n], entries[n:]

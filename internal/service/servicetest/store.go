@@ -57,7 +57,7 @@ func New(t *testing.T) *Store {
 	host := message.HostFrom(netip.MustParseAddrPort("127.0.0.1:10911"))
 	s := &Store{
 		Parts: recovery.Parts{FS: fsys, Log: log, Queues: queues, Derive: deriver}, Room: math.MaxInt,
-		encoder:  &change.Encoder{Dialect: d, Host: host, Queues: queues, MaxRun: segment - commitlog.BlankSize},
+		encoder:  &change.Encoder{Dialect: d, Host: host, Queues: queues, MaxRun: segment - commitlog.BlankSize, MaxBatch: 1 << 30},
 		progress: progress.New(d.Name, ""),
 	}
 	s.reader = reader.New(&s.Parts, &s.dispatched)

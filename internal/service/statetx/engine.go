@@ -10,6 +10,7 @@ import (
 	"iter"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -140,7 +141,8 @@ func (e *Engine) appendEnd(ctx context.Context, t transaction.End, r *commitlog.
 	}
 	var seq commitlog.Sequence
 	if t.Commit {
-		queue, err := e.queueOf(r)
+		end.QueueID = e.store.Encoder().ArrivalQueue(unsafe.String(unsafe.SliceData(r.Topic), len(r.Topic)), r.QueueID)
+		queue, err := e.queueOf(&end)
 		if err != nil {
 			return change.Result{}, err
 		}

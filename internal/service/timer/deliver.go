@@ -170,9 +170,10 @@ func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid
 	p.properties.addNumbers(timerindex.PropertyEnqueued, r.StoreTimestamp/1000*1000)
 	p.properties.addNumbers(timerindex.PropertyDequeued, now)
 	p.properties.addServed(message.Properties(borrow(r.Properties)))
-	q := e.Queues.Lookup(topic, t.QueueID)
+	id := e.ArrivalQueue(topic, t.QueueID)
+	q := e.Queues.Lookup(topic, id)
 	if q == nil {
-		if q, err = e.Queue(string(t.Topic), t.QueueID); err != nil {
+		if q, err = e.Queue(string(t.Topic), id); err != nil {
 			return service.QueueError(err)
 		}
 	}
@@ -182,7 +183,7 @@ func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid
 	if err := e.Compacted.CheckSize(q.Topic(), len(r.Body)+len(p.properties)); err != nil {
 		return err
 	}
-	return p.replaceByCopy(at, r, q.Topic(), t.QueueID, plain)
+	return p.replaceByCopy(at, r, q.Topic(), id, plain)
 }
 
 // listEnded writes done lists for what has ended without one.

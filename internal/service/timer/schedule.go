@@ -22,8 +22,6 @@ const MaxDelay int64 = (10*365 + 4) * 24 * 60 * 60 * 1000
 const (
 	// growth is the most bytes that rolling and delivery add to a record.
 	growth = change.MaxGrowth
-	// passOverhead is the most bytes that the head and the done list add to a pass with one timer.
-	passOverhead = 512
 )
 
 // Wish is when a message wants to be delivered. The zero value means at once.
@@ -111,7 +109,7 @@ func (s *Service) Schedule(m *message.Message, wish Wish) (*Scheduled, error) {
 	if limit := math.MaxInt16 - growth; len(*p) > limit {
 		return nil, &commitlog.LimitError{What: "properties of a timed message", Size: int64(len(*p)), Limit: int64(limit)}
 	}
-	if err := e.CheckDeliverable(&w.Message, growth+int(max(0, e.MaxRun+passOverhead-e.MaxBatch))); err != nil {
+	if err := e.CheckDeliverable(&w.Message, growth); err != nil {
 		return nil, err
 	}
 	w.Topic, w.QueueID = names.TimerTopic, 0

@@ -28,7 +28,8 @@ type Half struct {
 	StoreTimestamp int64
 	Born           int64 // ms, the producer's clock
 
-	// Key identifies the transaction, and all copies share it. Producers choose unique key and group freely, so it includes the topic.
+	// Key identifies the transaction, and all copies share it. Producers choose unique key and group freely, so it includes the topic,
+	// and begins with the body's checksum.
 	Key       string
 	First     int64 // queue offset of the original, if this copy names it; else -1
 	GroupHash int32
@@ -45,12 +46,15 @@ func Is(r *commitlog.Record) bool { return string(r.Topic) == names.HalfTopic &&
 // Of describes the half message in a record.
 func Of(r *commitlog.Record) Half {
 	h := Half{Number: r.QueueOffset, PhysicalOffset: r.PhysicalOffset, Size: r.Size, StoreTimestamp: r.StoreTimestamp, Born: r.BornTimestamp}
-	h.Describe(message.Properties(r.Properties))
+	h.Describe(message.Properties(r.Properties), r.BodyCRC)
 	return h
 }
 
+// sumLength is the length of the checksum in a key.
+const sumLength = 8
+
 // Describe fills in the fields that come from properties. Number must be set.
-func (h *Half) Describe(properties message.Properties) {
+func (h *Half) Describe(properties message.Properties, bodyCRC uint32) {
 	var topic, group, unique string
 	h.Immunity, h.First = -1, -1
 	for name, value := range properties.All() {
@@ -74,7 +78,8 @@ func (h *Half) Describe(properties message.Properties) {
 		}
 	}
 	if h.GroupHash = message.HashString(group); unique != "" {
-		h.Key = topic + "\x02" + unique + "\x00" + group
+		sum := strconv.AppendUint(make([]byte, 0, sumLength+1), 1<<32|uint64(bodyCRC), 16)[1:]
+		h.Key = string(sum) + topic + "\x02" + unique + "\x00" + group
 	} else {
 		h.Key = "\x00" + strconv.FormatInt(h.Original(), 10) // no topic starts with a zero byte
 	}
@@ -125,6 +130,6 @@ var noKey = keyOfOutcome(&commitlog.Record{})
 // keyOfOutcome returns the key of an outcome's transaction, or noKey if the properties do not show it.
 func keyOfOutcome(r *commitlog.Record) string {
 	h := Half{Number: math.MaxInt64}
-	h.Describe(message.Properties(r.Properties))
+	h.Describe(message.Properties(r.Properties), r.BodyCRC)
 	return h.Key
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/sys/ordered"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // Set holds the open half messages. Add a half message before the records that end it; beyond that, the order does not matter.
@@ -69,10 +70,21 @@ func (s *Set) OutcomeOf(r *commitlog.Record) *Half {
 	if len(s.byAt) == 0 || !IsOutcome(r) {
 		return nil
 	}
+	key := keyOfOutcome(r)
+	fits := func(h *Half) bool {
+		return h != nil && h.Born == r.BornTimestamp && h.PhysicalOffset < r.PhysicalOffset
+	}
 	// An import or a conversion may have moved the records, so a physical offset alone proves nothing.
-	for _, h := range [...]*Half{s.byAt[r.PreparedTransactionOffset], s.byKey[keyOfOutcome(r)]} {
-		if h != nil && h.Born == r.BornTimestamp && h.PhysicalOffset < r.PhysicalOffset && (h.Key[0] == 0 || h.Key == keyOfOutcome(r)) {
+	for _, h := range [...]*Half{s.byAt[r.PreparedTransactionOffset], s.byKey[key]} {
+		if fits(h) && (h.Key[0] == 0 || h.Key == key) {
 			return h
+		}
+	}
+	if key[0] != 0 && r.SysFlag.Transaction() == message.FlagRollback { // it has no body
+		for h := s.From(0); h != nil; h = s.From(h.Number + 1) {
+			if fits(h) && h.Key[0] != 0 && h.Key[sumLength:] == key[sumLength:] {
+				return h
+			}
 		}
 	}
 	return nil

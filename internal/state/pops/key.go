@@ -59,6 +59,15 @@ func (k Key) TopicOf(from From) string {
 // DeadLetters returns the topic of the group's dead letters.
 func (k Key) DeadLetters() string { return names.DeadLetterPrefix + k.Name }
 
+// Pulled returns the key for marks about the retry topic of the group's pull consumers.
+func (k Key) Pulled() Key { return Key{names.RetryPrefix + k.Name, k.Name} }
+
+// Scheduled returns the key for marks about those retries while they wait in the delay levels.
+func (k Key) Scheduled() Key { return Key{names.ScheduleTopic, k.Name} }
+
+// Lane returns one of the group's lanes.
+func (k Key) Lane(from From, id int32) GroupLane { return GroupLane{k, LaneKey{from, id}} }
+
 // LaneKey names one of the queues that a group reads.
 type LaneKey struct {
 	From From

@@ -14,14 +14,19 @@ type MarkKind int64
 
 // The kinds of marks.
 const (
-	MarkLimit  MarkKind = iota + 1 // the lane hands out unrecorded jobs up to Offset, and any lane up to a window past its group's offset
-	MarkClosed                     // all jobs are recorded, which ends the limits
-	MarkHeld                       // the job was handed out Tries times; Deadline 0 means that it returns at once
-	MarkDone                       // the job is finished, although the group's offset has not passed it
-	MarkPassed                     // the group's offset has reached Offset, which ends the marks before it
-	MarkReset                      // the group's offset was set from outside, which ends all marks of the lane
-	MarkMended                     // the jobs of a lost record are owed again, in all groups; see [Hole.Mark]
-	MarkOwed                       // the unread messages before Offset may be the jobs of a lost check point
+	MarkLimit    MarkKind = iota + 1 // the lane hands out unrecorded jobs up to Offset, and any lane up to a window past its group's offset
+	MarkClosed                       // all jobs are recorded, which ends the limits
+	MarkHeld                         // the job was handed out Tries times; Deadline 0 means that it returns at once
+	MarkDone                         // the job is finished, although the group's offset has not passed it
+	MarkPassed                       // the group's offset has reached Offset, which ends the marks before it
+	MarkReset                        // the group's offset was set from outside, which ends the marks of the lane's jobs
+	MarkMended                       // the jobs of a lost record are owed again, in all groups; see [Hole.Mark]
+	MarkOwed                         // the unread messages before Offset may be the jobs of a lost check point
+	MarkFailed                       // the held job waits for its retry
+	MarkEnded                        // the retries before Offset belong to a deleted group
+	MarkRedriven                     // the topic's dead letters before Offset were redriven
+	MarkMoved                        // the group was reset to Offset at the time Since, and its pull consumers must follow
+	MarkFollowed                     // they need not follow any more
 )
 
 // Mark is one fact about a group. The body of a record in names.JobsTopic is "topic@group\n" and a list of marks. Each mark

@@ -73,7 +73,7 @@ func (r *Reader) addOrders(orders revive.Orders) {
 			l := r.lane(GroupLane{Key{topic, name}, LaneKey{FromTopic, id}})
 			for _, m := range o.Messages {
 				switch j := l.Jobs[m.Offset]; {
-				case l.Next < o.Messages[0].Offset, m.Offset < l.Next, l.Done[m.Offset], j != nil && j.Tries >= m.Tries:
+				case l.ResetAt > 0 && o.Time <= l.ResetAt, l.Next < o.Messages[0].Offset, m.Offset < l.Next, l.Done[m.Offset], j != nil && j.Tries >= m.Tries:
 				case m.Acked:
 					l.Done[m.Offset] = true
 				default:

@@ -31,6 +31,7 @@ type Reader struct {
 type pop struct {
 	point       *Point // nil if only acknowledgements were found
 	tries       int32
+	failed      bool
 	open, acked []int64
 	timers      []int64 // queue offsets of its records that wait in the timer
 	first, last int64   // offsets in the revive queue: of any of its records, and of the check point; notQueued for none
@@ -42,7 +43,7 @@ var timerQueue = names.Queue{Topic: names.TimerTopic}
 
 // NewReader returns a reader that has read nothing.
 func NewReader(src Source) *Reader {
-	return &Reader{src: src, state: State{Lanes: map[GroupLane]*Lane{}, Unclean: map[Key]bool{}, pops: map[revive.Pop]*pop{}}}
+	return &Reader{src: src, state: State{Lanes: map[GroupLane]*Lane{}, Unclean: map[Key]bool{}, Worked: map[Key]bool{}, pops: map[revive.Pop]*pop{}}}
 }
 
 // AddTimers reads the check points and acknowledgements that wait in the timer.
@@ -58,7 +59,11 @@ func (r *Reader) AddTimers(ctx context.Context, index *timerindex.Index) error {
 // AddQueues reads the revive queues and the marks.
 func (r *Reader) AddQueues(ctx context.Context) error {
 	r.state.ranges = Unrevived(r.src)
-	for _, q := range append(r.state.ranges, Journal(r.src)) {
+	return r.addRanges(ctx, append(r.state.ranges, Journal(r.src))...)
+}
+
+func (r *Reader) addRanges(ctx context.Context, ranges ...Range) error {
+	for _, q := range ranges {
 		for at := q.From; at < q.To; at++ {
 			if err := cmp.Or(ctx.Err(), r.read(q.Queue, at)); err != nil {
 				return err
@@ -169,7 +174,7 @@ func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64
 		p.acked = append(p.acked, decoded.Offsets...)
 		return nil
 	}
-	p.point, p.tries, p.last = &Point{decoded.Pop, decoded.Invisible, decoded.Broker, place}, decoded.Tries, at
+	p.point, p.tries, p.failed, p.last = &Point{decoded.Pop, decoded.Invisible, decoded.Broker, place}, decoded.Tries, decoded.Failed, at
 	if p.open = append(p.open, decoded.Offsets...); stored.PhysicalOffset >= r.newest {
 		r.newest, r.state.Newest = stored.PhysicalOffset, p.point
 	}
@@ -182,7 +187,7 @@ func (r *Reader) addMarks(body []byte, physical int64) error {
 	for _, m := range marks {
 		if m.Kind == MarkMended {
 			r.state.Mended = append(r.state.Mended, m)
-		} else if !deleted {
+		} else if !deleted || m.Kind == MarkRedriven { // dead letters outlive their topic
 			r.addMark(r.lane(GroupLane{k, m.Lane}), m, physical)
 		}
 	}
@@ -192,7 +197,7 @@ func (r *Reader) addMarks(body []byte, physical int64) error {
 func (r *Reader) addMark(l *Lane, m Mark, physical int64) {
 	switch m.Kind {
 	case MarkLimit:
-		r.state.Unclean[l.Key], l.Limit = true, max(l.Limit, m.Offset)
+		r.state.Unclean[l.Key], r.state.Worked[l.Key], l.Limit = true, true, max(l.Limit, m.Offset)
 	case MarkClosed:
 		delete(r.state.Unclean, l.Key)
 	case MarkHeld:
@@ -208,11 +213,17 @@ func (r *Reader) addMark(l *Lane, m Mark, physical int64) {
 		maps.DeleteFunc(l.Done, func(at int64, _ bool) bool { return at < m.Offset })
 		maps.DeleteFunc(l.Jobs, func(at int64, _ *Job) bool { return at < m.Offset })
 	case MarkReset:
-		l.Rewound, l.Owed = l.Saved < m.Offset, 0
+		l.Rewound, l.Owed = max(0, l.Saved) < m.Offset, 0
 		clear(l.Done)
 		clear(l.Jobs)
 	case MarkOwed:
 		l.Owed = max(l.Owed, m.Offset)
+	case MarkFailed:
+		if j := l.Jobs[m.Offset]; j != nil {
+			j.Failed = true
+		}
+	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed:
+		r.addSteering(l, m, physical)
 	case MarkMended: // it belongs to no lane
 	}
 }
@@ -230,7 +241,7 @@ func (r *Reader) precedes(l *Lane, at, physical int64) bool {
 
 func (j *Job) hold(m Mark) {
 	j.Tries, j.Since, j.Deadline = m.Tries, m.Since, cmp.Or(m.Deadline, m.Since)
-	j.Marked, j.Recorded = true, m.Deadline != 0
+	j.Marked, j.Recorded, j.Failed = true, m.Deadline != 0, false
 }
 
 // AddStored takes in a pop that RocketMQ keeps in RocksDB, with its deadline in ms. In that mode a group's offset stays at the
@@ -272,7 +283,7 @@ func (r *Reader) addPoints() {
 		for _, at := range p.open {
 			j := l.job(at)
 			if len(j.Points) == 0 || id.Time > j.Since {
-				j.Since, j.Deadline = id.Time, id.Time+p.point.Invisible
+				j.Since, j.Deadline, j.Failed = id.Time, id.Time+p.point.Invisible, p.failed
 			}
 			j.Points, j.Tries = append(j.Points, p.point), max(j.Tries, p.tries)
 			j.Marked, j.Recorded = false, true

@@ -17,6 +17,8 @@ type State struct {
 	Lanes map[GroupLane]*Lane
 	// Unclean holds the groups that may have unrecorded jobs.
 	Unclean map[Key]bool
+	// Worked holds the groups whose marks show that they have been open.
+	Worked map[Key]bool
 	// Newest is the last check point that was stored, or nil.
 	Newest *Point
 	// Holes lists the unreadable records that may have been check points, except the mended ones.
@@ -33,6 +35,7 @@ type State struct {
 // Lane is one queue as one group reads it. All offsets are queue offsets.
 type Lane struct {
 	GroupLane
+	Steering
 	Saved   int64          // the group's offset, or -1
 	Next    int64          // where the group goes on; it is below Saved in a queue that has become shorter
 	Jobs    map[int64]*Job // some may be at or after Next
@@ -54,6 +57,7 @@ type Job struct {
 
 	Marked   bool // a mark or an ordered pop holds it, and no check point
 	Recorded bool // its deadline is known; otherwise a process has died during its last attempt
+	Failed   bool // its worker has asked for a retry
 	Adopted  bool // only revive.OrderFile knows its last attempt
 	Removed  bool // its message is trimmed, or deleted with its topic
 	Gone     bool // the log does not have its message
@@ -83,7 +87,7 @@ func (s *State) Open() iter.Seq2[*Lane, *Job] {
 // At returns what is known about a stored message for one group: its job, or whether it is finished ahead of the group's offset.
 func (s *State) At(topic, group string, id int32, at int64) (j *Job, done bool) {
 	if l := s.Lanes[LaneOf(topic, group, id)]; l != nil {
-		return l.Jobs[at], l.Done[at]
+		return l.Jobs[at], l.IsDone(at)
 	}
 	return nil, false
 }

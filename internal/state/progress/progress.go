@@ -220,11 +220,11 @@ func (p *Tables) list() (all []Offset) {
 	return all
 }
 
-// Removable returns the offsets in some topics, including the forgotten ones that a crash would bring back.
-func (p *Tables) Removable(topics ...string) []Offset {
+// Removable returns the matching offsets, including the forgotten ones that a crash would bring back.
+func (p *Tables) Removable(match func(topic, group string) bool) []Offset {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(append(p.list(), p.forgotten...), func(o Offset) bool { return !slices.Contains(topics, o.Topic) })
+	return slices.DeleteFunc(append(p.list(), p.forgotten...), func(o Offset) bool { return !match(o.Topic, o.Group) })
 }
 
 // Replace replaces the offsets of all groups.
@@ -246,14 +246,23 @@ func (p *Tables) Remove(topic, group string, queueID int32) {
 	p.MarkUnsaved()
 }
 
-// Forget removes the matching offsets, except the store's own.
+// Forget removes the matching offsets, except the store's own. It calls match without a lock.
 func (p *Tables) Forget(match func(topic, group string) bool) {
+	var keys []string
+	p.mu.Lock()
+	for key := range p.offsets.Table.All() {
+		keys = append(keys, key)
+	}
+	p.mu.Unlock()
+	gone := map[string]bool{}
+	for _, key := range keys {
+		topic, group := config.SplitKey(key)
+		gone[key] = !names.StoreGroup(group) && match(topic, group)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	gone := map[string]bool{}
 	for key, offsets := range p.offsets.Table.All() {
-		if topic, group := config.SplitKey(key); !names.StoreGroup(group) && match(topic, group) {
-			gone[key] = true
+		if topic, group := config.SplitKey(key); gone[key] {
 			for id, offset := range offsets.All() {
 				p.forgotten = append(p.forgotten, Offset{topic, group, id, offset})
 			}

@@ -7,13 +7,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state"
 )
 
-// name is how RocketMQ tells timers apart.
+// name is how RocketMQ's records tell timers apart.
 type name struct {
 	topic, key string
-	out        int64
+	out, body  int64
 }
 
-func nameOf(t *Timer) name { return name{string(t.Topic), string(t.Key), OutOf(t.Due)} }
+func nameOf(t *Timer) name { return name{string(t.Topic), string(t.Key), OutOf(t.Due), t.body} }
 
 // orders collects the records that end timers by name, so that one search of the index serves them all.
 type orders struct {
@@ -36,7 +36,7 @@ func (o *orders) add(t *Timer, at, physical int64) {
 	}
 	n := nameOf(t)
 	if !t.Recall {
-		physical = o.byName[n].recall
+		physical = 0
 	}
 	o.byName[n], o.hashes[[2]int64{n.out, newEntry(at, t).hash()}] = order{at, physical}, true
 	o.from, o.to = min(o.from, n.out+1), max(o.to, n.out+second)
@@ -55,8 +55,11 @@ func (x *Index) eachNamed(src state.Source, o *orders, f func(at int64, t *Timer
 		if err != nil {
 			return err
 		}
-		if by, named := o.byName[nameOf(&t)]; ok && named {
-			f(at, &t, by)
+		n := nameOf(&t)
+		by, named := o.byName[n]
+		n.body = anyBody
+		if recall, recalled := o.byName[n]; ok && (named || recalled) {
+			f(at, &t, order{max(by.at, recall.at), recall.recall})
 		}
 	}
 	return nil

@@ -43,7 +43,10 @@ type Timer struct {
 	Rolls      int64
 	Recall     bool
 	dequeued   bool
+	body       int64 // its checksum, because clients may give several messages one key; anyBody in a recall
 }
+
+const anyBody = -1
 
 // IsRevive reports whether the timer carries a check point or an acknowledgement of a work queue.
 func (t *Timer) IsRevive() bool { return bytes.HasPrefix(t.Topic, []byte(names.RevivePrefix)) }
@@ -77,7 +80,7 @@ func Delivered(r *commitlog.Record) (Timer, bool) {
 
 // Parse reads a record of the timer topic. It returns false if the record has no valid time; RocketMQ skips those too.
 func Parse(r *commitlog.Record) (t Timer, ok bool) {
-	t = Timer{QueueID: -1, Out: -1, Origin: -1}
+	t = Timer{QueueID: -1, Out: -1, Origin: -1, body: int64(r.BodyCRC)}
 	var recalled []byte
 	var wishes [4]int64 // due times; the first one that agrees with Out counts
 	for rest := r.Properties; len(rest) > 0; {
@@ -116,7 +119,7 @@ func Parse(r *commitlog.Record) (t Timer, ok bool) {
 		}
 	}
 	if t.Recall = recalled != nil; t.Recall {
-		t.Key = recalled
+		t.Key, t.body = recalled, anyBody
 		if key, found := bytes.CutPrefix(recalled, t.Topic); found && len(key) > 0 && key[0] == '+' {
 			t.Key = key[1:]
 		}

@@ -21,7 +21,7 @@ type Stream struct {
 // hashedName is a shorter form of name.
 type hashedName [16]byte
 
-type streamTimer struct{ id, origin int64 }
+type streamTimer struct{ id, origin, body int64 }
 
 // Add takes the next record. The caller chooses its id, and sets waits unless it knows that the record is a finished timer.
 func (s *Stream) Add(id int64, r *commitlog.Record, waits bool) {
@@ -41,7 +41,7 @@ func (s *Stream) Add(id int64, r *commitlog.Record, waits bool) {
 	name := hashedName(sum[:])
 	same := slices.DeleteFunc(s.open[name], func(o streamTimer) bool {
 		// Our own roll or recall names its timer by the origin, so it needs no done list.
-		ends := delivered || t.endsByName() || t.Origin == o.origin
+		ends := (delivered || t.endsByName()) && (t.body == anyBody || t.body == o.body) || t.Origin == o.origin
 		if ends {
 			s.finished[o.id] = true
 		}
@@ -55,7 +55,7 @@ func (s *Stream) Add(id int64, r *commitlog.Record, waits bool) {
 	case t.rolledPast(s.recalls[name]):
 		s.finished[id] = true
 	default:
-		same = append(same, streamTimer{id, t.FirstRecord(r)})
+		same = append(same, streamTimer{id, t.FirstRecord(r), t.body})
 	}
 	if s.open[name] = same; len(same) == 0 {
 		delete(s.open, name)

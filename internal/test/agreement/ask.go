@@ -1,12 +1,14 @@
 package agreement
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/convert"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -128,6 +130,25 @@ func (x *trial) askStat() {
 	x.facts.setCount("jobs", stat.Jobs)
 	for _, l := range stat.Lags {
 		x.addOffset(names.Queue{Topic: l.Topic, ID: l.QueueID}, l.Group, l.Offset, l.End)
+	}
+	h := x.inMemory()
+	x.with(h, x.held(h), func(s *rocketstore.Store) {
+		for _, c := range x.Crews {
+			x.compareWork(stat, c, must(s.ConsumerGroup(c.Group).Status(x.ctx, c.Topic)))
+		}
+	})
+}
+
+// compareWork holds the jobs and retries that stat shows against a status. stat has its own clock, so only their sum counts.
+func (x *trial) compareWork(stat *inspect.Stat, c Crew, want rocketstore.GroupStatus) {
+	got, listed := int64(0), false
+	for _, l := range stat.Lags {
+		if l.Group == c.Group && l.Topic == c.Topic {
+			got, listed = got+l.InFlight+l.Retrying, true
+		}
+	}
+	if listed && got != want.InFlight+want.Retrying {
+		x.facts["wrong lag "+c.Group] = fmt.Sprintf("%d jobs and retries, but the status is %+v", got, want)
 	}
 }
 

@@ -42,6 +42,7 @@ func questions() []question {
 		{reading, (*consumer).readOffsets},      // offset, of a group, and the end of its queue
 		{reading, (*consumer).listUnread},       // unread: the messages that a group still gets
 		{reading, (*consumer).readValues},       // value
+		{reading, (*consumer).readGroups},       // rules, of a crew; dead, the letters that were not redriven
 		{writing, (*consumer).tryIDs},           // ids, which the store remembers
 		{writing, (*consumer).compact},
 		{later, (*consumer).commitAll},
@@ -211,6 +212,15 @@ func (c *consumer) listUnread() {
 	}
 }
 
+func (c *consumer) readGroups() {
+	for _, crew := range c.Crews {
+		s := must(c.store.ConsumerGroup(crew.Group).Status(c.ctx, crew.Topic))
+		if c.facts.setCount("dead "+crew.Group, s.DeadLetters); s.Paused || s.Rate > 0 {
+			c.facts["rules "+crew.Group] = fmt.Sprintf("paused %t, rate %g", s.Paused, s.Rate)
+		}
+	}
+}
+
 func (c *consumer) readValues() {
 	for key, value := range must(c.store.Values(c.ctx, "")) {
 		c.addValue(key, string(value))
@@ -256,6 +266,7 @@ func (c *consumer) commitAll() {
 
 func (c *consumer) workOffJobs() {
 	for _, crew := range c.Crews {
+		check(c.store.ConsumerGroup(crew.Group).Resume(c.ctx))
 		q := must(workqueue.Open(c.store, crew.Topic, crew.Group, &crew.Options))
 		var got []string
 		for jobs := receive(c.ctx, q, 64); len(jobs) > 0; jobs = receive(c.ctx, q, 64) {

@@ -57,6 +57,16 @@ func (p *player) steps() map[string]func(a []string) {
 		"reject GROUP MESSAGE...":  func(a []string) { check(p.job(a).Reject(p.ctx)) },
 		"retry GROUP MESSAGE TIME": func(a []string) { check(p.job(a).Retry(p.ctx, duration(a[2]))) },
 
+		"release GROUP MESSAGE...":           func(a []string) { check(p.job(a).Release(p.ctx)) },
+		"send-back TOPIC GROUP MESSAGE TIME": p.sendBack,
+		"reset TOPIC GROUP TIME": func(a []string) { // from now
+			check(p.store.ConsumerGroup(a[1]).Reset(p.ctx, a[0], time.UnixMilli(p.now()).Add(duration(a[2]))))
+		},
+		"redrive TOPIC GROUP": func(a []string) { must(p.store.ConsumerGroup(a[1]).Redrive(p.ctx, a[0])) },
+		"pause GROUP":         func(a []string) { check(p.store.ConsumerGroup(a[0]).Pause(p.ctx)) },
+		"rate GROUP COUNT":    func(a []string) { check(p.store.ConsumerGroup(a[0]).SetRate(p.ctx, float64(number(a[1])))) },
+		"delete-group GROUP":  func(a []string) { check(p.store.ConsumerGroup(a[0]).Delete(p.ctx)); delete(p.queues, a[0]) },
+
 		"trim QUEUE OFFSET": func(a []string) { q := p.queue(a[0]); check(p.store.Trim(p.ctx, q.Topic, q.ID, number(a[1]))) },
 		"delete TOPIC":      func(a []string) { check(p.store.DeleteTopic(p.ctx, a[0])) },
 		"compacted TOPIC":   func(a []string) { check(p.store.SetCompacted(p.queue(a[0]).Topic)) },
@@ -179,12 +189,21 @@ func (p *player) repeat(a []string) {
 	}
 }
 
-func (p *player) delay(a []string) {
-	m, levels := p.message(a), strings.Fields(p.store.DelayLevels())
-	if !slices.Contains(levels, a[2]) {
+func (p *player) delay(a []string) { p.putDelayed(p.message(a), a[2]) }
+
+// sendBack stores the retry of a pull consumer, as a broker does.
+func (p *player) sendBack(a []string) {
+	m := newMessage(names.Queue{Topic: names.RetryPrefix + a[1]}, a[2])
+	m.ReconsumeTimes, m.Properties = 1, must(m.Properties.Set(message.PropertyRetryTopic, a[0]))
+	p.putDelayed(m, a[3])
+}
+
+func (p *player) putDelayed(m *message.Message, delay string) {
+	levels := strings.Fields(p.store.DelayLevels())
+	if !slices.Contains(levels, delay) {
 		failf("want one of the delays %v", levels)
 	}
-	m.SetDelayLevel(1 + slices.Index(levels, a[2]))
+	m.SetDelayLevel(1 + slices.Index(levels, delay))
 	p.put(m)
 }
 

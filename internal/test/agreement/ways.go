@@ -32,7 +32,7 @@ type Way struct {
 
 // Ways returns all ways. The first to copy and the first to cut answer every question.
 func Ways() []Way {
-	const ofStore = "timers jobs transactions messages end offset unread value compacted"
+	const ofStore = "timers jobs transactions messages end offset unread value compacted rules dead"
 	const gaps = "end offset" // after damage, clients may still hold the cut queue offsets, so those are not used again
 	return []Way{
 		{Kind: Copy, Name: "original", run: (*trial).inMemory},
@@ -50,7 +50,7 @@ func Ways() []Way {
 		{Kind: Ask, Name: "pending", run: asking((*trial).askPending), only: "timers delays jobs transactions"},
 		{Kind: Ask, Name: "why", run: asking((*trial).askWhy), only: "timers delays jobs transactions"},
 		{Kind: Ask, Name: "tx", run: asking((*trial).askTx), only: "transactions"},
-		{Kind: Ask, Name: "stat", run: asking((*trial).askStat), only: "offset jobs"},
+		{Kind: Ask, Name: "stat", run: asking((*trial).askStat), only: "offset jobs wrong"},
 		{Kind: Ask, Name: "values", run: asking((*trial).askValues), only: "value"},
 		{Kind: Ask, Name: "convert", run: asking((*trial).askConvert), only: "timers jobs", noStateTable: true, Cost: 7},
 

@@ -88,6 +88,7 @@ func (m *model) acceptBatch(records []*record) bool {
 	if i < 0 {
 		fail("the records %v are not a batch that the store has accepted", numbers(records))
 	}
+	m.acceptSteering(records)
 	for k, r := range records {
 		m.parts[r] = records[:k]
 	}

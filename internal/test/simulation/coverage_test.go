@@ -46,9 +46,11 @@ func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
 			missing = append(missing, name)
 		}
 	}
-	for _, v := range []any{new(rocketstore.Store), new(rocketstore.StateMachine), new(rocketstore.Cursor), new(rocketstore.Batch)} {
+	for _, v := range []any{
+		new(rocketstore.Store), new(rocketstore.StateMachine), new(rocketstore.Cursor), new(rocketstore.Batch), new(rocketstore.ConsumerGroup),
+	} {
 		for m := range reflect.TypeOf(v).Methods() {
-			look(reflect.TypeOf(v).Elem(), m.Name, `\b(store|s|machine|c|draft|\))\.`+m.Name+`\b`)
+			look(reflect.TypeOf(v).Elem(), m.Name, `\b(store|s|machine|c|g|draft|\))\.`+m.Name+`\b`)
 		}
 	}
 	for _, v := range []any{rocketstore.Options{}, rocketstore.Retention{}, rocketstore.Checks{}, rocketstore.Compaction{}, rocketstore.ExpireOptions{}} {

@@ -27,6 +27,8 @@
 // Every third seed has a compacted topic. Its model does not know when rounds run. It accepts any part of the queue that gives each
 // key its last value, and all readers must then get just that part. -sim.from=3 -sim.stride=3 runs only those histories.
 //
+// Every seventh seed has an operator who resets, pauses, slows, redrives and deletes groups: -sim.from=4 -sim.stride=7.
+//
 // Some steps give the closed store to package agreement. All its ways to ask, to copy and to cut must then agree. The slow ways
 // take turns, unless -sim.allways is set.
 //
@@ -39,8 +41,9 @@
 //     offsets in a lost trailer or deletion. The copy of a lost record in a compaction log may stay or go.
 //   - A cut cannot bring back what has expired. Its plan must say so, unless only the damaged record showed it.
 //
-// The second is that the user has asked: force, retention, compaction, trim, deletion, erase, recall, rollback or a cut. An ordered pop
-// also asks that an acknowledged job comes again after an earlier one of its queue that has failed.
+// The second is that the user has asked: force, retention, compaction, trim, deletion, erase, recall, rollback, a cut, or the
+// reset or deletion of a group. An ordered pop also asks that an acknowledged job comes again after an earlier
+// one of its queue that has failed.
 //
 // keepForWays lists the ways that know less than the others after damage, and are then not compared.
 //

@@ -28,6 +28,10 @@ type crew struct {
 	holder context.Context // of the next pop, or nil
 	// receiving is set while the model has yet to learn of a handout. Retention may move the job before that.
 	receiving bool
+
+	releases bool      // its workers use Release
+	limited  bool      // it may have a pause or a rate
+	asked    *steering // whose batch has not appeared, or nil
 }
 
 func newCrews() []*crew {
@@ -57,6 +61,9 @@ type job struct {
 	results []*batch // that were to finish it
 	source  *record  // from which its lost retry copy can be made again, or nil
 	letter  *record  // its dead letter, if the log still has that
+
+	earlier *job  // its state before the last change of its group, or nil
+	steered int64 // the physical offset after that change
 
 	mayBeAcked, mayBeRejected bool
 	mayBeReserved             bool // by a Receive that could not read it
@@ -125,7 +132,7 @@ func (m *model) jobFor(c *crew, number int32, body []byte, properties message.Pr
 	}
 	got, want := properties.Map(), message.Properties(all[i].Properties).Map()
 	for _, name := range []string{
-		message.PropertyCRC32, message.PropertyRetryTopic, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_IN_ORDER",
+		message.PropertyCRC32, message.PropertyRetryTopic, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_IN_ORDER", "_SYS_ORIGINAL",
 		message.PropertyMultiDispatch, message.PropertyMultiQueueOffset,
 	} {
 		delete(got, name)
@@ -185,6 +192,7 @@ func (c *crew) forget(end int64) {
 		}
 	}
 	for _, j := range c.jobs {
+		j.restore(end)
 		j.overtook = false
 		for _, f := range []*fact{&j.taken, &j.current, &j.acked, &j.removed} {
 			if *f > fact(end) {
@@ -262,6 +270,7 @@ func (m *model) copiesOf(c *crew, j *job) (all []*record) {
 func (m *model) undoJobs(from int64) {
 	for _, c := range m.crews {
 		for _, j := range c.jobs {
+			j.restore(from)
 			stays := func(r *record) bool {
 				return m.start <= r.PhysicalOffset && r.PhysicalOffset < from && (r.QueueID != parkingQueue || m.hasPoint(r, from))
 			}

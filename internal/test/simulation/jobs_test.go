@@ -83,7 +83,8 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	if c.pops {
 		time.Sleep(time.Millisecond) // receipts differ by their time
 	}
-	if w.settle(); !w.healthy() {
+	lifted := w.liftLimits(c)
+	if w.settle(); !lifted || !w.healthy() {
 		return nil
 	}
 	began, end, patience := w.now(), w.model.end, 120*time.Millisecond
@@ -230,6 +231,9 @@ func (w *world) settleJob(c *crew, h *receipt) {
 			w.undo(c, h)
 			return
 		}
+	} else if c.releases && w.oneIn(8) {
+		w.release(c, h)
+		return
 	}
 	w.useReceipt(c, h, way, pick(w, 0, 0, 100*time.Millisecond, 3*time.Second, time.Minute, 400*day))
 }

@@ -212,6 +212,9 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 		fail("opening has kept the unfinished batch at %d", m.end)
 	}
 	m.pending, m.asked, m.drops.undelete = nil, nil, false
+	for _, c := range m.crews {
+		c.asked = nil
+	}
 	m.keyed.startAt(start)
 	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
 	m.synced(end)

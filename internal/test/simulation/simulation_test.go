@@ -56,6 +56,9 @@ func drawHistory(seed uint64) []step {
 	if isSmall(seed) {
 		all = append(all, roomOperations()...)
 	}
+	if steers(seed) {
+		all = append(all, steeringOperations()...)
+	}
 	for _, op := range all {
 		pool = append(pool, slices.Repeat([]*operation{&op}, op.weight*[]int{0, 1, 1, 3}[rng.IntN(4)])...)
 	}

@@ -31,7 +31,7 @@ type lease interface {
 
 func (c *crew) open(store *rocketstore.Store) error {
 	if c.pops {
-		q, err := inside.Of(store).Jobs.Open(jobTopic, c.name, jobs.Config{MaxAttempts: c.MaxAttempts, Ordered: c.Ordered, Cluster: c.Cluster, Broker: c.BrokerName})
+		q, err := inside.Of(store).Jobs.Open(jobTopic, c.name, jobs.Config{MaxAttempts: func() int { return c.MaxAttempts }, Ordered: c.Ordered, Cluster: c.Cluster, Broker: c.BrokerName})
 		if err == nil {
 			c.queue = popQueue{q, c}
 		}

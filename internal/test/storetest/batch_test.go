@@ -208,7 +208,7 @@ func TestAnIDCountsForItsWindowAcrossRestartsAndRetention(t *testing.T) {
 func TestTheOffsetOfABatchOutlivesItsSegmentAndYieldsToALaterOne(t *testing.T) {
 	s := newBatcher(t)
 	require.NoError(t, s.try(s.step(3, 3)))
-	_, err := s.Put(t.Context(), &message.Message{Topic: "C", Body: make([]byte, 8000)})
+	_, err := s.Put(t.Context(), &message.Message{Topic: "C", Body: make([]byte, 7900)})
 	require.NoError(t, err)
 	gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1, Force: true})
 	require.NoError(t, err)

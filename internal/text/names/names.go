@@ -35,3 +35,11 @@ func TooLong(stored string, limit int) string {
 	}
 	return fmt.Sprintf("%.300q has %d bytes%s, the limit is %d", original, len(stored), when, limit)
 }
+
+// SystemGroups returns the groups that every broker has.
+func SystemGroups() []string {
+	return []string{
+		"TOOLS_CONSUMER", "FILTERSRV_CONSUMER", "SELF_TEST_C_GROUP", "CID_ONS-HTTP-PROXY", "CID_ONSAPI_PULL", "CID_ONSAPI_PERMISSION",
+		"CID_ONSAPI_OWNER",
+	}
+}

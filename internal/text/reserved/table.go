@@ -50,6 +50,8 @@ const (
 	OriginGroup = "ORIGIN_GROUP"
 	// InOrder marks the copy that retention has made of a job that should have kept its place.
 	InOrder = "_SYS_POP_IN_ORDER"
+	// Original holds the queue id, the queue offset and the store time of the message of which a job is a copy.
+	Original = "_SYS_ORIGINAL"
 	// Handle holds the receipt handle of a popped retry. For a message without it, the client builds the handle.
 	Handle = "POP_CK"
 )
@@ -74,7 +76,7 @@ var Table = []Row{
 		message.PropertyExtendUniqueInfo, message.PropertyInstanceID, message.PropertyReplyArriveTime, "PROPERTY_FORWARD_QUEUE_ID",
 		"REDIRECT", "__LITE_TOPIC"),
 	// These say whose a copy is. In a send to a group's topic, the broker checks the first two and then sets them itself.
-	rowsOf(Property, Program, message.PropertyRetryTopic, Owner, FirstPop, OriginGroup, InOrder, "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
+	rowsOf(Property, Program, message.PropertyRetryTopic, Owner, FirstPop, OriginGroup, InOrder, Original, "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
 	// These name other records or queue offsets. The first counts only for light queues; see [WithoutForeignClaims].
 	rowsOf(Property, Program, message.PropertyMultiQueueOffset, message.PropertyInnerNum, message.PropertyInnerBase, "DUP_INFO",
 		"TRANS_OFFSET", Handle, "POP_CK_OFFSET"),

@@ -19,7 +19,7 @@ func (l *lister) visit(r *inspect.LogRecord) error {
 		return l.emit(it, r)
 	case !r.SysFlag.Queued(), r.PhysicalOffset >= l.end:
 	case string(r.Topic) == names.ScheduleTopic:
-		if !l.delayFinished(&r.Record) {
+		if !l.delayFinished(&r.Record) && !l.jobs.HasEnded(&r.Record) {
 			return l.emitTimed(Delay, l.delayDue(r), r)
 		}
 	case string(r.Topic) == names.TimerTopic:
@@ -27,7 +27,7 @@ func (l *lister) visit(r *inspect.LogRecord) error {
 			return l.emitTimed(Timer, t.Due, r)
 		}
 	case names.OfGroup(r.Topic):
-		if it := l.Origin(r); it.Kind == Dead || l.retryWaits(it.Group, r) {
+		if it := l.Origin(r); it.Kind == Dead && !l.isRedriven(&it, r) || it.Kind != Dead && l.retryWaits(it.Group, r) {
 			if err := l.emitTimed(it.Kind, r.StoreTimestamp, r); err != nil {
 				return err
 			}
@@ -70,6 +70,10 @@ func (s *state) retryWaits(group string, r *inspect.LogRecord) bool {
 	next, _ := s.Offsets.At(string(r.Topic), group, r.QueueID)
 	job, done := s.jobs.At(string(r.Topic), group, r.QueueID, r.QueueOffset)
 	return r.QueueOffset >= next && job == nil && !done && !pops.IsParked(&r.Record)
+}
+
+func (s *state) isRedriven(it *Item, r *inspect.LogRecord) bool {
+	return r.QueueID == 0 && r.QueueOffset < s.jobs.Redriven(pops.Key{Topic: it.Topic, Name: it.Group})
 }
 
 // isRemoved reports whether a trim or the deletion of a topic has ended an item.

@@ -91,7 +91,7 @@ func copyTransaction(ctx context.Context, source, target *rocketstore.Store, off
 			if err != nil {
 				return row, err
 			}
-			if string(message.Lookup(r.Properties, message.PropertyProducerGroup)) == group {
+			if string(message.Lookup(r.Properties, message.PropertyProducerGroup)) == group && r.BodyCRC == message.CRC(m.Body) {
 				row.Result, row.HalfOffset, row.HalfQueue = TxPresent, r.PhysicalOffset, r.QueueOffset
 				return row, nil
 			}

@@ -106,10 +106,8 @@ func (s *Server) groups(r *http.Request) (*View, error) {
 				g.Topics[rowKeys] = "…"
 			}
 		}
-		for _, t := range stat.Topics {
-			if name, ok := strings.CutPrefix(t.Name, names.DeadLetterPrefix); ok {
-				group(name).Dead = t.Records
-			}
+		for name, n := range stat.DeadLetters {
+			group(name).Dead = n
 		}
 		maps.DeleteFunc(groups, func(name string, _ *groupRow) bool { return !nameHas(name, part) })
 		return slices.SortedFunc(maps.Values(groups), func(a, b *groupRow) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Name, b.Name)) })
@@ -151,7 +149,7 @@ func (s *Server) group(r *http.Request) (*View, error) {
 
 // findNext looks up the first message that a group has not consumed. The row stays as it is if no unit leads there.
 func (s *Server) findNext(l *lagRow) {
-	u, ok, err := s.dir.UnitAt(l.Topic, l.QueueID, l.End-l.Lag)
+	u, ok, err := s.dir.UnitAt(l.Topic, l.QueueID, max(l.Offset, l.End-l.Lag))
 	if err != nil || !ok || !u.Valid() || u.IsFiller() {
 		return
 	}

@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
 
@@ -90,25 +89,13 @@ func putBuckets(s *broker.Stats) map[float64]uint64 {
 	return buckets
 }
 
-func brokerLabelled() (behind, oldest, dead *prometheus.Desc) {
-	of := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc(brokerPrefix+name, help, labels, nil)
-	}
-	return of("consumer_lag_messages", "Messages that a consumer group has not consumed yet.", "group", "topic"),
-		of("consumer_oldest_seconds", "Age of the oldest unconsumed message, or 0.", "group", "topic"),
-		of("dead_letters", "Messages in the dead-letter topic of a consumer group.", "group")
-}
-
 // Describe implements prometheus.Collector.
 func (c *Broker) Describe(descs chan<- *prometheus.Desc) {
 	brokerMetrics().describe(descs, brokerPrefix)
 	descs <- requestsDesc(brokerPrefix)
 	descs <- brokerRefusals()
 	descs <- brokerPuts()
-	behind, oldest, dead := brokerLabelled()
-	descs <- behind
-	descs <- oldest
-	descs <- dead
+	describeLags(descs)
 	for _, m := range storeMetrics(rocketstore.Stats{}) {
 		descs <- m.Desc()
 	}
@@ -150,34 +137,5 @@ func storeMetrics(s rocketstore.Stats) []prometheus.Metric {
 		gauge("timer_lag_seconds", "How long the earliest timer is overdue, or 0.", s.TimerLag.Seconds()),
 		gauge("jobs_in_flight", "Jobs of work queues that are handed out or wait for a retry.", float64(s.Jobs)),
 		gauge("job_oldest_seconds", "How long ago the oldest job in flight was handed out, or 0.", s.OldestJob.Seconds()),
-	}
-}
-
-// lagTime limits the time for collecting the lag of all groups.
-const lagTime = 5 * time.Second
-
-// collectLags exports consumer lag and dead letters. A stopping broker exports neither.
-func collectLags(b *broker.Broker, metrics chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), lagTime)
-	defer cancel()
-	behind, oldest, dead := brokerLabelled()
-	lags, err := b.Lags(ctx)
-	if err != nil {
-		return
-	}
-	for _, l := range lags {
-		group, topic, age := label(l.Group), label(l.Topic), 0.0
-		if !l.Oldest.IsZero() {
-			age = max(time.Since(l.Oldest).Seconds(), 0)
-		}
-		metrics <- prometheus.MustNewConstMetric(behind, prometheus.GaugeValue, float64(l.Messages), group, topic)
-		metrics <- prometheus.MustNewConstMetric(oldest, prometheus.GaugeValue, age, group, topic)
-	}
-	letters, err := b.DeadLetters(ctx)
-	if err != nil {
-		return
-	}
-	for group, n := range letters {
-		metrics <- prometheus.MustNewConstMetric(dead, prometheus.GaugeValue, float64(n), label(group))
 	}
 }

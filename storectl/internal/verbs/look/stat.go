@@ -46,7 +46,7 @@ and hours, and the groups with the most lag. "storectl top" lists each of these 
 the whole log once.
 
 Blanks pad the ends of segments. Slack is the unused space after the last record. Zeros and damaged
-bytes are ranges between records. Lag is based on the groups' stored offsets.
+bytes are ranges between records. Lag counts unread messages, open jobs and retries.
 
 Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of the whole queue.`,
 		Args: cobra.ExactArgs(1),

@@ -10,6 +10,6 @@ import (
 // Verbs returns the verbs of this section. Register a new one here.
 func Verbs(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
-		devVerb(a), namesrvVerb(a), brokerVerb(a), membersVerb(a), putVerb(a), sendVerb(a), consumeVerb(a), demoVerb(a), benchVerb(a),
+		devVerb(a), namesrvVerb(a), brokerVerb(a), membersVerb(a), putVerb(a), sendVerb(a), consumeVerb(a), groupVerb(a), demoVerb(a), benchVerb(a),
 	}
 }

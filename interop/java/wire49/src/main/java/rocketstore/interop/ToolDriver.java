@@ -15,6 +15,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.TimeUnit;
+import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
@@ -35,12 +36,15 @@ import org.apache.rocketmq.tools.command.MQAdminStartup;
  * call METHOD ARGUMENTS…       calls the admin library; see AdminCalls
  * send TOPIC COUNT             sends to queues 0 and 1 in turn, and returns both ids of the last message
  * join NAME GROUP TOPIC SIDE   starts a consumer and returns its id; SIDE, "client" or "broker", assigns the queues
+ * poll NAME GROUP TOPIC        starts a lite pull consumer
+ * count NAME                   returns how many messages a consumer has received, including repeats
  * queues NAME TOPIC            returns the queues that a consumer holds
  * seen NAME                    returns the bodies that a consumer has received
  */
 public final class ToolDriver {
     private static final Map<String, DefaultMQPushConsumer> CONSUMERS = new ConcurrentHashMap<>();
     private static final Map<String, Set<String>> SEEN = new ConcurrentHashMap<>();
+    private static final Map<String, Integer> COUNTS = new ConcurrentHashMap<>();
     private static String namesrv;
     private static DefaultMQProducer producer;
     private static AdminCalls calls;
@@ -74,6 +78,8 @@ public final class ToolDriver {
             case "join" -> join(w[1], w[2], w[3], w[4].equals("broker"));
             case "queues" -> String.join("\n", CONSUMERS.get(w[1]).getDefaultMQPushConsumerImpl().getRebalanceImpl()
                 .getProcessQueueTable().keySet().stream().filter(q -> q.getTopic().equals(w[2])).map(q -> "" + q.getQueueId()).toList());
+            case "poll" -> poll(w[1], w[2], w[3]);
+            case "count" -> "" + COUNTS.getOrDefault(w[1], 0);
             case "seen" -> String.join("\n", SEEN.get(w[1]));
             default -> throw new IllegalArgumentException(w[0]);
         };
@@ -143,6 +149,20 @@ public final class ToolDriver {
         return last.getOffsetMsgId() + "\n" + last.getMsgId();
     }
 
+    private static String poll(String name, String group, String topic) throws Exception {
+        DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(group);
+        consumer.setNamesrvAddr(namesrv);
+        consumer.setInstanceName(name);
+        consumer.subscribe(topic, "*");
+        consumer.start();
+        new Thread(() -> {
+            while (consumer.isRunning()) {
+                COUNTS.merge(name, consumer.poll(100).size(), Integer::sum);
+            }
+        }).start();
+        return "";
+    }
+
     private static String join(String name, String group, String topic, boolean brokerAssigns) throws Exception {
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
         CONSUMERS.put(name, consumer);
@@ -165,6 +185,7 @@ public final class ToolDriver {
         consumer.subscribe(topic, "TagA");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             messages.forEach(m -> SEEN.get(name).add(new String(m.getBody())));
+            COUNTS.merge(name, messages.size(), Integer::sum);
             return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
         });
         consumer.start();

@@ -1,0 +1,93 @@
+package groups
+
+import (
+	"context"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// followed describes a pull consumer that has followed a reset. It may still commit a position from before.
+type followed struct {
+	target, served int64 // the queue offsets between which it has read since
+	settled        bool  // it has committed or sought since, so all its commits count
+}
+
+// withReset calls f with readers.mu held. pending reports a reset to target that no pull consumer has followed.
+func (s *Service) withReset(ctx context.Context, l pops.GroupLane, f func(target int64, pending bool)) error {
+	for r := &s.readers; ; {
+		moves := r.moves.Load()
+		target, pending, err := s.Jobs.Unfollowed(ctx, l)
+		if err != nil {
+			return err
+		}
+		r.mu.Lock()
+		current := moves == r.moves.Load()
+		if current {
+			f(target, pending && r.pulls[l] == nil)
+		}
+		if r.mu.Unlock(); current {
+			return nil
+		}
+	}
+}
+
+// Redirect returns where a pull from a queue offset must continue. That is another offset until a pull has followed a reset.
+func (s *Service) Redirect(ctx context.Context, l pops.GroupLane, from int64) (to int64, _ error) {
+	to, follows := from, false
+	err := s.withReset(ctx, l, func(target int64, pending bool) {
+		switch f := s.readers.pulls[l]; {
+		case pending:
+			to, follows = target, from == target
+		case f != nil && (from < f.target || from > f.served):
+			f.settled = true
+		}
+	})
+	if follows {
+		s.follow(ctx, l, &followed{target: to, served: to})
+	}
+	return to, err
+}
+
+// Settle lets the next commit count, whatever the last reset was. An old tool resets a group in that way.
+func (s *Service) Settle(ctx context.Context, l pops.GroupLane) {
+	at, _ := s.store.Progress().Offset(l.Topic, l.Name, l.ID)
+	s.follow(ctx, l, &followed{target: at, settled: true})
+}
+
+func (s *Service) follow(ctx context.Context, l pops.GroupLane, f *followed) {
+	l.Topic, l.Name = strings.Clone(l.Topic), strings.Clone(l.Name)
+	first := false
+	_ = s.withReset(ctx, l, func(target int64, pending bool) { // after an error the reset stays pending
+		if first = pending && target == f.target; first || f.settled && s.readers.pulls[l] != nil {
+			s.readers.pulls[l] = f
+		}
+	})
+	if first {
+		s.Jobs.Follow(ctx, l, f.target)
+	}
+}
+
+// Served notes that a pull has led its consumer from one queue offset to another.
+func (s *Service) Served(l pops.GroupLane, from, next int64) {
+	s.readers.mu.Lock()
+	defer s.readers.mu.Unlock()
+	if f := s.readers.pulls[l]; f != nil && f.target <= from && from <= f.served {
+		f.served = max(f.served, next)
+	}
+}
+
+// Commit stores a pull consumer's offset, and reports false instead if that is a position from before a reset.
+func (s *Service) Commit(ctx context.Context, l pops.GroupLane, offset int64) (stored bool, _ error) {
+	err := s.withReset(ctx, l, func(_ int64, pending bool) {
+		f := s.readers.pulls[l]
+		if f != nil && f.target < offset && offset <= f.served {
+			f.settled = true
+		}
+		if stored = !pending && !s.readers.isMoving(l) && (f == nil || f.settled); stored {
+			s.store.Progress().SetOffset(l.Topic, l.Name, l.ID, offset)
+			s.Jobs.TrackReset(l.Topic, l.Name, l.ID, offset)
+		}
+	})
+	return stored, err
+}

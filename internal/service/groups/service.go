@@ -1,0 +1,109 @@
+// Package groups owns the consumer groups of an open store: their status, and every change that an operator makes to one.
+// rocketstore.ConsumerGroup is its public face. The broker and storectl call it too.
+//
+// A pause and a rate are in config/subscriptionGroup.json, and package gate applies them. A reset, a redrive and a deletion are
+// atomic batches, which package jobs writes. Package backlog has the rules for what is unfinished.
+package groups
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/gate"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/sys/lazy"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Store is what the service needs of its store.
+type Store interface {
+	service.Store
+	jobs.TableFiles
+	// SavedTable loads a table as it was last saved, even if the program keeps it.
+	SavedTable(t config.Table) error
+	// Span returns the part of a queue that consumers can read, including its archive.
+	Span(q names.Queue) backlog.Span
+	// StoreTime returns the store time in ms of the first message from a queue offset on, or 0.
+	StoreTime(ctx context.Context, q names.Queue, from int64) int64
+	// OffsetAt returns the queue offset of the first message from a time in ms on.
+	OffsetAt(ctx context.Context, q names.Queue, time int64) (int64, error)
+	// WaitWritten is WaitReadable that includes the records in the write buffer.
+	WaitWritten(ctx context.Context) error
+	// Durably calls write if the store accepts changes, and waits until the log is durable.
+	Durably(ctx context.Context, write func() error) error
+	// AcceptsPuts returns why the store takes no new messages, or nil.
+	AcceptsPuts() error
+	// Serves reports whether the store leads and may write. Only then do pauses and rates hold.
+	Serves() bool
+}
+
+// Service is safe for concurrent use.
+type Service struct {
+	Gate *gate.Gate
+	// Jobs must be set before the first use.
+	Jobs *jobs.Service
+
+	store   Store
+	logger  *slog.Logger
+	editing service.Turn // held while a table is edited
+	keeper  atomic.Pointer[Keeper]
+	shapes  lazy.Value[map[string]shape]
+	readers readers
+}
+
+// New returns the service of a store. editing is the lock of the tables in config/.
+func New(store Store, editing service.Turn, logger *slog.Logger) *Service {
+	s := &Service{store: store, logger: logger, editing: editing}
+	s.Gate, s.shapes.Load = gate.New(s.loadRules), s.loadShapes
+	s.readers.cursors, s.readers.pulls = map[pops.GroupLane]*cursor{}, map[pops.GroupLane]*followed{}
+	return s
+}
+
+// Restart forgets what another leader may have changed. Call it when a term has begun or ended.
+func (s *Service) Restart() {
+	s.readers.mu.Lock()
+	clear(s.readers.pulls)
+	s.readers.mu.Unlock()
+	s.shapes.Outdate()
+	s.Gate.Reload()
+}
+
+// Reload takes in a change of a file in config/, and wakes the waiting consumers.
+func (s *Service) Reload(file string) {
+	switch file {
+	case layout.Groups:
+		s.Gate.Reload()
+	case layout.Topics:
+		s.shapes.Outdate()
+		s.Gate.Announce()
+	}
+}
+
+// CheckGroup refuses a name that no consumer group can have.
+func (s *Service) CheckGroup(group string) error {
+	if group == names.ReviveGroup {
+		return fmt.Errorf("group %s is reserved for the store", group)
+	}
+	return s.store.Progress().CheckGroup(group)
+}
+
+// Check refuses a group and a topic that the service cannot steer.
+func (s *Service) Check(k pops.Key) error {
+	switch original, from := pops.KeyOf(k.Topic, k.Name); {
+	case from != pops.FromTopic:
+		return fmt.Errorf("%s holds the group's retries; name their topic, %s", k.Topic, original.Topic)
+	case !message.ValidTopic(k.Topic):
+		return fmt.Errorf("invalid topic %.300q: %s", k.Topic, names.Want)
+	case names.OfStore(k.Topic):
+		return fmt.Errorf("topic %s belongs to the store", k.Topic)
+	}
+	return s.CheckGroup(k.Name)
+}

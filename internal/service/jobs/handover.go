@@ -1,0 +1,119 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// pullGrace is how long a pull consumer has to commit the retries that it has received. Java commits every five seconds.
+const pullGrace = 8 * time.Second
+
+// NotePulledRetries keeps the open queues of a group from taking over retries that a pull consumer has just received.
+func (s *Service) NotePulledRetries(group string) {
+	if s.opened.Load() > 0 {
+		s.pulled.Store(strings.Clone(group), time.Now())
+	}
+}
+
+// takeOver gives an open group the retries that its pull consumers have left. The caller holds the turn.
+func (s *Service) takeOver(ctx context.Context, g *group) error {
+	pulled, ends := g.Pulled(), int64(0)
+	for q := range s.store.Reader().Queues(pulled.Topic) {
+		_, end := s.store.Visible(q)
+		ends += end
+	}
+	if ends == g.takenOver || s.surveying.Held() || !s.hasRetryTopic(g.Key) || s.queueOf(pulled) != nil {
+		return nil
+	}
+	if at, ok := s.pulled.Load(g.Name); ok && (time.Since(at.(time.Time)) < pullGrace || !s.pulled.CompareAndDelete(g.Name, at)) {
+		return nil
+	}
+	err := s.jointly(ctx, []pops.Key{g.Key, pulled}, reserve.Owed, func(j *joint) error {
+		work, err := j.view.SentBack(ctx, g.Key)
+		if err != nil {
+			return err
+		}
+		return j.moveRetries(ctx, work, func(read *Stored, attempts int) error {
+			return j.edit(g.Key).addRetryCopy(&job{since: s.store.Now()}, read, 0, attempts)
+		})
+	})
+	if err == nil {
+		g.takenOver = ends
+		s.passEnded(ctx, pulled, pops.FromTopic)
+	}
+	return err
+}
+
+// Left returns the groups that have jobs or unread retries of jobs.
+func (s *Service) Left() (keys []pops.Key) {
+	if b := s.book.Load(); b != nil {
+		for k, g := range b.groups {
+			g.mu.Lock()
+			if g.hasJobs() || g.hasUnreadCopies() {
+				keys = append(keys, k)
+			}
+			g.mu.Unlock()
+		}
+	}
+	return keys
+}
+
+func (g *group) hasUnreadCopies() bool {
+	for _, l := range g.lanes {
+		if l.From != pops.FromTopic && l.IsRead() {
+			if first, end := g.store.Visible(g.store.Reader().Queue(l.topic, l.ID)); max(first, l.next) < end {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// HandOver gives the due retries of a closed group to its pull consumers.
+func (s *Service) HandOver(ctx context.Context, k pops.Key) {
+	s.complain(s.asLeader(ctx, func() error {
+		if s.queueOf(k) != nil || s.surveying.Held() {
+			return nil
+		}
+		defer s.passEnded(ctx, s.groupsFor([]pops.Key{k})[0].Key, pops.FromRetry, pops.FromRetryV2)
+		return s.jointly(ctx, []pops.Key{k}, reserve.Owed, func(j *joint) error {
+			work, err := j.view.Copied(ctx, k)
+			if err != nil {
+				return err
+			}
+			return j.moveRetries(ctx, work, func(read *Stored, attempts int) error { return j.edit(k).addPulledCopy(read, attempts) })
+		})
+	}))
+}
+
+// moveRetries replaces retries by the copies that add makes. One that is too large for its copy stays, and is logged.
+func (j *joint) moveRetries(ctx context.Context, work []backlog.Work, add func(read *Stored, attempts int) error) error {
+	for i, w := range work {
+		read, err := j.readCopy(names.Queue{Topic: w.StoredTopic(), ID: w.ID}, w.Offset, w.Original)
+		if err != nil {
+			return err
+		}
+		switch err := add(read, int(read.Message.ReconsumeTimes)); {
+		case err == nil:
+			j.endCopy(w.Place)
+		case errors.Is(err, commitlog.ErrMessageIllegal):
+			j.complain(err)
+		default:
+			return err
+		}
+		if (i+1)%maxEditJobs == 0 || j.full() {
+			if err := j.commit(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

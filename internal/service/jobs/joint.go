@@ -1,0 +1,218 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// joint is one atomic change of several groups, which stand still meanwhile. Its methods need the mu of each.
+type joint struct {
+	*Service
+	view   *backlog.View // as of the beginning
+	groups []*group      // sorted by key
+	use    reserve.Use
+	draft  *batches.Draft
+	edits  []*edit
+}
+
+// maxJoint limits the estimated bytes of one batch. A larger change continues in further batches.
+const maxJoint = 64 << 20
+
+// asLeader calls f with the turn held, once the service has a book.
+func (s *Service) asLeader(ctx context.Context, f func() error) error {
+	defer signal(s.nudged)
+	for {
+		err := s.turn.Do(ctx, func() (err error) {
+			if b := s.book.Load(); b == nil || b.term.Err() != nil || s.open.Err() != nil {
+				_, err = s.refresh(ctx)
+			}
+			for _, q := range s.queues.Range {
+				if err == nil {
+					err = s.attach(ctx, q.(*Queue))
+				}
+			}
+			if err != nil {
+				return err
+			}
+			return f()
+		})
+		if !errors.Is(err, errNotLeading) {
+			return err
+		}
+		if err := s.AwaitLead(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// groupsFor returns some groups in the order in which batches claim them, and adds the missing ones to the book.
+// The caller holds the turn.
+func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
+	b := s.book.Load()
+	if slices.ContainsFunc(keys, func(k pops.Key) bool { return b.groups[k] == nil }) {
+		b = new(*b)
+		b.groups = maps.Clone(b.groups)
+		defer s.book.Store(b)
+	}
+	for _, k := range slices.Compact(slices.SortedFunc(slices.Values(keys), compareKeys)) {
+		if b.groups[k] == nil {
+			b.groups[k] = s.newGroup(k)
+			b.groups[k].term = b.term
+		}
+		groups = append(groups, b.groups[k])
+	}
+	return groups
+}
+
+// jointly lets f change some groups, and stores what it leaves. The caller holds the turn.
+func (s *Service) jointly(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*joint) error) error {
+	return s.withCopies(ctx, func(src source) error {
+		j := &joint{Service: s, view: src.newView(), groups: s.groupsFor(keys), use: use, draft: s.batches.NewDraft()}
+		return whilePaused(ctx, j.groups, func() error {
+			if err := j.catchUp(ctx); err != nil {
+				return err
+			}
+			j.lock()
+			defer j.unlock()
+			defer j.end()
+			for _, g := range j.groups {
+				g.describe(j.view.Jobs)
+			}
+			if err := f(j); err != nil {
+				return err
+			}
+			return j.commit(ctx)
+		})
+	})
+}
+
+// catchUp makes the groups' memory, their offsets and the queues agree.
+func (j *joint) catchUp(ctx context.Context) error {
+	written := int64(0)
+	for _, g := range j.groups {
+		err := g.exclusively(ctx, func() error {
+			defer func() { written = max(written, g.written) }()
+			g.dropTrimmed()
+			return g.followResets(ctx)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return cmp.Or(j.store.WaitWritten(ctx), j.awaitRecords(ctx, written))
+}
+
+func (j *joint) lock() {
+	for _, g := range j.groups {
+		g.mu.Lock()
+	}
+}
+
+func (j *joint) unlock() {
+	for _, g := range j.groups {
+		g.mu.Unlock()
+	}
+}
+
+// edit returns a group's part of the present batch.
+func (j *joint) edit(k pops.Key) *edit {
+	for _, e := range slices.Backward(j.edits) {
+		if e.g.Key == k {
+			return e
+		}
+	}
+	e := j.book.Load().groups[k].editIn(j.draft)
+	j.edits = append(j.edits, e)
+	return e
+}
+
+// full reports whether the batch should take no more.
+func (j *joint) full() bool {
+	const markSize = 32 // bytes, about
+	size := 0
+	for _, e := range j.edits {
+		size += e.bytes + len(e.revives)*worstRollCost + (len(e.marks)+len(e.jobs))*markSize
+	}
+	return int64(size) >= min(maxJoint, j.store.Encoder().MaxBatch/2)
+}
+
+// makeRoom begins another batch if the present one is full.
+func (j *joint) makeRoom(ctx context.Context) error {
+	if !j.full() {
+		return nil
+	}
+	return j.commit(ctx)
+}
+
+// commit stores the present batch, and begins another. It releases the locks meanwhile.
+func (j *joint) commit(ctx context.Context) (err error) {
+	if len(j.edits)+len(j.draft.Offsets) == 0 {
+		return nil
+	}
+	defer j.end()
+	for _, e := range j.edits {
+		err = cmp.Or(err, e.seal())
+	}
+	j.unlock()
+	defer j.lock()
+	for _, e := range j.edits {
+		e.g.mu.Lock()
+		e.list()
+		e.g.mu.Unlock()
+	}
+	if err := cmp.Or(err, ctx.Err(), context.Cause(j.book.Load().term), j.draft.SplitOffsets()); err != nil {
+		return err
+	}
+	j.draft.MayUse(j.use)
+	j.draft.Hurry() // deletion may wait for the turn
+	j.unsaved = true
+	return j.store.Commit(ctx, j.draft)
+}
+
+// end applies the batch to the memory if it is stored, and drops it.
+func (j *joint) end() {
+	for _, e := range j.edits {
+		e.end()
+	}
+	j.draft.Release()
+	j.edits, j.draft = nil, j.batches.NewDraft()
+}
+
+// endCopy ends a retry, whether it is a job or unread.
+func (j *joint) endCopy(p pops.Place) {
+	e := j.edit(p.Key)
+	if l := e.g.lane(p.LaneKey); l.jobs[p.Offset] != nil {
+		e.finish(l.jobs[p.Offset])
+	} else {
+		e.markDone(l, p.Offset)
+	}
+}
+
+// passEnded moves a group's offsets past the ended records at the front of some lanes, because RocketMQ reads no marks.
+// A failure is only logged. The caller holds the turn.
+func (s *Service) passEnded(ctx context.Context, k pops.Key, from ...pops.From) {
+	g := s.book.Load().groups[k]
+	s.complain(g.exclusively(ctx, func() error {
+		e := g.newEdit()
+		for _, l := range g.lanes {
+			first, _ := g.store.Visible(g.store.Reader().Queue(l.topic, l.ID))
+			next := max(first, l.next)
+			if !slices.Contains(from, l.From) || !l.done[next] || g.storedOffset(l) != l.saved {
+				continue
+			}
+			for l.next = next; l.done[l.next]; {
+				l.next++
+			}
+			e.setOffset(l, pops.MarkPassed, l.floor())
+		}
+		return e.commit(ctx)
+	}))
+}

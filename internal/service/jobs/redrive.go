@@ -1,0 +1,96 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Redrive makes retries of the dead letters of a group and topic, and returns how many it has stored. It does not wait for the disk.
+func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, err error) {
+	redrive := func(j *joint) error {
+		letters, err := j.view.DeadLetters(ctx, k)
+		for len(letters) > 0 && err == nil {
+			e, added := j.edit(k), 0
+			for ; added < len(letters) && !j.full(); added++ {
+				if err := j.redriveLetter(e, letters[added]); err != nil {
+					return fmt.Errorf("the dead letter at offset %d of %s: %w", letters[added].At, k.DeadLetters(), err)
+				}
+			}
+			retries := e.g.lane(pops.LaneKey{From: pops.FromRetry})
+			if e.retries && !e.g.hasOffsets() { // or retention would take the group for forgotten
+				e.setOffset(retries, pops.MarkPassed, retries.floor())
+			}
+			e.steer(retries, pops.Mark{Kind: pops.MarkRedriven, Offset: letters[added-1].At + 1})
+			e.then(func() { n += int64(added) })
+			letters, err = letters[added:], j.commit(ctx)
+		}
+		return err
+	}
+	err = s.asLeader(ctx, func() error { return s.jointly(ctx, []pops.Key{k}, reserve.None, redrive) })
+	return n, err
+}
+
+// redriveLetter gives a dead letter back in the way that the group has last consumed.
+func (j *joint) redriveLetter(e *edit, c backlog.Copy) error {
+	g := e.g
+	read, err := j.readCopy(names.Queue{Topic: g.DeadLetters()}, c.At, c.Original)
+	if err != nil {
+		return err
+	}
+	m := &read.Message
+	sentBack := m.Property(message.PropertyOriginMessageID) != "" && m.Property(reserved.FirstPop) == ""
+	m.Properties = m.Properties.Delete(reserved.FirstPop).Delete(message.PropertyReconsumeTime).Delete(message.PropertyMaxReconsumeTimes)
+	if g.queue == nil && (sentBack || !g.works() && g.store.Progress().GroupOffsets(g.Pulled().Topic, g.Name) != nil) {
+		return e.addPulledCopy(read, 0)
+	}
+	err = e.addRetryCopy(&job{since: g.store.Now()}, read, 0, 0)
+	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.book.Load().groups) { // it has no room for more properties
+		err = e.addCopy(*m, g.TopicOf(pops.FromRetry), 0, 0)
+	}
+	if errors.Is(err, commitlog.ErrMessageIllegal) {
+		return fmt.Errorf("%w; put it into its topic again, and trim it from the dead letters", err)
+	}
+	return err
+}
+
+// readCopy reads a retry or a dead letter, without the properties that have led it to its queue.
+func (j *joint) readCopy(q names.Queue, at int64, o backlog.Original) (*Stored, error) {
+	r, err := j.view.Record(q.Topic, q.ID, at)
+	if r == nil {
+		j.restored.Store(true) // the next try leaves it out
+		return nil, cmp.Or(err, mappedfile.ErrOutOfRange)
+	}
+	read := &Stored{Message: *r.Message(), original: o}
+	m := &read.Message
+	m.QueueID, m.Properties = max(0, o.QueueID), m.Properties.Delete(message.PropertyRetryTopic).Delete(reserved.Original)
+	if strings.HasPrefix(m.Property(message.PropertyRealTopic), names.RetryPrefix) {
+		m.Properties = m.Properties.Delete(message.PropertyDelay).Delete(message.PropertyRealTopic).Delete(message.PropertyRealQueueID)
+	}
+	return read, nil
+}
+
+// addPulledCopy adds a retry for the group's pull consumers.
+func (e *edit) addPulledCopy(read *Stored, attempts int) error {
+	g, m := e.g, read.Message
+	m.Properties = m.Properties.Delete(reserved.FirstPop)
+	more := []string{message.PropertyRetryTopic, g.Topic}
+	if strings.Contains(g.Name, "_") { // a group of POP may share the topic
+		more = append(more, reserved.Owner, g.Name)
+	}
+	if e.addCopy(m, g.Pulled().Topic, 0, attempts, read.withOriginal(more...)...) == nil {
+		return nil
+	}
+	return e.addCopy(m, g.Pulled().Topic, 0, attempts, more...)
+}

@@ -1,0 +1,160 @@
+package jobs
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// Reset moves a group, and returns how much work that has ended. It calls stored once the offsets have moved, even if it fails
+// after that. It does not wait for the disk.
+func (s *Service) Reset(ctx context.Context, k pops.Key, r *backlog.Reset, stored func()) (ended int, _ error) {
+	reset := func(j *joint) error {
+		work, err := j.view.Plan(ctx, k, r)
+		if err != nil {
+			return err
+		}
+		targets := map[int32]int64{}
+		for _, m := range r.Moves {
+			j.edit(k).moveLane(m)
+			targets[m.ID] = m.To
+		}
+		if j.edit(k).then(stored); s.queueOf(k) != nil {
+			err = s.checkOffsetsInLog(k.Topic, targets)
+		}
+		for ended = 0; ended < len(work) && err == nil; ended++ {
+			j.endWork(&work[ended])
+			err = j.makeRoom(ctx)
+		}
+		return err
+	}
+	err := s.asLeader(ctx, func() error {
+		if err := s.store.PauseDelays(ctx, func() error { return s.jointly(ctx, partsOf(k), reserve.Removal, reset) }); err != nil {
+			return err
+		}
+		s.passEnded(ctx, k, pops.FromRetry, pops.FromRetryV2)
+		s.saveForRocketMQ(k)
+		return nil
+	})
+	return ended, err
+}
+
+// endWork ends work that a reset replays or skips. A job in the topic gets no mark, because that would hide its message.
+func (j *joint) endWork(w *backlog.Work) {
+	if w.IsCopy() {
+		j.endCopy(w.Place)
+		return
+	}
+	e := j.edit(w.Key)
+	if open := e.g.lane(w.LaneKey).jobs[w.Offset]; open != nil && len(open.points) > 0 {
+		e.drop(open)
+	}
+}
+
+// drop ends a job, and leaves it to the group's offset whether the message comes again.
+func (e *edit) drop(j *job) {
+	e.ackPoints(j)
+	e.claim(j, func() { e.g.remove(j) })
+}
+
+// moveLane continues a lane at the target of a reset, and handles its jobs without a check point. The group's offset stays at the
+// first of them that keeps its place.
+func (e *edit) moveLane(m backlog.Move) {
+	g := e.g
+	l, next := g.lane(pops.LaneKey{From: pops.FromTopic, ID: m.ID}), m.To
+	if !m.Skips {
+		next = min(m.To, max(l.next, m.First))
+	}
+	var kept []*job
+	saved := next
+	for _, at := range slices.Sorted(maps.Keys(l.jobs)) {
+		switch j := l.jobs[at]; {
+		case len(j.points) > 0:
+		case m.Skips || at >= m.To:
+			e.drop(j)
+		default:
+			if kept = append(kept, j); g.staysInPlace(j) {
+				saved = min(saved, at)
+			}
+		}
+	}
+	e.restart(l, saved)
+	e.steer(l, pops.Mark{Kind: pops.MarkMoved, Offset: saved, Since: g.store.Now()})
+	e.then(func() { l.next = max(l.next, min(next, m.End)) })
+	for at := saved; at < m.To; at++ {
+		if l.jobs[at] == nil && (at < next || l.done[at]) {
+			e.markDone(l, at)
+		}
+	}
+	for _, j := range kept {
+		e.record(j, j.deadline)
+	}
+}
+
+// restart sets the group's offset in a lane, and ends the marks of its jobs.
+func (e *edit) restart(l *lane, offset int64) {
+	e.setOffset(l, pops.MarkReset, offset)
+	e.then(func() { e.g.forgetMarks(l, offset) })
+}
+
+// forgetMarks does to the memory what pops.MarkReset does to the log.
+func (g *group) forgetMarks(l *lane, saved int64) {
+	g.seek(l, saved)
+	l.minPop, l.owed, l.rewound, l.overtakers = l.maxPop+1, 0, false, nil
+	clear(l.done)
+	g.queue.wake()
+}
+
+// steer adds a mark that changes the lane's pops.Steering.
+func (e *edit) steer(l *lane, m pops.Mark) {
+	m.Lane = l.LaneKey
+	e.marks = append(e.marks, m)
+	e.then(func() {
+		l.Apply(m)
+		l.next = max(l.next, l.Ended)
+	})
+}
+
+// saveForRocketMQ saves the files from which RocketMQ learns of a change. The log has it already, so a failure is only logged.
+// The caller holds the turn.
+func (s *Service) saveForRocketMQ(keys ...pops.Key) {
+	for _, k := range keys {
+		s.complain(s.saveOrder(s.book.Load().groups[k]))
+	}
+	s.complain(s.saveOffsets())
+}
+
+// Follow notes that a pull consumer has followed a reset to a queue offset.
+func (s *Service) Follow(ctx context.Context, l pops.GroupLane, target int64) {
+	s.complain(s.asLeader(ctx, func() error {
+		g := s.groupsFor([]pops.Key{l.Key})[0]
+		return g.exclusively(ctx, func() error {
+			e := g.newEdit()
+			if lane := g.lane(l.LaneKey); lane.Target == target {
+				e.steer(lane, pops.Mark{Kind: pops.MarkFollowed})
+			}
+			return e.commit(ctx)
+		})
+	}))
+}
+
+// startAtEnd gives a new group its offsets. Even a topic without queues gets one, so that the group is new only once.
+// The caller holds the turn.
+func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
+	err := s.jointly(ctx, []pops.Key{k}, reserve.Owed, func(j *joint) error {
+		if g := j.groups[0]; g.forgotten() {
+			for _, id := range slices.Compact(append([]int32{0}, j.view.QueueIDs(k.Topic)...)) {
+				j.edit(k).restart(g.lane(pops.LaneKey{From: pops.FromTopic, ID: id}), s.store.NextOffset(k.Topic, id))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.saveOffsets()
+}

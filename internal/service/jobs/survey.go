@@ -1,0 +1,177 @@
+package jobs
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// Survey shows the groups to package backlog.
+type Survey struct {
+	src    source
+	groups map[pops.Key]*group
+}
+
+// Survey calls f with a survey, which f must not keep. Consumers go on meanwhile, but the log is not cut.
+func (s *Service) Survey(ctx context.Context, f func(*Survey) error) error {
+	return s.withCopies(ctx, func(src source) error {
+		groups, err := s.groups(ctx)
+		if err != nil {
+			return err
+		}
+		return f(&Survey{src, groups})
+	})
+}
+
+// withCopies calls f with the right to use Service.copies.
+func (s *Service) withCopies(ctx context.Context, f func(source) error) error {
+	return s.surveying.Do(ctx, func() error {
+		src := s.source()
+		defer src.Release()
+		if start, _ := s.store.Reader().Bounds(); s.restored.Swap(false) {
+			s.copies = backlog.Copies{}
+		} else if start != s.surveyedFrom {
+			s.copies.Forget(src)
+			s.surveyedFrom = start
+		}
+		return f(src)
+	})
+}
+
+// Working returns the groups that are open or have jobs. They may have no offsets yet.
+func (v *Survey) Working() (keys []pops.Key) {
+	for k, g := range v.groups {
+		g.mu.Lock()
+		if g.queue != nil || g.hasJobs() {
+			keys = append(keys, k)
+		}
+		g.mu.Unlock()
+	}
+	return keys
+}
+
+// Marked returns the groups that records about jobs name.
+func (v *Survey) Marked() []pops.Key { return slices.Collect(maps.Keys(v.groups)) }
+
+// View returns the present state of one group.
+func (v *Survey) View(ctx context.Context, k pops.Key) (*backlog.View, error) {
+	view := v.src.newView()
+	for _, part := range partsOf(k) {
+		g := v.groups[part]
+		if g == nil {
+			continue
+		}
+		err := g.exclusively(ctx, func() error {
+			if g.describe(view.Jobs); part == k {
+				_, view.End = g.store.Reader().Bounds()
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if view.End > 0 {
+		_ = v.src.store.WaitReadable(ctx) // on a full disk the newest retries are missing
+	}
+	return view, nil
+}
+
+// partsOf returns the keys under which the marks about a group's work in a topic are stored.
+func partsOf(k pops.Key) []pops.Key { return []pops.Key{k, k.Pulled(), k.Scheduled()} }
+
+func (s source) newView() *backlog.View {
+	return &backlog.View{Source: s, Jobs: &pops.State{Lanes: map[pops.GroupLane]*pops.Lane{}}, Copies: &s.copies, Now: s.store.Now()}
+}
+
+// describe adds copies of the group's lanes to a state. The caller holds mu.
+func (g *group) describe(to *pops.State) {
+	start, _ := g.store.Reader().Bounds()
+	for _, l := range g.lanes {
+		out := &pops.Lane{
+			GroupLane: g.Lane(l.From, l.ID), Next: l.next, Jobs: make(map[int64]*pops.Job, len(l.jobs)), Done: maps.Clone(l.done), Steering: l.Steering,
+		}
+		if stored := g.storedOffset(l); stored != l.saved {
+			out.Next = max(stored, l.Ended)
+		}
+		for at, j := range l.jobs {
+			if g.isOpen(j, start) {
+				out.Jobs[at] = &pops.Job{
+					Offset: at, Since: j.since, Deadline: j.deadline, Tries: j.tries, Recorded: j.index >= 0, Failed: j.failed, Marked: g.staysInPlace(j),
+				}
+			}
+		}
+		to.Lanes[out.GroupLane] = out
+	}
+}
+
+// MayKnow reports false if a group is sure to have neither jobs, nor their retries, nor marks.
+func (s *Service) MayKnow(k pops.Key) bool {
+	b := s.book.Load()
+	return b == nil || b.groups[k] != nil || s.hasRetryQueue(k)
+}
+
+func (s *Service) hasRetryQueue(k pops.Key) bool {
+	rd := s.store.Reader()
+	return rd.Queue(k.TopicOf(pops.FromRetry), 0) != nil || rd.Queue(k.TopicOf(pops.FromRetryV2), 0) != nil
+}
+
+// HasEnded reports whether a mark has ended a retry of a pull consumer.
+func (s *Service) HasEnded(ctx context.Context, p pops.Place) (bool, error) {
+	steering, done, err := s.marksAt(ctx, p)
+	return done || p.Offset < steering.Ended, err
+}
+
+// Unfollowed returns the target of a reset that no pull consumer has followed, and from which the group has not moved since.
+func (s *Service) Unfollowed(ctx context.Context, l pops.GroupLane) (target int64, ok bool, _ error) {
+	steering, _, err := s.marksAt(ctx, pops.Place{GroupLane: l})
+	if !steering.Unfollowed {
+		return 0, false, err
+	}
+	at, ok := s.store.Progress().Offset(l.Topic, l.Name, l.ID)
+	return at, ok && at == steering.Target, nil
+}
+
+// readMarks holds what some records of marks say.
+type readMarks struct {
+	pops.Range
+	*pops.State
+}
+
+// marksAt returns what the marks say about a place. It waits for no other service, because those call it.
+func (s *Service) marksAt(ctx context.Context, p pops.Place) (_ pops.Steering, done bool, _ error) {
+	b := s.book.Load()
+	if b == nil {
+		return s.readMarksAt(ctx, p)
+	}
+	if g := b.groups[p.Key]; g != nil {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if l := g.byKey[p.LaneKey]; l != nil {
+			return l.Steering, l.done[p.Offset], nil
+		}
+	}
+	return pops.Steering{}, false, nil
+}
+
+// readMarksAt is marksAt for a store without a book.
+func (s *Service) readMarksAt(ctx context.Context, p pops.Place) (_ pops.Steering, done bool, _ error) {
+	src := s.source()
+	defer src.Release()
+	read := s.marks.Load()
+	if journal := pops.Journal(src); read == nil || read.Range != journal {
+		state, err := pops.ReadMarks(ctx, src)
+		if err != nil {
+			return pops.Steering{}, false, err
+		}
+		read = &readMarks{journal, state}
+		s.marks.Store(read)
+	}
+	if l := read.Lanes[p.GroupLane]; l != nil {
+		return l.Steering, l.Done[p.Offset], nil
+	}
+	return pops.Steering{}, false, nil
+}

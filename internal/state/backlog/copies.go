@@ -1,0 +1,156 @@
+package backlog
+
+import (
+	"context"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/origin"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Copy is a retry or a dead letter.
+type Copy struct {
+	At, Physical int64 // its queue offset and its physical offset
+	Original     Original
+}
+
+// Copies remembers whose the records of some queues are, so that each is read once. The zero value is ready to use.
+// Replace it after a cut of the log.
+type Copies struct{ windows map[windowKey]*window }
+
+// windowKey names a queue and the group that reads it. All groups share the window of a delay level.
+type windowKey struct {
+	names.Queue
+	group string
+}
+
+// window holds the copies between two queue offsets. A copy that names no topic has an empty one in its key.
+type window struct {
+	from, to int64
+	copies   map[pops.Key][]Copy
+}
+
+// read returns the copies in a queue from a queue offset on. The result is valid until the next call.
+func (c *Copies) read(ctx context.Context, src Source, q windowKey, from int64) (map[pops.Key][]Copy, error) {
+	first, end := src.Bounds(q.Topic, q.ID)
+	if from = max(from, first, src.Floor(q.Topic, q.ID)); from >= end {
+		delete(c.windows, q)
+		return nil, nil
+	}
+	w := c.windows[q]
+	if w == nil || from < w.from || from >= w.to || end < w.to {
+		if c.windows == nil {
+			c.windows = map[windowKey]*window{}
+		}
+		w = &window{from, from, map[pops.Key][]Copy{}}
+		c.windows[q] = w
+	}
+	for w.dropBefore(from); w.to < end && ctx.Err() == nil; w.to++ {
+		r, err := state.Intact(src, q.Topic, q.ID, w.to)
+		if err != nil {
+			return nil, err
+		}
+		if r == nil {
+			continue
+		}
+		if k, ok := ownerOf(r, q); ok {
+			physical := r.PhysicalOffset
+			w.copies[k] = append(w.copies[k], Copy{w.to, physical, findOriginal(src, k.Topic, r)})
+		}
+	}
+	return w.copies, ctx.Err()
+}
+
+// Forget frees the windows of the queues that have lost the records which they describe.
+func (c *Copies) Forget(src Source) {
+	for q, w := range c.windows {
+		if first, end := src.Bounds(q.Topic, q.ID); first >= min(w.to, end) {
+			delete(c.windows, q)
+		}
+	}
+}
+
+func (w *window) dropBefore(from int64) {
+	if from == w.from {
+		return
+	}
+	w.from = from
+	for k, list := range w.copies {
+		if w.copies[k] = since(list, from); len(w.copies[k]) == 0 {
+			delete(w.copies, k)
+		}
+	}
+}
+
+// since returns the copies from a queue offset on.
+func since(list []Copy, at int64) []Copy {
+	return list[sort.Search(len(list), func(i int) bool { return list[i].At >= at }):]
+}
+
+// ownerOf returns the topic and the group of a copy.
+func ownerOf(r *commitlog.Record, q windowKey) (k pops.Key, ok bool) {
+	topic, group := q.Topic, q.group
+	if topic == names.ScheduleTopic {
+		place, ok := pops.ScheduledRetry(r)
+		if group = place.Name; !ok {
+			return k, false
+		}
+	} else if strings.HasPrefix(topic, names.RetryPrefix) && !origin.IsFor(group, topic, message.Properties(r.Properties)) {
+		return k, false
+	}
+	k, from := pops.KeyOf(topic, group)
+	if from == pops.FromTopic { // a dead letter of POP can name its retry topic
+		k, _ = pops.KeyOf(property(r, message.PropertyRetryTopic), group)
+	}
+	return k, true
+}
+
+// DeadLetters returns the dead letters of a group and topic that were not redriven, in their order. A message without room for
+// more properties names no topic. It counts if the group reads no other topic.
+func (v *View) DeadLetters(ctx context.Context, k pops.Key) ([]Copy, error) {
+	all, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: k.DeadLetters()}, k.Name}, 0)
+	list := all[k]
+	if nameless := all[pops.Key{Name: k.Name}]; len(nameless) > 0 && slices.Equal(Topics(k.Name, v.OffsetTopics(k.Name)), []string{k.Topic}) {
+		list = slices.Concat(list, nameless)
+		slices.SortFunc(list, func(a, b Copy) int { return int(a.At - b.At) })
+	}
+	return since(list, v.Jobs.Redriven(k)), err
+}
+
+// DeadTopics returns the topics that the dead letters of a group name, in no order.
+func (v *View) DeadTopics(ctx context.Context, group string) (topics []string, _ error) {
+	all, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: names.DeadLetterPrefix + group}, group}, 0)
+	for k := range all {
+		if message.ValidTopic(k.Topic) {
+			topics = append(topics, k.Topic)
+		}
+	}
+	return topics, err
+}
+
+// Redriven returns how many dead letters of a group and topic were redriven, and are still in their queue.
+func (v *View) Redriven(ctx context.Context, k pops.Key) (int64, error) {
+	upTo := v.Jobs.Redriven(k)
+	if upTo == 0 {
+		return 0, nil
+	}
+	all, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: k.DeadLetters()}, k.Name}, 0)
+	return int64(len(all[k]) - len(since(all[k], upTo))), err
+}
+
+// Topics returns the sorted topics that a group consumes, given those in which it has offsets.
+func Topics(group string, withOffsets []string) (topics []string) {
+	for _, topic := range withOffsets {
+		if k, _ := pops.KeyOf(topic, group); k != k.Pulled() {
+			topics = append(topics, k.Topic)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}

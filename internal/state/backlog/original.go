@@ -1,0 +1,72 @@
+package backlog
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Original names the message of which a retry or a dead letter is a copy.
+type Original struct {
+	QueueID   int32 // -1 if unknown
+	Offset    int64 // queue offset; -1 if unknown
+	StoreTime int64 // ms; without an Offset, a time at which the message was stored already
+}
+
+// String returns the value of the property reserved.Original.
+func (o Original) String() string {
+	b := strconv.AppendInt(make([]byte, 0, 64), int64(o.QueueID), 10)
+	b = strconv.AppendInt(append(b, ' '), o.Offset, 10)
+	return string(strconv.AppendInt(append(b, ' '), o.StoreTime, 10))
+}
+
+// OriginalOf returns what the properties of a copy say. RocketMQ and earlier releases do not note the offset.
+func OriginalOf(r *commitlog.Record) Original {
+	id, rest, _ := strings.Cut(property(r, reserved.Original), " ")
+	offset, stored, _ := strings.Cut(rest, " ")
+	o := Original{int32(number(id, 31)), number(offset, 63), number(stored, 63)}
+	if o.QueueID >= 0 && o.Offset >= 0 && o.StoreTime >= 0 {
+		return o
+	}
+	_, id, _ = strings.Cut(property(r, reserved.Owner), " ")
+	o = Original{int32(number(id, 31)), -1, r.StoreTimestamp}
+	if popped := number(property(r, reserved.FirstPop), 63); popped > 0 {
+		o.StoreTime = min(o.StoreTime, popped)
+	}
+	return o
+}
+
+// findOriginal also follows the id in a pull consumer's retry. A client may have set that id, so the two records must be alike.
+// r is invalid afterwards.
+func findOriginal(src Source, topic string, r *commitlog.Record) Original {
+	o, id := OriginalOf(r), property(r, message.PropertyOriginMessageID)
+	if o.Offset >= 0 || id == "" {
+		return o
+	}
+	_, at, err := message.ParseOffsetID(id)
+	if err != nil || at < 0 || at >= r.PhysicalOffset {
+		return o
+	}
+	crc, born := r.BodyCRC, r.BornTimestamp
+	if first := src.RecordAt(at); first != nil && string(first.Topic) == topic && first.BodyCRC == crc && first.BornTimestamp == born {
+		return Original{first.QueueID, first.QueueOffset, first.StoreTimestamp}
+	}
+	return o
+}
+
+func property(r *commitlog.Record, name string) string {
+	return string(message.Lookup(r.Properties, name))
+}
+
+// number returns -1 for a text that is not a number of at most that many bits.
+func number(text string, bits int) int64 {
+	if text != "" {
+		if n, err := strconv.ParseUint(text, 10, bits); err == nil {
+			return int64(n)
+		}
+	}
+	return -1
+}

@@ -1,0 +1,97 @@
+package backlog
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// Span is the part of a queue that has messages: from the queue offset First to before End.
+type Span struct {
+	ID         int32
+	First, End int64
+}
+
+// Counts holds the numbers of unfinished messages.
+type Counts struct {
+	Unread, InFlight, Retrying int64
+	// Scheduled and SentBack are the parts of Retrying in those stages.
+	Scheduled, SentBack int64
+}
+
+// Lag returns the number of unfinished messages. It leaves out those in the retry topic of pull consumers, which has its own lag.
+func (c *Counts) Lag() int64 { return c.Unread + c.InFlight + c.Retrying - c.SentBack }
+
+func (c *Counts) add(s Stage) {
+	switch s {
+	case InFlight:
+		c.InFlight++
+	case Released:
+		c.Unread++
+	case Failed, Copied:
+		c.Retrying++
+	case Scheduled:
+		c.Retrying, c.Scheduled = c.Retrying+1, c.Scheduled+1
+	case SentBack:
+		c.Retrying, c.SentBack = c.Retrying+1, c.SentBack+1
+	}
+}
+
+// Queue is the backlog in one queue. A retry counts in the queue of its original, or else in the first one.
+type Queue struct {
+	Span
+	Counts
+	// Unfinished is the queue offset of the first unfinished message that the queue has, or End.
+	Unfinished int64
+}
+
+// Sum is the backlog of a group in a topic.
+type Sum struct {
+	Counts
+	Queues []Queue
+	// OldestCopy is the lowest store time among the originals of retries, in ms, or 0.
+	OldestCopy int64
+}
+
+// Sum adds the unread messages of some queues to a group's work. The spans must be sorted by id.
+func (v *View) Sum(k pops.Key, spans []Span, work []Work) (s Sum) {
+	for _, span := range spans {
+		q := v.unread(k, span)
+		s.Queues, s.Unread = append(s.Queues, q), s.Unread+q.Unread
+	}
+	for _, w := range work {
+		if s.add(w.Stage); w.IsCopy() {
+			s.OldestCopy = min(cmp.Or(s.OldestCopy, w.Original.StoreTime), w.Original.StoreTime)
+		}
+		if i, found := slices.BinarySearchFunc(spans, w.Original.QueueID, func(q Span, id int32) int { return cmp.Compare(q.ID, id) }); found {
+			q := &s.Queues[i]
+			if q.add(w.Stage); w.Original.Offset >= q.First {
+				q.Unfinished = min(q.Unfinished, w.Original.Offset)
+			}
+		} else if len(spans) > 0 {
+			s.Queues[0].add(w.Stage)
+		}
+	}
+	return s
+}
+
+func (v *View) unread(k pops.Key, span Span) Queue {
+	l := v.lane(k.Lane(pops.FromTopic, span.ID))
+	next := min(max(l.Next, span.First), span.End)
+	q := Queue{Span: span, Counts: Counts{Unread: span.End - next}, Unfinished: next}
+	for at := range l.Done {
+		if next <= at && at < span.End && l.Jobs[at] == nil {
+			q.Unread--
+		}
+	}
+	for at := range l.Jobs {
+		if next <= at && at < span.End {
+			q.Unread--
+		}
+	}
+	for q.Unfinished < span.End && l.Done[q.Unfinished] {
+		q.Unfinished++
+	}
+	return q
+}

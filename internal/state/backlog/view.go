@@ -1,0 +1,184 @@
+package backlog
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/delays"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// Source is a store or a directory.
+type Source interface {
+	pops.Source
+	// QueueIDs returns the sorted ids of a topic's queues.
+	QueueIDs(topic string) []int32
+	// OffsetTopics returns the topics in which a group has offsets.
+	OffsetTopics(group string) []string
+	// RecordAt returns the header and the topic of the intact record at a physical offset, or nil.
+	RecordAt(physical int64) *commitlog.Record
+	// Delay returns the progress of a delay level.
+	Delay(level int) progress.Delay
+}
+
+// View is a store at one moment.
+type View struct {
+	Source
+	// Jobs needs only the lanes of the groups that are asked about.
+	Jobs   *pops.State
+	Copies *Copies
+	Now    int64 // ms
+	// End is the physical offset from which the retries of jobs are newer than Jobs, or 0.
+	End int64
+}
+
+// Stage says what unfinished work waits for.
+type Stage int
+
+// The stages.
+const (
+	InFlight  Stage = iota // a job that a consumer holds
+	Released               // a job that was handed back before its first attempt
+	Failed                 // any other open job
+	Copied                 // an unread retry of a job
+	Scheduled              // a retry of a pull consumer that waits in a delay level
+	SentBack               // such a retry in its retry topic
+)
+
+// Work is a message that a group has received and not finished.
+type Work struct {
+	pops.Place // of its present record
+	Stage      Stage
+	// Original lacks its StoreTime if it is the present record.
+	Original Original
+}
+
+// IsCopy reports whether the present record is a retry.
+func (w *Work) IsCopy() bool { return w.From != pops.FromTopic || w.Stage >= Copied }
+
+// lane returns a lane, even if no record about jobs names it.
+func (v *View) lane(k pops.GroupLane) *pops.Lane {
+	if l := v.Jobs.Lanes[k]; l != nil {
+		return l
+	}
+	at, _ := v.Offset(k.StoredTopic(), k.Name, k.ID)
+	return &pops.Lane{GroupLane: k, Next: max(0, at)}
+}
+
+// Unfinished returns all that a group has received from a topic and not finished.
+func (v *View) Unfinished(ctx context.Context, k pops.Key) ([]Work, error) {
+	jobs, err1 := v.OpenJobs(ctx, k)
+	scheduled, err2 := v.Scheduled(ctx, k)
+	sentBack, err3 := v.SentBack(ctx, k)
+	return slices.Concat(jobs, scheduled, sentBack), cmp.Or(err1, err2, err3)
+}
+
+// OpenJobs is the part of Unfinished that work queues and POP leave.
+func (v *View) OpenJobs(ctx context.Context, k pops.Key) (all []Work, _ error) {
+	for _, from := range []pops.From{pops.FromTopic, pops.FromRetry, pops.FromRetryV2} {
+		for _, id := range v.QueueIDs(k.TopicOf(from)) {
+			l := v.lane(k.Lane(from, id))
+			for _, at := range slices.Sorted(maps.Keys(l.Jobs)) {
+				if j := l.Jobs[at]; !j.Removed && !j.Gone {
+					w, err := v.workOf(l, j)
+					if err := cmp.Or(err, ctx.Err()); err != nil {
+						return nil, err
+					}
+					all = append(all, w)
+				}
+			}
+		}
+	}
+	copied, err := v.Copied(ctx, k)
+	return append(all, copied...), err
+}
+
+func (v *View) workOf(l *pops.Lane, j *pops.Job) (Work, error) {
+	w := Work{pops.Place{GroupLane: l.GroupLane, Offset: j.Offset}, Failed, Original{l.ID, j.Offset, 0}}
+	if j.Tries == 0 && l.From == pops.FromTopic {
+		w.Stage = Released
+	} else if j.Recorded && !j.Failed && j.Deadline > v.Now {
+		w.Stage = InFlight
+	}
+	if l.From == pops.FromTopic {
+		return w, nil
+	}
+	r, err := state.Intact(v, l.StoredTopic(), l.ID, j.Offset)
+	if w.Original = (Original{-1, -1, j.Since}); r != nil {
+		w.Original = OriginalOf(r)
+	}
+	return w, err
+}
+
+// Copied returns the work of that stage.
+func (v *View) Copied(ctx context.Context, k pops.Key) (all []Work, _ error) {
+	deleted := v.DeletedAt(k.Topic)
+	for _, from := range []pops.From{pops.FromRetry, pops.FromRetryV2} {
+		l := v.lane(k.Lane(from, 0))
+		copies, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: l.StoredTopic()}, k.Name}, l.Next)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range copies[k] {
+			if c.Physical >= deleted && (v.End == 0 || c.Physical < v.End) {
+				all = appendUnread(all, l, c, Copied)
+			}
+		}
+	}
+	return all, nil
+}
+
+// Scheduled returns the work of that stage. An empty topic stands for all topics.
+func (v *View) Scheduled(ctx context.Context, k pops.Key) (all []Work, _ error) {
+	deleted := v.DeletedAt(k.Pulled().Topic)
+	for _, id := range v.QueueIDs(names.ScheduleTopic) {
+		level := delays.LevelOf(v, v.Delay(int(id)+1))
+		copies, err := v.Copies.read(ctx, v.Source, windowKey{Queue: names.Queue{Topic: names.ScheduleTopic, ID: id}}, level.First())
+		if err != nil {
+			return nil, err
+		}
+		owners := []pops.Key{k}
+		if k.Topic == "" {
+			owners = slices.DeleteFunc(slices.Collect(maps.Keys(copies)), func(o pops.Key) bool { return o.Name != k.Name })
+		}
+		l := v.lane(k.Scheduled().Lane(pops.FromTopic, id))
+		for _, owner := range owners {
+			for _, c := range copies[owner] {
+				if level.Waits(c.At) && c.Physical >= deleted {
+					all = appendUnread(all, l, c, Scheduled)
+				}
+			}
+		}
+	}
+	return all, nil
+}
+
+// SentBack returns the work of that stage.
+func (v *View) SentBack(ctx context.Context, k pops.Key) (all []Work, _ error) {
+	pulled := k.Pulled()
+	for _, id := range v.QueueIDs(pulled.Topic) {
+		l := v.lane(pulled.Lane(pops.FromTopic, id))
+		copies, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: pulled.Topic, ID: id}, k.Name}, l.Next)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range copies[k] {
+			all = appendUnread(all, l, c, SentBack)
+		}
+	}
+	return all, nil
+}
+
+// appendUnread adds a copy, unless it is a job or has ended.
+func appendUnread(all []Work, l *pops.Lane, c Copy, s Stage) []Work {
+	if l.Jobs[c.At] != nil || l.IsDone(c.At) {
+		return all
+	}
+	return append(all, Work{pops.Place{GroupLane: l.GroupLane, Offset: c.At}, s, c.Original})
+}

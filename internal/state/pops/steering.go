@@ -1,0 +1,95 @@
+package pops
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/origin"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Steering is what resets, redrives and the deletion of its group have left in a lane. All offsets are queue offsets.
+type Steering struct {
+	Ended      int64 // the retries before it belong to a deleted group
+	Redriven   int64 // in the first retry lane: the topic's dead letters before it were redriven
+	ResetAt    int64 // ms: RocketMQ's ordered pops up to then have ended
+	Target     int64 // of the last reset
+	Unfollowed bool  // no pull consumer has read from Target yet
+}
+
+// Apply takes in a mark of one of the four kinds that concern it.
+func (s *Steering) Apply(m Mark) {
+	switch m.Kind { //nolint:exhaustive // the others concern jobs
+	case MarkEnded:
+		s.Ended = m.Offset
+	case MarkRedriven:
+		s.Redriven = m.Offset
+	case MarkMoved, MarkFollowed:
+		s.ResetAt, s.Target, s.Unfollowed = cmp.Or(m.Since, s.ResetAt), m.Offset, m.Kind == MarkMoved
+	}
+}
+
+// Marks returns the marks that restore what still matters of a lane's steering.
+func (s *Steering) Marks(src Source, l GroupLane) (marks []Mark) {
+	if first, end := src.Bounds(l.StoredTopic(), l.ID); first < min(s.Ended, end) {
+		marks = append(marks, Mark{Kind: MarkEnded, Lane: l.LaneKey, Offset: s.Ended})
+	}
+	if first, end := src.Bounds(l.DeadLetters(), 0); first < min(s.Redriven, end) {
+		marks = append(marks, Mark{Kind: MarkRedriven, Lane: l.LaneKey, Offset: s.Redriven})
+	}
+	if at, ok := src.Offset(l.Topic, l.Name, l.ID); s.Unfollowed && ok && at == s.Target {
+		marks = append(marks, Mark{Kind: MarkMoved, Lane: l.LaneKey, Offset: s.Target, Since: s.ResetAt})
+	}
+	return marks
+}
+
+// addSteering keeps a mark from hiding later records, in a queue that has become shorter or has begun again.
+func (r *Reader) addSteering(l *Lane, m Mark, physical int64) {
+	q := names.Queue{Topic: l.StoredTopic(), ID: l.ID}
+	if m.Kind == MarkRedriven {
+		q = names.Queue{Topic: l.DeadLetters()}
+	}
+	if m.Kind == MarkEnded || m.Kind == MarkRedriven {
+		if later, err := Seek(r.src, q, physical); err == nil {
+			m.Offset = min(m.Offset, later)
+		}
+	}
+	l.Apply(m)
+	l.Next = max(l.Next, l.Ended)
+}
+
+// ReadMarks returns what the marks alone say.
+func ReadMarks(ctx context.Context, src Source) (*State, error) {
+	r := NewReader(src)
+	return &r.state, r.addRanges(ctx, Journal(src))
+}
+
+// IsDone reports whether a mark has ended the message at a queue offset.
+func (l *Lane) IsDone(at int64) bool { return l.Done[at] || at < l.Ended }
+
+// Redriven returns the queue offset before which the dead letters of a group and topic were redriven.
+func (s *State) Redriven(k Key) int64 {
+	if l := s.Lanes[k.Lane(FromRetry, 0)]; l != nil {
+		return l.Redriven
+	}
+	return 0
+}
+
+// ScheduledRetry returns the place that marks give to a record of a delay level, if it is the retry of a pull consumer.
+func ScheduledRetry(r *commitlog.Record) (Place, bool) {
+	topic := message.Lookup(r.Properties, message.PropertyRealTopic)
+	group, ok := bytes.CutPrefix(topic, []byte(names.RetryPrefix))
+	if !ok || !origin.IsFor(string(group), string(topic), message.Properties(r.Properties)) {
+		return Place{}, false
+	}
+	return Place{Key{Name: string(group)}.Scheduled().Lane(FromTopic, r.QueueID), r.QueueOffset}, true
+}
+
+// HasEnded reports whether a record of a delay level is a retry that a reset or a deletion has ended.
+func (s *State) HasEnded(r *commitlog.Record) bool {
+	p, ok := ScheduledRetry(r)
+	return ok && s.Lanes[p.GroupLane] != nil && s.Lanes[p.GroupLane].IsDone(p.Offset)
+}
