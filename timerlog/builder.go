@@ -109,7 +109,7 @@ func (b *builder) addNewest(t Timer) error {
 	for tick < b.nowTick-WheelSlots/2 && b.pages[SlotNumber(tick)/pageSlots] != nil {
 		tick -= pageSlots
 	}
-	if t.Size == 0 {
+	if t.Size == 0 || tick < 0 { // no slot lies before the first second of 1970
 		t = Timer{PhysicalOffset: NoRecord}
 	}
 	return b.add(t, max(tick, 0), MagicDefault)

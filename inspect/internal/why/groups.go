@@ -35,8 +35,8 @@ func (w *tracer) checkSettings(ctx context.Context, r *read.LogRecord) error {
 			return err
 		}
 	}
-	if g, ok := w.Groups.Table.Get(w.q.Group); ok && !g.ConsumeEnable {
-		return w.step("group", StepBroken, w.Groups.File(), 0, "group %s may not consume (consumeEnable is false)", w.q.Group)
+	if g, ok := w.Groups.Table.Get(w.q.Group); ok && !g.ConsumeEnable && !w.isJob(ctx, r) { // a worker can still finish it
+		return w.step("group", StepBroken, w.Groups.File(), 0, "group %s may not consume (consumeEnable is false); `storectl group resume` ends the pause", w.q.Group)
 	}
 	return nil
 }

@@ -228,7 +228,7 @@ func (l *level) apply(ctx context.Context, q *consumequeue.Queue, stored progres
 	_, began := l.store.Reader().Bounds()
 	err := l.store.Apply(ctx, c)
 	l.full = errors.Is(err, syscall.ENOSPC)
-	if _, end := l.store.Reader().Bounds(); l.full && len(c.Results) == 0 && end > began { // a member may have written a part
+	if _, end := l.store.Reader().Bounds(); errors.As(err, new(syscall.Errno)) && len(c.Results) == 0 && end > began { // a member may have written a part
 		l.store.Progress().Doubt(began)
 	}
 	switch n := len(c.Results); {

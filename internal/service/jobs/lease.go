@@ -185,6 +185,9 @@ func (l Lease) Release(ctx context.Context) error {
 			return nil
 		}
 		e := g.newEdit()
+		if g.unclean || j.marked { // a mark may have counted this attempt, and the higher count holds
+			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkHeld, Lane: j.lane.LaneKey, Offset: j.offset, Tries: j.tries - 1, Since: j.since})
+		}
 		e.recordAs(j, j.tries-1, false, min(j.since, g.store.Now()))
 		e.then(func() { g.handBack(j) })
 		return e.commit(ctx)

@@ -23,6 +23,7 @@ func (s *Service) Reset(ctx context.Context, k pops.Key, r *backlog.Reset, store
 			j.edit(k).moveLane(m)
 			targets[m.ID] = m.To
 		}
+		j.edit(k).recordFinishedRetries()
 		if j.edit(k).then(stored); s.queueOf(k) != nil {
 			err = s.checkOffsetsInLog(k.Topic, targets)
 		}
@@ -52,6 +53,18 @@ func (j *joint) endWork(w *backlog.Work) {
 	e := j.edit(w.Key)
 	if open := e.g.lane(w.LaneKey).jobs[w.Offset]; open != nil && len(open.points) > 0 {
 		e.drop(open)
+	}
+}
+
+// recordFinishedRetries keeps a crash from bringing back the retries that were acknowledged only in memory.
+func (e *edit) recordFinishedRetries() {
+	for _, l := range e.g.lanes {
+		first, _ := e.g.store.Visible(e.g.store.Reader().Queue(l.topic, l.ID))
+		for at := max(first, l.saved); l.From != pops.FromTopic && at < l.next; at++ {
+			if l.jobs[at] == nil && !l.done[at] {
+				e.markDone(l, at)
+			}
+		}
 	}
 }
 

@@ -158,6 +158,9 @@ func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.
 	if o.OlderThan == 0 || o.Files > 0 || done.Kept != (rocketstore.Owed{}) || done.KeptFor != "" || next >= end || !w.unharmed() || w.model.skipped {
 		return
 	}
+	if done.LogStart < w.model.start { // the store's own rules have gone on since
+		return
+	}
 	if live := w.model.live(); len(live) == 0 || live[0].PhysicalOffset >= next { // without a record it is as old as the next one
 		return
 	}

@@ -270,11 +270,14 @@ func (m *model) copiesOf(c *crew, j *job) (all []*record) {
 func (m *model) undoJobs(from int64) {
 	for _, c := range m.crews {
 		for _, j := range c.jobs {
-			j.restore(from)
 			stays := func(r *record) bool {
 				return m.start <= r.PhysicalOffset && r.PhysicalOffset < from && (r.QueueID != parkingQueue || m.hasPoint(r, from))
 			}
-			j.dropped = j.dropped || j.PhysicalOffset < m.start && !slices.ContainsFunc(m.copiesOf(c, j), stays)
+			gone := j.PhysicalOffset < m.start && !slices.ContainsFunc(m.copiesOf(c, j), stays)
+			j.repeats = j.repeats || j.steered > from // an interrupted cut may have set the group back
+			for state := j; state != nil; state = state.earlier {
+				state.dropped = state.dropped || gone
+			}
 		}
 	}
 	for _, b := range m.batches {

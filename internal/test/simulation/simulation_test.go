@@ -184,6 +184,11 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	for seed, meeting := range map[uint64]string{
 		2021:   "a skip before the first timer, and jobs that end later",
 		2217:   "a full disk, and a compaction log without its units",
+		3126:   "a job that is released after a crash has counted its attempt",
+		3546:   "a finished timer in the first second of 1970",
+		5443:   "why, and a job of a paused group",
+		7375:   "a reset, an unrecorded Ack of a retry, and a power cut",
+		7634:   "a member whose disk fails during a delivery, and then runs alone",
 		3082:   "a damaged record of the catalog, the deletion of an earlier segment, and a cut",
 		6200:   "a copy, and a commit whose op message is cut",
 		7805:   "a cut that leaves only fillers in a queue, and a full disk that postpones the replay",

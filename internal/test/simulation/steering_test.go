@@ -64,6 +64,11 @@ func (w *world) resetGroup() {
 	switch all := w.model.jobsOf(c); {
 	case w.oneIn(3):
 		s.toEnd, at = true, time.UnixMilli(w.now()).Add(day)
+		if w.model.deletedAt(jobTopic) > 0 && !slices.ContainsFunc(all, w.model.canReplay) { // without a queue, no mark shows the reset
+			for _, j := range all {
+				j.dropped = true
+			}
+		}
 	case len(all) > 0 && !w.oneIn(3):
 		at = time.UnixMilli(min(pick(w, all...).StoreTimestamp, w.now()))
 		for _, j := range all {
