@@ -22,9 +22,9 @@ type ConsumerGroup struct {
 // ConsumerGroup returns the group of a name, which need not exist yet. [Store.SetConsumerOffset] says which names are valid.
 func (s *Store) ConsumerGroup(name string) ConsumerGroup { return ConsumerGroup{s, name} }
 
-// GroupStatus is what a group has left to do in one topic. Each message counts once.
+// GroupStatus is what a group has left to do in one topic. A job and its retries count as one.
 type GroupStatus struct {
-	// Unread counts the messages that no worker has received, and that no cursor or pull consumer has committed.
+	// Unread counts the messages that no worker has tried, and that no cursor or pull consumer has committed.
 	Unread int64
 	// InFlight counts the jobs whose invisible time runs.
 	InFlight int64
@@ -108,7 +108,7 @@ func (g ConsumerGroup) Redrive(ctx context.Context, topic string) (int64, error)
 
 // Delete removes the group's offsets, jobs and retries in all topics, and then its settings. Its dead letters stay.
 // Its open work queues and the loops of its cursors end with an error that matches [ErrClosed]. The next consumer of that name
-// begins a new group. Deleting an unknown group is not an error.
+// begins a new group, and so does a broker's client that still runs. Deleting an unknown group is not an error.
 func (g ConsumerGroup) Delete(ctx context.Context) error {
 	return g.wrap("delete", g.store.groups.Delete(ctx, g.name))
 }

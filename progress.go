@@ -3,6 +3,7 @@ package rocketstore
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -63,8 +64,13 @@ func (s *Store) ConsumerOffsets() []ConsumerProgress {
 	return all
 }
 
-// ConsumerGroups returns the sorted groups that have stored offsets for a topic.
-func (s *Store) ConsumerGroups(topic string) []string { return s.progress.Groups(topic) }
+// ConsumerGroups returns the sorted groups that have stored offsets, jobs or an open work queue for a topic.
+// A cursor counts from its first commit.
+func (s *Store) ConsumerGroups(topic string) []string {
+	all := append(s.groups.Jobs.Workers(topic), s.progress.Groups(topic)...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
 
 // ConsumedTopics returns the sorted topics for which a group has stored offsets.
 func (s *Store) ConsumedTopics(group string) []string { return s.progress.Topics(group) }

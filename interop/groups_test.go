@@ -91,7 +91,7 @@ func TestGroupSteersARealBroker(t *testing.T) {
 
 			s.end(false) // RocketMQ keeps a pause and a reset of ours, and loads a rate
 			for _, args := range []string{"reset -t Orders --to end", "rate --per-second 5", "pause"} {
-				storectl(append(strings.Fields("group "+args), s.masterDir, "-g", "g")...)
+				storectl(append(strings.Fields("group "+args), s.masterDir, "-g", "g", "--index-slots=1000", "--index-entries=4000")...)
 			}
 			s.beginReal(nil)
 			s.createRouted("Orders")

@@ -325,3 +325,35 @@ func TestAForgottenGroupGetsNoOffsetFromRetention(t *testing.T) {
 		require.Empty(r, r.store.ConsumedTopics(group))
 	})
 }
+
+func TestARewindOfAQuietTopicKeepsItsRetries(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a")
+		r.ok(r.expect("a", 1).Retry(r.ctx, time.Hour))
+		at := r.moment()
+		r.jump(time.Minute)
+		r.ok(r.group().Reset(r.ctx, topic, at))
+		r.status(0, 0, 1, 0)
+		r.ok(r.group().Reset(r.ctx, topic, r.moment()))
+		r.finished()
+	})
+}
+
+func TestAGroupIsListedBeforeItHasAnOffset(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a")
+		require.Equal(r, []string{group}, r.store.ConsumerGroups(topic))
+	})
+}
+
+func TestARedriveLeavesADeletedGroupNew(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("dead", "skipped")
+		r.ok(errors.Join(r.expect("dead", 1).Reject(r.ctx), r.group().Delete(r.ctx)))
+		_, err := r.group().Redrive(r.ctx, topic)
+		r.ok(err)
+		r.rules.FromEnd = true
+		r.openQueue(topic, group)
+		require.Equal(r, []string{"dead"}, r.drain())
+	})
+}

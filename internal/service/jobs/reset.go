@@ -159,7 +159,7 @@ func (s *Service) Follow(ctx context.Context, l pops.GroupLane, target int64) {
 // The caller holds the turn.
 func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
 	err := s.jointly(ctx, []pops.Key{k}, reserve.Owed, func(j *joint) error {
-		if g := j.groups[0]; g.forgotten() {
+		if g := j.groups[0]; g.queue == nil && !g.unclean && s.store.Progress().GroupOffsets(k.Topic, k.Name) == nil {
 			for _, id := range slices.Compact(append([]int32{0}, j.view.QueueIDs(k.Topic)...)) {
 				j.edit(k).restart(g.lane(pops.LaneKey{From: pops.FromTopic, ID: id}), s.store.NextOffset(k.Topic, id))
 			}

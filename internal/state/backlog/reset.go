@@ -29,13 +29,16 @@ type Move struct {
 	Skips bool  // the unfinished work before To ends
 }
 
+// justNow is the age in ms up to which a time means the present. mqadmin sends "now" as the time at which it has started.
+const justNow = 10_000
+
 // Plan completes the moves of a reset, and returns the work that it ends.
 //
 // Work at or after a target ends, because its message comes again. Work before a target ends if the queue moves forward. A queue
-// that stays where it is follows the others. If none moves, the reset skips only at the end of the topic or past a blocked order,
-// so repeating a rewind loses nothing.
+// that stays where it is follows the others. If none moves, the reset skips only up to the present or past a blocked order.
+// So a rewind loses nothing if it is repeated, or finds the topic quiet.
 func (v *View) Plan(ctx context.Context, k pops.Key, r *Reset) (ended []Work, _ error) {
-	back, forward, atEnd := false, false, true
+	back, forward, atEnd := false, false, r.Time >= v.Now-justNow
 	for i := range r.Moves {
 		m := &r.Moves[i]
 		var begun bool

@@ -84,7 +84,7 @@ func (s *steering) addTo(cmd *cobra.Command) {
 		}
 	})
 	s.network.AddTo(cmd)
-	flags.AddLogDirs(cmd, &s.store.Options.LogDirs)
+	s.store.AddTo(cmd)
 	cmd.Flags().StringVar(&s.broker, "broker", "", "only the broker or the cluster of this name")
 	cmd.Flags().DurationVar(&s.timeout, "timeout", time.Minute, "how long to wait for the brokers")
 	cmd.RunE = s.run
@@ -104,6 +104,8 @@ func (s *steering) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	if s.request.DryRun && len(rows) > 0 {
 		s.app.Remark("dry run: nothing was changed")
+	} else if s.request.Verb == steer.Delete && len(rows) > 0 && err == nil {
+		s.app.Remark("the group is deleted; a consumer that still runs creates it again, without pause and rate")
 	}
 	return cmp.Or(printGroups(s.app, &s.request, rows), err, steer.CheckFound(&s.request, rows))
 }
