@@ -185,7 +185,7 @@ func (l Lease) Release(ctx context.Context) error {
 			return nil
 		}
 		e := g.newEdit()
-		if g.unclean || j.marked { // a mark may have counted this attempt, and the higher count holds
+		if j.lane.IsRead() && (g.unclean || j.marked) { // a mark may have counted this attempt, and the higher count holds
 			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkHeld, Lane: j.lane.LaneKey, Offset: j.offset, Tries: j.tries - 1, Since: j.since})
 		}
 		e.recordAs(j, j.tries-1, false, min(j.since, g.store.Now()))

@@ -182,6 +182,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	longtest.SkipUnderRace(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed, meeting := range map[uint64]string{
+		1019:   "a job that retention has moved is released after a crash",
 		2021:   "a skip before the first timer, and jobs that end later",
 		2217:   "a full disk, and a compaction log without its units",
 		3126:   "a job that is released after a crash has counted its attempt",
