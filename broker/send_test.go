@@ -174,6 +174,19 @@ func TestABatchIsStoredWhole(t *testing.T) {
 	})
 }
 
+func TestEachMessageOfABatchKeepsItsOwnID(t *testing.T) {
+	for _, dialect := range []string{"4.9", "5.3"} {
+		inWorld(t, small(dialect), func(t *testing.T, w *world) {
+			p := w.peer()
+			m := outgoing{topic: "T", properties: "UNIQ_KEY\x01batch\x02", body: string(batchBody("one", "UNIQ_KEY\x01own", "two", ""))}
+			require.Equal(t, remoting.Success, p.send(m.request(remoting.SendBatchMessage)).Code)
+			got := records(t, p.pull(pulling{topic: "T"}))
+			require.Equal(t, "own", got[0].Message().Property("UNIQ_KEY"))
+			require.NotContains(t, []string{"", "own", "batch"}, got[1].Message().Property("UNIQ_KEY"))
+		})
+	}
+}
+
 func TestCapturedSendsOfRealClientsAreStored(t *testing.T) {
 	for _, code := range []int32{remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage} {
 		inWorld(t, small("5.3"), func(t *testing.T, w *world) {

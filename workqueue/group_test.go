@@ -322,6 +322,7 @@ func TestAForgottenGroupGetsNoOffsetFromRetention(t *testing.T) {
 		r.ok(errors.Join(r.expect("a", 1).Retry(r.ctx, time.Hour), r.queue.Close(r.ctx)))
 		r.store.ForgetConsumerOffsets(func(_, name string) bool { return name == group })
 		r.expire()
+		require.Empty(r, r.store.ConsumerGroups(topic))
 		require.Empty(r, r.store.ConsumedTopics(group))
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -49,6 +50,16 @@ func TestSettingsHoldWhatEveryClientNeeds(t *testing.T) {
 		got = ask(u, u.subscription("NORMAL", "*"))
 		require.True(t, got.GetSubscription().GetFifo())
 		require.Equal(t, (&pb.RetryPolicy{MaxAttempts: 5, Strategy: exponential(70, 7200_000, 2)}).String(), got.BackoffPolicy.String())
+	})
+}
+
+func TestAConsumerLearnsAtOnceThatItsRetriesAreUnlimited(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *testBroker) {
+		u, g := b.user("a", "Once"), config.NewGroup("Once")
+		stream, _ := u.announce(u.subscription("NORMAL", "*"))
+		g.RetryMaxTimes = -1
+		require.NoError(t, b.core.Groups.Save(t.Context(), b.admin(), []*config.Group{g}))
+		require.EqualValues(t, math.MaxInt32, must(stream.Recv()).GetSettings().GetBackoffPolicy().GetMaxAttempts())
 	})
 }
 

@@ -58,7 +58,7 @@ func (s *Service) Workers(topic string) (groups []string) {
 		for k, g := range b.groups {
 			if k.Topic == topic {
 				g.mu.Lock()
-				if g.queue != nil || g.hasJobs() {
+				if g.queue != nil || g.hasJobs() && !g.forgotten() {
 					groups = append(groups, k.Name)
 				}
 				g.mu.Unlock()
