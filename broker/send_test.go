@@ -181,8 +181,8 @@ func TestEachMessageOfABatchKeepsItsOwnID(t *testing.T) {
 			m := outgoing{topic: "T", properties: "UNIQ_KEY\x01batch\x02", body: string(batchBody("one", "UNIQ_KEY\x01own", "two", ""))}
 			require.Equal(t, remoting.Success, p.send(m.request(remoting.SendBatchMessage)).Code)
 			got := records(t, p.pull(pulling{topic: "T"}))
-			require.Equal(t, "own", got[0].Message().Property("UNIQ_KEY"))
-			require.NotContains(t, []string{"", "own", "batch"}, got[1].Message().Property("UNIQ_KEY"))
+			require.Equal(t, "own", got[0].Property("UNIQ_KEY"))
+			require.NotContains(t, []string{"", "own", "batch"}, got[1].Property("UNIQ_KEY"))
 		})
 	}
 }

@@ -98,6 +98,7 @@ func TestWhatEndsATimer(t *testing.T) {
 	}{
 		"the same key again":        {func(l log) { l.timer(5000, "UNIQ_KEY", "K") }, []int64{0, 1}},
 		"two rolls by RocketMQ":     {func(l log) { l.timer(5000, rolled...); l.timer(5000, rolled...) }, []int64{2}},
+		"a roll of another body":    {func(l log) { l.timer(5000, rolled...); l[names.TimerTopic][1].BodyCRC = 1 }, []int64{0, 1}},
 		"a roll past the recall":    {func(l log) { l.timer(4001, PropertyRecall, "T+K"); l.timer(5000, rolled...) }, nil},
 		"a recall of another time":  {func(l log) { l.timer(5001, PropertyRecall, "T+K") }, []int64{0}},
 		"a recall of another topic": {func(l log) { l.timer(5000, PropertyRecall, "U+K") }, []int64{0}},
