@@ -65,7 +65,7 @@ func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
 	for _, k := range slices.Compact(slices.SortedFunc(slices.Values(keys), compareKeys)) {
 		if b.groups[k] == nil {
 			b.groups[k] = s.newGroup(k)
-			b.groups[k].term = b.term
+			b.groups[k].term = b.term //nolint:fatcontext // the groups share it, and do not nest it
 		}
 		groups = append(groups, b.groups[k])
 	}

@@ -54,8 +54,8 @@ func TestAWaitingCursorObeysEachChangeOfItsGroup(t *testing.T) {
 		require.NoError(d, g.Pause(ctx))
 		d.putWords("T", "skipped")
 		require.Empty(d, news())
-		for range c.Messages() {
-			d.Fatal("a paused cursor yields a value")
+		for m, err := range c.Messages() {
+			d.Fatal("a paused cursor yields", m, err)
 		}
 		require.NoError(d, g.Reset(ctx, "T", time.Now().Add(time.Hour)))
 		d.putWords("T", "trimmed c")
