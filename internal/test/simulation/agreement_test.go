@@ -85,11 +85,11 @@ func (w *world) keepForWays(cuts bool) {
 }
 
 // lostWorkBefore reports whether a skip has taken a trailer, an op message, a delivery or a part of a job's batch before an offset.
-// A cut must suppose that an unreadable record is the missing one. A later trailer counts too, because its number outlasts a cut.
+// A cut must suppose that an unreadable record is the missing one.
 func (m *model) lostWorkBefore(at int64) bool {
-	return m.hasLost(func(r *record) bool {
+	return m.ends.trailerGap || m.hasLost(func(r *record) bool {
 		b := m.batchOf(r)
-		return batchlog.IsTrailer(r) || r.PhysicalOffset < at && (string(r.Topic) == names.OpTopic ||
+		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || string(r.Topic) == names.OpTopic ||
 			!waits(r) && !isFirstDelivery(r) || b != nil && slices.ContainsFunc(b.records, isJobRecord))
 	})
 }

@@ -17,6 +17,8 @@ import (
 
 // queueEnds says where each queue may continue.
 type queueEnds struct {
+	trailerGap bool // a cut has followed the skip of a trailer, whose number may stay unused
+
 	numbered []*record       // all records that got a queue offset and were not cut, including those that damage took
 	given    map[queue]int64 // after the highest offset that a record or a group has ever had
 	shown    map[queue]int64 // the end of a gap that the store has shown to readers

@@ -241,6 +241,7 @@ func (m *model) lastEndUpTo(offset int64) (end int64) {
 
 // cut forgets the records from an offset on.
 func (m *model) cut(end int64) {
+	m.ends.trailerGap = m.ends.trailerGap || m.hasLost(func(r *record) bool { return r.PhysicalOffset >= end && batchlog.IsTrailer(r) })
 	m.cutBatches(end)
 	m.ends.cut(end)
 	m.offsets.cut(end)
