@@ -13,7 +13,9 @@ import (
 // fromProgress returns an engine that only reads both topics, from the stored progress on.
 func (e *Engine) fromProgress(logger *slog.Logger) *Engine {
 	at := func(topic string) int64 { return max(e.stored(topic), e.first(topic)) }
-	return &Engine{store: e.store, logger: logger, strays: e.strays, set: newHalfSet(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})}
+	saved := &Engine{store: e.store, logger: logger, strays: e.strays, set: newHalfSet(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})}
+	saved.makeStripes()
+	return saved
 }
 
 // current returns an engine that has read both topics. An engine that nobody has used stays unused, because it would start to

@@ -49,7 +49,7 @@ type Engine struct {
 	reading sync.Mutex
 	// stripes lock transactions by key, from the test whether one is open until its end or copy is recorded.
 	// Two ends, or an end and a check, must not both find it open.
-	stripes [64]sync.Mutex
+	stripes [64]service.Turn
 	// ending holds, for each stripe that is storing an outcome, a physical offset before that, plus one.
 	ending [64]atomic.Int64
 	// pending is the progress that is stored once the log is durable up to pendingEnd; guarded by reading.
@@ -69,17 +69,24 @@ type Options struct {
 // New creates the engine after recovery.
 func New(store service.Store, o Options) *Engine {
 	e := &Engine{store: store, logger: o.Checks.Logger, opts: o, strays: service.NewStrays(store), set: newHalfSet(halves.Progress{})}
+	e.makeStripes()
 	e.rounds = newRounds(e, o.Checks)
 	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, halves.OpTag, message.PropertyWait, "true") // constants are valid
 	e.reload()
 	return e
 }
 
+func (e *Engine) makeStripes() {
+	for i := range e.stripes {
+		e.stripes[i] = service.NewTurn()
+	}
+}
+
 func (e *Engine) stripeOf(key string) uint32 {
 	return uint32(message.HashString(key)) % uint32(len(e.stripes))
 }
 
-func (e *Engine) stripe(key string) *sync.Mutex { return &e.stripes[e.stripeOf(key)] }
+func (e *Engine) stripe(key string) service.Turn { return e.stripes[e.stripeOf(key)] }
 
 // Prepare stores a half message, with its real topic and queue as properties.
 func (e *Engine) Prepare(ctx context.Context, m message.Message, wait bool) (change.Result, error) {
