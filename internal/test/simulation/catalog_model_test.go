@@ -157,7 +157,7 @@ const parkingQueue = 1
 
 // hasRetryCopy reports whether a job has a copy in the retry queues up to an id.
 func (m *model) hasRetryCopy(c *crew, j *job, upTo int32) bool {
-	return slices.ContainsFunc(m.copiesOf(c, j), func(r *record) bool { return r.QueueID <= upTo })
+	return slices.ContainsFunc(m.copiesOf(c, j), func(r *record) bool { return r.QueueID <= upTo && r.PhysicalOffset >= j.replayed })
 }
 
 // unknownValue is the kind of a change that damage has taken. A file may still have its result.

@@ -50,6 +50,8 @@ const inMemory fact = math.MaxInt64
 
 // job is what one group has done with one message.
 type job struct {
+	replayed int64 // a reset or a deletion has ended its copies before this physical offset
+
 	*record
 	handouts, attempt int
 	deadline, latest  int64 // ms: of the last attempt or 0 if unknown, and of any attempt that the store may remember

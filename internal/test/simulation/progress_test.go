@@ -130,7 +130,7 @@ func (w *world) checkProgress() {
 	if w.oneIn(2) && w.whyStuck() == "" {
 		return
 	}
-	useRule, end, owed := w.oneIn(4), w.model.end, w.model.owedBytes()
+	useRule, end := w.oneIn(4), w.model.end
 	for idle := 0; len(w.model.log) < 2*mostRecords; idle++ {
 		w.endFaults()
 		start := w.model.start
@@ -153,8 +153,8 @@ func (w *world) checkProgress() {
 			w.model.eachJob(func(j *job) { longest = max(longest, j.latest-w.now()) })
 			w.moveClock(longest + day.Milliseconds())
 		case 5:
-			w.followAdvice(why, max(owed, w.model.owedBytes()))
-			idle, owed = 0, 0
+			w.followAdvice(why, max(w.debt, w.model.owedBytes()))
+			idle, w.debt = 0, 0
 		}
 	}
 }
@@ -225,7 +225,8 @@ func (w *world) whyStuck() string {
 // followAdvice gives more room to a store that has owed more than its reserve can move, and says so. Nothing else may be stuck.
 func (w *world) followAdvice(why string, owed int64) {
 	r, health := w.disk.space(), w.store.Err()
-	if owed < r.reserve/2 || health == nil || !strings.Contains(health.Error(), "still owes") {
+	filled := w.model.owedBytes() > (w.model.end-w.model.start)*2/3 // no deletion can help
+	if owed < r.reserve/2 || health == nil || !filled && !strings.Contains(health.Error(), "still owes") {
 		fail("the store is stuck: %s\nErr: %v\nit owes %d bytes, has the log from %d to %d, and %v", why, health, owed, w.model.start, w.model.end, w.usage())
 	}
 	w.say("the store owes %d bytes, and gets more room", owed)

@@ -210,6 +210,12 @@ func (w *world) judgeShortage() {
 		w.say("the reserve has %d bytes", left)
 		w.disk.locked(func() { w.disk.room.shown = left })
 	}
+	if r.reserveLeft() >= r.reserve {
+		w.debt = 0
+	}
+	if r.small() {
+		w.debt = max(w.debt, w.model.owedBytes())
+	}
 	if r.inLife >= noPayments && !w.faulty {
 		w.say("half of the reserve is gone")
 		w.faulty = true

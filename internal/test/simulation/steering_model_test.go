@@ -71,6 +71,7 @@ func (m *model) move(c *crew, s *steering) {
 		switch {
 		case replays:
 			*j = job{record: j.record, earlier: was, steered: j.steered, excused: j.excused, repeats: j.repeats || !s.sure && j.touched()}
+			j.replayed = s.end
 		case ends:
 			j.acked, j.mayBeReserved = fact(s.end), true
 		default: // only the store knows how far the group had read

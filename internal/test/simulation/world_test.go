@@ -23,6 +23,8 @@ import (
 
 // world is a store with its disk, its clock and its model. It lives in a synctest bubble.
 type world struct {
+	debt int64 // the most bytes that the store has owed since its reserve was whole
+
 	ctx   context.Context
 	rng   *rand.Rand // of the current step
 	disk  *disk
