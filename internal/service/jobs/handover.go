@@ -52,34 +52,13 @@ func (s *Service) takeOver(ctx context.Context, g *group) error {
 	return err
 }
 
-// Workers returns the groups of a topic that are open or have jobs. They need not have an offset yet.
-func (s *Service) Workers(topic string) (groups []string) {
-	if b := s.book.Load(); b != nil {
-		for k, g := range b.groups {
-			if k.Topic == topic {
-				g.mu.Lock()
-				if g.queue != nil || g.hasJobs() && !g.forgotten() {
-					groups = append(groups, k.Name)
-				}
-				g.mu.Unlock()
-			}
-		}
-	}
-	return groups
-}
-
 // Left returns the groups that have jobs or unread retries of jobs.
-func (s *Service) Left() (keys []pops.Key) {
-	if b := s.book.Load(); b != nil {
-		for k, g := range b.groups {
-			g.mu.Lock()
-			if g.hasJobs() || g.hasUnreadCopies() {
-				keys = append(keys, k)
-			}
-			g.mu.Unlock()
-		}
+func (s *Service) Left() []pops.Key {
+	b := s.book.Load()
+	if b == nil {
+		return nil
 	}
-	return keys
+	return keysWhere(b.groups, func(g *group) bool { return g.hasJobs() || g.hasUnreadCopies() })
 }
 
 func (g *group) hasUnreadCopies() bool {

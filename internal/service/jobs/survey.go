@@ -42,10 +42,25 @@ func (s *Service) withCopies(ctx context.Context, f func(source) error) error {
 }
 
 // Working returns the groups that are open or have jobs. They may have no offsets yet.
-func (v *Survey) Working() (keys []pops.Key) {
-	for k, g := range v.groups {
+func (v *Survey) Working() []pops.Key { return keysWhere(v.groups, (*group).isWorking) }
+
+// Workers is [Survey.Working] for the names in one topic, without the forgotten groups. It does not read the log.
+func (s *Service) Workers(topic string) (groups []string) {
+	if b := s.book.Load(); b != nil {
+		for _, k := range keysWhere(b.groups, func(g *group) bool { return g.Topic == topic && g.isWorking() && !g.forgotten() }) {
+			groups = append(groups, k.Name)
+		}
+	}
+	return groups
+}
+
+func (g *group) isWorking() bool { return g.queue != nil || g.hasJobs() }
+
+// keysWhere returns the keys of the matching groups. It calls match with the group's mu held.
+func keysWhere(groups map[pops.Key]*group, match func(*group) bool) (keys []pops.Key) {
+	for k, g := range groups {
 		g.mu.Lock()
-		if g.queue != nil || g.hasJobs() {
+		if match(g) {
 			keys = append(keys, k)
 		}
 		g.mu.Unlock()
