@@ -409,8 +409,10 @@ func TestACutBringsBackTheJobsWhoseRecordsRocketMQWrote(t *testing.T) {
 				r.ok(r.store.Truncate(r.ctx, r.records(cutAt)[0].PhysicalOffset))
 				r.openQueue("AmberTasks", "AmberWorkers")
 				var keys []string
-				for _, job := range r.receive(100) {
-					keys = append(keys, job.Message.Keys()...)
+				for jobs := r.receive(100); len(jobs) > 0; jobs = r.receive(100) {
+					for _, job := range jobs {
+						keys = append(keys, job.Message.Keys()...)
+					}
 				}
 				for _, m := range golden.LoadMode(t, "pop-5.3.3").Owed.Messages {
 					if m[3] == "owed" || m[3] == "in retry topic" {
