@@ -76,7 +76,7 @@ func (l *Service) pruneIDs() ages.Clock {
 	}
 	l.latest = max(l.latest, now)
 	clock := ages.At(now)
-	l.ids.prune(clock)
+	l.ids.prune(clock, l.store.Reader().Dispatched())
 	return clock
 }
 

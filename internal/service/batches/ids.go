@@ -63,9 +63,10 @@ func (s *idSet) within(now ages.Clock, offset, storeTime int64) bool {
 	return now.Now()-s.timeOf(now, offset, storeTime) < s.window
 }
 
-// prune frees the generations that have left the window.
-func (s *idSet) prune(now ages.Clock) {
+// prune frees the generations that have left the window. It keeps those with a trailer from dispatched on: if the clock is
+// wrong, their ids could not be read again.
+func (s *idSet) prune(now ages.Clock, dispatched int64) {
 	s.parts = slices.DeleteFunc(s.parts, func(g generation) bool {
-		return !s.within(now, g.offset, g.last) && !s.within(now, g.offset, g.first)
+		return g.offset < dispatched && !s.within(now, g.offset, g.last) && !s.within(now, g.offset, g.first)
 	})
 }

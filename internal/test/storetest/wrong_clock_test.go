@@ -260,3 +260,11 @@ func TestAnIDFromAClockThatWasADayBehindIsAsYoungAsThoseBeforeIt(t *testing.T) {
 		require.NoError(d, commit("behind"))
 	})
 }
+
+func TestAWrongClockFreesNoIDThatWaitsForDispatch(t *testing.T) {
+	s := newBatcher(t)
+	require.NoError(t, s.LimitDispatch(0))
+	require.NoError(t, s.try(s.step(1, 0)))
+	s.skewed(yearMs, func() { require.NoError(t, s.try(s.step(2, 0))) })
+	require.ErrorIs(t, s.try(s.step(1, 0)), rocketstore.ErrDuplicate)
+}
