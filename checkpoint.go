@@ -217,7 +217,6 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,
 	}
-	m.KeepUnconsumed = s.opts.Retention.KeepUnconsumed
 	if _, end := bounds(s.queues.Lookup(names.CatalogTopic, 0)); end > 0 { // a refused change leaves an empty queue
 		m.FormatVersion = catalog.FormatVersion
 	}
@@ -245,6 +244,7 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 // it is saved. The caller holds checkpointer.note.
 func (s *Store) writeNote(m *config.Marker) error {
 	s.checkpoints.latest, s.checkpoints.behind = m, true
+	m.KeepUnconsumed = s.retention.Rules().KeepUnconsumed
 	s.boundLogStart(m)
 	err := s.saveState(func() error { return config.SaveMarker[mappedfile.File](s.fsys, m) })
 	if errors.Is(err, ErrDiskFull) {
@@ -261,6 +261,14 @@ func (s *Store) writeNote(m *config.Marker) error {
 		s.writer.Overdue.Store(nil)
 	}
 	return err
+}
+
+// rewriteNote saves the last note again, with the present rules.
+func (s *Store) rewriteNote() error {
+	c := s.checkpoints
+	c.note.Lock()
+	defer c.note.Unlock()
+	return s.writeNote(c.latest)
 }
 
 // keepOldNote goes on without saving m.

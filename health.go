@@ -58,7 +58,7 @@ func (s *Store) checkAcceptsPuts() error {
 	if err := s.reserve.Admit(); err != nil && s.writer.Propose == nil { // a group decides by its majority
 		return s.retention.Explain(err)
 	}
-	if s.opts.Retention.MaxDisk > 0 {
+	if s.retention.Rules().MaxDisk > 0 {
 		s.retention.AwaitNewQueues()
 	}
 	return nil

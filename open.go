@@ -268,9 +268,8 @@ func (s *opener) warned(kind string) bool {
 func (s *opener) createWriter() {
 	s.chooseEncoding()
 	s.writer = &write.Writer{FS: s.fsys, Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress, Reserve: s.reserve}
-	if s.opts.Retention.MaxBytes > 0 || s.opts.Retention.MaxDisk > 0 {
-		s.writer.Size = &s.retention.Size
-	}
+	s.writer.Size = &s.retention.Size
+	s.maxMessageSize.Store(s.opts.MaxMessageSize)
 	s.role.configure(s.writer)
 }
 

@@ -101,7 +101,7 @@ func (s *Store) SaveConsumerOffsets() error {
 	if err := s.saveProgress(); err != nil {
 		return err
 	}
-	if err := s.progress.TakeRefusal(); err != nil || !s.opts.Retention.KeepUnconsumed {
+	if err := s.progress.TakeRefusal(); err != nil || !s.retention.Rules().KeepUnconsumed {
 		return err
 	}
 	return s.role.shareOffsets()

@@ -32,7 +32,7 @@ func (s *Store) admitNew(m *message.Message) error {
 	if err := s.encoder.CheckRoomForCRC(m); err != nil {
 		return err
 	}
-	if err := commitlog.CheckSize(m, s.dialect, s.opts.MaxMessageSize); err != nil {
+	if err := commitlog.CheckSize(m, s.dialect, s.maxMessageSize.Load()); err != nil {
 		return err
 	}
 	return s.encoder.CheckRoomForLetter(m)

@@ -57,7 +57,7 @@ func (s jobsStore) NextOffset(topic string, id int32) int64 {
 }
 
 func (s jobsStore) Subscribe(topic, group string) error {
-	if !s.store.opts.Retention.KeepUnconsumed {
+	if !s.store.retention.Rules().KeepUnconsumed {
 		return nil
 	}
 	if len(s.store.GroupOffsets(topic, group)) == 0 {

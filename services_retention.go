@@ -29,7 +29,7 @@ func (s *Store) attachRetention() {
 	for _, h := range s.services {
 		holders = append(holders, h)
 	}
-	holders = append(holders, tieredHolder{storage: s.tiered, ignoreUploads: s.opts.Retention.IgnoreUploads}, logStartHolder{store: s})
+	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, logStartHolder{store: s})
 	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Reserve: s.reserve, Holders: holders})
 }
 
@@ -61,8 +61,8 @@ func (r retainedStore) DeadEnd() int64 { return r.store.removals.DeadEnd(r.store
 func (r retainedStore) FirstUnconsumed() (int64, string) { return r.store.removals.FirstUnconsumed() }
 
 func (r retainedStore) TrimAged(ctx context.Context) error {
-	s := r.store
-	if s.opts.Retention.TopicAge == nil || s.writer.IsCopy() && s.writer.Uncounted() || s.dispatch.HoldsBack() { // a copy gets its master's trims
+	s, rules := r.store, r.store.retention.Rules()
+	if rules.TopicAge == nil || s.writer.IsCopy() && s.writer.Uncounted() || s.dispatch.HoldsBack() { // a copy gets its master's trims
 		return nil
 	}
 	if err := s.checkWritable(); err != nil {
@@ -73,12 +73,12 @@ func (r retainedStore) TrimAged(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.removals.TrimAged(ctx, s.opts.Retention.TopicAge, func(q *consumequeue.Queue) int64 {
+	return s.removals.TrimAged(ctx, rules.TopicAge, func(q *consumequeue.Queue) int64 {
 		limit, ok := owed[q]
 		if !ok {
 			limit = math.MaxInt64
 		}
-		if u, ok := unread()[q]; ok && s.opts.Retention.KeepUnconsumed {
+		if u, ok := unread()[q]; ok && rules.KeepUnconsumed {
 			limit = min(limit, u.Offset)
 		}
 		return limit
@@ -123,12 +123,12 @@ func (r retainedStore) Shelve(ctx context.Context, topics []string) error {
 // tieredHolder keeps what RocketMQ has yet to upload, and lets removals outlive their records.
 type tieredHolder struct {
 	service.NeedsNothing
-	storage       *tiered.Storage
-	ignoreUploads bool
+	storage   *tiered.Storage
+	retention *retention.Retainer
 }
 
 func (t tieredHolder) Keeps(d service.Deletion) error {
-	if t.ignoreUploads {
+	if t.retention.Rules().IgnoreUploads {
 		return nil
 	}
 	return t.storage.CheckUploaded(d.Before)

@@ -33,20 +33,32 @@ func (s *opener) checkFit() error {
 	if z.compaction == (compactlog.Sizes{}) && z.segment < compactionSegment {
 		z.compaction, _ = compactlog.SizesFor(z.segment, z.segment/64) // sizes that it refuses stay open
 	}
-	return s.checkLimit(s.withUses(retention.Sizes{
+	return s.checkLimit(s.sizes())
+}
+
+// sizes returns the sizes and kinds of the store's files.
+func (s *Store) sizes() retention.Sizes {
+	z := &s.shape
+	return s.withUses(retention.Sizes{
 		Segment: z.segment, Queue: z.queueSegment, State: z.stateSegment, Redo: z.redoSegment, IndexSlots: z.indexSlots, IndexEntries: z.indexEntries,
-	}))
+	})
 }
 
 // withUses adds which kinds of file the store has.
-func (s *opener) withUses(z retention.Sizes) retention.Sizes {
+func (s *Store) withUses(z retention.Sizes) retention.Sizes {
 	z.NoIndex, z.StateTable, z.Sparse = s.opts.NoIndex, s.shape.engine == StateTable, s.opts.Sparse
 	return z
 }
 
 func (s *opener) checkLimit(z retention.Sizes) error {
-	limit := s.opts.Retention.MaxDisk
-	if least := z.SmallestLimit(limit); least > limit && !s.opts.ReadOnly {
+	if s.opts.ReadOnly {
+		return nil
+	}
+	return checkMaxDisk(s.opts.Retention.MaxDisk, z)
+}
+
+func checkMaxDisk(limit int64, z retention.Sizes) error {
+	if least := z.SmallestLimit(limit); limit > 0 && least > limit {
 		return fmt.Errorf("rocketstore: Retention.MaxDisk is %d, but the sizes of the store's files need at least %d; "+
 			"raise the limit, or use a new store with smaller files", limit, least)
 	}

@@ -74,9 +74,6 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 		return nil, err
 	}
 	opts.Sync, opts.Write = SyncInterval, mappedfile.Pwrite
-	if opts.Retention.RefuseRatio > 0 {
-		opts.Retention.RefuseRatio = 1 // never: a group decides by its majority
-	}
 	member := &memberRole{replicator: group, terms: make(chan func(context.Context))}
 	member.proposals.New = func() any { return new(Change) }
 	s, err := openWith(ctx, dir, opts, func(s *Store) role {

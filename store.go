@@ -90,6 +90,8 @@ type Store struct {
 
 	topicTable service.Turn // held while the table of topics or of groups is edited
 
+	maxMessageSize atomic.Int32 // that option, as last set
+
 	spares sync.Pool // of *spare, for the results of Get
 
 	closed     atomic.Bool

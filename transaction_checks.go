@@ -117,8 +117,9 @@ func (s *Store) CheckStats() (CheckStats, bool) {
 // options returns the checks as the engines take them.
 func (c *Checks) options(d *dialect.Dialect, logger *slog.Logger) transaction.CheckOptions {
 	o := transaction.CheckOptions{
-		Every: cmp.Or(c.Every, time.Duration(d.CheckIntervalMillis)*time.Millisecond), MinAge: c.MinAge, MaxAge: c.MaxAge,
-		Max: c.Max, InFlight: c.InFlight, Enabled: c.Enabled, Slave: c.Slave, CanAsk: c.CanAsk, Logger: logger,
+		Every: cmp.Or(c.Every, time.Duration(d.CheckIntervalMillis)*time.Millisecond), MinAge: c.MinAge,
+		Limits:   transaction.Limits{Max: c.Max, MaxAge: c.MaxAge},
+		InFlight: c.InFlight, Enabled: c.Enabled, Slave: c.Slave, CanAsk: c.CanAsk, Logger: logger,
 	}
 	if c.Checker != nil {
 		o.Check = func(ctx context.Context, r transaction.CheckRequest) error {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,13 +83,11 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 		return nil, err // opening an empty store would not notice
 	}
 	opts.resolveOldSizes()
-	var rules *acl.File
-	if opts.ACL {
-		if rules, err = acl.Open(opts.ACLFile); err != nil {
-			return nil, fmt.Errorf("%w: access rules: %w", ErrOptions, err)
+	shared := cmp.Or(opts.lasting, new(lasting))
+	if opts.lasting == nil {
+		if shared.rules, err = opts.openRules(); err != nil {
+			return nil, err
 		}
-	} else if opts.ACLFile != "" {
-		opts.Logger.Warn("access rules are not in force, everybody may do everything: aclEnable is not true", "aclFile", opts.ACLFile)
 	}
 	ip, err := opts.resolveAdvertised(ctx)
 	if err != nil {
@@ -99,17 +98,29 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.core = core.New(b.ctx, &core.Config{
 		Settings: opts.forCore(), Host: host{b}, Address: message.Host{Addr: ip, Port: int32(max(opts.Port, 0))}, Admission: b.sends,
-		Logger: opts.Logger, ACL: rules, Hook: opts.Hooks.forCore(), Pulled: opts.Hooks.Pulled, Now: opts.Store.Now,
+		Logger: opts.Logger, ACL: shared.rules, Peers: shared.link, Hook: opts.Hooks.forCore(), Pulled: opts.Hooks.Pulled, Now: opts.Store.Now,
 	})
 	b.core.SetTransactionChecks(!opts.NoTransactionChecks)
 	return b, nil
+}
+
+// openRules returns the access rules, or nil.
+func (o *Options) openRules() (rules *acl.File, err error) {
+	if o.ACL {
+		if rules, err = acl.Open(o.ACLFile); err != nil {
+			return nil, fmt.Errorf("%w: access rules: %w", ErrOptions, err)
+		}
+	} else if o.ACLFile != "" {
+		o.Logger.Warn("access rules are not in force, everybody may do everything: aclEnable is not true", "aclFile", o.ACLFile)
+	}
+	return rules, nil
 }
 
 // storeOptions returns the store's options with this broker's tables and callbacks.
 func (b *Broker) storeOptions() *rocketstore.Options {
 	store := b.opts.Store
 	store.TieredDir = b.opts.tieredDir()
-	b.opts.disk.apply(&store.Retention)
+	store.Retention, store.Checks.MaxAge = b.opts.retention(), b.opts.limits().Checks.MaxAge
 	store.Queued = b.opts.Hooks.Queued
 	b.core.Wire(&store)
 	return &store
@@ -119,6 +130,11 @@ func (b *Broker) storeOptions() *rocketstore.Options {
 func (b *Broker) prepare(ctx context.Context, s core.Storage) error {
 	o := &b.opts
 	b.store, b.inBrokerGroup = s.Store, s.Member != nil
+	if b.inBrokerGroup {
+		if err := o.lasting.takeOver(ctx, b); err != nil {
+			return err
+		}
+	}
 	encryption, err := o.TLS.Server(o.Logger)
 	if err == nil {
 		plainSends := o.SendWorkers == 0 && o.Hooks.forCore() == nil

@@ -42,6 +42,19 @@ func SettingNames() (names []string) {
 	return names
 }
 
+// LiveSettingNames returns those that updateBrokerConfig changes.
+func LiveSettingNames() (names []string) {
+	for _, s := range supportedSettings() {
+		if s.Live {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// GRPCDelay returns the limit that the gRPC front applies.
+func (b *Broker) GRPCDelay() time.Duration { return b.core.Settings().GRPCDelay() }
+
 // DiskRatios returns the ratios that the store has received.
 func (b *Broker) DiskRatios() []float64 {
 	r := b.storeOptions().Retention

@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,6 +31,7 @@ type world struct {
 	pipe    *testport.Pipe
 	served  chan error
 	stopped bool
+	ahead   *atomic.Int64 // see inAgingWorld; ms
 }
 
 // small returns the options of an in-memory broker.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,13 +10,10 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
-	"time"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
-	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
@@ -34,7 +32,7 @@ func (o *Options) forCore() *core.Settings {
 		DefaultMode: o.defaultMode, NoBalancing: o.noBalancing, PopFromEnd: o.popFromEnd,
 
 		SyncMaster: o.SyncMaster, RejectTransactions: o.RejectTransactions, NoTimers: o.NoTimers, NoRecall: o.NoRecall,
-		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,
+		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, MaxGRPCDelay: o.maxGRPCDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,
 		MaxMessageSize: o.Store.MaxMessageSize, ClientTimeout: o.ClientTimeout,
 
 		NoPropertyFilter: o.NoPropertyFilter,
@@ -44,13 +42,19 @@ func (o *Options) forCore() *core.Settings {
 	}
 }
 
-// remoteSettings returns the properties that tools see: the settings of a single broker, and some fixed values that
-// mqadmin's exports require.
+// remoteSettings returns the table as tools see it: without the private values, and with some fixed ones that mqadmin's
+// exports require.
 func remoteSettings() []setting {
 	fixed := func(name, value string) setting {
 		return setting{Name: name, Get: func(*Options) string { return value }}
 	}
-	return append(slices.Concat(identitySettings(), serviceSettings(), assignmentSettings(), storeSettings()),
+	table := supportedSettings()
+	for i, s := range table {
+		if s.Private {
+			table[i].Get = nil
+		}
+	}
+	return append(table,
 		setting{Name: "haProtected", Get: func(o *Options) string { return strconv.FormatBool(o.haKeys != nil) }},
 		fixed("filterServerNums", "0"),
 		fixed("slaveReadEnable", "false"),
@@ -58,37 +62,50 @@ func remoteSettings() []setting {
 }
 
 // Reconfigure applies all properties or none. A read-only settings file does not prevent the change.
-func (h host) Reconfigure(text string) (*core.Settings, error) {
-	changed := *h.effectiveOptions() // a tool may send back what Properties returned
-	err := settings.Change(settings.Broker(), &changed, remoteSettings(), text)
-	if err == nil {
-		err = errors.Join(changed.check()...)
-	}
+func (h host) Reconfigure(ctx context.Context, text string) (_ *core.Settings, applied string, err error) {
+	err = settings.Change(settings.Broker(), h.inForce(), remoteSettings(), text) // a tool may send back what Properties returned
 	if errors.Is(err, properties.ErrNotLive) {
-		return nil, refusal.Forbidden.Errorf("%v", err)
+		return nil, "", refusal.Forbidden.Errorf("%v", err)
+	} else if err != nil {
+		return nil, "", err
 	}
-	if err != nil {
-		return nil, err
+	live, _ := properties.LivePairs(supportedSettings(), text) // Change has parsed it
+	var lines []byte
+	for _, p := range live {
+		lines = properties.Append(lines, p.Name, p.Value)
 	}
-	if err := h.saveConfig(text); safefile.Unwritable(err) {
+	was, changed := h.given(), h.given()
+	if err := cmp.Or(properties.Change(changed, supportedSettings(), string(lines)), h.checkChange(was, changed)); err != nil {
+		return nil, "", err
+	}
+	if err := h.saveConfig(live); safefile.Unwritable(err) {
 		h.opts.Logger.Warn("cannot save the change, so it lasts until the broker stops: also make it in the settings file", "file", h.opts.ConfigFile, "err", err)
 	} else if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	h.current.Store(&changed)
-	return changed.forCore(), nil
+	if err := h.changeStore(context.WithoutCancel(ctx), was, changed); err != nil {
+		return nil, "", err
+	}
+	h.current.Store(changed)
+	return changed.forCore(), string(lines), nil
+}
+
+// checkChange refuses options with which the broker would not start, or that would take a topic's messages early.
+func (h host) checkChange(was, changed *Options) error {
+	rules := retention.Rules(changed.retention())
+	_, errs := rules.WithDefaults()
+	if old := was.Store.Retention.MaxAge; (rules.MaxAge < old || old == 0) && !h.core.Follows() {
+		errs = append(errs, h.core.CheckLogAge(rules.MaxAge))
+	}
+	return errors.Join(append(errs, changed.check()...)...)
 }
 
 // saveConfig writes the changed properties into Options.ConfigFile. Unlike RocketMQ, it leaves the rest of the file
 // alone, so that flags and defaults do not end up there.
-func (h host) saveConfig(changes string) error {
+func (h host) saveConfig(live []properties.Pair) error {
 	file := h.opts.ConfigFile
-	if file == "" {
+	if file == "" || len(live) == 0 {
 		return nil
-	}
-	live, err := properties.LivePairs(remoteSettings(), changes)
-	if err != nil || len(live) == 0 {
-		return err
 	}
 	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() && !info.IsDir() { // reading a pipe again would block
 		return fmt.Errorf("not a regular file: %w", fs.ErrPermission)
@@ -116,32 +133,5 @@ func (h host) Properties(forV5 bool) string {
 			}
 		}
 	}
-	o := h.effectiveOptions()
-	o.CountInMemory, o.BytesInMemory = o.forCore().PullLimits(false)
-	return properties.Print(o, listed)
-}
-
-// effectiveOptions returns the current options with the values that the store chose. A follower needs them for its copy.
-func (h host) effectiveOptions() *Options {
-	o, layout := *h.live(), h.store.Layout()
-	o.HA = o.HA && h.addr != nil // only Start opens the port
-	s := &o.Store
-	s.Dialect, s.DelayLevels = layout.Dialect, cmp.Or(s.DelayLevels, layout.DelayLevels)
-	s.SegmentSize, s.QueueSegmentSize = layout.SegmentSize, layout.QueueSegmentSize
-	s.IndexSlots, s.IndexEntries = layout.IndexSlots, layout.IndexEntries
-	s.MaxMessageSize = cmp.Or(s.MaxMessageSize, h.store.Dialect().MaxMessageSize)
-	s.StateSegmentSize, s.RedoSegmentSize = layout.StateSegmentSize, layout.RedoSegmentSize
-	s.Retention.KeepUnconsumed, o.keepNamed = inside.Of(h.store).KeepUnconsumed, true
-	s.Compaction = h.effectiveCompaction(s.Compaction)
-	return &o
-}
-
-// effectiveCompaction returns settings that lead to the sizes of the store's files.
-func (h host) effectiveCompaction(c rocketstore.Compaction) rocketstore.Compaction {
-	c.Every, c.SegmentSize, c.QueueSegmentSize = cmp.Or(c.Every, 15*time.Minute), cmp.Or(c.SegmentSize, 100<<20), cmp.Or(c.QueueSegmentSize, 10<<20)
-	have := inside.Of(h.store).Compactor.Sizes()
-	if set, _ := compactlog.SizesFor(c.SegmentSize, c.QueueSegmentSize); set != have {
-		c.SegmentSize, c.QueueSegmentSize = have.Log-have.Units, have.Units // an exact multiple is rounded up
-	}
-	return c
+	return properties.Print(h.inForce(), listed)
 }

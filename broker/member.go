@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/wire/errand"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -40,6 +41,9 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 		return nil, err
 	}
 	m := &Member{opts: opts, live: opts, done: make(chan struct{})}
+	if err := m.linkPeers(); err != nil {
+		return nil, err
+	}
 	if err := m.checkCanServe(ctx); err != nil {
 		return nil, err
 	}
@@ -57,7 +61,7 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
-	m.brokerGroup, err = replicated.Start(opts.forOpening(ctx), &replicated.Options{
+	m.brokerGroup, err = replicated.Start(errand.With(opts.forOpening(ctx), &m.opts.lasting.link.Desk), &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,
 		Store:      m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
@@ -142,6 +146,9 @@ const termGrace = time.Second
 
 // lead serves clients for one term.
 func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
+	if err := m.opts.lasting.link.CatchUp(ctx); err != nil {
+		return err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopStandby()
@@ -185,6 +192,7 @@ func enableTimers(ctx context.Context, t *replicated.Term) {
 // standBy serves as a slave between its terms.
 func (m *Member) standBy() {
 	defer close(m.done)
+	defer m.compareWithPeers()()
 	defer m.opts.grpcPort.close()
 	defer m.reach.Start(m.opts.NameServers, m.opts.nameServerClient())()
 	tick := time.NewTicker(time.Second / 10)

@@ -87,6 +87,7 @@ type Options struct {
 	Self  string
 	// ElectionTimeout is how long the leader of a group may be silent. Default 750 ms.
 	ElectionTimeout time.Duration
+	lasting         *lasting // set by StartMember
 
 	// ConfigFile is the .properties file that receives changes made by tools at run time. Its previous content goes
 	// to FILE.bak. Default: none, and changes last until the broker stops.
@@ -209,6 +210,7 @@ type Options struct {
 	popFromEnd         bool
 	noBalancing        bool
 	recallNeedsWrite   bool
+	maxGRPCDelay       time.Duration
 	disk               diskSettings
 	logSize, queueSize spellings
 }
@@ -245,7 +247,6 @@ func (o *Options) filled() (d Options, errs []error) {
 	d.fillTimes()
 	d.fillLimits()
 	d.Store.ConsumerOffsetsFile = cmp.Or(d.Store.ConsumerOffsetsFile, config.ConsumerOffsetsFile)
-	fillRatios(&d.Store.Retention)
 	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
 	d.Store.Logger = cmp.Or(d.Store.Logger, d.Logger)
 	d.Logger = excerpt.Logger(d.Logger)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
@@ -16,6 +17,31 @@ const (
 	forceRatio  = 0.85
 	refuseRatio = 0.90
 )
+
+// retention returns the rules for the store.
+func (o *Options) retention() rocketstore.Retention {
+	r := o.Store.Retention
+	fillRatios(&r)
+	o.disk.apply(&r)
+	return r
+}
+
+// maxAgeSetting returns fileReservedTime. An empty value keeps all messages; in RocketMQ, 0 would keep none.
+func maxAgeSetting() setting {
+	hours := properties.Time("fileReservedTime", time.Hour, func(o *Options) *time.Duration { return &o.Store.Retention.MaxAge })
+	return setting{Name: hours.Name, Live: true, Get: func(o *Options) string {
+		if age := o.Store.Retention.MaxAge; age > 0 {
+			return strconv.FormatInt(int64((age-1)/time.Hour+1), 10) // rounded up, because a tool may send it back
+		}
+		return ""
+	}, Set: func(o *Options, v string) error {
+		if v == "" {
+			o.Store.Retention.MaxAge = 0
+			return nil
+		}
+		return hours.Set(o, v)
+	}}
+}
 
 // fillRatios fills in RocketMQ's defaults if any disk ratio is set. No default is lower than the preceding ratio.
 func fillRatios(r *rocketstore.Retention) {

@@ -24,7 +24,7 @@ func withSettings(t *testing.T, o broker.Options, list string) broker.Options {
 }
 
 func TestTheTableHasEverySupportedSetting(t *testing.T) {
-	table := settings.Broker()
+	table := settings.Broker().Applying(new(broker.Options))
 	for _, name := range broker.SettingNames() {
 		require.Contains(t, table, name)
 	}

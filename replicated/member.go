@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/wire/errand"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
@@ -95,6 +96,9 @@ func newMember(ctx context.Context, opts Options) *Member {
 	m := &Member{opts: opts, state: newState(), incoming: make(chan net.Conn), done: make(chan struct{})}
 	m.ctx, m.stop = context.WithCancelCause(ctx)
 	m.guard.lenient, m.guard.enforce = context.WithCancel(context.Background())
+	if desk := errand.From(ctx); desk != nil {
+		desk.Ask = m.askErrand
+	}
 	return m
 }
 

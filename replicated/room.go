@@ -23,6 +23,9 @@ func (m *Member) ownDisk() (mappedfile.Usage, error) {
 // isShort reports whether a disk is above the limit, or lacks room for one more segment and for raft's log.
 func (m *Member) isShort(u mappedfile.Usage, l *Layout) bool {
 	limit := m.opts.Store.Retention.RefuseRatio
+	if s := m.Store(); s != nil {
+		limit = s.Retention().RefuseRatio
+	}
 	return limit > 0 && u.Ratio() > limit || u.Total-u.Used < l.SegmentSize+4*l.raftSegmentSize()
 }
 

@@ -64,6 +64,8 @@ func (m *Member) serve(raw net.Conn) {
 			return
 		case <-m.ctx.Done():
 		}
+	case verbErrand:
+		m.serveErrand(conn, protected)
 	case verbRelay:
 		client, _ := netip.ParseAddrPort(req.Addr) // checkRelay has checked it
 		m.opts.Relayed(relayedConn{conn, client})
@@ -135,6 +137,8 @@ func (m *Member) handle(req request) (Status, error) {
 		return Status{}, m.checkCompare(req)
 	case verbRelay:
 		return Status{}, m.checkRelay(req)
+	case verbErrand:
+		return Status{}, m.checkErrand(req)
 	case verbVerify:
 		if t := m.term.Load(); t != nil {
 			return Status{}, t.Verify()

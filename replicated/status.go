@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/rocketstore/rocketstore/internal/wire/errand"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 )
 
@@ -60,6 +61,9 @@ type Status struct {
 
 	// Protection is how it treats callers without credentials.
 	Protection ProtectionState `json:"protection"`
+
+	// Differs says how the access rules and live settings of its broker differ from those of other members.
+	Differs string `json:"differs,omitempty"`
 
 	// Mended counts the damaged places of its log and the units of its queues that it has mended since its start.
 	Mended int64 `json:"mended"`
@@ -118,6 +122,9 @@ func (m *Member) Status() Status {
 	}
 	if peers == nil {
 		peers = m.opts.Peers
+	}
+	if desk := errand.From(m.ctx); desk != nil {
+		s.Differs = desk.Differs()
 	}
 	m.describeHealth(&s)
 	m.describePeers(&s, peers)

@@ -59,6 +59,9 @@ func (r *Rules) Plain() PlainRules {
 func (f *File) Edit(change func(*Rules) error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if err := f.save(); err != nil {
+		return err
+	}
 	r, text, err := f.parseFile()
 	if err != nil {
 		return err
@@ -76,10 +79,7 @@ func (f *File) Edit(change func(*Rules) error) error {
 	if saved, err := Parse(string(text)); err != nil || !reflect.DeepEqual(saved.Plain(), r.Plain()) {
 		return errors.Join(fmt.Errorf("cannot make this change to %s safely: check the values, or edit the file by hand", f.path), err)
 	}
-	if err := safefile.WriteFileWithBackup(f.path, text, 0o600); err != nil { // a restart would undo an unsaved change of rights
-		return fmt.Errorf("cannot save the access rules: %w: make the file writable, or edit it by hand", err)
-	}
-	return f.read()
+	return f.write(text) // a restart would undo an unsaved change of rights
 }
 
 // rewriteRules replaces the parts of a file that differ between before and after. The rest keeps its comments.

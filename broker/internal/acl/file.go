@@ -19,6 +19,10 @@ type File struct {
 	changed time.Time // the modification time of the loaded file
 	size    int64
 	loads   int64 // since startup
+
+	text        []byte // of current
+	fingerprint string // of current; empty until it is needed
+	unsaved     bool   // current was adopted, and the file lacks it
 }
 
 // checkInterval is the interval between checks of the file.
@@ -38,13 +42,18 @@ func (f *File) read() error {
 	if err != nil {
 		return err
 	}
-	r, _, err := f.parseFile()
+	r, text, err := f.parseFile()
 	if err != nil {
 		return err
 	}
-	f.current, f.changed, f.size = r, info.ModTime(), info.Size()
-	f.loads++
+	f.use(r, text)
+	f.changed, f.size, f.unsaved = info.ModTime(), info.Size(), false
 	return nil
+}
+
+func (f *File) use(r *Rules, text []byte) {
+	f.current, f.text, f.fingerprint = r, text, ""
+	f.loads++
 }
 
 // parseFile returns the rules in the file, and its text.
@@ -66,12 +75,17 @@ func (f *File) Rules(now time.Time) (*Rules, error) {
 		return f.current, nil
 	}
 	f.checked = now
+	err := f.reload()
+	return f.current, err
+}
+
+// reload reads the file if it has changed.
+func (f *File) reload() error {
 	info, err := os.Stat(f.path)
 	if err != nil || info.ModTime().Equal(f.changed) && info.Size() == f.size {
-		return f.current, err
+		return err
 	}
-	err = f.read()
-	return f.current, err
+	return f.read()
 }
 
 // Version identifies the rules in force.

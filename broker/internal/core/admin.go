@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
@@ -13,10 +12,7 @@ import (
 )
 
 // Admin holds the operations on the broker as a whole.
-type Admin struct {
-	*state
-	configuring sync.Mutex
-}
+type Admin struct{ *state }
 
 // View returns the broker's status, which every account may read.
 func (c *Admin) View(ctx context.Context, who *Caller) (*View, error) {
@@ -26,20 +22,38 @@ func (c *Admin) View(ctx context.Context, who *Caller) (*View, error) {
 	return &View{c.state, c.store, c.clients, inside.Of(c.store).Progress.Delays}, nil
 }
 
-// Configure applies the text of some properties, all or none.
-func (c *Admin) Configure(ctx context.Context, who *Caller, properties string) error {
+// Configure applies the text of some properties, all or none. The warning names the members of a group that lack the change.
+func (c *Admin) Configure(ctx context.Context, who *Caller, properties string) (warning string, err error) {
 	if err := c.admit(ctx, who, administrator()); err != nil {
-		return err
+		return "", err
 	}
 	c.configuring.Lock()
 	defer c.configuring.Unlock()
-	changed, err := c.host.Reconfigure(properties)
+	changed, applied, err := c.host.Reconfigure(ctx, properties)
 	if err != nil {
-		return err
+		return "", err
 	}
 	was := c.current.Swap(changed)
 	c.owner.Gate.Announce()
 	c.audit(who, "configuration changed", "properties", strings.TrimSpace(properties))
+	if c.peers != nil && applied != "" {
+		warning = c.peers.PassSettings(context.WithoutCancel(ctx), applied)
+	}
+	return warning, c.publish(was, changed)
+}
+
+// FollowSettings applies the properties that a follower has got from its leader.
+func (c *Core) FollowSettings(ctx context.Context, properties string) error {
+	changed, _, err := c.host.Reconfigure(ctx, properties)
+	if err == nil {
+		c.current.Store(changed)
+		c.log.Info("configuration changed by the leader", "properties", strings.TrimSpace(properties))
+	}
+	return err
+}
+
+// publish gives the name servers the topics as new settings have left them.
+func (c *Admin) publish(was, changed *Settings) (err error) {
 	if err := c.addSystemTopics(); err != nil { // adds or removes TBW102
 		return err
 	}
@@ -83,21 +97,27 @@ type RulesEdit struct {
 	Change func(*acl.Rules) error
 }
 
-// EditRules saves a change of the access rules and puts it into force.
-func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) error {
+// EditRules saves a change of the access rules and puts it into force. The warning says if members of a group lack it.
+func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warning string, err error) {
 	if err := c.admit(ctx, who, administrator()); err != nil {
-		return err
+		return "", err
 	}
 	if c.acl == nil {
-		return errNoACL
+		return "", errNoACL
 	}
 	if path := c.acl.Version().Path; e.File != "" && e.File != path {
-		return fmt.Errorf("this broker has only one file of access rules: %s", path)
+		return "", fmt.Errorf("this broker has only one file of access rules: %s", path)
 	}
-	if err := c.acl.Edit(e.Change); err != nil {
-		return err
+	edit := func() error {
+		if err := c.acl.Edit(e.Change); err != nil {
+			return err
+		}
+		c.owner.Gate.Announce()
+		c.audit(who, "access rules changed", "entry", e.Entry)
+		return nil
 	}
-	c.owner.Gate.Announce()
-	c.audit(who, "access rules changed", "entry", e.Entry)
-	return nil
+	if c.peers == nil {
+		return "", edit()
+	}
+	return c.peers.ChangeRules(context.WithoutCancel(ctx), c.term, edit)
 }

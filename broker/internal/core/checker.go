@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -26,7 +25,6 @@ func (c *Core) wireChecks(o *rocketstore.Options) {
 	if k.Checker == nil {
 		k.Checker, k.CanAsk = &checker{c.state, map[clients.Session]time.Time{}}, c.clients.HasProducer
 	}
-	k.MaxAge = cmp.Or(k.MaxAge, o.Retention.MaxAge)
 	enabled := k.Enabled
 	k.Enabled = func() bool { return c.ready.Load() && !c.noChecks.Load() && (enabled == nil || enabled()) }
 	if k.Slave == nil {

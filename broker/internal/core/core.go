@@ -12,11 +12,13 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/locks"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/peers"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/message"
@@ -52,6 +54,11 @@ type state struct {
 	moved   atomic.Bool // see SetMoved
 	acl     *acl.File   // nil: no access control
 	hook    Hook
+	peers   *peers.Link // nil unless a member runs the broker
+	closed  atomic.Bool
+
+	configuring service.Turn                     // held while an administrator changes settings or topics
+	otherAges   func(topic string) time.Duration // the TopicAge of the options; may be nil
 
 	topics  *meta.Topics
 	uses    topicUses
@@ -79,7 +86,7 @@ type state struct {
 // New returns a core without a store. The end of ctx releases the sends that wait for a worker.
 func New(ctx context.Context, o *Config) *Core {
 	s := &state{
-		host: o.Host, log: o.Logger, began: time.Now(), acl: o.ACL, hook: o.Hook,
+		host: o.Host, log: o.Logger, began: time.Now(), acl: o.ACL, hook: o.Hook, peers: o.Peers, configuring: service.NewTurn(),
 		topics: meta.NewTopics(), groups: meta.NewConsumerGroups(), modes: meta.NewModes(), locks: locks.New(o.Settings.LockTimeout),
 		clients: clients.NewRegistry(), poppers: clients.NewPoppers(), waiting: waiting.NewRoom(o.Settings.MaxHeld), traffic: rates.New(),
 	}
@@ -91,7 +98,7 @@ func New(ctx context.Context, o *Config) *Core {
 		Reads:        &Reads{state: s, pulled: o.Pulled},
 		Pops:         &Pops{s, o.Pulled},
 		Members:      &Members{s, clients.NewNotices(s.clients, s.log)},
-		Transactions: &Transactions{s}, Retries: &Retries{s}, Offsets: &Offsets{s}, Topics: &Topics{s}, Groups: &Groups{s}, Admin: &Admin{state: s},
+		Transactions: &Transactions{s}, Retries: &Retries{s}, Offsets: &Offsets{s}, Topics: &Topics{s}, Groups: &Groups{s}, Admin: &Admin{s},
 	}
 }
 
@@ -110,6 +117,7 @@ func (c *Core) Wire(o *rocketstore.Options) {
 		}
 	}
 	o.Tables, o.StoreHost = append(o.Tables, c.Tables()...), c.Address()
+	c.otherAges = o.Retention.TopicAge
 	c.wireChecks(o)
 }
 
@@ -119,6 +127,11 @@ func (c *Core) Open(ctx context.Context, s Storage) error {
 	c.owner = inside.Of(c.store).Groups
 	if err := c.Topics.prepareTables(ctx); err != nil {
 		return err
+	}
+	if !c.follows() {
+		if err := c.resumeAges(ctx); err != nil {
+			return err
+		}
 	}
 	c.popping = pop.NewTable(inside.Of(c.store).Jobs, c.settings().Cluster, c.settings().Name, c.maxAttempts, c.log)
 	c.locks.Restore(time.Now())
@@ -142,6 +155,7 @@ func (c *Core) Close() error {
 	if c.follows() {
 		return nil
 	}
+	c.closed.Store(true)
 	c.popping.Close()
 	c.disown()
 	if c.term != nil {

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -23,7 +24,7 @@ func (c *Groups) Save(ctx context.Context, who *Caller, list []*config.Group) er
 		return err
 	}
 	for _, g := range list {
-		if err := meta.CheckGroup(g); err != nil {
+		if err := cmp.Or(meta.CheckGroup(g), c.groups.CheckAttributes(g)); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -86,9 +87,9 @@ type closingHost struct {
 	next Settings
 }
 
-func (h closingHost) Reconfigure(string) (*Settings, error) {
+func (h closingHost) Reconfigure(context.Context, string) (*Settings, string, error) {
 	h.next.Permission = config.PermWrite
-	return &h.next, nil
+	return &h.next, "", nil
 }
 
 // waitAs waits for the second message of queue 1, and reports whether a message has come.
@@ -119,7 +120,10 @@ func TestEveryChangeReachesEveryKindOfWaiting(t *testing.T) {
 			_, err := p.Groups.MayPull(p.Context(), p.who, "G", "T", new(false))
 			return err
 		},
-		"broker closed": func(p *popper) error { return p.Admin.Configure(p.Context(), p.who, "") },
+		"broker closed": func(p *popper) error {
+			_, err := p.Admin.Configure(p.Context(), p.who, "")
+			return err
+		},
 		"slowed": func(p *popper) error {
 			err := p.store.ConsumerGroup("G").SetRate(p.Context(), 0.001)
 			synctest.Wait()

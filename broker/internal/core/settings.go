@@ -10,7 +10,9 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/broker/internal/peers"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -36,7 +38,8 @@ type Settings struct {
 	NoTimers, NoRecall             bool
 	RecallNeedsWrite               bool
 	MaxTimerDelay, Stalled         time.Duration
-	MaxMessageSize                 int32 // of the store; 0: the dialect's
+	MaxGRPCDelay                   time.Duration // 0: see GRPCDelay
+	MaxMessageSize                 int32         // of the store; 0: the dialect's
 	ClientTimeout                  time.Duration
 	MaxSends                       int64
 
@@ -57,14 +60,23 @@ func (s *Settings) PullLimits(large bool) (count, bytes int) {
 	return cmp.Or(s.CountInMemory, count), cmp.Or(s.BytesInMemory, bytes)
 }
 
+// GRPCDelay returns how far ahead a gRPC client may set a delivery time. Without either setting, it is the one day of RocketMQ's proxy.
+func (s *Settings) GRPCDelay() time.Duration {
+	if s.MaxGRPCDelay == 0 && s.MaxTimerDelay.Milliseconds() == timer.MaxDelay {
+		return 24 * time.Hour
+	}
+	return min(cmp.Or(s.MaxGRPCDelay, s.MaxTimerDelay), s.MaxTimerDelay)
+}
+
 // Host is the broker around the core.
 type Host interface {
 	// TopicsChanged tells the name servers, and waits a moment until they know.
 	TopicsChanged()
 	// QueuesOf returns a topic's readable queues in the whole cluster. Without name servers, alone is true.
 	QueuesOf(ctx context.Context, topic string) (queues []meta.BrokerQueue, alone bool, err error)
-	// Reconfigure applies and saves the text of some properties, all or none, and returns the new settings.
-	Reconfigure(properties string) (*Settings, error)
+	// Reconfigure applies and saves the text of some properties, all or none. It returns the new settings, and the part
+	// of the text that may have changed them.
+	Reconfigure(ctx context.Context, properties string) (_ *Settings, applied string, _ error)
 }
 
 // Config holds the parts from which a core is made.
@@ -80,6 +92,7 @@ type Config struct {
 	Hook   Hook
 	Pulled func(group, topic string, queueID int32, messages int)
 	Now    func() int64 // the store's clock
+	Peers  *peers.Link
 }
 
 // Storage is the open store, and the broker's role for it.

@@ -44,11 +44,11 @@ func (c *Sends) checkTimer(s *SendRequest) error {
 		return refusal.IllegalMessage.Errorf("property %s needs the delivery time of a message that still waits", timerindex.PropertyRecall)
 	case wish.Due == 0:
 		return nil
-	case o.NoTimers:
+	case o.NoTimers && !recalls: // the limits may have been looser for the message that is recalled
 		return refusal.Invalid.Errorf("accurate timer message is not enabled, timerWheelEnable is false")
 	case s.Batch:
 		return refusal.IllegalMessage.Errorf("a batch cannot have the property %s; send each message alone", wish.Property)
-	case wish.Due > now+o.MaxTimerDelay.Milliseconds():
+	case wish.Due > now+o.MaxTimerDelay.Milliseconds() && !recalls:
 		return refusal.IllegalMessage.Errorf("property %s: the time is more than %d s ahead (timerMaxDelaySec)", wish.Property, o.MaxTimerDelay/time.Second)
 	}
 	s.timed, s.again = true, false
@@ -134,8 +134,8 @@ func (c *Sends) checkRecall(topic, text string) (recall.Handle, error) {
 		err = refusal.IllegalOperation.Errorf("recall failed, the handle names the broker %.127q, want %s", h.Broker, c.settings().Name)
 	case h.Time <= now:
 		err = refusal.IllegalOperation.Errorf("recall failed, timestamp invalid: the second of the delivery has begun")
-	case h.Time > now+c.settings().MaxTimerDelay.Milliseconds():
-		err = refusal.IllegalOperation.Errorf("recall failed, timestamp invalid: it is beyond timerMaxDelaySec")
+	case h.Time > now+timer.MaxDelay:
+		err = refusal.IllegalOperation.Errorf("recall failed, timestamp invalid: it is beyond any timerMaxDelaySec")
 	}
 	return h, err
 }

@@ -22,6 +22,17 @@ func (c *Topics) Save(ctx context.Context, who *Caller, list []meta.TopicSpec) e
 	if err := c.admit(ctx, who, administrator()); err != nil {
 		return err
 	}
+	if err := c.configuring.Do(ctx, func() error { return c.saveValid(ctx, list) }); err != nil {
+		return err
+	}
+	for _, t := range list {
+		c.audit(who, "topic saved", "topic", t.Name, "read", t.ReadQueueNums, "write", t.WriteQueueNums, "perm", t.Perm, "order", t.Order)
+	}
+	c.host.TopicsChanged()
+	return nil
+}
+
+func (c *Topics) saveValid(ctx context.Context, list []meta.TopicSpec) error {
 	for _, t := range list {
 		switch read, write := t.ReadQueueNums, t.WriteQueueNums; {
 		case !message.ValidTopic(t.Name) || len(t.Name) > meta.MaxTopicLength:
@@ -32,18 +43,15 @@ func (c *Topics) Save(ctx context.Context, who *Caller, list []meta.TopicSpec) e
 			return refusal.Invalid.Errorf("topic %s: %d read and %d write queues, perm %d: want 0 to %d queues and perm 0 to 7",
 				t.Name, read, write, t.Perm, meta.MaxQueues)
 		}
-		if err := meta.AttributeChanges(t.Attributes).Check(); err != nil {
+		if err := c.checkAttributes(&t); err != nil {
 			return err
 		}
 	}
-	if err := c.putTopics(ctx, list); err != nil {
-		return err
+	err := c.putTopics(ctx, list) // on a full disk, the table may have changed all the same
+	if slices.ContainsFunc(list, func(t meta.TopicSpec) bool { return c.topics.Age(t.Name) > 0 }) {
+		err = errors.Join(err, c.followAges(context.WithoutCancel(ctx)))
 	}
-	for _, t := range list {
-		c.audit(who, "topic saved", "topic", t.Name, "read", t.ReadQueueNums, "write", t.WriteQueueNums, "perm", t.Perm, "order", t.Order)
-	}
-	c.host.TopicsChanged()
-	return nil
+	return err
 }
 
 // putTopics creates or updates topics, whose Attributes are changes.

@@ -127,7 +127,7 @@ func (c *Transactions) Resume(ctx context.Context, who *Caller, id string) error
 	}
 	m.Topic, m.QueueID, m.SysFlag = origin.Topic(m.Topic, m.Properties), int32(queue), m.SysFlag.WithTransaction(message.FlagPrepared)
 	m.Properties = m.Properties.Delete(message.PropertyTransactionCheckTimes).Delete(message.PropertyPreparedQueueOffset)
-	if _, err := c.store.Put(ctx, m); err != nil {
+	if _, err := c.store.PutAgain(ctx, m); err != nil {
 		return err
 	}
 	c.audit(who, "transaction reopened", "topic", m.Topic, "offset", offset)

@@ -74,7 +74,7 @@ func newBroker(t testing.TB, changes ...func(*testBroker)) *testBroker {
 		Address: message.HostFrom(netip.MustParseAddrPort("127.0.0.1:10911")),
 		Settings: &core.Settings{
 			Cluster: "cluster", Name: "broker", Region: "region", TraceTopicName: names.TraceTopic, Permission: 6, DefaultTopicQueues: 1,
-			MaxHeld: 1000, MaxSends: 1000, Stalled: time.Minute, MaxTimerDelay: 72 * time.Hour, Memory: 8 << 30, MemoryRatio: 40,
+			MaxHeld: 1000, MaxSends: 1000, Stalled: time.Minute, MaxTimerDelay: 72 * time.Hour, MaxGRPCDelay: 24 * time.Hour, Memory: 8 << 30, MemoryRatio: 40,
 		},
 	}, options: rocketstore.Options{
 		FS: memfs.New(), Sparse: true, SegmentSize: 1 << 20, QueueSegmentSize: 6000, IndexSlots: 100, IndexEntries: 4000,

@@ -15,7 +15,6 @@ const (
 	maxUserProperties = 128
 	maxUserBytes      = 16 << 10 // of the user's properties, the tag and the keys
 	maxMessageGroup   = 63
-	maxDelay          = 24 * time.Hour
 	maxRecoveryTime   = time.Hour
 )
 
@@ -30,7 +29,7 @@ func (s *Service) checkMessage(m *pb.Message, now int64) error {
 	if err := cmp.Or(s.checkBody(m.Body), checkUserProperties(m), checkTexts(p)); err != nil {
 		return err
 	}
-	ahead := min(maxDelay, s.core.Settings().MaxTimerDelay)
+	ahead := s.core.Settings().GRPCDelay()
 	switch at, recovery := p.DeliveryTimestamp, p.OrphanedTransactionRecoveryDuration.AsDuration(); {
 	case p.MessageType == pb.MessageType_LITE || p.GetLiteTopic() != "":
 		return errLite
@@ -41,7 +40,7 @@ func (s *Service) checkMessage(m *pb.Message, now int64) error {
 	case p.BodyEncoding < 0 || p.BodyEncoding > pb.Encoding_GZIP:
 		return refuse(pb.Code_BAD_REQUEST, "unknown body encoding %d: want IDENTITY or GZIP", p.BodyEncoding)
 	case at != nil && (!at.IsValid() || at.AsTime().UnixMilli() > now+ahead.Milliseconds()):
-		return refuse(pb.Code_ILLEGAL_DELIVERY_TIME, "the delivery time must be at most %v ahead", ahead)
+		return refuse(pb.Code_ILLEGAL_DELIVERY_TIME, "the delivery time must be at most %v ahead (timerMaxDelaySec, maxDelayTimeMills)", ahead)
 	case p.MessageType != pb.MessageType_TRANSACTION:
 	case at != nil || p.GetMessageGroup() != "":
 		return refuse(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a transactional message cannot have a delivery time or a message group")

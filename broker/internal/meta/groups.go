@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -124,10 +125,12 @@ func (g *ConsumerGroups) Create(names []string) error {
 	return cmp.Or(UnlessDiskFull(err), full)
 }
 
-// Put creates or updates groups. An existing entry keeps the fields that this broker does not know.
+// Put creates or updates groups, whose Attributes are changes. An existing entry keeps the fields that this broker does not know.
 func (g *ConsumerGroups) Put(list []*config.Group) error {
 	_, err := g.update(func() bool {
 		for _, c := range list {
+			changes := AttributeChanges(maps.Collect(c.Attributes.All()))
+			c.Attributes = config.Map[string, string]{}
 			g.addMissing(c.Name, c)
 			delete(g.unlisted, c.Name)
 			e, _ := g.entries.Get(c.Name)
@@ -135,6 +138,7 @@ func (g *ConsumerGroups) Put(list []*config.Group) error {
 			e.RetryQueues, e.RetryMaxTimes, e.BrokerID = c.RetryQueues, c.RetryMaxTimes, c.BrokerID
 			e.WhichBrokerWhenConsumeSlowly, e.NotifyConsumerIDsChanged = c.WhichBrokerWhenConsumeSlowly, c.NotifyConsumerIDsChanged
 			e.ConsumeMessageOrderly, e.ConsumeTimeoutMinutes, e.SysFlag = c.ConsumeMessageOrderly, c.ConsumeTimeoutMinutes, c.SysFlag
+			changes.applyTo(&e.Attributes)
 			if !c.RetryPolicy.IsZero() {
 				e.RetryPolicy = c.RetryPolicy
 			}

@@ -27,7 +27,7 @@ func editAccount(ctx context.Context, x *call, key string, create bool, change f
 }
 
 func editRules(ctx context.Context, x *call, entry string, change func(*acl.Rules) error) (*remoting.Command, error) {
-	return x.ok(), x.core.Admin.EditRules(ctx, &x.who, core.RulesEdit{Entry: entry, Change: change})
+	return x.warn(x.core.Admin.EditRules(ctx, &x.who, core.RulesEdit{Entry: entry, Change: change}))
 }
 
 // saveAccount creates or updates an account. Fields that the request omits keep their values.
@@ -77,10 +77,10 @@ func rulesVersion(ctx context.Context, x *call) (*remoting.Command, error) {
 }
 
 func saveWhiteAddresses(ctx context.Context, x *call) (*remoting.Command, error) {
-	return x.ok(), x.core.Admin.EditRules(ctx, &x.who, core.RulesEdit{
+	return x.warn(x.core.Admin.EditRules(ctx, &x.who, core.RulesEdit{
 		File: x.field("aclFileFullPath"), Entry: "globalWhiteRemoteAddresses",
 		Change: func(r *acl.Rules) error { return r.SetWhite(x.field("globalWhiteAddrs")) },
-	})
+	}))
 }
 
 func allRules(ctx context.Context, x *call) (*remoting.Command, error) {

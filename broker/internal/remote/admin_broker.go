@@ -12,7 +12,14 @@ import (
 )
 
 func updateConfig(ctx context.Context, x *call) (*remoting.Command, error) {
-	return x.ok(), x.core.Admin.Configure(ctx, &x.who, string(x.req.Body))
+	return x.warn(x.core.Admin.Configure(ctx, &x.who, string(x.req.Body)))
+}
+
+// warn answers with a remark, which may be empty.
+func (x *call) warn(remark string, err error) (*remoting.Command, error) {
+	resp := x.ok()
+	resp.Remark = remark
+	return resp, err
 }
 
 func getConfig(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {

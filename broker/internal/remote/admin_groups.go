@@ -3,7 +3,6 @@ package remote
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
@@ -42,11 +41,7 @@ func readGroup(r *fastjson.Reader) *config.Group {
 				}
 			}
 		case "attributes":
-			r.Object(func(name string) {
-				if strings.HasPrefix(name, "+") || strings.HasPrefix(name, "-") { // without a sign, a tool sends back what it read
-					r.Fail(fmt.Errorf("unsupported group attribute %.80s: RocketMQ 5.3 defines none", name))
-				}
-			})
+			r.Object(func(name string) { g.Attributes.Set(strings.Clone(name), r.Clone()) })
 		case "brokerId":
 			g.BrokerID = r.Int64()
 		case "whichBrokerWhenConsumeSlowly":

@@ -96,6 +96,7 @@ const (
 	MemberIdentity   = Raft + "/member.json"
 	Witness          = Raft + "/witness"
 	Protected        = Raft + "/protected"
+	RulesVersion     = Raft + "/rules-version.json"
 	Scrub            = Raft + "/scrub.json"
 	Probe            = Raft + "/probe"
 	CatalogWanted    = Raft + "/catalog-wanted"

@@ -92,6 +92,7 @@ var table = []File{
 	{Name: Raft + "/wal-meta.db", Owner: Ours, Traits: Member},
 	{Name: Raft + "/snapshots", Owner: Ours, Traits: Folder | Member},
 	{Name: Witness, Owner: Ours, Traits: Member},
+	{Name: RulesVersion, Owner: Ours, Traits: Member},
 	{Name: Protected, Owner: Ours, Traits: Member},
 	{Name: Scrub, Owner: Ours, Traits: Member},
 	{Name: Probe, Owner: Ours, Traits: Member},

@@ -72,6 +72,8 @@ type Service struct {
 	store service.Store
 	opts  Options
 
+	maxGarbage atomic.Int64 // see Options.Garbage
+
 	admitting  service.Turn // held while topics become compacted
 	rewriting  service.Turn // held while files are replaced or removed, or an index changes
 	copying    service.Turn // held while messages are appended
@@ -105,6 +107,7 @@ func New(store service.Store, o Options) *Service {
 		store: store, opts: o, admitting: service.NewTurn(), rewriting: service.NewTurn(), copying: service.NewTurn(), used: make(chan struct{}),
 		grown: make(chan struct{}, 1), queues: map[compactlog.Name]*queue{},
 	}
+	s.SetGarbage(o.Garbage)
 	s.use = sync.OnceFunc(func() { close(s.used) })
 	store.Encoder().Compacted.BeforeQueue = s.listQueue
 	return s

@@ -48,7 +48,7 @@ func (s *Service) copyBefore(ctx context.Context, queues []*queue, before int64,
 			if err := s.opts.Sync(); err != nil {
 				return err
 			}
-			if s.opts.Garbage > 0 {
+			if s.maxGarbage.Load() > 0 {
 				defer s.lookForGarbage()
 			}
 		}

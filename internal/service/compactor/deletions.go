@@ -128,7 +128,7 @@ type tally struct {
 // newTally gives the deletions of all queues about half as much room as [Options].Garbage. A queue gets at least an equal share.
 func (q *queue) newTally(from int64) *tally {
 	t := &tally{from: from}
-	if room := q.opts.Garbage / 2; room > 0 {
+	if room := q.maxGarbage.Load() / 2; room > 0 {
 		left, sharers := room, int64(1)
 		for _, other := range q.compacted() {
 			if other != q && other.deletions.bytes > 0 {

@@ -77,7 +77,7 @@ func (e estimate) pays() bool { return fairShare*e.garbage >= e.live }
 func (s *Service) HasGarbage() bool {
 	return slices.ContainsFunc(s.compacted(), func(q *queue) bool {
 		e := q.estimate()
-		return e.garbage > s.opts.Garbage && e.pays()
+		return e.garbage > s.maxGarbage.Load() && e.pays()
 	})
 }
 
@@ -113,9 +113,9 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 		queues = append(queues, e)
 	}
 	slices.SortStableFunc(queues, func(a, b estimate) int { return cmp.Compare(b.garbage, a.garbage) })
-	exceeded := s.opts.Garbage > 0 && total > s.opts.Garbage
+	exceeded := s.maxGarbage.Load() > 0 && total > s.maxGarbage.Load()
 	for _, e := range queues {
-		due, pause := e.pace.hurried || exceeded && e.pays() && total > s.opts.Garbage/2, e.pace.failures
+		due, pause := e.pace.hurried || exceeded && e.pays() && total > s.maxGarbage.Load()/2, e.pace.failures
 		if !e.pays() {
 			pause = max(pause, hurryEvery)
 		} else if total -= e.garbage; !exceeded {
@@ -148,3 +148,6 @@ func (q *queue) collectNow(ctx context.Context) bool {
 	q.pace.last, q.pace.failures = time.Now(), min(max(2*q.pace.failures, 2*tickEvery), 5*hurryEvery)
 	return false
 }
+
+// SetGarbage changes Options.Garbage.
+func (s *Service) SetGarbage(bytes int64) { s.maxGarbage.Store(bytes) }

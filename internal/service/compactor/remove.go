@@ -18,7 +18,7 @@ func (s *Service) tidy(ctx context.Context) error {
 			if err := q.followRemovals(ctx); err != nil || !s.Has(q.name.Topic) {
 				return err
 			}
-			if s.opts.Garbage > 0 && q.hasBelow(q.floor()) {
+			if s.maxGarbage.Load() > 0 && q.hasBelow(q.floor()) {
 				s.lookForGarbage()
 			}
 			return q.extendIndex(ctx)

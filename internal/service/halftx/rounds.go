@@ -30,8 +30,9 @@ type rounds struct {
 	*transaction.Checker
 	store  service.Store
 	engine *Engine
-	at     time.Time // time of the next round
-	from   int64     // number at which the last round stopped early, or 0
+	limits *transaction.Limiter[string] // by Half.Key
+	at     time.Time                    // time of the next round
+	from   int64                        // number at which the last round stopped early, or 0
 
 	mu  sync.Mutex
 	run transaction.CheckRun // newest round; guarded by mu
@@ -45,8 +46,9 @@ const (
 )
 
 func newRounds(e *Engine, o transaction.CheckOptions) *rounds {
-	o.MinAge, o.Max, o.MaxAge = cmp.Or(o.MinAge, defaultMinAge), cmp.Or(o.Max, defaultChecks), cmp.Or(o.MaxAge, defaultMaxAge)
-	return &rounds{Checker: transaction.NewChecker(o), store: e.store, engine: e, run: transaction.CheckRun{File: names.HalfTopic}}
+	o.MinAge = cmp.Or(o.MinAge, defaultMinAge)
+	limits := transaction.NewLimiter[string](o.Limits, transaction.Limits{Max: defaultChecks, MaxAge: defaultMaxAge})
+	return &rounds{Checker: transaction.NewChecker(o), store: e.store, engine: e, limits: limits, run: transaction.CheckRun{File: names.HalfTopic}}
 }
 
 // Lead asks producers about their open transactions until ctx ends.
@@ -55,6 +57,25 @@ func (e *Engine) Lead(ctx context.Context) {
 		e.completeOutcomes(ctx)
 	}
 	e.rounds.Lead(ctx, e.rounds)
+}
+
+// CheckOptions returns the options in force.
+func (e *Engine) CheckOptions() transaction.CheckOptions {
+	o := e.rounds.CheckOptions
+	o.Limits = e.rounds.limits.Current()
+	return o
+}
+
+// SetLimits changes the limits of the checks.
+func (e *Engine) SetLimits(l transaction.Limits) {
+	e.rounds.limits.Set(l, func(yield func(string) bool) {
+		_ = e.refreshReviewed(context.Background()) // the next round reports a failure
+		for h := range e.set.all() {
+			if !yield(h.Key) {
+				return
+			}
+		}
+	})
 }
 
 // CheckStats returns what the rounds have done.
@@ -150,9 +171,9 @@ const (
 
 // chooseVerdict decides what the round does with a half message.
 func (r *rounds) chooseVerdict(h *halves.Half, now int64) verdict {
-	age := h.Age(now)
+	age, limits := h.Age(now), r.limits.Of(h.Key)
 	switch {
-	case r.Max > 0 && h.Checks >= r.Max, age > r.MaxAge.Milliseconds():
+	case limits.Max != transaction.Unlimited && h.Checks >= limits.Max, age > limits.MaxAge.Milliseconds():
 		return halfGiveUp
 	case h.StoreTimestamp >= now:
 		return halfYoung

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/message"
@@ -26,8 +27,11 @@ type Parts struct {
 	Readers   *retention.Readers
 	Removals  *removals.Service
 
-	// KeepUnconsumed is that rule of retention, which may come from the store's note.
-	KeepUnconsumed bool
+	// Checks returns the options of the transaction checks, with their defaults.
+	Checks func() transaction.CheckOptions
+	// SetLimits changes the limits on new messages and transactions; 0 means a default.
+	// Only one goroutine at a time may call it.
+	SetLimits func(context.Context, Limits)
 
 	// PutEach stores messages for any queues under one lock, in their order, and waits for one sync. It sets the outcome of each
 	// message, and a refused one fails alone. Like PutBatch, it refuses delayed, timed and prepared messages, and a crash may keep
@@ -39,6 +43,12 @@ type Parts struct {
 	// ContinueQueues makes the queues of a copy continue at offsets that its log does not show. readTo holds what groups have read.
 	// The log must have all earlier records of those queues.
 	ContinueQueues func(ctx context.Context, next, readTo derive.NextOffsets) error
+}
+
+// Limits are the options that a broker changes in an open store, besides retention.
+type Limits struct {
+	MessageSize int32
+	Checks      transaction.Limits
 }
 
 // Accessor is embedded in a store. It has no exported member, so it adds nothing to the store's API.

@@ -63,11 +63,7 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 		if s.queueOf(q.key) != nil {
 			return fmt.Errorf("%w; share that Queue, or close it first", ErrInUse)
 		}
-		if !c.FromEnd {
-			if err := s.store.Subscribe(topic, name); err != nil { // workers must be able to start on a full disk, or before their member leads
-				s.logger.Warn("retention may not know the new group before its first job", "topic", topic, "group", name, "err", err)
-			}
-		}
+		q.subscribe()
 		q.open, q.close = context.WithCancelCause(s.open)
 		if err := s.attach(ctx, q); err != nil && !errors.Is(err, errNotLeading) {
 			q.close(err)

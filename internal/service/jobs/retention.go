@@ -366,3 +366,23 @@ func (s *Service) IsParking(q *consumequeue.Queue) bool {
 	defer v.Release()
 	return err == nil && pops.IsParked(&r)
 }
+
+// SubscribeAll makes the groups of all open queues known to retention.
+func (s *Service) SubscribeAll(ctx context.Context) error {
+	return s.turn.Do(ctx, func() error {
+		for _, q := range s.queues.Range {
+			q.(*Queue).subscribe()
+		}
+		return nil
+	})
+}
+
+// subscribe only logs a failure: workers must be able to start on a full disk, or before their member leads.
+func (q *Queue) subscribe() {
+	if q.config.FromEnd {
+		return
+	}
+	if err := q.service.store.Subscribe(q.key.Topic, q.key.Name); err != nil {
+		q.service.logger.Warn("retention may not know the new group before its first job", "topic", q.key.Topic, "group", q.key.Name, "err", err)
+	}
+}

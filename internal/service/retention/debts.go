@@ -176,5 +176,5 @@ func (r *Retainer) pauseRolling(run *expiry) {
 func (r *Retainer) mayRoll(f mappedfile.SegmentInfo) bool {
 	rested := time.Since(r.rolledAt)
 	return r.files.Log.Queue().Written() >= r.rollFrom || rested > longestRollPause || rested > r.rollPause && r.lacksRoom() ||
-		r.rules.MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.Now()), r.rules.MaxAge)
+		r.Rules().MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.Now()), r.Rules().MaxAge)
 }

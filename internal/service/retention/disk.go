@@ -24,20 +24,29 @@ func (r *Retainer) Full() *Full { return r.full.Load() }
 
 // Usage measures the disk of the log.
 func (r *Retainer) Usage() (mappedfile.Usage, error) {
-	if r.rules.Usage != nil {
-		return r.rules.Usage()
+	if usage := r.Rules().Usage; usage != nil {
+		return usage()
 	}
 	return mappedfile.FolderUsage(r.files.FS, recovery.CommitLogDir)
 }
 
-// applyRefuseRatio measures the disk and starts or stops refusing puts.
+func (r *Retainer) warnOfUnknownUse() {
+	if !r.Rules().byDisk() {
+		return
+	}
+	if _, err := r.Usage(); err != nil {
+		r.logger.Warn("disk use is unknown; the retention ratios have no effect", "err", err)
+	}
+}
+
+// applyRefuseRatio measures the disk and starts or stops refusing puts. The caller holds the turn.
 func (r *Retainer) applyRefuseRatio() {
-	if !r.rules.byDisk() {
+	if !r.Rules().byDisk() && r.full.Load() == nil || r.engine.Writer.Propose != nil { // a group decides by its majority
 		return
 	}
 	var full *Full
-	if u, err := r.Usage(); err == nil && above(u, r.rules.RefuseRatio) {
-		full = &Full{Usage: u, Limit: r.rules.RefuseRatio}
+	if u, err := r.Usage(); err == nil && above(u, r.Rules().RefuseRatio) {
+		full = &Full{Usage: u, Limit: r.Rules().RefuseRatio}
 	}
 	switch was := r.full.Swap(full); {
 	case was == nil && full != nil:

@@ -36,7 +36,7 @@ const (
 
 // measure walks the directory if MaxDisk is set. Unless the caller insists, it skips a walk that would come too soon.
 func (r *Retainer) measure(insist bool) {
-	if r.rules.MaxDisk == 0 {
+	if r.Rules().MaxDisk == 0 {
 		return
 	}
 	g := &r.gauge
@@ -56,7 +56,7 @@ func (r *Retainer) measure(insist bool) {
 // A burst of small messages to new topics would otherwise pass the limit unseen.
 func (r *Retainer) AwaitNewQueues() {
 	made, each := r.engine.Writer.Encoder.NewQueues.Load(), r.files.Queues.SegmentSize()+2*mappedfile.PageSize
-	if (made-r.gauge.queues.Load())*each < r.rules.MaxDisk/32 {
+	if (made-r.gauge.queues.Load())*each < r.Rules().MaxDisk/32 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // the disk may hang
@@ -90,20 +90,21 @@ func taken(fsys mappedfile.FS, dir string, depth int) (bytes int64) {
 // logBudget returns the bytes that MaxDisk leaves for the log's segments. Two more must fit: the one that puts begin while the
 // oldest is deleted, and the one that is made ahead.
 func (r *Retainer) logBudget() int64 {
-	if r.rules.MaxDisk == 0 {
+	limit := r.Rules().MaxDisk
+	if limit == 0 {
 		return math.MaxInt64
 	}
 	segment := r.files.Log.SegmentSize()
 	blocks := (segment + mappedfile.PageSize - 1) / mappedfile.PageSize * mappedfile.PageSize
-	return ((r.rules.MaxDisk-r.gauge.others.Load())/blocks - 2) * segment
+	return ((limit-r.gauge.others.Load())/blocks - 2) * segment
 }
 
 // overBudget reports whether MaxDisk calls for a deletion.
 func (r *Retainer) overBudget() bool {
-	return r.rules.MaxDisk > 0 && r.files.Log.Queue().Written() > r.endWithin(r.logBudget())
+	return r.Rules().MaxDisk > 0 && r.files.Log.Queue().Written() > r.endWithin(r.logBudget())
 }
 
 func (r *Retainer) errMaxDisk() error {
 	return fmt.Errorf("puts are refused, because %w of %d bytes, of which %d are outside the log: %w",
-		change.ErrMaxDisk, r.rules.MaxDisk, r.gauge.others.Load(), syscall.ENOSPC)
+		change.ErrMaxDisk, r.Rules().MaxDisk, r.gauge.others.Load(), syscall.ENOSPC)
 }

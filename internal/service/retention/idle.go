@@ -46,7 +46,7 @@ func (r *Retainer) EndsIdle(q *consumequeue.Queue, next int64) bool {
 
 // sweeps reports whether a run removes the files of a queue. Those of a deleted topic do not wait for the hourly sweep.
 func (r *Retainer) sweeps(run *expiry, q *consumequeue.Queue, start int64) bool {
-	return (run.sweep || !r.rules.KeepQueues && r.store.IsDeleted(q)) && r.isIdle(q, start)
+	return (run.sweep || !r.Rules().KeepQueues && r.store.IsDeleted(q)) && r.isIdle(q, start)
 }
 
 // tidy frees what is left of deleted topics, apart from a run: after an opening, or if their records went before the deletion.
@@ -139,7 +139,7 @@ func (r *Retainer) removeIdle(ctx context.Context, run *expiry) error {
 
 // sweepDue reports whether this run removes idle queues, and then restarts the interval. The caller holds the turn.
 func (r *Retainer) sweepDue() bool {
-	if r.rules.KeepQueues || time.Since(r.swept) < sweepEvery {
+	if r.Rules().KeepQueues || time.Since(r.swept) < sweepEvery {
 		return false
 	}
 	r.swept = time.Now()

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -103,11 +104,14 @@ type Retainer struct {
 	store   Store
 	files   Files
 	engine  Engine
-	rules   *Rules
+	rules   atomic.Pointer[Rules]
+	changed chan struct{} // starts a round; capacity 1
 	logger  *slog.Logger
 	full    atomic.Pointer[Full]     // set while RefuseRatio refuses puts
 	blocked atomic.Pointer[obstacle] // what has ended the last deletion, or nil
 	gauge   gauge
+
+	limiting sync.Mutex // held while the rules or the limits of Size change
 
 	trimmedTo int64     // log start to which the derived files were last trimmed, or -1
 	swept     time.Time // last removal of idle queues
@@ -122,9 +126,10 @@ type Retainer struct {
 // New returns the retainer of a store that is being opened. Only Turn, Idle and Size work before [Retainer.Attach].
 func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 	r := &Retainer{
-		Turn: service.NewTurn(), Idle: config.IdleQueues{}, store: store, files: f, rules: rules, logger: logger,
+		Turn: service.NewTurn(), Idle: config.IdleQueues{}, store: store, files: f, changed: make(chan struct{}, 1), logger: logger,
 		trimmedTo: -1, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
 	}
+	r.rules.Store(rules)
 	r.measure(true)
 	r.Size.Exceeded = make(chan struct{}, 1)
 	r.Size.Set(write.NoLimits())
@@ -139,12 +144,8 @@ func (r *Retainer) Attach(e Engine) {
 
 // Run applies the rules in rounds until ctx ends.
 func (r *Retainer) Run(ctx context.Context) {
-	if r.rules.byDisk() {
-		if _, err := r.Usage(); err != nil {
-			r.logger.Warn("disk use is unknown; the retention ratios have no effect", "err", err)
-		}
-	}
-	r.applyRefuseRatio()
+	r.warnOfUnknownUse()
+	_ = r.Do(ctx, func() error { r.applyRefuseRatio(); return nil }) // only the end of ctx fails it
 	timer := time.NewTimer(firstRound)
 	defer timer.Stop()
 	last := ""
@@ -164,20 +165,24 @@ func (r *Retainer) Run(ctx context.Context) {
 			err = r.shrink(ctx)
 		case <-filled:
 			if err = r.relieve(ctx); r.isFull() { // a move that has failed would signal it again at once
-				filled, retry = nil, time.After(min(r.rules.Every, time.Second))
+				filled, retry = nil, time.After(min(r.Rules().Every, time.Second))
 			}
 		case <-retry:
 			retry, filled, err = nil, r.engine.Reserve.Filled(), errors.Join(r.shrink(ctx), r.relieve(ctx))
 		case <-r.store.Removed():
 			if reclaim == nil {
-				reclaim = time.After(min(reclaimDelay, r.rules.Every))
+				reclaim = time.After(min(reclaimDelay, r.Rules().Every))
 			}
+			continue
+		case <-r.changed:
+			r.warnOfUnknownUse()
+			timer.Reset(0)
 			continue
 		case <-reclaim:
 			reclaim, err = nil, errors.Join(r.reclaim(ctx), r.tidy(ctx))
 		case <-timer.C:
 			err = errors.Join(r.shrink(ctx), r.round(ctx), r.reclaim(ctx), r.tidy(ctx))
-			timer.Reset(r.rules.Every)
+			timer.Reset(r.Rules().Every)
 		}
 		if pause, needed := r.nextLook(); needed && retry == nil {
 			retry = time.After(pause)
@@ -196,7 +201,7 @@ func (r *Retainer) Run(ctx context.Context) {
 
 // round applies the rules once.
 func (r *Retainer) round(ctx context.Context) error {
-	if !r.store.Leads() || !r.rules.Automatic() {
+	if !r.store.Leads() || !r.Rules().Automatic() {
 		return nil
 	}
 	r.Lock()
@@ -210,10 +215,9 @@ func (r *Retainer) round(ctx context.Context) error {
 
 // newRound returns a run at the pace of the rules. The caller holds the turn.
 func (r *Retainer) newRound(due func(mappedfile.SegmentInfo, int64) service.Urgency) *expiry {
-	return &expiry{due: due, files: cmp.Or(r.rules.FilesPerRound, defaultFilesPerRound), pause: r.interval(), sweep: r.sweepDue()}
+	files, pause := r.Rules().Pace()
+	return &expiry{due: due, files: files, pause: pause, sweep: r.sweepDue()}
 }
-
-func (r *Retainer) interval() time.Duration { return cmp.Or(r.rules.Interval, defaultInterval) }
 
 // Request is the root package's ExpireOptions.
 type Request struct {
@@ -226,15 +230,16 @@ type Request struct {
 
 // Expire runs one deletion on request.
 func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
-	o.OlderThan, o.MaxBytes = cmp.Or(o.OlderThan, r.rules.MaxAge), cmp.Or(o.MaxBytes, r.rules.MaxBytes)
 	now := time.UnixMilli(r.store.Now())
-	run := &expiry{files: o.Files, pause: r.interval(), sweep: !r.rules.KeepQueues, asked: true, dry: o.DryRun}
+	r.Lock()
+	defer r.Unlock()
+	o.OlderThan, o.MaxBytes = cmp.Or(o.OlderThan, r.Rules().MaxAge), cmp.Or(o.MaxBytes, r.Rules().MaxBytes)
+	_, pause := r.Rules().Pace()
+	run := &expiry{files: o.Files, pause: pause, sweep: !r.Rules().KeepQueues, asked: true, dry: o.DryRun}
 	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
 		due := max(service.TooBig.When(o.MaxBytes > 0 && total > o.MaxBytes || total > r.logBudget()), service.Aged.When(o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)))
 		return max(due, service.Forced.When(o.Force && due != service.NotDue))
 	}
-	r.Lock()
-	defer r.Unlock()
 	r.measure(true)
 	if r.keepUnconsumed(run); o.DryRun {
 		r.addDead(run)
@@ -244,7 +249,7 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	err := r.store.TrimAged(ctx)
 	r.addDead(run)
 	err = cmp.Or(r.expire(ctx, run), err)
-	if r.applyRefuseRatio(); r.rules.MaxDisk > 0 {
+	if r.applyRefuseRatio(); r.Rules().MaxDisk > 0 {
 		r.ArmSizeWatch(true)
 	}
 	return run.Result, err
@@ -255,7 +260,7 @@ func (r *Retainer) ExpireAgreed(ctx context.Context, before int64) error {
 	r.Lock()
 	defer r.Unlock()
 	run := r.newRound(func(f mappedfile.SegmentInfo, _ int64) service.Urgency { return service.TooBig.When(f.Start < before) })
-	if run.agreed = true; r.watchesSize() || r.rules.MaxDisk > 0 {
+	if run.agreed = true; r.watchesSize() || r.Rules().MaxDisk > 0 {
 		run.files = 0 // a follower must keep up with its leader
 	}
 	return r.expire(ctx, run)

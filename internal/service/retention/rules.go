@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -49,6 +50,14 @@ func (r *Rules) Automatic() bool {
 	return r.MaxAge > 0 || r.MaxBytes > 0 || r.MaxDisk > 0 || r.byDisk() || r.TopicAge != nil
 }
 
+// Garbage returns how many bytes of replaced messages the compacted topics may keep, or 0 for any number.
+func (r *Rules) Garbage() int64 { return r.MaxDisk / 16 }
+
+// Pace returns the segments of one round, and the pause between two of them.
+func (r *Rules) Pace() (files int, pause time.Duration) {
+	return cmp.Or(r.FilesPerRound, defaultFilesPerRound), cmp.Or(r.Interval, defaultInterval)
+}
+
 // WithDefaults returns a copy with the defaults filled in, and an error for each invalid field.
 func (r *Rules) WithDefaults() (Rules, []error) {
 	c := *r
@@ -56,7 +65,7 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 	wrong := func(format string, args ...any) {
 		errs = append(errs, fmt.Errorf("rocketstore: Retention."+format, args...))
 	}
-	if len(c.Hours) == 0 {
+	if c.Hours = slices.Clone(c.Hours); len(c.Hours) == 0 {
 		c.Hours = []int{4}
 	}
 	for _, h := range c.Hours {
@@ -103,7 +112,7 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 
 // byRules returns the test for expiry.due at the given time.
 func (r *Retainer) byRules(now time.Time) func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-	o := r.rules
+	o := r.Rules()
 	hour := slices.Contains(o.Hours, now.In(o.Location).Hour()) || r.isFull()
 	return func(f mappedfile.SegmentInfo, total int64) service.Urgency {
 		old := o.MaxAge > 0 && r.hasAge(f, now, o.MaxAge)

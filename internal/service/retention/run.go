@@ -51,7 +51,7 @@ type expiry struct {
 func (r *Retainer) expire(ctx context.Context, run *expiry) error {
 	full := r.isFull()
 	errs := []error{r.deleteLog(ctx, run)}
-	run.sweep = run.sweep || full && len(run.Files) > 0 && !r.rules.KeepQueues
+	run.sweep = run.sweep || full && len(run.Files) > 0 && !r.Rules().KeepQueues
 	run.LogStart, _ = r.files.Log.Bounds()
 	// A segment that could not be removed returns at the next opening, and then needs its units and keys.
 	if _, err := r.files.Log.DeleteBefore(run.LogStart); err != nil {
@@ -166,7 +166,7 @@ func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 			if err = r.syncDerived(ctx); run.unconsumed != nil {
 				run.unconsumed() // while the messages are there
 			}
-		case r.rules.Interval == 0 && r.tooLong() || r.overBudget():
+		case r.Rules().Interval == 0 && r.tooLong() || r.overBudget():
 			err = ctx.Err()
 		default:
 			err = r.pause(ctx, run.pause)
@@ -252,8 +252,8 @@ func (r *Retainer) recordDeleted(run *expiry, names []string, length int64) {
 
 func (r *Retainer) announce(names []string) {
 	r.logger.Info("deleted", "files", names)
-	if r.rules.OnDelete != nil {
-		r.rules.OnDelete(names)
+	if r.Rules().OnDelete != nil {
+		r.Rules().OnDelete(names)
 	}
 }
 

@@ -11,11 +11,11 @@ import (
 )
 
 // watchesSize reports whether MaxBytes acts at once, instead of in rounds.
-func (r *Retainer) watchesSize() bool { return r.rules.MaxBytes > 0 && r.rules.FilesPerRound == 0 }
+func (r *Retainer) watchesSize() bool { return r.Rules().MaxBytes > 0 && r.Rules().FilesPerRound == 0 }
 
 // sizeLimit returns the greatest end at which the log is within MaxBytes. Its last segment counts in full.
 func (r *Retainer) sizeLimit() int64 {
-	return r.endWithin(max(r.rules.MaxBytes, r.files.Log.SegmentSize()))
+	return r.endWithin(max(r.Rules().MaxBytes, r.files.Log.SegmentSize()))
 }
 
 // endWithin returns the greatest end at which the log's segments have at most some bytes. Without room for one, it lies before
@@ -40,18 +40,20 @@ func (r *Retainer) ArmSizeWatch(works bool) { r.armAt(r.files.Log.Queue().Writte
 
 // armAt is ArmSizeWatch for an end of the log.
 func (r *Retainer) armAt(end int64, works bool) {
+	r.limiting.Lock()
+	defer r.limiting.Unlock()
 	l, segment := write.NoLimits(), r.files.Log.SegmentSize()
 	nextSegment := end - end%segment + segment
 	switch limit := r.sizeLimit(); {
 	case !r.watchesSize():
 	case end > limit && !works:
 		l.Wake = nextSegment // try again then
-	case r.rules.Interval > 0:
+	case r.Rules().Interval > 0:
 		l.Wake = limit
 	default:
-		l.Wake, l.Stall = limit, limit+max(2*segment, r.rules.MaxBytes/8)
+		l.Wake, l.Stall = limit, limit+max(2*segment, r.Rules().MaxBytes/8)
 	}
-	if r.rules.MaxDisk > 0 {
+	if r.Rules().MaxDisk > 0 {
 		limit := r.endWithin(r.logBudget())
 		l.Stop, l.Full = r.endWithin(r.logBudget()+segment), r.errMaxDisk()
 		l.Stuck = end > l.Stop && !works // the first put past it waits for one more try
@@ -65,10 +67,10 @@ func (r *Retainer) armAt(end int64, works bool) {
 
 // nextLook returns the time after which the sizes need another look, without a put or a round.
 func (r *Retainer) nextLook() (pause time.Duration, needed bool) {
-	if r.rules.MaxDisk > 0 || r.isFull() {
-		return min(r.rules.Every, time.Second), true
+	if r.Rules().MaxDisk > 0 || r.isFull() {
+		return min(r.Rules().Every, time.Second), true
 	}
-	return r.rules.Every, r.tooLong()
+	return r.Rules().Every, r.tooLong()
 }
 
 // shrink deletes what exceeds MaxBytes or MaxDisk.
@@ -85,13 +87,13 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	}
 	r.Lock()
 	defer r.Unlock()
-	run := &expiry{pause: r.rules.Interval}
+	run := &expiry{pause: r.Rules().Interval}
 	run.due = func(_ mappedfile.SegmentInfo, total int64) service.Urgency {
-		return service.TooBig.When(r.watchesSize() && total > r.rules.MaxBytes || total > r.logBudget())
+		return service.TooBig.When(r.watchesSize() && total > r.Rules().MaxBytes || total > r.logBudget())
 	}
 	if r.Size.Err(r.files.Log.Queue().Written()) != nil { // the last run was not enough
 		r.store.Tidy()
-		run.sweep = !r.rules.KeepQueues
+		run.sweep = !r.Rules().KeepQueues
 	}
 	r.keepUnconsumed(run)
 	start, _ := r.files.Log.Bounds()

@@ -22,7 +22,7 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 	if err := r.leaveDeadSegment(ctx); err != nil {
 		return err
 	}
-	run := &expiry{files: r.rules.FilesPerRound, pause: r.rules.Interval, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }}
+	run := &expiry{files: r.Rules().FilesPerRound, pause: r.Rules().Interval, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }}
 	if !r.addDead(run) {
 		return r.moveLeftovers(ctx)
 	}
@@ -46,7 +46,7 @@ func (r *Retainer) addDead(run *expiry) bool {
 
 // keepUnconsumed applies Rules.KeepUnconsumed to a run.
 func (r *Retainer) keepUnconsumed(run *expiry) {
-	if !r.rules.KeepUnconsumed {
+	if !r.Rules().KeepUnconsumed {
 		return
 	}
 	due := run.due

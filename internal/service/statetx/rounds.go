@@ -25,12 +25,19 @@ type rounds struct {
 	*transaction.Checker
 	store  service.Store
 	engine *Engine
-	first  int64            // number of the first file that may have a schedule
-	counts map[int64]int    // questions per transaction number; kept only if Max is set
-	record commitlog.Record // reused for each question
+	limits *transaction.Limiter[int64] // by number
+	first  int64                       // number of the first file that may have a schedule
+	counts map[int64]count             // by transaction number; only for those with a limit
+	record commitlog.Record            // reused for each question
 
 	mu    sync.Mutex // held to change files, and by other goroutines to read it
 	files map[int64]*schedule
+}
+
+// count says how often a transaction was asked about.
+type count struct {
+	asked   int
+	givenUp bool
 }
 
 // schedule holds the timing of one state table file.
@@ -45,11 +52,32 @@ const defaultMinAge = time.Minute
 
 func newRounds(e *Engine, o transaction.CheckOptions) *rounds {
 	o.MinAge = cmp.Or(o.MinAge, defaultMinAge)
-	return &rounds{Checker: transaction.NewChecker(o), store: e.store, engine: e, files: make(map[int64]*schedule), counts: make(map[int64]int)}
+	return &rounds{
+		Checker: transaction.NewChecker(o), store: e.store, engine: e, files: make(map[int64]*schedule), counts: make(map[int64]count),
+		limits: transaction.NewLimiter[int64](o.Limits, transaction.Limits{Max: transaction.Unlimited}),
+	}
 }
 
 // Lead asks producers about their open transactions until ctx ends.
 func (e *Engine) Lead(ctx context.Context) { e.rounds.Lead(ctx, e.rounds) }
+
+// CheckOptions returns the options in force.
+func (e *Engine) CheckOptions() transaction.CheckOptions {
+	o := e.rounds.CheckOptions
+	o.Limits = e.rounds.limits.Current()
+	return o
+}
+
+// SetLimits changes the limits of the checks.
+func (e *Engine) SetLimits(l transaction.Limits) {
+	e.rounds.limits.Set(l, func(yield func(int64) bool) {
+		for open, err := range e.Open() {
+			if err == nil && !yield(open.Number) {
+				return
+			}
+		}
+	})
+}
 
 // CheckStats returns what the rounds have done.
 func (e *Engine) CheckStats() transaction.CheckStats {
@@ -184,9 +212,10 @@ func (r *rounds) young(e *txstate.Entry, now int64) bool {
 
 // checkOne asks about one transaction. err is the error from reading its entry.
 func (r *rounds) checkOne(ctx context.Context, run *transaction.CheckRun, e *txstate.Entry, err error) {
-	if r.Max > 0 && r.counts[e.Number] >= r.Max {
-		if r.counts[e.Number] == r.Max {
-			r.counts[e.Number]++
+	n, limit := r.counts[e.Number], r.limits.Of(e.Number).Max
+	if n.asked >= limit {
+		if !n.givenUp {
+			r.counts[e.Number] = count{n.asked, true}
 			run.GaveUp++
 		}
 		return
@@ -209,14 +238,14 @@ func (r *rounds) checkOne(ctx context.Context, run *transaction.CheckRun, e *txs
 		Group: r.Group(message.Lookup(rec.Properties, message.PropertyProducerGroup)), GroupHash: e.GroupHash, Number: e.Number,
 		PhysicalOffset: e.CommitOffset, Size: rec.Size, Record: rec,
 	})
-	if sent && r.Max > 0 {
-		r.counts[e.Number]++
+	if sent && limit != transaction.Unlimited {
+		r.counts[e.Number] = count{asked: n.asked + 1}
 	}
 }
 
 // forget drops the counts of transactions that are not open any more.
 func (r *rounds) forget(first, end int64) {
-	maps.DeleteFunc(r.counts, func(number int64, _ int) bool {
+	maps.DeleteFunc(r.counts, func(number int64, _ count) bool {
 		if number < first || number >= end {
 			return false
 		}

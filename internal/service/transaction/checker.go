@@ -18,12 +18,13 @@ var ErrNoProducer = errors.New("no producer of the group can be asked")
 
 // CheckOptions configure the rounds.
 type CheckOptions struct {
-	Check                 func(ctx context.Context, r CheckRequest) error // nil turns the rounds off
-	Every, MinAge, MaxAge time.Duration
-	Max, InFlight         int
-	Enabled, Slave        func() bool
-	CanAsk                func(group string) bool
-	Logger                *slog.Logger
+	Check          func(ctx context.Context, r CheckRequest) error // nil turns the rounds off
+	Every, MinAge  time.Duration
+	Limits         Limits
+	InFlight       int
+	Enabled, Slave func() bool
+	CanAsk         func(group string) bool
+	Logger         *slog.Logger
 }
 
 // CheckRequest is a question about one open transaction.

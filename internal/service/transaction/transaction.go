@@ -29,6 +29,10 @@ type Engine interface {
 	Open() iter.Seq2[Open, error]
 	// CheckStats returns what the rounds of checks have done.
 	CheckStats() CheckStats
+	// CheckOptions returns the options in force, with their defaults.
+	CheckOptions() CheckOptions
+	// SetLimits is [Limiter.Set] for the dispatched transactions.
+	SetLimits(l Limits)
 }
 
 // Errors of Engine.End. The first three have the texts of RocketMQ's replies.

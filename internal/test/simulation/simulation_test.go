@@ -56,6 +56,9 @@ func drawHistory(seed uint64) []step {
 	if isSmall(seed) {
 		all = append(all, roomOperations()...)
 	}
+	if changesRules(seed) {
+		all = append(all, ruleOperations()...)
+	}
 	if steers(seed) {
 		all = append(all, steeringOperations()...)
 	}

@@ -19,6 +19,8 @@ type Setting[O any] struct {
 	Set func(o *O, value string) error
 	// Live means that the setting may be changed while the server runs.
 	Live bool
+	// Private means that the server does not show the value to clients.
+	Private bool
 	// YieldsTo names a newer setting that overrides this one wherever it stands in the same text.
 	YieldsTo string
 }
@@ -26,6 +28,12 @@ type Setting[O any] struct {
 // Live marks a setting as one that may be changed while the server runs.
 func Live[O any](s Setting[O]) Setting[O] {
 	s.Live = true
+	return s
+}
+
+// Private marks a setting as one that clients do not see.
+func Private[O any](s Setting[O]) Setting[O] {
+	s.Private = true
 	return s
 }
 

@@ -24,9 +24,9 @@ type options interface {
 
 func server(name string) (settings.Table, options) {
 	if name == "broker" {
-		return settings.Broker(), &broker.Options{Name: "b"}
+		return settings.Broker().Applying(new(broker.Options)), &broker.Options{Name: "b"}
 	}
-	return settings.NameServer(), &namesrv.Options{}
+	return settings.NameServer().Applying(new(namesrv.Options)), &namesrv.Options{}
 }
 
 type env map[string]string

@@ -1,8 +1,8 @@
 // Package settings sorts the settings of RocketMQ's broker and name server into those that are applied, those that are
-// harmless here, and promises that we do not keep. The list is table.txt. The package also reads settings from the
-// environment.
+// harmless here, and promises that we do not keep. A server lists the first kind itself, and table.txt has the rest.
+// The package also reads settings from the environment.
 //
-// To support a setting, add it to the server's properties and move its line to an "applied" section. For a new release
+// To support a setting, add it to the server's properties and delete it from table.txt. For a new release
 // of RocketMQ, run testdata/Defaults.java; the tests then name the lines that are missing.
 package settings
 
@@ -55,6 +55,18 @@ func Broker() Table { return tableOf("broker") }
 
 // NameServer returns the settings of the name server.
 func NameServer() Table { return tableOf("namesrv") }
+
+// Applying adds the settings that a server prints to t, and returns t.
+func (t Table) Applying(server interface{ Properties() (string, error) }) Table {
+	text, _ := server.Properties() // the names come with invalid values too
+	pairs, _ := properties.Parse(text)
+	for _, p := range pairs {
+		if t[p.Name].Kind == Unknown {
+			t[p.Name] = Entry{Kind: Applied}
+		}
+	}
+	return t
+}
 
 func tableOf(server string) Table {
 	t := Table{}

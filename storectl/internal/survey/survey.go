@@ -96,6 +96,7 @@ type Row struct {
 	Problem string          `json:"problem,omitempty"`
 
 	Protection replicated.ProtectionState `json:"protection,omitempty"`
+	Differs    string                     `json:"differs,omitempty"`
 }
 
 // Unreachable is the role shown for a member that does not answer.
@@ -107,7 +108,7 @@ func (s Answers) Rows() (rows []Row) {
 	for _, p := range newest.Peers {
 		m := s[p.Addr]
 		r := Row{Addr: p.Addr, ID: m.ID, Role: m.Role, Voter: p.Voter && p.ID == m.ID, Term: m.Term, LogEnd: m.LogEnd}
-		r.Protection = m.Protection
+		r.Protection, r.Differs = m.Protection, m.Differs
 		r.Lag = max(0, newest.LogEnd-r.LogEnd)
 		switch {
 		case m.err != nil:

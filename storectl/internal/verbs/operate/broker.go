@@ -23,17 +23,27 @@ type brokerFlags struct {
 	serverFlags
 	grpc                grpcFlag
 	trust               flags.Trust
-	advertise           string
 	port                int
-	name, namesrv       string
-	dir, dialect        string
-	delayLevels         string
+	dir                 string
 	logDirs             []string
 	tiered              string
 	peers               flags.Peers
 	protection          broker.Protection
-	self                string
 	election, startTime time.Duration
+}
+
+// settingFlag is a short form of --set.
+type settingFlag struct{ flag, letter, setting, help string }
+
+func settingFlags() []settingFlag {
+	return []settingFlag{
+		{"dialect", "", "dialect", "3.1, 4.9 or 5.3 (default: the store's dialect, or 4.9 for a new store)"},
+		{"delay-levels", "", "messageDelayLevel", "the delays of new delayed messages (messageDelayLevel; default: the store's current levels)"},
+		{"name", "", "brokerName", "the broker's name (default: the host name)"},
+		{"namesrv", "n", "namesrvAddr", "register with these name servers, HOST:PORT;…"},
+		{"advertise", "", "brokerIP1", "the IP address or host name that clients connect to (default: --bind)"},
+		{"self", "", "memberSelf", "this broker's entry in --peers (default: found by address and port)"},
+	}
 }
 
 func brokerVerb(a *cli.App) *cobra.Command {
@@ -72,14 +82,11 @@ is stuck, or lacks a leader or voters.`,
 	set.StringVar(&f.dir, "store", "", "the store directory (storePathRootDir)")
 	flags.AddLogDirs(cmd, &f.logDirs)
 	set.StringVar(&f.tiered, "tiered", "", "also serve the tiered storage in this folder (tieredStoreFilePath)")
-	set.StringVar(&f.dialect, "dialect", "", "3.1, 4.9 or 5.3 (default: the store's dialect, or 4.9 for a new store)")
-	set.StringVar(&f.delayLevels, "delay-levels", "", "the delays of new delayed messages (messageDelayLevel; default: the store's current levels)")
-	set.StringVar(&f.name, "name", "", "the broker's name (default: the host name)")
-	set.StringVarP(&f.namesrv, "namesrv", "n", "", "register with these name servers, HOST:PORT;…")
+	for _, s := range settingFlags() {
+		set.StringP(s.flag, s.letter, "", s.help)
+	}
 	set.IntVar(&f.port, "port", 0, "listen on this port, 0: any (default 10911)")
-	set.StringVar(&f.advertise, "advertise", "", "the IP address or host name that clients connect to (default: --bind)")
 	set.Var(&f.peers, "peers", "replicate among these brokers, including this one: HOST:PORT,…")
-	set.StringVar(&f.self, "self", "", "this broker's entry in --peers (default: found by address and port)")
 	set.DurationVar(&f.election, "election-timeout", 0, "with --peers: replace a leader that is silent for this long (default 750ms)")
 	flags.AddProtection(cmd, &f.protection)
 	set.DurationVar(&f.startTime, "start-time", time.Hour, "time limit for recovering the store; with --peers, for its own DNS name to appear")
@@ -122,20 +129,22 @@ func headroom(getenv func(name string) string) []byte {
 // options gathers the settings from all sources.
 func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Options, error) {
 	var pairs []string
-	if f.namesrv != "" {
-		pairs = append(pairs, "namesrvAddr="+f.namesrv)
+	for _, s := range settingFlags() {
+		if value := cmd.Flag(s.flag).Value.String(); value != "" {
+			pairs = append(pairs, s.setting+"="+value)
+		}
 	}
 	if f.trust.File != "" {
 		pairs = append(pairs, "useTLS=true", "tls.client.trustCertPath="+f.trust.File)
 	}
 	o := &broker.Options{ConfigFile: f.config, VIP: true, HA: true}
-	if err := settings.Broker().Load(f.sources(pairs...), o.SetProperties, log); err != nil {
+	if err := settings.Broker().Applying(o).Load(f.sources(pairs...), o.SetProperties, log); err != nil {
 		return nil, err
 	}
 	if len(f.peers) > 0 {
 		o.Peers = f.peers
 	}
-	o.Self, o.ElectionTimeout = cmp.Or(f.self, o.Self), cmp.Or(f.election, o.ElectionTimeout)
+	o.ElectionTimeout = cmp.Or(f.election, o.ElectionTimeout)
 	if len(o.Peers) == 0 && (o.Self != "" || o.ElectionTimeout != 0) {
 		return nil, errors.New("--self and --election-timeout go with --peers")
 	}
@@ -145,11 +154,7 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 		o.Store.LogDirs = f.logDirs
 	}
 	o.Store.TieredDir = cmp.Or(f.tiered, o.Store.TieredDir)
-	o.Store.Dialect = cmp.Or(f.dialect, o.Store.Dialect)
-	o.Store.DelayLevels = cmp.Or(f.delayLevels, o.Store.DelayLevels)
-	o.Name = cmp.Or(f.name, o.Name)
 	o.BindAddress = cmp.Or(f.bind, o.BindAddress)
-	o.AdvertisedIP = cmp.Or(f.advertise, o.AdvertisedIP)
 	if cmd.Flags().Changed("port") {
 		o.Port = cmp.Or(f.port, -1)
 	}

@@ -43,6 +43,11 @@ The status is 2 if no member answers, and 1 otherwise.`,
 				a.Missing(errors.New("no leader serves clients; more than half of the voting members must run and reach each other"))
 			}
 			remarkOnProtection(a, rows, protection)
+			for _, r := range rows {
+				if r.Differs != "" {
+					a.Remark("member " + r.Addr + ": " + r.Differs)
+				}
+			}
 			return printMembers(a, rows)
 		},
 	}

@@ -62,7 +62,7 @@ func runNamesrv(a *cli.App, cmd *cobra.Command, f *namesrvFlags) error {
 // options gathers the settings from all sources.
 func (f *namesrvFlags) options(cmd *cobra.Command, log *slog.Logger) (*namesrv.Options, error) {
 	o := &namesrv.Options{}
-	if err := settings.NameServer().Load(f.sources(), o.SetProperties, log); err != nil {
+	if err := settings.NameServer().Applying(o).Load(f.sources(), o.SetProperties, log); err != nil {
 		return nil, err
 	}
 	o.BindAddress = cmp.Or(f.bind, o.BindAddress)

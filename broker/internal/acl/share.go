@@ -1,0 +1,64 @@
+package acl
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+)
+
+// Content returns the text of the rules in force, which must not be changed, and their fingerprint. That ignores comments and
+// order. It is too short to reveal a secret key.
+func (f *File) Content() (text []byte, fingerprint string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_ = f.reload() // the next request logs a failure
+	if f.fingerprint == "" {
+		plain, _ := json.Marshal(f.current.Plain()) // plain data cannot fail
+		sum := sha256.Sum256(plain)
+		f.fingerprint = hex.EncodeToString(sum[:2])
+	}
+	return f.text, f.fingerprint
+}
+
+// Adopt puts the rules of another broker into force. [File.Save] writes them.
+func (f *File) Adopt(text []byte) error {
+	r, err := Parse(string(text))
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_ = f.reload() // only a later edit of the file may replace the new rules
+	f.use(r, text)
+	f.unsaved = true
+	return nil
+}
+
+// Save writes adopted rules, unless the file has them.
+func (f *File) Save() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.save()
+}
+
+func (f *File) save() error {
+	if !f.unsaved {
+		return nil
+	}
+	if has, err := safefile.ReadFile(f.path, maxFile); err == nil && bytes.Equal(has, f.text) {
+		return f.read()
+	}
+	return f.write(f.text)
+}
+
+// write replaces the file, and puts it into force.
+func (f *File) write(text []byte) error {
+	if err := safefile.WriteFileWithBackup(f.path, text, 0o600); err != nil {
+		return fmt.Errorf("cannot save the access rules: %w: make the file writable, or edit it by hand", err)
+	}
+	return f.read()
+}

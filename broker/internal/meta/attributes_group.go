@@ -1,0 +1,27 @@
+package meta
+
+import (
+	"maps"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/config"
+)
+
+// CheckAttributes refuses the attributes in a change of a group, because those of RocketMQ all serve features that this broker
+// lacks. A change may remove an attribute, or repeat one that the group has.
+func (g *ConsumerGroups) CheckAttributes(change *config.Group) error {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	var has map[string]string
+	if old, ok := g.entries.Get(change.Name); ok {
+		has = maps.Collect(old.Attributes.All())
+	}
+	for key, value := range change.Attributes.All() {
+		if old, ok := has[key]; ok && old == value || strings.HasPrefix(key, "-") {
+			continue
+		}
+		return refusal.Invalid.Errorf("group %s: unsupported attribute %.80s=%.80s: %s; leave it out", change.Name, key, value, whyNot(key))
+	}
+	return nil
+}

@@ -1,0 +1,201 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/wire/errand"
+	"github.com/rocketstore/rocketstore/replicated"
+)
+
+// version names a change of the rules. Its JSON is the file layout.RulesVersion.
+type version struct {
+	Group string `json:"group"`
+	Term  uint64 `json:"term"`  // of the leader that made it
+	Count uint64 `json:"count"` // of all changes up to it
+}
+
+func (v version) after(w version) bool {
+	return v.Term > w.Term || v.Term == w.Term && v.Count > w.Count
+}
+
+func (l *Link) versionFile() string { return filepath.Join(l.opts.Dir, layout.RulesVersion) }
+
+// loadVersion reads the version once the member has a group. Without a sound file, the rules of any other member are as new.
+// The caller holds mu.
+func (l *Link) loadVersion() {
+	group := l.opts.Status().Group
+	if group == l.version.Group {
+		return
+	}
+	text, err := safefile.ReadFile(l.versionFile(), 1<<10)
+	if err != nil || json.Unmarshal(text, &l.version) != nil || l.version.Group != group {
+		l.version = version{Group: group}
+	}
+	l.saved = l.version
+}
+
+// save writes the rules before their version, so a member that crashes in between takes them again. The caller holds mu.
+func (l *Link) save() error {
+	if err := l.opts.Rules.Save(); err != nil || l.saved == l.version {
+		return err
+	}
+	text, _ := json.Marshal(l.version) // plain data cannot fail
+	if err := safefile.WriteFile(l.versionFile(), text, 0o640); err != nil {
+		return err
+	}
+	l.saved = l.version
+	return nil
+}
+
+// trade takes newer rules from a letter, and returns the letter for the other side, even with an error.
+func (l *Link) trade(in *letter, protected bool) (out letter, err error) {
+	if l.opts.Rules == nil {
+		return out, nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.loadVersion()
+	shares := protected && in.Version.Group == l.version.Group
+	if shares && in.Rules != nil && in.Version.after(l.version) {
+		if err = l.opts.Rules.Adopt(in.Rules); err == nil {
+			l.version = in.Version
+			l.opts.Logger.Info("access rules taken from another member", "change", l.version.Count)
+		}
+	}
+	text, fingerprint := l.opts.Rules.Content()
+	if out.Version, out.Fingerprint = l.version, fingerprint; shares && l.version.after(in.Version) {
+		out.Rules = text
+	}
+	return out, cmp.Or(err, l.save())
+}
+
+// own returns the version and the fingerprint of the rules, and why they are not saved.
+func (l *Link) own() (letter, error) { return l.trade(new(letter), false) }
+
+// exchange leaves the newer rules on both sides, and returns the other member's last answer.
+func (l *Link) exchange(ctx context.Context, addr string) (letter, error) {
+	protected := l.opts.Status().Protection == replicated.ProtectionOn // then it opens no other connections
+	own, _ := l.own()                                                  // compare reports the failures of this member
+	theirs, err := l.ask(ctx, addr, &letter{Version: own.Version})
+	if err != nil {
+		return theirs, err
+	}
+	if own, _ = l.trade(&theirs, protected); own.Rules == nil {
+		return theirs, nil
+	}
+	return l.ask(ctx, addr, &own)
+}
+
+// othersNeeded returns how many voters form a majority together with the leader.
+func othersNeeded(s *replicated.Status) (n int) {
+	for _, p := range s.Peers {
+		if p.Voter {
+			n++
+		}
+	}
+	return n / 2
+}
+
+// CatchUp gives a new leader every change of the rules that has succeeded. It fails only when ctx ends.
+func (l *Link) CatchUp(ctx context.Context) error {
+	for !l.meetsMajority(ctx) {
+		if !sleep.For(ctx, time.Second/10) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (l *Link) meetsMajority(ctx context.Context) bool {
+	s := l.opts.Status()
+	needed := othersNeeded(&s)
+	if l.opts.Rules == nil || s.Protection != replicated.ProtectionOn || needed == 0 {
+		return true
+	}
+	for r := range callOthers(ctx, &s, backgroundTime, l.exchange) {
+		if r.Voter && (r.err == nil || errors.Is(r.err, errand.ErrUnknown)) {
+			if needed--; needed == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Term is a [replicated.Term].
+type Term interface {
+	Number() uint64
+	Verify() error
+}
+
+// ChangeRules lets edit change the leader's rules, and passes them on. The warning says if members lack them.
+func (l *Link) ChangeRules(ctx context.Context, t Term, edit func() error) (warning string, err error) {
+	l.editing.Lock()
+	defer l.editing.Unlock()
+	s := l.opts.Status()
+	if s.Protection != replicated.ProtectionOn {
+		if err := edit(); err != nil || len(s.Peers) < 2 {
+			return "", err
+		}
+		return l.warn("the change stays local to this member, because the group's port is not protected: " +
+			"edit the files of the others too, or set haSecretFile or haTLSDir"), nil
+	}
+	if err := t.Verify(); err != nil {
+		return "", err
+	}
+	v, err := l.advance(t.Number(), edit)
+	if err != nil {
+		return "", err
+	}
+	lacking, held := l.spread(ctx, &s, v)
+	switch err := t.Verify(); { // a later leader may have caught up too soon
+	case err != nil:
+		return "", fmt.Errorf("the outcome is unknown: look at the rules of the next leader: %w", err)
+	case !held:
+		return "", fmt.Errorf("the change is in force here, but a failover may undo it until it is saved on %s", lacking)
+	case lacking != "":
+		return l.warn("the change is not yet saved on " + lacking), nil
+	}
+	return "", nil
+}
+
+// advance runs an edit, and gives the rules their next version.
+func (l *Link) advance(term uint64, edit func() error) (version, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.loadVersion(); l.version.Term > term {
+		return version{}, replicated.ErrNotLeader
+	}
+	if err := edit(); err != nil {
+		return version{}, err
+	}
+	l.version.Term, l.version.Count = term, l.version.Count+1
+	return l.version, l.save()
+}
+
+// spread offers a version to the others. It names those that have not saved it, and reports whether a majority has.
+func (l *Link) spread(ctx context.Context, s *replicated.Status, v version) (lacking string, held bool) {
+	var names []string
+	needed := othersNeeded(s)
+	for r := range callOthers(ctx, s, changeTime, l.exchange) {
+		switch err := r.failure(); {
+		case err != nil:
+			names = append(names, fmt.Sprintf("%s (%v)", r.Addr, err))
+		case r.Version != v:
+			names = append(names, r.Addr+" (check its aclEnable)")
+		case r.Voter:
+			needed--
+		}
+	}
+	return strings.Join(names, " and "), needed <= 0
+}

@@ -1,0 +1,134 @@
+package broker_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io/fs"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/test/testport"
+)
+
+// guardedSet is a group whose members each have a file of access rules and one of settings.
+type guardedSet struct {
+	*memberSet
+	options map[string]*broker.Options
+}
+
+func startGuardedSet(t *testing.T, protected bool) *guardedSet {
+	g := &guardedSet{&memberSet{t: t, members: map[string]*broker.Member{}, client: newClient(t)}, map[string]*broker.Options{}}
+	secret, peers := filepath.Join(t.TempDir(), "secret"), []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
+	require.NoError(t, os.WriteFile(secret, []byte(rand.Text()+rand.Text()), 0o600))
+	for _, self := range peers {
+		o, _ := guarded(t)
+		o.Dir, o.Store.FS, o.Peers, o.Self, o.ConfigFile = t.TempDir(), nil, peers, self, filepath.Join(t.TempDir(), "broker.conf")
+		o.HAAllowed, o.ElectionTimeout = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, 300*time.Millisecond
+		if g.options[self] = &o; protected {
+			o.HAProtection.SecretFile = secret
+		}
+		g.start(self)
+	}
+	for _, addr := range peers {
+		g.await(func() bool { _, err := g.call(addr, remoting.NewRequest(remoting.GetBrokerConfig)); return err == nil })
+	}
+	return g
+}
+
+func (g *guardedSet) start(addr string) {
+	m, err := broker.StartMember(g.t.Context(), g.options[addr])
+	require.NoError(g.t, err)
+	g.t.Cleanup(func() { require.NoError(g.t, m.Shutdown(g.t.Context())) })
+	g.members[addr] = m
+}
+
+// administer repeats a request until a leader accepts it with a remark that matches.
+func (g *guardedSet) administer(req *remoting.Command, remark string) (leader string) {
+	(&remoting.Credentials{AccessKey: "admin", SecretKey: "abc#def"}).Sign(req)
+	g.await(func() bool {
+		for leader = range g.members {
+			if resp, err := g.call(leader, req); err == nil && resp.Code == remoting.Success {
+				return regexp.MustCompile(remark).MatchString(resp.Remark)
+			}
+		}
+		return false
+	})
+	return leader
+}
+
+const changedKey = "a-changed-key"
+
+func changeOfKey() *remoting.Command {
+	return with(remoting.UpdateACLConfig, "accessKey", "RocketMQ", "secretKey", changedKey)
+}
+
+func TestRulesAndSettingsHoldOnTheNextLeader(t *testing.T) {
+	g := startGuardedSet(t, true)
+	g.administer(withBody(remoting.UpdateBrokerConfig, "fileReservedTime=500\nmaxMessageSize=1000"), "^$")
+	g.administer(creation("T", "+reserve.time=24"), "")
+	first := g.administer(changeOfKey(), "^$")
+	g.kill(first)
+	g.administer(with(remoting.UpdateACLConfig, "accessKey", "late", "secretKey", "12345678"), "not yet saved on "+first)
+
+	send := func(addr, secret string, size int) int32 {
+		req := sendOf("T", strings.Repeat("x", size))
+		(&remoting.Credentials{AccessKey: "RocketMQ", SecretKey: secret}).Sign(req)
+		if resp, err := g.call(addr, req); err == nil {
+			return resp.Code
+		}
+		return -1
+	}
+	g.await(func() bool {
+		for addr, m := range g.members {
+			assert.NotEqual(t, remoting.Success, send(addr, "12345678", 1))
+			if b := m.Broker(); b != nil && send(addr, changedKey, 1) == remoting.Success && send(addr, changedKey, 1001) == remoting.MessageIllegal {
+				return b.Store().Retention().MaxAge == 500*time.Hour && b.Store().Retention().TopicAge("T") == 24*time.Hour
+			}
+		}
+		return false
+	})
+
+	g.start(first) // without reading its file of settings
+	g.await(func() bool { return len(filesWith(t, g.options[first].ACLFile, "accessKey: late")) > 0 })
+	g.await(func() bool {
+		return strings.Contains(g.members[first].Status().Differs, "its fileReservedTime differs")
+	})
+	for addr, o := range g.options {
+		g.kill(addr)
+		require.NotEmpty(t, filesWith(t, o.ConfigFile, "fileReservedTime=500"))
+		require.Empty(t, filesWith(t, o.Dir, changedKey))
+	}
+}
+
+func TestWithoutProtectionAChangeOfRulesStaysLocalAndIsReported(t *testing.T) {
+	g := startGuardedSet(t, false)
+	g.administer(changeOfKey(), "stays local")
+	for _, m := range g.members {
+		g.await(func() bool { return strings.Contains(m.Status().Differs, "its access rules differ") })
+	}
+}
+
+// filesWith returns the files at or below a path that contain a text.
+func filesWith(t *testing.T, root, text string) (found []string) {
+	assert.NoError(t, filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		if bytes.Contains(content, []byte(text)) {
+			found = append(found, path)
+		}
+		return err
+	}))
+	return found
+}

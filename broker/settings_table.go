@@ -1,0 +1,373 @@
+package broker
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/text/properties"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+type setting = properties.Setting[Options]
+
+const (
+	maxInt32 = math.MaxInt32
+	maxInt64 = math.MaxInt64
+)
+
+// supportedSettings returns the one table of the settings that a broker applies, under RocketMQ's names where it has one.
+// It serves files, flags, getBrokerConfig and updateBrokerConfig. A live setting must reach forCore or changeStore.
+func supportedSettings() []setting {
+	return slices.Concat(identitySettings(), serviceSettings(), assignmentSettings(), timerSettings(), storeSettings(), memberSettings(), grpcSettings(), tieredSettings(), homeSettings())
+}
+
+// memberSettings returns the settings of replication.
+func memberSettings() []setting {
+	return []setting{
+		{Name: "memberPeers", Private: true, Get: func(o *Options) string { return strings.Join(o.Peers, ",") }, Set: func(o *Options, v string) error {
+			o.Peers = properties.SplitList(v)
+			return nil
+		}},
+		properties.Private(properties.Text("haSecretFile", func(o *Options) *string { return &o.HAProtection.SecretFile })),
+		properties.Private(properties.Text("haTLSDir", func(o *Options) *string { return &o.HAProtection.TLSDir })),
+		properties.Private(properties.Text("memberSelf", func(o *Options) *string { return &o.Self })),
+		properties.Private(properties.Time("memberElectionTimeoutMillis", time.Millisecond, func(o *Options) *time.Duration { return &o.ElectionTimeout })),
+	}
+}
+
+// homeSettings returns the settings from which RocketMQ derives its default paths.
+func homeSettings() []setting {
+	unprinted := func(name string, set func(*Options, string)) setting {
+		return setting{Name: name, Set: func(o *Options, v string) error {
+			if v != "" {
+				set(o, v)
+			}
+			return nil
+		}}
+	}
+	return []setting{
+		unprinted("rocketmqHome", func(o *Options, v string) { o.home = v }),
+		unprinted("rocketmq.acl.plain.file", func(o *Options, v string) { o.aclBelowHome = v }),
+		unprinted("user.home", func(o *Options, v string) { o.Dir = cmp.Or(o.Dir, filepath.Join(v, "store")) }),
+	}
+}
+
+func identitySettings() []setting {
+	text := properties.Text[Options]
+	return []setting{
+		text("brokerClusterName", func(o *Options) *string { return &o.Cluster }),
+		text("brokerName", func(o *Options) *string { return &o.Name }),
+		properties.Number("brokerId", 0, maxInt64, func(o *Options) *int64 { return &o.ID }),
+		roleSetting(),
+		text("brokerIP1", func(o *Options) *string { return &o.AdvertisedIP }),
+		text("brokerIP2", func(o *Options) *string { return &o.AdvertisedHA }),
+		{Name: "bindAddress", Get: func(o *Options) string { return o.BindAddress }, Set: func(o *Options, v string) error {
+			o.BindAddress, o.bindSetting = v, v
+			return nil
+		}},
+		properties.Port("listenPort", func(o *Options) *int { return &o.Port }),
+		properties.Bool("vipChannelEnable", false, func(o *Options) *bool { return &o.VIP }),
+		properties.Bool("haEnable", false, func(o *Options) *bool { return &o.HA }),
+		haAllowedSetting(),
+		properties.Number("haListenPort", 0, 65535, func(o *Options) *int { return &o.HAPort }),
+		{Name: "namesrvAddr", Get: func(o *Options) string { return strings.Join(o.NameServers, ";") }, Set: func(o *Options, v string) error {
+			o.NameServers = properties.SplitList(v)
+			return nil
+		}},
+		properties.Live(properties.Number("brokerPermission", 2, 6, func(o *Options) *int32 { return &o.Permission })),
+		text("regionId", func(o *Options) *string { return &o.Region }),
+		properties.Bool("aclEnable", false, func(o *Options) *bool { return &o.ACL }),
+		text("aclFile", func(o *Options) *string { return &o.ACLFile }),
+		text("tls.server.mode", func(o *Options) *string { return &o.TLS.Mode }),
+		text("tls.server.certPath", func(o *Options) *string { return &o.TLS.CertFile }),
+		text("tls.server.keyPath", func(o *Options) *string { return &o.TLS.KeyFile }),
+		properties.Ignored[Options]("tls.server.keyPassword", ""),
+		text("tls.server.trustCertPath", func(o *Options) *string { return &o.TLS.TrustFile }),
+		text("tls.server.need.client.auth", func(o *Options) *string { return &o.TLS.ClientAuth }),
+		properties.Bool("useTLS", false, func(o *Options) *bool { return &o.useTLS }),
+		text("tls.client.trustCertPath", func(o *Options) *string { return &o.clientFiles.TrustFile }),
+		text("tls.client.certPath", func(o *Options) *string { return &o.clientFiles.CertFile }),
+		text("tls.client.keyPath", func(o *Options) *string { return &o.clientFiles.KeyFile }),
+	}
+}
+
+// roleSetting returns brokerRole. SLAVE is not supported.
+func roleSetting() setting {
+	const async, sync = "ASYNC_MASTER", "SYNC_MASTER"
+	return setting{Name: "brokerRole", Get: func(o *Options) string {
+		if o.SyncMaster {
+			return sync
+		}
+		return async
+	}, Set: func(o *Options, v string) error {
+		if v = strings.ToUpper(v); v != async && v != sync {
+			return fmt.Errorf(`allowed: %s, %s; instead of a slave, use --peers for failover or "storectl follow" for a copy`, async, sync)
+		}
+		o.SyncMaster = v == sync
+		return nil
+	}}
+}
+
+func serviceSettings() []setting {
+	yes := func(name string, field func(*Options) *bool) setting { return properties.Bool(name, false, field) }
+	unless := func(name string, field func(*Options) *bool) setting { return properties.Bool(name, true, field) }
+	millis := func(name string, field func(*Options) *time.Duration) setting {
+		return properties.Time(name, time.Millisecond, field)
+	}
+	return []setting{
+		properties.Number("defaultTopicQueueNums", 1, 1<<16, func(o *Options) *int32 { return &o.DefaultTopicQueues }),
+		properties.Live(unless("autoCreateTopicEnable", func(o *Options) *bool { return &o.NoAutoTopics })),
+		properties.Live(unless("autoCreateSubscriptionGroup", func(o *Options) *bool { return &o.NoAutoGroups })),
+		unless("clusterTopicEnable", func(o *Options) *bool { return &o.NoClusterTopic }),
+		unless("brokerTopicEnable", func(o *Options) *bool { return &o.NoBrokerTopic }),
+		yes("traceTopicEnable", func(o *Options) *bool { return &o.TraceTopic }),
+		properties.Text("msgTraceTopicName", func(o *Options) *string { return &o.TraceTopicName }),
+		unless("checkTransactionMessageEnable", func(o *Options) *bool { return &o.NoTransactionChecks }),
+		properties.Live(unless("traceOn", func(o *Options) *bool { return &o.NoTrace })),
+		properties.Live(yes("rejectTransactionMessage", func(o *Options) *bool { return &o.RejectTransactions })),
+		millis("registerNameServerPeriod", func(o *Options) *time.Duration { return &o.RegisterEvery }),
+		millis("registerBrokerTimeoutMills", func(o *Options) *time.Duration { return &o.RegisterTimeout }),
+		yes("compressedRegister", func(o *Options) *bool { return &o.CompressRegistration }),
+		properties.Ignored[Options]("forceRegister", "true", "false"), // the broker always registers all topics
+		millis("flushConsumerOffsetInterval", func(o *Options) *time.Duration { return &o.SaveOffsetsEvery }),
+		properties.Live(unless("enablePropertyFilter", func(o *Options) *bool { return &o.NoPropertyFilter })),
+		properties.Live(unless("longPollingEnable", func(o *Options) *bool { return &o.NoLongPolling })),
+		properties.Live(millis("shortPollingTimeMills", func(o *Options) *time.Duration { return &o.ShortPolling })),
+		properties.Live(unless("notifyConsumerIdsChangedEnable", func(o *Options) *bool { return &o.NoNotify })),
+		properties.Number("sendMessageThreadPoolNums", 0, 1<<16, func(o *Options) *int { return &o.SendWorkers }),
+		properties.Live(properties.Number("sendThreadPoolQueueCapacity", 1, maxInt32, func(o *Options) *int64 { return &o.MaxSends })),
+		properties.Live(millis("osPageCacheBusyTimeOutMills", func(o *Options) *time.Duration { return &o.Stalled })),
+		properties.Live(properties.Number("accessMessageInMemoryMaxRatio", 1, 100, func(o *Options) *int { return &o.MemoryRatio })),
+		properties.Live(properties.Number("maxTransferBytesOnMessageInMemory", 1, maxInt32, func(o *Options) *int { return &o.BytesInMemory })),
+		properties.Live(properties.Number("maxTransferCountOnMessageInMemory", 1, maxInt32, func(o *Options) *int { return &o.CountInMemory })),
+		properties.Live(properties.Number("maxTransferBytesOnMessageInDisk", 1, maxInt32, func(o *Options) *int { return &o.BytesOnDisk })),
+		properties.Live(properties.Number("maxTransferCountOnMessageInDisk", 1, maxInt32, func(o *Options) *int { return &o.CountOnDisk })),
+		millis("channelExpiredTimeout", func(o *Options) *time.Duration { return &o.ClientTimeout }),
+		millis("rocketmq.broker.rebalance.lockMaxLiveTime", func(o *Options) *time.Duration { return &o.LockTimeout }),
+		properties.Time("serverChannelMaxIdleTimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.Idle }),
+		properties.Number("com.rocketmq.remoting.frameMaxLength", 1, maxInt32, func(o *Options) *int { return &o.MaxFrame }),
+		properties.Number("maxConnections", 1, maxInt32, func(o *Options) *int { return &o.MaxConns }),
+		properties.Live(properties.Number("maxTopics", 1, maxInt32, func(o *Options) *int { return &o.MaxTopics })),
+		properties.Live(properties.Number("maxConsumerGroups", 1, maxInt32, func(o *Options) *int { return &o.MaxGroups })),
+		properties.Number("maxHeldPulls", 1, maxInt32, func(o *Options) *int64 { return &o.MaxHeld }),
+	}
+}
+
+func storeSettings() []setting {
+	list := []setting{
+		{Name: "storePathRootDir", Get: func(o *Options) string { return o.Dir }, Set: func(o *Options, v string) error {
+			o.Dir, o.dirNamed = v, true
+			return nil
+		}},
+		directories("storePathCommitLog", func(o *Options) *[]string { return &o.Store.LogDirs }, defaultLogDir),
+		directories("readOnlyCommitLogStorePaths", func(o *Options) *[]string { return &o.Store.ReadOnlyLogDirs },
+			func(*Options) string { return "" }),
+		lmqSetting(),
+		properties.Text("dialect", func(o *Options) *string { return &o.Store.Dialect }),
+		properties.Number("maxHashSlotNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexSlots }),
+		properties.Number("maxIndexNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexEntries }),
+		properties.Bool("messageIndexEnable", true, func(o *Options) *bool { return &o.Store.NoIndex }),
+		{Name: "flushDiskType", Get: func(o *Options) string { return flushName(o.Store.Sync) }, Set: func(o *Options, v string) error {
+			switch strings.ToUpper(v) {
+			case flushName(rocketstore.SyncInterval):
+				o.Store.Sync = rocketstore.SyncInterval
+			case flushName(rocketstore.SyncGroup):
+				o.Store.Sync = rocketstore.SyncGroup
+			default:
+				return errors.New("allowed: ASYNC_FLUSH, SYNC_FLUSH")
+			}
+			return nil
+		}},
+		properties.Time("flushIntervalCommitLog", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.FlushEvery }),
+		properties.Time("syncFlushTimeout", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.SyncTimeout }),
+		properties.Live(properties.Number("maxMessageSize", 1, maxInt32, func(o *Options) *int32 { return &o.Store.MaxMessageSize })),
+		properties.Bool("enabledAppendPropCRC", false, func(o *Options) *bool { return &o.Store.RecordCRC }),
+		properties.Bool("forceVerifyPropCRC", false, func(o *Options) *bool { return &o.verifyCRC }),
+		properties.Text("messageDelayLevel", func(o *Options) *string { return &o.Store.DelayLevels }),
+		maxAgeSetting(),
+		{Name: "deleteWhen", Live: true, Get: func(o *Options) string { return hoursText(o.Store.Retention.Hours) }, Set: setHours},
+		properties.Live(percent("diskMaxUsedSpaceRatio", func(o *Options) *float64 { return &o.Store.Retention.DiskRatio })),
+		percent("diskSpaceCleanForciblyRatio", func(o *Options) *float64 { return &o.disk.force }),
+		percent("diskSpaceWarningLevelRatio", func(o *Options) *float64 { return &o.disk.refuse }),
+		{Name: "cleanFileForciblyEnable", Get: func(o *Options) string {
+			return strconv.FormatBool(o.Store.Retention.ForceRatio != 1 && !o.disk.keepUnexpired)
+		}, Set: setForce},
+		properties.Time("deleteCommitLogFilesInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Interval }),
+		properties.Time("cleanResourceInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Every }),
+		keepUnconsumedSetting(),
+		properties.Number("maxDisk", 1, maxInt64, func(o *Options) *int64 { return &o.Store.Retention.MaxDisk }),
+		properties.Number("deleteFileBatchMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Retention.FilesPerRound }),
+	}
+	return slices.Concat(list, transactionSettings(), compactionSettings(),
+		sizeSettings("FileSizeCommitLog", 4096, func(o *Options) (*int64, *spellings) { return &o.Store.SegmentSize, &o.logSize }),
+		sizeSettings("FileSizeConsumeQueue", 20, func(o *Options) (*int64, *spellings) { return &o.Store.QueueSegmentSize, &o.queueSize }))
+}
+
+func transactionSettings() []setting {
+	every := properties.Time("transactionCheckInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Checks.Every })
+	minAge := properties.Time("transactionTimeOut", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Checks.MinAge })
+	in31 := func(name string, s setting) setting {
+		s.Name, s.YieldsTo = name, s.Name
+		return s
+	}
+	return []setting{
+		every, minAge, in31("checkTransactionMessageTimerInterval", every), in31("checkTransactionMessageAtleastInterval", minAge),
+		properties.Live(properties.Number("transactionCheckMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Checks.Max })),
+		properties.Number("tranStateTableMapedFileSize", 24, 1<<40, func(o *Options) *int64 { return &o.Store.StateSegmentSize }),
+		properties.Number("tranRedoLogMapedFileSize", 20, 1<<40, func(o *Options) *int64 { return &o.Store.RedoSegmentSize }),
+	}
+}
+
+func timerSettings() []setting {
+	unless := func(name string, field func(*Options) *bool) setting {
+		return properties.Live(properties.Bool(name, true, field))
+	}
+	return []setting{
+		unless("timerWheelEnable", func(o *Options) *bool { return &o.NoTimers }),
+		unless("recallMessageEnable", func(o *Options) *bool { return &o.NoRecall }),
+		unless("allowRecallWhenBrokerNotWriteable", func(o *Options) *bool { return &o.recallNeedsWrite }),
+		properties.Live(properties.Time("timerMaxDelaySec", time.Second, func(o *Options) *time.Duration { return &o.MaxTimerDelay })),
+		properties.Live(properties.Time("maxDelayTimeMills", time.Millisecond, func(o *Options) *time.Duration { return &o.maxGRPCDelay })),
+	}
+}
+
+// assignmentSettings returns the settings for consumers that pop, or ask the broker for their queues.
+func assignmentSettings() []setting {
+	const pull, pop = "PULL", "POP"
+	return []setting{
+		properties.Live(setting{Name: "defaultMessageRequestMode", Get: func(o *Options) string {
+			if o.defaultMode.Pop {
+				return pop
+			}
+			return pull
+		}, Set: func(o *Options, v string) error {
+			if v = strings.ToUpper(v); v != pull && v != pop {
+				return fmt.Errorf("allowed: %s, %s", pull, pop)
+			}
+			o.defaultMode.Pop = v == pop
+			return nil
+		}}),
+		properties.Live(properties.Number("defaultPopShareQueueNum", -1, maxInt32, func(o *Options) *int32 { return &o.defaultMode.Share })),
+		properties.Live(properties.Bool("initPopOffsetByCheckMsgInMem", true, func(o *Options) *bool { return &o.popFromEnd })),
+		properties.Live(properties.Bool("serverLoadBalancerEnable", true, func(o *Options) *bool { return &o.noBalancing })),
+	}
+}
+
+func compactionSettings() []setting {
+	return []setting{
+		properties.Bool("enableCompaction", true, func(o *Options) *bool { return &o.noCompaction }),
+		properties.Time("compactionScheduleInternal", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Compaction.Every }),
+		properties.Number("compactionMappedFileSize", 1, 1<<30, func(o *Options) *int64 { return &o.Store.Compaction.SegmentSize }),
+		properties.Number("compactionCqMappedFileSize", 2*compactlog.UnitSize, 1<<28, func(o *Options) *int64 { return &o.Store.Compaction.QueueSegmentSize }),
+	}
+}
+
+// lmqSetting returns enableLmq, which selects the file that holds the progress of all groups.
+func lmqSetting() setting {
+	return setting{Name: "enableLmq", Get: func(o *Options) string {
+		return strconv.FormatBool(o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile)
+	}, Set: func(o *Options, v string) error {
+		on, err := properties.ParseSwitch(v)
+		if o.Store.ConsumerOffsetsFile = config.ConsumerOffsetsFile; on {
+			o.Store.ConsumerOffsetsFile = config.LMQOffsetsFile
+		}
+		return err
+	}}
+}
+
+func defaultLogDir(o *Options) string {
+	if o.Dir == "" {
+		return ""
+	}
+	return filepath.Join(o.Dir, recovery.CommitLogDir)
+}
+
+// directories returns a setting of comma-separated paths. unset supplies the value to print for an empty list.
+func directories(name string, field func(*Options) *[]string, unset func(*Options) string) setting {
+	return setting{Name: name, Get: func(o *Options) string {
+		if dirs := *field(o); len(dirs) > 0 {
+			return strings.Join(dirs, ",")
+		}
+		return unset(o)
+	}, Set: func(o *Options, v string) error {
+		var dirs []string
+		for dir := range strings.SplitSeq(v, ",") {
+			if dir = strings.TrimSpace(dir); dir != "" {
+				dirs = append(dirs, filepath.Clean(dir))
+			}
+		}
+		*field(o) = dirs
+		return nil
+	}}
+}
+
+func flushName(p rocketstore.SyncPolicy) string {
+	if p == rocketstore.SyncGroup {
+		return "SYNC_FLUSH"
+	}
+	return "ASYNC_FLUSH"
+}
+
+// percent returns a setting for a ratio, written as 1 to 100 or, as in Java's -D options, as a fraction such as 0.85.
+// The value 0 means not set.
+func percent(name string, field func(*Options) *float64) setting {
+	return setting{Name: name, Get: func(o *Options) string { return strconv.Itoa(int(math.Round(100 * *field(o)))) }, Set: func(o *Options, v string) error {
+		n, err := strconv.Atoi(v)
+		if f, fractionErr := strconv.ParseFloat(v, 64); err != nil && fractionErr == nil && f >= 0.01 && f <= 1 {
+			n, err = int(math.Round(100*f)), nil
+		}
+		if err != nil || n < 0 || n > 100 {
+			return errors.New("allowed: 0 (not set) to 100")
+		}
+		*field(o) = float64(n) / 100
+		return nil
+	}}
+}
+
+// setForce reads whether a nearly full disk also deletes messages that have not expired.
+func setForce(o *Options, v string) error {
+	force, err := strconv.ParseBool(strings.ToLower(v))
+	if err != nil {
+		return errors.New("allowed: true, false")
+	}
+	o.Store.Retention.ForceRatio, o.disk.keepUnexpired = 0, !force
+	if !force {
+		o.Store.Retention.ForceRatio = 1
+	}
+	return nil
+}
+
+// setHours reads a list of hours of the day.
+func setHours(o *Options, v string) error {
+	var hours []int
+	for _, word := range properties.SplitList(v) {
+		n, err := strconv.Atoi(word)
+		if err != nil || n < 0 || n > 23 {
+			return errors.New("allowed: hours from 00 to 23, separated by ;")
+		}
+		hours = append(hours, n)
+	}
+	o.Store.Retention.Hours = hours
+	return nil
+}
+
+func hoursText(hours []int) string {
+	if len(hours) == 0 {
+		return "04"
+	}
+	words := make([]string, len(hours))
+	for i, h := range hours {
+		words[i] = fmt.Sprintf("%02d", h)
+	}
+	return strings.Join(words, ";")
+}

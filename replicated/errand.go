@@ -1,0 +1,85 @@
+package replicated
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/wire/errand"
+)
+
+// verbErrand is followed by a request and an answer of package errand. The request's ID is that of the group.
+const verbErrand = "errand"
+
+// maxErrand limits both, in bytes. It has room for the largest file of access rules.
+const maxErrand = 32 << 20
+
+func (m *Member) groupID() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.identity.Group
+}
+
+func (m *Member) checkErrand(req request) error {
+	if errand.From(m.ctx) == nil {
+		return fmt.Errorf("unknown request %q", req.Verb)
+	}
+	if req.ID == "" || req.ID != m.groupID() {
+		return errors.New("the member is still starting, or belongs to another group")
+	}
+	return nil
+}
+
+func (m *Member) serveErrand(conn net.Conn, protected bool) {
+	if conn.SetDeadline(time.Now().Add(callTimeout)) != nil {
+		return
+	}
+	if request, err := readErrand(conn); err == nil {
+		_ = writeErrand(conn, errand.From(m.ctx).Answer(request, protected)) // the other side reports a break
+	}
+}
+
+func (m *Member) askErrand(ctx context.Context, addr string, text []byte) ([]byte, error) {
+	conn, resp, err := connect(ctx, m.from, addr, request{Verb: verbErrand, ID: m.groupID()})
+	if strings.HasPrefix(resp.Error, "unknown request") {
+		return nil, errand.ErrUnknown
+	} else if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if err = writeErrand(conn, text); err == nil {
+		text, err = readErrand(conn)
+	}
+	if err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	return text, nil
+}
+
+// writeErrand writes a text as frames, and then an empty one.
+func writeErrand(conn net.Conn, text []byte) error {
+	for part := range slices.Chunk(text, maxFrame/2) {
+		if err := writeFrame(conn, part); err != nil {
+			return err
+		}
+	}
+	return writeFrame(conn, nil)
+}
+
+func readErrand(conn net.Conn) (text []byte, _ error) {
+	for len(text) <= maxErrand {
+		var part []byte
+		if err := readFrame(conn, &part); err != nil || len(part) == 0 {
+			return text, err
+		}
+		text = append(text, part...)
+	}
+	return nil, fmt.Errorf("an errand has more than %d bytes", maxErrand)
+}
