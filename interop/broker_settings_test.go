@@ -29,7 +29,7 @@ func TestMqadminChangesSettingsAndAttributes(t *testing.T) {
 	o := broker.Options{Name: "broker-ours", Port: 10921, NameServers: []string{ns.addr}, Dir: t.TempDir(), ConfigFile: file}
 	o.Store.Dialect, o.Store.Now = "5.3", func() int64 { return time.Now().UnixMilli() + ahead.Load() }
 	store := startOurBroker(t, o).broker.Store()
-	tool := &mqadmin{t, wire55().startJava(t, t.TempDir(), true, "rocketstore.interop.ToolDriver"), ns.addr}
+	tool := &mqadmin{t, wire55().startJava(t, t.TempDir(), true, "rocketstore.interop.ToolDriver", ns.addr), ns.addr}
 	put := func(topic string, size int) error {
 		_, err := store.Put(t.Context(), &message.Message{Topic: topic, Body: make([]byte, size)})
 		return err
