@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
@@ -90,7 +89,9 @@ func TestRulesAndSettingsHoldOnTheNextLeader(t *testing.T) {
 	}
 	g.await(func() bool {
 		for addr, m := range g.members {
-			assert.NotEqual(t, remoting.Success, send(addr, "12345678", 1))
+			if send(addr, "12345678", 1) == remoting.Success {
+				t.Error("the old key works on", addr)
+			}
 			if b := m.Broker(); b != nil && send(addr, changedKey, 1) == remoting.Success && send(addr, changedKey, 1001) == remoting.MessageIllegal {
 				return b.Store().Retention().MaxAge == 500*time.Hour && b.Store().Retention().TopicAge("T") == 24*time.Hour
 			}
@@ -120,7 +121,7 @@ func TestWithoutProtectionAChangeOfRulesStaysLocalAndIsReported(t *testing.T) {
 
 // filesWith returns the files at or below a path that contain a text.
 func filesWith(t *testing.T, root, text string) (found []string) {
-	assert.NoError(t, filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}

@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
@@ -66,7 +65,9 @@ func (g *trio) start(i int, dir string) {
 		}
 		protected := g.protection == replicated.ProtectionOn
 		answer := g.links[addr[0]-'0'].answer(request, protected)
-		assert.True(g, protected || !strings.Contains(string(request)+string(answer), `"rules"`))
+		if !protected && strings.Contains(string(request)+string(answer), `"rules"`) {
+			g.Error("rules travel without protection")
+		}
 		return answer, nil
 	}
 }
