@@ -32,7 +32,7 @@ type memberRole struct {
 const maxReplicatedRun = 16 << 20
 
 // propose passes a change to the Replicator, in its public form.
-func (r *memberRole) propose(c *change.Change) error {
+func (r *memberRole) propose(ctx context.Context, c *change.Change) error {
 	proposal := r.proposals.Get().(*Change)
 	defer r.proposals.Put(proposal)
 	*proposal = Change{Records: c.Records, Owed: c.Reserve != reserve.None, Ends: proposal.Ends[:0], Results: proposal.Results[:0]}
@@ -42,13 +42,25 @@ func (r *memberRole) propose(c *change.Change) error {
 	if c.Delay.Level > 0 {
 		proposal.Delay = new(DelayProgress(c.Delay))
 	}
-	if err := r.replicator.Append(proposal); err != nil {
+	if err := r.append(ctx, proposal); err != nil {
 		return err
 	}
 	for _, at := range proposal.Results {
 		c.Stored(at)
 	}
 	return nil
+}
+
+// orderedReplicator passes the turn in ctx on as soon as the order of a change is fixed; see package lineup.
+type orderedReplicator interface {
+	AppendInOrder(ctx context.Context, c *Change) error
+}
+
+func (r *memberRole) append(ctx context.Context, c *Change) error {
+	if group, ok := r.replicator.(orderedReplicator); ok {
+		return group.AppendInOrder(ctx, c)
+	}
+	return r.replicator.Append(c)
 }
 
 // waitDurable need not sync: the log holds only what a majority has on its disks.

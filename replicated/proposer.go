@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 )
 
 const (
@@ -22,6 +23,8 @@ const (
 	// maxUnderWay limits the entries that raft has taken and not applied yet. With several, the leader writes one while the
 	// followers write the one before. More would only split the same changes among more syncs.
 	maxUnderWay = 2
+	// maxWaiting limits the proposals whose order is fixed before an entry takes them.
+	maxWaiting = 4096
 	// maxTable limits a table, in bytes, so that its entry stays below the 64 MiB of raft-wal.
 	maxTable = 40 << 20
 )
@@ -30,13 +33,20 @@ const (
 type replicator struct{ member *Member }
 
 func (r replicator) Append(c *rocketstore.Change) error {
-	if c.Delay == nil {
-		return r.propose(c, nil)
-	}
-	return r.propose(c, &edit{Delay: c.Delay})
+	return r.AppendInOrder(context.Background(), c)
 }
 
-func (r replicator) Expire(before int64) error { return r.propose(nil, &edit{Start: before}) }
+// AppendInOrder is Append for a caller whose ctx may hold a turn of package lineup. The end of ctx has no effect.
+func (r replicator) AppendInOrder(ctx context.Context, c *rocketstore.Change) error {
+	if c.Delay == nil {
+		return r.propose(ctx, c, nil)
+	}
+	return r.propose(ctx, c, &edit{Delay: c.Delay})
+}
+
+func (r replicator) Expire(before int64) error {
+	return r.propose(context.Background(), nil, &edit{Start: before})
+}
 
 // ShareOffsets replicates the consumer offsets now.
 func (r replicator) ShareOffsets() error {
@@ -69,10 +79,10 @@ func (r replicator) SaveTable(t config.Table) error {
 	if err := r.member.markCompaction(e); err != nil {
 		return err
 	}
-	return r.propose(nil, e)
+	return r.propose(context.Background(), nil, e)
 }
 
-func (r replicator) propose(c *rocketstore.Change, e *edit) error {
+func (r replicator) propose(ctx context.Context, c *rocketstore.Change, e *edit) error {
 	t := r.member.term.Load()
 	if t == nil || !t.serving.Load() {
 		return ErrNotLeader
@@ -84,7 +94,7 @@ func (r replicator) propose(c *rocketstore.Change, e *edit) error {
 	if e = t.withKind(e, kind); batch {
 		return t.proposeBatch(c, e)
 	}
-	return t.proposer.propose(c, e)
+	return t.proposer.proposeInOrder(ctx, c, e)
 }
 
 // proposal is a change that waits for the group. Either part may be nil.
@@ -99,7 +109,7 @@ type proposal struct {
 // Each entry names the place at which it continues the log. So after one with records has failed, members refuse the later ones.
 type proposer struct {
 	term      *Term
-	waiting   chan *proposal // unbuffered, so that nothing is left in it at the end
+	waiting   chan *proposal // in the order of the log; what is left at the end is never sent
 	ended     chan struct{}
 	failed    atomic.Bool // an entry has failed, and may yet change the state
 	proposals sync.Pool
@@ -116,7 +126,7 @@ type proposer struct {
 
 func newProposer(t *Term, s *state) *proposer {
 	p := &proposer{
-		term: t, waiting: make(chan *proposal), ended: make(chan struct{}), underWay: make(chan struct{}, maxUnderWay),
+		term: t, waiting: make(chan *proposal, maxWaiting), ended: make(chan struct{}), underWay: make(chan struct{}, maxUnderWay),
 		entry: entry{term: t.number, place: s.End}, next: s.Next, time: s.Time, now: t.member.opts.Store.Now,
 	}
 	if p.now == nil {
@@ -128,6 +138,11 @@ func newProposer(t *Term, s *state) *proposer {
 
 // propose returns once the change is applied or the term has ended.
 func (p *proposer) propose(c *rocketstore.Change, e *edit) error {
+	return p.proposeInOrder(context.Background(), c, e)
+}
+
+// proposeInOrder passes the turn in ctx on once no later proposal can overtake this one.
+func (p *proposer) proposeInOrder(ctx context.Context, c *rocketstore.Change, e *edit) error {
 	if err := p.term.admit(e); err != nil {
 		return err
 	}
@@ -136,8 +151,16 @@ func (p *proposer) propose(c *rocketstore.Change, e *edit) error {
 	w.change, w.edit = c, e
 	select {
 	case p.waiting <- w:
-		return <-w.done
+		lineup.Pass(ctx)
 	case <-p.ended:
+	}
+	select {
+	case err := <-w.done:
+		return err
+	case <-p.ended:
+		if len(w.done) > 0 { // each proposal that run has taken has its result by now
+			return <-w.done
+		}
 		return ErrNotLeader
 	}
 }

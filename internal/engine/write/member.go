@@ -14,7 +14,7 @@ func (w *Writer) applyAsMember(ctx context.Context, c *change.Change) error {
 	if err := w.checkEnds(ctx, c); err != nil || c.Whole && len(c.Runs) == 0 && !c.Wait { // such a change only asks
 		return err
 	}
-	return w.Propose(c)
+	return w.Propose(ctx, c)
 }
 
 // checkEnds tests the conditions of a change whose queues are locked. So a Replicator need not know about conditions.

@@ -31,7 +31,7 @@ type Writer struct {
 	Reserve  *reserve.Reserve // nil when read-only
 	Size     *SizeWatch       // nil without a limit on the log's size
 	// Propose returns once a broker group has stored the change on this member, with AppendRaw. It is nil for a lone store.
-	Propose func(*change.Change) error
+	Propose func(context.Context, *change.Change) error
 
 	Numbers    Numbers
 	LeaveFirst atomic.Bool  // the next put follows a hole in queue offsets; see commitlog.Log.LeaveFirstSegment
