@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -17,20 +18,27 @@ import (
 // together writes requests at once on a new connection, and returns their responses in the order of the requests.
 func (w *world) together(requests ...*remoting.Command) []*remoting.Command {
 	w.t.Helper()
-	var frames []byte
 	nc, err := w.pipe.Dial(w.t.Context(), "broker")
 	require.NoError(w.t, err)
+	return pipeline(w.t, nc, requests)
+}
+
+// pipeline is together for a given connection, which it closes.
+func pipeline(t testing.TB, nc net.Conn, requests []*remoting.Command) []*remoting.Command {
+	t.Helper()
 	defer nc.Close()
+	var frames []byte
+	var err error
 	for i, req := range requests {
 		req.Opaque = int32(i)
 		frames, err = remoting.AppendFrame(frames, req)
-		require.NoError(w.t, err)
+		require.NoError(t, err)
 	}
 	go func() { _, _ = nc.Write(frames) }() // a failure shows in the responses
 	in, responses := remoting.NewFrameReader(nc, 0), make([]*remoting.Command, len(requests))
 	for range requests {
 		resp, err := in.Next()
-		require.NoError(w.t, err)
+		require.NoError(t, err)
 		responses[resp.Opaque] = resp
 	}
 	return responses

@@ -80,6 +80,7 @@ func (c *Conn) routeBurst(b *burst) error {
 		}
 		return nil
 	}
+	c.lineUp(b.requests...)
 	turn := c.enterQuick()
 	defer c.handlers.Done()
 	c.handleBurst(b)
@@ -93,6 +94,7 @@ func (c *Conn) routeBurst(b *burst) error {
 }
 
 func (c *Conn) handleBurst(b *burst) {
+	defer b.requests[0].ticket.Release()
 	c.limits.handled.Add(int64(len(b.requests)))
 	defer func() {
 		if v := recover(); v != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 	"github.com/rocketstore/rocketstore/internal/text/excerpt"
 )
 
@@ -45,8 +46,13 @@ type Command struct {
 	// Codec is the form in which the header was received, and in which it is written.
 	Codec Codec
 
-	frame []byte // the memory of a large received frame; see [Conn.Recycle]
+	frame  []byte // the memory of a large received frame; see [Conn.Recycle]
+	ticket *lineup.Ticket
 }
+
+// Ticket returns the place of a request among those of its connection, or nil; see [ServerOptions].Order. It is valid until
+// the handler returns. The first request of a burst has the ticket for all.
+func (c *Command) Ticket() *lineup.Ticket { return c.ticket }
 
 // NewRequest returns a request with language JAVA (which every peer can decode), a JSON header and [Version].
 func NewRequest(code int32, fields ...Field) *Command {

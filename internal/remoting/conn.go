@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 )
 
 // Handler answers a request. It may be called from many goroutines. ctx ends when the connection closes. The result is sent
@@ -46,6 +48,7 @@ type Conn struct {
 	handlers   sync.WaitGroup
 	slots      chan struct{} // one token for each request being handled
 	refusals   refusals
+	line       lineup.Line
 
 	once sync.Once // guards err
 	err  error     // why the connection was closed; readable after ctx has ended
@@ -64,6 +67,7 @@ type connOptions struct {
 	handler      Handler
 	sequential   bool                     // requests are handled one after the other, in order
 	place        func(req *Command) Place // nil: each on its own goroutine
+	order        func(req *Command) lineup.Keys
 	bursts       Bursts
 	screen       func(*Conn, *Command)
 	maxFrame     int

@@ -3,6 +3,8 @@ package remoting
 import (
 	"errors"
 	"runtime/debug"
+
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 )
 
 // readLoop reads frames until the connection ends, and returns the reason.
@@ -116,6 +118,7 @@ func (c *Conn) answerHere(req, resp *Command) {
 // meantime. The caller removes the handler from the count.
 func (c *Conn) serveQuick(req *Command) (relieved bool) {
 	c.limits.handled.Add(1)
+	c.lineUp(req)
 	turn := c.enterQuick()
 	resp := c.handle(req)
 	if c.leaveQuick(turn) {
@@ -173,9 +176,26 @@ func (c *Conn) dispatch(j job) bool {
 		j.free(n)
 		return true
 	}
+	if j.burst == nil {
+		c.lineUp(j.req)
+	} else {
+		c.lineUp(j.burst.requests...)
+	}
 	c.handlers.Add(1)
 	c.opts.workers.do(j)
 	return true
+}
+
+// lineUp gives a request or a burst its ticket. The reading goroutine calls it once the handler is sure to run.
+func (c *Conn) lineUp(requests ...*Command) {
+	if c.opts.order == nil {
+		return
+	}
+	var keys lineup.Keys
+	for _, req := range requests {
+		keys |= c.opts.order(req)
+	}
+	requests[0].ticket = c.line.Join(keys)
 }
 
 // serve calls the handler for one request and sends its answer.
@@ -190,6 +210,7 @@ func NotSupported(req *Command) *Command {
 }
 
 func (c *Conn) handle(req *Command) (resp *Command) {
+	defer req.ticket.Release()
 	if c.opts.handler == nil {
 		return NotSupported(req)
 	}

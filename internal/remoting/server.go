@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
 )
 
@@ -23,6 +24,8 @@ type ServerOptions struct {
 	Sequential bool
 	// Place chooses where a request is handled. Nil: each on its own goroutine.
 	Place func(req *Command) Place
+	// Order returns the keys of a request's [Command.Ticket], or 0 if it needs none. It may be nil.
+	Order func(req *Command) lineup.Keys
 	// Bursts handles requests that arrive together in one call. It needs Place.
 	Bursts Bursts
 	// Screen, if set, makes each connection a stranger until [Conn.SignIn], and sees a stranger's requests before the handler.
@@ -154,7 +157,7 @@ func NewServer(o *ServerOptions) (*Server, error) {
 	s := &Server{opts: opts, listeners: map[net.Listener]struct{}{}, conns: map[*Conn]struct{}{}, opening: map[net.Conn]struct{}{}}
 	s.limits.maxRequests, s.limits.maxBytes, s.limits.maxWaiting = int64(opts.MaxInFlight), opts.MaxFrameBytes, opts.MaxWaiting
 	s.conn = connOptions{
-		handler: opts.Handler, sequential: opts.Sequential, place: opts.Place, bursts: opts.Bursts, maxFrame: opts.MaxFrame,
+		handler: opts.Handler, sequential: opts.Sequential, place: opts.Place, order: opts.Order, bursts: opts.Bursts, maxFrame: opts.MaxFrame,
 		maxInFlight: opts.MaxInFlightPerConn, writeBuffer: opts.WriteBuffer, idle: opts.Idle, frameTimeout: opts.FrameTimeout,
 		writeTimeout: opts.WriteTimeout, onClose: s.closed, log: opts.Logger, workers: newWorkers(), screen: opts.Screen,
 	}

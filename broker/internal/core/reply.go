@@ -32,7 +32,7 @@ func (c *Sends) Reply(ctx context.Context, who *Caller, s *SendRequest, push Pus
 		c.traffic.SendsRefused.Add(1)
 		return Sent{}, err
 	}
-	return c.send(ctx, who, s)
+	return c.send(who, s)
 }
 
 // pushReply sends a reply to its client and waits for the acknowledgment.

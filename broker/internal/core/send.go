@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
@@ -49,6 +50,9 @@ type SendRequest struct {
 	Type, ShardingKey string
 	MixedByDefault    bool // a topic without a type takes all types, not only NORMAL
 
+	// Ticket makes the send wait until earlier ones have their place in the log. It may be nil.
+	Ticket *lineup.Ticket
+
 	address *address // of a send to a group's topic; set by ruleFor
 	again   bool     // the message was stored before; set by placeCopy
 	timed   bool     // the message has a delivery time; set by checkTimer
@@ -79,7 +83,7 @@ func (c *Sends) Send(ctx context.Context, who *Caller, s *SendRequest) (Sent, er
 	if err := c.admit(ctx, who, c.ruleFor(s)); err != nil {
 		return Sent{}, err
 	}
-	return c.send(ctx, who, s)
+	return c.send(who, s)
 }
 
 // ruleFor returns who may make a send, and notes its address.
@@ -95,18 +99,19 @@ func (c *Sends) ruleFor(s *SendRequest) rule {
 }
 
 // send stores a request if there is room for one more, and counts it.
-func (c *Sends) send(ctx context.Context, who *Caller, s *SendRequest) (Sent, error) {
+func (c *Sends) send(who *Caller, s *SendRequest) (Sent, error) {
 	o, began := c.settings(), time.Now()
 	if err := c.admission.Begin(began, o.MaxSends, o.Stalled); err != nil {
 		c.traffic.Busy.Add(1)
 		return Sent{}, err
 	}
 	defer c.admission.End()
+	ctx := s.Ticket.Await() // before it takes a worker or a lock that an earlier send needs
 	if !c.admission.TakeWorker(c.stop) {
 		return Sent{}, errStopping
 	}
 	defer c.admission.FreeWorker()
-	sent, err := c.sendChecked(context.WithoutCancel(ctx), who, s)
+	sent, err := c.sendChecked(ctx, who, s)
 	if err != nil {
 		c.traffic.SendsRefused.Add(1)
 		return Sent{}, err

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -52,9 +53,9 @@ func (b *Burst) Add(ctx context.Context, who *Caller, s *SendRequest) error {
 }
 
 // Store stores the added sends in their order, passes the result of each to done, and empties the burst.
-func (b *Burst) Store(ctx context.Context, done func(i int, sent Sent, err error)) {
+func (b *Burst) Store(ticket *lineup.Ticket, done func(i int, sent Sent, err error)) {
 	c, began := b.sends, time.Now()
-	b.put(context.WithoutCancel(ctx), began)
+	b.put(ticket, began)
 	took, next := time.Since(began), 0
 	for i := range b.requests {
 		s, sent := &b.requests[i], Sent{}
@@ -80,7 +81,7 @@ func (b *Burst) Store(ctx context.Context, done func(i int, sent Sent, err error
 }
 
 // put checks the sends, and stores those that pass.
-func (b *Burst) put(ctx context.Context, now time.Time) {
+func (b *Burst) put(ticket *lineup.Ticket, now time.Time) {
 	c, o := b.sends, b.sends.settings()
 	if err := c.admission.Begin(now, o.MaxSends, o.Stalled); err != nil {
 		for i := range b.requests {
@@ -89,6 +90,7 @@ func (b *Burst) put(ctx context.Context, now time.Time) {
 		return
 	}
 	defer c.admission.End()
+	ctx := ticket.Await()
 	for i := range b.requests {
 		b.locks = append(b.locks, lockOf(b.requests[i].Topic))
 	}

@@ -68,7 +68,7 @@ func New(ctx context.Context, o *Options) (f *Front, err error) {
 	f.calls.New = func() any { return new(call) }
 	f.bodies.New = func() any { return new([]byte) }
 	server := o.Server
-	server.Handler, server.Place, server.Screen = f.handle, f.placeOf, f.screen
+	server.Handler, server.Place, server.Order, server.Screen = f.handle, f.placeOf, orderOf, f.screen
 	server.OnOpen = func(c *remoting.Conn) { f.screen(c, &remoting.Command{}) } // the peer may need no signature
 	if o.Bursts {
 		f.bursts.New = func() any { return &burst{sends: f.core.NewBurst()} }
@@ -87,8 +87,7 @@ func New(ctx context.Context, o *Options) (f *Front, err error) {
 // Wait waits for the front's own goroutines. Call it after the server's shutdown and the end of the context.
 func (f *Front) Wait() { f.tasks.Wait() }
 
-// maxQuickSend is the largest body, in bytes, that a connection's reading goroutine stores itself. Later sends may overtake a
-// larger one, so it covers the default limit of a message.
+// maxQuickSend is the largest body, in bytes, that a connection's reading goroutine stores itself.
 const maxQuickSend = 4 << 20
 
 // placeOf chooses the goroutine for a request.

@@ -10,13 +10,24 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 func send(ctx context.Context, x *call) (*remoting.Command, error) {
 	var s core.SendRequest
 	s, x.invalid = readSend(x.req)
+	s.Ticket = x.req.Ticket()
 	return x.sent(x.core.Sends.Send(ctx, &x.who, &s))
+}
+
+// orderOf keeps a connection's sends to one topic in order. The queue may be unknown yet.
+func orderOf(req *remoting.Command) lineup.Keys {
+	switch req.Code {
+	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage:
+		return lineup.KeyOf(req.Fields.Get(sendTopic.nameIn(req.Code)))
+	}
+	return 0
 }
 
 // sent encodes the result of a send.

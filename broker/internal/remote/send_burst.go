@@ -40,7 +40,7 @@ func (f *Front) handleBurst(ctx context.Context, c *remoting.Conn, requests, ans
 			b.added = append(b.added, i)
 		}
 	}
-	b.sends.Store(ctx, func(n int, sent core.Sent, err error) {
+	b.sends.Store(requests[0].Ticket(), func(n int, sent core.Sent, err error) {
 		i := b.added[n]
 		*x = call{Front: f, conn: c, req: requests[i]}
 		if answers[i], err = x.sent(sent, err); err != nil {
