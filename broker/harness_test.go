@@ -68,7 +68,7 @@ func (w *world) start() {
 	w.broker, w.pipe, w.served, w.stopped = b, testport.NewPipe(), make(chan error, 1), false
 	go func() { w.served <- b.Serve(context.Background(), w.pipe) }()
 	synctest.Wait() // it listens
-	require.True(w.t, b.Ready() || len(w.opts.NameServers) > 0)
+	require.True(w.t, b.Ready() || w.opts.SyncMaster || len(w.opts.NameServers) > 0)
 }
 
 func (w *world) stop() {

@@ -12,13 +12,20 @@ import (
 func (b *Broker) Ready() bool { return b.Problem() == "" }
 
 // Problem returns why the broker is not ready, or "". A ready broker serves requests, its store works, and it can register with
-// one of its name servers, if it has any. A broker with a full disk is ready, so that consumers still reach it.
+// one of its name servers, if it has any. Its role lets it acknowledge sends.
+// A broker with a full disk is ready, so that consumers still reach it.
 func (b *Broker) Problem() string {
 	if !b.serving.Ready() || !b.core.Healthy() {
 		return "not serving"
 	}
+	if b.opts.SyncMaster {
+		return syncMasterProblem
+	}
 	return b.registrar.Problem()
 }
+
+const syncMasterProblem = "brokerRole=SYNC_MASTER waits for no slave, so sends get SLAVE_NOT_AVAILABLE: " +
+	"use --peers to replicate each send, or set brokerRole=ASYNC_MASTER"
 
 // watchDir refuses sends while the store's path does not lead to the open store, because the next start would not find
 // their messages. The store itself works on in a folder that has moved.

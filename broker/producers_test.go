@@ -58,6 +58,7 @@ func TestAMasterThatIsToWaitForSlavesSaysThatItHasNone(t *testing.T) {
 		require.Contains(t, text, "brokerRole=SYNC_MASTER\n")
 		inWorld(t, o, func(t *testing.T, w *world) {
 			p := w.peer()
+			require.Contains(t, w.broker.Problem(), "brokerRole=SYNC_MASTER")
 			one := outgoing{topic: "T", body: "one"}
 			resp := p.put(one)
 			require.Equal(t, remoting.SlaveNotAvailable, resp.Code)
