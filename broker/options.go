@@ -303,7 +303,7 @@ func (o *Options) fillAccess() (err error) {
 // warnUnreplicated logs the settings that suggest a replication that does not happen.
 func (o *Options) warnUnreplicated() {
 	if o.SyncMaster {
-		o.Logger.Warn("brokerRole=SYNC_MASTER waits for no slave, so sends get SLAVE_NOT_AVAILABLE: use --peers to replicate each send")
+		o.Logger.Warn("the broker will not become ready: " + syncMasterProblem)
 	}
 	if o.ID != 0 {
 		o.Logger.Warn(`the broker registers as a slave, but copies nothing: use --peers or "storectl follow"`, "brokerId", o.ID)
