@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/wire/errand"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -168,9 +167,6 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 	if err != nil {
 		return err
 	}
-	if m.opts.GRPC != nil {
-		b.tasks.Go(func() { enableTimers(ctx, t) })
-	}
 	m.serving.Store(b)
 	<-ctx.Done()
 	m.serving.Store(nil)
@@ -180,13 +176,6 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 	m.live = *b.live()
 	m.live.HA = m.opts.HA
 	return err
-}
-
-// enableTimers tries until all members run. Otherwise a gRPC client could first need a timer when a member has just died.
-func enableTimers(ctx context.Context, t *replicated.Term) {
-	for pause := time.Second / 10; t.EnableTimers() != nil && sleep.For(ctx, pause); {
-		pause = min(2*pause, 2*time.Second)
-	}
 }
 
 // standBy serves as a slave between its terms.

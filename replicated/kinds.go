@@ -17,7 +17,8 @@ import (
 // The first release with groups passes over the fields of an edit that it does not know, and would diverge. So each later
 // feature that members must apply alike names its kind in [edit.Kind]:
 //
-//   - A leader refuses the first change of a kind until every member has said that it knows the kind.
+//   - A leader refuses the first change of a kind until every member has said that it knows the kind. For a silent
+//     member its last answer counts, if the members that answer are a majority.
 //   - From then on, such entries and all snapshots have formatWithKinds. A member that goes back to an older release
 //     stops there.
 
@@ -62,8 +63,8 @@ func (t *Term) withKind(e *edit, kind string) *edit {
 	return e
 }
 
-// EnableTimers counts as the group's first use of timers and work queues, for which all members must run. Later uses need only
-// a majority. Releases without those features cannot be members afterwards.
+// EnableTimers counts as the group's first use of timers and work queues. Releases without those features cannot be members
+// afterwards.
 func (t *Term) EnableTimers() error {
 	if e := t.withKind(nil, kindTimers); e != nil {
 		return t.proposer.propose(nil, e)
@@ -101,10 +102,45 @@ func (t *Term) admit(e *edit) error {
 		return nil
 	}
 	reports := t.member.survey(t.member.ctx, s.Peers) // the last poll may date from before a downgrade
-	old := slices.DeleteFunc(slices.Clone(s.Peers), func(addr string) bool { return slices.Contains(reports[addr].Kinds, e.Kind) })
+	old := slices.DeleteFunc(slices.Clone(s.Peers), func(addr string) bool {
+		if report, answered := reports[addr]; answered {
+			return slices.Contains(report.Kinds, e.Kind)
+		}
+		// If it was downgraded since, it stops at this entry. The others must be able to go on without it.
+		return 2*len(reports) > len(s.Peers) && slices.Contains(t.member.recordedKinds(addr), e.Kind)
+	})
 	if len(old) > 0 {
 		return fmt.Errorf("%w: the group cannot use %q until every member knows it; upgrade, start or remove %s",
 			errors.ErrUnsupported, e.Kind, strings.Join(old, " and "))
 	}
 	return nil
+}
+
+// kindsTable, followed by a member's address, names the table of the kinds that the member last reported, one on each line.
+// Every release carries an unknown table in its state, so this record needs no kind itself.
+const kindsTable = "kinds of "
+
+func (m *Member) recordedKinds(addr string) []string {
+	return strings.Split(string(m.Table(kindsTable+addr)), "\n")
+}
+
+// recordKinds lets later leaders know what the members have reported. It forgets removed members. The caller holds changing.
+func (t *Term) recordKinds() error {
+	m, changed := t.member, map[string][]byte{}
+	m.mu.Lock()
+	for name, text := range m.state.Tables {
+		if addr, ok := strings.CutPrefix(name, kindsTable); ok && len(text) > 0 && !slices.Contains(m.state.Peers, addr) {
+			changed[name] = nil
+		}
+	}
+	for addr, report := range t.lastReports() {
+		if text := strings.Join(report.Kinds, "\n"); text != string(m.state.Tables[kindsTable+addr]) {
+			changed[kindsTable+addr] = []byte(text)
+		}
+	}
+	m.mu.Unlock()
+	if len(changed) == 0 {
+		return nil
+	}
+	return t.proposer.propose(nil, &edit{Tables: changed})
 }
