@@ -112,7 +112,11 @@ func TestSendingOffsetsNeverTakesThoseOfABatchBack(t *testing.T) {
 
 func TestTheFirstBatchNeedsEveryMemberAndAFollowerJudgesNone(t *testing.T) {
 	longtest.Only(t)
-	g := startGroup(t)
+	g := startGroup(t, func(i int, o *Options) {
+		if i == 2 {
+			o.kinds = []string{"colours"}
+		}
+	})
 	g.kill(2)
 	err := g.try(func(t *Term) error { return g.move(t.Store(), 0, func(*rocketstore.Batch) {}) })
 	require.ErrorIs(t, err, errors.ErrUnsupported)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,7 +27,7 @@ func TestANewKindOfChangeWaitsForEveryMember(t *testing.T) {
 	g.put("T", 1)
 
 	g.kill(2)
-	require.ErrorIs(t, g.try(change), errors.ErrUnsupported, "a silent member may be an old one")
+	require.ErrorIs(t, g.try(change), errors.ErrUnsupported, "the silent member was an old one")
 	g.opts[2].kinds = g.opts[0].kinds
 	g.start(2)
 	g.await("the change", func() bool { return g.try(change) == nil })
@@ -37,6 +38,30 @@ func TestANewKindOfChangeWaitsForEveryMember(t *testing.T) {
 	g.opts[2].kinds = nil
 	g.start(2)
 	require.ErrorContains(t, g.failure(2), `unknown kind of change "colours"`)
+}
+
+func TestAFirstUseGoesByTheLastAnswerOfASilentMember(t *testing.T) {
+	longtest.Only(t)
+	g := startGroup(t)
+	restart := func(kinds []string) {
+		g.kill(2)
+		g.opts[2].kinds = kinds
+		g.start(2)
+		g.await("the record", func() bool { return slices.Equal(kinds, g.members[0].recordedKinds(g.opts[2].Self)) })
+	}
+	restart([]string{kindBatches}) // the record has not ended the way back
+	g.put("T", 1)
+	g.requireEqual(0, 1, 2)
+	require.Empty(t, g.members[2].current().Kinds)
+	g.kill(2)
+	require.ErrorIs(t, g.try((*Term).EnableTimers), errors.ErrUnsupported)
+
+	restart(knownKinds())
+	g.kill(0, 1, 2)
+	g.start(0, 1) // no running member has ever met the third
+	g.await("the first use", func() bool { return g.try((*Term).EnableTimers) == nil })
+	g.start(2)
+	g.requireEqual(0, 1, 2)
 }
 
 func TestOnlyChangesWithAKindStopTheFirstRelease(t *testing.T) {

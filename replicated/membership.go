@@ -18,7 +18,7 @@ func (t *Term) watchMembers(ctx context.Context) {
 	for caughtUp := m.current().Index; ctx.Err() == nil; sleep.For(ctx, m.pollEvery()) {
 		t.poll(ctx)
 		t.changing.Lock()
-		err := t.reconcile(caughtUp)
+		err := errors.Join(t.reconcile(caughtUp), t.recordKinds())
 		t.changing.Unlock()
 		if err != nil && ctx.Err() == nil {
 			m.opts.Logger.Warn("members not changed; will retry", "err", err)
