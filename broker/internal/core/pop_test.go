@@ -201,7 +201,7 @@ func TestTheGroupLimitsTheAttempts(t *testing.T) {
 			p.TendPops(context.Background())
 			require.Equal(p, name != "G", p.topics.Lacks("%RETRY%G_T"))
 			p.finished()
-			_, err := p.Topics.Delete(p.Context(), p.who, "T")
+			err := p.Topics.Delete(p.Context(), p.who, "T")
 			require.NoError(p, err)
 			require.True(p, p.topics.Lacks("%RETRY%G_T"))
 			p.Topic, p.Group = "%DLQ%"+name, "H"
@@ -261,7 +261,7 @@ func TestAResetAndADeletionEndThePoppedMessages(t *testing.T) {
 		_, _, err := p.Offsets.Reset(p.Context(), p.who, &ResetRequest{Topic: "T", Group: "G", Queue: -1, Force: true})
 		require.NoError(p, err)
 		got := p.expect("a1 b1")
-		_, err = p.Topics.Delete(p.Context(), p.who, "T")
+		err = p.Topics.Delete(p.Context(), p.who, "T")
 		require.NoError(p, err)
 		require.Equal(p, refusal.NoTopic, refusal.KindOf(p.ack(got...)))
 		p.put(0, "c")
@@ -291,7 +291,7 @@ func TestARetryComesOnceAfterItsTopicWasDeleted(t *testing.T) {
 			p.change(p.expect("a1")[0], 0)
 			require.NoError(p, p.ack(p.expect("a2")...))
 			p.expect("")
-			_, err := p.Topics.Delete(p.Context(), p.who, "%RETRY%G_T")
+			err := p.Topics.Delete(p.Context(), p.who, "%RETRY%G_T")
 			require.NoError(p, err)
 		}
 	})
@@ -300,7 +300,7 @@ func TestARetryComesOnceAfterItsTopicWasDeleted(t *testing.T) {
 func TestATopicThatWasDeletedLongAgoIsReadFromItsNewStart(t *testing.T) {
 	withPopper(t, func(p *popper) {
 		p.put(0, "a")
-		_, err := p.Topics.Delete(p.Context(), p.who, "T")
+		err := p.Topics.Delete(p.Context(), p.who, "T")
 		require.NoError(p, err)
 		for range 3 {
 			_, err = p.store.Put(p.Context(), &message.Message{Topic: "Filler", Body: make([]byte, 3<<20)})

@@ -6,11 +6,8 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
-	"github.com/rocketstore/rocketstore/broker/internal/pop"
-	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -63,47 +60,6 @@ func (c *Topics) putTopics(ctx context.Context, list []meta.TopicSpec) error {
 		return c.putWithPolicies(ctx, list)
 	}
 	return c.topics.Edit(meta.Set(list))
-}
-
-// Delete removes a topic with its messages and offsets. The warning says if those have to stay.
-//
-// The messages go before the table's entry, so a crash in between leaves an empty topic that is still listed. In the other
-// order, a new topic of the same name would get the old messages.
-func (c *Topics) Delete(ctx context.Context, who *Caller, name string) (warning string, err error) {
-	if err := c.admit(ctx, who, administrator()); err != nil {
-		return "", err
-	}
-	if c.isSystemTopic(name) || name == "" {
-		return "", refusal.BadName.Errorf("The topic[%s] is conflict with system topic.", name)
-	}
-	lock := c.uses.of(name)
-	lock.Lock()
-	defer lock.Unlock()
-	c.popping.Drop(func(k pop.Key) bool { return k.Topic == name || jobs.RetryTopic(k.Topic, k.Group) == name })
-	groups := c.store.ConsumerGroups(name)
-	was := !c.topics.Lacks(name)  // the store removes the entry of a compacted topic
-	if message.ValidTopic(name) { // an edited table may list any name
-		err = c.store.DeleteTopic(context.WithoutCancel(ctx), name)
-	}
-	if c.member != nil && errors.Is(err, errors.ErrUnsupported) && !c.isCompacted(name) { // compaction files would stay for good
-		const kept = "the topic's messages and offsets stay; delete it again when all members can remove them"
-		c.log.Warn(kept, "topic", name, "err", err)
-		warning = kept + ": " + err.Error()
-	} else if err != nil {
-		return "", err
-	}
-	if err := c.unlistRetries(name, groups); err != nil {
-		return "", err
-	}
-	if _, err := c.topics.Remove(name); err != nil {
-		return "", err
-	}
-	c.traffic.Forget(func(k rates.Key) bool { return k.Topic == name })
-	c.audit(who, "topic deleted", "topic", name, "listed", was)
-	if was {
-		c.host.TopicsChanged()
-	}
-	return warning, nil
 }
 
 // ensureTopic creates and registers a missing topic that the broker needs.

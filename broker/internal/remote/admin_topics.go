@@ -32,10 +32,8 @@ func createTopicList(ctx context.Context, x *call) (*remoting.Command, error) {
 	return x.ok(), x.core.Topics.Save(ctx, &x.who, specs)
 }
 
-func deleteTopic(ctx context.Context, x *call) (resp *remoting.Command, err error) {
-	resp = x.ok()
-	resp.Remark, err = x.core.Topics.Delete(ctx, &x.who, x.header.Text("topic"))
-	return resp, err
+func deleteTopic(ctx context.Context, x *call) (*remoting.Command, error) {
+	return x.ok(), x.core.Topics.Delete(ctx, &x.who, x.header.Text("topic"))
 }
 
 func topicConfig(_ context.Context, x *call, v *core.View) (*remoting.Command, error) {
