@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
@@ -19,6 +18,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/replicated"
 )
 
 func deletionOfT() *remoting.Command { return with(remoting.DeleteTopicInBroker, "topic", "T") }
@@ -124,44 +125,94 @@ func TestADeletionLeavesNothingOfConcurrentSendsAndCommits(t *testing.T) {
 	})
 }
 
-func TestAPowerCutNeverLeavesMessagesOfAnUnlistedTopic(t *testing.T) {
-	for step, deleted := 1, false; !deleted; step++ {
-		o, disk := small("4.9"), crashfs.New(memfs.New())
-		o.Store.FS, o.Store.SegmentSize, o.Store.MaxMessageSize = disk, 64<<10, 4<<10
-		inWorld(t, o, func(t *testing.T, w *world) {
-			p := w.peer()
-			p.puts("T", "a")
-			require.NoError(t, w.broker.Store().Sync())
-			disk.CrashAfter(disk.Steps() + step)
-			deleted = p.send(deletionOfT()).Code == remoting.Success
-			var topics config.Topics
-			o.Store.FS, o.Store.Tables = disk.Image(uint64(step)), []config.Table{&topics}
-			w.stopped, _ = true, w.broker.Shutdown(t.Context()) // it fails with the disk
-			s, err := rocketstore.Open("", &o.Store)
-			require.NoError(t, err)
-			_, stored := s.Queue("T", 0)
-			_, listed := topics.Table.Get("T")
-			require.NoError(t, s.Abandon())
-			require.False(t, stored && !listed || deleted && listed, "step %d", step)
-		})
+func TestAPowerCutLeavesATopicWholeOrDeleted(t *testing.T) {
+	for _, attributes := range []string{"", compaction} {
+		for step, deleted := 1, false; !deleted; step++ {
+			o, disk := small("5.3"), crashfs.New(memfs.New())
+			o.Store.FS, o.Store.SegmentSize, o.Store.MaxMessageSize = disk, 64<<10, 2<<10
+			inWorld(t, o, func(t *testing.T, w *world) {
+				p := w.peer()
+				p.expect(remoting.Success, creation("T", attributes))
+				p.expect(remoting.Success, keyed(0, "k", "a"))
+				settings := p.call(remoting.Success, remoting.GetTopicConfig, "topic", "T")
+				require.NoError(t, w.broker.Store().Sync())
+				disk.CrashAfter(disk.Steps() + step)
+				deleted = p.send(deletionOfT()).Code == remoting.Success
+				w.opts.Store.FS = disk.Image(uint64(step))
+				w.stopped, _ = true, w.broker.Shutdown(t.Context()) // it fails with the disk
+				for range 2 {
+					w.start()
+					resp := w.peer().send(with(remoting.GetTopicConfig, "topic", "T"))
+					if _, stored := w.broker.Store().Queue("T", 0); stored {
+						require.False(t, deleted)
+						require.Equal(t, settings, string(resp.Body), "step %d", step)
+					} else {
+						require.Equal(t, remoting.TopicNotExist, resp.Code, "step %d %s", step, attributes)
+					}
+					w.stop()
+				}
+			})
+		}
 	}
 }
 
-// To its leader, a silent member may be one of an older release.
-func TestAGroupThatCannotRemoveMessagesStillDeletesATopic(t *testing.T) {
+func TestAnEmptyTopicThatIsMadeAgainSurvivesARestart(t *testing.T) {
+	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+		p := w.peer()
+		p.puts("T", "a")
+		p.expect(remoting.Success, deletionOfT())
+		p.expect(remoting.Success, creation("T", ""))
+		w.kill()
+		w.peer().call(remoting.Success, remoting.GetTopicConfig, "topic", "T")
+	})
+}
+
+// The marks are those of a leader that has died during its deletions. An older release may have led since.
+func TestTheNextLeaderFinishesOnlyTheDeletionsThatAreStored(t *testing.T) {
+	t.Parallel()
+	o, c := small("4.9"), newClient(t)
+	o.Dir, o.Peers = t.TempDir(), []string{testport.Addr(t)}
+	m, table := leadAlone(t, o), new(config.Topics)
+	store := m.Broker().Store()
+	put := func(topic string) {
+		_, err := store.Put(t.Context(), &message.Message{Topic: topic})
+		require.NoError(t, err)
+	}
+	want := map[string]int32{"Deleted": remoting.TopicNotExist, "Untouched": remoting.Success, "UsedAgain": remoting.Success}
+	for name := range want {
+		topic := config.NewTopic(name)
+		topic.Attributes.Set("rocketstore.deleting", "0")
+		table.Table.Set(name, topic)
+		if put(name); name != "Untouched" {
+			require.NoError(t, store.DeleteTopic(t.Context(), name))
+		}
+	}
+	put("UsedAgain")
+	require.NoError(t, store.SaveTable(table))
+	require.NoError(t, m.Shutdown(t.Context()))
+	m = leadAlone(t, o)
+	for name, code := range want {
+		resp, err := c.Call(t.Context(), m.Addr(), with(remoting.GetTopicConfig, "topic", name))
+		require.NoError(t, err)
+		require.Equal(t, code, resp.Code, name)
+		require.NotContains(t, string(resp.Body), "deleting")
+	}
+}
+
+// A member that has never answered may run an older release.
+func TestAGroupRefusesADeletionOrFinishesIt(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	peers, c := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}, newClient(t)
-	start := func(self, dir string) *broker.Member {
-		o := &broker.Options{Name: "shop", Dir: dir, Store: small("4.9").Store, Peers: peers, Self: self, ElectionTimeout: 200 * time.Millisecond}
+	start := func(self string) *broker.Member {
+		o := &broker.Options{Name: "shop", Dir: t.TempDir(), Store: small("4.9").Store, Peers: peers, Self: self, ElectionTimeout: 200 * time.Millisecond}
 		o.Store.FS = nil
 		m, err := broker.StartMember(t.Context(), o)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, m.Shutdown(t.Context())) })
 		return m
 	}
-	dir := t.TempDir()
-	first, second, third := start(peers[0], t.TempDir()), start(peers[1], t.TempDir()), start(peers[2], dir)
+	first, second, third := start(peers[0]), start(peers[1]), start(peers[2])
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	await := func(code int32, req *remoting.Command) (resp *remoting.Command) {
@@ -173,17 +224,18 @@ func TestAGroupThatCannotRemoveMessagesStillDeletesATopic(t *testing.T) {
 	}
 	require.Eventually(t, func() bool { return second.Status().Voter && third.Status().Voter }, time.Minute, 10*time.Millisecond)
 	await(remoting.Success, outgoing{topic: "T", body: "x"}.request(remoting.SendMessageV2))
-	require.NoError(t, third.Shutdown(ctx))
+	unseen := testport.Addr(t)
+	require.NoError(t, replicated.Add(ctx, peers, unseen))
 	await(remoting.SystemError, creation("C", compaction)) // and later tables are still saved
 	await(remoting.TopicNotExist, with(remoting.GetTopicConfig, "topic", "C"))
-	require.Regexp(t, "messages and offsets stay.*"+peers[2], await(remoting.Success, deletionOfT()).Remark)
-	await(remoting.TopicNotExist, commitInT())
+	require.Contains(t, await(remoting.SystemError, deletionOfT()).Remark, unseen)
+	require.NotContains(t, string(await(remoting.Success, with(remoting.GetTopicConfig, "topic", "T")).Body), "deleting")
 	oldest := with(remoting.GetMinOffset, "topic", "T", "queueId", "0")
 	require.Equal(t, "0", await(remoting.Success, oldest).Fields.Get("offset"))
 
-	start(peers[2], dir)
-	for await(remoting.Success, deletionOfT()).Remark != "" {
-		time.Sleep(10 * time.Millisecond)
-	}
+	require.NoError(t, replicated.Remove(ctx, peers, unseen))
+	require.NoError(t, third.Shutdown(ctx))
+	await(remoting.Success, deletionOfT())
+	await(remoting.TopicNotExist, commitInT())
 	require.NotEqual(t, "0", await(remoting.Success, oldest).Fields.Get("offset"))
 }

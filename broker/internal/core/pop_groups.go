@@ -136,18 +136,6 @@ func (c *state) listJobs(l jobs.Listing, first bool) (err error) {
 	return errors.Join(err, failure, c.topics.SaveEdits(), c.groups.SaveEdits())
 }
 
-// unlistRetries removes the retry topics that the store has deleted together with a topic.
-func (c *state) unlistRetries(topic string, groups []string) error {
-	for _, group := range groups {
-		if retries := jobs.RetryTopic(topic, group); inside.Of(c.store).Removals.DeletedAt(retries) > 0 && c.isEmpty(retries) {
-			if _, err := c.topics.Remove(retries); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // isEmpty reports whether a topic's queue 0 has no message.
 func (c *state) isEmpty(topic string) bool {
 	first, end, err := c.bounds(context.Background(), topic, 0)

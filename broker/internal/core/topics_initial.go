@@ -28,6 +28,9 @@ func (c *Topics) prepareTables(ctx context.Context) error {
 	if err := c.restorePolicies(); err != nil {
 		return err
 	}
+	if err := c.finishDeletions(ctx); err != nil {
+		return err
+	}
 	if err := c.adoptTopics(ctx); err != nil {
 		return err
 	}
