@@ -3,6 +3,7 @@ package replicated
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -10,10 +11,14 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/wire/forward"
 )
 
 // verbRelay is followed by the bytes of a client's connection. The request's Addr is the client's address.
 const verbRelay = "relay"
+
+// verbForward is verbRelay for requests in RocketMQ's remoting protocol; see package forward.
+const verbForward = "forward"
 
 // relayCheckEvery is how often a relay checks that its other end still leads. A leader that hangs closes nothing.
 const relayCheckEvery = time.Second / 2
@@ -30,12 +35,7 @@ func (m *Member) Relay(ctx context.Context, client net.Conn) error {
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	tasks.Go(func() {
-		defer cancel()
-		for same := true; same; {
-			same = sleep.For(ctx, relayCheckEvery) && m.leaderAddr() == leader
-		}
-	})
+	tasks.Go(func() { m.watchLeader(ctx, leader, cancel) })
 	conn, _, err := connect(ctx, m.from, leader, request{Verb: verbRelay, Addr: client.RemoteAddr().String()})
 	if err != nil {
 		return err
@@ -51,6 +51,63 @@ func (m *Member) Relay(ctx context.Context, client net.Conn) error {
 	return nil
 }
 
+// watchLeader calls end once a member no longer leads, or ctx ends.
+func (m *Member) watchLeader(ctx context.Context, leader string, end func()) {
+	for same := true; same; {
+		same = sleep.For(ctx, relayCheckEvery) && m.leaderAddr() == leader
+	}
+	end()
+}
+
+// offerForwarding completes the link that the caller of Start may have passed.
+func (m *Member) offerForwarding() {
+	if link := forward.LinkOf(m.ctx); link != nil {
+		link.Dial = m.dialLeader
+	}
+}
+
+// dialLeader implements Dial of [forward.Link]. The leader may be this member.
+func (m *Member) dialLeader(ctx context.Context, client string) (net.Conn, error) {
+	leader := m.leaderAddr()
+	if leader == "" {
+		return nil, errors.New("the group has no leader")
+	}
+	conn, resp, err := connect(ctx, m.from, leader, request{Verb: verbForward, Addr: client})
+	if resp.Error == errNoForwarding.Error() && forward.LinkOf(m.ctx).Plain {
+		conn, err = m.dialClientPort(ctx, leader)
+	}
+	if err != nil {
+		return nil, err
+	}
+	watching, stop := context.WithCancel(m.ctx)
+	c := &watchedConn{Conn: conn, stop: stop}
+	c.watcher.Go(func() { m.watchLeader(watching, leader, func() { _ = conn.Close() }) })
+	return c, nil
+}
+
+// errNoForwarding is also the answer of the releases without verbForward.
+var errNoForwarding = fmt.Errorf("unknown request %q", verbForward)
+
+func (m *Member) dialClientPort(ctx context.Context, leader string) (net.Conn, error) {
+	if resp, err := callStatus(ctx, m.from, leader); !resp.Status.Serving { // it closes that port when it begins to serve
+		return nil, errors.Join(ErrNotLeader, err)
+	}
+	return dial(ctx, m.from.addr, leader)
+}
+
+// watchedConn is a connection that its watcher closes.
+type watchedConn struct {
+	net.Conn
+	stop    context.CancelFunc
+	watcher sync.WaitGroup
+}
+
+func (c *watchedConn) Close() error {
+	c.stop()
+	c.watcher.Wait()
+	return nil
+}
+
 // leaderAddr returns the address of the leader, or "".
 func (m *Member) leaderAddr() string {
 	r := m.raft.Load()
@@ -62,14 +119,26 @@ func (m *Member) leaderAddr() string {
 }
 
 func (m *Member) checkRelay(req request) error {
-	if m.opts.Relayed == nil {
+	switch link := forward.LinkOf(m.ctx); {
+	case req.Verb == verbForward && link == nil:
+		return errNoForwarding
+	case req.Verb == verbRelay && m.opts.Relayed == nil:
 		return errors.New("the member takes no connections that others pass on")
-	}
-	if m.term.Load() == nil {
+	case m.term.Load() == nil, req.Verb == verbForward && !link.Serves():
 		return ErrNotLeader
 	}
 	_, err := netip.ParseAddrPort(req.Addr)
 	return err
+}
+
+// adopt hands over a connection that has passed checkRelay.
+func (m *Member) adopt(conn net.Conn, req request) {
+	client, _ := netip.ParseAddrPort(req.Addr)
+	if req.Verb == verbForward {
+		forward.LinkOf(m.ctx).Adopt(relayedConn{conn, client})
+	} else {
+		m.opts.Relayed(relayedConn{conn, client})
+	}
 }
 
 // relayedConn is a connection from a follower that bears the address of the follower's client.
