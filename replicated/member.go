@@ -83,6 +83,7 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 	if !own.IP.IsUnspecified() {
 		m.from.addr = &net.TCPAddr{IP: own.IP, Zone: own.Zone}
 	}
+	m.offerForwarding()
 	m.tasks.Go(func() { m.accept(l) })
 	go func() {
 		defer close(m.done)

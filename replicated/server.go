@@ -66,9 +66,8 @@ func (m *Member) serve(raw net.Conn) {
 		}
 	case verbErrand:
 		m.serveErrand(conn, protected)
-	case verbRelay:
-		client, _ := netip.ParseAddrPort(req.Addr) // checkRelay has checked it
-		m.opts.Relayed(relayedConn{conn, client})
+	case verbRelay, verbForward:
+		m.adopt(conn, req)
 		return
 	case verbCompare:
 		m.serveCompare(conn)
@@ -135,7 +134,7 @@ func (m *Member) handle(req request) (Status, error) {
 		return Status{}, nil
 	case verbCompare:
 		return Status{}, m.checkCompare(req)
-	case verbRelay:
+	case verbRelay, verbForward:
 		return Status{}, m.checkRelay(req)
 	case verbErrand:
 		return Status{}, m.checkErrand(req)
