@@ -12,18 +12,22 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
+	"github.com/rocketstore/rocketstore/broker/internal/remote"
 	"github.com/rocketstore/rocketstore/internal/wire/errand"
+	"github.com/rocketstore/rocketstore/internal/wire/forward"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
 // Member is one of three or five brokers that share a name and a replicated store. While it leads, it runs a [Broker].
-// Otherwise it is registered as a slave, answers status requests and reads, and refuses changes.
+// Otherwise it is registered as a slave, answers status requests and reads, passes oneway sends to the leader,
+// and refuses other changes.
 type Member struct {
 	opts        Options // set by StartMember
 	brokerGroup *replicated.Member
 	serving     atomic.Pointer[Broker]
 	hooks       atomic.Pointer[rocketstore.Options] // the store's callbacks into the newest Broker
 	started     atomic.Bool                         // group is set
+	forwarder   *remote.Forwarder
 	reach       register.Reach
 	done        chan struct{}
 
@@ -58,9 +62,11 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	if len(opts.NameServers) > 0 {
 		findable = m.reach.Answering
 	}
+	link := &forward.Link{Serves: func() bool { return m.Broker() != nil }, Adopt: m.adopt, Plain: opts.TLS == TLS{} || opts.TLS.Mode == "disabled"}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
-	m.brokerGroup, err = replicated.Start(errand.With(opts.forOpening(ctx), &m.opts.lasting.link.Desk), &replicated.Options{
+	linked := forward.With(errand.With(opts.forOpening(ctx), &m.opts.lasting.link.Desk), link)
+	m.brokerGroup, err = replicated.Start(linked, &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,
 		Store:      m.storeOptions(), ElectionTimeout: opts.ElectionTimeout, Lead: m.lead, Logger: opts.Logger,
@@ -70,6 +76,7 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 		port.close()
 		return nil, err
 	}
+	m.forwarder = remote.NewForwarder(link.Dial, opts.Logger)
 	m.started.Store(true)
 	go m.standBy()
 	return m, nil
@@ -81,6 +88,15 @@ func (m *Member) relay(ctx context.Context, client net.Conn) error {
 		return replicated.ErrNotLeader
 	}
 	return m.brokerGroup.Relay(ctx, client)
+}
+
+// adopt serves the requests that a follower passes on for one client.
+func (m *Member) adopt(conn net.Conn) {
+	if b := m.Broker(); b != nil {
+		b.front.Server.Adopt(conn)
+	} else {
+		_ = conn.Close() // the term has just ended
+	}
 }
 
 // checkCanServe finds the mistakes that would otherwise show only at a failover.
@@ -182,6 +198,7 @@ func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 func (m *Member) standBy() {
 	defer close(m.done)
 	defer m.compareWithPeers()()
+	defer m.forwarder.Close()
 	defer m.opts.grpcPort.close()
 	defer m.reach.Start(m.opts.NameServers, m.opts.nameServerClient())()
 	tick := time.NewTicker(time.Second / 10)
@@ -224,7 +241,11 @@ func (m *Member) startStandby(o Options, store *rocketstore.Store) error {
 			return nil, err
 		}
 		m.hooks.Store(b.storeOptions())
-		return b, b.prepare(ctx, core.Storage{Store: store, Member: m.brokerGroup})
+		if err := b.prepare(ctx, core.Storage{Store: store, Member: m.brokerGroup}); err != nil {
+			return nil, err
+		}
+		b.front.Forwarder = m.forwarder
+		return b, nil
 	})
 	if err != nil {
 		return err

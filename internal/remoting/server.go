@@ -184,7 +184,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		switch {
 		case err == nil:
 			wait = 0
-			s.accept(nc)
+			s.accept(nc, &s.opts.TLS)
 		case s.isStopping():
 			s.serves.Wait()
 			return nil
@@ -223,8 +223,11 @@ func (s *Server) isStopping() bool {
 	return s.stopping
 }
 
+// Adopt serves a connection that another port has accepted and secured. It does not block.
+func (s *Server) Adopt(nc net.Conn) { s.accept(nc, &ServerTLS{}) }
+
 // accept starts a goroutine for a connection, or closes the connection if there are too many.
-func (s *Server) accept(nc net.Conn) {
+func (s *Server) accept(nc net.Conn, encryption *ServerTLS) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping || len(s.opening)+len(s.conns) >= s.opts.MaxConns && !s.strangers.conns.Evict() {
@@ -245,7 +248,7 @@ func (s *Server) accept(nc net.Conn) {
 	s.serves.Go(func() {
 		defer end(nil)
 		defer unknown.leave()
-		if s.work(ctx, nc, unknown); errors.Is(context.Cause(ctx), errEvicted) {
+		if s.work(ctx, nc, encryption, unknown); errors.Is(context.Cause(ctx), errEvicted) {
 			s.warnClosed(&s.warnedEvicted, nc, errEvicted)
 		}
 	})
@@ -259,9 +262,9 @@ func (s *Server) warnClosed(last *atomic.Int64, nc net.Conn, why error) {
 }
 
 // work does the handshake of one connection and serves the connection until it ends.
-func (s *Server) work(ctx context.Context, nc net.Conn, unknown *stranger) {
+func (s *Server) work(ctx context.Context, nc net.Conn, encryption *ServerTLS, unknown *stranger) {
 	setBuffers(nc, s.opts.SocketBuffer)
-	secured, err := s.opts.TLS.secure(ctx, nc, s.opts.Idle, s.opts.HandshakeTimeout)
+	secured, err := encryption.secure(ctx, nc, s.opts.Idle, s.opts.HandshakeTimeout)
 	var c *Conn
 	s.mu.Lock()
 	delete(s.opening, nc)

@@ -14,12 +14,13 @@ import (
 // call is one request while it is served. It implements [core.Request]. It is reused once its handler has returned.
 type call struct {
 	*Front
-	conn    *remoting.Conn
-	req     *remoting.Command
-	who     core.Caller
-	header  remoting.FieldReader // keeps the first error
-	burst   *core.Burst          // set while a send joins one
-	invalid error                // any other error in decoding
+	conn     *remoting.Conn
+	req      *remoting.Command
+	who      core.Caller
+	header   remoting.FieldReader // keeps the first error
+	burst    *core.Burst          // set while a send joins one
+	invalid  error                // any other error in decoding
+	forwards bool                 // a follower passes the request to its leader, if it may be oneway
 }
 
 // Err returns why the request could not be decoded. Operations ask for it, so handlers need not.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -47,6 +48,8 @@ type Front struct {
 	Server             *remoting.Server
 	Responses          admission.Responses
 	Requests, Refusals remoting.CodeCounter
+	// Forwarder may be set on a follower without QuickSends, before it serves.
+	Forwarder *Forwarder
 
 	core       *core.Core
 	host       Host
@@ -72,7 +75,7 @@ func New(ctx context.Context, o *Options) (f *Front, err error) {
 	server.OnOpen = func(c *remoting.Conn) { f.screen(c, &remoting.Command{}) } // the peer may need no signature
 	if o.Bursts {
 		f.bursts.New = func() any { return &burst{sends: f.core.NewBurst()} }
-		server.Bursts = remoting.Bursts{Joins: joinsBurst, Handle: f.handleBurst}
+		server.Bursts = remoting.Bursts{Joins: f.joinsBurst, Handle: f.handleBurst}
 	}
 	server.OnClose = func(c *remoting.Conn) { f.core.Disconnected(session{c}) }
 	// The broker limits its work itself. The network layer would respond with an error, which an offset query must never get.
@@ -105,7 +108,7 @@ func (f *Front) handle(ctx context.Context, c *remoting.Conn, req *remoting.Comm
 	x := f.calls.Get().(*call)
 	x.Front, x.conn, x.req, x.header = f, c, req, *req.Fields.Reader()
 	defer func() {
-		if r.place == remoting.Quick { // such a handler keeps no body
+		if r.place == remoting.Quick && f.Forwarder == nil { // such a handler keeps no body
 			c.Recycle(req)
 		}
 		*x = call{}
@@ -118,6 +121,11 @@ func (f *Front) handle(ctx context.Context, c *remoting.Conn, req *remoting.Comm
 		defer x.closeAfterPanic()
 	}
 	resp, err := x.serve(ctx, r.handle)
+	if f.Forwarder != nil && x.forwards && mayBeOneway(req) && refusal.KindOf(err) == refusal.Follower {
+		if resp = f.Forwarder.forward(f.running, c.RemoteAddr(), req); resp != nil {
+			err = nil
+		}
+	}
 	if err != nil {
 		return x.refuse(r, err)
 	}

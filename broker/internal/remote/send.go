@@ -17,7 +17,7 @@ import (
 func send(ctx context.Context, x *call) (*remoting.Command, error) {
 	var s core.SendRequest
 	s, x.invalid = readSend(x.req)
-	s.Ticket = x.req.Ticket()
+	s.Ticket, x.forwards = x.req.Ticket(), true
 	return x.sent(x.core.Sends.Send(ctx, &x.who, &s))
 }
 
@@ -84,6 +84,7 @@ func endTransaction(ctx context.Context, x *call) (*remoting.Command, error) {
 	const commit, rollback = 8, 12
 	end.Commit = outcome == commit
 	unknown := outcome != commit && outcome != rollback
+	x.forwards = !unknown
 	if err := x.core.Transactions.End(ctx, &x.who, core.EndRequest{TransactionEnd: end, Unknown: unknown}); err != nil || unknown {
 		return nil, err
 	}

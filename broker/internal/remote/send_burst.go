@@ -9,9 +9,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// joinsBurst reports whether a request is a send of one plain message.
-func joinsBurst(req *remoting.Command) bool {
-	if req.Code != remoting.SendMessageV2 && req.Code != remoting.SendMessage {
+// joinsBurst reports whether a request is a send of one plain message. A follower takes sends one by one.
+func (f *Front) joinsBurst(req *remoting.Command) bool {
+	if f.Forwarder != nil || req.Code != remoting.SendMessageV2 && req.Code != remoting.SendMessage {
 		return false
 	}
 	var h sendHeader
