@@ -168,7 +168,11 @@ func TestAGroupFoundedOnARealStoreDeliversEachWaitingTimerOnce(t *testing.T) {
 }
 
 func TestTheFirstTimerOrCheckPointNeedsEveryMember(t *testing.T) {
-	g := startGroup(t)
+	g := startGroup(t, func(i int, o *Options) {
+		if i == 2 {
+			o.kinds = []string{kindBatches}
+		}
+	})
 	g.await("a batch", func() bool {
 		return g.try(func(t *Term) error { return g.move(t.Store(), 0, func(*rocketstore.Batch) {}) }) == nil
 	})
