@@ -47,6 +47,7 @@ func TestAFirstUseGoesByTheLastAnswerOfASilentMember(t *testing.T) {
 		g.kill(2)
 		g.opts[2].kinds = kinds
 		g.start(2)
+		g.awaitVoters(2)
 		g.await("the record", func() bool { return slices.Equal(kinds, g.members[0].recordedKinds(g.opts[2].Self)) })
 	}
 	restart([]string{kindBatches}) // the record has not ended the way back
@@ -61,6 +62,7 @@ func TestAFirstUseGoesByTheLastAnswerOfASilentMember(t *testing.T) {
 	g.start(0, 1) // no running member has ever met the third
 	g.await("the first use", func() bool { return g.try((*Term).EnableTimers) == nil })
 	g.start(2)
+	g.awaitVoters(2)
 	g.requireEqual(0, 1, 2)
 }
 

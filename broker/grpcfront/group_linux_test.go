@@ -1,8 +1,12 @@
 package grpcfront_test
 
 import (
+	"bytes"
 	"context"
+	"io/fs"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +26,7 @@ func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 	longtest.Only(t)
 	names, peers := rocketstoretest.Start(t).NameServers(), []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
 	var members []*broker.Member
-	var addrs []string
+	var addrs, dirs []string
 	for _, self := range peers {
 		o := &broker.Options{
 			Name: "shop", Dir: t.TempDir(), Store: smallStore(), Peers: peers, Self: self, NameServers: names,
@@ -34,6 +38,7 @@ func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, m.Shutdown(t.Context())) })
 		members, addrs = append(members, m), append(addrs, m.GRPCAddr())
+		dirs = append(dirs, o.Dir)
 	}
 	eventually := func(holds func() bool) { require.Eventually(t, holds, time.Minute, 20*time.Millisecond) }
 	var leader int
@@ -61,5 +66,17 @@ func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 
 	// The first timer comes while a member is down.
 	require.NoError(t, members[leader].Shutdown(t.Context()))
+	require.False(t, usesTimers(dirs[leader]), "the open port has ended the way back to an older release")
 	eventually(func() bool { return c.sendDelayed() != "" })
+	eventually(func() bool { return usesTimers(dirs[(leader+1)%3]) })
+}
+
+// usesTimers reports whether raft's files of a member have the entry that stops releases without timers.
+func usesTimers(dir string) (found bool) {
+	_ = filepath.WalkDir(filepath.Join(dir, "raft"), func(name string, _ fs.DirEntry, _ error) error {
+		text, _ := os.ReadFile(name) // it may be a folder, or gone by now
+		found = found || bytes.Contains(text, []byte(`"timers and work queues"`))
+		return nil
+	})
+	return found
 }
