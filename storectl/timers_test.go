@@ -394,3 +394,22 @@ func TestCheckFindsAnInvalidNote(t *testing.T) {
 	_, out, _ := call(t, "check", dir)
 	require.Contains(t, out, string(inspect.BadTimerNote))
 }
+
+func TestWhyKnowsATimerThatWaitsAgainAfterItsDeliveryWasTrimmed(t *testing.T) {
+	t.Parallel()
+	dir, _ := storeWithTimers(t, "4.9")
+	s := openAt(t, dir, time.Now().UnixMilli(), rocketstore.Options{HoldDelayed: true})
+	require.NoError(t, s.Trim(t.Context(), "T", 0, 1))
+	require.NoError(t, s.Close(t.Context()))
+	log, err := os.ReadFile(filepath.Join(dir, planted.Log0))
+	require.NoError(t, err)
+	for _, r := range logOf(t, dir) {
+		if string(r.Topic) == names.TimerDoneTopic {
+			log[r.PhysicalOffset+88] ^= 0xff // its body
+		}
+	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, planted.Log0), log, 0o600))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, timerindex.CacheFile)))
+	_, out, errOut := call(t, "why", dir, names.TimerTopic, "0", "0")
+	require.Contains(t, out, "delivers it then", errOut)
+}

@@ -31,7 +31,6 @@ func (w *tracer) followTimer(r *read.LogRecord, waits, delivered bool) error {
 
 // followDelay traces a delayed message.
 func (w *tracer) followDelay(ctx context.Context) error {
-	var index *timerindex.Index
 	var waits, delivered *read.LogRecord
 	target := w.target()
 	for i := range w.copies {
@@ -40,11 +39,9 @@ func (w *tracer) followDelay(ctx context.Context) error {
 		case topic == names.ScheduleTopic && target != nil && target.PhysicalOffset < r.PhysicalOffset && !w.isRequested(r):
 			// This copy is a retry after the first delivery.
 		case topic == names.TimerTopic:
-			if index == nil {
-				var err error
-				if index, err = timers.Index(ctx, w.dir); err != nil {
-					return err
-				}
+			index, err := w.timers()
+			if err != nil {
+				return err
 			}
 			queued, _ := index.Position()
 			again := target != nil && target.PhysicalOffset > r.PhysicalOffset && index.Waits(r.QueueOffset) // its done list is lost

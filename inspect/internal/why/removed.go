@@ -7,12 +7,22 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 )
 
 // checkRemoval stops at a message that was trimmed, or whose topic was deleted.
 func (w *tracer) checkRemoval(ctx context.Context) error {
 	r := cmp.Or(w.target(), &w.copies[len(w.copies)-1])
+	for i := range w.copies { // a removed delivery does not end a timer that waits again
+		if c := &w.copies[i]; string(c.Topic) == names.TimerTopic && c.PhysicalOffset < r.PhysicalOffset {
+			if index, err := w.timers(); err != nil {
+				return err
+			} else if index.Waits(c.QueueOffset) {
+				r = c
+			}
+		}
+	}
 	place := "the log"
 	if r.Archive != "" {
 		place = archived.Title(r.Archive)

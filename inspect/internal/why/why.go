@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/dialect"
@@ -16,7 +17,9 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/message"
@@ -100,6 +103,7 @@ func Run(ctx context.Context, d *read.Dir, q Request, report func(finding.Findin
 	if w.removals, err = removal.ReadCatalog(ctx, d, report); err != nil {
 		return nil, err
 	}
+	w.timers = sync.OnceValues(func() (*timerindex.Index, error) { return timers.Index(ctx, d) })
 	w.archives = d.Archives()
 	defer w.archives.Close()
 	if err := w.follow(ctx); err != nil && !errors.Is(err, finding.ErrStop) {
@@ -120,7 +124,8 @@ type tracer struct {
 	deriver  *derive.Deriver
 	removals *removal.Catalog
 	archives *archived.Set
-	copies   []read.LogRecord // the records of the message, in log order
+	timers   func() (*timerindex.Index, error) // reads them once
+	copies   []read.LogRecord                  // the records of the message, in log order
 
 	storefs.Settings
 }
