@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -403,11 +404,7 @@ func TestWhyKnowsATimerThatWaitsAgainAfterItsDeliveryWasTrimmed(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 	log, err := os.ReadFile(filepath.Join(dir, planted.Log0))
 	require.NoError(t, err)
-	for _, r := range logOf(t, dir) {
-		if string(r.Topic) == names.TimerDoneTopic {
-			log[r.PhysicalOffset+88] ^= 0xff // its body
-		}
-	}
+	log[bytes.LastIndex(log, []byte(names.TimerDoneTopic))-2] ^= 0xff // in the body of the last done list
 	require.NoError(t, os.WriteFile(filepath.Join(dir, planted.Log0), log, 0o600))
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, timerindex.CacheFile)))
 	_, out, errOut := call(t, "why", dir, names.TimerTopic, "0", "0")
