@@ -289,6 +289,14 @@ func TestCompactionNeitherRevivesNorReplacesOtherMessages(t *testing.T) {
 	require.Len(t, grep(t, fsys, string(want)), 2)
 }
 
+func TestAnErasedCopyOfADeletionDoesNotKeepItsKeys(t *testing.T) {
+	fsys := storeOf(t, encode(msg("T", "", "KEYS=alice smith")))
+	write(t, fsys, "compaction/compactionLog/T/0/00000000000000000000", 0, encode(msg("T", "", "KEYS=***** *****")))
+	write(t, fsys, "config/topics.json", 0, []byte(`{"topicConfigTable":{"T":{"topicName":"T","attributes":{"cleanup.policy":"COMPACTION"}}}}`))
+	run(t, fsys, Options{Match: func(r *record) bool { return bytes.Contains(r.Properties, []byte("alice")) }})
+	require.Empty(t, grep(t, fsys, "alice"))
+}
+
 func TestTermsLeaveOutWhatIsNegated(t *testing.T) {
 	require.Equal(t, []string{"alice", "a\tb!c"}, Terms(`a == "alice" && b != "carol" && c in ['a\tb!c', "x"] && !(d == "david")`))
 }

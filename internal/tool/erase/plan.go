@@ -181,7 +181,7 @@ func (p *Plan) holdsChosen(in *piece) (found bool) {
 	}
 	eachMessage(&in.rec, func(m *record) {
 		if !p.isChosen(in, m) {
-			if key, ok := p.compactionKeyOf(&in.rec, keysOf); ok && (!isErased(m) || len(bytes.Trim(keysOf(&in.rec), string(filler)+" \x00\x01")) > 0) {
+			if key, ok := p.compactionKeyOf(&in.rec, keysOf); ok && (!isErased(m) || !hasBlankKeys(&in.rec)) {
 				p.keysInUse[key] = true
 			}
 			return
@@ -202,7 +202,13 @@ func (p *Plan) holdsChosen(in *piece) (found bool) {
 }
 
 // isErased reports whether an earlier run has blanked a message.
-func isErased(m *record) bool { return isBlank(m.Body) || len(m.Body) == 0 && isBlank(keysOf(m)) }
+func isErased(m *record) bool { return isBlank(m.Body) || len(m.Body) == 0 && hasBlankKeys(m) }
+
+// hasBlankKeys reports whether a message has keys, and they hold only fillers and what blanking leaves between them.
+func hasBlankKeys(m *record) bool {
+	keys := keysOf(m)
+	return bytes.IndexByte(keys, filler) >= 0 && len(bytes.Trim(keys, string(filler)+" \x00\x01")) == 0
+}
 
 // compactionKey is the hash of a key in one queue of a compacted topic.
 type compactionKey struct {
