@@ -268,10 +268,17 @@ type unitWalk struct {
 	appends bool                // even an empty queue gets the units after its end
 	deleted *derive.Deletions   // nil until a unit differs
 	wrong   map[*consumequeue.Queue][]derive.Placement
+	filled  [][2]int64 // physical offsets of the runs of filler records
 }
 
 // visit notes the units of a record that differ. A unit stays if its own record claims the offset too.
 func (w *unitWalk) visit(r *commitlog.Record) {
+	if derive.StandsForLoss(r) {
+		if n := len(w.filled); n == 0 || w.filled[n-1][1] != r.PhysicalOffset {
+			w.filled = append(w.filled, [2]int64{r.PhysicalOffset})
+		}
+		w.filled[len(w.filled)-1][1] = r.PhysicalOffset + int64(r.Size)
+	}
 	_ = w.deriver.Units(r, func(p derive.Placement) error {
 		q := w.queues.LookupBytes(p.Topic, p.QueueID)
 		if q == nil || w.only != nil && q != w.only || derive.IsForeignClaim(r, &p) {
@@ -314,7 +321,26 @@ func (w *unitWalk) write() error {
 		w.Logger.Warn("damaged units mended from the log", "topic", q.Topic(), "queue", q.ID(), "from", list[0].QueueOffset, "units", len(list))
 		w.BrokerGroup.MendedUnits(len(list))
 	}
+	for ; len(w.filled) > 0; w.filled = w.filled[1:] {
+		for q := range w.queues.All() {
+			if err := w.dropUnits(q, w.filled[0][0], w.filled[0][1]); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
+}
+
+// dropUnits leaves a gap for the messages that filler records have replaced, between two physical offsets.
+func (m *mender) dropUnits(q *consumequeue.Queue, from, to int64) error {
+	lost := func(_ int64, u consumequeue.Unit) bool { return from <= u.PhysicalOffset && u.End() <= to }
+	return EachUnitWithin(q, from, to, func(at int64, u consumequeue.Unit) error {
+		if !lost(at, u) {
+			return nil
+		}
+		m.Logger.Error("a queue has lost messages of which no member had a sound copy", "topic", q.Topic(), "queue", q.ID(), "from", at)
+		return m.RunJob(context.Background(), func() error { return m.deriver.MendGaps(q, at, at, lost) })
+	})
 }
 
 // setUnits runs in the dispatch goroutine.
