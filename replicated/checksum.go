@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -82,7 +83,7 @@ func isForeign(own, agreed []byte) bool {
 				return isForeignStart(own, agreed)
 			}
 			otherTimes := got.BornTimestamp != want.BornTimestamp && got.StoreTimestamp != want.StoreTimestamp
-			return got.CheckBody() == nil && (got.BodyCRC != want.BodyCRC || otherTimes)
+			return got.CheckBody() == nil && !derive.StandsForLoss(&got) && (got.BodyCRC != want.BodyCRC || otherTimes)
 		}
 		own, agreed = own[size:], agreed[size:]
 	}

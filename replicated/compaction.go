@@ -44,9 +44,7 @@ func (m *Member) copyCompaction(target *state) error {
 	if start, _ := m.Store().Bounds(); !target.usesCompaction() && start <= target.Start {
 		return m.compaction().Complete()
 	}
-	m.mu.Lock()
-	m.copying = target.Index
-	m.mu.Unlock()
+	m.setCopying(target)
 	return m.copyLasting(target, &lasting{
 		name: "compacted topics", verb: verbCompaction, file: compactor.WantedFile, adopt: m.receiveCompaction,
 		waiting: "a sound copy of the compacted topics; if no member has one, remove " + compactor.WantedFile +

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
@@ -21,6 +24,7 @@ type copies struct {
 	*Member
 	sources []Status
 	unheard error // about a member that may have more than it has shown
+	fills   bool  // the member must get past damage, even if no copy is sound
 }
 
 // findCopies asks who has the log. A member that has not reached the physical offset need may still get there.
@@ -32,6 +36,15 @@ func (m *Member) findCopies(peers []string, need int64) *copies {
 		}
 	}
 	p, answers := &copies{Member: m}, m.survey(m.ctx, peers)
+	if leader, ok := m.leaderAmong(slices.Collect(maps.Values(answers))); ok && !answers[m.opts.Self].Role.takesEntries() { // its own list may be old
+		peers = nil
+		for _, peer := range leader.Peers {
+			if peer.ID != "" {
+				peers = append(peers, peer.Addr)
+			}
+		}
+		answers = m.survey(m.ctx, peers)
+	}
 	for _, addr := range peers {
 		switch s, ok := answers[addr]; {
 		case !ok:
@@ -43,6 +56,49 @@ func (m *Member) findCopies(peers []string, need int64) *copies {
 		}
 	}
 	return p
+}
+
+// leaderAmong returns the newest leader of the member's group that serves.
+func (m *Member) leaderAmong(all []Status) (leader Status, ok bool) {
+	for _, s := range all {
+		if s.Serving && s.Group == m.identity.Group && s.Term > leader.Term {
+			leader = s
+		}
+	}
+	return leader, leader.Serving
+}
+
+// expired reports whether the group is known to have deleted the log at a physical offset.
+func (p *copies) expired(offset int64) bool {
+	leader, _ := p.leaderAmong(p.sources)
+	return offset < leader.LogStart
+}
+
+// isFinal reports whether a comparison has seen all that the group has of a segment that it still keeps.
+func (p *copies) isFinal(c *mend.Comparison, seg mend.Segment) bool {
+	unexplained := c.Lacking
+	for _, s := range p.sources {
+		if s.Role != Starting && s.LogEnd <= seg.Start { // it has not got that far
+			unexplained--
+		}
+	}
+	return c.Unheard == nil && unexplained <= 0 && !p.expired(seg.Start)
+}
+
+// ask calls use for one source after another, the longest log first, and reports whether a call has succeeded.
+func (p *copies) ask(use func(mend.Peer) error) bool {
+	slices.SortFunc(p.sources, func(a, b Status) int { return cmp.Compare(b.LogEnd, a.LogEnd) })
+	return slices.ContainsFunc(p.sources, func(source Status) bool {
+		conn, peer, err := p.open(&source)
+		if err == nil {
+			err = use(peer)
+			_ = conn.Close() // only questions were sent
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			p.unheard = err
+		}
+		return err == nil
+	})
 }
 
 // compare is mend.Compare with all sources. The result's Unheard matches errUnheard.

@@ -5,9 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/mend"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -29,6 +33,7 @@ type logCopy struct {
 	turn    int            // selects the source
 
 	damagedAt int64 // physical offset at which a source last sent damage, or -1
+	failures  int   // attempts that have ended there
 }
 
 // copyLog checks the newest part of the store's log against a snapshot, and copies what is missing or wrong.
@@ -56,7 +61,9 @@ func (m *Member) copyLog(s *state) error {
 		if start, end := c.Store().Bounds(); err == nil && start == end { // the copy may begin after deleted records
 			err = errors.Join(c.withFiles(wantCatalog), c.compaction().Want())
 		}
-		if err == nil {
+		if _, end := c.Store().Bounds(); err == nil && end == c.damagedAt && c.failures >= len(c.sources()) {
+			err = c.passDamage(&source)
+		} else if err == nil {
 			err = c.handleBreak(source.Addr, c.follow(&source))
 		}
 		if err != nil {
@@ -87,15 +94,8 @@ func (c *logCopy) segmentOf(offset int64) int64 { return offset - offset%c.ident
 
 // awaitSource returns a member that has the log. The members take turns.
 func (c *logCopy) awaitSource() (Status, error) {
-	c.mu.Lock()
-	c.copying = c.target.Index
-	c.mu.Unlock()
-	if _, end := c.Store().Bounds(); end == c.damagedAt {
-		c.setWaiting(fmt.Sprintf("a sound copy of the log from offset %d; if no member has one, wait until it has expired, "+
-			"or repair one member after `storectl members recover --plain` and grow a new group from it", end))
-	} else {
-		c.setWaiting(fmt.Sprintf("a copy of the log up to offset %d", c.target.End))
-	}
+	c.setCopying(c.target)
+	c.setWaiting(fmt.Sprintf("a copy of the log up to offset %d", c.target.End))
 	for {
 		if sources := c.sources(); len(sources) > 0 {
 			c.turn++
@@ -116,6 +116,30 @@ func (c *logCopy) sources() map[string]Status {
 	return sources
 }
 
+// passDamage copies the rest of a segment that no source can send sound. It does not stop after a segment that needed mending,
+// because following begins with a comparison of the last record.
+func (c *logCopy) passDamage(source *Status) error {
+	start, at := c.Store().Bounds()
+	if c.failures = 0; start == at {
+		at = source.LogStart
+	}
+	err := c.withClosedLog(func(l mend.Log) error {
+		for before := int64(-1); at < c.target.End && before != c.mending.count.Load(); {
+			seg := c.target.segment(l, at)
+			before = c.mending.count.Load()
+			if err := c.fetchSegment(l, seg, at, c.target.Peers); err != nil {
+				return err
+			}
+			at = seg.End
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errNotFetched) {
+		return err
+	}
+	return c.cutStore(at)
+}
+
 // mendWrong reports whether it has mended the wrong segment in place. That works even if no member has all of it sound.
 func (c *logCopy) mendWrong() bool {
 	store := c.mending.store.Load()
@@ -124,14 +148,25 @@ func (c *logCopy) mendWrong() bool {
 		return false
 	}
 	c.mended[c.wrong] = true
-	c.setWaiting("a member with a sound copy of " + store.Log.FileOf(seg.Start))
 	for {
-		last := len(c.sources()) > 0
-		_, exact, err := c.findCopies(c.target.Peers, 0).mend(store.Log, seg, seg.Span(), store.Apply)
-		if last || !errors.Is(err, errUnheard) || !sleep.For(c.ctx, c.opts.ElectionTimeout) {
+		last := len(c.sources()) > 0 && c.repairs[c.wrong] < maxRepairs // another copy may help too
+		p := c.findCopies(c.target.Peers, 0)
+		p.fills = true
+		_, exact, err := p.mend(store.Log, seg, seg.Span(), store.Apply)
+		if !exact && err == nil && c.isBest(p, store.Log, seg) {
+			c.checked = seg.End
+			return true
+		}
+		if last || !errors.Is(err, errUnheard) || p.expired(seg.Start) || !c.awaitCopy(store.Log, seg) {
 			return exact
 		}
 	}
+}
+
+// isBest reports whether no copy can improve a segment with a wrong checksum: all members have the same bytes, or these came from them.
+func (c *logCopy) isBest(p *copies, l mend.Log, seg mend.Segment) bool {
+	found, err := p.compare(l, seg.Span())
+	return err == nil && p.isFinal(found, seg) && (!found.Disputed() || seg.Start >= c.ownEnd)
 }
 
 // rebuild builds the queues again after mendWrong. It ends the log where the last checksum does.
@@ -156,6 +191,7 @@ func (c *logCopy) cutWrong() error {
 		return err
 	}
 	c.ownEnd, c.checked, c.wrong = min(c.ownEnd, at), min(c.checked, at), -1
+	delete(c.mended, at)
 	if c.repairs[at]++; c.repairs[at] > maxRepairs {
 		return fmt.Errorf("%w: no member has a sound copy of commitlog/%s; start a member that has one, or wait until it has expired",
 			ErrDiverged, mappedfile.SegmentName(at))
@@ -165,17 +201,42 @@ func (c *logCopy) cutWrong() error {
 
 // follow copies from one member until the log is complete or a checksum is wrong. It always returns an error.
 func (c *logCopy) follow(source *Status) error {
-	ctx, cancel := context.WithCancel(c.ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(c.ctx)
+	defer cancel(nil)
 	conn, _, err := connect(ctx, c.from, source.Addr, request{Verb: verbLog, ID: source.ID})
 	if err != nil {
 		return err
 	}
-	return replica.Follow(ctx, c.Store(), conn, &replica.FollowOptions{Synced: func(int64) {
+	feed := &meteredConn{Conn: conn, since: time.Now()}
+	return replica.Follow(ctx, c.Store(), feed, &replica.FollowOptions{Synced: func(int64) {
 		if c.check() != nil || c.wrong >= 0 || c.complete() {
-			cancel()
+			cancel(nil)
+		} else if feed.isIdle() {
+			cancel(fmt.Errorf("%w: a record is longer than the rest of the log", replica.ErrInvalid))
 		}
 	}})
+}
+
+// meteredConn counts the bytes that it reads.
+type meteredConn struct {
+	net.Conn
+	bytes atomic.Int64
+	since time.Time // when isIdle last reset bytes
+}
+
+func (c *meteredConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.bytes.Add(int64(n))
+	return n, err
+}
+
+// isIdle reports whether little more than heartbeats has arrived for a while.
+func (c *meteredConn) isIdle() bool {
+	if c.bytes.Load() >= 16<<10 {
+		c.bytes.Store(0)
+		c.since = time.Now()
+	}
+	return time.Since(c.since) > callTimeout
 }
 
 // handleBreak prepares the next attempt, or returns an error if none can succeed.
@@ -195,7 +256,9 @@ func (c *logCopy) handleBreak(addr string, err error) error {
 		return c.cutStore(0)
 	case errors.Is(err, replica.ErrInvalid):
 		c.warnOnce(fmt.Errorf("member %s: %w", addr, err))
-		c.damagedAt = end
+		if c.failures++; c.damagedAt != end {
+			c.damagedAt, c.failures = end, 1
+		}
 		sleep.For(c.ctx, c.opts.ElectionTimeout)
 	default:
 		c.opts.Logger.Warn("log not copied; will retry", "peer", addr, "err", err)

@@ -19,7 +19,7 @@ import (
 // errMisplaced is every member's answer to an entry that was computed for another end of the log, or in another term.
 var errMisplaced = errors.New("the entry does not continue the log")
 
-// fsm applies raft's entries and snapshots to a member. Raft calls it from one goroutine, the only one that changes the
+// fsm applies raft's entries and snapshots to a member. Raft calls it from one goroutine. Only the holder of applying changes the
 // member's state. After a failure it applies nothing more.
 type fsm struct{ *Member }
 
@@ -144,6 +144,8 @@ func (f fsm) StoreConfiguration(uint64, raft.Configuration) {}
 
 // Snapshot implements raft.FSM.
 func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
+	f.applying.Lock()
+	defer f.applying.Unlock()
 	if f.ctx.Err() != nil {
 		return nil, context.Cause(f.ctx) // entries may have been skipped
 	}
@@ -152,23 +154,30 @@ func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. It first copies the part of the log that the store lacks.
 func (f fsm) Restore(r io.ReadCloser) error {
+	f.applying.Lock()
+	defer f.applying.Unlock()
 	s, err := readState(r)
 	if err == nil {
 		_, err = f.files.AlignLog()
 	}
 	if err == nil {
-		err = f.copyLog(s)
-	}
-	if err == nil {
-		err = f.copyCatalog(s)
-	}
-	if err == nil {
-		err = f.install(s)
+		err = f.catchUp(s)
 	}
 	if err != nil {
 		f.fail(err)
 	}
 	return err
+}
+
+// catchUp copies what the store lacks of a state, and installs that state.
+func (f fsm) catchUp(s *state) error {
+	if err := f.copyLog(s); err != nil {
+		return err
+	}
+	if err := f.copyCatalog(s); err != nil {
+		return err
+	}
+	return f.install(s)
 }
 
 // install makes a snapshot the member's state.

@@ -47,6 +47,8 @@ type Member struct {
 	written map[string][]byte               // their content
 	policy  atomic.Pointer[compacted.Saved] // nil until a topic is compacted
 
+	applying sync.Mutex // held by fsm, and by replaceLost, which acts for it
+
 	health  health
 	mending mending
 
@@ -166,7 +168,7 @@ func (m *Member) run() error {
 	if err := m.openStore(); err != nil { // first, because its lock also guards raft's files
 		return err
 	}
-	if err := checkNoGaps(m.Store(), rejoinAdvice); err != nil {
+	if err := m.cutAtExpiredGap(); err != nil {
 		return err
 	}
 	if err := m.Store().SaveConsumerOffsets(); err != nil && !errors.Is(err, ErrNotLeader) { // also writes the fence of package config
@@ -180,10 +182,15 @@ func (m *Member) run() error {
 	m.tasks.Go(m.takeSnapshots)
 	m.tasks.Go(m.updateFiles)
 	m.tasks.Go(m.scrub)
+	m.tasks.Go(m.watchLosses)
 	m.tasks.Go(m.watchRemoval)
 	m.tasks.Go(m.finishSwitching)
 	for !m.leaving.Load() && sleep.For(m.ctx, m.tick()) {
-		if number := m.raft.Load().CurrentTerm(); m.leads(number) {
+		if m.mending.reopens.Load() {
+			if err := m.replaceLost(); err != nil {
+				return err
+			}
+		} else if number := m.raft.Load().CurrentTerm(); m.leads(number) && !m.yieldForSegment() {
 			if err := m.lead(number); err != nil && !errors.Is(err, ErrNotLeader) {
 				return err
 			}
@@ -268,6 +275,13 @@ func (m *Member) setWaiting(what string) {
 	if changed && what != "" {
 		m.opts.Logger.Info("the member is waiting", "for", what)
 	}
+}
+
+// setCopying gives the member the role Copying, until it installs that state.
+func (m *Member) setCopying(target *state) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.copying = target.Index
 }
 
 // warnOnce logs a lasting problem with another member.

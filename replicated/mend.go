@@ -30,6 +30,7 @@ type mending struct {
 	reads   sync.Map   // by physical offset, the func() error that readers wait for
 	whole   sync.Mutex // held while a reader has a whole segment compared
 	writing sync.Mutex
+	reopens atomic.Bool // see watchLosses
 }
 
 // Attach implements mend.Group.
@@ -108,6 +109,16 @@ func (p *copies) mend(l mend.Log, seg mend.Segment, s mend.Span, apply func([]me
 		return c.Next, false, c.Unheard
 	} else if seg.HasSum {
 		p.opts.Logger.Error("a segment has damage of which no member has a sound copy", "file", l.FileOf(seg.Start))
+	}
+	if p.fills && !exact && p.isFinal(c, seg) {
+		filled, err := c.FillHoles(l, seg)
+		if err != nil {
+			return 0, false, err
+		}
+		for _, f := range filled {
+			p.opts.Logger.Error("fillers replace records of which no member has a sound copy", "offset", f.At, "bytes", len(f.Bytes))
+		}
+		exact = seg.HasSum && c.Match(seg.Sum)
 	}
 	p.mending.writing.Lock()
 	defer p.mending.writing.Unlock()

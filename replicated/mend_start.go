@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"math"
@@ -64,22 +65,85 @@ func (m *Member) mendClosed(fsys mappedfile.FS) (err error) {
 	return err
 }
 
-// mendOrFetch mends a missing segment as one of zeros, and removes it again if no member has it. After the snapshot the
-// zeros stay: recovery cuts the log there, and raft's log has the rest.
+// mendOrFetch mends a segment, or fetches a missing one. A missing segment after the snapshot becomes zeros: recovery cuts the
+// log there, and raft's log has the rest.
 func (m *Member) mendOrFetch(l mend.Log, seg mend.Segment, peers []string) error {
-	name, before := l.FileOf(seg.Start), m.mending.count.Load()
-	_, err := l.ReadAt(nil, seg.Start)
-	missing := errors.Is(err, fs.ErrNotExist)
-	if missing {
-		err = errors.Join(safefile.Replace(l.FS, name, nil, filePerm), m.extendSegment(l.FS, name))
+	switch missing := isMissing(l, seg.Start); {
+	case seg.End <= seg.Start && missing:
+		return m.createSegment(l, seg.Start)
+	case seg.End <= seg.Start:
+		return nil
+	case !missing:
+		return m.mendClosedSegment(l, seg, peers)
 	}
-	if err != nil || seg.End <= seg.Start {
+	for {
+		err := m.fetchSegment(l, seg, seg.Start, peers)
+		if err == nil {
+			m.noteFetched(l, seg.Start)
+		}
+		if !errors.Is(err, errNotFetched) {
+			return err
+		}
+		if !errors.Is(err, errUnheard) || !m.awaitCopy(l, seg) {
+			return nil
+		}
+	}
+}
+
+func (m *Member) noteFetched(l mend.Log, start int64) {
+	m.opts.Logger.Warn("a lost segment was fetched from another member", "file", l.FileOf(start))
+	m.mending.count.Add(1)
+}
+
+func isMissing(l mend.Log, offset int64) bool {
+	_, err := l.ReadAt(nil, offset)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+func (m *Member) createSegment(l mend.Log, start int64) error {
+	name := l.FileOf(start)
+	return errors.Join(l.FS.MkdirAll(recovery.CommitLogDir, dirPerm), safefile.Replace(l.FS, name, nil, filePerm), m.extendSegment(l.FS, name))
+}
+
+var errNotFetched = errors.New("no member has sent the segment")
+
+// fetchSegment copies a segment of the closed log from a physical offset on, and then mends it. If the error is errNotFetched,
+// it also matches errUnheard as long as waiting may help.
+func (m *Member) fetchSegment(l mend.Log, seg mend.Segment, from int64, peers []string) (err error) {
+	p, missing := m.findCopies(peers, 0), isMissing(l, from)
+	fetched := p.hasSegment(seg.Start) && p.ask(func(peer mend.Peer) (peerErr error) {
+		if missing {
+			err = m.createSegment(l, seg.Start)
+		}
+		if err == nil {
+			peerErr, err = l.Fetch(peer, from, seg.End)
+		}
+		return peerErr
+	})
+	if fetched && err == nil {
+		return m.mendClosedSegment(l, seg, peers)
+	}
+	if missing && !isMissing(l, from) {
+		err = errors.Join(err, safefile.Remove(l.FS, l.FileOf(from)))
+	}
+	if err == nil && p.unheard != nil && !p.expired(seg.Start) {
+		return errors.Join(errNotFetched, errUnheard)
+	}
+	return cmp.Or(err, errNotFetched)
+}
+
+// hasSegment reports whether a source has the file of a segment.
+func (p *copies) hasSegment(start int64) bool {
+	return p.ask(func(peer mend.Peer) error {
+		_, err := peer(start, []byte{0})
 		return err
-	}
-	if err = m.mendClosedSegment(l, seg, peers); missing && m.mending.count.Load() == before {
-		return errors.Join(err, l.FS.Remove(name))
-	}
-	return err
+	})
+}
+
+// awaitCopy pauses between two attempts at a segment, and reports whether the member still runs.
+func (m *Member) awaitCopy(l mend.Log, seg mend.Segment) bool {
+	m.setWaiting("a member with a sound copy of " + l.FileOf(seg.Start) + "; start each absent member, or remove it")
+	return sleep.For(m.ctx, m.opts.ElectionTimeout)
 }
 
 // mendClosedSegment waits for absent members only if the segment is known to be wrong.
@@ -95,15 +159,16 @@ func (m *Member) mendClosedSegment(l mend.Log, seg mend.Segment, peers []string)
 		if err != nil || !broken && !seg.HasSum {
 			return err
 		}
-		if tried {
-			m.setWaiting("a member with a sound copy of " + l.FileOf(seg.Start))
-			if !sleep.For(m.ctx, m.opts.ElectionTimeout) {
-				return nil
-			}
+		if tried && !m.awaitCopy(l, seg) {
+			return context.Cause(m.ctx)
 		}
-		_, _, err = m.findCopies(peers, 0).mend(l, seg, seg.Span(), func(p []mend.Patch) ([]string, error) { return l.Apply(p, l.WriteClosed) })
+		p := m.findCopies(peers, 0)
+		p.fills = true
+		_, _, err = p.mend(l, seg, seg.Span(), func(patches []mend.Patch) ([]string, error) { return l.Apply(patches, l.WriteClosed) })
 		if !errors.Is(err, errUnheard) {
 			return err
+		} else if p.expired(seg.Start) {
+			return nil
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 func (g *group) awaitProblem(i int, text string) {
@@ -33,46 +35,166 @@ func TestQueuesAreNotRebuiltFromADamagedSegment(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(g.opts[2].Dir, "consumequeue", "P"))
 }
 
-func TestDeletedSegmentsAreReportedAndCopiedAtTheNextStart(t *testing.T) {
+func TestDeletedSegmentsAreFetchedAtTheStart(t *testing.T) {
 	longtest.Only(t)
 	g := filledGroup(t, 330)
 	g.cutRaftLog()
+	g.kill(0, 1, 2)
 	for i := range g.members {
 		require.NoError(t, os.Remove(segmentFile(g.opts[i].Dir, int64(1+i))))
 	}
-	g.awaitProblem(0, "commitlog/00000000000000065536")
-	g.kill(0, 1, 2)
 	g.start(0, 1, 2)
 	g.requireEqual(0, 1, 2)
 }
 
-func TestAFollowerWithoutItsOldestSegmentIsNotReady(t *testing.T) {
-	longtest.Only(t)
-	g := filledGroup(t, 130)
-	g.cutRaftLog()
-	g.kill(2)
-	g.put("T", 1)
-	require.NoError(t, os.Remove(segmentFile(g.opts[2].Dir, 0)))
-	g.start(2)
-	g.awaitProblem(2, "lacks the log before offset 65536")
+// awaitEqualFiles waits until all members are ready, and have the same segments from offset 0 on.
+func (g *group) awaitEqualFiles() {
+	g.Helper()
+	g.await("equal segments", func() bool {
+		for _, m := range g.members {
+			require.NoError(g, m.Err())
+			for n := int64(0); n*testSegment < m.current().End; n++ {
+				want, _ := os.ReadFile(segmentFile(g.opts[0].Dir, n))
+				if got, err := os.ReadFile(segmentFile(m.opts.Dir, n)); err != nil || !bytes.Equal(want, got) {
+					return false
+				}
+			}
+			if s := m.Status(); s.Problem() != "" || s.LogStart > 0 {
+				return false
+			}
+		}
+		return true
+	})
 }
 
-func TestARecordThatNobodyHasHoldsUpOnlyTheNewMember(t *testing.T) {
+func TestRunningMembersFetchDeletedSegments(t *testing.T) {
 	longtest.Only(t)
-	g := filledGroup(t, 130)
-	at, _ := g.recordPlace(7)
+	g := filledGroup(t, 330)
+	for i, n := range []int64{0, 2, (g.members[0].current().End - 1) / testSegment} {
+		require.NoError(t, os.Remove(segmentFile(g.opts[i].Dir, n)))
+	}
+	g.awaitEqualFiles()
+	g.put("T", 1)
+	g.requireEqual(0, 1, 2)
+}
+
+func TestMembersFetchTheirOldestSegments(t *testing.T) {
+	longtest.Only(t)
+	g := filledGroup(t, 200)
+	g.cutRaftLog()
+	g.kill(0, 1, 2)
+	for _, lost := range []string{segmentFile(g.opts[0].Dir, 0), segmentFile(g.opts[1].Dir, 0), segmentFile(g.opts[1].Dir, 1)} {
+		require.NoError(t, os.Remove(lost))
+	}
+	g.start(0, 1)
+	g.await("an election", func() bool {
+		return g.members[0].Status().Leader != "" || g.members[0].Status().Abstains || g.members[1].Status().Abstains
+	})
+	g.start(2)
+	g.awaitEqualFiles()
+	g.transfer(1)
+	g.requireEqual(0, 1, 2)
+}
+
+func TestAMemberNeedsNoLostSegmentThatHasExpired(t *testing.T) {
+	longtest.Only(t)
+	g := filledGroup(t, 200)
 	g.cutRaftLog()
 	g.kill(2)
-	g.flipLog(at+inBody, 0, 1)
-	require.NoError(t, os.RemoveAll(g.opts[2].Dir))
+	require.NoError(t, os.Remove(segmentFile(g.opts[2].Dir, 1)))
+	g.expireAll()
+	g.acked = nil
 	g.start(2)
-	g.awaitProblem(2, "members recover --plain")
-	g.await("the reader to move on", func() bool {
-		res, err := g.members[0].Store().Get(t.Context(), rocketstore.GetRequest{Topic: "T", Offset: 7})
-		require.Error(t, err)
-		return res.Next == 8
-	})
+	g.put("T", 1)
+	g.requireEqual(2)
+}
+
+// giveUp expects that members have lost a message of topic T, and that they serve nothing in its place.
+func (g *group) giveUp(n int64) {
+	g.acked = slices.DeleteFunc(g.acked, func(a ack) bool { return a.topic == "T" && a.offset == n })
+	for _, m := range g.members {
+		g.await("a gap", func() bool {
+			res, err := m.Store().Get(g.Context(), rocketstore.GetRequest{Topic: "T", Offset: n, Max: 1})
+			defer res.Release()
+			require.NotContains(g, res.Offsets, n)
+			return err == nil
+		})
+	}
+}
+
+func TestARecordThatNobodyHasKeepsNoNewMemberOut(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	for name, tt := range map[string]struct{ message, position int64 }{
+		"body": {7, inBody}, "first": {0, 5}, "last of a segment": {49, 5}, "last of its queue": {129, inBody}, "longer than the log": {129, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := filledGroup(t, 129)
+			g.cutRaftLog()
+			g.requireEqual(0, 1, 2)
+			at, _ := g.recordPlace(tt.message)
+			g.kill(2)
+			g.harmTogether(func() {
+				for _, o := range g.opts[:2] {
+					g.harmFile(segmentFile(o.Dir, at/testSegment), at%testSegment+tt.position, 1, func(b []byte) { b[0] ^= 8 })
+				}
+			})
+			g.wipe(2)
+			g.awaitVoters(2)
+			g.awaitEqualFiles()
+			g.giveUp(tt.message)
+			g.transfer(2)
+			g.put("T", 1)
+			g.requireEqual(0, 1, 2)
+			require.Greater(t, g.queueEnd("T"), int64(130))
+		})
+	}
+}
+
+// harmTogether keeps the members from mending each other meanwhile.
+func (g *group) harmTogether(harm func()) {
+	for _, m := range g.members {
+		m.mending.writing.Lock()
+		defer m.mending.writing.Unlock()
+	}
+	harm()
+}
+
+func TestDamageThatOnlyTheChecksumShowsKeepsNoNewMemberOut(t *testing.T) {
+	longtest.Only(t)
+	g := filledGroup(t, 130)
+	g.cutRaftLog()
+	g.harmTogether(func() { g.flipLog(16, 0, 1, 2) })
+	g.wipe(2)
+	g.requireEqual(2)
+}
+
+func TestMembersWithTheSameDamageKeepTheRestOfTheLog(t *testing.T) {
+	longtest.Only(t)
+	g := filledGroup(t, 130)
+	lost, _ := g.recordPlace(107)
+	rare, _ := g.recordPlace(109)
+	g.cutRaftLog()
+	g.kill(0, 1, 2)
+	g.flipLog(lost+inBody, 0, 1, 2)
+	g.flipLog(rare+inBody, 0, 1)
+	for _, m := range g.members {
+		require.NoError(t, m.removeDerived())
+	}
+	g.start(0, 1)
+	g.awaitProblem(0, "a sound copy")
+	g.start(2)
+	g.awaitEqualFiles()
+	g.giveUp(107)
+	g.requireEqual(0, 1, 2)
+}
+
+func TestRecoverWarnsOfAWrongChecksum(t *testing.T) {
+	longtest.Only(t)
+	g := filledGroup(t, 130)
+	g.cutRaftLog()
 	require.NoError(t, g.members[0].Close(t.Context()))
+	g.flipLog(16, 0)
 	got, err := Recover(t.Context(), g.opts[0].Dir, &RecoverOptions{Plain: true})
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(got.Warnings, " "), "commitlog/00000000000000000000 has a wrong checksum")
@@ -90,6 +212,7 @@ func TestDamageIsNotTakenForAnotherMessage(t *testing.T) {
 		require.False(t, isForeign(flipped, agreed), "flipped at %d", at)
 		require.False(t, isForeign(zeroed, agreed), "zeroed from %d", at)
 	}
+	require.False(t, isForeign(recovery.Fillers(0, int64(len(agreed)), 0), agreed))
 	for _, other := range [][]byte{record("x"), record("same"), record("a longer one"), commitlog.AppendBlank(nil, 500)} {
 		require.True(t, isForeign(other[:min(len(other), len(agreed))], agreed))
 	}

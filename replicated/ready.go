@@ -57,13 +57,11 @@ func (m *Member) describeHealth(s *Status) {
 	if s.Role == Follower && s.Leader != "" {
 		s.Behind = m.health.target.Load().missedBy(s, time.Now())
 		if s.Behind == "" && s.LogStart > m.current().Start {
-			s.Behind = fmt.Sprintf("lacks the log before offset %d: if that lasts, start it on an empty directory", s.LogStart)
+			s.Behind = fmt.Sprintf("lacks the log before offset %d, and fetches it unless it has expired", s.LogStart)
 		}
 	}
-	if store := m.mending.store.Load(); store != nil {
-		if start := store.Missing.Load(); start != nil && *start >= m.current().Start {
-			s.Waiting = "a restart, because " + store.Log.FileOf(*start) + " was deleted"
-		}
+	if start, ok := m.deletedSegment(); ok {
+		s.Waiting = "a copy of " + m.mending.store.Load().Log.FileOf(start) + ", which was deleted"
 	}
 	if m.opts.Findable != nil {
 		s.Findable = m.opts.Findable()

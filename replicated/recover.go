@@ -167,7 +167,7 @@ func (m *Member) replayAll(out *Recovered) (err error) {
 		return errors.Join(fmt.Errorf("the log ends at offset %d, but the group had reached %d", end, s.End), m.writeTables())
 	}
 	if wrong, _ := s.Sums.firstWrong(m.Store(), max(0, s.End-foundingSums), s.End); wrong >= 0 {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("commitlog/%s has a wrong checksum, and new members cannot copy a damaged record: "+
+		out.Warnings = append(out.Warnings, fmt.Sprintf("commitlog/%s has a wrong checksum: "+
 			"run `storectl check`, and repair the store after a recovery with --plain.", mappedfile.SegmentName(wrong)))
 	}
 	if err := (fsm{m}).install(s); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/engine/mend"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
@@ -96,13 +97,10 @@ func (m *Member) cutDamage(at, end int64) error {
 // record may have entered the wrong one.
 func (m *Member) cutStore(at int64) error {
 	size := m.Store().Layout().SegmentSize
-	m.mending.writing.Lock() // a later patch meets the closed store
-	err := m.Store().Abandon()
-	m.mending.writing.Unlock()
-	if err := errors.Join(err, m.removeDerived()); err != nil {
+	if err := m.dropStore(); err != nil {
 		return err
 	}
-	err = m.forSegments(func(fsys mappedfile.FS, name string) error {
+	err := m.forSegments(func(fsys mappedfile.FS, name string) error {
 		start, _ := mappedfile.ParseSegmentName(path.Base(name))
 		if start >= at {
 			return fsys.Remove(name)
@@ -113,6 +111,23 @@ func (m *Member) cutStore(at int64) error {
 		return err
 	}
 	return m.openStore()
+}
+
+// dropStore closes the store before its log changes, and removes what derives from the log.
+func (m *Member) dropStore() error {
+	m.mending.writing.Lock() // a later patch meets the closed store
+	defer m.mending.writing.Unlock()
+	return errors.Join(m.Store().Abandon(), m.removeDerived())
+}
+
+// withClosedLog calls f after dropStore. The caller opens the store again.
+func (m *Member) withClosedLog(f func(mend.Log) error) error {
+	if err := m.dropStore(); err != nil {
+		return err
+	}
+	return m.withFiles(func(fsys mappedfile.FS) error {
+		return f(mend.Log{FS: fsys, SegmentSize: m.identity.Layout.SegmentSize})
+	})
 }
 
 // removeDamagedTables removes the files of offsets that cannot be read. The group's state replaces them.

@@ -148,6 +148,8 @@ func (m *Member) newWatchedRaft(c *raft.Config, f fsm, log raft.LogStore, votes 
 type watchedFSM struct{ fsm }
 
 func (w watchedFSM) Apply(l *raft.Log) any {
+	w.applying.Lock() // first, because that wait is not the disk's fault
+	defer w.applying.Unlock()
 	defer w.beginWork(&w.health.apply, workApply).End()
 	return w.fsm.Apply(l)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // Comparison is what the copies of a span have shown.
@@ -14,9 +15,12 @@ type Comparison struct {
 	Next int64
 	// Unheard is not nil if a peer has stopped answering.
 	Unheard error
+	// Lacking counts the peers that do not have the segment.
+	Lacking int
 
 	sum      uint32 // with the first choice of each dispute
 	disputes []dispute
+	holes    []hole
 }
 
 // dispute is a record, or a part of a blank, whose copies differ.
@@ -33,15 +37,16 @@ func Compare(l Log, s Span, peers []Peer) (*Comparison, error) {
 	var versions [][]byte
 	for inBlank := false; w.err == nil && w.at < s.End && (w.at < s.Until || inBlank); {
 		n, sound := min(chunkSize, s.End-w.at), func([]byte) bool { return true }
-		if !inBlank {
+		if w.damaged = false; !inBlank {
 			n, sound, inBlank = w.nextPiece()
 		}
 		if versions = w.front(versions[:0], n); w.err == nil {
 			c.add(w.at, versions, sound)
+			c.trackHoles(w.at, n, w.damaged && !sound(vote(versions)), w.storeTime)
 			w.advance(int(n))
 		}
 	}
-	c.Next, c.Unheard = w.at, w.unheard
+	c.Next, c.Unheard, c.Lacking = w.at, w.unheard, w.lacking
 	return c, w.err
 }
 
@@ -56,7 +61,7 @@ func (w *window) nextPiece() (n int64, sound func([]byte) bool, blank bool) {
 	if heads := w.front(nil, commitlog.BlankSize); slices.ContainsFunc(heads, isHeader) || isHeader(vote(heads)) {
 		return commitlog.BlankSize, isHeader, true
 	}
-	n = w.damageSize()
+	n, w.damaged = w.damageSize(), true
 	if r, err := commitlog.Decode(vote(w.front(nil, n))); err == nil { // the copies may be damaged in different bytes
 		n = int64(r.Size)
 	}
@@ -108,12 +113,16 @@ func vote(versions [][]byte) []byte {
 	return out
 }
 
-// suspicion ranks a version by signs that outweigh a majority: its CRC property, and zeros at its end. Lower is better.
+// suspicion ranks a version by signs that outweigh a majority: being a filler, its CRC property, and zeros at its end. Lower is better.
 func suspicion(b []byte) int {
+	r, err := commitlog.Decode(b)
+	if err == nil && derive.StandsForLoss(&r) {
+		return 2
+	}
 	if stored, computed, ok := commitlog.PropertyCRC(b); ok && stored == computed {
 		return -1
 	}
-	if r, err := commitlog.Decode(b); err == nil && bytes.HasSuffix(r.Properties, []byte{0}) {
+	if err == nil && bytes.HasSuffix(r.Properties, []byte{0}) {
 		return 1
 	}
 	return 0

@@ -190,3 +190,18 @@ func (l Log) WriteClosed(b []byte, offset int64) error {
 	_, err = f.WriteAt(b, offset%l.SegmentSize)
 	return errors.Join(err, f.Sync(), f.Close())
 }
+
+// Fetch durably overwrites a part of a closed log's segment with a peer's bytes, unchecked. peerErr is the peer's failure.
+func (l Log) Fetch(peer Peer, from, to int64) (peerErr, _ error) {
+	f, err := l.FS.OpenFile(l.FileOf(from), os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	for zeros := make([]byte, chunkSize); from < to && err == nil && peerErr == nil; from += chunkSize {
+		var b []byte
+		if b, peerErr = peer(from, zeros[:min(chunkSize, to-from)]); peerErr == nil {
+			_, err = f.WriteAt(b, from%l.SegmentSize)
+		}
+	}
+	return peerErr, errors.Join(err, f.Sync(), f.Close())
+}

@@ -174,3 +174,33 @@ func TestAHalfWrittenPatchNeverLooksSound(t *testing.T) {
 		}
 	}
 }
+
+func TestFillersReplaceDamageThatAllHaveAndKeepTheChecksum(t *testing.T) {
+	for _, body := range []int{1, 60} { // without and with room for a CRC property
+		b, size := segment(4, body)
+		seg := mend.Segment{End: int64(len(b)), Sum: mend.ExtendSum(0, b), HasSum: true}
+		for at := range b {
+			damaged := flipped(b, at, size+4, size+5)
+			l := logOn(t, memfs.New(), damaged)
+			c, err := mend.Compare(l, seg.Span(), []mend.Peer{peerWith(damaged)})
+			require.NoError(t, err)
+			_, err = c.FillHoles(l, seg)
+			require.NoError(t, err)
+			filled := bytes.Clone(damaged)
+			for _, p := range c.Patches() {
+				copy(filled[p.At:], p.Bytes)
+			}
+			require.Equal(t, seg.Sum, mend.ExtendSum(0, filled), "at %d", at)
+			messages := 0
+			for r, err := range commitlog.Scan("", 0, bytes.NewReader(filled), seg.End) {
+				require.NoError(t, err, "at %d", at)
+				stored, computed, _ := commitlog.PropertyCRC(filled[r.PhysicalOffset:][:r.Size])
+				require.Equal(t, stored, computed)
+				messages += bytes.Count(r.Body, []byte("x")) / body
+			}
+			require.GreaterOrEqual(t, messages, 2, "at %d", at)
+			require.Equal(t, filled, mended(t, b, damaged, peerWith(damaged), peerWith(filled)), "the others follow, at %d", at)
+			require.Equal(t, b[size:2*size], mended(t, nil, b, peerWith(filled), peerWith(filled))[size:2*size], "a message outranks fillers, at %d", at)
+		}
+	}
+}

@@ -1,6 +1,10 @@
 package mend
 
-import "hash/crc32"
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"math/bits"
+)
 
 // ExtendSum extends a segment's checksum by more bytes.
 func ExtendSum(sum uint32, b []byte) uint32 {
@@ -18,6 +22,27 @@ func sumChange(a, b []byte, following int64) uint32 {
 		power = multiply(power, power)
 	}
 	return change
+}
+
+// bytesForChange returns the eight bytes that flip some bits of a checksum when they replace zeros. They leave a record's CRC
+// property as it is. The polynomials of the two CRCs have no common factor, so Gaussian elimination always finds them.
+func bytesForChange(change uint32, following int64) []byte {
+	type row struct{ effect, cause uint64 }
+	var rows [65]row // by the length of the effect
+	reduce := func(r row) row {
+		for by := rows[bits.Len64(r.effect)]; by.effect != 0; by = rows[bits.Len64(r.effect)] {
+			r = row{r.effect ^ by.effect, r.cause ^ by.cause}
+		}
+		return r
+	}
+	zeros := make([]byte, 8)
+	for i := range 64 {
+		b := binary.BigEndian.AppendUint64(nil, 1<<i)
+		property := crc32.ChecksumIEEE(zeros) ^ crc32.ChecksumIEEE(b)
+		r := reduce(row{uint64(property)<<32 | uint64(sumChange(zeros, b, following)), 1 << i})
+		rows[bits.Len64(r.effect)] = r
+	}
+	return binary.BigEndian.AppendUint64(nil, reduce(row{effect: uint64(change)}).cause)
 }
 
 // multiply multiplies two polynomials modulo that of the CRC. The top bit stands for x^0.

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // window holds the same range of all copies of a segment. It only moves forward.
@@ -14,6 +15,10 @@ type window struct {
 	copies  []*logCopy // the own one first
 	err     error      // from reading the own copy
 	unheard error      // from peers that have stopped answering
+	lacking int        // peers without the segment
+
+	damaged   bool  // no copy has a sound record or a blank at the start
+	storeTime int64 // of the last sound record
 }
 
 // logCopy is one member's part of a window.
@@ -51,7 +56,9 @@ func (w *window) fill(n int64) {
 			b, err := c.peer(from, chunk)
 			if c.gone = err != nil; !c.gone {
 				c.bytes = append(c.bytes, b...)
-			} else if !errors.Is(err, fs.ErrNotExist) {
+			} else if errors.Is(err, fs.ErrNotExist) {
+				w.lacking++
+			} else {
 				w.unheard = errors.Join(w.unheard, err)
 			}
 		}
@@ -87,15 +94,19 @@ func (w *window) advance(n int) {
 	}
 }
 
-// recordSize returns the size of the first record according to a copy in which it is sound, or 0. Peers come first.
-func (w *window) recordSize() int64 {
+// recordSize returns the size of the first record according to a copy in which it is sound, or 0. Peers come first, and a
+// filler last, because it may cover several records.
+func (w *window) recordSize() (size int64) {
 	for i := range w.copies {
 		scan := w.copies[(i+1)%len(w.copies)].scan
 		if scan.SeekTo(w.at); scan.Next() {
-			return int64(scan.Record().Size)
+			r := scan.Record()
+			if size, w.storeTime = int64(r.Size), r.StoreTimestamp; !derive.StandsForLoss(r) {
+				break
+			}
 		}
 	}
-	return 0
+	return size
 }
 
 // damageSize returns the distance to the next record of any copy, or to the end. recordSize has just returned 0.
