@@ -176,7 +176,19 @@ func (l *Log) reload() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rewrites++
-	return l.load()
+	had, whole := l.records(), l.failure == nil && !l.dir.readOnly
+	err := l.load()
+	if lost := had - l.records(); err == nil && whole && lost > 0 {
+		l.notice(l.logDir, true, "has lost %d records while it was open", lost)
+	}
+	return err
+}
+
+func (l *Log) records() (n int) {
+	for _, p := range l.pairs {
+		n += p.Records
+	}
+	return n
 }
 
 // change calls f with the lock of the writer.
