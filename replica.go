@@ -158,6 +158,15 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 	})
 }
 
+// adoptCatalog implements AdoptCatalog of inside.Parts.
+func (s *Store) adoptCatalog(shared []byte) error {
+	s.retention.Lock()
+	defer s.retention.Unlock()
+	s.checkpoints.mu.Lock()
+	defer s.checkpoints.mu.Unlock()
+	return s.removals.Adopt(shared)
+}
+
 // Layout returns the options that give a new store the dialect, file sizes and delay levels of this one.
 func (s *Store) Layout() Options {
 	return Options{

@@ -6,7 +6,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -83,20 +82,7 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 	if err != nil {
 		return nil, err
 	}
-	m := &StateMachine{s, member}
-	if g, ok := group.(mend.CatalogSource); ok {
-		g.AttachCatalog(&mend.Catalog{Share: s.removals.Share, Adopt: m.adoptCatalog, Mend: s.removals.Restore})
-	}
-	return m, nil
-}
-
-func (m *StateMachine) adoptCatalog(shared []byte) error {
-	s := m.store
-	s.retention.Lock()
-	defer s.retention.Unlock()
-	s.checkpoints.mu.Lock()
-	defer s.checkpoints.mu.Unlock()
-	return s.removals.Adopt(shared)
+	return &StateMachine{s, member}, nil
 }
 
 // Store returns the store. The caller closes it.

@@ -41,10 +41,10 @@ func (c *Copy) adoptCompaction(o *rocketstore.Compaction, settings remoting.Fiel
 	return nil
 }
 
-// markPartial runs before an empty copy begins in the middle of a log. The protocol carries no compaction logs.
+// markPartial runs before an empty copy begins in the middle of a log. See fetchLasting.
 func (l *link) markPartial(ctx context.Context) error {
 	var table config.Topics
-	if err := l.master.fetch(ctx, remoting.GetAllTopicConfig, &table, &table.Header); err != nil || len(compacted.In(&table)) == 0 {
+	if err := l.master.fetch(ctx, remoting.GetAllTopicConfig, &table, &table.Header); err != nil || len(compacted.In(&table)) == 0 && !l.master.ours {
 		return err
 	}
 	return inside.Of(l.store).Compactor.MarkPartial(compacted.In(&table))
@@ -69,7 +69,6 @@ func (w *tableWriter) addPolicies(t *tables) error {
 			return err
 		}
 	}
-	service.KnowUpTo(t.state.end)
 	return nil
 }
 

@@ -92,19 +92,26 @@ func (c *Copy) Run(ctx context.Context) error {
 	}
 	defer client.Close()
 	m := &master{client: client, brokerGroup: &c.brokerGroup}
-	s, err := c.openStore(ctx, m)
+	open, err := c.prepareStore(ctx, m)
 	if err != nil {
 		return err
 	}
-	inside.Of(s).Compactor.KnowUpTo(0)
-	err = c.followMaster(ctx, m, s)
-	if closeErr := s.Close(context.WithoutCancel(ctx)); closeErr != nil && (err == nil || ctx.Err() != nil) {
+	writer := &tableWriter{fsys: c.Store.FS, master: m}
+	if writer.store, err = open(); err != nil {
+		return err
+	}
+	err = c.followMaster(ctx, writer, open)
+	if closeErr := writer.store.Close(context.WithoutCancel(ctx)); closeErr != nil && (err == nil || ctx.Err() != nil) {
 		return closeErr
 	}
 	return err
 }
 
-func (c *Copy) openStore(ctx context.Context, m *master) (*rocketstore.Store, error) {
+// opener opens the store of a copy.
+type opener func() (*rocketstore.Store, error)
+
+// prepareStore asks the master for the options of the store.
+func (c *Copy) prepareStore(ctx context.Context, m *master) (opener, error) {
 	settings, err := c.awaitMaster(ctx, m)
 	if err != nil {
 		return nil, err
@@ -123,12 +130,19 @@ func (c *Copy) openStore(ctx context.Context, m *master) (*rocketstore.Store, er
 	if err := adoptLayout(&o, settings, state.version, isNew); err != nil {
 		return nil, err
 	}
-	if err := c.adoptCompaction(&o.Compaction, settings); err != nil {
-		return nil, err
-	}
 	keeps := settings.Get("keepUnconsumed") // RocketMQ has no such rule
 	o.Retention.KeepUnconsumed = o.Retention.KeepUnconsumed || keeps == "true"
-	return rocketstore.OpenContext(inside.ObeyNote(ctx, keeps == ""), c.Dir, &o)
+	return func() (*rocketstore.Store, error) {
+		o := o
+		if err := c.adoptCompaction(&o.Compaction, settings); err != nil {
+			return nil, err
+		}
+		s, err := rocketstore.OpenContext(inside.ObeyNote(ctx, keeps == ""), c.Dir, &o)
+		if err == nil {
+			inside.Of(s).Compactor.KnowUpTo(0)
+		}
+		return s, err
+	}, nil
 }
 
 // isNew reports whether the directory holds no messages yet.
@@ -158,8 +172,7 @@ func (c *Copy) isNew() (bool, error) {
 const minRetry, maxRetry = 100 * time.Millisecond, 3 * time.Second
 
 // followMaster runs one link after another.
-func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store) error {
-	writer := &tableWriter{store: s, fsys: c.Store.FS, master: m}
+func (c *Copy) followMaster(ctx context.Context, writer *tableWriter, reopen opener) error {
 	if writer.fsys == nil {
 		fsys, err := mappedfile.OpenDir(c.Dir, nil)
 		if err != nil {
@@ -168,8 +181,8 @@ func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store
 		defer func() { _ = fsys.(io.Closer).Close() }() // each write is synced
 		writer.fsys = fsys
 	}
-	if last := s.Report().LastRecord; last >= 0 {
-		for r, err := range s.Records(last) {
+	if last := writer.store.Report().LastRecord; last >= 0 {
+		for r, err := range writer.store.Records(last) {
 			if err != nil {
 				return err
 			}
@@ -177,7 +190,7 @@ func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store
 		}
 	}
 	for first, retry := true, minRetry; ; first, retry = false, min(2*retry, maxRetry) {
-		l := &link{Copy: c, master: m, store: s, tables: writer, progressed: make(chan struct{}, 1)}
+		l := &link{Copy: c, master: writer.master, store: writer.store, tables: writer, progressed: make(chan struct{}, 1)}
 		err := l.run(ctx)
 		_, curable := errors.AsType[linkError](err)
 		switch {
@@ -185,6 +198,11 @@ func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case errors.Is(err, errStaged):
+			if err := writer.install(ctx, reopen); err != nil {
+				return err
+			}
+			continue
 		case !curable || first && !l.answered && !errors.Is(err, errFollower):
 			return err
 		case c.Status().State == Following:
@@ -199,22 +217,27 @@ func (c *Copy) followMaster(ctx context.Context, m *master, s *rocketstore.Store
 	}
 }
 
-func (c *Copy) dialHA(ctx context.Context, m *master) (conn net.Conn, err error) {
+// findHA returns the address of the master's HA port.
+func (c *Copy) findHA(ctx context.Context, m *master) (string, error) {
 	settings, err := c.findMaster(ctx, m)
 	addr := c.HAAddr
 	if err == nil && addr == "" {
 		addr, err = m.haAddr(settings)
 	}
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	switch protected := settings.Get("haProtected") == "true"; {
 	case protected && c.keys == nil:
-		return nil, fmt.Errorf("the HA port %s: %w", addr, protect.ErrMissing)
+		return "", fmt.Errorf("the HA port %s: %w", addr, protect.ErrMissing)
 	case !protected && c.keys != nil: // the next leader of a group that is switching may have them
-		return nil, linkError{fmt.Errorf("%w: the HA port %s is not protected; set haSecretFile or haTLSDir at the master, or follow without",
+		return "", linkError{fmt.Errorf("%w: the HA port %s is not protected; set haSecretFile or haTLSDir at the master, or follow without",
 			ErrCredentials, addr)}
 	}
+	return addr, nil
+}
+
+func (c *Copy) connectHA(ctx context.Context, addr string) (conn net.Conn, err error) {
 	if c.Dial != nil {
 		conn, err = c.Dial(ctx, addr)
 	} else {

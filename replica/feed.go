@@ -33,6 +33,8 @@ const linger = 25 * time.Millisecond
 // whole log. Feed closes conn and always returns an error: [ErrBehind] if the follower needs deleted segments, and
 // [ErrInvalid] if it claims bytes that it cannot have.
 //
+// A [Copy] that begins late also uses such connections to fetch old values and the compacted topics.
+//
 // A segment that is old or emptied by removals waits for the follower, for up to ten minutes. Limits on size do not wait.
 func Feed(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FeedOptions) error {
 	f := &feeder{store: s, conn: timedConn{conn}, started: make(chan struct{}), cuts: s.Truncations()}
@@ -71,13 +73,15 @@ type feeder struct {
 	header  [headerSize]byte
 }
 
-func (f *feeder) readReports(context.Context) error {
+func (f *feeder) readReports(ctx context.Context) error {
 	var b [reportSize]byte
 	for first := true; ; first = false {
 		if _, err := io.ReadFull(f.conn, b[:]); err != nil {
 			return err
 		}
 		switch offset := int64(binary.BigEndian.Uint64(b[:])); {
+		case first && (offset == requestCatalog || offset == requestCompaction):
+			return f.sendLasting(ctx, offset)
 		case first:
 			if err := f.startAt(offset); err != nil {
 				return err

@@ -86,7 +86,7 @@ func (c *Copy) findMaster(ctx context.Context, m *master) (remoting.Fields, erro
 		case a.err == nil && len(addrs) > 1 && g.name != "" && name != g.name:
 			a.err = linkError{fmt.Errorf("%s is the broker %s, want %s", a.from.addr, name, g.name)}
 		case a.err == nil:
-			m.addr, m.javaTimer, m.hasModes, g.name = a.from.addr, a.from.javaTimer, a.from.hasModes, name
+			m.addr, m.javaTimer, m.hasModes, m.ours, g.name = a.from.addr, a.from.javaTimer, a.from.hasModes, a.from.ours, name
 			if peers != nil { // a member of an earlier release lists none
 				g.peers = peers
 			}

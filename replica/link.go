@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 )
 
@@ -22,16 +23,21 @@ type link struct {
 	store  *rocketstore.Store
 	tables *tableWriter
 
-	initial    masterState   // when the link began
-	ownEnd     int64         // end of the copy's log when the link began
-	synced     atomic.Int64  // raised by the follower
-	progressed chan struct{} // signals that synced has risen
-	answered   bool          // the HA port sent a frame; valid after run
+	initial     masterState   // when the link began
+	ownEnd      int64         // end of the copy's log when the link began
+	synced      atomic.Int64  // raised by the follower
+	progressed  chan struct{} // signals that synced has risen
+	answered    bool          // the HA port sent a frame; valid after run
+	haAddr      string
+	olderMaster bool // it sends nothing but the log
 }
 
-func (l *link) run(ctx context.Context) error {
+func (l *link) run(ctx context.Context) (err error) {
+	if l.haAddr, err = l.findHA(ctx, l.master); err != nil {
+		return err
+	}
 	// Connect first. If the master restarts after the checks below, this connection breaks and acknowledges nothing.
-	conn, err := l.dialHA(ctx, l.master)
+	conn, err := l.connectHA(ctx, l.haAddr)
 	if err != nil {
 		return err
 	}
@@ -122,7 +128,7 @@ func (l *link) watchMaster(ctx context.Context) error {
 
 // copyTables saves each snapshot of the master's tables as soon as the log has caught up with it.
 func (l *link) copyTables(ctx context.Context) error {
-	for {
+	for staged := false; ; {
 		t, err := l.master.tables(ctx)
 		if err != nil {
 			return err
@@ -136,7 +142,9 @@ func (l *link) copyTables(ctx context.Context) error {
 		if err := l.tables.addPolicies(t); err != nil {
 			return err
 		}
-		l.warnPartial()
+		if !staged {
+			inside.Of(l.store).Compactor.KnowUpTo(t.state.end)
+		}
 		if err := l.awaitSynced(ctx, t.state.end); err != nil {
 			return err
 		}
@@ -146,7 +154,15 @@ func (l *link) copyTables(ctx context.Context) error {
 		if err := l.tables.save(ctx, t); err != nil {
 			return err
 		}
-		if l.UntilCaughtUp {
+		if staged { // the log and the tables have now caught up with those files
+			return errStaged
+		}
+		if staged, err = l.fetchLasting(ctx); err != nil {
+			return err
+		} else if staged {
+			continue
+		}
+		if l.warnPartial(); l.UntilCaughtUp {
 			return errCaughtUp
 		}
 		sleep.For(ctx, cmp.Or(l.TablesEvery, 5*time.Second))

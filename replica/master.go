@@ -25,6 +25,7 @@ type master struct {
 	// javaTimer reports that the last settings were those of a Java broker with a timer. Ours has its progress in the log.
 	javaTimer bool
 	hasModes  bool // those settings show that the master keeps request modes
+	ours      bool // they are those of a rocketstore broker
 }
 
 func (m *master) call(ctx context.Context, code int32, fields ...remoting.Field) (*remoting.Command, error) {
@@ -104,7 +105,7 @@ func (m *master) settings(ctx context.Context) (remoting.Fields, error) {
 	case ours && all.Get("haEnable") != "true":
 		reason = "has no open HA port; see its log, and its settings haEnable, haListenPort and haAllowedAddresses"
 	default:
-		m.hasModes = all.Get("defaultMessageRequestMode") != ""
+		m.ours, m.hasModes = ours, all.Get("defaultMessageRequestMode") != ""
 		m.javaTimer = !ours && all.Get("timerWheelEnable") == "true"
 		return all, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
@@ -81,6 +82,8 @@ type tableWriter struct {
 	warned      bool                // see warnPartial
 	hasEnds     bool                // see copyEnds
 	ahead       map[groupQueue]bool // the offsets that the copy has kept after the master lost them
+	fetchedAt   time.Time           // when fetchLasting last failed
+	fetchedFor  int64               // start of the log at its last attempt
 }
 
 // groupQueue is a queue as one group reads it.

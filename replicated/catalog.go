@@ -10,8 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/service/lasting"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -27,12 +28,7 @@ const (
 	verbCatalog = "catalog"
 	// catalogWanted is an empty file that exists until the member has its copy.
 	catalogWanted = layout.CatalogWanted
-
-	maxCatalog = 1 << 30 // bytes
 )
-
-// AttachCatalog implements mend.CatalogGroup.
-func (r replicator) AttachCatalog(c *mend.Catalog) { r.member.mending.catalog.Store(c) }
 
 // onlyRemoves reports whether a change is empty, or only trims queues and deletes topics. A full group needs those to get room.
 func onlyRemoves(c *rocketstore.Change) bool {
@@ -83,8 +79,8 @@ func (m *Member) copyCatalog(target *state) error {
 	if start, _ := m.Store().Bounds(); !used && start <= target.End { // the log will have every record
 		return m.completeCatalog()
 	}
-	return m.copyLasting(target, &lasting{
-		name: "catalog", verb: verbCatalog, file: catalogWanted, wanted: m.wantsCatalog, complete: m.completeCatalog, adopt: m.receiveCatalog,
+	return m.copyLasting(target, &wantedState{
+		name: "catalog", verb: verbCatalog, file: catalogWanted, complete: m.completeCatalog, adopt: m.receiveCatalog,
 		waiting: "a member with the group's values and deleted topics; if none is left, remove " + catalogWanted + " to go on with those in the log",
 		// That member would have stopped at such a record.
 		unused: func(s *Status, _ int64) bool { return !used && !slices.Contains(s.Kinds, kindCatalog) },
@@ -95,30 +91,21 @@ func (m *Member) completeCatalog() error {
 	return m.withFiles(func(fsys mappedfile.FS) error { return safefile.Remove(fsys, catalogWanted) })
 }
 
-func (m *Member) receiveCatalog(from io.Reader) (peer bool, _ error) {
-	shared, err := io.ReadAll(io.LimitReader(from, maxCatalog))
+func (m *Member) receiveCatalog(from io.Reader) error {
+	table, err := lasting.ReadCatalog(from)
 	if err != nil {
-		return true, err
+		return err
 	}
-	if err := m.mending.catalog.Load().Adopt(shared); err != nil {
-		return errors.Is(err, catalog.ErrInvalid), err
-	}
-	return false, m.completeCatalog()
+	return inside.Of(m.Store()).AdoptCatalog(table.AppendTo(nil))
 }
 
 // serveCatalog sends the catalog, or nothing if it is incomplete. The other member reports a break.
 func (m *Member) serveCatalog(conn net.Conn, logStart int64) {
-	c := m.mending.catalog.Load()
-	if _, end := m.Store().Bounds(); end < logStart || m.wantsCatalog() {
+	store := m.Store()
+	if _, end := store.Bounds(); end < logStart || m.wantsCatalog() {
 		return
 	}
-	shared, err := c.Share(m.ctx, logStart)
-	if err != nil {
+	if err := lasting.SendCatalog(m.ctx, inside.Of(store), compareConn{conn, callTimeout}, logStart); err != nil {
 		m.opts.Logger.Warn("the catalog was not sent to another member", "err", err)
-	}
-	for part := range slices.Chunk(shared, maxFrame) {
-		if _, err := (compareConn{conn, callTimeout}).Write(part); err != nil {
-			return
-		}
 	}
 }

@@ -7,28 +7,22 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"path"
-	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/service/lasting"
+	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
 // Compacted topics outlive the log. So a member that has missed a part of the log, or has lost compaction files, copies those of
-// another member. Its own files stay until the copy is whole. compactor.WantedFile goes last, so a crash only repeats the work.
-const (
-	// verbCompaction requests the compaction logs. They follow the response, as compactor.Service.Share writes them.
-	verbCompaction = "compaction"
-	// incomingDir is laid out like a store, and takes the copy. It lies on the disk of the files that it replaces.
-	incomingDir = compactlog.Root + "/incoming"
-)
+// another member. It mends single records in place.
+
+// verbCompaction requests the compaction logs. They follow the response, as compactor.Service.Share writes them.
+const verbCompaction = "compaction"
 
 func (m *Member) compaction() *compactor.Service { return inside.Of(m.Store()).Compactor }
 
@@ -45,37 +39,21 @@ func (m *Member) copyCompaction(target *state) error {
 		return m.compaction().Complete()
 	}
 	m.setCopying(target)
-	return m.copyLasting(target, &lasting{
+	return m.copyLasting(target, &wantedState{
 		name: "compacted topics", verb: verbCompaction, file: compactor.WantedFile, adopt: m.receiveCompaction,
 		waiting: "a sound copy of the compacted topics; if no member has one, remove " + compactor.WantedFile +
 			" to go on with keys that may be missing or out of date",
-		wanted:   func() bool { return m.compaction().Wants() },
-		complete: func() error { return errors.Join(m.compaction().Complete(), m.removeIncoming()) },
+		complete: func() error { return errors.Join(m.compaction().Complete(), m.compaction().Unstage()) },
 		unused: func(s *Status, logStart int64) bool { // that member would have stopped at the first compacted topic
 			return !target.usesCompaction() && !slices.Contains(s.Kinds, kindCompaction) && s.LogStart >= logStart
 		},
 	})
 }
 
-func (m *Member) removeIncoming() error { return os.RemoveAll(filepath.Join(m.opts.Dir, incomingDir)) }
-
-func (m *Member) receiveCompaction(from io.Reader) (peer bool, err error) {
-	if err := errors.Join(m.removeIncoming(), m.withFiles(func(fsys mappedfile.FS) error { return fsys.MkdirAll(incomingDir, dirPerm) })); err != nil {
-		return false, err
-	}
-	err = newdir.In(filepath.Join(m.opts.Dir, incomingDir), func(fsys mappedfile.FS) error { return compactor.Receive(fsys, from) })
-	if err == nil {
-		err = m.adoptCompaction()
-	}
-	return errors.Is(err, compactor.ErrTransfer), errors.Join(err, m.removeIncoming())
-}
-
-// adoptCompaction puts the received files in the place of the member's own.
-func (m *Member) adoptCompaction() error {
-	parts := []string{compactlog.OwnRoot, compactlog.PositionFile + ".bak", compactlog.PositionFile, compactlog.UnitRoot, compactlog.LogRoot}
-	has := func(name string) bool { return exists(filepath.Join(m.opts.Dir, name)) }
-	if !slices.ContainsFunc(parts, has) && !has(path.Join(incomingDir, compactlog.Root)) {
-		return m.compaction().Complete()
+// receiveCompaction puts another member's files in the place of the own ones.
+func (m *Member) receiveCompaction(from io.Reader) error {
+	if changes, err := m.compaction().Stage(from); err != nil || !changes {
+		return err
 	}
 	m.mending.writing.Lock() // a later patch meets the closed store
 	err := m.Store().Close(m.ctx)
@@ -83,18 +61,7 @@ func (m *Member) adoptCompaction() error {
 	if err = cmp.Or(err, context.Cause(m.ctx)); err != nil {
 		return err
 	}
-	err = m.withFiles(func(fsys mappedfile.FS) (err error) {
-		for _, name := range parts {
-			if err = errors.Join(err, os.RemoveAll(filepath.Join(m.opts.Dir, name))); has(path.Join(incomingDir, name)) {
-				err = errors.Join(err, fsys.Rename(path.Join(incomingDir, name), name))
-			}
-		}
-		if err := errors.Join(err, fsys.SyncDir(compactlog.Root), fsys.SyncDir("."), m.removeIncoming()); err != nil {
-			return err
-		}
-		return errors.Join(os.RemoveAll(filepath.Join(m.opts.Dir, compactor.WantedFile)), fsys.SyncDir(raftdir.Name))
-	})
-	if err != nil {
+	if err := m.withFiles(compactor.Install); err != nil {
 		return err
 	}
 	m.opts.Logger.Info("compacted topics copied from another member")
@@ -107,14 +74,86 @@ func (m *Member) checkShare(logStart int64) error {
 	if start, end := m.Store().Bounds(); max(start, agreed.Start) < logStart || end < logStart || agreed.Index == 0 {
 		return errors.New("this member has not caught up with its group")
 	}
+	if m.compaction().Broken() {
+		return errors.New("this member has lost compaction files")
+	}
 	return nil
 }
 
+// offersCompaction reports whether a member would send its compaction logs.
+func (m *Member) offersCompaction(s Status) bool {
+	_, err := call(m.ctx, m.from, s.Addr, request{Verb: verbCompaction, ID: s.ID})
+	return err == nil
+}
+
 // serveCompaction drops a receiver that stops reading.
-func (m *Member) serveCompaction(conn net.Conn, logStart int64) {
-	if err := m.compaction().Share(m.ctx, compareConn{conn, callTimeout}, logStart); errors.Is(err, mappedfile.ErrCorrupt) {
+func (m *Member) serveCompaction(conn net.Conn, req request) {
+	if w := (compareConn{conn, callTimeout}); req.Part != nil {
+		_ = m.compaction().SharePart(m.ctx, w, *req.Part) // the receiver reports it
+	} else if err := m.compaction().Share(m.ctx, w, req.LogStart); errors.Is(err, mappedfile.ErrCorrupt) {
 		m.warnOnce(fmt.Errorf("this member cannot send its compaction logs: %w", err))
 	}
+}
+
+// scrubCompaction looks for damage in the compaction logs, at the pace of scrub.
+func (m *Member) scrubCompaction() {
+	var at compactor.Part
+	for rest := scrubAfter * m.opts.ElectionTimeout; sleep.For(m.ctx, rest); {
+		var err error
+		if at, err = m.compaction().Check(at, scrubRate); err != nil && !errors.Is(err, mappedfile.ErrClosed) {
+			m.opts.Logger.Warn("a compaction log is not checked; the next pass tries again", "err", err)
+		}
+		if rest = time.Second; at == (compactor.Part{}) {
+			rest = max(rest, scrubRest*m.opts.ElectionTimeout)
+		}
+	}
+}
+
+func (m *Member) signalDamage() {
+	select {
+	case m.mending.damaged <- struct{}{}:
+	default:
+	}
+}
+
+// mendCompaction asks the other members for the damaged records of the compaction logs.
+func (m *Member) mendCompaction() {
+	for {
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-m.mending.damaged:
+		}
+		service, pause := m.compaction(), m.tick()
+		for _, part := range service.Damaged() {
+			if !m.mendPart(service, part) {
+				pause = m.opts.ElectionTimeout
+			}
+			m.signalDamage() // more may be left
+		}
+		sleep.For(m.ctx, pause)
+	}
+}
+
+// mendPart asks each member once, and reports whether the part is sound again.
+func (m *Member) mendPart(service *compactor.Service, part compactor.Part) bool {
+	p, mending := m.findCopies(m.current().Peers, m.current().Start), service.Mend(part)
+	fetch := lasting.Fetch{Name: "damaged records", Wanted: mending.Wants, Adopt: mending.Receive, Failed: func(err error) { p.unheard = err }}
+	fetch.Sources = func() (list []lasting.Source) {
+		for _, s := range p.sources {
+			list = append(list, m.source(&s, request{Verb: verbCompaction, LogStart: m.current().Start, Part: &part}))
+		}
+		return list
+	}
+	err := fetch.Run(m.ctx)
+	if err = cmp.Or(err, p.unheard); err != nil && mending.Wants() {
+		m.warnOnce(fmt.Errorf("mend compacted queue %s: %w", part.Name, err))
+	}
+	if mending.Finish(err == nil); mending.Mended > 0 {
+		m.opts.Logger.Warn("damage in a compaction log mended from other members; check this disk", "queue", part.Name, "messages", mending.Mended)
+		m.mending.count.Add(int64(mending.Mended))
+	}
+	return !mending.Wants()
 }
 
 // mayExpire reports whether compaction allows the deletion of segments. Wanted files must reach up to the log. And a store that was

@@ -185,10 +185,10 @@ func TestAGroupSharesRocketMQsCompactionLogsAndReplacesLostOnes(t *testing.T) {
 	g.start(0)
 	g.await("the wait for a copy", func() bool { return strings.Contains(g.members[0].Status().Waiting, compactor.WantedFile) })
 	g.kill(0)
-	require.NoError(t, os.CopyFS(filepath.Join(g.opts[0].Dir, incomingDir, compactlog.Root), os.DirFS(filepath.Join(g.opts[1].Dir, compactlog.Root))))
+	require.NoError(t, os.CopyFS(filepath.Join(g.opts[0].Dir, compactor.IncomingDir, compactlog.Root), os.DirFS(filepath.Join(g.opts[1].Dir, compactlog.Root))))
 	g.start(0, 1)
 	g.onAll(complete)
-	require.NoDirExists(t, filepath.Join(g.opts[0].Dir, incomingDir))
+	require.NoDirExists(t, filepath.Join(g.opts[0].Dir, compactor.IncomingDir))
 
 	g.opts[2].Dir = filepath.Join(t.TempDir(), "backup")
 	require.NoError(t, g.members[0].Store().Snapshot(t.Context(), g.opts[2].Dir))

@@ -1,66 +1,62 @@
 package replicated
 
 import (
-	"context"
-	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/service/lasting"
 )
 
-// lasting describes state that outlives the log. A member that lacks it copies it from another member.
-type lasting struct {
+// wantedState describes state that outlives the log. A member that lacks it copies it from another member.
+type wantedState struct {
 	name, verb string
 	file       string // exists until the member has its copy; an operator removes it to go on without one
 	waiting    string // for [Status].Waiting
 
-	wanted   func() bool
 	unused   func(source *Status, logStart int64) bool // reports whether the group has no such state
-	complete func() error                              // goes on without a copy
-	// adopt installs the copy that a member sends. peer is true if the error is that member's fault.
-	adopt func(io.Reader) (peer bool, err error)
+	complete func() error                              // goes on with what the member has
+	adopt    func(io.Reader) error
 }
 
 // copyLasting asks the other members until the state is no longer wanted.
-func (m *Member) copyLasting(target *state, l *lasting) error {
-	for {
-		if !exists(filepath.Join(m.opts.Dir, l.file)) {
-			return l.complete()
-		}
-		m.setWaiting(l.waiting)
-		if err := m.askEach(target, l); err != nil {
-			return fmt.Errorf("copy the %s: %w", l.name, err)
-		}
-		if !l.wanted() {
-			return nil
-		}
-		if !sleep.For(m.ctx, m.opts.ElectionTimeout) {
-			return context.Cause(m.ctx)
-		}
+func (m *Member) copyLasting(target *state, w *wantedState) error {
+	m.setWaiting(w.waiting)
+	done := false
+	fetch := lasting.Fetch{Name: w.name, Failed: m.warnOnce, Pause: m.opts.ElectionTimeout}
+	fetch.Wanted = func() bool { return !done && exists(filepath.Join(m.opts.Dir, w.file)) }
+	fetch.Adopt = func(from io.Reader) error {
+		err := w.adopt(from)
+		done = err == nil
+		return err
 	}
+	fetch.Sources = func() (list []lasting.Source) {
+		start, _ := m.Store().Bounds()
+		for _, s := range m.sources(target, start) {
+			source := m.source(&s, request{Verb: w.verb, LogStart: start})
+			if w.unused(&s, start) {
+				source.Open = func() (_ io.ReadCloser, _ error) { done = true; return }
+			}
+			list = append(list, source)
+		}
+		return list
+	}
+	if err := fetch.Run(m.ctx); err != nil {
+		return err
+	}
+	return w.complete()
 }
 
-// askEach tries each member once.
-func (m *Member) askEach(target *state, l *lasting) error {
-	start, _ := m.Store().Bounds()
-	for _, s := range m.sources(target, start) {
-		if l.unused(&s, start) {
-			return l.complete()
+// source returns the source that sends a request to a member.
+func (m *Member) source(s *Status, req request) lasting.Source {
+	req.ID = s.ID
+	return lasting.Source{Addr: s.Addr, Open: func() (io.ReadCloser, error) {
+		conn, _, err := connect(m.ctx, m.from, s.Addr, req)
+		if err != nil {
+			return nil, err
 		}
-		conn, _, err := connect(m.ctx, m.from, s.Addr, request{Verb: l.verb, ID: s.ID, LogStart: start})
-		if err == nil {
-			var peer bool
-			conn = compareConn{m.own(conn), callTimeout}
-			peer, err = l.adopt(conn)
-			if _ = conn.Close(); !peer { // checksums show that nothing is missing
-				return err
-			}
-		}
-		m.warnOnce(fmt.Errorf("copy the %s of %s: %w", l.name, s.Addr, err))
-	}
-	return nil
+		return compareConn{m.own(conn), callTimeout}, nil
+	}}
 }
 
 // sources returns the other members whose log reaches logStart. The leader comes last, because a transfer holds up its DeleteTopic.

@@ -41,6 +41,9 @@ func (m *Member) hasLoss() bool {
 	if m.current().Index == 0 || !m.Status().Role.takesEntries() {
 		return false
 	}
+	if m.compaction().Broken() && slices.ContainsFunc(m.sources(new(m.current()), 0), m.offersCompaction) {
+		return true
+	}
 	gone, deleted := m.deletedSegment()
 	start, before := m.segmentBeforeLog()
 	if !deleted && !before {
@@ -114,8 +117,13 @@ func (m *Member) replaceLost() (err error) {
 	defer m.applying.Unlock()
 	defer m.mending.reopens.Store(false)
 	m.setCopying(m.state)
+	if m.compaction().Broken() {
+		m.opts.Logger.Error("compaction files are missing or damaged; they come from another member")
+		m.mending.count.Add(1)
+		err = m.compaction().Want()
+	}
 	_, deleted := m.deletedSegment()
-	if _, before := m.segmentBeforeLog(); before || deleted {
+	if _, before := m.segmentBeforeLog(); err == nil && (before || deleted) {
 		err = m.replaceSegments()
 	}
 	if err == nil {

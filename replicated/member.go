@@ -97,6 +97,7 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 
 func newMember(ctx context.Context, opts Options) *Member {
 	m := &Member{opts: opts, state: newState(), incoming: make(chan net.Conn), done: make(chan struct{})}
+	m.mending.damaged = make(chan struct{}, 1)
 	m.ctx, m.stop = context.WithCancelCause(ctx)
 	m.guard.lenient, m.guard.enforce = context.WithCancel(context.Background())
 	if desk := errand.From(ctx); desk != nil {
@@ -106,7 +107,7 @@ func newMember(ctx context.Context, opts Options) *Member {
 }
 
 // Store returns the member's store, or nil before it is open. On a follower, changes fail with [ErrNotLeader] and reads
-// may lag. A follower whose log is damaged or wholly expired, or that copies compacted topics, closes its store and
+// may lag. A follower whose log is damaged or wholly expired, or that fetches lost files, closes its store and
 // opens a new one.
 func (m *Member) Store() *rocketstore.Store {
 	if machine := m.machine.Load(); machine != nil {
@@ -182,6 +183,8 @@ func (m *Member) run() error {
 	m.tasks.Go(m.takeSnapshots)
 	m.tasks.Go(m.updateFiles)
 	m.tasks.Go(m.scrub)
+	m.tasks.Go(m.scrubCompaction)
+	m.tasks.Go(m.mendCompaction)
 	m.tasks.Go(m.watchLosses)
 	m.tasks.Go(m.watchRemoval)
 	m.tasks.Go(m.finishSwitching)

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/mend"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 )
 
@@ -25,7 +26,7 @@ const (
 type mending struct {
 	online  bool // the member runs, so it can ask its peers
 	store   atomic.Pointer[mend.Store]
-	catalog atomic.Pointer[mend.Catalog]
+	damaged chan struct{} // signals damage in a compaction log
 	count   atomic.Int64
 	reads   sync.Map   // by physical offset, the func() error that readers wait for
 	whole   sync.Mutex // held while a reader has a whole segment compared
@@ -151,7 +152,7 @@ func (m *Member) scrub() {
 			continue
 		}
 		if begins {
-			if err := m.mending.catalog.Load().Mend(); err != nil {
+			if err := inside.Of(m.Store()).Removals.Restore(); err != nil {
 				m.opts.Logger.Warn("the catalog is not mended; the next pass tries again", "err", err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -215,5 +216,33 @@ func TestDamageIsNotTakenForAnotherMessage(t *testing.T) {
 	require.False(t, isForeign(recovery.Fillers(0, int64(len(agreed)), 0), agreed))
 	for _, other := range [][]byte{record("x"), record("same"), record("a longer one"), commitlog.AppendBlank(nil, 500)} {
 		require.True(t, isForeign(other[:min(len(other), len(agreed))], agreed))
+	}
+}
+
+func TestLostRecordsOfBatchesAndTransactionsKeepNoNewMemberOut(t *testing.T) {
+	longtest.Only(t)
+	t.Parallel()
+	for _, line := range []string{"3.1", "5.3"} {
+		t.Run(line, func(t *testing.T) {
+			g := filledGroup(t, 10, func(_ int, o *Options) { o.Store.Dialect = line })
+			g.change(g.setting("k", "a lost value"))
+			half := g.store(prepared(t, "E"))
+			g.store(prepared(t, "E"))
+			g.put("T", 300)
+			g.cutRaftLog()
+			for _, m := range g.members {
+				require.NoError(t, m.Close(t.Context()))
+				require.NoError(t, os.RemoveAll(filepath.Join(m.opts.Dir, catalog.CacheFile)))
+			}
+			g.flipLog(int64(bytes.Index(fileContent(t, segmentFile(g.opts[0].Dir, 0)), []byte("a lost value"))), 0, 1)
+			g.flipLog(half.PhysicalOffset+5, 0, 1)
+			g.start(0, 1)
+			g.wipe(2)
+			g.awaitEqualFiles()
+			g.transfer(2)
+			g.store(prepared(t, "E"))
+			g.change(g.setting("k", "v"))
+			g.requireEqual(0, 1, 2)
+		})
 	}
 }

@@ -37,6 +37,9 @@ func (r replicator) LoadTable(table config.Table) error {
 func (r replicator) Membership() *compactor.Membership {
 	m, own := new(compactor.Membership), r.member.opts.Store.Compaction
 	m.Sizes, _ = compactlog.SizesFor(own.SegmentSize, own.QueueSegmentSize) // loadPolicy has checked them
+	if r.member.mending.online {
+		m.Damaged = r.member.signalDamage
+	}
 	if saved := r.member.policy.Load(); saved != nil {
 		m.Policy = &saved.Policy
 	}

@@ -126,7 +126,7 @@ func (m *Member) salvage() (Recovered, error) {
 	if m.compaction().Wants() {
 		out.Warnings = append(out.Warnings, "This member lacked compaction logs, so keys of compacted topics may be missing, out of date, or back after their deletion.")
 	}
-	if err := m.removeIncoming(); err != nil {
+	if err := m.compaction().Unstage(); err != nil {
 		return out, err
 	}
 	_, before := m.Store().Bounds()

@@ -74,7 +74,7 @@ func (m *Member) serve(raw net.Conn) {
 	case verbCatalog:
 		m.serveCatalog(conn, req.LogStart)
 	case verbCompaction:
-		m.serveCompaction(conn, req.LogStart)
+		m.serveCompaction(conn, req)
 	case verbLog:
 		_ = replica.Feed(m.ctx, m.Store(), conn, nil) // the other side logs a break
 	}
@@ -125,6 +125,9 @@ func (m *Member) handle(req request) (Status, error) {
 	case verbStatus:
 		return m.Status(), nil
 	case verbRaft, verbLog, verbCatalog, verbCompaction:
+		if req.Verb == verbCompaction && req.Part != nil && m.Store() != nil { // the caller may be the source that this member waits for
+			return Status{}, m.checkCompare(req)
+		}
 		if m.raft.Load() == nil || req.ID != m.identity.ID {
 			return Status{}, errors.New("the member is still starting, or has been replaced")
 		}

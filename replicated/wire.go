@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 )
 
@@ -40,6 +41,8 @@ type request struct {
 	Addr string `json:"addr,omitempty"` // the member to add, remove or transfer to
 	// LogStart is the physical offset at which the caller of verbCatalog or verbCompaction starts its log.
 	LogStart int64 `json:"logStart,omitempty"`
+	// Part limits verbCompaction to some messages. Older releases send all.
+	Part *compactor.Part `json:"part,omitempty"`
 }
 
 type response struct {

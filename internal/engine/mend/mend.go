@@ -5,7 +5,6 @@
 package mend
 
 import (
-	"context"
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -20,21 +19,6 @@ type BrokerGroup interface {
 	Mend(offset int64) error
 	// MendedUnits receives the number of units that the store has written again.
 	MendedUnits(n int)
-}
-
-// CatalogSource is a group whose members can pass on their trims, deleted topics and values.
-type CatalogSource interface {
-	// AttachCatalog receives the catalog of each store that is opened for the group.
-	AttachCatalog(c *Catalog)
-}
-
-// Catalog is the access to the trims, deleted topics and values of an open store.
-type Catalog struct {
-	// Share encodes them for a member whose log starts at a physical offset, and Adopt stores them there.
-	Share func(ctx context.Context, logStart int64) ([]byte, error)
-	Adopt func(shared []byte) error
-	// Mend mends and applies the records that were unreadable.
-	Mend func() error
 }
 
 // Store is the access to an open store that mending needs.

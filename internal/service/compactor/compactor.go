@@ -86,6 +86,7 @@ type Service struct {
 	unsaved    atomic.Bool // a deletion has failed to save the table, which may or may not have the topic now
 
 	// Only a member uses these.
+	broken  atomic.Bool // see Broken
 	running atomic.Bool // the reader mends damage from now on
 	policy  atomic.Pointer[compacted.Policy]
 	editor  atomic.Pointer[Editor]

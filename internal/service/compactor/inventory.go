@@ -45,12 +45,17 @@ func (q *queue) holdingBelow(at int64) holding {
 			h.Files++
 		}
 	}
+	h.Losses = q.countLosses()
+	return h
+}
+
+func (q *queue) countLosses() (losses int) {
 	for _, n := range q.log.Notices() {
 		if n.Loss {
-			h.Losses++
+			losses++
 		}
 	}
-	return h
+	return losses
 }
 
 // lacks reports whether something is gone that no later round or removal explains. The record of such a removal is still in the
@@ -77,6 +82,9 @@ func (s *Service) takeInventory(ctx context.Context, logStart int64) error {
 		}
 		var list []listedHolding
 		for _, q := range s.compacted() {
+			if q.checkWhole() != nil {
+				return nil // the old inventory shows the loss after a restart
+			}
 			first, _ := q.logged()
 			if logStart > 0 && q.source() != nil {
 				first, _ = q.source().MinFor(logStart) // after a failure the entry claims less
@@ -167,6 +175,10 @@ func (s *Service) Wants() bool { return s.incomplete.Load() }
 // Complete lets the member go on with the files that it has.
 func (s *Service) Complete() error {
 	err := cmp.Or(s.unreadable, safefile.Remove(s.opts.FS, WantedFile))
+	for _, q := range s.all() {
+		q.acceptDamage()
+	}
+	s.broken.Store(false)
 	s.incomplete.Store(err != nil)
 	return err
 }

@@ -25,6 +25,8 @@ type Membership struct {
 	Policy *compacted.Policy
 	// Sizes apply until the member has files, or the group has sizes.
 	Sizes compactlog.Sizes
+	// Damaged is called when [Service.Damaged] has more to report. It must not wait. If it is nil, all damage is final.
+	Damaged func()
 }
 
 // Agree replaces [Service.Follow] for a member.

@@ -21,6 +21,11 @@ import (
 // Open reads the policies and the files after recovery, and makes the copies agree with the commit log.
 // foreign is set if the store has no note of ours.
 func (s *Service) Open(unclean, foreign bool) (notices []compactlog.Notice, err error) {
+	if !s.opts.ReadOnly {
+		if err := completeInstall(s.opts.FS); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.openDir(); err != nil {
 		return nil, err
 	}

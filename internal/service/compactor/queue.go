@@ -28,6 +28,7 @@ type queue struct {
 	loops     loops
 	pace      pace
 	deletions deletions
+	damage    damage
 	known     atomic.Pointer[consumequeue.Queue]
 
 	// unchecked is set while the files are left over from a time when the topic was compacted.
@@ -46,7 +47,9 @@ type queue struct {
 
 func (s *Service) newQueue(name compactlog.Name, log *compactlog.Log) *queue {
 	index := keyindex.New(s.opts.FS, path.Join(compactlog.OwnRoot, name.String(), "keys"), s.opts.ReadOnly)
-	return &queue{Service: s, name: name, dir: s.dir, log: log, index: index, keys: service.NewTurn(), loops: loops{at: map[*atomic.Int64]bool{}}}
+	q := &queue{Service: s, name: name, dir: s.dir, log: log, index: index, keys: service.NewTurn(), loops: loops{at: map[*atomic.Int64]bool{}}}
+	q.damage.accepted = q.countLosses()
+	return q
 }
 
 func (q *queue) wrap(err error) error {
@@ -86,7 +89,7 @@ func (q *queue) Widen(_, end int64) (int64, int64) {
 	if from, to := q.log.Bounds(); to > 0 {
 		first, end = from, max(end, to)
 	}
-	if q.incomplete.Load() { // readers must get the error instead of starting later
+	if q.incomplete.Load() || q.broken.Load() { // readers must get the error instead of starting later
 		first = 0
 	}
 	return min(end, max(first, q.floor())), end
@@ -131,7 +134,7 @@ type visitor = func(*compactlog.Entry) bool
 
 // scan visits the messages between two queue offsets, wherever they lie.
 func (q *queue) scan(from, to int64, ahead int, visit visitor) (err error) {
-	more, err := true, q.checkComplete()
+	more, err := true, cmp.Or(q.checkComplete(), q.checkWhole())
 	step := func(e *compactlog.Entry) bool {
 		if q.closed.Load() {
 			err = mappedfile.ErrClosed
@@ -145,7 +148,13 @@ func (q *queue) scan(from, to int64, ahead int, visit visitor) (err error) {
 	for from = max(from, q.floor()); more && from < to && err == nil; {
 		var failure error
 		if at := from; at < q.copied() {
-			failure = q.log.Scan(at, math.MaxInt64, ahead, func(e *compactlog.Entry) bool { return step(q.mended(e)) })
+			failure = q.log.Scan(at, math.MaxInt64, ahead, func(e *compactlog.Entry) bool {
+				if err = q.awaitsMending(q.mended(e), from, to); err != nil {
+					return false
+				}
+				return step(e)
+			})
+			failure = cmp.Or(failure, q.checkWhole())
 		} else if failure = q.readLogged(at, step); from == at && at >= q.copied() { // else retention has just deleted it
 			first, end := q.logged()
 			if from = max(at+1, first); at < q.copied() {
@@ -173,6 +182,9 @@ func (q *queue) mended(e *compactlog.Entry) *compactlog.Entry {
 		}
 		return false
 	})
+	if e.Err != nil {
+		q.noteDamage(e.QueueOffset)
+	}
 	return e
 }
 

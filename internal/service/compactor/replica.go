@@ -16,12 +16,22 @@ var errPolicyUnknown = errors.New("old segments stay until the master has said w
 func (s *Service) KnowUpTo(physical int64) { s.knownUpTo.Store(&physical) }
 
 // partialFile names, one on each line, the compacted topics of which a replica has missed the beginning.
+// It exists until the replica has fetched what outlives the log.
 const partialFile = layout.PartialCopy
 
 // MarkPartial notes durably that topics lack the messages from before the log's start.
 func (s *Service) MarkPartial(topics []string) error {
 	return safefile.Replace(s.opts.FS, partialFile, []byte(strings.Join(topics, "\n")+"\n"), 0o640)
 }
+
+// IsPartial reports whether the mark of [Service.MarkPartial] exists.
+func (s *Service) IsPartial() bool {
+	marked, _ := safefile.Exists(s.opts.FS, partialFile) // the next call tries again
+	return marked
+}
+
+// MarkWhole removes that mark.
+func (s *Service) MarkWhole() error { return safefile.Remove(s.opts.FS, partialFile) }
 
 // Partial returns a warning about the marked topics, if some are still compacted.
 func (s *Service) Partial() []compactlog.Notice {
@@ -35,5 +45,5 @@ func (s *Service) Partial() []compactlog.Notice {
 	}
 	return []compactlog.Notice{{File: partialFile, Loss: true, Text: "the compacted topics " + strings.Join(topics, ", ") +
 		" may lack old keys, because this copy began after its master had deleted a part of the log; " +
-		"begin again from `storectl snapshot` of the master, or delete this file to accept that"}}
+		"`follow` fetches them from a current rocketstore master; else begin again from `storectl snapshot` of the master, or delete this file to accept that"}}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/format/archive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -28,7 +29,7 @@ import (
 //	5+n     4     CRC-32 of all frames up to here, without their checksums
 const (
 	frameQueue   = 'Q' // a sharedQueue as JSON; the names ascend
-	frameRecord  = 'R' // 8 bytes of tags code, and the next record of that queue
+	frameRecord  = 'R' // 8 bytes of tags code, and the next record of that queue; a damaged one has a wrong CRC, and may lack its key
 	frameWait    = 'W' // empty: the sender waits for a round
 	frameFailure = 'F' // the text of the sender's error
 	frameEnd     = 'E' // empty
@@ -48,22 +49,62 @@ type sharedQueue struct {
 // ErrTransfer marks the errors of [Receive] that another attempt or another sender may avoid.
 var ErrTransfer = errors.New("the transfer has failed")
 
-// Share writes the compaction logs for a member whose commit log starts at a physical offset. The own log must reach that far.
+// Share writes the compaction logs for a member or a live copy whose commit log starts at a physical offset. The own log must reach that far.
 // Rounds and removals wait while a queue is sent, so writes to w need a deadline.
 //
 // The logs may be ahead of that member. That does no harm, because its commit log will get the same messages and removals.
 func (s *Service) Share(ctx context.Context, w io.Writer, logStart int64) error {
 	out := &frameWriter{w: bufio.NewWriterSize(w, shareStep)}
-	err := cmp.Or(s.checkComplete(), s.store.WaitReadable(ctx))
+	err := cmp.Or(s.checkComplete(), s.checkNoLoss(), s.store.WaitReadable(ctx))
 	for _, q := range s.all() {
 		if err == nil {
 			err = q.wrap(q.share(ctx, out, logStart))
 		}
 	}
-	if err = cmp.Or(err, s.stopped(ctx)); err != nil {
-		return cmp.Or(err, out.send(frameFailure, []byte(err.Error())), out.w.Flush())
+	return out.end(cmp.Or(err, s.stopped(ctx)))
+}
+
+// checkNoLoss keeps a lone store from passing off logs with known gaps as whole.
+func (s *Service) checkNoLoss() error {
+	if lost, _ := s.readFile(archive.LossFile); s.opts.Member == nil && len(lost)+len(s.Partial()) > 0 { // most stores have none
+		return errors.New("its compaction logs lack messages; see the warnings at its start")
 	}
-	return cmp.Or(out.send(frameEnd), out.w.Flush())
+	return nil
+}
+
+// SharePart is Share for [Mending.Receive]. It sends what the files have, even if they are damaged or incomplete, and holds up no round.
+func (s *Service) SharePart(ctx context.Context, w io.Writer, p Part) error {
+	out := &frameWriter{w: bufio.NewWriterSize(w, shareStep)}
+	err := s.store.WaitReadable(ctx)
+	if of := s.store.Reader().Queue(p.Name.Topic, p.Name.QueueID); of != nil && s.Has(p.Name.Topic) {
+		s.queueOf(of) // it may have no copies yet
+	}
+	if q := s.queueNamed(p.Name); q != nil && err == nil {
+		err = q.sharePart(ctx, out, p)
+	}
+	return out.end(cmp.Or(err, s.stopped(ctx)))
+}
+
+func (q *queue) sharePart(ctx context.Context, out *frameWriter, p Part) error {
+	head, rewrites := sharedQueue{q.name, q.dir.Sizes(), q.log.Covered()}, q.log.Rewrites()
+	if q.Wants() || q.Broken() { // its gaps prove nothing, and it cannot send all its files
+		head.Covered = 0
+	}
+	err := out.sendQueue(head)
+	send := func(e *compactlog.Entry) bool {
+		err = cmp.Or(err, ctx.Err(), out.sendEntry(q.name, e))
+		return err == nil
+	}
+	first, end := q.logged()
+	copied := q.copied()
+	scanErr := q.log.Scan(p.From, min(p.To, copied), 0, func(e *compactlog.Entry) bool { return send(q.mended(e)) })
+	for at := max(p.From, copied, first); at < min(p.To, end) && cmp.Or(err, scanErr) == nil; at++ {
+		scanErr = q.readLogged(at, func(e *compactlog.Entry) bool { return compactlog.Key(&e.Record) == nil || send(e) })
+	}
+	if now, _ := q.logged(); q.log.Rewrites() != rewrites || now != first && copied < p.To {
+		return errors.New("its files have changed meanwhile")
+	}
+	return cmp.Or(err, scanErr)
 }
 
 func (q *queue) share(ctx context.Context, out *frameWriter, logStart int64) (err error) {
@@ -77,16 +118,13 @@ func (q *queue) share(ctx context.Context, out *frameWriter, logStart int64) (er
 			return err
 		}
 	}
-	head, _ := json.Marshal(sharedQueue{q.name, q.dir.Sizes(), q.log.Covered()}) // plain data cannot fail
-	if err := out.send(frameQueue, head); err != nil {
+	if err := out.sendQueue(sharedQueue{q.name, q.dir.Sizes(), q.log.Covered()}); err != nil {
 		return err
 	}
 	first, _ := q.Widen(q.logged())
-	tags := make([]byte, 8)
 	scanErr := q.scan(first, max(needed, q.copied()), 0, func(e *compactlog.Entry) bool {
-		if err = cmp.Or(e.Err, ctx.Err()); err == nil {
-			binary.BigEndian.PutUint64(tags, uint64(e.TagsCode))
-			err = out.send(frameRecord, tags, e.Raw)
+		if err = e.Err; err == nil || q.hasPeers() { // scan shows a member only the damage that all members have
+			err = cmp.Or(ctx.Err(), out.sendEntry(q.name, e))
 		}
 		return err == nil
 	})
@@ -114,6 +152,33 @@ type frameWriter struct {
 	w    *bufio.Writer
 	sum  uint32
 	room [frameHeader]byte
+	tags [8]byte
+}
+
+func (f *frameWriter) sendQueue(q sharedQueue) error {
+	head, _ := json.Marshal(q) // plain data cannot fail
+	return f.send(frameQueue, head)
+}
+
+// sendEntry sends damage as such, so that no older value of its key counts again.
+func (f *frameWriter) sendEntry(name compactlog.Name, e *compactlog.Entry) error {
+	raw := e.Raw
+	if compactlog.Key(&e.Record) == nil {
+		unknown := commitlog.Record{
+			Magic: commitlog.MagicV2, Topic: []byte(name.Topic), QueueID: name.QueueID, QueueOffset: e.QueueOffset,
+			StoreTimestamp: e.StoreTime, Body: []byte("damaged"), BodyCRC: 1,
+		}
+		raw = unknown.AppendTo(nil)
+	}
+	return f.send(frameRecord, binary.BigEndian.AppendUint64(f.tags[:0], uint64(e.TagsCode)), raw)
+}
+
+// end sends the last frame, and returns the first error.
+func (f *frameWriter) end(err error) error {
+	if err != nil {
+		return cmp.Or(err, f.send(frameFailure, []byte(err.Error())), f.w.Flush())
+	}
+	return cmp.Or(f.send(frameEnd), f.w.Flush())
 }
 
 func (f *frameWriter) send(kind byte, content ...[]byte) error {
@@ -137,30 +202,60 @@ func (f *frameWriter) write(b []byte) {
 }
 
 // Receive durably writes what [Service.Share] has sent into an empty directory. After an error the files are useless.
-func Receive(fsys mappedfile.FS, from io.Reader) (err error) {
-	r := &receiver{fsys: fsys, from: bufio.NewReaderSize(from, shareStep)}
+func Receive(fsys mappedfile.FS, from io.Reader) error {
+	var dir *compactlog.Dir
+	var log *compactlog.Log
+	var covered int64
+	endQueue := func() error {
+		if log == nil {
+			return nil
+		}
+		return errors.Join(log.SetCovered(covered), log.Close()) // the first also syncs
+	}
+	r := newReceiver(from)
+	r.onRecord = func(_ *commitlog.Record, raw []byte, tagsCode int64) error { return log.Append(raw, tagsCode) }
+	r.onQueue = func() (err error) {
+		if err := endQueue(); err != nil {
+			return err
+		}
+		if covered = r.queue.Covered; dir == nil {
+			dir, err = compactlog.Open(fsys, compactlog.Options{Sizes: r.queue.Sizes})
+		}
+		if err == nil {
+			log, err = dir.Open(r.queue.Name)
+		}
+		if err != nil { // nothing is written yet, so the name or the sizes are wrong
+			return failedTransfer("%v", err)
+		}
+		return nil
+	}
+	return cmp.Or(r.run(), endQueue())
+}
+
+// receiver reads and checks frames.
+type receiver struct {
+	onQueue  func() error
+	onRecord func(r *commitlog.Record, raw []byte, tagsCode int64) error
+
+	from  io.Reader
+	frame []byte
+	sum   uint32
+	queue sharedQueue
+	end   int64 // queue offset
+}
+
+func newReceiver(from io.Reader) *receiver {
+	return &receiver{from: bufio.NewReaderSize(from, shareStep)}
+}
+
+func (r *receiver) run() (err error) {
 	for kind := byte(0); kind != frameEnd && err == nil; {
 		var content []byte
 		if kind, content, err = r.next(); err == nil {
 			err = r.handle(kind, content)
 		}
 	}
-	if r.log != nil {
-		err = errors.Join(err, r.log.Close())
-	}
 	return err
-}
-
-type receiver struct {
-	fsys  mappedfile.FS
-	from  io.Reader
-	frame []byte
-	sum   uint32
-
-	dir   *compactlog.Dir
-	queue sharedQueue
-	log   *compactlog.Log
-	end   int64 // queue offset
 }
 
 func failedTransfer(format string, args ...any) error {
@@ -201,13 +296,11 @@ func (r *receiver) read(n int) error {
 
 func (r *receiver) handle(kind byte, content []byte) error {
 	switch {
-	case kind == frameRecord && r.log != nil && len(content) > 8:
+	case kind == frameRecord && r.queue.Sizes.Log > 0 && len(content) > 8:
 		return r.add(content[8:], int64(binary.BigEndian.Uint64(content)))
 	case kind == frameQueue:
 		return r.beginQueue(content)
-	case kind == frameEnd:
-		return r.endQueue()
-	case kind == frameWait:
+	case kind == frameEnd, kind == frameWait:
 		return nil
 	case kind == frameFailure:
 		return failedTransfer("%s", content)
@@ -215,39 +308,22 @@ func (r *receiver) handle(kind byte, content []byte) error {
 	return failedTransfer("unexpected frame %q", kind)
 }
 
-func (r *receiver) beginQueue(content []byte) (err error) {
+func (r *receiver) beginQueue(content []byte) error {
 	var q sharedQueue
 	if json.Unmarshal(content, &q) != nil || q.Name.Compare(r.queue.Name) <= 0 || q.Covered < 0 || q.Sizes.Log <= 0 || q.Sizes.Log > math.MaxInt32 {
 		return failedTransfer("invalid queue %q", content)
 	}
-	if err := r.endQueue(); err != nil {
-		return err
-	}
-	if r.queue, r.end = q, 0; r.dir == nil {
-		r.dir, err = compactlog.Open(r.fsys, compactlog.Options{Sizes: q.Sizes})
-	}
-	if err == nil {
-		r.log, err = r.dir.Open(q.Name)
-	}
-	if err != nil { // nothing is written yet, so the name or the sizes are wrong
-		return failedTransfer("%v", err)
-	}
-	return nil
+	r.queue, r.end = q, 0
+	return r.onQueue()
 }
 
 func (r *receiver) add(raw []byte, tagsCode int64) error {
 	name := r.queue.Name
 	record, err := commitlog.Decode(raw)
-	if err != nil || string(record.Topic) != name.Topic || record.QueueID != name.QueueID || record.QueueOffset < r.end || compactlog.Key(&record) == nil {
+	if err != nil || string(record.Topic) != name.Topic || record.QueueID != name.QueueID || record.QueueOffset < r.end ||
+		compactlog.Key(&record) == nil && record.CheckBody() == nil {
 		return failedTransfer("a record does not continue queue %s at offset %d", name, r.end)
 	}
 	r.end = record.QueueOffset + 1
-	return r.log.Append(raw, tagsCode)
-}
-
-func (r *receiver) endQueue() error {
-	if r.log == nil {
-		return nil
-	}
-	return errors.Join(r.log.SetCovered(r.queue.Covered), r.log.Close()) // the first also syncs
+	return r.onRecord(&record, raw, tagsCode)
 }

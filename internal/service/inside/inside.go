@@ -40,6 +40,8 @@ type Parts struct {
 	// SetOffset is SetConsumerOffset without the check of the name. It is for a consumer group that exists elsewhere: on a master,
 	// on a leader, or in a broker's table.
 	SetOffset func(topic, group string, queueID int32, offset int64)
+	// AdoptCatalog is Removals.Adopt, while no checkpoint or deletion runs.
+	AdoptCatalog func(shared []byte) error
 	// ContinueQueues makes the queues of a copy continue at offsets that its log does not show. readTo holds what groups have read.
 	// The log must have all earlier records of those queues.
 	ContinueQueues func(ctx context.Context, next, readTo derive.NextOffsets) error

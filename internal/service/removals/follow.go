@@ -62,7 +62,8 @@ func (k *Service) Restore() error {
 	for _, at := range damaged { // mending needs dispatch, so no lock is held
 		if u, err := k.queue().Get(at); err == nil {
 			_, err = decode(k.store.Reader().RecordOf(k.queue(), at, &u))
-			stale = stale || err == nil
+			now, _ := k.queue().Get(at) // a filler, once a broker group has given the record up
+			stale = stale || err == nil || now.IsFiller()
 		}
 	}
 	if !stale {

@@ -1,6 +1,7 @@
 package removals
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -9,7 +10,7 @@ import (
 
 // Share returns the table for a copy of the log that starts at a physical offset. The own log must reach that far.
 func (k *Service) Share(ctx context.Context, logStart int64) ([]byte, error) {
-	if err := k.store.WaitReadable(ctx); err != nil {
+	if err := cmp.Or(k.store.WaitReadable(ctx), k.Restore()); err != nil {
 		return nil, err
 	}
 	table, sound := k.snapshot()

@@ -1,0 +1,107 @@
+package compactor
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+
+	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// IncomingDir is laid out like a store, and takes the compaction logs of another store. It lies on the disk of the files that it
+// replaces. Those stay until the copy is whole.
+const IncomingDir = compactlog.Root + "/incoming"
+
+// Empty files that show how far [Install] has come.
+const (
+	removingFile = IncomingDir + "/removing" // the store's own files go
+	movingFile   = IncomingDir + "/moving"   // the received ones take their place
+)
+
+// Stage receives compaction logs into IncomingDir, while the store is open. It reports whether [Install] would change any file.
+func (s *Service) Stage(from io.Reader) (changes bool, err error) {
+	fsys := s.opts.FS
+	if err = cmp.Or(s.Unstage(), fsys.MkdirAll(IncomingDir, 0o750), fsys.SyncDir(compactlog.Root), fsys.SyncDir(".")); err == nil {
+		err = Receive(folder{fsys, IncomingDir}, from)
+	}
+	if err == nil {
+		received, failure := fsys.ReadDir(IncomingDir)
+		own, err := fsys.ReadDir(compactlog.Root)
+		if err = cmp.Or(failure, err); err != nil || len(received) > 0 || len(own) > 1 {
+			return true, err
+		}
+	}
+	return false, errors.Join(err, s.Unstage())
+}
+
+// Unstage removes what [Service.Stage] has received.
+func (s *Service) Unstage() error { return safefile.RemoveAll(s.opts.FS, IncomingDir) }
+
+// Install puts the staged files in the place of a closed store's own. After a crash, opening completes that.
+func Install(fsys mappedfile.FS) error {
+	if err := safefile.Replace(fsys, removingFile, nil, 0o640); err != nil {
+		return err
+	}
+	return completeInstall(fsys)
+}
+
+func completeInstall(fsys mappedfile.FS) error {
+	removing, err := safefile.Exists(fsys, removingFile)
+	if removing {
+		err = removeOwn(fsys)
+	}
+	if moving, failure := safefile.Exists(fsys, movingFile); err != nil || !moving {
+		return cmp.Or(err, failure)
+	}
+	for _, name := range []string{compactlog.LogRoot, compactlog.UnitRoot, compactlog.PositionFile} {
+		if err := fsys.Rename(path.Join(IncomingDir, name), name); errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err = cmp.Or(err, fsys.SyncDir(compactlog.Root), fsys.SyncDir(path.Join(IncomingDir, compactlog.Root))); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{WantedFile, partialFile, movingFile} {
+		if err := safefile.Remove(fsys, name); err != nil {
+			return err
+		}
+	}
+	return safefile.RemoveAll(fsys, IncomingDir)
+}
+
+func removeOwn(fsys mappedfile.FS) (err error) {
+	for _, name := range []string{beginningsFile, compactlog.PositionFile + ".bak", compactlog.PositionFile} {
+		err = cmp.Or(err, safefile.Remove(fsys, name))
+	}
+	for _, name := range []string{compactlog.OwnRoot, compactlog.UnitRoot, compactlog.LogRoot} {
+		err = cmp.Or(err, safefile.RemoveAll(fsys, name))
+	}
+	if err = cmp.Or(err, fsys.SyncDir(compactlog.Root)); err != nil {
+		return err
+	}
+	return cmp.Or(fsys.Rename(removingFile, movingFile), fsys.SyncDir(IncomingDir))
+}
+
+// folder is a folder as a file system of its own.
+type folder struct {
+	fsys mappedfile.FS
+	dir  string
+}
+
+func (f folder) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
+	return f.fsys.OpenFile(f.join(name), flag, perm)
+}
+
+func (f folder) MkdirAll(name string, perm fs.FileMode) error {
+	return f.fsys.MkdirAll(f.join(name), perm)
+}
+
+func (f folder) Rename(from, to string) error               { return f.fsys.Rename(f.join(from), f.join(to)) }
+func (f folder) Remove(name string) error                   { return f.fsys.Remove(f.join(name)) }
+func (f folder) ReadDir(name string) ([]fs.DirEntry, error) { return f.fsys.ReadDir(f.join(name)) }
+func (f folder) SyncDir(name string) error                  { return f.fsys.SyncDir(f.join(name)) }
+func (f folder) Lock(name string) (io.Closer, error)        { return f.fsys.Lock(f.join(name)) }
+func (f folder) join(name string) string                    { return path.Join(f.dir, name) }

@@ -1,0 +1,152 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/service/lasting"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
+)
+
+// RocketMQ's protocol carries only the commit log. A copy that begins late fetches the catalog and the compaction logs of a
+// rocketstore master on further connections. It sends one of these instead of the first report, and the master repeats it.
+// Then the copy sends the start of its log, and the master the state. An older release answers as to any offset outside its log.
+const (
+	requestCatalog    int64 = -0x5253_0001
+	requestCompaction int64 = -0x5253_0002
+)
+
+// fetchEvery is the least time between two attempts at that state.
+const fetchEvery = time.Minute
+
+var (
+	// errStaged ends a link whose store must close, so that the master's compaction logs can take the place of its own.
+	errStaged      = errors.New("the compaction logs have arrived")
+	errOlderMaster = errors.New("the master runs an older release")
+)
+
+// sendLasting answers such a request.
+func (f *feeder) sendLasting(ctx context.Context, request int64) (err error) {
+	if err := binary.Write(f.conn, binary.BigEndian, request); err != nil {
+		return err
+	}
+	var logStart int64
+	if err := binary.Read(f.conn, binary.BigEndian, &logStart); err != nil {
+		return err
+	}
+	if _, end := f.store.Bounds(); logStart < 0 || logStart > end {
+		return fmt.Errorf("%w: the follower's log starts at offset %d, but this one ends at %d", ErrInvalid, logStart, end)
+	}
+	if parts := inside.Of(f.store); request == requestCatalog {
+		err = lasting.SendCatalog(ctx, parts, f.conn, logStart)
+	} else {
+		err = parts.Compactor.Share(ctx, f.conn, logStart)
+	}
+	return cmp.Or(err, lasting.ErrSent)
+}
+
+// fetchLasting gets what a late copy lacks, if that is due. It reports whether compaction logs are staged.
+func (l *link) fetchLasting(ctx context.Context) (staged bool, err error) {
+	service, w := inside.Of(l.store).Compactor, l.tables
+	if !l.master.ours || time.Since(w.fetchedAt) < fetchEvery || l.olderMaster || !service.IsPartial() {
+		return false, nil
+	}
+	service.KnowUpTo(0) // the master's files must reach up to the log
+	w.fetchedFor, _ = l.store.Bounds()
+	done, err := l.fetch(ctx, "catalog", requestCatalog, l.adoptCatalog)
+	if done {
+		done, err = l.fetch(ctx, "compacted topics", requestCompaction, func(from io.Reader) (err error) {
+			staged, err = service.Stage(from)
+			return err
+		})
+	}
+	if done && !staged {
+		return false, service.MarkWhole()
+	} else if !done && err == nil {
+		w.fetchedAt = time.Now()
+	}
+	return done, err
+}
+
+// fetch asks the master once, and reports whether adopt has succeeded. The copy goes on after a failure of the master.
+func (l *link) fetch(ctx context.Context, name string, request int64, adopt func(io.Reader) error) (done bool, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	source := lasting.Source{Addr: l.master.addr, Open: func() (io.ReadCloser, error) { return l.request(ctx, request) }}
+	f := lasting.Fetch{Name: name, Wanted: func() bool { return !done }, Sources: func() []lasting.Source { return []lasting.Source{source} }}
+	f.Adopt = func(from io.Reader) error {
+		err := adopt(from)
+		done = err == nil
+		return err
+	}
+	f.Failed = func(err error) {
+		if errors.Is(err, errOlderMaster) {
+			l.olderMaster = true
+		} else if l.Logger != nil && ctx.Err() == nil {
+			l.Logger.Warn("the copy may lack old keys and values; will retry", "err", err)
+		}
+	}
+	err = f.Run(ctx)
+	return done, err
+}
+
+// request returns a connection on which the state follows. It closes when ctx ends.
+func (l *link) request(ctx context.Context, request int64) (io.ReadCloser, error) {
+	raw, err := l.connectHA(ctx, l.haAddr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = raw.Close() })
+	conn, answer := timedConn{raw}, int64(0)
+	if err = binary.Write(conn, binary.BigEndian, request); err == nil {
+		err = binary.Read(conn, binary.BigEndian, &answer)
+	}
+	if err != nil || answer != request {
+		return nil, cmp.Or(err, errOlderMaster)
+	}
+	return conn, binary.Write(conn, binary.BigEndian, l.tables.fetchedFor)
+}
+
+// adoptCatalog takes only the values from before the copy's log. A cut of that log must take the later ones back.
+func (l *link) adoptCatalog(from io.Reader) error {
+	table, err := lasting.ReadCatalog(from)
+	if err != nil {
+		return err
+	}
+	own, err := catalog.Read(l.tables.fsys, catalog.BaseFile)
+	if err != nil {
+		return err
+	}
+	later := slices.DeleteFunc(slices.Collect(table.Values("")), func(e catalog.Entry) bool { return e.At < l.tables.fetchedFor })
+	if start, _ := l.store.Bounds(); start != l.tables.fetchedFor {
+		return fmt.Errorf("%w: the copy has deleted segments meanwhile", compactor.ErrTransfer)
+	}
+	table.Revert(catalog.Record{Entries: later}, own)
+	return inside.Of(l.store).AdoptCatalog(table.AppendTo(nil))
+}
+
+// install replaces the store by one with the staged compaction logs.
+func (w *tableWriter) install(ctx context.Context, reopen opener) error {
+	if err := w.store.Close(context.WithoutCancel(ctx)); err != nil {
+		return err
+	}
+	if start, _ := w.store.Bounds(); start == w.fetchedFor { // else a deletion was under way, and the next link asks again
+		if err := compactor.Install(w.fsys); err != nil {
+			return err
+		}
+	}
+	s, err := reopen()
+	if err != nil {
+		return err
+	}
+	w.store, w.hasEnds = s, false
+	return inside.Of(s).Compactor.Anchor(ctx)
+}
