@@ -68,6 +68,11 @@ func catalog() map[string]fault {
 		"replace:disk":       {restarts, func(s *scene) { m := s.anyMember(); s.stop(m, syscall.SIGKILL); s.startEmpty(m) }},
 		"rot":                {restarts, func(s *scene) { s.rot(s.leader) }},
 		"rot:follower":       {restarts, func(s *scene) { s.rot(s.a) }},
+		"rot:all":            {restarts, (*scene).rotAll},
+		"rot:compacted":      {restarts, (*scene).rotCompacted},
+		"lose:oldest":        {restarts, (*scene).loseOldest},
+		"lose:segment":       {restarts, func(s *scene) { s.loseRunning("oldlog") }},
+		"lose:compacted":     {restarts, func(s *scene) { s.loseRunning("compacted") }},
 		"slow":               {byName, (*scene).slowLink},
 		"overtake":           {byName, (*scene).overtake},
 		"upgrade":            {byName, func(s *scene) { s.roll(func(m *member) { m.program = s.current }) }},
@@ -76,6 +81,9 @@ func catalog() map[string]fault {
 	}
 	for _, how := range []string{"flip", "cut"} {
 		for kind := range filePatterns() {
+			if kind == "compacted" && how == "flip" { // no checksum covers a key; see rotCompacted
+				continue
+			}
 			all[how+":"+kind] = fault{restarts, func(s *scene) { s.damageStopped(how, kind) }}
 		}
 		all["amnesia:"+how] = fault{restarts, func(s *scene) { s.amnesia(how, syscall.SIGTERM) }}

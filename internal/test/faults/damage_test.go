@@ -22,6 +22,7 @@ func filePatterns() map[string]string {
 		"delays": "config/delayOffset.json", "locks": "config/rocketstoreLocks.json", "layout": "config/rocketstore.json",
 		"wal": "raft/*.wal", "walmeta": "raft/wal-meta.db", "witness": "raft/witness", "identity": "raft/member.json",
 		"snapshot": "raft/snapshots/*[0-9]/state.bin", "snapmeta": "raft/snapshots/*[0-9]/meta.json",
+		"compacted": "compaction/compactionLog/" + keyedTopic + "/0/0*",
 	}
 }
 
@@ -54,6 +55,9 @@ func (s *scene) awaitFile(m *member, kind string) {
 		for range 10 { // recovery reads the last three segments
 			s.sendFiller()
 		}
+	}
+	if kind == "compacted" {
+		s.await("the keys leave the log of "+m.name, func() bool { return s.status(m).LogStart > 0 })
 	}
 	s.await(m.name+" has a file of kind "+kind, func() bool { name, _ := m.find(kind); return name != "" })
 }

@@ -30,9 +30,11 @@ func (c *cluster) writeAgedStore(dir string) {
 	s, err := rocketstore.Open(dir, &rocketstore.Options{
 		SegmentSize: c.segmentSize(), MaxMessageSize: int32(c.segmentSize() / 2), QueueSegmentSize: queueSegmentSize,
 		IndexSlots: indexSlots, IndexEntries: indexEntries, Now: clock.Load,
+		Compaction: rocketstore.Compaction{SegmentSize: 46_000, QueueSegmentSize: 4600},
 	})
 	c.must(err)
 	defer func() { c.must(s.Close(ctx)) }()
+	c.putKeys(s)
 	for range 80 {
 		clock.Add(1000)
 		_, err := s.Put(ctx, c.filler())

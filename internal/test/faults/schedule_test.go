@@ -66,6 +66,7 @@ func TestAGroupKeepsItsPromisesUnderFaults(t *testing.T) {
 		if p.seed = *firstSeed + i; p.steps == nil {
 			p.steps, p.retention = randomSteps(p.seed), p.retention || p.seed%3 == 0
 		}
+		p.retention = p.retention || strings.Contains(strings.Join(p.steps, ","), ":compacted") // the aged store has that topic
 		t.Run(fmt.Sprint("seed", p.seed), func(t *testing.T) {
 			t.Parallel()
 			run(t, p)

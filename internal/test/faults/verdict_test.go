@@ -34,7 +34,7 @@ func (l *load) drain() {
 		first := l.members()[0].segments()
 		return len(first) > 0 && !slices.ContainsFunc(l.members()[1:], func(m *member) bool { return !maps.EqualFunc(first, m.segments(), bytes.Equal) })
 	})
-	if l.uses("flip") { // only the background pass finds some damage; stopAndCheckStores reports what is left
+	if l.uses("flip") || l.uses("rot:all") { // only the background pass finds some damage; stopAndCheckStores reports what is left
 		for _, m := range l.members() {
 			l.within(*patience, func() bool { _, ok := l.storectl("check", m.dir); return ok })
 		}
@@ -68,6 +68,7 @@ func (l *load) stopAndCheckStores() {
 		if out, ok := l.storectl("check", m.dir); !ok {
 			l.failf("storectl check %v:\n%.1000s", m, out)
 		}
+		l.checkKeys(m)
 	}
 	s, err := rocketstore.Open(order[0].dir, &rocketstore.Options{ReadOnly: true})
 	l.must(err)
