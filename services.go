@@ -54,8 +54,7 @@ func (s *opener) createServices() error {
 	s.attachRetention()
 	s.accessor = inside.NewAccessor(&inside.Parts{
 		Compactor: s.compactor, Jobs: s.jobs, Progress: s.progress, Reader: s.reader, Removals: s.removals, Readers: &s.retention.Readers,
-		AdoptCatalog: s.adoptCatalog,
-		Groups:       s.groups, PutEach: s.putEach, SetOffset: s.setOffset, ContinueQueues: s.continueQueues,
+		Groups: s.groups, PutEach: s.putEach, SetOffset: s.setOffset, ContinueQueues: s.continueQueues, AdoptCatalog: s.adoptCatalog,
 		SetLimits: s.setLimits, Checks: s.engine.CheckOptions,
 	})
 	if err := s.attachTiered(); err != nil {

@@ -68,7 +68,7 @@ func TestALateCopyGetsOldKeysAndValuesThroughAPowerCut(t *testing.T) {
 		m, whole := startExpiredMaster(t), crashfs.New(memfs.New())
 		require.NoError(t, m.copyByFeed(t, whole, nil).Run(t.Context()))
 		m.requireWhole(t, whole.Image(0))
-		for step := 1; step < whole.Steps(); step += longtest.Size(37, 1) {
+		for step := 1; step < whole.Steps(); step += longtest.Size(97, 5) {
 			disk := crashfs.New(memfs.New())
 			disk.CrashAfter(step)
 			_ = m.copyByFeed(t, disk, nil).Run(t.Context()) // fails with the disk

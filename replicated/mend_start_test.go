@@ -161,15 +161,6 @@ func (g *group) harmTogether(harm func()) {
 	harm()
 }
 
-func TestDamageThatOnlyTheChecksumShowsKeepsNoNewMemberOut(t *testing.T) {
-	longtest.Only(t)
-	g := filledGroup(t, 130)
-	g.cutRaftLog()
-	g.harmTogether(func() { g.flipLog(16, 0, 1, 2) })
-	g.wipe(2)
-	g.requireEqual(2)
-}
-
 func TestMembersWithTheSameDamageKeepTheRestOfTheLog(t *testing.T) {
 	longtest.Only(t)
 	g := filledGroup(t, 130)

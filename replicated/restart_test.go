@@ -160,7 +160,7 @@ func TestDamageThatRecoveryMissesIsRepaired(t *testing.T) {
 	}
 }
 
-func TestDamageIsNotCopiedToANewMember(t *testing.T) {
+func TestDamageThatOnlyTheChecksumShowsKeepsNoNewMemberOut(t *testing.T) {
 	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 130)
@@ -170,14 +170,11 @@ func TestDamageIsNotCopiedToANewMember(t *testing.T) {
 	g.garbleHeader(1, 0)
 	require.NoError(t, os.RemoveAll(g.opts[2].Dir))
 	g.start(0, 1, 2)
-	require.ErrorContains(t, g.failure(2), "no member has a sound copy")
+	g.requireEqual(2)
 	g.kill(1)
 	rewrite(t, segmentFile(g.opts[1].Dir, 0), func(b []byte) []byte { b[16]--; return b })
-	g.start(1, 2)
-	g.awaitVoters(2)
-	got, err := readLog(g.members[2].Store(), 16, 17)
-	require.NoError(t, err)
-	require.Equal(t, []byte{0}, got)
+	g.start(1)
+	g.await("the sound copy", func() bool { return fileContent(t, segmentFile(g.opts[2].Dir, 0))[16] == 0 })
 }
 
 func TestStateTableMemberRepairsATornLog(t *testing.T) {
