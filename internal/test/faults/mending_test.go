@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 
 	"github.com/rocketstore/rocketstore"
@@ -43,7 +44,7 @@ func (c *cluster) checkKeys(m *member) {
 	c.must(err)
 	defer func() { _ = s.Close(c.t.Context()) }()
 	for key := range keyCount {
-		if r, _, err := s.Last(c.t.Context(), keyedTopic, 0, fmt.Sprint(key)); !bytes.Equal(r.Body, valueOf(key)) {
+		if r, _, err := s.Last(c.t.Context(), keyedTopic, 0, strconv.Itoa(key)); !bytes.Equal(r.Body, valueOf(key)) {
 			c.failf("%v has %q for key %d: %v", m, r.Body, key, err)
 			return
 		}
