@@ -41,7 +41,7 @@
 //   - Finding by key, id, time or physical offset: [Store.Query], [Store.Lookup], [Store.OffsetAt], [Store.MessageAt].
 //   - The program's own state: [Store.Value], [Store.Values].
 //   - The last message of each key, kept for good: [Store.SetCompacted], [Store.Last], [Store.Compact].
-//   - Removing: [Store.Trim], [Store.Expire].
+//   - Removing: [Store.Trim], [Store.Expire], [Store.Retention], [Store.SetRetention].
 //   - Progress of groups: [Store.ConsumerOffset], [Store.SetConsumerOffset], [Store.SaveConsumerOffsets],
 //     [Store.ForgetConsumerOffsets], [Store.ConsumerOffsets], [Store.GroupOffsets], [Store.ConsumerGroups],
 //     [Store.ConsumedTopics].

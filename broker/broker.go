@@ -83,8 +83,8 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 		return nil, err // opening an empty store would not notice
 	}
 	opts.resolveOldSizes()
-	shared := cmp.Or(opts.lasting, new(lasting))
-	if opts.lasting == nil {
+	shared := cmp.Or(opts.memberParts, new(memberParts))
+	if opts.memberParts == nil {
 		if shared.rules, err = opts.openRules(); err != nil {
 			return nil, err
 		}
@@ -131,7 +131,7 @@ func (b *Broker) prepare(ctx context.Context, s core.Storage) error {
 	o := &b.opts
 	b.store, b.inBrokerGroup = s.Store, s.Member != nil
 	if b.inBrokerGroup {
-		if err := o.lasting.takeOver(ctx, b); err != nil {
+		if err := o.memberParts.takeOver(ctx, b); err != nil {
 			return err
 		}
 	}

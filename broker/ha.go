@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	fetch "github.com/rocketstore/rocketstore/internal/service/lasting"
+	"github.com/rocketstore/rocketstore/internal/service/lasting"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/replica"
@@ -160,7 +160,7 @@ func (b *Broker) feed(conn net.Conn) {
 		Acknowledged: func(offset int64) { all.locked(func() { f.Acknowledged = offset }) },
 	})
 	all.locked(func() { all.list = slices.DeleteFunc(all.list, func(other *Follower) bool { return other == f }) })
-	if b.ctx.Err() == nil && !errors.Is(err, fetch.ErrSent) {
+	if b.ctx.Err() == nil && !errors.Is(err, lasting.ErrSent) {
 		b.opts.Logger.Warn("follower disconnected", "peer", f.Addr, "err", err)
 	}
 }

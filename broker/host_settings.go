@@ -97,6 +97,9 @@ func (h host) checkChange(was, changed *Options) error {
 	if old := was.Store.Retention.MaxAge; (rules.MaxAge < old || old == 0) && !h.core.Follows() {
 		errs = append(errs, h.core.CheckLogAge(rules.MaxAge))
 	}
+	if rules.MaxAge == 0 && was.Store.Retention.MaxAge > 0 && rules.DiskRatio > 0 {
+		errs = append(errs, errors.New("without fileReservedTime, diskMaxUsedSpaceRatio would delete messages of any age: set that to 0 first"))
+	}
 	return errors.Join(append(errs, changed.check()...)...)
 }
 

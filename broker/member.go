@@ -65,7 +65,7 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	link := &forward.Link{Serves: func() bool { return m.Broker() != nil }, Adopt: m.adopt, Plain: opts.TLS == TLS{} || opts.TLS.Mode == "disabled"}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
-	linked := forward.With(errand.With(opts.forOpening(ctx), &m.opts.lasting.link.Desk), link)
+	linked := forward.With(errand.With(opts.forOpening(ctx), &m.opts.memberParts.link.Desk), link)
 	m.brokerGroup, err = replicated.Start(linked, &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,
@@ -161,7 +161,7 @@ const termGrace = time.Second
 
 // lead serves clients for one term.
 func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
-	if err := m.opts.lasting.link.CatchUp(ctx); err != nil {
+	if err := m.opts.memberParts.link.CatchUp(ctx); err != nil {
 		return err
 	}
 	m.mu.Lock()

@@ -12,8 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
-// lasting is what the brokers of a member hand on to each other.
-type lasting struct {
+// memberParts is what the brokers of a member hand on to each other.
+type memberParts struct {
 	rules  *acl.File // nil without access control
 	link   *peers.Link
 	first  *Options // those with which the member opens its store
@@ -26,11 +26,11 @@ func (m *Member) linkPeers() error {
 	if err != nil {
 		return err
 	}
-	l := &lasting{rules: rules, first: &m.opts}
+	l := &memberParts{rules: rules, first: &m.opts}
 	l.link = peers.New(peers.Options{
 		Dir: m.opts.Dir, Rules: rules, Status: m.statusOnceStarted, Settings: l.liveSettings, Follow: m.followSettings, Logger: m.opts.Logger,
 	})
-	m.opts.lasting, m.live.lasting = l, l
+	m.opts.memberParts, m.live.memberParts = l, l
 	return nil
 }
 
@@ -46,12 +46,12 @@ func (m *Member) statusOnceStarted() replicated.Status {
 func (m *Member) compareWithPeers() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var task sync.WaitGroup
-	task.Go(func() { m.opts.lasting.link.Run(ctx) })
+	task.Go(func() { m.opts.memberParts.link.Run(ctx) })
 	return func() { cancel(); task.Wait() }
 }
 
 // takeOver precedes the service of each broker. A store that the member has opened anew gets the changed settings.
-func (l *lasting) takeOver(ctx context.Context, b *Broker) error {
+func (l *memberParts) takeOver(ctx context.Context, b *Broker) error {
 	if last := l.newest.Load(); last == nil || last.store != b.store {
 		if err := b.changeStore(ctx, l.first, &b.opts); err != nil {
 			return err
@@ -61,7 +61,7 @@ func (l *lasting) takeOver(ctx context.Context, b *Broker) error {
 	return nil
 }
 
-func (l *lasting) liveSettings() map[string]string {
+func (l *memberParts) liveSettings() map[string]string {
 	o, values := l.first, map[string]string{}
 	if b := l.newest.Load(); b != nil {
 		o = b.live()

@@ -87,7 +87,7 @@ type Options struct {
 	Self  string
 	// ElectionTimeout is how long the leader of a group may be silent. Default 750 ms.
 	ElectionTimeout time.Duration
-	lasting         *lasting // set by StartMember
+	memberParts     *memberParts // set by StartMember
 
 	// ConfigFile is the .properties file that receives changes made by tools at run time. Its previous content goes
 	// to FILE.bak. Default: none, and changes last until the broker stops.

@@ -208,6 +208,7 @@ func TestTheConfigurationShowsTheValuesInForce(t *testing.T) {
 
 			require.NoError(p.w.t, p.w.broker.Store().SetRetention(p.w.t.Context(), rocketstore.Retention{MaxAge: 5 * time.Hour, DiskRatio: 0.7}))
 			p.set("deleteWhen=06")
+			require.Contains(p.w.t, p.admin(remoting.SystemError, remoting.UpdateBrokerConfig, "fileReservedTime=\ndiskMaxUsedSpaceRatio=10").Remark, "any age")
 			p.shows("fileReservedTime=5 diskMaxUsedSpaceRatio=70")
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/lasting"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 )
 
 // RocketMQ's protocol carries only the commit log. A copy that begins late fetches the catalog and the compaction logs of a
@@ -24,8 +25,12 @@ const (
 	requestCompaction int64 = -0x5253_0002
 )
 
-// fetchEvery is the least time between two attempts at that state.
-const fetchEvery = time.Minute
+const (
+	// fetchEvery is the least time between two attempts at that state.
+	fetchEvery = time.Minute
+	// A copy that is about to end tries more often, because a member mends the damage that the first attempt has met.
+	lastAttempts, lastPause = 5, time.Second
+)
 
 var (
 	// errStaged ends a link whose store must close, so that the master's compaction logs can take the place of its own.
@@ -95,6 +100,9 @@ func (l *link) fetch(ctx context.Context, name string, request int64, adopt func
 		}
 	}
 	err = f.Run(ctx)
+	for n := 1; n < lastAttempts && l.UntilCaughtUp && !done && !l.olderMaster && err == nil && sleep.For(ctx, lastPause); n++ {
+		err = f.Run(ctx)
+	}
 	return done, err
 }
 

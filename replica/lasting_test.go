@@ -79,6 +79,19 @@ func TestALateCopyGetsOldKeysAndValuesThroughAPowerCut(t *testing.T) {
 	})
 }
 
+func TestALateCopyThatIsToEndAsksAgainAfterAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, disk, calls := startExpiredMaster(t), memfs.New(), 0
+		require.NoError(t, m.copyByFeed(t, disk, func(conn net.Conn) net.Conn {
+			if calls++; calls == 3 { // after those for the log and the catalog
+				_ = conn.Close()
+			}
+			return conn
+		}).Run(t.Context()))
+		m.requireWhole(t, disk)
+	})
+}
+
 // olderMaster shows Feed an unknown negative offset in the place of a request.
 type olderMaster struct{ net.Conn }
 

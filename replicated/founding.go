@@ -124,7 +124,7 @@ func (m *Member) found() (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close(context.Background())) }()
-	if err := checkNoGaps(store, "delete the segments before the gap with `storectl expire` first"); err != nil {
+	if err := checkNoGaps(store, gapAdvice); err != nil {
 		return err
 	}
 	first, err := m.firstState(store, o.Tables)

@@ -169,5 +169,5 @@ func (m *Member) cutAtExpiredGap() error {
 			return m.cutStore(gaps[0].From)
 		}
 	}
-	return checkNoGaps(m.Store(), rejoinAdvice)
+	return checkNoGaps(m.Store(), "no member has sent them: restore that file, or start a member that has it. If none has, "+gapAdvice)
 }

@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,7 +36,7 @@ func (m *Member) openStore() error {
 	machine, err := rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
 	_, refused := errors.AsType[*recovery.RefusedError](err)
 	if refused || errors.Is(err, rocketstore.ErrCorrupt) || err == nil && m.needsMending(machine.Store()) {
-		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", err)
+		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", cmp.Or(err, rocketstore.ErrCorrupt))
 		if err == nil {
 			_ = machine.Store().Abandon() // what it wrote is removed next
 		}
@@ -53,6 +54,9 @@ func (m *Member) openStore() error {
 	}
 	return err
 }
+
+const gapAdvice = "only a lone broker serves a log with a gap (for a member, run `storectl members recover --plain`); " +
+	"grow a group from it once retention or `storectl expire` has passed the gap"
 
 // checkNoGaps returns an error if a segment is missing in the middle of the log.
 func checkNoGaps(s *rocketstore.Store, advice string) error {
