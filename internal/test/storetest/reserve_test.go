@@ -135,7 +135,8 @@ func TestHealthNamesWhatExceedsTheReserve(t *testing.T) {
 
 		d.disk.Limit(d.disk.Used() + 3<<20)
 		time.Sleep(5 * time.Second)
-		require.Positive(d, d.start())
+		require.NoError(d, d.Err()) // the segment may stay: on a disk that is no longer full, MaxAge waits for its hour
+		require.NoError(d, d.tryPut())
 		d.disk.Limit(0)
 		time.Sleep(2 * time.Minute)
 		require.Len(d, d.arrived("T"), timers)
