@@ -140,7 +140,7 @@ func TestAPowerCutLeavesATopicWholeOrDeleted(t *testing.T) {
 				deleted = p.send(deletionOfT()).Code == remoting.Success
 				w.opts.Store.FS = disk.Image(uint64(step))
 				w.stopped, _ = true, w.broker.Shutdown(t.Context()) // it fails with the disk
-				<-w.served
+				require.NoError(t, <-w.served)
 				for range 2 {
 					w.start()
 					resp := w.peer().send(with(remoting.GetTopicConfig, "topic", "T"))
