@@ -1,11 +1,13 @@
 package rocketstore
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -113,4 +115,11 @@ func (s *Store) readDeliveryTime(m *message.Message, a *putProperties) (err erro
 		return &commitlog.LimitError{What: "property " + a.wish.Property, Text: "a message that begins a transaction cannot have a time of delivery"}
 	}
 	return err
+}
+
+// setLimits changes the limits on new messages and transactions.
+func (s *Store) setLimits(ctx context.Context, l inside.Limits) {
+	s.maxMessageSize.Store(l.MessageSize)
+	_ = s.waitWritten(ctx) // while dispatch is stalled, the last transactions count as new
+	s.engine.SetLimits(l.Checks)
 }

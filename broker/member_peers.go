@@ -50,7 +50,7 @@ func (m *Member) compareWithPeers() (stop func()) {
 	return func() { cancel(); task.Wait() }
 }
 
-// takeOver precedes the service of each broker. A store that the member has opened anew gets the changed settings.
+// takeOver runs before each broker serves. If the member has reopened its store, it applies the live settings again.
 func (l *memberParts) takeOver(ctx context.Context, b *Broker) error {
 	if last := l.newest.Load(); last == nil || last.store != b.store {
 		if err := b.changeStore(ctx, l.first, &b.opts); err != nil {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/wire/errand"
@@ -27,7 +26,7 @@ func (m *Member) groupID() string {
 
 func (m *Member) checkErrand(req request) error {
 	if errand.From(m.ctx) == nil {
-		return fmt.Errorf("unknown request %q", req.Verb)
+		return unknownRequest(req.Verb)
 	}
 	if req.ID == "" || req.ID != m.groupID() {
 		return errors.New("the member is still starting, or belongs to another group")
@@ -46,7 +45,7 @@ func (m *Member) serveErrand(conn net.Conn, protected bool) {
 
 func (m *Member) askErrand(ctx context.Context, addr string, text []byte) ([]byte, error) {
 	conn, resp, err := connect(ctx, m.from, addr, request{Verb: verbErrand, ID: m.groupID()})
-	if strings.HasPrefix(resp.Error, "unknown request") {
+	if resp.Error == unknownRequest(verbErrand).Error() {
 		return nil, errand.ErrUnknown
 	} else if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package replicated
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -86,7 +85,7 @@ func (m *Member) dialLeader(ctx context.Context, client string) (net.Conn, error
 }
 
 // errNoForwarding is also the answer of the releases without verbForward.
-var errNoForwarding = fmt.Errorf("unknown request %q", verbForward)
+var errNoForwarding = unknownRequest(verbForward)
 
 func (m *Member) dialClientPort(ctx context.Context, leader string) (net.Conn, error) {
 	if resp, err := callStatus(ctx, m.from, leader); !resp.Status.Serving { // it closes that port when it begins to serve

@@ -152,8 +152,11 @@ func (m *Member) handle(req request) (Status, error) {
 		}
 		return Status{}, ErrNotLeader
 	}
-	return Status{}, fmt.Errorf("unknown request %q", req.Verb)
+	return Status{}, unknownRequest(req.Verb)
 }
+
+// unknownRequest has the same text in all releases. Callers know an older member by it.
+func unknownRequest(verb string) error { return fmt.Errorf("unknown request %q", verb) }
 
 // ownedConn is a connection that falls silent the moment its member stops.
 type ownedConn struct {

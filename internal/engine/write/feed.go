@@ -35,10 +35,9 @@ func (w *Writer) IsCopy() bool { return w.feed.copied.Load() }
 // AppendRaw appends bytes of another log at their physical offset.
 func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if w.Propose == nil { // a member must not wait for deletion, because deletion waits for these bytes
-		if w.feed.copied.Store(true); w.Size != nil {
-			if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary); err != nil {
-				return err
-			}
+		w.feed.copied.Store(true)
+		if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary); err != nil {
+			return err
 		}
 	}
 	if err := w.Dispatch.Throttle(ctx); err != nil {

@@ -29,7 +29,7 @@ type Writer struct {
 	Dispatch *dispatch.Dispatcher
 	Progress *progress.Tables
 	Reserve  *reserve.Reserve // nil when read-only
-	Size     *SizeWatch       // nil without a limit on the log's size
+	Size     *SizeWatch
 	// Propose returns once a broker group has stored the change on this member, with AppendRaw. It is nil for a lone store.
 	Propose func(context.Context, *change.Change) error
 
@@ -102,10 +102,8 @@ var ordinary = new(change.Change)
 
 // catchUp lets deletion and overdue saves go before the records of a change.
 func (w *Writer) catchUp(ctx context.Context, c *change.Change) error {
-	if w.Size != nil {
-		if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
-			return err
-		}
+	if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
+		return err
 	}
 	if w.Progress.Overdue() {
 		if err := w.Reserve.Do(reserve.State, func() error { return w.Progress.Save(w.FS, w.Log) }); err != nil {
