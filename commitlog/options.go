@@ -49,7 +49,7 @@ type Options struct {
 	// Write selects how bytes reach the file. Default mappedfile.Mapped. With mappedfile.Pwrite and SyncGroup, waiting
 	// appends share one write just before their sync and become readable then.
 	Write mappedfile.WriteMode
-	// Reserve selects how disk blocks are reserved. Default: the whole segment at creation.
+	// Reserve selects how disk blocks are reserved. Default mappedfile.ReserveGrowing.
 	Reserve mappedfile.Reserve
 	// Populate is the number of bytes past the end that are faulted in ahead of time. Default 0: none.
 	Populate int64
@@ -98,7 +98,7 @@ func (o *Options) withDefaults() (Options, error) {
 		c.SyncTimeout = 5 * time.Second
 	}
 	if c.Reserve == mappedfile.ReserveStep {
-		c.Reserve = mappedfile.ReserveWhole
+		c.Reserve = mappedfile.ReserveGrowing
 	}
 	if c.Sparse {
 		c.Reserve = mappedfile.ReserveStep

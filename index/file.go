@@ -13,10 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// reserveStep is how many bytes of entries get disk blocks ahead of writing. The header and all slots get theirs at once,
-// because entries use slots in random order.
-const reserveStep = 1 << 20
-
 // file is one index file of an [Index]. Index.mu guards it, but a sync uses h and m while it holds only Index.syncMu.
 type file struct {
 	name  string // 17 digits
@@ -34,6 +30,8 @@ type file struct {
 	gone    bool  // closed or dropped
 
 	pending *Proof // see Index.TakeUp; the file's header and slots do not show it yet
+
+	young map[int64]bool // positions of the pages that have got blocks, or nil; see beginYouth
 
 	reserved           int64 // entries up to here have blocks; 0: header and slots have none either
 	singly             int   // so many more keys get only their own blocks; see reserveKey
@@ -108,8 +106,11 @@ func (f *file) corrupt(off int64, err error) error {
 // full reports whether the file has no room for another entry, as Java counts.
 func (f *file) full() bool { return f.header.IndexCount >= f.shape.Entries }
 
-// at returns n bytes of the file, in buf unless the file is mapped. The caller guards against faults.
+// at returns n bytes of the file, in buf or in the mapping. The caller guards against faults.
 func (f *file) at(off int64, n int, buf []byte) ([]byte, error) {
+	if f.young != nil && off < f.shape.entryPos(0) && readFull(f.h, buf[:n], off) == nil { // on tmpfs, reading a mapped hole needs a block
+		return buf[:n], nil
+	}
 	if f.b != nil {
 		return f.b[off : off+int64(n)], nil
 	}
@@ -126,51 +127,6 @@ func (f *file) slot(slot int32) int32 {
 }
 
 func (f *file) entry(number int32) Entry { return decodeEntry(f.b[f.shape.entryPos(number):]) }
-
-// reserve makes sure that the next entry can be written. If the disk is full, it returns an error and writes nothing.
-func (f *file) reserve() error {
-	at := f.shape.entryPos(f.header.IndexCount)
-	if at+EntrySize <= f.reserved {
-		return nil
-	}
-	if f.reserved == 0 {
-		if err := f.h.Allocate(0, f.shape.entryPos(1)); err != nil {
-			return fmt.Errorf("reserve %s: %w", f.path, err)
-		}
-	}
-	// The steps have fixed places. After an opening, the first one then needs no block that the file lacks.
-	first := f.shape.entryPos(1)
-	end := min(first+(at+EntrySize-first+reserveStep-1)/reserveStep*reserveStep, f.shape.Size())
-	if at = max(at, f.reserved); at >= end {
-		return nil // the file is full
-	}
-	if err := f.h.Allocate(at, end-at); err != nil {
-		return fmt.Errorf("reserve %s: %w", f.path, err)
-	}
-	f.reserved = end
-	return nil
-}
-
-// singleKeys is how many keys get their own blocks before reserve is tried again. Its failure may keep the blocks that it has got.
-const singleKeys = 4096
-
-// reserveKey is reserve for a nearly full disk. It takes only the blocks that the next key writes to.
-func (f *file) reserveKey(hash int32) error {
-	for _, part := range [...]struct{ at, n int64 }{
-		{0, HeaderSize}, {f.shape.slotPos(Slot(hash, f.shape.Slots)), SlotSize}, {f.shape.entryPos(f.header.IndexCount), EntrySize},
-	} {
-		if err := f.h.Allocate(part.at, part.n); err != nil {
-			return fmt.Errorf("reserve %s: %w", f.path, err)
-		}
-	}
-	return nil
-}
-
-// fit returns how many entries can be written before the file is full or more blocks must be reserved.
-func (f *file) fit() int {
-	n := f.header.IndexCount
-	return int(min(int64(f.shape.Entries-n), (f.reserved-f.shape.entryPos(n))/EntrySize))
-}
 
 // touch reads the slots of hashes, so that the processor loads them while it goes on.
 func (f *file) touch(hashes []int32) (all int32) {

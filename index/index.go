@@ -70,6 +70,9 @@ func Open(fsys mappedfile.FS, dir string, o *Options) (*Index, error) {
 			return nil, errors.Join(err, x.Close())
 		}
 	}
+	if len(x.files) == 1 {
+		x.files[0].beginYouth()
+	}
 	return x, nil
 }
 

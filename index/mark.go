@@ -202,8 +202,11 @@ func (x *Index) TakeUp(p *Proof) error {
 	return x.applyPending(f) // usually no byte differs
 }
 
-// prepareWrite makes sure that the next entry can be written.
+// prepareWrite applies a pending proof. Unless the file is young, it also reserves blocks for the next entries.
 func (x *Index) prepareWrite(f *file) error {
+	if f.isYoung() && f.pending != nil {
+		return x.applyPending(f)
+	}
 	if err := f.reserve(); err != nil || f.pending == nil {
 		return err
 	}
@@ -219,30 +222,54 @@ func (x *Index) applyPending(f *file) error {
 	return nil
 }
 
-// applyProof changes the bytes that differ from the proof.
+// applyProof changes the bytes that differ from the proof. It reads without the mapping, because the file may have holes.
 func (f *file) applyProof(p *Proof) error {
 	f.dirty, f.dirtyFrom = true, f.shape.entryPos(p.Header.IndexCount)
 	f.dirtyTo = f.dirtyFrom
-	for from := f.dirtyFrom; from < f.shape.Size(); {
-		b := f.b[from:min(from+reserveStep, f.shape.Size())]
+	buf := make([]byte, min(reserveStep, f.shape.Size()))
+	for from := f.dirtyFrom; from < f.shape.Size(); f.dirtyTo = from {
+		b := buf[:min(reserveStep, f.shape.Size()-from)]
+		if err := readFull(f.h, b, from); err != nil {
+			return err
+		}
 		if mappedfile.AllZero(b) {
 			break
 		}
-		from += int64(len(b))
-		f.dirtyTo = from
-		for page := range slices.Chunk(b, mappedfile.PageSize) {
-			if !mappedfile.AllZero(page) { // other pages may be in a hole
-				clear(page)
+		for len(b) > 0 {
+			n := min(int64(len(b)), mappedfile.PageSize-from%mappedfile.PageSize)
+			if !mappedfile.AllZero(b[:n]) {
+				clear(f.b[from : from+n])
 			}
+			b, from = b[n:], from+n
 		}
 	}
-	for slot, number := range p.slots {
-		if f.slot(int32(slot)) != number {
-			binary.BigEndian.PutUint32(f.b[f.shape.slotPos(int32(slot)):], uint32(number))
-		}
+	if err := f.setSlots(p.slots, buf); err != nil {
+		return err
 	}
 	if !slices.Equal(f.b[:HeaderSize], p.Header.AppendTo(nil)) { // on btrfs even an identical write needs space
 		p.Header.put(f.b)
+	}
+	return nil
+}
+
+// setSlots writes the slots that differ from want. It reads them into buf.
+func (f *file) setSlots(want []int32, buf []byte) error {
+	pos := f.shape.slotPos(0)
+	for part := range slices.Chunk(want, len(buf)/SlotSize) {
+		if err := readFull(f.h, buf[:len(part)*SlotSize], pos); err != nil {
+			return err
+		}
+		for i, number := range part {
+			if int32(binary.BigEndian.Uint32(buf[i*SlotSize:])) != number {
+				if f.young != nil {
+					if err := f.reserveBytes(pos, SlotSize); err != nil {
+						return err
+					}
+				}
+				binary.BigEndian.PutUint32(f.b[pos:], uint32(number))
+			}
+			pos += SlotSize
+		}
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package index
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -34,7 +33,7 @@ type Keys struct {
 //
 // Errors: if the disk is full, the error matches syscall.ENOSPC; earlier keys stay, and a later call may succeed. Any other
 // fault in mapped memory ([mappedfile.ErrFault]) and a failed sync are final: later calls return the same error. Other errors are
-// [mappedfile.ErrClosed] and [mappedfile.ErrReadOnly]. Put allocates only when it creates a file.
+// [mappedfile.ErrClosed] and [mappedfile.ErrReadOnly]. Put allocates only when it creates a file, and a few times for the first keys.
 func (x *Index) Put(k Keys) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -221,6 +220,9 @@ func (x *Index) putSome(h *Hashed) error {
 
 // prepareKeys reserves blocks for the first of some keys, and returns how many can be written.
 func (x *Index) prepareKeys(f *file, hashes []int32) (int, error) {
+	if f.isYoung() && f.pending == nil {
+		return 1, f.reserveKey(hashes[0])
+	}
 	if f.singly == 0 {
 		err := x.prepareWrite(f)
 		if !errors.Is(err, syscall.ENOSPC) || f.pending != nil {
@@ -303,18 +305,17 @@ func (x *Index) prepare(f *file) error {
 	if err := f.h.Truncate(f.shape.Size()); err != nil {
 		return fmt.Errorf("make %s: %w", f.path, err)
 	}
-	err := f.reserve()
-	if errors.Is(err, syscall.ENOSPC) { // the cut frees what the failure has kept
-		f.reserved, f.singly = 0, singleKeys
-		err = cmp.Or(f.h.Truncate(0), f.h.Truncate(f.shape.Size()), f.h.Allocate(0, HeaderSize))
-	}
-	if err != nil {
+	young := len(x.files) == 0 && !f.hasOutgrownYouth()
+	if err := f.reserveFirst(young); err != nil {
 		return err
 	}
 	if err := f.mapAll(); err != nil {
 		return err
 	}
-	err = mappedfile.Guard(f.path, func() error {
+	if young {
+		f.beginYouth()
+	}
+	err := mappedfile.Guard(f.path, func() error {
 		h := f.header
 		h.IndexCount = 0 // as in Java until the first entry
 		h.put(f.b)

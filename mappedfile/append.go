@@ -65,6 +65,9 @@ func (q *Queue) Fill(b []byte) error {
 	if err := q.writeLast(b, off); err != nil {
 		return err
 	}
+	if s := q.find(off); s != nil {
+		s.skipped.Store(left - int64(len(b)))
+	}
 	if q.opts.Mode == Staged {
 		q.stage.reset(off + left)
 		q.staged.Store(off + left)
@@ -139,9 +142,8 @@ func (q *Queue) put(b []byte, off int64, direct bool) error {
 		return fmt.Errorf("append to %s before it is repaired: %w", q.dir, q.wrongLength(s))
 	}
 	q.bg.claimUpTo(off + int64(len(b))) // before the background wakes, which would zero these bytes first
-	if next := s.end(); q.bg != nil && q.asked != next {
-		q.asked = next
-		q.bg.request(next)
+	if end := off + int64(len(b)); end > q.lookAt {
+		q.lookAhead(s, end)
 	}
 	if q.tornEnd > 0 {
 		if err := q.eraseTorn(); err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// background is a queue's goroutine. It creates segments ahead of time, faults pages in and commits staged bytes. It runs
+// background is a queue's goroutine. It reserves blocks and creates segments ahead of time, faults pages in and commits staged bytes. It runs
 // from the first append until Close. A nil background is valid and does nothing.
 //
 // Lock order: Queue.mu, then mu. Neither is held while a segment is created.
@@ -19,7 +19,7 @@ type background struct {
 	started bool
 	stopped bool
 	want    int64    // start of the segment to create, or -1
-	busy    bool     // a segment is being created
+	busy    bool     // a segment is being created or given blocks
 	ready   *segment // created, but not yet in use
 
 	wake chan struct{}
@@ -51,7 +51,7 @@ func newBackground(q *Queue) *background {
 	return g
 }
 
-// request schedules the creation of the segment at start, if Options.Ahead is set.
+// request wakes the goroutine. With Options.Ahead, that creates the segment at start, unless start is negative.
 func (g *background) request(start int64) {
 	if g == nil {
 		return
@@ -149,6 +149,7 @@ func (g *background) run() {
 		case <-tick:
 			g.commit()
 		case <-g.wake:
+			g.reserveLead()
 			g.makeAhead()
 			g.populate()
 			g.zeroAhead()
@@ -162,19 +163,24 @@ func (g *background) commit() {
 	}
 }
 
+// mayTakeDisk reports whether blocks may be reserved before they are needed. The caller holds mu.
+func (g *background) mayTakeDisk() bool {
+	return g.q.opts.Ahead && !g.stopped && g.q.failure() == nil && !g.q.scarce.Load()
+}
+
 // makeAhead creates the requested segment. After a failure, roll tries again and reports the error.
 func (g *background) makeAhead() {
 	g.mu.Lock()
 	start := g.want
-	if start < 0 || g.stopped || g.q.failure() != nil || g.q.scarce.Load() {
+	if start < 0 || !g.mayTakeDisk() {
 		g.mu.Unlock()
 		return
 	}
 	g.want, g.busy = -1, true
 	g.mu.Unlock()
 	var s *segment
-	err := g.q.syncNewSegments() // as in roll, earlier names must be durable first
-	if err == nil {
+	err := g.q.syncNewSegments()                                                                // as in roll, earlier names must be durable first
+	if free, known := g.q.freeBytes(nil); err == nil && (!known || free >= g.q.FirstBlocks()) { // a failure would fill the disk for a moment
 		s, err = g.q.createSegment(start, true)
 	}
 	if err != nil {

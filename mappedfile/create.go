@@ -2,7 +2,6 @@ package mappedfile
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"syscall"
 
@@ -92,10 +91,12 @@ func (q *Queue) reserveBlocks(s *segment, f File) error {
 	if q.opts.Reserve == ReserveStep || q.scarce.Load() {
 		return nil
 	}
-	if err := f.Allocate(0, q.opts.SegmentSize); err != nil {
-		return fmt.Errorf("reserve blocks of %s: %w", s.name, err)
+	n := q.FirstBlocks()
+	if err := f.Allocate(0, n); err != nil {
+		return s.reserveError(err)
 	}
-	s.whole = true
+	s.whole = n == q.opts.SegmentSize
+	s.blocksEnd.Store(n)
 	if q.opts.Reserve == ReserveZero {
 		if err := writeZeros(f, 0, q.opts.SegmentSize, nil); err != nil {
 			return err

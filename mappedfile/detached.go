@@ -4,33 +4,23 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 
 	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
-// nextBudget returns the budget that counts the queue's next mapping, or nil. Once the descriptors are used up, one of
-// many queues gets a mapping without a descriptor.
-func (q *Queue) nextBudget() *Budget {
-	b := q.opts.Budget
-	if b == nil || b.detached == nil || !q.opts.Many || !b.full() {
-		return b
-	}
-	if _, ok := q.fsys.(osFS); ok { // another file layer may need the file for its mapping
-		return b.detached
-	}
-	return b
+// mayDetach reports whether the queue's mappings can do without descriptors. Another file layer may need the file for its mapping.
+func (q *Queue) mayDetach() bool {
+	_, ok := q.fsys.(osFS)
+	return ok && q.opts.Many && runtime.GOOS == "linux"
 }
 
-// chooseBudget sets the budget of a new handle, and closes its file if that budget has no descriptors.
-func (h *handle) chooseBudget() {
-	q := h.seg.q
-	if h.budget = q.nextBudget(); h.budget == q.opts.Budget {
-		return
-	}
+// detach closes the file of a new handle.
+func (h *handle) detach() {
 	f := h.file.(osFile)
 	h.file = &detachedFile{seg: h.seg, dir: f.Dir()}
 	if err := f.Close(); err != nil {
-		q.opts.Logger.Warn("closing a mapped segment", "file", h.seg.name, "err", err)
+		h.seg.q.opts.Logger.Warn("closing a mapped segment", "file", h.seg.name, "err", err)
 	}
 }
 

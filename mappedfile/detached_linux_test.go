@@ -31,8 +31,8 @@ func TestMoreQueuesAreMappedThanFilesStayOpen(t *testing.T) {
 	fsys, err := OpenDir(dir, nil)
 	require.NoError(t, err)
 	defer fsys.(io.Closer).Close()
-	budget := NewBudget(1)
-	budget.detached = NewBudget(3)
+	budget := NewBudget(4)
+	budget.process = &processPools{mappings: pool{max: 100}, files: pool{max: 1}}
 	page := bytes.Repeat([]byte{7}, PageSize)
 	for i := range 6 {
 		q, err := Open(fsys, strconv.Itoa(i), &Options{SegmentSize: 2 * PageSize, Step: PageSize, Many: true, Budget: budget})

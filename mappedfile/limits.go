@@ -3,33 +3,54 @@ package mappedfile
 import (
 	"errors"
 	"log/slog"
+	"math"
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
-// FitBudget returns a budget of maxMapped segments, capped at half of the process's limits on file descriptors and
-// mappings. On Linux, queues with Options.Many go beyond the cap on descriptors by closing the files that they have
-// mapped. FitBudget logs when a limit is low. The logger may be nil.
+// processPools count the handles of many budgets against the limits of a process.
+type processPools struct{ mappings, files pool }
+
+var thisProcess = processPools{files: pool{inUse: osfs.Descriptors}}
+
+// FitBudget returns a budget of maxMapped segments. All such budgets together take at most half of the process's limits on file
+// descriptors and mappings, and one may unmap the segments of another. The other files that are open through [OpenDir] count too.
+//
+// On Linux, queues with Options.Many go beyond the share of descriptors by closing the files that they have mapped. FitBudget logs
+// when a limit is low. The logger may be nil.
 func FitBudget(maxMapped int, logger *slog.Logger) *Budget {
 	b := NewBudget(maxMapped)
-	name, mappings := "", b.max
+	b.process = &thisProcess
+	name, files, mappings := "", math.MaxInt32/2, math.MaxInt32/2
 	for _, l := range osfs.ProcessLimits() {
 		half := max(l.Most/2, 1)
-		if half < b.max {
-			b.max, name = half, l.Name
+		if half < files {
+			files, name = half, l.Name
 		}
 		if l.OfMappings {
-			mappings = min(mappings, half)
+			mappings = half
 		}
 	}
-	if mappings > b.max {
-		b.detached = NewBudget(mappings - b.max)
-	}
-	if b.logged = mappings < maxMapped || b.max < min(maxMapped, enoughFiles); b.logged && logger != nil {
-		logger.Warn(fewerFiles, "limit", name, "files", b.max, "maxMapped", maxMapped)
+	b.process.files.setMax(files)
+	b.process.mappings.setMax(mappings)
+	low := mappings < maxMapped || files < min(maxMapped, enoughFiles)
+	if b.logged.Store(low); low && logger != nil {
+		logger.Warn(fewerFiles, "limit", name, "files", files, "maxMapped", maxMapped)
 	}
 	return b
+}
+
+// lacking returns the pool whose segments must go after an error for which isShortage is true.
+func (q *Queue) lacking(err error) *pool {
+	b := q.opts.Budget
+	switch {
+	case b.process == nil || osDirOf(q.fsys, ".") == nil: // the limit of another file layer need not be the process's
+		return &b.own
+	case osfs.LacksFiles(err):
+		return &b.process.files
+	}
+	return &b.process.mappings
 }
 
 // enoughFiles is a number of open files that is not worth a warning: it holds a log of 2 TB.
@@ -45,15 +66,10 @@ func (q *Queue) withFiles(f func() error) error {
 		if q.opts.Budget == nil || !isShortage(err) {
 			return err
 		}
-		freed, first := q.opts.Budget.shrink()
-		if detached := q.opts.Budget.detached; detached != nil && !osfs.LacksFiles(err) {
-			more, _ := detached.shrink()
-			freed = freed || more
-		}
-		if first {
+		if !q.opts.Budget.logged.Swap(true) {
 			q.opts.Logger.Warn(fewerFiles, "err", err)
 		}
-		if !freed {
+		if !q.lacking(err).shrink() {
 			return err
 		}
 	}

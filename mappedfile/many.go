@@ -14,8 +14,7 @@ const mapAfterUses = 256
 // staysUnmapped counts a use of the segment and reports whether it should go through a temporary descriptor. With more
 // active queues than the budget holds, each new mapping would evict one that is needed soon.
 func (s *segment) staysUnmapped() bool {
-	o := &s.q.opts
-	return o.Many && s.h.Load() == nil && o.Budget != nil && s.q.nextBudget().full() && s.unmappedUses.Add(1)%mapAfterUses != 0
+	return s.q.opts.Many && s.h.Load() == nil && s.q.wouldEvict() && s.unmappedUses.Add(1)%mapAfterUses != 0
 }
 
 // Peek is [Queue.View] for a short read. With Options.Many it may return a copy instead of mapping the segment. A copy

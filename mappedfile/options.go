@@ -69,6 +69,9 @@ const (
 	ReserveWhole
 	// ReserveZero zeroes the whole segment at creation, so that later syncs change no metadata.
 	ReserveZero
+	// ReserveGrowing reserves as many bytes past the end as the queue holds, starting with up to 1 MiB. From half a segment on it is
+	// ReserveWhole, and only then does Ahead create the next segment. Until then, a queue without Ahead reserves in steps.
+	ReserveGrowing
 )
 
 // WriteMode selects how appended bytes reach the file. Reads always use a mapping.
@@ -100,7 +103,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if r.SegmentSize <= 0 {
 		errs = append(errs, fmt.Errorf("segment size %d, must be positive", r.SegmentSize))
 	}
-	if r.Reserve < ReserveStep || r.Reserve > ReserveZero {
+	if r.Reserve < ReserveStep || r.Reserve > ReserveGrowing {
 		errs = append(errs, fmt.Errorf("unknown reservation mode %d", r.Reserve))
 	}
 	if r.Mode < Mapped || r.Mode > Staged {

@@ -34,7 +34,11 @@ func (q *Queue) Populate() (more bool) {
 	}
 	q.bg.helpedUpTo.Store(q.Written() + q.opts.Populate/2)
 	q.bg.unmapBehind()
-	return q.bg.zeroSome(helpFactor*q.opts.Populate, min(hugePage, q.opts.Populate/2))
+	piece := min(hugePage, q.opts.Populate/2)
+	if q.isYoung() {
+		piece = min(piece, pieceOf(q.lead()))
+	}
+	return q.bg.zeroSome(helpFactor*q.opts.Populate, piece)
 }
 
 // unmapBehind drops appended pages from the page tables once they are keptMapped bytes behind the end. A sync does that
@@ -183,6 +187,9 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	}
 	pos := from - s.start
 	n = min(n-pos%max(n, 1), q.opts.SegmentSize-pos) // aligned writes get larger pages
+	if q.opts.Reserve == ReserveGrowing {
+		n = min(n, s.blocksEnd.Load()-pos)
+	}
 	if n <= 0 || from+n > end+ahead {
 		g.mu.Unlock()
 		return false

@@ -16,7 +16,7 @@ import (
 
 // Queue is the sequence of segments in one directory. See the package comment for the concurrency rules.
 //
-// Lock order: syncMu, mu, freshMu, segment.openMu, dirtyMu or Budget.mu.
+// Lock order: syncMu, mu, freshMu, segment.openMu, segment.blocksMu, dirtyMu or pool.mu.
 type Queue struct {
 	fsys    FS
 	dir     string
@@ -35,6 +35,7 @@ type Queue struct {
 	stage     stage      // guarded by mu
 	runway    runway     // guarded by mu
 	asked     int64      // guarded by mu; start of the segment last requested from bg
+	lookAt    int64      // guarded by mu; an append that ends past it calls lookAhead
 	tornEnd   int64      // guarded by mu; end of a failed append that is not erased yet, or 0
 	// Storing staged or committed requires mu. Storing flushed requires syncMu.
 	staged    atomic.Int64 // end of the appended bytes, in Staged mode only
@@ -155,6 +156,7 @@ func (q *Queue) SetEnd(off int64) error {
 	for _, s := range q.list() {
 		if s.end() > off { // appends will write there
 			s.dropIfLinked()
+			s.forgetLead()
 		}
 	}
 	return nil
@@ -276,7 +278,7 @@ func (q *Queue) list() []*segment {
 func (q *Queue) setPositions(off, flushed int64) {
 	q.stage.reset(off)
 	q.endRunway()
-	q.asked = -1
+	q.asked, q.lookAt = -1, 0
 	// Lower flushed first but raise it last, so that it never exceeds the end.
 	if flushed < q.flushed.Load() {
 		q.flushed.Store(flushed)

@@ -4,8 +4,9 @@ import (
 	"errors"
 	"io"
 	"os"
-	"slices"
 	"syscall"
+
+	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 )
 
 // rewriteChunk is how many bytes Rewrite writes at once.
@@ -15,7 +16,7 @@ const rewriteChunk = 1 << 20
 // failed sync, Linux keeps the pages readable but marks them clean, and no later sync writes them. Nobody else may write
 // the range meanwhile. The file may end before to.
 //
-// On a full disk Rewrite skips holes, and stops without an error if the file system copies on write. XFS does that
+// Holes stay holes where the system reports them, and on a full disk. There Rewrite stops without an error if the file system copies on write. XFS does that
 // only for blocks that a copy shares, so a refused page that holds data counts too.
 func Rewrite(fsys FS, name string, from, to int64) (err error) {
 	if from >= to {
@@ -36,9 +37,9 @@ func Rewrite(fsys FS, name string, from, to int64) (err error) {
 		if err != nil || n == 0 {
 			return err
 		}
-		if _, err = f.WriteAt(buf[:n], from); errors.Is(err, syscall.ENOSPC) {
+		if err = writeAround(f, buf[:n], from, holesOf(f)); errors.Is(err, syscall.ENOSPC) {
 			if !copiesOnWrite(f) {
-				err = writeNonZero(f, buf[:n], from)
+				err = writeAround(f, buf[:n], from, func(int64) bool { return true })
 			}
 			if errors.Is(err, syscall.ENOSPC) {
 				return nil // the store must open, so that messages can be deleted
@@ -51,17 +52,31 @@ func Rewrite(fsys FS, name string, from, to int64) (err error) {
 	return nil
 }
 
-// writeNonZero writes the pages of b that hold something. The others may be holes, which need new blocks.
-func writeNonZero(f File, b []byte, off int64) error {
-	for page := range slices.Chunk(b, PageSize) {
-		if !AllZero(page) {
-			if _, err := f.WriteAt(page, off); err != nil {
+// writeAround writes b at off, without the pages of zeros that may be holes.
+func writeAround(f File, b []byte, off int64, isHole func(page int64) bool) error {
+	for from, to := 0, 0; from < len(b); to += PageSize {
+		if to < len(b) && (!AllZero(b[to:min(to+PageSize, len(b))]) || !isHole(off+int64(to))) {
+			continue
+		}
+		if from < to {
+			if _, err := f.WriteAt(b[from:min(to, len(b))], off+int64(from)); err != nil {
 				return err
 			}
 		}
-		off += PageSize
+		from = to + PageSize
 	}
 	return nil
+}
+
+// holesOf returns a function that reports whether a page of f is known to be a hole. It takes ascending positions.
+func holesOf(f File) func(page int64) bool {
+	var data int64
+	return func(page int64) bool {
+		if data < page+PageSize {
+			data, _ = sparse.NextData(f, page)
+		}
+		return data >= page+PageSize
+	}
 }
 
 // openInPlace opens a file for writes that change no byte. A hard-linked file is not copied: the other name needs the

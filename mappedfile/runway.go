@@ -14,8 +14,8 @@ func (q *Queue) startRunway(off int64) {
 		return
 	}
 	s, part := q.find(off-1), q.bg.populatePart()
-	if h := s.h.Load(); h != nil && !h.shared && s.whole && part > 0 && h.tryAcquire() {
-		q.runway = runway{h, min(s.end(), q.bg.readied.Load(), q.bg.gaps.next(), off-off%part+part)}
+	if h := s.h.Load(); h != nil && !h.shared && part > 0 && h.tryAcquire() {
+		q.runway = runway{h, min(s.start+s.blocksEnd.Load(), q.lookAt, q.bg.readied.Load(), q.bg.gaps.next(), off-off%part+part)}
 	}
 }
 

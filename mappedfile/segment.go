@@ -7,7 +7,6 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/invariant"
@@ -30,6 +29,11 @@ type segment struct {
 
 	whole    bool     // blocks of the whole file are reserved; guarded by Queue.mu
 	reserved []uint64 // one bit per reserved Step; guarded by Queue.mu
+	// From the queue's end up to position blocksEnd, the file has its blocks. Whoever moves it holds blocksMu: some systems
+	// reserve by writing zeros, so no append may pass it meanwhile.
+	blocksEnd atomic.Int64
+	blocksMu  sync.Mutex
+	skipped   atomic.Int64 // bytes of a full segment that hold nothing; see Queue.Held
 
 	unmappedUses  atomic.Uint32 // see staysUnmapped
 	needsFileSync atomic.Bool   // bytes were written without the mapping, so its sync may miss them
@@ -41,7 +45,7 @@ type segment struct {
 // reference.
 type handle struct {
 	refs  atomic.Int32
-	used  atomic.Bool // accessed again since the budget's hand last passed
+	used  atomic.Bool // accessed again since a pool's hand last passed
 	seg   *segment
 	file  File
 	m     Mapping
@@ -56,8 +60,7 @@ type handle struct {
 	// noReadAheadAtEnd is set by stopReadAheadAtEnd.
 	noReadAheadAtEnd atomic.Bool
 
-	budget     *Budget // the one that counts this handle, or nil
-	prev, next *handle // guarded by Budget.mu
+	seats []seat // one in each pool that counts this handle
 }
 
 // tryAcquire takes a reference unless the last one is already dropped.
@@ -84,8 +87,10 @@ func (h *handle) release() {
 	case 0:
 		h.end()
 	case 1:
-		if b := h.budget; b != nil {
-			b.released()
+		for i := range h.seats {
+			if p := h.seats[i].pool; p.over.Load() { // views have blocked its evictions
+				p.trim()
+			}
 		}
 	}
 }
@@ -106,8 +111,8 @@ func (h *handle) end() {
 	}
 	s.q.mapped.Add(-1)
 	s.q.mappedBytes.Add(-int64(len(h.bytes)))
-	if b := h.budget; b != nil {
-		b.remove(h)
+	for i := range h.seats {
+		h.seats[i].leave()
 	}
 	s.handles.Add(-1)
 }
@@ -154,7 +159,7 @@ func (s *segment) adopt(f File, access Access) (*handle, error) {
 	h := &handle{seg: s, file: f, m: m, bytes: m.Bytes(), shared: access == ReadOnly && !s.q.opts.ReadOnly}
 	h.unstaged = s.q.opts.Mode == Staged && copiesOnWrite(f)
 	h.limitReadAhead()
-	h.chooseBudget()
+	h.choosePools()
 	if pagecache.Supports(f) {
 		h.watchPages(access)
 	}
@@ -163,8 +168,8 @@ func (s *segment) adopt(f File, access Access) (*handle, error) {
 	s.q.mapped.Add(1)
 	s.q.mappedBytes.Add(int64(len(h.bytes)))
 	s.h.Store(h)
-	if b := h.budget; b != nil {
-		b.add(h)
+	for i := range h.seats {
+		h.seats[i].take(h)
 	}
 	return h, nil
 }
@@ -183,64 +188,6 @@ func (s *segment) drop() {
 		h.release()
 	}
 }
-
-// reserve allocates the blocks for n bytes at pos. The caller holds Queue.mu.
-func (s *segment) reserve(f File, pos int64, n int) error {
-	if s.whole || n == 0 {
-		return nil
-	}
-	step, size := s.q.opts.Step, s.q.opts.SegmentSize
-	if s.reserved == nil {
-		s.reserved = make([]uint64, (size+step*64-1)/(step*64))
-	}
-	for i := pos / step; i <= (pos+int64(n)-1)/step; i++ {
-		if s.hasStep(i) {
-			continue
-		}
-		if s.q.scarce.Load() {
-			return s.reserveError(f.Allocate(pos, int64(n)))
-		}
-		steps := s.growth(i)
-		err := f.Allocate(i*step, min(steps*step, size-i*step))
-		if err != nil && steps > 1 { // a nearly full disk may still have room for one step
-			steps = 1
-			err = f.Allocate(i*step, min(step, size-i*step))
-		}
-		if errors.Is(err, syscall.ENOSPC) && s.start+pos+int64(n) <= s.q.Written() { // an overwrite usually has its blocks
-			return s.reserveError(f.Allocate(pos, int64(n)))
-		} else if err != nil {
-			return s.reserveError(err)
-		}
-		for k := i; k < i+steps; k++ {
-			s.reserved[k/64] |= 1 << (k % 64)
-		}
-	}
-	return nil
-}
-
-func (s *segment) reserveError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("reserve blocks of %s: %w", s.name, err)
-}
-
-// maxGrowth limits one reservation, in bytes.
-const maxGrowth = 1 << 20
-
-// growth returns the number of steps to reserve at step i. Doubling limits fragmentation when many files grow together.
-func (s *segment) growth(i int64) int64 {
-	step := s.q.opts.Step
-	most := min(maxGrowth/step, (s.q.opts.SegmentSize-1)/step+1-i)
-	n := int64(0)
-	for n < min(i, most) && s.hasStep(i-1-n) && !s.hasStep(i+n) {
-		n++
-	}
-	return max(n, 1)
-}
-
-// hasStep reports whether a step is reserved.
-func (s *segment) hasStep(i int64) bool { return s.reserved[i/64]&(1<<(i%64)) != 0 }
 
 // end returns the offset after the segment at its full length.
 func (s *segment) end() int64 { return s.start + s.q.opts.SegmentSize }

@@ -71,6 +71,7 @@ func (q *Queue) cut(off int64, erase func(s *segment, pos int64) error) error {
 	if s == nil {
 		return nil
 	}
+	s.forgetLead()
 	return erase(s, off-s.start)
 }
 
@@ -225,7 +226,7 @@ func (q *Queue) lengthen(s *segment) (err error) {
 	if err := f.Truncate(q.opts.SegmentSize); err != nil {
 		return err
 	}
-	if q.opts.Reserve != ReserveStep {
+	if q.opts.Reserve == ReserveWhole || q.opts.Reserve == ReserveZero {
 		if err := f.Allocate(0, q.opts.SegmentSize); err != nil {
 			return err
 		}

@@ -49,6 +49,7 @@ func (q *Queue) copyPrefix(s *segment, n int64, fsys FS, name string) (err error
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	s.whole, s.reserved = false, nil
+	s.forgetLead()
 	if err := errors.Join(f.Truncate(q.opts.SegmentSize), q.reserveBlocks(s, f)); err != nil {
 		return err
 	}

@@ -114,6 +114,7 @@ func (d *Dispatcher) Run(ctx context.Context) {
 			d.logger.Info("dispatch recovered")
 		}
 		d.wake()
+		d.Reserve.Grow()
 		if d.waiters.Load() == 0 && d.pace.rest(d.Live.Count(), d.Live.Offset()) {
 			d.nudge()
 		}

@@ -39,29 +39,18 @@ const pieces = 16
 // leaves returns the pieces that a use must not take.
 func (u Use) leaves() int64 { return [...]int64{pieces, pieces / 2, pieces / 4, pieces / 8, 0}[u] }
 
-// least is the size of the smallest reserve, and the unit of all others.
-const least = pieces * mappedfile.PageSize
-
-// SizeFor returns the size of a store's reserve in bytes: two segments, from 128 KiB to 2 MiB. A store that takes very large
-// segments whole can afford a thirty-second of one, up to 32 MiB.
-func SizeFor(segment int64, sparse bool) int64 {
-	size := min(max(2*segment, min(4*segment, 4*least), 2*least), 2<<20)
-	if !sparse {
-		size = min(max(size, segment/32), 32<<20)
-	}
-	return size - size%least
-}
-
 // Reserve is the reserve of one store. The nil value has no space, and admits all puts.
 type Reserve struct {
 	fsys   mappedfile.FS
 	log    *mappedfile.Queue
-	size   int64
+	most   int64 // see SizeFor
 	logger *slog.Logger
 
 	whole   atomic.Bool             // the file has all its blocks
 	short   atomic.Bool             // it lacks some because the disk is full
 	refusal atomic.Pointer[refusal] // of the last put that found the disk full
+	size    atomic.Int64            // of the whole reserve; stored under mu
+	grownAt atomic.Int64            // the end of the log when Grow last looked, in its steps
 	filled  chan struct{}           // capacity 1
 
 	mu     sync.Mutex
@@ -77,12 +66,12 @@ type refusal struct {
 	end int64
 }
 
-// Open finds the reserve of a store. [Reserve.Admit] creates it. On a small disk it is less than size.
+// Open finds the reserve of a store. [Reserve.Admit] creates it. On a small disk, or for a short log, it is less than size.
 func Open(fsys mappedfile.FS, log *mappedfile.Queue, size int64, logger *slog.Logger) *Reserve {
 	if u, err := mappedfile.DiskUsage(fsys); err == nil {
 		size = min(size, max(1, u.Total/16/least)*least)
 	}
-	r := &Reserve{fsys: fsys, log: log, size: size, logger: logger, filled: make(chan struct{}, 1)}
+	r := &Reserve{fsys: fsys, log: log, most: size, logger: logger, filled: make(chan struct{}, 1)}
 	entries, _ := fsys.ReadDir(".") // Admit allocates what is not found
 	for _, e := range entries {
 		if e.Name() != layout.Reserve {
@@ -95,12 +84,10 @@ func Open(fsys mappedfile.FS, log *mappedfile.Queue, size int64, logger *slog.Lo
 			}
 		}
 	}
-	r.whole.Store(r.have == size)
+	r.size.Store(max(r.suitableSize(), (r.have+least-1)/least*least))
+	r.whole.Store(r.have == r.Size())
 	return r
 }
-
-// Size returns the bytes of the whole reserve.
-func (r *Reserve) Size() int64 { return r.size }
 
 // Filled is signalled when the disk turns out to be full.
 func (r *Reserve) Filled() <-chan struct{} { return r.filled }
@@ -149,7 +136,7 @@ func (r *Reserve) Allow(u Use) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.wanted && r.users == 0 && !r.makeWhole() && u == Owed && r.have < u.leaves()*(r.size/pieces) {
+	if r.wanted && r.users == 0 && !r.makeWhole() && u == Owed && r.have < u.leaves()*(r.Size()/pieces) {
 		return errSpent
 	}
 	return nil
@@ -258,7 +245,7 @@ func (r *Reserve) GiveUp() {
 func (r *Reserve) release(u Use) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	piece := r.size / pieces
+	piece := r.Size() / pieces
 	left := max(r.have-piece, u.leaves()*piece)
 	if left >= r.have {
 		return r.dropAhead()
@@ -286,7 +273,7 @@ func (r *Reserve) refill() bool {
 		return r.whole.Load()
 	}
 	var err error
-	if r.have < r.size {
+	if r.have < r.Size() {
 		err = r.withFile(os.O_CREATE, r.allocate)
 	}
 	if err != nil && !errors.Is(err, syscall.ENOSPC) { // no reason to refuse puts; Check tries again
@@ -300,11 +287,11 @@ func (r *Reserve) refill() bool {
 }
 
 func (r *Reserve) allocate(f mappedfile.File) (err error) {
-	if f.Allocate(r.have, r.size-r.have) == nil {
-		r.have = r.size
+	if f.Allocate(r.have, r.Size()-r.have) == nil {
+		r.have = r.Size()
 	}
-	for err == nil && r.have < r.size {
-		n := min(r.size/pieces, r.size-r.have)
+	for err == nil && r.have < r.Size() {
+		n := min(r.Size()/pieces, r.Size()-r.have)
 		if err = f.Allocate(r.have, n); err == nil {
 			r.have += n
 		}
@@ -361,17 +348,17 @@ func (r *Reserve) Room(u Use) int64 {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return room + max(0, r.have-u.leaves()*(r.size/pieces))
+	return room + max(0, r.have-u.leaves()*(r.Size()/pieces))
 }
 
 // logHasRoom reports whether the disk has room for the log's next step.
 func (r *Reserve) logHasRoom() bool {
-	need := min(r.size/2, r.log.SegmentSize())
+	need := min(r.Size()/2, r.log.SegmentSize())
 	if r.log.Remaining() == r.log.SegmentSize() {
-		need = r.log.SegmentSize()
+		need = max(need, r.log.FirstBlocks())
 	}
 	if u, err := mappedfile.FolderUsage(r.fsys, layout.CommitLog); err == nil {
 		return u.Total-u.Used >= need
 	}
-	return r.withFile(0, func(f mappedfile.File) error { return errors.Join(f.Allocate(r.size, need), f.Truncate(r.size)) }) == nil
+	return r.withFile(0, func(f mappedfile.File) error { return errors.Join(f.Allocate(r.Size(), need), f.Truncate(r.Size())) }) == nil
 }

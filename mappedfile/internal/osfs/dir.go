@@ -23,6 +23,7 @@ type Dir struct {
 	account  volume.Owner // of new files
 	corrupt  func(name string, reason error) error
 
+	share     share
 	logLock   logLock
 	newCopies sync.Map // the names of the copies from unshare whose rename is not durable yet
 }
@@ -38,7 +39,9 @@ func openRoot(dir, under string, account volume.Owner, o *Options) (*Dir, error)
 	if err != nil {
 		return nil, err
 	}
-	return &Dir{root: root, anchor: openAnchor(root), under: under, readOnly: o.ReadOnly, account: account, corrupt: o.Corrupt}, nil
+	d := &Dir{root: root, anchor: openAnchor(root), under: under, readOnly: o.ReadOnly, account: account, corrupt: o.Corrupt}
+	d.share.set(dirDescriptors)
+	return d, nil
 }
 
 // makeRoot creates dir durably.
@@ -69,6 +72,7 @@ func (d *Dir) path(name string) string {
 
 // Close releases the directory. Open files stay usable.
 func (d *Dir) Close() error {
+	d.share.set(0)
 	d.anchor.close()
 	return d.root.Close()
 }
@@ -113,7 +117,7 @@ func (d *Dir) OpenFile(name string, flag int, perm fs.FileMode) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &File{File: f, dir: d, name: name}, nil
+	return d.newFile(f, name), nil
 }
 
 // OpenInPlace opens an existing file. Unlike OpenFile it never replaces a hard-linked file with a copy.
@@ -125,7 +129,7 @@ func (d *Dir) OpenInPlace(name string, flag int) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &File{File: f, dir: d, name: name}, nil
+	return d.newFile(f, name), nil
 }
 
 // openRegular opens a regular file. Any other file type counts as corrupt. It does not block on a named pipe.

@@ -17,6 +17,19 @@ type File struct {
 	dir      *Dir
 	name     string
 	replaces fs.FileInfo // set only by CreateSuccessor
+	share    share
+}
+
+func (d *Dir) newFile(opened *os.File, name string) *File {
+	f := &File{File: opened, dir: d, name: name}
+	f.share.set(1)
+	return f
+}
+
+// Close closes the file.
+func (f *File) Close() error {
+	f.share.set(0)
+	return f.File.Close()
 }
 
 // Dir returns the directory that holds the file.

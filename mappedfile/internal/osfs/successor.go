@@ -26,9 +26,10 @@ func (d *Dir) CreateSuccessor(name string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &File{File: f, dir: d, name: aside, replaces: info}
+	s := d.newFile(f, aside)
+	s.replaces = info
 	if err := s.resemble(info); err != nil {
-		return nil, errors.Join(err, f.Close(), d.Remove(aside))
+		return nil, errors.Join(err, s.Close(), d.Remove(aside))
 	}
 	return s, nil
 }
