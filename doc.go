@@ -59,8 +59,8 @@
 //
 // # A small store
 //
-// The default file sizes are RocketMQ's, so the first message reserves a segment of 1 GiB. These options keep a new
-// store at a few megabytes. A message must fit into one segment. The store remembers its sizes.
+// The default file sizes are RocketMQ's, but the files take disk only as they fill: a new store needs about 3 MiB. Disk is freed a whole
+// file at a time, so smaller files free it sooner. A message must fit into one segment. The store remembers its sizes.
 //
 //	small := &rocketstore.Options{
 //		SegmentSize:      1 << 20,

@@ -86,11 +86,12 @@ type Options struct {
 	// is cheaper to sync, and writes the puts of one sync together. Readers always map the files, so with
 	// mappedfile.Staged they see a put up to 200 ms later.
 	Write mappedfile.WriteMode
-	// Sparse reserves disk blocks just ahead of the writer, instead of for a whole segment.
+	// Sparse reserves disk blocks just ahead of the writer, even for a long log. That lowers the peak rate.
 	Sparse bool
 	// CheckpointEvery is the interval between automatic checkpoints; see [Store.Checkpoint]. Default 60 s.
 	CheckpointEvery time.Duration
-	// MaxMapped limits how many segments are mapped at once. Default 24576, lowered to fit the process's limits.
+	// MaxMapped limits how many segments are mapped at once. Default 24576. All stores together also keep to half of the
+	// process's limits on mappings and descriptors.
 	MaxMapped int
 
 	// Queued is called for each new queue unit as soon as Get can return it, but not during recovery.

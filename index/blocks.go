@@ -19,13 +19,15 @@ func (f *file) beginYouth() {
 	if f.m == nil || f.hasOutgrownYouth() {
 		return
 	}
-	f.young = map[int64]bool{}
+	f.young = make([]bool, (f.shape.entryPos(1)+reserveStep)/mappedfile.PageSize+1)
 	f.setReadAhead(false) // it makes large pages, and a write takes blocks for all of one
 }
 
-// hasOutgrownYouth reports whether the keys have taken a quarter of the slots' size, or the first step of entries.
+// hasOutgrownYouth reports whether the keys have taken a quarter of the slots' size, or their records half of it. Youth also ends
+// with the first step of entries.
 func (f *file) hasOutgrownYouth() bool {
-	return int64(len(f.young)) >= f.shape.entryPos(0)/4/mappedfile.PageSize || int64(f.header.IndexCount)*EntrySize >= reserveStep
+	h, slots := &f.header, f.shape.entryPos(0)
+	return f.youngPages >= slots/4/mappedfile.PageSize || h.EndOffset-h.BeginOffset >= slots/2 || int64(h.IndexCount)*EntrySize >= reserveStep
 }
 
 func (f *file) isYoung() bool { return f.young != nil && !f.hasOutgrownYouth() }
@@ -56,14 +58,16 @@ func (f *file) reserveFirst(young bool) error {
 // reserveBytes gives blocks to the pages that hold n bytes at pos.
 func (f *file) reserveBytes(pos, n int64) error {
 	for page := pos - pos%mappedfile.PageSize; page < pos+n; page += mappedfile.PageSize {
-		if f.young[page] {
+		i := int(page / mappedfile.PageSize)
+		if i < len(f.young) && f.young[i] {
 			continue
 		}
 		if err := f.h.Allocate(page, min(mappedfile.PageSize, f.shape.Size()-page)); err != nil {
 			return fmt.Errorf("reserve %s: %w", f.path, err)
 		}
-		if f.young != nil {
-			f.young[page] = true
+		if i < len(f.young) {
+			f.young[i] = true
+			f.youngPages++
 		}
 	}
 	return nil

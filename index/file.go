@@ -31,7 +31,8 @@ type file struct {
 
 	pending *Proof // see Index.TakeUp; the file's header and slots do not show it yet
 
-	young map[int64]bool // positions of the pages that have got blocks, or nil; see beginYouth
+	young      []bool // which of the first pages have got blocks, or nil; see beginYouth
+	youngPages int64  // how many
 
 	reserved           int64 // entries up to here have blocks; 0: header and slots have none either
 	singly             int   // so many more keys get only their own blocks; see reserveKey

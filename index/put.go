@@ -33,7 +33,7 @@ type Keys struct {
 //
 // Errors: if the disk is full, the error matches syscall.ENOSPC; earlier keys stay, and a later call may succeed. Any other
 // fault in mapped memory ([mappedfile.ErrFault]) and a failed sync are final: later calls return the same error. Other errors are
-// [mappedfile.ErrClosed] and [mappedfile.ErrReadOnly]. Put allocates only when it creates a file, and a few times for the first keys.
+// [mappedfile.ErrClosed] and [mappedfile.ErrReadOnly]. Put allocates only when it creates a file.
 func (x *Index) Put(k Keys) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -53,13 +53,25 @@ func TestOursGoesToTheRealStoreAndBack(t *testing.T) {
 		t.Run(l.version, func(t *testing.T) {
 			t.Parallel()
 			for _, h := range handovers(l) {
-				t.Run(h.name, func(t *testing.T) { relay(t, l, h) })
+				t.Run(h.name, func(t *testing.T) { relay(t, l, h, small) })
 			}
 		})
 	}
 }
 
-func relay(t *testing.T, l line, h handover) {
+// With the default sizes, nearly all of a young store's files are holes.
+func TestTheRealStoreServesAYoungStore(t *testing.T) {
+	defaults := shape{segment: 1 << 30, queue: 6_000_000, indexSlots: 5_000_000, indexKeys: 20_000_000}
+	for _, l := range lines() {
+		t.Run(l.version, func(t *testing.T) {
+			for _, h := range handovers(l)[:2] {
+				t.Run(h.name, func(t *testing.T) { relay(t, l, h, defaults) })
+			}
+		})
+	}
+}
+
+func relay(t *testing.T, l line, h handover, sizes shape) {
 	dir := filepath.Join(t.TempDir(), "store")
 	k := kind{batches: l.batches, ipv6: l.ipv6, uniqueKeys: true, longTopics: h.longTopics}
 	b := newBook(t, l)
@@ -70,23 +82,23 @@ func relay(t *testing.T, l line, h handover) {
 	keep := everyKey
 	if h.killOurs {
 		var acknowledged []sent
-		acknowledged, unacknowledged = killOurs(t, l, dir, small, "ours", 4*oursMessages, oursMessages, k)
+		acknowledged, unacknowledged = killOurs(t, l, dir, sizes, "ours", 4*oursMessages, oursMessages, k)
 		b.add(acknowledged)
 		keep = keptByJava(t, b.dialect, dir)
 	} else {
-		s := openOurs(t, l, dir, small)
+		s := openOurs(t, l, dir, sizes)
 		b.add(putOurs(t, s, workload("ours", oursMessages, k)))
 		require.NoError(t, s.Close(t.Context()))
 	}
 
 	// The real store reads, and continues.
-	end := j.open(t, dir, small, nil).MaxPhysical
-	d := j.dump(t, small)
+	end := j.open(t, dir, sizes, nil).MaxPhysical
+	d := j.dump(t, sizes)
 	b.adopt(t, d, unacknowledged)
 	b.checkEnd(t, d, end)
-	b.checkJava(t, j, small, keep)
+	b.checkJava(t, j, sizes, keep)
 	b.add(j.put(t, workload("java", javaMessages, k)))
-	b.checkJava(t, j, small, keep)
+	b.checkJava(t, j, sizes, keep)
 	if h.haltJava {
 		j.halt(t)
 	} else {
@@ -94,7 +106,7 @@ func relay(t *testing.T, l line, h handover) {
 	}
 
 	// We read what it left, and continue.
-	s := openOurs(t, l, dir, small)
+	s := openOurs(t, l, dir, sizes)
 	require.EqualValues(t, -1, s.Report().TruncatedAt, "our recovery cuts nothing")
 	require.Equal(t, h.haltJava, s.Report().Unclean)
 	b.checkOurs(t, s, keep)
@@ -106,9 +118,9 @@ func relay(t *testing.T, l line, h handover) {
 	if h.haltJava {
 		j = startJVM(t, l)
 	}
-	end = j.open(t, dir, small, nil).MaxPhysical
-	b.checkEnd(t, j.dump(t, small), end)
-	b.checkJava(t, j, small, keep)
+	end = j.open(t, dir, sizes, nil).MaxPhysical
+	b.checkEnd(t, j.dump(t, sizes), end)
+	b.checkJava(t, j, sizes, keep)
 	j.halt(t)
 }
 

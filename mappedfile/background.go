@@ -153,6 +153,7 @@ func (g *background) run() {
 			g.makeAhead()
 			g.populate()
 			g.zeroAhead()
+			g.settleEarly()
 		}
 	}
 }

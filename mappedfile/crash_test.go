@@ -198,11 +198,12 @@ func cut(o mappedfile.Options, seed uint64, n, images int, plant func(*crashfs.F
 }
 
 var crashModes = map[string]mappedfile.Options{
-	"mapped": {SegmentSize: 2 * page, Step: page},
-	"whole":  {SegmentSize: 2 * page, Reserve: mappedfile.ReserveWhole, Budget: mappedfile.NewBudget(1)},
-	"ahead":  {SegmentSize: 2 * page, Ahead: true},
-	"pwrite": {SegmentSize: 2 * page, Mode: mappedfile.Pwrite, Reserve: mappedfile.ReserveZero},
-	"staged": {SegmentSize: 2*page + 1000, Mode: mappedfile.Staged, StageSize: 1000},
+	"mapped":  {SegmentSize: 2 * page, Step: page},
+	"whole":   {SegmentSize: 2 * page, Reserve: mappedfile.ReserveWhole, Budget: mappedfile.NewBudget(1)},
+	"ahead":   {SegmentSize: 2 * page, Ahead: true},
+	"growing": {SegmentSize: 3 * page, Reserve: mappedfile.ReserveGrowing, Ahead: true},
+	"pwrite":  {SegmentSize: 2 * page, Mode: mappedfile.Pwrite, Reserve: mappedfile.ReserveZero},
+	"staged":  {SegmentSize: 2*page + 1000, Mode: mappedfile.Staged, StageSize: 1000},
 }
 
 // What was synced is there after any power cut, and nothing is there

@@ -19,9 +19,9 @@ func (q *Queue) Held() (bytes int64) {
 }
 
 // lead returns how many bytes past the end [ReserveGrowing] reserves.
-func (q *Queue) lead() int64 { return max(q.Held(), q.leastLead()) }
+func (q *Queue) lead() int64 { return max(q.Held(), q.opts.leastLead()) }
 
-func (q *Queue) leastLead() int64 { return min(max(q.opts.SegmentSize/4, PageSize), maxGrowth) }
+func (o *Options) leastLead() int64 { return min(max(o.SegmentSize/4, PageSize), maxGrowth) }
 
 // isYoung reports whether the queue holds too little for [ReserveGrowing] to take whole segments.
 func (q *Queue) isYoung() bool {
@@ -34,7 +34,7 @@ func (q *Queue) FirstBlocks() int64 {
 	case q.opts.Reserve == ReserveStep:
 		return min(q.opts.Step, q.opts.SegmentSize)
 	case q.isYoung():
-		return q.leastLead()
+		return q.opts.leastLead()
 	}
 	return q.opts.SegmentSize
 }
@@ -103,6 +103,14 @@ func (s *segment) reserveLead() error {
 	}
 	s.blocksEnd.Store(to)
 	return nil
+}
+
+// settleEarly makes the name of a young queue's segment durable. Before the next segment, that would sync half a segment of data.
+func (g *background) settleEarly() {
+	if q := g.q; q.anyFresh.Load() && q.opts.Ahead && q.isYoung() && q.syncMu.TryLock() { // otherwise a sync is doing it
+		defer q.syncMu.Unlock()
+		_ = q.Settle() // the next append or roll meets the same failure
+	}
 }
 
 // pieceOf returns the size of the aligned pieces in which a lead is reserved and prepared.

@@ -126,8 +126,9 @@ func TestQueueIsASliceOfBytes(t *testing.T) {
 		"zeros": {
 			SegmentSize: 2 * page, Mode: mappedfile.Pwrite, Reserve: mappedfile.ReserveWhole, Ahead: true, ZeroAhead: 4 * page,
 		},
-		"runway": populated(8*page, 32*page),
-		"staged": {SegmentSize: page, Mode: mappedfile.Staged, StageSize: 777},
+		"growing": {SegmentSize: 8 * page, Reserve: mappedfile.ReserveGrowing, Ahead: true, Populate: 4 * page},
+		"runway":  populated(8*page, 32*page),
+		"staged":  {SegmentSize: page, Mode: mappedfile.Staged, StageSize: 777},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {

@@ -117,6 +117,9 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	if r.Step == 0 {
 		r.Step = defaultStep
+		if r.Reserve == ReserveGrowing {
+			r.Step = min(r.Step, r.leastLead())
+		}
 	}
 	r.Step = min((r.Step+PageSize-1)/PageSize*PageSize, 1<<40)
 	if r.StageEvery == 0 {

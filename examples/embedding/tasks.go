@@ -17,7 +17,7 @@ import (
 func open(dir string) (*rocketstore.Store, error) {
 	return rocketstore.Open(dir, &rocketstore.Options{
 		Dialect:     "5.3",    // has room for the longest names in work queues
-		SegmentSize: 16 << 20, // the unit in which the disk is taken and freed
+		SegmentSize: 16 << 20, // the unit in which the disk is freed
 		NoIndex:     true,     // unless you search by key
 		Logger:      slog.Default(),
 		Retention:   rocketstore.Retention{MaxAge: 72 * time.Hour, MaxBytes: 10 << 30, KeepUnconsumed: true},

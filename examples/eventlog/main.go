@@ -17,7 +17,7 @@ import (
 func main() {
 	dir, addr := flag.String("dir", "events", "store directory"), flag.String("addr", "127.0.0.1:8080", "where to listen")
 	flag.Parse()
-	store, err := rocketstore.Open(*dir, &rocketstore.Options{SegmentSize: 64 << 20})
+	store, err := rocketstore.Open(*dir, nil)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -42,7 +42,7 @@ func (g Goal) policy() Setting {
 // FlushEvery, and Staged under SyncInterval.
 func (g Goal) candidates() []Setting {
 	sparse := Setting{
-		Field: "Sparse", Value: "true", Price: "blocks are reserved as the log grows",
+		Field: "Sparse", Value: "true", Price: "blocks are reserved only just before they are written",
 		apply: func(o *rocketstore.Options) { o.Sparse = true },
 	}
 	if g.Sync == rocketstore.SyncInterval {

@@ -111,6 +111,7 @@ func TestRetentionRestsAfterAMoveThatFindsNoRoom(t *testing.T) {
 
 func TestHealthStillReportsAFullDiskAfterADelivery(t *testing.T) {
 	inDepot(t, noRules, func(d *depot) {
+		d.fill(1) // a young log would need no whole segment
 		d.putTimers("T", 1, 0, time.Second)
 		d.put(&message.Message{Topic: "T"})
 		require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.Put(&message.Message{Topic: "T"}) }))

@@ -25,7 +25,7 @@ func putVerb(a *cli.App) *cobra.Command {
 and an empty body deletes that key.
 
 A missing or empty directory becomes a new store, unless the message is rejected. A directory with
-other files is refused. A new store allocates 1 GiB for its log unless --segment-size is smaller.`,
+other files is refused.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			m.Body, w.Options.HoldDelayed = []byte(body), true
