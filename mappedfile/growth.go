@@ -115,7 +115,7 @@ func (g *background) settleEarly() {
 
 // pieceOf returns the size of the aligned pieces in which a lead is reserved and prepared.
 func pieceOf(lead int64) int64 {
-	return min(max(int64(1)<<bits.Len64(uint64(lead/16)), PageSize), hugePage)
+	return min(max(int64(1)<<bits.Len64(uint64(lead/8)), PageSize), hugePage)
 }
 
 // freeBytes returns the room on the disk of f. If f is nil or does not know, it asks for the queue's folder.

@@ -195,7 +195,8 @@ func (g *background) zeroSome(ahead, n int64) bool {
 		return false
 	}
 	g.zeroing = true
-	if n == hugePage { // a write of zeros would lock the file against the appends' own
+	// A write of zeros would lock the file against the appends' own. A young queue accepts that, because it has many gaps.
+	if n == hugePage || q.opts.Mode == Mapped && q.isYoung() {
 		g.gaps.add(max(end, g.readied.Load()), from)
 	}
 	g.advanceReadied(from)
