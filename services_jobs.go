@@ -22,8 +22,9 @@ func (s *Store) createJobs() {
 	s.groups = groups.New(groupsStore{serviceStore{s.writer, s}, jobsTables{s}}, s.topicTable, s.opts.Logger)
 	s.jobs = jobs.New(jobsStore{serviceStore{s.writer, s}}, s.batches, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: jobsTables{s},
-		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Gate: s.groups.Gate,
+		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Gate: s.groups.Gate, RealClock: s.opts.Now == nil, IsCopy: s.writer.IsCopy,
 	})
+	s.dispatch.Tails.OnGrowth, s.progress.OnChange, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackOffset, s.jobs.TrackRemoval
 	if s.groups.Jobs = s.jobs; s.role.sharesTables() { // the consumers of any other store can read all queues
 		s.encoder.Reroute = s.groups.ReadQueue
 	}
@@ -49,6 +50,8 @@ func (s jobsStore) Topics() iter.Seq[string] { return s.store.queues.Topics() }
 func (s jobsStore) Refusal() error { return s.store.checkOpenForWriting() }
 
 func (s jobsStore) SaveOffsets() error { return s.store.saveOffsets() }
+
+func (s jobsStore) SyncLog() error { return s.store.syncLog() }
 
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.inLog(q) }
 

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
@@ -84,3 +85,6 @@ func (Passive) Review(context.Context, int64) error { return nil }
 
 // Settled asks for no review.
 func (Passive) Settled() int64 { return progress.All }
+
+// LookAtClockEvery is the longest sleep of a service that waits for a time of the system's clock, which somebody may set.
+const LookAtClockEvery = time.Second

@@ -22,6 +22,9 @@ type Place struct {
 
 // Queues holds the sleeping readers of a store. Notify belongs to dispatch; any goroutine may call the other methods.
 type Queues struct {
+	// OnGrowth, if set before dispatch runs, receives each queue that has grown. It must not wait.
+	OnGrowth func(topic string, id int32)
+
 	table   *consumequeue.Table
 	gate    *batchlog.Gate
 	stopped <-chan struct{}
@@ -94,6 +97,9 @@ func (w *Queues) Notify() {
 			}
 		}
 		w.mu.Unlock()
+		if w.OnGrowth != nil {
+			w.OnGrowth(q.Topic(), q.ID())
+		}
 		_, written := q.Bounds()
 		return end < written // the gate will show the rest, although the queue may not grow again
 	})

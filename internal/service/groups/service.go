@@ -80,8 +80,10 @@ func (s *Service) Restart() {
 func (s *Service) Reload(file string) {
 	switch file {
 	case layout.Groups:
+		s.Jobs.ReloadGroups()
 		s.Gate.Reload()
 	case layout.Topics:
+		s.Jobs.ReloadTables()
 		s.shapes.Outdate()
 		s.Gate.Announce()
 	}

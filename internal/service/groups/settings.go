@@ -51,6 +51,7 @@ func (s *Service) editGroup(ctx context.Context, group string, create bool, edit
 			return err
 		}
 	}
+	_ = s.Jobs.EnterGroups() // only a work queue knows whether its group is ordered; the next tick reports a failure
 	return s.editTable(ctx, func(t *config.SubscriptionGroups) bool {
 		if _, known := t.Table.Get(group); !known && create {
 			t.Table.Set(strings.Clone(group), config.NewGroup(strings.Clone(group)))
@@ -80,7 +81,7 @@ func (s *Service) editTable(ctx context.Context, edit func(*config.SubscriptionG
 			t.Version = new(config.DataVersion)
 		}
 		t.Version.Advance(s.store.Now()) // RocketMQ's slaves copy only a new version
-		defer s.Gate.Reload()
+		defer s.Reload(t.File())
 		return s.store.SaveTable(t)
 	})
 }

@@ -30,7 +30,7 @@ func (s *Service) DeleteGroup(ctx context.Context, name string, stored func()) e
 // keysOf returns the keys under which a group may have work. The caller holds the turn.
 func (s *Service) keysOf(name string) []pops.Key {
 	keys := []pops.Key{pops.Key{Name: name}.Pulled(), pops.Key{Name: name}.Scheduled()}
-	for k := range s.book.Load().groups {
+	for k := range s.book.Load().all() {
 		if k.Name == name {
 			keys = append(keys, k)
 		}
@@ -59,6 +59,7 @@ func (j *joint) deleteGroup(ctx context.Context, name string, stored func()) err
 		j.edit(g.Key).dissolve(j.view)
 	}
 	j.draft.RemoveOffsets(func(_, group string) bool { return group == name })
+	j.edit(all.Pulled()).then(func() { j.forgetUnentered(name) })
 	j.edit(all.Pulled()).then(stored)
 	for _, g := range j.groups {
 		for _, open := range g.selectJobs(func(open *job) bool { return len(open.points) > 0 }) {

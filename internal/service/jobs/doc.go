@@ -18,6 +18,8 @@
 //
 // The memory of all groups is a book. A book is read from the log, and ends with its term or at a truncation.
 //
+// The upkeep visits only the groups that have changed or have a due job; see agenda.go and events.go.
+//
 // A reset, a redrive, a deletion and a move of retries change several groups in one batch; see joint.go. The retries of pull
 // consumers have groups too, which hold nothing but marks.
 //

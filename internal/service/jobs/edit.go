@@ -141,6 +141,7 @@ func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	n := e.g.namesFor(j)
 	// Queue 0 is the only revive queue that every broker reads.
 	p := &pops.Point{Pop: pop, Invisible: deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
+	e.g.newest.Store(p)
 	l.maxPop, e.points = max(l.maxPop, pop.Time), true
 	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries, Failed: j.failed})
 	return p
@@ -222,7 +223,11 @@ func (e *edit) addTimer(r *revive.Record, to names.Queue) error {
 
 // end applies a stored edit to the memory, and frees its jobs.
 func (e *edit) end() {
-	if _, stored := e.draft.Stored(); stored {
+	_, stored := e.draft.Stored()
+	if stored || len(e.jobs) > 0 {
+		e.g.touch()
+	}
+	if stored {
 		e.g.written = max(e.g.written, e.draft.End())
 		_ = e.g.store.Reader().Unstage(e.draft.End() - 1) // after a failure the log refuses the next put
 		for _, effect := range e.effects {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -97,6 +98,8 @@ type group struct {
 	*Service
 	term    context.Context // of its book
 	reading sync.RWMutex    // held for reading while a round reads the log without mu
+	stirred atomic.Bool     // it has changed since the last tick
+	alerted atomic.Bool     // the store has changed since the last poll
 
 	mu       sync.Mutex
 	queue    *Queue // nil unless the group is open
@@ -108,6 +111,8 @@ type group struct {
 	spares   []*job // acknowledged jobs, to be used again
 	damage   error  // for the next Receive
 
+	asRead      bool  // it is unchanged since it was read from the log
+	unlogged    bool  // an offset has moved without a batch
 	unclean     bool  // the log had limits when it was read
 	announcedAt int64 // physical offset of the last MarkLimit, or -1
 	worked      bool  // it has been open
@@ -149,6 +154,7 @@ func (g *group) storedOffset(l *lane) int64 {
 
 // seek makes a lane continue at a stored offset, or at the end of a queue that is shorter.
 func (g *group) seek(l *lane, saved int64) {
+	g.touch()
 	l.saved, l.next = saved, max(l.Ended, pops.Resume(g.source(), l.topic, l.ID, saved))
 	l.limit, l.suspect = l.next+window, l.next+window
 }
@@ -179,6 +185,7 @@ func (g *group) newJob(l *lane, offset int64) *job {
 }
 
 func (g *group) schedule(j *job, deadline int64) {
+	g.touch()
 	if j.deadline = deadline; j.index < 0 {
 		heap.Push(&g.timeline, j)
 	} else {
@@ -188,6 +195,7 @@ func (g *group) schedule(j *job, deadline int64) {
 
 // unschedule also ends the job's receipt.
 func (g *group) unschedule(j *job) {
+	g.touch()
 	if j.lease++; j.index >= 0 {
 		heap.Remove(&g.timeline, j.index)
 	}

@@ -30,7 +30,10 @@ func (s *Service) takeOver(ctx context.Context, g *group) error {
 		_, end := s.store.Visible(q)
 		ends += end
 	}
-	if ends == g.takenOver || s.surveying.Held() || !s.hasRetryTopic(g.Key) || s.queueOf(pulled) != nil {
+	if ends == g.takenOver || !s.hasRetryTopic(g.Key) {
+		return nil
+	}
+	if g.stir(); s.surveying.Held() || s.queueOf(pulled) != nil {
 		return nil
 	}
 	if at, ok := s.pulled.Load(g.Name); ok && (time.Since(at.(time.Time)) < pullGrace || !s.pulled.CompareAndDelete(g.Name, at)) {
@@ -58,7 +61,7 @@ func (s *Service) Left() []pops.Key {
 	if b == nil {
 		return nil
 	}
-	return keysWhere(b.groups, func(g *group) bool { return g.hasJobs() || g.hasUnreadCopies() })
+	return keysWhere(b.all(), func(g *group) bool { return g.hasJobs() || g.hasUnreadCopies() })
 }
 
 func (g *group) hasUnreadCopies() bool {

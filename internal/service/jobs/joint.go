@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
@@ -34,10 +33,8 @@ func (s *Service) asLeader(ctx context.Context, f func() error) error {
 			if b := s.book.Load(); b == nil || b.term.Err() != nil || s.open.Err() != nil {
 				_, err = s.refresh(ctx)
 			}
-			for _, q := range s.queues.Range {
-				if err == nil {
-					err = s.attach(ctx, q.(*Queue))
-				}
+			if err == nil {
+				err = s.attachAll(ctx)
 			}
 			if err != nil {
 				return err
@@ -57,17 +54,11 @@ func (s *Service) asLeader(ctx context.Context, f func() error) error {
 // The caller holds the turn.
 func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
 	b := s.book.Load()
-	if slices.ContainsFunc(keys, func(k pops.Key) bool { return b.groups[k] == nil }) {
-		b = new(*b)
-		b.groups = maps.Clone(b.groups)
-		defer s.book.Store(b)
-	}
 	for _, k := range slices.Compact(slices.SortedFunc(slices.Values(keys), compareKeys)) {
-		if b.groups[k] == nil {
-			b.groups[k] = s.newGroup(k)
-			b.groups[k].term = b.term //nolint:fatcontext // the groups share it, and do not nest it
+		if b.group(k) == nil {
+			b.add(s.newGroup(k))
 		}
-		groups = append(groups, b.groups[k])
+		groups = append(groups, b.group(k))
 	}
 	return groups
 }
@@ -129,7 +120,7 @@ func (j *joint) edit(k pops.Key) *edit {
 			return e
 		}
 	}
-	e := j.book.Load().groups[k].editIn(j.draft)
+	e := j.book.Load().group(k).editIn(j.draft)
 	j.edits = append(j.edits, e)
 	return e
 }
@@ -199,7 +190,7 @@ func (j *joint) endCopy(p pops.Place) {
 // passEnded moves a group's offsets past the ended records at the front of some lanes, because RocketMQ reads no marks.
 // A failure is only logged. The caller holds the turn.
 func (s *Service) passEnded(ctx context.Context, k pops.Key, from ...pops.From) {
-	g := s.book.Load().groups[k]
+	g := s.book.Load().group(k)
 	s.complain(g.exclusively(ctx, func() error {
 		e := g.newEdit()
 		for _, l := range g.lanes {

@@ -1,17 +1,13 @@
 package jobs
 
 import (
-	"errors"
-
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Listing is what RocketMQ must find in its tables. It drops the check points of an unknown topic or group, and serves no
-// unknown retry topic. So a group's listing is saved before the records that need it.
+// unknown retry topic. So a group's listing is saved before the records that need it, and otherwise at the next tick.
 type Listing struct {
 	pops.Key
 	Open, Ordered bool
@@ -36,7 +32,11 @@ type TableFiles interface {
 func (s *Service) ListWith(l Lister) (undo func()) {
 	s.lister.Store(&l)
 	s.brokered.Store(true)
-	return func() { s.lister.CompareAndSwap(&l, nil) }
+	s.alertAll()
+	return func() {
+		s.lister.CompareAndSwap(&l, nil)
+		s.alertAll()
+	}
 }
 
 // listed is a listing that was saved, and the lister that has saved it.
@@ -47,13 +47,16 @@ type listed struct {
 
 // listing returns what the group needs so far. The caller holds mu.
 func (g *group) listing() Listing {
-	rd := g.store.Reader()
-	exists := func(q *consumequeue.Queue) bool { return q != nil && !g.Removals.IsDeleted(q) }
-	l := Listing{
-		Key: g.Key, Open: g.queue != nil, Ordered: g.ordered(),
-		Retries: exists(rd.Queue(g.TopicOf(pops.FromRetry), 0)), Dead: exists(rd.Queue(g.DeadLetters(), 0)),
-	}
-	for q := range rd.Queues(g.Topic) {
+	l := g.listingOf(g.Key, g.ordered())
+	l.Open = g.queue != nil
+	return l
+}
+
+func (s *Service) listingOf(k pops.Key, ordered bool) Listing {
+	rd := s.store.Reader()
+	exists := func(q *consumequeue.Queue) bool { return q != nil && !s.Removals.IsDeleted(q) }
+	l := Listing{Key: k, Ordered: ordered, Retries: exists(rd.Queue(k.TopicOf(pops.FromRetry), 0)), Dead: exists(rd.Queue(k.DeadLetters(), 0))}
+	for q := range rd.Queues(k.Topic) {
 		if q.ID() >= l.Queues && exists(q) {
 			l.Queues = max(q.ID(), q.ID()+1)
 		}
@@ -72,55 +75,23 @@ func (g *group) list(l Listing) {
 	var err error
 	if want.by != nil {
 		err = (*want.by)(l, first)
-	} else if err = g.enter(g.Files, l); errors.Is(err, errors.ErrUnsupported) {
-		err = nil // it has to wait for Close
+	} else {
+		err = g.enter(l)
 	}
 	if g.mu.Lock(); err == nil {
 		g.listed = want
+	} else {
+		g.stir()
 	}
 	g.complain(err)
 }
 
-// enter edits the two tables.
-func (s *Service) enter(files TableFiles, l Listing) error {
-	s.Tables.Lock()
-	defer s.Tables.Unlock()
-	line := s.store.Encoder().Dialect.Name
-	topics, groups := &config.Topics{Header: config.Header{Line: line}}, &config.SubscriptionGroups{Header: config.Header{Line: line}}
-	if err := errors.Join(files.LoadTable(topics), files.LoadTable(groups)); err != nil {
-		return err
+// listSoon is list for an open group that needs no entry yet. The groups of one tick then share a write. A lister is called at
+// once, because a later call could undo a deletion.
+func (g *group) listSoon() {
+	if g.lister.Load() != nil {
+		g.list(g.listing())
+	} else {
+		g.unentered.Store(g.Key, g.ordered())
 	}
-	changed := false
-	listTopic := func(name string, queues int32, needed bool) {
-		if _, known := topics.Table.Get(name); needed && (!known || !s.brokered.Load()) {
-			_, grown := state.ListTopic(topics, name, queues)
-			changed = changed || grown
-		}
-	}
-	listTopic(l.DeadLetters(), 1, l.Dead)
-	listTopic(l.TopicOf(pops.FromRetry), 1, s.hasRetryTopic(l.Key) && (l.Queues > 0 || l.Retries))
-	listTopic(l.Topic, l.Queues, l.Queues > 0)
-	var err error
-	if changed {
-		err = files.SaveTable(topics)
-	}
-	if _, known := groups.Table.Get(l.Name); known {
-		return err
-	}
-	entry := config.NewGroup(l.Name)
-	entry.ConsumeMessageOrderly = l.Ordered
-	groups.Table.Set(l.Name, entry)
-	return errors.Join(err, files.SaveTable(groups))
-}
-
-// ownFiles loads and saves the tables directly in the store's directory, even if the program keeps them in memory.
-type ownFiles struct{ fsys mappedfile.FS }
-
-func (f ownFiles) LoadTable(t config.Table) error {
-	_, err := config.Load[mappedfile.File](f.fsys, t)
-	return err
-}
-
-func (f ownFiles) SaveTable(t config.Table) error {
-	return config.SaveChanges[mappedfile.File](f.fsys, t)
 }

@@ -18,7 +18,7 @@ import (
 
 // mend lets the jobs of lost check points come again, and marks each hole afterwards. The caller holds the turn.
 func (s *Service) mend(ctx context.Context, b *book, found *scan) error {
-	if len(b.groups) == 0 {
+	if b.isEmpty() {
 		return nil
 	}
 	holes := slices.Clone(found.Holes)
@@ -28,8 +28,8 @@ func (s *Service) mend(ctx context.Context, b *book, found *scan) error {
 			return err
 		}
 		holes = append(holes, hidden...)
-		for _, k := range slices.SortedFunc(maps.Keys(b.groups), compareKeys) {
-			g := b.groups[k]
+		for _, k := range slices.SortedFunc(maps.Keys(b.all()), compareKeys) {
+			g := b.group(k)
 			if err := g.exclusively(ctx, func() error { return g.replaceOuterCopies(ctx) }); err != nil {
 				return err
 			}
@@ -117,14 +117,14 @@ func (s *Service) mendHole(ctx context.Context, b *book, h pops.Hole) (bool, err
 			return false, nil
 		}
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(b.groups), compareKeys) {
-		g := b.groups[k]
+	for _, k := range slices.SortedFunc(maps.Keys(b.all()), compareKeys) {
+		g := b.group(k)
 		if err := g.exclusively(ctx, func() error { return g.recover(ctx, h, loss) }); err != nil {
 			return false, err
 		}
 	}
 	_, logEnd := s.store.Reader().Bounds()
-	g, m := b.groups[slices.MinFunc(slices.Collect(maps.Keys(b.groups)), compareKeys)], h.Mark(logEnd)
+	g, m := b.group(slices.MinFunc(slices.Collect(maps.Keys(b.all())), compareKeys)), h.Mark(logEnd)
 	return true, g.exclusively(ctx, func() error {
 		e := g.newEdit()
 		e.marks = append(e.marks, m)

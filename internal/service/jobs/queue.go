@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,12 +66,17 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 		}
 		q.subscribe()
 		q.open, q.close = context.WithCancelCause(s.open)
-		if err := s.attach(ctx, q); err != nil && !errors.Is(err, errNotLeading) {
+		s.queues.Store(q.key, q)
+		if s.opened.Add(1) == 1 {
+			signal(s.nudged)
+		}
+		if err := s.attach(ctx, q); errors.Is(err, errNotLeading) {
+			s.detached = true
+		} else if err != nil {
 			q.close(err)
+			s.unregister(q)
 			return err
 		}
-		s.queues.Store(q.key, q)
-		s.opened.Add(1)
 		return nil
 	})
 	if err != nil {
@@ -113,7 +119,7 @@ func RetryTopic(topic, group string) string {
 
 // checkInLog refuses a group that would skip messages, because jobs are read from the commit log.
 func (s *Service) checkInLog(k pops.Key) error {
-	for _, topic := range []string{k.Topic, k.TopicOf(pops.FromRetry), k.TopicOf(pops.FromRetryV2)} {
+	for _, topic := range laneTopics(k) {
 		if err := s.checkOffsetsInLog(topic, s.store.Progress().GroupOffsets(topic, k.Name)); err != nil {
 			return err
 		}
@@ -168,29 +174,41 @@ func (s *Service) hasRetryTopic(k pops.Key) bool {
 	return len(k.TopicOf(pops.FromRetry)) <= s.store.Encoder().Dialect.MaxRetryTopicLength
 }
 
+// attachAll gives each open queue its group. The caller holds the turn.
+func (s *Service) attachAll(ctx context.Context) error {
+	if !s.detached {
+		return nil
+	}
+	for _, q := range s.queues.Range {
+		if err := s.attach(ctx, q.(*Queue)); err != nil {
+			return err
+		}
+	}
+	s.detached = false
+	return nil
+}
+
 // attach gives a queue its group, as the log has it now. The caller holds the turn.
 func (s *Service) attach(ctx context.Context, q *Queue) error {
 	if g := q.group.Load(); q.open.Err() != nil || g != nil && g.term.Err() == nil {
 		return nil
 	}
 	q.resets.Clear() // the table has them
-	found, err := s.refresh(ctx, q.key)
+	g, err := s.groupToOpen(ctx, q.key)
 	if err != nil {
 		return err
-	}
-	if s.lowerOffsets() { // a repair or an import has shortened the queues
-		s.unsaved = true
-		s.complain(s.saveOffsets())
 	}
 	if q.config.FromEnd && q.group.Load() == nil {
 		if err := s.startAtEnd(ctx, q.key); err != nil {
 			return err
 		}
 	}
-	g := found.groups[q.key]
-	q.names = s.readSetup(q, found.names())
+	q.names = s.readSetup(q)
+	s.audiences.join(q)
 	g.mu.Lock()
 	g.queue, g.damage, g.worked = q, s.untraced, true
+	g.touch()
+	g.dropTrimmed()
 	for id := range s.store.Progress().GroupOffsets(g.Topic, g.Name) {
 		g.lane(pops.LaneKey{From: pops.FromTopic, ID: max(0, id)})
 	}
@@ -200,10 +218,10 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 		}
 	}
 	g.discover()
-	g.list(g.listing())
+	g.listSoon()
 	g.mu.Unlock()
 	q.group.Store(g)
-	signal(s.nudged)
+	g.alert()
 	return nil
 }
 
@@ -261,29 +279,53 @@ func (g *group) discover() (found bool) {
 }
 
 // Close records the open jobs and the offsets. A second call does nothing.
-func (q *Queue) Close(ctx context.Context) error {
-	q.close(fmt.Errorf("work queue %s: %w", q.key, mappedfile.ErrClosed))
-	s := q.service
+func (q *Queue) Close(ctx context.Context) error { return q.service.CloseQueues(ctx, q) }
+
+// CloseQueues closes several queues, which share their waits for the disk.
+func (s *Service) CloseQueues(ctx context.Context, queues ...*Queue) error {
+	for _, q := range queues {
+		q.close(fmt.Errorf("work queue %s: %w", q.key, mappedfile.ErrClosed))
+	}
 	// A program often closes with the context that has stopped its workers. That must not repeat their work.
 	if ctx.Err() != nil {
 		ctx = context.WithoutCancel(ctx)
 	}
 	return s.turn.Do(context.WithoutCancel(ctx), func() error {
-		if !s.unregister(q) {
+		var closed []*group
+		var errs []error
+		for _, q := range queues {
+			if g := q.group.Load(); s.unregister(q) && g != nil && g.term.Err() == nil {
+				closed, errs = append(closed, g), append(errs, g.detach(ctx))
+			}
+		}
+		if len(closed) == 0 {
 			return nil
 		}
-		g := q.group.Load()
-		if g == nil || g.term.Err() != nil {
-			return nil
-		}
-		err := g.exclusively(context.WithoutCancel(ctx), func() error {
-			defer func() { g.queue = nil }()
-			g.list(g.listing())
-			return g.flush(ctx, true)
-		})
-		s.outdated = s.outdated || s.Removals.DeletedAt(g.Topic) > 0
-		return errors.Join(err, s.saveOrder(g), s.saveOffsets())
+		return errors.Join(append(errs, s.saveOrders(closed), s.secureOffsets(closed))...)
 	})
+}
+
+// detach records all that an open group knows, and closes it. The caller holds the turn.
+func (g *group) detach(ctx context.Context) error {
+	g.outdated = g.outdated || g.Removals.DeletedAt(g.Topic) > 0
+	return g.exclusively(context.WithoutCancel(ctx), func() error {
+		defer func() { g.queue = nil }()
+		if g.touch(); g.hasJobs() {
+			g.list(g.listing())
+		} else {
+			g.listSoon()
+		}
+		return g.flush(ctx, true)
+	})
+}
+
+// secureOffsets makes the offsets of closed groups durable. If the log has them, the file of all offsets can wait for the next
+// tick. The caller holds the turn.
+func (s *Service) secureOffsets(closed []*group) error {
+	if s.unsaved && !slices.ContainsFunc(closed, func(g *group) bool { return g.unlogged }) {
+		return s.store.SyncLog()
+	}
+	return s.saveOffsets()
 }
 
 // unregister reports whether a queue has counted as open. The caller holds the turn.
@@ -291,6 +333,7 @@ func (s *Service) unregister(q *Queue) bool {
 	was := s.queues.CompareAndDelete(q.key, q)
 	if was {
 		s.opened.Add(-1)
+		s.audiences.leave(q)
 	}
 	return was
 }
@@ -309,6 +352,7 @@ func (s *Service) TrackReset(topic, name string, id int32, offset int64) {
 func (q *Queue) trackReset(k pops.LaneKey, offset int64) {
 	q.resets.Store(k, offset)
 	q.hasResets.Store(true)
+	q.group.Load().alert()
 	q.wake()
 }
 

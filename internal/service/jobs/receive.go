@@ -93,7 +93,11 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		r, woken := round{group: g, Request: *req, got: room[:0]}, q.alarm(req)
 		r.Max = granted
 		g.lockSoon()
+		if !g.stirred.Load() { // it may have had no tick for long
+			g.forgetDeletedLimit()
+		}
 		err = r.run(ctx, q)
+		g.stir()
 		g.reading.RLock()
 		g.mu.Unlock()
 		failed := r.readMessages()
@@ -310,7 +314,7 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 	switch {
 	case err != nil:
 		return err
-	case u.Valid() && u.PhysicalOffset < r.fence.Load():
+	case u.Valid() && r.stopsAtFence(u.PhysicalOffset):
 		return errFenced
 	case fresh && r.Code != nil && u.Valid() && !r.Code(u.TagsCode):
 		r.skips++

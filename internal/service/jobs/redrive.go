@@ -56,7 +56,7 @@ func (j *joint) redriveLetter(e *edit, c backlog.Copy) error {
 		return e.addPulledCopy(read, 0)
 	}
 	err = e.addRetryCopy(&job{since: g.store.Now()}, read, 0, 0)
-	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.book.Load().groups) { // it has no room for more properties
+	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.book.Load().all()) { // it has no room for more properties
 		err = e.addCopy(*m, g.TopicOf(pops.FromRetry), 0, 0)
 	}
 	if errors.Is(err, commitlog.ErrMessageIllegal) {

@@ -27,6 +27,9 @@ func (g *group) renew(ctx context.Context) error {
 		if j.renewal != nil && (j.index < 0 || now-j.since >= maxRenewal || errors.Is(context.Cause(j.renewal.holder), ErrInDoubt)) {
 			j.renewal = nil
 		}
+		if j.renewal != nil {
+			g.stir() // its holder may leave at any time
+		}
 		return j.renewal != nil && (j.renewal.holder.Err() != nil || j.deadline-now < j.renewal.invisible/3)
 	})
 	return g.editEach(ctx, due, func(e *edit, j *job) {

@@ -135,9 +135,7 @@ func (e *edit) steer(l *lane, m pops.Mark) {
 // saveForRocketMQ saves the files from which RocketMQ learns of a change. The log has it already, so a failure is only logged.
 // The caller holds the turn.
 func (s *Service) saveForRocketMQ(keys ...pops.Key) {
-	for _, k := range keys {
-		s.complain(s.saveOrder(s.book.Load().groups[k]))
-	}
+	s.complain(s.saveOrders(s.groupsFor(keys)))
 	s.complain(s.saveOffsets())
 }
 
@@ -169,5 +167,5 @@ func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
 	if err != nil {
 		return err
 	}
-	return s.saveOffsets()
+	return s.store.SyncLog()
 }

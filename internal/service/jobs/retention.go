@@ -31,7 +31,7 @@ type unreadCopies struct {
 func (s *Service) debtors(ctx context.Context) (map[pops.Key]*group, []pops.Place, error) {
 	b := s.book.Load()
 	if b != nil && !s.unmended.Load() {
-		return b.groups, nil, nil
+		return b.all(), nil, nil
 	}
 	found, err := s.scan(ctx, true)
 	if err != nil {
@@ -39,7 +39,7 @@ func (s *Service) debtors(ctx context.Context) (map[pops.Key]*group, []pops.Plac
 	}
 	risked, err := s.atRisk(ctx, found)
 	if b != nil {
-		return b.groups, risked, err
+		return b.all(), risked, err
 	}
 	return found.groups, risked, err
 }
@@ -162,7 +162,7 @@ func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func())
 
 // dropFinished keeps retention from rolling the check points of finished jobs.
 func (s *Service) dropFinished(ctx context.Context) {
-	if b := s.book.Load(); s.Hold || b == nil || len(b.groups) == 0 {
+	if b := s.book.Load(); s.Hold || b == nil || b.isEmpty() {
 		return
 	}
 	found, err := s.scan(ctx, false)
@@ -172,8 +172,19 @@ func (s *Service) dropFinished(ctx context.Context) {
 	s.complain(err)
 }
 
+// stopsAtFence reports whether a receiver must leave a message alone. If so, unfence will wake it.
+func (s *Service) stopsAtFence(physical int64) bool {
+	if physical >= s.fence.Load() {
+		return false
+	}
+	s.fenced.Store(true)
+	return physical < s.fence.Load()
+}
+
 func (s *Service) unfence() {
-	s.fence.Store(0)
+	if s.fence.Store(0); !s.fenced.Swap(false) {
+		return
+	}
 	for _, q := range s.queues.Range {
 		q.(*Queue).wake()
 	}
@@ -215,7 +226,7 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 		}
 	}
 	_ = s.store.WaitReadable(ctx) // for the newest copies; those that are missed keep their segment
-	groups := s.book.Load().groups
+	groups := s.book.Load().all()
 	for _, g := range groups {
 		s.complain(g.exclusively(ctx, func() error { return g.finishRefused(ctx, cmp.Or(d.Tight, before)) }))
 	}

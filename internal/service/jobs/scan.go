@@ -114,14 +114,6 @@ func (c *scan) addRetryTopics() {
 	}
 }
 
-// names returns those of the newest check point.
-func (c *scan) names() pointNames {
-	if c.Newest == nil {
-		return pointNames{}
-	}
-	return pointNames{c.Newest.Place.Topic, c.Newest.Broker}
-}
-
 // dropFinished takes the finished check points out of the timer, with their acknowledgements. They would otherwise stay in the
 // log until their invisible time ends.
 func (c *scan) dropFinished(ctx context.Context) error {

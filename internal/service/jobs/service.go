@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -21,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/sys/lazy"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -46,6 +46,8 @@ type Store interface {
 	Commit(ctx context.Context, d *batches.Draft) error
 	// SaveOffsets makes the offsets of groups durable.
 	SaveOffsets() error
+	// SyncLog makes the stored batches durable, and so their offsets.
+	SyncLog() error
 	// Subscribe makes a group known to a retention that keeps unconsumed messages.
 	Subscribe(topic, group string) error
 	// Refusal returns an error if the store is closed or read-only.
@@ -60,6 +62,10 @@ type Options struct {
 	Gate     *gate.Gate
 	// Hold forbids writes for groups that are not open.
 	Hold bool
+	// RealClock reports that the store's clock is that of the system, which rarely jumps.
+	RealClock bool
+	// IsCopy reports whether the log gets records from another store.
+	IsCopy func() bool
 	// CheckInLog returns an error if only tiered storage has messages from a group's offsets on.
 	CheckInLog func(topic string, from map[int32]int64) error
 	// Tables is held while the table of topics is edited.
@@ -79,16 +85,26 @@ type Service struct {
 	stop    context.CancelCauseFunc
 	nudged  chan struct{} // capacity 1
 
-	fence      atomic.Int64              // physical offset before which no new job is handed out
-	started    atomic.Int64              // end of the log when the store opened or was restored
-	complained atomic.Int64              // time of the last logged failure, s
-	lister     atomic.Pointer[Lister]    // see ListWith
-	unmended   atomic.Bool               // the last attempt to mend has failed
-	bulks      sync.Pool                 // of *bulk
-	unreadable sync.Map                  // the errors of damaged records that were logged
-	pulled     sync.Map                  // by group: when a pull consumer has last received a retry
-	marks      atomic.Pointer[readMarks] // while there is no book
-	brokered   atomic.Bool               // a broker has decided how many queues the topics have
+	fence      atomic.Int64               // physical offset before which no new job is handed out
+	started    atomic.Int64               // end of the log when the store opened or was restored
+	complained atomic.Int64               // time of the last logged failure, s
+	lister     atomic.Pointer[Lister]     // see ListWith
+	unmended   atomic.Bool                // the last attempt to mend has failed
+	bulks      sync.Pool                  // of *bulk
+	unreadable sync.Map                   // the errors of damaged records that were logged
+	pulled     sync.Map                   // by group: when a pull consumer has last received a retry
+	marks      atomic.Pointer[readMarks]  // while there is no book
+	brokered   atomic.Bool                // a broker has decided how many queues the topics have
+	unswept    atomic.Bool                // the offsets in the revive topics may have to move
+	fenced     atomic.Bool                // a receiver has stopped at the fence
+	newest     atomic.Pointer[pops.Point] // the last check point, or nil
+
+	agenda    agenda
+	audiences audiences
+	setup     lazy.Value[setup]
+	orders    lazy.Value[struct{}] // loaded once revive.OrderFile has proved readable
+	entries   lazy.Value[*entries] // used with Tables held
+	unentered sync.Map             // by pops.Key: Config.Ordered of the opened groups that the tables may lack
 
 	// surveying is held to use the fields below.
 	surveying    service.Turn
@@ -103,22 +119,11 @@ type Service struct {
 	queues   sync.Map // pops.Key to *Queue
 	opened   atomic.Int32
 	unsaved  bool
+	detached bool     // an open queue may lack its group
 	outdated bool     // the book may have closed groups of deleted topics
 	leftover []string // deleted topics that Unlist has yet to take from the table
 	untraced error    // tells each group that is opened of a hole whose jobs are unknown
 	vacated  int64    // physical offset before which retention has last moved the jobs
-}
-
-// book holds all groups. Its map never changes.
-type book struct {
-	groups map[pops.Key]*group
-	term   context.Context
-	end    context.CancelCauseFunc
-
-	// The turn guards these.
-	mended   []pops.Mark
-	searched bool // the holes that only a search finds are mended
-	opening  bool // a group is about to be opened
 }
 
 var (
@@ -132,6 +137,10 @@ func New(store Store, l *batches.Service, logger *slog.Logger, o Options) *Servi
 		Options: o, store: store, batches: l, logger: logger, nudged: make(chan struct{}, 1), turn: service.NewTurn(), surveying: service.NewTurn(),
 	}
 	s.open, s.stop = context.WithCancelCause(context.Background())
+	s.agenda.reset()
+	s.audiences.byTopic = map[string]*audience{}
+	s.setup.Load, s.orders.Load = s.loadSetup, s.checkOrders
+	s.entries.Load = func() (*entries, error) { return new(entries), nil }
 	_ = s.Restore() // it cannot fail
 	return s
 }
@@ -150,6 +159,7 @@ func (s *Service) Lead(ctx context.Context) {
 		s.turn <- struct{}{}
 		s.leading = nil
 		s.dropBook(errNotLeading)
+		s.unentered.Clear()
 		<-s.turn
 	}()
 	for u := (upkeep{Service: s}); ctx.Err() == nil; {
@@ -165,80 +175,6 @@ func (s *Service) Lead(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-}
-
-// dropBook ends all receipts, and waits for the reads and writes that rest on the book. The caller holds the turn.
-func (s *Service) dropBook(cause error) {
-	if b := s.book.Swap(nil); b != nil {
-		b.end(cause)
-		for _, g := range b.groups {
-			_ = g.exclusively(context.Background(), g.advanceAll) // it cannot fail
-			g.awaitReads()
-		}
-	}
-}
-
-// refresh reads the groups that are not open from the log, adds the given ones, and mends what is lost. The caller holds the turn.
-func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
-	if s.leading == nil || s.leading.Err() != nil || s.open.Err() != nil {
-		return nil, errNotLeading
-	}
-	if err := s.awaitOwnRecords(ctx); err != nil {
-		return nil, err
-	}
-	found, err := s.scan(ctx, false)
-	if err != nil {
-		return nil, err
-	}
-	for _, k := range add {
-		found.group(k)
-	}
-	b := &book{groups: found.groups, mended: found.Mended, opening: len(add) > 0}
-	old := s.book.Load()
-	if old == nil {
-		old = new(book)
-		old.term, old.end = context.WithCancelCause(context.Background())
-		context.AfterFunc(s.leading, func() { old.end(errNotLeading) })
-	}
-	b.term, b.end, b.searched = old.term, old.end, old.searched
-	for _, g := range b.groups {
-		g.term = b.term //nolint:fatcontext // it is shared, not nested
-	}
-	for k, g := range old.groups {
-		if g.queue != nil {
-			b.groups[k] = g
-		}
-	}
-	s.book.Store(b)
-	s.outdated = false
-	err = s.mend(ctx, b, found)
-	if s.unmended.Store(err != nil); errors.Is(err, syscall.ENOSPC) { // workers must be able to make room
-		s.complain(err)
-		return found, nil
-	}
-	return found, err
-}
-
-// awaitOwnRecords fails if the queues lack a record of a closed group. Reading that group from the log would lose jobs.
-func (s *Service) awaitOwnRecords(ctx context.Context) error {
-	b, written := s.book.Load(), int64(0)
-	if b == nil {
-		return nil
-	}
-	for _, g := range b.groups {
-		if g.queue == nil {
-			written = max(written, g.written)
-		}
-	}
-	return s.awaitRecords(ctx, written)
-}
-
-// awaitRecords fails unless the queues get the records before a physical offset.
-func (s *Service) awaitRecords(ctx context.Context, written int64) error {
-	if err := s.store.WaitReadable(ctx); err != nil || s.store.Reader().Dispatched() >= written {
-		return err
-	}
-	return errors.New("the last records of a work queue are not synced yet; try again")
 }
 
 // Truncate runs a truncation of the log while the service stands still. All receipts expire.
@@ -275,25 +211,20 @@ func (s *Service) Close(ctx context.Context) {
 	if s.store.Refusal() != nil || ctx.Err() != nil {
 		return
 	}
+	var open []*Queue
 	for _, q := range s.queues.Range {
-		s.complain(q.(*Queue).Close(ctx))
+		open = append(open, q.(*Queue))
 	}
+	s.complain(s.CloseQueues(ctx, open...))
 	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropBook(mappedfile.ErrClosed)
-		s.complain(s.unlistLeftovers(ctx))
+		s.complain(errors.Join(s.unlistLeftovers(ctx), s.EnterGroups(), s.saveOffsets()))
 		if pops.Journal(s.source()).To == 0 || s.Hold && s.book.Load() == nil {
 			return nil
 		}
 		groups, err := s.groups(ctx)
-		for _, g := range groups {
-			g.mu.Lock()
-			l, needed := g.listing(), g.works() && !g.forgotten()
-			if g.mu.Unlock(); needed {
-				err = errors.Join(err, s.Reserve.Do(reserve.State, func() error { return s.enter(ownFiles{s.FS}, l) }))
-			}
-		}
-		return err
+		return errors.Join(err, s.enterAtClose(groups))
 	}))
 }
 
@@ -303,7 +234,7 @@ func (s *Service) Stop() { s.stop(mappedfile.ErrClosed) }
 // groups returns the groups of the book. Without a book, it reads them from the log for this call.
 func (s *Service) groups(ctx context.Context) (map[pops.Key]*group, error) {
 	if b := s.book.Load(); b != nil {
-		return b.groups, nil
+		return b.all(), nil
 	}
 	found, err := s.scan(ctx, true)
 	if err != nil {

@@ -47,7 +47,7 @@ func (v *Survey) Working() []pops.Key { return keysWhere(v.groups, (*group).isWo
 // Workers is [Survey.Working] for the names in one topic, without the forgotten groups. It does not read the log.
 func (s *Service) Workers(topic string) (groups []string) {
 	if b := s.book.Load(); b != nil {
-		for _, k := range keysWhere(b.groups, func(g *group) bool { return g.Topic == topic && g.isWorking() && !g.forgotten() }) {
+		for _, k := range keysWhere(b.all(), func(g *group) bool { return g.Topic == topic && g.isWorking() && !g.forgotten() }) {
 			groups = append(groups, k.Name)
 		}
 	}
@@ -126,7 +126,7 @@ func (g *group) describe(to *pops.State) {
 // MayKnow reports false if a group is sure to have neither jobs, nor their retries, nor marks.
 func (s *Service) MayKnow(k pops.Key) bool {
 	b := s.book.Load()
-	return b == nil || b.groups[k] != nil || s.hasRetryQueue(k)
+	return b == nil || b.group(k) != nil || s.hasRetryQueue(k)
 }
 
 func (s *Service) hasRetryQueue(k pops.Key) bool {
@@ -162,7 +162,7 @@ func (s *Service) marksAt(ctx context.Context, p pops.Place) (_ pops.Steering, d
 	if b == nil {
 		return s.readMarksAt(ctx, p)
 	}
-	if g := b.groups[p.Key]; g != nil {
+	if g := b.group(p.Key); g != nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if l := g.byKey[p.LaneKey]; l != nil {

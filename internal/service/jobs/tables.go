@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -26,36 +27,68 @@ func (s *Service) checkTakeover(c Config) (err error) {
 			"let RocketMQ's consumers finish the popped messages, then remove that folder")
 	}
 	if c.Ordered {
-		_, err = pops.LoadOrders(s.FS)
+		_, err = s.orders.Get()
 	}
 	return err
 }
 
-// readSetup returns the names for a queue's check points, and warns of a doubtful setup. A broker lists a topic for each of
-// its names.
-func (s *Service) readSetup(q *Queue, used pointNames) pointNames {
+func (s *Service) checkOrders() (struct{}, error) {
+	_, err := pops.LoadOrders(s.FS)
+	return struct{}{}, err
+}
+
+// ReloadTables makes the service forget what it knows of the tables of topics and groups. It never waits.
+func (s *Service) ReloadTables() {
+	s.setup.Outdate()
+	s.ReloadGroups()
+}
+
+// ReloadGroups is ReloadTables after a change of only the groups.
+func (s *Service) ReloadGroups() { s.entries.Outdate() }
+
+// setup is what the table of topics says about all work queues. A broker lists a topic for each of its names.
+type setup struct {
+	clusters, brokers []string
+	fifo              map[string]bool
+}
+
+func (s *Service) loadSetup() (setup, error) {
 	var topics config.Topics
-	_, err := config.Load[mappedfile.File](s.FS, &topics)
+	err := s.Files.LoadTable(&topics)
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = ownFiles{s.FS}.LoadTable(&topics)
+	}
+	found := setup{fifo: map[string]bool{}}
+	for topic, t := range topics.Table.All() {
+		if name, ok := strings.CutPrefix(topic, names.RevivePrefix); ok {
+			found.clusters = append(found.clusters, name)
+		} else if name, ok := strings.CutPrefix(topic, names.MemberPrefix); ok {
+			found.brokers = append(found.brokers, name)
+		} else if kind, _ := t.Attributes.Get("message.type"); kind == "FIFO" {
+			found.fifo[topic] = true
+		}
+	}
+	return found, err
+}
+
+// readSetup returns the names for a queue's check points, and warns of a doubtful setup.
+func (s *Service) readSetup(q *Queue) pointNames {
+	found, err := s.setup.Get()
 	s.complain(err)
-	find := func(prefix, used string) string {
-		found := ""
-		for topic := range topics.Table.All() {
-			if name, ok := strings.CutPrefix(topic, prefix); ok && (found == "" || name == used) {
-				found = name
-			}
-		}
-		return cmp.Or(found, used)
+	if k := q.key; found.fifo[k.Topic] && !q.config.Ordered {
+		s.logger.Warn("the topic is FIFO, but the work queue is not Ordered, so its jobs have no order", "topic", k.Topic, "group", k.Name)
 	}
-	k := q.key
-	if t, ok := topics.Table.Get(k.Topic); ok && !q.config.Ordered {
-		if kind, _ := t.Attributes.Get("message.type"); kind == "FIFO" {
-			s.logger.Warn("the topic is FIFO, but the work queue is not Ordered, so its jobs have no order", "topic", k.Topic, "group", k.Name)
+	s.warnOfClash(q.key)
+	choose := func(listed []string, used string) string {
+		if len(listed) == 0 || slices.Contains(listed, used) {
+			return used
 		}
+		return listed[0]
 	}
-	s.warnOfClash(k)
+	used := cmp.Or(s.newest.Load(), new(pops.Point))
 	host, _ := os.Hostname() // RocketMQ has the same defaults
-	cluster := cmp.Or(q.config.Cluster, find(names.RevivePrefix, strings.TrimPrefix(used.reviveTopic, names.RevivePrefix)), "DefaultCluster")
-	return pointNames{names.RevivePrefix + cluster, cmp.Or(q.config.Broker, find(names.MemberPrefix, used.broker), host, "DEFAULT_BROKER")}
+	cluster := cmp.Or(q.config.Cluster, choose(found.clusters, strings.TrimPrefix(used.Place.Topic, names.RevivePrefix)), "DefaultCluster")
+	return pointNames{names.RevivePrefix + cluster, cmp.Or(q.config.Broker, choose(found.brokers, used.Broker), host, "DEFAULT_BROKER")}
 }
 
 // warnOfClash looks for another group and topic that are spelled alike when they are joined.
@@ -69,8 +102,26 @@ func (s *Service) warnOfClash(k pops.Key) {
 	}
 }
 
-// saveOrder tells RocketMQ which jobs block the queues of a group. The caller holds the turn.
-func (s *Service) saveOrder(g *group) error {
+// saveOrders tells RocketMQ which jobs block the queues of some groups. The caller holds the turn.
+func (s *Service) saveOrders(groups []*group) error {
+	orders, err := pops.LoadOrders(s.FS)
+	changed := false
+	for _, g := range groups {
+		changed = g.updateOrders(orders) || changed
+	}
+	if !changed {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return s.Reserve.Do(reserve.State, func() error {
+		return safefile.Replace[mappedfile.File](s.FS, revive.OrderFile, orders.AppendTo(nil), 0o640)
+	})
+}
+
+// updateOrders replaces the group's entry, and reports whether it has or had one.
+func (g *group) updateOrders(orders revive.Orders) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	queues := map[int32]revive.Order{}
@@ -83,13 +134,9 @@ func (s *Service) saveOrder(g *group) error {
 			queues[l.ID] = revive.Order{Time: j.since, AttemptID: id, Messages: []revive.Ordered{{Offset: j.offset, Deadline: j.deadline, Tries: j.tries}}}
 		}
 	}
-	orders, err := pops.LoadOrders(s.FS)
 	key := g.String()
 	if len(queues)+len(orders[key]) == 0 {
-		return nil
-	}
-	if err != nil {
-		return err
+		return false
 	}
 	for id, o := range orders[key] { // a pop of RocketMQ stays until the group has passed it
 		l, n := g.byKey[pops.LaneKey{From: pops.FromTopic, ID: id}], len(o.Messages)
@@ -100,7 +147,5 @@ func (s *Service) saveOrder(g *group) error {
 	if orders[key] = queues; len(queues) == 0 {
 		delete(orders, key)
 	}
-	return s.Reserve.Do(reserve.State, func() error {
-		return safefile.Replace[mappedfile.File](s.FS, revive.OrderFile, orders.AppendTo(nil), 0o640)
-	})
+	return true
 }

@@ -45,20 +45,14 @@ func (s *Service) unlistLeftovers(ctx context.Context) error {
 	for ; len(s.leftover) > 0; s.leftover = s.leftover[1:] {
 		var all map[pops.Key]*group
 		if b := s.book.Load(); b != nil {
-			all = b.groups
+			all = b.all()
 		}
 		groups := groupsOf(s.leftover[0], all)
 		err := whilePaused(ctx, groups, func() error { return s.unlist(s.leftover[0], all) })
 		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
-		for _, g := range groups {
-			g.mu.Lock()
-			closed := g.queue == nil
-			if g.mu.Unlock(); closed {
-				s.complain(s.saveOrder(g))
-			}
-		}
+		s.complain(s.saveOrders(slices.DeleteFunc(groups, func(g *group) bool { return g.queue != nil })))
 	}
 	return nil
 }
@@ -74,7 +68,9 @@ func (s *Service) unlist(topic string, all map[pops.Key]*group) error {
 		g.mu.Lock()
 		g.listed.Queues = -1 // the next listing differs
 		g.mu.Unlock()
+		g.stir()
 	}
+	defer s.ReloadTables()
 	header := config.Header{Line: s.store.Encoder().Dialect.Name}
 	topics, groups := &config.Topics{Header: header}, &config.SubscriptionGroups{Header: header}
 	if err := errors.Join(s.Files.LoadTable(topics), s.Files.LoadTable(groups)); err != nil {

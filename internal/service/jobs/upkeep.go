@@ -7,13 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 const (
-	// pollEvery is how often an open group looks at the store's clock, which may jump, and for new queues.
+	// pollEvery is how often the active groups are visited. While jobs run, a clock of the program is read as often, because it may jump.
 	pollEvery = 50 * time.Millisecond
 	// tickEvery is how often offsets are saved. A job that is open at two ticks is recorded.
 	tickEvery = 400 * time.Millisecond
@@ -30,18 +31,18 @@ type upkeep struct {
 	nextUnlisting       time.Time
 	nextMend            time.Time
 	restated            int64 // records that the last compaction wrote
+	slept               bool  // no tick was needed after the last step
+	failed              bool  // the last tick has left work undone
 }
 
 // step does what is due, and returns the time until the next step, or 0 for none. The caller holds the turn.
 func (u *upkeep) step(ctx context.Context) time.Duration {
-	for _, q := range u.queues.Range {
-		if err := u.attach(ctx, q.(*Queue)); err != nil {
-			u.complain(err)
-			return tickEvery
-		}
+	if err := u.attachAll(ctx); err != nil {
+		u.complain(err)
+		return tickEvery
 	}
 	b := u.book.Load()
-	if b == nil && !u.Hold || u.unmended.Load() && (!u.Hold || u.opened.Load() > 0) && !time.Now().Before(u.nextMend) {
+	if b == nil && !u.Hold || u.unmended.Load() && u.mayWrite() && !time.Now().Before(u.nextMend) {
 		u.nextMend = time.Now().Add(sweepEvery)
 		if _, err := u.refresh(ctx); err != nil {
 			u.complain(err)
@@ -49,30 +50,85 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		}
 		b = u.book.Load()
 	}
-	if b == nil || len(b.groups) == 0 || u.Hold && u.opened.Load() == 0 {
+	if b == nil {
 		return 0
 	}
-	tick := !time.Now().Before(u.nextTick)
-	for _, g := range b.groups {
-		if g.queue != nil || tick && !u.Hold {
-			u.complain(g.poll(ctx))
-		}
-		if g.queue != nil && tick {
-			u.complain(g.exclusively(ctx, func() error {
-				g.list(g.listing())
-				return cmp.Or(g.flush(ctx, false), g.renew(ctx))
-			}))
-			u.complain(u.takeOver(ctx, g))
+	tick := u.takeTick()
+	if tick {
+		u.complain(u.EnterGroups())
+	}
+	for _, g := range u.agenda.due(u.store.Now()) {
+		if b.group(g.Key) == g {
+			u.visit(ctx, g, tick)
+		} else {
+			u.agenda.remove(g)
 		}
 	}
 	if tick {
-		u.nextTick = time.Now().Add(tickEvery)
-		u.complain(cmp.Or(u.saveOffsets(), u.compact(ctx, u.book.Load()), u.sweep(ctx)))
+		err := u.saveOffsets()
+		if u.mayWrite() && !b.isEmpty() {
+			err = cmp.Or(err, u.compact(ctx, b), u.sweep(ctx))
+		}
+		u.failed = err != nil
+		u.complain(err)
 	}
-	if u.opened.Load() == 0 {
+	return u.pause(b)
+}
+
+func (u *upkeep) mayWrite() bool { return !u.Hold || u.opened.Load() > 0 }
+
+// takeTick reports whether a tick is due. The ticks that fell into a sleep are left out, so the first job after it waits for none.
+func (u *upkeep) takeTick() bool {
+	now := time.Now()
+	late := now.Sub(u.nextTick)
+	switch {
+	case late < 0:
+		return false
+	case u.slept:
+		u.nextTick = now.Add(tickEvery - late%tickEvery)
+		return false
+	}
+	u.nextTick = now.Add(tickEvery)
+	return true
+}
+
+// pause returns the time until the next step, or 0 if only an event can bring work.
+func (u *upkeep) pause(b *book) time.Duration {
+	active, deadline := u.agenda.next()
+	unfinished := u.failed || u.unsaved || u.hasUnentered() || u.mayWrite() && !b.isEmpty() && (u.outdated || u.unswept.Load() || u.unmended.Load())
+	switch u.slept = !active && !unfinished; {
+	case active, deadline != never && (unfinished || !u.RealClock):
+		return pollEvery
+	case deadline != never:
+		return time.Duration(max(1, min(deadline-u.store.Now(), service.LookAtClockEvery.Milliseconds()))) * time.Millisecond
+	case unfinished:
 		return tickEvery
 	}
-	return pollEvery
+	return 0
+}
+
+// visit does what is due for an active group, and lets it rest after a tick without a change.
+func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
+	quiet := tick && !g.stirred.Swap(false)
+	if g.queue == nil && u.Hold {
+		u.agenda.rest(g, never)
+		return
+	}
+	var err error
+	if alerted := g.alerted.Swap(false); tick || g.queue != nil && (alerted || g.firstDeadline() <= u.store.Now()) {
+		err = g.poll(ctx)
+	}
+	if g.queue != nil && tick {
+		err = cmp.Or(err, g.exclusively(ctx, func() error {
+			g.list(g.listing())
+			return cmp.Or(g.flush(ctx, false), g.renew(ctx))
+		}), u.takeOver(ctx, g))
+	}
+	if u.complain(err); err != nil {
+		g.stir()
+	} else if quiet {
+		u.agenda.rest(g, g.firstDeadline())
+	}
 }
 
 // poll lets due jobs come again, and finds new queues. The caller holds the turn.
@@ -97,9 +153,7 @@ func (g *group) flush(ctx context.Context, closing bool) error {
 	if err := g.followResets(ctx); err != nil {
 		return err
 	}
-	if start, _ := g.store.Reader().Bounds(); g.announcedAt < start {
-		g.announcedAt = -1 // retention has deleted the mark
-	}
+	g.forgetDeletedLimit()
 	slow := g.selectJobs(func(j *job) bool {
 		was := j.slow
 		j.slow = true
@@ -110,6 +164,13 @@ func (g *group) flush(ctx context.Context, closing bool) error {
 	})
 	err := g.editEach(ctx, slow, func(e *edit, j *job) { e.record(j, j.deadline) })
 	return cmp.Or(err, g.publish(ctx, closing))
+}
+
+// forgetDeletedLimit makes the next round write a MarkLimit if retention has deleted the last one.
+func (g *group) forgetDeletedLimit() {
+	if start, _ := g.store.Reader().Bounds(); g.announcedAt < start {
+		g.announcedAt = -1
+	}
 }
 
 // publish moves the group's offsets as far as they may go. The caller has the group exclusively.
@@ -127,7 +188,7 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 	}
 	if closing {
 		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkClosed})
-		e.then(func() { g.unclean, g.announcedAt = false, -1 })
+		e.then(func() { g.unclean, g.announcedAt, g.unlogged = false, -1, err != nil })
 	}
 	return cmp.Or(err, e.commit(ctx))
 }
@@ -142,7 +203,7 @@ func (g *group) advance(l *lane) (floor int64, ok bool) {
 	trimmed := max(0, l.saved) < g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID)) // a cut may take the removal back
 	if floor > l.saved && !trimmed && !l.restsOnRecords(floor) {                         // without a mark, a lower offset would look like a reset
 		g.store.Progress().SetOffset(l.topic, g.Name, l.ID, floor)
-		l.saved, g.unsaved = floor, true
+		l.saved, g.unsaved, g.unlogged = floor, true, true
 	}
 	return floor, true
 }
@@ -243,13 +304,14 @@ func (s *Service) saveOffsets() (err error) {
 // sweep moves the offsets in the revive topics past the finished check points.
 func (u *upkeep) sweep(ctx context.Context) error {
 	began := time.Now()
-	if began.Before(u.nextSweep) {
+	if began.Before(u.nextSweep) || !u.unswept.Swap(false) && !u.outdated {
 		return nil
 	}
 	defer func() { u.nextSweep = began.Add(max(sweepEvery, 20*time.Since(began))) }()
 	if !u.outdated && !slices.ContainsFunc(pops.Unrevived(u.source()), func(q pops.Range) bool { return q.From < q.To }) {
 		return nil
 	}
+	u.unswept.Store(true) // until a sweep finds nothing
 	found, err := u.refresh(ctx)
 	if err != nil || u.unmended.Load() { // the offsets must not pass a hole
 		return err
@@ -275,7 +337,7 @@ func (u *upkeep) compact(ctx context.Context, b *book) error {
 	}
 	u.restated = 0
 	mended := u.validMends(b)
-	for _, g := range b.groups {
+	for _, g := range b.all() {
 		err := g.exclusively(ctx, func() error {
 			e := g.newEdit()
 			e.marks, mended = append(g.validMarks(), mended...), nil

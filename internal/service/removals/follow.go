@@ -249,6 +249,9 @@ func (k *Service) raiseFloors(entries []catalog.Entry) (err error) {
 			continue
 		}
 		k.lastRemoval.Store(max(k.lastRemoval.Load(), e.At))
+		if k.OnRemoval != nil {
+			k.OnRemoval(e.Name)
+		}
 	}
 	return err
 }

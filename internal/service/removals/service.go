@@ -42,6 +42,9 @@ type Options struct {
 // Service implements [service.Service]. Lock order: turn, saving, following, mu.
 type Service struct {
 	service.Passive
+	// OnRemoval, if set before Open, receives each topic that loses messages. It must not wait, or call the service.
+	OnRemoval func(topic string)
+
 	store service.Store
 	opts  Options
 

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	lookEvery    = 250 * time.Millisecond // longest sleep while timers wait, because the clock may jump
+	lookEvery    = 250 * time.Millisecond // longest sleep while timers wait, because a program's clock may jump
 	retryMessage = 10 * time.Second       // pause for a message that has failed
 	logEvery     = time.Minute            // between two lines about such messages
 )
@@ -95,8 +95,12 @@ func (d *delivery) wait(ctx context.Context) {
 		if d.nextDue <= now {
 			return
 		}
+		longest := lookEvery
+		if d.opts.RealClock {
+			longest = service.LookAtClockEvery
+		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, millis(min(d.nextDue, now+lookEvery.Milliseconds())-now))
+		ctx, cancel = context.WithTimeout(ctx, millis(min(d.nextDue, now+longest.Milliseconds())-now))
 		defer cancel()
 	}
 	d.store.WaitQueue(ctx, names.TimerTopic, 0, d.nextRecord)

@@ -39,6 +39,9 @@ const SaveEvery = 10 * time.Second
 // Tables holds how far consumer groups have read and how far delay levels are delivered.
 // Lock order: saveMu before mu.
 type Tables struct {
+	// OnChange receives each group whose offset is set or removed. It must not wait, or call the tables. Set it before concurrent use.
+	OnChange func(topic, group string)
+
 	saveMu  sync.Mutex    // held while the files are written
 	unsaved atomic.Bool   // a group's offset has changed since the last save
 	overdue atomic.Bool   // the files must be saved before the next put; see SaveOrOwe
@@ -64,7 +67,10 @@ func New(line, offsetsFile string) *Tables {
 
 // Of returns tables that work on the given files.
 func Of(offsets *config.ConsumerOffsets, delayed *config.DelayOffsets) *Tables {
-	return &Tables{changed: make(chan struct{}, 1), offsets: offsets, delayed: delayed, deliveries: deliveries{All, All, All}, doubted: All}
+	return &Tables{
+		OnChange: func(string, string) {},
+		changed:  make(chan struct{}, 1), offsets: offsets, delayed: delayed, deliveries: deliveries{All, All, All}, doubted: All,
+	}
 }
 
 // Files returns the tables for loading, before any other use.
@@ -157,8 +163,25 @@ func (p *Tables) Offset(topic, group string, queueID int32) (int64, bool) {
 func (p *Tables) SetOffset(topic, group string, queueID int32, offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.offsets.Set(topic, group, queueID, offset)
+	p.set(topic, group, queueID, offset)
 	p.MarkUnsaved()
+}
+
+// set needs mu.
+func (p *Tables) set(topic, group string, queueID int32, offset int64) {
+	p.offsets.Set(topic, group, queueID, offset)
+	p.OnChange(topic, group)
+}
+
+// deleteKeys removes the matching entries, and returns their number. It needs mu.
+func (p *Tables) deleteKeys(match func(key string) bool) int {
+	return p.offsets.Table.DeleteFunc(func(key string) bool {
+		gone := match(key)
+		if gone {
+			p.OnChange(config.SplitKey(key))
+		}
+		return gone
+	})
 }
 
 // RaiseOffset is SetOffset that only moves forward.
@@ -166,7 +189,7 @@ func (p *Tables) RaiseOffset(topic, group string, queueID int32, offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if at, _ := p.offsets.At(topic, group, queueID); offset > at {
-		p.offsets.Set(topic, group, queueID, offset)
+		p.set(topic, group, queueID, offset)
 		p.MarkUnsaved()
 	}
 }
@@ -175,7 +198,7 @@ func (p *Tables) RaiseOffset(topic, group string, queueID int32, offset int64) {
 func (p *Tables) SetOffsetQuietly(topic, group string, queueID int32, offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.offsets.Set(topic, group, queueID, offset)
+	p.set(topic, group, queueID, offset)
 }
 
 // Groups returns the sorted groups that have offsets for a topic.
@@ -231,9 +254,9 @@ func (p *Tables) Removable(match func(topic, group string) bool) []Offset {
 func (p *Tables) Replace(all []Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.offsets.Table.DeleteFunc(func(string) bool { return true })
+	p.deleteKeys(func(string) bool { return true })
 	for _, o := range all {
-		p.offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
+		p.set(o.Topic, o.Group, o.QueueID, o.Offset)
 	}
 	p.MarkUnsaved()
 }
@@ -268,7 +291,7 @@ func (p *Tables) Forget(match func(topic, group string) bool) {
 			}
 		}
 	}
-	if p.offsets.Table.DeleteFunc(func(key string) bool { return gone[key] }) > 0 {
+	if p.deleteKeys(func(key string) bool { return gone[key] }) > 0 {
 		p.MarkUnsaved()
 	}
 }

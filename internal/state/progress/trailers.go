@@ -110,9 +110,10 @@ func (p *Tables) UndoTrailer(o batchlog.Offset) {
 // apply sets or removes one offset of a batch.
 func (p *Tables) apply(o batchlog.Offset) {
 	if o.Offset >= 0 {
-		p.offsets.Set(o.Topic, o.Group, o.QueueID, o.Offset)
+		p.set(o.Topic, o.Group, o.QueueID, o.Offset)
 		return
 	}
+	p.OnChange(o.Topic, o.Group)
 	key := o.Topic + "@" + o.Group
 	if queues, ok := p.offsets.Table.Get(key); ok {
 		if queues.Delete(o.QueueID); queues.Len() == 0 {

@@ -1,0 +1,116 @@
+package jobs
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sync"
+)
+
+// never is the deadline of a group without running jobs.
+const never = math.MaxInt64
+
+// agenda lists the groups that the upkeep must visit. Any change makes a group active. A group rests once a whole tick has passed
+// without one, and then costs nothing until the next change or the first deadline of its jobs.
+type agenda struct {
+	mu       sync.Mutex
+	active   map[*group]struct{}
+	resting  map[*group]int64 // those with a deadline, ms
+	earliest int64            // no deadline in resting is before it
+}
+
+// reset forgets all groups.
+func (a *agenda) reset() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.active, a.resting, a.earliest = map[*group]struct{}{}, map[*group]int64{}, never
+}
+
+// add makes a group active, and reports whether none was active before.
+func (a *agenda) add(g *group) (first bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	first = len(a.active) == 0
+	a.active[g] = struct{}{}
+	delete(a.resting, g)
+	return first
+}
+
+// rest ends the visits to a group until a deadline, unless the group has just changed.
+func (a *agenda) rest(g *group, deadline int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if g.stirred.Load() {
+		return
+	}
+	if delete(a.active, g); deadline != never {
+		a.resting[g], a.earliest = deadline, min(a.earliest, deadline)
+	}
+}
+
+// remove forgets a group that has left the book.
+func (a *agenda) remove(g *group) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.active, g)
+	delete(a.resting, g)
+}
+
+// due makes the groups active whose deadline has come, and returns all active ones.
+func (a *agenda) due(now int64) []*group {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.earliest <= now {
+		a.earliest = never
+		for g, deadline := range a.resting {
+			if deadline > now {
+				a.earliest = min(a.earliest, deadline)
+				continue
+			}
+			a.active[g] = struct{}{}
+			delete(a.resting, g)
+		}
+	}
+	return slices.Collect(maps.Keys(a.active))
+}
+
+// next reports whether a group is active, and returns the first deadline of the others.
+func (a *agenda) next() (active bool, deadline int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.resting) == 0 {
+		a.earliest = never
+	}
+	return len(a.active) > 0, a.earliest
+}
+
+// stir keeps the group active for two more ticks. It needs no lock, and does nothing for a group outside a book.
+func (g *group) stir() {
+	if g.term != nil && !g.stirred.Load() && !g.stirred.Swap(true) && g.agenda.add(g) {
+		signal(g.nudged)
+	}
+}
+
+// touch is stir after a change of the group's memory. The caller holds mu.
+func (g *group) touch() {
+	g.asRead = false
+	g.stir()
+}
+
+// alert is stir after a change in the store that should not wait for a tick. The group may be nil.
+func (g *group) alert() {
+	if g != nil {
+		g.alerted.Store(true)
+		g.stir()
+	}
+}
+
+// firstDeadline returns when the time of the next job ends, or never.
+func (g *group) firstDeadline() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.timeline) == 0 {
+		return never
+	}
+	return g.timeline[0].deadline
+}

@@ -1,0 +1,110 @@
+package jobs
+
+import (
+	"strings"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// The store reports its changes through the methods in this file, so that no group has to look for them. They never wait.
+
+// TrackGrowth notes that a queue has new messages.
+func (s *Service) TrackGrowth(topic string, id int32) {
+	if strings.HasPrefix(topic, names.RevivePrefix) && !s.unswept.Swap(true) {
+		signal(s.nudged)
+	}
+	if s.opened.Load() > 0 {
+		s.audiences.alert(topic, id)
+	}
+}
+
+// TrackOffset notes that an offset of a group was set or removed.
+func (s *Service) TrackOffset(topic, name string) {
+	if b := s.book.Load(); b != nil {
+		k, _ := pops.KeyOf(topic, name)
+		b.group(k).alert()
+	}
+}
+
+// TrackRemoval notes that messages of a topic were removed.
+func (s *Service) TrackRemoval(topic string) {
+	s.audiences.forgetQueues(topic)
+	if b := s.book.Load(); b != nil {
+		b.alertReaders(topic)
+	}
+}
+
+// alertAll makes the upkeep visit each group.
+func (s *Service) alertAll() {
+	if b := s.book.Load(); b != nil {
+		for _, g := range b.all() {
+			g.alert()
+		}
+	}
+}
+
+// audiences finds the open groups that must learn of a topic's new queues, or of its new retries.
+type audiences struct {
+	mu      sync.Mutex
+	byTopic map[string]*audience
+}
+
+type audience struct {
+	members map[*Queue]struct{}
+	known   map[int32]bool // the queues of which all members have learned
+}
+
+// laneTopics returns the topics in which a group has lanes.
+func laneTopics(k pops.Key) []string {
+	return []string{k.Topic, k.TopicOf(pops.FromRetry), k.TopicOf(pops.FromRetryV2)}
+}
+
+func (q *Queue) topics() []string { return append(laneTopics(q.key), q.key.Pulled().Topic) }
+
+func (all *audiences) join(q *Queue) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, topic := range q.topics() {
+		a := all.byTopic[topic]
+		if a == nil {
+			a = &audience{members: map[*Queue]struct{}{}, known: map[int32]bool{}}
+			all.byTopic[topic] = a
+		}
+		a.members[q] = struct{}{}
+		clear(a.known) // retention may have removed a queue, which the new member then does not find
+	}
+}
+
+func (all *audiences) leave(q *Queue) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, topic := range q.topics() {
+		if a := all.byTopic[topic]; a != nil {
+			if delete(a.members, q); len(a.members) == 0 {
+				delete(all.byTopic, topic)
+			}
+		}
+	}
+}
+
+func (all *audiences) alert(topic string, id int32) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if a := all.byTopic[topic]; a != nil && !a.known[id] {
+		a.known[id] = !strings.HasPrefix(topic, names.RetryPrefix)
+		for q := range a.members {
+			q.group.Load().alert()
+		}
+	}
+}
+
+// forgetQueues makes the queues of a topic count as new.
+func (all *audiences) forgetQueues(topic string) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if a := all.byTopic[topic]; a != nil {
+		clear(a.known)
+	}
+}
