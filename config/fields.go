@@ -70,19 +70,27 @@ func decodeStrings(v *value, into *Map[string, string]) error {
 
 // encodeFields returns an object with sorted members. A loaded object keeps all its members and gains the fields that
 // differ from their defaults. A new object gets every field of its release line.
-func encodeFields(read value, line string, fields, defaults []field) value {
-	o := read.clone()
-	fresh := o.kind != object
-	o.kind, o.members = object, slices.Grow(o.members, max(len(fields)-len(o.members), 0))
+func encodeFields(read value, line string, fields, defaults []field) (o value) {
+	o.setFields(read, line, fields, defaults)
+	return o
+}
+
+// setFields is encodeFields that uses the memory of v again.
+func (v *value) setFields(read value, line string, fields, defaults []field) {
+	fresh := read.kind != object
+	read.kind, read.members = object, append(v.members[:0], read.members...)
+	*v = read
+	v.expand()
+	loaded := len(v.members)
 	for i, f := range fields {
-		v := encodeField(f.at)
-		standard := encodeField(defaults[i].at)
-		if o.get(f.name) != nil || fresh && f.since <= line || !v.equal(&standard) {
-			o.set(f.name, v)
+		to, known := encodeField(f.at), value{members: v.members[:loaded]}
+		if at := known.get(f.name); at != nil {
+			*at = to
+		} else if fresh && f.since <= line || !to.equal(new(encodeField(defaults[i].at))) {
+			v.members = append(v.members, member{name: f.name, value: to})
 		}
 	}
-	o.sort()
-	return o
+	v.sort()
 }
 
 func encodeField(at any) value {

@@ -6,7 +6,17 @@ import (
 )
 
 // format writes a value as fastjson does with pretty printing.
-func format(v *value) []byte { return appendValue(nil, v, 0) }
+func format(v *value) []byte { return appendValue(make([]byte, 0, sizeHint(v)), v, 0) }
+
+// sizeHint estimates the length of a formatted value.
+func sizeHint(v *value) int {
+	const perMember, perOffset = 12, 8 // bytes
+	n := len(v.text) + len(v.offsets)*perOffset
+	for i := range v.members {
+		n += len(v.members[i].name) + perMember + sizeHint(&v.members[i].value)
+	}
+	return n
+}
 
 func appendValue(b []byte, v *value, depth int) []byte {
 	switch v.kind {
@@ -82,8 +92,12 @@ func appendArray(b []byte, v *value, depth int) []byte {
 func appendText(b []byte, s string) []byte {
 	const hex = "0123456789ABCDEF"
 	b = append(b, '"')
-	for i := range len(s) {
-		c := s[i]
+	plain := 0
+	for plain < len(s) && s[plain] >= ' ' && s[plain] != '"' && s[plain] != '\\' {
+		plain++
+	}
+	b = append(b, s[:plain]...)
+	for _, c := range []byte(s[plain:]) {
 		switch at := strings.IndexByte("\"\\\b\f\n\r\t", c); {
 		case at >= 0:
 			b = append(b, '\\', `"\bfnrt`[at])

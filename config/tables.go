@@ -150,11 +150,11 @@ func (t *Topics) decode(v *value) error {
 }
 
 func (t *Topics) encode() value {
-	table := value{kind: object, members: make([]member, 0, t.Table.Len())}
-	for name, topic := range t.Table.All() {
-		o := encodeFields(topic.read, t.line(), topic.fields(), NewTopic(name).fields())
-		table.members = append(table.members, member{name: name, value: o})
-	}
+	entry, standard := new(Topic), NewTopic("")
+	table := encodeEntries(&t.Table, t.line(), entry.fields(), standard.fields(), func(name string, topic *Topic) value {
+		*entry, standard.Name = *topic, name
+		return topic.read
+	})
 	return t.Header.encode("topicConfigTable", table)
 }
 
@@ -245,11 +245,11 @@ func (g *SubscriptionGroups) decode(v *value) error {
 }
 
 func (g *SubscriptionGroups) encode() value {
-	table := value{kind: object, members: make([]member, 0, g.Table.Len())}
-	for name, group := range g.Table.All() {
-		o := encodeFields(group.read, g.line(), group.fields(), NewGroup(name).fields())
-		table.members = append(table.members, member{name: name, value: o})
-	}
+	entry, standard := new(Group), NewGroup("")
+	table := encodeEntries(&g.Table, g.line(), entry.fields(), standard.fields(), func(name string, group *Group) value {
+		*entry, standard.Name = *group, name
+		return group.read
+	})
 	v := g.Header.encode("subscriptionGroupTable", table)
 	g.encodeForbidden(&v)
 	return v

@@ -23,7 +23,8 @@ type value struct {
 	pos     int    // position in the file, for error messages
 	text    string // content of a literal or a string
 	items   []value
-	spread  bool // an array with each item on a line of its own
+	spread  bool  // an array with each item on a line of its own
+	inner   int32 // of a literal that is a formatted object: the number of values in it
 	members []member
 	// offsets replaces members in an object such as {0:5,3:7}. It saves memory, because a file may have millions of them.
 	offsets []offset
@@ -47,7 +48,7 @@ func (v *value) expand() {
 
 // count returns the number of values that count against maxNodes.
 func (v *value) count() int {
-	n := 1
+	n := 1 + int(v.inner)
 	for i := range v.items {
 		n += v.items[i].count()
 	}
@@ -101,7 +102,12 @@ func (v *value) set(name string, to value) {
 
 // sort orders the members by name, as fastjson does for the fields of a Java object.
 func (v *value) sort() {
-	slices.SortStableFunc(v.members, func(a, b member) int { return cmp.Compare(a.name, b.name) })
+	for i := 1; i < len(v.members); i++ {
+		if v.members[i].name < v.members[i-1].name {
+			slices.SortStableFunc(v.members, func(a, b member) int { return cmp.Compare(a.name, b.name) })
+			return
+		}
+	}
 }
 
 // clone returns a copy whose members can be set without changing v.
