@@ -93,7 +93,7 @@ func TestABrokerThatCannotRegisterIsNotReadyAndSaysWhy(t *testing.T) {
 		for i := range 10 {
 			p.puts(fmt.Sprintf("%0127d", i), "a")
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(time.Minute) // until a registration has all topics
 		require.False(t, w.broker.Ready())
 		require.Regexp(t, `one:9876: .* of \d+ bytes.*compressedRegister`, w.broker.Problem())
 		for i := range 10 {

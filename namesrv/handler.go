@@ -113,6 +113,9 @@ func (s *Server) registerBroker(c *remoting.Conn, req *remoting.Command) (*remot
 	if done.masterAddr != "" {
 		resp.Fields = remoting.Fields{remoting.String("masterAddr", done.masterAddr), remoting.String("haServerAddr", done.haAddr)}
 	}
+	if req.Fields.Get(route.FieldOnlyNew) != "" && !done.ignored && !done.incomplete {
+		resp.Fields = append(resp.Fields, remoting.Bool(route.FieldHasAll, true))
+	}
 	if order := s.kv.list(orderNamespace); len(order) > 0 {
 		resp.Body = route.AppendTable(nil, order)
 	}
@@ -124,6 +127,7 @@ func (s *Server) readReport(c *remoting.Conn, req *remoting.Command) (*report, e
 	f := req.Fields.Reader()
 	r := &report{identity: readIdentity(f), haAddr: strings.Clone(f.Text("haServerAddr")), conn: c, zone: strings.Clone(req.Fields.Get("__ZONE_NAME"))}
 	checksum := f.OptInt32("bodyCrc32", 0)
+	r.onlyNew = f.OptBool(route.FieldOnlyNew)
 	r.timeout = millis(f.OptInt64("heartbeatTimeoutMillis", 0))
 	if f.OptBool("enableActingMaster") || req.Fields.Get("enableActingMaster") == "false" {
 		r.acting = new(f.OptBool("enableActingMaster"))

@@ -56,6 +56,7 @@ type report struct {
 	zone    string
 	conn    *remoting.Conn
 	body    *route.Registration
+	onlyNew bool // see route.FieldOnlyNew
 }
 
 func newTables() *tables {
@@ -71,6 +72,7 @@ type registered struct {
 	masterAddr, haAddr string // addresses of the master, for a slave
 	first              bool   // the broker was not known before
 	ignored            bool   // a newer broker has this name and id
+	incomplete         bool   // the report has only new topics, and the earlier ones are unknown
 	rival              string // address of another live broker with this name and id; "" if there is none, or if it was named before
 }
 
@@ -83,6 +85,8 @@ func (t *tables) register(now time.Time, r *report) registered {
 		return registered{ignored: true} // a former master of 5.x that does not know yet that it was replaced
 	}
 	switch {
+	case r.onlyNew && (before == nil || before != holder || before.conn != r.conn):
+		return registered{incomplete: true}
 	case before == nil:
 	case before.name != r.name:
 		t.drop(before)

@@ -147,8 +147,10 @@ func (c *Core) Open(ctx context.Context, s Storage) error {
 
 // Save writes the consumer offsets, the queue locks, and the tables whose last save has failed.
 func (c *Core) Save() error {
-	return errors.Join(c.topics.SaveEdits(), c.groups.SaveEdits(), c.modes.SaveEdits(), c.store.SaveConsumerOffsets(), c.locks.Save(c.store))
+	return errors.Join(c.saveTables(), c.modes.SaveEdits(), c.store.SaveConsumerOffsets(), c.locks.Save(c.store))
 }
+
+func (c *state) saveTables() error { return errors.Join(c.topics.SaveEdits(), c.groups.SaveEdits()) }
 
 // Close saves what the broker's role must save. The store stays open.
 func (c *Core) Close() error {

@@ -81,8 +81,7 @@ func (c *Members) Join(ctx context.Context, who *Caller, h *Heartbeat) error {
 	return refused
 }
 
-// createGroups creates missing groups, if allowed, and their retry topics. It writes each file once and reports whether
-// it created a topic.
+// createGroups creates missing groups, if allowed, and their retry topics. It reports whether it created a topic.
 func (c *Members) createGroups(consumers []*clients.Consumer) (made bool, err error) {
 	if c.follows() {
 		return false, nil
@@ -102,7 +101,7 @@ func (c *Members) createGroups(consumers []*clients.Consumer) (made bool, err er
 			retries = append(retries, meta.PlainTopic(names.RetryPrefix+name, max(g.RetryQueues, 1)))
 		}
 	}
-	made, err = c.topics.CreateAll(retries)
+	made, err = c.topics.CreateRetries(retries)
 	return made, meta.UnlessDiskFull(err)
 }
 

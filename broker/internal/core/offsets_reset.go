@@ -125,7 +125,7 @@ func (c *Offsets) checkOnline(ctx context.Context, r *ResetRequest, targets *bac
 // pops reports whether a group has POP consumers, or their work.
 func (c *Offsets) pops(group, topic string) bool {
 	_, members := c.clients.Consumers(group)
-	return slices.Contains(c.owner.Jobs.Left(), pops.Key{Topic: topic, Name: group}) ||
+	return len(c.owner.Jobs.Left(func(k pops.Key) bool { return k == pops.Key{Topic: topic, Name: group} })) > 0 ||
 		c.popping.Has(pop.Key{Topic: topic, Group: group}) || slices.ContainsFunc(members, func(m clients.Member) bool { return m.Pops })
 }
 

@@ -83,8 +83,10 @@ func (c *Pops) beginning(ctx context.Context, topic string, id int32, fromStart 
 	return max(first, end-1), nil
 }
 
-// TendPops closes the idle work queues, lists the topics that the others have begun, and moves retries. Call it each second.
+// TendPops saves new groups, closes the idle work queues, lists the topics that the others have begun, and moves retries.
+// Call it each second.
 func (c *Core) TendPops(ctx context.Context) {
+	_ = c.saveTables() // Save reports a lasting failure
 	c.handOverRetries(ctx)
 	for _, k := range c.popping.Sweep() {
 		c.listCopies(k)
@@ -133,7 +135,10 @@ func (c *state) listJobs(l jobs.Listing, first bool) (err error) {
 		c.log.Info("topics of a work queue created", "topic", l.Topic, "group", l.Name, "topics", len(missing))
 		c.host.TopicsChanged()
 	}
-	return errors.Join(err, failure, c.topics.SaveEdits(), c.groups.SaveEdits())
+	if err = errors.Join(err, failure); l.Urgent {
+		err = errors.Join(err, c.saveTables())
+	}
+	return err
 }
 
 // isEmpty reports whether a topic's queue 0 has no message.

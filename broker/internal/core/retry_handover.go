@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
 // pullers remembers the pairs of topic and group that have pulled since they last popped.
@@ -38,11 +39,9 @@ func (p *pullers) set(k pop.Key, pulls bool) {
 // handOverRetries gives the retries of POP to the groups that have moved to pull consumers. Those must read their retry topic,
 // which a lite pull consumer does not. The other direction needs no broker, because an open work queue fetches its retries itself.
 func (c *state) handOverRetries(ctx context.Context) {
-	for _, k := range c.owner.Jobs.Left() {
-		key := pop.Key{Topic: k.Topic, Group: k.Name}
-		if c.pullers.has(key) && c.pullers.has(pop.Key{Topic: k.Pulled().Topic, Group: k.Name}) {
-			c.popping.DropIdle(key)
-			c.owner.Jobs.HandOver(ctx, k)
-		}
+	pulls := func(k pops.Key) bool { return c.pullers.has(pop.Key{Topic: k.Topic, Group: k.Name}) }
+	for _, k := range c.owner.Jobs.Left(func(k pops.Key) bool { return pulls(k) && pulls(k.Pulled()) }) {
+		c.popping.DropIdle(pop.Key{Topic: k.Topic, Group: k.Name})
+		c.owner.Jobs.HandOver(ctx, k)
 	}
 }

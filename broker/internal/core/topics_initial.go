@@ -34,6 +34,7 @@ func (c *Topics) prepareTables(ctx context.Context) error {
 	if err := c.adoptTopics(ctx); err != nil {
 		return err
 	}
+	c.topics.Shared, c.groups.Shared = c.term != nil, c.term != nil
 	err := errors.Join(c.addSystemTopics(), c.groups.Create(names.SystemGroups()), c.topics.Save(), c.groups.Save())
 	if errors.Is(err, rocketstore.ErrDiskFull) {
 		c.log.Warn("the disk is full: topics and groups are saved when there is room", "err", err)

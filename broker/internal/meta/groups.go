@@ -99,14 +99,14 @@ func (g *ConsumerGroups) Find(name string, create bool) (ConsumerGroup, bool, er
 	return found, ok, err
 }
 
-// Create creates the missing groups that have valid names. On a full disk they may consume, and are saved later.
+// Create creates the missing groups that have valid names. They may consume before they are saved.
 // It returns a refusal if the quota has left one out.
 func (g *ConsumerGroups) Create(names []string) error {
 	if !slices.ContainsFunc(names, g.Lacks) {
 		return nil
 	}
 	var full error
-	_, err := g.update(func() (changed bool) {
+	_, err := g.updateSoon(func() (changed bool) {
 		for _, name := range names {
 			if _, exists := g.entries.Get(name); exists || !ValidGroup(name) {
 				continue

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
 )
@@ -62,11 +63,25 @@ type Listing struct {
 	Topics  []TopicSpec
 }
 
+// AddedSince returns the topics that an earlier listing lacks, if nothing else has changed.
+func (l Listing) AddedSince(earlier []TopicSpec) []TopicSpec {
+	n := len(earlier)
+	if n == 0 || n > len(l.Topics) || !slices.EqualFunc(earlier, l.Topics[:n], TopicSpec.equal) {
+		return nil
+	}
+	return l.Topics[n:]
+}
+
+func (t TopicSpec) equal(u TopicSpec) bool {
+	return t.Name == u.Name && t.ReadQueueNums == u.ReadQueueNums && t.WriteQueueNums == u.WriteQueueNums && t.Perm == u.Perm &&
+		t.SysFlag == u.SysFlag && t.FilterType == u.FilterType && t.Order == u.Order && maps.Equal(t.Attributes, u.Attributes)
+}
+
 // List describes all topics as a broker with the given permission offers them.
 func (t *Topics) List(permission int32) Listing {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	g := Listing{Version: *t.header.Version}
+	g := Listing{Version: *t.header.Version, Topics: make([]TopicSpec, 0, t.entries.Len())}
 	for name, c := range t.entries.All() {
 		perm := c.Perm
 		if permission != config.PermRead|config.PermWrite {

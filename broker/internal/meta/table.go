@@ -14,6 +14,9 @@ import (
 
 // table is a versioned file of named entries in config/, held in memory.
 type table[T any] struct {
+	// Shared must be set before the first edit if other brokers serve from the saved table. No save is then put off.
+	Shared bool
+
 	store  *rocketstore.Store
 	saveMu sync.Mutex // held while the file is written; before mu
 	saved  int64      // the edits that the file holds; guarded by saveMu
@@ -38,16 +41,29 @@ func (t *table[T]) Attach(s *rocketstore.Store) {
 
 // update runs edit under the lock. If edit reports a change, update advances the version and saves the file.
 func (t *table[T]) update(edit func() bool) (changed bool, err error) {
+	if !t.apply(edit) {
+		return false, nil
+	}
+	return true, t.SaveEdits()
+}
+
+// updateSoon is update for entries that a consumer's next request would create again after a crash. It leaves the write to the
+// next SaveEdits, so that many new consumers share it.
+func (t *table[T]) updateSoon(edit func() bool) (changed bool, err error) {
+	if t.Shared {
+		return t.update(edit)
+	}
+	return t.apply(edit), nil
+}
+
+func (t *table[T]) apply(edit func() bool) (changed bool) {
 	t.mu.Lock()
+	defer t.mu.Unlock()
 	if changed = edit(); changed {
 		t.header.Version.Advance(time.Now().UnixMilli())
 		t.edits++
 	}
-	t.mu.Unlock()
-	if !changed {
-		return false, nil
-	}
-	return true, t.SaveEdits()
+	return changed
 }
 
 // SaveEdits writes the file if it lacks an edit.
@@ -55,6 +71,11 @@ func (t *table[T]) SaveEdits() error {
 	t.mu.RLock()
 	edits := t.edits
 	t.mu.RUnlock()
+	return t.saveUpTo(edits)
+}
+
+// saveUpTo writes the file unless it holds so many edits.
+func (t *table[T]) saveUpTo(edits int64) error {
 	t.saveMu.Lock()
 	defer t.saveMu.Unlock()
 	if t.saved >= edits { // concurrent updates share one write

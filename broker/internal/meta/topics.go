@@ -30,8 +30,8 @@ type Topic struct {
 // Topics is config/topics.json in memory.
 type Topics struct {
 	table[config.Topic]
-	unsaved  map[string]bool // created for a message, and perhaps not in the file; guarded by mu
-	policyMu sync.Mutex      // held by EditPolicies; before saveMu
+	unsaved  map[string]int64 // the edits that have added topics which the file may lack; guarded by mu
+	policyMu sync.Mutex       // held by EditPolicies; before saveMu
 
 	quota   func() Quota
 	groups  *ConsumerGroups
@@ -41,7 +41,7 @@ type Topics struct {
 // NewTopics returns an empty table.
 func NewTopics() *Topics {
 	file := &config.Topics{}
-	return &Topics{table: table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, unsaved: map[string]bool{}, quota: noQuota}
+	return &Topics{table: table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, unsaved: map[string]int64{}, quota: noQuota}
 }
 
 // Hidden reports whether no client may read a topic or set offsets in it, even if the table lists it.
@@ -58,7 +58,7 @@ func (t *Topics) Get(name string) (Topic, bool) {
 		return Topic{}, false
 	}
 	view := viewOf(c)
-	view.Unsaved = t.unsaved[name]
+	view.Unsaved = t.unsaved[name] > 0
 	return view, true
 }
 
@@ -89,8 +89,8 @@ func PlainTopic(name string, queues int32) *config.Topic {
 
 // CreateAll creates the missing topics, whatever the quota, and reports whether there were any.
 func (t *Topics) CreateAll(list []*config.Topic) (bool, error) {
-	if !slices.ContainsFunc(list, func(c *config.Topic) bool { return t.Lacks(c.Name) }) {
-		return false, nil // every heartbeat comes here, and waiting for the write lock would hold up sends
+	if !t.lacksAny(list) {
+		return false, nil
 	}
 	return t.update(func() (changed bool) {
 		for _, c := range list {
@@ -98,6 +98,25 @@ func (t *Topics) CreateAll(list []*config.Topic) (bool, error) {
 		}
 		return changed
 	})
+}
+
+// CreateRetries is CreateAll for the retry topics of consumers that join. They may stay unsaved until their first message.
+func (t *Topics) CreateRetries(list []*config.Topic) (bool, error) {
+	if !t.lacksAny(list) {
+		return false, nil // every heartbeat comes here, and waiting for the write lock would hold up sends
+	}
+	return t.updateSoon(func() (changed bool) {
+		for _, c := range list {
+			if t.addMissing(c.Name, c) {
+				t.unsaved[c.Name], changed = t.edits+1, true
+			}
+		}
+		return changed
+	})
+}
+
+func (t *Topics) lacksAny(list []*config.Topic) bool {
+	return slices.ContainsFunc(list, func(c *config.Topic) bool { return t.Lacks(c.Name) })
 }
 
 // Inherit creates a topic from a template topic. It returns the zero topic if the template does not allow that.
@@ -119,8 +138,13 @@ func (t *Topics) Add(c *config.Topic) (found Topic, made bool, err error) {
 		if full = t.checkRoom(c.Name, 0); full != nil {
 			return false
 		}
-		t.unsaved[c.Name] = true
-		return t.addMissing(c.Name, c)
+		added := t.addMissing(c.Name, c)
+		if added {
+			t.unsaved[c.Name] = t.edits + 1
+		} else if t.unsaved[c.Name] == 0 {
+			t.unsaved[c.Name] = t.edits
+		}
+		return added
 	})
 	if full != nil {
 		return Topic{}, false, full
@@ -136,9 +160,16 @@ func (t *Topics) Add(c *config.Topic) (found Topic, made bool, err error) {
 }
 
 // Confirm saves a new topic. No message may go to it before that, because it would have no route after a crash.
+// The topic may be that of a new group, so Confirm saves the groups too.
 func (t *Topics) Confirm(name string) error {
-	if err := t.SaveEdits(); err != nil {
+	t.mu.RLock()
+	edit := t.unsaved[name]
+	t.mu.RUnlock()
+	if err := t.saveUpTo(edit); err != nil {
 		return err
+	}
+	if t.groups != nil {
+		_ = t.groups.SaveEdits() // the message can do without; the periodic save reports a failure
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

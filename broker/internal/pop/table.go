@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,7 +25,7 @@ const (
 
 const (
 	idleSweeps = 60              // after that many sweeps without use or invisible jobs, a queue is closed
-	closeTime  = 5 * time.Second // for the last write of a queue
+	closeTime  = 5 * time.Second // for the last write of each queue
 )
 
 // Key names a consumer group in one topic.
@@ -43,6 +41,7 @@ type Queue struct {
 
 	users, idle     atomic.Int32
 	crowded, closed atomic.Bool
+	jobs            int // at the last sweep; guarded by Table.changing
 }
 
 // Release ends a use that the table has begun.
@@ -99,7 +98,9 @@ func (t *Table) Has(k Key) bool {
 func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, error) {
 	t.changing.Lock()
 	defer t.changing.Unlock()
-	t.drop(func(q *Queue) bool { return q.Key == k && q.Ordered != ordered })
+	if old := t.queues[k]; old != nil && old.Ordered != ordered {
+		t.drop(func(q *Queue) bool { return q == old })
+	}
 	switch q := t.Use(k); {
 	case q != nil:
 		return q, nil
@@ -133,18 +134,28 @@ func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, erro
 	return q, nil
 }
 
-// Sweep closes the idle queues, and returns the keys of the others. Call it each second.
-func (t *Table) Sweep() []Key {
+// Sweep closes the idle queues, and returns the keys of those that have changed. Call it each second.
+func (t *Table) Sweep() (changed []Key) {
 	t.changing.Lock()
 	defer t.changing.Unlock()
+	anyOver := false
+	over := func(q *Queue) bool { return q.Deleted() || q.users.Load() == 0 && q.idle.Load() > idleSweeps }
 	for _, q := range t.queues {
-		open, _ := q.Load(&jobs.Request{})
-		if q.crowded.Store(open >= MaxJobs); open > 0 {
+		if q.TakeChanged() && !q.Deleted() {
+			q.jobs, _ = q.Load(&jobs.Request{})
+			q.crowded.Store(q.jobs >= MaxJobs)
+			changed = append(changed, q.Key)
+		}
+		if q.jobs > 0 {
 			q.idle.Store(0)
 		}
+		q.idle.Add(1) // the end of a use takes it back
+		anyOver = anyOver || over(q)
 	}
-	t.drop(func(q *Queue) bool { return q.Deleted() || q.users.Load() == 0 && q.idle.Add(1) > idleSweeps })
-	return slices.Collect(maps.Keys(t.queues))
+	if anyOver {
+		t.drop(over)
+	}
+	return changed
 }
 
 // Drop closes some queues.
@@ -171,21 +182,22 @@ func (t *Table) Close() {
 
 // drop needs the lock changing.
 func (t *Table) drop(match func(*Queue) bool) {
-	var dropped []*Queue
+	var dropped []*jobs.Queue
 	t.mu.Lock()
 	for k, q := range t.queues {
 		if match(q) {
 			delete(t.queues, k)
-			dropped = append(dropped, q)
+			q.closed.Store(true)
+			dropped = append(dropped, q.Queue)
 		}
 	}
 	t.mu.Unlock()
-	for _, q := range dropped {
-		ctx, cancel := context.WithTimeout(context.Background(), closeTime)
-		q.closed.Store(true)
-		if err := q.Close(ctx); err != nil {
-			t.log.Warn("the last acknowledged messages of a POP group may come again", "topic", q.Topic, "group", q.Group, "err", err)
-		}
-		cancel()
+	if len(dropped) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(len(dropped))*closeTime)
+	defer cancel()
+	if err := t.service.CloseQueues(ctx, dropped...); err != nil {
+		t.log.Warn("the last acknowledged messages of a POP group may come again", "err", err)
 	}
 }

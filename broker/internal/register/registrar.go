@@ -56,8 +56,9 @@ type nameServer struct {
 	kick  chan struct{} // a token requests an immediate registration
 	tried chan struct{} // closed after the first attempt
 
-	sending    chan struct{} // holds a token while a registration is in progress
-	unanswered atomic.Bool   // the last registration may still be on its way
+	sending    chan struct{}    // holds a token while a registration is in progress
+	unanswered atomic.Bool      // the last registration may still be on its way
+	has        []meta.TopicSpec // what the name server has confirmed with route.FieldHasAll; guarded by sending
 
 	mu     sync.Mutex
 	known  *config.DataVersion // the last registered version of the topics; nil while unregistered
@@ -184,7 +185,7 @@ func (n *Registrar) Changed() {
 	all.Wait()
 }
 
-// register sends all topics, unless the name server already has the needed version. A nil version always sends.
+// register sends the topics, unless the name server already has the needed version. A nil version always sends.
 func (n *Registrar) register(ctx context.Context, s *nameServer, needed *config.DataVersion) error {
 	if err := s.lock(ctx); err != nil {
 		return err
@@ -197,7 +198,7 @@ func (n *Registrar) register(ctx context.Context, s *nameServer, needed *config.
 		return nil
 	}
 	version := n.opts.Topics.Version()
-	resp, err := n.submit(ctx, s)
+	resp, err := n.publish(ctx, s, needed != nil)
 	s.mu.Lock()
 	first := s.known == nil
 	if err == nil {
@@ -215,12 +216,33 @@ func (n *Registrar) register(ctx context.Context, s *nameServer, needed *config.
 	return n.applyOrder(resp.Body)
 }
 
-// submit builds and sends a registration, and returns the answer if that is a success.
-func (n *Registrar) submit(ctx context.Context, s *nameServer) (*remoting.Command, error) {
-	req, err := n.request()
+// publish sends all topics, so that no change is lost. After a change, our own name server gets only the new ones if it can.
+// RocketMQ's may be set to delete the topics that a registration lacks.
+func (n *Registrar) publish(ctx context.Context, s *nameServer, afterChange bool) (resp *remoting.Command, err error) {
+	all, err := n.opts.Topics.Published()
 	if err != nil {
 		return nil, err
 	}
+	hasAll := func() bool { return resp != nil && resp.Fields.Get(route.FieldHasAll) == "true" }
+	if added := all.AddedSince(s.has); afterChange && len(added) > 0 && s.state() != nil {
+		resp, err = n.submit(ctx, s, meta.Listing{Version: all.Version, Topics: added}, true)
+	}
+	if err == nil && !hasAll() {
+		resp, err = n.submit(ctx, s, all, false)
+	}
+	if s.has = nil; hasAll() {
+		s.has = all.Topics
+	}
+	return resp, err
+}
+
+// submit builds and sends a registration, and returns the answer if that is a success.
+func (n *Registrar) submit(ctx context.Context, s *nameServer, topics meta.Listing, onlyNew bool) (*remoting.Command, error) {
+	req, err := n.request(topics)
+	if err != nil {
+		return nil, err
+	}
+	req.Fields = append(req.Fields, remoting.Bool(route.FieldOnlyNew, onlyNew))
 	resp, err := n.send(ctx, s, req)
 	switch {
 	case errors.Is(err, remoting.ErrConnect):

@@ -35,18 +35,14 @@ func registrationOf(l meta.Listing) *route.Registration {
 	return &all
 }
 
-// request builds a registration. It always lists all topics, so that no change is lost.
-func (n *Registrar) request() (*remoting.Command, error) {
-	all, err := n.opts.Topics.Published()
-	if err != nil {
-		return nil, err
-	}
+// request builds a registration.
+func (n *Registrar) request(topics meta.Listing) (*remoting.Command, error) {
+	self, registration := n.opts.Identity(), registrationOf(topics)
 	if n.opts.NoAttributes {
-		for i := range all.Topics {
-			all.Topics[i].Attributes = nil
+		for i := range registration.Topics {
+			registration.Topics[i].Attributes = nil
 		}
 	}
-	self, registration := n.opts.Identity(), registrationOf(all)
 	if self.GRPC.Port != 0 {
 		registration.FilterServers = []string{formatEndpoint(self.GRPC)}
 	}

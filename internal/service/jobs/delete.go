@@ -21,6 +21,7 @@ func (s *Service) DeleteGroup(ctx context.Context, name string, stored func()) e
 			return s.jointly(ctx, keys, reserve.Removal, func(j *joint) error { return j.deleteGroup(ctx, name, stored) })
 		})
 		if err == nil {
+			s.forgetUnentered(name)
 			s.saveForRocketMQ(keys...)
 		}
 		return err
@@ -59,7 +60,6 @@ func (j *joint) deleteGroup(ctx context.Context, name string, stored func()) err
 		j.edit(g.Key).dissolve(j.view)
 	}
 	j.draft.RemoveOffsets(func(_, group string) bool { return group == name })
-	j.edit(all.Pulled()).then(func() { j.forgetUnentered(name) })
 	j.edit(all.Pulled()).then(stored)
 	for _, g := range j.groups {
 		for _, open := range g.selectJobs(func(open *job) bool { return len(open.points) > 0 }) {

@@ -20,16 +20,16 @@ import (
 
 // edit is one atomic change of a group. Its methods need group.mu.
 type edit struct {
-	g                     *group
-	draft                 *batches.Draft
-	jobs                  []*job // busy until the edit ends
-	marks                 []pops.Mark
-	revives               []reviveRecord
-	bytes                 int         // of the copies
-	points, retries, dead bool        // what it adds; see Listing
-	use                   reserve.Use // of the reserve, if it is more than reserve.Owed
-	issued                int64       // ms: the time of a new receipt, which its check point needs too
-	effects               []func()    // change the memory once the edit is stored
+	g                      *group
+	draft                  *batches.Draft
+	jobs                   []*job // busy until the edit ends
+	marks                  []pops.Mark
+	revives                []reviveRecord
+	bytes                  int         // of the copies
+	records, retries, dead bool        // what it adds; see Listing
+	use                    reserve.Use // of the reserve, if it is more than reserve.Owed
+	issued                 int64       // ms: the time of a new receipt, which its check point needs too
+	effects                []func()    // change the memory once the edit is stored
 }
 
 type reviveRecord struct {
@@ -103,7 +103,7 @@ func (e *edit) addRevive(p *pops.Point, r revive.Record) {
 func (e *edit) record(j *job, deadline int64) {
 	var points []*pops.Point
 	if e.g.staysInPlace(j) {
-		e.marks = j.appendHeld(e.marks, deadline)
+		e.marks, e.records = j.appendHeld(e.marks, deadline), true
 	} else {
 		points = []*pops.Point{e.addPoint(j, deadline)}
 		e.ackPoints(j)
@@ -142,7 +142,7 @@ func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	// Queue 0 is the only revive queue that every broker reads.
 	p := &pops.Point{Pop: pop, Invisible: deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
 	e.g.newest.Store(p)
-	l.maxPop, e.points = max(l.maxPop, pop.Time), true
+	l.maxPop, e.records = max(l.maxPop, pop.Time), true
 	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries, Failed: j.failed})
 	return p
 }
@@ -264,9 +264,9 @@ func (e *edit) commit(ctx context.Context) error {
 
 // list saves the listing that the edit's records need. It releases group.mu meanwhile.
 func (e *edit) list() {
-	if e.points || e.retries || e.dead {
+	if e.records || e.retries || e.dead {
 		l := e.g.listing()
-		l.Retries, l.Dead = l.Retries || e.retries, l.Dead || e.dead
+		l.Retries, l.Dead, l.Urgent = l.Retries || e.retries, l.Dead || e.dead, true
 		e.g.list(l)
 	}
 }

@@ -49,7 +49,7 @@ func (s *Service) lacks(e *entries, l Listing) bool {
 	return !e.groups[l.Name]
 }
 
-// EnterGroups saves the listings that wait for the next tick.
+// EnterGroups saves the listings that are not urgent.
 func (s *Service) EnterGroups() error {
 	if s.lister.Load() != nil {
 		s.unentered.Clear()
@@ -80,8 +80,10 @@ func (s *Service) forgetUnentered(name string) {
 func (s *Service) enter(wanted ...Listing) error {
 	s.Tables.Lock()
 	defer s.Tables.Unlock()
+	waiting := map[any]any{}
 	for k, ordered := range s.unentered.Range {
-		wanted = append(wanted, s.listingOf(k.(pops.Key), ordered.(bool)))
+		waiting[k] = ordered
+		wanted = append(wanted, s.listingOf(k.(pops.Key), *ordered.(*bool)))
 	}
 	known, _ := s.entries.Get() // it cannot fail
 	if slices.ContainsFunc(wanted, func(l Listing) bool { return s.lacks(known, l) }) {
@@ -91,8 +93,8 @@ func (s *Service) enter(wanted ...Listing) error {
 			return err
 		}
 	}
-	for _, l := range wanted {
-		s.unentered.Delete(l.Key)
+	for k, ordered := range waiting {
+		s.unentered.CompareAndDelete(k, ordered)
 	}
 	return nil
 }

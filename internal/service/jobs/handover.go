@@ -55,13 +55,19 @@ func (s *Service) takeOver(ctx context.Context, g *group) error {
 	return err
 }
 
-// Left returns the groups that have jobs or unread retries of jobs.
-func (s *Service) Left() []pops.Key {
+// Left returns those of the wanted groups that have jobs or unread retries of jobs.
+func (s *Service) Left(wanted func(pops.Key) bool) []pops.Key {
 	b := s.book.Load()
 	if b == nil {
 		return nil
 	}
-	return keysWhere(b.all(), func(g *group) bool { return g.hasJobs() || g.hasUnreadCopies() })
+	groups := map[pops.Key]*group{}
+	for k, g := range b.all() {
+		if wanted(k) {
+			groups[k] = g
+		}
+	}
+	return keysWhere(groups, func(g *group) bool { return g.hasJobs() || g.hasUnreadCopies() })
 }
 
 func (g *group) hasUnreadCopies() bool {

@@ -7,7 +7,7 @@ import (
 )
 
 // Listing is what RocketMQ must find in its tables. It drops the check points of an unknown topic or group, and serves no
-// unknown retry topic. So a group's listing is saved before the records that need it, and otherwise at the next tick.
+// unknown retry topic. So a group's listing is saved before the records that need it, and otherwise a moment later.
 type Listing struct {
 	pops.Key
 	Open, Ordered bool
@@ -15,6 +15,8 @@ type Listing struct {
 	Queues int32
 	// Retries and Dead report that the group has such copies, or is about to store one.
 	Retries, Dead bool
+	// Urgent reports that the group has had jobs to record. Until then, the save may follow a moment later.
+	Urgent bool
 }
 
 // Lister enters what a table lacks, and saves it. first is true until it has succeeded for an open group.
@@ -48,7 +50,7 @@ type listed struct {
 // listing returns what the group needs so far. The caller holds mu.
 func (g *group) listing() Listing {
 	l := g.listingOf(g.Key, g.ordered())
-	l.Open = g.queue != nil
+	l.Open, l.Urgent = g.queue != nil, g.listed.Urgent || g.hasJobs()
 	return l
 }
 
@@ -86,12 +88,14 @@ func (g *group) list(l Listing) {
 	g.complain(err)
 }
 
-// listSoon is list for an open group that needs no entry yet. The groups of one tick then share a write. A lister is called at
-// once, because a later call could undo a deletion.
-func (g *group) listSoon() {
-	if g.lister.Load() != nil {
-		g.list(g.listing())
-	} else {
-		g.unentered.Store(g.Key, g.ordered())
+// updateListing lists an open group. Unless that is urgent, many groups share a later write. A lister is called at once, because a
+// later call could undo a deletion. It may release mu meanwhile.
+func (g *group) updateListing() {
+	l := g.listing()
+	if want := (listed{Listing: l}); l.Urgent || g.lister.Load() != nil {
+		g.list(l)
+	} else if want != g.listed {
+		g.listed = want
+		g.unentered.Store(g.Key, new(l.Ordered))
 	}
 }

@@ -48,6 +48,7 @@ type Queue struct {
 
 	resets    sync.Map // pops.LaneKey to the offset that was set from outside
 	hasResets atomic.Bool
+	changed   atomic.Bool // see TakeChanged
 }
 
 // Open opens a group.
@@ -93,6 +94,12 @@ func (s *Service) Check(topic, name string, c Config) error {
 // Deleted reports whether the deletion of its group has closed the queue.
 func (q *Queue) Deleted() bool {
 	return q.open.Err() != nil && errors.Is(context.Cause(q.open), ErrDeleted)
+}
+
+// TakeChanged reports whether the group may have changed since the last call.
+func (q *Queue) TakeChanged() bool {
+	g := q.group.Load()
+	return q.changed.Swap(false) || g == nil || g.stirred.Load()
 }
 
 // Load returns the number of the group's jobs whose time runs, and of the messages and retries that a request has yet to look at.
@@ -218,7 +225,7 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 		}
 	}
 	g.discover()
-	g.listSoon()
+	g.updateListing()
 	g.mu.Unlock()
 	q.group.Store(g)
 	g.alert()
@@ -310,12 +317,12 @@ func (g *group) detach(ctx context.Context) error {
 	g.outdated = g.outdated || g.Removals.DeletedAt(g.Topic) > 0
 	return g.exclusively(context.WithoutCancel(ctx), func() error {
 		defer func() { g.queue = nil }()
-		if g.touch(); g.hasJobs() {
-			g.list(g.listing())
-		} else {
-			g.listSoon()
+		g.touch()
+		g.updateListing()
+		if err := g.flush(ctx, true); err != nil {
+			return fmt.Errorf("work queue %s: %w", g.Key, err)
 		}
-		return g.flush(ctx, true)
+		return nil
 	})
 }
 

@@ -104,7 +104,7 @@ type Service struct {
 	setup     lazy.Value[setup]
 	orders    lazy.Value[struct{}] // loaded once revive.OrderFile has proved readable
 	entries   lazy.Value[*entries] // used with Tables held
-	unentered sync.Map             // by pops.Key: Config.Ordered of the opened groups that the tables may lack
+	unentered sync.Map             // the groups that the tables may lack: pops.Key to a new *bool with Listing.Ordered
 
 	// surveying is held to use the fields below.
 	surveying    service.Turn

@@ -29,7 +29,7 @@ type upkeep struct {
 	*Service
 	nextTick, nextSweep time.Time
 	nextUnlisting       time.Time
-	nextMend            time.Time
+	nextMend, nextEntry time.Time
 	restated            int64 // records that the last compaction wrote
 	slept               bool  // no tick was needed after the last step
 	failed              bool  // the last tick has left work undone
@@ -54,9 +54,6 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		return 0
 	}
 	tick := u.takeTick()
-	if tick {
-		u.complain(u.EnterGroups())
-	}
 	for _, g := range u.agenda.due(u.store.Now()) {
 		if b.group(g.Key) == g {
 			u.visit(ctx, g, tick)
@@ -65,6 +62,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		}
 	}
 	if tick {
+		u.enterGroups()
 		err := u.saveOffsets()
 		if u.mayWrite() && !b.isEmpty() {
 			err = cmp.Or(err, u.compact(ctx, b), u.sweep(ctx))
@@ -73,6 +71,14 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		u.complain(err)
 	}
 	return u.pause(b)
+}
+
+// enterGroups spends at most a tenth of the time on the tables, however large they are.
+func (u *upkeep) enterGroups() {
+	if began := time.Now(); !began.Before(u.nextEntry) {
+		u.complain(u.EnterGroups())
+		u.nextEntry = began.Add(10 * time.Since(began))
+	}
 }
 
 func (u *upkeep) mayWrite() bool { return !u.Hold || u.opened.Load() > 0 }
@@ -119,8 +125,9 @@ func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
 		err = g.poll(ctx)
 	}
 	if g.queue != nil && tick {
+		defer g.queue.changed.Store(true)
 		err = cmp.Or(err, g.exclusively(ctx, func() error {
-			g.list(g.listing())
+			g.updateListing()
 			return cmp.Or(g.flush(ctx, false), g.renew(ctx))
 		}), u.takeOver(ctx, g))
 	}

@@ -233,3 +233,12 @@ func (c *sizedReader) next() string {
 	c.rest = c.rest[n:]
 	return s
 }
+
+// Header fields by which our broker and our name server shorten registrations. RocketMQ ignores them.
+const (
+	// FieldOnlyNew is in each registration of our broker. If it is true, the registration lists only the topics that were added
+	// since the last one on this connection.
+	FieldOnlyNew = "onlyNewTopics"
+	// FieldHasAll is in the response to such a registration if the name server now has all topics of the broker.
+	FieldHasAll = "hasAllTopics"
+)
