@@ -186,8 +186,8 @@ func TestRightsAreCheckedAgainAfterAWait(t *testing.T) {
 	} {
 		withTenants(t, "5.3", func(t *testing.T, w *world) {
 			owner := w.tenant("owner")
-			// The write is not atomic, so it avoids the whole seconds, at which the broker works.
-			time.AfterFunc(time.Second/2, func() { _ = os.WriteFile(w.opts.ACLFile, []byte(strings.Replace(tenants, "Wages=SUB", "", 1)), 0o600) })
+			// The save of the new group makes the request check its rights, so the change comes after that.
+			time.AfterFunc(1500*time.Millisecond, func() { _ = os.WriteFile(w.opts.ACLFile, []byte(strings.Replace(tenants, "Wages=SUB", "", 1)), 0o600) })
 			time.AfterFunc(4*time.Second, func() { owner.try(sendOf("Wages", "late")) })
 			w.tenant("reader").mayNot(req)
 			require.Equal(t, []string{"late"}, bodies(t, owner.must(popWages())))
