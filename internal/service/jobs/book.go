@@ -115,8 +115,9 @@ func (s *Service) dropBook(cause error) {
 			g.awaitReads()
 		}
 		s.agenda.reset()
-		s.detached = true
-		signal(s.nudged)
+		if s.detached = true; !b.isEmpty() {
+			signal(s.nudged)
+		}
 	}
 }
 

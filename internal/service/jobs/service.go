@@ -119,11 +119,12 @@ type Service struct {
 	queues   sync.Map // pops.Key to *Queue
 	opened   atomic.Int32
 	unsaved  bool
-	detached bool     // an open queue may lack its group
-	outdated bool     // the book may have closed groups of deleted topics
-	leftover []string // deleted topics that Unlist has yet to take from the table
-	untraced error    // tells each group that is opened of a hole whose jobs are unknown
-	vacated  int64    // physical offset before which retention has last moved the jobs
+	detached bool      // an open queue may lack its group
+	outdated bool      // the book may have closed groups of deleted topics
+	leftover []string  // deleted topics that Unlist has yet to take from the table
+	untraced error     // tells each group that is opened of a hole whose jobs are unknown
+	cutAt    time.Time // end of the last truncation
+	vacated  int64     // physical offset before which retention has last moved the jobs
 }
 
 var (
@@ -181,6 +182,7 @@ func (s *Service) Lead(ctx context.Context) {
 func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error) error {
 	return s.turn.Do(ctx, func() error {
 		s.dropBook(errTruncated)
+		defer func() { s.cutAt = time.Now() }()
 		return s.surveying.Do(ctx, func() error { return cut(ctx) })
 	})
 }

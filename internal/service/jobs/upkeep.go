@@ -37,6 +37,9 @@ type upkeep struct {
 
 // step does what is due, and returns the time until the next step, or 0 for none. The caller holds the turn.
 func (u *upkeep) step(ctx context.Context) time.Duration {
+	if rest := tickEvery - time.Since(u.cutAt); rest > 0 { // the caller of Truncate finds the log as it was cut
+		return rest
+	}
 	if err := u.attachAll(ctx); err != nil {
 		u.complain(err)
 		return tickEvery
