@@ -21,11 +21,10 @@ const asleep = 5 * time.Second
 
 func TestTenTimesTheQueuesCostTenTimesAsMuch(t *testing.T) {
 	for name, use := range map[string]func(r *rig){
-		"open":     func(*rig) {},
-		"from end": func(*rig) {},
-		"job":      func(r *rig) { r.expect("a", 1) },
-		"ordered":  func(r *rig) { r.expect("a", 1) },
-		"closed":   func(r *rig) { r.ok(r.expect("a", 1).Ack(r.ctx)); r.ok(r.queue.Close(r.ctx)) },
+		"open":    func(*rig) {},
+		"job":     func(r *rig) { r.expect("a", 1) },
+		"ordered": func(r *rig) { r.expect("a", 1) },
+		"closed":  func(r *rig) { r.ok(r.expect("a", 1).Ack(r.ctx)); r.ok(r.queue.Close(r.ctx)) },
 	} {
 		// cost returns the bytes that pass through config/, and the allocations of opening all groups again.
 		cost := func(n int) (bytes int64, allocations float64) {
@@ -37,7 +36,7 @@ func TestTenTimesTheQueuesCostTenTimesAsMuch(t *testing.T) {
 					}
 					return c.Do()
 				})
-				r.rules.Ordered, r.rules.FromEnd = name == "ordered", name == "from end"
+				r.rules.Ordered = name == "ordered"
 				r.start("a")
 				for i := range n {
 					r.openQueue(topic, fmt.Sprint("g", i))
@@ -56,6 +55,20 @@ func TestTenTimesTheQueuesCostTenTimesAsMuch(t *testing.T) {
 		require.Less(t, bytes, 12*fewBytes, name)
 		require.Less(t, allocations, 20*fewAllocations, name)
 	}
+}
+
+// RocketMQ reads only the file. After a kill it would choose a later end, and skip messages.
+func TestAStartAtTheEndIsSavedAtOnce(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a")
+		r.rules.FromEnd = true
+		r.openQueue(topic, "late")
+		var offsets config.ConsumerOffsets
+		_, err := config.Load[mappedfile.File](r.disk, &offsets)
+		r.ok(err)
+		at, _ := offsets.At(topic, "late", 0)
+		require.EqualValues(r, 1, at)
+	})
 }
 
 // Each visit to a group reads the clock.

@@ -167,5 +167,5 @@ func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
 	if err != nil {
 		return err
 	}
-	return s.store.SyncLog()
+	return s.saveOffsets() // after a kill, RocketMQ would start at a later end
 }
