@@ -48,6 +48,7 @@ type Producer struct {
 	sparePending  sync.Pool // *pending
 	spareRequests sync.Pool // *request
 
+	choices   sync.Map // *choices by topic
 	rounds    rounds
 	latencies *latencies // nil: not used
 	hung      hung

@@ -12,7 +12,7 @@ import (
 )
 
 // Selector chooses a message's queue. It receives a copy of the writable queues, sorted by broker name and queue id.
-// Returning an error or an unlisted queue fails the send.
+// It may change the copy only during the call. Returning an error or an unlisted queue fails the send.
 type Selector func(queues []Queue, m *message.Message, arg any) (Queue, error)
 
 // ByKey sends all messages with the same arg to the same queue. It uses an integer's value and hashes the text of other
@@ -26,6 +26,10 @@ func ByKey(queues []Queue, _ *message.Message, arg any) (Queue, error) {
 		n = uint64(abs(int64(id)))
 	case int64:
 		n = uint64(abs(id))
+	case string: // as below, without allocations
+		h := fnv.New64a()
+		_, _ = h.Write([]byte(id))
+		n = h.Sum64()
 	default:
 		h := fnv.New64a()
 		_, _ = fmt.Fprint(h, arg) // writing to a hash cannot fail
@@ -102,21 +106,4 @@ func untried(queues []Queue, tried []string) string {
 		}
 	}
 	return ""
-}
-
-// runSelector calls a selector and validates its choice.
-func runSelector(sel Selector, queues []Queue, m *message.Message, arg any) (q Queue, err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			err = fmt.Errorf("%w: panic: %v", ErrSelector, v)
-		}
-	}()
-	q, err = sel(slices.Clone(queues), m, arg)
-	if err != nil {
-		return q, fmt.Errorf("%w: %w", ErrSelector, err)
-	}
-	if !slices.Contains(queues, q) {
-		return q, fmt.Errorf("%w: %v is not a queue of the topic", ErrSelector, q)
-	}
-	return q, nil
 }

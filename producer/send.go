@@ -309,7 +309,7 @@ func (s *send) choose(ctx context.Context) (Queue, error) {
 		return Queue{}, err
 	}
 	if s.target.selector != nil {
-		q, err := runSelector(s.target.selector, p.withoutNamespace(r.Write), s.msg, s.target.arg)
+		q, err := p.choicesOf(r).run(s.target.selector, s.msg, s.target.arg)
 		q.Topic = topic
 		return q, err
 	}
