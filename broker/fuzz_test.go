@@ -29,12 +29,26 @@ func FuzzReadBatch(f *testing.F) {
 	})
 }
 
+func FuzzDecodeOutcomes(f *testing.F) {
+	refused := batchbody.Outcome{Refusal: &batchbody.Refusal{Code: 14, Follower: true, Remark: "no"}}
+	f.Add(refused.AppendTo(batchbody.Outcome{QueueOffset: 7}.AppendTo(nil)), uint8(2))
+	f.Fuzz(func(t *testing.T, b []byte, n uint8) {
+		if list := make([]batchbody.Outcome, n); batchbody.DecodeOutcomes(list, b) == nil {
+			var again []byte
+			for _, o := range list {
+				again = o.AppendTo(again)
+			}
+			require.Equal(t, string(b), string(again))
+		}
+	})
+}
+
 // everyCode are the request codes that a broker serves, and some that it does not.
 func everyCode() (codes []int32) {
 	for code := range int32(402) {
 		codes = append(codes, code)
 	}
-	return append(codes, -1, 901, 907, 3001, 3005, 3006, 200050, 200051, 200052, 200053, 200151, 1<<31-1)
+	return append(codes, -1, 901, 907, 3001, 3005, 3006, 29002, 200050, 200051, 200052, 200053, 200151, 1<<31-1)
 }
 
 // FuzzFrames throws bytes at a whole broker.

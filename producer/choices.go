@@ -54,7 +54,7 @@ func (c *choices) run(sel Selector, m *message.Message, arg any) (q Queue, err e
 	return q, nil
 }
 
-// memoryOf returns the bytes of a list. Comparing them is much faster than comparing the queues; see BenchmarkKeyedFlood.
+// memoryOf returns the bytes of a list. Comparing them is much faster than comparing the queues.
 func memoryOf(queues []Queue) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(queues))), len(queues)*int(unsafe.Sizeof(Queue{})))
 }

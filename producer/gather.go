@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -16,7 +17,7 @@ import (
 const (
 	maxGathered      = 16 << 10 // bytes of a message; a larger one gains little, and its properties could overflow in a batch
 	maxBatchBytes    = 1 << 20
-	maxBatchMessages = 4096
+	maxBatchMessages = batchbody.MaxSpread
 	minBatchBytes    = 2 * maxGathered // below this limit, single requests are better than a round trip for each batch
 
 	// A refusal keeps batches smaller for a time. It grows tenfold while the broker stores no batch.
@@ -65,6 +66,8 @@ type brokerTopic struct {
 
 	mu       sync.Mutex
 	lanes    map[int32]*lane
+	shared   *lane // see laneFor
+	spreads  bool  // see client.TakesSpread
 	proof    proof
 	ours     bool        // see client.IsOurs
 	familiar atomic.Bool // the broker has stored a message and takes batches; may be read without the lock
@@ -88,6 +91,7 @@ func (p *Producer) topicAt(q *Queue, addr string) *brokerTopic {
 	defer all.mu.Unlock()
 	if t = all.table[key]; t == nil || t.addr != addr {
 		t = &brokerTopic{p: p, addr: addr, lanes: map[int32]*lane{}, recordLimit: maxRecordBytes}
+		t.shared = t.newLane(Queue{Topic: q.Topic, BrokerName: q.BrokerName})
 		all.table[key] = t
 	}
 	return t
@@ -111,11 +115,7 @@ func (s *send) gather(to receiver) (waits bool) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l := t.lanes[s.queueFor.QueueID]
-	if l == nil {
-		l = &lane{topic: t, queue: s.queueFor, sent: map[*load]struct{}{}}
-		t.lanes[s.queueFor.QueueID] = l
-	}
+	l := t.laneFor(s.queueFor)
 	fits := s.prepared.gathers && s.short && s.mode != Oneway
 	gathers := fits && t.takesBatch(s.prepared.checks) && t.batchLimit(s.began) >= minBatchBytes
 	switch {

@@ -59,7 +59,8 @@ func (w *world) topic(topic string, queues int32, brokers ...*fakeBroker) {
 
 func isSend(code int32) bool {
 	switch code {
-	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendReplyMessage, remoting.SendReplyMessageV2:
+	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendSpreadBatch,
+		remoting.SendReplyMessage, remoting.SendReplyMessageV2:
 		return true
 	}
 	return false
@@ -168,7 +169,7 @@ func properties(req *remoting.Command) map[string]string {
 
 // itemsOf returns the messages of a send request.
 func itemsOf(req *remoting.Command) []batchbody.Item {
-	if req.Code != remoting.SendBatchMessage {
+	if req.Code != remoting.SendBatchMessage && req.Code != remoting.SendSpreadBatch {
 		return []batchbody.Item{{Body: req.Body, Properties: req.Fields.Get("i") + req.Fields.Get("properties")}}
 	}
 	items, err := batchbody.Decode(req.Body)

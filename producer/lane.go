@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Numbers of unanswered requests for one queue. Below fewFlying, a send leaves at once. From there on, sends that come at the
+// Numbers of unanswered requests of one lane. Below fewFlying, a send leaves at once. From there on, sends that come at the
 // same moment share a request. From maxFlying on, they wait for an answer, because the broker is behind.
 const (
 	fewFlying = 4
 	maxFlying = 32
 )
 
-// lane passes the sends for one queue to the network, in the order of their calls. The lock of its topic guards all fields.
+// lane passes the sends for one queue, or for all of a topic, to the network, in the order of their calls. The lock of its topic guards all fields.
 type lane struct {
 	topic *brokerTopic
 	queue Queue
@@ -28,6 +28,10 @@ type lane struct {
 
 	timer *time.Timer // ends sends at their deadline; it never delays one
 	due   time.Time   // when the timer fires; zero if it is stopped
+}
+
+func (t *brokerTopic) newLane(q Queue) *lane {
+	return &lane{topic: t, queue: q, sent: map[*load]struct{}{}}
 }
 
 // isClear reports whether a send that leaves now overtakes no other.
@@ -111,6 +115,9 @@ func (l *lane) pop() *load {
 // messages that fit into no common batch would cost a round trip for every few. A small load is not worth the wait for a new proof.
 func (l *lane) mayBatch(d *load) bool {
 	t, limit := l.topic, l.topic.batchLimit(d.began)
+	if l.isShared() {
+		return t.spreads
+	}
 	return t.takesBatch(d.checks) && (!d.async || d.full || len(l.waiting) == 0) && (d.full || d.live > maxFlying || t.stale(d) == 0) &&
 		limit >= minBatchBytes && l.fits(len(d.riders), len(d.body), limit) // the limits may have fallen
 }

@@ -30,7 +30,8 @@ type load struct {
 	born            int64     // the latest of the riders
 	began, deadline time.Time // the latest of the riders
 	rpc             remoting.Pending
-	ready           []task // see answer
+	ready           []task              // see answer
+	outcomes        []batchbody.Outcome // of a spread batch
 }
 
 // rider is one try in a load.
@@ -41,6 +42,7 @@ type rider struct {
 	from           int // where its message starts in the body
 	born           int64
 	deadline       time.Time
+	queueID        int32
 	mode           Mode
 	short, gathers bool
 }
@@ -85,11 +87,14 @@ func (d *load) admit(s *send, limit int) bool {
 
 func (d *load) add(s *send, to receiver) {
 	r := s.prepared
-	d.seat(rider{s, to, r, len(d.body), s.born, s.share.deadline, s.mode, s.short, r.gathers})
+	d.seat(rider{s, to, r, len(d.body), s.born, s.share.deadline, s.queueFor.QueueID, s.mode, s.short, r.gathers})
 	if s.began.After(d.began) {
 		d.began = s.began
 	}
 	item := batchbody.Item{Flag: r.flag, Body: r.body, Properties: r.inBatch}
+	if d.lane.isShared() {
+		item.QueueID = s.queueFor.QueueID
+	}
 	d.body = item.AppendTo(d.body)
 }
 
@@ -144,8 +149,8 @@ func (d *load) seal() {
 func (d *load) isBatch() bool { return len(d.riders) > 1 }
 
 // holds reports whether later sends must wait for the answer. The sends of a refused batch must go again before all later ones.
-// A synchronous send has no later ones until it returns.
-func (d *load) holds() bool { return d.proves || d.isBatch() && d.async }
+// A synchronous send has no later ones until it returns, and the answer to a spread batch is final.
+func (d *load) holds() bool { return d.proves || d.isBatch() && d.async && !d.isSpread() }
 
 // transmit passes the load to the network, and reports whether it is a batch. The load may be recycled before it returns.
 func (d *load) transmit() (batch bool) {
@@ -177,9 +182,15 @@ func (d *load) request() *request {
 	p, first := d.lane.topic.p, &d.riders[0]
 	if d.isBatch() {
 		all := prepared{topic: first.prepared.topic, body: d.body, properties: waitProperty(!first.prepared.noWait), batch: true}
-		return p.newRequest(&all, d.lane.queue, d.born, true)
+		req := p.newRequest(&all, d.lane.queue, d.born, true)
+		if d.isSpread() {
+			req.Code = remoting.SendSpreadBatch
+		}
+		return req
 	}
-	req := p.newRequest(first.prepared, d.lane.queue, first.born, first.short)
+	q := d.lane.queue
+	q.QueueID = first.queueID
+	req := p.newRequest(first.prepared, q, first.born, first.short)
 	req.Body = d.body[batchbody.BodyAt:][:len(first.prepared.body)]
 	return req
 }
@@ -189,13 +200,7 @@ func (d *load) Answered(resp *remoting.Command, err error) {
 	l, t := d.lane, d.lane.topic
 	t.mu.Lock()
 	l.land(d)
-	switch first := &d.riders[0]; {
-	case first.mode == Oneway:
-	case resp == nil || !first.short || !first.gathers:
-		t.learn(0, d.epoch, resp)
-	case !d.isBatch():
-		t.learn(first.prepared.checks, d.epoch, resp)
-	case t.learnFromBatch(d, resp):
+	if d.learn(resp, err) {
 		l.split(d)
 		l.rest()
 		t.mu.Unlock()
@@ -209,8 +214,33 @@ func (d *load) Answered(resp *remoting.Command, err error) {
 	d.live = 0
 	l.rest()
 	t.mu.Unlock()
-	d.deliver(&answer{resp: resp, err: err, at: time.Now(), ready: &d.ready})
+	if a := (&answer{resp: resp, err: err, at: time.Now(), ready: &d.ready}); err == nil && d.isSpread() && isStored(resp) {
+		d.deliverSpread(a)
+	} else {
+		d.deliver(a)
+	}
+	if len(d.ready) > 0 {
+		t.p.callBack(d.ready...)
+	}
 	d.recycle()
+}
+
+// learn tells the topic how the request has ended, and reports whether its riders must go again. The caller holds the topic's lock.
+func (d *load) learn(resp *remoting.Command, err error) (again bool) {
+	switch t, first := d.lane.topic, &d.riders[0]; {
+	case first.mode == Oneway:
+	case errors.Is(err, remoting.ErrUnannounced): // transmit has not returned yet, so no later send has left
+		t.spreads = false
+		t.learn(0, d.epoch, nil)
+		return true
+	case resp == nil || !first.short || !first.gathers:
+		t.learn(0, d.epoch, resp)
+	case !d.isBatch():
+		t.learn(first.prepared.checks, d.epoch, resp)
+	case !d.isSpread():
+		return t.learnFromBatch(d, resp)
+	}
+	return false
 }
 
 // deliver passes an answer to the riders that have waited for it.
@@ -220,14 +250,13 @@ func (d *load) deliver(a *answer) {
 		a.batch, ids = d.result(a.resp)
 	}
 	for i := range d.riders {
-		a.index = i
+		if a.batch != nil {
+			a.queueID, a.queueOffset = a.batch.Queue.QueueID, a.batch.QueueOffset+int64(i)
+		}
 		a.offsetID, ids, _ = strings.Cut(ids, ",")
 		if to := d.riders[i].to; to != nil {
 			to.receive(a)
 		}
-	}
-	if len(d.ready) > 0 {
-		d.lane.topic.p.callBack(d.ready...)
 	}
 }
 

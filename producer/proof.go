@@ -40,7 +40,7 @@ func (t *brokerTopic) learn(passed checks, epoch uint32, resp *remoting.Command)
 	if passed == 0 || epoch != t.proof.epoch { // a refusal may overtake the answer to an earlier send
 		return
 	}
-	t.ours = client.IsOurs(t.p.client, t.addr)
+	t.ours, t.spreads = client.IsOurs(t.p.client, t.addr), client.TakesSpread(t.p.client, t.addr)
 	t.familiar.Store(t.ours || client.TakesBatches(t.p.client, t.addr, resp))
 	if t.proof.passed |= passed; t.ours {
 		return

@@ -95,9 +95,10 @@ type answer struct {
 	at    time.Time // when it came; may be zero
 	ready *[]task   // collects the sends that it completes, so that their callbacks are scheduled at once; may be nil
 	// For a message that was stored as a part of a gathered batch:
-	batch    *batchResult
-	index    int
-	offsetID string
+	batch       *batchResult
+	queueID     int32
+	queueOffset int64
+	offsetID    string
 }
 
 // batchResult is the result of a gathered batch.
@@ -116,7 +117,7 @@ func (a *answer) result(status Status, q Queue, addr, id string) (r Result, err 
 	if r = a.batch.Result; a.batch.namesIDs {
 		r.TransactionID = id
 	}
-	r.MessageID, r.OffsetID, r.QueueOffset = id, a.offsetID, r.QueueOffset+int64(a.index)
+	r.MessageID, r.OffsetID, r.Queue.QueueID, r.QueueOffset = id, a.offsetID, a.queueID, a.queueOffset
 	return r, nil
 }
 

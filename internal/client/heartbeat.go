@@ -141,6 +141,11 @@ func IsOurs(c *Client, addr string) bool {
 	return c.keepIDs[addr]
 }
 
+// TakesSpread reports whether a broker may get batches for many queues. Hooks get only the requests that RocketMQ knows.
+func TakesSpread(c *Client, addr string) bool {
+	return len(c.opts.Hooks) == 0 && c.rpc.TakesSpread(addr)
+}
+
 // TakesBatches reports whether another broker stores the messages of a batch as it would store them singly. sent is its response to
 // a single message.
 //

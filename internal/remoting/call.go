@@ -50,6 +50,9 @@ type Pending struct {
 func (c *Conn) startCall(ctx context.Context, req *Command, p *Pending, w Waiter, until time.Time) error {
 	r := *req
 	r.Flag &^= FlagResponse | FlagOneway
+	if err := c.adapt(&r); err != nil {
+		return err
+	}
 	p.waiter, p.code = w, req.Code
 	c.mu.Lock()
 	for {
@@ -160,6 +163,9 @@ func (p *Pending) Abort(cause error) {
 func (c *Conn) matchResponse(resp *Command) {
 	c.mu.Lock()
 	p := c.pending[resp.Opaque]
+	if p != nil && p.code == Heartbeat {
+		c.noteExtensions(resp)
+	}
 	early := p != nil && !p.ready
 	if early {
 		p.early = resp
@@ -244,6 +250,9 @@ func (c *Conn) Call(ctx context.Context, req *Command) (*Command, error) {
 func (c *Conn) Oneway(ctx context.Context, req *Command) error {
 	r := *req
 	r.Flag = r.Flag&^FlagResponse | FlagOneway
+	if err := c.adapt(&r); err != nil {
+		return err
+	}
 	c.mu.Lock()
 	c.opaque++
 	r.Opaque = c.opaque

@@ -125,6 +125,8 @@ const (
 
 	// SteerGroup is our own request for "storectl group"; see package steer.
 	SteerGroup int32 = 29001
+	// SendSpreadBatch is our own SendBatchMessage for many queues of a topic; see FieldTakesSpread and package batchbody.
+	SendSpreadBatch int32 = 29002
 )
 
 // Response codes.

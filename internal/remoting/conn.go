@@ -50,6 +50,8 @@ type Conn struct {
 	refusals   refusals
 	line       lineup.Line
 
+	takesBinary, takesSpread atomic.Bool // set by noteExtensions
+
 	once sync.Once // guards err
 	err  error     // why the connection was closed; readable after ctx has ended
 

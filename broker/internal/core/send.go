@@ -42,6 +42,7 @@ type SendRequest struct {
 	Properties     message.Properties
 	Body           []byte
 	Batch          bool // Body holds messages in the form of package batchbody
+	Spread         bool // each message of the batch has its own queue and result
 	ReconsumeTimes int32
 	MaxRetries     int32 // for a send to a retry topic; negative: the group's limit
 
@@ -52,6 +53,8 @@ type SendRequest struct {
 
 	// Ticket makes the send wait until earlier ones have their place in the log. It may be nil.
 	Ticket *lineup.Ticket
+
+	writeQueues, readQueues int32 // of the topic; set by place
 
 	address *address // of a send to a group's topic; set by ruleFor
 	again   bool     // the message was stored before; set by placeCopy
@@ -74,8 +77,9 @@ type Sent struct {
 	IDs          string // the offset ids, separated by commas
 	UniqueKey    string // may be empty
 	QueueID      int32
-	QueueOffset  int64  // of the first message
-	RecallHandle string // only for a message that waits for its time
+	QueueOffset  int64    // of the first message
+	RecallHandle string   // only for a message that waits for its time
+	Each         []Placed // only for a spread batch; IDs omits its refused messages
 }
 
 // Send stores a message, or all messages of a batch. It goes on if ctx ends, because a oneway sender may disconnect right away.
@@ -150,14 +154,15 @@ func (c *Sends) place(s *SendRequest) (userQueue int32, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if s.QueueID >= max(t.WriteQueues, t.ReadQueues) {
-		return 0, refusal.BadName.Errorf("request queueId[%d] is illegal, topic %s has %d write and %d read queues", s.QueueID, s.Topic, t.WriteQueues, t.ReadQueues)
-	}
 	if s.QueueID < 0 {
 		if t.WriteQueues <= 0 {
 			return 0, refusal.Invalid.Errorf("topic %s has no queue to write to", s.Topic)
 		}
 		s.QueueID = rand.Int32N(t.WriteQueues)
+	}
+	s.writeQueues, s.readQueues = t.WriteQueues, t.ReadQueues
+	if err := s.checkQueue(s.QueueID); err != nil {
+		return 0, err
 	}
 	if t.SysFlag&int32(message.FlagMultiTags) != 0 {
 		s.SysFlag |= message.FlagMultiTags
@@ -169,6 +174,14 @@ func (c *Sends) place(s *SendRequest) (userQueue int32, err error) {
 		}
 	}
 	return userQueue, c.checkProperties(s)
+}
+
+// checkQueue refuses a queue that the topic does not have.
+func (s *SendRequest) checkQueue(id int32) error {
+	if id < 0 || id >= max(s.writeQueues, s.readQueues) {
+		return refusal.BadName.Errorf("request queueId[%d] is illegal, topic %s has %d write and %d read queues", id, s.Topic, s.writeQueues, s.readQueues)
+	}
+	return nil
 }
 
 func (c *Sends) messageOf(s *SendRequest, from message.Host) message.Message {

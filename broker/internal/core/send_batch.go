@@ -18,12 +18,13 @@ type unpacked struct {
 	messages   []message.Message
 	pointers   []*message.Message
 	properties []byte // the properties of all messages point into it
+	spread     spread
 }
 
 // maxKeptBatch is the largest number of messages whose memory is reused.
 const maxKeptBatch = 8192
 
-// sendBatch stores a batch, all or none.
+// sendBatch stores a batch: all or none, unless it is spread.
 func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.Message) (Sent, error) {
 	if origin.OfGroup(s.Topic) {
 		return Sent{}, refusal.IllegalMessage.Errorf("batch request does not support retry group %s", s.Topic)
@@ -43,6 +44,16 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 	defer c.release(u)
 	if err := c.unpack(u, common, shared, named || c.dialect.NamesRegion); err != nil {
 		return Sent{}, err
+	}
+	if s.Spread {
+		return c.putSpread(ctx, s, u)
+	}
+	for i := range u.messages {
+		m := &u.messages[i]
+		if err := c.checkKey(m); err != nil { // RocketMQ accepts it, and never serves it
+			return Sent{}, err
+		}
+		m.QueueID, u.pointers = common.QueueID, append(u.pointers, m)
 	}
 	results, err := c.store.PutBatch(ctx, u.pointers)
 	durability, err := outcome(err, c.lacksSlave(u.pointers[0]))
@@ -72,13 +83,7 @@ func (c *Sends) unpack(u *unpacked, common *message.Message, shared message.Prop
 		u.properties = append(u.properties, shared...)
 		u.messages = append(u.messages, *common)
 		m, own := &u.messages[len(u.messages)-1], u.properties[from:]
-		m.Flag, m.Body, m.Properties = item.Flag, item.Body, borrow(own)
-		if err := c.checkKey(m); err != nil { // RocketMQ accepts it, and never serves it
-			return err
-		}
-	}
-	for i := range u.messages {
-		u.pointers = append(u.pointers, &u.messages[i])
+		m.QueueID, m.Flag, m.Body, m.Properties = item.QueueID, item.Flag, item.Body, borrow(own)
 	}
 	return nil
 }

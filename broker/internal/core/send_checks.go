@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -87,9 +88,9 @@ func (c *Sends) resend(s *SendRequest) error {
 
 // checkProperties refuses messages that the store would accept but the broker does not support.
 func (c *Sends) checkProperties(s *SendRequest) error {
-	delay, delayed := s.Properties.Get(message.PropertyDelay)
-	level, err := strconv.ParseInt(delay, 10, 32)
-	if delayed && err != nil { // it would be delivered without a delay
+	delay, _ := s.Properties.Get(message.PropertyDelay)
+	level, err := strconv.ParseInt(cmp.Or(delay, "0"), 10, 32)
+	if err != nil { // it would be delivered without a delay
 		return refusal.Invalid.Errorf("property %s: %.80q is not a delay level", message.PropertyDelay, delay)
 	}
 	if level <= 0 && s.Properties.Mentions(timerPrefix) {

@@ -5,6 +5,7 @@ package remote
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
@@ -39,7 +40,8 @@ type Options struct {
 	MaxUnread int64
 	// QuickSends says that no option can make a send block.
 	QuickSends bool
-	// Bursts stores the sends of one read together. No hook may be set, and the sends at once must not be limited by workers.
+	// Bursts stores the sends of one read together, and allows spread batches.
+	// No hook may be set, and the sends at once must not be limited by workers.
 	Bursts bool
 }
 
@@ -76,6 +78,9 @@ func New(ctx context.Context, o *Options) (f *Front, err error) {
 	if o.Bursts {
 		f.bursts.New = func() any { return &burst{sends: f.core.NewBurst()} }
 		server.Bursts = remoting.Bursts{Joins: f.joinsBurst, Handle: f.handleBurst}
+	} else { // a hook that guards sends may know only RocketMQ's codes
+		f.routes = maps.Clone(routes)
+		delete(f.routes, remoting.SendSpreadBatch)
 	}
 	server.OnClose = func(c *remoting.Conn) { f.core.Disconnected(session{c}) }
 	// The broker limits its work itself. The network layer would respond with an error, which an offset query must never get.
@@ -130,7 +135,7 @@ func (f *Front) handle(ctx context.Context, c *remoting.Conn, req *remoting.Comm
 		return x.refuse(r, err)
 	}
 	x.answered(resp)
-	if resp != nil && len(resp.Body) > largeAnswer && !req.IsOneway() {
+	if resp != nil && len(resp.Body) > largeAnswer && !req.IsOneway() && req.Code != remoting.SendSpreadBatch { // stored messages must not be refused
 		return x.sendLarge(ctx, resp)
 	}
 	if r.refuses(resp) {

@@ -23,7 +23,11 @@ func heartbeat(ctx context.Context, x *call) (*remoting.Command, error) {
 	var h core.Heartbeat
 	h, x.invalid = readHeartbeat(x.req.Body)
 	h.Language, h.Version = x.req.Language.String(), x.req.Version
-	return x.ok(remoting.Bool(remoting.FieldKeepsIDs, true)), x.core.Members.Join(ctx, &x.who, &h)
+	resp := x.ok(remoting.Bool(remoting.FieldKeepsIDs, true), remoting.Bool(remoting.FieldTakesBinary, true))
+	if _, takes := x.routes[remoting.SendSpreadBatch]; takes {
+		resp.Fields.Set(remoting.FieldTakesSpread, "true")
+	}
+	return resp, x.core.Members.Join(ctx, &x.who, &h)
 }
 
 // readHeartbeat decodes the body of a heartbeat. An error matches fastjson.ErrSyntax or names the exceeded limit.

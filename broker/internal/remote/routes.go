@@ -33,6 +33,7 @@ var routes = map[int32]routing{
 	remoting.SendMessage:        {handle: send, place: remoting.Quick},
 	remoting.SendMessageV2:      {handle: send, place: remoting.Quick},
 	remoting.SendBatchMessage:   {handle: send, place: remoting.Quick},
+	remoting.SendSpreadBatch:    {handle: send, place: remoting.Quick},
 	remoting.SendReplyMessage:   {handle: reply},
 	remoting.SendReplyMessageV2: {handle: reply},
 	remoting.EndTransaction:     {handle: endTransaction, follower: remoting.SlaveNotAvailable},

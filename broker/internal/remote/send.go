@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 	"github.com/rocketstore/rocketstore/message"
@@ -24,7 +26,7 @@ func send(ctx context.Context, x *call) (*remoting.Command, error) {
 // orderOf keeps a connection's sends to one topic in order. The queue may be unknown yet.
 func orderOf(req *remoting.Command) lineup.Keys {
 	switch req.Code {
-	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage:
+	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendSpreadBatch:
 		return lineup.KeyOf(req.Fields.Get(sendTopic.nameIn(req.Code)))
 	}
 	return 0
@@ -46,7 +48,23 @@ func (x *call) sent(s core.Sent, err error) (*remoting.Command, error) {
 		fields = append(fields, remoting.String("recallHandle", s.RecallHandle))
 	}
 	codes := [...]int32{core.AsConfigured: remoting.Success, core.NotSynced: remoting.FlushDiskTimeout, core.NotReplicated: remoting.SlaveNotAvailable}
-	return x.req.Reply(codes[s.Durability], fields...), nil
+	resp := x.req.Reply(codes[s.Durability], fields...)
+	resp.Body = x.encodeOutcomes(s.Each)
+	return resp, nil
+}
+
+// encodeOutcomes returns the body of the response to a spread batch, and counts its refusals.
+func (x *call) encodeOutcomes(each []core.Placed) (body []byte) {
+	body = slices.Grow(body, 8*len(each))
+	for _, p := range each {
+		o := batchbody.Outcome{QueueOffset: p.QueueOffset}
+		if p.Err != nil {
+			alone := x.count(x.responseTo(p.Err))
+			o.Refusal = &batchbody.Refusal{Code: uint16(alone.Code), Follower: remoting.FromFollower(alone), Remark: alone.Remark}
+		}
+		body = o.AppendTo(body)
+	}
+	return body
 }
 
 // reply serves a consumer's answer to a message whose sender waits.

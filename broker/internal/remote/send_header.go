@@ -131,6 +131,9 @@ func readSend(req *remoting.Command) (core.SendRequest, error) {
 		ReconsumeTimes: h.optional(sendReconsumeTimes, 0), MaxRetries: h.optional(sendMaxReconsumeTimes, -1),
 		Body: req.Body, Batch: h.values[sendBatch] == "true" || req.Code == remoting.SendBatchMessage,
 	}
+	if req.Code == remoting.SendSpreadBatch {
+		s.Batch, s.Spread = true, true
+	}
 	if req.Version < remoting.Version349 {
 		s.MaxRetries = -1
 	}

@@ -13,7 +13,7 @@ import (
 //
 //	size  field
 //	4     total size, this field included
-//	4     magic, 0
+//	4     magic, 0; in a spread batch, the queue id
 //	4     body CRC, 0
 //	4     flag
 //	4     length of the body
@@ -24,6 +24,7 @@ type Item struct {
 	Flag       int32
 	Body       []byte
 	Properties string
+	QueueID    int32 // only in a spread batch
 }
 
 // Overhead is the size of an item without body and properties. BodyAt is where its body starts.
@@ -39,7 +40,7 @@ var errBatch = errors.New("bad batch body")
 
 // AppendTo appends the item to a batch's body. Its properties must not exceed 32,767 bytes.
 func (i *Item) AppendTo(b []byte) []byte {
-	for _, n := range [...]int{Overhead + len(i.Body) + len(i.Properties), 0, 0, int(i.Flag), len(i.Body)} {
+	for _, n := range [...]int{Overhead + len(i.Body) + len(i.Properties), int(i.QueueID), 0, int(i.Flag), len(i.Body)} {
 		b = binary.BigEndian.AppendUint32(b, uint32(n))
 	}
 	b = binary.BigEndian.AppendUint16(append(b, i.Body...), uint16(len(i.Properties)))
@@ -53,14 +54,14 @@ func Decode(b []byte) ([]Item, error) {
 		if err != nil {
 			return nil, err
 		}
-		items = append(items, Item{v.Flag, v.Body, string(v.Properties)})
+		items = append(items, Item{v.Flag, v.Body, string(v.Properties), v.QueueID})
 	}
 	return items, nil
 }
 
 // View is an [Item] that aliases the body of its batch.
 type View struct {
-	Flag             int32
+	Flag, QueueID    int32
 	Body, Properties []byte
 }
 
@@ -95,7 +96,7 @@ func decodeItem(b []byte) (item View, size int, err error) {
 	if total < Overhead || total > int64(len(b)) || length < 0 || length > total-Overhead {
 		return item, 0, errLengths
 	}
-	item.Flag = int32(binary.BigEndian.Uint32(b[12:]))
+	item.QueueID, item.Flag = int32(binary.BigEndian.Uint32(b[4:])), int32(binary.BigEndian.Uint32(b[12:]))
 	item.Body = b[BodyAt : BodyAt+length]
 	rest := b[BodyAt+length : total]
 	properties := int64(int16(binary.BigEndian.Uint16(rest)))

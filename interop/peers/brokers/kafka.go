@@ -59,7 +59,7 @@ func startKafka(c *cluster) ([]string, error) {
 		voters = append(voters, fmt.Sprint(i+1, "@", addr))
 	}
 	for i := range c.members {
-		text := fmt.Sprintf(kafkaSettings, i+1, addrs[i], addrs[c.members+i], strings.Join(voters, ","), queues, c.members, c.members/2+1)
+		text := fmt.Sprintf(kafkaSettings, i+1, addrs[i], addrs[c.members+i], strings.Join(voters, ","), c.queues, c.members, c.members/2+1)
 		settings, err := c.write(fmt.Sprint("settings", i), text)
 		if err == nil {
 			err = c.command("java", "-cp", jars, "kafka.tools.StorageTool", "format", "-t", "cm9ja2V0c3RvcmVwZWVycw", "-c", settings).Run()
@@ -81,7 +81,7 @@ type kafka struct {
 }
 
 // connectKafka returns a producer that waits for all copies. Like ours, it neither lingers nor compresses.
-func connectKafka(_ context.Context, addrs []string, topic string, _ int) (client, error) {
+func connectKafka(_ context.Context, addrs []string, topic string, _ *plan) (client, error) {
 	c, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
 	return &kafka{c, addrs, topic}, err
@@ -91,17 +91,24 @@ func (k *kafka) send(ctx context.Context, body []byte) error {
 	return k.ProduceSync(ctx, kgo.SliceRecord(body)).FirstErr()
 }
 
-func (k *kafka) begin(ctx context.Context, body []byte, done func(error)) {
-	k.Produce(ctx, kgo.SliceRecord(body), func(_ *kgo.Record, err error) { done(err) })
+func (k *kafka) begin(ctx context.Context, key string, body []byte, done func(error)) {
+	r := kgo.SliceRecord(body)
+	if key != "" {
+		r.Key = []byte(key)
+	}
+	k.Produce(ctx, r, func(_ *kgo.Record, err error) { done(err) })
 }
 
-func (k *kafka) read(ctx context.Context, n int) error {
+func (k *kafka) read(ctx context.Context, n int, each func(body []byte)) error {
 	c, err := kgo.NewClient(kgo.SeedBrokers(k.addrs...), kgo.ConsumeTopics(k.topic), kgo.ConsumerGroup(k.topic))
 	if err != nil {
 		return err
 	}
 	for n > 0 && err == nil {
 		got := c.PollFetches(ctx)
+		for r := range got.RecordsAll() {
+			each(r.Value)
+		}
 		n, err = n-got.NumRecords(), got.Err()
 	}
 	go c.Close() // leaving the group is not measured

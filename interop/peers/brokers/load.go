@@ -2,63 +2,84 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"time"
 )
 
-const (
-	inFlight = 1024
-	queues   = 4
-)
+const inFlight = 1024
 
 // client uses one topic of a system.
 type client interface {
 	send(ctx context.Context, body []byte) error
-	// begin starts a send, whose outcome goes to done.
-	begin(ctx context.Context, body []byte, done func(error))
-	// read returns once a new group has received n messages.
-	read(ctx context.Context, n int) error
+	// begin starts a send, whose outcome goes to done. A key chooses the queue, unless it is empty.
+	begin(ctx context.Context, key string, body []byte, done func(error))
+	// read returns once a new group has received n messages. It may call each from many goroutines.
+	read(ctx context.Context, n int, each func(body []byte)) error
 }
 
 // figures are the results of one run.
-type figures struct{ Sends, Reads, LoneMicros int }
+type figures []struct {
+	Name  string
+	Value int
+}
 
 // measure warms the servers up on one topic, and then measures another.
 func (p *plan) measure(ctx context.Context, s system) (figures, error) {
-	if _, err := p.pass(ctx, s, "Warm", s.warmUp); err != nil {
-		return figures{}, err
+	body := make([]byte, p.size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(body[numberSize:]) // it cannot fail
+	c, err := p.open(ctx, s, "Warm", body)
+	if err == nil {
+		_, err = p.peaks(ctx, c, body, s.warmUp)
 	}
-	return p.pass(ctx, s, "Measured", p.length)
+	if err == nil {
+		c, err = p.open(ctx, s, "Measured", body)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case p.rate > 0:
+		return p.steady(ctx, c, body)
+	}
+	return p.peaks(ctx, c, body, p.length)
 }
 
-func (p *plan) pass(ctx context.Context, s system, topic string, length time.Duration) (f figures, err error) {
-	body := make([]byte, p.size)
-	_, _ = rand.Read(body) // it cannot fail
-	var c client
+// open connects, and creates a topic with one message.
+func (p *plan) open(ctx context.Context, s system, topic string, body []byte) (c client, err error) {
 	err = patiently(ctx, func() (err error) {
-		c, err = s.connect(ctx, strings.Split(p.connect, ","), topic, p.members)
+		c, err = s.connect(ctx, strings.Split(p.connect, ","), topic, p)
 		return err
 	})
-	if err != nil {
-		return f, err
-	}
-	if err := patiently(ctx, func() error { return c.send(ctx, body) }); err != nil {
-		return f, err
+	if err == nil {
+		err = patiently(ctx, func() error { return c.send(ctx, body) })
 	}
 	time.Sleep(time.Second) // for the new topic's routes
+	return c, err
+}
 
+// key returns the key of the next message, or "" for any queue.
+func (p *plan) key() string {
+	if !p.keyed {
+		return ""
+	}
+	return strconv.Itoa(rand.IntN(1 << 20))
+}
+
+// peaks measures the highest rates of sends and reads, and the time of a lone send.
+func (p *plan) peaks(ctx context.Context, c client, body []byte, length time.Duration) (figures, error) {
 	began := time.Now()
-	n, err := flood(c, body, length)
-	if f.Sends = int(float64(n) / time.Since(began).Seconds()); err != nil {
-		return f, err
+	n, err := p.flood(c, body, length)
+	if err != nil {
+		return nil, err
 	}
+	sends := int(float64(n) / time.Since(began).Seconds())
 	began = time.Now()
-	if err := c.read(ctx, n); err != nil {
-		return f, err
+	if err := c.read(ctx, n, func([]byte) {}); err != nil {
+		return nil, err
 	}
-	f.Reads = int(float64(n) / time.Since(began).Seconds())
+	reads := int(float64(n) / time.Since(began).Seconds())
 
 	var micros []int
 	for end := time.Now().Add(length / 2); err == nil && time.Now().Before(end); {
@@ -66,19 +87,18 @@ func (p *plan) pass(ctx context.Context, s system, topic string, length time.Dur
 		err = c.send(ctx, body)
 		micros = append(micros, int(time.Since(began).Microseconds()))
 	}
-	f.LoneMicros = median(micros)
-	return f, err
+	return figures{{"sends/s", sends}, {"reads/s", reads}, {"one send, p50 µs", median(micros)}}, err
 }
 
 // flood keeps inFlight sends under way for a time, and returns how many there were.
-func flood(c client, body []byte, length time.Duration) (n int, err error) {
+func (p *plan) flood(c client, body []byte, length time.Duration) (n int, err error) {
 	outcomes := make(chan error, inFlight)
 	done := func(err error) { outcomes <- err }
 	for end := time.Now().Add(length); err == nil && time.Now().Before(end); n++ {
 		if n >= inFlight {
 			err = <-outcomes
 		}
-		c.begin(context.Background(), body, done)
+		c.begin(context.Background(), p.key(), body, done)
 	}
 	for range min(n, inFlight) {
 		if last := <-outcomes; err == nil {

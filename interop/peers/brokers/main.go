@@ -2,6 +2,8 @@
 //
 //	go run ./brokers                                     # one server of each, bodies of 1 KiB
 //	go run ./brokers -members 3 -systems ours,nats       # three servers that sync each write
+//	go run ./brokers -queues 256 -keyed -systems ours,kafka
+//	go run ./brokers -rate 10000 -for 15s                # the time from send to receipt
 //
 // The systems run in turns, on loopback, each round with new servers and a new client process. Kafka needs Java 17 and Maven.
 package main
@@ -25,6 +27,8 @@ import (
 // plan holds the flags.
 type plan struct {
 	members, size, rounds int
+	queues, rate          int
+	keyed                 bool
 	length                time.Duration
 	systems, connect      string
 }
@@ -32,7 +36,7 @@ type plan struct {
 // system starts the servers of one product, and connects to them.
 type system struct {
 	start   func(c *cluster) (addrs []string, err error)
-	connect func(ctx context.Context, addrs []string, topic string, members int) (client, error)
+	connect func(ctx context.Context, addrs []string, topic string, p *plan) (client, error)
 	warmUp  time.Duration
 }
 
@@ -49,6 +53,9 @@ func main() {
 	flag.StringVar(&p.systems, "systems", "ours,kafka,nats", "the systems to measure")
 	flag.IntVar(&p.members, "members", 1, "servers that hold each message; with more than one, ours and NATS sync each write")
 	flag.IntVar(&p.size, "size", 1024, "bytes of a body")
+	flag.IntVar(&p.queues, "queues", 4, "queues or partitions of the topic; NATS always has one stream")
+	flag.BoolVar(&p.keyed, "keyed", false, "a random key chooses the queue of each message")
+	flag.IntVar(&p.rate, "rate", 0, "messages a second; measures the time from send to receipt instead of the peak rates")
 	flag.IntVar(&p.rounds, "rounds", 5, "runs of each system")
 	flag.DurationVar(&p.length, "for", 4*time.Second, "time for the sends of a run")
 	flag.StringVar(&p.connect, "connect", "", "addresses of one system's running servers; prints one run as JSON")
@@ -67,8 +74,8 @@ func (p *plan) run(ctx context.Context) error {
 			return fmt.Errorf("unknown system %q, want ours, kafka or nats", name)
 		}
 	}
-	if min(p.members, p.size, p.rounds) < 1 {
-		return errors.New("-members, -size and -rounds must be positive")
+	if min(p.members, p.queues, p.rounds) < 1 || p.length <= 0 || p.size < numberSize || p.rate < 0 || p.rate > 1e6 {
+		return errors.New("-members, -queues, -rounds and -for must be positive, -size at least 8, and -rate 0 to 1000000")
 	}
 	if p.connect != "" {
 		f, err := p.measure(ctx, systems()[names[0]])
@@ -86,7 +93,7 @@ func (p *plan) run(ctx context.Context) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
-			log.Printf("%s: %+v", name, f)
+			log.Printf("%s: %v", name, f)
 			runs[name] = append(runs[name], f)
 		}
 	}
@@ -97,7 +104,7 @@ func (p *plan) run(ctx context.Context) error {
 func (p *plan) runOnce(ctx context.Context, name, tools string) (f figures, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+10*p.length)
 	defer cancel()
-	c, err := newCluster(ctx, tools, p.members)
+	c, err := newCluster(ctx, tools, p.members, p.queues)
 	if err != nil {
 		return f, err
 	}
@@ -117,13 +124,21 @@ func (p *plan) runOnce(ctx context.Context, name, tools string) (f figures, err 
 
 func printMedians(names []string, runs map[string][]figures) error {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "\tsends/s\treads/s\tone send, p50 µs\t")
+	columns := runs[names[0]][0]
+	for _, f := range columns {
+		fmt.Fprint(w, "\t", f.Name)
+	}
+	fmt.Fprintln(w, "\t")
 	for _, name := range names {
-		var sends, reads, lone []int
-		for _, f := range runs[name] {
-			sends, reads, lone = append(sends, f.Sends), append(reads, f.Reads), append(lone, f.LoneMicros)
+		fmt.Fprint(w, name)
+		for i := range columns {
+			var values []int
+			for _, f := range runs[name] {
+				values = append(values, f[i].Value)
+			}
+			fmt.Fprint(w, "\t", median(values))
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t\n", name, median(sends), median(reads), median(lone))
+		fmt.Fprintln(w, "\t")
 	}
 	return w.Flush()
 }

@@ -48,14 +48,14 @@ type future struct {
 	done func(error)
 }
 
-func connectNATS(ctx context.Context, addrs []string, topic string, members int) (client, error) {
+func connectNATS(ctx context.Context, addrs []string, topic string, p *plan) (client, error) {
 	conn, err := nats.Connect(strings.Join(addrs, ","))
 	if err != nil {
 		return nil, err
 	}
 	s := &stream{name: topic, futures: make(chan future, inFlight)}
 	if s.js, err = jetstream.New(conn); err == nil {
-		_, err = s.js.CreateStream(ctx, jetstream.StreamConfig{Name: topic, Replicas: members})
+		_, err = s.js.CreateStream(ctx, jetstream.StreamConfig{Name: topic, Replicas: p.members})
 	}
 	if err != nil {
 		conn.Close()
@@ -81,7 +81,7 @@ func (s *stream) send(ctx context.Context, body []byte) error {
 	return err
 }
 
-func (s *stream) begin(_ context.Context, body []byte, done func(error)) {
+func (s *stream) begin(_ context.Context, _ string, body []byte, done func(error)) {
 	if f, err := s.js.PublishAsync(s.name, body); err != nil {
 		done(err)
 	} else {
@@ -90,7 +90,7 @@ func (s *stream) begin(_ context.Context, body []byte, done func(error)) {
 }
 
 // read acknowledges all earlier messages now and then, which is what the other systems' offsets do.
-func (s *stream) read(ctx context.Context, n int) error {
+func (s *stream) read(ctx context.Context, n int, each func(body []byte)) error {
 	const ackEvery = 500
 	c, err := s.js.CreateConsumer(ctx, s.name, jetstream.ConsumerConfig{Durable: s.name, AckPolicy: jetstream.AckAllPolicy, MaxAckPending: 40 * ackEvery})
 	if err != nil {
@@ -101,9 +101,13 @@ func (s *stream) read(ctx context.Context, n int) error {
 		return err
 	}
 	defer messages.Stop()
+	defer context.AfterFunc(ctx, messages.Stop)()
 	for left := n; left > 0 && err == nil; left-- {
 		var m jetstream.Msg
-		if m, err = messages.Next(); err == nil && left%ackEvery == 0 {
+		if m, err = messages.Next(); err != nil {
+			return err
+		}
+		if each(m.Data()); left%ackEvery == 0 {
 			err = m.Ack()
 		}
 	}

@@ -25,12 +25,16 @@ func startOurs(c *cluster) ([]string, error) {
 	if err := c.serve(storectl, "namesrv", "--port", portOf(names)); err != nil {
 		return nil, err
 	}
+	settings, err := c.write("settings", fmt.Sprintf("defaultTopicQueueNums=%d\n", c.queues))
+	if err != nil {
+		return nil, err
+	}
 	var peers []string
 	for i := range c.members {
 		peers = append(peers, fmt.Sprint("127.0.0.1:", 20911+10*i)) // a member also takes a port nearby
 	}
 	for i, self := range peers {
-		args := []string{"broker", "--store", fmt.Sprint("store", i), "--name", "b", "--port", portOf(self), "--namesrv", names}
+		args := []string{"broker", "-c", settings, "--store", fmt.Sprint("store", i), "--name", "b", "--port", portOf(self), "--namesrv", names}
 		if c.members > 1 {
 			args = append(args, "--peers", strings.Join(peers, ","), "--self", self)
 		}
@@ -47,8 +51,8 @@ type ours struct {
 	topic string
 }
 
-func connectOurs(ctx context.Context, addrs []string, topic string, _ int) (client, error) {
-	p, err := producer.New(&producer.Options{Group: topic, NameServers: addrs, DefaultTopicQueues: queues, SendTimeout: 20 * time.Second, CompressFrom: -1})
+func connectOurs(ctx context.Context, addrs []string, topic string, flags *plan) (client, error) {
+	p, err := producer.New(&producer.Options{Group: topic, NameServers: addrs, DefaultTopicQueues: int32(flags.queues), SendTimeout: 20 * time.Second, CompressFrom: -1})
 	if err != nil {
 		return nil, err
 	}
@@ -60,19 +64,26 @@ func (o *ours) send(ctx context.Context, body []byte) error {
 	return err
 }
 
-func (o *ours) begin(ctx context.Context, body []byte, done func(error)) {
-	if err := o.Async(ctx, &message.Message{Topic: o.topic, Body: body}, func(_ producer.Result, err error) { done(err) }); err != nil {
+func (o *ours) begin(ctx context.Context, key string, body []byte, done func(error)) {
+	var err error
+	m, callback := &message.Message{Topic: o.topic, Body: body}, func(_ producer.Result, err error) { done(err) }
+	if key == "" {
+		err = o.Async(ctx, m, callback)
+	} else {
+		err = o.AsyncSelect(ctx, m, producer.ByKey, key, callback)
+	}
+	if err != nil {
 		done(err)
 	}
 }
 
-func (o *ours) read(ctx context.Context, n int) error {
+func (o *ours) read(ctx context.Context, n int, each func(body []byte)) error {
 	var count atomic.Int64
 	all := make(chan struct{})
 	c, err := consumer.Start(ctx, &consumer.Options{
 		Group: o.topic, NameServers: o.names, Topics: map[string]string{o.topic: "*"}, From: consumer.FromFirst,
-		Listener: func(context.Context, *consumer.Batch) error {
-			if count.Add(1) == int64(n) {
+		Listener: func(_ context.Context, b *consumer.Batch) error {
+			if each(b.Messages[0].Body); count.Add(1) == int64(n) {
 				close(all)
 			}
 			return nil
