@@ -147,13 +147,13 @@ func TestASpreadBatchMayExceedASegment(t *testing.T) {
 
 func TestKeyedSendsOfOurProducerKeepTheirOrderAndResults(t *testing.T) {
 	t.Parallel()
-	var o broker.Options
+	o := broker.Options{DefaultQueues: 16}
 	o.Store.Sync = rocketstore.SyncGroup // requests run on goroutines of their own
-	servers := rocketstoretest.StartWith(t, &rocketstoretest.Options{Broker: o, Topics: []string{"T"}})
-	p, err := producer.New(&producer.Options{Group: "PG", NameServers: servers.NameServers(), SendTimeout: time.Minute})
+	servers := rocketstoretest.StartWith(t, &rocketstoretest.Options{Broker: o})
+	p, err := producer.New(&producer.Options{Group: "PG", NameServers: servers.NameServers(), SendTimeout: time.Minute, DefaultTopicQueues: 16})
 	require.NoError(t, err)
 	require.NoError(t, p.Start(t.Context()))
-	_, err = p.SendSelect(t.Context(), &message.Message{Topic: "T", Body: []byte("first")}, producer.ByKey, 3)
+	_, err = p.SendSelect(t.Context(), &message.Message{Topic: "T", Body: []byte("first")}, producer.ByKey, 15)
 	require.NoError(t, err)
 	results, errs := make([]producer.Result, 900), make([]error, 900)
 	for i := range results {
@@ -161,12 +161,12 @@ func TestKeyedSendsOfOurProducerKeepTheirOrderAndResults(t *testing.T) {
 		if i%50 == 0 {
 			m.Properties = "_alone\x01true"
 		}
-		require.NoError(t, p.AsyncSelect(t.Context(), m, producer.ByKey, i%3, func(r producer.Result, err error) { results[i], errs[i] = r, err }))
+		require.NoError(t, p.AsyncSelect(t.Context(), m, producer.ByKey, i%15, func(r producer.Result, err error) { results[i], errs[i] = r, err }))
 	}
 	require.NoError(t, p.Shutdown(t.Context()))
 	for i, r := range results {
 		require.NoError(t, errs[i])
-		require.Equal(t, [2]int{i % 3, i / 3}, [2]int{int(r.Queue.QueueID), int(r.QueueOffset)})
+		require.Equal(t, [2]int{i % 15, i / 15}, [2]int{int(r.Queue.QueueID), int(r.QueueOffset)})
 		stored, err := servers.Store().Message(t.Context(), "T", r.Queue.QueueID, r.QueueOffset)
 		require.NoError(t, err)
 		require.Equal(t, strconv.Itoa(i), string(stored.Body))

@@ -8,6 +8,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
+// Up to fewQueues queues of a topic keep their own lanes. Their batches are large anyway, and cheaper than spread ones.
+const fewQueues = 8
+
 // isShared reports whether the lane serves all queues of its topic. Its batches are spread: they name a queue for each message,
 // and get an outcome for each.
 func (l *lane) isShared() bool { return l == l.topic.shared }
@@ -20,7 +23,7 @@ func (t *brokerTopic) laneFor(q Queue) *lane {
 	if own != nil && !own.isClear() {
 		return own
 	}
-	if q.QueueID >= 0 && (t.spreads || !t.shared.isClear()) { // for a negative id, the broker chooses the queue
+	if q.QueueID >= 0 && (t.spreads && len(t.lanes) > fewQueues || !t.shared.isClear()) { // for a negative id, the broker chooses the queue
 		return t.shared
 	}
 	if own == nil {

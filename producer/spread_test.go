@@ -23,13 +23,20 @@ func inSpread(t *testing.T, f func(t *testing.T, j *jam, replaced *atomic.Bool))
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var replaced atomic.Bool
-		f(t, newJam(t, producer.Options{}, func(req *remoting.Command) *remoting.Command {
+		j := newJam(t, producer.Options{}, func(req *remoting.Command) *remoting.Command {
 			if replaced.Load() {
 				return req.Reply(remoting.Success)
 			}
 			return req.Reply(remoting.Success, remoting.Bool(remoting.FieldKeepsIDs, true),
 				remoting.Bool(remoting.FieldTakesSpread, true), remoting.Bool(remoting.FieldTakesBinary, true))
-		}), &replaced)
+		})
+		j.release()
+		for id := range int32(9) { // fewer queues keep their own batches
+			_, err := j.SendTo(t.Context(), msg("T", "first"), producer.Queue{Topic: "T", BrokerName: "a", QueueID: id})
+			require.NoError(t, err)
+		}
+		j.shut()
+		f(t, j, &replaced)
 	})
 }
 
