@@ -147,7 +147,7 @@ func TestASpreadBatchMayExceedASegment(t *testing.T) {
 
 func TestKeyedSendsOfOurProducerKeepTheirOrderAndResults(t *testing.T) {
 	t.Parallel()
-	o := broker.Options{DefaultQueues: 16}
+	o := broker.Options{DefaultTopicQueues: 16}
 	o.Store.Sync = rocketstore.SyncGroup // requests run on goroutines of their own
 	servers := rocketstoretest.StartWith(t, &rocketstoretest.Options{Broker: o})
 	p, err := producer.New(&producer.Options{Group: "PG", NameServers: servers.NameServers(), SendTimeout: time.Minute, DefaultTopicQueues: 16})

@@ -25,6 +25,7 @@ type lane struct {
 	flying   int  // unanswered requests: those of sent, and the counted ones of sends that left directly
 	held     bool // later sends wait for an answer; see load.holds
 	flushing bool // a goroutine is sending loads
+	diverted bool // new sends for the queue take the shared lane
 
 	timer *time.Timer // ends sends at their deadline; it never delays one
 	due   time.Time   // when the timer fires; zero if it is stopped

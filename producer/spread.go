@@ -20,15 +20,17 @@ func (d *load) isSpread() bool { return d.isBatch() && d.lane.isShared() }
 // laneFor returns the lane for a send. A queue changes lanes only when that overtakes no waiting send. The caller holds mu.
 func (t *brokerTopic) laneFor(q Queue) *lane {
 	own := t.lanes[q.QueueID]
-	if own != nil && !own.isClear() {
-		return own
-	}
-	if q.QueueID >= 0 && (t.spreads && len(t.lanes) > fewQueues || !t.shared.isClear()) { // for a negative id, the broker chooses the queue
-		return t.shared
-	}
 	if own == nil {
 		own = t.newLane(q)
 		t.lanes[q.QueueID] = own
+	}
+	if own.diverted {
+		own.diverted = t.spreads || !t.shared.isClear()
+	} else { // for a negative id, the broker chooses the queue
+		own.diverted = t.spreads && len(t.lanes) > fewQueues && q.QueueID >= 0 && own.isClear()
+	}
+	if own.diverted {
+		return t.shared
 	}
 	return own
 }
