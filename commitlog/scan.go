@@ -165,12 +165,16 @@ func (s *Scanner) stop(err error) bool {
 // Resume skips damage or zeros and reports whether to call Next again. After a wrong CRC or a torn sector it skips one
 // record. Otherwise it searches for the next record whose physical offset matches its position. After a read error it
 // returns false and sets Err.
-func (s *Scanner) Resume() bool {
+func (s *Scanner) Resume() bool { return s.ResumeBefore(s.base + s.size) }
+
+// ResumeBefore is Resume that searches only up to a physical offset, where the data ends. A hole of a mapped file
+// takes memory when it is read, and on tmpfs also room.
+func (s *Scanner) ResumeBefore(end int64) bool {
 	if errors.Is(s.err, ErrCRC) || errors.Is(s.err, ErrTorn) {
 		return true
 	}
 	for from := s.searchStart(); ; {
-		at, ok, err := s.findMagic(from)
+		at, ok, err := s.findMagic(from, end-s.base)
 		if ok && err == nil {
 			if ok, err = s.plausible(at); ok {
 				s.next = at
@@ -226,13 +230,14 @@ func onlyReadError(err error) error {
 	return err
 }
 
-// findMagic returns the first possible record start at or after from, judging only by the magic.
-func (s *Scanner) findMagic(from int64) (int64, bool, error) {
-	for at := from; at+MinRecordSize <= s.size; {
+// findMagic returns the first possible record start in [from, to), judging only by the magic.
+func (s *Scanner) findMagic(from, to int64) (int64, bool, error) {
+	for at := from; at+MinRecordSize <= s.size && at+BlankSize <= to; {
 		b, err := s.rest(at)
 		if err != nil {
 			return 0, false, onlyReadError(err)
 		}
+		b = b[:min(int64(len(b)), to-at)]
 		for i := posMagic; ; i++ {
 			k := bytes.Index(b[i:], []byte{0xDA, 0xA3, 0x20})
 			if k < 0 {

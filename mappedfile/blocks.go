@@ -67,6 +67,9 @@ func (s *segment) reserveSteps(f File, pos int64, n int) error {
 	return nil
 }
 
+// readPastEnd is how many bytes a recovery may read to see that the data has ended. On tmpfs they need blocks too.
+const readPastEnd = 128
+
 // allocate is File.Allocate. Under ReserveGrowing it leaves a file alone that somebody has cut: zeros in place of the lost bytes would
 // hide that from reads and writes.
 func (s *segment) allocate(f File, pos, n int64) error {
@@ -74,6 +77,7 @@ func (s *segment) allocate(f File, pos, n int64) error {
 		if size, err := f.Size(); err != nil || size < s.length.Load() {
 			return err
 		}
+		n = max(n, min(n+readPastEnd, s.length.Load()-pos))
 	}
 	return f.Allocate(pos, n)
 }

@@ -92,7 +92,7 @@ func (q *Queue) reserveBlocks(s *segment, f File) error {
 		return nil
 	}
 	n := q.FirstBlocks()
-	if err := f.Allocate(0, n); err != nil {
+	if err := s.allocate(f, 0, n); err != nil {
 		return s.reserveError(err)
 	}
 	s.whole = n == q.opts.SegmentSize

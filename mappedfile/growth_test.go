@@ -40,7 +40,7 @@ func TestAGrowingQueueReservesAsMuchAsItHolds(t *testing.T) {
 				require.NoError(t, grow(q, end))
 				help(q)
 				lead := max(end, 1<<20)
-				require.LessOrEqual(t, disk.Used(), end+lead)
+				require.LessOrEqual(t, disk.Used(), end+lead+page)
 				require.Greater(t, disk.Used(), end+lead/3)
 			}
 			require.NoError(t, grow(q, growingSegment*3/4))
@@ -98,7 +98,7 @@ func TestAGrowingQueueLeavesRoomUntilItNeedsIt(t *testing.T) {
 		require.NoError(t, grow(q, 4<<20))
 		require.Less(t, disk.Used(), int64(6<<20))
 		require.ErrorIs(t, grow(q, growingSegment), syscall.ENOSPC)
-		require.Equal(t, disk.size, q.Written())
+		require.Equal(t, disk.size-int64(len(growthPiece)), q.Written(), "the bytes just after the end need a block too")
 		require.Empty(t, disk.Unreserved())
 	})
 }

@@ -12,7 +12,7 @@ import (
 // processPools count the handles of many budgets against the limits of a process.
 type processPools struct{ mappings, files pool }
 
-var thisProcess = processPools{files: pool{inUse: osfs.Descriptors}}
+var thisProcess = processPools{files: pool{ofDescriptors: true}}
 
 // FitBudget returns a budget of maxMapped segments. All such budgets together take at most half of the process's limits on file
 // descriptors and mappings, and one may unmap the segments of another. The other files that are open through [OpenDir] count too.

@@ -3,12 +3,13 @@ package mappedfile
 import (
 	"sync"
 	"sync/atomic"
+
+	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
 // pool keeps the number of its handles within a limit. A handle can be in several pools.
 type pool struct {
-	// inUse, unless nil, counts all that takes from the limit, with the handles. It is constant.
-	inUse func() int
+	ofDescriptors bool // all open files of package osfs take from the limit; constant
 
 	mu    sync.Mutex
 	max   int
@@ -30,10 +31,10 @@ func (p *pool) limit() int { return max(p.max-p.others(), p.max/4, 1) }
 
 // others returns how much of the limit is taken by anything but the handles. The caller holds mu.
 func (p *pool) others() int {
-	if p.inUse == nil {
+	if !p.ofDescriptors {
 		return 0
 	}
-	return max(p.inUse()-p.count, 0)
+	return max(osfs.Descriptors()-p.count, 0)
 }
 
 // full reports whether another handle would evict one.

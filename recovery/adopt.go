@@ -186,7 +186,7 @@ var errNoBatch = errors.New("a record follows the last batch")
 func (p *Parts) eachRecord(from, to int64, visit func(*commitlog.Record) error) (err error) {
 	for from < to && err == nil {
 		if from, err = p.untilDamage(from, to, visit); from < to && err == nil {
-			from, err = p.afterDamage(from)
+			from, err = p.afterDamage(from, to)
 		}
 	}
 	return err
@@ -213,8 +213,8 @@ func (p *Parts) untilDamage(from, to int64, visit func(*commitlog.Record) error)
 	}
 }
 
-// afterDamage returns the physical offset of the next good record in the segment, or the start of the next segment.
-func (p *Parts) afterDamage(at int64) (int64, error) {
+// afterDamage returns the physical offset of the next good record in the segment up to offset to, or the start of the next segment.
+func (p *Parts) afterDamage(at, to int64) (int64, error) {
 	start := at - at%p.Log.SegmentSize()
 	next := start + p.Log.SegmentSize()
 	v, err := p.Log.Queue().ViewSegment(start)
@@ -227,7 +227,7 @@ func (p *Parts) afterDamage(at int64) (int64, error) {
 	defer v.Release()
 	err = mappedfile.Guard(v.File(), func() error {
 		s := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
-		if s.SeekTo(at); !s.Next() && s.Resume() && s.Next() && s.Offset() > at {
+		if s.SeekTo(at); !s.Next() && s.ResumeBefore(min(to, next)+commitlog.BlankSize) && s.Next() && s.Offset() > at {
 			next = s.Offset()
 		}
 		return nil

@@ -129,7 +129,7 @@ func (w *walk) scanRest(start, offset int64) error {
 				w.countPastEnd(s.Record())
 			}
 			validBlank := s.Ending() == commitlog.EndBlank && w.validBlank(b, start, s.Offset())
-			if validBlank || s.Ending() == commitlog.EndOfSegment || !s.Resume() {
+			if validBlank || s.Ending() == commitlog.EndOfSegment || !s.ResumeBefore(end) {
 				return nil
 			}
 		}
