@@ -196,8 +196,10 @@ func (p *population) addWaitingCursor(i int) {
 		p.ok(c.Commit(r))
 	}
 	p.tasks.Go(func() {
-		for range c.Tail(p.b.Context()) {
-			return // the store has closed
+		for _, err := range c.Tail(p.b.Context()) {
+			if err != nil { // the store has closed
+				return
+			}
 		}
 	})
 }

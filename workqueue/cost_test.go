@@ -83,9 +83,10 @@ func TestIdleQueuesAreNotVisited(t *testing.T) {
 					r.openQueue(topic, fmt.Sprint("g", i))
 					q, job := r.queue, r.expect("a", 1)
 					go func() { _, _ = q.Receive(r.ctx, 1) }()
-					if state == "waiting" {
+					switch state {
+					case "waiting":
 						r.ok(job.Ack(r.ctx))
-					} else if state == "closed with a job" {
+					case "closed with a job":
 						r.ok(q.Close(r.ctx))
 					}
 				}

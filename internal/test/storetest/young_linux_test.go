@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -96,7 +97,7 @@ func TestQueriesReadNoHoleOfTheIndex(t *testing.T) {
 	x, err = index.Open(fsys, layout.Index, o)
 	require.NoError(t, err)
 	for i := range int64(5000) {
-		for _, err := range x.Query("T", fmt.Sprint(i*1_000_000_007), 0, 2000) {
+		for _, err := range x.Query("T", strconv.FormatInt(i*1_000_000_007, 10), 0, 2000) {
 			require.NoError(t, err)
 		}
 	}
