@@ -32,7 +32,7 @@ type segment struct {
 	// From the queue's end up to position blocksEnd, the file has its blocks. Whoever moves it holds blocksMu: some systems
 	// reserve by writing zeros, so no append may pass it meanwhile.
 	blocksEnd atomic.Int64
-	blocksMu  sync.Mutex
+	blocksMu  slowLock
 	skipped   atomic.Int64 // bytes of a full segment that hold nothing; see Queue.Held
 
 	unmappedUses  atomic.Uint32 // see staysUnmapped

@@ -56,8 +56,12 @@ func (a *agenda) remove(g *group) {
 	delete(a.resting, g)
 }
 
-// due makes the groups active whose deadline has come, and returns all active ones.
-func (a *agenda) due(now int64) []*group {
+// due makes the groups active whose deadline has come, and returns all active ones. Without a deadline it does not read the clock.
+func (a *agenda) due(clock func() int64) []*group {
+	now := int64(math.MinInt64)
+	if _, deadline := a.next(); deadline != never {
+		now = clock()
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.earliest <= now {

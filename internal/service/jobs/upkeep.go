@@ -57,7 +57,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		return 0
 	}
 	tick := u.takeTick()
-	for _, g := range u.agenda.due(u.store.Now()) {
+	for _, g := range u.agenda.due(u.store.Now) {
 		if b.group(g.Key) == g {
 			u.visit(ctx, g, tick)
 		} else {
