@@ -53,3 +53,13 @@ func (r *Reserve) Grow() {
 		return nil
 	})
 }
+
+// Lacks reports whether the disk is full, and a use has less than so many bytes of the reserve left.
+func (r *Reserve) Lacks(u Use, bytes int64) bool {
+	if r == nil || !r.short.Load() {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.have-u.leaves()*(r.Size()/pieces) < bytes
+}

@@ -218,6 +218,9 @@ const rollCost = 128
 // worstRollCost is rollCost for a job with a check point and a mark of its own.
 const worstRollCost = 1 << 10
 
+// firstRollCost estimates the bytes of the queues and tables that a move creates if no group has stored a mark yet.
+const firstRollCost = 48 << 10
+
 func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	before, insist := d.Before, d.Asked || d.Urgency == service.Forced
 	if s.book.Load() == nil {
@@ -239,6 +242,9 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	}
 	if d.Tight > 0 && d.Urgency != service.Forced {
 		before = min(before, d.Tight)
+		if pops.Journal(s.source()).To == 0 && s.Reserve.Lacks(reserve.Freeing, firstRollCost) {
+			return nil
+		}
 		if n, bytes, _ := all.within(0, before); bytes+n*worstRollCost > d.Room { // half a move would take the room for acknowledgements
 			return nil
 		}
