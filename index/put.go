@@ -226,7 +226,7 @@ func (x *Index) prepareKeys(f *file, hashes []int32) (int, error) {
 	if f.singly == 0 {
 		err := x.prepareWrite(f)
 		if !errors.Is(err, syscall.ENOSPC) || f.pending != nil {
-			return min(len(hashes), f.fit()), err
+			return min(len(hashes), max(f.fit(), 0)), err // none, if a young file has only applied its proof
 		}
 		f.singly = singleKeys
 	}
