@@ -44,7 +44,7 @@ func (c *conversion) copyState(ctx context.Context) error {
 		}
 	}
 	inRocksDB := slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool {
-		return db.Path == recovery.QueueDir || path.Dir(db.Path) == layout.Config
+		return db.Path == recovery.QueueDir || db.Path == layout.QueueDatabase || path.Dir(db.Path) == layout.Config
 	})
 	if c.layout.DLedger != "" || len(c.layout.LogFolders) > 0 || inRocksDB {
 		c.notef("start the broker without its settings for DLedger, RocksDB or several log directories")
@@ -82,7 +82,7 @@ func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 		return false
 	}
 	switch name {
-	case layout.CommitLog, layout.Queues, layout.Extensions, layout.Index, layout.Config, layout.Checkpoint, c.layout.DLedger, layout.MessageDatabase:
+	case layout.CommitLog, layout.Queues, layout.QueueDatabase, layout.Extensions, layout.Index, layout.Config, layout.Checkpoint, c.layout.DLedger, layout.MessageDatabase:
 		// Other steps write what these hold.
 	case layout.Abort, layout.AbortBackup, layout.LostAndFound, layout.OwnLostAndFound:
 	case timerlog.WheelFile, timerlog.Dir:

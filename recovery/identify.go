@@ -28,7 +28,7 @@ const (
 )
 
 // Identity describes a store directory: the RocketMQ line that wrote it (Line, Why, Certain), its file sizes (CommitLog, Queue,
-// StateTable, Redo, IndexSlots, IndexEntries) and its modes (DLedger, RocksDB, RocksDBConfig, BatchQueues).
+// StateTable, Redo, IndexSlots, IndexEntries) and its modes (DLedger, RocksDB, RocksDBConfig, RocksDBJobs, BatchQueues).
 type Identity = derive.Identity
 
 // Size holds the length of the files of one kind (Bytes), one such file (File) and whether nothing else confirms that length (Alone).
@@ -48,7 +48,7 @@ func CheckWritable(id *Identity) error {
 	case id.BatchQueues:
 		return &RefusedError{Kind: KindBatchQueue, File: BatchQueueDir, Text: "the store has batch queues, which are read but not written; open it read-only"}
 	case id.RocksDB: // even beside plain queues, because new messages would be missing from the database
-		return refuse(KindRocksDB, QueueDir, 0, "the queues are in a RocksDB database%v", convert)
+		return refuse(KindRocksDB, derive.QueueDatabase(id), 0, "the queues are in a RocksDB database%v", convert)
 	case id.RocksDBConfig != "":
 		return refuse(KindRocksDBConfig, id.RocksDBConfig, 0, "topics, groups and offsets are in a RocksDB database%v"+orMove, convert)
 	}

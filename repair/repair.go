@@ -96,7 +96,8 @@ func (r *Repair) checkPlain() error {
 	if err != nil {
 		return err
 	}
-	return recovery.CheckWritable(&derive.Identity{DLedger: id.DLedger, RocksDB: id.RocksDB})
+	id.RocksDBConfig, id.RocksDBJobs, id.BatchQueues = "", false, false
+	return recovery.CheckWritable(id)
 }
 
 // checkLog is checkPlain for the repairs that go by the log. It also refuses a store whose log is missing, where they

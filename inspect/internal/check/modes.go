@@ -8,7 +8,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
-	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -17,13 +16,11 @@ import (
 func checkModes(ctx context.Context, d *read.Dir, report func(finding.Finding)) error {
 	parts, err := d.Layout()
 	for _, part := range read.UnusualParts(&parts) {
-		if part.Path != layout.MessageDatabase {
-			report(finding.Finding{Kind: finding.BrokerMode, Severity: finding.Info, File: part.Path, Text: part.What})
-		}
+		report(finding.Finding{Kind: finding.BrokerMode, Severity: finding.Info, File: part.Path, Text: part.What})
 	}
 	errs := []error{err, checkDLedger(ctx, d, &parts, report), checkEpochs(d, report)}
-	for _, part := range parts.Databases {
-		db, err := d.OpenDatabase(part.Path)
+	for _, part := range d.Databases() {
+		db, err := d.OpenDatabase(part.Name)
 		if err == nil && ctx.Err() == nil {
 			_, err = db.Count()
 		}

@@ -44,6 +44,11 @@ func (s *survey) config(ctx context.Context) error {
 	}
 	parts, _ := s.dir.Layout() // reading the log reports the error
 	s.id.Modes = read.UnusualParts(&parts)
+	for _, db := range s.dir.Databases() {
+		if db.Holds == layout.OfAccess {
+			s.id.Recognised = append(s.id.Recognised, read.Recognised{What: db.What, Path: db.Name})
+		}
+	}
 	if inside, err := s.dir.List(derive.QueueDir); err == nil && read.IsRocksDB(inside) && !read.HasFolder(inside) {
 		s.id.Recognised = append(s.id.Recognised, read.Recognised{What: "queues in RocksDB", Path: derive.QueueDir})
 	}

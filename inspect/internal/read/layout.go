@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
@@ -21,24 +22,16 @@ type Layout struct {
 	LogFolders []string
 	// RocksDBQueues is true if the queues are read from RocksDB.
 	RocksDBQueues bool
-	// Databases lists the RocksDB databases.
+	// Databases lists the RocksDB databases that the broker has used instead of plain files.
 	Databases []Recognised
 }
 
 // Layout returns the store's layout. After an error, the result holds what could be determined.
 func (d *Dir) Layout() (Layout, error) {
 	l := Layout{LogFolders: d.logFolders, RocksDBQueues: d.queuesInRocksDB()}
-	for _, db := range []Recognised{
-		{"queues in RocksDB", derive.QueueDir},
-		{"topics in RocksDB", topicsDatabase},
-		{"subscription groups in RocksDB", groupsDatabase},
-		{"consumer offsets in RocksDB", offsetsDatabase},
-		{"settings in RocksDB", settingsDatabase},
-		{"POP state in RocksDB", layout.PopDatabase},
-		{"timers and transactions in RocksDB", layout.MessageDatabase},
-	} {
-		if d.Stored().hasDatabase(db.Path) {
-			l.Databases = append(l.Databases, db)
+	for _, db := range d.Databases() {
+		if what := d.useOf(db); what != "" {
+			l.Databases = append(l.Databases, Recognised{what + " in RocksDB", db.Name})
 		}
 	}
 	dl, err := d.DLedger()
@@ -59,6 +52,43 @@ func UnusualParts(l *Layout) []Recognised {
 		parts = append(parts, Recognised{"a further folder of the commit log; to write, name all folders with --commitlog", name})
 	}
 	return append(parts, l.Databases...)
+}
+
+// Databases returns all databases of the store, even unused ones.
+func (d *Dir) Databases() []layout.Database {
+	stored := d.Stored()
+	return slices.DeleteFunc(slices.Collect(layout.Databases()), func(db layout.Database) bool { return !stored.hasDatabase(db.Name) })
+}
+
+// useOf names what a database holds instead of plain files. It returns "" if the database proves no mode.
+func (d *Dir) useOf(db layout.Database) string {
+	switch {
+	case db.Holds == layout.OfQueues, db.Holds == layout.OfSettings:
+		return db.What
+	case db.Holds == layout.OfAccess, !derive.WasWritten(d.Stored().Mapped(), db.Name):
+		return ""
+	case db.Holds == layout.OfJobs:
+		return db.What
+	}
+	opened, err := d.OpenDatabase(db.Name)
+	if err != nil {
+		return db.What // a check reports the error
+	}
+	var uses []string
+	for _, f := range [][2]string{{"timer", "timers"}, {"trans", "transactions"}, {rocksdb.DefaultFamily, "key index"}} {
+		if !opened.IsEmpty(f[0]) {
+			uses = append(uses, f[1])
+		}
+	}
+	return strings.Replace(strings.Join(uses, " and "), " and", ",", max(0, len(uses)-2))
+}
+
+// queueDatabase returns the folder for the database of queues. RocketMQ refuses a store that has a database in both places.
+func (d *Dir) queueDatabase() string {
+	if d.hasDatabase(layout.QueueDatabase) {
+		return layout.QueueDatabase
+	}
+	return derive.QueueDir
 }
 
 // hasDatabase reports whether a folder holds a RocksDB database, without listing the folder.

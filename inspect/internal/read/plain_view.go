@@ -27,7 +27,7 @@ type plainView struct {
 func newPlainView(d *Dir) fs.FS {
 	v := &plainView{FS: d.FS}
 	v.settings = d.rocksSettings(v)
-	if len(v.settings) == 0 && !d.hasDatabase(derive.QueueDir) {
+	if len(v.settings) == 0 && !d.hasDatabase(d.queueDatabase()) {
 		return d.FS
 	}
 	load := sync.OnceValues(func() (*rocksQueues, error) { return d.loadRocksQueues(len(v.settings) > 0) })

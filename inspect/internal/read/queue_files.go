@@ -49,8 +49,8 @@ func (d *Dir) QueueTree(root string, q QueueFilter, report func(finding.Finding)
 	if err != nil {
 		return nil, 0, err
 	}
-	if IsRocksDB(topics) {
-		topics = d.withoutDatabase(root, topics, report)
+	if root == derive.QueueDir && (IsRocksDB(topics) || d.queueDatabase() != root) {
+		topics = d.withoutDatabase(topics, report)
 	}
 	var queues []QueueFiles
 	var all []derive.Segment

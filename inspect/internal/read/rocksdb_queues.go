@@ -22,7 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// rocksQueues is the database in consumequeue. Numbers are big-endian, and the byte 01 separates the fields of a key.
+// rocksQueues is the database of queues. Numbers are big-endian, and the byte 01 separates the fields of a key.
 //
 //	family   key                                              value
 //	default  topic length (4), topic, id (4), offset (8)      a queue unit (20), store time (8)
@@ -61,10 +61,10 @@ func (d *Dir) queuesInRocksDB() bool {
 func (d *Dir) loadRocksQueues(settingsInRocksDB bool) (*rocksQueues, error) {
 	entries, err := d.List(derive.QueueDir)
 	hasFiles := HasFolder(entries)
-	if err != nil || !IsRocksDB(entries) || hasFiles && !settingsInRocksDB {
+	if err != nil || !IsRocksDB(entries) && !d.hasDatabase(d.queueDatabase()) || hasFiles && !settingsInRocksDB {
 		return nil, err
 	}
-	db, err := d.OpenDatabase(derive.QueueDir)
+	db, err := d.OpenDatabase(d.queueDatabase())
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (r *rocksQueues) addBound(p rocksdb.Pair) error {
 	const before, after = 5, 9 // bytes around the topic
 	be, end := binary.BigEndian, len(p.Key)-after
 	if end <= before || be.Uint32(p.Key) != uint32(end-before) {
-		return badPair(derive.QueueDir, p)
+		return badPair(r.dir.queueDatabase(), p)
 	}
 	q := rocksQueue{Queue: names.Queue{Topic: string(p.Key[before:end]), ID: int32(be.Uint32(p.Key[end+5:]))}, all: r}
 	switch {
@@ -105,14 +105,14 @@ func (r *rocksQueues) addBound(p rocksdb.Pair) error {
 		r.dispatched = int64(be.Uint64(p.Value))
 		return nil
 	case len(p.Value) != 16 || !q.isValid():
-		return badPair(derive.QueueDir, p)
+		return badPair(r.dir.queueDatabase(), p)
 	}
 	physical, last := int64(be.Uint64(p.Value)), int64(be.Uint64(p.Value[8:]))
 	if last == -1 { // the queue was cut back to nothing
 		return nil
 	}
 	if !derive.InRange(last) {
-		return badPair(derive.QueueDir, p)
+		return badPair(r.dir.queueDatabase(), p)
 	}
 	if physical >= r.newest.PhysicalOffset {
 		r.newest = QueueUnit{Topic: q.Topic, QueueID: q.ID, Index: last, Unit: consumequeue.Unit{PhysicalOffset: physical}}
@@ -189,7 +189,7 @@ func (q rocksQueue) scan(from, to int64, visit func(index int64, unit []byte) bo
 			return err
 		}
 		if len(p.Key) != len(first) || len(p.Value) < consumequeue.UnitSize {
-			return badPair(derive.QueueDir, p)
+			return badPair(q.all.dir.queueDatabase(), p)
 		}
 		if !visit(int64(binary.BigEndian.Uint64(p.Key[len(p.Key)-8:])), p.Value[:consumequeue.UnitSize]) {
 			break
@@ -214,7 +214,7 @@ func (q rocksQueue) ReadAt(b []byte, offset int64) (int, error) {
 	err := q.scan(from, to, put)
 	if errors.Is(err, fs.ErrNotExist) {
 		var db *rocksdb.DB
-		if db, err = q.all.dir.OpenDatabase(derive.QueueDir); err == nil {
+		if db, err = q.all.dir.OpenDatabase(q.all.dir.queueDatabase()); err == nil {
 			q.all.db.Store(db)
 			err = q.scan(from, to, put)
 		}
@@ -230,16 +230,16 @@ func databaseError(err error) error { return errors.New("RocksDB: " + err.Error(
 
 // withoutDatabase removes the files of a database from the entries of a queue tree. It reports a database that should
 // have been shown as queues but could not be read.
-func (d *Dir) withoutDatabase(root string, entries []storefs.Entry, report func(finding.Finding)) []storefs.Entry {
+func (d *Dir) withoutDatabase(entries []storefs.Entry, report func(finding.Finding)) []storefs.Entry {
 	var err error
 	if view, ok := d.FS.(*plainView); ok {
 		_, err = view.queues()
 	}
-	if err == nil && !HasFolder(entries) {
+	if err == nil && IsRocksDB(entries) && !HasFolder(entries) {
 		err = errors.New("the file CURRENT is missing")
 	}
 	if err != nil {
-		report(finding.Finding{Kind: finding.NotRead, Severity: finding.Error, File: root, Text: fmt.Sprintf(
+		report(finding.Finding{Kind: finding.NotRead, Severity: finding.Error, File: d.queueDatabase(), Text: fmt.Sprintf(
 			"the queues in RocksDB cannot be read: %v; storectl convert rebuilds them from the log", err)})
 	}
 	return slices.DeleteFunc(entries, func(e storefs.Entry) bool { return !e.Info.IsDir() && rocksdb.Owns(e.Name) })

@@ -2,9 +2,11 @@ package read
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"io/fs"
+	"maps"
 	"path"
 	"strconv"
 	"strings"
@@ -19,7 +21,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// With configManagerVersion=v1 each table has its own database. With v2 all tables share settingsDatabase.
+// With configManagerVersion=v1 each table has its own database, or a family of layout.SingleDatabase.
+// With v2 all tables share settingsDatabase.
 const (
 	topicsDatabase   = layout.TopicsDatabase
 	groupsDatabase   = layout.GroupsDatabase
@@ -31,6 +34,7 @@ const (
 type rocksTable struct {
 	file, member string // the file, and the member that holds the table
 	database     string // v1
+	family       string // v1, in the single database
 	number       byte   // v2
 }
 
@@ -39,14 +43,14 @@ func (d *Dir) rocksSettings(view fs.FS) map[string]func() ([]byte, error) {
 	files := make(map[string]func() ([]byte, error))
 	shared := d.hasDatabase(settingsDatabase)
 	for _, t := range []rocksTable{
-		{layout.Topics, "topicConfigTable", topicsDatabase, 3},
-		{layout.Groups, "subscriptionGroupTable", groupsDatabase, 4},
-		{layout.ConsumerOffsets, "offsetTable", offsetsDatabase, 1},
+		{layout.Topics, "topicConfigTable", topicsDatabase, "topic", 3},
+		{layout.Groups, "subscriptionGroupTable", groupsDatabase, "subscriptionGroup", 4},
+		{layout.ConsumerOffsets, "offsetTable", offsetsDatabase, "consumerOffset", 1},
 	} {
 		render := t.renderV1
 		if shared {
 			render = t.renderV2
-		} else if !d.hasDatabase(t.database) {
+		} else if !d.hasDatabase(t.database) && !d.hasDatabase(layout.SingleDatabase) {
 			continue
 		}
 		files[t.file] = sync.OnceValues(func() ([]byte, error) {
@@ -60,21 +64,32 @@ func (d *Dir) rocksSettings(view fs.FS) map[string]func() ([]byte, error) {
 	return files
 }
 
-// renderV1 reads a database whose keys are names and whose values are JSON.
-func (t rocksTable) renderV1(d *Dir) ([]byte, error) {
-	db, err := d.OpenDatabase(t.database)
+// rowsV1 is one table in a database whose keys are names and whose values are JSON.
+type rowsV1 struct {
+	rows, forbidden, versions map[string]json.RawMessage
+	counter                   int64
+}
+
+const versionKey = "kvDataVersionKey"
+
+// readV1 reads a table from two families. Its counter is -1 if there is no such database.
+func (t rocksTable) readV1(d *Dir, dir, family, versions string) (*rowsV1, error) {
+	v := &rowsV1{map[string]json.RawMessage{}, map[string]json.RawMessage{}, map[string]json.RawMessage{}, -1}
+	if !d.hasDatabase(dir) {
+		return v, nil
+	}
+	db, err := d.OpenDatabase(dir)
 	if err != nil {
 		return nil, err
 	}
-	families := map[string]map[string]json.RawMessage{rocksdb.DefaultFamily: {}, "forbidden": {}, "kvDataVersion": {}}
-	for family, rows := range families {
-		for p, err := range db.Scan(family, nil, nil) {
+	for name, rows := range map[string]map[string]json.RawMessage{family: v.rows, "forbidden": v.forbidden, versions: v.versions} {
+		for p, err := range db.Scan(name, nil, nil) {
 			if err != nil {
 				return nil, err
 			}
 			var wrapper struct{ OffsetTable json.RawMessage }
 			if json.Unmarshal(p.Value, &wrapper) != nil {
-				return nil, badPair(t.database, p)
+				return nil, badPair(dir, p)
 			}
 			rows[string(p.Key)] = bytes.Clone(p.Value)
 			if t.database == offsetsDatabase && wrapper.OffsetTable != nil {
@@ -82,18 +97,37 @@ func (t rocksTable) renderV1(d *Dir) ([]byte, error) {
 			}
 		}
 	}
-	file := map[string]any{t.member: families[rocksdb.DefaultFamily]}
-	if t.database == groupsDatabase {
-		file["forbiddenTable"] = families["forbidden"]
-	}
 	var version struct{ Counter int64 }
-	if raw := families["kvDataVersion"]["kvDataVersionKey"]; json.Unmarshal(raw, &version) == nil {
+	if json.Unmarshal(v.versions[versionKey], &version) != nil {
+		clear(v.versions)
+	}
+	v.counter = max(0, version.Counter)
+	return v, nil
+}
+
+// renderV1 reads a table as a starting broker does. The table's own database overrides the single one if its counter is higher.
+func (t rocksTable) renderV1(d *Dir) ([]byte, error) {
+	v, err := t.readV1(d, layout.SingleDatabase, t.family, t.family+"Version")
+	own, ownErr := t.readV1(d, t.database, rocksdb.DefaultFamily, "kvDataVersion")
+	if err = cmp.Or(err, ownErr); err != nil {
+		return nil, err
+	}
+	if own.counter > v.counter {
+		maps.Copy(v.rows, own.rows)
+		maps.Copy(v.forbidden, own.forbidden)
+		v.versions, v.counter = own.versions, own.counter
+	}
+	file := map[string]any{t.member: v.rows}
+	if t.database == groupsDatabase {
+		file["forbiddenTable"] = v.forbidden
+	}
+	if raw := v.versions[versionKey]; raw != nil {
 		file["dataVersion"] = raw
 	}
 	// A starting broker imports a JSON file that has a higher counter than the database.
 	if stored, err := d.Stored().ReadPrefix(t.file, storefs.MaxConfig); err == nil {
 		values, _ := config.Values(t.file, stored)
-		if counter, _ := strconv.ParseInt(values["dataVersion.counter"], 10, 64); counter > version.Counter {
+		if counter, _ := strconv.ParseInt(values["dataVersion.counter"], 10, 64); counter > v.counter {
 			return stored, nil
 		}
 	}

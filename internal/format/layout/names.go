@@ -5,6 +5,7 @@ const (
 	CommitLog       = "commitlog"
 	Queues          = "consumequeue"
 	Extensions      = "consumequeue_ext"
+	QueueDatabase   = "consumequeue_rocksdb"
 	BatchQueues     = "batchconsumequeue"
 	Index           = "index"
 	Transactions    = "transaction"
@@ -71,6 +72,7 @@ const (
 	GroupsDatabase   = Config + "/subscriptionGroups"
 	OffsetsDatabase  = Config + "/consumerOffsets"
 	SettingsDatabase = Config + "/rdb"
+	SingleDatabase   = Config + "/metadata"
 )
 
 // Our own files in Config.

@@ -35,7 +35,7 @@ var table = []File{
 	{Name: TieredIndex, Owner: Both, Since: v5, Traits: Folder, What: "index of tiered storage"},
 
 	{Name: DLedgerPrefix + "*", Since: v4, Traits: Folder | Offsets},
-	{Name: "consumequeue_rocksdb", Since: v5, Traits: Folder | Offsets, What: "a second copy of the queues in RocksDB, which is not read"},
+	{Name: QueueDatabase, Since: v5, Traits: Folder | Offsets},
 	{Name: PopDatabase, Since: v5, Traits: Folder},
 	{Name: MessageDatabase, Since: v5, Traits: Folder | Offsets},
 	{Name: "epochFileCheckpoint", Since: v5, Traits: Member | Offsets, What: "epochs of controller mode"},
@@ -60,7 +60,7 @@ var table = []File{
 	{Name: GroupsDatabase, Since: v5, Traits: Folder},
 	{Name: OffsetsDatabase, Since: v5, Traits: Folder},
 	{Name: SettingsDatabase, Since: v5, Traits: Folder},
-	{Name: Config + "/metadata", Since: v5, Traits: Folder},
+	{Name: SingleDatabase, Since: v5, Traits: Folder},
 	{Name: Config + "/users", Since: v5, Traits: Folder},
 	{Name: Config + "/acls", Since: v5, Traits: Folder},
 

@@ -102,6 +102,14 @@ func (db *DB) Families() []string {
 	return names
 }
 
+// IsEmpty reports whether a family is known to have no key.
+func (db *DB) IsEmpty(family string) bool {
+	for range db.Scan(family, nil, nil) {
+		return false
+	}
+	return true
+}
+
 // Count reads the whole database and returns the number of its keys.
 func (db *DB) Count() (n int64, err error) {
 	for _, name := range db.Families() {

@@ -58,7 +58,8 @@ func ReadDeletions(fsys mappedfile.FS) (*Deletions, error) {
 func (t *takeover) keepQueued(fsys mappedfile.FS) (found, readable bool) {
 	for _, root := range []string{QueueDir, BatchQueueDir} {
 		entries, err := fsys.ReadDir(root)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) || isRocksDB(fsys, root) && !slices.ContainsFunc(entries, fs.DirEntry.IsDir) {
+		inDatabase := root == QueueDir && (isRocksDB(fsys, root) || isRocksDB(fsys, layout.QueueDatabase))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) || inDatabase && !slices.ContainsFunc(entries, fs.DirEntry.IsDir) {
 			return false, false
 		}
 		for _, e := range entries {

@@ -41,13 +41,15 @@ type Identity struct {
 	Certain                            bool   // false if Line is only the default
 	RocksDB                            bool   // the queues are a RocksDB database (5.2+)
 	RocksDBConfig                      string // a RocksDB database of topics, groups or offsets (5.x), or ""
+	RocksDBJobs                        bool   // the POP state is in a RocksDB database (5.3+)
 	BatchQueues                        bool   // there are batch queues (5.x)
 	DLedger                            string // the folder of a DLedger log, or ""
 	CommitLog, Queue, StateTable, Redo Size
 	IndexSlots, IndexEntries           int32 // 0 if unknown
 	IndexFile                          string
 
-	seen evidence
+	seen          evidence
+	queueDatabase string // the folder, if RocksDB is set
 }
 
 // Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's note nor any
@@ -84,13 +86,14 @@ func Identify(fsys mappedfile.FS) (*Identity, error) {
 	return id, id.findLine(fsys, names)
 }
 
-// IdentifyModes sets only DLedger, RocksDB, RocksDBConfig and BatchQueues. Unlike [Identify], it reads no segment or index file.
+// IdentifyModes sets only DLedger, BatchQueues and the fields about RocksDB. Unlike [Identify], it reads no segment or index file.
 func IdentifyModes(fsys mappedfile.FS) (*Identity, error) {
 	root, err := fsys.ReadDir(".")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	id := &Identity{RocksDB: isRocksDB(fsys, QueueDir), RocksDBConfig: rocksDBConfig(fsys)}
+	id := new(Identity)
+	id.findDatabases(fsys, root)
 	id.BatchQueues = slices.ContainsFunc(root, func(e fs.DirEntry) bool { return e.Name() == BatchQueueDir })
 	id.DLedger, err = dledgerFolder(fsys, root)
 	return id, err
@@ -110,23 +113,6 @@ func dledgerFolder(fsys mappedfile.FS, root []fs.DirEntry) (string, error) {
 		}
 	}
 	return "", nil
-}
-
-// isRocksDB reports whether a directory is a RocksDB database: its file CURRENT names a manifest.
-func isRocksDB(fsys mappedfile.FS, dir string) bool {
-	has, err := contains(fsys, path.Join(dir, "CURRENT"), "MANIFEST-")
-	return err == nil && has
-}
-
-// rocksDBConfig returns the folder of a RocksDB database that holds settings, or "".
-func rocksDBConfig(fsys mappedfile.FS) string {
-	entries, _ := fsys.ReadDir(layout.Config) // loading the settings reports an unreadable folder
-	for _, e := range entries {
-		if dir := path.Join(layout.Config, e.Name()); !e.Type().IsRegular() && isRocksDB(fsys, dir) {
-			return dir
-		}
-	}
-	return ""
 }
 
 // sampleIndex infers the index sizes, and looks for the signs of 3.1 in the index.

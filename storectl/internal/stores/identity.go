@@ -42,7 +42,7 @@ func PrintIdentity(a *cli.App, id *inspect.Identity) {
 		a.Labeled("mode", "%s: %s", m.Path, m.What)
 	}
 	for _, r := range id.Recognised {
-		a.Labeled("not read", "%s: %s", r.Path, r.What)
+		a.Labeled("also has", "%s: %s", r.Path, r.What)
 	}
 	for _, name := range id.Other {
 		a.Labeled("unknown", "%s", name)

@@ -1,0 +1,47 @@
+package derive
+
+import (
+	"cmp"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// findDatabases notes the databases that replace files of a plain store. root lists the store's directory.
+func (id *Identity) findDatabases(fsys mappedfile.FS, root []fs.DirEntry) {
+	settings, _ := fsys.ReadDir(layout.Config) // loading the settings reports an unreadable folder
+	listed := map[string][]fs.DirEntry{".": root, layout.Config: settings}
+	for db := range layout.Databases() {
+		switch {
+		case !slices.ContainsFunc(listed[path.Dir(db.Name)], func(e fs.DirEntry) bool { return e.Name() == path.Base(db.Name) }):
+		case db.Holds == layout.OfJobs:
+			id.RocksDBJobs = WasWritten(fsys, db.Name)
+		case db.Holds == layout.OfQueues && isRocksDB(fsys, db.Name):
+			id.RocksDB, id.queueDatabase = true, db.Name
+		case db.Holds == layout.OfSettings && isRocksDB(fsys, db.Name):
+			id.RocksDBConfig = db.Name
+		}
+	}
+}
+
+// QueueDatabase returns the folder of the database that Identity.RocksDB reports.
+func QueueDatabase(id *Identity) string { return cmp.Or(id.queueDatabase, QueueDir) }
+
+// isRocksDB reports whether a directory is a RocksDB database: its file CURRENT names a manifest.
+func isRocksDB(fsys mappedfile.FS, dir string) bool {
+	has, err := contains(fsys, path.Join(dir, "CURRENT"), "MANIFEST-")
+	return err == nil && has
+}
+
+// WasWritten reports whether the RocksDB database in a folder may hold a key: it has a table, or an entry in a write-ahead log.
+// RocketMQ also creates databases that it does not use.
+func WasWritten(fsys mappedfile.FS, dir string) bool {
+	entries, err := fsys.ReadDir(dir)
+	return err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		info, err := e.Info()
+		return path.Ext(e.Name()) == ".sst" || path.Ext(e.Name()) == ".log" && (err != nil || info.Size() > 0)
+	})
+}
