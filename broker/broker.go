@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,8 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/broker/internal/remote"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -81,6 +84,9 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err // opening an empty store would not notice
+	}
+	if err := pops.CheckTakeover(cmp.Or(opts.Store.FS, mappedfile.IOFS(os.DirFS(opts.Dir)))); err != nil {
+		return nil, err // the store would open, but refuse every pop
 	}
 	opts.resolveOldSizes()
 	shared := cmp.Or(opts.memberParts, new(memberParts))

@@ -89,7 +89,11 @@ func (c *conversion) compareLogs(ctx context.Context, result *inspect.Dir) error
 		}
 		compared++
 	}
-	if _, _, more := next(); more || compared != c.report.Records {
+	var added int64
+	for _, _, more := next(); more; _, _, more = next() {
+		added++
+	}
+	if added != c.added || compared != c.report.Records {
 		return errDiffers
 	}
 	return nil

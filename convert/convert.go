@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -37,16 +38,20 @@ type Options struct {
 	QueueSegmentSize int64
 	// DelayLevels is messageDelayLevel. It matters only for delayed messages that have no queue unit in the source.
 	DelayLevels string
+	// BrokerName is brokerName. It matters only for the jobs in kvStore, which RocketMQ delivers again only under that name.
+	// Default: as the source's topics show it, or "broker-a".
+	BrokerName string
 }
 
 // Report describes a finished conversion.
 type Report struct {
 	Dialect string `json:"dialect"`
-	Records int64  `json:"records"`
+	Records int64  `json:"records"` // copied from the source
 	Queues  int    `json:"queues"`
 	// Moved is true if the records have new physical offsets.
 	Moved bool `json:"moved"`
-	// Lost lists what the source has and the result lacks. It is empty after a complete conversion.
+	// Lost lists what the source has and the result lacks. It is empty only if the two owe the same messages to each group,
+	// and every file of the source was understood.
 	Lost []string `json:"lost"`
 	// Notes explain the choices that were made, and the settings that a broker needs.
 	Notes []string `json:"notes"`
@@ -55,15 +60,32 @@ type Report struct {
 // Store converts source into the new directory dir and compares the two. Stop the source's broker first. The directory
 // appears only when it is complete and durable; until then its name ends in ".partial".
 func Store(ctx context.Context, source *inspect.Dir, dir string, o *Options) (*Report, error) {
+	c := &conversion{source: source, report: Report{Lost: []string{}, Notes: []string{}}}
+	if o != nil {
+		c.opts = *o
+	}
+	return c.run(ctx, dir, c.write, c.prove)
+}
+
+type step func(context.Context) error
+
+func runSteps(ctx context.Context, steps ...step) error {
+	for _, s := range steps {
+		if err := s(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run plans the conversion, runs the steps on a partial directory, and publishes that as dir.
+func (c *conversion) run(ctx context.Context, dir string, steps ...step) (*Report, error) {
 	dir = newdir.Resolve(dir)
 	if _, err := os.Lstat(dir); err == nil {
 		return nil, fmt.Errorf("%s: %w: a conversion creates a new directory", dir, fs.ErrExist)
 	}
-	c := &conversion{source: source, dir: dir + ".partial", report: Report{Lost: []string{}, Notes: []string{}}}
-	if o != nil {
-		c.opts = *o
-	}
-	deriver, release, err := source.Deriver(c.opts.DelayLevels, func(f inspect.Finding) {
+	c.dir = dir + ".partial"
+	deriver, release, err := c.source.Deriver(c.opts.DelayLevels, func(f inspect.Finding) {
 		c.notef("%s: missing delivery times are computed with the default levels; if the broker had others, use --delay-levels", f.File)
 	})
 	if err != nil {
@@ -79,7 +101,11 @@ func Store(ctx context.Context, source *inspect.Dir, dir string, o *Options) (*R
 	} else if err != nil {
 		return nil, err
 	}
-	if err = newdir.In(c.dir, func(target mappedfile.FS) error { return c.write(ctx, target) }); err == nil {
+	err = newdir.In(c.dir, func(target mappedfile.FS) error {
+		c.target = target
+		return runSteps(ctx, steps...)
+	})
+	if err == nil {
 		err = newdir.Publish(c.dir, dir)
 	}
 	if err != nil {
@@ -107,25 +133,25 @@ type conversion struct {
 	logStart, logEnd int64 // of the source's segments
 	keepBefore       int64 // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
 	queues           map[names.Queue]*sourceQueue
+	cluster          []byte // the last name that a record states
+	jobs             *pops.State
 
 	dir        string
 	target     mappedfile.FS
 	tieredRoot string           // in the result, or ""
 	deleted    derive.Deletions // by the physical offsets of the result
+	added      int64            // records after those of the source
 	// clean tells the first opening that all records are dispatched.
 	clean config.CleanStop
 }
 
-func (c *conversion) write(ctx context.Context, target mappedfile.FS) error {
-	c.target = target
-	for _, step := range []func(context.Context) error{
-		c.writeMessages, c.writeSettings, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers, c.compare, c.compareCatalogs,
-	} {
-		if err := step(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+func (c *conversion) write(ctx context.Context) error {
+	return runSteps(ctx, c.readJobs, c.writeMessages, c.writeSettings, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers)
+}
+
+// prove reads the result back, and lists how it differs from the source.
+func (c *conversion) prove(ctx context.Context) error {
+	return runSteps(ctx, c.reportUnread, c.compare, c.compareCatalogs, c.compareOwed)
 }
 
 func (c *conversion) targetIs5() bool { return c.report.Dialect == "5.3" }

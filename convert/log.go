@@ -49,25 +49,43 @@ type logWriter struct {
 	segment     *output
 	table       *output // of moved records; nil if the records keep their offsets
 	tableSize   int64
-	buf         []byte
+	buf         []byte // the last record
 }
 
-// append writes r, and updates the physical offsets in r.
+// append writes a record of the source, and updates the physical offsets in r.
 func (w *logWriter) append(r *commitlog.Record) error {
+	err := w.makeRoom(r, w.table != nil)
+	if err == nil && w.table != nil {
+		err = w.move(r)
+	}
+	if err != nil {
+		return err
+	}
+	return w.write(r)
+}
+
+// appendNew writes a record that the source lacks, and sets its physical offset.
+func (w *logWriter) appendNew(r *commitlog.Record) error {
+	if err := w.makeRoom(r, true); err != nil {
+		return err
+	}
+	r.PhysicalOffset = w.next
+	return w.write(r)
+}
+
+// makeRoom starts the next segment if r belongs there. Unless the record moves, its physical offset decides that.
+func (w *logWriter) makeRoom(r *commitlog.Record, moves bool) error {
 	room := int64(r.Size) + commitlog.BlankSize
 	if room > w.segmentSize {
 		return fmt.Errorf("%d bytes do not fit into a segment of %d", r.Size, w.segmentSize)
 	}
-	if w.table != nil && w.next+room > w.limit || w.table == nil && r.PhysicalOffset >= w.limit {
-		if err := w.roll(); err != nil {
-			return err
-		}
+	if moves && w.next+room > w.limit || !moves && r.PhysicalOffset >= w.limit {
+		return w.roll()
 	}
-	if w.table != nil {
-		if err := w.move(r); err != nil {
-			return err
-		}
-	}
+	return nil
+}
+
+func (w *logWriter) write(r *commitlog.Record) error {
 	w.buf = encode(w.buf, r)
 	w.last, w.next = w.next, w.next+int64(len(w.buf))
 	_, err := w.segment.Write(w.buf)

@@ -58,8 +58,10 @@ func (c *conversion) writeMessages(ctx context.Context) (err error) {
 	if err := c.copyRecords(ctx, log, queues, recovery.NewIndexSink(keys, c.deriver, 0)); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.keepExpiredQueues(queues), c.keepEnds(ctx, queues)); err != nil {
-		return err
+	for _, q := range c.queues {
+		if q.newEnd > 0 {
+			c.report.Queues++
+		}
 	}
 	c.compareQueues(ctx, queues)
 	c.clean = config.CleanStop{
@@ -89,7 +91,14 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 			return fmt.Errorf("record at %d: %w", r.PhysicalOffset, err)
 		}
 	}
-	if err := keys.Sync(ctx); err != nil {
+	if err := cmp.Or(c.keepExpiredQueues(queues), c.keepEnds(ctx, queues)); err != nil {
+		return err
+	}
+	err := c.addJobs(log, func(r *commitlog.Record) error {
+		record = *r
+		return cmp.Or(c.deriver.Units(r, place), keys.Apply(r))
+	})
+	if err := cmp.Or(err, keys.Sync(ctx)); err != nil {
 		return err
 	}
 	return recovery.WriteCheckpoint(c.target, recovery.Checkpoint{Physic: lastTime, Logics: lastTime, Index: lastTime}, fileMode)
@@ -153,9 +162,6 @@ func (c *conversion) keepExpiredQueues(queues *consumequeue.Table) error {
 				return err
 			}
 			source.newEnd = source.end
-		}
-		if source.newEnd > 0 {
-			c.report.Queues++
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // sourceQueue is what the source's units and records show of one queue.
@@ -109,6 +110,7 @@ func (c *conversion) surveyQueues(ctx context.Context) (dispatched int64) {
 		if f.Kind == inspect.NotRead {
 			notCompared(f.Text)
 		}
+		c.reportForeign(f)
 	}) {
 		if err != nil {
 			notCompared(err)
@@ -156,6 +158,9 @@ func (c *conversion) surveyLog(ctx context.Context) error {
 		}
 		next = r.PhysicalOffset + int64(r.Size)
 		c.report.Records++
+		if name := message.Lookup(r.Properties, message.PropertyCluster); len(name) > 0 {
+			c.cluster = append(c.cluster[:0], name...)
+		}
 		if isDeleted(ctx, &r.Record) {
 			c.queue(r.Topic, r.QueueID).deletedBefore = next
 		}
@@ -172,6 +177,8 @@ func (c *conversion) reportLogFinding(f inspect.Finding) {
 	switch {
 	case f.Kind == inspect.Gap:
 		c.lostf("%s; if the log has more directories, name them all with --commitlog", f.Text)
+	case f.Kind == inspect.ForeignFile:
+		c.reportForeign(f)
 	case f.Severity == inspect.Error || f.Kind == inspect.EmptyLog:
 		c.lostf("%s: offset %d: %s", f.File, f.Offset, f.Text)
 	}

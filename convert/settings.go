@@ -12,7 +12,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -61,12 +60,15 @@ func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) e
 	case f.Name == layout.Note, f.Name == layout.DeletedTopics, f.Name == layout.TimerCache, f.Name == layout.TimerSource, f.Is(layout.Transient):
 	case f.Name == layout.TimerCheckpoint && (c.hasTimers() || !c.targetIs5()):
 	case f.Is(layout.Cache) && (f.Is(layout.Offsets) && c.report.Moved || f.Since > c.rules.Name):
-	case slices.ContainsFunc(c.layout.Databases, func(db inspect.Recognised) bool { return db.Path == name }):
+	case c.uses(name):
 	case name == moved.File && c.report.Moved:
 		c.lostf("the offset message ids from before the previous conversion")
 	case isDir:
-		c.lostf("%s: unknown folder of settings", name)
+		c.reportUnknown(name, "left out")
 	default:
+		if !f.Known() {
+			c.reportUnknown(name, "copied as it is")
+		}
 		err := c.copyTree(ctx, name)
 		if !errors.Is(err, errUnreadable) {
 			return err
@@ -159,6 +161,7 @@ func (c *conversion) adaptOffsets(ctx context.Context) (err error) {
 		if err := c.source.ApplyBatchOffsets(ctx, &groups); err != nil {
 			return err
 		}
+		c.passPopped(c.jobs, &groups)
 	}
 	cut.Lower(tables, c.endFor)
 	if hasGroups && !slices.Equal(offsets, tables.List()) {
@@ -170,15 +173,23 @@ func (c *conversion) adaptOffsets(ctx context.Context) (err error) {
 	return err
 }
 
-// endFor returns where a reader continues that stands at a queue offset.
+// lowered returns where a reader continues that stands at a queue offset.
+func (c *conversion) lowered(name names.Queue, at int64) int64 {
+	if q := c.queues[name]; q != nil && !q.batch && q.newEnd < min(q.end, at) {
+		return q.newEnd
+	}
+	return at
+}
+
+// endFor is lowered with a note.
 func (c *conversion) endFor(group string, name names.Queue, at int64) int64 {
-	q, reader := c.queues[name], "group "+group
-	if q == nil || q.batch || q.newEnd >= min(q.end, at) {
+	end, reader := c.lowered(name, at), "group "+group
+	if end == at {
 		return at
 	}
 	if group == "" {
 		reader = "delayed delivery"
 	}
-	c.notef("%s continues at the new end of %s, offset %d instead of %d", reader, name, q.newEnd, at)
-	return q.newEnd
+	c.notef("%s continues at the new end of %s, offset %d instead of %d", reader, name, end, at)
+	return end
 }

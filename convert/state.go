@@ -36,7 +36,7 @@ func (c *conversion) copyState(ctx context.Context) error {
 		return err
 	}
 	for _, e := range entries {
-		if !c.shouldCopy(e.Name(), waiting) {
+		if !c.shouldCopy(e.Name()) {
 			continue
 		}
 		if err := c.copyTree(ctx, e.Name()); err != nil {
@@ -72,7 +72,7 @@ func (c *conversion) reportWaiting(w *inspect.Waiting) {
 }
 
 // shouldCopy reports whether a top-level name is copied as it is. It lists what is left out, where that matters.
-func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
+func (c *conversion) shouldCopy(name string) bool {
 	f := layout.Of(name)
 	if f.Is(layout.Member) && f.Owner == layout.RocketMQ {
 		c.notef("%s is left out: the result is for a broker without enableControllerMode", name)
@@ -82,16 +82,12 @@ func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 		return false
 	}
 	switch name {
-	case layout.CommitLog, layout.Queues, layout.QueueDatabase, layout.Extensions, layout.Index, layout.Config, layout.Checkpoint, c.layout.DLedger, layout.MessageDatabase:
+	case layout.CommitLog, layout.Queues, layout.Extensions, layout.Index, layout.Config, layout.Checkpoint, c.layout.DLedger,
+		layout.QueueDatabase, layout.PopDatabase, layout.MessageDatabase:
 		// Other steps write what these hold.
 	case layout.Abort, layout.AbortBackup, layout.LostAndFound, layout.OwnLostAndFound:
 	case timerlog.WheelFile, timerlog.Dir:
 		return c.targetIs5() && !c.hasTimers()
-	case layout.PopDatabase:
-		if c.targetIs5() && len(waiting.Popped) > 0 {
-			c.notef("the POP state stays in kvStore; keep popConsumerKVServiceEnable=true until those messages are acknowledged")
-			return true
-		}
 	case compactlog.Root, tiered.IndexDir:
 		return true
 	case recovery.BatchQueueDir:
@@ -105,11 +101,14 @@ func (c *conversion) shouldCopy(name string, waiting *inspect.Waiting) bool {
 		if slices.Contains(c.layout.LogFolders, name) || strings.HasPrefix(c.tieredRoot, name+"/") {
 			break
 		}
-		report := c.notef
-		if c.holdsData(name) {
-			report = c.lostf
+		switch {
+		case !f.Known():
+			c.reportUnknown(name, "left out")
+		case !c.holdsData(name):
+			c.notef("%s is left out: it is not part of a plain store", name)
+		default:
+			c.lostf("%s is left out: it is not part of a plain store", name)
 		}
-		report("%s is left out: it is not part of a plain store", name)
 	}
 	return false
 }
@@ -177,7 +176,7 @@ func (c *conversion) writeTimers(ctx context.Context) error {
 	lost := func(f inspect.Finding) { c.lostf("%s: %s", f.File, f.Text) }
 	if _, err := c.source.RebuildTimers(ctx, c.target, lost); err != nil {
 		c.lostf("the timer's progress, so timed messages may arrive a second time: %v", err)
-	} else if !c.report.Moved && !c.opts.DropUncommitted {
+	} else if !c.report.Moved && !c.opts.DropUncommitted && c.added == 0 {
 		return nil
 	}
 	result, err := inspect.Open(os.DirFS(c.dir))

@@ -28,7 +28,7 @@ const (
 )
 
 // Identity describes a store directory: the RocketMQ line that wrote it (Line, Why, Certain), its file sizes (CommitLog, Queue,
-// StateTable, Redo, IndexSlots, IndexEntries) and its modes (DLedger, RocksDB, RocksDBConfig, RocksDBJobs, BatchQueues).
+// StateTable, Redo, IndexSlots, IndexEntries) and its modes (DLedger, RocksDB, RocksDBConfig, BatchQueues).
 type Identity = derive.Identity
 
 // Size holds the length of the files of one kind (Bytes), one such file (File) and whether nothing else confirms that length (Alone).

@@ -96,7 +96,7 @@ func (r *Repair) checkPlain() error {
 	if err != nil {
 		return err
 	}
-	id.RocksDBConfig, id.RocksDBJobs, id.BatchQueues = "", false, false
+	id.RocksDBConfig, id.BatchQueues = "", false // only a recovery needs these
 	return recovery.CheckWritable(id)
 }
 

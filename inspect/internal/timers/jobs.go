@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
-	"fmt"
 	"path"
 	"strings"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -61,7 +58,7 @@ func (t *state) readJobs(ctx context.Context, src *jobSource) (_ *pops.State, er
 	if err := cmp.Or(r.AddTimers(ctx, t.index), r.AddQueues(ctx)); err != nil {
 		return nil, err
 	}
-	unreadable := addStored(ctx, t.dir, r)
+	unreadable := addStored(ctx, t.dir, src.offsets.File(), r.Database())
 	jobs, err := r.Finish(t.dir.Mapped())
 	if err = cmp.Or(err, ctx.Err(), src.err, src.own.Err(), src.messages.Err()); err != nil {
 		return nil, err
@@ -143,51 +140,3 @@ func (s *jobSource) Offset(topic, group string, id int32) (int64, bool) {
 func (s *jobSource) Floor(topic string, id int32) int64 { return s.removals.Floors(topic)[id] }
 
 func (s *jobSource) DeletedAt(topic string) int64 { return s.removals.DeletedAt(topic) }
-
-// popFamily holds the pops in RocksDB, with popConsumerKVServiceEnable.
-const popFamily = "popState"
-
-// addStored adds the pops in RocksDB. Only the deleted keys show which retries of a group's last pop are finished.
-func addStored(ctx context.Context, d *read.Dir, r *pops.Reader) error {
-	if files, _ := d.List(layout.PopDatabase); len(files) == 0 {
-		return nil
-	}
-	db, err := d.OpenDatabase(layout.PopDatabase)
-	if err != nil {
-		return err
-	}
-	add := func(p rocksdb.Pair, finished bool) error {
-		m, due, ok := decodePopKey(p.Key)
-		if ok {
-			r.AddStored(pops.LaneOf(m.Topic, m.Group, m.QueueID), m.QueueOffset, due, finished)
-		} else if !finished {
-			return fmt.Errorf("invalid key %.80q", p.Key)
-		}
-		return ctx.Err()
-	}
-	for p, err := range db.Scan(popFamily, nil, nil) {
-		if err != nil {
-			return err
-		}
-		if err := add(p, false); err != nil {
-			return err
-		}
-	}
-	for p, err := range db.Deleted(popFamily) {
-		if err = cmp.Or(err, add(p, true)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// decodePopKey splits a key of popFamily: the due time (8 bytes), "GROUP@TOPIC@", the queue id (4), "@" and the queue offset (8).
-func decodePopKey(key []byte) (m PoppedMessage, due int64, ok bool) {
-	tail := len(key) - (1 + 4 + 1 + 8)
-	if tail < 8 || key[tail] != '@' || key[tail+5] != '@' {
-		return m, 0, false
-	}
-	m.Group, m.Topic, ok = strings.Cut(string(key[8:tail]), "@")
-	m.QueueID, m.QueueOffset = int32(binary.BigEndian.Uint32(key[tail+1:])), int64(binary.BigEndian.Uint64(key[tail+6:]))
-	return m, int64(binary.BigEndian.Uint64(key)), ok
-}

@@ -40,6 +40,7 @@ type Pop struct {
 //	ck     n d bm       count, distances from so (default 0 to n-1), bits of those that are acknowledged
 //	ck     tries        Tries; RocketMQ ignores it
 //	ck     waits        Failed; RocketMQ ignores it
+//	ck     sp           Suspended
 //	ack    ao           queue offset
 //	bAck   aol          queue offsets
 type Record struct {
@@ -50,6 +51,7 @@ type Record struct {
 	Invisible  int64   // ms
 	Tries      int32   // how often these very records were handed out; default 1
 	Failed     bool    // their workers have asked for a retry
+	Suspended  bool    // RocketMQ 5.5 does not count the attempt; Tries is then 0
 }
 
 // Decode reads the body of a record with a tag.
@@ -78,6 +80,10 @@ func Decode(tag string, body []byte) (Record, error) {
 			r.Tries = in.Int32()
 		case "waits":
 			r.Failed = in.Bool()
+		case "sp":
+			if r.Suspended = in.Bool(); r.Suspended {
+				r.Tries = 0
+			}
 		case "n":
 			count = in.Int64()
 		case "bm":
@@ -166,6 +172,9 @@ func (r *Record) AppendTo(b []byte) []byte {
 		o.Int("ro", 0)
 	}
 	o.Int("so", r.StartOffset)
+	if r.Suspended {
+		o.Bool("sp", true)
+	}
 	o.Text("t", r.Topic)
 	if r.CheckPoint && r.Tries != 1 {
 		o.Int("tries", int64(r.Tries))

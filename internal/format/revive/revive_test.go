@@ -45,3 +45,13 @@ func FuzzDecodeOrders(f *testing.F) {
 		}
 	})
 }
+
+func FuzzDecodeStored(f *testing.F) {
+	f.Add([]byte("\x00\x00\x01\xa2\xc2\xc7\xc6fworkers@Jobs@\x00\x00\x00\x00@\x00\x00\x00\x00\x00\x00\x00\x01"), []byte(`{"popTime":1,"suspend":true}`))
+	f.Fuzz(func(t *testing.T, key, value []byte) {
+		if s, err := revive.DecodeStored(key, value); err == nil {
+			require.Equal(t, string(key[8:len(key)-14]), s.Group+"@"+s.Topic)
+			require.GreaterOrEqual(t, min(s.Offset, int64(s.QueueID)), int64(0))
+		}
+	})
+}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"strconv"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
@@ -13,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
-	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -210,10 +208,8 @@ func (e *edit) seal() error {
 // addTimer adds a revive record. Even one that is due goes through the timer, so that no acknowledgement overtakes its
 // check point.
 func (e *edit) addTimer(r *revive.Record, to names.Queue) error {
-	encoder, due := e.g.store.Encoder(), max(1, r.Due())
-	properties, err := encoder.WithProperties("", message.PropertyTags, r.Tag(), message.PropertyUniqueKey, r.UniqueKey(),
-		message.PropertyTimerDeliverMillis, strconv.FormatInt(due, 10), timerindex.PropertyOut, strconv.FormatInt(timerindex.OutOf(due), 10),
-		message.PropertyRealTopic, to.Topic, message.PropertyRealQueueID, strconv.Itoa(int(to.ID)))
+	encoder, pairs := e.g.store.Encoder(), pops.TimerProperties(r, to)
+	properties, err := encoder.WithProperties("", pairs[:]...)
 	if err != nil {
 		return err
 	}

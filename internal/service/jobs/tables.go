@@ -9,7 +9,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
-	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -22,11 +21,7 @@ type pointNames struct{ reviveTopic, broker string }
 
 // checkTakeover refuses a group whose state cannot be read.
 func (s *Service) checkTakeover(c Config) (err error) {
-	if files, _ := s.FS.ReadDir(layout.PopDatabase); len(files) > 0 {
-		return errors.New("RocketMQ keeps this store's POP state in kvStore (RocksDB, popConsumerKVServiceEnable), which is not supported: " +
-			"let RocketMQ's consumers finish the popped messages, then remove that folder")
-	}
-	if c.Ordered {
+	if err = pops.CheckTakeover(s.FS); err == nil && c.Ordered {
 		_, err = s.orders.Get()
 	}
 	return err

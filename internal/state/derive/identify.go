@@ -41,7 +41,6 @@ type Identity struct {
 	Certain                            bool   // false if Line is only the default
 	RocksDB                            bool   // the queues are a RocksDB database (5.2+)
 	RocksDBConfig                      string // a RocksDB database of topics, groups or offsets (5.x), or ""
-	RocksDBJobs                        bool   // the POP state is in a RocksDB database (5.3+)
 	BatchQueues                        bool   // there are batch queues (5.x)
 	DLedger                            string // the folder of a DLedger log, or ""
 	CommitLog, Queue, StateTable, Redo Size

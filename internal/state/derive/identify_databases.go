@@ -17,8 +17,6 @@ func (id *Identity) findDatabases(fsys mappedfile.FS, root []fs.DirEntry) {
 	for db := range layout.Databases() {
 		switch {
 		case !slices.ContainsFunc(listed[path.Dir(db.Name)], func(e fs.DirEntry) bool { return e.Name() == path.Base(db.Name) }):
-		case db.Holds == layout.OfJobs:
-			id.RocksDBJobs = WasWritten(fsys, db.Name)
 		case db.Holds == layout.OfQueues && isRocksDB(fsys, db.Name):
 			id.RocksDB, id.queueDatabase = true, db.Name
 		case db.Holds == layout.OfSettings && isRocksDB(fsys, db.Name):
@@ -39,8 +37,8 @@ func isRocksDB(fsys mappedfile.FS, dir string) bool {
 // WasWritten reports whether the RocksDB database in a folder may hold a key: it has a table, or an entry in a write-ahead log.
 // RocketMQ also creates databases that it does not use.
 func WasWritten(fsys mappedfile.FS, dir string) bool {
-	entries, err := fsys.ReadDir(dir)
-	return err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+	entries, _ := fsys.ReadDir(dir) // most stores have no such folder
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		info, err := e.Info()
 		return path.Ext(e.Name()) == ".sst" || path.Ext(e.Name()) == ".log" && (err != nil || info.Size() > 0)
 	})

@@ -6,8 +6,9 @@
 //   - A check point lists it, and no acknowledgement does. Those records wait in the timer, or lie unread in a revive queue.
 //   - A [Mark] holds it, and the group's offset has not passed it.
 //   - The last ordered pop of RocketMQ lists it, and the group's offset has not passed it.
+//   - RocketMQ's database kvStore has a key for it. Only the tools read that; see [CheckTakeover].
 //
-// A [Reader] collects the three into a [State]. [Trace] finds the jobs that a damaged record would take with it.
+// A [Reader] collects them into a [State]. [Trace] finds the jobs that a damaged record would take with it.
 //
 // No type is safe for concurrent use.
 package pops

@@ -244,18 +244,6 @@ func (j *Job) hold(m Mark) {
 	j.Marked, j.Recorded, j.Failed = true, m.Deadline != 0, false
 }
 
-// AddStored takes in a pop that RocketMQ keeps in RocksDB, with its deadline in ms. In that mode a group's offset stays at the
-// start of its last pop, so a finished pop counts too.
-func (r *Reader) AddStored(k GroupLane, at, deadline int64, finished bool) {
-	if l := r.lane(k); !finished {
-		j := l.job(at)
-		j.Deadline, j.Recorded = max(j.Deadline, deadline), true
-		delete(l.Done, at)
-	} else if at >= l.Next && l.Jobs[at] == nil {
-		l.Done[at] = true
-	}
-}
-
 // Finish reads the ordered pops from a store's files, and returns the result.
 func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
 	s := &r.state
@@ -286,7 +274,7 @@ func (r *Reader) addPoints() {
 				j.Since, j.Deadline, j.Failed = id.Time, id.Time+p.point.Invisible, p.failed
 			}
 			j.Points, j.Tries = append(j.Points, p.point), max(j.Tries, p.tries)
-			j.Marked, j.Recorded = false, true
+			j.Marked, j.Recorded, j.Stored = false, true, false
 		}
 	}
 }

@@ -43,6 +43,7 @@ type Lane struct {
 	Limit   int64          // a dead process may have worked on the messages before it
 	Owed    int64          // the unread messages before it may be the jobs of a lost check point
 	LastPop int64          // ms: the latest time of a check point or an acknowledgement
+	Popped  int64          // kvStore shows that the group has received the messages before it, although its offset is lower; or 0
 	Rewound bool           // the offset was set back while the group was closed
 }
 
@@ -59,6 +60,7 @@ type Job struct {
 	Recorded bool // its deadline is known; otherwise a process has died during its last attempt
 	Failed   bool // its worker has asked for a retry
 	Adopted  bool // only revive.OrderFile knows its last attempt
+	Stored   bool // only kvStore holds it
 	Removed  bool // its message is trimmed, or deleted with its topic
 	Gone     bool // the log does not have its message
 }

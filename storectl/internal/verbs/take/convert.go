@@ -14,10 +14,11 @@ import (
 )
 
 const convertHelp = `Convert a store with a DLedger log, RocksDB or several log directories into a plain store in the new directory NEW.
-Messages, queue offsets, group progress, topics and delayed messages are kept. DIR is only read. Stop its broker first.
-Compacted topics are kept too, and tiered storage is copied into NEW.
+Messages, queue offsets, group progress, topics, delayed messages and open jobs are kept. DIR is only read.
+Stop its broker first. Compacted topics are kept too, and tiered storage is copied into NEW.
 
-The result is compared with the source. Whatever it cannot hold is listed as lost, and the exit status is then 1.
+The result is compared with the source: each record, and what each group is still owed. Differences and unknown files
+are listed as lost, and the exit status is then 1.
 
 A killed DLedger member has entries after its saved committed index. That index is up to three seconds old, so producers
 may have been told that these messages are stored. They are kept by default, at the risk of duplicates.
@@ -62,6 +63,7 @@ func convertVerb(a *cli.App) *cobra.Command {
 	f.StringVar(&uncommitted, "uncommitted", "keep", "what to do with uncommitted DLedger entries: keep or drop")
 	f.Int64Var(&o.QueueSegmentSize, "queue-segment-size", 0, "bytes of a new queue file (default: as in the source, or 6000000)")
 	f.StringVar(&o.DelayLevels, "delay-levels", "", "the broker's messageDelayLevel, for delayed messages without a queue unit")
+	f.StringVar(&o.BrokerName, "broker-name", "", "the broker's brokerName, for jobs in kvStore (default: as its topics show, or broker-a)")
 	_ = cmd.MarkFlagRequired("to")
 	return cmd
 }

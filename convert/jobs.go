@@ -1,0 +1,123 @@
+package convert
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// The jobs in kvStore become check points at the end of the log, and the offsets of their groups move past them.
+
+// readJobs reads the source's jobs. The comparison at the end reports the files that cannot be read.
+func (c *conversion) readJobs(ctx context.Context) (err error) {
+	if c.jobs, err = pops.Of(ctx, c.source, pops.InLog); err != nil {
+		c.jobs = new(pops.State)
+		c.lostf("the state of POP consumers could not be read: %v", err)
+	}
+	return ctx.Err()
+}
+
+// queueEnd returns the queue offset after the last unit that the result gets.
+func (c *conversion) queueEnd(topic string, id int32) int64 {
+	q := cmp.Or(c.queues[names.Queue{Topic: topic, ID: id}], new(sourceQueue))
+	if q.batch {
+		return math.MaxInt64 // its files are only copied
+	}
+	return q.newEnd
+}
+
+// isOwed reports whether a job still has a message, in the log or in an archive.
+func (c *conversion) isOwed(l *pops.Lane, j *pops.Job) bool {
+	return !j.Removed && j.Offset < c.queueEnd(l.StoredTopic(), l.ID)
+}
+
+// passPopped moves the offsets past the messages that kvStore shows as received.
+func (c *conversion) passPopped(jobs *pops.State, offsets *config.ConsumerOffsets) {
+	for _, l := range jobs.Lanes {
+		if to := min(l.Popped, c.queueEnd(l.StoredTopic(), l.ID)); to > max(0, l.Saved) {
+			offsets.Set(l.StoredTopic(), l.Name, l.ID, to)
+		}
+	}
+}
+
+// checkPoints returns one check point for each job of kvStore, by deadline.
+func (c *conversion) checkPoints() (all []revive.Record) {
+	for _, l := range c.jobs.Lanes {
+		for _, j := range l.Jobs {
+			if j.Stored && c.isOwed(l, j) {
+				all = append(all, revive.Record{
+					Pop:        revive.Pop{Topic: l.StoredTopic(), Group: l.Name, QueueID: l.ID, StartOffset: j.Offset, Time: j.Since},
+					CheckPoint: true, Offsets: []int64{j.Offset}, Invisible: j.Deadline - j.Since, Tries: j.Tries, Suspended: j.Tries == 0,
+				})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b revive.Record) int {
+		return cmp.Or(cmp.Compare(a.Due(), b.Due()), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic),
+			cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.StartOffset, b.StartOffset))
+	})
+	return all
+}
+
+// addJobs passes the check points to add. They get the store time, the host and the kind of checksum of the log's last record.
+func (c *conversion) addJobs(log *logWriter, add func(*commitlog.Record) error) error {
+	points := c.checkPoints()
+	if len(points) == 0 {
+		return nil
+	}
+	last, _ := commitlog.Decode(log.buf) // an empty log gives zeros
+	_, _, withCRC := commitlog.PropertyCRC(log.buf)
+	cluster, broker := c.brokerNames()
+	for _, p := range points {
+		p.Broker = broker
+		pairs := pops.TimerProperties(&p, names.Queue{Topic: names.RevivePrefix + cluster})
+		properties, err := message.NewProperties(pairs[:]...)
+		if err != nil {
+			return err
+		}
+		m := message.Message{Topic: names.TimerTopic, BornTimestamp: p.Time, Body: p.AppendTo(nil), Properties: properties}
+		b, err := commitlog.AppendMessageAt(nil, &m, c.rules, &last.StoreHost)
+		if err == nil && withCRC {
+			b, err = commitlog.ReservePropertyCRC(b, 0)
+		}
+		r, invalid := commitlog.Decode(b)
+		if err = cmp.Or(err, invalid); err != nil {
+			return err
+		}
+		r.QueueOffset, r.StoreTimestamp = c.queueEnd(names.TimerTopic, 0), cmp.Or(last.StoreTimestamp, p.Time)
+		if err = log.appendNew(&r); err == nil {
+			err = add(&r)
+		}
+		if err != nil {
+			return err
+		}
+		c.added++
+	}
+	c.notef("open jobs moved from kvStore to check points in the log: %d. Start the broker without popConsumerKVServiceEnable. "+
+		"RocketMQ needs timerWheelEnable=true, brokerClusterName=%s and brokerName=%s for them (see --broker-name)", c.added, cluster, broker)
+	return nil
+}
+
+// brokerNames returns the names that RocketMQ must find in a check point. A broker lists a topic for each, except in config/rdb.
+func (c *conversion) brokerNames() (cluster, broker string) {
+	var topics config.Topics
+	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(c.source.FS()), &topics) // writeSettings reports errors
+	for topic := range topics.Table.All() {
+		if name, ok := strings.CutPrefix(topic, names.RevivePrefix); ok {
+			cluster = name
+		} else if name, ok := strings.CutPrefix(topic, names.MemberPrefix); ok {
+			broker = name
+		}
+	}
+	return cmp.Or(string(c.cluster), cluster, "DefaultCluster"), cmp.Or(c.opts.BrokerName, broker, "broker-a")
+}
