@@ -116,7 +116,7 @@ func unpack(dir, archive string) error {
 		switch h.Typeflag {
 		case tar.TypeDir:
 			err = to.mkdir(name, h.ModTime)
-		case tar.TypeReg:
+		case tar.TypeReg, tar.TypeGNUSparse:
 			err = to.file(name, t, h.ModTime)
 		default:
 			err = fmt.Errorf("%s: unexpected type %q", h.Name, h.Typeflag)
