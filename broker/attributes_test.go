@@ -69,7 +69,7 @@ func TestAnAttributeOfAGroupIsRemovedOrRefusedByName(t *testing.T) {
 		update := func(want int32, group, attributes string) string {
 			return p.admin(want, remoting.CreateSubscriptionGroup, `{"groupName":"`+group+`","attributes":{`+attributes+`}}`).Remark
 		}
-		for _, name := range []string{"+priority.factor", "priority.factor", "+lite.bind.topic", "+color"} {
+		for _, name := range []string{"+lite.bind.topic", "+color"} {
 			require.Regexp(t, "^group G: unsupported attribute "+regexp.QuoteMeta(name), update(remoting.SystemError, "G", `"`+name+`":"50"`))
 		}
 		update(remoting.Success, "G", `"priority.factor":"7"`)

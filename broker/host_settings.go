@@ -29,7 +29,7 @@ func (o *Options) forCore() *core.Settings {
 		NoClusterTopic: o.NoClusterTopic, NoBrokerTopic: o.NoBrokerTopic, NoCompaction: o.noCompaction,
 		TraceTopic: o.TraceTopic, NoTrace: o.NoTrace, TraceTopicName: o.TraceTopicName,
 
-		DefaultMode: o.defaultMode, NoBalancing: o.noBalancing, PopFromEnd: o.popFromEnd,
+		DefaultMode: o.defaultMode, NoBalancing: o.noBalancing, PopFromEnd: o.popFromEnd, Priority: o.priority,
 
 		SyncMaster: o.SyncMaster, RejectTransactions: o.RejectTransactions, NoTimers: o.NoTimers, NoRecall: o.NoRecall,
 		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, MaxGRPCDelay: o.maxGRPCDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/plug"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/text/excerpt"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -208,6 +209,7 @@ type Options struct {
 	keepNamed          bool // keepUnconsumed is set
 	defaultMode        config.RequestMode
 	popFromEnd         bool
+	priority           jobs.Priority
 	noBalancing        bool
 	recallNeedsWrite   bool
 	maxGRPCDelay       time.Duration

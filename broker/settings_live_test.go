@@ -113,6 +113,12 @@ func consumingEffects() map[string]effect {
 		"serverLoadBalancerEnable":          {"false", popping, popsSingleQueues},
 
 		"initPopOffsetByCheckMsgInMem": {"false", "", func(p *peer) bool { return len(p.pop("initMode=1", "consumerGroup=New")) == 1 }},
+		"priorityOrderAsc":             {"false", "", func(p *peer) bool { return p.urgent("0", "1").popBodies() == "0 1" }},
+		"popFromRetryProbabilityForPriority": {"100", "", func(p *peer) bool {
+			p.urgent("0").popBodies()
+			time.Sleep(11 * time.Second)
+			return p.urgent("1").popBodies() == "0 1"
+		}},
 		"defaultMessageRequestMode": {"POP", "", func(p *peer) bool {
 			p.beat(heartbeat("c", "CG", "CLUSTERING", 1, "T", "*"))
 			return strings.Contains(p.assigned("T", "CG"), "POP")

@@ -259,6 +259,8 @@ func assignmentSettings() []setting {
 		}}),
 		properties.Live(properties.Number("defaultPopShareQueueNum", -1, maxInt32, func(o *Options) *int32 { return &o.defaultMode.Share })),
 		properties.Live(properties.Bool("initPopOffsetByCheckMsgInMem", true, func(o *Options) *bool { return &o.popFromEnd })),
+		properties.Live(properties.Bool("priorityOrderAsc", true, func(o *Options) *bool { return &o.priority.ZeroFirst })),
+		properties.Live(properties.Number("popFromRetryProbabilityForPriority", 0, 100, func(o *Options) *int32 { return &o.priority.RetriesFirst })),
 		properties.Live(properties.Bool("serverLoadBalancerEnable", true, func(o *Options) *bool { return &o.noBalancing })),
 	}
 }

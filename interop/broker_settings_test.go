@@ -59,6 +59,6 @@ func TestMqadminChangesSettingsAndAttributes(t *testing.T) {
 	})
 	tool.shows(`broker-ours +0 +0 +1 `, "topicStatus", "-t", "Long")
 
-	tool.shows(`unsupported attribute \+priority.factor`, "updateSubGroup", "-b", addr, "-g", "G", "--attributes", "+priority.factor=50")
+	tool.shows("success", "updateSubGroup", "-b", addr, "-g", "G", "--attributes", "+priority.factor=50")
 	tool.shows("success", "updateSubGroup", "-b", addr, "-g", "G", "--attributes=-priority.factor")
 }

@@ -17,7 +17,7 @@ import (
 // SendBatch sends messages of one topic in one request, which the broker stores as a whole. The result holds all ids,
 // separated by commas, and the first of the consecutive queue offsets.
 //
-// Batched messages are not compressed. They must not be delayed or transactional, and must agree on the WAIT property.
+// Batched messages are not compressed. They must not be delayed or transactional, and must agree on WAIT and priority.
 // The whole batch, including properties and headers, must fit MaxMessageSize. Use [Split] for larger lists.
 func (p *Producer) SendBatch(ctx context.Context, messages []*message.Message) (Result, error) {
 	return p.batch(ctx, messages, target{})
@@ -69,7 +69,7 @@ func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) 
 				p.opts.MaxMessageSize, i+1, len(messages), remedy.Option("MaxMessageSize"))
 		}
 	}
-	r.id = strings.Join(ids, ",")
+	r.id, r.priority = strings.Join(ids, ","), messages[0].Priority()
 	r.properties = waitProperty(messages[0].Waits())
 	return r, nil
 }
@@ -91,6 +91,8 @@ func (p *Producer) checkBatchEntry(messages []*message.Message, i int) error {
 	switch {
 	case m.Topic != first.Topic:
 		reason = fmt.Sprintf("topic %s differs from the first message's topic %s", m.Topic, first.Topic)
+	case m.Priority() != first.Priority():
+		reason = "the priority differs from the first message's"
 	case m.Waits() != first.Waits():
 		reason = "the WAIT property differs from the first message's"
 	case m.Property(message.PropertyDelay) != "" && m.Property(message.PropertyDelay) != "0":
@@ -105,6 +107,20 @@ func (p *Producer) checkBatchEntry(messages []*message.Message, i int) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %s", ErrInvalidMessage, reason)
+}
+
+// byPriority returns the queue of the same broker for a batch's priority. RocketMQ chooses it only for a single message.
+func (s *send) byPriority(ctx context.Context, q Queue) (Queue, error) {
+	r, err := s.route(ctx)
+	if err != nil {
+		return q, err
+	}
+	for _, other := range r.Write { // sorted by id
+		if other.BrokerName == q.BrokerName && other.QueueID <= s.prepared.priority {
+			q.QueueID = other.QueueID
+		}
+	}
+	return q, nil
 }
 
 // Split yields batches of at most size bytes, including properties and headers. A larger message forms its own batch.

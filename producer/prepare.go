@@ -73,6 +73,7 @@ type prepared struct {
 	maxTries   string
 	batch      bool
 	reply      bool
+	priority   int32 // only of a batch; -1: none
 	kind       trace.MessageType
 
 	gathers bool   // it may travel in a batch with other sends

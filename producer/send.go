@@ -215,6 +215,9 @@ func (s *send) next() (addr string, err error) {
 		return "", s.contextError(&s.budget)
 	}
 	q, err := s.choose(&s.budget)
+	if err == nil && s.prepared.batch && s.prepared.priority >= 0 {
+		q, err = s.byPriority(&s.budget, q)
+	}
 	if err != nil {
 		s.limit = s.tries // no broker to try: that is final
 		return "", err

@@ -43,6 +43,9 @@ type Options struct {
 	FromEnd bool
 	// Ordered hands out one job of each queue at a time. The next one follows when that job is acknowledged or a dead letter.
 	Ordered bool
+	// Priority empties the queue with the highest id first; see [message.Message.SetPriority]. Retries come last. It excludes
+	// Ordered. Default: on if the topic has the attribute message.type=PRIORITY at Open.
+	Priority bool
 	// Filter is a tag expression such as "paid || sent". The group passes over other messages for good. Default: all.
 	Filter string
 	// Selector is an SQL92 condition on properties, such as "region = 'eu' AND price > 30"; see docs/filters.md.
@@ -78,6 +81,8 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 		return nil, errors.New("the store is nil")
 	case o.MaxAttempts < 0:
 		return nil, fmt.Errorf("MaxAttempts is %d, want 0 or more", o.MaxAttempts)
+	case o.Priority && o.Ordered:
+		return nil, errors.New("the options Priority and Ordered exclude each other: an ordered group reads its queues in turn")
 	case len(tags) == 0 && !filter.AllTags(o.Filter):
 		return nil, fmt.Errorf("the Filter %q has no tag", o.Filter)
 	}
@@ -105,6 +110,9 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	q.core, err = inside.Of(store).Jobs.Open(topic, group, jobs.Config{
 		MaxAttempts: func() int { return attempts }, FromEnd: o.FromEnd, Ordered: o.Ordered, Cluster: o.Cluster, Broker: o.BrokerName,
 	})
+	if err == nil {
+		q.request.Priority = inside.Of(store).Jobs.ListedPriority(topic, group, o.Priority)
+	}
 	return q, err
 }
 

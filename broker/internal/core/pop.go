@@ -133,6 +133,10 @@ func (p *Pop) check() (err error) {
 	if p.queueID < 0 {
 		p.request.EndQueue = t.ReadQueues
 	}
+	if p.request.Priority = c.settings().Priority; t.Type == jobs.PriorityType {
+		g, _ := c.groups.Get(p.key.Group)
+		p.request.Priority.Factor = g.PriorityFactor
+	}
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -27,6 +28,7 @@ type Sends struct {
 	clock     func() int64 // may be nil
 	stamp     *stamp
 	turns     queueTurns
+	unranked  sync.Map  // the topics of which warnOfPriority has warned
 	batches   sync.Pool // *unpacked
 }
 
@@ -46,7 +48,7 @@ type SendRequest struct {
 	ReconsumeTimes int32
 	MaxRetries     int32 // for a send to a retry topic; negative: the group's limit
 
-	// Type is set for a gRPC client: NORMAL, FIFO, DELAY or TRANSACTION. The topic must then exist and take that type.
+	// Type is set for a gRPC client: NORMAL, FIFO, DELAY, TRANSACTION or PRIORITY. The topic must then exist and take that type.
 	// The broker chooses the queue, by ShardingKey if there is one.
 	Type, ShardingKey string
 	MixedByDefault    bool // a topic without a type takes all types, not only NORMAL
@@ -55,6 +57,7 @@ type SendRequest struct {
 	Ticket *lineup.Ticket
 
 	writeQueues, readQueues int32 // of the topic; set by place
+	ranked                  bool  // the topic has priorities; set by place
 
 	address *address // of a send to a group's topic; set by ruleFor
 	again   bool     // the message was stored before; set by placeCopy
@@ -160,7 +163,10 @@ func (c *Sends) place(s *SendRequest) (userQueue int32, err error) {
 		}
 		s.QueueID = rand.Int32N(t.WriteQueues)
 	}
-	s.writeQueues, s.readQueues = t.WriteQueues, t.ReadQueues
+	s.writeQueues, s.readQueues, s.ranked = t.WriteQueues, t.ReadQueues, t.Type == jobs.PriorityType
+	if s.QueueID, err = c.queueByPriority(s, s.Properties, s.QueueID); err != nil {
+		return 0, err
+	}
 	if err := s.checkQueue(s.QueueID); err != nil {
 		return 0, err
 	}

@@ -48,12 +48,18 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 	if s.Spread {
 		return c.putSpread(ctx, s, u)
 	}
+	if common.QueueID, err = c.queueOfBatch(s, u); err != nil {
+		return Sent{}, err
+	}
 	for i := range u.messages {
 		m := &u.messages[i]
 		if err := c.checkKey(m); err != nil { // RocketMQ accepts it, and never serves it
 			return Sent{}, err
 		}
 		m.QueueID, u.pointers = common.QueueID, append(u.pointers, m)
+		if err := c.checkPriority(s, m); err != nil {
+			return Sent{}, err
+		}
 	}
 	results, err := c.store.PutBatch(ctx, u.pointers)
 	durability, err := outcome(err, c.lacksSlave(u.pointers[0]))
@@ -63,6 +69,16 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 	ids, records := joinIDs(results)
 	c.traffic.CountSent(common.Topic, int64(len(results)), len(s.Body), records)
 	return Sent{Durability: durability, IDs: ids, UniqueKey: key, QueueID: common.QueueID, QueueOffset: results[0].QueueOffset}, nil
+}
+
+// queueOfBatch returns the queue for the first priority in a batch, or else the named one.
+func (c *Sends) queueOfBatch(s *SendRequest, u *unpacked) (int32, error) {
+	for i := range u.messages {
+		if m := &u.messages[i]; m.Priority() >= 0 {
+			return c.queueByPriority(s, m.Properties, s.QueueID)
+		}
+	}
+	return s.QueueID, nil
 }
 
 // unpack makes a message of each item in the body of common. The shared properties follow each message's own.

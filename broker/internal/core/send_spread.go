@@ -39,6 +39,9 @@ func (c *Sends) putSpread(ctx context.Context, s *SendRequest, u *unpacked) (Sen
 		if err == nil {
 			err = c.checkKey(m)
 		}
+		if err == nil {
+			err = c.checkPriority(s, m)
+		}
 		if sent.Each[i].Err = err; err == nil {
 			w.order = append(w.order, uint64(m.QueueID)<<32|uint64(i))
 		}

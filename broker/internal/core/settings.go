@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/peers"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
@@ -33,6 +34,7 @@ type Settings struct {
 
 	DefaultMode             config.RequestMode
 	NoBalancing, PopFromEnd bool
+	Priority                jobs.Priority // each group has its own Factor
 
 	SyncMaster, RejectTransactions bool
 	NoTimers, NoRecall             bool

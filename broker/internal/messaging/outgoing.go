@@ -25,7 +25,7 @@ type outgoing struct {
 	born, stored               timestamppb.Timestamp
 	tag, group, trace, receipt string
 	queueOffset                int64
-	attempt                    int32
+	attempt, priority          int32
 }
 
 // fill translates a stored message, and keeps its body. The result is valid whatever the message holds. An error means that
@@ -40,6 +40,11 @@ func (o *outgoing) fill(m *message.Received, topic *pb.Resource, u unpackers) (e
 	properties := validText(string(m.Properties))
 	for item := range strings.SplitSeq(properties, "\x02") {
 		o.addProperty(item)
+	}
+	if o.priority = m.Priority(); o.priority >= 0 {
+		if p.Priority = &o.priority; p.MessageType == pb.MessageType_NORMAL {
+			p.MessageType = pb.MessageType_PRIORITY
+		}
 	}
 	if p.MessageId == "" {
 		p.MessageId = cmp.Or(validText(m.Property(message.PropertyOriginMessageID)), m.OffsetID())
@@ -79,6 +84,7 @@ func (o *outgoing) addProperty(item string) {
 		p.Keys = strings.FieldsFunc(value, func(r rune) bool { return r == ' ' })
 	case propertyTrace:
 		o.trace, p.TraceContext = value, &o.trace
+	case message.PropertyPriority: // see fill
 	case propertyBornHost:
 		p.BornHost = value
 	case propertyBornTime:

@@ -241,3 +241,23 @@ func TestAnAnswerThatCannotBeSentCostsNoAttempt(t *testing.T) {
 		require.EqualValues(t, 1, u.receive("NORMAL", "1")[0].SystemProperties.GetDeliveryAttempt())
 	}, largeSegments)
 }
+
+func TestTheHighestPriorityIsReceivedFirst(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *testBroker) {
+		b.saveTopic("Urgent", 6, map[string]string{"+message.type": typePriority})
+		u := b.user("a", "G")
+		wantCode(t, pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, u.trySend(newMessage("Urgent", "x")).Status)
+		var batch []*pb.Message
+		for _, level := range []int32{1, 99, 0, 3} {
+			m := newMessage("Urgent", "x")
+			m.SystemProperties.Priority, batch = &level, append(batch, m)
+		}
+		u.send(batch...)
+		for _, level := range []int32{99, 3, 1, 0} {
+			m := u.receive("Urgent", "x", func(r *pb.ReceiveMessageRequest) { r.BatchSize = 1 })[0]
+			require.Equal(t, &level, m.SystemProperties.Priority)
+			require.Equal(t, pb.MessageType_PRIORITY, m.SystemProperties.MessageType)
+			require.Empty(t, m.UserProperties)
+		}
+	})
+}

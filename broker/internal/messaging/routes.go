@@ -92,8 +92,7 @@ func (s *Service) locate(ctx context.Context, x *call, topic *pb.Resource, used 
 	topic = bareResource(topic)
 	var closed []string
 	for _, site := range sites {
-		// Name servers do not know a topic's type. The broker that has the topic checks it at each send.
-		p := routePart{topic: topic, broker: &pb.Broker{Name: site.Broker}, types: s.typesOf("MIXED")}
+		p := routePart{topic: topic, broker: &pb.Broker{Name: site.Broker}, types: s.typesElsewhere(ctx, here.Type)}
 		switch {
 		case site.Broker == s.core.Settings().Name:
 			p.broker.Endpoints, p.types = s.ownEndpoints(ctx, used), s.typesOf(here.Type)
@@ -159,6 +158,16 @@ func (s *Service) typesOf(attribute string) []pb.MessageType {
 		return []pb.MessageType{pb.MessageType_NORMAL}
 	}
 	return []pb.MessageType{pb.MessageType_NORMAL, pb.MessageType_FIFO, pb.MessageType_DELAY, pb.MessageType_TRANSACTION}
+}
+
+// typesElsewhere returns the types for a topic on another broker, which checks each send. Name servers do not know a topic's type.
+// Older clients fail at a route that names PRIORITY.
+func (s *Service) typesElsewhere(ctx context.Context, here string) []pb.MessageType {
+	types := s.typesOf("MIXED")
+	if here == typePriority || header(ctx, headerLanguage) == "JAVA" && header(ctx, headerVersion) >= "5.2" {
+		types = append(types, pb.MessageType_PRIORITY)
+	}
+	return types
 }
 
 // warnClosed logs once for each broker that routes leave it out.

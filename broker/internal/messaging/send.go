@@ -103,7 +103,7 @@ func joinSends(sends []core.SendRequest, limit int) []core.SendRequest {
 	for i := range sends {
 		r := &sends[i]
 		size += batchbody.Overhead + len(r.Body) + len(r.Properties)
-		if len(sends) == 1 || size > limit || r.SysFlag != 0 || r.Type == typeDelay || r.ShardingKey != first.ShardingKey {
+		if len(sends) == 1 || size > limit || r.SysFlag != 0 || r.Type == typeDelay || r.Type == typePriority || r.ShardingKey != first.ShardingKey {
 			return sends
 		}
 	}

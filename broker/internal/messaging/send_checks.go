@@ -33,10 +33,12 @@ func (s *Service) checkMessage(m *pb.Message, now int64) error {
 	switch at, recovery := p.DeliveryTimestamp, p.OrphanedTransactionRecoveryDuration.AsDuration(); {
 	case p.MessageType == pb.MessageType_LITE || p.GetLiteTopic() != "":
 		return errLite
-	case p.MessageType == pb.MessageType_PRIORITY || p.Priority != nil:
-		return errPriority
-	case p.MessageType < 0 || p.MessageType > pb.MessageType_TRANSACTION:
-		return refuse(pb.Code_BAD_REQUEST, "unknown message type %d: want NORMAL, FIFO, DELAY or TRANSACTION", p.MessageType)
+	case p.GetPriority() < 0 || p.MessageType == pb.MessageType_PRIORITY && p.Priority == nil:
+		return refuse(pb.Code_BAD_REQUEST, "a priority message needs a priority from 0 up")
+	case p.Priority != nil && (at != nil || p.GetMessageGroup() != "" || p.GetLiteTopic() != "" || p.MessageType == pb.MessageType_TRANSACTION):
+		return refuse(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a priority excludes a delivery time, a message group, a lite topic and a transaction")
+	case p.MessageType < 0 || p.MessageType > pb.MessageType_PRIORITY:
+		return refuse(pb.Code_BAD_REQUEST, "unknown message type %d: want NORMAL, FIFO, DELAY, TRANSACTION or PRIORITY", p.MessageType)
 	case p.BodyEncoding < 0 || p.BodyEncoding > pb.Encoding_GZIP:
 		return refuse(pb.Code_BAD_REQUEST, "unknown body encoding %d: want IDENTITY or GZIP", p.BodyEncoding)
 	case at != nil && (!at.IsValid() || at.AsTime().UnixMilli() > now+ahead.Milliseconds()):

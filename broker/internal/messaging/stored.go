@@ -25,6 +25,7 @@ const (
 	typeFIFO        = "FIFO"
 	typeDelay       = "DELAY"
 	typeTransaction = "TRANSACTION"
+	typePriority    = "PRIORITY"
 )
 
 // storedForm translates a checked message. As in the proxy, its fields decide on its type, and the topic is the producer group.
@@ -60,6 +61,9 @@ func storedForm(m *pb.Message, clientID string, now int64) core.SendRequest {
 		b = appendNumber(b, message.PropertyTimerDeliverMillis, max(p.DeliveryTimestamp.AsTime().UnixMilli(), 0))
 	case r.ShardingKey != "":
 		r.Type = typeFIFO
+	case p.Priority != nil:
+		r.Type = typePriority
+		b = appendNumber(b, message.PropertyPriority, int64(*p.Priority))
 	}
 	r.Properties = message.Properties(b)
 	return r

@@ -10,9 +10,8 @@ import (
 )
 
 var (
-	errLite     = refuse(pb.Code_NOT_IMPLEMENTED, "lite topics are not supported: use an ordinary topic")
-	errPriority = refuse(pb.Code_NOT_IMPLEMENTED, "priority messages are not supported: use one topic for each priority")
-	errPull     = refuse(pb.Code_NOT_IMPLEMENTED, "pull consumers are not supported over gRPC: use a simple or a push consumer")
+	errLite = refuse(pb.Code_NOT_IMPLEMENTED, "lite topics are not supported: use an ordinary topic")
+	errPull = refuse(pb.Code_NOT_IMPLEMENTED, "pull consumers are not supported over gRPC: use a simple or a push consumer")
 )
 
 // unimplemented returns the gRPC error with which the proxy refuses a method.

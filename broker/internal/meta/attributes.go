@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
 )
 
 // AttributeChanges edits the attributes of a 5.x topic or group: the key "+name" sets one, and "-name" removes one.
@@ -30,7 +31,7 @@ func ParseAttributeChanges(text string) AttributeChanges {
 // look for the topic's queues in the wrong directory.
 func (c AttributeChanges) Check() error {
 	allowed := map[string][]string{
-		"message.type":   {"NORMAL", "FIFO", "DELAY", "TRANSACTION", "MIXED", "UNSPECIFIED"},
+		"message.type":   {"NORMAL", "FIFO", "DELAY", "TRANSACTION", jobs.PriorityType, "MIXED", "UNSPECIFIED"},
 		"queue.type":     {"SimpleCQ"},
 		"cleanup.policy": {"DELETE", compactlog.PolicyCompaction},
 	}
@@ -54,9 +55,8 @@ func (c AttributeChanges) Check() error {
 
 // whyNot says why the broker takes no attribute with a key.
 func whyNot(key string) string {
-	switch family, _, _ := strings.Cut(strings.TrimPrefix(key, "+"), "."); family {
-	case "lite", "priority":
-		return "this broker has no " + family + " topics"
+	if strings.HasPrefix(strings.TrimPrefix(key, "+"), "lite.") {
+		return "this broker has no lite topics"
 	}
 	return "RocketMQ has no such attribute here"
 }

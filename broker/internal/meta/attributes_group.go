@@ -6,10 +6,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
 )
 
-// CheckAttributes refuses the attributes in a change of a group, because those of RocketMQ all serve features that this broker
-// lacks. A change may remove an attribute, or repeat one that the group has.
+// CheckAttributes refuses the attributes in a change of a group that this broker cannot honor.
+// A change may remove an attribute, or repeat one that the group has.
 func (g *ConsumerGroups) CheckAttributes(change *config.Group) error {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -20,6 +21,12 @@ func (g *ConsumerGroups) CheckAttributes(change *config.Group) error {
 	for key, value := range change.Attributes.All() {
 		if old, ok := has[key]; ok && old == value || strings.HasPrefix(key, "-") {
 			continue
+		}
+		if strings.TrimPrefix(key, "+") == jobs.FactorAttribute {
+			if _, ok := jobs.ParseFactor(value); ok {
+				continue
+			}
+			return refusal.Invalid.Errorf("group %s: attribute %s=%.80s: want a percentage from 0 to 100", change.Name, key, value)
 		}
 		return refusal.Invalid.Errorf("group %s: unsupported attribute %.80s=%.80s: %s; leave it out", change.Name, key, value, whyNot(key))
 	}

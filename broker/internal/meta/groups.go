@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -17,6 +18,7 @@ type ConsumerGroup struct {
 	Enabled, Broadcast, Notify bool
 	Ordered                    bool // for gRPC consumers
 	RetryQueues, RetryMax      int32
+	PriorityFactor             int32
 }
 
 // clientRetries is the limit that clients send if their user has chosen none.
@@ -82,7 +84,7 @@ func (g *ConsumerGroups) Get(name string) (ConsumerGroup, bool) {
 func groupOf(c *config.Group) ConsumerGroup {
 	return ConsumerGroup{
 		Enabled: c.ConsumeEnable, Broadcast: c.ConsumeBroadcastEnable, Notify: c.NotifyConsumerIDsChanged, Ordered: c.ConsumeMessageOrderly,
-		RetryQueues: c.RetryQueues, RetryMax: c.RetryMaxTimes,
+		RetryQueues: c.RetryQueues, RetryMax: c.RetryMaxTimes, PriorityFactor: jobs.FactorOf(c),
 	}
 }
 

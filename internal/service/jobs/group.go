@@ -31,6 +31,7 @@ type lane struct {
 	owed    int64 // retention keeps the unread messages before it; see pops.MarkOwed
 	trimmed int64 // no job is left before it
 	watched bool
+	apart   bool // it has retries that must move to queue 0; see separate.go
 	rewound bool // the offset was set back while the group was closed
 
 	minPop, maxPop int64 // ms: the least time for a new check point, which keeps it apart from old ones, and the greatest so far
@@ -107,6 +108,8 @@ type group struct {
 	byKey    map[pops.LaneKey]*lane
 	parked   map[position]*job // by the places that receipts may still name
 	cursor   int               // index of the lane that is read next
+	ranked   []*lane           // the lanes by falling id; see collectByPriority
+	lot      int32             // decides whether the next answer goes by priority
 	timeline timeline
 	spares   []*job // acknowledged jobs, to be used again
 	damage   error  // for the next Receive
@@ -115,6 +118,7 @@ type group struct {
 	unlogged    bool  // an offset has moved without a batch
 	unclean     bool  // the log had limits when it was read
 	announcedAt int64 // physical offset of the last MarkLimit, or -1
+	unmerged    bool  // some lanes are apart; guarded by the turn
 	worked      bool  // it has been open
 	takenOver   int64 // the sum of the ends of its pull retry queues, when it last took their retries
 	listed      listed
@@ -130,6 +134,7 @@ func (s *Service) newGroup(k pops.Key) *group {
 	g := &group{Key: k, Service: s, byKey: map[pops.LaneKey]*lane{}, parked: map[position]*job{}, announcedAt: -1}
 	g.lane(pops.LaneKey{From: pops.FromRetry})
 	g.lane(pops.LaneKey{From: pops.FromRetryV2})
+	g.findSeparateRetries()
 	return g
 }
 

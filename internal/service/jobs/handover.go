@@ -44,9 +44,7 @@ func (s *Service) takeOver(ctx context.Context, g *group) error {
 		if err != nil {
 			return err
 		}
-		return j.moveRetries(ctx, work, func(read *Stored, attempts int) error {
-			return j.edit(g.Key).addRetryCopy(&job{since: s.store.Now()}, read, 0, attempts)
-		})
+		return j.copyRetries(ctx, g.Key, work)
 	})
 	if err == nil {
 		g.takenOver = ends
@@ -96,6 +94,13 @@ func (s *Service) HandOver(ctx context.Context, k pops.Key) {
 			return j.moveRetries(ctx, work, func(read *Stored, attempts int) error { return j.edit(k).addPulledCopy(read, attempts) })
 		})
 	}))
+}
+
+// copyRetries moves retries to the queue that a group of POP reads.
+func (j *joint) copyRetries(ctx context.Context, k pops.Key, work []backlog.Work) error {
+	return j.moveRetries(ctx, work, func(read *Stored, attempts int) error {
+		return j.edit(k).addRetryCopy(&job{since: j.store.Now()}, read, 0, attempts)
+	})
 }
 
 // moveRetries replaces retries by the copies that add makes. One that is too large for its copy stays, and is logged.

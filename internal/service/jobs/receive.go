@@ -34,6 +34,8 @@ type Request struct {
 	// The request reads the topic's queues with ids from FirstQueue up to, but without, EndQueue. EndQueue 0 means all.
 	// Retries go to any request.
 	FirstQueue, EndQueue int32
+	// Priority sets the order of the queues.
+	Priority Priority
 	// MaxBytes ends the search after the record that reaches it. Default: 64 MiB.
 	MaxBytes int
 	// NoWait returns no jobs if there are none now.
@@ -71,7 +73,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		if err != nil {
 			return nil, err
 		}
-		if req.Max > 1 || req.NoWait {
+		if req.Max > 1 || req.NoWait || req.Priority.Factor > 0 {
 			_ = g.store.WaitReadable(ctx) // what is in the queues stays readable
 		}
 		changed := g.Gate.Changed()
@@ -159,10 +161,13 @@ func (r *round) run(ctx context.Context, q *Queue) error {
 			return nil
 		}
 	}
-	if r.collect(); !r.full() && r.discover() {
+	if r.lot < r.Priority.Factor && !r.ordered() {
+		r.collectByPriority()
+	} else if r.collect(); !r.full() && r.discover() {
 		r.collect()
 	}
 	if len(r.got) > 0 {
+		r.lot = nextLot(r.lot)
 		r.announce(ctx)
 	}
 	r.again = r.again || r.full()
@@ -207,11 +212,15 @@ func (r *round) collect() {
 		if retriesFirst && l.From == pops.FromTopic || !r.reads(l) || r.Runs && r.ordered() && !r.beginRun(l) {
 			continue
 		}
-		if r.takeReady(l); l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory
-			r.takeNew(l)
-		}
+		r.takeFrom(l)
 	}
 	r.again = r.again || retriesFirst && !r.hasRetries()
+}
+
+func (r *round) takeFrom(l *lane) {
+	if r.takeReady(l); l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory
+		r.takeNew(l)
+	}
 }
 
 // takeReady hands out the jobs that come again in place.

@@ -88,7 +88,7 @@ func (l *lane) owesUnread() bool {
 	if l.From == pops.FromTopic {
 		return l.next < l.owed
 	}
-	return l.IsRead()
+	return l.IsRead() || l.apart
 }
 
 func (g *group) unreadCopies(l *lane) unreadCopies {

@@ -44,33 +44,39 @@ func (s *Service) ReloadGroups() { s.entries.Outdate() }
 // setup is what the table of topics says about all work queues. A broker lists a topic for each of its names.
 type setup struct {
 	clusters, brokers []string
-	fifo              map[string]bool
+	types             map[string]string // message.type by topic
 }
 
 func (s *Service) loadSetup() (setup, error) {
 	var topics config.Topics
-	err := s.Files.LoadTable(&topics)
-	if errors.Is(err, errors.ErrUnsupported) {
-		err = ownFiles{s.FS}.LoadTable(&topics)
-	}
-	found := setup{fifo: map[string]bool{}}
+	err := s.readTable(&topics)
+	found := setup{types: map[string]string{}}
 	for topic, t := range topics.Table.All() {
 		if name, ok := strings.CutPrefix(topic, names.RevivePrefix); ok {
 			found.clusters = append(found.clusters, name)
 		} else if name, ok := strings.CutPrefix(topic, names.MemberPrefix); ok {
 			found.brokers = append(found.brokers, name)
-		} else if kind, _ := t.Attributes.Get("message.type"); kind == "FIFO" {
-			found.fifo[topic] = true
+		} else if kind, ok := t.Attributes.Get("message.type"); ok {
+			found.types[topic] = kind
 		}
 	}
 	return found, err
+}
+
+// readTable loads a table, from its file if the program keeps it in memory.
+func (s *Service) readTable(t config.Table) error {
+	err := s.Files.LoadTable(t)
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = ownFiles{s.FS}.LoadTable(t)
+	}
+	return err
 }
 
 // readSetup returns the names for a queue's check points, and warns of a doubtful setup.
 func (s *Service) readSetup(q *Queue) pointNames {
 	found, err := s.setup.Get()
 	s.complain(err)
-	if k := q.key; found.fifo[k.Topic] && !q.config.Ordered {
+	if k := q.key; found.types[k.Topic] == "FIFO" && !q.config.Ordered {
 		s.logger.Warn("the topic is FIFO, but the work queue is not Ordered, so its jobs have no order", "topic", k.Topic, "group", k.Name)
 	}
 	s.warnOfClash(q.key)

@@ -123,9 +123,9 @@ func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
 		u.agenda.rest(g, never)
 		return
 	}
-	var err error
+	err := u.mergeRetries(ctx, g)
 	if alerted := g.alerted.Swap(false); tick || g.queue != nil && (alerted || g.firstDeadline() <= u.store.Now()) {
-		err = g.poll(ctx)
+		err = cmp.Or(err, g.poll(ctx))
 	}
 	if g.queue != nil && tick {
 		defer g.queue.changed.Store(true)

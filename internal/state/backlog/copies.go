@@ -101,7 +101,7 @@ func ownerOf(r *commitlog.Record, q windowKey) (k pops.Key, ok bool) {
 		if group = place.Name; !ok {
 			return k, false
 		}
-	} else if strings.HasPrefix(topic, names.RetryPrefix) && !origin.IsFor(group, topic, message.Properties(r.Properties)) {
+	} else if strings.HasPrefix(topic, names.RetryPrefix) && (pops.IsParked(r) || !origin.IsFor(group, topic, message.Properties(r.Properties))) {
 		return k, false
 	}
 	k, from := pops.KeyOf(topic, group)

@@ -120,14 +120,16 @@ func (v *View) workOf(l *pops.Lane, j *pops.Job) (Work, error) {
 func (v *View) Copied(ctx context.Context, k pops.Key) (all []Work, _ error) {
 	deleted := v.DeletedAt(k.Topic)
 	for _, from := range []pops.From{pops.FromRetry, pops.FromRetryV2} {
-		l := v.lane(k.Lane(from, 0))
-		copies, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: l.StoredTopic()}, k.Name}, l.Next)
-		if err != nil {
-			return nil, err
-		}
-		for _, c := range copies[k] {
-			if c.Physical >= deleted && (v.End == 0 || c.Physical < v.End) {
-				all = appendUnread(all, l, c, Copied)
+		for _, id := range v.QueueIDs(k.TopicOf(from)) { // several with RocketMQ's useSeparateRetryQueue
+			l := v.lane(k.Lane(from, id))
+			copies, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: l.StoredTopic(), ID: id}, k.Name}, l.Next)
+			if err != nil {
+				return nil, err
+			}
+			for _, c := range copies[k] {
+				if c.Physical >= deleted && (v.End == 0 || c.Physical < v.End) {
+					all = appendUnread(all, l, c, Copied)
+				}
 			}
 		}
 	}

@@ -268,15 +268,21 @@ func (c *consumer) workOffJobs() {
 	for _, crew := range c.Crews {
 		check(c.store.ConsumerGroup(crew.Group).Resume(c.ctx))
 		q := must(workqueue.Open(c.store, crew.Topic, crew.Group, &crew.Options))
-		var got []string
+		var got, levels []string
 		for jobs := receive(c.ctx, q, 64); len(jobs) > 0; jobs = receive(c.ctx, q, 64) {
 			for _, j := range jobs {
 				check(j.Ack(c.ctx))
 				got = append(got, labelOfJob(j)+"@"+strconv.Itoa(j.Attempt))
+				if crew.Options.Priority && j.Attempt == 1 {
+					levels = append(levels, strconv.Itoa(int(j.Message.QueueID)))
+				}
 			}
 		}
 		check(q.Close(c.ctx))
 		c.facts.setSorted("works "+crew.Group, got)
+		if len(levels) > 0 {
+			c.facts["works "+crew.Group] += " in the order of the levels " + strings.Join(levels, " ")
+		}
 	}
 }
 

@@ -50,8 +50,9 @@ func (p *player) steps() map[string]func(a []string) {
 		"+ack GROUP MESSAGE...":      func(a []string) { p.job(a).AckIn(p.batch) },
 		"end":                        func([]string) { must(p.batch.Commit(p.ctx)) },
 
-		"crew TOPIC GROUP":         func(a []string) { p.hire(a, false) },
-		"ordered-crew TOPIC GROUP": func(a []string) { p.hire(a, true) },
+		"crew TOPIC GROUP":         func(a []string) { p.hire(a, workqueue.Options{}) },
+		"ordered-crew TOPIC GROUP": func(a []string) { p.hire(a, workqueue.Options{Ordered: true}) },
+		"ranked-crew TOPIC GROUP":  func(a []string) { p.hire(a, workqueue.Options{Priority: true}) },
 		"receive GROUP MESSAGE...": p.receive,
 		"ack GROUP MESSAGE...":     func(a []string) { check(p.job(a).Ack(p.ctx)) },
 		"reject GROUP MESSAGE...":  func(a []string) { check(p.job(a).Reject(p.ctx)) },
@@ -250,8 +251,8 @@ func (p *player) askProducers([]string) {
 	p.open(rocketstore.Checks{})
 }
 
-func (p *player) hire(a []string, ordered bool) {
-	o := workqueue.Options{Invisible: time.Hour, Ordered: ordered, BrokerName: "master"}
+func (p *player) hire(a []string, o workqueue.Options) {
+	o.Invisible, o.BrokerName = time.Hour, "master"
 	p.Crews = append(p.Crews, Crew{p.queue(a[0]).Topic, a[1], o})
 }
 

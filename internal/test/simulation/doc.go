@@ -29,6 +29,7 @@
 //
 // Every seventh seed has an operator who resets, pauses, slows, redrives and deletes groups: -sim.from=4 -sim.stride=7.
 // Every eleventh changes retention in the open store: -sim.from=6 -sim.stride=11.
+// In every thirteenth, workers go by priority: -sim.from=8 -sim.stride=13.
 //
 // Some steps give the closed store to package agreement. All its ways to ask, to copy and to cut must then agree. The slow ways
 // take turns, unless -sim.allways is set.

@@ -25,6 +25,7 @@ type crew struct {
 	queue  jobQueue         // or nil
 	held   []*receipt
 	pops   bool
+	ranks  bool            // it goes by priority
 	holder context.Context // of the next pop, or nil
 	// receiving is set while the model has yet to learn of a handout. Retention may move the job before that.
 	receiving bool

@@ -122,6 +122,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 				fail("%s gets the removed job #%d", c.name, j.Flag)
 			}
 			w.checkHandout(c, j, handed, got, now)
+			w.checkPriority(c, j, end)
 		}
 		if j.taken == 0 || j.mayBeAcked {
 			j.taken, j.mayBeAcked = inMemory, false

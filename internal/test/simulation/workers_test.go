@@ -37,7 +37,9 @@ func (c *crew) open(store *rocketstore.Store) error {
 		}
 		return err
 	}
-	q, err := workqueue.Open(store, jobTopic, c.name, &c.Options)
+	o := c.Options
+	o.Priority = c.ranks
+	q, err := workqueue.Open(store, jobTopic, c.name, &o)
 	if err == nil {
 		c.queue = localQueue{q}
 	}
@@ -60,9 +62,12 @@ type popQueue struct {
 }
 
 func (q popQueue) take(ctx context.Context, n int) (list []*receipt, err error) {
-	c := q.crew
+	c, priority := q.crew, jobs.Priority{}
+	if c.ranks {
+		priority.Factor = jobs.Always
+	}
 	got, err := q.Receive(ctx, &jobs.Request{
-		Max: n, Invisible: c.Invisible, Code: filter.ParseTags(c.Filter).Matches, Runs: c.Ordered, Picky: c.Ordered, Holder: c.holder,
+		Max: n, Invisible: c.Invisible, Code: filter.ParseTags(c.Filter).Matches, Runs: c.Ordered, Picky: c.Ordered, Holder: c.holder, Priority: priority,
 	}, nil)
 	for i := range got {
 		list = append(list, &receipt{lease: &popLease{crew: c, handle: got[i].Handle()}, Message: &got[i].Message, Attempt: got[i].Attempt})

@@ -70,7 +70,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w.model.mayBeOld = w.mayBeOld
 	w.model.crews = pick(w, newCrews(), newCrews()[:1], newCrews()[:1], newCrews()[1:2], newCrews()[2:])
 	for _, c := range w.model.crews {
-		c.pops, c.releases = pops(seed), steers(seed)
+		c.pops, c.releases, c.ranks = pops(seed), steers(seed), usesPriorities(seed) && !c.Ordered
 	}
 	space := w.drawRoom(isSmall(seed))
 	w.disk = &disk{power: crashfs.New(space.files), room: space, boot: w.rng.IntN(2), links: map[string]bool{}}

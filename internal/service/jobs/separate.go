@@ -1,0 +1,66 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// With useSeparateRetryQueue, RocketMQ 5.5 gives a retry topic one queue for each queue of the topic. A group reads only queue 0, so
+// the unread retries of the others move there. Until then, retention keeps them.
+
+// findSeparateRetries marks the lanes of a new group that may have such retries.
+func (g *group) findSeparateRetries() {
+	for _, from := range [...]pops.From{pops.FromRetry, pops.FromRetryV2} {
+		for q := range g.store.Reader().Queues(g.TopicOf(from)) {
+			k := pops.LaneKey{From: from, ID: q.ID()}
+			if k.IsRead() {
+				continue
+			}
+			first, end := g.store.Visible(q)
+			at, known := g.store.Progress().Offset(q.Topic(), g.Name, k.ID)
+			if at = max(at, first); at >= end {
+				continue
+			}
+			if !known { // a kill may have lost the offset, or the queue holds only parked jobs or those of another group
+				u, err := unitAt(q, at)
+				known = err == nil && !g.IsParking(q) && g.readUnit(from, q, at, &u, new(Stored)) == nil
+			}
+			if known {
+				g.lane(k).apart, g.unmerged = true, true
+			}
+		}
+	}
+}
+
+// mergeRetries moves those retries. The caller holds the turn.
+func (s *Service) mergeRetries(ctx context.Context, g *group) error {
+	if !g.unmerged {
+		return nil
+	}
+	if g.stir(); s.surveying.Held() {
+		return nil
+	}
+	err := s.jointly(ctx, []pops.Key{g.Key}, reserve.Owed, func(j *joint) error {
+		work, err := j.view.Copied(ctx, g.Key)
+		if err != nil {
+			return err
+		}
+		work = slices.DeleteFunc(work, func(w backlog.Work) bool { return w.IsRead() })
+		return j.copyRetries(ctx, g.Key, work)
+	})
+	if err != nil {
+		return err
+	}
+	s.passEnded(ctx, g.Key, pops.FromRetry, pops.FromRetryV2)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, l := range g.lanes {
+		l.apart = false
+	}
+	g.unmerged = false
+	return nil
+}
