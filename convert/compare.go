@@ -55,7 +55,7 @@ func (c *conversion) compare(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if f.Severity == inspect.Error {
+		if f.Severity == inspect.Error || f.Severity == inspect.Warning && f.Kind == inspect.WrongTimer { // RocketMQ trusts the timer files
 			c.lostf("the result fails a check: %s", f)
 		}
 	}

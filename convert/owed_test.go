@@ -68,15 +68,15 @@ func lostAfter(t *testing.T, store string, fault func(dir string)) string {
 	return strings.Join(report.Lost, "\n")
 }
 
-func TestTheProofCatchesATimerThatWouldNeverFire(t *testing.T) {
-	source := golden.UnpackNewest(t, "default")
-	lost := lostAfter(t, "default", func(dir string) {
-		text, err := os.ReadFile(filepath.Join(source, layout.TimerCheckpoint))
-		require.NoError(t, err)
-		binary.BigEndian.PutUint64(text, binary.BigEndian.Uint64(text)+3_600_000) // the time that the timer has reached
-		write(t, dir, layout.TimerCheckpoint, string(text))
-	})
-	require.Contains(t, lost, "topic Timers: waiting timers that the result lacks: 2")
+func TestTheProofCatchesAWrongProgressOfTheTimer(t *testing.T) {
+	for readTime, want := range map[uint64]string{
+		1_790_000_000_000: "topic Timers: waiting timers that only the result has: 2",
+		1_800_000_000_000: "the log shows no delivery of a timer",
+	} {
+		require.Contains(t, lostAfter(t, "default", func(dir string) {
+			overwrite(t, filepath.Join(dir, layout.TimerCheckpoint), 0, binary.BigEndian.AppendUint64(nil, readTime))
+		}), want)
+	}
 }
 
 func TestUnknownDataMakesAConversionIncomplete(t *testing.T) {
