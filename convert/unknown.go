@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/rocksdb"
+	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -57,7 +58,7 @@ func (c *conversion) reportUnread(ctx context.Context) error {
 
 // reportOthers lists the entries of a folder that do not belong there.
 func (c *conversion) reportOthers(dir string, belongs func(name string) bool) {
-	entries, _ := fs.ReadDir(c.source.FS(), dir) // most stores lack most folders
+	entries, _ := volume.ReadDir(c.source.FS(), dir) // most stores lack most folders
 	for _, e := range entries {
 		if name := path.Join(dir, e.Name()); !belongs(e.Name()) && !layout.Of(name).Is(layout.Transient) {
 			c.reportUnknown(name, "left out")
