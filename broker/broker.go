@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
@@ -108,18 +107,6 @@ func newBroker(ctx context.Context, o *Options) (*Broker, error) {
 	})
 	b.core.SetTransactionChecks(!opts.NoTransactionChecks)
 	return b, nil
-}
-
-// openRules returns the access rules, or nil.
-func (o *Options) openRules() (rules *acl.File, err error) {
-	if o.ACL {
-		if rules, err = acl.Open(o.ACLFile); err != nil {
-			return nil, fmt.Errorf("%w: access rules: %w", ErrOptions, err)
-		}
-	} else if o.ACLFile != "" {
-		o.Logger.Warn("access rules are not in force, everybody may do everything: aclEnable is not true", "aclFile", o.ACLFile)
-	}
-	return rules, nil
 }
 
 // storeOptions returns the store's options with this broker's tables and callbacks.

@@ -191,6 +191,7 @@ type Options struct {
 	// NameServerTLS, if not nil, encrypts the connections to name servers.
 	NameServerTLS *tls.Config
 	// ACL turns on access control by ACLFile, a plain_acl.yml. The file is reloaded when it changes. Java: aclEnable.
+	// If the store has users of ACL 2.0, ACLFile defaults to its config/rocketstoreAcl.yml, which is made from them.
 	ACL     bool
 	ACLFile string
 	// Hooks observe requests and may refuse them.
@@ -288,6 +289,9 @@ func (o *Options) fillIdentity() {
 func (o *Options) fillAccess() (err error) {
 	if o.ACL && o.ACLFile == "" && o.home+o.aclBelowHome != "" {
 		o.ACLFile = filepath.Join(o.home, cmp.Or(o.aclBelowHome, "conf/plain_acl.yml"))
+	}
+	if o.ACL && o.ACLFile == "" {
+		o.ACLFile = o.storedRules()
 	}
 	if !o.useTLS || o.NameServerTLS != nil {
 		o.useTLS = o.NameServerTLS != nil

@@ -146,7 +146,7 @@ type conversion struct {
 }
 
 func (c *conversion) write(ctx context.Context) error {
-	return runSteps(ctx, c.readJobs, c.writeMessages, c.writeSettings, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers)
+	return runSteps(ctx, c.readJobs, c.writeMessages, c.writeSettings, c.writeAccess, c.copyTiered, c.copyState, c.reportCompacted, c.writeTimers)
 }
 
 // prove reads the result back, and lists how it differs from the source.

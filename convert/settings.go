@@ -61,6 +61,7 @@ func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) e
 	case f.Name == layout.TimerCheckpoint && (c.hasTimers() || !c.targetIs5()):
 	case f.Is(layout.Cache) && (f.Is(layout.Offsets) && c.report.Moved || f.Since > c.rules.Name):
 	case c.uses(name):
+	case isAccess(f):
 	case name == moved.File && c.report.Moved:
 		c.lostf("the offset message ids from before the previous conversion")
 	case isDir:

@@ -165,7 +165,7 @@ func lockedFile(name string) (*os.File, error) {
 }
 
 func isBuilt(dir string) bool {
-	modules := []string{"wire44", "spring22", "spring23", "grpc50", "proxy53"}
+	modules := []string{"wire44", "spring22", "spring23", "grpc50", "grpc52", "proxy53"}
 	for _, l := range lines() {
 		modules = append(modules, l.module)
 	}

@@ -13,6 +13,7 @@
   <modules>
     <module>driver</module>
     <module>grpc50</module>
+    <module>grpc52</module>
     <module>line31</module>
     <module>line49</module>
     <module>line53</module>

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
@@ -24,18 +25,26 @@ type PlainAccount struct {
 	DefaultGroupPerm   string   `json:"defaultGroupPerm" yaml:"defaultGroupPerm,omitempty"`
 	TopicPerms         []string `json:"topicPerms" yaml:"topicPerms,omitempty"`
 	GroupPerms         []string `json:"groupPerms" yaml:"groupPerms,omitempty"`
+
+	// RocketMQ has no such fields. Empty policies differ from none.
+	Disabled bool            `json:"disabled,omitempty" yaml:"disabled,omitempty"`
+	Policies *[]access.Entry `json:"policies,omitempty" yaml:"policies,omitempty"`
 }
 
 func (a *Account) plain() PlainAccount {
 	list := func(table map[string]Right) (items []string) {
 		for _, name := range slices.Sorted(maps.Keys(table)) {
-			items = append(items, name+"="+table[name].String())
+			items = append(items, name+"="+spell(table[name]))
 		}
 		return items
 	}
+	var policies *[]access.Entry
+	if a.policies != nil {
+		policies = new(a.entries())
+	}
 	return PlainAccount{
 		a.AccessKey, a.SecretKey, strings.Join(a.white.texts(), ","), a.Admin,
-		a.defaultTopic.String(), a.defaultGroup.String(), list(a.topics), list(a.groups),
+		spell(a.defaultTopic), spell(a.defaultGroup), list(a.topics), list(a.groups), a.Disabled, policies,
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 )
 
@@ -20,6 +21,12 @@ import (
 var (
 	bareStar    = regexp.MustCompile(`(?m)^( *-| *(?:- +)?whiteRemoteAddress:) +(\*(?:\.\S+)?)(\s|$)`)
 	blankIndent = regexp.MustCompile(`(?m)^[ \t]+(#|\r?$)`)
+)
+
+// Errors must not show a secret key. YAML takes one that starts with a star for an anchor, and "secretKey:abc" for a field's name.
+var (
+	anchorName = regexp.MustCompile(`anchor '.*'`)
+	fieldName  = regexp.MustCompile(`^[^:=\s]*`)
 )
 
 // parseYAML returns the root of the only document in text. An empty text is an empty mapping.
@@ -33,7 +40,8 @@ func parseYAML(text string) (*yaml.Node, error) {
 		case errors.Is(err, io.EOF):
 			return cmp.Or(root, &yaml.Node{Kind: yaml.MappingNode}), nil
 		case err != nil:
-			return nil, fmt.Errorf("%w (indent with spaces, and put values with special characters in quotes)", err)
+			why := anchorName.ReplaceAllString(err.Error(), "anchor")
+			return nil, fmt.Errorf("%s (indent with spaces, and put values with special characters in quotes)", why)
 		case isNull(document.Content[0]):
 		case root != nil:
 			return nil, errorAt(&document, "a second YAML document starts here: remove the ---")
@@ -130,7 +138,7 @@ func Parse(text string) (*Rules, error) {
 			}
 		case name == "dataVersion", hasAnchor(f.value): // RocketMQ's change counter, or a template for accounts
 		default:
-			return nil, errorAt(f.key, "%s; found %q", allowed, name)
+			return nil, errorAt(f.key, "%s; found %q", allowed, fieldName.FindString(name))
 		}
 	}
 	return r, nil
@@ -144,12 +152,18 @@ func readAccounts(list *yaml.Node) (map[string]*Account, error) {
 		}
 		a := &Account{}
 		for _, f := range yamlFields(item, map[*yaml.Node]bool{}) {
+			if f.key.Value == "policies" {
+				if err := a.readPolicies(f.value); err != nil {
+					return nil, err
+				}
+				continue
+			}
 			values, err := yamlTexts(f.value)
 			if err == nil {
 				err = a.Set(f.key.Value, values)
 			}
 			if err != nil {
-				return nil, errorAt(f.key, "%s: %v", f.key.Value, err)
+				return nil, errorAt(f.key, "%s: %v", fieldName.FindString(f.key.Value), err)
 			}
 		}
 		if a.AccessKey == "" || a.SecretKey == "" {
@@ -163,6 +177,48 @@ func readAccounts(list *yaml.Node) (map[string]*Account, error) {
 	return accounts, nil
 }
 
+func (a *Account) readPolicies(list *yaml.Node) error {
+	a.UsePolicies()
+	for _, item := range yamlItems(list) {
+		var e access.Entry
+		for _, f := range yamlFields(item, map[*yaml.Node]bool{}) {
+			values, err := yamlTexts(f.value)
+			if err == nil {
+				err = setInEntry(&e, f.key.Value, values)
+			}
+			if err != nil {
+				return errorAt(f.key, "%s: %v", fieldName.FindString(f.key.Value), err)
+			}
+		}
+		p, err := e.Parse()
+		if err != nil {
+			return errorAt(item, "%v", err)
+		}
+		a.policies = append(a.policies, p)
+	}
+	return nil
+}
+
+func setInEntry(e *access.Entry, field string, values []string) (err error) {
+	switch value := strings.Join(values, ","); field {
+	case "resource":
+		if e.Resource = value; len(values) > 1 {
+			err = errors.New("want one resource for each policy")
+		}
+	case "actions":
+		e.Actions = values
+	case "sourceIps":
+		e.SourceIps = values
+	case "decision":
+		e.Decision = value
+	case "default":
+		e.Default, err = properties.ParseSwitch(value)
+	default:
+		err = errors.New("unknown policy field; allowed: resource, actions, sourceIps, decision, default")
+	}
+	return err
+}
+
 // Set changes a field, which is named and spelled as in the file.
 func (a *Account) Set(field string, values []string) (err error) {
 	switch value := strings.Join(values, ","); field {
@@ -174,6 +230,8 @@ func (a *Account) Set(field string, values []string) (err error) {
 		a.white, err = parseAddresses(value)
 	case "admin":
 		a.Admin, err = properties.ParseSwitch(value)
+	case "disabled":
+		a.Disabled, err = properties.ParseSwitch(value)
 	case "defaultTopicPerm":
 		a.defaultTopic, err = parseRight(value)
 	case "defaultGroupPerm":
@@ -184,7 +242,7 @@ func (a *Account) Set(field string, values []string) (err error) {
 		a.groups, err = parseRights(values)
 	default:
 		err = errors.New("unknown account field; allowed: accessKey, secretKey, whiteRemoteAddress, admin, " +
-			"defaultTopicPerm, defaultGroupPerm, topicPerms, groupPerms")
+			"defaultTopicPerm, defaultGroupPerm, topicPerms, groupPerms, policies, disabled")
 	}
 	return err
 }

@@ -16,7 +16,9 @@ var accessRules string
 
 // rightsOf returns an account's rights on a topic and on a group.
 func rightsOf(r *Rules, key, topic, group string) string {
-	return r.Accounts[key].of(topic, false).String() + " " + r.Accounts[key].of(group, true).String()
+	onTopic, _ := r.Accounts[key].of(topic, false)
+	onGroup, _ := r.Accounts[key].of(group, true)
+	return spell(onTopic) + " " + spell(onGroup)
 }
 
 // white reports whether an address list matches ip.
@@ -132,6 +134,7 @@ func TestWhiteAddresses(t *testing.T) {
 }
 
 func FuzzParseRules(f *testing.F) {
+	f.Add(policyRules)
 	f.Add(accessRules)
 	f.Add("accounts:\n- \n  - a: {\n")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -2,98 +2,116 @@ package acl
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 )
 
-// PolicyEntry is a right in the form of RocketMQ 5.3. An entry that the file cannot express is refused, never approximated.
-type PolicyEntry struct {
-	Resource  string   `json:"resource"`
-	Actions   []string `json:"actions"`
-	SourceIps []string `json:"sourceIps,omitempty"`
-	Decision  string   `json:"decision"`
-}
+// UsePolicies makes a new account one of ACL 2.0, which may do only what its policies allow.
+func (a *Account) UsePolicies() { a.policies = []access.Policy{} }
 
-// ApplyPolicy replaces the right to the entry's resource.
-func (a *Account) ApplyPolicy(e *PolicyEntry) error {
-	table, fallback, name, err := a.resource(e.Resource)
+// ApplyPolicy replaces the right to the entry's resource. An account that has only lists keeps that form while it can, so that the
+// tools of 4.9 see all its rights.
+func (a *Account) ApplyPolicy(e *access.Entry) error {
+	p, err := e.Parse()
 	if err != nil {
 		return err
 	}
-	if len(e.SourceIps) > 0 {
-		return errors.New("policies with source addresses are not supported")
-	}
-	var r Right
-	for _, action := range e.Actions {
-		more := map[string]Right{"pub": Pub, "sub": Sub, "all": Pub | Sub}[strings.ToLower(action)]
-		if more == 0 {
-			return fmt.Errorf("action %q is not supported: want Pub, Sub or All", action)
-		}
-		r |= more
-	}
-	switch strings.ToLower(e.Decision) {
-	case "allow":
-	case "deny":
-		had, listed := table[name]
+	table, fallback := a.listOf(p.Resource)
+	switch had, listed := table[p.Resource.Name]; {
+	case table == nil || p.Default:
+	case a.hasLists() && len(a.policies)+len(p.Sources) == 0 && p.Actions&^(Pub|Sub) == 0:
 		if !listed {
 			had = *fallback
 		}
-		r = had &^ r
+		if p.Deny {
+			p.Actions = had &^ p.Actions
+		}
+		if p.Resource.Prefix {
+			*fallback = p.Actions
+		} else {
+			table[p.Resource.Name] = p.Actions
+		}
+		return nil
+	case p.Deny:
+	case listed && a.Admin:
+		return errors.New("only topicPerms and groupPerms limit an administrator: allow just Pub or Sub, or make the user Normal")
 	default:
-		return fmt.Errorf("decision %q: want Allow or Deny", e.Decision)
+		a.unlist(p.Resource)
 	}
-	if name == "*" {
-		*fallback = r
-	} else {
-		table[name] = r
-	}
+	a.dropPolicy(p.Resource, p.Default)
+	a.policies = append(a.policies, p)
 	return nil
 }
 
-// resource parses Topic:NAME or Group:NAME, and returns the account's rights of that kind for editing.
-func (a *Account) resource(text string) (table map[string]Right, fallback *Right, name string, err error) {
-	kind, name, _ := strings.Cut(text, ":")
+// listOf returns the list that can hold a resource, for editing, or nil.
+func (a *Account) listOf(r access.Resource) (table map[string]Right, fallback *Right) {
 	rights, fallback := &a.topics, &a.defaultTopic
-	group := strings.EqualFold(kind, "Group")
-	if group {
+	if r.Kind == access.Group {
 		rights, fallback = &a.groups, &a.defaultGroup
 	}
-	if !group && !strings.EqualFold(kind, "Topic") || name != "*" && !message.ValidTopic(name) {
-		return nil, nil, "", fmt.Errorf("resource %q is not supported: want Topic:NAME, Group:NAME, Topic:* or Group:*", text)
+	if r.Kind != access.Group && r.Kind != access.Topic || r.Name != "" && r.Prefix {
+		return nil, nil
 	}
 	if *rights == nil {
 		*rights = map[string]Right{}
 	}
-	return *rights, fallback, name, nil
+	return *rights, fallback
+}
+
+func (a *Account) unlist(r access.Resource) {
+	table, fallback := a.listOf(r)
+	if delete(table, r.Name); table != nil && r.Prefix {
+		*fallback = 0
+	}
+}
+
+func (a *Account) dropPolicy(r access.Resource, isDefault bool) {
+	a.policies = slices.DeleteFunc(a.policies, func(p access.Policy) bool { return p.Resource == r && p.Default == isDefault })
 }
 
 // DeletePolicy removes the entry for a resource, or all entries if the resource is empty.
-func (a *Account) DeletePolicy(resource string) error {
+func (a *Account) DeletePolicy(resource string, isDefault bool) error {
 	if resource == "" {
-		a.topics, a.groups, a.defaultTopic, a.defaultGroup = nil, nil, 0, 0
+		a.topics, a.groups, a.defaultTopic, a.defaultGroup, a.policies = nil, nil, 0, 0, a.policies[:0]
 		return nil
 	}
-	table, fallback, name, err := a.resource(resource)
-	if delete(table, name); name == "*" {
-		*fallback = 0
+	r, err := access.ParseResource(resource)
+	if err != nil {
+		return err
 	}
-	return err
+	if a.dropPolicy(r, isDefault); !isDefault {
+		a.unlist(r)
+	}
+	return nil
 }
 
-// Policies returns the account's rights, first on topics and then on groups.
-func (a *Account) Policies() []PolicyEntry {
-	return slices.Concat(policyEntries("Topic:", a.topics, a.defaultTopic), policyEntries("Group:", a.groups, a.defaultGroup))
+// Policies returns the account's rights: first its lists, and then its policies.
+func (a *Account) Policies() []access.Entry {
+	return slices.Concat(listEntries("Topic:", a.topics, a.defaultTopic), listEntries("Group:", a.groups, a.defaultGroup), a.entries())
 }
 
-func policyEntries(prefix string, table map[string]Right, fallback Right) (entries []PolicyEntry) {
+func (a *Account) entries() []access.Entry {
+	list := make([]access.Entry, len(a.policies))
+	for i := range list {
+		list[i] = a.policies[i].Entry()
+	}
+	return list
+}
+
+// listEntries spells a list as policies. Where a name has less than the default, the entry denies the difference. A copy of the
+// entries then never allows more than the list.
+func listEntries(prefix string, table map[string]Right, fallback Right) (entries []access.Entry) {
 	add := func(name string, r Right) {
-		e := PolicyEntry{prefix + name, [][]string{{"All"}, {"Pub"}, {"Sub"}, {"Pub", "Sub"}}[r], nil, "Allow"}
+		e := access.Entry{Resource: prefix + name, Actions: r.Names(), Decision: "Allow"}
 		if r == 0 {
-			e.Decision = "Deny"
+			e.Actions, e.Decision = []string{"All"}, "Deny"
+		} else if less := fallback &^ r; less != 0 {
+			if r&^fallback != 0 {
+				entries = append(entries, e)
+			}
+			e.Actions, e.Decision = less.Names(), "Deny"
 		}
 		entries = append(entries, e)
 	}

@@ -2,34 +2,53 @@
 package acl
 
 import (
-	"fmt"
 	"net/netip"
-	"strings"
+	"reflect"
+	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 )
 
-// Right is a set of permissions on a topic or group.
-type Right byte
+// Right is a set of permissions. The lists of an account hold only Pub and Sub.
+type Right = access.Actions
 
 // The rights to send and to read.
 const (
-	Pub Right = 1 << iota
-	Sub
+	Pub = access.Pub
+	Sub = access.Sub
 )
 
-func (r Right) String() string {
-	return [...]string{"DENY", "PUB", "SUB", "PUB|SUB"}[r]
-}
+// spell returns a right as the lists have it.
+func spell(r Right) string { return [...]string{"DENY", "PUB", "SUB", "PUB|SUB"}[r] }
 
 // Account is an entry of plain_acl.yml.
 type Account struct {
 	AccessKey, SecretKey       string
 	white                      addresses
-	Admin                      bool
+	Admin, Disabled            bool
 	defaultTopic, defaultGroup Right
 	topics, groups             map[string]Right
+	policies                   []access.Policy // nil unless the account has that field
+
+	// These are set only in the copy for a request.
+	peer    netip.Addr
+	actions Right // see For
+}
+
+// hasLists reports whether the account has rights in the form of RocketMQ 4.
+func (a *Account) hasLists() bool {
+	return len(a.topics)+len(a.groups) > 0 || a.defaultTopic|a.defaultGroup != 0
+}
+
+// For returns the account for a request that policies know by other actions than Pub and Sub, or by those if actions is 0.
+// The account may be nil.
+func (a *Account) For(actions Right) *Account {
+	if a == nil || a.policies == nil || a.actions == actions {
+		return a
+	}
+	view := *a
+	view.actions = actions
+	return &view
 }
 
 // Rules holds the content of plain_acl.yml. It is immutable; a reload replaces it.
@@ -41,76 +60,43 @@ type Rules struct {
 // Find returns the account of an access key, or nil. Free reports that the peer's address needs no account.
 func (r *Rules) Find(accessKey string, peer netip.Addr) (a *Account, free bool) {
 	a = r.Accounts[accessKey]
-	return a, r.white.has(peer) || a != nil && a.white.has(peer)
+	if a != nil && slices.ContainsFunc(a.policies, func(p access.Policy) bool { return len(p.Sources) > 0 }) {
+		a = new(*a)
+		a.peer = peer
+	}
+	return a, r.white.has(peer) || a != nil && !a.Disabled && a.white.has(peer)
+}
+
+// SeenBy returns the rules as an account may see them: only administrators get the secret keys. The account may be nil.
+func (r *Rules) SeenBy(viewer *Account) *Rules {
+	if viewer == nil || viewer.Admin {
+		return r
+	}
+	seen := &Rules{r.white, map[string]*Account{}}
+	for key, a := range r.Accounts {
+		seen.Accounts[key] = new(*a)
+		seen.Accounts[key].SecretKey = ""
+	}
+	return seen
+}
+
+// ChangeAs applies a change for an account, which may be nil. Only an administrator may change who is above the policies.
+func (r *Rules) ChangeAs(editor *Account, change func(*Rules) error) error {
+	privileged := func() PlainRules {
+		p := r.Plain()
+		p.Accounts = slices.DeleteFunc(p.Accounts, func(a PlainAccount) bool { return !a.Admin && a.WhiteRemoteAddress == "" })
+		return p
+	}
+	before := privileged()
+	err := change(r)
+	if err == nil && editor != nil && !editor.Admin && !reflect.DeepEqual(before, privileged()) {
+		return editor.errNoAdmin()
+	}
+	return err
 }
 
 // SetWhite replaces the addresses that need no account.
 func (r *Rules) SetWhite(list string) (err error) {
 	r.white, err = parseAddresses(list)
 	return err
-}
-
-// need is one right that a request requires.
-type need struct {
-	name  string
-	group bool
-	right Right
-}
-
-// Needs holds all rights that a request requires.
-type Needs struct {
-	Admin bool
-	list  []need
-}
-
-// Topic adds a right on a topic. Of two rights, either is enough.
-func (n *Needs) Topic(name string, r Right) {
-	if group, ok := strings.CutPrefix(name, names.RetryPrefix); ok {
-		n.Group(group) // a retry topic belongs to its group
-		return
-	}
-	n.list = append(n.list, need{name, false, r})
-}
-
-// Group adds the right to consume as a group. Only an administrator may act as a group of the store.
-func (n *Needs) Group(name string) {
-	n.Admin = n.Admin || !reserved.Client.May(reserved.Group, name)
-	n.list = append(n.list, need{name, true, Sub})
-}
-
-// Allows returns an error if the account lacks a right. An administrator has all rights, unless the account lists
-// rights for topics or groups. As in RocketMQ, those lists and the defaults then apply.
-func (a *Account) Allows(n *Needs) error {
-	if a.Admin && len(a.topics)+len(a.groups) == 0 {
-		return nil
-	}
-	if n.Admin && !a.Admin {
-		return fmt.Errorf("not permitted: access key %q does not belong to an administrator", a.AccessKey)
-	}
-	for _, x := range n.list {
-		has, kind := a.of(x.name, x.group), "topic"
-		if x.group {
-			kind = "group"
-		}
-		if has&x.right == 0 {
-			return fmt.Errorf("not permitted: access key %q has %v, but not %v, on %s %q", a.AccessKey, has, x.right, kind, x.name)
-		}
-	}
-	return nil
-}
-
-func (a *Account) of(name string, group bool) Right {
-	table, has := a.topics, a.defaultTopic
-	if group {
-		table, has = a.groups, a.defaultGroup
-	}
-	if r, ok := table[name]; ok {
-		return r
-	}
-	if len(table) > 0 { // people write the original of an escaped name
-		if r, ok := table[names.Show(name)]; ok {
-			return r
-		}
-	}
-	return has
 }

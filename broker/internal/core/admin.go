@@ -8,15 +8,16 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 )
 
 // Admin holds the operations on the broker as a whole.
 type Admin struct{ *state }
 
-// View returns the broker's status, which every account may read.
-func (c *Admin) View(ctx context.Context, who *Caller) (*View, error) {
-	if err := c.admit(ctx, who, anyAccount().readOnly()); err != nil {
+// View returns the broker's status.
+func (c *Admin) View(ctx context.Context, who *Caller, about Subject) (*View, error) {
+	if err := c.admit(ctx, who, c.observerOf(about).readOnly()); err != nil {
 		return nil, err
 	}
 	return &View{c.state, c.store, c.clients, inside.Of(c.store).Progress.Delays}, nil
@@ -24,7 +25,7 @@ func (c *Admin) View(ctx context.Context, who *Caller) (*View, error) {
 
 // Configure applies the text of some properties, all or none. The warning names the members of a group that lack the change.
 func (c *Admin) Configure(ctx context.Context, who *Caller, properties string) (warning string, err error) {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	if err := c.admit(ctx, who, c.managerOfCluster(access.Update)); err != nil {
 		return "", err
 	}
 	c.configuring.Lock()
@@ -66,7 +67,7 @@ func (c *Admin) publish(was, changed *Settings) (err error) {
 
 // Expire applies the retention rules now, at any hour.
 func (c *Admin) Expire(ctx context.Context, who *Caller) error {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	if err := c.admit(ctx, who, c.managerOfCluster(access.Update)); err != nil {
 		return err
 	}
 	gone, err := c.store.Expire(ctx, rocketstore.ExpireOptions{})
@@ -77,15 +78,15 @@ func (c *Admin) Expire(ctx context.Context, who *Caller) error {
 	return nil
 }
 
-// Rules returns the access rules with their secret keys. They must not be changed.
+// Rules returns the access rules, with their secret keys for an administrator. They must not be changed.
 func (c *Admin) Rules(ctx context.Context, who *Caller) (*acl.Rules, acl.Version, error) {
-	if err := c.admit(ctx, who, administrator().readOnly()); err != nil {
+	if err := c.admit(ctx, who, c.managerOfCluster(access.Get).readOnly()); err != nil {
 		return nil, acl.Version{}, err
 	}
 	if c.acl == nil {
 		return nil, acl.Version{}, errNoACL
 	}
-	return c.currentRules(), c.acl.Version(), nil
+	return c.currentRules().SeenBy(who.account), c.acl.Version(), nil
 }
 
 var errNoACL = errors.New("access control is off: start the broker with aclEnable=true and aclFile")
@@ -99,7 +100,7 @@ type RulesEdit struct {
 
 // EditRules saves a change of the access rules and puts it into force. The warning says if members of a group lack it.
 func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warning string, err error) {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	if err := c.admit(ctx, who, c.managerOfCluster(access.Update)); err != nil {
 		return "", err
 	}
 	if c.acl == nil {
@@ -109,7 +110,7 @@ func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warnin
 		return "", fmt.Errorf("this broker has only one file of access rules: %s", path)
 	}
 	edit := func() error {
-		if err := c.acl.Edit(e.Change); err != nil {
+		if err := c.acl.Edit(func(r *acl.Rules) error { return r.ChangeAs(who.account, e.Change) }); err != nil {
 			return err
 		}
 		c.owner.Gate.Announce()

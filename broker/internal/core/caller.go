@@ -53,6 +53,8 @@ func (c *Core) Identify(s clients.Session, accessKey string, verify func(secretK
 		err := verify(a.SecretKey, known)
 		if err == nil && !known {
 			err = fmt.Errorf("no account for access key %q", accessKey)
+		} else if err == nil {
+			err = anyAccount().check(a) // it may be disabled
 		}
 		if err != nil {
 			return Caller{}, c.deny(err)
@@ -64,7 +66,7 @@ func (c *Core) Identify(s clients.Session, accessKey string, verify func(secretK
 // Recognizes reports whether Identify would succeed. It counts no denial.
 func (c *Core) Recognizes(s clients.Session, accessKey string, verify func(secretKey string, known bool) error) bool {
 	a, known := c.accountOf(s, accessKey)
-	return a == nil || known && verify(a.SecretKey, known) == nil
+	return a == nil || known && !a.Disabled && verify(a.SecretKey, known) == nil
 }
 
 // IdentifyPassedOn is Identify for a request that another broker has passed on. That broker's address gives no rights.

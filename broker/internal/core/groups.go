@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/steer"
 )
@@ -20,7 +21,11 @@ type Groups struct{ *state }
 
 // Save creates or updates all groups, or none if one is invalid.
 func (c *Groups) Save(ctx context.Context, who *Caller, list []*config.Group) error {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	var named []string
+	for i := range list {
+		named = append(named, list[i].Name)
+	}
+	if err := c.admit(ctx, who, managerOf(access.Group, access.Create, named...)); err != nil {
 		return err
 	}
 	for _, g := range list {
@@ -39,7 +44,7 @@ func (c *Groups) Save(ctx context.Context, who *Caller, list []*config.Group) er
 
 // Delete removes a group, and optionally its offsets, jobs and retries.
 func (c *Groups) Delete(ctx context.Context, who *Caller, name string, offsets bool) error {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	if err := c.admit(ctx, who, managerOf(access.Group, access.Delete, name)); err != nil {
 		return err
 	}
 	if offsets {
@@ -76,9 +81,15 @@ func (c *Groups) forget(name string) error {
 
 // Steer carries out a verb of "storectl group". After a reset, the front passes the new offsets on to the members.
 func (c *Groups) Steer(ctx context.Context, who *Caller, r *steer.Request) (rows []steer.Row, members []clients.Member, err error) {
-	may := anyAccount()
-	if r.Writes() {
-		may = administrator()
+	may := c.observerOf(Subject{Topics: []string{r.Topic}, Groups: []string{r.Group}, Cluster: r.Verb == steer.List})
+	switch {
+	case !r.Writes():
+	case r.Verb == steer.Delete:
+		may = managerOf(access.Group, access.Delete, r.Group)
+	case r.Verb == steer.Reset || r.Verb == steer.Redrive:
+		may = managerOfProgress(r.Topic, r.Group)
+	default:
+		may = managerOf(access.Group, access.Update, r.Group)
 	}
 	if err := c.admit(ctx, who, may); err != nil {
 		return nil, nil, err
@@ -108,7 +119,7 @@ func (c *Core) PeekGroup(name string, read func(*config.Group)) {
 // Read calls read with a group's settings, which read must neither change nor keep. As in RocketMQ, it creates a missing
 // group if automatic creation is on.
 func (c *Groups) Read(ctx context.Context, who *Caller, name string, read func(*config.Group)) (err error) {
-	if err := c.admit(ctx, who, memberOf(name).readOnly()); err != nil {
+	if err := c.admit(ctx, who, memberOf(name).as(access.Get).readOnly()); err != nil {
 		return err
 	}
 	if _, _, err := c.findGroup(name); err != nil {
@@ -126,7 +137,7 @@ func (c *Groups) Read(ctx context.Context, who *Caller, name string, read func(*
 
 // Topics returns the topics in which a group has offsets.
 func (c *Groups) Topics(ctx context.Context, who *Caller, name string) ([]string, error) {
-	if err := c.admit(ctx, who, memberOf(name).readOnly()); err != nil {
+	if err := c.admit(ctx, who, memberOf(name).as(access.Get).readOnly()); err != nil {
 		return nil, err
 	}
 	return c.store.ConsumedTopics(name), nil
@@ -134,7 +145,7 @@ func (c *Groups) Topics(ctx context.Context, who *Caller, name string) ([]string
 
 // MayPull reports whether a group may read a topic. Unless set is nil, it changes that first.
 func (c *Groups) MayPull(ctx context.Context, who *Caller, group, topic string, set *bool) (bool, error) {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	if err := c.admit(ctx, who, managerOfProgress(topic, group)); err != nil {
 		return false, err
 	}
 	if set != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -133,7 +134,7 @@ func (c *Members) notify(group string, wanted bool) {
 
 // List returns the ids of a consumer group's members, encoded as for [clients.Registry.MemberList].
 func (c *Members) List(ctx context.Context, who *Caller, group string, encode func(ids []string) []byte) ([]byte, error) {
-	if err := c.admit(ctx, who, memberOf(group)); err != nil {
+	if err := c.admit(ctx, who, memberOf(group).as(access.Sub|access.Get)); err != nil {
 		return nil, err
 	}
 	list := c.clients.MemberList(group, encode)
@@ -145,7 +146,7 @@ func (c *Members) List(ctx context.Context, who *Caller, group string, encode fu
 
 // Consuming returns a group's subscription to a topic, which may be nil, and the group's members.
 func (c *Members) Consuming(ctx context.Context, who *Caller, group, topic string) (*clients.Subscription, []clients.Member, error) {
-	if err := c.admit(ctx, who, readerOf(topic).in(group).readOnly()); err != nil {
+	if err := c.admit(ctx, who, readerOf(topic).in(group).as(access.Get).readOnly()); err != nil {
 		return nil, nil, err
 	}
 	d, members := c.clients.Consumers(group)
@@ -154,7 +155,7 @@ func (c *Members) Consuming(ctx context.Context, who *Caller, group, topic strin
 
 // Find returns a consumer, so that the front can ask it about its state.
 func (c *Members) Find(ctx context.Context, who *Caller, group, client string) (clients.Member, error) {
-	if err := c.admit(ctx, who, memberOf(group).readOnly()); err != nil {
+	if err := c.admit(ctx, who, memberOf(group).as(access.Get).readOnly()); err != nil {
 		return clients.Member{}, err
 	}
 	return c.find(group, client)

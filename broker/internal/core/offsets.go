@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -20,7 +21,7 @@ type Offsets struct{ *state }
 // Committed returns where a group goes on in a queue. Without a committed offset, it returns the start if the whole queue is in
 // memory, unless strict is set. Otherwise ok is false, and the client uses its configured start.
 func (c *Offsets) Committed(ctx context.Context, who *Caller, group string, q names.Queue, strict bool) (offset int64, ok bool, err error) {
-	if err := c.admit(ctx, who, readerOf(q.Topic).in(group)); err != nil {
+	if err := c.admit(ctx, who, readerOf(q.Topic).in(group).as(access.Sub|access.Get)); err != nil {
 		return 0, false, err
 	}
 	if offset, ok = c.store.ConsumerOffset(q.Topic, group, q.ID); ok || strict {
@@ -71,7 +72,7 @@ type CommitRequest struct {
 // Commit stores a group's offset.
 func (c *Offsets) Commit(ctx context.Context, who *Caller, r CommitRequest) error {
 	group, topic, id, offset := r.Group, r.Topic, r.ID, r.Offset
-	if err := c.admit(ctx, who, readerOf(topic).in(group)); err != nil {
+	if err := c.admit(ctx, who, readerOf(topic).in(group).as(access.Sub|access.Update)); err != nil {
 		return err
 	}
 	defer c.uses.enter(topic).RUnlock()
@@ -122,7 +123,7 @@ func (c *state) secureOffsets() error {
 
 // Clone copies one group's offsets to another group: in one topic, or in all if the topic is empty.
 func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string) error {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	if err := c.admit(ctx, who, managerOfProgress(topic, from, to)); err != nil {
 		return err
 	}
 	if err := c.checkGroup(to); err != nil {
@@ -146,7 +147,7 @@ func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string
 // Lowest returns, for each queue, the lowest valid offset of any group that is not ignored. It is MaxInt64 where the group
 // to compare is further behind.
 func (c *Offsets) Lowest(ctx context.Context, who *Caller, topic, compare string, ignored []string) (map[int32]int64, error) {
-	if err := c.admit(ctx, who, anyAccount()); err != nil {
+	if err := c.admit(ctx, who, c.observerOf(Subject{Topics: []string{topic}, Groups: append([]string{compare}, ignored...)})); err != nil {
 		return nil, err
 	}
 	lowest := map[int32]int64{}

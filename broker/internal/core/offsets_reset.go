@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -45,7 +46,7 @@ func PositionsOf(row *steer.Row) (list []Position) {
 
 // Reset moves a group. The front passes the new offsets on to the members that it returns, so that they drop what they have fetched.
 func (c *Offsets) Reset(ctx context.Context, who *Caller, r *ResetRequest) (list []Position, members []clients.Member, err error) {
-	if err := c.admit(ctx, who, readerOf(r.Topic).in(r.Group)); err != nil {
+	if err := c.admit(ctx, who, readerOf(r.Topic).in(r.Group).as(access.Update)); err != nil {
 		return nil, nil, err
 	}
 	k := pops.Key{Topic: r.Topic, Name: r.Group}

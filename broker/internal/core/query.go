@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -29,7 +30,7 @@ type Queried struct {
 
 // Query returns a topic's records with a key, or with a unique id.
 func (c *Reads) Query(ctx context.Context, who *Caller, q rocketstore.QueryRequest, unique bool) (found Queried, err error) {
-	if err := c.admit(ctx, who, readerOf(q.Topic).readOnly()); err != nil {
+	if err := c.admit(ctx, who, readerOf(q.Topic).as(access.Sub|access.Get).readOnly()); err != nil {
 		return found, err
 	}
 	if q.Max = min(q.Max, maxQueried); unique {
@@ -71,7 +72,7 @@ func (c *Reads) queryRecords(ctx context.Context, q rocketstore.QueryRequest, a 
 
 // Record returns the record at a physical offset, which is the second part of an offset id. The topic may be empty.
 func (c *Reads) Record(ctx context.Context, who *Caller, topic string, offset int64) ([]byte, error) {
-	if err := c.admit(ctx, who, anyAccount().and(c.toRead(offset)).readOnly()); err != nil {
+	if err := c.admit(ctx, who, anyAccount().and(c.toRead(offset)).as(access.Get).readOnly()); err != nil {
 		return nil, err
 	}
 	raw, err := c.rawOf(who, topic, offset)
@@ -107,7 +108,8 @@ type Units struct {
 
 // Units lists the units of a queue.
 func (c *Reads) Units(ctx context.Context, who *Caller, ask UnitsRequest) (*Units, error) {
-	if err := c.admit(ctx, who, readerOf(ask.Topic).readOnly()); err != nil {
+	toSeeGroup := func(n *acl.Needs) { n.Ask(access.Group, ask.Group, access.Get) }
+	if err := c.admit(ctx, who, readerOf(ask.Topic).and(toSeeGroup).as(access.Get).readOnly()); err != nil {
 		return nil, err
 	}
 	get := rocketstore.GetRequest{Topic: ask.Topic, QueueID: ask.ID, Offset: ask.Offset, Max: 1}

@@ -9,14 +9,16 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // rule says who may call an operation. The zero rule admits nobody.
 type rule struct {
 	stated, admin, onFollowers bool
-	right                      acl.Right // on topic; 0: none is needed
-	asConsumerGroup            bool
+	right                      acl.Right      // on topic; 0: none is needed
+	actions                    access.Actions // see as
+	asConsumerGroup, traces    bool
 	topic, group               string
 	more                       func(*acl.Needs) // adds rights that take work to find
 }
@@ -26,6 +28,64 @@ func administrator() rule        { return rule{stated: true, admin: true} }
 func senderTo(topic string) rule { return rule{stated: true, topic: topic, right: acl.Pub} }
 func readerOf(topic string) rule { return rule{stated: true, topic: topic, right: acl.Sub} }
 func memberOf(group string) rule { return anyAccount().in(group) }
+
+// tracerTo admits any account to the topic of traces, unless its policies withhold Pub.
+func tracerTo(topic string) rule { return rule{stated: true, topic: topic, traces: true} }
+
+// managerOf admits administrators, and the accounts whose policies allow an action on all the named things.
+func managerOf(kind access.Kind, action access.Actions, list ...string) rule {
+	return rule{stated: true, admin: len(list) == 0}.and(func(n *acl.Needs) {
+		for _, name := range list {
+			n.Manage(kind, name, action)
+		}
+	})
+}
+
+// managerOfProgress is managerOf for a change of what groups get from a topic. Only administrators may name all topics, by "".
+func managerOfProgress(topic string, groups ...string) rule {
+	return rule{stated: true, admin: topic == ""}.and(func(n *acl.Needs) {
+		for _, group := range groups {
+			n.Manage(access.Group, group, access.Update)
+		}
+		n.Manage(access.Topic, topic, access.Update)
+	})
+}
+
+func (c *state) managerOfCluster(action access.Actions) rule {
+	return managerOf(access.Cluster, action, c.settings().Cluster)
+}
+
+// Subject is what a request for status asks about. Empty names are ignored.
+type Subject struct {
+	Topics, Groups []string
+	Cluster        bool
+	ForConsumers   bool // Sub is as good as Get
+}
+
+// observerOf admits any account, unless its policies withhold Get.
+func (c *state) observerOf(s Subject) rule {
+	return anyAccount().and(func(n *acl.Needs) {
+		action := access.Get
+		if s.ForConsumers {
+			action |= access.Sub
+		}
+		for _, topic := range s.Topics {
+			n.Ask(access.Topic, topic, action)
+		}
+		for _, group := range s.Groups {
+			n.Ask(access.Group, group, action)
+		}
+		if s.Cluster {
+			n.Ask(access.Cluster, c.settings().Cluster, action)
+		}
+	})
+}
+
+// as sets the actions that stand for the rule's Pub and Sub in policies. One of them is enough.
+func (r rule) as(actions access.Actions) rule {
+	r.actions = actions
+	return r
+}
 
 // in adds the right to consume as a group.
 func (r rule) in(group string) rule {
@@ -64,10 +124,13 @@ func (r rule) check(a *acl.Account) error {
 	if r.asConsumerGroup {
 		n.Group(r.group)
 	}
+	if r.traces {
+		n.Ask(access.Topic, r.topic, access.Pub)
+	}
 	if r.more != nil {
 		r.more(&n)
 	}
-	return a.Allows(&n)
+	return a.For(r.actions).Allows(&n)
 }
 
 var (
@@ -83,6 +146,7 @@ func (c *state) admit(ctx context.Context, who *Caller, r rule) (err error) {
 	if err := r.check(who.account); err != nil {
 		return c.deny(err)
 	}
+	who.account = who.account.For(r.actions) // for the checks of single messages
 	if c.hook != nil {
 		if who.after, err = c.hook(ctx, who.session.RemoteAddr(), who.Request.Describe()); err != nil {
 			return refusal.Vetoed.Errorf("%v", err)

@@ -96,7 +96,7 @@ func (c *Sends) Send(ctx context.Context, who *Caller, s *SendRequest) (Sent, er
 // ruleFor returns who may make a send, and notes its address.
 func (c *Sends) ruleFor(s *SendRequest) rule {
 	if s.Topic == c.settings().TraceTopicName {
-		return anyAccount()
+		return tracerTo(s.Topic)
 	}
 	if origin.OfGroup(s.Topic) {
 		s.address = c.addressOf(s.Topic, s.Properties)

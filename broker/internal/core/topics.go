@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -16,7 +17,11 @@ type Topics struct{ *state }
 
 // Save creates or updates all topics, or none if one is invalid.
 func (c *Topics) Save(ctx context.Context, who *Caller, list []meta.TopicSpec) error {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	var named []string
+	for i := range list {
+		named = append(named, list[i].Name)
+	}
+	if err := c.admit(ctx, who, managerOf(access.Topic, access.Create, named...)); err != nil {
 		return err
 	}
 	if err := c.configuring.Do(ctx, func() error { return c.saveValid(ctx, list) }); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/rates"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/message"
@@ -24,7 +25,7 @@ const deletingAttribute = "rocketstore.deleting"
 // It marks the table's entries, lets the store delete the topic, and then removes the entries. The store's record decides:
 // after a crash, the next start or leader removes either the entries or their marks.
 func (c *Topics) Delete(ctx context.Context, who *Caller, name string) error {
-	if err := c.admit(ctx, who, administrator()); err != nil {
+	if err := c.admit(ctx, who, managerOf(access.Topic, access.Delete, name)); err != nil {
 		return err
 	}
 	if c.isSystemTopic(name) || name == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -111,7 +112,13 @@ func (c *Transactions) Resume(ctx context.Context, who *Caller, id string) error
 	_, offset, err := message.ParseOffsetID(id)
 	r := administrator()
 	if err == nil {
-		r = r.and(c.toRead(offset))
+		r = anyAccount().as(access.Update).and(func(n *acl.Needs) {
+			m, err := c.store.MessageAt(offset)
+			if n.Admin = err != nil; err == nil {
+				n.Manage(access.Topic, origin.Topic(m.Topic, m.Properties), access.Update)
+				c.needOriginal(n, m.Topic, m.Properties, acl.Sub)
+			}
+		})
 	}
 	if err := cmp.Or(c.admit(ctx, who, r), err); err != nil {
 		return err

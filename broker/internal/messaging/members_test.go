@@ -95,7 +95,7 @@ func TestTheStreamOfANodeClientEndsWithoutAnError(t *testing.T) {
 
 func TestToolsSeeClientsUntilTheyFallSilent(t *testing.T) {
 	withBroker(t, func(t *testing.T, b *testBroker) {
-		u, view := b.user("a", "G", headerLanguage, "PYTHON"), must(b.core.Admin.View(t.Context(), b.admin()))
+		u, view := b.user("a", "G", headerLanguage, "PYTHON"), must(b.core.Admin.View(t.Context(), b.admin(), core.Subject{}))
 		stream, _ := u.announce(u.subscription("NORMAL", "paid"))
 		b.user("b", "G").heartbeat()
 		b.user("p", "").announce(publishing("NORMAL"))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/text/properties"
 )
 
 // handler serves one kind of request. No response and no error mean that the response comes later or never.
@@ -166,10 +167,22 @@ func Codes() []int32 { return slices.Sorted(maps.Keys(routes)) }
 // status returns the handler of a request that only reads the broker's status. The function checks the header itself.
 func status(read func(context.Context, *call, *core.View) (*remoting.Command, error)) handler {
 	return func(ctx context.Context, x *call) (*remoting.Command, error) {
-		v, err := x.core.Admin.View(ctx, &x.who)
+		v, err := x.core.Admin.View(ctx, &x.who, x.subject())
 		if err != nil {
 			return nil, err
 		}
 		return read(ctx, x, v)
 	}
+}
+
+// subject returns what a request for status asks about. As in RocketMQ, one that names nothing is mostly open to all accounts.
+func (x *call) subject() core.Subject {
+	s := core.Subject{Topics: append(properties.SplitList(x.field("topicList")), x.field("topic")), Groups: []string{x.field("consumerGroup"), x.field("group")}}
+	switch x.req.Code {
+	case remoting.GetMinOffset, remoting.GetMaxOffset, remoting.SearchOffsetByTimestamp:
+		s.ForConsumers = true
+	case remoting.GetProducerConnections, remoting.GetAllProducers, remoting.GetBrokerConsumeStats, remoting.ViewBrokerStats:
+		s.Cluster = true
+	}
+	return s
 }

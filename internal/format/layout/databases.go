@@ -40,6 +40,6 @@ var databases = []Database{
 	}},
 	{PopDatabase, OfJobs, "POP state", []string{"popState"}},
 	{MessageDatabase, OfMessages, "timers, transactions or the key index", []string{"default", "timer", "trans"}},
-	{Config + "/users", OfAccess, "users of ACL 2.0", []string{"default"}},
-	{Config + "/acls", OfAccess, "rules of ACL 2.0", []string{"default"}},
+	{UsersDatabase, OfAccess, "users of ACL 2.0", []string{"default"}},
+	{RulesDatabase, OfAccess, "rules of ACL 2.0", []string{"default"}},
 }

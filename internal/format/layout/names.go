@@ -73,6 +73,8 @@ const (
 	OffsetsDatabase  = Config + "/consumerOffsets"
 	SettingsDatabase = Config + "/rdb"
 	SingleDatabase   = Config + "/metadata"
+	UsersDatabase    = Config + "/users"
+	RulesDatabase    = Config + "/acls"
 )
 
 // Our own files in Config.
@@ -91,6 +93,7 @@ const (
 	DeletedTopics = Config + "/rocketstoreDeleted.json"
 	Moved         = Config + "/rocketstoreMoved"
 	EraseJournal  = Config + "/rocketstoreErase"
+	AccessRules   = Config + "/rocketstoreAcl.yml"
 )
 
 // The files in Raft that this module writes itself.

@@ -61,8 +61,8 @@ var table = []File{
 	{Name: OffsetsDatabase, Since: v5, Traits: Folder},
 	{Name: SettingsDatabase, Since: v5, Traits: Folder},
 	{Name: SingleDatabase, Since: v5, Traits: Folder},
-	{Name: Config + "/users", Since: v5, Traits: Folder},
-	{Name: Config + "/acls", Since: v5, Traits: Folder},
+	{Name: UsersDatabase, Since: v5, Traits: Folder},
+	{Name: RulesDatabase, Since: v5, Traits: Folder},
 
 	{Name: Reserve, Owner: Ours, Traits: Transient},
 	{Name: Note, Owner: Ours, Traits: Offsets, Limit: 1 << 20},
@@ -78,6 +78,7 @@ var table = []File{
 	{Name: TieredFloors, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
 	{Name: DeletedTopics, Owner: Ours, Traits: Offsets, Limit: MaxSettings},
 	{Name: Moved, Owner: Ours, Traits: Offsets},
+	{Name: AccessRules, Owner: Ours, Limit: 16 << 20, What: "accounts and rights from ACL 2.0"},
 	{Name: EraseJournal, Owner: Ours, Limit: 1 << 30},
 
 	{Name: LostAndFound, Owner: Ours, Traits: Folder},

@@ -1,0 +1,139 @@
+package acl
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/format/access"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
+)
+
+// need is one right that a request requires.
+type need struct {
+	name    string
+	kind    access.Kind
+	right   Right
+	granted grantor
+}
+
+// grantor says who has a right if no policy decides.
+type grantor byte
+
+const (
+	byLists grantor = iota
+	toAdmins
+	toPlainAccounts // all but those that have only policies
+)
+
+// Needs holds all rights that a request requires.
+type Needs struct {
+	Admin bool
+	list  []need
+}
+
+// Topic adds a right on a topic. Of two rights, either is enough.
+func (n *Needs) Topic(name string, r Right) { n.add(need{name, access.Topic, r, byLists}) }
+
+// Group adds the right to consume as a group.
+func (n *Needs) Group(name string) { n.add(need{name, access.Group, Sub, byLists}) }
+
+// Manage adds a right that administrators have, and that a policy can give to others.
+func (n *Needs) Manage(kind access.Kind, name string, r Right) { n.add(need{name, kind, r, toAdmins}) }
+
+// Ask adds a right that only an account with policies can lack. An empty name adds nothing.
+func (n *Needs) Ask(kind access.Kind, name string, r Right) {
+	if name != "" {
+		n.add(need{name, kind, r, toPlainAccounts})
+	}
+}
+
+func (n *Needs) add(x need) {
+	if group, ok := strings.CutPrefix(x.name, names.RetryPrefix); ok && x.kind == access.Topic { // a retry topic belongs to its group
+		if x.name, x.kind = group, access.Group; x.granted == byLists {
+			x.right = Sub
+		}
+	}
+	if x.kind == access.Group && x.granted != toPlainAccounts && !reserved.Client.May(reserved.Group, x.name) {
+		n.Admin = true // it is a group of the store
+	}
+	n.list = append(n.list, x)
+}
+
+// Allows returns an error if the account lacks a right. An administrator has all rights, unless the account lists
+// rights for topics or groups. As in RocketMQ, those lists and the defaults then apply.
+func (a *Account) Allows(n *Needs) error {
+	switch {
+	case a.Disabled:
+		return fmt.Errorf("not permitted: the account of access key %q is disabled", a.AccessKey)
+	case a.Admin && len(a.topics)+len(a.groups) == 0:
+		return nil
+	case n.Admin && !a.Admin:
+		return a.errNoAdmin()
+	}
+	for _, x := range n.list {
+		if !a.has(x) {
+			return a.errLacks(x)
+		}
+	}
+	return nil
+}
+
+// has decides on one right. A name in the lists counts like a policy for exactly that name.
+func (a *Account) has(x need) bool {
+	if x.granted != byLists {
+		if p := access.Match(a.policies, x.kind, x.name, x.right, a.peer); p != nil && !a.Admin {
+			return !p.Deny
+		}
+		return a.Admin || x.granted == toPlainAccounts && (a.policies == nil || a.hasLists())
+	}
+	if x.right == Pub|Sub {
+		return a.has(need{x.name, x.kind, Pub, byLists}) || a.has(need{x.name, x.kind, Sub, byLists})
+	}
+	right, listed := a.of(x.name, x.kind == access.Group)
+	p := access.Match(a.policies, x.kind, x.name, cmp.Or(a.actions, x.right), a.peer)
+	if p != nil && !listed {
+		return !p.Deny
+	}
+	if a.actions != 0 && (p == nil || !p.Deny) { // the lists allow the action only as a part of a right, which a policy may deny
+		p = access.Match(a.policies, x.kind, x.name, x.right, a.peer)
+	}
+	return right&x.right != 0 && (p == nil || !p.Deny || listed && (p.Default || p.Resource.Prefix))
+}
+
+func (a *Account) of(name string, group bool) (_ Right, listed bool) {
+	table, has := a.topics, a.defaultTopic
+	if group {
+		table, has = a.groups, a.defaultGroup
+	}
+	if r, ok := table[name]; ok {
+		return r, true
+	}
+	if len(table) > 0 { // people write the original of an escaped name
+		if r, ok := table[names.Show(name)]; ok {
+			return r, true
+		}
+	}
+	return has, false
+}
+
+func (a *Account) errNoAdmin() error {
+	return fmt.Errorf("not permitted: access key %q does not belong to an administrator", a.AccessKey)
+}
+
+func (a *Account) errLacks(x need) error {
+	kind := strings.ToLower(x.kind.String())
+	switch {
+	case a.policies != nil:
+		actions, from := strings.Join(cmp.Or(a.actions, x.right).Names(), " or "), ""
+		if a.peer.IsValid() {
+			from = " from " + a.peer.String()
+		}
+		return fmt.Errorf("not permitted: the policies of access key %q do not allow %s on %s %q%s", a.AccessKey, actions, kind, x.name, from)
+	case x.granted == toAdmins:
+		return a.errNoAdmin()
+	}
+	has, _ := a.of(x.name, x.kind == access.Group)
+	return fmt.Errorf("not permitted: access key %q has %s, but not %s, on %s %q", a.AccessKey, spell(has), spell(x.right), kind, x.name)
+}
