@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -124,6 +125,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 		return err
 	}
 	next := c.last
+	next.Dispatched = derive.InCheckpoint(s.dialect, offset)
 	if physic > 0 {
 		next.Physic = physic
 	} else if s.writer.EverUncounted() { // the log does not decode a replica's records, but dispatch does
@@ -213,7 +215,7 @@ func (s *Store) redoEnd() int64 {
 // saveMarker writes the store's note: its shape, and the positions h of a checkpoint or clean stop.
 func (s *Store) saveMarker(h *recovery.Hint) error {
 	m := &config.Marker{
-		Dialect: s.dialect.Name, SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
+		Dialect: s.dialect.Name, Since55: s.dialect.IndexesTags, SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,
 	}

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -22,7 +24,11 @@ type QueryRequest struct {
 	Begin, End int64
 	// Max limits the number of records. Default: no limit.
 	Max int
+	// ByTag makes Key a tag. Only a store of RocketMQ 5.5 has tags in its index; any other yields [errors.ErrUnsupported].
+	ByTag bool
 }
+
+var errNoTags = fmt.Errorf("%w: a query by tag needs the index of a store that RocketMQ 5.5 wrote; read the topic with a tag filter instead", errors.ErrUnsupported)
 
 // Query yields the records of a topic that have a key, newest first. It filters out hash collisions and duplicates.
 // The records are copies that stay valid. Damage yields a [*mappedfile.CorruptError], and the rest follows.
@@ -33,6 +39,10 @@ type QueryRequest struct {
 func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
 		if err := s.waitReadable(ctx); err != nil && (!yield(commitlog.Record{}, err) || !errors.Is(err, ErrDiskFull)) {
+			return
+		}
+		if req.ByTag && !s.dialect.IndexesTags {
+			yield(commitlog.Record{}, errNoTags)
 			return
 		}
 		if s.index == nil {
@@ -73,7 +83,7 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 				return
 			}
 		}
-		if !s.encoder.Compacted.Has(req.Topic) {
+		if !s.encoder.Compacted.Has(req.Topic) && !req.ByTag {
 			s.tiered.Query(req.Topic, req.Key, req.Begin, req.End, max(0, req.Max-given), yield)
 		}
 	}
@@ -84,8 +94,12 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 func (s *Store) indexHits(req *QueryRequest) iter.Seq2[int64, error] {
 	return func(yield func(int64, error) bool) {
 		var hits reader.Hits
+		key := req.Key
+		if req.ByTag {
+			key = index.TagPrefix + key
+		}
 		for before, now := -1, s.Truncations(); before != now; before, now = now, s.Truncations() {
-			for hit, err := range s.index.Query(req.Topic, req.Key, req.Begin, req.End) {
+			for hit, err := range s.index.Query(req.Topic, key, req.Begin, req.End) {
 				if err == nil && !hits.Add(s.reader, hit.PhysicalOffset, yield) {
 					return
 				}
@@ -119,6 +133,9 @@ func (req *QueryRequest) matches(r *commitlog.Record) bool {
 func (req *QueryRequest) hasKey(r commitlog.Record) bool {
 	if string(r.Topic) != req.Topic {
 		return false
+	}
+	if req.ByTag {
+		return string(message.Lookup(r.Properties, message.PropertyTags)) == req.Key
 	}
 	if string(message.Lookup(r.Properties, message.PropertyUniqueKey)) == req.Key {
 		return true

@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
@@ -126,7 +125,7 @@ func (s *opener) chooseDialect(id *derive.Identity, note *config.Marker) error {
 			name = id.Line
 		}
 	}
-	d, err := dialect.Parse(name)
+	d, err := derive.DialectOf(id, name)
 	if err != nil {
 		return err
 	}

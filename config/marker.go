@@ -31,6 +31,9 @@ type Marker struct {
 	Log               *LogPlaces `json:"log,omitempty"`         // nil if the commit log is inside the store
 	Clean             *CleanStop `json:"clean,omitempty"`       // nil if nothing is known about the last stop
 
+	// Since55 means that RocketMQ 5.5 or later has written the store, or the source of its conversion.
+	Since55 bool `json:"since55,omitempty"`
+
 	// KeepUnconsumed is that rule of retention, as the store's program has last set it. Tools obey it.
 	KeepUnconsumed bool `json:"keepUnconsumed,omitempty"`
 

@@ -101,7 +101,8 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 	if err := cmp.Or(err, keys.Sync(ctx)); err != nil {
 		return err
 	}
-	return recovery.WriteCheckpoint(c.target, recovery.Checkpoint{Physic: lastTime, Logics: lastTime, Index: lastTime}, fileMode)
+	done := recovery.Checkpoint{Physic: lastTime, Logics: lastTime, Index: lastTime, Dispatched: derive.InCheckpoint(c.rules, log.next)}
+	return recovery.WriteCheckpoint(c.target, done, fileMode)
 }
 
 // appendUnit appends the unit of a source record. r is that record at its new place.

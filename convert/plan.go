@@ -50,6 +50,9 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 	if c.rules, err = dialect.Parse(name); err != nil || c.rules.Name == dialect.V31().Name {
 		return fmt.Errorf("dialect %q: want 4.9 or 5.3", name)
 	}
+	if name == c.deriver.Dialect.Name {
+		c.rules = c.deriver.Dialect // with the additions of 5.5
+	}
 	c.report.Dialect = c.rules.Name
 	if c.layout, err = c.source.Layout(); err != nil {
 		return err

@@ -45,7 +45,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 		c.reportMember(layout.QueueMappings, "topicQueueMappingInfoMap.", "the mappings of static topics")
 	}
 	marker := &config.Marker{
-		Dialect: c.rules.Name, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
+		Dialect: c.rules.Name, Since55: c.rules.IndexesTags, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
 		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: c.opts.DelayLevels, Clean: &c.clean,
 	}
 	if old, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(c.source.FS())); err == nil {

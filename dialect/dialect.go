@@ -42,6 +42,8 @@ type Dialect struct {
 	IndexesUniqueKey bool
 	// IndexesCommits: the index has commit records.
 	IndexesCommits bool
+	// IndexesTags: the index has the tag, after KEYS. No named dialect sets this; a store of RocketMQ 5.5 adds it to 5.3.
+	IndexesTags bool
 
 	// CheckpointMargin is subtracted from the checkpoint's time to find where recovery starts, in milliseconds.
 	CheckpointMargin int64
@@ -49,6 +51,8 @@ type Dialect struct {
 	AbortHoldsPID bool
 	// KeepsConfirmOffset: the checkpoint's bytes 24 to 39 are in use.
 	KeepsConfirmOffset bool
+	// KeepsDispatched: the checkpoint's bytes 40 to 47 are in use. It is set like IndexesTags.
+	KeepsDispatched bool
 	// HasStateTable: transactions are kept in the state table and the redo log. Otherwise they are kept in the topic of
 	// half messages.
 	HasStateTable bool

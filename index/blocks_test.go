@@ -1,7 +1,9 @@
 package index_test
 
 import (
+	"io/fs"
 	"strconv"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,4 +39,50 @@ func TestAYoungIndexTakesOnlyThePagesOfItsKeys(t *testing.T) {
 	require.LessOrEqual(t, disk.Used(), int64(few+3)*mappedfile.PageSize)
 	life(few, many)
 	require.Greater(t, disk.Used(), int64(slots*index.SlotSize))
+}
+
+func TestAYoungIndexAppliesItsProofOnceTheDiskHasRoom(t *testing.T) {
+	shape, disk := index.Shape{Slots: 400_000, Entries: 1000}, memfs.New()
+	x := open(t, disk, shape, nil)
+	put(t, x, 100, start, "first")
+	mark, err := x.Mark()
+	require.NoError(t, err)
+	put(t, x, 200, start, "second")
+	require.NoError(t, x.Close())
+	b := content(t, disk)[0]
+	clear(b[index.HeaderSize:][:shape.Slots*index.SlotSize]) // a power cut has lost the slots
+	require.NoError(t, disk.WriteFile("index/"+mark.File, b))
+
+	full := true
+	x = open(t, fullDisk{disk, &full}, shape, nil)
+	proof, err := x.Prove(mark)
+	require.NoError(t, err)
+	require.NoError(t, x.TakeUp(proof))
+	require.ErrorIs(t, x.Put(index.Keys{Topic: []byte("T"), Keys: []byte("third"), PhysicalOffset: 200}), syscall.ENOSPC)
+	full = false
+	put(t, x, 200, start, "third")
+	require.EqualValues(t, 2, x.Files()[0].Header.Keys())
+}
+
+// fullDisk gives out no blocks while full is set.
+type fullDisk struct {
+	mappedfile.FS
+	full *bool
+}
+
+func (d fullDisk) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
+	f, err := d.FS.OpenFile(name, flag, perm)
+	return fileOnFullDisk{f, d.full}, err
+}
+
+type fileOnFullDisk struct {
+	mappedfile.File
+	full *bool
+}
+
+func (f fileOnFullDisk) Allocate(pos, n int64) error {
+	if *f.full {
+		return syscall.ENOSPC
+	}
+	return f.File.Allocate(pos, n)
 }

@@ -13,17 +13,21 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
+// TagPrefix makes a key of a tag.
+const TagPrefix = "T#"
+
 // Keys are the keys of one record of the commit log. The slices are read only during the call.
 type Keys struct {
 	Topic     []byte
 	UniqueKey []byte // the value of UNIQ_KEY; empty: none
 	Keys      []byte // the value of KEYS: words separated by single spaces; empty: none
+	Tag       []byte // the value of TAGS; empty: none
 
 	PhysicalOffset int64 // where the record starts
 	StoreTimestamp int64 // ms
 }
 
-// Put indexes one record: its unique key, if the dialect indexes that, and then each word of its keys. Put must be called
+// Put indexes one record: its unique key, each word of its keys and its tag, as far as the dialect does. Put must be called
 // for every record of the log in order, without keys for records whose kind is not indexed ([Indexed]). As in Java, the
 // first record after the last file is full starts the next file. That file is named after the record's store time, so that
 // a rebuilt index has the same names.
@@ -107,17 +111,18 @@ func (x *Index) putBehind(records []Hashed) (n int, err error) {
 // AppendHashes appends the hashes of a record's keys to dst, in the order and the form in which the index stores them. Any
 // goroutine may call it at any time.
 func (x *Index) AppendHashes(dst []int32, k Keys) []int32 {
-	return x.appendHashes(dst, k.Topic, k.UniqueKey, k.Keys) // once inlined, this spares the caller a copy of k
+	return x.appendHashes(dst, &k) // once inlined, this spares the caller a copy of k
 }
 
-func (x *Index) appendHashes(dst []int32, topic, unique, keys []byte) []int32 {
+func (x *Index) appendHashes(dst []int32, k *Keys) []int32 {
+	unique, keys, hasTag := k.UniqueKey, k.Keys, x.rules.tag && len(k.Tag) > 0
 	if !x.rules.uniqueKey {
 		unique = nil
 	}
-	if len(unique)+len(keys) == 0 {
+	if len(unique)+len(keys) == 0 && !hasTag {
 		return dst
 	}
-	prefix := topicHash(topic)
+	prefix := topicHash(k.Topic)
 	if len(unique) > 0 {
 		dst = append(dst, x.rules.stored(keyHash(prefix, unique)))
 	}
@@ -131,6 +136,9 @@ func (x *Index) appendHashes(dst []int32, topic, unique, keys []byte) []int32 {
 		if len(word) > 0 {
 			dst = append(dst, x.rules.stored(keyHash(prefix, word)))
 		}
+	}
+	if hasTag {
+		dst = append(dst, x.rules.stored(keyHash(keyHash(prefix, TagPrefix), k.Tag)))
 	}
 	return dst
 }

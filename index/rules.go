@@ -24,6 +24,7 @@ type rules struct {
 	signedHash   bool // the hash is stored with its sign
 	countsAll    bool // the slot count grows with each entry
 	uniqueKey    bool // UNIQ_KEY is indexed, before KEYS
+	tag          bool // TAGS is indexed, after KEYS
 	clampsMillis bool // a time difference is limited in milliseconds, before the division; otherwise in seconds, after it
 	countsEmpty  bool // a clean stop writes the index count 1 into a file without entries
 }
@@ -31,7 +32,7 @@ type rules struct {
 // rulesOf returns the rules of a dialect.
 func rulesOf(d *dialect.Dialect) rules {
 	return rules{
-		signedHash: d.KeepsSignedKeyHash, countsAll: d.CountsEveryIndexEntry, uniqueKey: d.IndexesUniqueKey,
+		signedHash: d.KeepsSignedKeyHash, countsAll: d.CountsEveryIndexEntry, uniqueKey: d.IndexesUniqueKey, tag: d.IndexesTags,
 		clampsMillis: d.ClampsIndexMillis, countsEmpty: d.CountsEmptyIndex,
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -113,8 +114,7 @@ func (a *adopter) adoptIndex(keep int, proof *index.Proof, from int64) {
 	_, end := p.Log.Bounds()
 	p.Index.Adopt(keep, proof, func(put func(index.Keys)) error {
 		return p.eachRecord(from, end, func(r *commitlog.Record) error {
-			unique, keys := p.Derive.Keys(r)
-			put(index.Keys{Topic: r.Topic, UniqueKey: unique, Keys: keys, PhysicalOffset: r.PhysicalOffset})
+			put(derive.IndexKeys(p.Derive, r))
 			return nil
 		})
 	})

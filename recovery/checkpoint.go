@@ -32,14 +32,16 @@ const (
 // CheckpointSize is the length of the checkpoint file in bytes.
 const CheckpointSize = 4096
 
-// checkpointFields is the number of checkpoint bytes that any RocketMQ version uses.
-const checkpointFields = 40
+// The numbers of checkpoint bytes that RocketMQ 5.3 and 5.5 use.
+const checkpointFields, checkpointFields55 = 40, 48
 
 // Checkpoint is the content of the checkpoint file. Times are store times in milliseconds. The package comment has
 // the layout.
 type Checkpoint struct {
 	Physic, Logics, Index        int64
 	MasterFlushed, ConfirmOffset int64
+	// Dispatched is the physical offset from which RocketMQ 5.5 fills the queues after a crash, or 0. It counts only with Logics.
+	Dispatched int64
 }
 
 // DecodeCheckpoint decodes the content of a checkpoint file.
@@ -48,10 +50,14 @@ func DecodeCheckpoint(b []byte) (Checkpoint, error) {
 		return Checkpoint{}, fmt.Errorf("checkpoint has %d bytes, want %d", len(b), CheckpointSize)
 	}
 	at := func(i int) int64 { return int64(binary.BigEndian.Uint64(b[i:])) }
-	return Checkpoint{at(0), at(8), at(16), at(24), at(32)}, nil
+	c := Checkpoint{at(0), at(8), at(16), at(24), at(32), 0}
+	if len(b) >= checkpointFields55 {
+		c.Dispatched = at(40)
+	}
+	return c, nil
 }
 
-// AppendTo appends the 40 bytes of the checkpoint's fields to b.
+// AppendTo appends the 40 bytes of the fields before Dispatched to b.
 func (c Checkpoint) AppendTo(b []byte) []byte {
 	for _, v := range []int64{c.Physic, c.Logics, c.Index, c.MasterFlushed, c.ConfirmOffset} {
 		b = binary.BigEndian.AppendUint64(b, uint64(v))
@@ -67,7 +73,7 @@ func (c Checkpoint) Min(d *dialect.Dialect) int64 {
 // ReadCheckpoint reads the checkpoint of a store. A missing or short file yields the zero value; a short file also
 // sets damaged.
 func ReadCheckpoint(fsys mappedfile.FS) (c Checkpoint, damaged error, err error) {
-	b, err := safefile.ReadPrefix(fsys, CheckpointFile, checkpointFields)
+	b, err := safefile.ReadPrefix(fsys, CheckpointFile, checkpointFields55)
 	if b == nil || err != nil {
 		return Checkpoint{}, nil, err
 	}
@@ -94,7 +100,10 @@ func WriteCheckpoint(fsys mappedfile.FS, c Checkpoint, perm fs.FileMode) (err er
 			return err
 		}
 	}
-	if _, err := f.WriteAt(c.AppendTo(nil), 0); err != nil {
+	if c.Logics == 0 {
+		c.Dispatched = 0
+	}
+	if _, err := f.WriteAt(binary.BigEndian.AppendUint64(c.AppendTo(nil), uint64(c.Dispatched)), 0); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {

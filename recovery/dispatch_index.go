@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // indexSink puts keys into the index.
@@ -31,8 +32,7 @@ func (s *indexSink) Apply(r *commitlog.Record) error {
 	if r.PhysicalOffset < s.from {
 		return nil
 	}
-	unique, keys := s.derive.Keys(r)
-	return s.index.Put(index.Keys{Topic: r.Topic, UniqueKey: unique, Keys: keys, PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp})
+	return s.index.Put(derive.IndexKeys(s.derive, r))
 }
 
 func (s *indexSink) applyBatch(b *batch) error {
@@ -46,7 +46,7 @@ func (s *indexSink) applyBatch(b *batch) error {
 			continue
 		}
 		n := len(s.hashes)
-		s.hashes = s.index.AppendHashes(s.hashes, index.Keys{Topic: r.Topic, UniqueKey: x.Unique, Keys: x.Keys})
+		s.hashes = s.index.AppendHashes(s.hashes, x.IndexKeys(r))
 		s.hashed = append(s.hashed, index.Hashed{})
 		h := &s.hashed[len(s.hashed)-1] // set field by field, because a literal would be built elsewhere and copied
 		h.Hashes, h.PhysicalOffset, h.StoreTimestamp = s.hashes[n:], r.PhysicalOffset, r.StoreTimestamp

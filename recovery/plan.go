@@ -167,7 +167,6 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 		return pl.d, err
 	}
 	pl.warnOfNotices()
-	pl.warnOfRocksDBTransactions()
 	err := pl.decide(ctx)
 	if err == nil && pl.touched && pl.contradictsNote() {
 		return pl.believeNote(ctx)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -247,24 +246,5 @@ func (c *redoCheck) compare(u redolog.Unit) {
 func (c *redoCheck) trackLacking(u redolog.Unit) {
 	if c.collect {
 		c.lacking = append(c.lacking, u)
-	}
-}
-
-// warnOfRocksDBTransactions warns about the open transactions of 5.5 with transRocksDBEnable. That mode writes one message to
-// its own half topic per transaction, and one to its own op topic per end.
-func (p *planner) warnOfRocksDBTransactions() {
-	const half, op = "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC", "RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC"
-	open := int64(0)
-	for q := range p.Queues.All() {
-		switch _, end := q.Bounds(); q.Topic() {
-		case half:
-			open += end
-		case op:
-			open -= end
-		}
-	}
-	if open > 0 {
-		p.d.warn(Warning{Kind: KindRocksDBHalf, File: path.Join(QueueDir, half), Text: countOf(open, "transaction", "transactions") +
-			" of transRocksDBEnable may be open; only RocketMQ 5.5 can check and end them"})
 	}
 }

@@ -336,7 +336,6 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 	}
 	p.cache.startRecord(r)
 	p.derive.Derive(r, &p.derived)
-	unique, keys := p.derived.Unique, p.derived.Keys
 	if p.derived.Queued {
 		p.addUnit(p.derived.Own(r), r)
 	}
@@ -348,7 +347,7 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 		}
 		return nil
 	})
-	p.cache.endRecord(r, unique, keys)
+	p.cache.endRecord(r, &p.derived)
 	if transactions {
 		if u, ok := derive.Event(r); ok {
 			p.events = append(p.events, u)
@@ -359,7 +358,7 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 	} else if r.SysFlag.Transaction() == message.FlagPrepared && p.prepared == nil {
 		p.prepared = []int64{r.PhysicalOffset}
 	}
-	if len(unique)+len(keys) > 0 {
+	if len(p.derived.Unique)+len(p.derived.Keys) > 0 {
 		p.lastKeyed = r.PhysicalOffset
 		p.trackUnindexed(r.PhysicalOffset)
 	}

@@ -49,7 +49,7 @@ const (
 	KindPartOfLog     = "part of the log"           // refused: other directories hold the rest
 	KindDLedger       = "DLedger log"               // refused: the log is in DLedger format
 	KindRocksDBConfig = "RocksDB settings"          // refused: topics, groups or offsets are in RocksDB
-	KindRocksDBHalf   = "RocksDB transactions"      // open transactions of 5.5 that only RocketMQ can end
+	KindRocksDBHalf   = "RocksDB transactions"      // unused: a store takes those of 5.5 over
 	KindDamagedTable  = "damaged table"             // a JSON file is unreadable (refused) or lacks its table (warning)
 	KindNumberTwice   = "transaction number twice"  // two messages carry one number of the state table
 	KindWildNumber    = "wild transaction number"   // a number of the state table that cannot be right

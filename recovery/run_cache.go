@@ -107,7 +107,7 @@ func (k *segmentCache) stop() {
 }
 
 // endRecord adds the store time and the key hashes of the record.
-func (k *segmentCache) endRecord(r *commitlog.Record, unique, keys []byte) {
+func (k *segmentCache) endRecord(r *commitlog.Record, x *derive.Derived) {
 	if k.full {
 		return
 	}
@@ -118,7 +118,7 @@ func (k *segmentCache) endRecord(r *commitlog.Record, unique, keys []byte) {
 	d, before := &k.cur.digests[k.first], len(k.cur.hashes)
 	d.storeTime = r.StoreTimestamp
 	if k.index != nil {
-		k.cur.hashes = k.index.AppendHashes(k.cur.hashes, index.Keys{Topic: r.Topic, UniqueKey: unique, Keys: keys})
+		k.cur.hashes = k.index.AppendHashes(k.cur.hashes, x.IndexKeys(r))
 		d.keys = uint16(len(k.cur.hashes) - before)
 	}
 }

@@ -111,6 +111,7 @@ func (r *runner) syncAndCheckpoint(ctx context.Context, live *Dispatcher) error 
 		return err
 	}
 	c := r.Checkpoint
+	c.Dispatched = derive.InCheckpoint(r.Derive.Dialect, live.Offset())
 	if t := live.StoreTime(); t > 0 {
 		c.Physic, c.Logics = t, t
 	}

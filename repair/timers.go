@@ -89,7 +89,11 @@ func (p *plan) swapTimers(made mappedfile.FS) (outdated bool, err error) {
 	}
 	old, oldErr := listFiles(p.fsys, timerlog.Dir)
 	logs, err := listFiles(made, timerlog.Dir)
-	for _, name := range append([]string{timerlog.WheelFile}, old...) {
+	wheels, wheelsErr := timerlog.Wheels(p.fsys)
+	for _, w := range wheels {
+		p.moveAside(w.Name, "rebuilt")
+	}
+	for _, name := range old {
 		p.moveAside(name, "rebuilt")
 	}
 	for _, name := range append(logs, timerlog.WheelFile) {
@@ -97,5 +101,5 @@ func (p *plan) swapTimers(made mappedfile.FS) (outdated bool, err error) {
 	}
 	p.moveAside(timerlog.CheckpointFile, "rebuilt")
 	p.place(made, timerlog.CheckpointFile, timerlog.CheckpointFile, "rebuilt")
-	return false, errors.Join(oldErr, err)
+	return false, errors.Join(oldErr, wheelsErr, err)
 }

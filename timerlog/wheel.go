@@ -59,9 +59,18 @@ func decodeSlot(b []byte) Slot {
 	}
 }
 
+// openWheel opens the last of [Wheels].
+func openWheel(fsys mappedfile.FS) (f mappedfile.File, name string, err error) {
+	all, err := Wheels(fsys)
+	if name = all[len(all)-1].Name; err == nil {
+		f, err = fsys.OpenFile(name, os.O_RDONLY, 0)
+	}
+	return f, name, err
+}
+
 // ReadSlot reads the slot at the place of a tick. The slot belongs to that tick only if its Tick is the same.
 func ReadSlot(fsys mappedfile.FS, tick int64) (Slot, error) {
-	f, err := fsys.OpenFile(WheelFile, os.O_RDONLY, 0)
+	f, _, err := openWheel(fsys)
 	if err != nil {
 		return Slot{}, err
 	}
@@ -76,7 +85,7 @@ func ReadSlot(fsys mappedfile.FS, tick int64) (Slot, error) {
 // ScanWheel calls visit for each slot that is not all zero, and stops at the first error. A wheel of the wrong length
 // gives a [*mappedfile.CorruptError].
 func ScanWheel(fsys mappedfile.FS, visit func(number int64, s Slot) error) error {
-	f, err := fsys.OpenFile(WheelFile, os.O_RDONLY, 0)
+	f, name, err := openWheel(fsys)
 	if err != nil {
 		return err
 	}
@@ -86,7 +95,7 @@ func ScanWheel(fsys mappedfile.FS, visit func(number int64, s Slot) error) error
 		return err
 	}
 	if size != WheelSize {
-		return corrupt(WheelFile, min(size, WheelSize), "the file has %d bytes, expected %d", size, WheelSize)
+		return corrupt(name, min(size, WheelSize), "the file has %d bytes, expected %d", size, WheelSize)
 	}
 	buffer := make([]byte, 2048*SlotSize)
 	for at := int64(0); at < size; at += int64(len(buffer)) {

@@ -34,6 +34,7 @@ type State struct {
 
 // Write replaces the timer log, the wheel and the checkpoint, so that RocketMQ 5 delivers each waiting timer once and
 // no other. It keeps the [Shape] of existing files and marks the checkpoint as Own. The files are sparse.
+// Snapshots of the wheel are removed.
 //
 // RocketMQ skips slots that are over seven days old. If a timer is over six days overdue, the checkpoint therefore makes
 // RocketMQ read the queue again from that timer. Delivered timers after it then come again.
@@ -95,8 +96,14 @@ func swap(fsys mappedfile.FS, lastStart, fileSize int64) error {
 	if err := fsys.MkdirAll(Dir, 0o755); err != nil {
 		return err
 	}
-	if err := synced(".", ignoreMissing(fsys.Remove(WheelFile))); err != nil {
+	wheels, err := Wheels(fsys)
+	if err != nil {
 		return err
+	}
+	for _, w := range wheels {
+		if err := synced(".", ignoreMissing(fsys.Remove(w.Name))); err != nil {
+			return err
+		}
 	}
 	for _, f := range slices.Backward(old) {
 		if f.Start == 0 {

@@ -3,10 +3,12 @@ package remote
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 )
@@ -16,7 +18,15 @@ func queryMessage(ctx context.Context, x *call) (*remoting.Command, error) {
 	q := rocketstore.QueryRequest{
 		Topic: f.Text("topic"), Key: f.Text("key"), Max: int(f.Int32("maxNum")), Begin: f.Int64("beginTimestamp"), End: f.Int64("endTimestamp"),
 	}
-	found, err := x.core.Reads.Query(ctx, &x.who, q, x.field("_UNIQUE_KEY_QUERY") == "true")
+	kind, unique := x.field("indexType"), x.field("_UNIQUE_KEY_QUERY") == "true"
+	if !slices.Contains([]string{"", "K", "U", "T"}, kind) {
+		return nil, refusal.Invalid.Errorf("indexType must be K for a key, U for a unique key or T for a tag")
+	}
+	if x.field("lastKey") != "" {
+		return nil, refusal.Invalid.Errorf("lastKey needs an index in RocksDB; ask for an earlier endTimestamp instead")
+	}
+	q.ByTag = kind == "T" && !unique
+	found, err := x.core.Reads.Query(ctx, &x.who, q, unique)
 	if err != nil {
 		return nil, err
 	}

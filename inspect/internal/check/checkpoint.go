@@ -51,12 +51,17 @@ func checkCheckpoint(d *read.Dir, out *reporter, log *checkedLog, rules *dialect
 		}
 		out.report(f)
 	}
-	if p.ConfirmOffset > log.stats.LogEnd && rules.KeepsConfirmOffset {
-		out.report(finding.Finding{
-			Kind: finding.CheckpointBeyond, Severity: finding.Warning, File: derive.CheckpointFile, Offset: 32,
-			Expected: fmt.Sprintf("at most %d", log.stats.LogEnd),
-			Found:    finding.Decimal(p.ConfirmOffset), Text: "the confirmed offset is past the end of the log",
-		})
+	for i, field := range []struct {
+		name   string
+		offset int64
+	}{{"confirmed", p.ConfirmOffset}, {"dispatched", p.Dispatched}} {
+		if field.offset > log.stats.LogEnd && rules.KeepsConfirmOffset {
+			out.report(finding.Finding{
+				Kind: finding.CheckpointBeyond, Severity: finding.Warning, File: derive.CheckpointFile, Offset: 32 + int64(i)*8,
+				Expected: fmt.Sprintf("at most %d", log.stats.LogEnd),
+				Found:    finding.Decimal(field.offset), Text: "the " + field.name + " offset is past the end of the log",
+			})
+		}
 	}
 	return nil
 }

@@ -266,7 +266,7 @@ func (c *indexChecker) hasKeyHash(r *read.LogRecord, stored int32) bool {
 		return true
 	}
 	// 5.5 also indexes the tag, as "topic#T#tag".
-	if tag := message.Lookup(r.Properties, message.PropertyTags); len(tag) > 0 && sameHash(stored, message.HashMore(message.HashMore(base, "T#"), tag)) {
+	if tag := message.Lookup(r.Properties, message.PropertyTags); len(tag) > 0 && sameHash(stored, message.HashMore(message.HashMore(base, index.TagPrefix), tag)) {
 		return true
 	}
 	for k := range message.Keys(string(message.Lookup(r.Properties, message.PropertyKeys))) {

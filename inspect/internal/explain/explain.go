@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/indexfile"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -140,7 +141,7 @@ func (x *explainer) explain() error {
 		return x.checkpoint()
 	case dir == timerlog.Dir && segment:
 		return x.timerLog(start)
-	case x.File == timerlog.WheelFile:
+	case layout.IsWheel(x.File):
 		return x.unit(timerlog.SlotSize, 0, "the timer wheel", x.timerSlot)
 	case x.File == timerlog.CheckpointFile:
 		return x.timerCheckpoint()

@@ -1,8 +1,8 @@
 package read
 
 import (
-	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -14,7 +14,7 @@ func (d *Dir) Deriver(delayLevels string, report func(finding.Finding)) (deriver
 	}
 	id, _ := d.LineBestEffort()
 	deriver = &recovery.Deriver{}
-	if deriver.Dialect, err = dialect.Parse(id.Line); err != nil {
+	if deriver.Dialect, err = derive.DialectOf(id, id.Line); err != nil {
 		return nil, nil, err
 	}
 	release, err = d.KeepDelays(deriver, delayLevels, report)

@@ -32,7 +32,7 @@ func NeedsTopicEntry(topic string) bool {
 
 // IsTransit reports whether a topic holds only the broker's copies of messages that were sent to another topic.
 func IsTransit(topic string) bool {
-	return topic == names.HalfTopic || topic == names.ScheduleTopic || topic == names.TimerTopic ||
+	return names.OfHalves(topic) || topic == names.ScheduleTopic || topic == names.TimerTopic ||
 		strings.HasPrefix(topic, names.RetryPrefix) || strings.HasPrefix(topic, names.DeadLetterPrefix)
 }
 

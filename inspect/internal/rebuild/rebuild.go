@@ -9,7 +9,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
@@ -140,7 +139,7 @@ func (b *builder) build(ctx context.Context, o Options) error {
 	}
 	if err == nil && o.Checkpoint {
 		t := b.progress.LastStoreTime
-		err = recovery.WriteCheckpoint(b.to, recovery.Checkpoint{Physic: t, Logics: t, Index: t}, 0o640)
+		err = recovery.WriteCheckpoint(b.to, recovery.Checkpoint{Physic: t, Logics: t, Index: t, Dispatched: derive.InCheckpoint(b.deriver.Dialect, b.progress.Log.Next)}, 0o640)
 	}
 	return err
 }
@@ -191,7 +190,8 @@ func (b *builder) report(f finding.Finding) {
 // open opens the structures to rebuild.
 func (b *builder) open(context.Context) error {
 	to, o, sizes := b.to, b.progress.Options, b.progress.Options.Sizes
-	rules, err := dialect.Parse(o.Dialect)
+	id, _ := b.dir.LineBestEffort() // the options name the line
+	rules, err := derive.DialectOf(id, o.Dialect)
 	if err != nil {
 		return err
 	}

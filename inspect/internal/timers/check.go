@@ -29,6 +29,7 @@ type checker struct {
 	clean   bool
 	shape   timerlog.Shape
 	files   []timerlog.File
+	wheel   timerlog.Wheel // the newest
 
 	slots  map[int64]timerlog.Slot // by number, as the timer log implies them
 	linked map[int64]uint64        // one bit for the queue offset of each timer that has a unit
@@ -213,7 +214,12 @@ func (c *checker) checkUnit(at int64, u timerlog.Unit) error {
 }
 
 func (c *checker) checkWheel() error {
-	err := timerlog.ScanWheel(c.dir.Mapped(), func(number int64, s timerlog.Slot) error {
+	wheels, err := timerlog.Wheels(c.dir.Mapped())
+	if err != nil {
+		return err
+	}
+	c.wheel = wheels[len(wheels)-1]
+	err = timerlog.ScanWheel(c.dir.Mapped(), func(number int64, s timerlog.Slot) error {
 		c.checkSlot(number, s)
 		return nil
 	})
@@ -236,10 +242,11 @@ func (c *checker) checkSlot(number int64, s timerlog.Slot) {
 	want, used := c.slots[number]
 	delete(c.slots, number)
 	report := func(severity finding.Severity, format string, args ...any) {
-		c.report(finding.BadTimerFile, severity, timerlog.WheelFile, number*timerlog.SlotSize, format, args...)
+		c.report(finding.BadTimerFile, severity, c.wheel.Name, number*timerlog.SlotSize, format, args...)
 	}
 	switch {
 	case s == want, c.unflushed(max(s.Last, want.Last)):
+	case c.wheel.LogEnd >= 0 && want.Last >= c.wheel.LogEnd && used: // RocketMQ adds the units after a snapshot when it starts
 	case !used:
 		if c.severityAt(s.Tick) == finding.Error && !c.expired(s.Last) {
 			report(finding.Error, "the slot points to position %d, but the timer log has no unit for it", s.Last)

@@ -76,7 +76,7 @@ func (t *state) adopt(ctx context.Context) error {
 	var readTime, lastTime int64
 	before := t.index.Waiting(timerindex.Any).Len()
 	_, _, err := t.index.TakeOver(t, timerindex.Takeover{
-		Progress: t.progress, Lacking: timerindex.LacksProgress(t.checkpoint, t), Now: time.Now().UnixMilli(),
+		Progress: t.progress, Lacking: t.inRocksDB || timerindex.LacksProgress(t.checkpoint, t), Now: time.Now().UnixMilli(),
 		LastStoreTime: func() (int64, error) {
 			last, err := t.Log.At(t.dir.LastGoodRecord(ctx))
 			if last != nil {
@@ -109,6 +109,9 @@ func (t *state) readProgress(d *read.Dir) error {
 		return err
 	}
 	t.checkpoint, t.checkpointErr, t.progress = c, err, timerindex.ProgressOf(c)
+	if !timerindex.MayUseRocksDB(c, d.Stored().Mapped()) {
+		return nil
+	}
 	var stored timerindex.Progress
 	err = d.EachPair(layout.MessageDatabase, "timer", func(p rocksdb.Pair) bool {
 		switch {
@@ -121,9 +124,13 @@ func (t *state) readProgress(d *read.Dir) error {
 		}
 		return true
 	})
-	if stored.Enqueued > t.progress.Enqueued {
-		t.progress, t.inRocksDB = stored, true
+	if stored.Enqueued == 0 {
+		return err
 	}
+	if t.progress.Enqueued > 0 { // either may hold a timer
+		stored = timerindex.Progress{ReadTime: min(stored.ReadTime, t.progress.ReadTime), Enqueued: max(stored.Enqueued, t.progress.Enqueued)}
+	}
+	t.progress, t.inRocksDB = stored, true
 	return err
 }
 

@@ -28,19 +28,27 @@ func OpenHalves(ctx context.Context, d *read.Dir, report func(finding.Finding)) 
 		var saved halves.Progress
 		saved.Half, _ = offsets.At(names.HalfTopic, names.TransactionGroup, 0)
 		saved.Op, _ = offsets.At(names.OpTopic, names.TransactionGroup, 0)
-		open := halves.NewSet()
+		open, foreign := halves.NewSet(), new(halves.Foreign)
 		for r, err := range d.Log(ctx, read.LogRange{}, report) {
 			if err != nil && !yield(Transaction{}, err) {
 				return
 			}
 			if err == nil && r.Damaged == "" {
 				open.Fold(&r.Record, saved, unsettled)
+				foreign.Fold(&r.Record)
 			}
+		}
+		var places []int64
+		for _, h := range foreign.Open() {
+			places = append(places, h.PhysicalOffset)
+		}
+		for h := open.From(0); h != nil; h = open.From(h.Number + 1) {
+			places = append(places, h.PhysicalOffset)
 		}
 		log := d.RecordReader()
 		defer log.Close()
-		for h := open.From(0); h != nil; h = open.From(h.Number + 1) {
-			r, ok, err := log.Read(h.PhysicalOffset, finding.Ignore)
+		for _, at := range places {
+			r, ok, err := log.Read(at, finding.Ignore)
 			if (ok || err != nil) && !yield(OfHalf(&r), err) { // else a running store has deleted it
 				return
 			}

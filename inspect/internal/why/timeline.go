@@ -61,7 +61,7 @@ func Trace(ctx context.Context, d *read.Dir, id string, o TraceOptions, report f
 		if unique := string(message.Lookup(r.Properties, message.PropertyUniqueKey)); unique != "" && !slices.Contains(ids, unique) {
 			ids = append(ids, unique)
 		}
-		if string(r.Topic) != names.HalfTopic {
+		if !names.OfHalves(string(r.Topic)) {
 			continue
 		}
 		op, err := w.findOp(ctx, r)
@@ -105,7 +105,7 @@ func (t *timeline) addRecord(r *read.LogRecord, batch read.Batch) {
 	what, more := "stored", ""
 	topic := string(r.Topic)
 	switch {
-	case topic == names.HalfTopic:
+	case names.OfHalves(topic):
 		what = "half message stored"
 	case topic == names.ScheduleTopic:
 		what, more = "delayed", ", level "+string(message.Lookup(r.Properties, message.PropertyDelay))+" for "+string(message.Lookup(r.Properties, message.PropertyRealTopic))

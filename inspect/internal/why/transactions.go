@@ -72,7 +72,7 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	for i := range w.copies {
 		r := &w.copies[i]
 		switch {
-		case string(r.Topic) == names.HalfTopic:
+		case names.OfHalves(string(r.Topic)):
 			h = r
 		case h != nil && !read.IsTransit(string(r.Topic)), r.SysFlag.Transaction() == message.FlagCommit:
 			committed = r
@@ -109,7 +109,7 @@ func (w *tracer) followHalf(ctx context.Context) error {
 	if op != nil {
 		return w.stepAt(op, "end of the transaction", StepBroken, "rolled back or abandoned: the op message %s ends it, and the topic has no record of it", archived.Describe(&op.Record))
 	}
-	if progress, ok := w.Offsets.At(names.HalfTopic, names.TransactionGroup, h.QueueID); ok && h.QueueOffset < progress {
+	if progress, ok := w.Offsets.At(string(h.Topic), names.TransactionGroup, h.QueueID); ok && h.QueueOffset < progress {
 		return w.step("end of the transaction", StepBroken, w.Offsets.File(), 0, "ended: the half messages before %d are finished, and there is no record of it in the topic", progress)
 	}
 	return w.stepAt(h, "end of the transaction", StepWaiting, "open since %s: the producer group %q has not answered", finding.Time(h.StoreTimestamp), t.Group)
@@ -137,19 +137,12 @@ func (w *tracer) followKeyless(ctx context.Context, h *read.LogRecord) (last, co
 
 // findOp finds the op message that ends a half message. It uses the op queue, or the log if that queue is missing.
 func (w *tracer) findOp(ctx context.Context, h *read.LogRecord) (*read.LogRecord, error) {
-	half := halves.Of(&h.Record)
-	found := func(r *read.LogRecord) bool {
-		for n := range halves.Ended(&r.Record) {
-			if (n == half.Number || n == half.First) && r.PhysicalOffset > half.PhysicalOffset {
-				return true
-			}
-		}
-		return false
-	}
+	topic, ends := halves.OpOf(&h.Record)
+	found := func(r *read.LogRecord) bool { return ends(&r.Record) }
 	l := w.dir.RecordReader()
 	defer l.Close()
 	queued := false
-	for u, err := range w.dir.Queues(ctx, read.QueueFilter{Topic: names.OpTopic}, finding.Ignore) {
+	for u, err := range w.dir.Queues(ctx, read.QueueFilter{Topic: topic}, finding.Ignore) {
 		if err != nil {
 			return nil, err
 		}

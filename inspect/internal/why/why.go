@@ -275,7 +275,7 @@ func (w *tracer) target() *read.LogRecord {
 	var last, retry *read.LogRecord
 	for i := range w.copies {
 		r := &w.copies[i]
-		if w.isRequested(r) && r.SysFlag.Transaction() != message.FlagPrepared && string(r.Topic) != names.HalfTopic && string(r.Topic) != names.ScheduleTopic && string(r.Topic) != names.TimerTopic {
+		if w.isRequested(r) && r.SysFlag.Transaction() != message.FlagPrepared && !names.OfHalves(string(r.Topic)) && string(r.Topic) != names.ScheduleTopic && string(r.Topic) != names.TimerTopic {
 			return r
 		}
 		if !read.IsTransit(string(r.Topic)) && r.SysFlag.Transaction() != message.FlagPrepared && r.SysFlag.Transaction() != message.FlagRollback {

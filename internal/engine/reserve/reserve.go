@@ -136,7 +136,7 @@ func (r *Reserve) Allow(u Use) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.wanted && r.users == 0 && !r.makeWhole() && u == Owed && r.have < u.leaves()*(r.Size()/pieces) {
+	if r.wanted && r.users == 0 && !r.makeWhole() && u == Owed && r.leftFor(u) < 0 {
 		return errSpent
 	}
 	return nil
@@ -348,7 +348,7 @@ func (r *Reserve) Room(u Use) int64 {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return room + max(0, r.have-u.leaves()*(r.Size()/pieces))
+	return room + max(0, r.leftFor(u))
 }
 
 // logHasRoom reports whether the disk has room for the log's next step.

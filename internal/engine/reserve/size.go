@@ -61,5 +61,8 @@ func (r *Reserve) Lacks(u Use, bytes int64) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.have-u.leaves()*(r.Size()/pieces) < bytes
+	return r.leftFor(u) < bytes
 }
+
+// leftFor returns the bytes that a use may still take. They are negative once a later use has taken some. The caller holds mu.
+func (r *Reserve) leftFor(u Use) int64 { return r.have - u.leaves()*(r.Size()/pieces) }

@@ -6,6 +6,11 @@ const MaxSettings = 256 << 20
 // The lines of RocketMQ after 3.1, by the names of their dialects.
 const v4, v5 = "4.9", "5.3"
 
+const wheelSnapshots = TimerWheel + ".[0-9]*"
+
+// IsWheel reports whether a file is the timer wheel or a snapshot of it.
+func IsWheel(name string) bool { return name == TimerWheel || row(name).Name == wheelSnapshots }
+
 // table lists the files. A folder stands for everything in it, unless it is Listed.
 var table = []File{
 	{Name: CommitLog, Owner: Both, Traits: Folder | AppendOnly | Offsets},
@@ -23,7 +28,7 @@ var table = []File{
 
 	{Name: TimerWheel, Owner: Both, Since: v5, What: "timer wheel"},
 	{Name: TimerWheel + Partial, Owner: Ours, Traits: Transient},
-	{Name: TimerWheel + ".[0-9]*", Since: v5, Traits: Cache, What: "snapshot of the timer wheel"},
+	{Name: wheelSnapshots, Since: v5, Traits: Cache, What: "snapshot of the timer wheel"},
 	{Name: TimerLog, Owner: Both, Since: v5, Traits: Folder | Offsets, What: "timer log"},
 	{Name: TimerLog + ".[0-9]*" + Partial, Owner: Ours, Traits: Transient},
 

@@ -1,7 +1,9 @@
 package halftx
 
 import (
+	"context"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -30,16 +32,23 @@ func (e *Engine) current() (*Engine, error) {
 // Debt counts the open transactions, including those whose units are damaged.
 func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
 	saved := e.stored(names.HalfTopic)
-	e, err := e.current()
+	foreign, err := e.listForeign(context.Background(), (*halves.Foreign).Open)
+	if err == nil {
+		e, err = e.current()
+	}
 	if err != nil {
 		return nil, err
 	}
 	var offsets []int64
+	for _, h := range foreign {
+		offsets = append(offsets, h.PhysicalOffset)
+	}
 	for h := range e.set.all() {
 		if h.Number >= saved { // RocketMQ 4 gives a transaction up by moving the progress past it
 			offsets = append(offsets, h.PhysicalOffset)
 		}
 	}
+	slices.Sort(offsets)
 	readable, strays := transaction.Debt(e.store.Reader(), offsets), e.strayDebt()
 	return func(from, to int64, n *service.Owed) error {
 		if err := readable(from, to, n); err != nil {

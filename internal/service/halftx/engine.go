@@ -5,6 +5,7 @@
 package halftx
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -41,6 +42,7 @@ type Engine struct {
 	set        *halfSet
 	strays     *service.Strays
 	lateReview service.LateReview
+	takeover   takeover
 	// readsStrays makes the set take in the half messages whose units are damaged. Such an engine only counts.
 	readsStrays bool
 	// opProperties are the properties of every op message.
@@ -70,6 +72,7 @@ type Options struct {
 func New(store service.Store, o Options) *Engine {
 	e := &Engine{store: store, logger: o.Checks.Logger, opts: o, strays: service.NewStrays(store), set: newHalfSet(halves.Progress{})}
 	e.makeStripes()
+	e.takeover = takeover{moving: service.NewTurn(), reading: service.NewTurn()}
 	e.rounds = newRounds(e, o.Checks)
 	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, halves.OpTag, message.PropertyWait, "true") // constants are valid
 	e.reload()
@@ -132,6 +135,12 @@ func (e *Engine) End(ctx context.Context, t transaction.End) (change.Result, err
 		return change.Result{}, err
 	}
 	defer v.Release()
+	if !halves.Is(&r) {
+		if t, err = e.followForeign(ctx, t, &r); err != nil {
+			return change.Result{}, err
+		}
+		return e.End(ctx, t)
+	}
 	named := halves.Of(&r)
 	if t.Unasked && e.late(&r, &named) {
 		return change.Result{}, transaction.ErrTooLate
@@ -197,7 +206,7 @@ func (e *Engine) find(ctx context.Context, named halves.Half) (halves.Half, erro
 	if err := e.refreshReviewed(ctx); err != nil {
 		return halves.Half{}, err
 	}
-	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(named)) {
+	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(names.HalfTopic, named)) {
 		return h, nil
 	}
 	if err := e.store.WaitDispatched(ctx, named.PhysicalOffset+1); err != nil {
@@ -206,15 +215,15 @@ func (e *Engine) find(ctx context.Context, named halves.Half) (halves.Half, erro
 	if err := e.refreshReviewed(ctx); err != nil {
 		return halves.Half{}, err
 	}
-	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(named)) {
+	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(names.HalfTopic, named)) {
 		return h, nil
 	}
 	return halves.Half{}, transaction.ErrAlreadyEnded
 }
 
-// isQueued reports whether the half topic has a half message. An offset in a request may point to a look-alike within a body.
-func (e *Engine) isQueued(h halves.Half) bool {
-	q := e.store.Reader().Queue(names.HalfTopic, 0)
+// isQueued reports whether a topic has a half message. An offset in a request may point to a look-alike within a body.
+func (e *Engine) isQueued(topic string, h halves.Half) bool {
+	q := e.store.Reader().Queue(topic, 0)
 	if q == nil {
 		return false
 	}
@@ -225,7 +234,7 @@ func (e *Engine) isQueued(h halves.Half) bool {
 // halfMessage reads the half message that an end names and compares it with the request.
 func (e *Engine) halfMessage(t transaction.End) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := e.store.Reader().ReadExpected(t.PreparedOffset, func(r commitlog.Record) bool {
-		return string(r.Topic) == names.HalfTopic && r.QueueID == 0 && r.QueueOffset == t.Number &&
+		return names.OfHalves(string(r.Topic)) && r.QueueID == 0 && r.QueueOffset == t.Number &&
 			string(message.Lookup(r.Properties, message.PropertyProducerGroup)) == t.ProducerGroup
 	})
 	switch {
@@ -233,7 +242,7 @@ func (e *Engine) halfMessage(t transaction.End) (commitlog.Record, mappedfile.Vi
 		return r, v, errors.Join(transaction.ErrNoPrepared, err)
 	case err != nil:
 		return r, v, err
-	case string(r.Topic) != names.HalfTopic || r.QueueID != 0:
+	case !names.OfHalves(string(r.Topic)) || r.QueueID != 0:
 		err = transaction.ErrNoPrepared
 	case string(message.Lookup(r.Properties, message.PropertyProducerGroup)) != t.ProducerGroup:
 		err = transaction.ErrWrongGroup
@@ -323,19 +332,29 @@ func borrowed(r *commitlog.Record) message.Message {
 
 // Open reads the two topics to their ends. The result yields the open transactions, oldest first.
 func (e *Engine) Open() iter.Seq2[transaction.Open, error] {
-	err := e.refreshReviewed(context.Background())
+	foreign, err := e.listForeign(context.Background(), (*halves.Foreign).Open) // first, because they move to the set
+	err = cmp.Or(err, e.refreshReviewed(context.Background()))
 	return func(yield func(transaction.Open, error) bool) {
 		if err != nil {
 			yield(transaction.Open{}, err)
 			return
 		}
-		for h := range e.set.all() {
-			open := transaction.Open{
-				Number: h.Number, PhysicalOffset: h.PhysicalOffset, Size: h.Size, StoreTimestamp: h.StoreTimestamp, GroupHash: h.GroupHash, Checks: h.Checks,
-			}
-			if !yield(open, nil) {
+		listed := map[string]bool{}
+		for _, h := range foreign {
+			if listed[h.Key] = h.Key[0] != 0; !yield(asOpen(&h.Half), nil) {
 				return
 			}
 		}
+		for h := range e.set.all() {
+			if !listed[h.Key] && !yield(asOpen(&h), nil) {
+				return
+			}
+		}
+	}
+}
+
+func asOpen(h *halves.Half) transaction.Open {
+	return transaction.Open{
+		Number: h.Number, PhysicalOffset: h.PhysicalOffset, Size: h.Size, StoreTimestamp: h.StoreTimestamp, GroupHash: h.GroupHash, Checks: h.Checks,
 	}
 }

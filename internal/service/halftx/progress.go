@@ -178,6 +178,7 @@ func (e *Engine) reload() {
 	}
 	e.pendingEnd = 0
 	e.strays.Reset()
+	e.takeover.reset()
 	e.set.restart(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})
 }
 

@@ -56,6 +56,7 @@ func (e *Engine) Lead(ctx context.Context) {
 	if !e.opts.Hold {
 		e.completeOutcomes(ctx)
 	}
+	e.tryTakeOver(ctx)
 	e.rounds.Lead(ctx, e.rounds)
 }
 
@@ -102,6 +103,7 @@ func (r *rounds) RunDue(ctx context.Context, now time.Time) time.Time {
 
 // round checks the half messages that are open when it starts, and saves the progress.
 func (r *rounds) round(ctx context.Context) {
+	r.engine.tryTakeOver(ctx)
 	run := transaction.CheckRun{File: names.HalfTopic, Began: r.store.Now()}
 	if run.Err = errors.Join(r.store.WaitReadable(ctx), r.engine.refreshReviewed(ctx)); run.Err == nil {
 		r.walk(ctx, &run)

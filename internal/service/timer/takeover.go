@@ -15,7 +15,7 @@ import (
 // takeover is what the service knows of the deliveries that RocketMQ has made in the store.
 type takeover struct {
 	foreign timerindex.Progress // of a checkpoint that RocketMQ wrote
-	unknown bool                // neither a checkpoint nor a done list tells of any progress
+	unknown bool                // neither a checkpoint nor a done list tells all the progress
 	adopted bool                // the index reflects those deliveries
 }
 
@@ -27,10 +27,14 @@ func (s *Service) readForeign() error {
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	if timerindex.MayUseRocksDB(c, s.opts.FS) {
+		s.foreign, s.unknown = timerindex.Progress{}, true
+		return nil
+	}
 	if p := timerindex.ProgressOf(c); err == nil && !c.Own && p != s.foreign {
 		s.foreign, s.adopted = p, false
 	}
-	s.unknown = s.foreign.Enqueued == 0 && timerindex.LacksProgress(c, s.source)
+	s.unknown = (s.foreign.Enqueued == 0 || c.Carried) && timerindex.LacksProgress(c, s.source)
 	return nil
 }
 

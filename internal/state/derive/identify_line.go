@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -44,6 +45,7 @@ type evidence struct {
 	halves      bool   // there are half messages
 	signedHash  bool   // only 3.1 writes a negative hash
 	sharedSlots bool   // an index counts fewer slots than keys, which 3.1 never does
+	since55     bool   // 5.5 or later has written the store
 	misspelt    bool   // a table has the field timestatmp
 
 	// Records of a producer's own host whose properties end as 3.1 and 5.x write them, and the other records with properties.
@@ -59,8 +61,9 @@ func (id *Identity) findLine(fsys mappedfile.FS, top map[string]bool) error {
 	if err := e.addFiles(fsys, id, top); err != nil {
 		return err
 	}
-	_, err := config.LoadMarker[mappedfile.File](fsys)
+	note, err := config.LoadMarker[mappedfile.File](fsys)
 	noted := err == nil // loading the note again reports an error
+	e.since55 = top[layout.MessageDatabase] || noted && note.Since55
 	if !e.table && e.files.line == "" || !noted && e.broker.line != line53 {
 		if err := e.sampleLog(fsys); err != nil {
 			return err
@@ -190,6 +193,23 @@ func (id *Identity) Weigh(noted string, stateTable bool) {
 	if !id.Certain || looks31 || noted == line53 && id.Line == line49 {
 		id.Line, id.Why, id.Certain = noted, "the note config/rocketstore.json says so", true
 	}
+}
+
+// DialectOf returns the dialect of a line for a store. A store of 5.5 keeps what that release has added to 5.3.
+func DialectOf(id *Identity, line string) (*dialect.Dialect, error) {
+	d, err := dialect.Parse(line)
+	if line == line53 && id.seen.since55 {
+		d.IndexesTags, d.KeepsDispatched = true, true
+	}
+	return d, err
+}
+
+// InCheckpoint returns the checkpoint's field for the physical offset up to which the queues are durable.
+func InCheckpoint(d *dialect.Dialect, dispatched int64) int64 {
+	if d.KeepsDispatched {
+		return dispatched
+	}
+	return 0
 }
 
 // AllowsLine reports whether a caller may open a store in the dialect of a line.

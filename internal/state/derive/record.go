@@ -183,12 +183,19 @@ func parseDecimal(b []byte) int {
 
 // Keys returns the UNIQ_KEY and KEYS values under which a record is indexed. Either may be empty.
 func (d *Deriver) Keys(r *commitlog.Record) (unique, keys []byte) {
-	if !index.Indexed(d.Dialect, r.SysFlag) {
-		return nil, nil
-	}
+	k := IndexKeys(d, r)
+	return k.UniqueKey, k.Keys
+}
+
+// IndexKeys returns what the index gets of a record.
+func IndexKeys(d *Deriver, r *commitlog.Record) index.Keys {
 	var a attributes
-	a.parse(r.Properties)
-	return d.keys(&a)
+	if index.Indexed(d.Dialect, r.SysFlag) {
+		a.parse(r.Properties)
+	}
+	x := Derived{tag: a.tags}
+	x.Unique, x.Keys = d.keys(&a)
+	return x.IndexKeys(r)
 }
 
 func (d *Deriver) keys(a *attributes) (unique, keys []byte) {
@@ -206,6 +213,7 @@ type Derived struct {
 	Unit   consumequeue.Unit
 	// Unique and Keys are the results of [Deriver.Keys].
 	Unique, Keys []byte
+	tag          []byte
 
 	multiQueues, multiOffsets []byte
 }
@@ -214,14 +222,20 @@ type Derived struct {
 func (d *Deriver) Derive(r *commitlog.Record, x *Derived) {
 	var a attributes
 	a.parse(r.Properties)
-	x.Unique, x.Keys = nil, nil
+	x.Unique, x.Keys, x.tag = nil, nil, nil
 	if index.Indexed(d.Dialect, r.SysFlag) {
 		x.Unique, x.Keys = d.keys(&a)
+		x.tag = a.tags
 	}
 	x.multiQueues, x.multiOffsets = a.multiQueues, a.multiOffsets
 	if x.Queued = r.SysFlag.Queued() && !r.SysFlag.Has(message.FlagInnerBatch); x.Queued {
 		x.Unit = d.unit(r, &a)
 	}
+}
+
+// IndexKeys returns what the index gets of the record.
+func (x *Derived) IndexKeys(r *commitlog.Record) index.Keys {
+	return index.Keys{Topic: r.Topic, UniqueKey: x.Unique, Keys: x.Keys, Tag: x.tag, PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp}
 }
 
 // Own returns the placement of Unit.

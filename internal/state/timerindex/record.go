@@ -74,8 +74,12 @@ func Delivered(r *commitlog.Record) (Timer, bool) {
 		return Timer{}, false
 	}
 	t, ok := Parse(r)
+	earliest := t.Out
+	if t.Topic == nil && !t.dequeued { // the timers in RocksDB deliver up to a second early
+		earliest -= second
+	}
 	t.Topic = r.Topic
-	return t, ok && !t.Recall && r.StoreTimestamp >= t.Out
+	return t, ok && !t.Recall && r.StoreTimestamp >= earliest
 }
 
 // Parse reads a record of the timer topic. It returns false if the record has no valid time; RocketMQ skips those too.

@@ -3,11 +3,16 @@ package timerindex
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"iter"
+	"path"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
 
@@ -19,11 +24,24 @@ func ProgressOf(c timerlog.Checkpoint) Progress {
 	return Progress{ReadTime: c.ReadTime, Enqueued: c.QueueOffset}
 }
 
-// LacksProgress reports whether neither a checkpoint nor a done list tells which timers were delivered. The checkpoint is zero if
-// it is lost, was never copied, or if RocketMQ 5.5 keeps its progress in RocksDB.
+// MayUseRocksDB reports whether RocketMQ 5.5 was the last to deliver timers, and has written to its database. It may keep timers
+// there. The wheel's checkpoint goes on meanwhile, but says nothing about them.
+func MayUseRocksDB(c timerlog.Checkpoint, fsys mappedfile.FS) bool {
+	if c.Own || c.Carried {
+		return false
+	}
+	entries, _ := fsys.ReadDir(layout.MessageDatabase) // most stores have none
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		info, err := e.Info()
+		return (path.Ext(e.Name()) == ".sst" || path.Ext(e.Name()) == ".log") && (err != nil || info.Size() > 0)
+	})
+}
+
+// LacksProgress reports whether neither a checkpoint nor a done list tells all the timers that were delivered. The checkpoint is
+// zero if it is lost or was never copied. A carried one omits the timers that were delivered out of turn.
 func LacksProgress(c timerlog.Checkpoint, src state.Source) bool {
 	_, doneLists := src.Bounds(names.TimerDoneTopic, 0)
-	return !c.Own && c.QueueOffset <= 0 && doneLists == 0
+	return !c.Own && (c.QueueOffset <= 0 || c.Carried) && doneLists == 0
 }
 
 // Takeover is the evidence of the deliveries that RocketMQ has made in a store.
@@ -57,7 +75,7 @@ func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure
 	if !x.Adopt(adopted) {
 		adopted = Progress{}
 	}
-	switch due := x.Earliest() != Never && OutOf(x.Earliest()) <= max(t.Now, last); {
+	switch due := x.Earliest() != Never && OutOf(x.Earliest()) <= max(t.Now, last+second); {
 	case !x.WaitsDespite(t.Progress) && (!lacking || !due):
 		return adopted, false, nil
 	case t.Search == nil:

@@ -186,6 +186,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed, meeting := range map[uint64]string{
 		1019:   "a job that retention has moved is released after a crash",
+		1377:   "a full disk, and the first move of jobs needs new files",
 		2021:   "a skip before the first timer, and jobs that end later",
 		2217:   "a full disk, and a compaction log without its units",
 		3126:   "a job that is released after a crash has counted its attempt",

@@ -3,7 +3,6 @@ package storetest
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -43,8 +42,6 @@ func TestWhichModesOpenForWriting(t *testing.T) {
 			report := s.Report()
 			require.NoError(t, s.Close(t.Context()))
 			require.Empty(t, report.Lost)
-			warned := slices.ContainsFunc(report.Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindRocksDBHalf })
-			require.Equal(t, mode == "rocksdbstore", warned)
 		})
 	}
 }

@@ -44,6 +44,9 @@ const (
 	RocksDBOpTopic   = "RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC"
 )
 
+// OfHalves reports whether the topic holds half messages.
+func OfHalves(topic string) bool { return topic == HalfTopic || topic == RocksDBHalfTopic }
+
 // The reserved prefixes of topic names.
 const (
 	SystemPrefix     = "rmq_sys_"

@@ -71,7 +71,7 @@ func holdsOnlyNumbers(name string) bool {
 	}
 	top, _, _ := strings.Cut(name, "/")
 	_, segment := mappedfile.ParseSegmentName(path.Base(name))
-	return name == layout.TimerWheel || segment && slices.Contains([]string{layout.Queues, layout.Extensions, layout.BatchQueues, layout.Transactions, layout.TimerLog}, top)
+	return layout.IsWheel(name) || segment && slices.Contains([]string{layout.Queues, layout.Extensions, layout.BatchQueues, layout.Transactions, layout.TimerLog}, top)
 }
 
 // listFiles finds the files of the whole directory.

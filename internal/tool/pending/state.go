@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"path"
-	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
@@ -16,9 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-// propertyHalfOffset holds the physical offset of the half message that a record of names.RocksDBOp ends.
-const propertyHalfOffset = "TRANS_OFFSET"
 
 // state is what the first pass learns.
 type state struct {
@@ -103,14 +99,8 @@ func (l *lister) survey(ctx context.Context, r *inspect.LogRecord) {
 	}
 	switch topic := r.Topic; {
 	case !r.SysFlag.Queued():
-	case string(topic) == names.HalfTopic:
+	case names.OfHalves(string(topic)):
 		l.halves = true
-	case string(topic) == names.RocksDBHalfTopic:
-		l.transactions[r.PhysicalOffset] = true
-	case string(topic) == names.RocksDBOpTopic:
-		if at, err := strconv.ParseInt(property(r, propertyHalfOffset), 10, 64); l.check(r, err) {
-			delete(l.transactions, at)
-		}
 	case string(topic) == names.ScheduleTopic:
 		if !l.delayFinished(&r.Record) {
 			l.delayed = true

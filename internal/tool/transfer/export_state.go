@@ -293,8 +293,5 @@ func (s *stateExporter) warnOfRocksDB(ctx context.Context) error {
 		s.w.Warn(fmt.Errorf("the export lacks the POP state in kvStore, so %d unacknowledged messages do not come again: "+
 			"let the consumers finish them first, or use storectl convert", len(waiting.Popped)))
 	}
-	if n := waiting.RocksDBTransactions; n > 0 {
-		s.w.Warn(fmt.Errorf("the export lacks the state of %d open transactions in rocksdbstore: let the broker finish them first", n))
-	}
 	return nil
 }
