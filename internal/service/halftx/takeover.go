@@ -75,7 +75,7 @@ func (e *Engine) takeOver(ctx context.Context) (failed error) {
 	}
 	e.takeover.moving.Lock()
 	defer e.takeover.moving.Unlock()
-	if err := e.store.WaitWritten(ctx); err != nil {
+	if err := e.store.WaitReadable(ctx); err != nil {
 		return err
 	}
 	if e.store.Reader().Dispatched() < e.takeover.written.Load() { // a transaction would move twice

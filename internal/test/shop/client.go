@@ -75,7 +75,7 @@ func (c *Client) call(code int32, fields, body string, more ...remoting.Field) *
 // send sends a message with a key, and more properties such as a=b.
 func (c *Client) send(topic string, queue int, key string, more ...string) *remoting.Command {
 	c.t.Helper()
-	all := strings.Join(append(more, "KEYS="+key, "TAGS="+tag, fmt.Sprintf("UNIQ_KEY=%032X", key)), "\x02")
+	all := strings.Join(append(more, "KEYS="+key, "TAGS="+key+"-tag", fmt.Sprintf("UNIQ_KEY=%032X", key)), "\x02")
 	var flags message.SysFlag
 	if strings.Contains(all, "TRAN_MSG") {
 		flags = message.FlagPrepared
@@ -84,9 +84,6 @@ func (c *Client) send(topic string, queue int, key string, more ...string) *remo
 		"defaultTopic=TBW102 defaultTopicQueueNums=1", topic, queue, flags, time.Now().UnixMilli()), key,
 		remoting.String("properties", strings.ReplaceAll(all, "=", "\x01")))
 }
-
-// tag is the tag of all messages that a Client sends.
-const tag = "shop"
 
 // keys returns the keys of the records in a body.
 func (c *Client) keys(resp *remoting.Command) (keys []string) {

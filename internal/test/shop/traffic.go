@@ -12,13 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // Actions of a golden.Run.
 const (
 	Asked  = "shop is asked about, and commits"
-	Jobs   = "workers pop Jobs, sorted"
+	jobs   = "workers pop Jobs, sorted"
 	Timers = "billing pulls Timers, sorted"
 )
 
@@ -143,4 +144,12 @@ func (c *Client) act(action string, before []string) []string {
 	}
 	c.t.Fatalf("unknown action %q", action)
 	return nil
+}
+
+// Owed returns what a store owes after SendNew: what the real broker served, without the jobs that it repeats, and a query by tag.
+func Owed(run golden.Run) map[string][]string {
+	owed := maps.Clone(run.Served)
+	owed[jobs] = slices.DeleteFunc(slices.Compact(slices.Clone(owed[jobs])), func(key string) bool { return key == "job0" || key == "job2" })
+	owed["query Urgent by tag new-p3-tag"] = []string{"new-p3"}
+	return owed
 }
