@@ -136,11 +136,12 @@ type conversion struct {
 	cluster          []byte // the last name that a record states
 	jobs             *pops.State
 
-	dir        string
-	target     mappedfile.FS
-	tieredRoot string           // in the result, or ""
-	deleted    derive.Deletions // by the physical offsets of the result
-	added      int64            // records after those of the source
+	dir         string
+	target      mappedfile.FS
+	tieredRoot  string           // in the result, or ""
+	deleted     derive.Deletions // by the physical offsets of the result
+	movedHalves map[int64]int64  // queue offsets of the originals, by those of their copies; see addTransactions
+	added       int64            // records after those of the source
 	// clean tells the first opening that all records are dispatched.
 	clean config.CleanStop
 }

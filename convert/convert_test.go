@@ -138,7 +138,7 @@ func TestEveryModeBecomesAPlainStoreOfEitherLine(t *testing.T) {
 	lost := map[string]string{
 		"timer-waiting-5.3.3 4.9": "wait in the timer", "default-5.5.0 4.9": "wait in the timer: 3",
 		"pop-5.3.3 4.9": "POP", "pop-kv-5.3.3 4.9": "POP",
-		"rocksdbstore-5.5.0 4.9": "transactions in rocksdbstore: 2", "rocksdbstore-5.5.0 5.3": "transactions in rocksdbstore: 2",
+		"rocksdbstore-5.5.0 4.9": "wait in the timer: 3",
 	}
 	for _, name := range golden.Modes() {
 		source, want := golden.UnpackMode(t, name), golden.LoadMode(t, name)
@@ -155,8 +155,8 @@ func TestEveryModeBecomesAPlainStoreOfEitherLine(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, line, id.Dialect, id.Why)
 				require.Len(t, want.Raw.CommitLog.Records, int(report.Records))
-				if name == "pop-kv-5.3.3" {
-					return // it gets check points and higher offsets; see jobs_test.go
+				if name == "pop-kv-5.3.3" || name == "rocksdbstore-5.5.0" {
+					return // they get new records for their jobs and transactions
 				}
 				require.Equal(t, report.Records, id.CommitLog.Records)
 				requireSettings(t, source, dir, want)

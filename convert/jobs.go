@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -69,14 +68,12 @@ func (c *conversion) checkPoints() (all []revive.Record) {
 	return all
 }
 
-// addJobs passes the check points to add. They get the store time, the host and the kind of checksum of the log's last record.
-func (c *conversion) addJobs(log *logWriter, add func(*commitlog.Record) error) error {
+// addJobs passes the check points to add.
+func (c *conversion) addJobs(add func(*message.Message) error) error {
 	points := c.checkPoints()
 	if len(points) == 0 {
 		return nil
 	}
-	last, _ := commitlog.Decode(log.buf) // an empty log gives zeros
-	_, _, withCRC := commitlog.PropertyCRC(log.buf)
 	cluster, broker := c.brokerNames()
 	for _, p := range points {
 		p.Broker = broker
@@ -86,25 +83,12 @@ func (c *conversion) addJobs(log *logWriter, add func(*commitlog.Record) error) 
 			return err
 		}
 		m := message.Message{Topic: names.TimerTopic, BornTimestamp: p.Time, Body: p.AppendTo(nil), Properties: properties}
-		b, err := commitlog.AppendMessageAt(nil, &m, c.rules, &last.StoreHost)
-		if err == nil && withCRC {
-			b, err = commitlog.ReservePropertyCRC(b, 0)
-		}
-		r, invalid := commitlog.Decode(b)
-		if err = cmp.Or(err, invalid); err != nil {
+		if err := add(&m); err != nil {
 			return err
 		}
-		r.QueueOffset, r.StoreTimestamp = c.queueEnd(names.TimerTopic, 0), cmp.Or(last.StoreTimestamp, p.Time)
-		if err = log.appendNew(&r); err == nil {
-			err = add(&r)
-		}
-		if err != nil {
-			return err
-		}
-		c.added++
 	}
 	c.notef("open jobs moved from kvStore to check points in the log: %d. Start the broker without popConsumerKVServiceEnable. "+
-		"RocketMQ needs timerWheelEnable=true, brokerClusterName=%s and brokerName=%s for them (see --broker-name)", c.added, cluster, broker)
+		"RocketMQ needs timerWheelEnable=true, brokerClusterName=%s and brokerName=%s for them (see --broker-name)", len(points), cluster, broker)
 	return nil
 }
 

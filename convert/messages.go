@@ -13,8 +13,10 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -74,6 +76,7 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 	var record commitlog.Record
 	var derived derive.Derived
 	var lastTime int64
+	var foreign halves.Foreign
 	place := func(p derive.Placement) error { return c.appendUnit(queues, p, &record) }
 	for r, err := range c.source.Log(ctx, inspect.LogRange{}, ignore) {
 		if err != nil {
@@ -82,6 +85,7 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 		if !c.keeps(&r) {
 			continue
 		}
+		foreign.Fold(&r.Record)
 		record, lastTime = r.Record, max(lastTime, r.StoreTimestamp)
 		c.deriver.Derive(&record, &derived) // before the move: stored delivery times are matched by the old offset
 		if err = log.append(&record); err == nil {
@@ -94,15 +98,35 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 	if err := cmp.Or(c.keepExpiredQueues(queues), c.keepEnds(ctx, queues)); err != nil {
 		return err
 	}
-	err := c.addJobs(log, func(r *commitlog.Record) error {
-		record = *r
-		return cmp.Or(c.deriver.Units(r, place), keys.Apply(r))
-	})
-	if err := cmp.Or(err, keys.Sync(ctx)); err != nil {
+	add := func(m *message.Message) (err error) {
+		if record, err = c.appendMessage(log, m); err != nil {
+			return err
+		}
+		return cmp.Or(c.deriver.Units(&record, place), keys.Apply(&record))
+	}
+	if err := cmp.Or(c.addJobs(add), c.addTransactions(&foreign, add), keys.Sync(ctx)); err != nil {
 		return err
 	}
 	done := recovery.Checkpoint{Physic: lastTime, Logics: lastTime, Index: lastTime, Dispatched: derive.InCheckpoint(c.rules, log.next)}
 	return recovery.WriteCheckpoint(c.target, done, fileMode)
+}
+
+// appendMessage writes a record that the source lacks. It gets the store time, the host and the kind of checksum of the one before.
+func (c *conversion) appendMessage(log *logWriter, m *message.Message) (commitlog.Record, error) {
+	last, _ := commitlog.Decode(log.buf) // an empty log gives zeros
+	_, _, withCRC := commitlog.PropertyCRC(log.buf)
+	b, err := commitlog.AppendMessageAt(nil, m, c.rules, &last.StoreHost)
+	if err == nil && withCRC {
+		b, err = commitlog.ReservePropertyCRC(b, 0)
+	}
+	r, invalid := commitlog.Decode(b)
+	if err = cmp.Or(err, invalid); err != nil {
+		return r, err
+	}
+	r.QueueOffset, r.StoreTimestamp = c.queueEnd(m.Topic, m.QueueID), cmp.Or(last.StoreTimestamp, m.BornTimestamp)
+	c.added++
+	err = log.appendNew(&r)
+	return r, err
 }
 
 // appendUnit appends the unit of a source record. r is that record at its new place.

@@ -142,8 +142,8 @@ func (c *conversion) addWaiting(ctx context.Context, s *side) error {
 		if err != nil {
 			return err
 		}
-		r := &it.Record
-		s.owed.add(account{it.Group, it.Topic, kinds[it.Kind], names.Queue{Topic: string(r.Topic), ID: r.QueueID}}, r.QueueOffset, r.QueueOffset+1)
+		queue, at := c.placeInSource(&it.Record.Record)
+		s.owed.add(account{it.Group, it.Topic, kinds[it.Kind], queue}, at, at+1)
 	}
 	return nil
 }

@@ -66,9 +66,6 @@ func (c *conversion) reportWaiting(w *inspect.Waiting) {
 	if w.TimersInRocksDB && c.targetIs5() {
 		c.notef("the timers have moved from rocksdbstore to the wheel: start the broker without timerRocksDBEnable")
 	}
-	if w.RocksDBTransactions > 0 {
-		c.lostf("open transactions in rocksdbstore: %d; no broker will ask their producers for the outcome", w.RocksDBTransactions)
-	}
 }
 
 // shouldCopy reports whether a top-level name is copied as it is. It lists what is left out, where that matters.

@@ -37,4 +37,5 @@
 //	16      8     Index: end time of the last full and durable index file
 //	24      8     master flushed offset (5.x)
 //	32      8     confirm offset (5.x)
+//	40      8     Dispatched: physical offset up to which the queues are durable (5.5)
 package recovery

@@ -99,6 +99,7 @@ func (x *explainer) checkpoint() error {
 	x.number("time of the index", 8, finding.Time)
 	x.number("flushed offset of the master", 8, nil)
 	x.number("confirmed offset", 8, nil)
+	x.number("dispatched offset", 8, nil)
 	x.add("unused", x.f.Size-x.at, "")
 	if x.f.Size != recovery.CheckpointSize {
 		x.Notes = append(x.Notes, fmt.Sprintf("the file has %d bytes, not %d", x.f.Size, recovery.CheckpointSize))

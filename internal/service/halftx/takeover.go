@@ -3,7 +3,6 @@ package halftx
 import (
 	"context"
 	"errors"
-	"strconv"
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -13,11 +12,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/message"
 )
 
-// takeover moves the transactions of [halves.Foreign] to the half topic. Each gets a copy there, and an op message in its own
-// form. So RocketMQ asks about it once, with or without transRocksDBEnable.
+// takeover moves the transactions of [halves.Foreign] to the half topic. See [halves.Move].
 type takeover struct {
 	moving  service.Turn // taken before a stripe
 	reading service.Turn // guards foreign
@@ -100,28 +97,16 @@ func (e *Engine) move(ctx context.Context, h *halves.ForeignHalf) error {
 	} else if err != nil {
 		return err
 	}
-	m := r.Message()
-	v.Release()
-	if !h.Settled {
-		m.Topic, m.QueueID, m.Properties = names.HalfTopic, 0, m.Properties.Delete(message.PropertyPreparedQueueOffset)
-		if err := e.takeover.track(e.append(ctx, m, false)); err != nil {
-			return err
-		}
+	copied, op, err := halves.Move(&r)
+	if v.Release(); err == nil && !h.Settled {
+		err = e.takeover.track(e.append(ctx, copied, false))
 	}
-	more := []string{halves.PropertyHalfOffset, strconv.FormatInt(h.PhysicalOffset, 10)}
-	if topic, ok := m.Properties.Get(message.PropertyRealTopic); ok {
-		more = append(more, message.PropertyRealTopic, topic)
-	}
-	if id, ok := m.Properties.Get(message.PropertyUniqueKey); ok {
-		more = append(more, message.PropertyTransactionID, id)
-	}
-	op := message.Message{Topic: names.RocksDBOpTopic, Body: []byte{0}}
-	if op.Properties, err = e.store.Encoder().WithProperties(e.opProperties, more...); err != nil {
+	if err != nil {
 		return err
 	}
 	queue, err := e.store.Encoder().Queue(op.Topic, 0)
 	if err == nil {
-		err = e.takeover.track(e.store.Encoder().Append(ctx, e.store, &op, queue, true))
+		err = e.takeover.track(e.store.Encoder().Append(ctx, e.store, op, queue, true))
 	}
 	return err
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// PropertyHalfOffset holds the physical offset of the half message that a record of [names.RocksDBOpTopic] ends.
-const PropertyHalfOffset = "TRANS_OFFSET"
+// propertyHalfOffset holds the physical offset of the half message that a record of [names.RocksDBOpTopic] ends.
+const propertyHalfOffset = "TRANS_OFFSET"
 
 // Foreign holds the transactions that RocketMQ 5.5 has begun with transRocksDBEnable. They have a half topic and an op topic of
 // their own, so the log tells all without the database. The zero value is empty.
@@ -40,7 +40,7 @@ func nameOf(r *commitlog.Record, idProperty string, at int64) string {
 	if len(id) == 0 {
 		return strconv.FormatInt(at, 10)
 	}
-	return string(message.Lookup(r.Properties, message.PropertyRealTopic)) + "\x02" + string(id)
+	return string(realTopic(r)) + "\x02" + string(id)
 }
 
 // foreignOp is an op message. The zero value ends nothing.
@@ -50,7 +50,7 @@ type foreignOp struct {
 }
 
 func opOf(r *commitlog.Record) foreignOp {
-	half := derive.ParseCount(string(message.Lookup(r.Properties, PropertyHalfOffset)))
+	half := derive.ParseCount(string(message.Lookup(r.Properties, propertyHalfOffset)))
 	if half < 0 {
 		return foreignOp{}
 	}
@@ -161,6 +161,23 @@ func (f *Foreign) readHalves(ctx context.Context, src state.Source, before int64
 		}
 	}
 	return nil
+}
+
+// Move returns the two messages that bring a foreign half message to the half topic: its copy there, and its op message. RocketMQ
+// then asks about it once, with or without transRocksDBEnable.
+func Move(half *commitlog.Record) (copied, op *message.Message, err error) {
+	copied = half.Message()
+	copied.Topic, copied.QueueID = names.HalfTopic, 0
+	copied.Properties = copied.Properties.Delete(message.PropertyPreparedQueueOffset)
+	pairs := []string{
+		message.PropertyTags, OpTag, propertyHalfOffset, strconv.FormatInt(half.PhysicalOffset, 10), message.PropertyRealTopic, string(realTopic(half)),
+	}
+	if id, ok := copied.Properties.Get(message.PropertyUniqueKey); ok {
+		pairs = append(pairs, message.PropertyTransactionID, id)
+	}
+	op = &message.Message{Topic: names.RocksDBOpTopic, BornTimestamp: half.BornTimestamp, Body: []byte{0}}
+	op.Properties, err = message.NewProperties(pairs...)
+	return copied, op, err
 }
 
 // OpOf returns the op topic of a half message of either kind, and a test for the op message that ends it.

@@ -55,7 +55,12 @@ const sumLength = 8
 
 // Describe fills in the fields that come from properties. Number must be set.
 func (h *Half) Describe(properties message.Properties, bodyCRC uint32) {
-	var topic, group, unique string
+	h.describe("", properties, bodyCRC)
+}
+
+// describe is Describe with the topic that counts if the properties name none.
+func (h *Half) describe(topic string, properties message.Properties, bodyCRC uint32) {
+	var group, unique string
 	h.Immunity, h.First = -1, -1
 	for name, value := range properties.All() {
 		switch name {
@@ -130,6 +135,14 @@ var noKey = keyOfOutcome(&commitlog.Record{})
 // keyOfOutcome returns the key of an outcome's transaction, or noKey if the properties do not show it.
 func keyOfOutcome(r *commitlog.Record) string {
 	h := Half{Number: math.MaxInt64}
-	h.Describe(message.Properties(r.Properties), r.BodyCRC)
+	h.describe(string(realTopic(r)), message.Properties(r.Properties), r.BodyCRC)
 	return h.Key
+}
+
+// realTopic returns the topic of a record's transaction. The commits of 5.5 lack the property.
+func realTopic(r *commitlog.Record) []byte {
+	if topic := message.Lookup(r.Properties, message.PropertyRealTopic); topic != nil || r.SysFlag.Transaction() != message.FlagCommit {
+		return topic
+	}
+	return r.Topic
 }

@@ -77,17 +77,19 @@ func TestTransactionsInRocksDBSurviveAnInterruptedTakeover(t *testing.T) {
 	})
 }
 
-func TestACommitWithoutItsOpMessageInRocksDBIsNotRepeated(t *testing.T) {
-	s := open(t, golden.UnpackNewest(t, "rocksdbstore"), &rocketstore.Options{HoldDelayed: true})
-	var commitEnd, half int64
-	for r, err := range s.Messages("Pay", 0, 0) {
-		require.NoError(t, err)
-		commitEnd, half = r.PhysicalOffset+int64(r.Size), r.PreparedTransactionOffset
+func TestACommitOf55WithoutItsOpMessageIsNotRepeated(t *testing.T) {
+	for _, name := range []string{"default", "rocksdbstore"} {
+		s := open(t, golden.UnpackNewest(t, name), &rocketstore.Options{HoldDelayed: true})
+		var commitEnd, half int64
+		for r, err := range s.Messages("Pay", 0, 0) {
+			require.NoError(t, err)
+			commitEnd, half = r.PhysicalOffset+int64(r.Size), r.PreparedTransactionOffset
+		}
+		require.NoError(t, s.Truncate(t.Context(), commitEnd))
+		require.Positive(t, half)
+		require.False(t, slices.ContainsFunc(commitsFor(t, s), func(e rocketstore.TransactionEnd) bool { return e.PreparedOffset == half }), name)
+		require.NoError(t, s.Close(t.Context()))
 	}
-	require.NoError(t, s.Truncate(t.Context(), commitEnd))
-	require.Positive(t, half)
-	require.False(t, slices.ContainsFunc(commitsFor(t, s), func(e rocketstore.TransactionEnd) bool { return e.PreparedOffset == half }))
-	require.NoError(t, s.Close(t.Context()))
 }
 
 func TestTimersOf55ArriveOnce(t *testing.T) {

@@ -1,12 +1,14 @@
 package transfer
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // removedCommits finds the removed commits that lack their op messages, after a full disk or damage. Without them an import would
@@ -33,6 +35,10 @@ func (c *removedCommits) add(r *commitlog.Record) {
 	if h := c.open.OutcomeOf(r); h != nil {
 		outcome := *r
 		makeRollback(&outcome)
+		if message.Lookup(r.Properties, message.PropertyRealTopic) == nil { // a commit of 5.5
+			outcome.Properties = fmt.Appendf(nil, "%s\x01%s\x02%s", message.PropertyRealTopic, r.Topic, r.Properties)
+			outcome.Size = int32(outcome.EncodedSize())
+		}
 		c.rollbacks[h.Number] = outcome.Clone()
 		c.open.Remove(h)
 	}
