@@ -215,7 +215,7 @@ func (b *Batch) admit(ctx context.Context, d *batches.Draft) error {
 // checkPlace refuses a queue offset that no message can have.
 func checkPlace(topic string, queueID int32, offset int64) error {
 	switch {
-	case !message.ValidTopic(topic):
+	case !names.Readable(topic):
 		return fmt.Errorf("invalid topic %q: %s", topic, names.Want)
 	case queueID < 0 || offset < 0:
 		return fmt.Errorf("queue id %d, offset %d: want 0 or more for both", queueID, offset)

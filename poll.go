@@ -9,7 +9,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/watch"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // PollResult is what [Store.Poll] found in one queue: records, or an error.
@@ -92,7 +91,7 @@ func (p *poller) checkRequests(ctx context.Context) error {
 	}
 	for i := range p.requests {
 		r := &p.requests[i]
-		if r.Offset > 0 && r.QueueID >= 0 && message.ValidTopic(r.Topic) {
+		if r.Offset > 0 && r.QueueID >= 0 && names.Readable(r.Topic) {
 			continue // saves a lookup
 		}
 		switch info, err := s.dispatchedInfo(names.Queue{Topic: r.Topic, ID: r.QueueID}); {

@@ -36,7 +36,8 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // like the store's own record there, and may end a transaction. [GiveUpTopicName] and rmq_sys_wheel_timer belong to the
 // store too. Do not let your clients choose these names.
 //
-// INNER_MULTI_QUEUE_OFFSET is stored only for light queues, whose names begin with %LMQ%.
+// A message also enters the light queues of [message.Message.SetLightQueues] when it arrives in its own queue. Retries and dead
+// letters do not. The store assigns those offsets, and replaces the property INNER_MULTI_QUEUE_OFFSET.
 //
 // A record whose properties contain a zero byte ends with one more property, its checksum; see [Options].RecordCRC.
 //
@@ -82,8 +83,9 @@ func (s *Store) PutAgain(ctx context.Context, m *message.Message) (res PutResult
 // PutNow is Put that ignores the DELAY and timer properties. Use it for a delivered or committed message that still has them.
 func (s *Store) PutNow(ctx context.Context, m *message.Message) (res PutResult, err error) {
 	defer s.encoder.Compacted.BeginPut().End()
-	if err = s.admitNew(m); err == nil {
-		err = s.writer.Put(ctx, m, waits(m), (*change.Result)(&res))
+	var a putProperties
+	if err = s.admitNew(m, &a); err == nil {
+		err = s.writer.Put(ctx, m, a.waits(), (*change.Result)(&res))
 	}
 	return res, err
 }

@@ -13,21 +13,20 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// admitTimed is admitNew for a put that obeys the properties. It reads them into a, and refuses a time of delivery that it
-// would not keep.
+// admitTimed is admitNew for a put that obeys the properties. It refuses a time of delivery that it would not keep.
 func (s *Store) admitTimed(m *message.Message, a *putProperties) error {
-	if err := s.admitNew(m); err != nil {
+	if err := s.admitNew(m, a); err != nil {
 		return err
 	}
-	if a.read(m.Properties); a.delay == "" && !a.timed {
+	if a.delay == "" && !a.timed {
 		return nil
 	}
 	return s.readDeliveryTime(m, a)
 }
 
 // admitNew is admit plus the size limit for new messages. A message that was accepted once is exempt, because the
-// limit may have been lowered since.
-func (s *Store) admitNew(m *message.Message) error {
+// limit may have been lowered since. It reads the properties into a.
+func (s *Store) admitNew(m *message.Message, a *putProperties) error {
 	if err := s.admit(m); err != nil {
 		return err
 	}
@@ -36,6 +35,11 @@ func (s *Store) admitNew(m *message.Message) error {
 	}
 	if err := commitlog.CheckSize(m, s.dialect, s.maxMessageSize.Load()); err != nil {
 		return err
+	}
+	if a.read(m.Properties); a.light != "" {
+		if err := s.encoder.CheckLight(m, a.light); err != nil {
+			return err
+		}
 	}
 	return s.encoder.CheckRoomForLetter(m)
 }
@@ -50,9 +54,9 @@ func (s *Store) admit(m *message.Message) error {
 
 // putProperties holds the message properties that control a put. An absent property is empty.
 type putProperties struct {
-	prepared, delay, wait string
-	timed                 bool       // a name begins like those of the timer properties
-	wish                  timer.Wish // set by readDeliveryTime
+	prepared, delay, wait, light string
+	timed                        bool       // a name begins like those of the timer properties
+	wish                         timer.Wish // set by readDeliveryTime
 }
 
 // read extracts the properties in one pass. Every put needs them, so it skips other items without splitting them.
@@ -73,6 +77,8 @@ func (a *putProperties) read(p message.Properties) {
 			readValue(item, message.PropertyDelay+"\x01", &a.delay)
 		case item[0] == 'W':
 			readValue(item, message.PropertyWait+"\x01", &a.wait)
+		case item[0] == 'I':
+			readValue(item, message.PropertyMultiDispatch+"\x01", &a.light)
 		}
 	}
 }
@@ -93,12 +99,6 @@ func readValue(item, prefix string, value *string) {
 	if len(item) > len(prefix) && item[:len(prefix)] == prefix {
 		*value = item[len(prefix):]
 	}
-}
-
-func waits(m *message.Message) bool {
-	var a putProperties
-	a.read(m.Properties)
-	return a.waits()
 }
 
 // readDeliveryTime sets a.wish, and refuses a later delivery that the store cannot keep.

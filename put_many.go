@@ -28,14 +28,14 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 	results := make([]PutResult, len(batch))
 	for i, m := range batch {
 		var a putProperties
-		before, err := len(c.Records), s.admitToBatch(m, &a, batch[0])
+		err := s.admitToBatch(m, &a, batch[0])
 		if err == nil {
 			err = c.Encode(m)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
-		results[i].Size, results[i].StoreHost, c.Wait = len(c.Records)-before, *s.encoder.StoreHost(m), c.Wait || a.waits()
+		results[i].StoreHost, c.Wait = *s.encoder.StoreHost(m), c.Wait || a.waits()
 	}
 	queue, err := s.encoder.Queue(batch[0].Topic, batch[0].QueueID)
 	if err != nil {
@@ -52,6 +52,7 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 	at := res.PhysicalOffset
 	for i := range results {
 		results[i].PhysicalOffset, results[i].QueueOffset, results[i].StoreTimestamp = at, res.QueueOffset+int64(i), res.StoreTimestamp
+		results[i].Size = change.RecordSize(c.Records[at-res.PhysicalOffset:])
 		at += int64(results[i].Size)
 	}
 	return results, err

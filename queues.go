@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // Queue returns the bounds of a queue, including every earlier put. It reports false if the queue has never had a message, if it
@@ -113,10 +112,10 @@ func (s *Store) queueInfo(ctx context.Context, k names.Queue) (QueueInfo, error)
 func (s *Store) dispatchedInfo(k names.Queue) (QueueInfo, error) {
 	q := s.queues.Lookup(k.Topic, k.ID)
 	if q == nil {
-		if err := consumequeue.CheckName(k.Topic, k.ID); err != nil && message.ValidTopic(k.Topic) {
+		if err := consumequeue.CheckName(k.Topic, k.ID); err != nil && names.Readable(k.Topic) {
 			return QueueInfo{}, err
 		}
-		if !message.ValidTopic(k.Topic) {
+		if !names.Readable(k.Topic) {
 			return QueueInfo{}, fmt.Errorf("%w: topic %q: %s", consumequeue.ErrName, k.Topic, names.Want)
 		}
 	}

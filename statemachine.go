@@ -29,7 +29,8 @@ type StateMachine struct {
 // Replicator receives every change that a [StateMachine]'s store would otherwise make by itself. Each method returns nil
 // once the group has agreed on the change and this member has applied it. Package replicated implements it.
 type Replicator interface {
-	// Append gives the records their offsets and store time, and fills c.Results.
+	// Append gives the records their offsets and store time, and fills c.Results. The store has already written their offsets
+	// in light queues.
 	Append(c *Change) error
 	// SaveTable replaces a file of config/.
 	SaveTable(t config.Table) error
@@ -140,7 +141,7 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	if err := s.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}
-	s.log.Hold(func() {
+	s.writer.HoldOffsets(func() {
 		for q := range s.queues.All() {
 			if ends.Set(q, state.Next[q.Topic()][q.ID()]); slices.Contains(short, q) {
 				q.Reserve(0) // readers must wait for the missing units

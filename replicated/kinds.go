@@ -24,7 +24,9 @@ import (
 
 // knownKinds returns the kinds that this release can apply, oldest first. A member that knows one knows the earlier ones.
 // The changes of the first release have no kind.
-func knownKinds() []string { return []string{kindBatches, kindTimers, kindCatalog, kindCompaction} }
+func knownKinds() []string {
+	return []string{kindBatches, kindTimers, kindCatalog, kindCompaction, kindLight}
+}
 
 // kindTimers is the kind of timers and of the records of work queues. A leader that did not know them would deliver nothing.
 const kindTimers = "timers and work queues"
@@ -41,11 +43,14 @@ func kindOf(c *rocketstore.Change) (kind string, batch bool) {
 		case string(r.Topic) == names.BatchTopic:
 			kind, batch = cmp.Or(kind, kindBatches), true
 		case string(r.Topic) == names.CatalogTopic:
-			return kindCatalog, batch
-		case names.OfTimers(string(r.Topic)):
+			kind = kindCatalog
+		case names.OfTimers(string(r.Topic)) && kind != kindCatalog:
 			kind = kindTimers
 		}
 		from = to
+	}
+	if namesLightQueues(c) {
+		kind = kindLight
 	}
 	return kind, batch
 }

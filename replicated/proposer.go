@@ -246,6 +246,9 @@ func (p *proposer) place(c *rocketstore.Change) {
 		if queues != nil {
 			queues[id] += int64(res.Records)
 		}
+		if p.next.countClaims(&first); res.Records > 1 {
+			visitRecords(run[first.Size:], func(r commitlog.Record) { p.next.countClaims(&r) })
+		}
 		c.Results, from = append(c.Results, res), to
 	}
 }

@@ -83,6 +83,7 @@ func (s *state) advance(b []byte, segmentSize int64) error {
 			if queues, id := s.Next.sequenceOf(&r); queues != nil {
 				queues[id] = r.QueueOffset + 1
 			}
+			s.Next.countClaims(&r)
 			size, s.Time = int(r.Size), r.StoreTimestamp
 		}
 		b, s.End = b[size:], s.End+int64(size)
@@ -153,12 +154,17 @@ func (o queueOffsets) sequenceOf(r *commitlog.Record) (map[int32]int64, int32) {
 	case message.FlagPrepared:
 		topic, id = nil, 0
 	}
+	return o.of(topic), id
+}
+
+// of returns the counters of a topic, and adds them if they are missing.
+func (o queueOffsets) of(topic []byte) map[int32]int64 {
 	queues := o[string(topic)]
 	if queues == nil {
 		queues = map[int32]int64{}
 		o[string(topic)] = queues
 	}
-	return queues, id
+	return queues
 }
 
 func offsetKey(p rocketstore.ConsumerProgress) string { return p.Topic + "@" + p.Group }

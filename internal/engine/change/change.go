@@ -38,8 +38,13 @@ type Change struct {
 	Reserve reserve.Use
 	// Results receives one result for each run that was stored, even if the change fails.
 	Results []Result
+	// Head rewrites a first record that states the size of the others, after Light has changed that. It may be nil.
+	Head interface{ WriteHead() error }
+	// Light belongs to the write path.
+	Light *Numbering
 
-	encoder *Encoder
+	encoder   *Encoder
+	hasClaims bool // a record may have blank offsets for light queues
 }
 
 // Run is one or more records for one queue. They stay together in one segment.
@@ -64,12 +69,13 @@ func (e *Encoder) NewChange() *Change {
 	if c, ok := e.changes.Get().(*Change); ok {
 		return c
 	}
-	return &Change{Records: make([]byte, 0, 8<<10), encoder: e}
+	return &Change{Records: make([]byte, 0, 8<<10), Light: new(Numbering), encoder: e}
 }
 
 // Reset empties the change and keeps its memory.
 func (c *Change) Reset() {
-	*c = Change{Records: c.Records[:0], Runs: c.Runs[:0], Ends: c.Ends[:0], Results: c.Results[:0], encoder: c.encoder}
+	*c = Change{Records: c.Records[:0], Runs: c.Runs[:0], Ends: c.Ends[:0], Results: c.Results[:0], Light: c.Light, encoder: c.encoder}
+	c.Light.units = c.Light.units[:0]
 }
 
 // Release returns the change to its pool.
@@ -88,14 +94,14 @@ func (c *Change) Add(m *message.Message, seq commitlog.Sequence) error {
 
 // AddCopy is Add for a modified copy of a stored record.
 func (c *Change) AddCopy(r *commitlog.Record, seq commitlog.Sequence) error {
-	if err := c.accept(c.encoder.encodeCopy(c.Records, r)); err != nil {
+	if err := c.accept(c.encodeCopy(c.Records, r)); err != nil {
 		return err
 	}
 	return c.EndRun(seq, r.StoreHost)
 }
 
 // Encode adds a message to the run that the next EndRun completes.
-func (c *Change) Encode(m *message.Message) error { return c.accept(c.encoder.encode(c.Records, m)) }
+func (c *Change) Encode(m *message.Message) error { return c.accept(c.encode(c.Records, m)) }
 
 func (c *Change) accept(records []byte, err error) error {
 	if err == nil {

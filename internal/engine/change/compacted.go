@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -150,6 +151,7 @@ func Destination(r *commitlog.Record) (topic []byte, growth int) {
 	default:
 		return r.Topic, 0
 	}
+	growth += derive.ClaimRoom(string(message.Lookup(r.Properties, message.PropertyMultiDispatch)))
 	return message.Lookup(r.Properties, message.PropertyRealTopic), growth
 }
 

@@ -177,7 +177,7 @@ func endsWithCRC(p message.Properties) bool {
 
 // EncodesPlainly reports whether a record is sure to hold exactly these properties.
 func (e *Encoder) EncodesPlainly(p message.Properties) bool {
-	return !e.needsCRC(p) && !endsWithCRC(p) && !p.Mentions(message.PropertyMultiQueueOffset)
+	return !e.needsCRC(p) && !endsWithCRC(p) && !p.Mentions(claimsPrefix)
 }
 
 // headerGrowth is what IPv6 and a long topic add to a record.
@@ -203,15 +203,18 @@ func (e *Encoder) CheckRoomForCRC(m *message.Message) error {
 }
 
 // encode appends the message's record to b.
-func (e *Encoder) encode(b []byte, m *message.Message) ([]byte, error) {
+func (c *Change) encode(b []byte, m *message.Message) ([]byte, error) {
+	e := c.encoder
 	if e.EncodesPlainly(m.Properties) {
 		return commitlog.AppendMessageAt(b, m, e.Dialect, e.StoreHost(m))
 	}
 	plain, from := *m, len(b)
 	plain.Properties = m.Properties.Delete(message.PropertyCRC32) // the old CRC covers another record
 	hadCRC := len(plain.Properties) < len(m.Properties)
-	plain.Properties = reserved.WithoutForeignClaims(plain.Properties)
 	b, err := commitlog.AppendMessageAt(b, &plain, e.Dialect, e.StoreHost(m))
+	if err == nil && plain.Properties.Mentions(claimsPrefix) {
+		b = c.reserveClaims(b, from, m.Topic)
+	}
 	if err != nil || !e.needsCRC(plain.Properties) {
 		return b, err
 	}
@@ -219,13 +222,13 @@ func (e *Encoder) encode(b []byte, m *message.Message) ([]byte, error) {
 }
 
 // encodeCopy appends a modified copy of a stored record to b.
-func (e *Encoder) encodeCopy(b []byte, r *commitlog.Record) ([]byte, error) {
-	from, copied := len(b), *r
-	if bytes.Contains(r.Properties, []byte(message.PropertyMultiQueueOffset)) {
-		copied.Properties = []byte(reserved.WithoutForeignClaims(message.Properties(r.Properties)))
-	}
-	b = copied.AppendTo(b)
+func (c *Change) encodeCopy(b []byte, r *commitlog.Record) ([]byte, error) {
+	e, from := c.encoder, len(b)
+	b = r.AppendTo(b)
 	_, _, hadCRC := commitlog.PropertyCRC(b[from:])
+	if bytes.Contains(r.Properties, []byte(claimsPrefix)) {
+		b = c.reserveClaims(b, from, string(r.Topic))
+	}
 	if !hadCRC && !e.RecordCRC && bytes.IndexByte(r.Properties, 0) < 0 {
 		return b, nil
 	}

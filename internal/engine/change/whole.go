@@ -60,7 +60,7 @@ func (c *Change) Placed(physicalOffset, queueOffset, storeTime int64) {
 
 // ReplaceFirst overwrites the first record with that of a message of the same size.
 func (c *Change) ReplaceFirst(m *message.Message) error {
-	_, err := c.encoder.encode(c.Records[:0], m)
+	_, err := c.encode(c.Records[:0], m)
 	return err
 }
 
@@ -84,6 +84,9 @@ func (l *QueueLocks) Lock(c *Change) (held Locked) {
 		if q, ok := c.Runs[i].Sequence.(*consumequeue.Queue); ok {
 			held.all |= 1 << consumequeue.Slot(q.Topic(), q.ID(), stripes)
 		}
+	}
+	for _, u := range c.Light.units {
+		held.all |= 1 << consumequeue.Slot(u.queue.Topic(), u.queue.ID(), stripes)
 	}
 	l.each(held, (*sync.RWMutex).Lock, (*sync.RWMutex).RLock)
 	return held

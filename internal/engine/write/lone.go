@@ -5,16 +5,12 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
-	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 )
 
 func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
-	if err := w.followClaims(ctx, c); err != nil {
-		return err
-	}
 	if len(c.Runs) > 0 && c.Reserve != reserve.None {
 		if err := w.Reserve.Allow(c.Reserve); err != nil {
 			return err
@@ -23,12 +19,25 @@ func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
 			defer func() { _ = w.Reserve.Refused(refusal) }()
 		}
 	}
-	if c.Whole {
-		return w.appendWhole(ctx, c)
+	switch {
+	case c.HasLight():
+		return w.appendLight(ctx, c)
+	case !c.Whole:
+		return w.appendRuns(ctx, c, true)
 	}
+	if err := w.prepare(ctx, c); err != nil {
+		return err
+	}
+	return w.appendWhole(ctx, c, nil)
+}
+
+// appendRuns stores one run after the other, and then the progress.
+func (w *Writer) appendRuns(ctx context.Context, c *change.Change, prepareEach bool) error {
 	for i, run := range c.Runs {
-		if err := w.prepare(ctx, c); err != nil {
-			return err
+		if prepareEach {
+			if err := w.prepare(ctx, c); err != nil {
+				return err
+			}
 		}
 		var at commitlog.Result
 		err := w.withRoom(c, func() (bool, error) {
@@ -48,24 +57,9 @@ func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
 	return nil
 }
 
-// followClaims lets the messages that are put into a light queue continue after the offsets that other records have claimed.
-func (w *Writer) followClaims(ctx context.Context, c *change.Change) error {
-	for i := range c.Runs {
-		if q, ok := c.Runs[i].Sequence.(*consumequeue.Queue); ok && names.IsLight(q.Topic()) {
-			if err := w.Dispatch.WaitReadable(ctx); err != nil {
-				return err
-			}
-			_, end := q.Bounds()
-			w.Log.Hold(func() { q.SetNext(max(end, q.NextOffset())) })
-		}
-	}
-	return nil
-}
-
-func (w *Writer) appendWhole(ctx context.Context, c *change.Change) error {
-	err := w.prepare(ctx, c)
+// appendWhole stores a prepared change. It passes the turn on, which may be nil, before it waits for the disk.
+func (w *Writer) appendWhole(ctx context.Context, c *change.Change, turn *lineup.Ticket) (err error) {
 	switch {
-	case err != nil:
 	case int64(len(c.Records)) <= w.Encoder.MaxRun:
 		err = w.appendAll(c)
 	default: // a failure takes segments back, so neither dispatch nor a copy may read them meanwhile
@@ -75,6 +69,7 @@ func (w *Writer) appendWhole(ctx context.Context, c *change.Change) error {
 			return w.appendAll(c)
 		})
 	}
+	turn.Pass()
 	switch n := len(c.Results); {
 	case err != nil:
 	case c.Wait && n > 0:

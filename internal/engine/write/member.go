@@ -10,6 +10,9 @@ func (w *Writer) applyAsMember(ctx context.Context, c *change.Change) error {
 	if err := w.catchUp(ctx, c); err != nil {
 		return err
 	}
+	if c.HasLight() {
+		return w.proposeLight(ctx, c)
+	}
 	defer w.locks.Unlock(w.locks.Lock(c))
 	if err := w.checkEnds(ctx, c); err != nil || c.Whole && len(c.Runs) == 0 && !c.Wait { // such a change only asks
 		return err

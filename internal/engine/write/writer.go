@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/sys/lineup"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -40,8 +41,9 @@ type Writer struct {
 	// Overdue is a save that must succeed before the log grows, or nil.
 	Overdue atomic.Pointer[func() error]
 
-	feed  feed
-	locks change.QueueLocks // of a member
+	feed       feed
+	locks      change.QueueLocks // of a member
+	lightTurns lineup.Line
 }
 
 // Numbers assigns the numbers of prepared messages in a state table. The log's append lock guards it.

@@ -191,6 +191,13 @@ func (d *Draft) seal(ctx context.Context) error {
 		}
 		c.Runs[i].Sequence = q
 	}
+	c.Head = d
+	return d.WriteHead()
+}
+
+// WriteHead makes the first record announce the others.
+func (d *Draft) WriteHead() error {
+	c := d.change
 	d.body = batchlog.AppendHead(d.body[:0], len(c.Runs)-1, len(c.Records)-c.Runs[0].To)
 	return c.ReplaceFirst(head(d.body))
 }

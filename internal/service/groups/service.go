@@ -20,7 +20,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/lazy"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // Store is what the service needs of its store.
@@ -102,7 +101,7 @@ func (s *Service) Check(k pops.Key) error {
 	switch original, from := pops.KeyOf(k.Topic, k.Name); {
 	case from != pops.FromTopic:
 		return fmt.Errorf("%s holds the group's retries; name their topic, %s", k.Topic, original.Topic)
-	case !message.ValidTopic(k.Topic):
+	case !names.Readable(k.Topic):
 		return fmt.Errorf("invalid topic %.300q: %s", k.Topic, names.Want)
 	case names.OfStore(k.Topic):
 		return fmt.Errorf("topic %s belongs to the store", k.Topic)

@@ -228,7 +228,7 @@ func (d *Deriver) Derive(r *commitlog.Record, x *Derived) {
 		x.tag = a.tags
 	}
 	x.multiQueues, x.multiOffsets = a.multiQueues, a.multiOffsets
-	if x.Queued = r.SysFlag.Queued() && !r.SysFlag.Has(message.FlagInnerBatch); x.Queued {
+	if x.Queued = hasUnit(r); x.Queued {
 		x.Unit = d.unit(r, &a)
 	}
 }
@@ -236,6 +236,11 @@ func (d *Deriver) Derive(r *commitlog.Record, x *Derived) {
 // IndexKeys returns what the index gets of the record.
 func (x *Derived) IndexKeys(r *commitlog.Record) index.Keys {
 	return index.Keys{Topic: r.Topic, UniqueKey: x.Unique, Keys: x.Keys, Tag: x.tag, PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp}
+}
+
+// hasUnit reports whether a record enters a consume queue.
+func hasUnit(r *commitlog.Record) bool {
+	return r.SysFlag.Queued() && !r.SysFlag.Has(message.FlagInnerBatch)
 }
 
 // Own returns the placement of Unit.
@@ -256,7 +261,7 @@ func (x *Derived) Units(r *commitlog.Record, place func(Placement) error) error 
 
 // Light calls place for each unit that the record has in a light queue.
 func (x *Derived) Light(r *commitlog.Record, place func(Placement) error) error {
-	if !x.Queued || x.multiOffsets == nil {
+	if !x.Queued || x.multiOffsets == nil || hasStaleClaims(r) {
 		return nil
 	}
 	return x.placeMulti(x.Own(r), place)

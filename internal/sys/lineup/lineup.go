@@ -33,9 +33,10 @@ type Line struct {
 
 // Ticket is a place in a line. A nil ticket never waits.
 type Ticket struct {
-	line *Line
-	turn chan struct{} // receives once if the ticket was blocked
-	wait bool          // the holder has yet to receive from turn
+	line  *Line
+	turn  chan struct{} // receives once if the ticket was blocked
+	wait  bool          // the holder has yet to receive from turn
+	outer *Ticket       // passes together with this one; may be nil
 
 	// Guarded by the line's lock.
 	keys    Keys // 0 once it has passed
@@ -54,7 +55,7 @@ func (l *Line) Join(keys Keys) (t *Ticket) {
 	} else {
 		t = &Ticket{line: l, turn: make(chan struct{}, 1)}
 	}
-	t.keys, t.blocked = keys, l.keys&keys != 0
+	t.keys, t.blocked, t.outer = keys, l.keys&keys != 0, nil
 	t.wait, l.tickets, l.keys = t.blocked, append(l.tickets, t), l.keys|keys
 	return t
 }
@@ -72,13 +73,40 @@ func (t *Ticket) Await() context.Context {
 	return turnContext{t}
 }
 
-// Pass lets later tickets go on, if ctx comes from [Ticket.Await]. A second call does nothing.
-func Pass(ctx context.Context) {
-	if t, ok := ctx.Value(ticketKey{}).(*Ticket); ok {
-		t.line.mu.Lock()
-		defer t.line.mu.Unlock()
-		t.line.remove(t)
+// AwaitWithin is Await for work that may hold a turn of another line in ctx. Passing t then passes that turn too.
+func (t *Ticket) AwaitWithin(ctx context.Context) context.Context {
+	if t == nil {
+		return ctx
 	}
+	t.outer = ticketIn(ctx)
+	return t.Await()
+}
+
+// Pass lets later tickets go on, if ctx comes from [Ticket.Await]. A second call does nothing.
+func Pass(ctx context.Context) { ticketIn(ctx).Pass() }
+
+func ticketIn(ctx context.Context) *Ticket {
+	t, _ := ctx.Value(ticketKey{}).(*Ticket)
+	return t
+}
+
+// Pass lets later tickets go on. A second call does nothing.
+func (t *Ticket) Pass() {
+	for ; t != nil; t = t.outer {
+		t.line.mu.Lock()
+		t.line.remove(t)
+		t.line.mu.Unlock()
+	}
+}
+
+// Passed reports whether the ticket has left its line.
+func (t *Ticket) Passed() bool {
+	if t == nil {
+		return true
+	}
+	t.line.mu.Lock()
+	defer t.line.mu.Unlock()
+	return t.keys == 0
 }
 
 // Release ends the use of a ticket, whether or not it has had its turn.

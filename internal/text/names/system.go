@@ -110,9 +110,6 @@ func PartialTable[T any](get func(topic string) (T, bool)) bool {
 	return begun && !completed
 }
 
-// IsLight reports whether the topic is a light queue, whose units point to the records of other topics.
-func IsLight(topic string) bool { return strings.HasPrefix(topic, LightQueuePrefix) }
-
 // OfGroup reports whether a topic holds the retries or the dead letters of a group.
 func OfGroup(topic []byte) bool {
 	return bytes.HasPrefix(topic, []byte(RetryPrefix)) || bytes.HasPrefix(topic, []byte(DeadLetterPrefix))

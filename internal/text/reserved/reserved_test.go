@@ -96,12 +96,6 @@ func FuzzRules(f *testing.F) {
 		want := p.Map()
 		maps.DeleteFunc(want, func(name, _ string) bool { return !reserved.Client.May(reserved.Property, name) })
 		require.Equal(t, want, reserved.Client.Keep(p).Map())
-
-		stored := reserved.WithoutForeignClaims(p).Map()
-		offsets := strings.Split(stored[message.PropertyMultiQueueOffset], ",")
-		for i, name := range strings.Split(stored[message.PropertyMultiDispatch], ",") {
-			require.True(t, name == "" || names.IsLight(name) || i >= len(offsets) || offsets[i] == "", name)
-		}
 	})
 }
 

@@ -3,7 +3,6 @@ package reserved
 import (
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -86,30 +85,5 @@ func (s Setter) Keep(p message.Properties) message.Properties {
 
 // ForRetry returns p without the properties that concern only the record that had them.
 func ForRetry(p message.Properties) message.Properties {
-	return p.Delete(message.PropertyMultiQueueOffset).Delete(Owner).Delete(InOrder)
-}
-
-// WithoutForeignClaims returns p with offsets only for the light queues of INNER_MULTI_DISPATCH, as RocketMQ 5.2 and later
-// write it. The store assigns the offsets of all other queues, so a claim there would take the place of a message.
-func WithoutForeignClaims(p message.Properties) message.Properties {
-	list, ok := p.Get(message.PropertyMultiQueueOffset)
-	if !ok {
-		return p
-	}
-	queues, _ := p.Get(message.PropertyMultiDispatch)
-	kept := make([]byte, 0, 128)
-	for offset := range strings.SplitSeq(list, ",") {
-		var name string
-		if name, queues, _ = strings.Cut(queues, ","); name == "" || names.IsLight(name) {
-			kept = append(kept, offset...)
-		}
-		kept = append(kept, ',')
-	}
-	if kept = kept[:len(kept)-1]; len(kept) == len(list) {
-		return p
-	}
-	if with, err := p.Set(message.PropertyMultiQueueOffset, string(kept)); err == nil {
-		return with
-	}
-	return p.Delete(message.PropertyMultiQueueOffset)
+	return p.Delete(Owner).Delete(InOrder)
 }

@@ -70,19 +70,21 @@ var Table = []Row{
 	// The broker writes over these where RocketMQ does, and decides nothing by them.
 	rowsOf(Property, Client, message.PropertyCluster, message.PropertyRegion, message.PropertyTraceSwitch, message.PropertyPushReplyTime),
 	// Only clients and RocketMQ act on these.
-	rowsOf(Property, Client, message.PropertyMultiDispatch, message.PropertyOriginMessageID, message.PropertyReconsumeTime,
+	rowsOf(Property, Client, message.PropertyOriginMessageID, message.PropertyReconsumeTime,
 		message.PropertyMaxReconsumeTimes, message.PropertyMinOffset, message.PropertyMaxOffset, message.PropertyBuyerID,
 		message.PropertyTransferFlag, message.PropertyCorrectionFlag, message.PropertyMQ2Flag, message.PropertyConsumeStartTime,
 		message.PropertyExtendUniqueInfo, message.PropertyInstanceID, message.PropertyReplyArriveTime, "PROPERTY_FORWARD_QUEUE_ID",
-		"REDIRECT", "__LITE_TOPIC"),
+		"REDIRECT"),
+	// These name light queues. The broker checks the sender's rights on each.
+	rowsOf(Property, Client, message.PropertyMultiDispatch, message.PropertyLiteTopic),
 	// These say whose a copy is. In a send to a group's topic, the broker checks the first two and then sets them itself.
 	rowsOf(Property, Program, message.PropertyRetryTopic, Owner, FirstPop, OriginGroup, InOrder, Original, "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
-	// These name other records or queue offsets. The first counts only for light queues; see [WithoutForeignClaims].
-	rowsOf(Property, Program, message.PropertyMultiQueueOffset, message.PropertyInnerNum, message.PropertyInnerBase, "DUP_INFO",
+	// These name other records or queue offsets.
+	rowsOf(Property, Program, message.PropertyInnerNum, message.PropertyInnerBase, "DUP_INFO",
 		"TRANS_OFFSET", Handle, "POP_CK_OFFSET"),
 	rowsOf(Property, Program, message.PropertyTransactionCheckTimes),
 	rowsOf(Property, Store, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyPreparedQueueOffset,
-		"TIMER_ORIGIN", "TIMER_ROLL_LABEL", message.PropertyCRC32),
+		"TIMER_ORIGIN", "TIMER_ROLL_LABEL", message.PropertyCRC32, message.PropertyMultiQueueOffset),
 
 	// The store corrects the two flags for IPv6 to match the hosts.
 	flags(Client, message.FlagCompressed, message.FlagLZ4, message.FlagZSTD, message.FlagZLIB, message.FlagMultiTags, message.FlagPrepared,

@@ -1,0 +1,67 @@
+package write
+
+import (
+	"context"
+	"math"
+
+	"github.com/rocketstore/rocketstore/internal/engine/change"
+)
+
+// A record holds its offsets in light queues as text, so they are chosen before the log takes it. Changes for the same light queue
+// take turns from that choice until their place in the log is fixed. They still share syncs, and other changes never wait for them.
+
+// appendLight is applyAlone for a change that adds to light queues.
+func (w *Writer) appendLight(ctx context.Context, c *change.Change) error {
+	if err := w.prepare(ctx, c); err != nil { // before the turn, because it may wait for a delivery
+		return err
+	}
+	keys, err := c.Light.Find(c)
+	if err != nil {
+		return err
+	}
+	turn := w.lightTurns.Join(keys)
+	defer turn.Release()
+	turn.Await()
+	w.Log.Hold(c.Light.Assign)
+	if err := c.Light.Write(); err != nil {
+		return err
+	}
+	if c.Light.AdvanceWithRuns(turn); c.Whole {
+		return w.appendWhole(ctx, c, turn)
+	}
+	return w.appendRuns(ctx, c, false)
+}
+
+// proposeLight is applyAsMember for a change that adds to light queues.
+func (w *Writer) proposeLight(ctx context.Context, c *change.Change) error {
+	keys, err := c.Light.Find(c)
+	if err != nil {
+		return err
+	}
+	defer w.locks.Unlock(w.locks.Lock(c))
+	if err := w.checkEnds(ctx, c); err != nil {
+		return err
+	}
+	turn := w.lightTurns.Join(keys)
+	defer turn.Release()
+	ctx = turn.AwaitWithin(ctx)
+	w.Log.Hold(func() {
+		c.Light.Assign()
+		c.Light.Advance(1)
+	})
+	if err = c.Light.Write(); err == nil {
+		err = w.Propose(ctx, c)
+	}
+	if err != nil && !turn.Passed() { // a later failure ends the term, and the next one restores the offsets
+		w.Log.Hold(func() { c.Light.Advance(-1) })
+	}
+	return err
+}
+
+// HoldOffsets calls f while no change gets queue offsets.
+func (w *Writer) HoldOffsets(f func()) {
+	turn := w.lightTurns.Join(math.MaxUint64)
+	defer turn.Release()
+	turn.Await()
+	w.Log.Hold(f)
+}
