@@ -88,7 +88,7 @@ func (r retainedStore) TrimAged(ctx context.Context) error {
 func (r retainedStore) InLog(q *consumequeue.Queue) (first, end int64) { return r.store.inLog(q) }
 
 func (r retainedStore) Unarchived(q *consumequeue.Queue, from, to int64) int64 {
-	if r.store.compactor.Has(q.Topic()) {
+	if r.store.compactor.Has(q.Topic()) || names.IsLight(q.Topic()) { // its messages count in their own queues
 		return 0
 	}
 	first, end := r.store.tiered.Bounds(q)

@@ -8,11 +8,14 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // Filter selects records of the commit log. A field with its zero value matches every record.
 type Filter struct {
+	// Topic may name a light queue. Queue and the queue offsets then refer to that queue.
 	Topic string
 	Queue *int32
 	Key   string // one of the KEYS, or the unique key
@@ -69,7 +72,37 @@ func (f *Filter) eachListHas(ok func(*Filter) bool) bool {
 
 // matchOne is Match without a look inside a batch.
 func matchOne(d *read.Dir, f *Filter, r *read.LogRecord) bool {
-	return matchFields(d, f, r) && (f.Where == nil || read.Unpack(r) == nil && callWhere(f.Where, &r.Record))
+	return (matchFields(d, f, r) || matchLight(d, f, r)) && f.passesWhere(r)
+}
+
+// matchLight is matchFields for the places of a record in the light queues that f names.
+func matchLight(d *read.Dir, f *Filter, r *read.LogRecord) (found bool) {
+	if !f.namesLight() {
+		return false
+	}
+	derive.LightClaims(&r.Record, func(queue []byte, offset int64) {
+		claim := *r
+		claim.Record = derive.AsClaim(&r.Record, queue, offset)
+		found = found || matchFields(d, f, &claim)
+	})
+	return found
+}
+
+// namesLight reports whether f or one of its alternatives names a light queue.
+func (f *Filter) namesLight() bool {
+	for _, list := range f.OneOf {
+		for i := range list {
+			if list[i].namesLight() {
+				return true
+			}
+		}
+	}
+	return names.IsLight(f.Topic)
+}
+
+// passesWhere applies Where, if it is set.
+func (f *Filter) passesWhere(r *read.LogRecord) bool {
+	return f.Where == nil || read.Unpack(r) == nil && callWhere(f.Where, &r.Record)
 }
 
 // lentRecords holds the copies that callWhere passes on. BenchmarkMatchWhere shows the saved allocation.
@@ -95,7 +128,7 @@ func matchFields(d *read.Dir, f *Filter, r *read.LogRecord) bool {
 		f.Since > 0 && r.StoreTimestamp < f.Since,
 		f.Until > 0 && r.StoreTimestamp > f.Until,
 		f.Transaction != nil && *f.Transaction != r.SysFlag.Transaction(),
-		!f.eachListHas(func(other *Filter) bool { return matchOne(d, other, r) }):
+		!f.eachListHas(func(other *Filter) bool { return matchFields(d, other, r) && other.passesWhere(r) }):
 		return false
 	case f.Key == "" && f.Tag == "" && f.UniqueKey == "" && f.ID == "" && len(f.Properties) == 0:
 		return true

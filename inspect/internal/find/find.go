@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -155,7 +156,7 @@ func (s *search) byIndex(ctx context.Context, homeTopic string) error {
 		return nil
 	}
 	topics := []string{s.filter.Topic}
-	if s.filter.Topic == "" {
+	if s.filter.Topic == "" || names.IsLight(s.filter.Topic) { // the index has a record under its own topic
 		var err error
 		if topics, err = s.dir.Topics(); err != nil {
 			if err := s.emit(read.LogRecord{}, err); err != nil {

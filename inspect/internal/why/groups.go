@@ -113,6 +113,10 @@ func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 	if w.q.Group == "" && consumed && w.why.Break >= 0 {
 		return nil // the first group that has not read the message is the break
 	}
+	if w.retriesListed {
+		return nil
+	}
+	w.retriesListed = true
 	return w.checkRetries(jobs)
 }
 

@@ -3,9 +3,11 @@ package why
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -23,6 +25,14 @@ func (w *tracer) checkRemoval(ctx context.Context) error {
 			}
 		}
 	}
+	if slices.ContainsFunc(w.placesOf(r), func(p read.LogRecord) bool { return isClaim(r, &p) }) {
+		return nil // followPlace looks at each queue
+	}
+	return w.checkRemovalAt(ctx, r)
+}
+
+// checkRemovalAt is checkRemoval for one queue of a record.
+func (w *tracer) checkRemovalAt(ctx context.Context, r *read.LogRecord) error {
 	place := "the log"
 	if r.Archive != "" {
 		place = archived.Title(r.Archive)

@@ -127,6 +127,8 @@ type tracer struct {
 	timers   func() (*timerindex.Index, error) // reads them once
 	copies   []read.LogRecord                  // the records of the message, in log order
 
+	retriesListed bool // after an earlier queue of the record
+
 	storefs.Settings
 }
 
@@ -160,13 +162,12 @@ func (w *tracer) follow(ctx context.Context) error {
 	if err := w.checkRecord(r); err != nil {
 		return err
 	}
-	if err := w.checkPlace(ctx, r); err != nil {
-		return err
+	for _, place := range w.placesOf(r) {
+		if err := w.followPlace(ctx, r, &place); err != nil && !errors.Is(err, finding.ErrStop) {
+			return err
+		}
 	}
-	if err := w.checkSettings(ctx, r); err != nil {
-		return err
-	}
-	return w.checkGroups(ctx, r)
+	return nil
 }
 
 // keep adds a copy of a record to w.copies.
@@ -292,6 +293,9 @@ func (w *tracer) target() *read.LogRecord {
 func (w *tracer) isRequested(r *read.LogRecord) bool {
 	if w.q.ID != "" {
 		return strings.EqualFold(r.ID(), w.q.ID)
+	}
+	if offset, ok := derive.LightOffset(&r.Record, w.q.Topic); ok {
+		return offset == w.q.QueueOffset
 	}
 	return string(r.Topic) == w.q.Topic && r.QueueID == w.q.QueueID && r.QueueOffset == w.q.QueueOffset
 }

@@ -149,5 +149,12 @@ func LightOffset(r *commitlog.Record, queue string) (offset int64, ok bool) {
 	return offset, ok
 }
 
+// AsClaim returns a record as if it had been sent to a light queue in which it claims an offset.
+func AsClaim(r *commitlog.Record, queue []byte, offset int64) commitlog.Record {
+	claim := *r
+	claim.Topic, claim.QueueID, claim.QueueOffset = queue, 0, offset
+	return claim
+}
+
 // text returns b as a string that must not outlive the next change of b.
 func text(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

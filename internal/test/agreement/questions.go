@@ -310,7 +310,7 @@ func (c *consumer) readArrivals() {
 				continue
 			}
 			arrived = append(arrived, labelOf(&r))
-			if slices.Contains(c.Queues, q) && c.cameFromSchedule(&r) {
+			if slices.Contains(c.Queues, q) && string(r.Topic) == q.Topic && c.cameFromSchedule(&r) {
 				delays++
 			}
 		}
@@ -344,7 +344,12 @@ func (c *consumer) putNext() {
 		}
 		b := c.store.NewBatch()
 		b.IfEnd(q.Topic, q.ID, info.Max)
-		b.Put(newMessage(q, "key=next"))
+		m := newMessage(q, "key=next")
+		if names.IsLight(q.Topic) {
+			m.Topic = "Next"
+			check(m.SetLightQueues(q.Topic))
+		}
+		b.Put(m)
 		_, err := b.Commit(c.ctx)
 		if _, conflict := errors.AsType[*rocketstore.ConflictError](err); conflict {
 			c.facts["wrong IfEnd "+q.String()] = err.Error()

@@ -23,6 +23,7 @@ func (p *player) steps() map[string]func(a []string) {
 	return map[string]func(a []string){
 		"put QUEUE MESSAGE...":       func(a []string) { p.put(p.message(a)) },
 		"repeat QUEUE MESSAGE COUNT": p.repeat,
+		"light QUEUE,QUEUE":          func(a []string) { p.light = strings.Split(a[0], ",") }, // for all later messages
 
 		"delay QUEUE MESSAGE TIME": p.delay,
 		"only-level TIME": func(a []string) {
@@ -95,6 +96,7 @@ type player struct {
 	skew  atomic.Int64 // ms
 
 	sent   int
+	light  []string
 	places map[string]int64 // physical offsets by label
 	batch  *rocketstore.Batch
 	queues map[string]*workqueue.Queue // by group
@@ -175,6 +177,10 @@ func (p *player) message(a []string) *message.Message {
 	p.sent++
 	m := newMessage(p.queue(a[0]), a[1])
 	m.Properties = must(m.Properties.Set(message.PropertyUniqueKey, "U"+strconv.Itoa(p.sent)))
+	for _, name := range p.light {
+		p.queue(name)
+	}
+	check(m.SetLightQueues(p.light...))
 	return m
 }
 

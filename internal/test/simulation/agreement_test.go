@@ -48,6 +48,11 @@ func (w *world) keepForWays(cuts bool) {
 		s.Queues = append(s.Queues, name)
 		s.Readers = append(s.Readers, agreement.Reader{Queue: name, Group: consumerGroup}, agreement.Reader{Queue: name, Group: batchGroup})
 	}
+	for _, q := range lightQueues {
+		if w.usesLight {
+			s.Queues = append(s.Queues, names.Queue{Topic: q.topic})
+		}
+	}
 	for _, crew := range w.model.crews {
 		if crew.jobs != nil {
 			s.Crews = append(s.Crews, agreement.Crew{Topic: jobTopic, Group: crew.name, Options: crew.Options})
@@ -102,7 +107,7 @@ func isKeyed(r *record) bool { return string(r.Topic) == keyedTopic }
 
 // hasLost reports whether a skip has taken a record of some kind.
 func (m *model) hasLost(is func(*record) bool) bool {
-	return m.skipped && slices.ContainsFunc(m.ends.numbered, func(r *record) bool { return is(r) && !slices.Contains(m.log, r) })
+	return m.skipped && slices.ContainsFunc(m.ends.numbered, func(r *record) bool { return !names.IsLight(string(r.Topic)) && is(r) && !slices.Contains(m.log, r) })
 }
 
 // compare returns the first way that disagrees with the first way of its comparison, or nil.

@@ -78,7 +78,7 @@ func (w *world) removeMessages(e entry, call func() error) (done bool) {
 	}
 	w.observe()
 	m.asked = m.asked[:len(m.asked)-1]
-	for _, r := range m.live() {
+	for _, r := range withClaims(m.live()) {
 		if !removes(e, r) {
 			continue
 		}
@@ -121,7 +121,7 @@ func (w *world) removeAll() {
 	keeps := func(r *record) bool {
 		hasValue := slices.ContainsFunc(m.values, func(e entry) bool { return e.At == r.PhysicalOffset }) // rolls are paced
 		return r.PhysicalOffset >= start && r.PhysicalOffset < next &&
-			(isMessage(r) && !m.hides(r) || waits(r) || isJobRecord(r) || hasValue || owesIDs && batchlog.IsTrailer(r))
+			(isMessage(r) && !m.hides(r) || m.livesInLight(r) || waits(r) || isJobRecord(r) || hasValue || owesIDs && batchlog.IsTrailer(r))
 	}
 	if next < end && !slices.ContainsFunc(m.log, keeps) {
 		fail("the log still starts at %d, although that segment has nothing live", m.start)

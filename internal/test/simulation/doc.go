@@ -31,6 +31,8 @@
 // Every eleventh changes retention in the open store: -sim.from=6 -sim.stride=11.
 // In every thirteenth, workers go by priority: -sim.from=8 -sim.stride=13.
 //
+// One seed in 17 also puts its messages into light queues: -sim.from=4 -sim.stride=17.
+//
 // Some steps give the closed store to package agreement. All its ways to ask, to copy and to cut must then agree. The slow ways
 // take turns, unless -sim.allways is set.
 //

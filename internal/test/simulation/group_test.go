@@ -56,8 +56,8 @@ func (g *group) lead() {
 			}
 		}
 	}
-	last := map[queue]int64{}       // after a repair, a queue may have started again
-	for _, r := range w.model.log { // a group remembers the offsets of deleted messages
+	last := map[queue]int64{}                   // after a repair, a queue may have started again
+	for _, r := range withClaims(w.model.log) { // a group remembers the offsets of deleted messages
 		if q, numbered := sequenceOf(r); numbered && !w.model.drops.has(r) {
 			last[q] = r.QueueOffset
 		}

@@ -91,6 +91,7 @@ func (w *world) drawMessageTo(k kind, q queue) *sent {
 		m.set(message.PropertyMultiDispatch, "Orders,"+keyedTopic)
 		m.set(message.PropertyMultiQueueOffset, fmt.Sprint(len(w.model.queued()[queues[0]]), ",", m.Flag%5))
 	}
+	w.addLightQueues(m)
 	switch k {
 	case delayed:
 		m.level = 1 + w.rng.IntN(len(shortestDelays))
@@ -131,7 +132,7 @@ func (w *world) stretch(m *sent) {
 		const bodyAt = 88
 		m.Body, m.forged = w.forgeRecord(end+bodyAt), true
 	}
-	m.tight = m.tight || w.leavesNoRoom(m)
+	m.tight = m.tight || w.leavesNoRoom(m) || w.leavesNoRoomForLight(m)
 	m.tight = m.tight || w.opts.MaxMessageSize > 0 && size+int64(len(m.Body))+24 > int64(w.opts.MaxMessageSize)
 }
 

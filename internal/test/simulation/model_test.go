@@ -177,7 +177,7 @@ func (m *model) deleted(start int64) {
 			continue
 		}
 		copied := string(r.Topic) == keyedTopic && (m.keyed.on || m.keyed.unsure) // checkServed demands the live ones
-		if !m.segmentAt(at).ruled && isMessage(r) && !m.hides(r) && !m.drops.has(r) && !copied {
+		if !m.segmentAt(at).ruled && (isMessage(r) && !m.hides(r) && !m.drops.has(r) && !copied || m.livesInLight(r)) {
 			fail("the live #%d at %d was deleted without a rule", r.Flag, at)
 		}
 		forced := m.segmentAt(at).forced
@@ -317,6 +317,9 @@ func (m *model) accept(r *record) {
 	}
 	delete(m.acks, r.PhysicalOffset)
 	m.checkQueueOffset(r)
+	for _, claim := range claimsOf(r) {
+		m.checkQueueOffset(claim)
+	}
 	if string(r.Topic) == names.OpTopic {
 		return // checkPaid judges what it ends
 	}

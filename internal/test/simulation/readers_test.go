@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -54,6 +55,9 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 		if !w.ok("Queues", err) {
 			return
 		}
+		if names.IsLight(info.Topic) {
+			continue
+		}
 		listed = append(listed, queue{info.Topic, info.QueueID})
 		r.queue(listed[len(listed)-1], all[listed[len(listed)-1]])
 		delete(all, listed[len(listed)-1])
@@ -66,6 +70,7 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 	if len(all) > 0 && w.healthy() {
 		fail("%d queues with messages are not among %v", len(all), listed)
 	}
+	r.light()
 	r.keys()
 	r.log()
 	r.values()

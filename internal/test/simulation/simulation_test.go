@@ -62,6 +62,9 @@ func drawHistory(seed uint64) []step {
 	if steers(seed) {
 		all = append(all, steeringOperations()...)
 	}
+	if usesLight(seed) {
+		all = append(all, lightOperations()...)
+	}
 	for _, op := range all {
 		pool = append(pool, slices.Repeat([]*operation{&op}, op.weight*[]int{0, 1, 1, 3}[rng.IntN(4)])...)
 	}

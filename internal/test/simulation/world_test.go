@@ -34,8 +34,9 @@ type world struct {
 	used  atomic.Int64 // of the disk, percent
 	clock clockState
 
-	usesKeys bool // the history has keyedTopic
-	holds    bool // the next life must be able to truncate
+	usesKeys  bool // the history has keyedTopic
+	usesLight bool
+	holds     bool // the next life must be able to truncate
 
 	*life
 	whole  bool    // the last stop has lost nothing; a real group would bring back what a member loses
@@ -65,7 +66,7 @@ type life struct {
 
 func newWorld(seed uint64, log io.Writer) *world {
 	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed)}
-	w.shape = w.drawShape()
+	w.shape, w.usesLight = w.drawShape(), usesLight(seed)
 	w.model = newModel(&w.shape)
 	w.model.mayBeOld = w.mayBeOld
 	w.model.crews = pick(w, newCrews(), newCrews()[:1], newCrews()[:1], newCrews()[1:2], newCrews()[2:])

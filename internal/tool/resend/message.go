@@ -62,7 +62,7 @@ func (r *run) renew(it *pending.Item) (m *message.Message, err error) {
 		return nil, err
 	}
 	if m.QueueID = r.firstQueue(it); m.Topic != it.Topic || r.ToGroup != "" {
-		m.Properties = m.Properties.Delete(message.PropertyMultiDispatch)
+		m.Properties = m.Properties.Delete(message.PropertyMultiDispatch).Delete(message.PropertyLiteTopic)
 	}
 	if m.Property(message.PropertyUniqueKey) == "" && !from.InBatch && from.Archive == "" { // lets consumers recognize a repeat
 		err = set(m, message.PropertyUniqueKey, from.ID())

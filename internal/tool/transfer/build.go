@@ -59,7 +59,7 @@ func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, rec
 		store: store, segmentSize: segmentSize, first: maps.Clone(records.first), compacted: records.compacted, state: &records.state,
 		topics: map[string]bool{}, queues: map[names.Queue]*queueEnd{}, logFrom: map[names.Queue]int64{}, prepared: map[int64]preparedPlace{},
 	}
-	b.deliveredTo, b.halves = map[int32]int64{}, map[int64]int64{}
+	b.hidden, b.deliveredTo, b.halves = records.hidden, map[int32]int64{}, map[int64]int64{}
 	if err := b.applySettings(ctx, records); err != nil {
 		return b.Result, err
 	}
@@ -113,7 +113,7 @@ func (b *builder) beginsLate() bool {
 		}
 	}
 	for key, end := range b.state.ends {
-		if _, hasRecords := b.first[key]; !hasRecords && end > 0 && !names.IsLight(key.Topic) {
+		if _, hasRecords := b.first[key]; !hasRecords && end > 0 {
 			return true
 		}
 	}
@@ -127,9 +127,11 @@ type builder struct {
 	batch       []byte // not yet appended; it ends at End
 	first       map[names.Queue]int64
 	queues      map[names.Queue]*queueEnd
+	claimed     []*queueEnd           // the light queues of the current record
 	logFrom     map[names.Queue]int64 // the queue offset before which only the compaction log gets the messages
 	state       *sourceState
 	compacted   map[string]bool
+	hidden      map[string]bool // as in Spool
 	topics      map[string]bool
 	prepared    map[int64]preparedPlace // by the old physical offset
 	halves      map[int64]int64         // the new physical offsets of the half messages, by the old ones
@@ -192,6 +194,9 @@ func (b *builder) addIDs(ctx context.Context, r *Record) error {
 
 // place gives a record its offsets, and appends it.
 func (b *builder) place(ctx context.Context, r *Record) error {
+	if err := b.assignLightOffsets(ctx, r); err != nil {
+		return err
+	}
 	need := int64(r.Size) + commitlog.BlankSize
 	if need > b.segmentSize {
 		return remedy.Errorf("%d bytes do not fit into a segment of %d bytes: raise %v", r.Size, b.segmentSize, remedy.Option("SegmentSize"))
@@ -211,6 +216,10 @@ func (b *builder) place(ctx context.Context, r *Record) error {
 	}
 	b.batch = r.AppendTo(b.batch)
 	b.End += int64(r.Size)
+	for _, end := range b.claimed {
+		end.physical = b.End
+	}
+	b.claimed = b.claimed[:0]
 	b.Records++
 	b.Latest = max(b.Latest, r.StoreTimestamp)
 	if len(b.batch) >= batchSize {

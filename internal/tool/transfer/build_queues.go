@@ -32,15 +32,14 @@ func (b *builder) assignQueueOffset(ctx context.Context, r *Record) error {
 		if err := consumequeue.CheckName(key.Topic, key.ID); err != nil {
 			return fmt.Errorf(`%w; correct "topic" or "queueId" in its line`, err)
 		}
-		end = &queueEnd{offset: b.first[key], physical: r.PhysicalOffset}
-		b.queues[key] = end
+		end = b.endOf(key, r.PhysicalOffset)
 	}
 	// A gap among check points would look like lost jobs. Only the state refers to their offsets.
 	checkPoints := strings.HasPrefix(key.Topic, names.RevivePrefix) && !b.state.present()
 	if b.trackTopic(r); renumbers(key.Topic) || end.shifted || checkPoints {
 		r.QueueOffset = end.offset // no consumer knows the old one
 	}
-	if r.QueueOffset != end.offset {
+	if r.QueueOffset != end.offset || r.moved && b.hidden[key.Topic] {
 		if err := b.keepOrRenumber(ctx, r, end); err != nil {
 			return err
 		}
@@ -63,6 +62,14 @@ func (b *builder) assignQueueOffset(ctx context.Context, r *Record) error {
 	return nil
 }
 
+// endOf returns the end of a queue. A queue that is new begins with the record at a physical offset.
+func (b *builder) endOf(key names.Queue, physical int64) *queueEnd {
+	if b.queues[key] == nil {
+		b.queues[key] = &queueEnd{offset: b.first[key], physical: physical}
+	}
+	return b.queues[key]
+}
+
 // keepOrRenumber decides about a message whose queue offset does not continue its queue.
 func (b *builder) keepOrRenumber(ctx context.Context, r *Record, end *queueEnd) error {
 	key, gap := queueOf(r), r.QueueOffset-end.offset
@@ -71,11 +78,14 @@ func (b *builder) keepOrRenumber(ctx context.Context, r *Record, end *queueEnd) 
 	switch {
 	case follows && derive.HoleFits(gap, end.physical, r.PhysicalOffset):
 		return nil
-	case follows && gap <= derive.MaxHole && b.state.refersTo(key): // the store accepts a gap that it was told of
+	case follows && gap <= derive.MaxHole && (b.state.refersTo(key) || b.hidden[key.Topic]): // the store accepts a gap that it was told of
 		return b.continueQueues(ctx, derive.NextOffsets{key.Topic: {key.ID: r.QueueOffset}})
 	case b.state.refersTo(key):
 		return fmt.Errorf(`this message needs a new offset in queue %v, but the state refers to the old offsets: `+
 			`remove the lines with "state" for that queue, or export without --state`, key)
+	case b.hidden[key.Topic]:
+		return fmt.Errorf("this message needs a new offset in queue %v, where a trim or a deletion could then remove it: "+
+			"choose another topic, or remove the lines of %s", key, names.CatalogTopic)
 	case hasOps && key.Topic == names.HalfTopic:
 		return errHalfOffset
 	}

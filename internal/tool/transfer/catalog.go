@@ -44,13 +44,16 @@ func (s *Spool) findRemovals(ctx context.Context) error {
 // applyRemovals makes each queue begin after its removed messages.
 func (s *Spool) applyRemovals(ctx context.Context, removals *catalog.Table) error {
 	clear(s.first)
+	s.hidden = map[string]bool{}
 	ends := map[names.Queue]int64{}
 	for r, err := range s.All() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return err
 		}
 		if !r.isRemovedBy(removals) {
-			s.trackFirst(r)
+			if s.trackFirst(r); !r.moved && !r.Archived() {
+				noteHidden(removals.RemovalOf, &r.Record, s.hidden)
+			}
 		} else if r.keepsOffset() {
 			ends[queueOf(r)] = r.QueueOffset + 1
 		}
@@ -74,15 +77,18 @@ func (r *Record) isRemovedBy(removals *catalog.Table) bool {
 	if r.Archived() {
 		placed.PhysicalOffset = max(0, r.before-1)
 	}
-	_, removed := removals.RemovalOf(&placed)
-	return removed
+	return IsGone(removals.RemovalOf, &placed, nil)
 }
 
 // keepEntries prepares a record of the catalog for the new log, and reports whether an entry is left. The removed messages are
 // not in that log, so a removal stays only where it cannot hit others. It then marks an empty queue as trimmed or deleted.
+// It also stays if it hides a record that another queue needs.
 func (b *builder) keepEntries(r *Record) bool {
 	decoded, _ := catalog.Decode(&r.Record) // the spool has checked it
 	entries := slices.DeleteFunc(decoded.Entries, func(e catalog.Entry) bool {
+		if b.hidden[e.Name] {
+			return false
+		}
 		key := names.Queue{Topic: e.Name, ID: e.QueueID}
 		return e.Kind == catalog.Trim && (b.queues[key] != nil || b.logFrom[key] > 0) || e.Kind == catalog.DeleteTopic && b.topics[e.Name]
 	})

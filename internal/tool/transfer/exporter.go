@@ -44,6 +44,7 @@ type Exporter struct {
 	commits       *removedCommits
 	hasReadTimers bool
 	marked        map[string]bool // the compacted topics that have a line
+	hidden        map[string]bool // the topics and light queues from which a written record is removed
 	leftOut       int64           // removed messages
 	written       map[string]bool // the keys whose present values are in the output
 	outlived      map[string]bool // the keys whose present values are in no record of the log
@@ -57,7 +58,7 @@ func NewExporter(d *inspect.Dir, removals *inspect.Catalog, w *Writer, o ExportO
 	deleted := d.DeletedByRocketMQ(func(f inspect.Finding) { w.Warn(errors.New(f.Text)) })
 	return &Exporter{
 		dir: d, w: w, o: o, removals: removals, deleted: deleted, archives: d.Archives(), commits: newRemovedCommits(),
-		written: map[string]bool{}, outlived: map[string]bool{}, marked: map[string]bool{},
+		written: map[string]bool{}, outlived: map[string]bool{}, marked: map[string]bool{}, hidden: map[string]bool{},
 	}
 }
 
@@ -92,10 +93,11 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 		}
 		return x.writeEntries(r, decoded.Entries)
 	}
-	if _, removed := x.removals.RemovalOf(&r.Record); !x.o.WithRemoved && (removed || x.deleted(ctx, &r.Record)) {
+	if !x.o.WithRemoved && (IsGone(x.removals.RemovalOf, &r.Record, x.o.Topics) || x.deleted(ctx, &r.Record)) {
 		return x.leaveOut(&r.Record)
 	}
 	if x.removals.Last.Next > 0 {
+		noteHidden(x.removals.RemovalOf, &r.Record, x.hidden)
 		x.commits.follow(&r.Record)
 	}
 	marks := Marks{Compacted: x.archives.IsCompacted(string(r.Topic))}
@@ -180,7 +182,7 @@ func (x *Exporter) writeEntries(r *inspect.LogRecord, entries []catalog.Entry) e
 				}
 			}
 		case x.o.WithRemoved:
-		case matches, x.o.Incremental && (len(topics) == 0 || slices.Contains(topics, e.Name)):
+		case matches, x.hidden[e.Name], x.o.Incremental && (len(topics) == 0 || slices.Contains(topics, e.Name)):
 			kept = append(append(kept, x.queueEnds(e)...), e)
 		}
 	}

@@ -49,6 +49,7 @@ type Spool struct {
 
 	hasCatalog bool
 	removals   *catalog.Table
+	hidden     map[string]bool // the topics and light queues from which a remaining record is removed
 
 	state sourceState
 }
@@ -161,7 +162,13 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 	return cmp.Or(ctx.Err(), w.Flush()) // Ctrl-C also ends the writer of a pipe, which looks like the end of the input
 }
 
+// trackFirst notes where the queues of a record begin.
 func (s *Spool) trackFirst(r *Record) {
+	s.lowerFirst(r)
+	derive.LightClaims(&r.Record, func(queue []byte, offset int64) { s.lowerFirst(new(claimOf(r, queue, offset))) })
+}
+
+func (s *Spool) lowerFirst(r *Record) {
 	if first, ok := s.first[queueOf(r)]; r.keepsOffset() && (!ok || r.QueueOffset < first) {
 		s.first[queueOf(r)] = r.QueueOffset
 	}

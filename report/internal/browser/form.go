@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/url"
@@ -13,12 +12,10 @@ import (
 
 	"github.com/expr-lang/expr/file"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
-	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/report/internal/page"
 )
 
@@ -92,9 +89,6 @@ func (f *form) parse(bodies *body.Decoder, now time.Time) (Query, *where.Expr) {
 			f.check("queue", fmt.Errorf("queue: %q must be a number, 0 or more", f.Queue))
 		}
 	}
-	if strings.HasPrefix(f.Topic, names.LightQueuePrefix) {
-		q.Filter = inspect.Filter{Where: inLightQueue(f.Topic)}
-	}
 	q.Filter.Since, q.Filter.Until = f.resolve("since", &f.Since, now), f.resolve("until", &f.Until, now)
 	if q.Filter.Until > 0 && q.Filter.Until < q.Filter.Since {
 		f.check("until", errors.New("until: the range ends before it begins; swap the two times"))
@@ -109,18 +103,6 @@ func (f *form) parse(bodies *body.Decoder, now time.Time) (Query, *where.Expr) {
 	}
 	f.Address = f.after(q.After)
 	return q, expr
-}
-
-// inLightQueue selects the messages of a light queue, whose records carry another topic.
-func inLightQueue(name string) func(*commitlog.Record) bool {
-	return func(r *commitlog.Record) bool {
-		for queue := range bytes.SplitSeq(message.Lookup(r.Properties, message.PropertyMultiDispatch), []byte(",")) {
-			if string(queue) == name {
-				return true
-			}
-		}
-		return false
-	}
 }
 
 // resolve parses a time and makes its text absolute, so that a shared address shows the same messages later.

@@ -193,7 +193,7 @@ func (x *exporting) list(ctx context.Context, hasBodyFlag bool) error {
 		if r.Damaged != "" {
 			return transfer.ErrLeftOut
 		}
-		if _, removed := p.Removals.RemovalOf(&r.Record); removed && !x.withRemoved {
+		if transfer.IsGone(p.Removals.RemovalOf, &r.Record, x.chosen.Topics) && !x.withRemoved {
 			leftOut++
 			return transfer.ErrLeftOut
 		}

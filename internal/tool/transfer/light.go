@@ -1,0 +1,102 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// claimOf returns r as if it had been sent to a light queue in which it claims an offset.
+func claimOf(r *Record, queue []byte, offset int64) Record {
+	return Record{Record: derive.AsClaim(&r.Record, queue, offset)}
+}
+
+// assignLightOffsets applies the rules for queue offsets to the claims of a record. New offsets may change its size.
+func (b *builder) assignLightOffsets(ctx context.Context, r *Record) (err error) {
+	var moved map[string]int64
+	derive.LightClaims(&r.Record, func(queue []byte, offset int64) {
+		claim := claimOf(r, queue, offset)
+		key := queueOf(&claim)
+		if claim.PhysicalOffset = b.End; err != nil || consumequeue.CheckName(key.Topic, key.ID) != nil {
+			return
+		}
+		end := b.endOf(key, b.End)
+		if offset < end.offset && b.state.refersTo(key) {
+			return // the source has not honoured it either
+		}
+		if offset != end.offset {
+			err = b.keepOrRenumber(ctx, &claim, end)
+		}
+		if end.offset = claim.QueueOffset + 1; claim.QueueOffset != offset {
+			if moved == nil {
+				moved = map[string]int64{}
+			}
+			moved[key.Topic] = claim.QueueOffset
+		}
+		b.claimed = append(b.claimed, end)
+	})
+	if err != nil || moved == nil {
+		return err
+	}
+	return r.moveClaims(moved)
+}
+
+// moveClaims gives a record new offsets in some of its light queues.
+func (r *Record) moveClaims(moved map[string]int64) error {
+	offsets := strings.Split(string(message.Lookup(r.Properties, message.PropertyMultiQueueOffset)), ",")
+	for i, queue := range strings.Split(string(message.Lookup(r.Properties, message.PropertyMultiDispatch)), ",") {
+		if at, ok := moved[queue]; ok && i < len(offsets) {
+			offsets[i] = strconv.FormatInt(at, 10)
+		}
+	}
+	p, err := message.Properties(r.Properties).Set(message.PropertyMultiQueueOffset, strings.Join(offsets, ","))
+	if err != nil || len(p) > math.MaxInt16 {
+		return errors.New("this message needs new offsets in its light queues, but its properties have no room: shorten them in its line")
+	}
+	if !bytes.HasSuffix(r.Properties, []byte{2}) {
+		p = message.Properties(strings.TrimSuffix(string(p), "\x02"))
+	}
+	r.Size, r.Properties = r.Size+int32(len(p)-len(r.Properties)), []byte(p)
+	return nil
+}
+
+// A removal concerns one queue, so a record may be removed from some of its queues and readable in others. A copy then needs the
+// record and the removals.
+
+// removalFinder returns the entry that has removed a record from its own queue.
+type removalFinder = func(*commitlog.Record) (catalog.Entry, bool)
+
+// IsGone reports whether a record is removed from all its queues among some topics. No topics stand for all.
+func IsGone(find removalFinder, r *commitlog.Record, topics []string) bool {
+	_, gone := find(r)
+	selected := len(topics) == 0 || slices.Contains(topics, string(r.Topic))
+	derive.LightClaims(r, func(queue []byte, offset int64) {
+		if len(topics) == 0 || slices.Contains(topics, string(queue)) {
+			_, removed := find(new(derive.AsClaim(r, queue, offset)))
+			gone, selected = removed && (gone || !selected), true
+		}
+	})
+	return gone
+}
+
+// noteHidden adds the topics and light queues from which a record is removed.
+func noteHidden(find removalFinder, r *commitlog.Record, hidden map[string]bool) {
+	if _, removed := find(r); removed {
+		hidden[string(r.Topic)] = true
+	}
+	derive.LightClaims(r, func(queue []byte, offset int64) {
+		if _, removed := find(new(derive.AsClaim(r, queue, offset))); removed {
+			hidden[string(queue)] = true
+		}
+	})
+}
