@@ -59,6 +59,9 @@ func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset
 func (s *Store) Messages(topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
 		for e, err := range s.entries(names.Queue{Topic: topic, ID: queueID}, from) {
+			if names.IsLight(topic) {
+				e.record.QueueOffset = e.offset
+			}
 			if !yield(e.record, err) {
 				return
 			}

@@ -1,6 +1,7 @@
 package find
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,6 +146,7 @@ func (g *getFlags) searchFlag(cmd *cobra.Command) (string, error) {
 // lookup holds the searches for one key, id, offset or time.
 type lookup struct {
 	name     string
+	topics   []string // that the searches name
 	searches []iter.Seq2[inspect.LogRecord, error]
 }
 
@@ -152,7 +154,7 @@ type lookup struct {
 func lookupsFor(ctx context.Context, a *cli.App, d *inspect.Dir, g *getFlags, by string) (all []lookup) {
 	type found = iter.Seq2[inspect.LogRecord, error]
 	add := func(value any, search func(inspect.QueueFilter) found) {
-		l := lookup{name: fmt.Sprintf("--%s %v", by, value)}
+		l := lookup{name: fmt.Sprintf("--%s %v", by, value), topics: g.Topics}
 		for _, p := range g.Places() {
 			l.searches = append(l.searches, search(p))
 		}
@@ -180,7 +182,7 @@ func lookupsFor(ctx context.Context, a *cli.App, d *inspect.Dir, g *getFlags, by
 		f := inspect.Filter{Since: g.time}
 		g.Narrow(&f)
 		later := d.WithArchived(ctx, d.FromTime(ctx, g.time, f, a.Finding), inspect.ArchiveOptions{Filter: f, ByTime: true}, a.Finding)
-		all = append(all, lookup{searches: []found{later}})
+		all = append(all, lookup{topics: g.Topics, searches: []found{later}})
 	}
 	return all
 }
@@ -198,7 +200,7 @@ func searchAll(a *cli.App, lookups []lookup, looked *inspect.Looked, removals *i
 			empty := true
 			for _, search := range l.searches {
 				before := *looked
-				for r, err := range withoutRemoved(a, search, removals) {
+				for r, err := range withoutRemoved(a, search, removals, l.topics) {
 					empty = false
 					if at := (place{r.File, r.PhysicalOffset, r.QueueOffset}); err == nil && len(lookups) > 1 {
 						if seen[at] {
@@ -222,17 +224,18 @@ func searchAll(a *cli.App, lookups []lookup, looked *inspect.Looked, removals *i
 }
 
 // withoutRemoved leaves out the matches that a store no longer serves, and names the first of them.
-func withoutRemoved(a *cli.App, found iter.Seq2[inspect.LogRecord, error], removals *inspect.Catalog) iter.Seq2[inspect.LogRecord, error] {
+func withoutRemoved(a *cli.App, found iter.Seq2[inspect.LogRecord, error], removals *inspect.Catalog, topics []string) iter.Seq2[inspect.LogRecord, error] {
 	return func(yield func(inspect.LogRecord, error) bool) {
 		named := false
 		for r, err := range found {
-			if _, removed := removals.RemovalOf(&r.Record); !removed {
+			if !transfer.IsGone(removals.RemovalOf, &r.Record, topics) {
 				if !yield(r, err) {
 					return
 				}
 			} else if !named {
 				named = true
-				a.Remark(fmt.Sprintf("the match at %s was %s; cat lists removed messages", transfer.PlaceOf(&r.Record), removals.DescribeRemoval(&r.Record)))
+				how := cmp.Or(removals.DescribeRemoval(&r.Record), "removed from its light queue")
+				a.Remark(fmt.Sprintf("the match at %s was %s; cat lists removed messages", transfer.PlaceOf(&r.Record), how))
 			}
 		}
 	}
