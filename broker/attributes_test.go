@@ -48,7 +48,7 @@ func TestAnAttributeOfATopicThatCannotHoldIsRefused(t *testing.T) {
 			"+reserve.time=1d":                           "want 1 to",
 			"+reserve.time=9223372036854775807":          "want 1 to",
 			"+reserve.time=1,+cleanup.policy=COMPACTION": "compacted",
-			"+lite.topic.expiration=5":                   "lite.topic.expiration=5: this broker has no lite topics",
+			"+lite.topic.expiration=5":                   "lite.topic.expiration=5: this broker has no lite consumers",
 			"+queue.type=BatchCQ":                        "SimpleCQ",
 		} {
 			require.Contains(p.w.t, p.expect(remoting.SystemError, creation("T", attributes)), want)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
@@ -34,6 +35,8 @@ func (o *Options) forCore() *core.Settings {
 		SyncMaster: o.SyncMaster, RejectTransactions: o.RejectTransactions, NoTimers: o.NoTimers, NoRecall: o.NoRecall,
 		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, MaxGRPCDelay: o.maxGRPCDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,
 		MaxMessageSize: o.Store.MaxMessageSize, ClientTimeout: o.ClientTimeout,
+
+		Light: core.Light{Reads: o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile, Sends: o.MultiDispatch, Limited: o.lightQuota, MaxQueues: o.maxLight},
 
 		NoPropertyFilter: o.NoPropertyFilter,
 		NoLongPolling:    o.NoLongPolling, NoNotify: o.NoNotify, ShortPolling: o.ShortPolling, LockTimeout: o.LockTimeout,

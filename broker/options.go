@@ -131,6 +131,9 @@ type Options struct {
 	NoTransactionChecks bool
 	// RejectTransactions refuses prepared messages. Java: rejectTransactionMessage.
 	RejectTransactions bool
+	// MultiDispatch lets clients send to light queues and lite topics. It needs config.LMQOffsetsFile as Store.ConsumerOffsetsFile,
+	// which lets them read those queues. Java: enableMultiDispatch, enableLmq.
+	MultiDispatch bool
 	// NoTimers refuses messages with a delivery time; those that wait are still delivered. NoRecall refuses their recall.
 	// Java: timerWheelEnable, recallMessageEnable.
 	NoTimers, NoRecall bool
@@ -207,6 +210,8 @@ type Options struct {
 	useTLS             bool   // NameServerTLS defaults to clientFiles
 	clientFiles        remoting.CertificateFiles
 	verifyCRC          bool
+	lightQuota         bool // enableLmqQuota
+	maxLight           int  // maxLmqConsumeQueueNum
 	keepNamed          bool // keepUnconsumed is set
 	defaultMode        config.RequestMode
 	popFromEnd         bool
@@ -341,6 +346,7 @@ func (o *Options) fillLimits() {
 	o.CountOnDisk, o.BytesOnDisk = cmp.Or(o.CountOnDisk, 8), cmp.Or(o.BytesOnDisk, 64<<10)
 	o.MemoryRatio = cmp.Or(o.MemoryRatio, 40)
 	o.MaxSends, o.MaxHeld = cmp.Or(o.MaxSends, 10_000), cmp.Or(o.MaxHeld, 100_000)
+	o.maxLight = cmp.Or(o.maxLight, defaultMaxLight)
 	o.MaxTopics, o.MaxGroups = cmp.Or(o.MaxTopics, meta.DefaultQuota), cmp.Or(o.MaxGroups, meta.DefaultQuota)
 	o.GRPCMaxPending = cmp.Or(o.GRPCMaxPending, plug.DefaultMaxPending)
 	o.MaxPullBytes = cmp.Or(o.MaxPullBytes, 256<<20)
@@ -367,6 +373,9 @@ func (o *Options) check() (errs []error) {
 	}
 	if o.ACL && o.ACLFile == "" {
 		errs = append(errs, errors.New("ACL (aclEnable) needs ACLFile (aclFile), the path of a plain_acl.yml"))
+	}
+	if o.MultiDispatch && o.Store.ConsumerOffsetsFile != config.LMQOffsetsFile {
+		errs = append(errs, errors.New("enableMultiDispatch needs enableLmq=true (Store.ConsumerOffsetsFile), because only light queues take further units"))
 	}
 	if o.verifyCRC && !o.Store.RecordCRC {
 		errs = append(errs, errors.New("forceVerifyPropCRC needs enabledAppendPropCRC=true, which writes and verifies the checksums"))

@@ -173,6 +173,9 @@ func storeSettings() []setting {
 		directories("readOnlyCommitLogStorePaths", func(o *Options) *[]string { return &o.Store.ReadOnlyLogDirs },
 			func(*Options) string { return "" }),
 		lmqSetting(),
+		properties.Bool("enableMultiDispatch", false, func(o *Options) *bool { return &o.MultiDispatch }),
+		properties.Bool("enableLmqQuota", false, func(o *Options) *bool { return &o.lightQuota }),
+		properties.Number("maxLmqConsumeQueueNum", 1, maxInt32, func(o *Options) *int { return &o.maxLight }),
 		properties.Text("dialect", func(o *Options) *string { return &o.Store.Dialect }),
 		properties.Number("maxHashSlotNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexSlots }),
 		properties.Number("maxIndexNum", 1, maxInt32, func(o *Options) *int32 { return &o.Store.IndexEntries }),
@@ -274,7 +277,10 @@ func compactionSettings() []setting {
 	}
 }
 
-// lmqSetting returns enableLmq, which selects the file that holds the progress of all groups.
+// defaultMaxLight is RocketMQ's default for maxLmqConsumeQueueNum.
+const defaultMaxLight = 20_000
+
+// lmqSetting returns enableLmq, which serves light queues and selects the file that holds the progress of all groups.
 func lmqSetting() setting {
 	return setting{Name: "enableLmq", Get: func(o *Options) string {
 		return strconv.FormatBool(o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile)

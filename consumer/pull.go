@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -231,6 +234,9 @@ func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 			a.next = last + 1
 			break
 		}
+		if names.IsLight(p.queue.Topic) {
+			setLightOffset(m, p.queue.Topic)
+		}
 		last = m.QueueOffset
 		m.BrokerName = p.queue.BrokerName
 		if len(sub.Tags) > 0 && !sub.Takes(m.Tag()) {
@@ -330,5 +336,18 @@ func (c *Consumer) reportPull(p *queueState, err error) {
 	if time.Since(p.reported) >= pullFailed {
 		p.reported = time.Now()
 		c.reportError("pull", err, "queue", p.queue.String())
+	}
+}
+
+// setLightOffset gives a message its offset in the light queue from which it was pulled. Its record has that of its own queue.
+func setLightOffset(m *message.Received, queue string) {
+	offsets := m.Property(message.PropertyMultiQueueOffset)
+	for name := range strings.SplitSeq(m.Property(message.PropertyMultiDispatch), ",") {
+		var offset string
+		offset, offsets, _ = strings.Cut(offsets, ",")
+		if n, err := strconv.ParseInt(offset, 10, 64); name == queue && err == nil {
+			m.QueueID, m.QueueOffset = 0, n
+			return
+		}
 	}
 }

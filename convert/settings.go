@@ -36,7 +36,7 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(c.adaptTopics(), c.addDeliveries(ctx), c.adaptOffsets(ctx)); err != nil {
+	if err := errors.Join(c.adaptTopics(), c.addDeliveries(ctx), c.adaptOffsets(ctx), c.moveOffsets()); err != nil {
 		return err
 	}
 	c.load(&config.SubscriptionGroups{})

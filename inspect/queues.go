@@ -42,3 +42,7 @@ type QueueFilter = read.QueueFilter
 
 // QueueFiles lists the files of the consume queues, by topic and queue id.
 func (d *Dir) QueueFiles(q QueueFilter) ([]QueueFiles, error) { return d.configured().QueueFiles(q) }
+
+// OffsetsFile returns the file in which a plain copy of the store must keep its consumer offsets. For offsets in RocksDB, that is
+// config/lmqConsumerOffset.json if the store shows that its broker had enableLmq.
+func (d *Dir) OffsetsFile() string { return d.configured().OffsetsFile() }

@@ -50,6 +50,9 @@ func (n *Needs) Ask(kind access.Kind, name string, r Right) {
 }
 
 func (n *Needs) add(x need) {
+	if x.kind == access.Topic {
+		x.name, _ = names.ParentOfLite(x.name) // a lite topic belongs to its parent
+	}
 	if group, ok := strings.CutPrefix(x.name, names.RetryPrefix); ok && x.kind == access.Topic { // a retry topic belongs to its group
 		if x.name, x.kind = group, access.Group; x.granted == byLists {
 			x.right = Sub

@@ -90,6 +90,7 @@ func New(ctx context.Context, o *Config) *Core {
 		topics: meta.NewTopics(), groups: meta.NewConsumerGroups(), modes: meta.NewModes(), locks: locks.New(o.Settings.LockTimeout),
 		clients: clients.NewRegistry(), poppers: clients.NewPoppers(), waiting: waiting.NewRoom(o.Settings.MaxHeld), traffic: rates.New(),
 	}
+	s.topics.Light = o.Settings.Light.Reads
 	s.current.Store(o.Settings)
 	s.address.Store(&o.Address)
 	return &Core{

@@ -168,7 +168,7 @@ func (c *state) checkGroup(name string) error {
 
 // findGroup returns a group, which it creates if that is allowed. A follower only assumes the settings of a new group.
 func (c *state) findGroup(name string) (meta.ConsumerGroup, bool, error) {
-	auto := !c.settings().NoAutoGroups
+	auto := !c.settings().NoAutoGroups || c.settings().Light.Reads && names.IsLight(name)
 	g, known, err := c.groups.Find(name, auto && !c.follows())
 	if !known && auto && c.follows() && meta.ValidGroup(name) {
 		return meta.DefaultGroup(), true, nil

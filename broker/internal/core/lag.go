@@ -14,5 +14,5 @@ func (c *Core) Lags(ctx context.Context) ([]groups.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.owner.Statuses(ctx, groups.WithRetries, slices.DeleteFunc(keys, func(k pops.Key) bool { return c.topics.Lacks(k.Topic) })...)
+	return c.owner.Statuses(ctx, groups.WithRetries, slices.DeleteFunc(keys, func(k pops.Key) bool { return !c.topics.Serves(k.Topic) })...)
 }

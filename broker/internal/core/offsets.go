@@ -131,7 +131,7 @@ func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string
 	}
 	cloned := 0
 	for _, name := range c.store.ConsumedTopics(from) {
-		if topic != "" && topic != name || c.topics.Lacks(name) || meta.Hidden(name) {
+		if topic != "" && topic != name || !c.topics.Serves(name) {
 			continue
 		}
 		offsets := c.store.GroupOffsets(name, from)

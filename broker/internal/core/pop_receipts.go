@@ -63,7 +63,7 @@ func (c *Pops) Reject(ctx context.Context, who *Caller, group, topic string, r R
 // admitReceipts admits a caller that may read the messages of some receipts.
 func (c *Pops) admitReceipts(ctx context.Context, who *Caller, group, topic string, receipts ...Receipt) error {
 	err := c.admit(ctx, who, readerOf(topic).in(group))
-	if err == nil && c.topics.Lacks(topic) {
+	if err == nil && !c.topics.Serves(topic) {
 		return noTopic(topic)
 	}
 	if err != nil || who.account == nil || !origin.Derived(topic) {

@@ -113,6 +113,8 @@ func (c *state) groupForPull(group, topic string, mayCreate bool) (g meta.Consum
 func (c *state) checkQueue(q names.Queue) (t meta.Topic, err error) {
 	t, exists := c.topics.Get(q.Topic)
 	switch {
+	case !exists && names.ValidLight(q.Topic):
+		err = refusal.NoTopic.Errorf("topic[%s] not exist: set enableLmq=true to serve light queues", q.Topic)
 	case !exists:
 		err = refusal.NoTopic.Errorf("topic[%s] not exist, apply first please!", q.Topic)
 	case t.Perm&config.PermRead == 0:

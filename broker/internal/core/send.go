@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
@@ -48,7 +49,7 @@ type SendRequest struct {
 	ReconsumeTimes int32
 	MaxRetries     int32 // for a send to a retry topic; negative: the group's limit
 
-	// Type is set for a gRPC client: NORMAL, FIFO, DELAY, TRANSACTION or PRIORITY. The topic must then exist and take that type.
+	// Type is set for a gRPC client: NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY. The topic must then exist and take that type.
 	// The broker chooses the queue, by ShardingKey if there is one.
 	Type, ShardingKey string
 	MixedByDefault    bool // a topic without a type takes all types, not only NORMAL
@@ -59,9 +60,10 @@ type SendRequest struct {
 	writeQueues, readQueues int32 // of the topic; set by place
 	ranked                  bool  // the topic has priorities; set by place
 
-	address *address // of a send to a group's topic; set by ruleFor
-	again   bool     // the message was stored before; set by placeCopy
-	timed   bool     // the message has a delivery time; set by checkTimer
+	sender  *acl.Account // nil has all rights
+	address *address     // of a send to a group's topic; set by ruleFor
+	again   bool         // the message was stored before; set by placeCopy
+	timed   bool         // the message has a delivery time; set by checkTimer
 }
 
 // Durability says how safe a stored message is.
@@ -134,6 +136,7 @@ var (
 
 func (c *Sends) sendChecked(ctx context.Context, who *Caller, s *SendRequest) (Sent, error) {
 	defer c.uses.enter(s.Topic).RUnlock()
+	s.sender = who.account
 	userQueue, err := c.place(s)
 	if err != nil {
 		return Sent{}, err
@@ -174,6 +177,9 @@ func (c *Sends) place(s *SendRequest) (userQueue int32, err error) {
 		s.SysFlag |= message.FlagMultiTags
 	}
 	userQueue, s.Properties = s.QueueID, reserved.Client.Keep(s.Properties)
+	if s.Properties, err = c.placeLight(s, s.Properties); err != nil {
+		return 0, err
+	}
 	if s.address != nil {
 		if err := c.placeCopy(s); err != nil {
 			return 0, err

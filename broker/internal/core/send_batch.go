@@ -56,6 +56,9 @@ func (c *Sends) sendBatch(ctx context.Context, s *SendRequest, common *message.M
 		if err := c.checkKey(m); err != nil { // RocketMQ accepts it, and never serves it
 			return Sent{}, err
 		}
+		if m.Properties, err = c.placeLight(s, m.Properties); err != nil {
+			return Sent{}, err
+		}
 		m.QueueID, u.pointers = common.QueueID, append(u.pointers, m)
 		if err := c.checkPriority(s, m); err != nil {
 			return Sent{}, err

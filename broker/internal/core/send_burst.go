@@ -48,6 +48,7 @@ func (b *Burst) Add(ctx context.Context, who *Caller, s *SendRequest) error {
 	if err := b.sends.admit(ctx, who, b.sends.ruleFor(s)); err != nil {
 		return err
 	}
+	s.sender = who.account
 	b.requests = append(b.requests, burstSend{SendRequest: *s, host: who.host()})
 	return nil
 }

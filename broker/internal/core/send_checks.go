@@ -32,6 +32,8 @@ func (c *Sends) topicForSend(s *SendRequest) (meta.Topic, error) {
 	case t.Unsaved:
 		_, err := outcome(c.topics.Confirm(s.Topic), false)
 		return t, err
+	case known && names.IsLight(s.Topic):
+		return t, c.checkLightQuota(s.Topic)
 	case known:
 		return t, nil
 	case s.Type != "":

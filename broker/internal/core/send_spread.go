@@ -42,6 +42,9 @@ func (c *Sends) putSpread(ctx context.Context, s *SendRequest, u *unpacked) (Sen
 		if err == nil {
 			err = c.checkPriority(s, m)
 		}
+		if err == nil {
+			m.Properties, err = c.placeLight(s, m.Properties)
+		}
 		if sent.Each[i].Err = err; err == nil {
 			w.order = append(w.order, uint64(m.QueueID)<<32|uint64(i))
 		}

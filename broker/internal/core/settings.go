@@ -45,6 +45,8 @@ type Settings struct {
 	ClientTimeout                  time.Duration
 	MaxSends                       int64
 
+	Light Light
+
 	NoLongPolling, NoNotify    bool
 	NoPropertyFilter           bool
 	ShortPolling, LockTimeout  time.Duration

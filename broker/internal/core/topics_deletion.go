@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
-	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // deletingAttribute marks the entry of a topic during its deletion. The value is the physical offset of the topic's previous
@@ -35,7 +35,7 @@ func (c *Topics) Delete(ctx context.Context, who *Caller, name string) error {
 	lock.Lock()
 	defer lock.Unlock()
 	was := !c.topics.Lacks(name)
-	if message.ValidTopic(name) { // an edited table may list any name
+	if names.Readable(name) { // an edited table may list any name
 		if err := c.deleteStored(context.WithoutCancel(ctx), name); err != nil {
 			return err
 		}
@@ -53,6 +53,9 @@ func (c *Topics) Delete(ctx context.Context, who *Caller, name string) error {
 
 // deleteStored deletes what the store has of a topic, and the entries of the topics that go with it.
 func (c *Topics) deleteStored(ctx context.Context, name string) error {
+	if err := c.deleteLite(ctx, name); err != nil {
+		return err
+	}
 	c.popping.Drop(func(k pop.Key) bool { return k.Topic == name || jobs.RetryTopic(k.Topic, k.Group) == name })
 	removals := inside.Of(c.store).Removals
 	marks := map[string]int64{name: removals.DeletedAt(name)}

@@ -85,6 +85,8 @@ func (o *outgoing) addProperty(item string) {
 	case propertyTrace:
 		o.trace, p.TraceContext = value, &o.trace
 	case message.PropertyPriority: // see fill
+	case message.PropertyLiteTopic:
+		p.LiteTopic = new(value)
 	case propertyBornHost:
 		p.BornHost = value
 	case propertyBornTime:

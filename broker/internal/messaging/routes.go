@@ -167,6 +167,9 @@ func (s *Service) typesElsewhere(ctx context.Context, here string) []pb.MessageT
 	if here == typePriority || header(ctx, headerLanguage) == "JAVA" && header(ctx, headerVersion) >= "5.2" {
 		types = append(types, pb.MessageType_PRIORITY)
 	}
+	if here == typeLite {
+		types = append(types, pb.MessageType_LITE)
+	}
 	return types
 }
 

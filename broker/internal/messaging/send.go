@@ -74,6 +74,9 @@ func (s *Service) readSends(x *call, messages []*pb.Message) ([]core.SendRequest
 			return nil, err
 		}
 		sends[i] = storedForm(m, x.clientID, now)
+		if list := m.UserProperties[message.PropertyMultiDispatch]; list != "" && s.core.Settings().Light.Sends { // otherwise it is only a header
+			sends[i].Properties += message.Properties(appendText(nil, message.PropertyMultiDispatch, list))
+		}
 		if n := len(sends[i].Properties); n > maxStoredProperties {
 			return nil, refuse(pb.Code_MESSAGE_PROPERTIES_TOO_LARGE, "user and system properties of %d bytes, at most %d are allowed", n, maxStoredProperties)
 		}
@@ -103,7 +106,8 @@ func joinSends(sends []core.SendRequest, limit int) []core.SendRequest {
 	for i := range sends {
 		r := &sends[i]
 		size += batchbody.Overhead + len(r.Body) + len(r.Properties)
-		if len(sends) == 1 || size > limit || r.SysFlag != 0 || r.Type == typeDelay || r.Type == typePriority || r.ShardingKey != first.ShardingKey {
+		if len(sends) == 1 || size > limit || r.SysFlag != 0 || r.Type == typeDelay || r.Type == typePriority ||
+			r.Type != first.Type || r.ShardingKey != first.ShardingKey {
 			return sends
 		}
 	}

@@ -6,7 +6,9 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // The limits of a message, which are the proxy's. Sizes are in bytes.
@@ -26,19 +28,17 @@ func (s *Service) maxBody() int { return min(maxBody, s.core.MaxBody()) }
 // checkMessage returns the first thing that is wrong with a message. The time is in Unix ms.
 func (s *Service) checkMessage(m *pb.Message, now int64) error {
 	p := m.GetSystemProperties()
-	if err := cmp.Or(s.checkBody(m.Body), checkUserProperties(m), checkTexts(p)); err != nil {
+	if err := cmp.Or(s.checkBody(m.Body), checkUserProperties(m), checkTexts(p), s.checkLite(p)); err != nil {
 		return err
 	}
 	ahead := s.core.Settings().GRPCDelay()
 	switch at, recovery := p.DeliveryTimestamp, p.OrphanedTransactionRecoveryDuration.AsDuration(); {
-	case p.MessageType == pb.MessageType_LITE || p.GetLiteTopic() != "":
-		return errLite
 	case p.GetPriority() < 0 || p.MessageType == pb.MessageType_PRIORITY && p.Priority == nil:
 		return refuse(pb.Code_BAD_REQUEST, "a priority message needs a priority from 0 up")
 	case p.Priority != nil && (at != nil || p.GetMessageGroup() != "" || p.GetLiteTopic() != "" || p.MessageType == pb.MessageType_TRANSACTION):
 		return refuse(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a priority excludes a delivery time, a message group, a lite topic and a transaction")
 	case p.MessageType < 0 || p.MessageType > pb.MessageType_PRIORITY:
-		return refuse(pb.Code_BAD_REQUEST, "unknown message type %d: want NORMAL, FIFO, DELAY, TRANSACTION or PRIORITY", p.MessageType)
+		return refuse(pb.Code_BAD_REQUEST, "unknown message type %d: want NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY", p.MessageType)
 	case p.BodyEncoding < 0 || p.BodyEncoding > pb.Encoding_GZIP:
 		return refuse(pb.Code_BAD_REQUEST, "unknown body encoding %d: want IDENTITY or GZIP", p.BodyEncoding)
 	case at != nil && (!at.IsValid() || at.AsTime().UnixMilli() > now+ahead.Milliseconds()):
@@ -48,6 +48,20 @@ func (s *Service) checkMessage(m *pb.Message, now int64) error {
 		return refuse(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a transactional message cannot have a delivery time or a message group")
 	case recovery < 0 || recovery.Truncate(time.Second) > maxRecoveryTime:
 		return refuse(pb.Code_BAD_REQUEST, "transaction recovery time of %v: want 0 to %v", recovery, maxRecoveryTime)
+	}
+	return nil
+}
+
+// checkLite checks the lite topic of a message, if it has one.
+func (s *Service) checkLite(p *pb.SystemProperties) error {
+	switch name := p.GetLiteTopic(); {
+	case name == "" && p.GetMessageType() != pb.MessageType_LITE:
+	case !s.core.Settings().Light.Sends:
+		return refuse(pb.Code_NOT_IMPLEMENTED, core.LightIsOff)
+	case !message.ValidTopic(name):
+		return refuse(pb.Code_ILLEGAL_LITE_TOPIC, "invalid lite topic %.80q: want letters, digits, - and _", name)
+	case p.DeliveryTimestamp != nil || p.GetMessageGroup() != "" || p.MessageType == pb.MessageType_TRANSACTION:
+		return refuse(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a lite topic excludes a delivery time, a message group and a transaction")
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 func TestEveryTypeComesBackAsItWasSent(t *testing.T) {
@@ -265,4 +266,21 @@ func TestChecksGoToTheSenderFirstAndThenToProducersOfTheTopic(t *testing.T) {
 			b.options.Dialect, b.options.Checks = name, rocketstore.Checks{Every: 5 * time.Second, MinAge: time.Second}
 		})
 	}
+}
+
+func TestSendsReachLiteTopicsAndLightQueues(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *testBroker) {
+		b.saveTopic("Chat", 6, map[string]string{"+message.type": typeLite})
+		u, lite, light := b.user("a", "G"), newMessage("Chat", "x"), newMessage("NORMAL", "x")
+		lite.SystemProperties.LiteTopic, light.UserProperties = new("a$b"), map[string]string{message.PropertyMultiDispatch: "%LMQ%all"}
+		wantCode(t, pb.Code_ILLEGAL_LITE_TOPIC, u.trySend(lite).Status)
+		lite.SystemProperties.LiteTopic = new("room")
+		u.send(lite)
+		u.send(light)
+		require.Equal(t, "room", u.receive("Chat", "x")[0].SystemProperties.GetLiteTopic())
+		for _, queue := range []string{"%LMQ%$Chat$room", "%LMQ%all"} {
+			_, err := b.store.Message(t.Context(), queue, 0, 0)
+			require.NoError(t, err)
+		}
+	}, func(b *testBroker) { b.config.Settings.Light.Sends = true })
 }

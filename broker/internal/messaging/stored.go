@@ -26,6 +26,7 @@ const (
 	typeDelay       = "DELAY"
 	typeTransaction = "TRANSACTION"
 	typePriority    = "PRIORITY"
+	typeLite        = "LITE"
 )
 
 // storedForm translates a checked message. As in the proxy, its fields decide on its type, and the topic is the producer group.
@@ -61,6 +62,9 @@ func storedForm(m *pb.Message, clientID string, now int64) core.SendRequest {
 		b = appendNumber(b, message.PropertyTimerDeliverMillis, max(p.DeliveryTimestamp.AsTime().UnixMilli(), 0))
 	case r.ShardingKey != "":
 		r.Type = typeFIFO
+	case p.GetLiteTopic() != "":
+		r.Type = typeLite
+		b = appendText(b, message.PropertyLiteTopic, p.GetLiteTopic())
 	case p.Priority != nil:
 		r.Type = typePriority
 		b = appendNumber(b, message.PropertyPriority, int64(*p.Priority))

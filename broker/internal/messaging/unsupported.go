@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	errLite = refuse(pb.Code_NOT_IMPLEMENTED, "lite topics are not supported: use an ordinary topic")
+	errLite = refuse(pb.Code_NOT_IMPLEMENTED, "lite topics cannot be subscribed to: consume their parent topic, or pull their light queues")
 	errPull = refuse(pb.Code_NOT_IMPLEMENTED, "pull consumers are not supported over gRPC: use a simple or a push consumer")
 )
 

@@ -31,7 +31,7 @@ func ParseAttributeChanges(text string) AttributeChanges {
 // look for the topic's queues in the wrong directory.
 func (c AttributeChanges) Check() error {
 	allowed := map[string][]string{
-		"message.type":   {"NORMAL", "FIFO", "DELAY", "TRANSACTION", jobs.PriorityType, "MIXED", "UNSPECIFIED"},
+		"message.type":   {"NORMAL", "FIFO", "DELAY", "TRANSACTION", "LITE", jobs.PriorityType, "MIXED", "UNSPECIFIED"},
 		"queue.type":     {"SimpleCQ"},
 		"cleanup.policy": {"DELETE", compactlog.PolicyCompaction},
 	}
@@ -56,7 +56,7 @@ func (c AttributeChanges) Check() error {
 // whyNot says why the broker takes no attribute with a key.
 func whyNot(key string) string {
 	if strings.HasPrefix(strings.TrimPrefix(key, "+"), "lite.") {
-		return "this broker has no lite topics"
+		return "this broker has no lite consumers, and lite topics expire with the log"
 	}
 	return "RocketMQ has no such attribute here"
 }

@@ -33,6 +33,9 @@ type Topics struct {
 	unsaved  map[string]int64 // the edits that have added topics which the file may lack; guarded by mu
 	policyMu sync.Mutex       // held by EditPolicies; before saveMu
 
+	// Light makes light queues exist without an entry. Set it before the first use.
+	Light bool
+
 	quota   func() Quota
 	groups  *ConsumerGroups
 	counted *topicCount // guarded by mu
@@ -54,12 +57,21 @@ func (t *Topics) Get(name string) (Topic, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	c, ok := t.entries.Get(name)
+	if !ok && t.Light && names.ValidLight(name) {
+		return Topic{ReadQueues: 1, WriteQueues: 1, Perm: config.PermRead | config.PermWrite}, true
+	}
 	if !ok || Hidden(name) {
 		return Topic{}, false
 	}
 	view := viewOf(c)
 	view.Unsaved = t.unsaved[name] > 0
 	return view, true
+}
+
+// Serves reports whether Get finds a topic.
+func (t *Topics) Serves(name string) bool {
+	_, ok := t.Get(name)
+	return ok
 }
 
 func viewOf(c *config.Topic) Topic {

@@ -147,6 +147,9 @@ var routes = map[int32]routing{
 	remoting.ListACLs:             {handle: listPolicies},
 }
 
+// The requests of lite consumers.
+const popLite, subscribeLite, ackLite = 200070, 200071, 200072
+
 // unsupported returns the refusal of a request without a route.
 func unsupported(req *remoting.Command) *remoting.Command {
 	resp := remoting.NotSupported(req)
@@ -157,6 +160,8 @@ func unsupported(req *remoting.Command) *remoting.Command {
 		resp.Remark += ": instead of NOTIFICATION, pop with a pollTime"
 	case remoting.PollingInfo:
 		resp.Remark += ": instead of POLLING_INFO, ask for the group's connections"
+	case popLite, subscribeLite, ackLite:
+		resp.Remark += ": this broker has no lite consumers; pull the light queue %LMQ%$TOPIC$NAME"
 	}
 	return resp
 }

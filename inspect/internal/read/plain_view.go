@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"io/fs"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -36,7 +35,7 @@ func newPlainView(d *Dir) fs.FS {
 		if q == nil {
 			return nil, err
 		}
-		return queueNodes(q.queues), nil
+		return q.nodes(q.queues), nil
 	})
 	v.queues = sync.OnceValues(func() (*viewNode, error) {
 		q, _ := load()
@@ -98,10 +97,15 @@ func (v *plainView) stat(name string, stored func(fs.FS, string) (fs.FileInfo, e
 // ReadDir implements [fs.ReadDirFS].
 func (v *plainView) ReadDir(name string) (entries []fs.DirEntry, err error) {
 	if node, _ := v.lookup(name); node != nil {
-		for _, child := range slices.Sorted(maps.Keys(node.children)) {
-			entries = append(entries, fs.FileInfoToDirEntry(node.children[child].info()))
+		if node.partial {
+			entries, err = fs.ReadDir(v.FS, name)
+			entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return node.children[e.Name()] != nil })
 		}
-		return entries, nil
+		for _, child := range node.children {
+			entries = append(entries, fs.FileInfoToDirEntry(child.info()))
+		}
+		slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
+		return entries, err
 	}
 	if entries, err = fs.ReadDir(v.FS, name); err != nil || name != derive.ConfigDir {
 		return entries, err
@@ -118,6 +122,7 @@ type viewNode struct {
 	name     string
 	size     int64
 	content  io.ReaderAt // nil for a folder
+	partial  bool        // the stored folder has further entries
 	children map[string]*viewNode
 }
 

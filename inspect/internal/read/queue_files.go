@@ -78,7 +78,9 @@ func (d *Dir) QueueTree(root string, q QueueFilter, report func(finding.Finding)
 			failed = append(failed, finding.SplitErrors(err)...)
 		}
 		for _, files := range found {
-			all = append(all, files.Segments...)
+			if !d.lightInDatabase(files) {
+				all = append(all, files.Segments...)
+			}
 			if q.match(files.Topic, files.QueueID) {
 				queues = append(queues, files)
 			}
@@ -89,7 +91,9 @@ func (d *Dir) QueueTree(root string, q QueueFilter, report func(finding.Finding)
 	}
 	size := derive.CommonSize(all).Bytes
 	for _, files := range queues {
-		storefs.CheckRun(files.Segments, size, d.ZeroFile, report)
+		if !d.lightInDatabase(files) {
+			storefs.CheckRun(files.Segments, size, d.ZeroFile, report)
+		}
 	}
 	return queues, size, errors.Join(failed...)
 }

@@ -33,6 +33,7 @@ type rocksQueues struct {
 	queues     map[names.Queue]rocksQueue
 	newest     QueueUnit // the unit with the highest physical offset, without size and tags code
 	dispatched int64     // physical offset up to which the database has all units
+	onlyLight  bool      // the other queues are in files
 }
 
 // checkpointTopic is the pseudo topic whose "max" holds the end of the last dispatched record.
@@ -53,7 +54,7 @@ func (d *Dir) queuesInRocksDB() bool {
 		return false
 	}
 	node, _ := view.flushed()
-	return node != nil
+	return node != nil && !node.partial
 }
 
 // loadRocksQueues returns nil if the queue files count. In double-write mode both forms exist and the broker reads the
@@ -61,9 +62,27 @@ func (d *Dir) queuesInRocksDB() bool {
 func (d *Dir) loadRocksQueues(settingsInRocksDB bool) (*rocksQueues, error) {
 	entries, err := d.List(derive.QueueDir)
 	hasFiles := HasFolder(entries)
-	if err != nil || !IsRocksDB(entries) && !d.hasDatabase(d.queueDatabase()) || hasFiles && !settingsInRocksDB {
+	if err != nil || !IsRocksDB(entries) && !d.hasDatabase(d.queueDatabase()) {
 		return nil, err
 	}
+	r, err := d.readRocksQueues()
+	switch {
+	case err != nil && hasFiles && !settingsInRocksDB:
+		return nil, nil //nolint:nilerr // the files count
+	case err != nil || !hasFiles:
+		return r, err
+	case settingsInRocksDB && r.newest.Topic != "":
+		if u, _, err := d.UnitAt(r.newest.Topic, r.newest.QueueID, r.newest.Index); err != nil {
+			return nil, err
+		} else if !u.Valid() {
+			return r, nil
+		}
+	}
+	return r.keepLight(entries), nil
+}
+
+// readRocksQueues reads the bounds of the queues in the database.
+func (d *Dir) readRocksQueues() (*rocksQueues, error) {
 	db, err := d.OpenDatabase(d.queueDatabase())
 	if err != nil {
 		return nil, err
@@ -75,11 +94,6 @@ func (d *Dir) loadRocksQueues(settingsInRocksDB bool) (*rocksQueues, error) {
 			err = r.addBound(p)
 		}
 		if err != nil {
-			return nil, err
-		}
-	}
-	if hasFiles {
-		if u, _, err := d.UnitAt(r.newest.Topic, r.newest.QueueID, r.newest.Index); err != nil || u.Valid() || len(r.queues) == 0 {
 			return nil, err
 		}
 	}
@@ -114,7 +128,7 @@ func (r *rocksQueues) addBound(p rocksdb.Pair) error {
 	if !derive.InRange(last) {
 		return badPair(r.dir.queueDatabase(), p)
 	}
-	if physical >= r.newest.PhysicalOffset {
+	if physical >= r.newest.PhysicalOffset && !names.IsLight(q.Topic) {
 		r.newest = QueueUnit{Topic: q.Topic, QueueID: q.ID, Index: last, Unit: consumequeue.Unit{PhysicalOffset: physical}}
 	}
 	q.first, q.end, q.later = last, last, consumequeue.Filler().AppendTo(nil) // keeps the end if all units have expired
@@ -136,6 +150,9 @@ func (r *rocksQueues) withUnflushed(d *Dir) (*viewNode, error) {
 	defer release()
 	queues := maps.Clone(r.queues)
 	add := func(p recovery.Placement) error {
+		if r.onlyLight && !names.IsLight(string(p.Topic)) {
+			return nil
+		}
 		q, known := queues[names.Queue{Topic: string(p.Topic), ID: p.QueueID}]
 		if !known || p.QueueOffset == 0 { // a deleted topic that is created again starts at 0
 			q = rocksQueue{names.Queue{Topic: string(p.Topic), ID: p.QueueID}, r, p.QueueOffset, p.QueueOffset, nil}
@@ -158,11 +175,11 @@ func (r *rocksQueues) withUnflushed(d *Dir) (*viewNode, error) {
 			return nil, err
 		}
 	}
-	return queueNodes(queues), nil
+	return r.nodes(queues), nil
 }
 
-func queueNodes(queues map[names.Queue]rocksQueue) *viewNode {
-	root := &viewNode{name: derive.QueueDir}
+func (r *rocksQueues) nodes(queues map[names.Queue]rocksQueue) *viewNode {
+	root := &viewNode{name: derive.QueueDir, partial: r.onlyLight}
 	for _, q := range queues {
 		file := root.child(q.Topic).child(strconv.Itoa(int(q.ID))).child(mappedfile.SegmentName(q.first * consumequeue.UnitSize))
 		file.content, file.size = q, (q.end-q.first)*consumequeue.UnitSize+int64(len(q.later))

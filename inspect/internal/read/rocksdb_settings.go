@@ -61,6 +61,10 @@ func (d *Dir) rocksSettings(view fs.FS) map[string]func() ([]byte, error) {
 			return b, nil
 		})
 	}
+	if _, err := fs.Stat(d.FS, layout.LMQOffsets); err == nil && files[layout.ConsumerOffsets] != nil { // it dates from before the database
+		files[layout.LMQOffsets] = files[layout.ConsumerOffsets]
+		delete(files, layout.ConsumerOffsets)
+	}
 	return files
 }
 

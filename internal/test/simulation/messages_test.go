@@ -132,13 +132,14 @@ func (w *world) stretch(m *sent) {
 		const bodyAt = 88
 		m.Body, m.forged = w.forgeRecord(end+bodyAt), true
 	}
-	m.tight = m.tight || w.leavesNoRoom(m) || w.leavesNoRoomForLight(m)
+	m.tight = m.tight || w.leavesNoRoom(m)
 	m.tight = m.tight || w.opts.MaxMessageSize > 0 && size+int64(len(m.Body))+24 > int64(w.opts.MaxMessageSize)
 }
 
-// leavesNoRoom reports whether a timed message may be too large for its delivery.
+// leavesNoRoom reports whether a message may be too large for its light queues, or for the delivery of its timer.
 func (w *world) leavesNoRoom(m *sent) bool {
-	return m.kind == timed && int64(commitlog.MinRecordSize+2*len(m.Topic)+len(m.Properties)+len(m.Body)+timerRoom) > w.shape.SegmentSize
+	return w.leavesNoRoomForLight(m) ||
+		m.kind == timed && int64(commitlog.MinRecordSize+2*len(m.Topic)+len(m.Properties)+len(m.Body)+timerRoom) > w.shape.SegmentSize
 }
 
 // drawText returns up to that many bytes of pieces that resemble the log's own.

@@ -123,7 +123,7 @@ func (s *stateExporter) begin(ctx context.Context) error {
 		return err
 	}
 	release()
-	line := StateLine{State: stateBegin, Dialect: deriver.Dialect.Name, DelayLevels: deriver.Levels.String(), File: s.offsets.File()}
+	line := StateLine{State: stateBegin, Dialect: deriver.Dialect.Name, DelayLevels: deriver.Levels.String(), File: s.dir.OffsetsFile()}
 	note, err := config.LoadMarker[mappedfile.File](s.fsys)
 	if err == nil && !deriver.Dialect.HasStateTable && note.TransactionEngine == rocketstore.StateTable.String() {
 		line.Transactions = note.TransactionEngine
