@@ -85,3 +85,26 @@ func ExampleStore_Last() {
 	// "1.09" true <nil>
 	// "" false <nil>
 }
+
+// Store a message once, and read it from a queue for each device.
+func ExampleStore_Put_lightQueues() {
+	ctx := context.Background()
+	store, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 2000, NoIndex: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	m := &message.Message{Topic: "Commands", Body: []byte("lights off")}
+	if err := m.SetLightQueues("%LMQ%kitchen", "%LMQ%hall"); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := store.Put(ctx, m); err != nil {
+		log.Fatal(err)
+	}
+	for r, err := range store.Messages("%LMQ%hall", 0, rocketstore.FromOldest) {
+		fmt.Printf("%s: %s; %v\n", r.Topic, r.Body, err)
+	}
+	if err := store.Close(ctx); err != nil {
+		log.Fatal(err)
+	}
+	// Output: Commands: lights off; <nil>
+}

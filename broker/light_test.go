@@ -83,7 +83,7 @@ func TestALiteTopicIsPulledCommittedAndDeleted(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		stats := p.ask(remoting.GetConsumeStats, remoting.String("consumerGroup", "G"), remoting.String("topic", room))
 		require.Regexp(t, `"brokerOffset":2,\s*"consumerOffset":1`, string(stats.Body))
-		require.Contains(t, p.send(popWages("consumerGroup=G", "topic="+room)).Remark, "pull")
+		require.Contains(t, p.send(popWages("consumerGroup=G", "topic="+room)).Remark, "cannot pop")
 		require.Contains(t, p.ask(200071).Remark, "lite consumers")
 		p.expect(remoting.Success, with(remoting.DeleteTopicInBroker, "topic", "Chat"))
 		_, exists := w.broker.Store().Queue(room, 0)

@@ -11,7 +11,6 @@ import (
 )
 
 func TestALightQueueContinuesUnderANewLeader(t *testing.T) {
-	t.Parallel()
 	const queue = "%LMQ%all"
 	g := startGroup(t)
 	var acknowledged sync.Map

@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // queue begins a use of the pop's work queue.
@@ -48,8 +47,6 @@ func (c *Pops) begin(ctx context.Context, k pop.Key, fromStart bool) (err error)
 	switch {
 	case !exists:
 		return noTopic(k.Topic)
-	case names.IsLight(k.Topic) && !message.ValidTopic(k.Topic):
-		return refusal.Invalid.Errorf("the name of light queue %s fits no retry topic, so it cannot be popped: pull it", k.Topic)
 	case c.groups.Lacks(k.Group):
 		return noGroup(k.Group)
 	case len(c.store.GroupOffsets(k.Topic, k.Group)) > 0:

@@ -105,7 +105,7 @@ func TestRetentionWaitsForTheGroupOfALightQueue(t *testing.T) {
 			s.SetConsumerOffset(room, "g", 0, read)
 			status, err := s.ConsumerGroup("g").Status(t.Context(), room)
 			require.NoError(t, err)
-			require.Equal(t, 6-read, status.Lag)
+			require.Equal(t, 6-read, status.Unread)
 			done, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 			require.NoError(t, err)
 			require.Equal(t, read > 0, done.Messages > 0)

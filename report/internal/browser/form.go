@@ -12,7 +12,6 @@ import (
 
 	"github.com/expr-lang/expr/file"
 
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
