@@ -101,12 +101,13 @@ func TestRetentionWaitsForTheGroupOfALightQueue(t *testing.T) {
 		for range 6 {
 			s.put(inLight(strings.Repeat("x", 5000), room))
 		}
+		s.clock.Add(time.Hour.Milliseconds())
 		for _, read := range []int64{0, 6} {
 			s.SetConsumerOffset(room, "g", 0, read)
 			status, err := s.ConsumerGroup("g").Status(t.Context(), room)
 			require.NoError(t, err)
 			require.Equal(t, 6-read, status.Unread)
-			done, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+			done, err := s.Expire(t.Context(), rocketstore.ExpireOptions{OlderThan: time.Minute})
 			require.NoError(t, err)
 			require.Equal(t, read > 0, done.Messages > 0)
 			require.Len(t, bodies(t, s.Store, room, 0), 6-int(done.Messages))
