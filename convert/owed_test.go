@@ -83,6 +83,7 @@ func TestUnknownDataMakesAConversionIncomplete(t *testing.T) {
 	source := golden.UnpackNewest(t, "default")
 	unknown := []string{"future", "config/future.json", "commitlog/future", "consumequeue/future", "index/future", "timerlog/future", "rocksdbstore/future"}
 	writeKilledDatabase(t, source, layout.MessageDatabase, []change{{"novel", "key", "value"}})
+	writeKilledDatabase(t, source, layout.SettingsDatabase, []change{{"default", "\x01\x00\x05\x02", "value"}})
 	for _, name := range unknown {
 		write(t, source, name, "state")
 	}
@@ -93,5 +94,6 @@ func TestUnknownDataMakesAConversionIncomplete(t *testing.T) {
 		require.Contains(t, lost, "\n"+name+" is ")
 	}
 	require.Contains(t, lost, `rocksdbstore: the column family "novel"`)
-	require.Len(t, report.Lost, len(unknown)+1)
+	require.Contains(t, lost, "config/rdb: the keys from")
+	require.Len(t, report.Lost, len(unknown)+2)
 }

@@ -82,6 +82,12 @@ func (c *conversion) reportFamilies(place layout.Database) {
 		c.lostf("the %s in %s cannot be read: %v", place.What, place.Name, err)
 		return
 	}
+	if place.Name == layout.SettingsDatabase {
+		for p := range db.Scan(rocksdb.DefaultFamily, []byte{1, 0, 5}, nil) { // its tables have the numbers 1 to 4
+			c.lostf("%s: the keys from %.40q on are left out: their content is unknown, and may need a newer release", place.Name, p.Key)
+			break
+		}
+	}
 	for _, family := range db.Families() {
 		if !slices.Contains(place.Families, family) && !db.IsEmpty(family) {
 			c.lostf("%s: the column family %q is left out: its content is unknown, and may need a newer release", place.Name, family)

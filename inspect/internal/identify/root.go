@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -21,7 +22,7 @@ func (s *survey) root(ctx context.Context) error {
 		if !s.dir.KnownInRoot(e.Name) {
 			s.id.Other = append(s.id.Other, e.Name)
 		}
-		if what := layout.Of(e.Name).What; what != "" {
+		if what := layout.Of(e.Name).What; what != "" && !s.isUnused(e.Name) {
 			s.id.Recognised = append(s.id.Recognised, read.Recognised{What: what, Path: e.Name})
 		}
 	}
@@ -30,6 +31,15 @@ func (s *survey) root(ctx context.Context) error {
 	}
 	s.id.Clean = s.dir.Clean()
 	return s.checkpoint(ctx)
+}
+
+// isUnused reports whether a name is the folder for compacted topics, which RocketMQ 5 creates even if it has none.
+func (s *survey) isUnused(name string) bool {
+	if name != layout.Compaction {
+		return false
+	}
+	topics, err := compacted.Topics(s.dir.Mapped())
+	return err == nil && len(topics) == 0
 }
 
 func (s *survey) config(ctx context.Context) error {
