@@ -36,6 +36,9 @@ func (c *conversion) compareOwed(ctx context.Context) error {
 	}
 	reportEntries(c, "topic", &source.tables.Topics.Table, &result.tables.Topics.Table)
 	reportEntries(c, "group", &source.tables.Groups.Table, &result.tables.Groups.Table)
+	if want, got := c.source.OffsetsFile(), &result.tables.Offsets; got.File() != want && got.Table.Len() > 0 {
+		c.lostf("the offsets of all groups, for RocketMQ: they are in %s, but it reads %s", got.File(), want)
+	}
 	for _, d := range source.owed.without(result.owed) {
 		c.lostf("%v that the result lacks: %d, the first at offset %d of %s", d.account, d.count, d.first, d.queue)
 	}

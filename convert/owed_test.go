@@ -79,6 +79,15 @@ func TestTheProofCatchesAWrongProgressOfTheTimer(t *testing.T) {
 	}
 }
 
+func TestTheProofCatchesOffsetsInTheWrongFile(t *testing.T) {
+	lost := lostAfter(t, "lite-config2", func(dir string) {
+		require.NoError(t, os.Rename(filepath.Join(dir, layout.LMQOffsets), filepath.Join(dir, layout.ConsumerOffsets)))
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, layout.LMQOffsets+layout.Backup)))
+	})
+	require.Contains(t, lost, "but it reads config/lmqConsumerOffset.json")
+	require.Contains(t, lost, "group %LMQ%reader, topic %LMQ%all: unread messages that the result lacks: 4")
+}
+
 func TestUnknownDataMakesAConversionIncomplete(t *testing.T) {
 	source := golden.UnpackNewest(t, "default")
 	unknown := []string{"future", "config/future.json", "commitlog/future", "consumequeue/future", "index/future", "timerlog/future", "rocksdbstore/future"}
