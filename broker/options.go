@@ -292,11 +292,11 @@ func (o *Options) fillIdentity() {
 
 // fillAccess derives ACLFile and NameServerTLS from RocketMQ's settings.
 func (o *Options) fillAccess() (err error) {
+	if o.ACL && o.ACLFile+o.aclBelowHome == "" { // the home may have only the sample accounts
+		o.ACLFile = o.storedRules()
+	}
 	if o.ACL && o.ACLFile == "" && o.home+o.aclBelowHome != "" {
 		o.ACLFile = filepath.Join(o.home, cmp.Or(o.aclBelowHome, "conf/plain_acl.yml"))
-	}
-	if o.ACL && o.ACLFile == "" {
-		o.ACLFile = o.storedRules()
 	}
 	if !o.useTLS || o.NameServerTLS != nil {
 		o.useTLS = o.NameServerTLS != nil

@@ -30,7 +30,8 @@ func TestUsersOfACL2SurviveWithAndWithoutAConversion(t *testing.T) {
 	for _, dir := range []string{original, converted} {
 		o := broker.Options{Name: "broker-a", Dir: dir}
 		require.Contains(t, openingLog(t, o), "ACL 2.0 are not in force")
-		o.ACL = true
+		_, err = o.SetProperties("aclEnable=true\nrocketmqHome=elsewhere")
+		require.NoError(t, err)
 		require.NotRegexp(t, "not in force|"+alicePassword, openingLog(t, o))
 		b, client := onLoopback(t, o), newClient(t)
 		send := func(topic, password string) bool {
