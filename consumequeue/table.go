@@ -54,6 +54,7 @@ type Table struct {
 
 	grown   grownQueues
 	holes   atomic.Int64
+	added   atomic.Int64
 	buffers sync.Pool // of *searchBuffer; see BenchmarkScale in package bench
 }
 
@@ -231,7 +232,11 @@ func (t *Table) register(q *Queue) {
 	}
 	ids[q.id] = q
 	t.order.ReplaceOrInsert(q)
+	t.added.Add(1)
 }
+
+// Added returns a number that grows with each new queue. It is cheaper than listing the queues again.
+func (t *Table) Added() int64 { return t.added.Load() }
 
 // Dir returns the directory of the queues, relative to the store directory.
 func (t *Table) Dir() string { return t.dir }

@@ -71,6 +71,9 @@ func (rd *Reader) Queue(topic string, id int32) *consumequeue.Queue {
 // Queues yields the queues of a topic.
 func (rd *Reader) Queues(topic string) iter.Seq[*consumequeue.Queue] { return rd.queues.Queues(topic) }
 
+// QueuesAdded is consumequeue.Table.Added.
+func (rd *Reader) QueuesAdded() int64 { return rd.queues.Added() }
+
 // VisitShelved visits the queues that AllQueues leaves out: those of deleted topics of which only the ends are left.
 func (rd *Reader) VisitShelved(visit func(topic string, id int32, end int64)) {
 	rd.queues.VisitShelved(visit)

@@ -109,6 +109,7 @@ type group struct {
 	parked   map[position]*job // by the places that receipts may still name
 	cursor   int               // index of the lane that is read next
 	ranked   []*lane           // the lanes by falling id; see collectByPriority
+	known    int64             // QueuesAdded at the last such round
 	lot      int32             // decides whether the next answer goes by priority
 	timeline timeline
 	spares   []*job // acknowledged jobs, to be used again

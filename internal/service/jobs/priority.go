@@ -62,7 +62,11 @@ func nextLot(lot int32) int32 { return (lot + 61) % Always }
 
 // collectByPriority empties each queue before it looks at the next lower one.
 func (r *round) collectByPriority() {
-	if r.discover(); len(r.ranked) != len(r.lanes) { // a new queue may be the highest
+	if n := r.store.Reader().QueuesAdded(); n != r.known { // a new queue may be the highest
+		r.known = n
+		r.discover()
+	}
+	if len(r.ranked) != len(r.lanes) {
 		r.ranked = slices.Clone(r.lanes)
 		slices.SortStableFunc(r.ranked, func(a, b *lane) int { return cmp.Compare(b.ID, a.ID) })
 	}

@@ -107,10 +107,13 @@ func (g *group) adopt(from *pops.Lane) {
 
 // addRetryTopics adds the groups that may have nothing but retry copies.
 func (c *scan) addRetryTopics() {
+	var last pops.Key
 	for _, o := range c.store.Progress().List() {
-		if k, _ := pops.KeyOf(o.Topic, o.Group); c.hasRetryQueue(k) {
+		k, _ := pops.KeyOf(o.Topic, o.Group)
+		if k != last && c.hasAnyRetryQueue(k) {
 			c.group(k)
 		}
+		last = k
 	}
 }
 

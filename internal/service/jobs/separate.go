@@ -12,6 +12,16 @@ import (
 // With useSeparateRetryQueue, RocketMQ 5.5 gives a retry topic one queue for each queue of the topic. A group reads only queue 0, so
 // the unread retries of the others move there. Until then, retention keeps them.
 
+// hasAnyRetryQueue is hasRetryQueue for all queue ids. It is too slow for a request.
+func (s *Service) hasAnyRetryQueue(k pops.Key) bool {
+	for _, topic := range laneTopics(k)[1:] {
+		for range s.store.Reader().Queues(topic) {
+			return true
+		}
+	}
+	return false
+}
+
 // findSeparateRetries marks the lanes of a new group that may have such retries.
 func (g *group) findSeparateRetries() {
 	for _, from := range [...]pops.From{pops.FromRetry, pops.FromRetryV2} {

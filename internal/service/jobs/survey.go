@@ -130,12 +130,8 @@ func (s *Service) MayKnow(k pops.Key) bool {
 }
 
 func (s *Service) hasRetryQueue(k pops.Key) bool {
-	for _, topic := range laneTopics(k)[1:] {
-		for range s.store.Reader().Queues(topic) {
-			return true
-		}
-	}
-	return false
+	rd := s.store.Reader()
+	return rd.Queue(k.TopicOf(pops.FromRetry), 0) != nil || rd.Queue(k.TopicOf(pops.FromRetryV2), 0) != nil
 }
 
 // HasEnded reports whether a mark has ended a retry of a pull consumer.
