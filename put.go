@@ -71,7 +71,7 @@ func (s *Store) PutAgain(ctx context.Context, m *message.Message) (res PutResult
 	defer s.encoder.Compacted.BeginPut().End()
 	var a putProperties
 	a.read(m.Properties)
-	if err = s.admit(m); err == nil && change.HasZeros(m.Properties) {
+	if err = cmp.Or(s.admit(m), s.encoder.CheckLight(m, a.light)); err == nil && change.HasZeros(m.Properties) {
 		err = s.encoder.CheckRoomForCRC(m) // without it, recovery could take the record for a torn one
 	}
 	if err == nil {

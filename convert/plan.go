@@ -22,6 +22,7 @@ import (
 type sourceQueue struct {
 	end        int64             // queue offset after the last unit; 0 without units
 	last       consumequeue.Unit // the last unit
+	head       int64             // physical offset in the unit at queue offset 0, or 0
 	lastRecord int64             // physical offset after the queue's last record
 	batch      bool
 	// Records before this physical offset get no unit, because their topic was deleted.
@@ -121,6 +122,9 @@ func (c *conversion) surveyQueues(ctx context.Context) (dispatched int64) {
 		}
 		q := c.queue([]byte(u.Topic), u.QueueID)
 		q.end, q.last, q.batch = u.Index+1, u.Unit, u.Batch != nil
+		if u.Index == 0 && !u.IsFiller() {
+			q.head = u.PhysicalOffset
+		}
 		dispatched = max(dispatched, u.PhysicalOffset)
 	}
 	if !complete {
@@ -188,7 +192,11 @@ func (c *conversion) reportLogFinding(f inspect.Finding) {
 }
 
 func (c *conversion) surveyUnit(p derive.Placement) error {
-	c.queue(p.Topic, p.QueueID).lastRecord = p.Unit.End()
+	q := c.queue(p.Topic, p.QueueID)
+	if p.QueueOffset == 0 && p.Unit.PhysicalOffset == q.head && names.IsLight(string(p.Topic)) { // RocketMQ has deleted any earlier units
+		q.deletedBefore = q.lastRecord
+	}
+	q.lastRecord = p.Unit.End()
 	return nil
 }
 

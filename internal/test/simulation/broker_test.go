@@ -170,6 +170,9 @@ func (w *world) checkBounds(s *rocketstore.Store, m *model) {
 			messages += int64(len(list))
 		}
 	}
+	for _, q := range lightQueues {
+		messages += int64(len(m.inLight(q)))
+	}
 	got := s.Stats()
 	if w.healthy() && (got.Stale || got.Messages < messages || got.Messages > messages && !gaps || s == w.store && got.LogEnd-got.LogBytes != m.start) {
 		fail("Stats returns %+v for %d messages from %d to %d", got, messages, m.start, m.end)

@@ -181,6 +181,11 @@ func (w *world) finishWork(useRule bool) {
 			ends[queueOf(r)] = r.QueueOffset + 1
 		}
 	}
+	for _, q := range lightQueues {
+		if list := w.model.inLight(q); len(list) > 0 && !useRule {
+			ends[q] = list[len(list)-1].QueueOffset + 1
+		}
+	}
 	for _, q := range keyedQueues { // the log may not have their messages any more
 		if w.model.compacts(q) {
 			ends[q] = w.model.nextOffset(q)

@@ -188,6 +188,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	longtest.SkipUnderRace(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed, meeting := range map[uint64]string{
+		514:    "an export, and the light queues of a topic that RocketMQ has deleted",
 		1019:   "a job that retention has moved is released after a crash",
 		1377:   "a full disk, and the first move of jobs needs new files",
 		2021:   "a skip before the first timer, and jobs that end later",

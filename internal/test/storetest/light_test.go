@@ -64,6 +64,7 @@ func TestAPutRefusesLightQueuesThatItCannotKeep(t *testing.T) {
 		for _, list := range []string{"%LMQ%", "%LMQ%a/b", "%LMQ%a,%LMQ%a@b", "%LMQ%" + strings.Repeat("x", 251), strings.Repeat("%LMQ%a,", 700)} {
 			_, err := s.Put(t.Context(), inLight("x", list, "DELAY", "1"))
 			require.ErrorIs(t, err, rocketstore.ErrMessageIllegal)
+			_, err = s.PutAgain(t.Context(), inLight("x", list))
 			require.ErrorContains(t, err, "light queue")
 		}
 	})

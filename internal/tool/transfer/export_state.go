@@ -153,7 +153,7 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 		s.hasDamage = true
 		return nil
 	case s.isDeleted(ctx, &r.Record):
-		return s.leaveOut(&r.Record)
+		return s.writeOrphan(ctx, r)
 	case string(r.Topic) == names.JobsTopic:
 		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})
 	case !batchlog.IsTrailer(&r.Record):

@@ -93,7 +93,11 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 		}
 		return x.writeEntries(r, decoded.Entries)
 	}
-	if !x.o.WithRemoved && (IsGone(x.removals.RemovalOf, &r.Record, x.o.Topics) || x.deleted(ctx, &r.Record)) {
+	switch {
+	case x.o.WithRemoved:
+	case x.deleted(ctx, &r.Record):
+		return x.writeOrphan(ctx, r)
+	case IsGone(x.removals.RemovalOf, &r.Record, x.o.Topics):
 		return x.leaveOut(&r.Record)
 	}
 	if x.removals.Last.Next > 0 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/message"
@@ -31,8 +33,8 @@ func (b *builder) assignLightOffsets(ctx context.Context, r *Record) (err error)
 			return
 		}
 		end := b.endOf(key, b.End)
-		if offset < end.offset && b.state.refersTo(key) {
-			return // the source has not honoured it either
+		if 0 < offset && offset < end.offset && b.state.refersTo(key) {
+			return // the source has not honoured it either; at 0, RocketMQ may have begun the queue again
 		}
 		if offset != end.offset {
 			err = b.keepOrRenumber(ctx, &claim, end)
@@ -99,4 +101,29 @@ func noteHidden(find removalFinder, r *commitlog.Record, hidden map[string]bool)
 			hidden[string(queue)] = true
 		}
 	})
+}
+
+// writeOrphan exports a record whose topic RocketMQ has deleted, if a selected light queue still has it. The record becomes a
+// message of that queue, because a new topic of the old name may use its queue offset.
+func (x *Exporter) writeOrphan(ctx context.Context, r *inspect.LogRecord) (err error) {
+	var heir Record
+	derive.LightClaims(&r.Record, func(queue []byte, offset int64) {
+		claim := derive.AsClaim(&r.Record, queue, offset)
+		selected := len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, string(queue))
+		if selected && !x.deleted(ctx, &claim) && (heir.Topic == nil || len(queue) < len(heir.Topic)) {
+			heir.Record = claim
+		}
+	})
+	if len(heir.Topic) > math.MaxInt8 {
+		x.w.Warn(fmt.Errorf("the record at %d is left out of %s, because its topic is deleted and that name is too long for one", r.PhysicalOffset, heir.Topic))
+	}
+	if heir.Topic == nil || len(heir.Topic) > math.MaxInt8 {
+		return x.leaveOut(&r.Record)
+	}
+	moved := *r
+	_, _, heir.hasCRC = commitlog.PropertyCRC(r.AppendTo(nil))
+	if moved.Record, err = commitlog.Decode(heir.AppendTo(nil)); err != nil {
+		return err
+	}
+	return x.Write(ctx, &moved)
 }

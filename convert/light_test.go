@@ -1,0 +1,48 @@
+package convert_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/convert"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// RocketMQ deletes the queue of an idle lite topic, and gives its next message the offset 0.
+func TestALiteTopicThatHasBegunAgainKeepsItsNewMessage(t *testing.T) {
+	const room, first = "%LMQ%$Chat$room0", "/00000000000000000000"
+	dir, plain := golden.UnpackNewest(t, "lite"), filepath.Join(golden.TempDir(t), "plain")
+	edit := func(name string, change func([]byte)) {
+		b, err := os.ReadFile(filepath.Join(dir, name))
+		require.NoError(t, err)
+		change(b)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
+	}
+	var at uint64
+	edit("consumequeue/"+room+"/0"+first, func(b []byte) {
+		copy(b, b[2*consumequeue.UnitSize:])
+		at = binary.BigEndian.Uint64(b)
+	})
+	edit("commitlog"+first, func(b []byte) {
+		_, offset, _ := bytes.Cut(b[at:], []byte(message.PropertyMultiQueueOffset+"\x01"))
+		offset[0] = '0'
+	})
+	source, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	done, err := convert.Store(t.Context(), source, plain, nil)
+	require.NoError(t, err)
+	require.Empty(t, done.Lost)
+	result, err := inspect.Open(os.DirFS(plain))
+	require.NoError(t, err)
+	u, _, err := result.UnitAt(room, 0, 0)
+	require.NoError(t, err)
+	require.EqualValues(t, at, u.PhysicalOffset)
+}
