@@ -13,12 +13,14 @@ import (
 	"github.com/rocketstore/rocketstore/convert"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // RocketMQ deletes the queue of an idle lite topic, and gives its next message the offset 0.
 func TestALiteTopicThatHasBegunAgainKeepsItsNewMessage(t *testing.T) {
-	const room, first = "%LMQ%$Chat$room0", "/00000000000000000000"
+	const first = "/00000000000000000000"
+	const units = "consumequeue/%LMQ%$Chat$room0/0" + first
 	dir, plain := golden.UnpackNewest(t, "lite"), filepath.Join(golden.TempDir(t), "plain")
 	edit := func(name string, change func([]byte)) {
 		b, err := os.ReadFile(filepath.Join(dir, name))
@@ -27,7 +29,7 @@ func TestALiteTopicThatHasBegunAgainKeepsItsNewMessage(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), b, 0o600))
 	}
 	var at uint64
-	edit("consumequeue/"+room+"/0"+first, func(b []byte) {
+	edit(units, func(b []byte) {
 		copy(b, b[2*consumequeue.UnitSize:])
 		at = binary.BigEndian.Uint64(b)
 	})
@@ -40,9 +42,15 @@ func TestALiteTopicThatHasBegunAgainKeepsItsNewMessage(t *testing.T) {
 	done, err := convert.Store(t.Context(), source, plain, nil)
 	require.NoError(t, err)
 	require.Empty(t, done.Lost)
-	result, err := inspect.Open(os.DirFS(plain))
+	rebuilt := memfs.New()
+	_, err = source.Rebuild(t.Context(), rebuilt, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
 	require.NoError(t, err)
-	u, _, err := result.UnitAt(room, 0, 0)
+	want, err := os.ReadFile(filepath.Join(dir, units))
 	require.NoError(t, err)
-	require.EqualValues(t, at, u.PhysicalOffset)
+	got, err := os.ReadFile(filepath.Join(plain, units))
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	got, err = rebuilt.ReadFile(units)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
 }

@@ -82,6 +82,21 @@ func (b *builder) claimed(q *consumequeue.Queue, u consumequeue.Unit) bool {
 	return ok && derive.IsClaim(b.deriver, &r.Record, q.Topic(), q.ID())
 }
 
+// restartLight empties the light queues that RocketMQ has deleted, and begun again with a record. The source's unit must confirm that.
+func (b *builder) restartLight(r *commitlog.Record) (err error) {
+	if b.queues == nil {
+		return nil
+	}
+	derive.LightClaims(r, func(queue []byte, offset int64) {
+		if q := b.queues.LookupBytes(queue, 0); offset == 0 && q != nil && err == nil {
+			if u, ok, _ := b.dir.UnitAt(q.Topic(), 0, 0); ok && !u.IsFiller() && u.PhysicalOffset == r.PhysicalOffset {
+				err = q.TruncateAfter(0)
+			}
+		}
+	})
+	return err
+}
+
 // claimsOnly is the sink for a record of a deleted topic. Its light queues outlive the topic.
 type claimsOnly struct{ *bufferedQueues }
 

@@ -294,6 +294,9 @@ func (b *builder) run(ctx context.Context) error {
 }
 
 func (b *builder) apply(ctx context.Context, r *commitlog.Record) error {
+	if err := b.restartLight(r); err != nil {
+		return err
+	}
 	for _, s := range b.sinks {
 		if queues, ok := s.(*bufferedQueues); ok && b.deleted.Has(ctx, r) {
 			if f := read.DeletedFinding(string(r.Topic)); !b.reported[f] {
