@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/convert"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -43,14 +44,14 @@ func TestALiteTopicThatHasBegunAgainKeepsItsNewMessage(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, done.Lost)
 	rebuilt := memfs.New()
-	_, err = source.Rebuild(t.Context(), rebuilt, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
+	_, err = source.Rebuild(t.Context(), rebuilt, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}, func(inspect.Finding) {})
 	require.NoError(t, err)
 	want, err := os.ReadFile(filepath.Join(dir, units))
 	require.NoError(t, err)
 	got, err := os.ReadFile(filepath.Join(plain, units))
 	require.NoError(t, err)
 	require.Equal(t, want, got)
-	got, err = rebuilt.ReadFile(units)
+	got, err = safefile.Read(rebuilt, units, 1<<20)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 }

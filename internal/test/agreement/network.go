@@ -35,7 +35,7 @@ func (x *trial) followFrom(snapshot bool) *home {
 	return to
 }
 
-// outlivesLog reports whether retention may have deleted the records of compacted keys, of values or of a deleted topic.
+// outlivesLog reports whether retention may have deleted the records of compacted keys, of values, of a light queue or of a deleted topic.
 // A cut may also have taken all messages of such a topic's queue.
 func (x *trial) outlivesLog(files fs.FS) bool {
 	d := must(inspect.Open(files))
@@ -51,7 +51,8 @@ func (x *trial) outlivesLog(files fs.FS) bool {
 	gaps, _, err := config.LoadIdleQueues[mappedfile.File](mappedfile.IOFS(files))
 	check(err)
 	if slices.ContainsFunc(x.Queues, func(q names.Queue) bool {
-		return known.DeletedAt(q.Topic) > 0 && (start > 0 || gaps[config.IdleKey(q.Topic, q.ID)] > 0 && !x.hasRecordOf(d, q))
+		unlisted := known.DeletedAt(q.Topic) > 0 || names.IsLight(q.Topic) // no request names it to a copy
+		return unlisted && (start > 0 || gaps[config.IdleKey(q.Topic, q.ID)] > 0 && !x.hasRecordOf(d, q))
 	}) {
 		return true
 	}
