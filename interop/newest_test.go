@@ -19,17 +19,14 @@ import (
 
 // Each store of 5.5 comes to our broker and goes back. In the killed runs, the real broker makes the store, and both get signal 9.
 func TestStoresOf55AreTakenOverAndHandedBack(t *testing.T) {
-	if !inNamespace(t) {
-		return
-	}
-	base := newReplicaPair(t, wire55())
 	for _, name := range golden.Newest {
 		for how, signal := range map[string]syscall.Signal{"stopped": syscall.SIGTERM, "killed": syscall.SIGKILL} {
 			t.Run(name+"-"+how, func(t *testing.T) {
-				r := &run55{
-					replicaPair: &replicaPair{t: t, line: base.line, program: base.program, namesrv: base.namesrv, client: base.client},
-					Run:         golden.LoadNewest(t, name), light: strings.HasPrefix(name, "lite"), signal: signal,
+				t.Parallel()
+				if !inNamespace(t) {
+					return
 				}
+				r := &run55{replicaPair: newReplicaPair(t, wire55()), Run: golden.LoadNewest(t, name), light: strings.HasPrefix(name, "lite"), signal: signal}
 				r.Served = shop.Owed(r.Run)
 				dir := golden.UnpackNewest(t, name)
 				if signal == syscall.SIGKILL {
@@ -54,7 +51,7 @@ type run55 struct {
 func (r *run55) common() []string {
 	list := []string{
 		"mappedFileSizeCommitLog=1048576", "mappedFileSizeConsumeQueue=6000", "maxHashSlotNum=100", "maxIndexNum=1000",
-		"fileReservedTime=1000000", "transactionCheckInterval=2000", "transactionTimeOut=1000", "transactionCheckMax=1000",
+		"fileReservedTime=240000", "transactionCheckInterval=2000", "transactionTimeOut=1000", "transactionCheckMax=1000",
 	}
 	if r.light {
 		list = append(list, "enableLmq=true", "enableMultiDispatch=true")

@@ -21,7 +21,7 @@ func TestOurBrokerServesWhat55Served(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			light := strings.HasPrefix(name, "lite")
-			settings := "fileReservedTime=1000000\ntransactionCheckInterval=100\ntransactionCheckMax=1000\n"
+			settings := "fileReservedTime=240000\ntransactionCheckInterval=100\ntransactionCheckMax=1000\n"
 			if light {
 				settings += "enableLmq=true\nenableMultiDispatch=true\n"
 			}
