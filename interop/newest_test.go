@@ -4,7 +4,9 @@ package interop_test
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -27,7 +29,7 @@ func TestStoresOf55AreTakenOverAndHandedBack(t *testing.T) {
 					return
 				}
 				r := &run55{replicaPair: newReplicaPair(t, wire55()), Run: golden.LoadNewest(t, name), light: strings.HasPrefix(name, "lite"), signal: signal}
-				r.Served = shop.Owed(r.Run)
+				r.Served, r.users = shop.Owed(r.Run), r.Served[shop.Users]
 				dir := golden.UnpackNewest(t, name)
 				if signal == syscall.SIGKILL {
 					dir = r.makeKilledStore()
@@ -44,6 +46,7 @@ type run55 struct {
 	*replicaPair
 	golden.Run
 	light  bool
+	users  []string
 	signal syscall.Signal
 }
 
@@ -63,8 +66,21 @@ func (r *run55) real(dir string, more ...string) (*javaProcess, *shop.Client) {
 	p := r.startReal(dir, slices.Concat(r.common(), more, []string{
 		"mappedFileSizeTimerLog=1048576", "flushConsumerOffsetInterval=1000", "brokerFastFailureEnable=false",
 	})...)
+	r.t.Cleanup(func() { logErrors(r.t, filepath.Dir(r.masterDir)) })
 	eventually(r.t, 2*answerTime, p, "the real broker serves", func() bool { return strings.Contains(p.log.String(), "boot success") })
 	return p, shop.Dial(r.t, realBroker)
+}
+
+// logErrors shows the errors in the logs of the real brokers of a failed test.
+func logErrors(t *testing.T, root string) {
+	files, _ := filepath.Glob(filepath.Join(root, "*", "logs", "*", "*.log"))
+	for _, file := range files {
+		if text, err := os.ReadFile(file); err == nil && t.Failed() {
+			for _, found := range regexp.MustCompile(` ERROR .*(\n\D.*){0,20}`).FindAll(text, 3) {
+				t.Logf("%s:%s", filepath.Base(file), found)
+			}
+		}
+	}
 }
 
 // ours returns no client if our broker refuses the store.
@@ -88,11 +104,11 @@ func (r *run55) ours(dir string) (*javaProcess, *shop.Client) {
 func (r *run55) makeKilledStore() string {
 	const untilOffsetsAreSaved = 11 * time.Second
 	dir := r.t.TempDir()
-	p, client := r.real(dir, r.Settings...)
+	p, client := r.real(dir, append(r.Settings, "transactionTimeOut=600000")...) // an early check would open ended ones again
 	client.Fill(r.light, untilOffsetsAreSaved+4*time.Second)
 	time.Sleep(untilOffsetsAreSaved)
 	r.stop(p, syscall.SIGKILL)
-	r.Served[shop.Timers] = []string{"delivered0", "delivered1", "waiting0", "waiting1"}
+	r.users, r.Served[shop.Timers] = nil, []string{"delivered0", "delivered1", "waiting0", "waiting1"}
 	return dir
 }
 
@@ -128,5 +144,6 @@ func (r *run55) handBack(dir string, direct bool) {
 	_, client = r.real(dir, settings...)
 	rest := maps.Clone(r.Served)
 	rest[shop.Asked], client.Repeats = []string{"open1"}, r.signal == syscall.SIGKILL
+	rest[shop.Users] = r.users
 	client.Require(rest)
 }

@@ -34,7 +34,7 @@ func (s *Service) readForeign() error {
 	if p := timerindex.ProgressOf(c); err == nil && !c.Own && p != s.foreign {
 		s.foreign, s.adopted = p, false
 	}
-	s.unknown = (s.foreign.Enqueued == 0 || c.Carried) && timerindex.LacksProgress(c, s.source)
+	s.unknown = s.foreign.Enqueued == 0 && timerindex.LacksProgress(c, s.source)
 	return nil
 }
 
@@ -62,7 +62,7 @@ func (s *Service) adopt(ctx context.Context, upTo int64) error {
 
 // search yields the intact records between two physical offsets.
 func (s *Service) search(ctx context.Context, from, upTo int64, yield func(*commitlog.Record) bool) error {
-	s.opts.Logger.Info("the timers have no reliable checkpoint; searching the log for those that were delivered", "from", from, "to", upTo)
+	s.opts.Logger.Info("the timers' checkpoint may lack deliveries; searching the log for them", "from", from, "to", upTo)
 	rd := s.store.Reader()
 	log := rd.NewReader(from)
 	defer log.Close()

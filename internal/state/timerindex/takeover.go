@@ -37,11 +37,11 @@ func MayUseRocksDB(c timerlog.Checkpoint, fsys mappedfile.FS) bool {
 	})
 }
 
-// LacksProgress reports whether neither a checkpoint nor a done list tells all the timers that were delivered. The checkpoint is
-// zero if it is lost or was never copied. A carried one omits the timers that were delivered out of turn.
+// LacksProgress reports whether neither a checkpoint nor a done list tells which timers were delivered. The checkpoint is zero if
+// it is lost or was never copied.
 func LacksProgress(c timerlog.Checkpoint, src state.Source) bool {
 	_, doneLists := src.Bounds(names.TimerDoneTopic, 0)
-	return !c.Own && (c.QueueOffset <= 0 || c.Carried) && doneLists == 0
+	return !c.Own && c.QueueOffset <= 0 && doneLists == 0
 }
 
 // Takeover is the evidence of the deliveries that RocketMQ has made in a store.
@@ -60,7 +60,8 @@ type Takeover struct {
 // explains everything, it searches the log for delivered copies; unsure reports that it could not.
 func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure bool, err error) {
 	lacking := t.Lacking && x.Earliest() != Never
-	if !lacking && !x.WaitsDespite(t.Progress) {
+	mayLag := t.Enqueued > 0 && t.Search != nil && x.Earliest() != Never
+	if !lacking && !mayLag && !x.WaitsDespite(t.Progress) {
 		return Progress{}, false, nil
 	}
 	last, err := t.LastStoreTime()
@@ -77,27 +78,43 @@ func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure
 	}
 	switch due := x.Earliest() != Never && OutOf(x.Earliest()) <= max(t.Now, last+second); {
 	case !x.WaitsDespite(t.Progress) && (!lacking || !due):
+		if mayLag && x.Earliest() != Never && OutOf(x.Earliest()) <= last+second { // RocketMQ saves its progress after the deliveries
+			return adopted, false, x.search(src, t, storedBefore(src, OutOf(x.Earliest())-second))
+		}
 		return adopted, false, nil
 	case t.Search == nil:
 		return adopted, true, nil
 	}
-	return adopted, false, x.search(src, t)
+	return adopted, false, x.search(src, t, 0)
 }
 
-// search ends the timers whose delivered copies follow them in the log.
-func (x *Index) search(src state.Source, t Takeover) error {
+// search ends the timers whose delivered copies follow them in the log, at or after a physical offset.
+func (x *Index) search(src state.Source, t Takeover, from int64) error {
 	for at := range x.Waiting(Any).All() {
 		r, err := state.Intact(src, names.TimerTopic, 0, at)
 		if err != nil {
 			return err
 		}
 		if r != nil {
-			from := r.PhysicalOffset
+			from = max(from, r.PhysicalOffset)
 			failure := x.EndDelivered(src, func(yield func(*commitlog.Record) bool) { err = t.Search(from, yield) })
 			return errors.Join(failure, err)
 		}
 	}
 	return nil
+}
+
+// storedBefore returns the physical offset of a late timer record that was stored before a time in ms, or 0.
+func storedBefore(src state.Source, time int64) (physical int64) {
+	for low, high := src.Bounds(names.TimerTopic, 0); low < high; {
+		middle := low + (high-low)/2
+		if r, err := state.Intact(src, names.TimerTopic, 0, middle); err == nil && r != nil && r.StoreTimestamp < time {
+			low, physical = middle+1, r.PhysicalOffset
+		} else { // an unreadable record only makes the result earlier
+			high = middle
+		}
+	}
+	return physical
 }
 
 // EndRemoved ends those of some timers that a deletion of their topic has removed, and returns them. A store writes their done

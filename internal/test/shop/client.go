@@ -3,6 +3,7 @@ package shop
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -124,6 +125,15 @@ func (c *Client) query(topic, key, kind string) []string {
 	c.t.Helper()
 	return c.keys(c.try(remoting.QueryMessage, fmt.Sprintf("topic=%s key=%s indexType=%s maxNum=32 beginTimestamp=0 endTimestamp=%d",
 		topic, key, kind, time.Now().UnixMilli()), ""))
+}
+
+func (c *Client) users() (list []string) {
+	var users []struct{ Username string }
+	require.NoError(c.t, json.Unmarshal(c.call(remoting.ListUsers, "", "").Body, &users))
+	for _, u := range users {
+		list = append(list, u.Username)
+	}
+	return list
 }
 
 // end ends the transaction of a half message.

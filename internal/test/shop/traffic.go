@@ -20,6 +20,7 @@ import (
 const (
 	Asked  = "shop is asked about, and commits"
 	jobs   = "workers pop Jobs, sorted"
+	Users  = "users"
 	Timers = "billing pulls Timers, sorted"
 )
 
@@ -134,6 +135,8 @@ func (c *Client) Require(served map[string][]string) {
 func (c *Client) act(action string, before []string) []string {
 	c.t.Helper()
 	switch words := strings.Fields(strings.TrimSuffix(action, ", sorted")); {
+	case action == Users:
+		return c.users()
 	case words[1] == "pulls":
 		topic, queue, _ := strings.Cut(words[2], "/")
 		return c.pull(words[0], topic, cmp.Or(queue, "0"))
@@ -151,5 +154,6 @@ func Owed(run golden.Run) map[string][]string {
 	owed := maps.Clone(run.Served)
 	owed[jobs] = slices.DeleteFunc(slices.Compact(slices.Clone(owed[jobs])), func(key string) bool { return key == "job0" || key == "job2" })
 	owed["query Urgent by tag new-p3-tag"] = []string{"new-p3"}
+	delete(owed, Users) // our broker lists them only to those who sign
 	return owed
 }

@@ -94,14 +94,18 @@ func TestACommitOf55WithoutItsOpMessageIsNotRepeated(t *testing.T) {
 
 func TestTimersOf55ArriveOnce(t *testing.T) {
 	const now = 1_900_000_000_000
-	for _, name := range []string{"timers-rocksdb", "rocksdbstore", "rocksdbstore restarted", "users-snapshot"} {
+	for _, name := range []string{"timers-rocksdb", "rocksdbstore", "rocksdbstore restarted", "users-snapshot", "default lagging"} {
 		synctest.Test(t, func(t *testing.T) {
-			store, restarted := strings.CutSuffix(name, " restarted")
+			store, change, _ := strings.Cut(name, " ")
 			dir := golden.UnpackNewest(t, store)
-			if file := filepath.Join(dir, "config", "timercheck"); restarted { // the wheel takes the database's queue offset at a start
+			if file := filepath.Join(dir, "config", "timercheck"); change != "" {
 				b, err := os.ReadFile(file)
 				require.NoError(t, err)
-				binary.BigEndian.PutUint64(b[16:], 1)
+				if change == "restarted" { // the wheel takes the database's queue offset at a start
+					binary.BigEndian.PutUint64(b[16:], 1)
+				} else { // a kill came before the read time was saved
+					binary.BigEndian.PutUint64(b, binary.BigEndian.Uint64(b)-3_600_000)
+				}
 				require.NoError(t, os.WriteFile(file, b, 0o600))
 			}
 			for range 2 {
