@@ -246,7 +246,7 @@ func compatibility() string {
 func otherProofs() [][2]string {
 	return [][2]string{
 		{"A store of the real broker is continued by ours and then opened by the real one again.", "TestContinuedRealStoreGoesBack"},
-		{"The same works with the real 5.5.0 broker in its default modes.", "TestAStoreOf55GoesToUsAndBack"},
+		{"The same works with the real 5.5.0 broker in nine modes, after a stop or a kill.", "TestStoresOf55AreTakenOverAndHandedBack"},
 		{"Our store goes to the real broker and back, after a stop or a kill.", "TestOursGoesToTheRealStoreAndBack"},
 		{"Open transactions survive both directions, in the state table and in the half topic.", "TestTransactionsGoToTheRealStoreAndBack"},
 		{"The real broker opens our store after retention.", "TestExpiredStoreGoesToTheRealOne"},

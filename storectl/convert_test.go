@@ -21,7 +21,7 @@ func TestVerbsWorkInEveryMode(t *testing.T) {
 			dir, want := golden.UnpackMode(t, name), golden.LoadMode(t, name)
 			records := want.Raw.CommitLog.Records
 			require.Equal(t, len(records), strings.Count(mustWork(t, "cat", dir, "--json"), `"physicalOffset"`))
-			require.Equal(t, len(records), strings.Count(mustWork(t, "export", dir), `"physicalOffset"`))
+			require.Equal(t, len(records), strings.Count(mustWork(t, "export", dir, "--removed"), `"physicalOffset"`))
 			require.Contains(t, mustWork(t, "queues", dir), records[len(records)-1].Topic)
 			mustWork(t, "stat", dir)
 			mustWork(t, "snapshot", dir, "--to", dir+".copy")
