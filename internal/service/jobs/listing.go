@@ -1,6 +1,8 @@
 package jobs
 
 import (
+	"context"
+
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -97,5 +99,24 @@ func (g *group) updateListing() {
 	} else if want != g.listed {
 		g.listed = want
 		g.unentered.Store(g.Key, new(l.Ordered))
+	}
+}
+
+// listClosed tells a new lister about the copies of closed groups. Overdue jobs become retries as soon as the store opens, which
+// is before a broker can call ListWith.
+func (u *upkeep) listClosed(ctx context.Context, b *book) {
+	lister := u.lister.Load()
+	if lister == nil || lister == u.informed {
+		return
+	}
+	u.informed = lister
+	for _, g := range b.all() {
+		u.complain(g.exclusively(ctx, func() error {
+			if l := g.listing(); !l.Open && (l.Retries || l.Dead) {
+				l.Urgent = true
+				g.list(l)
+			}
+			return nil
+		}))
 	}
 }

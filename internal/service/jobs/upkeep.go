@@ -27,6 +27,7 @@ const (
 // upkeep is the service's own work during one term.
 type upkeep struct {
 	*Service
+	informed            *Lister // see listClosed
 	nextTick, nextSweep time.Time
 	nextUnlisting       time.Time
 	nextMend, nextEntry time.Time
@@ -56,6 +57,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	if b == nil {
 		return 0
 	}
+	u.listClosed(ctx, b)
 	tick := u.takeTick()
 	for _, g := range u.agenda.due(u.store.Now) {
 		if b.group(g.Key) == g {

@@ -22,7 +22,7 @@ const patience = 2 * time.Minute
 
 // Client is a connection to a broker named broker-a.
 type Client struct {
-	// Repeats accepts a message that arrives more than once, as it may after a kill.
+	// Repeats accepts a message or a question that comes more than once, as it may after a kill.
 	Repeats bool
 
 	t         *testing.T

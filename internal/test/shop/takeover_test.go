@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,6 +37,10 @@ func TestOurBrokerServesWhat55Served(t *testing.T) {
 				require.NoError(t, err)
 			}
 			defer func() { require.NoError(t, b.Shutdown(context.Background())) }()
+			require.Eventually(t, func() bool {
+				topics, _ := os.ReadFile(filepath.Join(o.Dir, "config", "topics.json"))
+				return strings.Contains(string(topics), "%RETRY%workers_Jobs")
+			}, time.Minute, 10*time.Millisecond, "RocketMQ would not serve the overdue jobs")
 			client := shop.Dial(t, b.Addr())
 			client.SendNew(light)
 			client.Require(shop.Owed(golden.LoadNewest(t, name)))

@@ -27,6 +27,9 @@ const (
 // Fill gives an empty broker the traffic of the stores. Two timers wait for some time, and three jobs are invisible for as long.
 func (c *Client) Fill(light bool, wait time.Duration) {
 	for topic, queues := range map[string]int{"Orders": 2, "Timers": 1, "Pay": 1, "Jobs": 1, "Urgent": 4, "Chat": 1, "Mqtt": 1} {
+		if topic == "Chat" && !light {
+			continue
+		}
 		kind := cmp.Or(map[string]string{"Urgent": "PRIORITY", "Chat": "LITE"}[topic], "NORMAL")
 		c.call(remoting.CreateTopic, fmt.Sprintf("topic=%s defaultTopic=TBW102 readQueueNums=%d writeQueueNums=%[2]d perm=6 "+
 			"topicFilterType=SINGLE_TAG order=false attributes=+message.type=%s", topic, queues, kind), "")
@@ -110,7 +113,8 @@ func (c *Client) Commit(keys ...string) (others []string) {
 func (c *Client) Require(served map[string][]string) {
 	c.t.Helper()
 	if keys := served[Asked]; keys != nil {
-		require.Empty(c.t, c.Commit(keys...), "transactions that have ended")
+		others := slices.DeleteFunc(c.Commit(keys...), func(key string) bool { return c.Repeats && strings.HasPrefix(key, "open") })
+		require.Empty(c.t, others, "transactions that have ended")
 	}
 	for _, action := range slices.Sorted(maps.Keys(served)) {
 		want := served[action]

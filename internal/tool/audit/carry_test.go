@@ -88,7 +88,8 @@ func TestRepairsOfTheCommitLogKeepTheArchives(t *testing.T) {
 		s.repair(func(r *repair.Repair) (*repair.Journal, error) {
 			return r.Cut(t.Context(), map[bool]int64{true: 65536, false: 49152}[name == golden.Compacted])
 		})
-		require.GreaterOrEqual(t, len(s.served()), min(len(want), 128))
+		require.Empty(t, s.faults())
+		require.GreaterOrEqual(t, len(s.served()), map[string]int{golden.Compacted: 40, golden.Tiered: 128}[name], "a cut takes back only compacted values")
 	}
 }
 
