@@ -69,14 +69,9 @@ func lostAfter(t *testing.T, store string, fault func(dir string)) string {
 }
 
 func TestTheProofCatchesAWrongProgressOfTheTimer(t *testing.T) {
-	for readTime, want := range map[uint64]string{
-		1_790_000_000_000: "topic Timers: waiting timers that only the result has: 2",
-		1_800_000_000_000: "the log shows no delivery of a timer",
-	} {
-		require.Contains(t, lostAfter(t, "default", func(dir string) {
-			overwrite(t, filepath.Join(dir, layout.TimerCheckpoint), 0, binary.BigEndian.AppendUint64(nil, readTime))
-		}), want)
-	}
+	require.Contains(t, lostAfter(t, "default", func(dir string) {
+		overwrite(t, filepath.Join(dir, layout.TimerCheckpoint), 0, binary.BigEndian.AppendUint64(nil, 1_800_000_000_000))
+	}), "the log shows no delivery of a timer")
 }
 
 func TestTheProofCatchesOffsetsInTheWrongFile(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -24,6 +25,9 @@ const nextOpen = `run "storectl recover DIR" to rebuild what was removed, then "
 // A cut inside an atomic batch removes the whole batch. What the cut takes back is owed again, as after Store.Truncate.
 // [Journal].Gone names what cannot be.
 func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
+	if err := pops.CheckTakeover(r.fsys); err != nil { // its state would apply to the next messages
+		return nil, err
+	}
 	if err := r.checkLog(ctx); err != nil {
 		return nil, err
 	}

@@ -11,10 +11,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -144,4 +146,30 @@ func requireNewestPages(t *testing.T, name, dir string) {
 		require.Regexp(t, want, text, path)
 		require.NotContains(t, text, "were not read", path)
 	}
+}
+
+func TestNoVerbLosesTheJobsInKVStore(t *testing.T) {
+	t.Parallel()
+	dir := golden.UnpackNewest(t, "pop-kv")
+	s, err := rocketstore.Open(dir, &rocketstore.Options{HoldDelayed: true})
+	require.NoError(t, err)
+	for range 5 { // more segments
+		_, err := s.Put(t.Context(), &message.Message{Topic: "Filler", Body: make([]byte, 500<<10)})
+		require.NoError(t, err)
+	}
+	require.ErrorContains(t, s.Truncate(t.Context(), 0), "kvStore")
+	require.NoError(t, s.Close(t.Context()))
+	for _, args := range [][]string{
+		{"repair", dir, "cut", "0"}, {"group", "reset", dir, "--group", "workers", "--topic", "Jobs", "--to", "start"}, {"expire", dir, "--older-than", "1ms"},
+	} {
+		status, _, errOut := call(t, args...)
+		require.NotZero(t, status, args)
+		require.Contains(t, errOut, "storectl convert", args)
+	}
+}
+
+func TestAnExportSaysThatItLacksTheUsers(t *testing.T) {
+	t.Parallel()
+	_, _, errOut := call(t, "export", golden.UnpackNewest(t, "users-snapshot"), "--state")
+	require.Contains(t, errOut, "the export lacks the users")
 }

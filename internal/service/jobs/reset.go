@@ -13,6 +13,9 @@ import (
 // Reset moves a group, and returns how much work that has ended. It calls stored once the offsets have moved, even if it fails
 // after that. It does not wait for the disk.
 func (s *Service) Reset(ctx context.Context, k pops.Key, r *backlog.Reset, stored func()) (ended int, _ error) {
+	if err := pops.CheckTakeover(s.FS); err != nil {
+		return 0, err
+	}
 	reset := func(j *joint) error {
 		work, err := j.view.Plan(ctx, k, r)
 		if err != nil {

@@ -134,6 +134,9 @@ func (d debt) within(from, to int64) (n, bytes int64, err error) {
 
 // Debt counts the jobs and the retry copies that wait for a worker.
 func (s *Service) Debt(d service.Deletion) (service.Debt, error) {
+	if err := pops.CheckTakeover(s.FS); err != nil && d.Urgency != service.Forced { // any message may be a job
+		return nil, err
+	}
 	all, fixed, err := s.debt(context.Background())
 	if d.Dry && !s.Hold && s.rollPays(all, d.Before) {
 		return fixed.count, err

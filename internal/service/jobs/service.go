@@ -180,6 +180,9 @@ func (s *Service) Lead(ctx context.Context) {
 
 // Truncate runs a truncation of the log while the service stands still. All receipts expire.
 func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error) error {
+	if err := pops.CheckTakeover(s.FS); err != nil {
+		return err
+	}
 	return s.turn.Do(ctx, func() error {
 		s.dropBook(errTruncated)
 		defer func() { s.cutAt = time.Now() }()

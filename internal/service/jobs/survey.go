@@ -17,6 +17,9 @@ type Survey struct {
 
 // Survey calls f with a survey, which f must not keep. Consumers go on meanwhile, but the log is not cut.
 func (s *Service) Survey(ctx context.Context, f func(*Survey) error) error {
+	if err := pops.CheckTakeover(s.FS); err != nil {
+		return err
+	}
 	return s.withCopies(ctx, func(src source) error {
 		groups, err := s.groups(ctx)
 		if err != nil {

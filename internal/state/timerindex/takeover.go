@@ -3,14 +3,12 @@ package timerindex
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"iter"
-	"path"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/timerlog"
@@ -27,14 +25,7 @@ func ProgressOf(c timerlog.Checkpoint) Progress {
 // MayUseRocksDB reports whether RocketMQ 5.5 was the last to deliver timers, and has written to its database. It may keep timers
 // there. The wheel's checkpoint goes on meanwhile, but says nothing about them.
 func MayUseRocksDB(c timerlog.Checkpoint, fsys mappedfile.FS) bool {
-	if c.Own || c.Carried {
-		return false
-	}
-	entries, _ := fsys.ReadDir(layout.MessageDatabase) // most stores have none
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		info, err := e.Info()
-		return (path.Ext(e.Name()) == ".sst" || path.Ext(e.Name()) == ".log") && (err != nil || info.Size() > 0)
-	})
+	return !c.Own && !c.Carried && derive.WasWritten(fsys, layout.MessageDatabase)
 }
 
 // LacksProgress reports whether neither a checkpoint nor a done list tells which timers were delivered. The checkpoint is zero if

@@ -279,8 +279,11 @@ func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.
 	return ends, nil
 }
 
-// warnOfRocksDB names the state that no plain store can hold.
+// warnOfRocksDB names the state that an export cannot hold.
 func (s *stateExporter) warnOfRocksDB(ctx context.Context) error {
+	if rules, _ := safefile.Exists(s.fsys, layout.AccessRules); rules || derive.WasWritten(s.fsys, layout.UsersDatabase) {
+		s.w.Warn(errors.New("the export lacks the users and rules of ACL 2.0, because they hold passwords: storectl convert keeps them"))
+	}
 	found, err := s.dir.Layout()
 	if err != nil || len(found.Databases) == 0 {
 		return err
@@ -290,7 +293,7 @@ func (s *stateExporter) warnOfRocksDB(ctx context.Context) error {
 		return err
 	}
 	if files, _ := s.fsys.ReadDir(layout.PopDatabase); len(files) > 0 && len(waiting.Popped) > 0 {
-		s.w.Warn(fmt.Errorf("the export lacks the POP state in kvStore, so %d unacknowledged messages do not come again: "+
+		s.w.Warn(fmt.Errorf("the export lacks the POP state in kvStore, so %d unacknowledged messages may not come again, and finished ones may: "+
 			"let the consumers finish them first, or use storectl convert", len(waiting.Popped)))
 	}
 	return nil

@@ -25,6 +25,9 @@ func claimOf(r *Record, queue []byte, offset int64) Record {
 
 // assignLightOffsets applies the rules for queue offsets to the claims of a record. New offsets may change its size.
 func (b *builder) assignLightOffsets(ctx context.Context, r *Record) (err error) {
+	if r.Archived() && message.Lookup(r.Properties, message.PropertyMultiQueueOffset) != nil { // its light queues lost it with its segment
+		r.setProperties(message.Properties(r.Properties).Delete(message.PropertyMultiQueueOffset))
+	}
 	var moved map[string]int64
 	derive.LightClaims(&r.Record, func(queue []byte, offset int64) {
 		claim := claimOf(r, queue, offset)
@@ -65,11 +68,16 @@ func (r *Record) moveClaims(moved map[string]int64) error {
 	if err != nil || len(p) > math.MaxInt16 {
 		return errors.New("this message needs new offsets in its light queues, but its properties have no room: shorten them in its line")
 	}
+	r.setProperties(p)
+	return nil
+}
+
+// setProperties replaces the properties. They end as the old ones did.
+func (r *Record) setProperties(p message.Properties) {
 	if !bytes.HasSuffix(r.Properties, []byte{2}) {
 		p = message.Properties(strings.TrimSuffix(string(p), "\x02"))
 	}
 	r.Size, r.Properties = r.Size+int32(len(p)-len(r.Properties)), []byte(p)
-	return nil
 }
 
 // A removal concerns one queue, so a record may be removed from some of its queues and readable in others. A copy then needs the

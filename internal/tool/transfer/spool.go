@@ -165,7 +165,9 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 // trackFirst notes where the queues of a record begin.
 func (s *Spool) trackFirst(r *Record) {
 	s.lowerFirst(r)
-	derive.LightClaims(&r.Record, func(queue []byte, offset int64) { s.lowerFirst(new(claimOf(r, queue, offset))) })
+	if !r.Archived() {
+		derive.LightClaims(&r.Record, func(queue []byte, offset int64) { s.lowerFirst(new(claimOf(r, queue, offset))) })
+	}
 }
 
 func (s *Spool) lowerFirst(r *Record) {
