@@ -61,7 +61,7 @@ func TestLightQueuesOfRocketMQAreTakenOver(t *testing.T) {
 				for _, m := range records(t, p.pull(pulling{group: group, topic: queue, offset: from})) {
 					keys = append(keys, m.Property("KEYS"))
 				}
-				require.EqualValues(t, served[group+" pulls "+queue], keys)
+				require.Equal(t, served[group+" pulls "+queue], keys)
 			}
 		})
 	}

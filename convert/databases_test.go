@@ -36,7 +36,7 @@ func writeKilledDatabase(t *testing.T, store, dir string, changes []change) {
 	for _, c := range changes {
 		if _, known := ids[c.family]; !known {
 			ids[c.family] = byte(len(ids))
-			manifest += record(text([]byte{200, 1, ids[c.family], 201, 1}, c.family))
+			manifest += record(text([]byte{200, 1, ids[c.family], 201, 1}, c.family)) //nolint:perfsprint // a few families
 		}
 		if c.value == "" {
 			batch = text(append(batch, 4, ids[c.family]), c.key)

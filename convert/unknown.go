@@ -83,7 +83,11 @@ func (c *conversion) reportFamilies(place layout.Database) {
 		return
 	}
 	if place.Name == layout.SettingsDatabase {
-		for p := range db.Scan(rocksdb.DefaultFamily, []byte{1, 0, 5}, nil) { // its tables have the numbers 1 to 4
+		for p, err := range db.Scan(rocksdb.DefaultFamily, []byte{1, 0, 5}, nil) { // its tables have the numbers 1 to 4
+			if err != nil {
+				c.lostf("the %s in %s cannot be read: %v", place.What, place.Name, err)
+				break
+			}
 			c.lostf("%s: the keys from %.40q on are left out: their content is unknown, and may need a newer release", place.Name, p.Key)
 			break
 		}

@@ -183,6 +183,7 @@ func TestTruncateBringsBackTheJobsWhoseRecordsItCuts(t *testing.T) {
 
 func TestJobsComeAgainOnAFullDisk(t *testing.T) {
 	bubble(t, func(r *rig) {
+		r.options.Sparse = true // otherwise the log has a spare page, which a dead letter may get
 		r.start("a", "b")
 		time.Sleep(time.Second)
 		r.disk.Limit(1) // not even the reserve helps

@@ -75,7 +75,10 @@ func (c *Sends) checkLightQuota(list string) error {
 	if count == 0 {
 		return nil
 	}
-	for q := range c.store.Queues(context.Background()) { // the put reports a failure
+	for q, err := range c.store.Queues(context.Background()) {
+		if err != nil {
+			return err
+		}
 		if names.IsLight(q.Topic) && q.Min < q.Max {
 			count++
 		}
@@ -89,8 +92,8 @@ func (c *Sends) checkLightQuota(list string) error {
 
 // deleteLite deletes the lite topics of a topic.
 func (c *Topics) deleteLite(ctx context.Context, topic string) error {
-	for q := range c.store.Queues(ctx) { // the deletion of the topic reports a failure
-		if parent, lite := names.ParentOfLite(q.Topic); lite && parent == topic && names.Readable(q.Topic) {
+	for q, err := range c.store.Queues(ctx) { // the deletion of the topic reports a failure
+		if parent, lite := names.ParentOfLite(q.Topic); err == nil && lite && parent == topic && names.Readable(q.Topic) {
 			if err := c.store.DeleteTopic(ctx, q.Topic); err != nil {
 				return err
 			}

@@ -104,7 +104,7 @@ func (db *DB) Families() []string {
 
 // IsEmpty reports whether a family is known to have no key.
 func (db *DB) IsEmpty(family string) bool {
-	for range db.Scan(family, nil, nil) {
+	for range db.Scan(family, nil, nil) { //nolint:errcheck // an unreadable family may have keys
 		return false
 	}
 	return true

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
@@ -104,12 +105,20 @@ func (s *Service) export(ctx context.Context) error {
 // writeFiles leaves out wheel and timer log unless the files are a directory's, since they would take 137 MiB of a store in
 // memory. The checkpoint then sends RocketMQ to the first waiting timer.
 func (s *Service) writeFiles(state *timerlog.State) error {
-	if _, directory := s.opts.FS.(io.Closer); directory {
+	if _, directory := s.opts.FS.(io.Closer); directory && (state.First < state.End || !s.hasUnusedWheel()) {
 		return timerlog.Write(s.opts.FS, *state)
 	}
 	return timerlog.WriteCheckpoint(s.opts.FS, timerlog.Checkpoint{
 		ReadTime: min(timerindex.OutOf(state.Now+1), state.Earliest), QueueOffset: state.First, MasterQueueOffset: state.First, Own: true,
 	})
+}
+
+// hasUnusedWheel reports whether RocketMQ has made a wheel, but no timer log. Nothing then shows which length it wants for those
+// files, and it would not start with another. So they are not made until a timer waits.
+func (s *Service) hasUnusedWheel() bool {
+	files, err := timerlog.Files(s.opts.FS)
+	wheel, _ := safefile.Exists(s.opts.FS, timerlog.WheelFile) // a write reports the failure
+	return err == nil && len(files) == 0 && wheel
 }
 
 // state returns the present state. It may be read without the turn.

@@ -75,7 +75,7 @@ func (c *Client) transact(key string, outcome message.SysFlag) {
 	physical, err := strconv.ParseInt(sent.Get("msgId")[16:], 16, 64)
 	require.NoError(c.t, err)
 	if outcome != 0 {
-		c.end(sent.Get("queueOffset"), fmt.Sprint(physical), outcome)
+		c.end(sent.Get("queueOffset"), strconv.FormatInt(physical, 10), outcome)
 	}
 }
 

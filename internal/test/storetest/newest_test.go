@@ -114,6 +114,9 @@ func TestTimersOf55ArriveOnce(t *testing.T) {
 				require.ElementsMatch(t, golden.LoadNewest(t, store).Served["billing pulls Timers, sorted"], keysInQueue(t, s, "Timers"), name)
 				require.NoError(t, s.Close(t.Context()))
 			}
+			if store == "timers-rocksdb" {
+				require.NoDirExists(t, filepath.Join(dir, "timerlog"), "RocketMQ may want files of another length")
+			}
 			snapshots, err := filepath.Glob(filepath.Join(dir, "timerwheel.*"))
 			require.NoError(t, err)
 			require.Empty(t, snapshots, "RocketMQ would load them instead of the new wheel")
