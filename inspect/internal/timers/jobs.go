@@ -37,7 +37,9 @@ func Jobs(ctx context.Context, d *read.Dir, where pops.Where) (jobs *pops.State,
 			src.messages = t.dir.Source()
 			defer src.messages.Close()
 		}
-		jobs, err = t.readJobs(ctx, src)
+		if jobs, err = t.readJobs(ctx, src); err == nil && where == pops.WithLosses {
+			err = t.traceLosses(ctx, src, jobs)
+		}
 		return err
 	})
 	return jobs, err

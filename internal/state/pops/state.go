@@ -23,6 +23,8 @@ type State struct {
 	Newest *Point
 	// Holes lists the unreadable records that may have been check points, except the mended ones.
 	Holes []Hole
+	// Losses says what all unmended holes have taken; see [WithLosses].
+	Losses []Loss
 	// Mended holds the marks of the kind MarkMended.
 	Mended []Mark
 	// Unreadable lists all records that could not be used, and the file of ordered pops if it is damaged.
@@ -134,10 +136,11 @@ func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {
 // Where says how the records about jobs are found in a directory.
 type Where int
 
-// InQueues is fast. InLog reads the whole log, so that damaged queues hide nothing.
+// InQueues is fast. InLog reads the whole log, so that damaged queues hide nothing. WithLosses is InQueues that fills State.Losses.
 const (
 	InQueues Where = iota
 	InLog
+	WithLosses
 )
 
 // Hook is embedded in inspect.Dir, whose API then need not name a State.

@@ -127,6 +127,7 @@ type builder struct {
 	batch       []byte // not yet appended; it ends at End
 	first       map[names.Queue]int64
 	queues      map[names.Queue]*queueEnd
+	preparedAt  []int64               // new physical offsets of the prepared messages, rising
 	claimed     []*queueEnd           // the light queues of the current record
 	logFrom     map[names.Queue]int64 // the queue offset before which only the compaction log gets the messages
 	state       *sourceState
@@ -248,10 +249,14 @@ func (b *builder) linkTransaction(r *Record) {
 			b.nextNumber = r.QueueOffset + 1
 		}
 		b.prepared[r.PhysicalOffset] = preparedPlace{at: b.End, number: r.QueueOffset, open: true}
+		b.preparedAt = append(b.preparedAt, b.End)
 		b.Prepared++
 	case message.FlagCommit, message.FlagRollback:
 		p, ok := b.prepared[r.PreparedTransactionOffset]
 		if !ok {
+			if _, taken := slices.BinarySearch(b.preparedAt, r.PreparedTransactionOffset); taken {
+				r.PreparedTransactionOffset = b.End // its prepared message has expired, and another one now has that place
+			}
 			return
 		}
 		if p.open {

@@ -89,6 +89,7 @@ func (x *Exporter) writeAll(ctx context.Context, report func(inspect.Finding), w
 		if err != nil || batch.State == inspect.BatchUnfinished {
 			return end, err
 		}
+		x.hasSkipped = x.hasSkipped || batch.State == inspect.BatchBroken || derive.StandsForLoss(&r.Record)
 		if err := write(ctx, &r); err != nil && !errors.Is(err, ErrLeftOut) {
 			return end, err
 		}
@@ -178,6 +179,9 @@ func (s *stateExporter) reportDamage(f inspect.Finding) {
 }
 
 func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
+	if err := s.rewindLostJobs(ctx); err != nil {
+		return err
+	}
 	lines, err := s.settings()
 	if err != nil {
 		return err
@@ -202,10 +206,6 @@ func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
 		if err := s.w.State(l); err != nil {
 			return err
 		}
-	}
-	if s.hasJobs && s.hasDamage {
-		s.w.Warn(errors.New("a damaged record may have listed open jobs, which only the source can trace: " +
-			"open its work queues once, and export again"))
 	}
 	return s.warnOfRocksDB(ctx)
 }

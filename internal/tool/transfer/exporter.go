@@ -43,6 +43,7 @@ type Exporter struct {
 	timers        finishedRecords
 	commits       *removedCommits
 	hasReadTimers bool
+	hasSkipped    bool            // a repair has taken records out of the log
 	marked        map[string]bool // the compacted topics that have a line
 	hidden        map[string]bool // the topics and light queues from which a written record is removed
 	leftOut       int64           // removed messages

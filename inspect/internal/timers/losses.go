@@ -1,0 +1,43 @@
+package timers
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// traceLosses finds what the holes have taken that no store has mended yet.
+func (t *state) traceLosses(ctx context.Context, src *jobSource, jobs *pops.State) error {
+	hidden, err := pops.LostTimers(ctx, src, t.index)
+	if err != nil {
+		return err
+	}
+	for _, h := range slices.DeleteFunc(slices.Concat(jobs.Holes, pops.LostEdges(src, true), hidden), jobs.IsMended) {
+		loss, err := pops.Trace(ctx, src, h)
+		if err != nil {
+			return err
+		}
+		jobs.Losses = append(jobs.Losses, loss)
+	}
+	return nil
+}
+
+// Records implements [pops.Log].
+func (s *jobSource) Records(from int64) iter.Seq2[*commitlog.Record, error] {
+	return func(yield func(*commitlog.Record, error) bool) {
+		for r, err := range s.dir.Log(s.ctx, read.LogRange{From: from}, finding.Ignore) {
+			if err == nil && r.Damaged != "" {
+				err = mappedfile.ErrCorrupt
+			}
+			if !yield(&r.Record, err) || err != nil {
+				return
+			}
+		}
+	}
+}
