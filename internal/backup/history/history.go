@@ -1,0 +1,144 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// History is one course that a log has taken. A cut, or a restored store that uploads again, starts another.
+type History struct {
+	// ID names a place that no other history passes. It changes when packs are merged, but [Listing.Choose] accepts earlier ids.
+	ID string
+	// Packs ascend and do not overlap. Only the history of an empty store has none.
+	Packs []Pack
+	// Fetched, if set, receives each pack that the history reads.
+	Fetched func(p Pack, log []byte) error
+
+	*Listing
+	others []*History
+}
+
+// Span is a range of a log.
+type Span struct {
+	From, To     int64 // physical offsets
+	Oldest, Time int64 // store times, in ms
+}
+
+func (s Span) String() string {
+	return fmt.Sprintf("offsets %d to %d (%s to %s)", s.From, s.To, TimeText(s.Oldest), TimeText(s.Time))
+}
+
+// SpanOf returns the range from the first of some packs to the last.
+func SpanOf(packs []Pack) Span {
+	if len(packs) == 0 {
+		return Span{}
+	}
+	last := packs[len(packs)-1]
+	return Span{packs[0].From, last.To, packs[0].Oldest, last.Time}
+}
+
+// Runs splits the packs at the gaps.
+func (h *History) Runs() (runs [][]Pack) {
+	first := 0
+	for i, p := range h.Packs {
+		if i+1 == len(h.Packs) || h.Packs[i+1].start() != p.end() {
+			runs, first = append(runs, h.Packs[first:i+1]), i+1
+		}
+	}
+	return runs
+}
+
+// Gaps returns the ranges between the packs that the bucket lacks.
+func (h *History) Gaps() (gaps []Span) {
+	for runs := h.Runs(); len(runs) > 1; runs = runs[1:] {
+		before, after := SpanOf(runs[0]), SpanOf(runs[1])
+		gaps = append(gaps, Span{before.To, after.From, before.Time, after.Oldest})
+	}
+	return gaps
+}
+
+// PackAt returns the pack that has the byte at a physical offset.
+func (h *History) PackAt(offset int64) (Pack, bool) {
+	if i := firstAfter(h.Packs, offset); i < len(h.Packs) && h.Packs[i].From <= offset {
+		return h.Packs[i], true
+	}
+	return Pack{}, false
+}
+
+// Between returns the packs that have bytes between two physical offsets.
+func (h *History) Between(from, to int64) []Pack {
+	packs := h.Packs[firstAfter(h.Packs, from):]
+	n := firstAfter(packs, to)
+	if n < len(packs) && max(from, packs[n].From) < to {
+		n++
+	}
+	return packs[:n]
+}
+
+// Read is [Listing.Read], and calls Fetched.
+func (h *History) Read(ctx context.Context, p Pack) ([]byte, error) {
+	log, err := h.Listing.Read(ctx, p)
+	if err == nil && h.Fetched != nil {
+		err = h.Fetched(p, log)
+	}
+	return log, err
+}
+
+// Holds reports whether the log at the end of an object is that of the history. It may fetch a pack.
+func (h *History) Holds(ctx context.Context, o Object) (bool, error) { return h.passes(ctx, o.end()) }
+
+// Owns is Holds for a state, but trusts the names unless another history has other packs there.
+func (h *History) Owns(ctx context.Context, state Object) (bool, error) {
+	p, ok := h.PackAt(state.To - 1)
+	forked := slices.ContainsFunc(h.others, func(other *History) bool {
+		q, ok := other.PackAt(state.To - 1)
+		return ok && q != p
+	})
+	if ok && state.To < p.To && !forked {
+		return true, nil
+	}
+	return h.Holds(ctx, state)
+}
+
+func (h *History) passes(ctx context.Context, at place) (bool, error) {
+	p, ok := h.PackAt(at.offset - 1)
+	if !ok {
+		p, ok = h.PackAt(at.offset)
+		return ok && p.start() == at || len(h.Packs) == 0 && at.offset == 0, nil
+	}
+	if p.To == at.offset {
+		return p.end() == at, nil
+	}
+	if sum, known := h.sums[inside{p.Hash, at.offset}]; known {
+		return sum == at.sum, nil
+	}
+	log, err := h.Read(ctx, p)
+	return err == nil && p.Before.Extend(log[:at.offset-p.From]) == at.sum, err
+}
+
+// EndAt returns the physical offset of the first record that is later than a time in ms, or else the end of the history.
+func (h *History) EndAt(ctx context.Context, time int64) (int64, error) {
+	at, err := h.placeAt(ctx, time)
+	return at.offset, err
+}
+
+func (h *History) placeAt(ctx context.Context, time int64) (end place, _ error) {
+	for _, p := range h.Packs {
+		if end = p.end(); p.Time <= time {
+			continue
+		} else if p.Oldest > time {
+			return p.start(), nil
+		}
+		log, err := h.Read(ctx, p)
+		if err != nil {
+			return place{}, err
+		}
+		for r := range Records(p, log) {
+			if r.StoreTimestamp > time {
+				return place{r.PhysicalOffset, p.Before.Extend(log[:r.PhysicalOffset-p.From])}, nil
+			}
+		}
+	}
+	return end, nil
+}

@@ -1,0 +1,165 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/format/pack"
+)
+
+// ErrAmbiguous means that the bucket has several histories, and the caller must name one.
+var ErrAmbiguous = errors.New("the backup has several histories")
+
+const idFormat = "%d-%016x"
+
+// Histories links the packs, and returns the history with the newest record first. It fetches each pack in which another ends.
+func (l *Listing) Histories(ctx context.Context) ([]*History, error) { return l.link(ctx, false) }
+
+// Choose returns the history with an id. For "" it returns the newest, if the others ended before that began.
+// If there is none, the error matches fs.ErrNotExist.
+func (l *Listing) Choose(ctx context.Context, id string) (*History, error) {
+	all, err := l.link(ctx, id == "")
+	if err != nil {
+		return nil, err
+	} else if len(all) == 0 {
+		return nil, fmt.Errorf("there is no backup at this address: %w", fs.ErrNotExist)
+	}
+	var fit []*History
+	var at place
+	_, malformed := fmt.Sscanf(id, idFormat, &at.offset, &at.sum)
+	for _, h := range all {
+		var fits bool
+		switch {
+		case id == h.ID:
+			return h, nil
+		case id == "":
+			fits, err = h.rivals(ctx, all[0])
+		case malformed == nil:
+			fits, err = h.passes(ctx, at)
+		}
+		if err != nil {
+			return nil, err
+		} else if fits {
+			fit = append(fit, h)
+		}
+	}
+	switch len(fit) {
+	case 0:
+		return nil, fmt.Errorf("history %q: %w; the backup has %s", id, fs.ErrNotExist, describe(all))
+	case 1:
+		return fit[0], nil
+	}
+	return nil, fmt.Errorf("%w; choose one with --history: %s", ErrAmbiguous, describe(fit))
+}
+
+func describe(all []*History) string {
+	var texts []string
+	for _, h := range all {
+		texts = append(texts, fmt.Sprintf("%s with %v", h.ID, SpanOf(h.Packs)))
+	}
+	return strings.Join(texts, ", and ")
+}
+
+// rivals reports whether h is the newest history, or went on after that had begun to differ.
+func (h *History) rivals(ctx context.Context, newest *History) (bool, error) {
+	if h == newest {
+		return true, nil
+	}
+	at, err := newest.placeAt(ctx, SpanOf(h.Packs).Time)
+	if err != nil || at == newest.Packs[0].start() {
+		return false, err
+	}
+	shared, err := h.passes(ctx, at)
+	return !shared, err
+}
+
+// link returns the histories. Each start of an uploader leaves tail packs, and telling those from a fork costs a whole pack.
+// With recentOnly, tail packs that a history has left far behind count as left over.
+func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ error) {
+	ending, continued := map[place]Pack{}, map[place]bool{}
+	for _, p := range l.Packs {
+		if q, ok := ending[p.end()]; !ok || p.From < q.From || p.From == q.From && p.Kind == pack.Full {
+			ending[p.end()] = p
+		}
+		continued[p.start()] = true
+	}
+	for _, last := range slices.Backward(l.Packs) {
+		if continued[last.end()] || ending[last.end()] != last || recentOnly && isFarBehind(all, last) {
+			continue
+		}
+		if h, err := holder(ctx, all, last); err != nil {
+			return nil, err
+		} else if h != nil {
+			continue
+		}
+		h := &History{Listing: l}
+		for p, ok := last, true; ok; p, ok = ending[p.start()] {
+			h.Packs = append(h.Packs, p)
+		}
+		slices.Reverse(h.Packs)
+		all = append(all, h)
+	}
+	if len(all) == 0 && len(l.States) > 0 {
+		all = append(all, &History{Listing: l})
+	}
+	slices.SortStableFunc(all, func(a, b *History) int { return cmp.Compare(SpanOf(b.Packs).Time, SpanOf(a.Packs).Time) })
+	all = joinAtGaps(all)
+	for i, h := range all {
+		h.others = slices.Delete(slices.Clone(all), i, i+1)
+		at := h.firstOwnPlace()
+		h.ID = fmt.Sprintf(idFormat, at.offset, at.sum)
+	}
+	return all, nil
+}
+
+func isFarBehind(all []*History, tail Pack) bool {
+	return tail.Kind == pack.Tail && slices.ContainsFunc(all, func(h *History) bool {
+		p, ok := h.PackAt(tail.To)
+		return ok && p.Kind == pack.Full && p.Time >= tail.Time && SpanOf(h.Packs).To-tail.To > pack.FullSize
+	})
+}
+
+// holder returns the first history that holds the end of an object, or nil.
+func holder(ctx context.Context, all []*History, o Object) (*History, error) {
+	for _, h := range all {
+		if held, err := h.Holds(ctx, o); held || err != nil {
+			return h, err
+		}
+	}
+	return nil, nil
+}
+
+// joinAtGaps makes each run continue the newest run that ended before it. The runs come newest first.
+func joinAtGaps(runs []*History) []*History {
+	continued := map[*History]bool{}
+	for i, h := range slices.Backward(runs) {
+		for _, older := range runs[i+1:] {
+			if s := SpanOf(older.Packs); s.To <= h.Packs[0].From && s.Time <= h.Packs[0].Time {
+				h.Packs, continued[older] = slices.Concat(older.Packs, h.Packs), true
+				break
+			}
+		}
+	}
+	return slices.DeleteFunc(runs, func(h *History) bool { return continued[h] })
+}
+
+// firstOwnPlace returns the end of the first full pack that no other history has, or else the history's end.
+func (h *History) firstOwnPlace() (at place) {
+	for _, p := range h.Packs {
+		at = p.end()
+		if p.Kind == pack.Full && !slices.ContainsFunc(h.others, func(other *History) bool { return other.has(p) }) {
+			break
+		}
+	}
+	return at
+}
+
+func (h *History) has(p Pack) bool {
+	own, _ := h.PackAt(p.From)
+	return own == p
+}
