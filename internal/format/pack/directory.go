@@ -21,7 +21,8 @@ type Directory struct {
 	Name        Name
 	Uploader    uint64
 	SegmentSize int64 // in bytes
-	// Irregular means that rows and key pages do not tell everything. The range has damage, a cut record or a batch of 5.x.
+	// Irregular means that rows and key pages do not tell everything. The range has damage, a cut record, a broken atomic
+	// batch or a batch of 5.x.
 	Irregular bool
 
 	parts         []part

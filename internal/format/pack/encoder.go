@@ -29,6 +29,8 @@ type Input struct {
 	Before      Sum   // at From
 	SegmentSize int64 // in bytes
 	Time        int64 // for the name of a pack without records: the Time of the pack before it
+	// BreaksBatch receives the records in order, and reports whether one interrupts an atomic batch. It may be nil.
+	BreaksBatch func(*commitlog.Record) bool
 }
 
 // Encoder makes packs, and reuses its buffers. The zero value works. It is not safe for concurrent use.
@@ -92,7 +94,8 @@ func (e *Encoder) scan(in Input, d *Directory) {
 		}
 		r, at := s.Record(), int(s.Offset()-in.From)
 		stored, computed, has := commitlog.PropertyCRC(in.Log[at : at+int(r.Size)])
-		if !sound || at > end || has && stored != computed || r.StoreTimestamp < 0 || r.SysFlag.Has(message.FlagInnerBatch) {
+		if !sound || at > end || has && stored != computed || r.StoreTimestamp < 0 || r.SysFlag.Has(message.FlagInnerBatch) ||
+			in.BreaksBatch != nil && in.BreaksBatch(r) {
 			d.Irregular = true
 		}
 		e.addLoose(in.Log, end, at)
