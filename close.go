@@ -10,6 +10,8 @@ import (
 
 // Close waits for dispatch, syncs all files, writes the checkpoint, removes the abort file and releases the lock.
 // If ctx ends first or a sync fails, the abort file stays and the next Open recovers. A second call does nothing.
+//
+// With [Options].Backup it also uploads the rest, for at most 20 seconds. A failed upload is logged, and is not an error of Close.
 func (s *Store) Close(ctx context.Context) error {
 	s.closing.Lock()
 	defer s.closing.Unlock()
@@ -51,6 +53,9 @@ func (s *Store) Close(ctx context.Context) error {
 		s.compactor.ApplyRemovals(ctx)
 		s.timers.Export(ctx) // last, because a full disk needs its room for the other files
 	}
+	if s.backup != nil {
+		s.backup.Finish(ctx)
+	}
 	err = errors.Join(err, s.release())
 	if err == nil {
 		err = recovery.MarkClosed(s.fsys)
@@ -75,7 +80,9 @@ func (s *Store) Abandon() error {
 	if s.jobs.Stop(); s.closed.Swap(true) {
 		return nil
 	}
-	s.stopBackground()
+	if s.stopBackground(); s.backup != nil {
+		s.backup.Detach()
+	}
 	errs := []error{s.compactor.Close(), s.tiered.Close(), s.log.Abandon(), s.queues.Abandon()}
 	if s.index != nil {
 		errs = append(errs, s.index.Abandon())
@@ -99,6 +106,9 @@ func (s *Store) stopBackground() {
 
 // release closes the open files. If the background never started, it also calls unlock.
 func (s *Store) release() error {
+	if s.backup != nil {
+		s.backup.Detach()
+	}
 	errs := []error{s.tiered.Close()}
 	if s.compactor != nil {
 		errs = append(errs, s.compactor.Close())

@@ -35,7 +35,7 @@ type Expired struct {
 	Messages int64         // queue offsets that are no longer readable, over all queues
 	Kept     Owed          // owed messages in segments that were due; the first of these segments ended the deletion
 	Dropped  Owed          // owed messages that were deleted by force
-	KeptFor  string        // the topic@group for which [Retention].KeepUnconsumed keeps old segments, or the live copy, or ""
+	KeptFor  string        // the topic@group for which [Retention].KeepUnconsumed keeps old segments, the live copy, "the backup", or ""
 }
 
 // Owed counts messages that the store has accepted, but that no consumer could read yet, and ids that it must remember.

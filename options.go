@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -106,6 +107,9 @@ type Options struct {
 
 	// Retention decides when old messages are deleted. The zero value deletes nothing.
 	Retention Retention
+	// Backup uploads the store to a bucket while it runs; set it to the result of backup.New. A put never waits for the bucket.
+	// Retention does, except under MaxDisk, under ForceRatio and on a full disk. In a group, the leader uploads.
+	Backup offsite.Plug
 	// Compaction configures the topics of [Store.SetCompacted].
 	Compaction Compaction
 	// Recovery configures recovery, above all what it does about damage.
@@ -159,6 +163,9 @@ func (o *Options) withDefaults() (Options, error) {
 	rules, errs := (*retention.Rules)(&c.Retention).WithDefaults()
 	if c.FS != nil && len(c.LogDirs)+len(c.ReadOnlyLogDirs) > 0 {
 		errs = append(errs, errors.New("rocketstore: LogDirs need a directory, not an FS"))
+	}
+	if c.Backup != nil && c.ReadOnly {
+		errs = append(errs, errors.New("rocketstore: Backup needs a store that is not ReadOnly; use its method Upload or Follow"))
 	}
 	if f := c.ConsumerOffsetsFile; f != "" && f != config.ConsumerOffsetsFile && f != config.LMQOffsetsFile {
 		errs = append(errs, fmt.Errorf("rocketstore: ConsumerOffsetsFile is %q, want %s or %s", f, config.ConsumerOffsetsFile, config.LMQOffsetsFile))

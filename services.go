@@ -51,6 +51,7 @@ func (s *opener) createServices() error {
 	s.createJobs()
 	s.createCompactor()
 	s.services = services{s.compactor, s.removals, s.delays, s.engine, s.batches, s.timers, s.jobs}
+	s.createBackup()
 	s.attachRetention()
 	s.accessor = inside.NewAccessor(&inside.Parts{
 		Compactor: s.compactor, Jobs: s.jobs, Progress: s.progress, Reader: s.reader, Removals: s.removals, Readers: &s.retention.Readers,

@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
 // Snapshot backs the store up into dir, as `storectl snapshot` does, while puts, reads and retention go on. The backup is
@@ -29,19 +33,7 @@ func (s *Store) Snapshot(ctx context.Context, dir string) error {
 		return err
 	}
 	cuts := s.Truncations()
-	from := snapshot.OpenStore{
-		Files: s.fsys, Home: snapshot.Home{Dir: s.dir}, CommitLog: s.log,
-		Index: index.Shape{Slots: s.shape.indexSlots, Entries: s.shape.indexEntries},
-	}
-	if from.Options.Tiered.Dir = s.opts.TieredDir; s.opts.TieredDir == "" {
-		from.Options.WithoutTiered = func(err error) { s.opts.Logger.Warn("the snapshot lacks tiered storage, like the store", "err", err) }
-	}
-	if s.opts.FS != nil {
-		from.Options.WithoutRounds = s.compactor.Hold
-	}
-	if s.logDir != nil {
-		from.Home.Logs = slices.Concat(s.logDir.Dirs, s.logDir.ReadOnly)
-	}
+	from := s.snapshotSource()
 	_ = s.waitWritten(ctx) // opening the backup dispatches the rest
 	err := s.saveProgress()
 	if err == nil {
@@ -56,4 +48,78 @@ func (s *Store) Snapshot(ctx context.Context, dir string) error {
 		return fmt.Errorf("snapshot to %s: %w", dir, err)
 	}
 	return nil
+}
+
+func (s *Store) snapshotSource() *snapshot.OpenStore {
+	from := &snapshot.OpenStore{
+		Files: s.fsys, Home: snapshot.Home{Dir: s.dir}, CommitLog: s.log,
+		Index: index.Shape{Slots: s.shape.indexSlots, Entries: s.shape.indexEntries},
+	}
+	if from.Options.Tiered.Dir = s.opts.TieredDir; s.opts.TieredDir == "" {
+		from.Options.WithoutTiered = func(err error) { s.opts.Logger.Warn("the snapshot lacks tiered storage, like the store", "err", err) }
+	}
+	if s.opts.FS != nil {
+		from.Options.WithoutRounds = s.compactor.Hold
+	}
+	if s.logDir != nil {
+		from.Home.Logs = slices.Concat(s.logDir.Dirs, s.logDir.ReadOnly)
+	}
+	return from
+}
+
+// createBackup connects [Options].Backup. Every member of a group records it, because the bucket holds the messages of each.
+func (s *Store) createBackup() {
+	if s.opts.Backup != nil {
+		s.backup = offsite.New(s.opts.Backup, uploadedStore{s}, s.opts.Logger)
+		s.services = append(s.services, s.backup)
+		_ = s.recordBackup() // a full disk must still open; each upload tries again first
+	}
+}
+
+func (s *Store) recordBackup() error {
+	return s.reserve.Do(reserve.Owed, func() error { return offsite.Record(s.fsys, s.backup.URL()) })
+}
+
+// uploadedStore is a store as its uploader sees it.
+type uploadedStore struct{ store *Store }
+
+func (u uploadedStore) Cuts() int   { return u.store.Truncations() }
+func (u uploadedStore) Leads() bool { return u.store.role.leads() }
+
+func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, config.Marker, error) {
+	s := u.store
+	s.checkpoints.note.Lock()
+	note := *s.checkpoints.latest
+	s.checkpoints.note.Unlock()
+	if !s.closed.Load() && s.progress.Unsaved() {
+		_ = s.saveProgress() // older offsets will do, and a failing disk needs its backup most
+	}
+	from := s.snapshotSource()
+	return &snapshot.View{Source: from, Options: from.Options, Expired: u.expired}, note, cmp.Or(ctx.Err(), s.recordBackup())
+}
+
+func (u uploadedStore) End(ctx context.Context, _ int64) (end int64, err error) {
+	s := u.store
+	s.log.Hold(func() { end = s.log.Queue().Written() })
+	if s.writer.IsCopy() && s.writer.Propose == nil { // its feed may end inside a record or a batch
+		_ = s.waitWritten(ctx) // the next round takes the rest
+		end = s.dispatch.Offset.Load()
+	}
+	if s.log.Flushed() >= end {
+		return end, nil
+	}
+	return end, s.syncLog()
+}
+
+func (u uploadedStore) expired(_ context.Context, logStart int64) (config.IdleQueues, error) {
+	u.store.cuts.RLock()
+	defer u.store.cuts.RUnlock()
+	next := config.IdleQueues{}
+	for q := range u.store.queues.All() {
+		_, stored := q.Bounds()
+		if end := ends.Of(q, stored); end > stored || end > 0 && q.MaxPhysical() <= logStart {
+			next[config.IdleKey(q.Topic(), q.ID())] = end
+		}
+	}
+	return next, nil
 }

@@ -46,6 +46,26 @@ type Stats struct {
 	Records int64
 	// Syncs counts the syncs of the log since Open.
 	Syncs int64
+	// Backup describes the upload of [Options].Backup.
+	Backup BackupStats `json:",omitzero"`
+}
+
+// BackupStats describes a continuous backup.
+type BackupStats struct {
+	// Active reports that the store uploads. It is false for a follower in a group.
+	Active bool
+	// Uploaded is the physical offset up to which the bucket is known to hold the log.
+	Uploaded int64
+	// Behind is how many bytes of the log follow Uploaded.
+	Behind int64
+	// Lag is the time since the bucket last held everything. It stays near one interval or below while the upload keeps up.
+	Lag time.Duration
+	// Failures counts the failed rounds of the upload since Open.
+	Failures int64
+	// Missed counts the bytes of the log that were found deleted before their upload, since Open.
+	Missed int64
+	// Warning says what is wrong: a failure, a lag of six intervals and at least a minute, or a gap. It is empty if all is well.
+	Warning string
 }
 
 const (
@@ -68,6 +88,11 @@ func (s *Store) Stats() Stats {
 	stats.LogBytes, stats.LogEnd, stats.Segments, stats.Syncs = end-start, end, int64(files.Segments), files.Syncs
 	stats.Unsynced, stats.Undispatched = max(0, end-s.log.Flushed()), max(0, end-s.dispatch.Offset.Load())
 	stats.Records = s.dispatch.Records.Load()
+	if s.backup != nil {
+		if stats.Backup = BackupStats(s.backup.Status()); stats.Backup.Active {
+			stats.Backup.Behind = max(0, end-max(start, stats.Backup.Uploaded))
+		}
+	}
 	return stats
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
@@ -86,6 +87,7 @@ type Store struct {
 	jobs      *jobs.Service
 	groups    *groups.Service
 	compactor *compactor.Service
+	backup    *offsite.Service // nil without that option
 	accessor
 
 	topicTable service.Turn // held while the table of topics or of groups is edited

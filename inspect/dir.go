@@ -7,11 +7,13 @@ import (
 	"io/fs"
 
 	"github.com/rocketstore/rocketstore/advice"
+	"github.com/rocketstore/rocketstore/inspect/internal/backup"
 	"github.com/rocketstore/rocketstore/inspect/internal/bundlefs"
 	"github.com/rocketstore/rocketstore/inspect/internal/check"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
+	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
 )
@@ -29,7 +31,11 @@ type Dir struct {
 	opened *read.Dir // without Store and TieredDir; see configured
 	auditHook
 	jobsHook
+	viewHook
 }
+
+// viewHook gives a continuous backup the files of a Dir.
+type viewHook = snapshot.Hook
 
 // auditHook gives package repair the audit.Store of a Dir.
 type auditHook = audit.Hook
@@ -46,6 +52,7 @@ func Open(fsys fs.FS) (*Dir, error) {
 	}
 	d := &Dir{opened: opened}
 	d.auditHook = func(ctx context.Context) audit.Store { return check.AuditStore(ctx, d.configured()) }
+	d.viewHook = func() (*snapshot.View, error) { return backup.View(d.configured()) }
 	d.jobsHook = func(ctx context.Context, where pops.Where) (*pops.State, error) {
 		return timers.Jobs(ctx, d.configured(), where)
 	}

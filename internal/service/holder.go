@@ -39,6 +39,8 @@ type Deletion struct {
 	Agreed  bool // the leader of a broker group has settled the debts
 	Dry     bool // nothing will be deleted
 	MayMove bool // records may be written again at the end of the log
+
+	OverMaxDisk bool // for Keeps: if the segment stays, MaxDisk refuses puts
 }
 
 // UseToPay returns how much of the reserve a change may take that pays the debt at a physical offset. Debts in the oldest segment

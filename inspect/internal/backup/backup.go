@@ -58,27 +58,11 @@ type Result struct {
 // Run backs up a store, even while a broker writes to it.
 // See inspect.Dir.Snapshot for the details.
 func Run(ctx context.Context, d *read.Dir, to Target, report func(finding.Finding)) (*Result, error) {
-	s := &source{dir: d.Stored(), report: report, out: &Result{At: time.Now().UnixMilli(), Clean: d.Clean()}}
-	root, err := fs.Stat(s.dir.FS, ".")
+	s, err := newSource(d, report)
 	if err != nil {
 		return nil, err
 	}
-	if s.links, err = s.foreignLinks(); err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.links)) {
-		s.leaveOut(name, "a link with a name that no store uses")
-	}
-	res, err := snapshot.Copy(ctx, s, to, snapshot.Options{
-		Clean: s.out.Clean, Root: root, LogFolders: s.dir.LogFolders(),
-		LeftOut: s.leaveOut, Version: s.dir.Version, CopyTogether: s.copyDatabase,
-		Tiered: tiered.Options{Dir: d.TieredDir}, WithoutTiered: func(err error) {
-			report(finding.Finding{
-				Kind: finding.NotRead, Severity: finding.Warning, File: tiered.MetadataFile,
-				Text: "the backup is incomplete: " + err.Error(),
-			})
-		},
-	})
+	res, err := snapshot.Copy(ctx, s, to, s.options)
 	if err != nil {
 		return nil, err
 	}
@@ -91,11 +75,37 @@ func Run(ctx context.Context, d *read.Dir, to Target, report func(finding.Findin
 
 // source is the snapshot.Source for a directory of any line and mode.
 type source struct {
-	dir    *read.Dir
-	report func(finding.Finding)
-	out    *Result
-	links  map[string]bool  // see foreignLinks
-	log    []derive.Segment // as last listed
+	dir     *read.Dir
+	report  func(finding.Finding)
+	out     *Result
+	options snapshot.Options
+	links   map[string]bool  // see foreignLinks
+	log     []derive.Segment // as last listed
+}
+
+func newSource(d *read.Dir, report func(finding.Finding)) (*source, error) {
+	s := &source{dir: d.Stored(), report: report, out: &Result{At: time.Now().UnixMilli(), Clean: d.Clean()}}
+	root, err := fs.Stat(s.dir.FS, ".")
+	if err != nil {
+		return nil, err
+	}
+	if s.links, err = s.foreignLinks(); err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.links)) {
+		s.leaveOut(name, "a link with a name that no store uses")
+	}
+	s.options = snapshot.Options{
+		Clean: s.out.Clean, Root: root, LogFolders: s.dir.LogFolders(),
+		LeftOut: s.leaveOut, Version: s.dir.Version, CopyTogether: s.copyDatabase,
+		Tiered: tiered.Options{Dir: d.TieredDir}, WithoutTiered: func(err error) {
+			report(finding.Finding{
+				Kind: finding.NotRead, Severity: finding.Warning, File: tiered.MetadataFile,
+				Text: "the backup is incomplete: " + err.Error(),
+			})
+		},
+	}
+	return s, nil
 }
 
 func (s *source) leaveOut(name, why string) { s.report(finding.Foreign(name, why+"; it is left out")) }

@@ -31,6 +31,9 @@ type heldQueue struct {
 }
 
 func (s *copier) holdCompaction(ctx context.Context, h *heldCompaction) error {
+	if s.scope == stateWithoutArchives {
+		return nil
+	}
 	h.positions = archive.Positions{}
 	dir, err := archive.OpenPinned(s.from.FS())
 	if err != nil {

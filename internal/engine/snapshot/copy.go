@@ -25,16 +25,23 @@ type Result struct {
 // Copy makes a snapshot. Full segments are shared if possible, and other files are copied sparsely.
 func Copy(ctx context.Context, from Source, to Target, o Options) (Result, error) {
 	s := &copier{Options: o, from: from, to: to, above: []fs.FileInfo{o.Root}}
-	defer func() { _ = s.tiered.dir.Close() }() // only read
-	for _, step := range []func(context.Context) error{s.findTiered, s.copyOwnTimerFiles, s.copyConfig, s.copyDerived, s.copyLog, s.cut, s.copyTiered} {
-		if err := step(ctx); err != nil {
-			return Result{}, err
-		}
+	if err := s.run(ctx, s.findTiered, s.copyOwnTimerFiles, s.copyConfig, s.copyDerived, s.copyLog, s.cut, s.copyTiered); err != nil {
+		return Result{}, err
 	}
 	return s.out, nil
 }
 
-// copier is one run of Copy.
+func (s *copier) run(ctx context.Context, steps ...func(context.Context) error) error {
+	defer func() { _ = s.tiered.dir.Close() }() // only read
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copier is one run of Copy or CopyState.
 type copier struct {
 	Options
 	from  Source
@@ -44,6 +51,8 @@ type copier struct {
 	index []fileCopy
 	above []fs.FileInfo // the parents of the current folder, to detect link cycles
 
+	scope        scope
+	logStart     int64
 	tiered       tieredCopy
 	timersCopied bool
 }
@@ -105,7 +114,7 @@ func (s *copier) copyEntries(ctx context.Context, dir string, entries []Entry) e
 // copyEntry copies a file or a folder. full is set for a segment that a later one follows.
 func (s *copier) copyEntry(ctx context.Context, name string, info fs.FileInfo, full bool) error {
 	switch f := layout.Of(name); {
-	case ctx.Err() != nil || f.Is(layout.Transient) || f.Is(layout.Member) && f.Owner == layout.Ours:
+	case ctx.Err() != nil || f.Is(layout.Transient) || f.Is(layout.Member) && f.Owner == layout.Ours || s.outOfScope(name):
 		return ctx.Err()
 	case s.skipsTimerFile(name) || name == s.tiered.root || !s.Clean && f.Is(layout.Rounds): // other steps copy these
 	case !fs.ValidPath(name):
@@ -142,7 +151,7 @@ func (s *copier) copyFolder(ctx context.Context, name string, info fs.FileInfo) 
 	case slices.Contains(s.LogFolders, name):
 		return nil // the log is copied last
 	case s.CopyTogether != nil:
-		if entries, err = s.CopyTogether(name, entries, s.copyWhole); err != nil {
+		if entries, err = s.CopyTogether(name, entries, s.copyDatabaseFile); err != nil {
 			return err
 		}
 	}

@@ -135,15 +135,18 @@ func (s *copier) copyLog(ctx context.Context) error {
 		err = s.WithoutRounds(ctx, hold)
 	}
 	for name, f := range h.saved {
-		if err == nil {
+		if err == nil && !s.outOfScope(name) {
 			err = s.copyWhole(name, f)
 		}
 	}
 	if err == nil {
 		err = s.copyCompaction(ctx, &compaction)
 	}
+	if len(h.segments) > 0 {
+		s.logStart = h.segments[0].Start
+	}
 	switch {
-	case err != nil:
+	case err != nil || s.scope != everything:
 		return err
 	case len(h.segments) > 0:
 		return s.copySegments(ctx, h)

@@ -19,6 +19,9 @@ type tieredCopy struct {
 }
 
 func (s *copier) findTiered(context.Context) (err error) {
+	if s.scope == stateWithoutArchives {
+		return nil
+	}
 	t := &s.tiered
 	if t.dir, err = tiered.Open(s.from.FS(), s.Tiered); t.dir != nil {
 		t.root = t.dir.RootInCopy()
@@ -42,10 +45,8 @@ func (t *tieredCopy) measure() (err error) {
 func (s *copier) copyTiered(ctx context.Context) error {
 	t := &s.tiered
 	for _, file := range t.files {
-		from, version := path.Join(t.dir.Root(), file.Path), ""
-		if t.dir.Inside() {
-			version = s.version(from, s.Clean)
-		}
+		from := path.Join(t.dir.Root(), file.Path)
+		version := s.tieredVersion(from, file.Size)
 		f, err := t.dir.FS().OpenFile(from, os.O_RDONLY, 0)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):

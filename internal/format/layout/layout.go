@@ -47,7 +47,10 @@ const (
 	Outlives         // it takes over what retention deletes, or says which archive has it
 	Rounds           // a round of compaction replaces it
 	Member           // it belongs to one member of a broker group
-	Transient        // it has no meaning after the process that wrote it has ended
+	Transient        // it has meaning only for the process or the directory that it was written in
+	Unsent           // the state of a continuous backup lacks it: the log gives it again, or a restore must not have it
+	Archive          // it belongs to the compaction logs or to tiered storage, as all files with Rounds do
+	Restless         // it may change although the store is idle
 )
 
 // Is reports whether the file has all the traits.
@@ -79,6 +82,12 @@ func Of(name string) File {
 		}
 	}
 	return File{}
+}
+
+// InState reports whether the state of a continuous backup may hold a path.
+func InState(name string) bool {
+	top, _, _ := strings.Cut(name, "/")
+	return (Of(name).Traits|Of(top).Traits)&(Unsent|Cache|Member|Transient) == 0
 }
 
 // Limit returns the most bytes that may be read from a file at once. A file without a limit of its own has [MaxSettings].

@@ -93,6 +93,7 @@ const (
 	DeletedTopics = Config + "/rocketstoreDeleted.json"
 	Moved         = Config + "/rocketstoreMoved"
 	EraseJournal  = Config + "/rocketstoreErase"
+	Backups       = Config + "/rocketstoreBackups.txt"
 	AccessRules   = Config + "/rocketstoreAcl.yml"
 )
 

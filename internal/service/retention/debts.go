@@ -59,11 +59,13 @@ func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion
 	return all, end, nil
 }
 
-// keeps asks the holders whether a segment must stay for a reason that is not counted.
-func (r *Retainer) keeps(run *expiry, d service.Deletion) (stays bool, _ error) {
+// keeps asks the holders whether a segment must stay for a reason that is not counted. total is the length of the log
+// with that segment.
+func (r *Retainer) keeps(run *expiry, d service.Deletion, total int64) (stays bool, _ error) {
 	if d.Urgency == service.Forced || d.Agreed {
 		return false, nil
 	}
+	d.OverMaxDisk = total > r.logBudget()
 	for _, h := range r.engine.Holders {
 		err := h.Keeps(d)
 		if reader, ok := errors.AsType[service.Wait](err); ok {

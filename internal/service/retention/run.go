@@ -95,7 +95,7 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 			break
 		}
 		end := f.Start + r.files.Log.SegmentSize()
-		if stays, err := r.keeps(run, run.deletion(end, due)); stays {
+		if stays, err := r.keeps(run, run.deletion(end, due), total); stays {
 			return err
 		}
 		if debts == nil {

@@ -69,7 +69,7 @@ func (r *Retainer) keepUnconsumed(run *expiry) {
 func (r *Retainer) logUnconsumed(run *expiry) {
 	if run.KeptFor != "" && run.KeptFor != r.keptFor {
 		r.keptFor = run.KeptFor
-		r.logger.Warn("retention keeps old segments, because a group has not consumed them, or a copy has not fetched them", "consumer", run.KeptFor)
+		r.logger.Warn("retention keeps old segments, because a group has not consumed them, or a copy or the backup has not fetched them", "consumer", run.KeptFor)
 	}
 	if run.unconsumed == nil || len(run.Files) == 0 {
 		return
