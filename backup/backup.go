@@ -1,0 +1,109 @@
+// Package backup copies a store to object storage while it runs, and restores it to any moment.
+//
+// Set the result of [New] as rocketstore.Options.Backup, or call [Backup.Follow] beside a broker. Package backup/s3 opens a
+// bucket of S3, and [Dir] uses a mounted disk. docs/backup.md is the manual.
+package backup
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
+	"github.com/rocketstore/rocketstore/internal/backup/upload"
+	"github.com/rocketstore/rocketstore/internal/format/pack"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
+)
+
+// ErrOtherStore refuses an upload, because the bucket holds a log that has nothing in common with the store's. Usually the store
+// has lost its files, and should be restored. See [Options].NewHistory.
+var ErrOtherStore = upload.ErrOtherStore
+
+// Options configure a [Backup]. The zero value, and nil, mean the defaults.
+type Options struct {
+	// Interval is the time between two uploads of new records. Default 10 s.
+	Interval time.Duration
+	// MaxAge is how much of the past [Backup.Prune] keeps. Default: everything. An upload never prunes.
+	MaxAge time.Duration
+	// Keys encrypt and decrypt the objects. Default: no encryption.
+	Keys *Keys
+	// NewHistory uploads a store in spite of [ErrOtherStore]. The other log stays in the bucket, as a history of its own.
+	NewHistory bool
+	// LogDirs and TieredDir are those of rocketstore.Options, for [Backup.Upload] and [Backup.Follow].
+	LogDirs   []string
+	TieredDir string
+	// Logger receives failures, gaps and files that are left out. Default: that of the store, or else discard.
+	Logger *slog.Logger
+}
+
+// Backup is the backup of one store in a bucket. Its methods may be called from many goroutines.
+type Backup struct {
+	plug
+	bucket   Bucket
+	opts     Options
+	uploader atomic.Pointer[upload.Uploader] // of the latest store or directory
+}
+
+// plug gives the embedded field an unexported name.
+type plug = offsite.Hook
+
+// New returns the backup in a bucket. It makes no request.
+func New(to Bucket, o *Options) *Backup {
+	b := &Backup{bucket: bucket.Patient(to), opts: *cmp.Or(o, &Options{})}
+	b.plug = func(s offsite.Store, logger *slog.Logger) offsite.Uploader { return b.attach(s, logger) }
+	return b
+}
+
+func (b *Backup) attach(s offsite.Store, logger *slog.Logger) *upload.Uploader {
+	o := &b.opts
+	u := upload.New(s, upload.Options{
+		Bucket: b.bucket, Keys: (*pack.Keys)(o.Keys), Interval: o.Interval, NewHistory: o.NewHistory, Logger: cmp.Or(o.Logger, logger),
+	})
+	b.uploader.Store(u)
+	return u
+}
+
+// Upload copies what the bucket lacks of the store in dir. A broker may be running there; the directory is only read.
+// For a DLedger log or batch queues, the error matches errors.ErrUnsupported. A gap is not an error: see [Backup.Status].
+func (b *Backup) Upload(ctx context.Context, dir string) error {
+	return b.read(ctx, dir, (*upload.Uploader).Flush)
+}
+
+// Follow is [Backup.Upload] at each interval, and goes on after outages. When ctx ends, it uploads the rest for at most 20 seconds,
+// and returns the result of that. The broker's retention does not wait for it.
+func (b *Backup) Follow(ctx context.Context, dir string) error {
+	return b.read(ctx, dir, (*upload.Uploader).Follow)
+}
+
+func (b *Backup) read(ctx context.Context, dir string, run func(*upload.Uploader, context.Context) error) error {
+	d, err := upload.OpenDir(dir, b.opts.LogDirs, b.opts.TieredDir)
+	if err != nil {
+		return err
+	}
+	u := b.attach(d, nil)
+	defer u.Detach()
+	return run(u, ctx)
+}
+
+// Flush returns nil once the bucket has all earlier puts and consumer offsets of the open store. During [Backup.Follow] it
+// uploads what the broker has written. It fails for a closed store, and for a follower in a group.
+func (b *Backup) Flush(ctx context.Context) error {
+	if u := b.uploader.Load(); u != nil {
+		return u.Flush(ctx)
+	}
+	return upload.ErrInactive
+}
+
+// Status describes an upload.
+type Status = rocketstore.BackupStats
+
+// Status describes the latest upload as of its last round, also after it has ended. It makes no request.
+func (b *Backup) Status() Status {
+	if u := b.uploader.Load(); u != nil {
+		return Status(u.Status())
+	}
+	return Status{}
+}

@@ -1,0 +1,134 @@
+package upload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
+	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Dir is the offsite.Store for a directory that is stopped, or that another process writes. It changes nothing there.
+type Dir struct {
+	Files     fs.FS
+	TieredDir string
+
+	dir    *inspect.Dir // of the current round, as view is
+	view   *snapshot.View
+	shown  config.Marker // see identify
+	rested time.Time     // until then, shown will do
+	found  bool          // End has searched the whole last segment
+}
+
+// OpenDir finds the log of a store, in logDirs or else as its note says.
+func OpenDir(path string, logDirs []string, tieredDir string) (*Dir, error) {
+	log, err := logdirs.Find(path, logDirs, nil)
+	if err != nil {
+		return nil, err
+	}
+	d := &Dir{Files: mappedfile.ReadFS(path, layout.Queues), TieredDir: tieredDir}
+	if logdirs.Places(path, log) != nil {
+		var logs []fs.FS
+		for _, dir := range slices.Concat(log.Dirs, log.ReadOnly) {
+			logs = append(logs, os.DirFS(dir))
+		}
+		d.Files = inspect.WithLog(d.Files, logs...)
+	}
+	if _, err := inspect.Open(d.Files); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return d, nil
+}
+
+// Cuts implements offsite.Store. Only the bytes show that another process has cut the log.
+func (d *Dir) Cuts() int { return 0 }
+
+// Leads implements offsite.Store.
+func (d *Dir) Leads() bool { return true }
+
+// Look implements offsite.Store.
+func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ config.Marker, err error) {
+	if d.dir, err = inspect.Open(d.Files); err == nil {
+		d.dir.TieredDir = d.TieredDir
+		d.view, err = snapshot.ViewOf(d.dir)
+	}
+	if err == nil {
+		err = d.checkSupported(ctx)
+	}
+	if err != nil {
+		return nil, config.Marker{}, err
+	}
+	note, err := derive.LoadNote(d.view.FS())
+	if errors.Is(err, fs.ErrNotExist) {
+		note, err = new(config.Marker), nil
+	}
+	if began := time.Now(); err == nil && !began.Before(d.rested) {
+		if err = d.identify(*note); err == nil && time.Since(began) > time.Second {
+			d.rested = began.Add(20 * time.Since(began))
+		}
+	}
+	if err != nil {
+		return nil, config.Marker{}, err
+	}
+	d.shown.FormatVersion, d.shown.Clean = note.FormatVersion, note.Clean
+	return d.view, d.shown, nil
+}
+
+func (d *Dir) checkSupported(ctx context.Context) error {
+	id, err := derive.IdentifyModes(d.view.FS())
+	if err != nil {
+		return err
+	}
+	instead := remedy.Run("snapshot", "--to", "NEW")
+	switch importing, _ := safefile.Exists(d.view.FS(), layout.Import); {
+	case id.DLedger != "":
+		return remedy.Errorf("%s: %w: a backup cannot hold a DLedger log; use %v", id.DLedger, errors.ErrUnsupported, instead)
+	case id.BatchQueues:
+		return remedy.Errorf("%s: %w: a restore cannot rebuild batch queues; use %v", layout.BatchQueues, errors.ErrUnsupported, instead)
+	case importing:
+		return derive.ErrImportUnfinished
+	}
+	if segments, err := d.view.Log(); err != nil || len(segments) > 0 {
+		return err
+	}
+	if f, missing := d.dir.MissingLog(ctx); missing {
+		return fmt.Errorf("%s: %w: %s", layout.CommitLog, fs.ErrNotExist, f.Text)
+	}
+	return nil
+}
+
+// identify completes a note with what only the derived files show: the dialect, the file sizes and the delay levels.
+func (d *Dir) identify(n config.Marker) error {
+	id, err := derive.Identify(d.view.FS())
+	if err != nil {
+		return err
+	}
+	deriver, release, err := d.dir.Deriver("", func(inspect.Finding) {})
+	if err != nil {
+		return err
+	}
+	defer release()
+	if stateTable, _ := derive.ShownEngine(id, &n); stateTable {
+		n.TransactionEngine = derive.StateTableEngine
+	}
+	n.Dialect, n.Since55, n.DelayLevels = deriver.Dialect.Name, deriver.Dialect.IndexesTags, deriver.Levels.String()
+	n.SegmentSize = cmp.Or(id.CommitLog.Or(n.SegmentSize), derive.DefaultLogSize)
+	n.QueueSegmentSize = id.Queue.Or(n.QueueSegmentSize)
+	n.StateSegmentSize, n.RedoSegmentSize = id.StateTable.Or(n.StateSegmentSize), id.Redo.Or(n.RedoSegmentSize)
+	n.IndexSlots, n.IndexEntries = cmp.Or(id.IndexSlots, n.IndexSlots), cmp.Or(id.IndexEntries, n.IndexEntries)
+	d.shown = n
+	return nil
+}

@@ -1,0 +1,99 @@
+package upload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
+)
+
+// meter holds the figures of an uploader, and logs when they become a cause for worry.
+type meter struct {
+	logger *slog.Logger
+	maxLag time.Duration
+
+	mu               sync.Mutex
+	uploaded, end    int64     // physical offsets
+	complete         time.Time // the start of the last round that succeeded
+	running          bool
+	failures, missed int64
+	failure          error  // of the last round
+	gap              string // the last one
+	undeleted        error  // of the last deletion
+}
+
+func (m *meter) update(f func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f()
+}
+
+// measure begins a round. Its result ends it.
+func (m *meter) measure() func(*error) {
+	began := time.Now()
+	m.update(func() { m.running = true })
+	slow := time.AfterFunc(m.maxLag, func() { m.logger.Warn("the backup is behind", "bytes", m.status().Behind) })
+	return func(err *error) {
+		slow.Stop()
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		switch m.running = false; {
+		case errors.Is(*err, context.Canceled):
+			return
+		case *err != nil:
+			if m.failures++; m.failure == nil {
+				m.logger.Warn("the backup fails", "err", *err)
+			}
+		default:
+			if m.complete = began; m.failure != nil {
+				m.logger.Info("the backup works again")
+			}
+		}
+		m.failure = *err
+	}
+}
+
+func (m *meter) reportGap(from, to int64) {
+	gap := fmt.Sprintf("the backup has a gap: the log from offset %d to %d was deleted before its upload", from, to)
+	m.update(func() { m.gap, m.missed = gap, m.missed+to-from })
+	m.logger.Error(gap)
+}
+
+func (m *meter) reportDeletion(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err != nil && m.undeleted == nil {
+		m.logger.Warn("replaced tail packs stay in the bucket until it is pruned", "err", err)
+	}
+	m.undeleted = err
+}
+
+func (m *meter) counters() offsite.Status {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return offsite.Status{Uploaded: m.uploaded, Failures: m.failures, Missed: m.missed}
+}
+
+func (m *meter) status() offsite.Status {
+	s := m.counters()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s.Behind = max(0, m.end-s.Uploaded); m.running || m.failure != nil {
+		s.Lag = time.Since(m.complete)
+	}
+	switch {
+	case m.failure != nil:
+		s.Warning = fmt.Sprintf("the backup fails: %v", m.failure)
+	case s.Lag >= m.maxLag:
+		s.Warning = fmt.Sprintf("the backup is %v behind", s.Lag.Round(time.Second))
+	case m.gap != "":
+		s.Warning = m.gap
+	case m.undeleted != nil:
+		s.Warning = fmt.Sprintf("the backup cannot delete replaced tail packs: %v", m.undeleted)
+	}
+	return s
+}

@@ -1,0 +1,227 @@
+package upload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/backup/history"
+	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/format/pack"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// maxFetched is how many packs are fetched to tell a cut log from another store's.
+const maxFetched = 4
+
+// survey compares a listing with the log.
+type survey struct {
+	*logCopy
+	listing    *history.Listing
+	start, end int64          // of the log
+	starts     map[int64]bool // the offsets before which the store has no byte
+}
+
+func (l *logCopy) survey(ctx context.Context) (*survey, error) {
+	listing, err := history.List(ctx, l.opts.Bucket, l.opts.Keys)
+	if err != nil {
+		return nil, err
+	}
+	s := &survey{logCopy: l, listing: listing, starts: map[int64]bool{}}
+	segments, err := l.source.Log()
+	for i, seg := range segments {
+		s.start, s.starts[seg.Start] = segments[0].Start, i == 0 || segments[i-1].Start+segments[i-1].Length < seg.Start
+	}
+	return s, err
+}
+
+// resume finds where the upload continues.
+func (u *Uploader) resume(ctx context.Context, source snapshot.Source, cuts int) error {
+	l := &logCopy{Uploader: u, source: source, cuts: cuts, present: map[span]bool{}}
+	l.encoder.Keys, l.encoder.Uploader = u.opts.Keys, rand.Uint64()
+	s, err := l.survey(ctx)
+	if err != nil {
+		return err
+	}
+	if s.end, err = u.store.End(ctx, s.start); err != nil {
+		return err
+	}
+	if err := s.findBase(ctx); err != nil {
+		return err
+	}
+	if err := s.findTails(); err != nil {
+		return err
+	}
+	for _, p := range s.listing.Packs {
+		if p.Kind == pack.Full && p.From >= l.base.offset {
+			l.present[spanOf(p.Name)] = true
+		}
+	}
+	if u.state, err = resumeState(ctx, &u.opts, s.listing, l.at); err == nil {
+		u.log, u.listed = l, time.Now()
+	}
+	return err
+}
+
+// linked returns the packs before which the bucket lacks nothing that the store has. They may be of any history.
+func (s *survey) linked(withTails bool) (packs []history.Pack) {
+	reached := map[place]bool{}
+	for _, p := range s.listing.Packs {
+		if at := spanOf(p.Name); (withTails || p.Kind == pack.Full) && (s.starts[p.From] || reached[at.from]) {
+			packs, reached[at.to] = append(packs, p), true
+		}
+	}
+	return packs
+}
+
+// equals reports whether the log has the bytes of a pack. A pack without a record proves nothing.
+func (s *survey) equals(p history.Pack) (bool, error) {
+	if p.From < s.start || p.To > s.end {
+		return false, nil
+	}
+	log, err := s.readSpan(spanOf(p.Name))
+	return err == nil && spanOf(p.Name).holds(log) && s.noteEdge(p.From, log), err
+}
+
+// findBase starts after the last full pack that equals the log, or else at the start of the log.
+func (s *survey) findBase(ctx context.Context) error {
+	for _, p := range slices.Backward(s.linked(false)) {
+		if equal, err := s.equals(p); err != nil {
+			return err
+		} else if equal {
+			s.startAt(spanOf(p.Name).to)
+			s.needs.Store(p.From)
+			s.time = p.Time
+			return nil
+		}
+	}
+	related, found, err := s.findRelated(ctx)
+	if err == nil && !found {
+		err = s.checkNotWiped()
+	}
+	if err != nil {
+		return err
+	}
+	if found && related.From == s.start {
+		s.startAt(spanOf(related.Name).from)
+	} else {
+		s.startAt(s.placeBeforeLog())
+	}
+	s.needs.Store(s.start)
+	return nil
+}
+
+// placeBeforeLog returns the end of the bucket if that is before the log. Otherwise it returns the start of the log, with the sum of
+// the only history that leads there.
+func (s *survey) placeBeforeLog() place {
+	packs, ends := s.listing.Packs, map[place]bool{}
+	if n := len(packs); n > 0 && packs[n-1].To < s.start {
+		return spanOf(packs[n-1].Name).to
+	}
+	var at place
+	for _, p := range packs {
+		if p.To == s.start {
+			at = spanOf(p.Name).to
+			ends[at] = true
+		}
+	}
+	if len(ends) != 1 || s.opts.NewHistory && s.listed.IsZero() {
+		return place{offset: s.start}
+	}
+	return at
+}
+
+// findRelated returns an early pack that has a record of the log.
+func (s *survey) findRelated(ctx context.Context) (_ history.Pack, found bool, _ error) {
+	packs := slices.DeleteFunc(slices.Clone(s.listing.Packs), func(p history.Pack) bool { return p.From < s.start || p.From >= s.end })
+	slices.SortStableFunc(packs, func(a, b history.Pack) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(b.Time, a.Time)) })
+	for _, p := range packs {
+		if equal, err := s.equals(p); equal || err != nil {
+			return p, equal, err
+		}
+	}
+	for _, p := range packs[:min(len(packs), maxFetched)] {
+		if shares, err := s.sharesRecord(ctx, p); shares || err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
+			return p, shares, err
+		}
+	}
+	return history.Pack{}, false, nil
+}
+
+// sharesRecord compares only what an erasure leaves of a record.
+func (s *survey) sharesRecord(ctx context.Context, p history.Pack) (bool, error) {
+	own, err := s.readSpan(span{place{offset: p.From}, place{offset: min(p.To, s.end, p.From+maxEdge)}})
+	if err != nil {
+		return false, err
+	}
+	stored := map[[3]int64]bool{}
+	for r := range history.Records(p, own) {
+		stored[[3]int64{r.PhysicalOffset, int64(r.Size), r.StoreTimestamp}] = true
+	}
+	s.buffer = nil // the listing needs as much
+	log, err := s.listing.Read(ctx, p)
+	for r := range history.Records(p, log) {
+		if stored[[3]int64{r.PhysicalOffset, int64(r.Size), r.StoreTimestamp}] {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap.
+func (s *survey) checkNotWiped() error {
+	if s.opts.NewHistory || !s.listed.IsZero() || len(s.listing.Packs) == 0 {
+		return nil
+	}
+	last := newest(s.listing.Packs)
+	if last.To <= s.start {
+		return nil
+	}
+	s.refusal = fmt.Errorf("%w, up to offset %d of %s. If the store has lost its files, restore it. Otherwise use another prefix, "+
+		"or keep both logs with --new-history (Options.NewHistory)", ErrOtherStore, last.To, history.TimeText(last.Time))
+	return s.refusal
+}
+
+func newest(objects []history.Object) history.Object {
+	return slices.MaxFunc(objects, func(a, b history.Object) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.To, b.To)) })
+}
+
+// findTails goes to the end of the log if the tail packs of others reach it. A restart then uploads nothing until the log grows.
+func (s *survey) findTails() error {
+	reached := map[place]bool{s.base: true}
+	for _, p := range s.listing.Packs {
+		at := spanOf(p.Name)
+		if p.Kind != pack.Tail || !reached[at.from] {
+			continue
+		}
+		if reached[at.to] = true; p.To == s.end && p.To-s.base.offset < s.opts.FullSize {
+			p.From, p.Before = s.base.offset, s.base.sum
+			equal, err := s.equals(p)
+			if equal {
+				s.advance(at.to)
+			}
+			if equal || err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// audit starts again if the bucket has lost an object that a restore of the present needs, as under a lifecycle rule.
+func (u *Uploader) audit(ctx context.Context) error {
+	s, err := u.log.survey(ctx)
+	if err != nil {
+		return err
+	}
+	u.listed = time.Now()
+	whole := slices.ContainsFunc(s.linked(true), func(p history.Pack) bool { return spanOf(p.Name).to == s.at })
+	if (whole || s.at.offset <= s.start) && u.state.isListed(s.listing) {
+		return nil
+	}
+	return errLost
+}

@@ -1,0 +1,191 @@
+package upload
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
+	"github.com/rocketstore/rocketstore/internal/backup/saved"
+	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/pack"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+// stateCopy reads the states of a store, and uploads those that have changed.
+type stateCopy struct {
+	opts   *Options
+	parts  parts
+	warned map[string]bool
+
+	last     *saved.State // the newest state in the bucket, or nil if the next one must be stored
+	lastName pack.Name
+
+	// The last successful read.
+	files    *saved.Writer
+	logStart int64
+	expired  config.IdleQueues
+	deleted  *derive.Deletions
+}
+
+// resumeState takes over the newest state of a listing, so that unchanged files are not uploaded again.
+func resumeState(ctx context.Context, o *Options, l *history.Listing, at place) (*stateCopy, error) {
+	c := &stateCopy{opts: o, parts: parts{opts: o, byHash: map[pack.Hash]*part{}}, warned: map[string]bool{}}
+	if len(l.States) == 0 {
+		return c, nil
+	}
+	object := newest(l.States)
+	c.lastName = object.Name
+	last, err := fetchState(ctx, o, object.Name)
+	if errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		o.Logger.Warn("the newest state of the backup cannot be read; a new one replaces it", "err", err)
+		return c, nil
+	} else if err != nil {
+		return nil, err
+	}
+	c.parts.adopt(l.Files, last)
+	if c.last = last; spanOf(object.Name).to != at || object.KeyID != o.Keys.ID() || !c.isListed(l) {
+		c.last = nil
+	}
+	return c, nil
+}
+
+// isListed reports whether the bucket has the last state with all its parts.
+func (c *stateCopy) isListed(l *history.Listing) bool {
+	missing := objectsOf(c.last)
+	missing[c.lastName.String()] = true
+	for _, o := range slices.Concat(l.Files, l.States) {
+		delete(missing, o.String())
+	}
+	return len(missing) == 0
+}
+
+// read reads the state. The archives are large, and the log has all that they gain. So it reads them, and the ends of expired
+// queues, only when the log has lost a segment or the topics have changed.
+func (c *stateCopy) read(ctx context.Context, view *snapshot.View, note config.Marker) error {
+	c.parts.time = time.Now().UnixMilli()
+	if ahead := c.lastName.Time - c.parts.time; ahead >= 0 && ahead < time.Hour.Milliseconds() { // states are ordered by their times
+		c.parts.time += ahead + 1
+	}
+	files, start, err := c.copyFiles(ctx, view, false)
+	expired := c.expired
+	if err == nil && (c.files == nil || start != c.logStart || files.Digest(layout.Topics) != c.files.Digest(layout.Topics)) {
+		if files, start, err = c.copyFiles(ctx, view, true); err == nil {
+			expired, err = view.Expired(ctx, start)
+		}
+	}
+	if err == nil {
+		err = cmp.Or(addNote(files, note), addEnds(files, view.FS(), expired))
+	}
+	if err != nil {
+		return fmt.Errorf("read the state: %w", err)
+	}
+	c.files, c.logStart, c.expired = files, start, expired
+	c.parts.keep(files.State(0, 0, 0), c.last)
+	if c.deleted, err = derive.ReadDeletions(view.FS()); errors.Is(err, mappedfile.ErrCorrupt) {
+		return nil // the store does without the file too
+	}
+	return err
+}
+
+func (c *stateCopy) copyFiles(ctx context.Context, view *snapshot.View, archives bool) (*saved.Writer, int64, error) {
+	files := saved.NewWriter(c.files, func(content []byte) (string, error) { return c.parts.add(ctx, content) })
+	if !archives {
+		files.KeepArchives()
+	}
+	o := view.Options
+	if o.LeftOut = c.warn; o.WithoutTiered != nil {
+		o.WithoutTiered = func(err error) { c.warn("tiered storage", err.Error()) }
+	}
+	start, err := snapshot.CopyState(ctx, view, files, o, archives)
+	return files, start, err
+}
+
+func (c *stateCopy) warn(name, why string) {
+	if !c.warned[name] {
+		c.warned[name] = true
+		c.opts.Logger.Warn("left out of the backup", "file", name, "reason", why)
+	}
+}
+
+// addNote adds a note that claims nothing about queues, index or the places of the log.
+func addNote(files *saved.Writer, note config.Marker) error {
+	if note.Log = nil; note.Clean != nil {
+		note.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Settled: note.Clean.Settled}
+	}
+	return addFile(files, layout.Note, func(fsys mappedfile.FS) error { return config.SaveMarker[mappedfile.File](fsys, &note) })
+}
+
+// addEnds adds where the queues continue that the log does not show. It reads the store's file after the queues, because retention
+// saves it before it removes one.
+func addEnds(files *saved.Writer, store mappedfile.FS, expired config.IdleQueues) error {
+	noted, _, err := config.LoadIdleQueues[mappedfile.File](store) // the store does without a damaged file too
+	if err != nil || len(expired)+len(noted) == 0 {
+		return err
+	}
+	for key, next := range expired {
+		noted[key] = max(noted[key], next)
+	}
+	return addFile(files, layout.IdleQueues, func(fsys mappedfile.FS) error { return config.SaveIdleQueues[mappedfile.File](fsys, noted) })
+}
+
+// addFile adds the file of config/ that save writes, if any.
+func addFile(files *saved.Writer, name string, save func(mappedfile.FS) error) error {
+	fsys := memfs.New()
+	if err := cmp.Or(fsys.MkdirAll(layout.Config, 0o750), save(fsys)); err != nil {
+		return err
+	}
+	content, err := safefile.Read(fsys, name, layout.Limit(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return cmp.Or(err, files.WriteFile(name, content))
+}
+
+// store uploads the state that was read last. While the log does not grow, only a change of its digest counts.
+func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64, grown bool) error {
+	if c.deleted.Limit(c.logStart, at.offset); c.deleted.Inferred() { // the evidence is in the queues
+		if err := addFile(c.files, layout.DeletedTopics, c.deleted.Save); err != nil {
+			return err
+		}
+	}
+	state := c.files.State(c.logStart, at.offset, segmentSize)
+	if c.last != nil && c.last.Digest == state.Digest && (!grown || reflect.DeepEqual(c.last.Files, state.Files)) {
+		return nil
+	}
+	content := state.Encode()
+	if _, err := saved.Decode(content); err != nil {
+		return fmt.Errorf("a restore would refuse this state: %w", err)
+	}
+	name, object, err := c.opts.Keys.SealState(at.offset, at.sum, c.parts.time, content)
+	if err = cmp.Or(err, c.parts.flush(ctx)); err != nil {
+		return err
+	}
+	c.last, c.lastName = nil, name // a failed request may have stored it
+	c.parts.keep(state)
+	if err = c.opts.Bucket.Put(ctx, name.String(), object); err == nil {
+		c.last = state
+	}
+	return err
+}
+
+func fetchState(ctx context.Context, o *Options, name pack.Name) (*saved.State, error) {
+	b, err := o.Bucket.Get(ctx, name.String(), 0, -1)
+	if err == nil {
+		b, err = o.Keys.Open(name, b)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return saved.Decode(b)
+}
