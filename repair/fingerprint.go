@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -80,7 +81,7 @@ func isTemporary(name string) bool {
 // lost+found, the lock, dot files, the index of compacted keys, and the files that the caller names.
 func fingerprint(fsys mappedfile.FS, ignores func(name string) bool) (string, error) {
 	h := fnv.New128a()
-	err := fs.WalkDir(readFS{fsys}, ".", func(name string, e fs.DirEntry, err error) error {
+	err := fs.WalkDir(readfs.Of(fsys), ".", func(name string, e fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // gone meanwhile
 			return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -136,7 +137,7 @@ func (p *plan) cutArchive(log *compactlog.Log, from int64) error {
 
 // zeroRest adds a step that zeroes a file from an offset on.
 func (p *plan) zeroRest(file string, from int64, why string) {
-	info, err := fs.Stat(readFS{p.fsys}, file)
+	info, err := fs.Stat(readfs.Of(p.fsys), file)
 	if err != nil {
 		p.err = cmp.Or(p.err, fmt.Errorf("%s: %w", file, err))
 		return

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -44,7 +45,7 @@ var errDry = errors.New("opened for a dry run only")
 // Open locks a store for repairs. The error matches [mappedfile.ErrLocked] if another writer holds the lock, and
 // [inspect.ErrNoStore] if there is no store. RocketMQ 3.1 takes no lock: see [CheckUnused].
 func Open(fsys mappedfile.FS) (*Repair, error) {
-	dir, err := inspect.Open(readFS{fsys})
+	dir, err := inspect.Open(readfs.Of(fsys))
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +68,7 @@ func OpenDry(fsys mappedfile.FS) (*Repair, error) {
 		}
 		return r, err
 	}
-	dir, err := inspect.Open(readFS{fsys})
+	dir, err := inspect.Open(readfs.Of(fsys))
 	if err != nil {
 		return nil, err
 	}

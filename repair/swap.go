@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -27,7 +28,7 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		return nil, err
 	}
 	p := &plan{Repair: r}
-	part, err := inspect.ReadRebuilt(readFS{made})
+	part, err := inspect.ReadRebuilt(readfs.Of(made))
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +101,7 @@ func (p *plan) emptiedQueues(ctx context.Context, made mappedfile.FS, old []stri
 	}
 	segs, _, logErr := p.dir.Segments(func(inspect.Finding) {})
 	size, sizeErr := sizeOf(made, sample)
-	rebuilt, err := inspect.Open(readFS{made})
+	rebuilt, err := inspect.Open(readfs.Of(made))
 	if p.err = errors.Join(p.err, logErr, sizeErr, err); p.err != nil || len(segs) == 0 || segs[0].Start == 0 {
 		return nil
 	}
@@ -142,7 +143,7 @@ func (p *plan) endsBefore(ctx context.Context, queue inspect.QueueFilter, physic
 // findLost lists the messages that have a unit in the store but not in the rebuilt queues, except for expired ones. It
 // ignores stale units at a queue's end, and what it cannot read of the store's queues, because a swap is the remedy for those.
 func (p *plan) findLost(ctx context.Context, made mappedfile.FS, part inspect.RebuiltPart) error {
-	rebuilt, err := inspect.Open(readFS{made})
+	rebuilt, err := inspect.Open(readfs.Of(made))
 	if err != nil {
 		return err
 	}
@@ -223,7 +224,7 @@ func listFiles(fsys mappedfile.FS, dir string) ([]string, error) {
 
 // patchQueues writes the units of a rebuilt log range into the queues. It copies missing queue files whole.
 func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part inspect.RebuiltPart) error {
-	dir, err := inspect.Open(readFS{made})
+	dir, err := inspect.Open(readfs.Of(made))
 	if err != nil {
 		return err
 	}

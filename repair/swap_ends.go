@@ -9,13 +9,14 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // keepEnds saves the next offset of each queue that ends later in the store than in the rebuild, so that no offset is used twice.
 // It ignores what it cannot read of the store's queues, because a swap is the remedy for those.
 func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.RebuiltPart) error {
-	rebuilt, err := inspect.Open(readFS{made})
+	rebuilt, err := inspect.Open(readfs.Of(made))
 	if err != nil {
 		return err
 	}

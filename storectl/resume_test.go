@@ -21,8 +21,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 )
 
 // idleStore returns a store whose files were last modified long ago.
@@ -142,7 +142,7 @@ func TestAResumedSnapshotCopiesOnlyWhatChanged(t *testing.T) {
 	args := []string{"snapshot", dir, "--share", "copy", "--to"}
 	interruptAt(t, countSteps(t, append(args, newPath(t))...)-1, append(args, to)...)
 	kept := newPath(t)
-	require.NoError(t, os.Link(filepath.Join(to+".partial", jobdir.ResultFolder, first), kept))
+	require.NoError(t, os.Link(filepath.Join(to+".partial", workdir.ResultFolder, first), kept))
 
 	status, _, errOut := call(t, "snapshot", idleStore(t), "--to", to)
 	require.Equal(t, cli.StatusTrouble, status)
@@ -154,7 +154,7 @@ func TestAResumedSnapshotCopiesOnlyWhatChanged(t *testing.T) {
 	planted.New(t, dir).Xor(second, 500)
 	require.NoError(t, os.Chtimes(filepath.Join(dir, second), time.Time{}, time.Unix(1e9+1, 0)))
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue", "GoldenTiny")))
-	planted.New(t, filepath.Join(to+".partial", jobdir.ResultFolder)).Cut("checkpoint", 1)
+	planted.New(t, filepath.Join(to+".partial", workdir.ResultFolder)).Cut("checkpoint", 1)
 	mustWork(t, append(args, to)...)
 	mustWork(t, append(args, whole)...)
 	requireSameFiles(t, whole, to)
@@ -193,7 +193,7 @@ func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
 	input, to, whole := exportOf(t, idleStore(t)), newPath(t), newPath(t)
 	interruptAt(t, 300, importArgs(to, input)...)
 	h := planted.New(t, to)
-	h.Move(derive.ImportDir+"/"+jobdir.ResultFolder+"/commitlog", "commitlog")
+	h.Move(derive.ImportDir+"/"+workdir.ResultFolder+"/commitlog", "commitlog")
 	_, _, errOut := call(t, importArgs(to, input)...)
 	require.Contains(t, errOut, "the directory is not empty: import creates a new store") // it could be the log of a broker that was started there
 	h.Write(derive.ImportDir+"/moving", "")
@@ -204,12 +204,12 @@ func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
 
 func TestAWorkDirectoryHasOneUser(t *testing.T) {
 	t.Parallel()
-	w, err := jobdir.OpenWork(newPath(t), "job")
+	w, err := workdir.Open(newPath(t), "job")
 	require.NoError(t, err)
-	_, err = jobdir.OpenWork(w.Path, "job")
+	_, err = workdir.Open(w.Path, "job")
 	require.ErrorIs(t, err, rocketstore.ErrLocked)
 	require.NoError(t, w.Remove())
-	_, err = jobdir.OpenWork(idleStore(t), "job")
+	_, err = workdir.Open(idleStore(t), "job")
 	require.ErrorContains(t, err, "cannot be resumed")
 }
 

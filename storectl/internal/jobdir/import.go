@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -30,7 +31,7 @@ const movingFile = "moving"
 // Import is the target of an import. The store grows in a work directory inside it, because the target may be a mount
 // point.
 type Import struct {
-	*Work
+	*workdir.Work
 	dir   string
 	logs  []string // absolute paths of --commitlog
 	fresh *Fresh   // nil if an earlier run began the import
@@ -54,7 +55,7 @@ func OpenImport(dir string, o *rocketstore.Options) (t *Import, err error) {
 	for _, log := range o.LogDirs {
 		t.logs = append(t.logs, absolutePath(log))
 	}
-	if t.Work, err = OpenWork(work, ImportJob(o, t.logs)); err != nil {
+	if t.Work, err = workdir.Open(work, ImportJob(o, t.logs)); err != nil {
 		return nil, err
 	}
 	if err := t.takeBack(); err != nil {
@@ -92,7 +93,7 @@ func (t *Import) takeBack() error {
 		return err
 	}
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.Name() == derive.ImportDir || t.holdsLog(e.Name()) })
-	if len(entries) > 0 && !exists(t.file(movingFile)) {
+	if len(entries) > 0 && !exists(t.File(movingFile)) {
 		return t.NotEmpty()
 	}
 	if err := moveEntries(entries, t.dir, t.Result()); err != nil {
@@ -101,7 +102,7 @@ func (t *Import) takeBack() error {
 	if err := errors.Join(safefile.SyncDir(t.Result()), safefile.SyncDir(t.dir)); err != nil {
 		return err
 	}
-	return os.RemoveAll(t.file(movingFile))
+	return os.RemoveAll(t.File(movingFile))
 }
 
 // holdsLog reports whether --commitlog names an entry of the target, or a folder below that entry.
@@ -115,7 +116,7 @@ func (t *Import) Publish() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(newdir.In(t.Result(), t.noteFinalPlace), safefile.WriteFile(t.file(movingFile), nil, 0o640)); err != nil {
+	if err := errors.Join(newdir.In(t.Result(), t.noteFinalPlace), safefile.WriteFile(t.File(movingFile), nil, 0o640)); err != nil {
 		return err
 	}
 	if err := moveEntries(entries, t.Result(), t.dir); err != nil {

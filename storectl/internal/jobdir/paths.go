@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -38,7 +39,7 @@ func WithStoreHint(path string, err error) error {
 	if errors.Is(err, fs.ErrPermission) || strings.Contains(err.Error(), hint) {
 		return err
 	}
-	if job, ok := unfinished(path); ok {
+	if job, ok := workdir.Unfinished(path); ok {
 		return fmt.Errorf("%s holds an unfinished %s: repeat that command to complete it", path, job)
 	}
 	candidates := []string{filepath.Join(path, "store")}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 )
 
 const (
@@ -19,12 +20,12 @@ const (
 // If it has continued such work, it calls resumed with the number of files that it did not copy again.
 func Snapshot(ctx context.Context, d *inspect.Dir, target snapshot.Dir, to string, report func(inspect.Finding), resumed func(reused int)) (_ *inspect.Snapshot, err error) {
 	t := &snapshotDir{Dir: target}
-	if t.work, err = OpenWork(filepath.Clean(to)+".partial", "snapshot of "+absolutePath(t.From.Dir)); err != nil {
+	if t.work, err = workdir.Open(filepath.Clean(to)+".partial", "snapshot of "+absolutePath(t.From.Dir)); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, t.work.Close()) }()
 	t.Path = t.work.Result()
-	if t.journal, err = loadCopyJournal(t.work.file("copies")); err != nil {
+	if t.journal, err = loadCopyJournal(t.work.File("copies")); err != nil {
 		return nil, err
 	}
 	if t.work.Resumed {
@@ -39,9 +40,9 @@ func Snapshot(ctx context.Context, d *inspect.Dir, target snapshot.Dir, to strin
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
-		return nil, errors.Join(Resumable(err, t.work.Path), t.save())
+		return nil, errors.Join(workdir.Resumable(err, t.work.Path), t.save())
 	case err != nil && t.work.Resumed:
-		return nil, Resumable(err, t.work.Path)
+		return nil, workdir.Resumable(err, t.work.Path)
 	case t.work.Resumed:
 		resumed(t.reused)
 	}
@@ -51,7 +52,7 @@ func Snapshot(ctx context.Context, d *inspect.Dir, target snapshot.Dir, to strin
 // snapshotDir is the directory of a snapshot that a later run can resume.
 type snapshotDir struct {
 	snapshot.Dir
-	work    *Work
+	work    *workdir.Work
 	journal *copyJournal
 	reused  int // files
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
+	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -89,7 +89,7 @@ func rebuildInto(ctx context.Context, a *cli.App, d *inspect.Dir, to string, acc
 		err = giveEntries(account, to)
 	}
 	if errors.Is(err, context.Canceled) {
-		err = jobdir.Resumable(err, to)
+		err = workdir.Resumable(err, to)
 	}
 	if err != nil {
 		return fmt.Errorf("rebuild into %s: %w", to, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
+	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -119,7 +120,7 @@ func newStore(ctx context.Context, a *cli.App, dir string, o *rocketstore.Option
 		return t.Abandon(err)
 	}
 	if err != nil {
-		return errors.Join(jobdir.Resumable(err, dir), t.Close())
+		return errors.Join(workdir.Resumable(err, dir), t.Close())
 	}
 	if done.ResumedAt > 0 {
 		a.Remark(fmt.Sprintf("resumed an interrupted import at offset %d", done.ResumedAt))

@@ -1,4 +1,5 @@
-package repair
+// Package readfs adapts the file layer of a store to io/fs, which package inspect reads.
+package readfs
 
 import (
 	"errors"
@@ -11,7 +12,9 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// readFS adapts the store to io/fs, which package inspect reads.
+// Of returns the files of a store.
+func Of(fsys mappedfile.FS) fs.FS { return readFS{fsys} }
+
 type readFS struct{ mappedfile.FS }
 
 // Open implements fs.FS.

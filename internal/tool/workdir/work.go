@@ -1,4 +1,5 @@
-package jobdir
+// Package workdir keeps the result of a long command apart until it is complete, so that a later run can resume it.
+package workdir
 
 import (
 	"errors"
@@ -20,7 +21,7 @@ const (
 	ResultFolder = "incomplete"
 )
 
-// Work holds the result of a snapshot or an import until it is complete. It survives an interruption, and is not
+// Work holds the result of a snapshot, an import or a restore until it is complete. It survives an interruption, and is not
 // itself a store.
 type Work struct {
 	Path    string
@@ -29,8 +30,8 @@ type Work struct {
 	lock    io.Closer
 }
 
-// OpenWork creates and locks a work directory, or reopens that of the same job.
-func OpenWork(path, job string) (*Work, error) {
+// Open creates and locks a work directory, or reopens that of the same job.
+func Open(path, job string) (*Work, error) {
 	entries, _ := os.ReadDir(path) // creating the directory reports an error
 	foreign := func(e fs.DirEntry) bool { return e.Name() != jobLockFile && e.Name() != jobFile+".tmp" }
 	if !exists(filepath.Join(path, jobFile)) && slices.ContainsFunc(entries, foreign) {
@@ -59,10 +60,10 @@ func (w *Work) claim(job string) error {
 		return fmt.Errorf("%s: %w", w.Path, err)
 	}
 	w.lock = lock
-	saved, err := safefile.ReadFile(w.file(jobFile), maxJobFile)
+	saved, err := safefile.ReadFile(w.File(jobFile), maxJobFile)
 	switch w.Resumed = err == nil; {
 	case errors.Is(err, fs.ErrNotExist):
-		err = safefile.WriteFile(w.file(jobFile), []byte(job), 0o640)
+		err = safefile.WriteFile(w.File(jobFile), []byte(job), 0o640)
 	case w.Resumed && string(saved) != job:
 		err = fmt.Errorf("%s holds an unfinished %s: repeat that command, or remove the folder", w.Path, saved)
 	}
@@ -73,10 +74,10 @@ func (w *Work) claim(job string) error {
 }
 
 // Result returns the path of the folder in which the result grows.
-func (w *Work) Result() string { return w.file(ResultFolder) }
+func (w *Work) Result() string { return w.File(ResultFolder) }
 
-// file returns the path of a name inside the directory.
-func (w *Work) file(name string) string { return filepath.Join(w.Path, name) }
+// File returns the path of a name inside the directory.
+func (w *Work) File(name string) string { return filepath.Join(w.Path, name) }
 
 // Close releases the directory and keeps its content. It may be called twice.
 func (w *Work) Close() (err error) {
@@ -100,8 +101,13 @@ func Resumable(err error, dir string) error {
 	return fmt.Errorf("%w; run the same command to resume, or remove %s", err, dir)
 }
 
-// unfinished returns the job of the work directory at path, if there is one.
-func unfinished(path string) (job string, ok bool) {
+// Unfinished returns the job of the work directory at path, if there is one.
+func Unfinished(path string) (job string, ok bool) {
 	text, err := safefile.ReadFile(filepath.Join(path, jobFile), maxJobFile)
 	return string(text), err == nil && exists(filepath.Join(path, jobLockFile))
+}
+
+func exists(file string) bool {
+	_, err := os.Lstat(file)
+	return err == nil
 }
