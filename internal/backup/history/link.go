@@ -15,6 +15,8 @@ import (
 // ErrAmbiguous means that the bucket has several histories, and the caller must name one.
 var ErrAmbiguous = errors.New("the backup has several histories")
 
+var errNoBackup = fmt.Errorf("there is no backup at this address: %w", fs.ErrNotExist)
+
 const idFormat = "%d-%016x"
 
 // Histories links the packs, and returns the history with the newest record first. It fetches each pack in which another ends.
@@ -27,7 +29,7 @@ func (l *Listing) Choose(ctx context.Context, id string) (*History, error) {
 	if err != nil {
 		return nil, err
 	} else if len(all) == 0 {
-		return nil, fmt.Errorf("there is no backup at this address: %w", fs.ErrNotExist)
+		return nil, errNoBackup
 	}
 	var fit []*History
 	var at place
@@ -92,9 +94,9 @@ func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ 
 		if continued[last.end()] || ending[last.end()] != last || recentOnly && isFarBehind(all, last) {
 			continue
 		}
-		if h, err := holder(ctx, all, last); err != nil {
+		if held, err := seemsHeld(ctx, all, last); err != nil {
 			return nil, err
-		} else if h != nil {
+		} else if held {
 			continue
 		}
 		h := &History{Listing: l}
@@ -124,14 +126,19 @@ func isFarBehind(all []*History, tail Pack) bool {
 	})
 }
 
-// holder returns the first history that holds the end of an object, or nil.
-func holder(ctx context.Context, all []*History, o Object) (*History, error) {
+// seemsHeld reports whether a history holds the end of an object. If the pack there is lost, the times decide, so that the
+// rest of the backup stays usable.
+func seemsHeld(ctx context.Context, all []*History, o Object) (bool, error) {
 	for _, h := range all {
-		if held, err := h.Holds(ctx, o); held || err != nil {
-			return h, err
+		held, err := h.Holds(ctx, o)
+		if lost, ok := Lost(err); ok {
+			held, err = o.Time <= lost.Time || !o.IsPack(), nil
+		}
+		if held || err != nil {
+			return held, err
 		}
 	}
-	return nil, nil
+	return false, nil
 }
 
 // joinAtGaps makes each run continue the newest run that ended before it. The runs come newest first.

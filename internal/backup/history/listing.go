@@ -83,13 +83,15 @@ func listOnce(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, 
 		}
 	}
 	for _, list := range []*[]Object{&l.Packs, &l.States, &l.Files} {
-		slices.SortFunc(*list, func(a, b Object) int {
-			return cmp.Or(cmp.Compare(a.To, b.To), byTime(a, b), bytes.Compare(a.Hash[:], b.Hash[:]))
-		})
+		slices.SortFunc(*list, byEnd)
 		*list = slices.Compact(*list) // pages may overlap
 	}
 	slices.Sort(l.Foreign)
 	return l, nil
+}
+
+func byEnd(a, b Object) int {
+	return cmp.Or(cmp.Compare(a.To, b.To), byTime(a, b), bytes.Compare(a.Hash[:], b.Hash[:]))
 }
 
 func byTime(a, b Object) int { return cmp.Compare(a.Time, b.Time) }

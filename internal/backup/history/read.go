@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"iter"
 	"runtime"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -48,6 +49,15 @@ func (e *ObjectError) Error() string {
 
 // Unwrap returns the cause.
 func (e *ObjectError) Unwrap() error { return e.Err }
+
+// Lost returns the object that an error shows to be damaged, missing or frozen. A second try would not help.
+func Lost(err error) (name pack.Name, lost bool) {
+	e, ok := errors.AsType[*ObjectError](err)
+	if !ok {
+		return name, false
+	}
+	return e.Name, errors.Is(e, mappedfile.ErrCorrupt) || errors.Is(e, fs.ErrNotExist) || errors.Is(e, fs.ErrPermission) || errors.Is(e, fs.ErrInvalid)
+}
 
 // Read returns the log that a pack holds. The bytes are valid until the listing reads another pack. If an uploader has merged
 // a tail pack since the listing, they come from the new pack.
@@ -163,10 +173,24 @@ func (p padded) ReadAt(b []byte, at int64) (int, error) {
 	return len(b), nil
 }
 
-// without returns a listing that lacks a pack, and knows the same sums.
-func (l *Listing) without(name pack.Name) *Listing {
-	rest := *l
-	l.last = Pack{} // both use one buffer
-	rest.Packs = slices.DeleteFunc(slices.Clone(l.Packs), func(p Pack) bool { return p.Name == name })
-	return &rest
+// InSegment reports whether a segment of a store has the bytes of a pack. It needs only the pack's name.
+func InSegment(p Pack, segment io.ReaderAt, segmentSize int64) (bool, error) {
+	sum, b := p.Before, make([]byte, min(p.To-p.From, 1<<20))
+	for at := p.From; at < p.To; at += int64(len(b)) {
+		b = b[:min(int64(len(b)), p.To-at)]
+		n, err := segment.ReadAt(b, at%segmentSize)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return false, err
+		}
+		sum = sum.Extend(b[:n])
+	}
+	return sum == p.After, nil
 }
+
+// SegmentFile returns the path, in a store, of the segment with a physical offset.
+func SegmentFile(offset, segmentSize int64) string {
+	return layout.CommitLog + "/" + mappedfile.SegmentName(offset-offset%segmentSize)
+}
+
+// Release frees the buffers of the last pack.
+func (l *Listing) Release() { l.decoder, l.last, l.log = pack.Decoder{}, Pack{}, nil }

@@ -1,0 +1,131 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"io/fs"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/backup/history"
+	"github.com/rocketstore/rocketstore/internal/format/pack"
+)
+
+// ErrAmbiguous means that several histories were written at the same time, so [Point].History must name one.
+var ErrAmbiguous = history.ErrAmbiguous
+
+// History is one course that the log has taken. A cut, or a restored store that uploads again, starts another.
+type History struct {
+	// ID selects the history in a [Point]. It may change as the backup grows, but an earlier one works until its pack is pruned.
+	ID string
+	// Ranges are the parts in which a restore can end. Gaps are those that the bucket lacks.
+	Ranges, Gaps []Range
+	// Packs and Bytes count its packs in the bucket, including those that other histories share.
+	Packs int
+	Bytes int64
+}
+
+// Range is a part of a history.
+type Range struct {
+	From, To     int64 // physical offsets
+	Since, Until time.Time
+	// Partial means that the bucket lacks a state, or older messages that the store had then. A restore needs [Point].Since.
+	Partial bool
+}
+
+func rangeOf(s history.Span, partial bool) Range {
+	return Range{s.From, s.To, time.UnixMilli(s.Oldest), time.UnixMilli(s.Time), partial}
+}
+
+func (b *Backup) list(ctx context.Context) (*history.Listing, error) {
+	return history.List(ctx, b.bucket, (*pack.Keys)(b.opts.Keys))
+}
+
+// Histories returns what can be restored, the history with the newest record first. Only [Backup.Verify] finds damaged objects.
+func (b *Backup) Histories(ctx context.Context) (histories []History, _ error) {
+	l, err := b.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all, err := l.Histories(ctx)
+	for _, h := range all {
+		described, err := describeHistory(ctx, h)
+		if err != nil {
+			return nil, err
+		}
+		histories = append(histories, described)
+	}
+	return histories, err
+}
+
+func describeHistory(ctx context.Context, h *history.History) (History, error) {
+	d := History{ID: h.ID, Packs: len(h.Packs)}
+	for _, p := range h.Packs {
+		d.Bytes += p.Size
+	}
+	for _, gap := range h.Gaps() {
+		d.Gaps = append(d.Gaps, rangeOf(gap, false))
+	}
+	if gap, lost, err := h.LostEnd(ctx); err != nil {
+		return d, err
+	} else if lost {
+		d.Gaps = append(d.Gaps, rangeOf(gap, false))
+	}
+	ranges, err := h.Ranges(ctx)
+	for _, r := range ranges {
+		d.Ranges = append(d.Ranges, rangeOf(r.Span, r.Partial))
+	}
+	return d, err
+}
+
+// VerifyOptions configure [Backup.Verify]. The zero value, and nil, work.
+type VerifyOptions struct {
+	// Store is a store directory whose log is compared with the backup. That finds repairs, which an upload does not notice.
+	Store fs.FS
+	// Progress receives the bytes fetched, and their total.
+	Progress func(done, total int64)
+}
+
+// Verified is the result of [Backup.Verify].
+type Verified struct {
+	Objects int
+	Bytes   int64
+	// Problems names each changed or missing object. Warnings do not affect a restore.
+	Problems, Warnings []string
+}
+
+// Verify fetches and checks every object. It also finds each missing one that another needs. Nothing needs a state, so the
+// loss of one shows only if it was the only one. An error means that the check did not finish, or that the bucket has no backup.
+func (b *Backup) Verify(ctx context.Context, o *VerifyOptions) (*Verified, error) {
+	l, err := b.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	res, err := l.Verify(ctx, history.VerifyOptions(*cmp.Or(o, &VerifyOptions{})))
+	return (*Verified)(res), err
+}
+
+// PruneOptions configure [Backup.Prune]. The zero value, and nil, work.
+type PruneOptions struct {
+	// DryRun only reports what would be deleted.
+	DryRun bool
+}
+
+// Pruned is the result of [Backup.Prune].
+type Pruned struct {
+	Deleted []string // names of objects
+	Bytes   int64
+	// Warnings reports a deletion that the bucket has refused. The later ones were not tried.
+	Warnings []string
+}
+
+// Prune deletes the objects that are older than [Options].MaxAge, unless the newest state or one within that age needs them.
+// A state needs the whole log that its store had. Prune also deletes tail packs that a full pack covers, and thins out states
+// to one an hour after a day. It is safe beside an upload, and may be interrupted.
+func (b *Backup) Prune(ctx context.Context, o *PruneOptions) (*Pruned, error) {
+	l, err := b.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	res, err := l.Prune(ctx, time.Now(), b.opts.MaxAge, o != nil && o.DryRun)
+	return (*Pruned)(res), err
+}

@@ -1,0 +1,197 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/format/pack"
+)
+
+// States that are older than a day thin out to one an hour. Both are in ms.
+const hour, day = 3600 * 1000, 24 * 3600 * 1000
+
+// Pruned is described by backup.Pruned.
+type Pruned struct {
+	Deleted  []string
+	Bytes    int64
+	Warnings []string
+}
+
+// Prune deletes what no restore to a moment within maxAge needs. With 0, no message expires.
+func (l *Listing) Prune(ctx context.Context, now time.Time, maxAge time.Duration, dryRun bool) (*Pruned, error) {
+	p := &pruner{Listing: l, now: now.UnixMilli(), keep: map[Object]bool{}, named: map[string]bool{}, filesBefore: math.MaxInt64}
+	if maxAge > 0 {
+		p.cutoff = now.Add(-maxAge).UnixMilli()
+	}
+	unneeded, err := p.plan(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was deleted: %w", err)
+	}
+	done := &Pruned{}
+	for i, o := range unneeded {
+		if !dryRun {
+			err = l.Bucket.Delete(ctx, o.String())
+		}
+		if err != nil { // the object may need the next ones
+			done.Warnings = append(done.Warnings, fmt.Sprintf("the bucket did not delete %s, so %d unneeded objects stay: %v", o, len(unneeded)-i, err))
+			return done, ctx.Err()
+		}
+		done.Deleted, done.Bytes = append(done.Deleted, o.String()), done.Bytes+o.Size
+	}
+	return done, nil
+}
+
+// pruner decides what stays. Times are in ms.
+type pruner struct {
+	*Listing
+	now, cutoff int64
+	keep        map[Object]bool // has all states and packs of the histories
+	named       map[string]bool // the files of the states that stay
+	filesBefore int64           // a later file may belong to a state that is on its way
+}
+
+// plan returns the unneeded objects. Each comes before those that it needs, so an interruption leaves a sound backup.
+func (p *pruner) plan(ctx context.Context) ([]Object, error) {
+	all, err := p.Histories(ctx)
+	if err != nil {
+		return nil, err
+	} else if len(all) == 0 {
+		return nil, errNoBackup
+	}
+	var live []*History
+	for i, h := range all {
+		if stays, err := p.planHistory(ctx, h, i == 0); err != nil {
+			return nil, err
+		} else if stays {
+			live = append(live, h)
+		}
+	}
+	states, err := p.planStrays(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var spare, branches, oldest []Object
+	for _, o := range p.Packs {
+		switch keep, linked := p.keep[o]; {
+		case keep:
+		case slices.ContainsFunc(live, func(h *History) bool { return h.has(o) }):
+			oldest = append(oldest, o)
+		case linked:
+			branches = append(branches, o)
+		default:
+			if goes, err := p.isSpare(ctx, all, o); err != nil {
+				return nil, err
+			} else if goes {
+				spare = append(spare, o)
+			}
+		}
+	}
+	slices.Reverse(branches)
+	files := slices.DeleteFunc(slices.Clone(p.Files), func(o Object) bool { return p.named[o.String()] || o.Time >= p.filesBefore })
+	return slices.Concat(states, files, spare, branches, oldest), nil
+}
+
+// planHistory marks what a history needs, and reports whether it stays.
+func (p *pruner) planHistory(ctx context.Context, h *History, newest bool) (stays bool, _ error) {
+	span := SpanOf(h.Packs)
+	states, err := h.ownStates(ctx, span)
+	if err != nil {
+		return false, err
+	}
+	for _, o := range slices.Concat(states, h.Packs) {
+		p.mark(o, false)
+		stays = stays || o.Time >= p.cutoff
+	}
+	if !stays && !newest {
+		return false, nil
+	}
+	from := span.To
+	if states = p.thin(states); len(states) == 0 { // the first upload may go on
+		from, p.filesBefore = 0, 0
+	} else {
+		p.filesBefore = min(p.filesBefore, max(states[0].Time, states[len(states)-1].Time-day))
+	}
+	for _, o := range states {
+		start, err := p.keepState(ctx, o)
+		if err != nil {
+			return false, err
+		}
+		from = min(from, start)
+	}
+	needed := false
+	for i, o := range h.Packs {
+		lastFull := !slices.ContainsFunc(h.Packs[i+1:], isFull) // an uploader continues there
+		needed = needed || o.To > from || o.Time >= p.cutoff || lastFull
+		p.mark(o, needed)
+	}
+	return true, nil
+}
+
+func isFull(p Pack) bool { return p.Kind == pack.Full }
+
+func (p *pruner) mark(o Object, needed bool) { p.keep[o] = p.keep[o] || needed }
+
+// thin returns the states of a history that stay: always the one that a restore takes, and the one that was uploaded last.
+func (p *pruner) thin(states []Object) (kept []Object) {
+	var newest int64
+	for _, o := range states {
+		newest = max(newest, o.Time)
+	}
+	for i, o := range states {
+		firstOfHour := len(kept) == 0 || kept[len(kept)-1].Time/hour != o.Time/hour
+		if i+1 == len(states) || o.Time == newest || o.Time >= p.cutoff && (firstOfHour || o.Time >= p.now-day) {
+			kept = append(kept, o)
+		}
+	}
+	return kept
+}
+
+// keepState keeps a state with its files, and returns where its log starts.
+func (p *pruner) keepState(ctx context.Context, o Object) (int64, error) {
+	s, err := p.State(ctx, o)
+	if err != nil {
+		return 0, err
+	}
+	p.mark(o, true)
+	for name := range s.Objects() {
+		p.named[name] = true
+	}
+	return s.LogStart, nil
+}
+
+// planStrays decides about the states whose packs are missing, and returns all states that go.
+func (p *pruner) planStrays(ctx context.Context) (unneeded []Object, _ error) {
+	for _, o := range p.States {
+		keep, linked := p.keep[o]
+		if !linked && (o.Time >= p.cutoff || o == slices.MaxFunc(p.States, byTime)) {
+			if _, err := p.keepState(ctx, o); err != nil {
+				return nil, err
+			}
+		} else if !keep {
+			unneeded = append(unneeded, o)
+		}
+	}
+	return unneeded, nil
+}
+
+// isSpare reports whether a pack can go that no history uses. A running uploader may continue it until a full pack covers it.
+func (p *pruner) isSpare(ctx context.Context, all []*History, o Pack) (bool, error) {
+	for _, h := range all {
+		cover, ok := h.PackAt(o.To - 1)
+		if !ok || p.keep[cover] && (isFull(o) || !isFull(cover) || cover.From > o.From) {
+			continue
+		}
+		if _, sound := p.sums[inside{cover.Hash, cover.To}]; !sound && p.keep[cover] {
+			if _, err := p.Read(ctx, cover); err != nil {
+				return false, err
+			}
+		}
+		if held, err := h.Holds(ctx, o); held || err != nil {
+			return held, err
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,143 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/backup/history"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/repair"
+)
+
+// replayMemory limits the cache of recovery, in bytes.
+const replayMemory = 32 << 20
+
+// complete turns the fetched files into a store that was stopped cleanly.
+func (r *restorer) complete(ctx context.Context) error {
+	if err := r.detachNote(); err != nil {
+		return err
+	}
+	if r.state.LogEnd > r.end {
+		if err := r.cut(ctx); err != nil {
+			return err
+		}
+	}
+	var timers int64
+	err := r.withStore(ctx, func(s *rocketstore.Store) error {
+		timers = s.Stats().Timers
+		return r.describe(s)
+	})
+	if refusal, ok := errors.AsType[*recovery.RefusedError](err); ok { // the original had that flaw too
+		r.warnf("the files are restored, but recovery refuses them: %v", refusal)
+		last := history.SpanOf(r.h.Between(r.start, r.end)).Time
+		r.result.NeedsRepair, r.result.LogStart, r.result.LogEnd, r.result.Time = true, r.start, r.end, time.UnixMilli(min(last, r.until))
+		return nil
+	} else if err != nil {
+		return err
+	}
+	// What was cut is still in the bucket.
+	err = r.removeIn(".", func(name string) bool { return name == layout.LostAndFound || name == layout.OwnLostAndFound })
+	return cmp.Or(err, r.addLaterTopics(ctx), r.completeTimers(ctx, timers > 0))
+}
+
+// detachNote removes from the store's note what is true only of the original. Directories of the log would lead outside.
+func (r *restorer) detachNote() error {
+	note, err := config.LoadMarker[mappedfile.File](r.to)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if note.Log = nil; r.stateTime == 0 {
+		note.Clean = nil
+	}
+	return config.SaveMarker[mappedfile.File](r.to, note)
+}
+
+// withStore opens the store so that it appends nothing.
+func (r *restorer) withStore(ctx context.Context, use func(*rocketstore.Store) error) error {
+	o := r.Store
+	o.FS, o.HoldDelayed, o.Recovery.Progress, o.Recovery.ReplayMemory = r.to, true, r.Progress, replayMemory
+	s, err := rocketstore.OpenContext(inside.ObeyNote(ctx, true), "", &o)
+	if err != nil {
+		return err
+	}
+	for _, w := range s.Report().Warnings {
+		if text := w.Kind + ": " + w.Text; !slices.Contains(r.warnings, text) {
+			r.warnf("%s", text)
+		}
+	}
+	return errors.Join(use(s), s.Close(ctx))
+}
+
+// cut goes back from a later state. Only a repair cuts inside a batch, before damage, or if the earlier state has expired.
+func (r *restorer) cut(ctx context.Context) error {
+	if err := r.withStore(ctx, func(s *rocketstore.Store) error { return s.Truncate(ctx, r.end) }); err == nil || ctx.Err() != nil {
+		return err
+	}
+	fix, err := repair.Open(r.to)
+	if err != nil {
+		return err
+	}
+	fix.Reuse = true
+	journal, err := fix.Cut(ctx, r.end)
+	if err == nil {
+		for _, text := range journal.Gone {
+			r.warnf("the backup has no earlier state, so the store lacks %s", text)
+		}
+	}
+	return errors.Join(err, fix.Close())
+}
+
+// describe notes which moment the store has reached.
+func (r *restorer) describe(s *rocketstore.Store) error {
+	r.result.LogStart, r.result.LogEnd = s.Bounds()
+	last := s.Report().LastRecord
+	if last < 0 {
+		return nil
+	}
+	head, err := inside.Of(s).Reader.Peek(last)
+	r.result.Time = time.UnixMilli(head.StoreTimestamp)
+	return err
+}
+
+// addLaterTopics takes the settings of topics that are newer than the state from the next one. RocketMQ would not serve their
+// messages, and retention would not know that they are compacted.
+func (r *restorer) addLaterTopics(ctx context.Context) error {
+	if r.state.LogEnd >= r.end {
+		return nil
+	}
+	_, next, err := firstState(ctx, r.h, r.h.StatesIn(history.Span{From: r.end, To: r.run.To}), r.h.Owns)
+	var table, later config.Topics
+	if next != nil {
+		_, err = config.Load[mappedfile.File](mappedfile.IOFS(newView(ctx, r.h, next, 0, 0)), &later)
+	}
+	if _, failure := config.Load[mappedfile.File](r.to, &table); err != nil || failure != nil {
+		r.warnf("topics that are newer than the state may lack their settings: %v", cmp.Or(err, failure))
+		return ctx.Err()
+	}
+	known := table.Table.Len()
+	for name, topic := range later.Table.All() {
+		queues, _ := r.to.ReadDir(layout.Queues + "/" + name) // none, if the topic has no message yet
+		if _, ok := table.Table.Get(name); !ok && len(queues) > 0 {
+			table.Table.Set(name, topic)
+		}
+	}
+	if table.Table.Len() == known {
+		return nil
+	}
+	table.Line = cmp.Or(table.Line, later.Line)
+	if err := config.Save[mappedfile.File](r.to, &table); err != nil {
+		return err
+	}
+	return r.withStore(ctx, r.describe) // fills the compaction logs
+}

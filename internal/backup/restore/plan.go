@@ -1,0 +1,232 @@
+// Package restore shows a point of a backup as a store directory, and makes a store of it.
+//
+// The log up to the point and the newest state that is not past it are a store after a crash, which recovery completes.
+// Before the first state there is only a later one. The store is then restored up to that state, and cut like any other.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/backup/history"
+	"github.com/rocketstore/rocketstore/internal/backup/saved"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+)
+
+// Point is described by backup.Point.
+type Point struct {
+	History      string
+	Since, Until time.Time
+	To           int64
+}
+
+func (p Point) check() error {
+	switch {
+	case p.To < 0:
+		return fmt.Errorf("the offset of the end is %d, want a positive one", p.To)
+	case p.To > 0 && !p.Until.IsZero():
+		return errors.New("the end is given as a time and as an offset: choose one")
+	case !p.Until.IsZero() && p.Since.After(p.Until):
+		return errors.New("the start is later than the end: choose an earlier start")
+	}
+	return nil
+}
+
+// plan says what makes up the store of a point.
+type plan struct {
+	Point
+	h          *history.History
+	until      int64        // ms
+	run        history.Span // the packs without a gap around the point
+	start, end int64        // of the restored log
+	state      *saved.State // its LogEnd may be past end
+	stateTime  int64        // ms; 0 if only the settings of a state are used
+	warnings   []string
+}
+
+// errLacks marks the errors that the ranges of the history explain.
+var errLacks = errors.New("the backup lacks")
+
+func newPlan(ctx context.Context, h *history.History, at Point) (*plan, error) {
+	p := &plan{Point: at, h: h, until: math.MaxInt64}
+	if !at.Until.IsZero() {
+		p.until = at.Until.UnixMilli()
+	}
+	for _, step := range []func(context.Context) error{p.findEnd, p.checkEnd, p.findState, p.findStart} {
+		if err := step(ctx); err != nil {
+			return nil, explain(ctx, h, err)
+		}
+	}
+	return p, nil
+}
+
+// explain adds what can be restored to an error about a missing part.
+func explain(ctx context.Context, h *history.History, err error) error {
+	name, lost := history.Lost(err)
+	if lost && !name.IsPack() {
+		return fmt.Errorf("%w; to use an earlier state, restore with --until %s", err, history.TimeText(name.Time-1))
+	} else if !lost && !errors.Is(err, errLacks) {
+		return err
+	}
+	ranges, failure := h.Without(name).Ranges(ctx)
+	if len(ranges) == 0 {
+		return errors.Join(err, failure)
+	}
+	var texts []string
+	for _, r := range ranges {
+		texts = append(texts, r.String())
+	}
+	return fmt.Errorf("%w; a restore can end (--until or --to) in %s", err, strings.Join(texts, ", or in "))
+}
+
+func (p *plan) warnf(format string, args ...any) {
+	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
+}
+
+// findEnd ends the log before the first record that is later than the point, or reaches past it.
+func (p *plan) findEnd(ctx context.Context) (err error) {
+	if p.To == 0 {
+		p.end, err = p.h.EndAt(ctx, p.until)
+		return err
+	}
+	last, ok := p.h.PackAt(p.To - 1)
+	if !ok {
+		return fmt.Errorf("%w the log before offset %d", errLacks, p.To)
+	}
+	if p.end = p.To; p.To == last.To {
+		return nil
+	}
+	log, err := p.h.Read(ctx, last)
+	p.end = last.From
+	for r := range history.Records(last, log) {
+		if end := r.PhysicalOffset + int64(r.Size); end <= p.To {
+			p.end = end
+		}
+	}
+	return err
+}
+
+// checkEnd refuses a point in a gap, and finds its run.
+func (p *plan) checkEnd(ctx context.Context) error {
+	gaps := p.h.Gaps()
+	if whole := history.SpanOf(p.h.Packs); p.To == 0 && p.end == whole.To && p.until > whole.Time {
+		if gap, lost, err := p.h.LostEnd(ctx); err != nil {
+			return err
+		} else if lost {
+			return fmt.Errorf("%w its last packs, with %v", errLacks, gap)
+		}
+	}
+	for _, gap := range gaps {
+		if gap.To == p.end && p.until <= gap.Oldest {
+			p.end = gap.From
+		} else if gap.To == p.end && gap.From < gap.To {
+			return fmt.Errorf("%w %v", errLacks, gap)
+		}
+	}
+	for _, run := range p.h.Runs() {
+		if p.run = history.SpanOf(run); p.run.From < p.end && p.end <= p.run.To {
+			return nil
+		}
+	}
+	if len(p.h.Packs) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w a record that is early enough", errLacks)
+}
+
+// findState takes the newest state that is not past the point, or else the first later one.
+func (p *plan) findState(ctx context.Context) error {
+	var earlier, later []history.Object
+	for _, o := range p.h.StatesIn(p.run) {
+		if o.To <= p.end && o.Time <= p.until {
+			earlier = append(earlier, o)
+		} else {
+			later = append(later, o)
+		}
+	}
+	slices.Reverse(earlier)
+	o, s, err := firstState(ctx, p.h, slices.Concat(earlier, later), p.h.Holds)
+	switch {
+	case err != nil:
+		return err
+	case s != nil && (s.LogStart < p.end || p.end == 0):
+		if p.state, p.stateTime = s, o.Time; o.To > p.end || o.Time > p.until {
+			p.warnf("the first state is of %s, so settings and consumer offsets come from then; "+
+				"a topic or group that was deleted before that needs them again", history.TimeText(o.Time))
+		}
+		return nil
+	case p.Since.IsZero():
+		return fmt.Errorf("%w a state for offset %d", errLacks, p.end)
+	}
+	p.warnf("the backup has no state for this point: the store lacks consumer offsets, and all that had left its log")
+	p.state, err = settingsOnly(ctx, p.h)
+	return err
+}
+
+// firstState fetches the first of some states that belongs to the history, or returns nil.
+func firstState(ctx context.Context, h *history.History, states []history.Object,
+	belongs func(context.Context, history.Object) (bool, error),
+) (history.Object, *saved.State, error) {
+	for _, o := range states {
+		if ok, err := belongs(ctx, o); err != nil {
+			return o, nil, err
+		} else if ok {
+			s, err := h.State(ctx, o)
+			return o, s, err
+		}
+	}
+	return history.Object{}, nil, nil
+}
+
+// settingsOnly returns a state for a log without one. It takes the dialect, the sizes and the topics from any other.
+func settingsOnly(ctx context.Context, h *history.History) (*saved.State, error) {
+	if h.SegmentSize() == 0 && len(h.Packs) > 0 {
+		if _, err := h.Read(ctx, h.Packs[len(h.Packs)-1]); err != nil {
+			return nil, err
+		}
+	}
+	bare := &saved.State{SegmentSize: h.SegmentSize()}
+	if len(h.States) == 0 {
+		return bare, nil
+	}
+	s, err := h.State(ctx, h.States[len(h.States)-1])
+	if err == nil && s.SegmentSize == bare.SegmentSize {
+		bare.Files = slices.DeleteFunc(s.Files, func(f saved.File) bool {
+			return !slices.Contains([]string{layout.Note, layout.Topics, layout.Groups, layout.AccessRules}, f.Name)
+		})
+	}
+	return bare, err
+}
+
+// findStart starts the log where the store's log then started, or with the segment of Since.
+func (p *plan) findStart(context.Context) error {
+	if p.start = p.state.LogStart; !p.Since.IsZero() && p.end > 0 {
+		since, packs := p.Since.UnixMilli(), p.h.Between(0, p.end)
+		if since >= p.run.Oldest {
+			packs = p.h.Between(p.run.From, p.end)
+		}
+		for len(packs) > 1 && packs[0].Time < since {
+			packs = packs[1:]
+		}
+		if p.start = packs[0].From; p.start >= p.run.From {
+			p.start = max(p.run.From, p.start-p.start%p.state.SegmentSize)
+		}
+	}
+	if p.start < p.run.From {
+		for _, gap := range p.h.Gaps() {
+			if gap.To == p.run.From {
+				return fmt.Errorf("%w %v", errLacks, gap)
+			}
+		}
+		return fmt.Errorf("%w its first packs, with offsets %d to %d (before %s)", errLacks, p.start, p.run.From, history.TimeText(p.run.Oldest))
+	}
+	if p.start > p.state.LogStart && p.stateTime > 0 {
+		p.warnf("offsets %d to %d of the store's log are left out, with the messages, timers, transactions and values there", p.state.LogStart, p.start)
+	}
+	return nil
+}

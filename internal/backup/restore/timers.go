@@ -1,0 +1,51 @@
+package restore
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/tool/pending"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
+	"github.com/rocketstore/rocketstore/timerlog"
+)
+
+// completeTimers writes RocketMQ's timer wheel, and counts the overdue timers if any timer waits.
+func (r *restorer) completeTimers(ctx context.Context, waiting bool) error {
+	rebuild := r.lacksWheel()
+	if !rebuild && !waiting {
+		return nil
+	}
+	d, err := inspect.Open(readfs.Of(r.to))
+	if err == nil && rebuild {
+		_, err = d.RebuildTimers(ctx, r.to, func(f inspect.Finding) { r.warnf("%s: %s", f.File, f.Text) })
+	}
+	if err != nil || !waiting {
+		return err
+	}
+	now := time.Now().UnixMilli()
+	if r.Store.Now != nil {
+		now = r.Store.Now()
+	}
+	for timer, err := range pending.List(ctx, d, pending.Query{Kinds: []string{pending.Timer}}, func(inspect.Finding) {}) {
+		if err != nil {
+			return err
+		}
+		if timer.Due <= now {
+			r.result.OverdueTimers++
+		}
+	}
+	return nil
+}
+
+// lacksWheel reports whether RocketMQ would look for timers in a wheel that is not there. A store that delivers nothing leaves
+// RocketMQ's own checkpoint as it is.
+func (r *restorer) lacksWheel() bool {
+	_, directory := r.to.(io.Closer)      // in memory, a wheel is large and of no use
+	c, _ := timerlog.ReadCheckpoint(r.to) // without one, RocketMQ reads all timers from the log
+	wheel, _ := safefile.Exists(r.to, timerlog.WheelFile)
+	return directory && !wheel && c.LogEnd > 0 && !timerindex.MayUseRocksDB(c, r.to)
+}
