@@ -20,6 +20,11 @@ func TestMain(m *testing.M) {
 	for _, name := range []string{"NAMESRV_ADDR", "ROCKETMQ_HOME", "ROCKETMQ_ZONE", "JAVA_OPT", "JAVA_OPT_EXT", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"} {
 		_ = os.Unsetenv(name)
 	}
+	for _, pair := range os.Environ() { // and from their S3 service
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
+			_ = os.Unsetenv(name)
+		}
+	}
 	debug.SetGCPercent(400) // each verb allocates its buffers again, and the live heap is small
 	m.Run()
 }

@@ -37,13 +37,13 @@ func handleSignals() (context.Context, context.CancelFunc) {
 // guardOutput protects a verb from a reader of its output that stalls or goes away. Call release after the last write.
 func guardOutput(a *cli.App, cmd *cobra.Command, stdout io.Writer) (release func()) {
 	switch strings.TrimPrefix(cmd.CommandPath(), "storectl ") {
-	case "broker", "namesrv", "dev", "follow", "serve":
+	case "broker", "namesrv", "dev", "follow", "serve", "backup":
 		if flagText(cmd, "print") != "true" {
 			surviveClosedPipes()
 			return cli.QueueOutput(a, stdout, flagText(cmd, "log-format"))
 		}
 	case "put", "import", "recover", "repair", "swap", "expire", "rebuild", "snapshot", "convert", "tx export",
-		"members recover", "demo", "bench", "consume":
+		"members recover", "demo", "bench", "consume", "restore", "backup prune":
 		surviveClosedPipes()
 	default: // nothing needs closing, so SIGPIPE may end the verb quietly, as in a pipe to head
 	}

@@ -12,9 +12,10 @@ import (
 
 // Progress is a progress bar with rate and remaining time.
 type Progress struct {
-	app *App
-	on  bool
-	bar *progressbar.ProgressBar // nil until there is something to show
+	app   *App
+	on    bool
+	phase string
+	bar   *progressbar.ProgressBar // nil until there is something to show
 }
 
 // Progress returns a bar that is visible only if standard error is a terminal.
@@ -53,22 +54,18 @@ func (p *Progress) Clear() {
 	}
 }
 
-// again resets the bar for the next phase.
-func (p *Progress) again() {
-	p.Clear()
-	p.bar = nil
+// UpdatePhase is Update for work in phases. Each phase starts the bar again.
+func (p *Progress) UpdatePhase(phase string, done, total int64) {
+	if phase != p.phase {
+		p.Clear()
+		p.phase, p.bar = phase, nil
+	}
+	p.Update(done, total)
 }
 
 // WatchRecovery shows the progress of recovery on a terminal. The caller clears the bar.
 func WatchRecovery(a *App, o *rocketstore.Options) *Progress {
 	bar := a.Progress()
-	phase := ""
-	o.Recovery.Progress = func(now string, done, total int64) {
-		if now != phase {
-			phase = now
-			bar.again()
-		}
-		bar.Update(done, total)
-	}
+	o.Recovery.Progress = bar.UpdatePhase
 	return bar
 }

@@ -48,7 +48,7 @@ func checkRepeats(a *cli.App, cmd *cobra.Command, args []string) error {
 func namesData(cmd *cobra.Command, flag string) bool {
 	switch flag {
 	case "topic", "queue", "key", "tag", "group", "file", "by", "from", "from-queue-offset", "to-queue-offset",
-		"since", "until", "time", "older-than", "max-bytes", "to-group", "to-topic":
+		"since", "until", "time", "older-than", "max-bytes", "to-group", "to-topic", "history":
 		return true
 	case "to": // a bound in the log, not the directory for a result
 		return cmd.Flag(flag).Value.Type() == "int64"

@@ -13,6 +13,7 @@ import (
 
 // Broker exports a broker's metrics to Prometheus once the broker has started.
 type Broker struct {
+	Backup // nil without a backup; it gives the warning of the probes
 	broker atomic.Pointer[broker.Broker]
 	member atomic.Pointer[broker.Member] // set instead of broker if the broker is replicated
 }
@@ -100,6 +101,7 @@ func (c *Broker) Describe(descs chan<- *prometheus.Desc) {
 		descs <- m.Desc()
 	}
 	describeMember(descs)
+	c.Backup.Describe(descs)
 }
 
 // Collect implements prometheus.Collector.
@@ -121,7 +123,9 @@ func (c *Broker) Collect(metrics chan<- prometheus.Metric) {
 	collectByCode(metrics, requestsDesc(brokerPrefix), stats.Requests)
 	metrics <- prometheus.MustNewConstHistogram(brokerPuts(), uint64(stats.Puts.Count()), stats.PutTime.Seconds(), putBuckets(&stats))
 	collectLags(b, metrics)
-	for _, m := range storeMetrics(b.Store().Stats()) {
+	store := b.Store().Stats()
+	collectBackup(metrics, store.Backup)
+	for _, m := range storeMetrics(store) {
 		metrics <- m
 	}
 }

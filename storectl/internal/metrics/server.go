@@ -49,13 +49,13 @@ func Serve(ctx context.Context, addr string, c Source, droppedLines func() float
 	}, droppedLines))
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { printHealthy(w, c) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if why := c.Problem(); why != "" {
 			http.Error(w, why, http.StatusServiceUnavailable)
 			return
 		}
-		fmt.Fprintln(w, "ok")
+		printHealthy(w, c)
 	})
 	s := &Server{
 		Addr: l.Addr().String(), ended: make(chan error, 1),
@@ -63,6 +63,16 @@ func Serve(ctx context.Context, addr string, c Source, droppedLines func() float
 	}
 	go func() { s.ended <- s.http.Serve(l) }()
 	return s, nil
+}
+
+// printHealthy answers a probe that succeeds. It adds the source's warning, if it has one.
+func printHealthy(w http.ResponseWriter, c Source) {
+	fmt.Fprintln(w, "ok")
+	if source, ok := c.(interface{ Warning() string }); ok {
+		if text := source.Warning(); text != "" {
+			fmt.Fprintln(w, "warning:", text)
+		}
+	}
 }
 
 // unlessServing returns the problem of a server that does not serve, or "".

@@ -11,8 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
+	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/metrics"
@@ -27,6 +29,8 @@ type brokerFlags struct {
 	dir                 string
 	logDirs             []string
 	tiered              string
+	backupURL           string
+	upload              buckets.Upload
 	peers               flags.Peers
 	protection          broker.Protection
 	election, startTime time.Duration
@@ -69,6 +73,9 @@ accepts writes. A send succeeds once most of them have it on disk. Give each the
 --peers. They talk to each other on their port plus 3. See also "storectl help members".
 --ha-secret-file (haSecretFile) or --ha-tls-dir (haTLSDir) protects that port and the HA port.
 
+--backup copies the store to object storage while the broker runs. Sends never wait for the bucket,
+but retention does. Give all members of a group the same URL. See "storectl help backup".
+
 On SIGTERM, SIGINT or SIGHUP the broker unregisters, finishes pending requests, closes the store and
 exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
 until recovery is complete, while no name server accepts the broker, and for a member that lags,
@@ -82,6 +89,8 @@ is stuck, or lacks a leader or voters.`,
 	set.StringVar(&f.dir, "store", "", "the store directory (storePathRootDir)")
 	flags.AddLogDirs(cmd, &f.logDirs)
 	set.StringVar(&f.tiered, "tiered", "", "also serve the tiered storage in this folder (tieredStoreFilePath)")
+	set.StringVar(&f.backupURL, "backup", "", "keep a backup at this URL: s3://BUCKET/PREFIX or file:///PATH")
+	f.upload.AddTo(cmd)
 	for _, s := range settingFlags() {
 		set.StringP(s.flag, s.letter, "", s.help)
 	}
@@ -101,6 +110,9 @@ func runBroker(a *cli.App, cmd *cobra.Command, f *brokerFlags) error {
 	if o.Dir == "" {
 		return errors.New("no store directory is named: want --store DIR, or storePathRootDir in the file of --config")
 	}
+	if err := f.addBackup(cmd, o); err != nil {
+		return err
+	}
 	checkStore := stores.CheckUnused
 	if len(o.Peers) > 0 {
 		checkStore = stores.CheckNoWriter
@@ -114,6 +126,16 @@ func runBroker(a *cli.App, cmd *cobra.Command, f *brokerFlags) error {
 	ctx, stop := cli.UntilSignal(cmd.Context())
 	defer stop()
 	return serveBroker(ctx, a, o, f, log)
+}
+
+// addBackup applies --backup. An empty URL is an error, so that an unset shell variable does not turn the backup off.
+func (f *brokerFlags) addBackup(cmd *cobra.Command, o *broker.Options) (err error) {
+	if !cmd.Flags().Changed("backup") {
+		return f.upload.CheckUnused()
+	}
+	f.upload.LogDirs = o.Store.LogDirs
+	o.Store.Backup, err = f.upload.Target(f.backupURL, o.Dir)
+	return err
 }
 
 // headroom returns a ballast that is never touched, and so uses no physical memory. Without it, the broker's small
@@ -167,6 +189,9 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 // serveBroker runs the broker until ctx ends, and then stops it within the grace period.
 func serveBroker(ctx context.Context, a *cli.App, o *broker.Options, f *brokerFlags, log *slog.Logger) error {
 	collector := &metrics.Broker{}
+	if b, ok := o.Store.Backup.(*backup.Backup); ok {
+		collector.Backup = b.Status
+	}
 	probes, err := metrics.Serve(ctx, f.http, collector, a.DroppedLines)
 	if err != nil {
 		return err

@@ -104,19 +104,27 @@ func runFollow(ctx context.Context, a *cli.App, f *followFlags) (err error) {
 
 // copyWithProgress runs the copy and prints its status at intervals and at the end.
 func copyWithProgress(ctx context.Context, a *cli.App, f *followFlags) error {
+	err := reportWhile(func() error { return f.Run(ctx) }, f.every, func() {
+		_ = printFollowStatus(a, f.Status()) // a closed output must not stop a backup
+	})
+	if err != nil && (f.UntilCaughtUp || !errors.Is(err, context.Canceled)) {
+		return err
+	}
+	return printFollowStatus(a, f.Status())
+}
+
+// reportWhile calls report at intervals until work has returned.
+func reportWhile(work func() error, every time.Duration, report func()) error {
 	ended := make(chan error, 1)
-	go func() { ended <- f.Run(ctx) }()
-	tick := time.NewTicker(f.every)
+	go func() { ended <- work() }()
+	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			_ = printFollowStatus(a, f.Status()) // a closed output must not stop a backup
+			report()
 		case err := <-ended:
-			if err != nil && (f.UntilCaughtUp || !errors.Is(err, context.Canceled)) {
-				return err
-			}
-			return printFollowStatus(a, f.Status())
+			return err
 		}
 	}
 }

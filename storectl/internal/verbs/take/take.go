@@ -9,5 +9,7 @@ import (
 
 // Verbs returns the verbs of this section. Register a new one here.
 func Verbs(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{exportVerb(a), importVerb(a), resendVerb(a), carveVerb(a), snapshotVerb(a), followVerb(a), convertVerb(a)}
+	return []*cobra.Command{
+		exportVerb(a), importVerb(a), resendVerb(a), carveVerb(a), snapshotVerb(a), backupVerb(a), restoreVerb(a), followVerb(a), convertVerb(a),
+	}
 }

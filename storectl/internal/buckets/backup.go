@@ -1,0 +1,55 @@
+package buckets
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+)
+
+// Backup returns the backup at a URL. It adds the keys to the options.
+func (f *Flags) Backup(url string, o backup.Options) (*backup.Backup, error) {
+	b, keys, err := f.Open(url)
+	if err != nil {
+		return nil, err
+	}
+	o.Keys = (*backup.Keys)(keys)
+	return backup.New(b, &o), nil
+}
+
+// Upload holds the flags of the verbs that write a backup.
+type Upload struct {
+	Flags
+	backup.Options
+}
+
+// AddTo adds the flags to a verb.
+func (u *Upload) AddTo(cmd *cobra.Command) {
+	u.Flags.AddTo(cmd)
+	u.set.DurationVar(&u.Interval, "backup-interval", 0, "time between two uploads of new records (default 10s)")
+	u.set.BoolVar(&u.NewHistory, "new-history", false, "upload even if the URL holds the backup of another log, and keep both")
+}
+
+// CheckUnused refuses the flags in a run that has no URL.
+func (u *Upload) CheckUnused() error {
+	return errors.Join(u.Flags.CheckUnused(), u.refuse("new-history", "the URL of a backup"))
+}
+
+// Target returns the backup to which the store in dir goes.
+func (u *Upload) Target(url, dir string) (*backup.Backup, error) {
+	if u.Interval < 0 {
+		return nil, errors.New("--backup-interval must be positive")
+	}
+	if to := Dir(url); to != "" {
+		store := append([]string{dir, filepath.Join(dir, layout.CommitLog)}, u.LogDirs...)
+		if err := newdir.CheckOutside(newdir.Resolve(to), store...); err != nil {
+			return nil, fmt.Errorf("the backup %w", err)
+		}
+	}
+	return u.Backup(url, u.Options)
+}

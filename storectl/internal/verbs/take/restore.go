@@ -1,0 +1,89 @@
+package take
+
+import (
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+)
+
+const restoreHelp = `Make a store in the directory NEW from a backup, as it was at the newest or a chosen moment.
+"storectl backup list URL" shows the choices. A broker of either kind can open NEW. Consumers may get
+a message again, but skip none. NEW does not inherit the URL, so a trial cannot change the backup.
+
+NEW appears only when it is complete. An interruption leaves NEW.partial, and the same command
+resumes it. The exit status is 1 if NEW needs a repair, because the original store was damaged.`
+
+func restoreVerb(a *cli.App) *cobra.Command {
+	var at backup.Point
+	var times inspect.Filter
+	cmd := &cobra.Command{
+		Use:     "restore URL NEW [--until TIME | --to OFFSET]",
+		Short:   "Make a store from a backup in object storage, as it was at any moment",
+		Long:    restoreHelp,
+		Example: `  storectl restore s3://archive/shop new --until "2026-11-29 20:35"`,
+		Args:    cobra.ExactArgs(2),
+	}
+	flags.AddTimeRange(cmd, &times)
+	cmd.Flag("since").Usage = "start the log with the segment of this time (default: where the store's log then started)"
+	cmd.Flag("until").Usage = `end the log before the first record after this time, such as "2h ago"`
+	cmd.Flags().Int64Var(&at.To, "to", 0, "end the log at this physical offset")
+	cmd.Flags().StringVar(&at.History, "history", "", "the history to restore, if backup list shows several")
+	return onBackup(cmd, &backup.Options{}, func(b *backup.Backup) error {
+		if cmd.Flags().Changed("to") && (at.To <= 0 || times.Until != 0) {
+			return errors.New("--to wants an offset above 0, and does not go with --until")
+		}
+		at.Since, at.Until = timeOf(times.Since), timeOf(times.Until)
+		bar := a.Progress()
+		r, err := b.Restore(cmd.Context(), cmd.Flags().Arg(1), at, &backup.RestoreOptions{Progress: bar.UpdatePhase})
+		if bar.Clear(); err != nil {
+			return err
+		}
+		return printRestored(a, r)
+	})
+}
+
+func printRestored(a *cli.App, r *backup.Restored) error {
+	for _, text := range r.Warnings {
+		a.Remark(text)
+	}
+	if r.NeedsRepair {
+		a.Raise(cli.StatusFindings)
+	}
+	if a.JSON {
+		return a.Line(map[string]any{
+			"history": r.History, "logStart": r.LogStart, "logEnd": r.LogEnd, "time": millisOf(r.Time), "stateTime": millisOf(r.StateTime),
+			"overdueTimers": r.OverdueTimers, "reusedBytes": r.Reused, "needsRepair": r.NeedsRepair,
+		})
+	}
+	if r.Reused > 0 {
+		a.Labeled("resumed", "an interrupted restore had fetched %d bytes", r.Reused)
+	}
+	a.Labeled("restored", "offsets %d to %d of history %s", r.LogStart, r.LogEnd, r.History)
+	if !r.Time.IsZero() {
+		a.Labeled("last record", "%s", cli.Clock(r.Time.UnixMilli()))
+	}
+	if !r.StateTime.IsZero() {
+		a.Labeled("state", "topics, groups and consumer offsets of %s", cli.Clock(r.StateTime.UnixMilli()))
+	}
+	if r.OverdueTimers > 0 {
+		a.Labeled("overdue", "timed messages that are delivered as soon as a broker starts: %d", r.OverdueTimers)
+	}
+	return nil
+}
+
+// timeOf converts a time in ms. 0 gives the zero time.
+func timeOf(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
+}
+
+// millisOf is the reverse of timeOf.
+func millisOf(t time.Time) int64 { return max(0, t.UnixMilli()) }
