@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/replicated"
+	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -45,6 +46,8 @@ type erasing struct {
 	flags.Where
 	logDirs []string
 	yes     bool
+	backups flags.Several[string]
+	access  buckets.Flags
 }
 
 func eraseVerb(a *cli.App) *cobra.Command {
@@ -59,6 +62,7 @@ It covers retries, dead letters, delayed, timed and half messages, traces, compa
 Offsets, ids and tags stay. Each changed file is replaced with a copy, so the disk needs room for one segment.
 After an interruption, run it again; it then needs no --where.
 The exit status is 1 if it names something that it cannot reach, such as a snapshot.
+At the end it searches the backups that the store has recorded or --backup names. It does not change them.
 
 ` + eraseRunning + "\n" + eraseMember,
 		Example: `  storectl erase store --where 'body.customer == "c-1042"'
@@ -79,6 +83,8 @@ The exit status is 1 if it names something that it cannot reach, such as a snaps
 	}
 	e.AddTo(cmd)
 	flags.AddLogDirs(cmd, &e.logDirs)
+	flags.AddSeveral(cmd, &e.backups, "backup", "also report whether the backup at this URL holds the messages")
+	e.access.AddTo(cmd)
 	cmd.Flags().BoolVar(&e.yes, "yes", false, "really erase")
 	return cmd
 }
@@ -91,7 +97,7 @@ func (e *erasing) selection(dir string) (erase.Options, error) {
 	return erase.Options{Dir: dir, Match: e.Expr.Match, Probe: probe.Match, Terms: erase.Terms(e.Text), Bodies: e.Decoder}, err
 }
 
-func runErase(ctx context.Context, a *cli.App, dir string, e *erasing) (err error) {
+func runErase(ctx context.Context, a *cli.App, dir string, e *erasing) error {
 	o, err := e.selection(dir)
 	if err != nil {
 		return err
@@ -99,9 +105,25 @@ func runErase(ctx context.Context, a *cli.App, dir string, e *erasing) (err erro
 	if err := checkErasable(ctx, a, dir, e.logDirs); err != nil {
 		return err
 	}
-	fsys, lock, err := stores.Lock(dir, &rocketstore.Options{LogDirs: e.logDirs}, !e.yes)
+	urls, err := e.knownBackups(dir)
 	if err != nil {
 		return err
+	}
+	p, err := eraseLocked(ctx, a, dir, e, o)
+	if p == nil {
+		return err
+	}
+	for _, url := range urls { // this may take long, and the broker can start meanwhile
+		e.reportBackup(ctx, a, p, url)
+	}
+	return errors.Join(err, printReceipt(a, &p.Receipt, e.yes))
+}
+
+// eraseLocked does the work in the store. It also returns the plan if only closing fails.
+func eraseLocked(ctx context.Context, a *cli.App, dir string, e *erasing, o erase.Options) (_ *erase.Plan, err error) {
+	fsys, lock, err := stores.Lock(dir, &rocketstore.Options{LogDirs: e.logDirs}, !e.yes)
+	if err != nil {
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	bar := a.Progress()
@@ -109,24 +131,23 @@ func runErase(ctx context.Context, a *cli.App, dir string, e *erasing) (err erro
 	o.Progress, o.Tiered = bar.Update, a.Tiered
 	p, err := erase.Prepare(ctx, fsys, o)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, p.Close()) }()
 	if e.yes {
 		if _, err := repair.CheckUnused(dir, e.logDirs...); err != nil { // 3.1 ignores the lock, and may have started since
-			return err
+			return nil, err
 		}
 		if err := p.Apply(ctx); err != nil {
 			bar.Clear()
 			a.Remark("the erase is not finished, and no message is damaged: run the same command again")
-			return err
+			return nil, err
 		}
 	}
-	bar.Clear()
 	if e.Expr != nil {
 		p.Skipped = e.Expr.Skipped()
 	}
-	return printReceipt(a, &p.Receipt, e.yes)
+	return p, nil
 }
 
 // checkErasable refuses an archive, a member, a running store, and a store whose log is somewhere else.
@@ -215,5 +236,5 @@ func printNotErased(a *cli.App, r *erase.Receipt) {
 	if r.Skipped > 0 {
 		a.Labeled("skipped", `records that the expression could not judge: %d; search them with text contains "word"`, r.Skipped)
 	}
-	a.Labeled("not covered", "backups, exports, slaves, and what consumers have stored")
+	a.Labeled("not covered", "other backups, exports, slaves, and what consumers have stored")
 }
