@@ -14,8 +14,10 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -57,7 +59,13 @@ func (s *fakeS3) killAt(n int64, p *process) {
 
 func putOrders(t *testing.T, dir string, n int64) {
 	t.Helper()
-	succeeds(t, strings.Fields("put "+dir+" --topic Orders --count "+itoa(n)+" --body "+strings.Repeat("x", 10_000)+tinySizes)...)
+	store, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 65536, QueueSegmentSize: 1000, IndexSlots: 20, IndexEntries: 40})
+	require.NoError(t, err)
+	for range n {
+		_, err := store.Put(t.Context(), &message.Message{Topic: "Orders", Body: []byte(strings.Repeat("x", 10_000))})
+		require.NoError(t, err)
+	}
+	require.NoError(t, store.Close(t.Context()))
 }
 
 func awaitPage(t *testing.T, addr, path, text string) {

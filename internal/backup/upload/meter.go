@@ -45,9 +45,7 @@ func (m *meter) measure() func(*error) {
 		case errors.Is(*err, context.Canceled):
 			return
 		case *err != nil:
-			if m.failures++; m.failure == nil {
-				m.logger.Warn("the backup fails", "err", *err)
-			}
+			m.failures++
 		default:
 			if m.complete = began; m.failure != nil {
 				m.logger.Info("the backup works again")

@@ -124,11 +124,16 @@ func isFinal(err error) bool {
 }
 
 func (u *Uploader) repeat(ctx context.Context, ends func(error) bool) error {
-	for {
+	for failed := false; ; {
 		began := time.Now()
-		if err := u.run(ctx); ends(err) {
+		err := u.run(ctx)
+		if ends(err) {
 			return err
 		}
+		if err != nil && !failed && ctx.Err() == nil {
+			u.logger.Warn("the backup fails", "err", err)
+		}
+		failed = err != nil
 		if !sleep.For(ctx, u.opts.Interval-time.Since(began)) || ctx.Err() != nil {
 			return nil
 		}
