@@ -116,6 +116,9 @@ func (w *world) removeAll() {
 	if n := len(m.removals); n == 0 || m.removals[n-1].At < end || w.opts.Retention.FilesPerRound > 0 || !w.unharmed() {
 		return
 	}
+	if w.opts.Backup != nil { // it may keep the segment
+		return
+	}
 	next := m.start + w.shape.SegmentSize
 	// A debt that has ended meanwhile counts too, because the store looks again only in its next round.
 	keeps := func(r *record) bool {

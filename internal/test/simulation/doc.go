@@ -33,6 +33,9 @@
 //
 // One seed in 17 also puts its messages into light queues: -sim.from=4 -sim.stride=17.
 //
+// One in 19 has a continuous backup: -sim.from=5 -sim.stride=19. Requests fail, and the process dies during them. A restore must
+// give the present store, and the bucket must keep the log of the restore before it.
+//
 // Some steps give the closed store to package agreement. All its ways to ask, to copy and to cut must then agree. The slow ways
 // take turns, unless -sim.allways is set.
 //

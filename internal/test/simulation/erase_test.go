@@ -42,6 +42,7 @@ func (w *world) eraseAny() {
 		}
 		done = w.ok("erase", err) && w.healthy()
 	}
+	w.offsite.edited = true
 	m.blank(target.Flag, w.keptKey(target))
 	w.whole = false // a member is never erased
 	w.checkFiles()

@@ -71,6 +71,7 @@ func (w *world) drawOptions() rocketstore.Options {
 		o.HoldDelayed, o.Checks = true, rocketstore.Checks{}
 	}
 	w.drawMaxDisk(&o.Retention)
+	w.drawBackup(&o)
 	if w.model.ending {
 		o.HoldDelayed, o.Retention, o.Checks = false, rocketstore.Retention{}, rocketstore.Checks{}
 	}

@@ -62,7 +62,7 @@ func (w *world) damageAndRepair() {
 	if w.damage(r); catalog.Is(r) {
 		w.remove(catalog.CacheFile) // with it, the lost entries would last for an unknown time
 	}
-	m.troubles, w.whole = m.troubles+1, false
+	m.troubles, w.whole, w.offsite.edited = m.troubles+1, false, true
 	switch w.rng.IntN(4) {
 	case 0:
 		w.repair("skip", func(fix *repair.Repair) (*repair.Journal, error) { return fix.Skip(w.ctx) })

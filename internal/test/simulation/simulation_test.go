@@ -65,6 +65,9 @@ func drawHistory(seed uint64) []step {
 	if usesLight(seed) {
 		all = append(all, lightOperations()...)
 	}
+	if uploads(seed) {
+		all = append(all, bucketOperations()...)
+	}
 	for _, op := range all {
 		pool = append(pool, slices.Repeat([]*operation{&op}, op.weight*[]int{0, 1, 1, 3}[rng.IntN(4)])...)
 	}

@@ -34,6 +34,8 @@ type world struct {
 	used  atomic.Int64 // of the disk, percent
 	clock clockState
 
+	offsite offsite
+
 	usesKeys  bool // the history has keyedTopic
 	usesLight bool
 	holds     bool // the next life must be able to truncate
@@ -79,10 +81,14 @@ func newWorld(seed uint64, log io.Writer) *world {
 		forced := w.model.forcing.Load()
 		now, shown := time.Now(), w.now()
 		w.later(func() {
+			w.offsite.pressed = w.offsite.pressed || forced || !w.unharmed()
 			// After a fault, the store may finish the deletion of an earlier call.
 			ruled := w.limitsSize() || w.opts.Retention.MaxAge > 0 || w.expiring.OlderThan > 0 || w.model.deletes && !w.unharmed()
 			w.model.removed[start], w.deleting = removedSegment{b, forced, ruled, w.delivers(), w.leastAge(), shown}, now
 		})
+	}
+	if uploads(seed) {
+		w.newBucket()
 	}
 	w.say("store: dialect %s, engine %v, segments of %d, no index %t", w.shape.Dialect, w.shape.Transactions, w.shape.SegmentSize, w.shape.NoIndex)
 	return w
@@ -331,6 +337,7 @@ func (w *world) finish() {
 	w.disk.locked(func() { w.disk.fault = nil })
 	w.used.Store(0)
 	w.examineBackup()
+	w.restore()
 	w.checkProgress()
 	w.stop(pick(w, alive, killed, powerCut))
 	w.correctClock()
