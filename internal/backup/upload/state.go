@@ -46,7 +46,7 @@ func resumeState(ctx context.Context, o *Options, l *history.Listing, at place) 
 	}
 	object := newest(l.States)
 	c.lastName = object.Name
-	last, err := fetchState(ctx, o, object.Name)
+	last, err := l.State(ctx, object)
 	if errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		o.Logger.Warn("the newest state of the backup cannot be read; a new one replaces it", "err", err)
 		return c, nil
@@ -177,15 +177,4 @@ func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64, grow
 		c.last = state
 	}
 	return err
-}
-
-func fetchState(ctx context.Context, o *Options, name pack.Name) (*saved.State, error) {
-	b, err := o.Bucket.Get(ctx, name.String(), 0, -1)
-	if err == nil {
-		b, err = o.Keys.Open(name, b)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return saved.Decode(b)
 }
