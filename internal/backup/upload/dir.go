@@ -30,7 +30,7 @@ type Dir struct {
 	view   *snapshot.View
 	shown  config.Marker // see identify
 	rested time.Time     // until then, shown will do
-	found  bool          // End has searched the whole last segment
+	first  *int64        // the first result of End; only before it can zeros lie between records
 }
 
 // OpenDir finds the log of a store, in logDirs or else as its note says.

@@ -25,19 +25,22 @@ const (
 
 // End implements offsite.Store. It finds the end, waits, and syncs the files. The uploader then reads the bytes again.
 func (d *Dir) End(ctx context.Context, from int64) (int64, error) {
-	segments, err := d.usedSegments(from)
+	w := &walk{end: from, running: !d.dir.Clean(), thorough: d.first == nil || from < *d.first}
+	segments, err := d.usedSegments(from, w.thorough)
 	if err != nil || len(segments) == 0 {
 		return from, err
 	}
 	last := segments[len(segments)-1]
-	w := &walk{end: from, running: !d.dir.Clean(), thorough: !d.found}
 	for _, seg := range segments {
 		if seg.Start+seg.Length > last.Start-longestBatch && err == nil {
 			err = d.withFile(seg, func(f *snapshot.File) error { return w.scan(seg, f) })
 		}
 	}
-	if d.found = err == nil; w.running && w.batch.State == batchlog.Unfinished {
+	if w.running && w.batch.State == batchlog.Unfinished {
 		w.end = w.batch.Start
+	}
+	if err == nil && d.first == nil {
+		d.first = &w.end
 	}
 	if err != nil || w.end == from {
 		return from, err
@@ -52,12 +55,12 @@ func (d *Dir) End(ctx context.Context, from int64) (int64, error) {
 }
 
 // usedSegments returns the segments from a physical offset on, without those that a broker has only prepared.
-func (d *Dir) usedSegments(from int64) ([]snapshot.Segment, error) {
+func (d *Dir) usedSegments(from int64, thorough bool) ([]snapshot.Segment, error) {
 	segments, err := d.view.Log()
 	segments = slices.DeleteFunc(segments, func(s snapshot.Segment) bool { return s.Start+s.Length <= from })
 	for used := false; err == nil && !used && len(segments) > 1; {
 		last := segments[len(segments)-1]
-		if d.found {
+		if !thorough {
 			last.Length = min(last.Length, commitlog.BlankSize)
 		}
 		err = d.withFile(last, func(f *snapshot.File) error {

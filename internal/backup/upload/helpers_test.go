@@ -74,7 +74,7 @@ func (r *rig) put(topic string, n int) int64 {
 	time.Sleep(time.Millisecond)
 	for i := range n {
 		m := &message.Message{Topic: topic, Body: fmt.Appendf(nil, "%100d", i)}
-		m.SetProperty(message.PropertyKeys, fmt.Sprint("k", i))
+		require.NoError(r, m.SetKeys(fmt.Sprint("k", i)))
 		_, err := r.store.Put(r.Context(), m)
 		require.NoError(r, err)
 	}

@@ -92,6 +92,8 @@ func TestMaxDiskAndForceRatioDoNotWaitAndTheGapIsReported(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				start, _ = r.store.Bounds()
 			}
+			time.Sleep(5 * time.Second) // the run ends
+			start, _ = r.store.Bounds()
 			r.bucket.SetHook(nil)
 			r.flush(r.backup)
 			got := r.store.Stats().Backup

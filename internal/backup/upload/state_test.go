@@ -25,8 +25,7 @@ func TestAnIdleStoreMakesNoRequest(t *testing.T) {
 		r.opts.HoldDelayed = false
 		r.openWithBackup(nil)
 		require.NoError(r, r.store.SetCompacted("C"))
-		timed := &message.Message{Topic: "T", Body: []byte("later")}
-		timed.SetProperty("TIMER_DELAY_SEC", "86400")
+		timed := &message.Message{Topic: "T", Body: []byte("later"), Properties: "TIMER_DELAY_SEC\x0186400"}
 		_, err := r.store.Put(r.Context(), timed)
 		require.NoError(r, err)
 		r.put("C", 100)
@@ -51,6 +50,7 @@ func TestAnIdleJavaBrokerThatRewritesItsFilesCausesNoRequest(t *testing.T) {
 		offsets := func(counter, offset int) string { // too large to lie in the state itself
 			return fmt.Sprintf("{\n\t\"dataVersion\":{\n\t\t\"counter\":%d\n\t},%s\"offsetTable\":{\"T@g\":{0:%d}}}", counter, strings.Repeat(" ", 40<<10), offset)
 		}
+		write(layout.Abort, "")
 		write(layout.ConsumerOffsets, offsets(9, 1))
 		u := r.beside(0)
 		r.flush(u)
@@ -108,8 +108,9 @@ func TestAStoreOfRocketMQKeepsItsShapeAndQueues(t *testing.T) {
 				require.Equal(r, before, golden.Snapshot(r, r.dir))
 				r.open()
 				s := r.restore()
-				require.Equal(r, r.store.Layout(), s.Layout())
-				require.Equal(r, r.store.DelayLevels(), s.DelayLevels())
+				want := r.store.Layout()
+				want.DelayLevels = r.store.DelayLevels()
+				require.Equal(r, want, s.Layout())
 				require.Equal(r, queuesOf(r.T, r.store), queuesOf(r.T, s))
 			})
 		})

@@ -44,6 +44,9 @@ var (
 	})
 )
 
+// Both make a channel at their first use. If that happened in a bubble of testing/synctest, any use outside it would crash.
+var _, _ = compressor().EncodeAll([]byte{0}, nil), decompressor()
+
 // part describes one frame before the footer.
 type part struct {
 	at, size int64  // of the frame in the object

@@ -96,6 +96,25 @@ func TestPackagesDoNotBringAlongWhatTheirUsersNeverAskedFor(t *testing.T) {
 	}
 }
 
+func TestTheStoreAloneCompilesOnlyItsStorageLibraries(t *testing.T) {
+	const allowed = "github.com/edsrzf/mmap-go golang.org/x/sys github.com/google/btree github.com/cespare/xxhash/v2"
+	all, reached := readImports(t), []string{"."}
+	for i := 0; i < len(reached); i++ {
+		for _, c := range all {
+			if c.pkg != reached[i] || c.test {
+				continue
+			}
+			first, _, _ := strings.Cut(c.path, "/")
+			if target, ours := inModule(c.path); !ours {
+				require.True(t, !strings.Contains(first, ".") || within(c.path, allowed), "%s imports %s", c.file, c.path)
+			} else if !slices.Contains(reached, target) {
+				reached = append(reached, target)
+			}
+		}
+	}
+	require.Contains(t, reached, "internal/service/offsite")
+}
+
 func TestForbiddenImportsAreFound(t *testing.T) {
 	for _, tt := range []struct{ file, path, want string }{
 		{"commitlog/a.go", module + "/message", ""},
