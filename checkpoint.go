@@ -219,12 +219,7 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 		IndexSlots: s.shape.indexSlots, IndexEntries: s.shape.indexEntries, TransactionEngine: s.shape.engine.String(), DelayLevels: s.shape.delayLevels,
 		RecordCRC: s.shape.recordCRC, Log: s.logPlaces(), CompactionLogSize: s.shape.compaction.Log, CompactionQueueSize: s.shape.compaction.Units,
 	}
-	if _, end := bounds(s.queues.Lookup(names.CatalogTopic, 0)); end > 0 { // a refused change leaves an empty queue
-		m.FormatVersion = catalog.FormatVersion
-	}
-	if s.encoder.Compacted.Any() {
-		m.FormatVersion = compactor.FormatVersion
-	}
+	m.FormatVersion = s.formatVersion()
 	if s.tx != nil {
 		m.StateSegmentSize, m.RedoSegmentSize = s.shape.stateSegment, s.shape.redoSegment
 	}
@@ -239,6 +234,17 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 	s.checkpoints.note.Lock()
 	defer s.checkpoints.note.Unlock()
 	return s.writeNote(m)
+}
+
+// formatVersion returns the version that a reader of the store must know.
+func (s *Store) formatVersion() int {
+	if s.encoder.Compacted.Any() {
+		return compactor.FormatVersion
+	}
+	if _, end := bounds(s.queues.Lookup(names.CatalogTopic, 0)); end > 0 { // a refused change leaves an empty queue
+		return catalog.FormatVersion
+	}
+	return 0
 }
 
 // writeNote saves the note. On a full disk it overwrites the file in place. If that fails too, the old note stays, because the

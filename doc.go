@@ -50,7 +50,7 @@
 //   - Syncing and waiting: [Store.Sync], [Store.Checkpoint], [Store.WaitAppended], [Store.WaitDispatched].
 //   - Health: [Store.Err], [Store.Stats], [Store.Report], [Store.Backlog], [Store.DiskSpace], [Store.DiskUse],
 //     [Store.IndexEnd].
-//   - Backups: [Store.Snapshot].
+//   - Backups: [Store.Snapshot], and [Options].Backup for a continuous one.
 //   - Settings: [Store.Layout], [Store.Dialect], [Store.SaveTable].
 //   - The log itself: [Store.Bounds], [Store.Records], [Store.LastRecord], [Store.RawAt], [Store.ReadRaw].
 //   - Writing a replica: [Store.AppendRaw], [Store.LimitDispatch], [Store.Truncate], [Store.Truncations],

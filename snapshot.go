@@ -91,6 +91,9 @@ func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, config.Marker,
 	s.checkpoints.note.Lock()
 	note := *s.checkpoints.latest
 	s.checkpoints.note.Unlock()
+	s.cuts.RLock()
+	note.FormatVersion = s.formatVersion()
+	s.cuts.RUnlock()
 	if !s.closed.Load() && s.progress.Unsaved() {
 		_ = s.saveProgress() // older offsets will do, and a failing disk needs its backup most
 	}

@@ -39,7 +39,6 @@ type logCopy struct {
 	*Uploader
 	source      snapshot.Source // of the current round
 	segmentSize int64
-	cuts        int
 	encoder     pack.Encoder
 	buffer      []byte
 
@@ -241,7 +240,7 @@ func (l *logCopy) noteEdge(from int64, log []byte) bool {
 
 // checkUnchanged returns errChanged if the log no longer continues what is uploaded.
 func (l *logCopy) checkUnchanged() error {
-	if l.store.Cuts() != l.cuts {
+	if l.wasCut() {
 		return errChanged
 	}
 	if l.edge == (span{}) {

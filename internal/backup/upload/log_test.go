@@ -87,6 +87,20 @@ func TestAWipedStoreIsRefusedOnAUsedPrefix(t *testing.T) {
 	})
 }
 
+func TestAStoreThatIsWipedUnderItsUploaderIsRefused(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.open()
+		r.put("T", 5)
+		u := r.beside(0)
+		r.flush(u)
+		require.NoError(r, r.store.Abandon())
+		require.NoError(r, os.RemoveAll(r.dir))
+		r.open()
+		r.put("T", 10)
+		require.ErrorIs(r, u.Flush(r.Context()), backup.ErrOtherStore)
+	})
+}
+
 func TestAnUploadThatHangsOrLosesItsAnswerIsRepeatedWithoutOrphans(t *testing.T) {
 	for _, fault := range []func(context.Context) error{hang, func(context.Context) error { return buckettest.ErrLostAnswer }} {
 		withRig(t, func(r *rig) {

@@ -78,6 +78,18 @@ func TestRetentionWaitsForTheUploadAndKeepsTheLastFullPack(t *testing.T) {
 	})
 }
 
+func TestRetentionWaitsForWhatIsWrittenAfterACut(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.openWithBackup(nil)
+		at := r.put("T", 1)
+		r.put("T", 200)
+		r.flush(r.backup)
+		require.NoError(r, r.store.Truncate(r.Context(), at))
+		r.put("T", 200)
+		require.Zero(r, r.expire().LogStart)
+	})
+}
+
 func TestMaxDiskAndForceRatioDoNotWaitAndTheGapIsReported(t *testing.T) {
 	crowded := func() (mappedfile.Usage, error) { return mappedfile.Usage{Used: 90, Total: 100}, nil }
 	for _, rules := range []rocketstore.Retention{{MaxDisk: 1 << 20}, {ForceRatio: 0.8, Usage: crowded}} {

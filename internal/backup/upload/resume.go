@@ -41,7 +41,9 @@ func (l *logCopy) survey(ctx context.Context) (*survey, error) {
 
 // resume finds where the upload continues.
 func (u *Uploader) resume(ctx context.Context, source snapshot.Source, cuts int) error {
-	l := &logCopy{Uploader: u, source: source, cuts: cuts, present: map[span]bool{}}
+	u.needs.Store(0)
+	u.cuts.Store(int64(cuts))
+	l := &logCopy{Uploader: u, source: source, present: map[span]bool{}}
 	l.encoder.Keys, l.encoder.Uploader = u.opts.Keys, rand.Uint64()
 	s, err := l.survey(ctx)
 	if err != nil {
@@ -172,9 +174,9 @@ func (s *survey) sharesRecord(ctx context.Context, p history.Pack) (bool, error)
 	return false, err
 }
 
-// checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap.
+// checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap, or the accepted store has cut it.
 func (s *survey) checkNotWiped() error {
-	if s.opts.NewHistory || !s.listed.IsZero() || len(s.listing.Packs) == 0 {
+	if s.opts.NewHistory || s.cuts.Load() > 0 && !s.listed.IsZero() || len(s.listing.Packs) == 0 {
 		return nil
 	}
 	last := newest(s.listing.Packs)

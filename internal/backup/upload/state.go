@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"reflect"
 	"slices"
 	"time"
 
@@ -152,15 +151,16 @@ func addFile(files *saved.Writer, name string, save func(mappedfile.FS) error) e
 	return cmp.Or(err, files.WriteFile(name, content))
 }
 
-// store uploads the state that was read last. While the log does not grow, only a change of its digest counts.
-func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64, grown bool) error {
+// store uploads the state that was read last, if its digest has changed or the log has grown. Only a state shows that the last
+// pack is missing.
+func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64) error {
 	if c.deleted.Limit(c.logStart, at.offset); c.deleted.Inferred() { // the evidence is in the queues
 		if err := addFile(c.files, layout.DeletedTopics, c.deleted.Save); err != nil {
 			return err
 		}
 	}
 	state := c.files.State(c.logStart, at.offset, segmentSize)
-	if c.last != nil && c.last.Digest == state.Digest && (!grown || reflect.DeepEqual(c.last.Files, state.Files)) {
+	if c.last != nil && c.last.Digest == state.Digest && c.last.LogEnd == state.LogEnd {
 		return nil
 	}
 	content := state.Encode()

@@ -55,6 +55,7 @@ type Uploader struct {
 	store offsite.Store
 	meter
 	needs    atomic.Int64
+	cuts     atomic.Int64              // of the store, when the upload was last resumed
 	resigned atomic.Pointer[time.Time] // the end of the last term, or nil
 	stale    atomic.Bool               // another leader may have gone on
 	detached context.Context           // ends the rounds of all callers
@@ -81,7 +82,14 @@ func New(store offsite.Store, o Options) *Uploader {
 func (u *Uploader) URL() string { return bucket.URL(u.opts.Bucket) }
 
 // Needs implements offsite.Uploader. The last full pack stays, because the next uploader compares it with the log.
-func (u *Uploader) Needs() int64 { return u.needs.Load() }
+func (u *Uploader) Needs() int64 {
+	if u.wasCut() {
+		return 0
+	}
+	return u.needs.Load()
+}
+
+func (u *Uploader) wasCut() bool { return int64(u.store.Cuts()) != u.cuts.Load() }
 
 // Status implements offsite.Uploader.
 func (u *Uploader) Status() offsite.Status {
@@ -192,7 +200,6 @@ func (u *Uploader) run(ctx context.Context) error {
 			if err = u.round(ctx); errors.Is(err, errChanged) || errors.Is(err, errLost) {
 				u.logger.Warn("the backup continues after its last full pack that equals the log", "reason", err)
 				u.log = nil
-				u.needs.Store(0)
 			} else if !errors.Is(err, errOvertaken) {
 				break
 			}
@@ -230,7 +237,7 @@ func (u *Uploader) round(ctx context.Context) error {
 	if u.state.logStart < log.afterGap {
 		return errOvertaken
 	}
-	if err := u.state.store(ctx, log.at, note.SegmentSize, end > from); err != nil || end == from || time.Since(u.listed) < auditEvery {
+	if err := u.state.store(ctx, log.at, note.SegmentSize); err != nil || end == from || time.Since(u.listed) < auditEvery {
 		return err
 	}
 	return u.audit(ctx)

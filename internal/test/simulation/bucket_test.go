@@ -146,7 +146,11 @@ func (w *world) restore() {
 		fail("the restore of %d to %d gives %+v, %v", m.start, m.end, res, err)
 	}
 	w.say("restored: %+v", res)
-	w.second("the restored store", o, m.view(m.end), w.compareRestored)
+	shown := m.view(m.end)
+	for i := range shown.keyed.updates { // the restored store must repeat the last rounds
+		shown.keyed.updates[i].replaced = false
+	}
+	w.second("the restored store", o, shown, w.compareRestored)
 }
 
 // compareRestored checks what the log alone cannot give.
