@@ -10,12 +10,14 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/backup"
 	"github.com/rocketstore/rocketstore/inspect/internal/bundlefs"
 	"github.com/rocketstore/rocketstore/inspect/internal/check"
+	"github.com/rocketstore/rocketstore/inspect/internal/find"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
+	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 )
 
 // ErrNoStore means that a directory contains none of a store's files.
@@ -32,10 +34,14 @@ type Dir struct {
 	auditHook
 	jobsHook
 	viewHook
+	sieveHook
 }
 
 // viewHook gives a continuous backup the files of a Dir.
 type viewHook = snapshot.Hook
+
+// sieveHook lets storectl say which records it needs from a backup.
+type sieveHook = sieve.Hook[Filter, *Dir]
 
 // auditHook gives package repair the audit.Store of a Dir.
 type auditHook = audit.Hook
@@ -55,6 +61,11 @@ func Open(fsys fs.FS) (*Dir, error) {
 	d.viewHook = func() (*snapshot.View, error) { return backup.View(d.configured()) }
 	d.jobsHook = func(ctx context.Context, where pops.Where) (*pops.State, error) {
 		return timers.Jobs(ctx, d.configured(), where)
+	}
+	d.sieveHook = func(f Filter) *Dir {
+		narrow := *d
+		narrow.opened = find.Narrow(d.opened, &f)
+		return &narrow
 	}
 	return d, nil
 }

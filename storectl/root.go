@@ -65,7 +65,7 @@ that file.`,
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		a.Verb = cmd
 		release = guardOutput(a, cmd, stdout)
-		return flags.Check(a, cmd, args)
+		return errors.Join(refuseURL(cmd), flags.Check(a, cmd, args))
 	}
 	root.SetFlagErrorFunc(explainNumber)
 	root.SetArgs(args)

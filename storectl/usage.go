@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 )
 
 // version describes this build. In a checkout, Go derives the module version from the commit.
@@ -74,6 +76,16 @@ func explainArguments(verb *cobra.Command) {
 		}
 		return fmt.Errorf("%w\nusage: %s", err, cmd.UseLine())
 	}
+}
+
+// refuseURL refuses a URL where the usage line of a verb wants a directory. It does not repeat the URL, which may hold a secret.
+func refuseURL(cmd *cobra.Command) error {
+	for i, name := range requiredArguments(cmd) {
+		if slices.Contains([]string{"DIR", "DIR1", "DIR2", "NEW", "FILE"}, name) && buckets.IsURL(cmd.Flags().Arg(i)) {
+			return fmt.Errorf("%s does not take a URL as %s: read a backup with cat, get or export, or run storectl restore first", cmd.Name(), name)
+		}
+	}
+	return nil
 }
 
 // requiredArguments returns the upper-case words at the start of a verb's usage line.

@@ -64,6 +64,9 @@ func InLog(ctx context.Context, d *read.Dir, f Filter, o Options, report func(fi
 	return func(yield func(read.LogRecord, error) bool) {
 		newSearch(d, &f, o, report, yield).run(func(s *search) error {
 			err := s.byOffset()
+			if err == nil && !s.found && d.Sieved() {
+				return s.siftKey(ctx)
+			}
 			if err == nil && !s.found {
 				err = s.byIndex(ctx, o.homeTopic)
 			}

@@ -32,6 +32,9 @@ func ByPlace(ctx context.Context, d *read.Dir, topic string, queueID int32, queu
 		}
 		f := Filter{Topic: topic, Queue: &queueID, FromQueueOffset: queueOffset, ToQueueOffset: queueOffset + 1}
 		newSearch(d, &f, o, report, yield).run(func(s *search) error {
+			if d.Sieved() {
+				return s.siftPlace(ctx)
+			}
 			u, ok, err := d.UnitCovering(ctx, topic, queueID, queueOffset)
 			if err != nil && !yield(read.LogRecord{}, err) {
 				return nil
@@ -52,30 +55,15 @@ const readWhole = 64 << 20
 // FromTime yields the records that match f and were stored at or after ms. See inspect.Dir.FromTime for the details.
 func FromTime(ctx context.Context, d *read.Dir, ms int64, f Filter, report func(finding.Finding)) iter.Seq2[read.LogRecord, error] {
 	return func(yield func(read.LogRecord, error) bool) {
-		segs, _, err := d.Segments(report)
+		from, err := segmentBefore(d, ms, report)
 		if err != nil {
 			yield(read.LogRecord{}, err)
 			return
 		}
-		r := read.LogRange{}
-		if n := len(segs); n > 1 && segs[n-1].Start-segs[0].Start > readWhole {
-			firsts := make([]int64, n)
-			for i, seg := range segs {
-				first, ok, err := d.RecordIn(seg, seg.Start, finding.Ignore)
-				if err == nil && !ok {
-					first, ok, err = d.RecordIn(seg, seg.Start+dledger.HeaderSize, finding.Ignore)
-				}
-				if err == nil && ok && first.Damaged == "" {
-					firsts[i] = first.StoreTimestamp
-				}
-			}
-			from, _ := ages.At(time.Now().UnixMilli()).Parts(firsts, ms, 0)
-			r.From = segs[from].Start
-		}
 		f.Since = ms
 		clock := ages.Since(ms, time.Now().UnixMilli()).Clock
 		var next, nextTime int64 // the believed record after the last one that was not
-		for r, err := range d.Log(ctx, r, report) {
+		for r, err := range Narrow(d, &f).Log(ctx, read.LogRange{From: from}, report) {
 			if err == nil && !Match(d, &f, &r) {
 				continue
 			}
@@ -92,6 +80,30 @@ func FromTime(ctx context.Context, d *read.Dir, ms int64, f Filter, report func(
 			}
 		}
 	}
+}
+
+// segmentBefore returns a physical offset from which a walk meets all records of a time in ms.
+func segmentBefore(d *read.Dir, ms int64, report func(finding.Finding)) (int64, error) {
+	if d.Sieved() {
+		return 0, nil
+	}
+	segs, _, err := d.Segments(report)
+	n := len(segs)
+	if n < 2 || segs[n-1].Start-segs[0].Start <= readWhole {
+		return 0, err
+	}
+	firsts := make([]int64, n)
+	for i, seg := range segs {
+		first, ok, err := d.RecordIn(seg, seg.Start, finding.Ignore)
+		if err == nil && !ok {
+			first, ok, err = d.RecordIn(seg, seg.Start+dledger.HeaderSize, finding.Ignore)
+		}
+		if err == nil && ok && first.Damaged == "" {
+			firsts[i] = first.StoreTimestamp
+		}
+	}
+	from, _ := ages.At(time.Now().UnixMilli()).Parts(firsts, ms, 0)
+	return segs[from].Start, nil
 }
 
 // nextBelieved returns the physical offset and store time of the first record from an offset on whose time is believed.

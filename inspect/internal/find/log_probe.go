@@ -34,6 +34,9 @@ func newLogProbe(ctx context.Context, d *read.Dir) *logProbe {
 	if segs, _ := d.LogSegments(finding.Ignore); len(segs) > 0 {
 		p.start = segs[0].Start
 	}
+	if first, ok := d.FirstRecord(); ok {
+		d = Narrow(d, &Filter{Until: first.StoreTimestamp})
+	}
 	n := 0
 	d.WalkLog(ctx, read.LogRange{}, finding.Ignore, func(r *read.LogRecord, err error) bool {
 		if err != nil || r.Damaged != "" {

@@ -72,6 +72,9 @@ func (f *BatchFinder) Of(r *LogRecord) (Batch, error) {
 	if r.Archive != "" {
 		return Batch{}, nil
 	}
+	if b, done, err := f.log.dir.sieved.batchOf(r); done {
+		return b, err
+	}
 	if f.looksBack && r.PhysicalOffset != f.next && !f.holds(r) && !batchlog.IsHead(&r.Record) {
 		if err := f.lookBack(r); err != nil {
 			return Batch{}, err
@@ -82,7 +85,7 @@ func (f *BatchFinder) Of(r *LogRecord) (Batch, error) {
 
 // OfWalk is Of for a caller that leaves out no record after its first.
 func (f *BatchFinder) OfWalk(r *LogRecord) (Batch, error) {
-	if f.next < 0 || r.Archive != "" {
+	if f.next < 0 || r.Archive != "" || f.log.dir.Sieved() {
 		return f.Of(r)
 	}
 	return f.ofNext(r)

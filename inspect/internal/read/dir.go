@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
+	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -35,6 +36,9 @@ type Dir struct {
 	openDLedger func() (*DLedger, error)
 	// logFolders are the folders beside commitlog that hold segments of the log.
 	logFolders []string
+	// sieved is nil unless the store is a backup. Its walks then fetch what needed allows, or all if that is nil.
+	sieved *sievedLog
+	needed *sieve.Query
 }
 
 // Open returns a Dir for fsys, whose root must be the store directory. It fails with [ErrNoStore] or a read error. A
@@ -53,7 +57,9 @@ func Open(fsys fs.FS) (*Dir, error) {
 	}
 	d.line, d.keepsStates = sync.OnceValues(d.findLine), sync.OnceValue(d.findKeepsStates)
 	d.openDLedger, d.logFolders = sync.OnceValues(d.findDLedger), d.findLogFolders(entries)
-
+	if err := d.findSieve(); err != nil {
+		return nil, err
+	}
 	d.FS = newPlainView(d.WithFS(fsys))
 	return d, nil
 }

@@ -17,6 +17,11 @@ func (d *Dir) Line() (*recovery.Identity, error) { return d.line() }
 
 // findLine detects which line wrote the store. Like opening, it uses a sample of the files and the store's note.
 func (d *Dir) findLine() (*recovery.Identity, error) {
+	note := d.Note()
+	_, unknown := dialect.Parse(note.Dialect)
+	if d.Sieved() && unknown == nil { // the uploader has examined the files
+		return &recovery.Identity{Line: note.Dialect, Why: "the backup says so", Certain: true}, nil
+	}
 	_, usesRocksDB := d.FS.(*plainView)
 	d = d.Stored()
 	id, err := derive.Identify(d.Mapped())
@@ -28,11 +33,9 @@ func (d *Dir) findLine() (*recovery.Identity, error) {
 	if usesRocksDB && id.Line != dialect.V53().Name {
 		id.Line, id.Why, id.Certain = dialect.V53().Name, "queues or settings are in RocksDB", true
 	}
-	note := d.Note()
-	if _, err := dialect.Parse(note.Dialect); err != nil {
-		return id, nil //nolint:nilerr // the note names no known dialect
+	if unknown == nil {
+		id.Weigh(note.Dialect, note.TransactionEngine == derive.StateTableEngine)
 	}
-	id.Weigh(note.Dialect, note.TransactionEngine == derive.StateTableEngine)
 	return id, nil
 }
 

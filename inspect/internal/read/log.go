@@ -71,6 +71,10 @@ func (d *Dir) WalkSegment(ctx context.Context, seg derive.Segment, limits LogRan
 }
 
 func (w *logWalk) run(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) logEnd {
+	if d.sieved != nil {
+		w.sift(ctx, d, yield)
+		return logEnd{}
+	}
 	segs, size, err := d.Segments(w.report)
 	if err != nil {
 		yield(nil, err)

@@ -93,6 +93,10 @@ func (d *Dir) unitPast(ctx context.Context, end int64) string {
 
 // DataEnd returns the physical offset at which the data in the last used segment ends. It fails only if ctx ends.
 func (d *Dir) DataEnd(ctx context.Context, segs []derive.Segment) (int64, error) {
+	if d.sieved != nil {
+		_, end := d.sieved.Bounds()
+		return end, nil
+	}
 	for _, seg := range slices.Backward(segs) {
 		if err := ctx.Err(); err != nil {
 			return 0, err

@@ -65,6 +65,11 @@ func (s *Source) Prepare(ctx context.Context) error {
 		return err
 	}
 	s.start = segs[0].Start
+	if s.dir.Sieved() { // see siftTopic
+		s.tail = &tailScan{from: s.start, queues: map[string]map[int32]*scannedQueue{}}
+		_, s.ScanEnd = s.dir.sieved.Bounds()
+		return nil
+	}
 	from, unsure := s.dir.unqueuedFrom(&s.Log, segs)
 	if !unsure {
 		return nil
@@ -250,6 +255,7 @@ func (s *Source) queue(topic string, id int32) *sourceQueue {
 	}
 	_ = s.Prepare(context.Background()) // Err returns it
 	name.Topic = strings.Clone(topic)   // a caller may borrow it from a record
+	s.siftTopic(name.Topic)
 	q = &sourceQueue{name: name, scanned: s.tail.queue(name)}
 	if s.queues[name] = q; !s.logOnly {
 		q.err = s.open(q)

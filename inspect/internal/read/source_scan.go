@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -33,7 +34,7 @@ func (d *Dir) unqueuedFrom(log *RecordReader, segs []derive.Segment) (int64, boo
 			return at, true
 		}
 	}
-	durable := checkpoint.Min(d.rules())
+	durable := checkpoint.Min(d.Rules())
 	for _, seg := range slices.Backward(segs) {
 		if r, _ := log.At(seg.Start); r != nil && r.StoreTimestamp < durable {
 			return seg.Start, true
@@ -42,8 +43,8 @@ func (d *Dir) unqueuedFrom(log *RecordReader, segs []derive.Segment) (int64, boo
 	return segs[0].Start, true
 }
 
-// rules returns the dialect of the line that wrote the store.
-func (d *Dir) rules() *dialect.Dialect {
+// Rules returns the dialect of the line that wrote the store.
+func (d *Dir) Rules() *dialect.Dialect {
 	id, _ := d.LineBestEffort()
 	rules, err := dialect.Parse(id.Line)
 	if err != nil {
@@ -112,6 +113,9 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 	report := func(f finding.Finding) {
 		lost = lost || stop != nil && f.From >= max(t.from, stop.Dispatched) && hasUnwrittenSector(&log, f)
 	}
+	if t.onlyThose {
+		d = d.Narrow(&sieve.Query{Topic: t.remembers})
+	}
 	d.WalkStrictly(ctx, t.from, zeros, report, func(r *LogRecord, err error) bool {
 		if failed = err; err != nil || lost || t.to > 0 && r.PhysicalOffset >= t.to {
 			return false
@@ -127,6 +131,9 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 	if (zeros == nil || t.to > 0) && t.batch.State != batchlog.Unfinished { // only a crash tears a record
 		t.keepHeld()
 	}
+	if d.Sieved() { // the walk has left out records
+		_, t.end = d.sieved.Bounds()
+	}
 	for _, queues := range t.queues {
 		for id, q := range queues {
 			if q.end == 0 {
@@ -139,14 +146,14 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 
 // afterCrash returns the store's last checkpoint, if it has one of ours, and the rules for torn records. Both are nil after a clean stop.
 func (t *tailScan) afterCrash() (*config.CleanStop, *derive.ZeroRules, error) {
-	if t.dir.Clean() {
+	if t.dir.Clean() || t.dir.Sieved() {
 		return nil, nil, nil
 	}
 	_, size, err := t.dir.Segments(finding.Ignore)
 	if size <= 0 {
 		return nil, nil, err
 	}
-	return t.dir.Note().Clean, t.dir.ZeroRules(t.dir.rules(), size), nil
+	return t.dir.Note().Clean, t.dir.ZeroRules(t.dir.Rules(), size), nil
 }
 
 // endsAtStart reports whether nothing was written where the scan begins. A walk would read the whole segment to learn that.

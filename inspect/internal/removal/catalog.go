@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
+	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 )
 
 // Catalog holds the trims, deleted topics and values of a store at the time of reading. The records and units of removed messages
@@ -45,12 +46,13 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 	used := note.FormatVersion >= catalog.FormatVersion ||
 		slices.ContainsFunc([]string{path.Join(derive.QueueDir, names.CatalogTopic), catalog.BaseFile, catalog.CacheFile}, d.Stored().Exists)
 	wasRunning := !d.Clean() && d.Exists(config.MarkerFile) && (note.Clean == nil || note.Clean.LogEnd < 0)
-	if !used && !wasRunning && d.Stored().Exists(derive.QueueDir) {
+	if !used && (!wasRunning && d.Stored().Exists(derive.QueueDir) || d.Sieved() && d.Exists(config.MarkerFile)) {
 		return c, nil
 	}
 	r := &catalogReader{Catalog: c, report: report}
 	err := cmp.Or(r.loadFiles(), c.source.Prepare(ctx))
-	if !r.followQueue(ctx) && used {
+	if d.Sieved() || !r.followQueue(ctx) && used {
+		d = d.Narrow(&sieve.Query{Topic: sieve.Named(names.CatalogTopic)})
 		err = cmp.Or(err, d.EachServed(ctx, max(0, c.Last.At), func(record *read.LogRecord) {
 			if end := c.source.ScanEnd; end == 0 || record.PhysicalOffset < end {
 				r.apply(record)

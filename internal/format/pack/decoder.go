@@ -1,6 +1,7 @@
 package pack
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 
@@ -42,10 +43,18 @@ func (z *Decoder) Decode(n Name, object []byte) ([]byte, *Directory, error) {
 	return z.log, d, nil
 }
 
-// Records calls visit with the bytes of each record in a block, which are valid during that call. It checks only their size
-// and place. frame holds the bytes that [Directory.BlockRange] names.
+// Records calls visit with the bytes of each record in a block, which are valid during that call. Each can be decoded.
+// frame holds the bytes that [Directory.BlockRange] names.
 func (z *Decoder) Records(d *Directory, block int, frame []byte, visit func(physicalOffset int64, record []byte)) error {
-	return z.pieces(d, d.loose+block, frame, visit)
+	var invalid error
+	err := z.pieces(d, d.loose+block, frame, func(at int64, b []byte) {
+		if _, err := commitlog.Decode(b); err != nil {
+			invalid = d.Name.corrupt(d.parts[d.loose+block].at, "at physical offset %d: %w", at, err)
+		} else {
+			visit(at, b)
+		}
+	})
+	return cmp.Or(err, invalid)
 }
 
 // pieces visits the records or the runs of loose bytes in a part. Each lies inside the pack's range.

@@ -103,3 +103,11 @@ func (d *Directory) BlockRange(block int) (at, n int64) {
 	p := d.parts[d.loose+block]
 	return p.at, p.size
 }
+
+// Length returns the bytes of the records in some blocks.
+func (d *Directory) Length(blocks []int) (n int) {
+	for _, block := range blocks {
+		n += int(d.parts[d.loose+block].length)
+	}
+	return n
+}

@@ -90,6 +90,16 @@ func (s *Span) Add(r *commitlog.Record) bool {
 	return true
 }
 
+// Breaks takes each record of a log in order, and reports whether it interrupts a batch. The span follows the latest batch.
+func (s *Span) Breaks(r *commitlog.Record) bool {
+	if s.Add(r) {
+		return false
+	}
+	broken := s.State == Broken
+	*s, _ = Begin(r)
+	return broken
+}
+
 // IsCut reports whether an opening cuts a batch from its head. The span holds the records before any damage. The log's last good
 // record has a store time and ends at a physical offset. endsAtDamage is true if the records after damage are cut anyway.
 func (s *Span) IsCut(storeTime, end int64, endsAtDamage bool) bool {

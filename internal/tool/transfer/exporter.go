@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
+	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -42,6 +43,7 @@ type Exporter struct {
 	delays        finishedRecords
 	timers        finishedRecords
 	commits       *removedCommits
+	hasReadDelays bool
 	hasReadTimers bool
 	hasSkipped    bool            // a repair has taken records out of the log
 	marked        map[string]bool // the compacted topics that have a line
@@ -68,15 +70,25 @@ func (x *Exporter) Close() { x.archives.Close() }
 
 // Begin writes what precedes the first record.
 func (x *Exporter) Begin(ctx context.Context) error {
-	if len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, names.ScheduleTopic) { // before the log is read, which then has each delivery
-		var saved config.DelayOffsets
-		_, _ = config.Load[mappedfile.File](mappedfile.IOFS(x.dir.FS()), &saved) // without it, import finds the delivered copies
-		x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
+	// A store may change. So its deliveries are read before its log, which then has each of them.
+	if _, isBackup := x.dir.FS().(sieve.Log); !isBackup && (len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, names.ScheduleTopic)) {
+		x.readDelays(ctx)
 	}
 	if x.removals.Last.Next <= 0 {
 		return nil
 	}
 	return x.writeOutlived(ctx)
+}
+
+// readDelays finds the finished delayed messages, once.
+func (x *Exporter) readDelays(ctx context.Context) {
+	if x.hasReadDelays {
+		return
+	}
+	x.hasReadDelays = true
+	var saved config.DelayOffsets
+	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(x.dir.FS()), &saved) // without it, import finds the delivered copies
+	x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
 }
 
 // Write exports a selected record, or any record of the catalog. It may return [ErrLeftOut].
@@ -108,6 +120,7 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 	marks := Marks{Compacted: x.archives.IsCompacted(string(r.Topic))}
 	switch topic := string(r.Topic); {
 	case topic == names.ScheduleTopic:
+		x.readDelays(ctx)
 		if marks.Delay, err = x.stateOf(ctx, r, &x.delays, "delayed messages"); marks.Delay != TimerFinished {
 			marks.Delay = ""
 		} else if x.isTargetTrimmed(r) {

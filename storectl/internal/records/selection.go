@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -34,6 +35,7 @@ type Selection struct {
 	Cursor          jobdir.Cursor
 	archived        inspect.ArchiveProgress // of the cursor
 	MessagesOnly    bool                    // leaves out heads, notes and an unfinished batch; passes all records of the catalog
+	HasCatalog      bool                    // with MessagesOnly: the store has such records
 
 	printer *Printer            // for Print; nil if the verb has its own output
 	inner   []inspect.LogRecord // the selected messages of the current record, if it is a batch that is printed in parts
@@ -113,9 +115,10 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 	batches := d.BatchFinder()
 	defer batches.Close()
 	var batch inspect.Batch
+	needed := sieve.Narrow(d, s.needed())
 	records := func(yield func(inspect.LogRecord, error) bool) {
 		for limits := s.Range; ; limits = (inspect.LogRange{From: next, To: batch.End}) {
-			for r, err := range d.Log(ctx, limits, a.Finding) {
+			for r, err := range needed.Log(ctx, limits, a.Finding) {
 				if s.Range.To > 0 && r.PhysicalOffset >= s.Range.To || !yield(r, err) {
 					return
 				}
@@ -165,6 +168,14 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 		failed = cli.JoinOnce(failed, err)
 	}
 	return failed
+}
+
+// needed returns a filter for all records that selects may accept.
+func (s *Selection) needed() inspect.Filter {
+	if s.HasCatalog {
+		return inspect.Filter{OneOf: [][]inspect.Filter{{s.Filter, {Topic: names.CatalogTopic}}}}
+	}
+	return s.Filter
 }
 
 func (s *Selection) selects(d *inspect.Dir, r *inspect.LogRecord) bool {

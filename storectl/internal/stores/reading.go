@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
@@ -46,7 +47,7 @@ func (r *Reading) AddTo(cmd *cobra.Command) {
 // PrintReadTime prints when a store was read, if a broker may be running on it. Later changes are not in the output.
 func PrintReadTime(a *cli.App, d *inspect.Dir, at time.Time) {
 	switch {
-	case d.Clean():
+	case d.Clean(), buckets.IsURL(a.Verb.Flags().Arg(0)):
 	case a.JSON:
 		a.RemarkJSON(map[string]map[string]int64{"looked": {"at": at.UnixMilli()}}) // ms
 	default:

@@ -13,11 +13,11 @@ import (
 )
 
 func catVerb(a *cli.App) *cobra.Command {
-	var r stores.Reading
+	var r stores.Asking
 	var s records.Selection
 	var body, format string
 	cmd := &cobra.Command{
-		Use:   "cat DIR",
+		Use:   "cat DIR|URL",
 		Short: "List the records of the commit log in log order",
 		Long: `List the records of the commit log in log order.
 
@@ -35,13 +35,13 @@ shows what a consumer with that filter gets.
 With --cursor FILE, the next call continues where this one stopped, and lists only new records. If a
 broker may be running on the store, standard error shows when the store was read.
 
-` + flags.WhereHelp,
+` + stores.AskingHelp + "\n\n" + flags.WhereHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.Prepare(a); err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.Ask(a, &r, args[0], func(d *inspect.Dir) error {
 				p, err := s.NewPrinter(a, d, format, body)
 				if err != nil {
 					return err

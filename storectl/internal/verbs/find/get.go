@@ -40,11 +40,11 @@ type getFlags struct {
 }
 
 func getVerb(a *cli.App) *cobra.Command {
-	var r stores.Reading
+	var r stores.Asking
 	var g getFlags
 	var body, format string
 	cmd := &cobra.Command{
-		Use:   "get DIR --topic T --key K | --id MSGID | --offset N | --topic T --queue Q --queue-offset N | --time T",
+		Use:   "get DIR|URL --topic T --key K | --id MSGID | --offset N | --topic T --queue Q --queue-offset N | --time T",
 		Short: "Find records by key, message id, offset or time",
 		Long: `Find records by key, message id, physical offset or queue offset. With --time, print the first
 record stored at or after that time.
@@ -59,7 +59,9 @@ Trimmed messages and those of deleted topics do not match.
 get also searches compaction logs and tiered storage, except for --offset and the broker's id, which
 name a place in the commit log.
 
-The exit status is 1 if no record matches, or none for one of several keys, ids or offsets.`,
+The exit status is 1 if no record matches, or none for one of several keys, ids or offsets.
+
+` + stores.AskingHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			what, err := g.searchFlag(cmd)
@@ -69,7 +71,7 @@ The exit status is 1 if no record matches, or none for one of several keys, ids 
 			if err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.Ask(a, &r, args[0], func(d *inspect.Dir) error {
 				p, err := records.NewPrinter(a, d, format, body, &g.decoding)
 				if err != nil {
 					return err

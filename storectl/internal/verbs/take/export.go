@@ -25,13 +25,13 @@ var (
 )
 
 func exportVerb(a *cli.App) *cobra.Command {
-	var r stores.Reading
+	var r stores.Asking
 	s := records.Selection{MessagesOnly: true}
 	var body, format string
 	var removed, state bool
 	var selecting []string // the flags that change which records are written
 	cmd := &cobra.Command{
-		Use:   "export DIR",
+		Use:   "export DIR|URL",
 		Short: "Write records in a lossless format that import reads",
 		Long: `Write the records of the commit log as JSON lines for "storectl import". Each line holds the whole
 record in base64. It also shows the topic, queue, offsets, store time, tags and keys as plain
@@ -56,7 +56,9 @@ CRCs and keep the properties.
 --format csv and --format body decode the bodies for people and other tools. import cannot read them.
 
 To resume after an interruption, pass the same --cursor FILE each time. Alternatively, set --from to
-the last line's physicalOffset plus 1.`,
+the last line's physicalOffset plus 1.
+
+` + stores.AskingHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.Prepare(a); err != nil {
@@ -73,7 +75,7 @@ the last line's physicalOffset plus 1.`,
 					return err
 				}
 			}
-			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.Ask(a, &r, args[0], func(d *inspect.Dir) error {
 				began := time.Now()
 				x := exporting{app: a, dir: d, chosen: &s, body: body, format: format, withRemoved: removed}
 				defer stores.PrintReadTime(a, d, began)
@@ -124,7 +126,9 @@ type exporting struct {
 // run writes the records for import, and names what the export lacks.
 func (x *exporting) run(ctx context.Context) error {
 	a, s := x.app, x.chosen
-	e := transfer.NewExporter(x.dir, stores.Catalog(ctx, a, x.dir), exportWriter(a, x.body, x.format), transfer.ExportOptions{
+	removals := stores.Catalog(ctx, a, x.dir)
+	s.HasCatalog = removals.Last.Next > 0
+	e := transfer.NewExporter(x.dir, removals, exportWriter(a, x.body, x.format), transfer.ExportOptions{
 		Filter: s.Filter, Topics: s.Topics, Range: s.Range, Incremental: s.Cursor != "", WithRemoved: x.withRemoved, Trouble: a.Trouble,
 	})
 	defer e.Close()

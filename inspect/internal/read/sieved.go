@@ -1,0 +1,135 @@
+package read
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/rocketstore/rocketstore/inspect/internal/finding"
+	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// sievedLog is the log of a backup.
+type sievedLog struct {
+	sieve.Log
+	segs []derive.Segment
+}
+
+// findSieve sets d.sieved if the file system can pick out records.
+func (d *Dir) findSieve() error {
+	log, ok := d.FS.(sieve.Log)
+	if !ok {
+		return nil
+	}
+	segs, err := d.LogSegments(finding.Ignore)
+	d.sieved = &sievedLog{log, segs}
+	return err
+}
+
+// Sieved reports whether the log is a [sieve.Log].
+func (d *Dir) Sieved() bool { return d.sieved != nil }
+
+// Narrow returns a copy of d whose walks may leave out the records that q does not allow.
+func (d *Dir) Narrow(q *sieve.Query) *Dir {
+	other := *d
+	other.needed = q
+	return &other
+}
+
+// FirstRecord returns the record at the start of a sieved log, for which a walk would fetch a whole pack.
+func (d *Dir) FirstRecord() (LogRecord, bool) {
+	if d.sieved == nil {
+		return LogRecord{}, false
+	}
+	start, _ := d.sieved.Bounds()
+	r, ok, _ := d.RecordAt(start, finding.Ignore) // a walk reports it
+	return r, ok && r.Damaged == ""
+}
+
+// sift is the walk over a sieved log.
+func (w *logWalk) sift(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) {
+	from, to, more := w.limits.From, w.limits.To, true
+	if to <= 0 {
+		to = math.MaxInt64
+	}
+	if d.needed == nil && w.limits == (LogRange{}) { // many callers want only the first record
+		if first, ok := d.FirstRecord(); ok {
+			if from = first.PhysicalOffset + int64(first.Size); !yield(&first, nil) {
+				return
+			}
+		}
+	}
+	w.yield = func(r *LogRecord, err error) bool {
+		more = yield(r, err) && (err == nil || errors.Is(err, mappedfile.ErrCorrupt))
+		return more
+	}
+	for p, err := range d.sieved.Pieces(ctx, cmp.Or(d.needed, &sieve.Query{}), from, to) {
+		switch {
+		case err != nil:
+			w.yield(nil, err)
+		case p.Record != nil:
+			w.rec = LogRecord{File: d.sieved.segmentAt(p.Record.PhysicalOffset).File, Record: *p.Record}
+			w.endGapAt(p.Record.PhysicalOffset)
+			w.yield(&w.rec, nil)
+		case p.Gap:
+			w.open = nil
+			w.report(finding.Finding{Kind: finding.Gap, Severity: finding.Warning, File: derive.CommitLogDir, From: p.From, To: p.To,
+				Text: fmt.Sprintf("the backup lacks the log from %d to %d", p.From, p.To)})
+		default:
+			w.limits = LogRange{p.From, p.To}
+			w.segment(ctx, d, d.sieved.segmentAt(p.From))
+		}
+		if !more {
+			return
+		}
+	}
+}
+
+func (l *sievedLog) segmentAt(off int64) derive.Segment {
+	if n, ok := storefs.SegmentOf(l.segs, off); ok {
+		return l.segs[n]
+	}
+	return derive.Segment{File: derive.CommitLogDir}
+}
+
+// recordAt is [Dir.RecordAt] if done is true. Otherwise the files must answer. l may be nil.
+func (l *sievedLog) recordAt(off int64) (_ LogRecord, ok, done bool, _ error) {
+	if l == nil {
+		return LogRecord{}, false, false, nil
+	}
+	r, known, err := l.RecordAt(off)
+	if r == nil {
+		return LogRecord{}, false, known || err != nil, err
+	}
+	return LogRecord{File: l.segmentAt(off).File, Record: *r}, true, true, nil
+}
+
+// batchOf is [BatchFinder.Of] if done is true. l may be nil.
+func (l *sievedLog) batchOf(r *LogRecord) (b Batch, done bool, _ error) {
+	if l == nil {
+		return b, false, nil
+	}
+	s, known, err := l.BatchOf(r.PhysicalOffset, r.StoreTimestamp)
+	if s.State == batchlog.Whole {
+		b = Batch{Start: s.Start, End: s.End, Records: s.Records, Found: s.Found, State: BatchWhole}
+	}
+	return b, known || err != nil, err
+}
+
+// siftTopic scans a sieved log for one topic, at its first use.
+func (s *Source) siftTopic(topic string) {
+	if s.dir.sieved == nil || s.logOnly || s.tail == nil {
+		return
+	}
+	if _, done := s.tail.queues[topic]; !done {
+		t := &tailScan{from: s.start, remembers: sieve.Named(topic), onlyThose: true}
+		s.err = cmp.Or(s.err, t.run(context.Background(), s.dir))
+		s.tail.queues[topic] = t.queues[topic]
+	}
+}
