@@ -80,10 +80,15 @@ func explainArguments(verb *cobra.Command) {
 
 // refuseURL refuses a URL where the usage line of a verb wants a directory. It does not repeat the URL, which may hold a secret.
 func refuseURL(cmd *cobra.Command) error {
-	for i, name := range requiredArguments(cmd) {
-		if slices.Contains([]string{"DIR", "DIR1", "DIR2", "NEW", "FILE"}, name) && buckets.IsURL(cmd.Flags().Arg(i)) {
-			return fmt.Errorf("%s does not take a URL as %s: read a backup with cat, get or export, or run storectl restore first", cmd.Name(), name)
+	const refusal = "%s does not take a URL as %s: give a path; cat, get, export and restore read a backup"
+	for i, name := range slices.DeleteFunc(strings.Fields(cmd.Use), func(word string) bool { return word == strings.ToLower(word) }) {
+		isPath := slices.Contains([]string{"DIR", "NEW", "FILE"}, strings.Trim(name, "[]12…"))
+		if isPath && buckets.IsURL(cmd.Flags().Arg(i)) {
+			return fmt.Errorf(refusal, cmd.Name(), name)
 		}
+	}
+	if to := cmd.Flag("to"); to != nil && buckets.IsURL(to.Value.String()) {
+		return fmt.Errorf(refusal, cmd.Name(), "--to")
 	}
 	return nil
 }
