@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/johannesboyne/gofakes3"
@@ -99,28 +98,26 @@ func TestABackupAnswersLikeItsStore(t *testing.T) {
 	}
 }
 
-// askedStore writes 20 queues with random bodies, in atomic batches of five. The seconds between the batches are not real.
+// askedStore writes 20 queues with random bodies, in atomic batches of five. Each batch has its own store time.
 func askedStore(t *testing.T, segmentSize int64, messages, size int, finish func(*rocketstore.Store) error) string {
 	t.Helper()
 	dir, random := golden.TempDir(t), rand.NewChaCha8([32]byte{})
-	synctest.Test(t, func(t *testing.T) {
-		s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: segmentSize, QueueSegmentSize: 2000, IndexSlots: 100, IndexEntries: 2000})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: segmentSize, QueueSegmentSize: 2000, IndexSlots: 100, IndexEntries: 2000})
+	require.NoError(t, err)
+	for i := 0; i < messages; time.Sleep(time.Millisecond) {
+		batch := s.NewBatch()
+		for end := i + 5; i < end; i++ {
+			m := &message.Message{Topic: "T", QueueID: int32(i % 20), Body: make([]byte, size), Properties: message.Properties(fmt.Sprint("KEYS\x01k", i))}
+			_, _ = random.Read(m.Body)
+			batch.Put(m)
+		}
+		_, err := batch.Commit(t.Context())
 		require.NoError(t, err)
-		for i := 0; i < messages; time.Sleep(time.Second) {
-			batch := s.NewBatch()
-			for end := i + 5; i < end; i++ {
-				m := &message.Message{Topic: "T", QueueID: int32(i % 20), Body: make([]byte, size), Properties: message.Properties(fmt.Sprint("KEYS\x01k", i))}
-				_, _ = random.Read(m.Body)
-				batch.Put(m)
-			}
-			_, err := batch.Commit(t.Context())
-			require.NoError(t, err)
-		}
-		if finish != nil {
-			require.NoError(t, finish(s))
-		}
-		require.NoError(t, s.Close(t.Context()))
-	})
+	}
+	if finish != nil {
+		require.NoError(t, finish(s))
+	}
+	require.NoError(t, s.Close(t.Context()))
 	return dir
 }
 
@@ -164,7 +161,7 @@ func TestABackupFindsExpiredMessagesAndNamesWhatItLacks(t *testing.T) {
 	t.Parallel()
 	dir := askedStore(t, 4096, 60, 150, nil)
 	url, all := uploaded(t, dir), listedRows(t, "cat", dir)
-	mustWork(t, "expire", dir, "--older-than", "1h", "--force")
+	mustWork(t, "expire", dir, "--max-bytes", "8192", "--force")
 	mustWork(t, "backup", dir, url)
 	require.Empty(t, listedRows(t, "get", dir, "--topic", "T", "--key", "k0"))
 	require.Equal(t, all[1:2], listedRows(t, "get", url, "--topic", "T", "--key", "k0"))
@@ -218,7 +215,7 @@ func TestAQuestionFetchesOnlyWhatItNeeds(t *testing.T) {
 		"cat DIR --topic None":                         {packs, 4096},
 		"get DIR --id " + r.MsgID:                      {6, block},
 		"get DIR --time " + timeOfRow(r):               {5, 17 * block},
-		"export DIR --until 1999-01-01":                {0, 0},
+		"export DIR --until 2020-01-01":                {0, 0},
 	} {
 		gets.Store(0)
 		fetched.Store(0)

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/index"
-	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/sieve"

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -182,6 +183,7 @@ func (l *logCopy) nextStart(kind pack.Kind) (from place, kept, level int) {
 }
 
 func (l *logCopy) put(ctx context.Context, in pack.Input) (pack.Name, error) {
+	in.BreaksBatch = new(batchlog.Span).Breaks
 	name, object, err := l.encoder.Encode(in)
 	if err != nil {
 		return name, err
