@@ -118,8 +118,8 @@ type Pruned struct {
 	Warnings []string
 }
 
-// Prune deletes the objects that are older than [Options].MaxAge, unless the newest state or one within that age needs them.
-// A state needs the whole log that its store had. Prune also deletes tail packs that a full pack covers, and thins out states
+// Prune deletes the objects that are older than [Options].MaxAge, unless a restore to a later moment needs them. It needs
+// the whole log that the store had then. Prune also deletes tail packs that a full pack covers, and thins out states
 // to one an hour after a day. It is safe beside an upload, and may be interrupted.
 func (b *Backup) Prune(ctx context.Context, o *PruneOptions) (*Pruned, error) {
 	l, err := b.list(ctx)

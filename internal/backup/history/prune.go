@@ -134,7 +134,7 @@ func isFull(p Pack) bool { return p.Kind == pack.Full }
 
 func (p *pruner) mark(o Object, needed bool) { p.keep[o] = p.keep[o] || needed }
 
-// thin returns the states of a history that stay: always the one that a restore takes, and the one that was uploaded last.
+// thin returns the states of a history that stay. A state serves until the next one, so its age counts from then.
 func (p *pruner) thin(states []Object) (kept []Object) {
 	var newest int64
 	for _, o := range states {
@@ -142,7 +142,7 @@ func (p *pruner) thin(states []Object) (kept []Object) {
 	}
 	for i, o := range states {
 		firstOfHour := len(kept) == 0 || kept[len(kept)-1].Time/hour != o.Time/hour
-		if i+1 == len(states) || o.Time == newest || o.Time >= p.cutoff && (firstOfHour || o.Time >= p.now-day) {
+		if i+1 == len(states) || o.Time == newest || states[i+1].Time >= p.cutoff && (firstOfHour || states[i+1].Time >= p.now-day) {
 			kept = append(kept, o)
 		}
 	}

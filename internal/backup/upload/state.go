@@ -16,9 +16,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 // stateCopy reads the states of a store, and uploads those that have changed.
@@ -84,7 +86,7 @@ func (c *stateCopy) read(ctx context.Context, view *snapshot.View, note config.M
 		}
 	}
 	if err == nil {
-		err = cmp.Or(addNote(files, note), addEnds(files, view.FS(), expired))
+		err = cmp.Or(addNote(files, note), addWheelShape(files, view.FS()), addEnds(files, view.FS(), expired))
 	}
 	if err != nil {
 		return fmt.Errorf("read the state: %w", err)
@@ -123,6 +125,19 @@ func addNote(files *saved.Writer, note config.Marker) error {
 		note.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Settled: note.Clean.Settled}
 	}
 	return addFile(files, layout.Note, func(fsys mappedfile.FS) error { return config.SaveMarker[mappedfile.File](fsys, &note) })
+}
+
+// addWheelShape notes in RocketMQ's timer checkpoint how its wheel is built, so that a restore can build one that fits.
+func addWheelShape(files *saved.Writer, store mappedfile.FS) error {
+	c, err := timerlog.ReadCheckpoint(store)
+	if err != nil || c.Own || c.LogEnd == 0 || timerindex.MayUseRocksDB(c, store) {
+		return nil //nolint:nilerr // the state has the file as it is
+	}
+	if c.Shape, err = timerlog.ReadShape(store); err != nil {
+		return err
+	}
+	c.Carried = true
+	return files.WriteFile(layout.TimerCheckpoint, c.Append(nil))
 }
 
 // addEnds adds where the queues continue that the log does not show. It reads the store's file after the queues, because retention

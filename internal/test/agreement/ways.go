@@ -44,6 +44,8 @@ func Ways() []Way {
 		{Kind: Copy, Name: "export-state", run: (*trial).exportState, Cost: 3},
 		{Kind: Copy, Name: "swap", run: (*trial).swap, Cost: 7},
 		{Kind: Copy, Name: "member", run: (*trial).join, sockets: true, Cost: 40},
+		{Kind: Copy, Name: "backup", run: (*trial).backupClosed, Cost: 7},
+		{Kind: Copy, Name: "Options.Backup", run: (*trial).backupOpen, Cost: 3},
 
 		{Kind: Ask, Name: "store", run: asking((*trial).askStore), only: ofStore + " wrong"},
 		{Kind: Ask, Name: "read-only", run: asking((*trial).askReadOnly), only: ofStore + " wrong"},
@@ -59,6 +61,7 @@ func Ways() []Way {
 		{Kind: Cut, Name: "recovery", run: (*trial).recoverCut, without: gaps},
 		{Kind: Cut, Name: "follower", run: (*trial).followerTruncates, sockets: true, Cost: 14},
 		{Kind: Cut, Name: "cut-back", run: (*trial).followerRepairs, sockets: true, Cost: 14, without: "offset"}, // it may name another place in a gap
+		{Kind: Cut, Name: "restore", run: (*trial).restoreEarlier, Cost: 7},
 	}
 }
 

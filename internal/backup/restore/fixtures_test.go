@@ -1,0 +1,121 @@
+package restore_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/test/buckettest"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/pending"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
+)
+
+func TestEveryFixtureComesBack(t *testing.T) {
+	all := slices.Concat(golden.Names(), golden.Releases())
+	for _, name := range golden.Modes() {
+		all = append(all, "../modes/"+name)
+	}
+	for _, name := range golden.Newest {
+		all = append(all, "../newest/"+name+"-5.5.0")
+	}
+	for _, name := range longtest.Size([]string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean"}, all) {
+		t.Run(strings.TrimPrefix(name, "../"), func(t *testing.T) {
+			from, to := golden.Unpack(t, name), newPath(t)
+			logs, err := filepath.Glob(filepath.Join(from, "commitlog*"))
+			if require.NoError(t, err); len(logs) < 2 {
+				logs = nil
+			}
+			b := backup.New(buckettest.New(), &backup.Options{LogDirs: logs})
+			if err = b.Upload(t.Context(), from); errors.Is(err, errors.ErrUnsupported) {
+				require.Regexp(t, "DLedger|batch queue", err)
+				return
+			}
+			require.NoError(t, err)
+			res, err := b.Restore(t.Context(), to, backup.Point{}, nil)
+			require.NoError(t, err)
+			t.Log(res.NeedsRepair, res.Warnings)
+			requireSameLog(t, from, to, res.LogEnd)
+			want, err := served(t, from, logs)
+			if res.NeedsRepair {
+				require.Error(t, err, "the original opens")
+				return
+			}
+			require.Empty(t, errorsIn(t, to))
+			require.Equal(t, wheelOf(t, from), wheelOf(t, to))
+			got, failure := served(t, to, nil)
+			if require.NoError(t, failure); err == nil {
+				require.Equal(t, want, got)
+			}
+		})
+	}
+}
+
+// requireSameLog allows only a torn record after the end.
+func requireSameLog(t *testing.T, from, to string, end int64) {
+	t.Helper()
+	segments, err := filepath.Glob(filepath.Join(from, "commitlog*", "0*"))
+	require.NoError(t, err)
+	for _, name := range segments {
+		start, _ := mappedfile.ParseSegmentName(filepath.Base(name))
+		want, err := os.ReadFile(name)
+		require.NoError(t, err)
+		if rest := want[min(max(0, end-start), int64(len(want))):]; len(bytes.Trim(rest, "\x00")) > 0 {
+			require.FileExists(t, filepath.Join(from, "abort"))
+			clear(rest)
+		}
+		if start < end {
+			got, err := os.ReadFile(filepath.Join(to, "commitlog", filepath.Base(name)))
+			require.NoError(t, err)
+			require.True(t, bytes.Equal(want, got), name)
+		}
+	}
+}
+
+func wheelOf(t *testing.T, dir string) timerlog.Shape {
+	t.Helper()
+	shape, err := timerlog.ReadShape(mappedfile.IOFS(os.DirFS(dir)))
+	require.NoError(t, err)
+	return shape
+}
+
+// served describes all that consumers get from a store, now or later.
+func served(t *testing.T, dir string, logs []string) (facts []string, _ error) {
+	t.Helper()
+	s, err := rocketstore.Open(dir, &rocketstore.Options{HoldDelayed: true, LogDirs: logs})
+	if err != nil {
+		return nil, err
+	}
+	add := func(values ...any) { facts = append(facts, fmt.Sprintln(values...)) }
+	for q, err := range s.Queues(t.Context()) {
+		if require.NoError(t, err); q.Max > 0 {
+			add(q.Topic, q.QueueID, "ends at", q.Max)
+		}
+		for r, err := range s.Messages(q.Topic, q.QueueID, q.Min) {
+			add(q.Topic, q.QueueID, r.QueueOffset, r.PhysicalOffset, r.BodyCRC, err)
+		}
+	}
+	values, err := s.Values(t.Context(), "")
+	_, end := s.Bounds()
+	add(s.Dialect().Name, end, s.Stats().Timers, s.Stats().Jobs, s.DelayOffsets(), values, err)
+	add(s.ConsumerOffsets())
+	require.NoError(t, s.Close(t.Context()))
+	d, err := inspect.Open(os.DirFS(dir))
+	require.NoError(t, err)
+	for item, err := range pending.List(t.Context(), d, pending.Query{}, func(inspect.Finding) {}) {
+		add(item.Kind, item.Group, item.PhysicalOffset, item.Due, err)
+	}
+	return facts, nil
+}
