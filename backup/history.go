@@ -15,7 +15,7 @@ var ErrAmbiguous = history.ErrAmbiguous
 
 // History is one course that the log has taken. A cut, or a restored store that uploads again, starts another.
 type History struct {
-	// ID selects the history in a [Point]. It may change as the backup grows, but an earlier one works until its pack is pruned.
+	// ID selects the history in a [Point]. It changes as the backup grows, but an earlier one works until its pack is pruned.
 	ID string
 	// Ranges are the parts in which a restore can end. Gaps are those that the bucket lacks.
 	Ranges, Gaps []Range

@@ -8,7 +8,7 @@ import (
 
 // History is one course that a log has taken. A cut, or a restored store that uploads again, starts another.
 type History struct {
-	// ID names a place that no other history passes. It changes when packs are merged, but [Listing.Choose] accepts earlier ids.
+	// ID names the end of the history. It changes as that grows, but [Listing.Choose] accepts earlier ids.
 	ID string
 	// Packs ascend and do not overlap. Only the history of an empty store has none.
 	Packs []Pack
@@ -53,9 +53,17 @@ func (h *History) Runs() (runs [][]Pack) {
 func (h *History) Gaps() (gaps []Span) {
 	for runs := h.Runs(); len(runs) > 1; runs = runs[1:] {
 		before, after := SpanOf(runs[0]), SpanOf(runs[1])
-		gaps = append(gaps, Span{before.To, after.From, before.Time, after.Oldest})
+		gaps = append(gaps, Span{before.To, after.From, min(h.quietUntil(before), after.Oldest), after.Oldest})
 	}
 	return gaps
+}
+
+// quietUntil returns the last time at which the log is known to have ended with a range.
+func (l *Listing) quietUntil(s Span) int64 {
+	for _, o := range l.StatesIn(Span{From: s.To, To: s.To}) {
+		s.Time = max(s.Time, o.Time)
+	}
+	return s.Time
 }
 
 // PackAt returns the pack that has the byte at a physical offset.

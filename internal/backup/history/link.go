@@ -113,8 +113,8 @@ func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ 
 	all = joinAtGaps(all)
 	for i, h := range all {
 		h.others = slices.Delete(slices.Clone(all), i, i+1)
-		at := h.firstOwnPlace()
-		h.ID = fmt.Sprintf(idFormat, at.offset, at.sum)
+		last, _ := h.PackAt(SpanOf(h.Packs).To - 1)
+		h.ID = fmt.Sprintf(idFormat, last.To, last.After)
 	}
 	return all, nil
 }
@@ -153,17 +153,6 @@ func joinAtGaps(runs []*History) []*History {
 		}
 	}
 	return slices.DeleteFunc(runs, func(h *History) bool { return continued[h] })
-}
-
-// firstOwnPlace returns the end of the first full pack that no other history has, or else the history's end.
-func (h *History) firstOwnPlace() (at place) {
-	for _, p := range h.Packs {
-		at = p.end()
-		if p.Kind == pack.Full && !slices.ContainsFunc(h.others, func(other *History) bool { return other.has(p) }) {
-			break
-		}
-	}
-	return at
 }
 
 func (h *History) has(p Pack) bool {

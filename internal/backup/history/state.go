@@ -75,7 +75,7 @@ func (h *History) LostEnd(ctx context.Context) (_ Span, lost bool, _ error) {
 			continue
 		}
 		if held, err := seemsHeld(ctx, h.others, o); !held {
-			return Span{s.To, o.To, s.Time, o.Time}, err == nil, err
+			return Span{s.To, o.To, h.quietUntil(s), o.Time}, err == nil, err
 		}
 	}
 	return Span{}, false, nil
@@ -126,7 +126,7 @@ func (h *History) wholePart(ctx context.Context, run Span) (whole Span, ok bool,
 			continue
 		}
 		high, ok = i, true
-		whole = Span{states[i].To, run.To, states[i].Time, max(run.Time, states[len(states)-1].Time)}
+		whole = Span{states[i].To, run.To, states[i].Time, h.quietUntil(run)}
 		if p, found := h.PackAt(s.LogStart); i == 0 && found { // a cut leads back from the first state
 			whole.From, whole.Oldest = p.From, p.Oldest
 		}

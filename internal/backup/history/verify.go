@@ -51,7 +51,7 @@ func (l *Listing) Verify(ctx context.Context, o VerifyOptions) (*Verified, error
 		return nil, errNoBackup
 	}
 	for _, h := range all {
-		err = cmp.Or(err, v.checkHistory(ctx, h))
+		err = cmp.Or(err, v.checkHistory(ctx, h, h == all[0]))
 	}
 	if err = cmp.Or(err, v.checkStrays(ctx, all)); err == nil && o.Store != nil && l.segmentSize > 0 {
 		err = v.compare(ctx, all, mappedfile.IOFS(o.Store))
@@ -135,7 +135,7 @@ func (v *verifier) readFiles(ctx context.Context, o Object, s *saved.State) erro
 }
 
 // checkHistory looks for gaps, and for a missing start.
-func (v *verifier) checkHistory(ctx context.Context, h *History) error {
+func (v *verifier) checkHistory(ctx context.Context, h *History, newest bool) error {
 	for _, gap := range h.Gaps() {
 		v.problemf("history %s lacks %v: a pack is missing, or the store deleted that part before its upload", h.ID, gap)
 	}
@@ -151,9 +151,12 @@ func (v *verifier) checkHistory(ctx context.Context, h *History) error {
 		}
 		hasState = hasState || held
 	}
-	if !hasState {
+	switch {
+	case !hasState && !newest:
+		v.warnf("the earlier history %s has no state: it is missing, or prune was interrupted", h.ID)
+	case !hasState:
 		v.problemf("history %s has no state: it is missing, or the first upload has not ended", h.ID)
-	} else if start < span.From {
+	case start < span.From:
 		v.problemf("history %s lacks offsets %d to %d (before %s), which a state needs: its first packs are missing",
 			h.ID, start, span.From, TimeText(span.Oldest))
 	}

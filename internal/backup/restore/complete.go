@@ -40,7 +40,10 @@ func (r *restorer) complete(ctx context.Context) error {
 		r.warnf("the files are restored, but recovery refuses them: %v", refusal)
 		last := history.SpanOf(r.h.Between(r.start, r.end)).Time
 		r.result.NeedsRepair, r.result.LogStart, r.result.LogEnd, r.result.Time = true, r.start, r.end, time.UnixMilli(min(last, r.until))
-		return nil
+		if err := r.completeTimers(ctx, false); err != nil {
+			r.warnf("RocketMQ's timer wheel is missing, so rebuild it after the repair: %v", err)
+		}
+		return ctx.Err()
 	} else if err != nil {
 		return err
 	}
@@ -60,7 +63,10 @@ func (r *restorer) detachNote() error {
 	if note.Log = nil; r.stateTime == 0 {
 		note.Clean = nil
 	}
-	return config.SaveMarker[mappedfile.File](r.to, note)
+	if note.Dialect == "3.1" { // without this folder, the files would pass for those of a later line
+		err = r.to.MkdirAll(layout.StateTable, dirPerm)
+	}
+	return cmp.Or(err, config.SaveMarker[mappedfile.File](r.to, note))
 }
 
 // withStore opens the store so that it appends nothing.

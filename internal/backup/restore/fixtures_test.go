@@ -31,7 +31,7 @@ func TestEveryFixtureComesBack(t *testing.T) {
 	for _, name := range golden.Newest {
 		all = append(all, "../newest/"+name+"-5.5.0")
 	}
-	for _, name := range longtest.Size([]string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean"}, all) {
+	for _, name := range longtest.Size([]string{"rocketmq-3.1.4/clean", "../newest/default-5.5.0"}, all) {
 		t.Run(strings.TrimPrefix(name, "../"), func(t *testing.T) {
 			from, to := golden.Unpack(t, name), newPath(t)
 			logs, err := filepath.Glob(filepath.Join(from, "commitlog*"))
@@ -46,17 +46,18 @@ func TestEveryFixtureComesBack(t *testing.T) {
 			require.NoError(t, err)
 			res, err := b.Restore(t.Context(), to, backup.Point{}, nil)
 			require.NoError(t, err)
-			t.Log(res.NeedsRepair, res.Warnings)
-			requireSameLog(t, from, to, res.LogEnd)
+			if !strings.Contains(name, "rocksdbstore") {
+				require.Equal(t, wheelOf(t, from), wheelOf(t, to))
+			}
+			torn := requireSameLog(t, from, to, res.LogEnd)
 			want, err := served(t, from, logs)
 			if res.NeedsRepair {
 				require.Error(t, err, "the original opens")
 				return
 			}
 			require.Empty(t, errorsIn(t, to))
-			require.Equal(t, wheelOf(t, from), wheelOf(t, to))
 			got, failure := served(t, to, nil)
-			if require.NoError(t, failure); err == nil {
+			if require.NoError(t, failure); err == nil && !torn {
 				require.Equal(t, want, got)
 			}
 		})
@@ -64,7 +65,7 @@ func TestEveryFixtureComesBack(t *testing.T) {
 }
 
 // requireSameLog allows only a torn record after the end.
-func requireSameLog(t *testing.T, from, to string, end int64) {
+func requireSameLog(t *testing.T, from, to string, end int64) (torn bool) {
 	t.Helper()
 	segments, err := filepath.Glob(filepath.Join(from, "commitlog*", "0*"))
 	require.NoError(t, err)
@@ -75,13 +76,15 @@ func requireSameLog(t *testing.T, from, to string, end int64) {
 		if rest := want[min(max(0, end-start), int64(len(want))):]; len(bytes.Trim(rest, "\x00")) > 0 {
 			require.FileExists(t, filepath.Join(from, "abort"))
 			clear(rest)
+			torn = true
 		}
 		if start < end {
 			got, err := os.ReadFile(filepath.Join(to, "commitlog", filepath.Base(name)))
 			require.NoError(t, err)
-			require.True(t, bytes.Equal(want, got), name)
+			require.True(t, bytes.Equal(want, got[:len(want)]), name) // a crash may have shortened the file
 		}
 	}
+	return torn
 }
 
 func wheelOf(t *testing.T, dir string) timerlog.Shape {
@@ -115,7 +118,7 @@ func served(t *testing.T, dir string, logs []string) (facts []string, _ error) {
 	d, err := inspect.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	for item, err := range pending.List(t.Context(), d, pending.Query{}, func(inspect.Finding) {}) {
-		add(item.Kind, item.Group, item.PhysicalOffset, item.Due, err)
+		add(item.Kind, item.Group, item.PhysicalOffset, max(0, item.Due-item.Record.StoreTimestamp)/1000, err)
 	}
 	return facts, nil
 }

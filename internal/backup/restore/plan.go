@@ -5,6 +5,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/saved"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 )
 
 // Point is described by backup.Point.
@@ -98,17 +100,44 @@ func (p *plan) findEnd(ctx context.Context) (err error) {
 	if !ok {
 		return fmt.Errorf("%w the log before offset %d", errLacks, p.To)
 	}
-	if p.end = p.To; p.To == last.To {
-		return nil
-	}
 	log, err := p.h.Read(ctx, last)
-	p.end = last.From
-	for r := range history.Records(last, log) {
-		if end := r.PhysicalOffset + int64(r.Size); end <= p.To {
-			p.end = end
+	if err != nil {
+		return err
+	}
+	if p.end = p.To; p.To < last.To {
+		p.end = last.From
+		for r := range history.Records(last, log[:p.To-last.From]) {
+			if end := r.PhysicalOffset + int64(r.Size); end <= p.To {
+				p.end = end
+			}
 		}
 	}
-	return err
+	return p.keepBatchWhole(ctx)
+}
+
+// keepBatchWhole moves an end inside an atomic batch to its head. An end by time needs no move, since a batch has one store time.
+func (p *plan) keepBatchWhole(ctx context.Context) error {
+	var later, storeTime int64 // the bytes of the records in the packs so far, and the time of the last
+	for _, pack := range slices.Backward(p.h.Between(0, p.end)) {
+		if pack.Time < storeTime {
+			break
+		}
+		log, err := p.h.Read(ctx, pack)
+		var batch batchlog.Span
+		var bytes, last int64
+		for r := range history.Records(pack, log[:min(int64(len(log)), p.end-pack.From)]) {
+			if bytes, last = bytes+int64(r.Size), r.StoreTimestamp; !batch.Add(r) {
+				batch, _ = batchlog.Begin(r)
+			}
+		}
+		if storeTime = cmp.Or(storeTime, last); batch.State == batchlog.Unfinished && batch.StoreTime == storeTime && batch.Missing > later {
+			p.end = batch.Start
+		}
+		if later += bytes; err != nil || batch.State != batchlog.None || pack.Oldest < storeTime {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkEnd refuses a point in a gap, and finds its run.
@@ -117,7 +146,7 @@ func (p *plan) checkEnd(ctx context.Context) error {
 	if whole := history.SpanOf(p.h.Packs); p.To == 0 && p.end == whole.To && p.until > whole.Time {
 		if gap, lost, err := p.h.LostEnd(ctx); err != nil {
 			return err
-		} else if lost {
+		} else if lost && p.until > gap.Oldest {
 			return fmt.Errorf("%w its last packs, with %v", errLacks, gap)
 		}
 	}

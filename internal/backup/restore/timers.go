@@ -15,9 +15,9 @@ import (
 
 // completeTimers writes RocketMQ's timer wheel, and counts the overdue timers if any timer waits.
 func (r *restorer) completeTimers(ctx context.Context, waiting bool) error {
-	rebuild := r.lacksWheel()
-	if !rebuild && !waiting {
-		return nil
+	rebuild, err := r.needsWheel()
+	if err != nil || !rebuild && !waiting {
+		return err
 	}
 	d, err := inspect.Open(readfs.Of(r.to))
 	if err == nil && rebuild {
@@ -41,11 +41,18 @@ func (r *restorer) completeTimers(ctx context.Context, waiting bool) error {
 	return nil
 }
 
-// lacksWheel reports whether RocketMQ would look for timers in a wheel that is not there. A store that delivers nothing leaves
+// needsWheel reports whether RocketMQ would look for timers in a wheel that is not there. A store that delivers nothing leaves
 // RocketMQ's own checkpoint as it is.
-func (r *restorer) lacksWheel() bool {
+func (r *restorer) needsWheel() (bool, error) {
 	_, directory := r.to.(io.Closer)      // in memory, a wheel is large and of no use
 	c, _ := timerlog.ReadCheckpoint(r.to) // without one, RocketMQ reads all timers from the log
-	wheel, _ := safefile.Exists(r.to, timerlog.WheelFile)
-	return directory && !wheel && c.LogEnd > 0 && !timerindex.MayUseRocksDB(c, r.to)
+	if wheel, err := safefile.Exists(r.to, timerlog.WheelFile); err != nil || wheel || !directory || c.LogEnd == 0 {
+		return false, err
+	}
+	if timerindex.MayUseRocksDB(c, r.to) {
+		r.warnf("nothing shows which timers were in the wheel and which in RocksDB: RocketMQ fills its wheel from the log again, " +
+			"unless timerStopEnqueue is set, so timed messages may arrive twice")
+		return false, safefile.Remove(r.to, timerlog.CheckpointFile)
+	}
+	return true, nil
 }
