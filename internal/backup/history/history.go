@@ -60,10 +60,7 @@ func (h *History) Gaps() (gaps []Span) {
 
 // quietUntil returns the last time at which the log is known to have ended with a range.
 func (l *Listing) quietUntil(s Span) int64 {
-	for _, o := range l.StatesIn(Span{From: s.To, To: s.To}) {
-		s.Time = max(s.Time, o.Time)
-	}
-	return s.Time
+	return max(s.Time, newestTime(l.StatesIn(Span{From: s.To, To: s.To})))
 }
 
 // PackAt returns the pack that has the byte at a physical offset.

@@ -96,6 +96,13 @@ func byEnd(a, b Object) int {
 
 func byTime(a, b Object) int { return cmp.Compare(a.Time, b.Time) }
 
+func newestTime(objects []Object) (ms int64) {
+	for _, o := range objects {
+		ms = max(ms, o.Time)
+	}
+	return ms
+}
+
 // holes returns the offsets at which the packs seem to break off.
 func (l *Listing) holes() (at []int64) {
 	var from int64 // the log is needed up to here

@@ -136,10 +136,7 @@ func (p *pruner) mark(o Object, needed bool) { p.keep[o] = p.keep[o] || needed }
 
 // thin returns the states of a history that stay. A state serves until the next one, so its age counts from then.
 func (p *pruner) thin(states []Object) (kept []Object) {
-	var newest int64
-	for _, o := range states {
-		newest = max(newest, o.Time)
-	}
+	newest := newestTime(states)
 	for i, o := range states {
 		firstOfHour := len(kept) == 0 || kept[len(kept)-1].Time/hour != o.Time/hour
 		if i+1 == len(states) || o.Time == newest || states[i+1].Time >= p.cutoff && (firstOfHour || states[i+1].Time >= p.now-day) {
@@ -164,9 +161,10 @@ func (p *pruner) keepState(ctx context.Context, o Object) (int64, error) {
 
 // planStrays decides about the states whose packs are missing, and returns all states that go.
 func (p *pruner) planStrays(ctx context.Context) (unneeded []Object, _ error) {
+	newest := newestTime(p.States)
 	for _, o := range p.States {
 		keep, linked := p.keep[o]
-		if !linked && (o.Time >= p.cutoff || o == slices.MaxFunc(p.States, byTime)) {
+		if !linked && (o.Time >= p.cutoff || o.Time == newest) {
 			if _, err := p.keepState(ctx, o); err != nil {
 				return nil, err
 			}

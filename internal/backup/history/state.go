@@ -69,9 +69,9 @@ func (h *History) ownStates(ctx context.Context, s Span) (own []Object, _ error)
 
 // LostEnd returns the range after the last pack that a state shows to have been uploaded.
 func (h *History) LostEnd(ctx context.Context) (_ Span, lost bool, _ error) {
-	s := SpanOf(h.Packs)
+	s, newest := SpanOf(h.Packs), newestTime(h.States)
 	for _, o := range slices.Backward(h.States[firstAfter(h.States, s.To):]) {
-		if o.Time < s.Time {
+		if o.Time < h.quietUntil(s) && o.Time < newest { // the history went on without it
 			continue
 		}
 		if held, err := seemsHeld(ctx, h.others, o); !held {

@@ -112,13 +112,13 @@ func TestPruneBeforeEachRequestOfAnUploaderHarmsNothing(t *testing.T) {
 
 func TestOldStatesThinOutToOneAnHour(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
-		s.put(long)
-		for i := range int64(6) {
-			s.consume(i)
-			s.upload()
+		s.put("a")
+		require.NoError(t, s.Close(s.ctx))
+		for _, content := range "abcdef" {
+			s.addLargeFile(string(content))
+			require.NoError(t, s.backup.Upload(s.ctx, s.dir))
 			time.Sleep(20 * time.Minute)
 		}
-		require.NoError(t, s.Abandon())
 		states := s.bucket.Names("state/")
 		require.Empty(t, s.prune(0, false).Deleted)
 		time.Sleep(24 * time.Hour)

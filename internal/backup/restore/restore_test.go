@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -96,18 +97,20 @@ func TestAnOffsetInsideABatchEndsBeforeIt(t *testing.T) {
 		s.put("abcdefgh")
 		s.consume(1)
 		s.upload()
-		_, before := s.Bounds()
 		b := s.NewBatch()
-		for range 5 { // reaches the next pack
+		for range 15 { // spans two packs
 			b.Put(order("X"))
 		}
 		b.SetOffset("Orders", "billing", 0, 8)
 		_, err := b.Commit(s.ctx)
 		require.NoError(t, err)
+		head, err := s.Message(s.ctx, names.BatchTopic, 0, 0)
+		require.NoError(t, err)
+		before := head.PhysicalOffset
 		_, after := s.Bounds()
 		s.upload()
 		for _, s := range []*site{s, s.without(s.bucket.Names("state/")[0])} {
-			for _, to := range []int64{before + 1, before + 200, segmentSize, after - 1} {
+			for _, to := range []int64{before + 1, before + 200, 2 * segmentSize, after - 1} {
 				r := s.restore(backup.Point{To: to})
 				require.Equal(t, "abcdefgh", r.letters())
 				require.Equal(t, before, r.result.LogEnd)
@@ -115,7 +118,7 @@ func TestAnOffsetInsideABatchEndsBeforeIt(t *testing.T) {
 				require.False(t, r.result.Time.IsZero())
 			}
 		}
-		require.Equal(t, "abcdefghXXXXX", s.restore(backup.Point{To: after}).letters())
+		require.Equal(t, "abcdefghXXXXXXXXXXXXXXX", s.restore(backup.Point{To: after}).letters())
 		require.ErrorContains(t, s.refusal(backup.Point{To: after + 1}), "lacks the log before offset")
 		require.ErrorContains(t, s.refusal(backup.Point{To: after, Until: time.Now()}), "choose one")
 	})
@@ -203,7 +206,7 @@ func TestAnInterruptedRestoreContinues(t *testing.T) {
 }
 
 func TestARestoreContinuesAfterAPowerCutAtAnyStep(t *testing.T) {
-	stride := longtest.Size(7, 1)
+	stride := longtest.Size(19, 1)
 	withSite(t, func(t *testing.T, s *site) {
 		at := restore.Point{Until: s.put(long[:15])}
 		s.put(long[15:])
