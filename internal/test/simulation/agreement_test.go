@@ -82,7 +82,11 @@ func (w *world) keepForWays(cuts bool) {
 			way.Name == "why" && w.model.hasLost(isJobRecord):                    // one message may then be two jobs
 			continue
 		}
-		if drawn := w.oneIn(max(1, way.Cost)); way.Fits(s) && (way.Kind == agreement.Cut) == cuts && (drawn || *allWays) {
+		drawn := len(live)%max(1, way.Cost) == 0
+		if !slices.Contains([]string{"backup", "Options.Backup", "restore"}, way.Name) { // further draws would change the pinned seeds
+			drawn = w.oneIn(max(1, way.Cost))
+		}
+		if way.Fits(s) && (way.Kind == agreement.Cut) == cuts && (drawn || *allWays) {
 			c.ways = append(c.ways, way)
 		}
 	}
