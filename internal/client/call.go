@@ -85,8 +85,11 @@ func (c *Client) Oneway(ctx context.Context, addr string, req *remoting.Command)
 }
 
 // trackError returns Closed(err). After a failed connect it also schedules a route refresh, because the broker may have
-// moved.
+// moved. The caller may ask for a [RetryPause] before connectionLost has run, so a lost master is suspected here too.
 func (c *Client) trackError(addr string, err error) error {
+	if errors.Is(err, remoting.ErrConnect) || errors.Is(err, remoting.ErrNotSent) || errors.Is(err, remoting.ErrClosed) {
+		Suspect(c, addr)
+	}
 	if errors.Is(err, remoting.ErrConnect) && slices.Contains(c.routes.addrs(), addr) {
 		c.refreshSoon()
 	}
