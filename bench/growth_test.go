@@ -40,6 +40,7 @@ var kinds = []kind{
 	{"workqueues-from-end", 1, false, func(p *population, i int) { p.openQueue(i, workqueue.Options{FromEnd: true}) }},
 	{"workqueues-with-jobs", 1, false, func(p *population, i int) { p.receive(p.openQueue(i, workqueue.Options{})) }},
 	{"workqueues-ordered", 1, false, func(p *population, i int) { p.receive(p.openQueue(i, workqueue.Options{Ordered: true})) }},
+	{"workqueues-priority", 1, false, func(p *population, i int) { p.receive(p.openQueue(i, workqueue.Options{Priority: true})) }},
 	{"workqueues-closed", 1, false, (*population).addClosedQueue},
 	{"cursors", 1, false, (*population).addWaitingCursor},
 	{"timers", 100, false, (*population).addTimer},

@@ -21,10 +21,11 @@ const asleep = 5 * time.Second
 
 func TestTenTimesTheQueuesCostTenTimesAsMuch(t *testing.T) {
 	for name, use := range map[string]func(r *rig){
-		"open":    func(*rig) {},
-		"job":     func(r *rig) { r.expect("a", 1) },
-		"ordered": func(r *rig) { r.expect("a", 1) },
-		"closed":  func(r *rig) { r.ok(r.expect("a", 1).Ack(r.ctx)); r.ok(r.queue.Close(r.ctx)) },
+		"open":     func(*rig) {},
+		"job":      func(r *rig) { r.expect("a", 1) },
+		"ordered":  func(r *rig) { r.expect("a", 1) },
+		"priority": func(r *rig) { r.expect("a", 1) },
+		"closed":   func(r *rig) { r.ok(r.expect("a", 1).Ack(r.ctx)); r.ok(r.queue.Close(r.ctx)) },
 	} {
 		// cost returns the bytes that pass through config/, and the allocations of opening all groups again.
 		cost := func(n int) (bytes int64, allocations float64) {
@@ -36,7 +37,7 @@ func TestTenTimesTheQueuesCostTenTimesAsMuch(t *testing.T) {
 					}
 					return c.Do()
 				})
-				r.rules.Ordered = name == "ordered"
+				r.rules.Ordered, r.rules.Priority = name == "ordered", name == "priority"
 				r.start("a")
 				for i := range n {
 					r.openQueue(topic, fmt.Sprint("g", i))

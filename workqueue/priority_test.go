@@ -1,13 +1,17 @@
 package workqueue_test
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -36,6 +40,30 @@ func TestTheHighestPriorityComesFirstAndRetriesLast(t *testing.T) {
 		require.Equal(r, []string{"1", "1", "0", "2"}, r.drain())
 		_, err := workqueue.Open(r.store, topic, "other", &workqueue.Options{Priority: true, Ordered: true})
 		require.ErrorContains(r, err, "exclude each other")
+	})
+}
+
+func TestAQueueOpensWithTheFactorThatWasSavedLast(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Priority = true
+		r.start()
+		r.putLevels(slices.Repeat([]int32{0, 1}, 40)...)
+		synctest.Wait() // for dispatch
+		var groups config.SubscriptionGroups
+		fair := config.NewGroup("fair")
+		fair.Attributes.Set("priority.factor", "0")
+		groups.Table.Set("fair", fair)
+		r.ok(r.store.SaveTable(&groups))
+		for name, inTurn := range map[string]bool{"fair": true, "unlisted": false} {
+			r.openQueue(topic, name)
+			var levels string
+			for range 40 {
+				jobs, err := r.queue.Receive(r.ctx, 1)
+				r.ok(err)
+				levels += string(jobs[0].Message.Body)
+			}
+			require.Equal(r, inTurn, strings.Contains(levels, "0"), name)
+		}
 	})
 }
 

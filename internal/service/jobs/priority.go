@@ -51,10 +51,25 @@ func (s *Service) ListedPriority(topic, group string, anyType bool) Priority {
 	if s.complain(err); !anyType && found.types[topic] != PriorityType {
 		return Priority{}
 	}
+	factors, err := s.factors.Get()
+	s.complain(err)
+	if factor, ok := factors[group]; ok {
+		return Priority{Factor: factor}
+	}
+	return Priority{Factor: Always}
+}
+
+// loadFactors returns the factors that differ from the default, by group.
+func (s *Service) loadFactors() (map[string]int32, error) {
 	var groups config.SubscriptionGroups
-	s.complain(s.readTable(&groups))
-	g, _ := groups.Table.Get(group)
-	return Priority{Factor: FactorOf(g)}
+	err := s.readTable(&groups)
+	factors := map[string]int32{}
+	for name, g := range groups.Table.All() {
+		if factor := FactorOf(g); factor != Always {
+			factors[name] = factor
+		}
+	}
+	return factors, err
 }
 
 // nextLot steps through 0 to 99, so that any percentage is met exactly in 100 answers, and is spread evenly over them.

@@ -102,6 +102,7 @@ type Service struct {
 	agenda    agenda
 	audiences audiences
 	setup     lazy.Value[setup]
+	factors   lazy.Value[map[string]int32]
 	orders    lazy.Value[struct{}] // loaded once revive.OrderFile has proved readable
 	entries   lazy.Value[*entries] // used with Tables held
 	unentered sync.Map             // the groups that the tables may lack: pops.Key to a new *bool with Listing.Ordered
@@ -140,7 +141,7 @@ func New(store Store, l *batches.Service, logger *slog.Logger, o Options) *Servi
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.agenda.reset()
 	s.audiences.byTopic = map[string]*audience{}
-	s.setup.Load, s.orders.Load = s.loadSetup, s.checkOrders
+	s.setup.Load, s.factors.Load, s.orders.Load = s.loadSetup, s.loadFactors, s.checkOrders
 	s.entries.Load = func() (*entries, error) { return new(entries), nil }
 	_ = s.Restore() // it cannot fail
 	return s

@@ -39,7 +39,10 @@ func (s *Service) ReloadTables() {
 }
 
 // ReloadGroups is ReloadTables after a change of only the groups.
-func (s *Service) ReloadGroups() { s.entries.Outdate() }
+func (s *Service) ReloadGroups() {
+	s.entries.Outdate()
+	s.factors.Outdate()
+}
 
 // setup is what the table of topics says about all work queues. A broker lists a topic for each of its names.
 type setup struct {
