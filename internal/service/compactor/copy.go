@@ -134,12 +134,11 @@ func (s *Service) Secure(ctx context.Context, d service.Deletion) error {
 	if known := s.knownUpTo.Load(); known != nil && before > *known {
 		return errPolicyUnknown
 	}
-	_ = s.listQueues()                                                                   // a checkpoint reports a failure, which must not keep a full disk full
-	err := s.opts.Reserve.Do(reserve.Freeing, func() error { return s.copyDue(ctx, d) }) // a trim of the topic must stay possible
-	if err != nil {
+	_ = s.listQueues() // a checkpoint reports a failure, which must not keep a full disk full
+	if err := s.copyDue(ctx, d); err != nil {
 		return err
 	}
-	err = each(s.all(), func(q *queue) error {
+	err := each(s.all(), func(q *queue) error {
 		if !q.hasBelow(q.floor()) {
 			return nil
 		}
@@ -153,13 +152,14 @@ func (s *Service) Secure(ctx context.Context, d service.Deletion) error {
 	return cmp.Or(err, s.takeInventory(ctx, before))
 }
 
-// copyDue copies at least the messages before d.Before. On a full disk it copies no others, because they make no room.
+// copyDue copies at least the messages before d.Before. Later ones make no room, so they get nothing of the reserve, even if
+// only this copy fills the disk.
 func (s *Service) copyDue(ctx context.Context, d service.Deletion) error {
 	upTo := int64(math.MaxInt64)
 	if d.Tight > 0 {
 		upTo = d.Before
 	}
-	return s.copyBefore(ctx, s.compacted(), upTo, func(q *queue, err error) error {
+	check := func(q *queue, err error) error {
 		if err = errors.Join(err, q.sync()); err == nil || q.source() == nil {
 			return nil
 		}
@@ -167,6 +167,10 @@ func (s *Service) copyDue(ctx context.Context, d service.Deletion) error {
 			return nil // a full disk gets room from the segments that are copied
 		}
 		return fmt.Errorf("old segments stay until their messages are copied: %w", err)
+	}
+	err := s.copyBefore(ctx, s.compacted(), upTo, check)
+	return s.opts.Reserve.Retry(reserve.Freeing, err, func() error { // a trim of the topic must stay possible
+		return s.copyBefore(ctx, s.compacted(), d.Before, check)
 	})
 }
 
