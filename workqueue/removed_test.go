@@ -110,6 +110,16 @@ func TestFinishedCopiesDoNotKeepATrimmedLog(t *testing.T) {
 	})
 }
 
+func TestTurningKeepUnconsumedOnRepeatsNoJob(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start("a")
+		r.ok(r.expect("a", 1).Ack(r.ctx))
+		r.ok(r.store.SetRetention(r.ctx, rocketstore.Retention{KeepUnconsumed: true}))
+		time.Sleep(time.Second)
+		require.Empty(r, r.drain())
+	})
+}
+
 func TestKeepUnconsumedKnowsAGroupFromItsOpening(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.options.Retention = rocketstore.Retention{KeepUnconsumed: true, TopicAge: func(string) time.Duration { return time.Second }}

@@ -392,9 +392,23 @@ func (s *Service) SubscribeAll(ctx context.Context) error {
 	return s.turn.Do(ctx, func() error {
 		for _, q := range s.queues.Range {
 			q.(*Queue).subscribe()
+			if g := q.(*Queue).group.Load(); g != nil {
+				g.acceptFirstOffset()
+			}
 		}
 		return nil
 	})
+}
+
+// acceptFirstOffset keeps a working group from taking the offset of its subscription for a reset.
+func (g *group) acceptFirstOffset() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, l := range g.lanes {
+		if l.saved < 0 && g.storedOffset(l) == 0 {
+			l.saved = 0
+		}
+	}
 }
 
 // subscribe only logs a failure: workers must be able to start on a full disk, or before their member leads.
