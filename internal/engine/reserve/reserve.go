@@ -51,6 +51,7 @@ type Reserve struct {
 	refusal atomic.Pointer[refusal] // of the last put that found the disk full
 	size    atomic.Int64            // of the whole reserve; stored under mu
 	grownAt atomic.Int64            // the end of the log when Grow last looked, in its steps
+	retryAt atomic.Int64            // after a failure other than a full disk: the end of the log for the next try; otherwise 0
 	filled  chan struct{}           // capacity 1
 
 	mu     sync.Mutex
@@ -96,7 +97,7 @@ var errShort = fmt.Errorf("puts are refused, because the disk has no room for th
 
 // Admit returns nil if an ordinary put may go ahead. It first makes the reserve whole.
 func (r *Reserve) Admit() error {
-	if r == nil || r.whole.Load() {
+	if r == nil || r.whole.Load() && !r.retryDue() {
 		return nil
 	}
 	r.mu.Lock()
@@ -108,6 +109,12 @@ func (r *Reserve) Admit() error {
 		return errShort
 	}
 	return nil
+}
+
+// retryDue reports whether the log has grown since the file failed. Puts may fill the disk before the next Check.
+func (r *Reserve) retryDue() bool {
+	at := r.retryAt.Load()
+	return at > 0 && r.log.Written() >= at
 }
 
 // longestWait limits how long a put waits for those who use the reserve, because the disk may hang.
@@ -276,10 +283,12 @@ func (r *Reserve) refill() bool {
 	if r.have < r.Size() {
 		err = r.withFile(os.O_CREATE, r.allocate)
 	}
-	if err != nil && !errors.Is(err, syscall.ENOSPC) { // no reason to refuse puts; Check tries again
+	short := errors.Is(err, syscall.ENOSPC)
+	if err == nil || short {
+		r.retryAt.Store(0)
+	} else if r.retryAt.Swap(r.log.Written()+r.Size()/pieces) == 0 { // no reason to refuse puts
 		r.logger.Warn("the reserve for a full disk is not complete", "file", layout.Reserve, "err", err)
 	}
-	short := errors.Is(err, syscall.ENOSPC)
 	r.log.SetScarce(short)
 	r.setShort(short)
 	r.whole.Store(!short)
@@ -360,5 +369,5 @@ func (r *Reserve) logHasRoom() bool {
 	if u, err := mappedfile.FolderUsage(r.fsys, layout.CommitLog); err == nil {
 		return u.Total-u.Used >= need
 	}
-	return r.withFile(0, func(f mappedfile.File) error { return errors.Join(f.Allocate(r.Size(), need), f.Truncate(r.Size())) }) == nil
+	return r.withFile(0, func(f mappedfile.File) error { return errors.Join(f.Allocate(r.have, need), f.Truncate(r.have)) }) == nil
 }

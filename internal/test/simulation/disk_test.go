@@ -140,7 +140,7 @@ func (d *disk) OpenFile(name string, flag int, perm fs.FileMode) (f mappedfile.F
 	err = d.call(op, name, func() error {
 		if d.links[name] && flag&(os.O_RDWR|os.O_WRONLY) != 0 { // a copy replaces it, as on a real disk
 			delete(d.links, name)
-			writeFile(d.power, name, readFile(d.power, name))
+			d.room.unshare(func() { writeFile(d.power, name, readFile(d.power, name)) })
 		}
 		inner, err := d.power.OpenFile(name, flag, perm)
 		if err == nil {

@@ -131,6 +131,15 @@ func (d *disk) grow(name string, call func() error) error {
 	return err
 }
 
+// unshare replaces a file that a snapshot shares. The old blocks stay while they are mapped, but they are the snapshot's, which the
+// limit does not count.
+func (r *room) unshare(replace func()) {
+	before := r.files.Used()
+	if replace(); r.size > 0 {
+		r.size += max(0, r.files.Used()-before)
+	}
+}
+
 func (r *room) reserveLeft() int64 {
 	for _, e := range must(r.files.ReadDir(".")) {
 		if e.Name() == layout.Reserve {

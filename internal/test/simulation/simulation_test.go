@@ -203,6 +203,8 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		7892:   "an export with state, and a lost check point that is not mended yet",
 		14539:  "an import, and a commit whose prepared message has expired",
 		30087:  "two compacted queues, and a disk that the copies of the first one fill",
+		36702:  "a reserve that cannot be made, and a look for room",
+		48777:  "a reserve that cannot be made at first, and puts that fill the disk at once",
 		7634:   "a member whose disk fails during a delivery, and then runs alone",
 		3082:   "a damaged record of the catalog, the deletion of an earlier segment, and a cut",
 		6200:   "a copy, and a commit whose op message is cut",
