@@ -87,8 +87,8 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) (e
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(a.Tiered); a.Tiered != "" && err != nil {
-		return fmt.Errorf("--tiered: %w: mount its disk or correct the path", err)
+	if err := CheckTiered(a); err != nil {
+		return err
 	}
 	store := a.Store()
 	store.Dir, store.LogDirs, store.Archive, store.Reading = name, r.LogDirs, info.Mode().IsRegular(), true
@@ -121,6 +121,14 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) (e
 	d.Store, d.TieredDir = store, a.Tiered
 	resolveRetriesIn(a, d)
 	return f(d)
+}
+
+// CheckTiered refuses a value of --tiered that does not exist.
+func CheckTiered(a *cli.App) error {
+	if _, err := os.Stat(a.Tiered); a.Tiered != "" && err != nil {
+		return fmt.Errorf("--tiered: %w: mount its disk or correct the path", err)
+	}
+	return nil
 }
 
 // Logs returns the commit log directories outside the store.

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/metrics"
+	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
 type backupFlags struct {
@@ -64,6 +65,9 @@ func backupVerb(a *cli.App) *cobra.Command {
 func runBackup(ctx context.Context, a *cli.App, f *backupFlags, dir, url string) (err error) {
 	if f.every <= 0 {
 		return errors.New("--report-every must be positive")
+	}
+	if err := stores.CheckTiered(a); err != nil {
+		return err
 	}
 	f.TieredDir = a.Tiered
 	if f.Logger, err = cli.NewLogger(a.Err, "warn", a.LogFormat()); err != nil {

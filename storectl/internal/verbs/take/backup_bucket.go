@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -117,7 +118,10 @@ func verifyBackup(a *cli.App, b *backup.Backup, o backup.VerifyOptions) error {
 	bar := a.Progress()
 	o.Progress = bar.Update
 	v, err := b.Verify(a.Verb.Context(), &o)
-	if bar.Clear(); err != nil {
+	if bar.Clear(); errors.Is(err, fs.ErrNotExist) { // all objects are missing
+		a.Missing(err)
+		return nil
+	} else if err != nil {
 		return err
 	}
 	for _, text := range v.Warnings {
