@@ -35,6 +35,7 @@ type offsite struct {
 	backup   *continuous.Backup
 	fault    atomic.Pointer[func() error] // decides each request
 	edited   bool                         // records were changed in place; the bucket keeps what it has
+	emptied  bool                         // a cut has left no record, so the store looks wiped
 	pressed  bool                         // retention has had a reason not to wait
 	restored *restoredPoint               // the last one
 }
@@ -59,7 +60,7 @@ func (w *world) newBucket() {
 
 func (w *world) drawBackup(o *rocketstore.Options) {
 	if b := &w.offsite; b.bucket != nil {
-		b.backup = continuous.New(b.bucket, &continuous.Options{Interval: pick(w, time.Second, 5*time.Second, 0), NewHistory: b.edited})
+		b.backup = continuous.New(b.bucket, &continuous.Options{Interval: pick(w, time.Second, 5*time.Second, 0), NewHistory: b.edited || b.emptied})
 		o.Backup = b.backup
 	}
 }

@@ -53,6 +53,7 @@ func (w *world) truncate() {
 		w.armCut()
 	}
 	uncut := maps.Clone(m.offsets)
+	w.offsite.emptied = w.offsite.emptied || at == 0
 	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
 	if errors.Is(err, mappedfile.ErrOutOfRange) || m.mayRefuseCut(at, err) {
 		w.say("refused: %v", err) // or retention came first
