@@ -104,8 +104,11 @@ func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, config.Marker,
 func (u uploadedStore) End(ctx context.Context, _ int64) (end int64, err error) {
 	s := u.store
 	s.log.Hold(func() { end = s.log.Queue().Written() })
-	if s.writer.IsCopy() && s.writer.Propose == nil { // its feed may end inside a record or a batch
-		_ = s.waitWritten(ctx) // the next round takes the rest
+	// A feed, and an append that has failed, may end inside a record or a batch. Dispatch stops before those.
+	if s.writer.IsCopy() || s.writer.Propose != nil || s.log.Queue().Err() != nil {
+		if err := s.waitWritten(ctx); err != nil && s.dispatch.Offset.Load() < end {
+			return 0, err
+		}
 		end = s.dispatch.Offset.Load()
 	}
 	if s.log.Flushed() >= end {

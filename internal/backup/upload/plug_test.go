@@ -62,6 +62,18 @@ func TestAPowerCutTakesNothingThatIsUploaded(t *testing.T) {
 	})
 }
 
+func TestACopyUploadsNoPartOfARecord(t *testing.T) {
+	withRig(t, func(master *rig) {
+		master.open()
+		whole, end := master.put("T", 1), master.put("T", 1)
+		r, log := newRig(master.T, master.bucket), master.log()
+		r.openWithBackup(nil)
+		require.NoError(r, r.store.AppendRaw(r.Context(), 0, []byte(log[:end-5])))
+		r.flush(r.backup)
+		r.requireHistories(log[:whole])
+	})
+}
+
 func TestRetentionWaitsForTheUploadAndKeepsTheLastFullPack(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.on(buckettest.Put, "", refuse)

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 )
 
-// Store is what an uploader reads: an open store, or a directory. One goroutine at a time calls it.
+// Store is what an uploader reads: an open store, or a directory. Calls of Look and End never overlap.
 type Store interface {
 	// Look begins a round. The note has the dialect and the file sizes, and is older than all files of the view.
 	Look(ctx context.Context) (*snapshot.View, config.Marker, error)

@@ -209,6 +209,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		3082:   "a damaged record of the catalog, the deletion of an earlier segment, and a cut",
 		6200:   "a copy, and a commit whose op message is cut",
 		7805:   "a cut that leaves only fillers in a queue, and a full disk that postpones the replay",
+		8137:   "a member that fills its disk inside a batch, and a backup",
 		8760:   "an import, and a skipped value that was stored in 1970",
 		9962:   "a member that fills its disk during a delivery, and then runs alone",
 		502820: "why, and a delivered timer without its done list",
