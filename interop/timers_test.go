@@ -32,6 +32,24 @@ func TestTimersOutliveTheHandOver(t *testing.T) {
 	}
 }
 
+func TestTimersOfARealBrokerOutliveARestore(t *testing.T) {
+	inShifts(t, wireLines()[2], "kill", func(t *testing.T, s *shifts) {
+		s.program = builtStorectl(t)
+		own := map[string]string{"mappedFileSizeTimerLog": "1048576"} // the restored wheel must fit it
+		s.beginReal(own)
+		s.set("waiting", 20*time.Second)
+		s.set("delivered", 5*time.Second)
+		s.await("delivered")
+		s.end(true)
+		url := "file://" + t.TempDir()
+		s.storectl("backup", s.masterDir, url)
+		require.NoError(t, os.RemoveAll(s.masterDir))
+		s.storectl("restore", url, s.masterDir)
+		s.beginReal(own)
+		s.await("waiting")
+	})
+}
+
 // takeTurns runs brokers one after another. Each delivers the near timers of the one before, and recalls a far one.
 func (s *shifts) takeTurns(brokers []string, kill bool) {
 	var want, far []string

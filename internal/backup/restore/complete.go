@@ -85,7 +85,7 @@ func (r *restorer) withStore(ctx context.Context, use func(*rocketstore.Store) e
 	return errors.Join(use(s), s.Close(ctx))
 }
 
-// cut goes back from a later state. Only a repair cuts inside a batch, before damage, or if the earlier state has expired.
+// cut goes back from a later state. Only a repair cuts before damage, or if the earlier state has expired.
 func (r *restorer) cut(ctx context.Context) error {
 	if err := r.withStore(ctx, func(s *rocketstore.Store) error { return s.Truncate(ctx, r.end) }); err == nil || ctx.Err() != nil {
 		return err

@@ -122,3 +122,17 @@ func served(t *testing.T, dir string, logs []string) (facts []string, _ error) {
 	}
 	return facts, nil
 }
+
+func TestATimerCheckpointThatLagsBehindItsLogStillGetsAWheel(t *testing.T) {
+	from, to := golden.UnpackNewest(t, "default"), newPath(t)
+	c, err := timerlog.ReadCheckpoint(mappedfile.IOFS(os.DirFS(from)))
+	require.NoError(t, err)
+	c.LogEnd = 0
+	require.NoError(t, os.WriteFile(filepath.Join(from, timerlog.CheckpointFile), c.Append(nil), 0o600))
+	b := backup.New(buckettest.New(), nil)
+	require.NoError(t, b.Upload(t.Context(), from))
+	_, err = b.Restore(t.Context(), to, backup.Point{}, nil)
+	require.NoError(t, err)
+	require.FileExists(t, filepath.Join(to, timerlog.WheelFile))
+	require.Equal(t, wheelOf(t, from), wheelOf(t, to))
+}

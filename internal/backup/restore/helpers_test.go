@@ -137,7 +137,7 @@ func errorsIn(t *testing.T, dir string) (found []string) {
 	d, err := inspect.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
-		if require.NoError(t, err); f.Severity == inspect.Error {
+		if require.NoError(t, err); f.Severity == inspect.Error || f.Severity == inspect.Warning && strings.Contains(f.File, "timer") {
 			found = append(found, fmt.Sprint(f))
 		}
 	}

@@ -44,9 +44,10 @@ func (r *restorer) completeTimers(ctx context.Context, waiting bool) error {
 // needsWheel reports whether RocketMQ would look for timers in a wheel that is not there. A store that delivers nothing leaves
 // RocketMQ's own checkpoint as it is.
 func (r *restorer) needsWheel() (bool, error) {
-	_, directory := r.to.(io.Closer)      // in memory, a wheel is large and of no use
-	c, _ := timerlog.ReadCheckpoint(r.to) // without one, RocketMQ reads all timers from the log
-	if wheel, err := safefile.Exists(r.to, timerlog.WheelFile); err != nil || wheel || !directory || c.LogEnd == 0 {
+	_, directory := r.to.(io.Closer)                              // in memory, a wheel is large and of no use
+	c, _ := timerlog.ReadCheckpoint(r.to)                         // without one, RocketMQ reads all timers from the log
+	used := c.LogEnd > 0 || timerindex.ProgressOf(c).Enqueued > 0 // RocketMQ may save LogEnd much later
+	if wheel, err := safefile.Exists(r.to, timerlog.WheelFile); err != nil || wheel || !directory || !used {
 		return false, err
 	}
 	if timerindex.MayUseRocksDB(c, r.to) {

@@ -130,7 +130,8 @@ func addNote(files *saved.Writer, note config.Marker) error {
 // addWheelShape notes in RocketMQ's timer checkpoint how its wheel is built, so that a restore can build one that fits.
 func addWheelShape(files *saved.Writer, store mappedfile.FS) error {
 	c, err := timerlog.ReadCheckpoint(store)
-	if err != nil || c.Own || c.LogEnd == 0 || timerindex.MayUseRocksDB(c, store) {
+	logs, _ := timerlog.Files(store) // without them, nothing shows the shape
+	if err != nil || c.Own || len(logs) == 0 || timerindex.MayUseRocksDB(c, store) {
 		return nil //nolint:nilerr // the state has the file as it is
 	}
 	if c.Shape, err = timerlog.ReadShape(store); err != nil {
