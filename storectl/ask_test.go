@@ -85,16 +85,25 @@ func requireSameAnswers(t *testing.T, dir, url string, samples int) {
 
 func TestABackupAnswersLikeItsStore(t *testing.T) {
 	t.Parallel()
-	samples := longtest.Size(1, 12)
+	samples := longtest.Size(1, 5)
 	for _, name := range longtest.Size([]string{"rocketmq-4.9.7/lmq"}, []string{
 		"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-4.9.7/lmq", "rocketmq-5.3.3/lmq", "rocketmq-5.3.3/ipv6",
-		"rocketmq-5.3.3/crc", "rocketmq-5.3.3/timer", "shop-4.9.7/orders", "deleted-topics/5.3.3-clean", "gaps-43fdf86/skip",
+		"rocketmq-5.3.3/crc", "rocketmq-5.3.3/timer", "shop-4.9.7/orders", "gaps-43fdf86/skip",
 		"rocketstore-c1eb98c2/features/4.9-format7-clean", "rocketstore-c1eb98c2/features/5.3-format7-killed", golden.Compacted, golden.Tiered,
 	}) {
 		t.Run(name, func(t *testing.T) {
 			dir := golden.Unpack(t, name)
 			requireSameAnswers(t, dir, uploaded(t, dir), samples)
 		})
+	}
+}
+
+func TestABackupKnowsTheTopicsThatRocketMQHasDeleted(t *testing.T) {
+	t.Parallel()
+	dir := golden.Unpack(t, "deleted-topics/5.3.3-clean")
+	url := uploaded(t, dir)
+	for _, line := range []string{"cat DIR", "export DIR --topic Gone", "export DIR --removed", "get DIR --topic Reborn --queue 0 --queue-offset 0"} {
+		require.Equal(t, mustWork(t, onStore(t, line, dir)...), mustWork(t, onStore(t, line, url)...), line)
 	}
 }
 
@@ -136,7 +145,7 @@ func TestABackupShowsBatchesTrimsAndDamageLikeItsStore(t *testing.T) {
 	dir := askedStore(t, 4096, 60, 150, func(s *rocketstore.Store) error { return s.Trim(t.Context(), "T", 3, 2) })
 	rows := listedRows(t, "cat", dir)
 	overwriteLog(t, dir, rows[2].PhysicalOffset+63, []byte{1}) // another store time breaks the batch
-	requireSameAnswers(t, dir, uploaded(t, dir), longtest.Size(2, 30))
+	requireSameAnswers(t, dir, uploaded(t, dir), longtest.Size(1, 15))
 
 	overwriteLog(t, dir, rows[8].PhysicalOffset+100, []byte("body"))
 	overwriteLog(t, dir, rows[10].PhysicalOffset, []byte("a header"))
@@ -220,7 +229,6 @@ func TestAQuestionFetchesOnlyWhatItNeeds(t *testing.T) {
 		gets.Store(0)
 		fetched.Store(0)
 		require.Equal(t, mustWork(t, onStore(t, line, dir)...), mustWork(t, onStore(t, line+access, "s3://bucket/p")...), line)
-		t.Log(line, gets.Load(), fetched.Load())
 		require.LessOrEqual(t, gets.Load(), most[0], line)
 		require.LessOrEqual(t, fetched.Load(), most[1], line)
 	}

@@ -230,7 +230,7 @@ func (t *tailScan) keepHeld() {
 		switch {
 		case h.damaged && h.queueOffset != q.end && (q.end > 0 || !t.hasUnit(q, h.scannedPlace)): // any of its fields may be wrong
 			continue
-		case q.end == 0, h.queueOffset == 0 && t.hasUnit(q, h.scannedPlace): // RocketMQ starts a deleted topic again at 0
+		case q.end == 0, h.queueOffset == 0 && (t.dir.Sieved() || t.hasUnit(q, h.scannedPlace)): // RocketMQ starts a deleted topic again at 0
 			q.first, q.places = h.queueOffset, nil
 		case h.queueOffset < q.end, !derive.HoleFits(h.queueOffset-q.end, q.last, h.physical):
 			continue

@@ -11,8 +11,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 )
 
-// Limits of the cache, in bytes.
+// Limits of a request and of the cache, in bytes.
 const (
+	maxRequest     = 16 << 20
 	maxCachedRange = 256 << 10
 	maxCached      = 32 << 20
 )
@@ -65,12 +66,12 @@ func (f *fetcher) readBlocks(ctx context.Context, d *pack.Directory, q *sieve.Qu
 	found.reset(d.Length(blocks))
 	for len(blocks) > 0 {
 		run := 1
-		for run < len(blocks) && blocks[run] == blocks[0]+run {
-			run++
+		start, size := d.BlockRange(blocks[0])
+		for ; run < len(blocks) && blocks[run] == blocks[0]+run && size < maxRequest; run++ {
+			_, n := d.BlockRange(blocks[run])
+			size += n
 		}
-		start, _ := d.BlockRange(blocks[0])
-		last, size := d.BlockRange(blocks[run-1])
-		b, err := f.get(ctx, d.Name, start, last+size-start)
+		b, err := f.get(ctx, d.Name, start, size)
 		if err != nil {
 			return err
 		}

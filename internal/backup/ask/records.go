@@ -22,7 +22,12 @@ type place struct {
 func byOffset(a, b place) int { return cmp.Compare(a.physical, b.physical) }
 
 // reset empties the list, and makes room for a number of bytes.
-func (s *records) reset(room int) { s.bytes, s.places = slices.Grow(s.bytes[:0], room), s.places[:0] }
+func (s *records) reset(room int) {
+	if cap(s.bytes) < room {
+		s.bytes = make([]byte, room+room/16) // the next pack may be a little longer
+	}
+	s.bytes, s.places = s.bytes[:0], s.places[:0]
+}
 
 func (s *records) add(physical int64, record []byte) {
 	s.places = append(s.places, place{physical, len(s.bytes)})
