@@ -182,7 +182,7 @@ func TestABackupFindsExpiredMessagesAndNamesWhatItLacks(t *testing.T) {
 	require.NoError(t, os.Truncate(packs[1], 10))
 	status, out, errOut := call(t, "cat", url)
 	require.NotZero(t, status)
-	require.Contains(t, errOut, filepath.Base(packs[1]))
+	require.Equal(t, 1, strings.Count(errOut, filepath.Base(packs[1])), errOut)
 	require.Contains(t, out, "k59")
 	require.NoError(t, os.Remove(packs[1]))
 	status, out, errOut = call(t, "cat", url)

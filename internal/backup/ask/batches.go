@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"errors"
 	"math"
 	"sort"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // heads holds the atomic batches that may reach into one pack.
@@ -46,7 +48,9 @@ func (l *Log) readHeads(p history.Pack) (heads, error) {
 	h := heads{pack: p, known: true}
 	q := &sieve.Query{Topic: sieve.Named(names.BatchTopic), Queue: new(int32(batchlog.HeadQueue)), Since: p.Oldest, Until: p.Time}
 	for piece, err := range l.Pieces(l.ctx, q, p.From-longestBatch, p.To) {
-		if err != nil {
+		if e, ok := errors.AsType[*history.ObjectError](err); ok && e.Name != p.Name && errors.Is(err, mappedfile.ErrCorrupt) {
+			piece.Gap = true // its heads are lost
+		} else if err != nil {
 			return heads{}, err
 		}
 		if piece.Record == nil {

@@ -18,7 +18,7 @@ import (
 type Log struct {
 	fs.FS
 
-	ctx context.Context //nolint:containedctx // for the reads that take none, like those of FS
+	ctx context.Context // for the reads that take none, like those of FS
 	fetcher
 	near  records // the blocks that RecordAt has read last
 	heads heads
