@@ -40,7 +40,7 @@ func (b *Backup) list(ctx context.Context) (*history.Listing, error) {
 	return history.List(ctx, b.bucket, (*pack.Keys)(b.opts.Keys))
 }
 
-// Histories returns what can be restored, the history with the newest record first. Only [Backup.Verify] finds damaged objects.
+// Histories returns what can be restored, the history with the latest upload first. Only [Backup.Verify] finds damaged objects.
 func (b *Backup) Histories(ctx context.Context) (histories []History, _ error) {
 	l, err := b.list(ctx)
 	if err != nil {
@@ -93,8 +93,8 @@ type Verified struct {
 	Problems, Warnings []string
 }
 
-// Verify fetches and checks every object. It also finds each missing one that another needs. Nothing needs a state, so the
-// loss of one shows only if it was the only one. An error means that the check did not finish, or that the bucket has no backup.
+// Verify fetches and checks every object. It also finds each missing one that another reveals; docs/backup.md has
+// the limits. An error means that the check did not finish, or that the bucket has no backup.
 func (b *Backup) Verify(ctx context.Context, o *VerifyOptions) (*Verified, error) {
 	l, err := b.list(ctx)
 	if err != nil {
@@ -108,12 +108,17 @@ func (b *Backup) Verify(ctx context.Context, o *VerifyOptions) (*Verified, error
 type PruneOptions struct {
 	// DryRun only reports what would be deleted.
 	DryRun bool
+	// History names the history in use. The others go once their ends have MaxAge. By default each keeps its last moment,
+	// because its store may only be idle, and Prune fails with [ErrAmbiguous] if a restore would.
+	History string
 }
 
 // Pruned is the result of [Backup.Prune].
 type Pruned struct {
 	Deleted []string // names of objects
 	Bytes   int64
+	// Others has the ids of the further histories that stay.
+	Others []string
 	// Warnings reports a deletion that the bucket has refused. The later ones were not tried.
 	Warnings []string
 }
@@ -126,6 +131,6 @@ func (b *Backup) Prune(ctx context.Context, o *PruneOptions) (*Pruned, error) {
 	if err != nil {
 		return nil, err
 	}
-	res, err := l.Prune(ctx, time.Now(), b.opts.MaxAge, o != nil && o.DryRun)
+	res, err := l.Prune(ctx, time.Now(), b.opts.MaxAge, history.PruneOptions(*cmp.Or(o, &PruneOptions{})))
 	return (*Pruned)(res), err
 }

@@ -38,7 +38,7 @@ type Restored struct {
 	OverdueTimers int64
 	// Reused is how many bytes of the log an interrupted restore had fetched already.
 	Reused int64
-	// NeedsRepair means that recovery refuses the files, as when the log was damaged before its upload. Warnings say what to do.
+	// NeedsRepair means that recovery refuses or shortens the log, as when the log was damaged before its upload. Warnings say what to do.
 	NeedsRepair bool
 	Warnings    []string
 }

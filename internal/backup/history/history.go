@@ -16,7 +16,8 @@ type History struct {
 	Fetched func(p Pack, log []byte) error
 
 	*Listing
-	others []*History
+	others  []*History
+	updated int64 // the time of its last state, if there are others
 }
 
 // Span is a range of a log.
@@ -61,6 +62,11 @@ func (h *History) Gaps() (gaps []Span) {
 // quietUntil returns the last time at which the log is known to have ended with a range.
 func (l *Listing) quietUntil(s Span) int64 {
 	return max(s.Time, newestTime(l.StatesIn(Span{From: s.To, To: s.To})))
+}
+
+func (h *History) end() place {
+	last, _ := h.PackAt(SpanOf(h.Packs).To - 1)
+	return last.end()
 }
 
 // PackAt returns the pack that has the byte at a physical offset.
@@ -123,25 +129,20 @@ func (h *History) passes(ctx context.Context, at place) (bool, error) {
 }
 
 // EndAt returns the physical offset of the first record that is later than a time in ms, or else the end of the history.
-func (h *History) EndAt(ctx context.Context, time int64) (int64, error) {
-	at, err := h.placeAt(ctx, time)
-	return at.offset, err
-}
-
-func (h *History) placeAt(ctx context.Context, time int64) (end place, _ error) {
+func (h *History) EndAt(ctx context.Context, time int64) (end int64, _ error) {
 	for _, p := range h.Packs {
-		if end = p.end(); p.Time <= time {
+		if end = p.To; p.Time <= time {
 			continue
 		} else if p.Oldest > time {
-			return p.start(), nil
+			return p.From, nil
 		}
 		log, err := h.Read(ctx, p)
 		if err != nil {
-			return place{}, err
+			return 0, err
 		}
 		for r := range Records(p, log) {
 			if r.StoreTimestamp > time {
-				return place{r.PhysicalOffset, p.Before.Extend(log[:r.PhysicalOffset-p.From])}, nil
+				return r.PhysicalOffset, nil
 			}
 		}
 	}

@@ -19,7 +19,7 @@ var errNoBackup = fmt.Errorf("there is no backup at this address: %w", fs.ErrNot
 
 const idFormat = "%d-%016x"
 
-// Histories links the packs, and returns the history with the newest record first. It fetches each pack in which another ends.
+// Histories links the packs, and returns the history with the newest state first. It fetches each pack in which another ends.
 func (l *Listing) Histories(ctx context.Context) ([]*History, error) { return l.link(ctx, false) }
 
 // Choose returns the history with an id. For "" it returns the newest, if the others ended before that began.
@@ -28,7 +28,12 @@ func (l *Listing) Choose(ctx context.Context, id string) (*History, error) {
 	all, err := l.link(ctx, id == "")
 	if err != nil {
 		return nil, err
-	} else if len(all) == 0 {
+	}
+	return choose(ctx, all, id)
+}
+
+func choose(ctx context.Context, all []*History, id string) (_ *History, err error) {
+	if len(all) == 0 {
 		return nil, errNoBackup
 	}
 	var fit []*History
@@ -67,19 +72,6 @@ func describe(all []*History) string {
 	return strings.Join(texts, ", and ")
 }
 
-// rivals reports whether h is the newest history, or went on after that had begun to differ.
-func (h *History) rivals(ctx context.Context, newest *History) (bool, error) {
-	if h == newest {
-		return true, nil
-	}
-	at, err := newest.placeAt(ctx, SpanOf(h.Packs).Time)
-	if err != nil || at == newest.Packs[0].start() {
-		return false, err
-	}
-	shared, err := h.passes(ctx, at)
-	return !shared, err
-}
-
 // link returns the histories. Each start of an uploader leaves tail packs, and telling those from a fork costs a whole pack.
 // With recentOnly, tail packs that a history has left far behind count as left over.
 func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ error) {
@@ -90,8 +82,9 @@ func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ 
 		}
 		continued[p.start()] = true
 	}
+	current := l.newestState().To
 	for _, last := range slices.Backward(l.Packs) {
-		if continued[last.end()] || ending[last.end()] != last || recentOnly && isFarBehind(all, last) {
+		if continued[last.end()] || ending[last.end()] != last || recentOnly && last.To < current && isFarBehind(all, last) {
 			continue
 		}
 		if held, err := seemsHeld(ctx, all, last); err != nil {
@@ -99,24 +92,29 @@ func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ 
 		} else if held {
 			continue
 		}
-		h := &History{Listing: l}
-		for p, ok := last, true; ok; p, ok = ending[p.start()] {
-			h.Packs = append(h.Packs, p)
-		}
-		slices.Reverse(h.Packs)
-		all = append(all, h)
+		all = append(all, &History{Listing: l, Packs: chainTo(ending, last.end())})
 	}
 	if len(all) == 0 && len(l.States) > 0 {
 		all = append(all, &History{Listing: l})
 	}
 	slices.SortStableFunc(all, func(a, b *History) int { return cmp.Compare(SpanOf(b.Packs).Time, SpanOf(a.Packs).Time) })
-	all = joinAtGaps(all)
-	for i, h := range all {
-		h.others = slices.Delete(slices.Clone(all), i, i+1)
-		last, _ := h.PackAt(SpanOf(h.Packs).To - 1)
-		h.ID = fmt.Sprintf(idFormat, last.To, last.After)
+	all, err := l.addRewound(ctx, joinAtGaps(all), ending)
+	if err != nil {
+		return nil, err
 	}
-	return all, nil
+	for i, h := range all {
+		h.ID, h.others = fmt.Sprintf(idFormat, h.end().offset, h.end().sum), slices.Delete(slices.Clone(all), i, i+1)
+	}
+	return all, order(ctx, all)
+}
+
+// chainTo returns the packs that lead to a place without a gap.
+func chainTo(ending map[place]Pack, end place) (packs []Pack) {
+	for p, ok := ending[end]; ok; p, ok = ending[p.start()] {
+		packs = append(packs, p)
+	}
+	slices.Reverse(packs)
+	return packs
 }
 
 func isFarBehind(all []*History, tail Pack) bool {

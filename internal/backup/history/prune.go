@@ -17,22 +17,29 @@ const hour, day = 3600 * 1000, 24 * 3600 * 1000
 type Pruned struct {
 	Deleted  []string
 	Bytes    int64
+	Others   []string
 	Warnings []string
 }
 
+// PruneOptions are described by backup.PruneOptions.
+type PruneOptions struct {
+	DryRun  bool
+	History string
+}
+
 // Prune deletes what no restore to a moment within maxAge needs. With 0, no message expires.
-func (l *Listing) Prune(ctx context.Context, now time.Time, maxAge time.Duration, dryRun bool) (*Pruned, error) {
+func (l *Listing) Prune(ctx context.Context, now time.Time, maxAge time.Duration, opts PruneOptions) (*Pruned, error) {
 	p := &pruner{Listing: l, now: now.UnixMilli(), keep: map[Object]bool{}, named: map[string]bool{}, filesBefore: math.MaxInt64}
 	if maxAge > 0 {
 		p.cutoff = now.Add(-maxAge).UnixMilli()
 	}
-	unneeded, err := p.plan(ctx)
+	unneeded, err := p.plan(ctx, opts.History)
 	if err != nil {
 		return nil, fmt.Errorf("nothing was deleted: %w", err)
 	}
-	done := &Pruned{}
+	done := &Pruned{Others: p.others}
 	for i, o := range unneeded {
-		if !dryRun {
+		if !opts.DryRun {
 			err = l.Bucket.Delete(ctx, o.String())
 		}
 		if err != nil { // the object may need the next ones
@@ -50,23 +57,28 @@ type pruner struct {
 	now, cutoff int64
 	keep        map[Object]bool // has all states and packs of the histories
 	named       map[string]bool // the files of the states that stay
+	others      []string        // the ids of the histories that stay beside the chosen one
 	filesBefore int64           // a later file may belong to a state that is on its way
 }
 
 // plan returns the unneeded objects. Each comes before those that it needs, so an interruption leaves a sound backup.
-func (p *pruner) plan(ctx context.Context) ([]Object, error) {
+func (p *pruner) plan(ctx context.Context, id string) ([]Object, error) {
 	all, err := p.Histories(ctx)
 	if err != nil {
 		return nil, err
-	} else if len(all) == 0 {
-		return nil, errNoBackup
+	}
+	chosen, err := choose(ctx, all, id)
+	if err != nil {
+		return nil, err
 	}
 	var live []*History
-	for i, h := range all {
-		if stays, err := p.planHistory(ctx, h, i == 0); err != nil {
+	for _, h := range all {
+		if stays, err := p.planHistory(ctx, h, h == chosen || id == ""); err != nil {
 			return nil, err
 		} else if stays {
-			live = append(live, h)
+			if live = append(live, h); h != chosen {
+				p.others = append(p.others, h.ID)
+			}
 		}
 	}
 	states, err := p.planStrays(ctx)
@@ -95,7 +107,7 @@ func (p *pruner) plan(ctx context.Context) ([]Object, error) {
 }
 
 // planHistory marks what a history needs, and reports whether it stays.
-func (p *pruner) planHistory(ctx context.Context, h *History, newest bool) (stays bool, _ error) {
+func (p *pruner) planHistory(ctx context.Context, h *History, wanted bool) (stays bool, _ error) {
 	span := SpanOf(h.Packs)
 	states, err := h.ownStates(ctx, span)
 	if err != nil {
@@ -103,9 +115,8 @@ func (p *pruner) planHistory(ctx context.Context, h *History, newest bool) (stay
 	}
 	for _, o := range slices.Concat(states, h.Packs) {
 		p.mark(o, false)
-		stays = stays || o.Time >= p.cutoff
 	}
-	if !stays && !newest {
+	if !wanted && h.updated < p.cutoff && (span.Time < p.cutoff || span.Time > p.now) {
 		return false, nil
 	}
 	from := span.To

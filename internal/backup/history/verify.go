@@ -8,9 +8,12 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"time"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/backup/saved"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -35,6 +38,7 @@ type verifier struct {
 	progress func(done, total int64)
 	starts   map[Object]int64 // where each readable state needs the log from
 	named    map[string]bool  // the files of those states
+	previous []pack.Name      // the states that those name
 	gone     int              // listed objects that were deleted before their turn
 }
 
@@ -58,6 +62,8 @@ func (l *Listing) Verify(ctx context.Context, o VerifyOptions) (*Verified, error
 	}
 	if len(all) > 1 {
 		v.warnf("%v: %s", ErrAmbiguous, describe(all))
+	} else if err == nil {
+		err = v.checkPrevious(ctx, all)
 	}
 	if len(l.Foreign) > 0 {
 		v.warnf("objects that are not part of a backup: %d, such as %.300q", len(l.Foreign), l.Foreign[0])
@@ -101,7 +107,7 @@ func (v *verifier) note(err error) error {
 	if _, lost := Lost(err); !lost {
 		return err
 	}
-	v.problemf("%v", err)
+	v.problemf("%v; to replace it, delete it and start the upload again while the store has that part", err)
 	return nil
 }
 
@@ -113,6 +119,9 @@ func (v *verifier) read(ctx context.Context, o Object) (err error) {
 		var s *saved.State
 		if s, err = v.State(ctx, o); err == nil {
 			v.starts[o], err = s.LogStart, v.readFiles(ctx, o, s)
+			if name, err := v.Keys.ParseName(s.Previous); err == nil {
+				v.previous = append(v.previous, name)
+			}
 		}
 	case !v.named[o.String()]:
 		v.warnf("no state names %s: its upload was interrupted or goes on, or that state is missing", o)
@@ -180,17 +189,33 @@ func (v *verifier) checkStrays(ctx context.Context, all []*History) error {
 	return nil
 }
 
+// checkPrevious looks for the states that later ones name, and that prune cannot have deleted.
+func (v *verifier) checkPrevious(ctx context.Context, all []*History) error {
+	for _, name := range v.previous {
+		i, listed := slices.BinarySearchFunc(v.States, Object{Name: name}, byEnd)
+		if listed || i == 0 || name.Time < time.Now().UnixMilli()-day {
+			continue
+		}
+		if held, err := seemsHeld(ctx, all, Object{Name: name}); err != nil {
+			return err
+		} else if held {
+			v.problemf("%v; a restore to that time takes an earlier state", &ObjectError{name, errMissing})
+		}
+	}
+	return nil
+}
+
 // compare reports where a store differs from the history that is most like it.
 func (v *verifier) compare(ctx context.Context, all []*History, store mappedfile.FS) error {
 	var fewest []Pack
-	var most int64
+	var most, end int64
 	for i, h := range all {
 		different, equal, err := h.differences(ctx, store)
 		if err != nil {
 			return err
 		}
 		if i == 0 || equal > most || equal == most && equal > 0 && len(different) < len(fewest) {
-			fewest, most = different, equal
+			fewest, most, end = different, equal, h.end().offset
 		}
 	}
 	for _, p := range fewest {
@@ -198,6 +223,10 @@ func (v *verifier) compare(ctx context.Context, all []*History, store mappedfile
 	}
 	if most == 0 && len(fewest) == 0 {
 		v.problemf("the store has none of the backup's segments, so nothing was compared")
+	}
+	next := make([]byte, commitlog.BlankSize)
+	if derive.ReadPadded(store, SegmentFile(end, v.segmentSize), next, end%v.segmentSize) == nil && !mappedfile.AllZero(next) {
+		v.warnf("the store has records after offset %d that the backup lacks", end)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
@@ -47,9 +48,7 @@ func (r *restorer) complete(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	// What was cut is still in the bucket.
-	err = r.removeIn(".", func(name string) bool { return name == layout.LostAndFound || name == layout.OwnLostAndFound })
-	return cmp.Or(err, r.addLaterTopics(ctx), r.completeTimers(ctx, timers > 0))
+	return cmp.Or(r.addLaterTopics(ctx), r.completeTimers(ctx, timers > 0))
 }
 
 // detachNote removes from the store's note what is true only of the original. Directories of the log would lead outside.
@@ -62,6 +61,8 @@ func (r *restorer) detachNote() error {
 	}
 	if note.Log = nil; r.stateTime == 0 {
 		note.Clean = nil
+	} else if note.Clean != nil { // all that was uploaded was durable, so recovery must not take damage for a power cut
+		note.Clean.Dispatched, r.Store.Recovery.DelayLevels = max(r.end, r.state.LogEnd), note.DelayLevels
 	}
 	if note.Dialect == "3.1" { // without this folder, the files would pass for those of a later line
 		err = r.to.MkdirAll(layout.StateTable, dirPerm)
@@ -76,6 +77,10 @@ func (r *restorer) withStore(ctx context.Context, use func(*rocketstore.Store) e
 	s, err := rocketstore.OpenContext(inside.ObeyNote(ctx, true), "", &o)
 	if err != nil {
 		return err
+	}
+	if report := s.Report(); report.CutBytes > 0 {
+		r.result.NeedsRepair = true
+		r.warnf("recovery has cut %d damaged bytes at offset %d; export reads the good records among them from the backup", report.CutBytes, report.TruncatedAt)
 	}
 	for _, w := range s.Report().Warnings {
 		if text := w.Kind + ": " + w.Text; !slices.Contains(r.warnings, text) {
@@ -101,7 +106,10 @@ func (r *restorer) cut(ctx context.Context) error {
 			r.warnf("the backup has no earlier state, so the store lacks %s", text)
 		}
 	}
-	return errors.Join(err, fix.Close())
+	if err = errors.Join(err, fix.Close()); err != nil {
+		return err
+	}
+	return safefile.RemoveAll(r.to, journal.Dir()) // what was cut is still in the bucket
 }
 
 // describe notes which moment the store has reached.

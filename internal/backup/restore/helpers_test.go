@@ -194,7 +194,7 @@ func (s *site) problems() string {
 }
 
 func (s *site) prune(maxAge time.Duration, dry bool) *backup.Pruned {
-	p, err := backup.New(s.bucket, &backup.Options{MaxAge: maxAge}).Prune(s.ctx, &backup.PruneOptions{DryRun: dry})
+	p, err := backup.New(s.bucket, &backup.Options{MaxAge: maxAge}).Prune(s.ctx, &backup.PruneOptions{DryRun: dry, History: s.histories()[0].ID})
 	require.NoError(s.t, err)
 	return p
 }

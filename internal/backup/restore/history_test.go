@@ -44,6 +44,8 @@ func TestARestoredStoreThatUploadsAgainStartsANewHistory(t *testing.T) {
 		s.put("3") // the original goes on
 		s.upload()
 		require.ErrorIs(t, s.refusal(backup.Point{}), backup.ErrAmbiguous)
+		_, err := s.backup.Prune(s.ctx, nil)
+		require.ErrorIs(t, err, backup.ErrAmbiguous)
 		require.Equal(t, s.letters(), s.restore(backup.Point{History: old}).letters())
 		require.ErrorContains(t, s.refusal(backup.Point{History: "7"}), s.histories()[1].ID)
 	})
@@ -184,5 +186,76 @@ func TestATailThatIsMergedAfterTheListingIsStillRead(t *testing.T) {
 		_, err = restore.Into(s.ctx, l, to, restore.Point{}, restore.Options{})
 		require.NoError(t, err)
 		require.Equal(t, "abc", open(t, "", s.bucket, &rocketstore.Options{FS: to}).letters())
+	})
+}
+
+func TestAStoreThatWentBackIsTheNewestHistoryWithoutANewRecord(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		moment := s.put(long[:13])
+		s.put(long[13:])
+		s.consume(30)
+		s.upload()
+		r := s.restore(backup.Point{Until: moment})
+		for offset := range int64(2) {
+			r.consume(offset)
+			r.upload()
+			pruned, err := backup.New(s.bucket, &backup.Options{MaxAge: time.Nanosecond}).Prune(s.ctx, nil)
+			require.NoError(t, err)
+			require.Equal(t, long, s.restore(backup.Point{History: pruned.Others[0]}).letters())
+			again := s.restore(backup.Point{})
+			require.Equal(t, long[:13], again.letters())
+			require.Equal(t, offset, again.consumed())
+		}
+		s.prune(time.Nanosecond, false)
+		require.Len(t, s.histories(), 1)
+		require.Empty(t, s.problems())
+	})
+}
+
+func TestAWrongClockDoesNotChooseTheHistory(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		moment := s.put("a")
+		s.put("bc")
+		s.upload()
+		r := s.restore(backup.Point{Until: moment.Add(time.Second)})
+		require.NoError(t, r.Close(s.ctx))
+		r = open(t, r.dir, s.bucket, &rocketstore.Options{Now: func() int64 { return moment.Add(-time.Hour).UnixMilli() }})
+		r.put("X")
+		r.upload()
+		require.Equal(t, "abX", s.restore(backup.Point{}).letters())
+		require.Contains(t, s.restore(backup.Point{Until: moment}).result.Warnings[0], "clock went back")
+	})
+}
+
+func TestVerifyFindsAMissingStateAndAStoreThatIsAhead(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		for range 3 {
+			s.upload()
+			s.put("a")
+		}
+		name := s.bucket.Names("state/")[1]
+		v, err := s.without(name).backup.Verify(s.ctx, &backup.VerifyOptions{Store: os.DirFS(s.dir)})
+		require.NoError(t, err)
+		require.Contains(t, v.Problems[0], name)
+		require.Contains(t, v.Warnings[0], "that the backup lacks")
+	})
+}
+
+func TestAZeroedSectorInTheBackupIsNotTakenForAPowerCut(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.put(long)
+		require.NoError(t, s.Close(s.ctx))
+		name, to := filepath.Join(s.dir, history.SegmentFile(0, segmentSize)), newPath(t)
+		b, err := os.ReadFile(name)
+		require.NoError(t, err)
+		clear(b[1024:2048])
+		require.NoError(t, os.WriteFile(name, b, 0o600))
+		require.NoError(t, s.backup.Upload(s.ctx, s.dir))
+		res, err := s.backup.Restore(s.ctx, to, backup.Point{}, nil)
+		require.NoError(t, err)
+		require.True(t, res.NeedsRepair)
+		_, err = rocketstore.Open(to, nil)
+		require.Error(t, err)
+		requireSameLog(t, s.dir, to, res.LogEnd)
 	})
 }

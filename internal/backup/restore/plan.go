@@ -59,10 +59,13 @@ func newPlan(ctx context.Context, h *history.History, at Point) (*plan, error) {
 	if !at.Until.IsZero() {
 		p.until = at.Until.UnixMilli()
 	}
-	for _, step := range []func(context.Context) error{p.findEnd, p.checkEnd, p.findState, p.findStart} {
+	for _, step := range []func(context.Context) error{p.findEnd, p.checkEnd, p.keepBatchWhole, p.findState, p.findStart} {
 		if err := step(ctx); err != nil {
 			return nil, explain(ctx, h, err)
 		}
+	}
+	if others := h.Others(); others != "" && at.History == "" {
+		p.warnf("this is the history of the latest upload; --history can choose %s", others)
 	}
 	return p, nil
 }
@@ -91,10 +94,9 @@ func (p *plan) warnf(format string, args ...any) {
 }
 
 // findEnd ends the log before the first record that is later than the point, or reaches past it.
-func (p *plan) findEnd(ctx context.Context) (err error) {
+func (p *plan) findEnd(ctx context.Context) error {
 	if p.To == 0 {
-		p.end, err = p.h.EndAt(ctx, p.until)
-		return err
+		return p.findEndByTime(ctx)
 	}
 	last, ok := p.h.PackAt(p.To - 1)
 	if !ok {
@@ -112,13 +114,34 @@ func (p *plan) findEnd(ctx context.Context) (err error) {
 			}
 		}
 	}
-	return p.keepBatchWhole(ctx)
+	return nil
 }
 
-// keepBatchWhole moves an end inside an atomic batch to its head. An end by time needs no move, since a batch has one store time.
+func (p *plan) findEndByTime(ctx context.Context) (err error) {
+	if p.end, err = p.h.EndAt(ctx, p.until); err != nil {
+		return err
+	}
+	early := false
+	for _, pack := range p.h.Between(p.end, math.MaxInt64) {
+		if early = pack.From >= p.end && pack.Oldest <= p.until; pack.From < p.end {
+			var log []byte
+			log, err = p.h.Read(ctx, pack)
+			for r := range history.Records(pack, log) {
+				early = early || r.PhysicalOffset > p.end && r.StoreTimestamp <= p.until
+			}
+		}
+		if early {
+			p.warnf("the store's clock went back: records with earlier times follow offset %d, and are left out; --to can include them", p.end)
+			break
+		}
+	}
+	return err
+}
+
+// keepBatchWhole moves an end inside an atomic batch to its head. A full pack too may end there.
 func (p *plan) keepBatchWhole(ctx context.Context) error {
 	var later, storeTime int64 // the bytes of the records in the packs so far, and the time of the last
-	for _, pack := range slices.Backward(p.h.Between(0, p.end)) {
+	for _, pack := range slices.Backward(p.h.Between(p.run.From, p.end)) {
 		if pack.Time < storeTime {
 			break
 		}

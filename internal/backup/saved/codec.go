@@ -27,22 +27,26 @@ const (
 
 // Encode returns the bytes of a state. Numbers are unsigned varints, and a text follows its length.
 //
-//	version, LogStart, LogEnd, SegmentSize, Digest as a text
+//	version, LogStart, LogEnd, SegmentSize, Digest as a text, Previous, 1 for Rewound or else 0
 //	for each file, up to the end: Name, 1 for a folder or else 0, Size, the number of parts
 //	    for each part: At, Length, Object, and Data if Object is empty
 func (s *State) Encode() []byte {
 	b := appendText(appendNumbers(nil, version, s.LogStart, s.LogEnd, s.SegmentSize), string(s.Digest[:]))
+	b = appendNumbers(appendText(b, s.Previous), numberOf(s.Rewound))
 	for _, f := range s.Files {
-		folder := int64(0)
-		if f.Folder {
-			folder = 1
-		}
-		b = appendNumbers(appendText(b, f.Name), folder, f.Size, int64(len(f.Parts)))
+		b = appendNumbers(appendText(b, f.Name), numberOf(f.Folder), f.Size, int64(len(f.Parts)))
 		for _, p := range f.Parts {
 			b = append(appendText(appendNumbers(b, p.At, p.Length), p.Object), p.Data...)
 		}
 	}
 	return b
+}
+
+func numberOf(flag bool) int64 {
+	if flag {
+		return 1
+	}
+	return 0
 }
 
 func appendNumbers(b []byte, numbers ...int64) []byte {
@@ -66,6 +70,7 @@ func Decode(b []byte) (*State, error) {
 	s.LogEnd = d.number("the end of the log", s.LogStart, maxOffset)
 	s.SegmentSize = d.number("the segment size", 1, maxSegment)
 	copy(s.Digest[:], d.text())
+	s.Previous, s.Rewound = d.text(), d.number("the flag of a rewound log", 0, 1) == 1
 	for last := ""; d.err == nil && d.at < len(b); {
 		f := d.file()
 		if f.Name <= last {

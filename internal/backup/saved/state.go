@@ -21,7 +21,11 @@ type State struct {
 	SegmentSize      int64 // bytes
 	// Digest is equal for two states that differ only in what an idle broker rewrites.
 	Digest [sha256.Size]byte
-	Files  []File // sorted by name
+	// Previous names the newest state that the uploader knew to be stored, or is empty.
+	Previous string
+	// Rewound means that the store has gone back behind an earlier state, and that its log has not grown since.
+	Rewound bool
+	Files   []File // sorted by name
 }
 
 // File is a file or an empty folder. Bytes that no part covers are zeros.

@@ -31,6 +31,9 @@ type stateCopy struct {
 
 	last     *saved.State // the newest state in the bucket, or nil if the next one must be stored
 	lastName pack.Name
+	stored   string // the name of the last state that is known to be stored
+	rewound  bool   // as in the state of lastName
+	member   bool   // of a group, whose log never goes back
 
 	// The last successful read.
 	files    *saved.Writer
@@ -54,6 +57,7 @@ func resumeState(ctx context.Context, o *Options, l *history.Listing, at place) 
 	} else if err != nil {
 		return nil, err
 	}
+	c.stored, c.rewound = object.String(), last.Rewound
 	c.parts.adopt(l.Files, last)
 	if c.last = last; spanOf(object.Name).to != at || object.KeyID != o.Keys.ID() || !c.isListed(l) {
 		c.last = nil
@@ -79,6 +83,7 @@ func (c *stateCopy) read(ctx context.Context, view *snapshot.View, note config.M
 		c.parts.time += ahead + 1
 	}
 	files, start, err := c.copyFiles(ctx, view, false)
+	c.member, _ = safefile.Exists(view.FS(), layout.MemberIdentity)
 	expired := c.expired
 	if err == nil && (c.files == nil || start != c.logStart || files.Digest(layout.Topics) != c.files.Digest(layout.Topics)) {
 		if files, start, err = c.copyFiles(ctx, view, true); err == nil {
@@ -179,6 +184,8 @@ func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64) erro
 	if c.last != nil && c.last.Digest == state.Digest && c.last.LogEnd == state.LogEnd {
 		return nil
 	}
+	c.rewound = !c.member && (at.offset < c.lastName.To || at.offset == c.lastName.To && c.rewound)
+	state.Previous, state.Rewound = c.stored, c.rewound
 	content := state.Encode()
 	if _, err := saved.Decode(content); err != nil {
 		return fmt.Errorf("a restore would refuse this state: %w", err)
@@ -190,7 +197,7 @@ func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64) erro
 	c.last, c.lastName = nil, name // a failed request may have stored it
 	c.parts.keep(state)
 	if err = c.opts.Bucket.Put(ctx, name.String(), object); err == nil {
-		c.last = state
+		c.last, c.stored = state, name.String()
 	}
 	return err
 }

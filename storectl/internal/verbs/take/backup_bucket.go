@@ -150,14 +150,18 @@ It is safe beside an upload. The exit status is 1 if the bucket refuses a deleti
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().Var((*flags.Age)(&o.MaxAge), "older-than", "give up the moments before this age or time, such as 30d")
+	history := cmd.Flags().String("history", "", "the history in use; the others go once they are old enough")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only show what would be deleted; --json names the objects")
 	return onBackup(cmd, &o, func(b *backup.Backup) error {
 		if cmd.Flags().Changed("older-than") && o.MaxAge <= 0 {
 			return errors.New("--older-than must be a positive age, or a time in the past")
 		}
-		p, err := b.Prune(cmd.Context(), &backup.PruneOptions{DryRun: *dryRun})
+		p, err := b.Prune(cmd.Context(), &backup.PruneOptions{DryRun: *dryRun, History: *history})
 		if err != nil {
 			return err
+		}
+		for _, id := range p.Others {
+			a.Remark("history " + id + " stays until it is old enough, and --history names the one in use")
 		}
 		for _, text := range p.Warnings {
 			a.Missing(errors.New(text))

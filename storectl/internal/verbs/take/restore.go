@@ -38,6 +38,9 @@ func restoreVerb(a *cli.App) *cobra.Command {
 		if cmd.Flags().Changed("to") && (at.To <= 0 || times.Until != 0) {
 			return errors.New("--to wants an offset above 0, and does not go with --until")
 		}
+		if cmd.Flags().Changed("until") && times.Until == 0 {
+			return errors.New("--until wants a time after 1970; leave it out for the newest moment")
+		}
 		at.Since, at.Until = timeOf(times.Since), timeOf(times.Until)
 		bar := a.Progress()
 		r, err := b.Restore(cmd.Context(), cmd.Flags().Arg(1), at, &backup.RestoreOptions{Progress: bar.UpdatePhase})

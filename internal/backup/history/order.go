@@ -1,0 +1,79 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"slices"
+)
+
+// order puts the history first that was uploaded to last. The states decide, because store times may be wrong.
+func order(ctx context.Context, all []*History) error {
+	for _, h := range all {
+		for states := h.StatesIn(SpanOf(h.Packs)); len(all) > 1 && len(states) > 0 && h.updated == 0; states = states[:len(states)-1] {
+			if held, err := seemsHeld(ctx, []*History{h}, states[len(states)-1]); err != nil {
+				return err
+			} else if held {
+				h.updated = states[len(states)-1].Time
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *History) int { return cmp.Compare(b.updated, a.updated) })
+	return nil
+}
+
+// addRewound adds the history of a store that has gone back, and has no new record yet. Only its state tells it from an
+// uploader that lags.
+func (l *Listing) addRewound(ctx context.Context, all []*History, ending map[place]Pack) ([]*History, error) {
+	o := l.newestState()
+	if firstAfter(l.Packs, o.To) == len(l.Packs) || o.Kind == "" {
+		return all, nil
+	}
+	packs := chainTo(ending, o.end())
+	if len(packs) == 0 && o.To > 0 || slices.ContainsFunc(all, func(h *History) bool { return h.end() == o.end() }) {
+		return all, nil
+	}
+	s, err := l.State(ctx, o)
+	if _, lost := Lost(err); lost { // verify reports it
+		return all, nil
+	} else if err != nil || !s.Rewound {
+		return all, err
+	}
+	return slices.Insert(all, 0, &History{Listing: l, Packs: packs}), nil
+}
+
+// newestState returns the state that was uploaded last, or zero.
+func (l *Listing) newestState() Object {
+	if len(l.States) == 0 {
+		return Object{}
+	}
+	return slices.MaxFunc(l.States, func(a, b Object) int { return cmp.Or(byTime(a, b), byEnd(a, b)) })
+}
+
+// maxExamined limits the states for which rivals fetches packs. Those of a quiet writer end with packs, and need none.
+const maxExamined = 64
+
+// rivals reports whether h is the newest history, or got a state after the first one that only the newest has.
+func (h *History) rivals(ctx context.Context, newest *History) (bool, error) {
+	if h == newest {
+		return true, nil
+	}
+	earlier := slices.DeleteFunc(slices.Clone(h.StatesIn(SpanOf(newest.Packs))), func(o Object) bool { return o.Time > h.updated })
+	slices.SortFunc(earlier, byTime)
+	for i, o := range earlier {
+		if p, ok := newest.PackAt(o.To - 1); !ok || h.has(p) || p.To > o.To && i < len(earlier)-maxExamined {
+			continue
+		}
+		own, err := seemsHeld(ctx, []*History{newest}, o)
+		shared := true
+		if own {
+			shared, err = seemsHeld(ctx, []*History{h}, o)
+		}
+		if err != nil || !shared {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// Others describes the other histories of the bucket, or returns "".
+func (h *History) Others() string { return describe(h.others) }
