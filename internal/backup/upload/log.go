@@ -38,10 +38,11 @@ type tail struct {
 // logCopy uploads one course of the log. A cut ends it, and its tail packs then stay in the bucket.
 type logCopy struct {
 	*Uploader
-	source      snapshot.Source // of the current round
+	source      *snapshot.View // of the current round
 	segmentSize int64
 	encoder     pack.Encoder
 	buffer      []byte
+	patches     []patch
 
 	base, at place  // the ends of the last full pack and of all packs
 	tails    []tail // from base to at. Another uploader may delete its own at any time, so nothing builds on those.
@@ -93,17 +94,12 @@ func (l *logCopy) uploadSegment(ctx context.Context, seg snapshot.Segment, end i
 	if l.at.offset >= end {
 		return nil
 	}
-	f, err := l.source.Open(seg.File)
-	if errors.Is(err, fs.ErrNotExist) {
-		return errOvertaken
-	} else if err != nil {
+	return l.withFile(seg, func(seg snapshot.Segment, f *snapshot.File) (err error) {
+		for err == nil && l.at.offset < end {
+			err = cmp.Or(l.uploadPack(ctx, seg, f, end), ctx.Err())
+		}
 		return err
-	}
-	defer f.Close()
-	for err == nil && l.at.offset < end {
-		err = cmp.Or(l.uploadPack(ctx, seg, f, end), ctx.Err())
-	}
-	return err
+	})
 }
 
 // uploadPack uploads the next pack, and deletes the tail packs that it replaces.
@@ -248,7 +244,7 @@ func (l *logCopy) checkUnchanged() error {
 	if l.edge == (span{}) {
 		return nil
 	}
-	own := logCopy{source: l.source} // the buffer may be in use
+	own := logCopy{source: l.source, patches: l.patches} // the buffer may be in use
 	switch log, err := own.readSpan(l.edge); {
 	case errors.Is(err, errOvertaken):
 		return nil
@@ -264,22 +260,35 @@ func (s span) holds(log []byte) bool {
 }
 
 // readSpan returns what the store has of a span's offsets, or errOvertaken.
-func (l *logCopy) readSpan(s span) ([]byte, error) {
+func (l *logCopy) readSpan(s span) (log []byte, _ error) {
+	err := l.withSegment(s.from.offset, func(seg snapshot.Segment, f *snapshot.File) (err error) {
+		log, err = l.read(seg, f, s.from.offset, min(s.to.offset, seg.Start+seg.Length))
+		return err
+	})
+	return log, err
+}
+
+// withSegment opens the segment of a physical offset, if there is one. Before the log's start it returns errOvertaken.
+func (l *logCopy) withSegment(at int64, use func(snapshot.Segment, *snapshot.File) error) error {
 	segments, err := l.source.Log()
-	i := slices.IndexFunc(segments, func(seg snapshot.Segment) bool { return s.from.offset < seg.Start+seg.Length })
-	if err != nil || i < 0 || i > 0 && segments[i].Start > s.from.offset {
-		return nil, err
+	switch i := slices.IndexFunc(segments, func(seg snapshot.Segment) bool { return at < seg.Start+seg.Length }); {
+	case err != nil || i < 0 || i > 0 && segments[i].Start > at:
+		return err
+	case segments[i].Start > at:
+		return errOvertaken
+	default:
+		return l.withFile(segments[i], use)
 	}
-	seg := segments[i]
-	if seg.Start > s.from.offset {
-		return nil, errOvertaken
-	}
+}
+
+func (l *logCopy) withFile(seg snapshot.Segment, use func(snapshot.Segment, *snapshot.File) error) error {
 	f, err := l.source.Open(seg.File)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errOvertaken
+		return errOvertaken
 	} else if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	return l.read(seg, f, s.from.offset, min(s.to.offset, seg.Start+seg.Length))
+	f.Reader = patchedSegment{f.Reader, seg.Start, l.patches}
+	return use(seg, f)
 }

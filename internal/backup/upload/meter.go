@@ -23,7 +23,10 @@ type meter struct {
 	failures, missed int64
 	failure          error  // of the last round
 	gap              string // the last one
-	undeleted        error  // of the last deletion
+	noTiered         error  // of the last state
+	notice           string // the last fork or damage
+	noticed          time.Time
+	undeleted        error // of the last deletion
 }
 
 func (m *meter) update(f func()) {
@@ -61,6 +64,14 @@ func (m *meter) reportGap(from, to int64) {
 	m.logger.Error(gap)
 }
 
+// noticeLasts is how long a fork or damage stays a warning. A cut may be intended, and must not raise an alarm for good.
+const noticeLasts = 24 * time.Hour
+
+func (m *meter) reportNotice(text string) {
+	m.update(func() { m.notice, m.noticed = text, time.Now() })
+	m.logger.Warn(text)
+}
+
 func (m *meter) reportDeletion(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -73,7 +84,7 @@ func (m *meter) reportDeletion(err error) {
 func (m *meter) counters() offsite.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return offsite.Status{Uploaded: m.uploaded, Failures: m.failures, Missed: m.missed}
+	return offsite.Status{Uploaded: m.uploaded, Failures: m.failures, Missed: m.missed, Incomplete: m.missed > 0 || m.noTiered != nil}
 }
 
 func (m *meter) status() offsite.Status {
@@ -88,6 +99,10 @@ func (m *meter) status() offsite.Status {
 		s.Warning = fmt.Sprintf("the backup fails: %v", m.failure)
 	case s.Lag >= m.maxLag:
 		s.Warning = fmt.Sprintf("the backup is %v behind", s.Lag.Round(time.Second))
+	case m.noTiered != nil:
+		s.Warning = fmt.Sprintf("the backup lacks tiered storage: %v", m.noTiered)
+	case time.Since(m.noticed) < noticeLasts:
+		s.Warning = m.notice
 	case m.gap != "":
 		s.Warning = m.gap
 	case m.undeleted != nil:

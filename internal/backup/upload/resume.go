@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
@@ -40,10 +42,10 @@ func (l *logCopy) survey(ctx context.Context) (*survey, error) {
 }
 
 // resume finds where the upload continues.
-func (u *Uploader) resume(ctx context.Context, source snapshot.Source, cuts int) error {
+func (u *Uploader) resume(ctx context.Context, source *snapshot.View, segmentSize int64, cuts int) error {
 	u.needs.Store(0)
 	u.cuts.Store(int64(cuts))
-	l := &logCopy{Uploader: u, source: source, present: map[span]bool{}}
+	l := &logCopy{Uploader: u, source: source, segmentSize: segmentSize, present: map[span]bool{}}
 	l.encoder.Keys, l.encoder.Uploader = u.opts.Keys, rand.Uint64()
 	s, err := l.survey(ctx)
 	if err != nil {
@@ -53,6 +55,9 @@ func (u *Uploader) resume(ctx context.Context, source snapshot.Source, cuts int)
 		return err
 	}
 	if err := s.findBase(ctx); err != nil {
+		return err
+	}
+	if err := s.checkFork(ctx); err != nil {
 		return err
 	}
 	if err := s.findTails(); err != nil {
@@ -103,7 +108,7 @@ func (s *survey) findBase(ctx context.Context) error {
 	}
 	related, found, err := s.findRelated(ctx)
 	if err == nil && !found {
-		err = s.checkNotWiped()
+		err = s.checkNotWiped(ctx)
 	}
 	if err != nil {
 		return err
@@ -175,17 +180,50 @@ func (s *survey) sharesRecord(ctx context.Context, p history.Pack) (bool, error)
 }
 
 // checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap, or the accepted store has cut it.
-func (s *survey) checkNotWiped() error {
-	if s.opts.NewHistory || s.cuts.Load() > 0 && !s.listed.IsZero() || len(s.listing.Packs) == 0 {
+func (s *survey) checkNotWiped(ctx context.Context) error {
+	accepted := !s.listed.IsZero()
+	if s.opts.NewHistory || s.cuts.Load() > 0 && accepted || len(s.listing.Packs) == 0 {
 		return nil
 	}
 	last := newest(s.listing.Packs)
+	if len(s.listing.States) > 0 && newest(s.listing.States).To > 0 {
+		last = newest(s.listing.States)
+	}
 	if last.To <= s.start {
-		return nil
+		if continues, err := s.continuesQueues(ctx); continues || accepted || err != nil {
+			return err
+		}
 	}
 	s.refusal = fmt.Errorf("%w, up to offset %d of %s. If the store has lost its files, restore it. Otherwise use another prefix, "+
 		"or keep both logs with --new-history (Options.NewHistory)", ErrOtherStore, last.To, history.TimeText(last.Time))
 	return s.refusal
+}
+
+// continuesQueues reports whether the store has the segment size of the last packs before its log, and has passed one of their
+// messages in its queue. Times and addresses prove nothing, because a store may change those.
+func (s *survey) continuesQueues(ctx context.Context) (bool, error) {
+	next, err := s.source.Expired(ctx, math.MaxInt64)
+	noted, _, failure := config.LoadIdleQueues[mappedfile.File](s.source.FS())
+	if err = cmp.Or(err, failure); err != nil {
+		return false, err
+	}
+	packs := slices.DeleteFunc(slices.Clone(s.listing.Packs), func(p history.Pack) bool { return p.From >= s.start })
+	doubt := false
+	for _, p := range slices.Backward(packs[max(0, len(packs)-maxFetched):]) {
+		log, err := s.listing.Read(ctx, p)
+		if _, lost := history.Lost(err); lost {
+			continue
+		} else if err != nil || s.listing.SegmentSize() != s.segmentSize {
+			return false, err
+		}
+		for r := range history.Records(p, log) {
+			key := config.IdleKey(string(r.Topic), r.QueueID)
+			if doubt = doubt || r.SysFlag.Queued(); r.SysFlag.Queued() && max(next[key], noted[key]) > r.QueueOffset {
+				return true, nil
+			}
+		}
+	}
+	return !doubt, nil
 }
 
 func newest(objects []history.Object) history.Object {

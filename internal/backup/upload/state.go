@@ -40,6 +40,7 @@ type stateCopy struct {
 	logStart int64
 	expired  config.IdleQueues
 	deleted  *derive.Deletions
+	noTiered error // why tiered storage is left out
 }
 
 // resumeState takes over the newest state of a listing, so that unchanged files are not uploaded again.
@@ -78,10 +79,7 @@ func (c *stateCopy) isListed(l *history.Listing) bool {
 // read reads the state. The archives are large, and the log has all that they gain. So it reads them, and the ends of expired
 // queues, only when the log has lost a segment or the topics have changed.
 func (c *stateCopy) read(ctx context.Context, view *snapshot.View, note config.Marker) error {
-	c.parts.time = time.Now().UnixMilli()
-	if ahead := c.lastName.Time - c.parts.time; ahead >= 0 && ahead < time.Hour.Milliseconds() { // states are ordered by their times
-		c.parts.time += ahead + 1
-	}
+	c.parts.time = max(time.Now().UnixMilli(), c.lastName.Time+1) // states are ordered by their times
 	files, start, err := c.copyFiles(ctx, view, false)
 	c.member, _ = safefile.Exists(view.FS(), layout.MemberIdentity)
 	expired := c.expired
@@ -106,12 +104,17 @@ func (c *stateCopy) read(ctx context.Context, view *snapshot.View, note config.M
 
 func (c *stateCopy) copyFiles(ctx context.Context, view *snapshot.View, archives bool) (*saved.Writer, int64, error) {
 	files := saved.NewWriter(c.files, func(content []byte) (string, error) { return c.parts.add(ctx, content) })
-	if !archives {
+	if archives {
+		c.noTiered = nil
+	} else {
 		files.KeepArchives()
 	}
 	o := view.Options
 	if o.LeftOut = c.warn; o.WithoutTiered != nil {
-		o.WithoutTiered = func(err error) { c.warn("tiered storage", err.Error()) }
+		o.WithoutTiered = func(err error) {
+			c.noTiered = err
+			c.warn("tiered storage", err.Error())
+		}
 	}
 	start, err := snapshot.CopyState(ctx, view, files, o, archives)
 	return files, start, err

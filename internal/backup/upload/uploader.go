@@ -216,7 +216,7 @@ func (u *Uploader) round(ctx context.Context) error {
 	}
 	if u.stale.Swap(false) || u.log == nil {
 		u.log = nil
-		if err := u.resume(ctx, view, cuts); err != nil {
+		if err := u.resume(ctx, view, note.SegmentSize, cuts); err != nil {
 			return err
 		}
 	}
@@ -230,7 +230,7 @@ func (u *Uploader) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	u.update(func() { u.end = end })
+	u.update(func() { u.end, u.noTiered = end, u.state.noTiered })
 	if err := cmp.Or(log.uploadTo(ctx, end), log.checkUnchanged(), stateErr); err != nil {
 		return err
 	}

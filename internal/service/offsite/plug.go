@@ -42,13 +42,14 @@ type Uploader interface {
 
 // Status is the root package's BackupStats, which explains the fields.
 type Status struct {
-	Active   bool
-	Uploaded int64
-	Behind   int64
-	Lag      time.Duration
-	Failures int64
-	Missed   int64
-	Warning  string
+	Active     bool
+	Uploaded   int64
+	Behind     int64
+	Lag        time.Duration
+	Failures   int64
+	Missed     int64
+	Incomplete bool
+	Warning    string
 }
 
 // Plug is a *backup.Backup.

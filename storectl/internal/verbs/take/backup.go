@@ -28,7 +28,7 @@ The command uploads what the bucket lacks, so it also continues after an interru
 
 With --follow it goes on, and outlasts outages of the bucket. A signal makes it upload the rest for
 at most 20 seconds. The broker's retention does not wait for this command, as it does with
-"storectl broker --backup URL". If records were deleted before their upload, the exit status is 1.
+"storectl broker --backup URL". After a gap, or if tiered storage is not found, the exit status is 1.
 
 Give each store its own URL. The members of a group share one. See also "storectl help restore".
 
@@ -86,7 +86,7 @@ func runBackup(ctx context.Context, a *cli.App, f *backupFlags, dir, url string)
 		return err
 	}
 	s := b.Status()
-	if s.Missed > 0 {
+	if s.Incomplete {
 		a.Raise(cli.StatusFindings)
 	}
 	return printBackupStatus(a, s)
