@@ -3,7 +3,6 @@ package workqueue_test
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,13 +55,13 @@ func TestAQueueOpensWithTheFactorThatWasSavedLast(t *testing.T) {
 		r.ok(r.store.SaveTable(&groups))
 		for name, inTurn := range map[string]bool{"fair": true, "unlisted": false} {
 			r.openQueue(topic, name)
-			var levels string
+			var levels []int32
 			for range 40 {
 				jobs, err := r.queue.Receive(r.ctx, 1)
 				r.ok(err)
-				levels += string(jobs[0].Message.Body)
+				levels = append(levels, jobs[0].Message.Priority())
 			}
-			require.Equal(r, inTurn, strings.Contains(levels, "0"), name)
+			require.Equal(r, inTurn, slices.Contains(levels, 0), name)
 		}
 	})
 }

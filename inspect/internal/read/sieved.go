@@ -79,8 +79,10 @@ func (w *logWalk) sift(ctx context.Context, d *Dir, yield func(*LogRecord, error
 			w.yield(&w.rec, nil)
 		case p.Gap:
 			w.open = nil
-			w.report(finding.Finding{Kind: finding.Gap, Severity: finding.Warning, File: derive.CommitLogDir, From: p.From, To: p.To,
-				Text: fmt.Sprintf("the backup lacks the log from %d to %d", p.From, p.To)})
+			w.report(finding.Finding{
+				Kind: finding.Gap, Severity: finding.Warning, File: derive.CommitLogDir, From: p.From, To: p.To,
+				Text: fmt.Sprintf("the backup lacks the log from %d to %d", p.From, p.To),
+			})
 		default:
 			w.limits = LogRange{p.From, p.To}
 			w.segment(ctx, d, d.sieved.segmentAt(p.From))

@@ -75,13 +75,14 @@ func (s *site) put(letters string) time.Time {
 	return time.Now()
 }
 
-func (s *site) letters() (all string) {
+func (s *site) letters() string {
+	var all []byte
 	q, _ := s.Queue("Orders", 0)
 	for r, err := range s.Messages("Orders", 0, q.Min) {
 		require.NoError(s.t, err)
-		all += string(r.Body[:1])
+		all = append(all, r.Body[0])
 	}
-	return all
+	return string(all)
 }
 
 func (s *site) consume(upTo int64) { s.SetConsumerOffset("Orders", "billing", 0, upTo) }

@@ -263,11 +263,11 @@ func TestTheFSOfAPointIsAStoreDirectory(t *testing.T) {
 		require.NoError(t, fstest.TestFS(fsys, "config/rocketstore.json", "commitlog/00000000000000008192"))
 		d, err := inspect.Open(fsys)
 		require.NoError(t, err)
-		letters := ""
+		var letters []byte
 		for r, err := range d.Log(s.ctx, inspect.LogRange{}, func(f inspect.Finding) { t.Error(f) }) {
 			require.NoError(t, err)
-			letters += string(r.Body[:1])
+			letters = append(letters, r.Body[0])
 		}
-		require.Equal(t, long[:25], letters)
+		require.Equal(t, long[:25], string(letters))
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -140,7 +141,7 @@ func requireIndexed(t *testing.T, d *Directory, object []byte, want int) {
 			}
 			want--
 			require.True(t, row.First <= r.QueueOffset && r.QueueOffset <= row.Last && row.Oldest <= r.StoreTimestamp && r.StoreTimestamp <= row.Time)
-			i := fmt.Sprint(r.StoreTimestamp - 1000)
+			i := strconv.FormatInt(r.StoreTimestamp-1000, 10)
 			for _, term := range []Term{OffsetTerm(offset), KeyTerm("all"), KeyTerm("k" + i), KeyTerm("u" + i), KeyTerm("%LMQ%" + i)} {
 				at, n, _ := d.PageRange(term)
 				require.Contains(t, must(pages.Lookup(d, term, object[at:at+n])), row.Block)

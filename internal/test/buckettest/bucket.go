@@ -33,7 +33,7 @@ type Hook func(ctx context.Context, op Op, name string) error
 var (
 	// ErrRefused is a final error, so [bucket.Patient] returns it without a pause.
 	ErrRefused = fmt.Errorf("refused by the test: %w", fs.ErrPermission)
-	// ErrLostAnswer, returned by a hook, fails a Put or Delete after its effect, and a List after half of its objects.
+	// ErrLostAnswer from a hook fails a Put or Delete after its effect, and a List after half of its objects.
 	ErrLostAnswer = errors.New("the test lost the answer")
 )
 

@@ -24,16 +24,7 @@ var (
 	errExportFormat = errors.New("--format must be lines, raw, csv or body")
 )
 
-func exportVerb(a *cli.App) *cobra.Command {
-	var r stores.Asking
-	s := records.Selection{MessagesOnly: true}
-	var body, format string
-	var removed, state bool
-	var selecting []string // the flags that change which records are written
-	cmd := &cobra.Command{
-		Use:   "export DIR|URL",
-		Short: "Write records in a lossless format that import reads",
-		Long: `Write the records of the commit log as JSON lines for "storectl import". Each line holds the whole
+const exportHelp = `Write the records of the commit log as JSON lines for "storectl import". Each line holds the whole
 record in base64. It also shows the topic, queue, offsets, store time, tags and keys as plain
 fields. --format raw writes only the records' bytes. Damaged records are skipped and reported as
 findings. Of an atomic batch, only the messages are written, and none if it is unfinished.
@@ -58,8 +49,19 @@ CRCs and keep the properties.
 To resume after an interruption, pass the same --cursor FILE each time. Alternatively, set --from to
 the last line's physicalOffset plus 1.
 
-` + stores.AskingHelp,
-		Args: cobra.ExactArgs(1),
+` + stores.AskingHelp
+
+func exportVerb(a *cli.App) *cobra.Command {
+	var r stores.Asking
+	s := records.Selection{MessagesOnly: true}
+	var body, format string
+	var removed, state bool
+	var selecting []string // the flags that change which records are written
+	cmd := &cobra.Command{
+		Use:   "export DIR|URL",
+		Short: "Write records in a lossless format that import reads",
+		Long:  exportHelp,
+		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.Prepare(a); err != nil {
 				return err
