@@ -168,6 +168,8 @@ func (v *verifier) checkHistory(ctx context.Context, h *History, newest bool) er
 	case start < span.From:
 		v.problemf("history %s lacks offsets %d to %d (before %s), which a state needs: its first packs are missing",
 			h.ID, start, span.From, TimeText(span.Oldest))
+	case newest && len(h.StatesIn(Span{From: span.To, To: span.To})) == 0:
+		v.warnf("no state follows the last pack of history %s: its upload was interrupted or goes on, or that state is missing", h.ID)
 	}
 	return nil
 }

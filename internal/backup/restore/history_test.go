@@ -238,6 +238,9 @@ func TestVerifyFindsAMissingStateAndAStoreThatIsAhead(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, v.Problems[0], name)
 		require.Contains(t, v.Warnings[0], "that the backup lacks")
+		v, err = s.without(s.bucket.Names("state/")[2]).backup.Verify(s.ctx, nil)
+		require.NoError(t, err)
+		require.Contains(t, v.Warnings[0], "no state follows the last pack")
 	})
 }
 
