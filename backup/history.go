@@ -108,8 +108,9 @@ func (b *Backup) Verify(ctx context.Context, o *VerifyOptions) (*Verified, error
 type PruneOptions struct {
 	// DryRun only reports what would be deleted.
 	DryRun bool
-	// History names the history in use. The others go once their ends have MaxAge. By default each keeps its last moment,
-	// because its store may only be idle, and Prune fails with [ErrAmbiguous] if a restore would.
+	// History names the history in use. The others go once their ends have MaxAge, except that of the latest upload.
+	// By default each keeps its last moment, because its store may only be idle, and Prune fails with [ErrAmbiguous]
+	// if a restore would.
 	History string
 }
 

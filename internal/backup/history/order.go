@@ -49,7 +49,7 @@ func (l *Listing) newestState() Object {
 	return slices.MaxFunc(l.States, func(a, b Object) int { return cmp.Or(byTime(a, b), byEnd(a, b)) })
 }
 
-// maxExamined limits the states for which rivals fetches packs. Those of a quiet writer end with packs, and need none.
+// maxExamined limits the states for which rivals and Wrote fetch packs. Those of a quiet writer end with packs, and need none.
 const maxExamined = 64
 
 // rivals reports whether h is the newest history, or got a state after the first one that only the newest has.
@@ -73,6 +73,22 @@ func (h *History) rivals(ctx context.Context, newest *History) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// Wrote is Holds for a state, but also refuses one that came when the history had gone further. That state is of another copy of
+// the store, whose consumers may have read more.
+func (h *History) Wrote(ctx context.Context, state Object) (bool, error) {
+	if held, err := h.Holds(ctx, state); !held {
+		return false, err
+	}
+	further := slices.Clone(endingIn(h.States, state.To, max(state.To, h.end().offset)))
+	further = slices.DeleteFunc(further, func(o Object) bool { return o.Time >= state.Time })
+	for _, o := range further[:min(len(further), maxExamined)] {
+		if held, err := seemsHeld(ctx, []*History{h}, o); held || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // Others describes the other histories of the bucket, or returns "".

@@ -73,7 +73,7 @@ func (p *pruner) plan(ctx context.Context, id string) ([]Object, error) {
 	}
 	var live []*History
 	for _, h := range all {
-		if stays, err := p.planHistory(ctx, h, h == chosen || id == ""); err != nil {
+		if stays, err := p.planHistory(ctx, h, h == chosen || h == all[0] || id == ""); err != nil {
 			return nil, err
 		} else if stays {
 			if live = append(live, h); h != chosen {

@@ -210,14 +210,15 @@ func (v *verifier) checkPrevious(ctx context.Context, all []*History) error {
 // compare reports where a store differs from the history that is most like it.
 func (v *verifier) compare(ctx context.Context, all []*History, store mappedfile.FS) error {
 	var fewest []Pack
-	var most, end int64
+	var most int64
+	best := all[0]
 	for i, h := range all {
 		different, equal, err := h.differences(ctx, store)
 		if err != nil {
 			return err
 		}
 		if i == 0 || equal > most || equal == most && equal > 0 && len(different) < len(fewest) {
-			fewest, most, end = different, equal, h.end().offset
+			fewest, most, best = different, equal, h
 		}
 	}
 	for _, p := range fewest {
@@ -226,11 +227,21 @@ func (v *verifier) compare(ctx context.Context, all []*History, store mappedfile
 	if most == 0 && len(fewest) == 0 {
 		v.problemf("the store has none of the backup's segments, so nothing was compared")
 	}
-	next := make([]byte, commitlog.BlankSize)
-	if derive.ReadPadded(store, SegmentFile(end, v.segmentSize), next, end%v.segmentSize) == nil && !mappedfile.AllZero(next) {
+	const advice = "another copy of the store has uploaded last; stop that, and start this store's upload again"
+	if start := v.starts[v.newestState()]; best != all[0] {
+		v.problemf("the store has history %s, but a restore takes %s: %s", best.ID, all[0].ID, advice)
+	} else if start >= v.segmentSize && v.hasRecordAt(store, start-v.segmentSize) {
+		v.problemf("a restore starts at offset %d, but the store has earlier records: %s", start, advice)
+	}
+	if end := best.end().offset; v.hasRecordAt(store, end) {
 		v.warnf("the store has records after offset %d that the backup lacks", end)
 	}
 	return nil
+}
+
+func (v *verifier) hasRecordAt(store mappedfile.FS, physical int64) bool {
+	head := make([]byte, commitlog.BlankSize)
+	return derive.ReadPadded(store, SegmentFile(physical, v.segmentSize), head, physical%v.segmentSize) == nil && !mappedfile.AllZero(head)
 }
 
 var errDiffers = errors.New("the store has other bytes there; check the store, and after a repair or an erase back it up to a new prefix")

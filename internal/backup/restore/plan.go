@@ -202,7 +202,7 @@ func (p *plan) findState(ctx context.Context) error {
 		}
 	}
 	slices.Reverse(earlier)
-	o, s, err := firstState(ctx, p.h, slices.Concat(earlier, later), p.h.Holds)
+	o, s, err := firstState(ctx, p.h, slices.Concat(earlier, later), p.h.Wrote)
 	switch {
 	case err != nil:
 		return err

@@ -90,7 +90,7 @@ func (a *App) Complain(err error) {
 	p := problem{Text: a.ErrorText(err)}
 	if errors.Is(err, rocketstore.ErrDiskFull) {
 		p.Text = "disk full: " + strings.TrimPrefix(p.Text, "disk full: ") +
-			"\nfree some space on that disk; storectl expire deletes the oldest messages of a store"
+			"\nfree some space on that disk; if a store fills it, storectl expire deletes its oldest messages"
 	}
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
 		p.File, p.Offset = c.File, c.Offset

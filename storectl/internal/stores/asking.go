@@ -80,6 +80,9 @@ func (r *Asking) open(a *cli.App, url string) (*inspect.Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
 	}
+	if others := h.Others(); others != "" && r.history == "" {
+		a.Remark("this is the history of the latest upload; --history can choose " + others)
+	}
 	log, err := ask.Open(ctx, h)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
