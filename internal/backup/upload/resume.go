@@ -25,6 +25,7 @@ type survey struct {
 	*logCopy
 	listing    *history.Listing
 	start, end int64          // of the log
+	unreadable bool           // the log has no record where it was compared; a member may still mend that
 	starts     map[int64]bool // the offsets before which the store has no byte
 }
 
@@ -169,6 +170,10 @@ func (s *survey) sharesRecord(ctx context.Context, p history.Pack) (bool, error)
 	for r := range history.Records(p, own) {
 		stored[[3]int64{r.PhysicalOffset, int64(r.Size), r.StoreTimestamp}] = true
 	}
+	if len(stored) == 0 {
+		s.unreadable = true
+		return false, nil
+	}
 	s.buffer = nil // the listing needs as much
 	log, err := s.listing.Read(ctx, p)
 	for r := range history.Records(p, log) {
@@ -182,7 +187,7 @@ func (s *survey) sharesRecord(ctx context.Context, p history.Pack) (bool, error)
 // checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap, or the accepted store has cut it.
 func (s *survey) checkNotWiped(ctx context.Context) error {
 	accepted := !s.listed.IsZero()
-	if s.opts.NewHistory || s.cuts.Load() > 0 && accepted || len(s.listing.Packs) == 0 {
+	if s.opts.NewHistory || s.cuts.Load() > 0 && accepted || len(s.listing.Packs) == 0 || newest(s.listing.Packs).Time == 0 { // no record
 		return nil
 	}
 	last := newest(s.listing.Packs)
@@ -194,9 +199,12 @@ func (s *survey) checkNotWiped(ctx context.Context) error {
 			return err
 		}
 	}
-	s.refusal = fmt.Errorf("%w, up to offset %d of %s. If the store has lost its files, restore it. Otherwise use another prefix, "+
+	err := fmt.Errorf("%w, up to offset %d of %s. If the store has lost its files, restore it. Otherwise use another prefix, "+
 		"or keep both logs with --new-history (Options.NewHistory)", ErrOtherStore, last.To, history.TimeText(last.Time))
-	return s.refusal
+	if !s.unreadable {
+		s.refusal = err
+	}
+	return err
 }
 
 // continuesQueues reports whether the store has the segment size of the last packs before its log, and has passed one of their

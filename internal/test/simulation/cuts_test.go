@@ -72,7 +72,7 @@ func (w *world) truncate() {
 	m.offsets.lower(w.store)
 	m.offsets.loaded(w.store)
 	m.checkBatchOffsets(w.store)
-	if _, end := w.store.Bounds(); end > at || w.store.Truncations() != before+1 {
+	if _, end := w.store.Bounds(); end > at && !w.hasTrimmedAt(at) || w.store.Truncations() != before+1 {
 		fail("after Truncate at %d the log ends at %d", at, end)
 	}
 	if w.oneIn(2) {
@@ -217,4 +217,12 @@ func (m *model) undo(at int64, gone []string) {
 			m.allowSetBack(at)
 		}
 	}
+}
+
+// hasTrimmedAt reports whether the log has only new trims from a physical offset on. Retention may write them right after a cut.
+func (w *world) hasTrimmedAt(physical int64) bool {
+	w.settle()
+	return w.opts.Retention.TopicAge != nil && !slices.ContainsFunc(w.model.live(), func(r *record) bool {
+		return r.PhysicalOffset >= physical && (r.StoreTimestamp < w.now() || !catalog.Is(r) && !batchlog.IsHead(r))
+	})
 }

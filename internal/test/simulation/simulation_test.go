@@ -205,6 +205,8 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		30087:  "two compacted queues, and a disk that the copies of the first one fill",
 		36702:  "a reserve that cannot be made, and a look for room",
 		48777:  "a reserve that cannot be made at first, and puts that fill the disk at once",
+		42622:  "a backup whose only record is damaged, and a member that mends it",
+		43724:  "a backup, and a member whose only record is damaged for a while",
 		7634:   "a member whose disk fails during a delivery, and then runs alone",
 		3082:   "a damaged record of the catalog, the deletion of an earlier segment, and a cut",
 		6200:   "a copy, and a commit whose op message is cut",
