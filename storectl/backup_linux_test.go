@@ -168,5 +168,5 @@ func TestEachLeaderOfAGroupContinuesOneBackup(t *testing.T) {
 	require.Equal(t, 1, strings.Count(succeeds(t, strings.Fields("backup list --json"+s.target)...), "\n"))
 	succeeds(t, strings.Fields("restore"+s.target+restored)...)
 	require.Equal(t, succeeds(t, "export", all[0].dir, "--topic", "Orders"), succeeds(t, "export", restored, "--topic", "Orders"))
-	putOrders(t, restored, 1) // it is no member
+	putOrders(t, restored, 1) // the restored store does not belong to a group
 }

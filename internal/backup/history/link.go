@@ -82,7 +82,7 @@ func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ 
 		}
 		continued[p.start()] = true
 	}
-	current := l.newestState().To
+	current := Newest(l.States).To
 	for _, last := range slices.Backward(l.Packs) {
 		if continued[last.end()] || ending[last.end()] != last || recentOnly && last.To < current && isFarBehind(all, last) {
 			continue

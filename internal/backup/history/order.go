@@ -24,7 +24,7 @@ func order(ctx context.Context, all []*History) error {
 // addRewound adds the history of a store that has gone back, and has no new record yet. Only its state tells it from an
 // uploader that lags.
 func (l *Listing) addRewound(ctx context.Context, all []*History, ending map[place]Pack) ([]*History, error) {
-	o := l.newestState()
+	o := Newest(l.States)
 	if firstAfter(l.Packs, o.To) == len(l.Packs) || o.Kind == "" {
 		return all, nil
 	}
@@ -41,12 +41,12 @@ func (l *Listing) addRewound(ctx context.Context, all []*History, ending map[pla
 	return slices.Insert(all, 0, &History{Listing: l, Packs: packs}), nil
 }
 
-// newestState returns the state that was uploaded last, or zero.
-func (l *Listing) newestState() Object {
-	if len(l.States) == 0 {
+// Newest returns the object with the latest time, or zero.
+func Newest(objects []Object) Object {
+	if len(objects) == 0 {
 		return Object{}
 	}
-	return slices.MaxFunc(l.States, func(a, b Object) int { return cmp.Or(byTime(a, b), byEnd(a, b)) })
+	return slices.MaxFunc(objects, func(a, b Object) int { return cmp.Or(byTime(a, b), byEnd(a, b)) })
 }
 
 // maxExamined limits the states for which rivals and Wrote fetch packs. Those of a quiet writer end with packs, and need none.
@@ -81,7 +81,7 @@ func (h *History) Wrote(ctx context.Context, state Object) (bool, error) {
 	if held, err := h.Holds(ctx, state); !held {
 		return false, err
 	}
-	further := slices.Clone(endingIn(h.States, state.To, max(state.To, h.end().offset)))
+	further := slices.Clone(endingIn(h.States, state.To, h.end().offset))
 	further = slices.DeleteFunc(further, func(o Object) bool { return o.Time >= state.Time })
 	for _, o := range further[:min(len(further), maxExamined)] {
 		if held, err := seemsHeld(ctx, []*History{h}, o); held || err != nil {
@@ -91,5 +91,10 @@ func (h *History) Wrote(ctx context.Context, state Object) (bool, error) {
 	return true, nil
 }
 
-// Others describes the other histories of the bucket, or returns "".
-func (h *History) Others() string { return describe(h.others) }
+// Alternatives returns the note for a user who has named no history, or "" if the bucket has no other.
+func (h *History) Alternatives() string {
+	if len(h.others) == 0 {
+		return ""
+	}
+	return "this is the history of the latest upload; --history can choose " + describe(h.others)
+}

@@ -228,7 +228,7 @@ func (v *verifier) compare(ctx context.Context, all []*History, store mappedfile
 		v.problemf("the store has none of the backup's segments, so nothing was compared")
 	}
 	const advice = "another copy of the store has uploaded last; stop that, and start this store's upload again"
-	if start := v.starts[v.newestState()]; best != all[0] {
+	if start := v.starts[Newest(v.States)]; best != all[0] {
 		v.problemf("the store has history %s, but a restore takes %s: %s", best.ID, all[0].ID, advice)
 	} else if start >= v.segmentSize && v.hasRecordAt(store, start-v.segmentSize) {
 		v.problemf("a restore starts at offset %d, but the store has earlier records: %s", start, advice)

@@ -64,8 +64,8 @@ func newPlan(ctx context.Context, h *history.History, at Point) (*plan, error) {
 			return nil, explain(ctx, h, err)
 		}
 	}
-	if others := h.Others(); others != "" && at.History == "" {
-		p.warnf("this is the history of the latest upload; --history can choose %s", others)
+	if note := h.Alternatives(); note != "" && at.History == "" {
+		p.warnf("%s", note)
 	}
 	return p, nil
 }

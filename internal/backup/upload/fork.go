@@ -20,7 +20,7 @@ func (s *survey) checkFork(ctx context.Context) error {
 	if len(s.listing.States) == 0 || s.base.offset < s.start {
 		return nil
 	}
-	last := spanOf(newest(s.listing.States).Name).to
+	last := spanOf(history.Newest(s.listing.States).Name).to
 	if passes, err := s.passes(last); passes || err != nil {
 		return err
 	}

@@ -187,12 +187,12 @@ func (s *survey) sharesRecord(ctx context.Context, p history.Pack) (bool, error)
 // checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap, or the accepted store has cut it.
 func (s *survey) checkNotWiped(ctx context.Context) error {
 	accepted := !s.listed.IsZero()
-	if s.opts.NewHistory || s.cuts.Load() > 0 && accepted || len(s.listing.Packs) == 0 || newest(s.listing.Packs).Time == 0 { // no record
+	if s.opts.NewHistory || s.cuts.Load() > 0 && accepted || history.Newest(s.listing.Packs).Time == 0 { // no record
 		return nil
 	}
-	last := newest(s.listing.Packs)
-	if len(s.listing.States) > 0 && newest(s.listing.States).To > 0 {
-		last = newest(s.listing.States)
+	last := history.Newest(s.listing.Packs)
+	if state := history.Newest(s.listing.States); state.To > 0 {
+		last = state
 	}
 	if last.To <= s.start {
 		if continues, err := s.continuesQueues(ctx); continues || accepted || err != nil {
@@ -232,10 +232,6 @@ func (s *survey) continuesQueues(ctx context.Context) (bool, error) {
 		}
 	}
 	return !doubt, nil
-}
-
-func newest(objects []history.Object) history.Object {
-	return slices.MaxFunc(objects, func(a, b history.Object) int { return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.To, b.To)) })
 }
 
 // findTails goes to the end of the log if the tail packs of others reach it. A restart then uploads nothing until the log grows.

@@ -49,7 +49,7 @@ func resumeState(ctx context.Context, o *Options, l *history.Listing, at place) 
 	if len(l.States) == 0 {
 		return c, nil
 	}
-	object := newest(l.States)
+	object := history.Newest(l.States)
 	c.lastName = object.Name
 	last, err := l.State(ctx, object)
 	if errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {

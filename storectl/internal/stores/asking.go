@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
-// AskingHelp describes a URL in place of DIR.
+// AskingHelp is the help text for verbs that also read a backup.
 const AskingHelp = `A backup also has the messages that its store has deleted by age or size. A topic, queue, key, id or
 time limits what is fetched from it.
 ` + buckets.Help
@@ -80,8 +80,8 @@ func (r *Asking) open(a *cli.App, url string) (*inspect.Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
 	}
-	if others := h.Others(); others != "" && r.history == "" {
-		a.Remark("this is the history of the latest upload; --history can choose " + others)
+	if note := h.Alternatives(); note != "" && r.history == "" {
+		a.Remark(note)
 	}
 	log, err := ask.Open(ctx, h)
 	if err != nil {
