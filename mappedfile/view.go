@@ -30,7 +30,7 @@ func (v View) From(n int) View { return View{b: v.b[n:]} }
 
 // File returns the path of the viewed file.
 func (v View) File() string {
-	if v.h == nil {
+	if v.h == nil || v.h.seg == nil {
 		return ""
 	}
 	return v.h.seg.name
