@@ -19,6 +19,8 @@ package main
 import (
 	"os"
 	_ "time/tzdata" // an image may have no zone files
+
+	_ "golang.org/x/crypto/x509roots/fallback" // used only where the system has no certificates
 )
 
 func main() {

@@ -188,9 +188,10 @@ func TestTheZoneInTZIsUsedOrNamed(t *testing.T) {
 	require.Contains(t, server.signal(syscall.SIGTERM).ends(cli.StatusFine), "TZ=CST-8")
 }
 
-func TestTheProgramContainsTheTimeZones(t *testing.T) {
+func TestTheProgramContainsWhatAnEmptyImageLacks(t *testing.T) {
 	t.Parallel()
 	program, err := build.ImportDir(".", 0)
 	require.NoError(t, err)
 	require.Contains(t, program.Imports, "time/tzdata")
+	require.Contains(t, program.Imports, "golang.org/x/crypto/x509roots/fallback")
 }
