@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -115,7 +116,7 @@ func (s *Service) Lead(ctx context.Context) {
 			var err error
 			if next, err = s.deliverDue(ctx, levels); err != nil && ctx.Err() == nil {
 				pause = s.store.Now() + retryAfter.Milliseconds()
-				if !failing {
+				if !failing && !errors.Is(err, mappedfile.ErrClosed) {
 					s.opts.Logger.Error("cannot deliver delayed messages; will retry", "err", err)
 				}
 			} else if failing {
