@@ -320,6 +320,25 @@ func (r reading) last(q queue, served []*record) {
 			fail("Last of %q in %v returns #%d, found %t; the queue has %v", key, q, got.Flag, found, numbers(served))
 		}
 	}
+	if want := values["c"]; want != nil && !r.shape.NoIndex && want.SysFlag.Transaction() != message.FlagCommit {
+		r.queryValue(want)
+	}
+}
+
+// queryValue checks that Query finds the present value of a key once, whether the commit log still has it or not.
+func (r reading) queryValue(want *record) {
+	times := 0
+	for got, err := range r.store.Query(r.ctx, rocketstore.QueryRequest{Topic: keyedTopic, Key: keyOf(want), Begin: math.MinInt64}) {
+		if !r.ok("Query", err) {
+			return
+		}
+		if got.QueueID == want.QueueID && got.QueueOffset == want.QueueOffset && sameMessage(&got, want) {
+			times++
+		}
+	}
+	if times != 1 {
+		fail("Query yields #%d, the value of %q, %d times", want.Flag, keyOf(want), times)
+	}
 }
 
 // span checks the bounds of a compacted queue, and returns their distance.
