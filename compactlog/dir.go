@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 
 	paths "github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -109,6 +110,10 @@ func listQueues(fsys mappedfile.FS) (names []Name, failure error) {
 	}
 	inside := func(parent string, e fs.DirEntry) []fs.DirEntry {
 		if !isFolder(e) {
+			return nil
+		}
+		if err := folders.Forbidden(fsys, e.Name()); err != nil {
+			failure = cmp.Or(failure, fmt.Errorf("%s: %w; use %s", parent, err, folders.Elsewhere))
 			return nil
 		}
 		entries, err := list(fsys, path.Join(parent, e.Name()))

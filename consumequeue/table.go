@@ -112,6 +112,10 @@ func (t *Table) list() error {
 			found[i].foreign(path.Join(t.dir, topics[i].Name()), "not the folder of a topic")
 			return nil
 		}
+		if slices.Contains(t.folders.Unreachable(), topics[i].Name()) {
+			found[i].foreign(path.Join(t.dir, topics[i].Name()), "this file system forbids the name")
+			return nil
+		}
 		return t.listTopic(topics[i].Name(), &found[i])
 	})
 	for _, l := range found {

@@ -42,7 +42,7 @@ func (p *planner) claimFolders() error {
 
 // storedTopics returns the topics that need a folder, as far as the walk and the store's notes show them.
 func (p *planner) storedTopics() ([]string, error) {
-	topics := slices.Collect(maps.Keys(p.Derive.Next))
+	topics := append(slices.Collect(maps.Keys(p.Derive.Next)), p.Queues.Folders().Unreachable()...)
 	if p.w != nil {
 		for k := range p.w.queues {
 			topics = append(topics, k.Topic)

@@ -25,6 +25,9 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 	if _, missing := r.dir.MissingLog(ctx); missing {
 		return nil, r.checkLog(ctx)
 	}
+	if err := r.checkTopics(ctx); err != nil {
+		return nil, err
+	}
 	var made mappedfile.FS
 	scratch := path.Join(derive.KeepDir(r.fsys), "compaction.new")
 	if !r.DryRun && !r.dry {

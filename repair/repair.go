@@ -112,7 +112,7 @@ func (r *Repair) checkLog(ctx context.Context) error {
 		return remedy.Errorf("%s: the log is missing, but queues or index refer to records%v; if it is gone for good, run %v",
 			f.File, hint, remedy.Run("recover", "--start-anew"))
 	}
-	return nil
+	return r.checkTopics(ctx)
 }
 
 // run journals and applies the steps. It returns ErrUnfinished after an interrupted repair, and ErrNothing without

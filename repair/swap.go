@@ -13,7 +13,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -281,19 +280,4 @@ func sizeOf(fsys mappedfile.FS, name string) (int64, error) {
 		return 0, nil
 	}
 	return size, err
-}
-
-// checkFolders refuses rebuilt queues that would not get a folder of their own in the store.
-func (r *Repair) checkFolders(made mappedfile.FS) error {
-	registry := folders.Open(r.fsys, recovery.QueueDir)
-	topics, _ := made.ReadDir(recovery.QueueDir) // listing the files reports an error
-	for _, topic := range topics {
-		err := registry.Claim(topic.Name())
-		if _, refused := errors.AsType[*folders.Error](err); refused {
-			return fmt.Errorf("%w; nothing was changed: %s", err, folders.Move)
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -24,6 +24,9 @@ func (c *checker) checkArchives(ctx context.Context, spans map[names.Queue]queue
 	store := AuditStore(ctx, c.dir)
 	defer store.Close()
 	report := func(f audit.Finding) {
+		if c.queues.inMergedLog(f.File) {
+			return
+		}
 		c.out.report(finding.Finding{Kind: finding.Kind(f.Kind), Severity: finding.Severity(f.Severity), File: f.File, Offset: f.Offset, Text: f.Text})
 	}
 	compacted, err := audit.Compaction(ctx, store, report)

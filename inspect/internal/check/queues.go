@@ -29,6 +29,8 @@ type queueChecker struct {
 	byTopic  map[string]map[int32]*checkedQueue
 	absent   map[string]map[int32]*absence // queues that have records but no files
 	unread   map[string]bool               // topics whose folders cannot be listed
+	awaited  map[string]bool               // see noteDestination
+	merged   map[string]bool               // by folders.Fold; see inMergedLog
 	notRead  bool                          // no queue can be read
 	anyBatch bool                          // the store has a batch queue
 	unitEnd  int64                         // end of the last record that a unit points to
@@ -88,6 +90,7 @@ func newQueueChecker(d *read.Dir, out *reporter, log *checkedLog, deriver *deriv
 	q := &queueChecker{
 		dir: d, out: out, log: log, deriver: deriver, tolerance: tolerance,
 		byTopic: make(map[string]map[int32]*checkedQueue), absent: make(map[string]map[int32]*absence),
+		awaited: map[string]bool{}, merged: map[string]bool{},
 	}
 	q.each, q.deletedTopics = q.compareClaim, map[string]bool{}
 	return q
@@ -96,6 +99,7 @@ func newQueueChecker(d *read.Dir, out *reporter, log *checkedLog, deriver *deriv
 // record compares the units of a record and returns the keys that belong in the index.
 func (c *queueChecker) record(r *read.LogRecord) (unique, keys []byte, err error) {
 	c.current = r
+	c.noteDestination(r)
 	x := &c.derived
 	c.deriver.Derive(&r.Record, x)
 	switch {

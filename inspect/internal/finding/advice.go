@@ -166,7 +166,7 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	LostEnd:          by("the log lost its end, and the messages there", remedy.AcceptLoss),
 	UnitOfDamage:     by("consumers cannot read that message", remedy.SkipDamage),
 	MissingUnits:     by("consumers do not get these messages", remedy.Rebuild),
-	NoFolder:         {Reason: "the log has the messages, so cat and export work here; the store cannot be opened for writing", Action: remedy.MoveStore, Task: folders.Move},
+	NoFolder:         {Reason: "this file system cannot hold the topic; cat and export still give every message of the log", Action: remedy.MoveStore, Task: folders.Move},
 	MissingQueue:     by("consumers do not get these messages", remedy.Rebuild),
 	QueueBehind:      by("the last messages are not queued yet; 3.1 would reuse their queue offsets", remedy.Recover),
 	ForeignClaim:     byHand("a producer has set the property, unless RocketMQ 4.9 ran with enableMultiDispatch", "find out who sent the record"),

@@ -74,6 +74,10 @@ func (d *Dir) QueueTree(root string, q QueueFilter, report func(finding.Finding)
 				report(f)
 			}
 		}
+		if err := folders.Forbidden(d.Mapped(), topic.Name); err != nil {
+			silent(finding.Finding{Kind: finding.NoFolder, Severity: finding.Error, File: dir, Text: err.Error()})
+			continue
+		}
 		found, err := d.topicQueues(dir, topic.Name, silent)
 		if err != nil {
 			failed = append(failed, finding.SplitErrors(err)...)
@@ -105,7 +109,7 @@ func (d *Dir) QueueSegments(root, topic string, id int32) ([]derive.Segment, err
 		return nil, nil
 	}
 	segs, err := d.ListSegments(path.Join(root, topic, strconv.Itoa(int(id))), finding.Ignore)
-	if errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENAMETOOLONG) || err != nil && folders.Forbids(d.Mapped(), topic) {
+	if errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENAMETOOLONG) || err != nil && folders.Forbidden(d.Mapped(), topic) != nil {
 		return nil, nil
 	}
 	if len(segs) > 0 && folders.Misspelt(d.FS, root, topic) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/redolog"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -258,7 +259,7 @@ func queueSize(fsys mappedfile.FS) (Size, error) {
 		return Size{}, err
 	}
 	for _, t := range topics {
-		if !t.IsDir() || !fs.ValidPath(t.Name()) { // no topic has such a name, and io/fs cannot list it
+		if !t.IsDir() || !fs.ValidPath(t.Name()) || folders.Forbidden(fsys, t.Name()) != nil { // these cannot be listed
 			continue
 		}
 		ids, err := fsys.ReadDir(path.Join(QueueDir, t.Name()))

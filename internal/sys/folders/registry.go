@@ -36,6 +36,8 @@ type Registry struct {
 	fsys FS
 	dir  string
 
+	unreachable []string
+
 	ignoresCase atomic.Int32 // stored under mu
 	allowsAll   atomic.Bool  // the directory has accepted a name that Windows forbids
 
@@ -58,9 +60,15 @@ func New(fsys FS, dir string, entries []fs.DirEntry) *Registry {
 		if r.ignoresCase.Load() != no && e.IsDir() {
 			r.add(e.Name())
 		}
+		if e.IsDir() && Forbidden(fsys, e.Name()) != nil {
+			r.unreachable = append(r.unreachable, e.Name())
+		}
 	}
 	return r
 }
+
+// Unreachable returns the folders that the directory lists but cannot open, because another system has given them forbidden names.
+func (r *Registry) Unreachable() []string { return r.unreachable }
 
 // Open is [New] that lists the folder itself.
 func Open(fsys FS, dir string) *Registry {
@@ -86,6 +94,12 @@ func (r *Registry) IgnoresCase() (bool, error) {
 		err = r.learnCase()
 	}
 	return r.ignoresCase.Load() == yes, err
+}
+
+// TakesAnyName reports whether the directory is known to give every topic its own folder, as is usual on Linux.
+func (r *Registry) TakesAnyName() bool {
+	ignoresCase, err := r.IgnoresCase()
+	return err == nil && !ignoresCase && r.checkAllowed("NUL") == nil
 }
 
 // learnCase leaves the answer unknown while the store has no folder to look up.
@@ -116,10 +130,12 @@ func (r *Registry) lookUpOtherCase(dir string) error {
 	return nil
 }
 
-// Forbids reports whether no folder of a file layer can have a name.
-func Forbids(fsys FS, name string) bool {
-	_, refused := errors.AsType[*Error]((&Registry{fsys: fsys}).checkAllowed(name))
-	return refused
+// Forbidden returns an [*Error] if no folder of a file layer can have a name, and otherwise nil.
+func Forbidden(fsys FS, name string) error {
+	if refusal, ok := errors.AsType[*Error]((&Registry{fsys: fsys}).checkAllowed(name)); ok {
+		return refusal
+	}
+	return nil
 }
 
 // checkAllowed refuses a name that Windows forbids, if the directory has that rule.

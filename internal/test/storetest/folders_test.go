@@ -3,6 +3,7 @@ package storetest
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -17,7 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/sys/invariant"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -277,8 +280,74 @@ func TestAWaitingTwinFromLinuxIsKeptAndLetsOthersPass(t *testing.T) {
 			_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 			require.NoError(t, err)
 			require.NoError(t, s.Close(t.Context()))
+			require.Contains(t, faultsIn(t, laptop), "warning: topic without a folder: consumequeue/orders")
 			moveAndAwait(laptop, back, "orders")
 		})
+	}
+}
+
+// faultsIn returns the warnings and errors of a check.
+func faultsIn(t *testing.T, fsys mappedfile.FS) (faults []string) {
+	t.Helper()
+	d, err := inspect.Open(readfs.Of(fsys))
+	require.NoError(t, err)
+	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+		require.NoError(t, err)
+		if f.Severity != inspect.Info {
+			faults = append(faults, fmt.Sprintf("%s: %s: %s", f.Severity, f.Kind, f.File))
+		}
+	}
+	return faults
+}
+
+// Windows lists such folders on a disk or a share that Linux has written.
+func TestAFolderWithAForbiddenNameIsNamedAndReadFromTheLog(t *testing.T) {
+	s, original := storeFromLinux(t)
+	fillSegmentsOf(t, s)
+	require.NoError(t, s.Close(t.Context()))
+	o := heldOn(memfs.WithRules(original, memfs.Rules{WindowsNames: true}))
+
+	require.Equal(t, []string{"error: topic without a folder: consumequeue/x|y"}, faultsIn(t, o.FS))
+	_, err := rocketstore.Open("", o)
+	require.ErrorContains(t, err, "Windows forbids the character |")
+	o.ReadOnly = true
+	requireLinuxTopics(t, open(t, "", o))
+
+	require.NoError(t, original.MkdirAll(path.Join(compactlog.LogRoot, "NUL", "0"), 0o750))
+	_, err = compactlog.Open(o.FS, compactlog.Options{ReadOnly: true})
+	require.ErrorContains(t, err, "reserves it for a device")
+}
+
+func TestMixedCompactionLogsAreNotTakenForDamage(t *testing.T) {
+	original := memfs.New()
+	s := open(t, "", heldOn(original))
+	for _, topic := range []string{"Orders", "orders"} {
+		require.NoError(t, putInto(t, s, topic, message.PropertyKeys, "key"))
+		require.NoError(t, s.SetCompacted(topic))
+	}
+	require.NoError(t, s.Close(t.Context()))
+	for _, flag := range []int{0, os.O_EXCL} {
+		laptop := likeWindows()
+		copyWhatFits(t, original, laptop, flag)
+		faults := faultsIn(t, laptop)
+		require.Contains(t, faults, "error: topic without a folder: consumequeue/orders")
+		require.NotContains(t, strings.Join(faults, "\n"), "compaction")
+	}
+}
+
+func TestGetReusesItsCopiesWhereFilesArePinned(t *testing.T) {
+	s := open(t, "", heldOn(likeWindows()))
+	for range 8 {
+		require.NoError(t, putInto(t, s, "T"))
+	}
+	got := allocsOf(func() {
+		res, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "T"})
+		require.NoError(t, err)
+		require.Equal(t, int64(8), res.Next)
+		res.Release()
+	})
+	if !invariant.Enabled { // the race detector allocates
+		require.Zero(t, got)
 	}
 }
 
@@ -325,6 +394,14 @@ func requireToolsKnowTwins(t *testing.T, fsys mappedfile.FS) {
 	fix, err := repair.Open(fsys)
 	require.NoError(t, err)
 	_, err = fix.Swap(ctx, made)
+	require.ErrorContains(t, err, twinsText)
+	_, err = fix.Cut(ctx, 0)
+	require.ErrorContains(t, err, twinsText)
+	_, err = fix.Skip(ctx)
+	require.ErrorContains(t, err, twinsText)
+	_, err = fix.Compaction(ctx)
+	require.ErrorContains(t, err, twinsText)
+	_, err = fix.Drop(ctx)
 	require.ErrorContains(t, err, twinsText)
 	require.NoError(t, fix.Close())
 }
