@@ -32,6 +32,8 @@ const (
 	batchShare = 32
 	// readAhead is the number of short lines that may wait for the sender.
 	readAhead = 512
+	// aloneEvery is how often a message goes alone. RocketMQ 4.9 checks the right to a topic only for those.
+	aloneEvery = 100 * time.Millisecond
 )
 
 // openFile opens --file. It reads a regular file through first, so that a bad line is found while nothing is sent.
@@ -70,6 +72,7 @@ type lineSender struct {
 	began    time.Time
 
 	batches      bool
+	lastAlone    time.Time
 	lastQueue    producer.Queue
 	waiting      []*message.Message
 	waitingBytes int
@@ -168,11 +171,14 @@ func (l *lineSender) flush(ctx context.Context) error {
 			return err
 		}
 		n := 1
-		if l.batches {
+		if l.batches && time.Since(l.lastAlone) < aloneEvery {
 			n = len(rest)
 		}
 		switch result, err := l.request(context.WithoutCancel(ctx), rest[:n]); { // a signal must not leave the outcome open
 		case err == nil:
+			if n == 1 {
+				l.lastAlone = time.Now()
+			}
 			l.sent, l.lastQueue, rest = l.sent+int64(n), result.Queue, rest[n:]
 			_ = l.bar.Add(n) // a drawing error does not matter
 		case n > 1 && !mayBeStored(err):
