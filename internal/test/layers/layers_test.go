@@ -51,6 +51,7 @@ var libraries = map[string]string{
 	"google.golang.org/grpc":              "broker/grpcfront broker/internal/messaging",
 	"google.golang.org/protobuf":          "broker/grpcfront broker/internal/messaging internal/tool",
 	"go.yaml.in/yaml/v3":                  "broker/internal/acl _test",
+	"golang.org/x/crypto/x509roots":       "storectl",
 	"github.com/spf13":                    "storectl",
 	"github.com/prometheus/client_golang": "storectl",
 	"github.com/schollz/progressbar/v3":   "storectl",
