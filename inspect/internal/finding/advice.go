@@ -77,7 +77,8 @@ func (f Finding) remedyForFile() remedy.Remedy {
 		case f.Kind == WrongSize:
 			r.Action = remedy.CopyOrSkip
 		case f.Kind == Gap:
-			return byHand(r.Reason, "restore the missing files from a replica or a backup, or name their directories with --commitlog")
+			return byHand(r.Reason, "restore the missing files from a replica or a backup, or name their directories with --commitlog; "+
+				"without a copy, nothing: the store works, and this finding stays until retention passes the gap")
 		case f.Kind == ShortSegment:
 			r.Action = remedy.AcceptLoss
 		case f.Kind == Orphan && f.Severity != Info:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 )
@@ -47,15 +48,16 @@ func restoreVerb(a *cli.App) *cobra.Command {
 		if bar.Clear(); err != nil {
 			return err
 		}
-		return printRestored(a, r)
+		return printRestored(a, r, cmd.Flags().Arg(1))
 	})
 }
 
-func printRestored(a *cli.App, r *backup.Restored) error {
+func printRestored(a *cli.App, r *backup.Restored, dir string) error {
 	for _, text := range r.Warnings {
 		a.Remark(text)
 	}
 	if r.NeedsRepair {
+		a.Remark(remedy.Textf("%v prints the commands that repair the store", remedy.Run("check")).TextFor(remedy.Store{Dir: dir}))
 		a.Raise(cli.StatusFindings)
 	}
 	if a.JSON {
