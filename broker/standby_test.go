@@ -175,7 +175,14 @@ func TestAFollowerOnItsClientPort(t *testing.T) {
 		ask(t, pulling{topic: "T", group: "New", flags: 5, commit: 1}.request(), remoting.ServiceNotAvailable)
 		got := map[int32]int32{}
 		for _, code := range remote.Codes() {
-			if resp, err := newClient(t).Call(t.Context(), addr, about(code)); err != nil {
+			client := newClient(t)
+			if code == remoting.SendSpreadBatch { // the answer to a heartbeat announces it
+				beat := remoting.NewRequest(remoting.Heartbeat)
+				beat.Body = heartbeat("one", "New", "CLUSTERING", 1, "T", "*")
+				_, err := client.Call(t.Context(), addr, beat)
+				require.NoError(t, err)
+			}
+			if resp, err := client.Call(t.Context(), addr, about(code)); err != nil {
 				require.ErrorIs(t, err, remoting.ErrClosed)
 				got[code] = -1
 			} else if strings.Contains(resp.Remark, "slave mode") {
