@@ -121,7 +121,7 @@ func (l *Log) loadPairs(y *layout) error {
 	var units []byte
 	before, starts := new(pair), all.starts()
 	for i, start := range starts {
-		p := l.newPair(start)
+		p, noticed := l.newPair(start), len(l.notices)
 		err := l.loadPair(p, y, i == len(starts)-1, &units)
 		if err == nil && p.Records > 0 && p.First < before.End && y.logs[start].length > 0 { // the first unit may be damaged
 			delete(y.units, start)
@@ -133,6 +133,12 @@ func (l *Log) loadPairs(y *layout) error {
 			return err
 		case p.Records == 0:
 			continue
+		case p.First < before.End && y.logs[start].path == "" && p.End <= max(before.End, l.dir.covered(l.name)):
+			l.notices = l.notices[:noticed]
+			if err := l.dropForgotten(p); err != nil {
+				return err
+			}
+			continue
 		case p.First < before.End:
 			return &mappedfile.CorruptError{File: p.Log, Err: fmt.Errorf("begins at queue offset %d, but %s reaches %d; move the wrong pair of files away",
 				p.First, before.Log, before.End-1)}
@@ -143,6 +149,15 @@ func (l *Log) loadPairs(y *layout) error {
 	}
 	l.pairs = pairs
 	return nil
+}
+
+// dropForgotten removes a queue file whose log file a round has replaced. RocketMQ loses track of one that it begins during a swap.
+func (l *Log) dropForgotten(p *pair) error {
+	l.notice(p.Units, false, "left behind by a round; the earlier files have its messages")
+	if l.dir.readOnly {
+		return nil
+	}
+	return l.removePair(p)
 }
 
 // loadPair fills p. units is its buffer.

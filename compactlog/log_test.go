@@ -262,6 +262,25 @@ func TestFilesThatAnEarlierRoundOfRocketMQLeftBehindDoNotComeBack(t *testing.T) 
 	}
 }
 
+// RocketMQ forgets a queue file that it begins while a round swaps its lists of files. The next round then removes only the log file.
+func TestAQueueFileThatRocketMQHasForgottenIsDropped(t *testing.T) {
+	fsys := memfs.New()
+	l := filled(t, fsys, 60)
+	forgotten, upTo := l.Files()[4], l.Files()[5].First
+	units := read(t, fsys, forgotten.Units)
+	require.NoError(t, l.Rewrite(upTo, upTo, without(2)))
+	want := offsets(t, l)
+	write(t, fsys, forgotten.Units, 0, units)
+
+	for _, readOnly := range []bool{true, false} {
+		l = open(t, fsys, readOnly)
+		require.Equal(t, want, offsets(t, l))
+		require.Len(t, l.Notices(), 1)
+		require.False(t, l.Notices()[0].Loss)
+	}
+	require.Empty(t, open(t, fsys, false).Notices())
+}
+
 // staged returns where a round of RocketMQ writes a new file.
 func staged(name string) string { return path.Join(path.Dir(name), "compacting", path.Base(name)) }
 
