@@ -70,6 +70,7 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 
 // deletedQueues returns the copy's queues of deleted topics. The master lists them nowhere, but continues them at their old ends.
 func (l *link) deletedQueues() (deleted []names.Queue) {
+	l.store.Queue(names.CatalogTopic, 0) // waits until the received deletions have taken effect
 	parts := inside.Of(l.store)
 	for q := range parts.Reader.AllQueues() {
 		if parts.Removals.IsDeleted(q) {
