@@ -12,7 +12,8 @@
 // page the old bytes, the new bytes, or a mixture of 512-byte sectors; for a length, the durable one or any later one; for
 // names, each change or not. A rename is one change: the image has the old name or the new one. The content of a file may
 // be durable while its name is not. Writes through a mapping are found by comparing its bytes with the durable ones. If a
-// removal in one directory and an addition in another are one rename, the file is never lost.
+// removal in one directory and an addition in another are one rename, the file is never lost. After a sync of only the new
+// directory, it may have both names.
 //
 // As on Linux, Mapping.SyncRange does nothing if the file was opened read-only.
 //

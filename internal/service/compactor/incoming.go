@@ -58,7 +58,8 @@ func completeInstall(fsys mappedfile.FS) error {
 		return cmp.Or(err, failure)
 	}
 	for _, name := range []string{compactlog.LogRoot, compactlog.UnitRoot, compactlog.PositionFile} {
-		if err := fsys.Rename(path.Join(IncomingDir, name), name); errors.Is(err, fs.ErrNotExist) {
+		// An earlier try may have moved it. A power cut between the two syncs can leave both names.
+		if err := fsys.Rename(path.Join(IncomingDir, name), name); errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
 			continue
 		} else if err = cmp.Or(err, fsys.SyncDir(compactlog.Root), fsys.SyncDir(path.Join(IncomingDir, compactlog.Root))); err != nil {
 			return err
