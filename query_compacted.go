@@ -59,6 +59,12 @@ func (s *Store) beforeLog(ctx context.Context, q *consumequeue.Queue) iter.Seq2[
 		}
 		var b archive.Batch
 		first, end := s.inLog(q)
+		logStart, _ := s.log.Bounds()
+		if kept, err := q.MinFor(logStart); err == nil { // retention moves the start of the queue after that of the log
+			first = max(first, min(kept, end))
+		} else if !yield(nil, err) {
+			return
+		}
 		for at, _ := a.Widen(first, end); at < first; {
 			b.Reset(queriedRecords, queriedBytes, nil)
 			next, err := a.Read(at, first, &b)
