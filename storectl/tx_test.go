@@ -35,7 +35,14 @@ func TestTransactionsOfGoldenStoresAreListedAndExported(t *testing.T) {
 					Number: r.Index, PhysicalOffset: r.ClOffset, Size: r.Size, StoredAt: int32(r.Timestamp), GroupHash: r.GroupHash, State: r.State,
 				})
 			}
-			require.ElementsMatch(t, want.StateTable(), table)
+			if len(want.StateTable()) > 0 {
+				require.ElementsMatch(t, want.StateTable(), table)
+			} else { // without a table, tx lists what is open
+				require.Len(t, table, len(want.Derived().OpenTransactions))
+				for i, tx := range want.Derived().OpenTransactions {
+					require.Equal(t, tx.PhysicalOffset, table[i].PhysicalOffset)
+				}
+			}
 			redo, _, _ := rows[look.RedoRow](t, "tx", dir, "--redo")
 			var units []golden.Unit
 			for _, r := range redo {

@@ -60,6 +60,9 @@ func InStateTable(ctx context.Context, d *read.Dir, report func(finding.Finding)
 		}
 		for _, u := range open { // the next opening puts them into the table
 			r, err := l.At(u.PhysicalOffset)
+			if r != nil && r.SysFlag.Transaction() != message.FlagPrepared { // it has taken the place of a torn one
+				continue
+			}
 			var t Transaction
 			if r != nil {
 				t.Record, t.Number, t.File, t.Offset = derive.StateRecord(r), r.QueueOffset, u.File, u.Offset
