@@ -16,13 +16,15 @@ import (
 func TestAWorkQueueForgetsWhatItKnewInAnEarlierTerm(t *testing.T) {
 	longtest.Only(t)
 	g, ctx := startGroup(t), t.Context()
-	g.put("Jobs", 3)
-	var queues []*workqueue.Queue
-	for _, m := range g.members {
-		q, err := workqueue.Open(m.Store(), "Jobs", "workers", &workqueue.Options{Invisible: 2 * time.Second, MaxAttempts: 1000})
-		require.NoError(t, err)
-		queues = append(queues, q)
-	}
+	g.await("three jobs", func() bool { // repeating a put whose outcome is unknown could make more
+		_, term := g.term()
+		q, _ := term.Store().Queue("Jobs", 0)
+		if q.Max < 3 {
+			_ = g.putTo(term.Store(), "Jobs", 1)
+		}
+		return q.Max >= 3
+	})
+	queues := g.openWorkers()
 	var stale []*workqueue.Job
 	first := g.leader()
 	for round, leader := range []int{first, (first + 1) % 3, first} { // each term takes all jobs, and finishes one
@@ -58,15 +60,27 @@ func TestAWorkQueueForgetsWhatItKnewInAnEarlierTerm(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotLeader)
 }
 
+// openWorkers opens the same work queue at each member.
+func (g *group) openWorkers() (queues []*workqueue.Queue) {
+	for _, m := range g.members {
+		q, err := workqueue.Open(m.Store(), "Jobs", "workers", &workqueue.Options{Invisible: 2 * time.Second, MaxAttempts: 1000})
+		require.NoError(g, err)
+		queues = append(queues, q)
+	}
+	return queues
+}
+
 func TestMembersAgreeOnAWorkQueuesTablesBeforeItsFirstRetry(t *testing.T) {
 	g, ctx := startGroup(t), t.Context()
 	g.put("Jobs", 1)
-	leader := g.members[g.leader()]
-	q, err := workqueue.Open(leader.Store(), "Jobs", "workers", nil)
-	require.NoError(t, err)
-	jobs, err := q.Receive(ctx, 1)
-	require.NoError(t, err)
-	require.NoError(t, jobs[0].Retry(ctx, 0))
+	queues := g.openWorkers()
+	var leader *Member
+	g.await("a retry", func() bool { // an election may come between the two calls
+		i := g.leader()
+		leader = g.members[i]
+		jobs, err := queues[i].Receive(ctx, 1)
+		return err == nil && jobs[0].Retry(ctx, 0) == nil
+	})
 	require.Contains(t, string(leader.Table("config/topics.json")), `"%RETRY%workers_Jobs"`)
 	require.Contains(t, string(leader.Table("config/subscriptionGroup.json")), `"workers"`)
 }
