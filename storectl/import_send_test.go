@@ -66,7 +66,7 @@ func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 			require.Len(t, imported, 1)
 			require.Equal(t, before, golden.Snapshot(t, from))
 			require.Equal(t, imported[0].Failed > 0, status == cli.StatusFindings, problems)
-			require.EqualValues(t, imported[0].Failed, strings.Count(problems, "\n"))
+			require.EqualValues(t, imported[0].Failed, strings.Count(problems, "\n")-strings.Count(problems, "--delayed sends them"), problems)
 
 			names := map[string]bool{}
 			for _, r := range recordsOf(t, to) {
