@@ -5,6 +5,7 @@ package interop_test
 import (
 	"crypto/md5"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -73,6 +74,11 @@ func (l wireLine) serveStore(t *testing.T, dir string, mode *golden.Mode) *javaP
 		if n, ok := value.(float64); ok && (strings.HasPrefix(name, "mappedFileSize") || strings.HasPrefix(name, "max")) {
 			settings[name] = strconv.Itoa(int(n))
 		}
+	}
+	if files, _ := os.ReadDir(filepath.Join(dir, "timerlog")); len(files) > 0 { // a source without such a file does not show its size
+		info, err := files[0].Info()
+		require.NoError(t, err)
+		settings["mappedFileSizeTimerLog"] = strconv.FormatInt(info.Size(), 10)
 	}
 	ns := startOurs(t, namesrv.Options{})
 	p := l.startBroker(t, ns.addr, settings)

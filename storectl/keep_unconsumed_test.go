@@ -76,6 +76,18 @@ func TestIdentifyNamesTheSettingThatTheOffsetsNeed(t *testing.T) {
 	}
 }
 
+func TestIdentifyNamesTheSettingsOfTheTimerFiles(t *testing.T) {
+	dir := golden.TempDir(t)
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Dialect: "5.3", SegmentSize: 65536, QueueSegmentSize: 2000, NoIndex: true})
+	require.NoError(t, err)
+	m := &message.Message{Topic: "T", Body: []byte("later")}
+	m.SetDeliverAt(time.Now().Add(time.Hour))
+	_, err = s.Put(t.Context(), m)
+	require.NoError(t, err)
+	require.NoError(t, s.Close(t.Context()))
+	require.Subset(t, strings.Fields(exits(t, 0, "identify", dir)), []string{"mappedFileSizeTimerLog=104857600", "timerPrecisionMs=1000"})
+}
+
 func TestIdentifyNamesTheSizesThatNoFileShowsYet(t *testing.T) {
 	dir := golden.TempDir(t)
 	s, err := rocketstore.Open(dir, &rocketstore.Options{

@@ -1,13 +1,17 @@
 package look
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
+	"github.com/rocketstore/rocketstore/timerlog"
 )
 
 func identifyVerb(a *cli.App) *cobra.Command {
@@ -36,11 +40,7 @@ With --json the result is one object that includes the findings.`,
 				if a.JSON {
 					return a.Line(id)
 				}
-				var settings []string
-				if d.OffsetsFile() == config.LMQOffsetsFile {
-					settings = append(settings, "enableLmq=true") // or RocketMQ finds no group's offsets
-				}
-				stores.PrintIdentity(a, id, settings...)
+				stores.PrintIdentity(a, id, furtherSettings(d)...)
 				for _, f := range id.Findings {
 					a.Finding(f)
 				}
@@ -50,4 +50,17 @@ With --json the result is one object that includes the findings.`,
 	}
 	r.AddTo(cmd)
 	return cmd
+}
+
+// furtherSettings returns the lines of broker.conf that a store needs besides the sizes of its identity.
+func furtherSettings(d *inspect.Dir) (settings []string) {
+	if d.OffsetsFile() == config.LMQOffsetsFile {
+		settings = append(settings, "enableLmq=true") // or RocketMQ finds no group's offsets
+	}
+	fsys := mappedfile.IOFS(d.FS())
+	files, _ := timerlog.Files(fsys) // check reports what cannot be read
+	if shape, err := timerlog.ReadShape(fsys); err == nil && len(files) > 0 {
+		settings = append(settings, fmt.Sprint("mappedFileSizeTimerLog=", shape.FileSize), fmt.Sprint("timerPrecisionMs=", shape.Precision))
+	}
+	return settings
 }
