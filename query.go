@@ -33,7 +33,7 @@ var errNoTags = fmt.Errorf("%w: a query by tag needs the index of a store that R
 // Query yields the records of a topic that have a key, newest first. It filters out hash collisions and duplicates.
 // The records are copies that stay valid. Damage yields a [*mappedfile.CorruptError], and the rest follows.
 // Records that only tiered storage or a compaction log has come last; their PhysicalOffset is no place in the commit log.
-// A compaction log has no index, so a query that gets that far reads all such records of the topic.
+// A compaction log has no index, so a query that gets that far reads all that the topic keeps.
 // A damaged index entry hides the older entries of its key in that file.
 // A record with a damaged magic number or position is left out, because it looks like a stale index entry.
 // While a full disk keeps messages out of the index, [ErrDiskFull] comes first, and the older records follow.
@@ -53,7 +53,7 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			req.End = math.MaxInt64
 		}
 		given, seen, horizon := 0, make(map[int64]bool), s.dispatch.Gate.Horizon()
-		compacted, places := s.encoder.Compacted.Has(req.Topic), map[[2]int64]bool{}
+		spans, places := s.compactedSpans(req.Topic), map[[2]int64]bool{}
 		for at, err := range s.indexHits(&req) {
 			if err == nil && (seen[at] || s.dispatch.Gate.Hides(horizon, at)) {
 				continue
@@ -77,7 +77,7 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			case err == nil && s.inTiered(s.queues.Lookup(req.Topic, r.QueueID), r.QueueOffset):
 				continue
 			case err == nil:
-				if given++; compacted {
+				if given++; spans != nil {
 					places[[2]int64{int64(r.QueueID), r.QueueOffset}] = true
 				}
 			default:
@@ -87,8 +87,8 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 				return
 			}
 		}
-		if compacted {
-			s.queryCompacted(ctx, &req, max(0, req.Max-given), places, yield)
+		if spans != nil {
+			s.queryCompacted(ctx, &req, spans, max(0, req.Max-given), places, yield)
 		} else if !req.ByTag {
 			s.tiered.Query(req.Topic, req.Key, req.Begin, req.End, max(0, req.Max-given), yield)
 		}

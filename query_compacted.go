@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 )
 
@@ -18,9 +17,32 @@ const (
 	queriedBytes   = 512 << 10
 )
 
+// archiveSpan is a compacted queue with its bounds at the start of a query.
+type archiveSpan struct {
+	queue      archive.Queue
+	first, end int64
+}
+
+// compactedSpans returns nil unless a topic has compacted queues. The spans overlap the commit log, because a repair may have
+// taken a record from there, and left its copy.
+func (s *Store) compactedSpans(topic string) (spans []archiveSpan) {
+	if !s.encoder.Compacted.Has(topic) {
+		return nil
+	}
+	for _, q := range slices.Collect(s.queues.Queues(topic)) {
+		if a := s.archiveOf(q); a != nil {
+			first, end := a.Widen(s.inLog(q))
+			spans = append(spans, archiveSpan{a, first, end})
+		}
+	}
+	return spans
+}
+
 // queryCompacted yields up to limit matches that only the compaction logs have, newest first. 0 means no limit.
 // given holds the queue ids and offsets of the matches from the commit log, which may have expired since.
-func (s *Store) queryCompacted(ctx context.Context, req *QueryRequest, limit int, given map[[2]int64]bool, yield func(commitlog.Record, error) bool) {
+func (s *Store) queryCompacted(ctx context.Context, req *QueryRequest, spans []archiveSpan, limit int, given map[[2]int64]bool,
+	yield func(commitlog.Record, error) bool,
+) {
 	var found []commitlog.Record
 	keepNewest := func() {
 		slices.SortFunc(found, func(a, b commitlog.Record) int {
@@ -30,8 +52,8 @@ func (s *Store) queryCompacted(ctx context.Context, req *QueryRequest, limit int
 			found = found[:min(limit, len(found))]
 		}
 	}
-	for _, q := range slices.Collect(s.queues.Queues(req.Topic)) {
-		for r, err := range s.beforeLog(ctx, q) {
+	for _, span := range spans {
+		for r, err := range span.records(ctx) {
 			if err != nil && (!yield(commitlog.Record{}, err) || ctx.Err() != nil) {
 				return
 			}
@@ -50,24 +72,13 @@ func (s *Store) queryCompacted(ctx context.Context, req *QueryRequest, limit int
 	}
 }
 
-// beforeLog yields the archived records of a queue that the commit log no longer has. Each is valid until the next.
-func (s *Store) beforeLog(ctx context.Context, q *consumequeue.Queue) iter.Seq2[*commitlog.Record, error] {
+// records yields the records of the span. Each is valid until the next.
+func (span archiveSpan) records(ctx context.Context) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {
-		a := s.archiveOf(q)
-		if a == nil {
-			return
-		}
 		var b archive.Batch
-		first, end := s.inLog(q)
-		logStart, _ := s.log.Bounds()
-		if kept, err := q.MinFor(logStart); err == nil { // retention moves the start of the queue after that of the log
-			first = max(first, min(kept, end))
-		} else if !yield(nil, err) {
-			return
-		}
-		for at, _ := a.Widen(first, end); at < first; {
+		for at := span.first; at < span.end; {
 			b.Reset(queriedRecords, queriedBytes, nil)
-			next, err := a.Read(at, first, &b)
+			next, err := span.queue.Read(at, span.end, &b)
 			for i := range b.Records {
 				if !yield(&b.Records[i], nil) {
 					return

@@ -226,6 +226,8 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		530537: "ordered jobs of two queues in one retry queue",
 		541047: "a cut that empties a queue, and a lost unit",
 		542477: "a member that mends a unit of a dropped queue",
+
+		97220490: "a query for a compacted message that a repair has skipped",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
