@@ -7,6 +7,7 @@ import (
 	"errors"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +44,8 @@ type ourView struct {
 	records []commitlog.Record // topics, places and sizes only
 	queues  map[queueName]map[int64]int64
 	max     map[queueName]int64
+	// readTo is set if a crash has cut the log. RocketMQ then reuses the lost offsets that no group has read.
+	readTo map[queueName]int64
 }
 
 func continueAndReturn(t *testing.T, l line, name string) {
@@ -64,6 +67,13 @@ func continueAndReturn(t *testing.T, l line, name string) {
 	b := newBook(t, l)
 	b.add(putOurs(t, s, workload("continued", continuedMessages, kind{batches: l.batches, ipv6: l.ipv6, uniqueKeys: true})))
 	view := lookAt(t, s)
+	if strings.Contains(name, "torn") || strings.Contains(name, "badcrc") {
+		view.readTo = map[queueName]int64{}
+		for _, p := range s.ConsumerOffsets() {
+			q := queueName{p.Topic, p.QueueID}
+			view.readTo[q] = max(view.readTo[q], p.Offset)
+		}
+	}
 	require.NoError(t, s.Close(t.Context()))
 
 	j := startJVM(t, l)
@@ -138,7 +148,9 @@ func (v ourView) checkQueues(t *testing.T, d javaDump) {
 		}
 		require.True(t, known, "the real store has a queue %v", name)
 		seen++
-		require.Equal(t, v.max[name], q.Max, "end of %v", name)
+		if v.readTo == nil || q.Max < v.readTo[name] || q.Max > v.max[name] {
+			require.Equal(t, v.max[name], q.Max, "end of %v", name)
+		}
 		found := make(map[int64]int64)
 		for i, u := range q.Units {
 			if u.Size == 0x7FFFFFFF && u.Offset == 0 {
