@@ -228,6 +228,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		542477: "a member that mends a unit of a dropped queue",
 
 		97220490: "a query for a compacted message that a repair has skipped",
+		97222827: "a query, and a prepared message whose number is the queue offset of a compacted one",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
