@@ -25,12 +25,13 @@ func (w *world) changeRetention() {
 	for _, r := range []rocketstore.Retention{{KeepUnconsumed: w.opts.Retention.KeepUnconsumed}, r} {
 		w.observe()
 		w.say("SetRetention %v %d B, ratios %v %v %v, ages %t, keep %t", r.MaxAge, r.MaxBytes, r.DiskRatio, r.ForceRatio, r.RefuseRatio, r.TopicAge != nil, r.KeepUnconsumed)
-		w.model.deletes, w.model.ages = w.model.deletes || r.Every > 0, w.model.ages || r.TopicAge != nil
+		hasRules := r.Every > 0 || r.DiskRatio > 0 || r.ForceRatio > 0 // the ratios of a member may be its only rules
+		w.model.deletes, w.model.ages = w.model.deletes || hasRules, w.model.ages || r.TopicAge != nil
 		if err := w.store.SetRetention(w.ctx, r); err != nil {
 			w.ok("SetRetention", err)
 			return
 		}
-		if r.Every == 0 {
+		if !hasRules {
 			w.observe()
 		}
 		w.opts.Retention = r
