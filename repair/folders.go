@@ -16,8 +16,8 @@ func (r *Repair) checkTopics(ctx context.Context) error {
 	if folders.Open(r.fsys, recovery.QueueDir).TakesAnyName() {
 		return nil
 	}
-	for f := range r.dir.Check(ctx, inspect.CheckOptions{}) { // the repair itself reports what it cannot read
-		if f.Kind == inspect.NoFolder && f.Severity == inspect.Error {
+	for f, err := range r.dir.Check(ctx, inspect.CheckOptions{}) { // the repair itself reports what it cannot read
+		if err == nil && f.Kind == inspect.NoFolder && f.Severity == inspect.Error {
 			return fmt.Errorf("%s; nothing was changed: %s", f.Text, folders.Move)
 		}
 	}
