@@ -36,6 +36,7 @@ type offsite struct {
 	fault    atomic.Pointer[func() error] // decides each request
 	edited   bool                         // records were changed in place; the bucket keeps what it has
 	emptied  bool                         // a cut has left no record, so the store looks wiped
+	cuts     [][2]int64                   // the physical offsets between which Truncate was to cut
 	pressed  bool                         // retention has had a reason not to wait
 	restored *restoredPoint               // the last one
 }
@@ -101,7 +102,16 @@ func (w *world) flush() bool {
 		return false
 	}
 	start, end := w.model.start, w.model.end
-	if err := b.backup.Flush(w.ctx); errors.Is(err, rocketstore.ErrDiskFull) || !w.ok("Flush", err) {
+	err := b.backup.Flush(w.ctx)
+	startsInCut := slices.ContainsFunc(b.cuts, func(cut [2]int64) bool { return cut[0] <= start && start < cut[1] })
+	if errors.Is(err, continuous.ErrOtherStore) && startsInCut && b.pressed && !b.emptied {
+		w.say("no record from before the cut is left, so the operator allows a new history")
+		b.emptied = true
+		w.stop(alive)
+		w.open()
+		return w.flush()
+	}
+	if errors.Is(err, rocketstore.ErrDiskFull) || !w.ok("Flush", err) {
 		return false
 	}
 	w.settle()
