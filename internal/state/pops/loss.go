@@ -420,8 +420,11 @@ func (s *search) unsettled(k GroupLane, l *passedLane, b brokenBatch) (from, to 
 
 // isGap reports whether a queue offset has no message that could come again. A lost retry copy can, from its original.
 func (s *search) isGap(k GroupLane, at int64) bool {
+	if k.From != FromTopic {
+		return false
+	}
 	_, err := s.log.Unit(k.StoredTopic(), k.ID, at)
-	return k.From == FromTopic && errors.Is(err, mappedfile.ErrOutOfRange)
+	return errors.Is(err, mappedfile.ErrOutOfRange)
 }
 
 func sortPlaces(all []Place) []Place {
