@@ -234,7 +234,14 @@ func (m *model) holdsJobState(r *record) bool {
 	return isJobRecord(r) || isDoneNote(r) && slices.ContainsFunc(m.parts[r], isJobRecord)
 }
 
-func (m *model) repeatJobs() { m.eachJob(func(j *job) { j.repeats = j.repeats || j.touched() }) }
+// repeatJobs notes a lost record about jobs. It may have ended an attempt from before a reset, whose time then holds again.
+func (m *model) repeatJobs() {
+	m.eachJob(func(j *job) {
+		for state := j; state != nil; state = state.earlier {
+			j.repeats, j.latest = j.repeats || state.touched(), max(j.latest, state.latest)
+		}
+	})
+}
 
 // mendJobsAgain follows an opening. Beside a broken batch, the store cannot tell the timers that have expired since the last one
 // from a skipped check point. So finished jobs may repeat.
