@@ -167,7 +167,8 @@ const (
 // as much. A store with more timers and jobs than its limit allows would otherwise copy them without end.
 func (r *Retainer) pauseRolling(run *expiry) {
 	if run.rolled > run.Bytes/2 {
-		r.rollFrom, r.rolledAt = r.files.Log.Queue().Written()+run.rolled, time.Now()
+		r.rolledTo.Store(r.files.Log.Queue().Written())
+		r.rollFrom, r.rolledAt = r.rolledTo.Load()+run.rolled, time.Now()
 		r.rollPause = min(max(shortestRollPause, 2*r.rollPause), longestRollPause)
 	} else if len(run.Files) > 0 {
 		r.rollPause = 0

@@ -126,6 +126,10 @@ func (r *Retainer) Explain(err error) error {
 		return err
 	}
 	owed := r.blocked.Load()
+	if start, _ := r.files.Log.Bounds(); owed == nil && start < r.rolledTo.Load() {
+		return fmt.Errorf("%w; deletion has freed little, because it had to copy timers, jobs or values that the store still owes: "+
+			"free some space, trim or delete topics, or end what you can of those", err)
+	}
 	if owed == nil {
 		return fmt.Errorf("%w; no segment is due for deletion: free some space, trim or delete topics, or keep less", err)
 	}

@@ -101,15 +101,16 @@ type Retainer struct {
 	// Reclaims is false for a tool or a backup: a store that delivers nothing, has no rules, and has removed nothing itself.
 	Reclaims atomic.Bool
 
-	store   Store
-	files   Files
-	engine  Engine
-	rules   atomic.Pointer[Rules]
-	changed chan struct{} // starts a round; capacity 1
-	logger  *slog.Logger
-	full    atomic.Pointer[Full]     // set while RefuseRatio refuses puts
-	blocked atomic.Pointer[obstacle] // what has ended the last deletion, or nil
-	gauge   gauge
+	store    Store
+	files    Files
+	engine   Engine
+	rules    atomic.Pointer[Rules]
+	changed  chan struct{} // starts a round; capacity 1
+	logger   *slog.Logger
+	full     atomic.Pointer[Full]     // set while RefuseRatio refuses puts
+	blocked  atomic.Pointer[obstacle] // what has ended the last deletion, or nil
+	rolledTo atomic.Int64             // the end of the log after the last run that has mostly copied
+	gauge    gauge
 
 	unfinished atomic.Bool // the last run has met a file in use
 
