@@ -98,7 +98,13 @@ func believed(r *record, now int64) bool {
 }
 
 // noteLogEnd remembers that the records after the present end of the log are younger than now.
-func (w *world) noteLogEnd() { w.clock.seen = append(w.clock.seen, sighting{w.model.end, w.forward()}) }
+func (w *world) noteLogEnd() {
+	end := w.model.end
+	for at := range w.model.acks { // they may still be in the write buffer
+		end = max(end, at+1)
+	}
+	w.clock.seen = append(w.clock.seen, sighting{end, w.forward()})
+}
 
 // mayBeOld reports whether a record may have reached an age, at a time of the store's clock. A record with a wrong time must
 // really be that old, where a jump forward counts as time that has passed.

@@ -229,6 +229,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 
 		50250071: "a reset to the end, and a Truncate that fails before it cuts",
 		96560041: "the deletion of a group, and damage to the record that ends an attempt",
+		96560477: "messages of 1970 in the write buffer while the clock is corrected",
 		97220490: "a query for a compacted message that a repair has skipped",
 		97222827: "a query, and a prepared message whose number is the queue offset of a compacted one",
 		97224111: "a member whose only rule is a ratio",
@@ -239,6 +240,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		117770074: "a queue of the store with only a filler, and a cut that empties the log",
 		119610289: "CancelTimer cannot read a timer whose topic is deleted",
 		119611244: "a redrive in the write buffer, and a power cut",
+		150970257: "a full disk whose log is nearly all timers",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
 		156610937: "a skipped record about jobs, and timers that expire before it",
 		288351047: "MaxBytes deletes young messages, and TopicAge then trims older ones after them",
