@@ -84,7 +84,11 @@ func Build(ctx context.Context, store *rocketstore.Store, segmentSize int64, rec
 	if b.End < b.ResumedAt {
 		return b.Result, fmt.Errorf("%w: it ends at offset %d, but %d bytes were already imported", ErrOtherInput, b.End, b.ResumedAt)
 	}
-	return b.Result, b.continueQueues(ctx, b.laterEnds())
+	next := b.laterEnds(records.removedTo)
+	if err := b.checkEnds(next); err != nil {
+		return b.Result, err
+	}
+	return b.Result, b.continueQueues(ctx, next)
 }
 
 // applySettings writes the tables and the policies. That comes first, because a message without a key would prevent compaction.

@@ -121,8 +121,13 @@ func (b *builder) continueQueues(ctx context.Context, next derive.NextOffsets) e
 }
 
 // laterEnds returns the ends of the queues whose last messages are expired, removed or lost.
-func (b *builder) laterEnds() derive.NextOffsets {
+func (b *builder) laterEnds(removedTo map[names.Queue]int64) derive.NextOffsets {
 	next := derive.NextOffsets{}
+	for key, at := range removedTo {
+		if end := b.queues[key]; end != nil && end.offset < at && b.hidden[key.Topic] {
+			next.Raise(key.Topic, key.ID, at) // it has only the removed messages that other queues need
+		}
+	}
 	for key, first := range b.first {
 		if b.queues[key] == nil && !names.OfStore(key.Topic) {
 			next.Raise(key.Topic, key.ID, first)
@@ -138,6 +143,17 @@ func (b *builder) laterEnds() derive.NextOffsets {
 		}
 	}
 	return next
+}
+
+// checkEnds refuses a gap after the last message of a queue that the next put could not fill.
+func (b *builder) checkEnds(next derive.NextOffsets) error {
+	for key, end := range b.queues {
+		if at := next[key.Topic][key.ID]; at-end.offset > derive.MaxHole {
+			return fmt.Errorf("queue %v continues at %d, more than %d offsets after its last message at %d: remove that queue's messages "+
+				"from the input, or the line that gives its end", key, at, derive.MaxHole, end.offset-1)
+		}
+	}
+	return nil
 }
 
 // findLargeGaps makes each compacted queue begin in the log after its last large gap. The consume queue would need a filler for each

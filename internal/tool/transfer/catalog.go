@@ -63,6 +63,7 @@ func (s *Spool) applyRemovals(ctx context.Context, removals *catalog.Table) erro
 			ends[key] = max(ends[key], e.Before)
 		}
 	}
+	s.removedTo = maps.Clone(ends)
 	maps.Copy(ends, s.first)
 	s.first, s.removals = ends, removals
 	return nil

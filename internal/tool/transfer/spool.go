@@ -49,7 +49,8 @@ type Spool struct {
 
 	hasCatalog bool
 	removals   *catalog.Table
-	hidden     map[string]bool // the topics and light queues from which a remaining record is removed
+	hidden     map[string]bool       // the topics and light queues from which a remaining record is removed
+	removedTo  map[names.Queue]int64 // the queue offset after the last removed message
 
 	state sourceState
 }

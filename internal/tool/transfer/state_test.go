@@ -221,6 +221,7 @@ func TestStateThatCannotHoldIsRefused(t *testing.T) {
 		`lacks its line {"state":"begin"}`: whole[1:],
 		"the state of two exports":         slices.Concat(whole, whole),
 		"the state refers to the old":      append(whole[:5:5], lineOf(t, other)),
+		"offsets after its last message":   withState(1<<30, lineOf(t, sample(0))),
 		`unknown "state"`:                  {`{"state":"later"}`},
 		"does not write the file":          {`{"state":"file","file":"../x","text":"{}"}`},
 		`"text" of config/topics.json`:     {`{"state":"file","file":"config/topics.json","text":"{"}`},
