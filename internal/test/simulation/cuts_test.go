@@ -162,6 +162,9 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 		m.undoRemovals(at, math.MaxInt64, false)
 		m.loseEntries(damaged)
 	}
+	if isTimer(damaged) && isJobRecord(damaged) && len(m.partBefore(damaged)) > 1 {
+		m.repeatJobs() // without its acknowledgement, a renewed check point looks like the first one
+	}
 	if m.aloneShowsLoss(damaged, at) {
 		gone = append(gone, "delayed messages, transactions or timers") // the plan could not know
 	}

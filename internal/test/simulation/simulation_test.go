@@ -242,6 +242,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		119610289: "CancelTimer cannot read a timer whose topic is deleted",
 		119611244: "a redrive in the write buffer, and a power cut",
 		150970257: "a full disk whose log is nearly all timers",
+		150972149: "a cut at the damaged acknowledgement of a renewed check point",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
 		156610937: "a skipped record about jobs, and timers that expire before it",
 		288351047: "MaxBytes deletes young messages, and TopicAge then trims older ones after them",
