@@ -89,8 +89,9 @@ func (w *world) checkEnds() {
 		b.IfEnd(q.topic, q.id, 1<<40)
 		_, err := b.Commit(w.ctx)
 		conflict, refused := errors.AsType[*rocketstore.ConflictError](err)
+		w.observe()
 		after, _ := w.store.Queue(q.topic, q.id)
-		if w.observe(); !w.ok("Get", getErr) || !refused && !w.ok("IfEnd", err) || !w.healthy() {
+		if !w.ok("Get", getErr) || !refused && !w.ok("IfEnd", err) || !w.healthy() {
 			return
 		}
 		switch least, most := w.model.ends.least(q), w.model.ends.given[q]; {
