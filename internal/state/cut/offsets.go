@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -57,9 +58,28 @@ func (p *Plan) planUnreadableTrailers() error {
 	}
 	if lost > 0 && err == nil {
 		p.gonef("the offsets in unreadable batches (%d): each group goes back to its last batch that stays, and one without any may be ahead", lost)
-		p.setBacks = last
+		p.setBacks = slices.Concat(last, p.restarts(last))
 	}
 	return err
+}
+
+// restarts returns the offset 0 for each work queue that a lost trailer has moved, and that has no batch to go back to.
+func (p *Plan) restarts(kept []batchlog.Offset) (all []batchlog.Offset) {
+	hasBatch, readable := map[pops.GroupLane]bool{}, map[pops.Place]int{}
+	for _, o := range kept {
+		hasBatch[pops.LaneOf(o.Topic, o.Group, o.QueueID)] = o.Offset >= 0
+	}
+	for _, t := range p.trailers {
+		for _, o := range t.offsets {
+			readable[pops.Place{GroupLane: pops.LaneOf(o.Topic, o.Group, o.QueueID), Offset: o.Offset}]++
+		}
+	}
+	for _, at := range p.pops.Passed() {
+		if readable[at]--; readable[at] < 0 && !hasBatch[at.GroupLane] {
+			all = append(all, batchlog.Offset{Topic: at.StoredTopic(), Group: at.Name, QueueID: at.ID})
+		}
+	}
+	return all
 }
 
 // lastKeptOffsets returns the last offset of each group in the trailers that stay, and the number after the last readable one.

@@ -18,6 +18,7 @@ import (
 type Undo struct {
 	earliest map[Place]cutPop
 	lowest   map[GroupLane]int64 // the offsets to which the groups go back
+	passed   []Place             // the offsets that work queues have reached
 	revived  bool                // RocketMQ has made a retry copy
 }
 
@@ -40,11 +41,17 @@ func (u *Undo) Add(r *commitlog.Record) {
 			if m.Kind == MarkDone {
 				u.lower(GroupLane{k, m.Lane}, m.Offset)
 			}
+			if m.Kind == MarkPassed {
+				u.passed = append(u.passed, Place{GroupLane{k, m.Lane}, m.Offset})
+			}
 		}
 	case bytes.HasPrefix(r.Topic, []byte(names.RetryPrefix)):
 		u.revived = u.revived || message.Lookup(r.Properties, reserved.FirstPop) != nil && message.Lookup(r.Properties, reserved.Owner) == nil
 	}
 }
+
+// Passed lists the offsets that work queues have set in the cut. It knows them even if their trailers are lost.
+func (u *Undo) Passed() []Place { return u.passed }
 
 func (u *Undo) addRevive(stored *commitlog.Record) {
 	r, ok := decodeRevive(stored)

@@ -231,6 +231,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		96560041: "the deletion of a group, and damage to the record that ends an attempt",
 		96560477: "messages of 1970 in the write buffer while the clock is corrected",
 		96561126: "an export of a deleted compacted topic, one of whose messages a light queue needs",
+		96562718: "a cut at the only trailer of a work queue, which has passed trimmed messages",
 		97220490: "a query for a compacted message that a repair has skipped",
 		97222827: "a query, and a prepared message whose number is the queue offset of a compacted one",
 		97224111: "a member whose only rule is a ratio",
