@@ -70,7 +70,8 @@ func (m *model) move(c *crew, s *steering) {
 		was := j.save(s.end)
 		switch {
 		case replays:
-			*j = job{record: j.record, earlier: was, steered: j.steered, excused: j.excused, repeats: j.repeats || !s.sure && j.touched()}
+			unsure := !s.sure || m.segmentAt(j.PhysicalOffset).bytes != nil // if its deletion came first, its retry stays
+			*j = job{record: j.record, earlier: was, steered: j.steered, excused: j.excused, repeats: j.repeats || unsure && j.touched()}
 			j.replayed = s.end
 		case ends:
 			j.acked, j.mayBeReserved = fact(s.end), true
