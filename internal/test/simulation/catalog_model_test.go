@@ -117,6 +117,16 @@ func (m *model) acceptEntries(r *record, b *batch) {
 	}
 }
 
+// valueBytes returns the size of the batches with values in the log. Retention rests after a run that has copied much.
+func (m *model) valueBytes() (n int64) {
+	for _, r := range m.live() {
+		if slices.ContainsFunc(entriesOf(r), func(e entry) bool { return !e.IsRemoval() }) && m.batchOf(r) != nil {
+			n += int64(m.batchOf(r).records[0].Size + r.Size)
+		}
+	}
+	return n
+}
+
 // topicAge is Retention.TopicAge.
 func topicAge(topic string) time.Duration {
 	return map[string]time.Duration{jobTopic: 4 * time.Second, rareTopic: 200 * time.Millisecond}[topic]

@@ -246,6 +246,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		150972149: "a cut at the damaged acknowledgement of a renewed check point",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
 		156610937: "a skipped record about jobs, and timers that expire before it",
+		273091096: "MaxBytes, and values that take a third of a segment",
 		278990478: "a reset while retention deletes the original of a retry",
 		288351047: "MaxBytes deletes young messages, and TopicAge then trims older ones after them",
 		307170762: "copies that find no room, and trims of other topics that use up their share of the reserve",
