@@ -51,8 +51,8 @@ func (g *group) lead() {
 	}
 	for topic, ids := range w.founding {
 		for id, next := range ids {
-			if q := (queue{topic, id}); q != droppedQueue && topic != "" {
-				raise(q, next)
+			if topic != "" {
+				raise(queue{topic, id}, next)
 			}
 		}
 	}

@@ -247,6 +247,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		156610595: "a failed sync, and an opening that cannot write its pages again",
 		156610937: "a skipped record about jobs, and timers that expire before it",
 		273091096: "MaxBytes, and values that take a third of a segment",
+		273092489: "a group is founded after a skip has taken the only message of a dropped queue",
 		278990478: "a reset while retention deletes the original of a retry",
 		288351047: "MaxBytes deletes young messages, and TopicAge then trims older ones after them",
 		307170762: "copies that find no room, and trims of other topics that use up their share of the reserve",
