@@ -290,13 +290,12 @@ func (m *model) copiesOf(c *crew, j *job) (all []*record) {
 func (m *model) undoJobs(from int64) {
 	for _, c := range m.crews {
 		for _, j := range c.jobs {
-			stays := func(r *record) bool {
-				return m.start <= r.PhysicalOffset && r.PhysicalOffset < from && (r.QueueID != parkingQueue || m.hasPoint(r, from))
-			}
-			gone := j.PhysicalOffset < m.start && !slices.ContainsFunc(m.copiesOf(c, j), stays)
 			j.repeats = j.repeats || j.steered > from // an interrupted cut may have set the group back
 			for state := j; state != nil; state = state.earlier {
-				state.dropped = state.dropped || gone
+				stays := func(r *record) bool {
+					return max(m.start, state.replayed) <= r.PhysicalOffset && r.PhysicalOffset < from && (r.QueueID != parkingQueue || m.hasPoint(r, from))
+				}
+				state.dropped = state.dropped || j.PhysicalOffset < m.start && !slices.ContainsFunc(m.copiesOf(c, j), stays)
 			}
 		}
 	}
