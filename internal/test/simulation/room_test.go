@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -156,11 +157,27 @@ func (d *disk) space() (r room) {
 }
 
 // restart replaces the files with those that a power cut has left. Deleted files may be back, and holes are filled. Neither
-// takes the blocks of the reserve.
+// takes the blocks of the reserve, and the holes of the log do not take those of lost queues.
 func (d *disk) restart(image mappedfile.FS) {
-	had := d.room.reserveLeft()
-	d.room.files, d.power, d.ruled = image.(*memfs.FS), crashfs.New(image), nil
-	d.room.fit(had)
+	r := d.room
+	had, before := r.reserveLeft(), r.segmentBlocks()
+	r.files, d.power, d.ruled = image.(*memfs.FS), crashfs.New(image), nil
+	for name, now := range r.segmentBlocks() {
+		if was, ok := before[name]; ok && r.size > 0 {
+			r.size += max(0, now-was)
+		}
+	}
+	r.fit(had)
+}
+
+// segmentBlocks returns the bytes that each file of the log takes.
+func (r *room) segmentBlocks() map[string]int64 {
+	all := map[string]int64{}
+	entries, _ := r.files.ReadDir(layout.CommitLog) // a new store has no such folder
+	for _, e := range entries {
+		all[e.Name()] = fileinfo.EntryBlocks(e)
+	}
+	return all
 }
 
 // fit makes the disk large enough for its files, with a reserve of some bytes.
@@ -233,7 +250,7 @@ func (w *world) judgeShortage() {
 		return
 	}
 	if r.other == 0 && r.starved > 20*mostStarved {
-		fail("the store has filled its disk, and has no reserve left")
+		fail("the store has filled its disk, and has no reserve left: %v", w.usage())
 	}
 	if r.other == 0 && w.usage()[layout.LostAndFound] > 0 { // those files are the operator's
 		w.remove(layout.LostAndFound)
