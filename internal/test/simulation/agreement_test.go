@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/agreement"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 var allWays = flag.Bool("sim.allways", false, "end each history with a comparison, and use every way to ask, copy and cut in each")
@@ -72,7 +73,9 @@ func (w *world) keepForWays(cuts bool) {
 			return
 		}
 		s.Cut = r.PhysicalOffset
-		needsRecord = w.model.lostWorkBefore(s.Cut) || w.model.start > 0 && (waits(r) || w.model.aloneShowsLoss(r, s.Cut))
+		sent := w.model.sent[r.Flag]
+		likeDelivery := sent != nil && sent.kind == plain && message.Lookup(r.Properties, message.PropertyDelay) != nil // a program has put it again
+		needsRecord = w.model.lostWorkBefore(s.Cut) || w.model.start > 0 && (waits(r) || likeDelivery || w.model.aloneShowsLoss(r, s.Cut))
 		needsRecord = needsRecord || w.model.keyed.gaveUp // it may be the original of a copy that an earlier cut has left
 		w.say("at %d", s.Cut)
 	}
