@@ -63,7 +63,7 @@ func (p *Plan) planUnreadableTrailers() error {
 	return err
 }
 
-// restarts returns the offset 0 for each work queue that a lost trailer has moved, and that has no batch to go back to.
+// restarts returns the offset 0 for each group that a lost trailer is known to have moved, and that has no batch to go back to.
 func (p *Plan) restarts(kept []batchlog.Offset) (all []batchlog.Offset) {
 	hasBatch, readable := map[pops.GroupLane]bool{}, map[pops.Place]int{}
 	for _, o := range kept {

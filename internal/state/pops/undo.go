@@ -18,7 +18,7 @@ import (
 type Undo struct {
 	earliest map[Place]cutPop
 	lowest   map[GroupLane]int64 // the offsets to which the groups go back
-	passed   []Place             // the offsets that work queues have reached
+	passed   []Place             // the offsets that work queues and resets have set
 	revived  bool                // RocketMQ has made a retry copy
 }
 
@@ -41,7 +41,7 @@ func (u *Undo) Add(r *commitlog.Record) {
 			if m.Kind == MarkDone {
 				u.lower(GroupLane{k, m.Lane}, m.Offset)
 			}
-			if m.Kind == MarkPassed {
+			if (m.Kind == MarkPassed || m.Kind == MarkReset) && m.Offset > 0 {
 				u.passed = append(u.passed, Place{GroupLane{k, m.Lane}, m.Offset})
 			}
 		}
@@ -50,7 +50,7 @@ func (u *Undo) Add(r *commitlog.Record) {
 	}
 }
 
-// Passed lists the offsets that work queues have set in the cut. It knows them even if their trailers are lost.
+// Passed lists the offsets that work queues and resets have set in the cut. It knows them even if their trailers are lost.
 func (u *Undo) Passed() []Place { return u.passed }
 
 func (u *Undo) addRevive(stored *commitlog.Record) {
