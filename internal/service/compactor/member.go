@@ -149,6 +149,9 @@ func (s *Service) Retract(physical int64) error {
 			if err != nil || at >= end {
 				return err
 			}
+			if err := q.settle(); err != nil {
+				return err
+			}
 			return q.cut(max(at, first, q.log.Covered()))
 		})
 	})

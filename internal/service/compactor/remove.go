@@ -145,6 +145,9 @@ func (q *queue) archiveOf(plan *cut.Plan) (cut.Archive, error) {
 	if q.source() == nil || q.unchecked.Load() {
 		return cut.Archive{From: math.MaxInt64}, nil
 	}
+	if err := q.settle(); err != nil {
+		return cut.Archive{}, err
+	}
 	return plan.ArchiveOf(q.name, q.log)
 }
 

@@ -16,7 +16,7 @@ import (
 func (s *Service) roundOfAll(ctx context.Context) error {
 	return each(s.compacted(), func(q *queue) error {
 		return s.rewriting.Do(ctx, func() error {
-			if err := q.remove(ctx, q.floor(), true); err != nil {
+			if err := cmp.Or(q.remove(ctx, q.floor(), true), q.settle()); err != nil {
 				return err
 			}
 			lost := cut.CoveredOf(q.log, q.floor()) > q.log.Covered() // the next position must not be lower than the lost one
@@ -27,6 +27,14 @@ func (s *Service) roundOfAll(ctx context.Context) error {
 			return q.round(ctx, files[:max(0, len(files)-1)], q.youngFrom())
 		})
 	})
+}
+
+// settle finishes a round that has failed while it replaced its files. Until then, the log's Files and Covered describe the old ones.
+func (q *queue) settle() error {
+	if q.opts.ReadOnly {
+		return nil
+	}
+	return q.log.Sync()
 }
 
 // Compact compacts all dispatched messages of a topic.
@@ -102,6 +110,9 @@ func (q *queue) rewrite(ctx context.Context, run *keyindex.Run, unread int64) er
 	live, dropped, unlock := keyindex.Offsets{Run: run}, int64(-1), func() {}
 	defer func() { unlock() }()
 	return q.log.Rewrite(run.To, run.To, func(e *compactlog.Entry) (bool, error) {
+		if e.QueueOffset >= run.To { // the round has not read it
+			return true, nil
+		}
 		stays, err := live.Has(e.QueueOffset)
 		if deletes(e) {
 			if stays = stays || e.QueueOffset >= unread; !stays {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -154,6 +155,43 @@ func TestAUnitFromATornCopyGetsItsTagBack(t *testing.T) {
 	p.kill()
 	p.check()
 	require.Equal(t, want, fileBytes(t, p.disk, compactlog.UnitRoot+file))
+}
+
+// failSwap makes a round fail after it has replaced its files. The log's memory then still describes the old ones.
+func (p *prices) failSwap() {
+	var armed atomic.Bool
+	p.opts.FS = faultfs.On(p.opts.FS, faultfs.Rename, func(c faultfs.Call) error {
+		if c.NewName == compactlog.PositionFile && armed.Swap(false) {
+			return syscall.EIO
+		}
+		return c.Do()
+	})
+	p.kill()
+	armed.Store(true)
+	require.ErrorIs(p.t, p.Compact(p.t.Context(), "Prices"), syscall.EIO)
+}
+
+func TestTheRoundAfterAFailedOneKeepsAllValues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPrices(t, func(o *rocketstore.Options) { o.Compaction.Every = 100 * time.Millisecond })
+		for i := range 32 {
+			p.set(strconv.Itoa(max(i, 5)), "x")
+		}
+		p.failSwap()
+		time.Sleep(time.Second)
+		p.check()
+	})
+}
+
+func TestACutAfterAFailedRoundBringsBackTheEarlierValue(t *testing.T) {
+	p := newPrices(t)
+	p.set("a", "1")
+	p.set("b", "1")
+	cut := p.set("a", "2")
+	p.failSwap()
+	require.NoError(t, p.Truncate(t.Context(), cut.PhysicalOffset))
+	p.want["a"] = "1"
+	p.check()
 }
 
 func TestAPowerCutAfterARoundDoesNotBlockAnUndo(t *testing.T) {
