@@ -222,13 +222,16 @@ func (w *world) putTogether() {
 func (w *world) flood() {
 	owed := slices.ContainsFunc(w.model.live(), waits) || w.owesIDs() // a delivery may start the deletion just before the check
 	w.model.eachJob(func(j *job) { owed = owed || j.touched() && (j.erratic() || !j.finished()) })
+	pause := 1300 * time.Millisecond // if a full disk refuses all puts, the deletion waits for its next look
 	for range 4 + w.rng.IntN(12) {
 		m := w.drawMessage(plain)
 		m.Body, m.tight, m.waited = make([]byte, w.shape.SegmentSize/3), true, w.waits(m)
 		res, err := w.store.Put(w.ctx, m.Message)
-		w.answered(m, res, err)
+		if w.answered(m, res, err); !errors.Is(err, rocketstore.ErrDiskFull) || w.opts.Retention.MaxBytes == 0 {
+			pause = 300 * time.Millisecond
+		}
 	}
-	w.sleep(300 * time.Millisecond)
+	w.sleep(pause)
 	r, m := &w.opts.Retention, w.model
 	owes := owed || w.opts.Backup != nil || slices.ContainsFunc(m.live(), waits) || m.valueBytes() > w.shape.SegmentSize/3
 	if r.MaxBytes > 0 && r.FilesPerRound == 0 && !owes && w.healthy() && !w.faulty && !w.refusing && w.opts.MaxMessageSize == 0 && m.end-m.start > r.MaxBytes+2*w.shape.SegmentSize {

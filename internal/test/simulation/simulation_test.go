@@ -253,6 +253,8 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		278990478: "a reset while retention deletes the original of a retry",
 		278994247: "a power cut on a full disk that takes all queues",
 		278994470: "a cut at a copy that looks like the delivery of an expired message",
+		278995326: "a round that fails while it replaces its files, and the next round",
+		278995407: "an opening with a lower MaxBytes on a full disk",
 		288351047: "MaxBytes deletes young messages, and TopicAge then trims older ones after them",
 		307170762: "copies that find no room, and trims of other topics that use up their share of the reserve",
 		308490052: "a cut of the only timer while the clock shows 1970",
