@@ -23,6 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -192,6 +193,52 @@ func TestACutAfterAFailedRoundBringsBackTheEarlierValue(t *testing.T) {
 	require.NoError(t, p.Truncate(t.Context(), cut.PhysicalOffset))
 	p.want["a"] = "1"
 	p.check()
+}
+
+func TestAnyCallOfARoundMayFailWhileTheStoreRunsOn(t *testing.T) {
+	longtest.Only(t)
+	longtest.SkipUnderRace(t)
+	for name, next := range map[string]func(p *prices, last rocketstore.PutResult){
+		"round": func(*prices, rocketstore.PutResult) {},
+		"puts":  func(p *prices, _ rocketstore.PutResult) { p.update(12); p.expireAll(); p.compact() },
+		"trim": func(p *prices, _ rocketstore.PutResult) {
+			require.NoError(p.t, p.Trim(p.t.Context(), "Prices", 0, 7))
+			p.want["5"], p.want["6"] = "", ""
+		},
+		"cut": func(p *prices, last rocketstore.PutResult) {
+			require.NoError(p.t, p.Truncate(p.t.Context(), last.PhysicalOffset))
+			p.want["9"] = "x"
+		},
+	} {
+		for n, reached := int64(1), true; reached; n++ {
+			reached = false
+			synctest.Test(t, func(t *testing.T) {
+				var left atomic.Int64
+				p := newPrices(t, func(o *rocketstore.Options) {
+					o.Compaction.Every = 100 * time.Millisecond
+					o.FS = faultfs.Wrap(o.FS, func(c faultfs.Call) error {
+						if strings.HasPrefix(c.Name, "compaction") && c.Op != faultfs.Close && left.Add(-1) == 0 {
+							t.Logf("%s after call %d: %s %s", name, n, c.Op, c.Name)
+							return syscall.EIO
+						}
+						return c.Do()
+					})
+				})
+				for i := range 31 {
+					p.set(strconv.Itoa(max(i, 5)), "x")
+				}
+				last := p.set("9", "y")
+				left.Store(n)
+				_ = p.Compact(t.Context(), "Prices") // not each failure reaches the caller
+				reached = left.Swap(0) <= 0
+				next(p, last)
+				time.Sleep(time.Second)
+				p.check()
+				p.kill()
+				p.check()
+			})
+		}
+	}
 }
 
 func TestAPowerCutAfterARoundDoesNotBlockAnUndo(t *testing.T) {
