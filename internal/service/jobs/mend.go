@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -107,8 +108,9 @@ func (s *Service) mendHole(ctx context.Context, b *book, h pops.Hole) (bool, err
 	if src.Release(); err != nil {
 		return false, err
 	}
-	// Beside a broken batch, a hole at the start needs its mark. Otherwise each opening would take the jobs that have ended since for lost.
-	if (h.From < first && loss.Back == nil || h.From >= end) && len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced {
+	// Beside a broken batch, a gap at either end needs its mark. Otherwise a later opening would take the jobs that have ended since for lost.
+	needsMark := loss.Back != nil && (h.From < end || h.To <= ends.Of(s.store.Reader().Queue(h.Topic, h.ID), end))
+	if (h.From < first || h.From >= end) && !needsMark && len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced {
 		return true, nil // its records may have expired, or be on their way to the queue
 	}
 	if loss.Untraced {

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -118,7 +119,7 @@ func (s *search) brokenBatches() (all []brokenBatch, _ error) {
 		}
 		span, _ := batchlog.Begin(head)
 		if n := len(all) - 1; n >= 0 {
-			if all[n].to = min(all[n].to, head.PhysicalOffset); all[n].to <= from {
+			if all[n].to = min(all[n].to, head.PhysicalOffset); all[n].to <= from || s.isOnlyGap(all[n]) {
 				all = all[:n]
 			}
 		}
@@ -131,6 +132,21 @@ func (s *search) brokenBatches() (all []brokenBatch, _ error) {
 		}
 	}
 	return all, err
+}
+
+// isOnlyGap reports whether a missing head has left no trace in the log. A cut has then taken its whole batch.
+func (s *search) isOnlyGap(b brokenBatch) bool {
+	if s.Err != nil || b.storeTime != 0 || b.from == 0 {
+		return false
+	}
+	next := b.from
+	for r, err := range s.log.Records(next) {
+		if next >= b.to || err != nil || r.PhysicalOffset != next || derive.StandsForLoss(r) || batchlog.IsHead(r) || s.ctx.Err() != nil {
+			break
+		}
+		next += int64(r.Size)
+	}
+	return next == b.to
 }
 
 // follow reads a batch. It also counts as broken if it has the hole's record, whose unit must then be damaged.

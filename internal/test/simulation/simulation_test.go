@@ -239,6 +239,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 
 		101040517: "a cut of a parked job, whose older retry belongs to a deleted group",
 		101042386: "a cut at the trailer that has started a group at the end",
+		101042917: "a cut inside a broken batch, and jobs that end later",
 		109981836: "a failed Truncate, and a finished retry that only the group's offset shows",
 		109982930: "a backup that has the head of a batch, which the store has skipped, cut short and deleted",
 		117770074: "a queue of the store with only a filler, and a cut that empties the log",
