@@ -20,6 +20,7 @@ type receipt struct {
 	state   *job
 	until   int64 // ms
 	ended   bool
+	undone  bool // its attempt counts only if a crash has taken the undo
 	unsure  bool // a call has failed, or the clock has been past its time
 }
 
@@ -269,7 +270,9 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	}
 	j.mayBeAcked, j.mayBeRejected = j.mayBeAcked || way == "Ack", j.mayBeRejected || way == "Reject"
 	if way == "Retry" || way == "Extend" {
-		j.deadline, j.current = now+d.Milliseconds(), inMemory
+		if j.deadline, j.current = now+d.Milliseconds(), inMemory; h.undone {
+			j.current = 0
+		}
 		j.latest, h.until = max(j.latest, w.now()+d.Milliseconds()), w.now()+d.Milliseconds()
 	}
 	if w.catchUp(); !w.ok(way, err) {

@@ -249,6 +249,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		150972149: "a cut at the damaged acknowledgement of a renewed check point",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
 		156610937: "a skipped record about jobs, and timers that expire before it",
+		157761309: "the receipt of an undone attempt, after the clock has gone back",
 		273091096: "MaxBytes, and values that take a third of a segment",
 		273092489: "a group is founded after a skip has taken the only message of a dropped queue",
 		278990478: "a reset while retention deletes the original of a retry",

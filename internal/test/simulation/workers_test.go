@@ -108,7 +108,7 @@ func (w *world) undo(c *crew, h *receipt) {
 	w.say("%s: Undo #%d", c.name, h.state.Flag)
 	_ = h.lease.(*popLease).with(w.ctx, func(l jobs.Lease, _ context.Context) error { // any other use judges the receipt
 		l.Undo()
-		h.state.current, h.ended = 0, true
+		h.state.current, h.ended, h.undone = 0, true, true
 		return nil
 	})
 }
