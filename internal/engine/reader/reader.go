@@ -140,7 +140,7 @@ func (rd *Reader) Find(offset int64) (r commitlog.Record, v mappedfile.View, err
 	if err != nil {
 		return r, v, err
 	}
-	if err = refuseOverlap(&r, v.Bytes()); err != nil {
+	if err = rd.refuseOverlap(&r, v.Bytes()); err != nil {
 		v.Release()
 		return commitlog.Record{}, mappedfile.View{}, err
 	}
