@@ -133,15 +133,19 @@ func (w *world) checkProgress() {
 	useRule, end := w.oneIn(4), w.model.end
 	for idle := 0; len(w.model.log) < 2*mostRecords; idle++ {
 		w.endFaults()
-		start := w.model.start
+		start, length := w.model.start, w.model.end-w.model.start
 		w.finishWork(useRule)
 		w.sleep(3 * time.Second)
+		shrinks := w.model.end-w.model.start < length
 		why := w.whyStuck()
 		if why == "" {
 			return
 		}
 		if w.say("no progress yet: %s", why); w.model.start > start && start < end {
 			idle = 0
+		}
+		if idle == 5 && shrinks { // at the pace of FilesPerRound
+			idle--
 		}
 		switch idle {
 		case 1:
