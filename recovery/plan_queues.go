@@ -247,6 +247,10 @@ func (p *planner) voidsBefore(q *consumequeue.Queue, end int64) (voids []int64) 
 		if err == nil && u.IsFiller() && u != consumequeue.Filler() {
 			continue // the gap of an earlier repair
 		}
+		if err == nil && p.Unclean && !u.Valid() && p.d.Start <= p.d.LogStart { // a power cut has taken a filler
+			voids = append(voids, at)
+			continue
+		}
 		if err != nil || !u.Valid() || u.PhysicalOffset < p.d.Start || !p.isVoid(u) && !p.mayBeTornFiller(at, u) {
 			break
 		}
