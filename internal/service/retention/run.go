@@ -159,10 +159,11 @@ func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 	if err := r.leaveOnlySegment(ctx, run); err != nil {
 		return err
 	}
+	end := r.files.Log.Queue().Written() // past it, the run would copy its own copies without end
 	for {
 		before := len(run.Files)
 		err := r.deleteDue(ctx, run)
-		if err != nil || run.tight == 0 || run.Kept == (service.Owed{}) || len(run.Files) == before {
+		if start, _ := r.files.Log.Bounds(); err != nil || run.tight == 0 || run.Kept == (service.Owed{}) || len(run.Files) == before || start >= end {
 			return err
 		}
 		run.Kept = service.Owed{}
