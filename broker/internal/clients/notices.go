@@ -112,7 +112,7 @@ const (
 // Run sends the notices until ctx ends.
 func (n *Notices) Run(ctx context.Context) {
 	defer n.senders.Wait()
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(time.Nanosecond) // under synctest, timers that are due at once can crash the race detector of Go 1.26
 	defer timer.Stop()
 	for {
 		select {
