@@ -349,6 +349,7 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 		from = h.to
 	}
 	if len(d.holes) > 0 {
+		add(layout.Skipped, "updated")
 		for _, l := range slices.Concat(d.Lost, d.lostOwn) {
 			add(path.Join(QueueDir, names.Queue{Topic: l.Topic, ID: l.QueueID}.String()), "%s skipped",
 				rangeWithVerb("unit", l.From, l.To, "becomes a filler if its record is", "become fillers if their records are"))

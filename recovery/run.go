@@ -331,6 +331,12 @@ const fillerBody = 64 << 10
 // fillHoles overwrites skipped damage with filler records, or with a blank if the damage reaches the end of its
 // segment.
 func (r *runner) fillHoles() error {
+	if len(r.d.holes) == 0 {
+		return nil
+	}
+	if err := derive.SaveSkipSign(r.FS, r.d.LogEnd); err != nil {
+		return err
+	}
 	for _, h := range r.d.holes {
 		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()
 		b := Fillers(h.from, h.to, r.d.lastTime)

@@ -8,7 +8,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -71,6 +73,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		p.moveAside(recovery.CheckpointFile, "the next opening then finds the commits that have lost their op messages")
 	}
 	if len(holes) > 0 {
+		p.replace(layout.Skipped, derive.SkipSign(segs[len(segs)-1].End()), "the store must look for the jobs of skipped records")
 		p.dropTimerCache()
 		p.markUnclean()
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -59,6 +60,7 @@ var harms = map[string]func(*rig, *commitlog.Record){
 		_, err = fix.Skip(r.ctx)
 		r.ok(err)
 		r.ok(fix.Close())
+		r.ok(safefile.RemoveAll(r.disk, layout.LostAndFound))
 	},
 	"recover skip": func(r *rig, record *commitlog.Record) {
 		r.overwrite(r.disk, segmentOf(record), record.PhysicalOffset%segment+88, []byte{^record.Body[0]})
@@ -69,6 +71,7 @@ var harms = map[string]func(*rig, *commitlog.Record){
 		store, err := rocketstore.Open("", &options)
 		r.ok(err)
 		r.ok(store.Close(r.ctx))
+		r.ok(safefile.RemoveAll(r.disk, layout.LostAndFound))
 	},
 	"unit": func(r *rig, record *commitlog.Record) {
 		name := fmt.Sprintf("consumequeue/%s/%d/%s", record.Topic, record.QueueID, mappedfile.SegmentName(0))
@@ -189,20 +192,22 @@ func TestTheOnlyCheckPointIsLost(t *testing.T) {
 }
 
 func TestAParkedJobOutlivesTheLossOfItsCheckPoint(t *testing.T) {
-	bubble(t, func(r *rig) {
-		r.rules.Invisible = time.Hour
-		r.start("parked")
-		r.expect("parked", 1)
-		time.Sleep(time.Second)
-		require.Positive(r, r.expire().LogStart)
-		r.send(&message.Message{Topic: "Filler"})
-		points := r.records(func(c *commitlog.Record) bool { return isCheckPoint(c) && strings.Contains(string(c.Body), retryTopic) })
-		r.ok(r.store.Close(r.ctx))
-		harms["repair skip"](r, &points[0])
-		r.start()
-		require.Equal(r, []string{"parked"}, r.drain())
-		r.finished()
-	})
+	for _, how := range []string{"repair skip", "recover skip"} {
+		bubble(t, func(r *rig) {
+			r.rules.Invisible = time.Hour
+			r.start("parked")
+			r.expect("parked", 1)
+			time.Sleep(time.Second)
+			require.Positive(r, r.expire().LogStart)
+			r.send(&message.Message{Topic: "Filler"})
+			points := r.records(func(c *commitlog.Record) bool { return isCheckPoint(c) && strings.Contains(string(c.Body), retryTopic) })
+			r.ok(r.store.Close(r.ctx))
+			harms[how](r, &points[0])
+			r.start()
+			require.Equal(r, []string{"parked"}, r.drain(), how)
+			r.finished()
+		})
+	}
 }
 
 func TestALostResetHidesNoMessage(t *testing.T) {

@@ -36,7 +36,7 @@ func (r *restorer) complete(ctx context.Context) error {
 	err := r.withStore(ctx, func(s *rocketstore.Store) error {
 		stats := s.Stats()
 		mayWait = stats.Timers > 0 || stats.Stale
-		return cmp.Or(inside.Of(s).Jobs.NoteSkips(ctx), r.describe(s))
+		return r.describe(s)
 	})
 	if refusal, ok := errors.AsType[*recovery.RefusedError](err); ok { // the original had that flaw too
 		r.warnf("the files are restored, but recovery refuses them: %v", refusal)

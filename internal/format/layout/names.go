@@ -91,6 +91,7 @@ const (
 	PartialCopy   = Config + "/rocketstorePartial.txt"
 	TieredFloors  = Config + "/rocketstoreTiered.json"
 	DeletedTopics = Config + "/rocketstoreDeleted.json"
+	Skipped       = Config + "/rocketstoreSkipped"
 	Moved         = Config + "/rocketstoreMoved"
 	EraseJournal  = Config + "/rocketstoreErase"
 	Backups       = Config + "/rocketstoreBackups.txt"

@@ -82,6 +82,7 @@ var table = []File{
 	{Name: PartialCopy, Owner: Ours, Limit: MaxSettings},
 	{Name: TieredFloors, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
 	{Name: DeletedTopics, Owner: Ours, Traits: Offsets, Limit: MaxSettings},
+	{Name: Skipped, Owner: Ours, Limit: 1 << 10},
 	{Name: Moved, Owner: Ours, Traits: Offsets},
 	{Name: AccessRules, Owner: Ours, Limit: 16 << 20, What: "accounts and rights from ACL 2.0"},
 	{Name: Backups, Owner: Ours, Traits: Transient, Limit: 1 << 20},

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -15,8 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
-	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -93,36 +90,10 @@ func (s *Service) hiddenHoles(ctx context.Context) ([]pops.Hole, error) {
 	return holes, err
 }
 
-// mayLackHeads reports whether a queue may begin late because of skipped damage, and not only because of retention. A repair
-// keeps the bytes that it skips.
+// mayLackHeads reports whether a queue may begin late because of skipped damage, and not only because of retention.
 func (s *Service) mayLackHeads() bool {
-	if start, _ := s.store.Reader().Bounds(); start == 0 {
-		return true
-	}
-	kept, _ := s.FS.ReadDir(derive.KeepDir(s.FS))
-	return len(kept) > 0
-}
-
-// NoteSkips is for a copy that lacks the files of the original's repairs. If a repair has skipped the first check point of a
-// queue, it leaves a file for mayLackHeads. It may read all batches of the log, which would be too slow for each opening.
-func (s *Service) NoteSkips(ctx context.Context) error {
-	src := s.source()
-	defer src.Release()
-	if _, marks := src.Bounds(names.JobsTopic, 0); marks == 0 || s.mayLackHeads() {
-		return nil
-	}
-	for _, h := range pops.LostEdges(src, true) {
-		loss, err := pops.Trace(ctx, src, h)
-		if err != nil {
-			return err
-		}
-		if len(loss.Jobs)+len(loss.Back) > 0 {
-			const text = "A repair of the original has skipped a record about jobs. This file makes the store look for those jobs.\n"
-			dir := derive.KeepDir(s.FS)
-			return cmp.Or(s.FS.MkdirAll(dir, 0o750), safefile.Replace(s.FS, path.Join(dir, "skipped-jobs"), []byte(text), 0o640), s.FS.SyncDir("."))
-		}
-	}
-	return nil
+	start, _ := s.store.Reader().Bounds()
+	return start == 0 || derive.MayHaveSkips(s.FS, start)
 }
 
 // mendHole returns false if the hole has to wait for a worker, to whom it can be reported.
