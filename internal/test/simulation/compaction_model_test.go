@@ -189,7 +189,8 @@ func (m *model) updatesOf(q queue) []update {
 func (c *compaction) compacted(end int64) {
 	c.rounds = true
 	for i, u := range c.updates {
-		c.updates[i].replaced = len(u.Body) > 0 && slices.ContainsFunc(c.updates[i+1:], func(later update) bool {
+		erased := keyOf(u.record) == stars(keyOf(u.record)) // a round may have covered two such keys while they differed
+		c.updates[i].replaced = len(u.Body) > 0 && !erased && slices.ContainsFunc(c.updates[i+1:], func(later update) bool {
 			return later.PhysicalOffset < end && !later.optional && !later.expired && later.QueueID == u.QueueID && keyOf(later.record) == keyOf(u.record)
 		})
 	}
