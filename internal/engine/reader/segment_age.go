@@ -87,7 +87,7 @@ func addRecords(scan *commitlog.Scanner, s *ages.Summary) {
 		for scan.Next() {
 			s.Add(scan.Record().StoreTimestamp)
 		}
-		if scan.Err() == nil {
+		if scan.Err() == nil && scan.Ending() != commitlog.EndZeros {
 			return
 		}
 		if s.AddUnreadable(); !scan.Resume() {

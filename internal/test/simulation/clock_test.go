@@ -13,7 +13,8 @@ type clockState struct {
 	jumped  int64     // sum of the forward jumps, ms
 	moved   time.Time // of the last jump
 	seen    []sighting
-	witness int64 // physical offset of a record that is old by a clock that has not gone back since; usually 0
+	witness int64   // physical offset of a record that is old by a clock that has not gone back since; usually 0
+	blotted *record // damage has made its time unreadable, until a peer mends it; usually nil
 }
 
 // sighting says that the log ended at a physical offset, at a time of world.forward.
@@ -109,6 +110,12 @@ func (w *world) noteLogEnd() {
 // mayBeOld reports whether a record may have reached an age, at a time of the store's clock. A record with a wrong time must
 // really be that old, where a jump forward counts as time that has passed.
 func (w *world) mayBeOld(r *record, age time.Duration, now int64) bool {
+	if log := w.model.log; r == w.clock.blotted { // it may count with the next believed time
+		i := slices.IndexFunc(log, func(later *record) bool { return later.PhysicalOffset > r.PhysicalOffset && believed(later, now) })
+		if i >= 0 && w.mayBeOld(log[i], age, now) {
+			return true
+		}
+	}
 	if believed(r, now) {
 		return now-r.StoreTimestamp >= age.Milliseconds()
 	}

@@ -227,7 +227,8 @@ func (w *world) damageMember() {
 	f := must(w.disk.power.OpenFile(name, os.O_RDWR, 0))
 	must(f.WriteAt(make([]byte, pick(w, 4, 8, r.Size)), r.PhysicalOffset-start))
 	check(errors.Join(f.Sync(), f.Close()))
-	w.offsite.edited = true
+	w.offsite.edited, w.clock.blotted = true, r
+	defer func() { w.clock.blotted = nil }()
 	g.away.Store(true)
 	if _, err := w.store.RawAt(r.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotMended) && w.healthy() {
 		fail("a damaged record without its peer gives %v", err)

@@ -54,11 +54,13 @@ func TestASegmentIsAsOldAsItsLastRecord(t *testing.T) {
 		name     string
 		flag     message.SysFlag
 		damageAt int64
+		zeros    int // bytes at its start
 		want     time.Duration
 	}{
 		{name: "its body holds an older record", want: 2 * time.Hour},
 		{name: "it is in no queue", flag: message.FlagPrepared, want: 2 * time.Hour},
 		{name: "it is unreadable", damageAt: magicAt, want: time.Hour},
+		{name: "it begins with zeros", zeros: 8, want: time.Hour},
 		{name: "it is dated in the future", damageAt: storeTimeAt, want: time.Hour},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -76,6 +78,7 @@ func TestASegmentIsAsOldAsItsLastRecord(t *testing.T) {
 				putNumbered(t, s, 7, 8)
 				time.Sleep(time.Hour)
 				synctest.Wait()
+				overwriteLog(t, o.FS, last.PhysicalOffset, make([]byte, tt.zeros))
 				if tt.damageAt > 0 {
 					overwriteLog(t, o.FS, last.PhysicalOffset+tt.damageAt, []byte{1})
 				}
