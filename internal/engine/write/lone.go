@@ -115,8 +115,8 @@ func (w *Writer) prepare(ctx context.Context, c *change.Change) error {
 		return err
 	}
 	if w.LeaveFirst.Load() {
-		if err := w.Log.LeaveFirstSegment(); err != nil {
-			return err
+		if err := w.Reserve.Do(c.Reserve, w.Log.LeaveFirstSegment); err != nil {
+			return w.Reserve.Refused(err)
 		}
 		w.LeaveFirst.Store(false)
 	}
