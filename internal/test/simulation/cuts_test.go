@@ -79,6 +79,7 @@ func (w *world) truncate() {
 		fail("after Truncate at %d the log ends at %d", at, end)
 	}
 	if w.oneIn(2) {
+		w.observe() // Truncate may have waited for retention
 		w.readWhole(w.store, m)
 		w.checkIDs(w.store, m)
 		w.checkTimerStats(w.store, m)
