@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -207,6 +208,36 @@ func TestAParkedJobOutlivesTheLossOfItsCheckPoint(t *testing.T) {
 			require.Equal(r, []string{"parked"}, r.drain(), how)
 			r.finished()
 		})
+	}
+}
+
+func TestRetentionKeepsAnOrderedJobWhoseMarksAreLost(t *testing.T) {
+	for how, harm := range harms {
+		for lost := range 3 { // the limit, the job, and the closing
+			t.Run(fmt.Sprint(how, lost), func(t *testing.T) {
+				bubble(t, func(r *rig) {
+					r.rules.Ordered, r.rules.Invisible = true, time.Hour
+					r.start("open")
+					r.expect("open", 1)
+					r.ok(r.queue.Close(r.ctx))
+					for range 4 {
+						r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+					}
+					marks := r.records(func(c *commitlog.Record) bool { return string(c.Topic) == names.JobsTopic })
+					r.ok(r.store.Close(r.ctx))
+					harm(r, &marks[lost])
+					r.openStore()
+					time.Sleep(time.Second)
+					r.expire()
+					r.ok(r.store.Close(r.ctx))
+					r.start()
+					r.jump(2 * time.Hour)
+					require.Equal(r, []string{"open"}, r.drain())
+					time.Sleep(3 * time.Second)
+					require.Positive(r, r.expire().LogStart)
+				})
+			})
+		}
 	}
 }
 

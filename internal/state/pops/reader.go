@@ -25,6 +25,9 @@ type Reader struct {
 	state  State
 	src    Source
 	newest int64 // physical offset of state.Newest
+
+	lostMarks map[Key]int64       // queue offset of the last record of marks that was lost while a group was open
+	resets    map[GroupLane]int64 // physical offset of the last MarkReset
 }
 
 // pop joins a check point with its acknowledgements.
@@ -43,7 +46,8 @@ var timerQueue = names.Queue{Topic: names.TimerTopic}
 
 // NewReader returns a reader that has read nothing.
 func NewReader(src Source) *Reader {
-	return &Reader{src: src, state: State{Lanes: map[GroupLane]*Lane{}, Unclean: map[Key]bool{}, Worked: map[Key]bool{}, pops: map[revive.Pop]*pop{}}}
+	empty := State{Lanes: map[GroupLane]*Lane{}, Unclean: map[Key]bool{}, Worked: map[Key]bool{}, pops: map[revive.Pop]*pop{}}
+	return &Reader{src: src, state: empty, lostMarks: map[Key]int64{}, resets: map[GroupLane]int64{}}
 }
 
 // AddTimers reads the check points and acknowledgements that wait in the timer.
@@ -132,6 +136,9 @@ func (r *Reader) lose(q names.Queue, at int64, err error) {
 		for _, l := range r.state.Lanes {
 			clear(l.Done)
 		}
+		for k := range r.state.Unclean {
+			r.lostMarks[k] = at
+		}
 	} else if u, missing := r.src.Unit(q.Topic, q.ID, at); missing != nil || err != nil && !isAck(u) {
 		r.state.Holes = addHole(r.state.Holes, q, at, err)
 	}
@@ -213,7 +220,7 @@ func (r *Reader) addMark(l *Lane, m Mark, physical int64) {
 		maps.DeleteFunc(l.Done, func(at int64, _ bool) bool { return at < m.Offset })
 		maps.DeleteFunc(l.Jobs, func(at int64, _ *Job) bool { return at < m.Offset })
 	case MarkReset:
-		l.Rewound, l.Owed = max(0, l.Saved) < m.Offset, 0
+		l.Rewound, l.Owed, r.resets[l.GroupLane] = max(0, l.Saved) < m.Offset, 0, physical
 		clear(l.Done)
 		clear(l.Jobs)
 	case MarkOwed:
@@ -254,11 +261,30 @@ func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
 	}
 	s.Holes = slices.DeleteFunc(s.Holes, s.IsMended)
 	for _, l := range s.Lanes {
-		if err := r.locate(l); err != nil {
+		if err := cmp.Or(r.locate(l), r.oweUnread(l)); err != nil {
 			return nil, err
 		}
 	}
 	return s, nil
+}
+
+// oweUnread makes retention keep the unread messages before a lost record of marks. It may have said that they are jobs.
+func (r *Reader) oweUnread(l *Lane) error {
+	lost, ok := r.lostMarks[l.Key]
+	if !ok || l.From != FromTopic {
+		return nil
+	}
+	later := Range{journalQueue, lost + 1, Journal(r.src).To}
+	at, next, err := nextUnit(r.src, later)
+	if at == later.To {
+		next.PhysicalOffset = math.MaxInt64
+	}
+	if err != nil || r.resets[l.GroupLane] >= next.PhysicalOffset {
+		return err
+	}
+	end, err := Seek(r.src, names.Queue{Topic: l.Topic, ID: l.ID}, next.PhysicalOffset)
+	l.Owed = max(l.Owed, end)
+	return err
 }
 
 // addPoints makes jobs of the messages that have a check point and no acknowledgement.

@@ -43,7 +43,7 @@ type Lane struct {
 	Jobs    map[int64]*Job // some may be at or after Next
 	Done    map[int64]bool // the finished jobs from Next on
 	Limit   int64          // a dead process may have worked on the messages before it
-	Owed    int64          // the unread messages before it may be the jobs of a lost check point
+	Owed    int64          // the unread messages before it may be the jobs of a lost check point or mark
 	LastPop int64          // ms: the latest time of a check point or an acknowledgement
 	Popped  int64          // kvStore shows that the group has received the messages before it, although its offset is lower; or 0
 	Rewound bool           // the offset was set back while the group was closed
