@@ -89,7 +89,7 @@ func (p *planner) indexedUpTo(start int64) int64 { return min(start, p.checkpoin
 func (p *planner) indexKeeps(files []index.FileInfo) int {
 	keep := len(files)
 	if p.Unclean && p.proof == nil {
-		keep = index.Synced(files, p.Checkpoint.Index)
+		keep = p.indexSynced(files)
 	}
 	for i, f := range files[:keep] {
 		if f.Damaged != nil || f.Header.EndOffset >= p.indexCut() || i > 0 && f.Header.BeginOffset < files[i-1].Header.EndOffset || !p.indexFits(f.Header) {
@@ -97,6 +97,19 @@ func (p *planner) indexKeeps(files []index.FileInfo) int {
 		}
 	}
 	return keep
+}
+
+// indexSynced returns how many index files the checkpoint covers. Its time is the end of the last of them. If retention has
+// deleted that file and the clock has gone back, later files look older, so the note's offset decides.
+func (p *planner) indexSynced(files []index.FileInfo) int {
+	n := index.Synced(files, p.Checkpoint.Index)
+	if n == 0 || p.Hint == nil || files[n-1].Header.EndTimestamp == p.Checkpoint.Index {
+		return n
+	}
+	for n > 0 && files[n-1].Header.EndOffset >= p.Hint.Dispatched {
+		n--
+	}
+	return n
 }
 
 // proveIndex verifies, after an unclean stop, the part of an index file that the note calls durable. If it matches,

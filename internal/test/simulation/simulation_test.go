@@ -258,6 +258,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		200430497: "a trim on a full disk is the first write after a cut to 0",
 		200432359: "Truncate waits while retention deletes",
 		200432920: "recovery skips the marks of ordered jobs, and retention follows",
+		200436259: "the clock goes back, and the checkpoint's index file expires before a power cut",
 		210202494: "erase gives two keys the same stars after a round",
 		273091096: "MaxBytes, and values that take a third of a segment",
 		273092489: "a group is founded after a skip has taken the only message of a dropped queue",
