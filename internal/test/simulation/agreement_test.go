@@ -86,7 +86,7 @@ func (w *world) keepForWays(cuts bool) {
 			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote), // an import knows more: it goes by names
 			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
 			follows(&way) && w.model.hasLost(isKeyed),                            // the protocol carries only the commit log, where those bytes are gone
-			way.Name == "why" && w.model.hasLost(isJobRecord):                    // one message may then be two jobs
+			way.Name == "why" && w.model.mayHaveTwinJobs():                       // it counts messages
 			continue
 		}
 		drawn := len(live)%max(1, way.Cost) == 0
@@ -98,6 +98,13 @@ func (w *world) keepForWays(cuts bool) {
 		}
 	}
 	w.comparisons = append(w.comparisons, c)
+}
+
+// mayHaveTwinJobs reports whether one message may be two jobs of a group: after damage, or after both a reset and a redrive.
+func (m *model) mayHaveTwinJobs() bool {
+	twins := m.hasLost(isJobRecord)
+	m.eachJob(func(j *job) { twins = twins || j.repeats && j.earlier != nil })
+	return twins
 }
 
 // lostWorkBefore reports whether a skip has taken a trailer, an op message, a delivery or a part of a job's batch before an offset.

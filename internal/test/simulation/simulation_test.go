@@ -267,6 +267,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		278994470: "a cut at a copy that looks like the delivery of an expired message",
 		278995326: "a round that fails while it replaces its files, and the next round",
 		278995407: "an opening with a lower MaxBytes on a full disk",
+		280094231: "a reset and a redrive make two jobs of one message",
 		288351047: "MaxBytes deletes young messages, and TopicAge then trims older ones after them",
 		307170762: "copies that find no room, and trims of other topics that use up their share of the reserve",
 		308490052: "a cut of the only timer while the clock shows 1970",
