@@ -40,7 +40,7 @@ func (s *Store) Close(ctx context.Context) error {
 		err = s.recordCleanStop(ctx)
 	}
 	if err == nil {
-		s.compactor.ApplyRemovals(ctx)
+		err = s.compactor.ApplyRemovals(ctx)
 		s.timers.Export(ctx) // last, because a full disk needs its room for the other files
 	}
 	if s.backup != nil {

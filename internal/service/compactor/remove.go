@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"syscall"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -179,14 +180,20 @@ func (s *Service) Undo(plan *cut.Plan) error {
 }
 
 // ApplyRemovals takes all removed messages out of the files before a clean stop. RocketMQ would serve them for good.
-func (s *Service) ApplyRemovals(ctx context.Context) {
-	err := each(s.all(), func(q *queue) error {
+// It fails only if it may leave a log file without its queue file, which RocketMQ refuses.
+func (s *Service) ApplyRemovals(ctx context.Context) error {
+	return each(s.all(), func(q *queue) error {
 		if !q.hasBelow(q.floor()) {
 			return nil
 		}
-		return s.rewriting.Do(ctx, func() error { return q.remove(ctx, q.floor(), true) })
+		err := s.rewriting.Do(ctx, func() error { return q.remove(ctx, q.floor(), true) })
+		if err == nil {
+			return nil
+		}
+		s.opts.Logger.Warn("the compaction files still have removed messages", "queue", q.name, "err", err)
+		if errors.Is(err, syscall.ENOSPC) { // only a rewrite needs room, and a full disk must close too
+			return nil
+		}
+		return q.log.SaveUnits()
 	})
-	if err != nil {
-		s.opts.Logger.Warn("the compaction files still have removed messages", "err", err)
-	}
 }

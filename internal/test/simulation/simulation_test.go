@@ -247,6 +247,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		117770074: "a queue of the store with only a filler, and a cut that empties the log",
 		119610289: "CancelTimer cannot read a timer whose topic is deleted",
 		119611244: "a redrive in the write buffer, and a power cut",
+		129360360: "a removal of compaction files fails halfway during Close",
 		150970257: "a full disk whose log is nearly all timers",
 		150972149: "a cut at the damaged acknowledgement of a renewed check point",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
