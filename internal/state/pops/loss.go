@@ -183,7 +183,7 @@ func (s *search) mayBeForeignPoint() bool {
 	if u, err := s.log.Unit(s.Topic, s.ID, s.From); err == nil && u.Valid() {
 		return s.Err != nil // damage is a hole because of its tag or its queue; otherwise dispatch was only slow
 	}
-	if _, marks := s.log.Bounds(names.JobsTopic, 0); marks > 0 || s.From >= end {
+	if _, marks := s.log.Bounds(names.JobsTopic, 0); marks > 0 || s.From >= end || s.Err == nil && s.To >= end {
 		return false // a cut leaves fillers too
 	}
 	if s.Queue != timerQueue {

@@ -248,6 +248,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		119610289: "CancelTimer cannot read a timer whose topic is deleted",
 		119611244: "a redrive in the write buffer, and a power cut",
 		129360360: "a removal of compaction files fails halfway during Close",
+		129362959: "two cuts leave a revive queue that ends with fillers",
 		150970257: "a full disk whose log is nearly all timers",
 		150972149: "a cut at the damaged acknowledgement of a renewed check point",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
