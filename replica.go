@@ -111,9 +111,12 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 			}
 		}
 		err := s.saveOffsets()
-		if key := config.IdleKey(topic, queueID); err == nil && r.Idle[key] > 0 {
+		key := config.IdleKey(topic, queueID)
+		if next := r.Idle[key]; err == nil && next > 0 {
 			delete(r.Idle, key)
-			err = s.saveIdleQueues()
+			if err = s.saveIdleQueues(); err != nil {
+				r.Idle[key] = next // so that the next call saves again
+			}
 		}
 		if err == nil {
 			err = cmp.Or(s.noteDropped(q), s.compactor.Drop(q))

@@ -198,8 +198,11 @@ func EditDeletions(fsys mappedfile.FS, edit func(*Deletions) bool) error {
 	if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 		return err
 	}
-	if !edit(d) {
-		return nil
+	if edit(d) {
+		return d.Save(fsys)
 	}
-	return d.Save(fsys)
+	if err := fsys.SyncDir(ConfigDir); !errors.Is(err, fs.ErrNotExist) { // an earlier call may have failed after its rename
+		return err
+	}
+	return nil
 }
