@@ -140,7 +140,6 @@ func (s *Store) writeEnds() error {
 
 // saveGaps saves the next offset of each queue that ends with a gap.
 func (s *Store) saveGaps() error {
-	changed := false
 	for q := range s.queues.All() {
 		next := q.NextOffset()
 		if _, end := q.Bounds(); next <= end {
@@ -155,11 +154,8 @@ func (s *Store) saveGaps() error {
 			s.writer.LeaveFirst.Store(true)
 		}
 		if key := config.IdleKey(q.Topic(), q.ID()); next > s.retention.Idle[key] {
-			s.retention.Idle[key], changed = next, true
+			s.retention.SetIdle(key, next)
 		}
-	}
-	if !changed {
-		return nil
 	}
 	return s.saveIdleQueues()
 }
@@ -198,7 +194,7 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		unnoted := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Idle[config.IdleKey(q.Topic(), q.ID())] < tail.End
 		if tail.End < end || empties && end > 0 || unnoted { // a copy or a later opening may drop the fillers
 			cuts = true
-			s.retention.Idle[config.IdleKey(q.Topic(), q.ID())] = q.NextOffset()
+			s.retention.SetIdle(config.IdleKey(q.Topic(), q.ID()), q.NextOffset())
 			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
 		}
 	}
@@ -219,5 +215,5 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 
 // saveIdleQueues saves where the queues continue whose files do not show that.
 func (s *Store) saveIdleQueues() error {
-	return s.saveState(func() error { return config.SaveIdleQueues[mappedfile.File](s.fsys, s.retention.Idle) })
+	return s.saveState(s.retention.SaveIdle)
 }

@@ -111,12 +111,11 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 			}
 		}
 		err := s.saveOffsets()
-		key := config.IdleKey(topic, queueID)
-		if next := r.Idle[key]; err == nil && next > 0 {
-			delete(r.Idle, key)
-			if err = s.saveIdleQueues(); err != nil {
-				r.Idle[key] = next // so that the next call saves again
+		if err == nil {
+			if key := config.IdleKey(topic, queueID); r.Idle[key] > 0 {
+				r.SetIdle(key, 0)
 			}
+			err = s.saveIdleQueues()
 		}
 		if err == nil {
 			err = cmp.Or(s.noteDropped(q), s.compactor.Drop(q))

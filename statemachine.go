@@ -161,7 +161,6 @@ func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int6
 	r.Lock()
 	defer r.Unlock()
 	return s.dispatch.RunJob(ctx, func() error {
-		changed := false
 		for topic, queues := range next {
 			for id, at := range queues {
 				if topic == "" || at == 0 {
@@ -175,14 +174,11 @@ func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int6
 				if err != nil {
 					return err
 				}
-				if _, end := q.Bounds(); at > end || len(q.Segments()) == 0 {
-					key := config.IdleKey(topic, id)
-					r.Idle[key], changed = at, changed || r.Idle[key] != at
+				key := config.IdleKey(topic, id)
+				if _, end := q.Bounds(); r.Idle[key] != at && (at > end || len(q.Segments()) == 0) {
+					r.SetIdle(key, at)
 				}
 			}
-		}
-		if !changed {
-			return nil
 		}
 		return s.saveIdleQueues()
 	})

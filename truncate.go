@@ -239,14 +239,11 @@ func (c *truncation) findQueueEnds() error {
 
 // noteEnds saves where the shortened queues continue, if their units will not show that. Until the log is cut, it lowers no note.
 func (c *truncation) noteEnds(isCut bool) error {
-	idle, changed := c.retention.Idle, false
+	idle := c.retention.Idle
 	for q, next := range c.firstCut {
 		if key := config.IdleKey(q.Topic, q.ID); next > max(c.ends[q], idle[key]) || isCut && next < idle[key] {
-			idle[key], changed = next, true
+			c.retention.SetIdle(key, next)
 		}
-	}
-	if !changed {
-		return nil
 	}
 	return c.saveIdleQueues()
 }

@@ -11,23 +11,36 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
+// SetIdle changes an entry of Idle; 0 removes it. The caller holds the turn.
+func (r *Retainer) SetIdle(key string, next int64) {
+	r.idleUnsaved = true
+	if r.Idle[key] = next; next == 0 {
+		delete(r.Idle, key)
+	}
+}
+
+// SaveIdle makes the changes of SetIdle durable, also those whose save has failed before. The caller holds the turn.
+func (r *Retainer) SaveIdle() error {
+	if !r.idleUnsaved {
+		return nil
+	}
+	err := config.SaveIdleQueues[mappedfile.File](r.files.FS, r.Idle)
+	r.idleUnsaved = err != nil
+	return err
+}
+
 // ForgetIdle drops the saved offset of each queue whose synced files start at or after it. While earlier units
 // exist, the saved offset explains the hole after them.
 func (r *Retainer) ForgetIdle() error {
 	r.Lock()
 	defer r.Unlock()
-	changed := false
 	for q := range r.files.Queues.All() {
 		key := config.IdleKey(q.Topic(), q.ID())
 		if first, end := q.Bounds(); len(q.Segments()) > 0 && end > first && first >= r.Idle[key] && r.Idle[key] > 0 {
-			delete(r.Idle, key)
-			changed = true
+			r.SetIdle(key, 0)
 		}
 	}
-	if !changed {
-		return nil
-	}
-	return config.SaveIdleQueues[mappedfile.File](r.files.FS, r.Idle)
+	return r.SaveIdle()
 }
 
 // isIdle reports whether all records of a queue are deleted, so that its files can be removed.
@@ -101,13 +114,13 @@ func (r *Retainer) removeIdle(ctx context.Context, run *expiry) error {
 		key := config.IdleKey(q.Topic(), q.ID())
 		if _, end := q.Bounds(); r.Idle[key] <= end { // else the queue continues after a hole
 			found = append(found, q)
-			r.Idle[key] = end
+			r.SetIdle(key, end)
 		}
 	}
 	if len(found) == 0 {
 		return nil
 	}
-	if err := config.SaveIdleQueues[mappedfile.File](r.files.FS, r.Idle); err != nil {
+	if err := r.SaveIdle(); err != nil {
 		return err
 	}
 	for _, q := range found {

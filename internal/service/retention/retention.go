@@ -93,7 +93,8 @@ type Retainer struct {
 	// Turn is held during a run. It guards Idle, and the fields from trimmedTo on.
 	service.Turn
 	// Idle holds the next offsets of queues whose files do not show them.
-	Idle config.IdleQueues
+	Idle        config.IdleQueues
+	idleUnsaved bool
 	// Size lets puts start a deletion.
 	Size write.SizeWatch
 	// Readers is the holder of those who read the log from outside.
