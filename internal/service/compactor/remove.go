@@ -191,7 +191,7 @@ func (s *Service) ApplyRemovals(ctx context.Context) error {
 			return nil
 		}
 		s.opts.Logger.Warn("the compaction files still have removed messages", "queue", q.name, "err", err)
-		if errors.Is(err, syscall.ENOSPC) { // only a rewrite needs room, and a full disk must close too
+		if errors.Is(err, syscall.ENOSPC) || !q.hasBelow(q.floor()) { // only a rewrite needs room, and a full disk must close too
 			return nil
 		}
 		return q.log.SaveUnits()
