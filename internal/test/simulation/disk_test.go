@@ -103,8 +103,8 @@ func (d *disk) strike(op crashfs.Op, name string) error {
 	}
 	d.fired, d.recent = append(d.fired, fmt.Sprintf("%s %s: %v", op, name, f.err)), true
 	d.lasting = d.lasting || f.err == syscall.EIO || op != crashfs.OpSyncDir && slices.Contains(writesAndSyncs, op)
-	d.unsynced = d.unsynced || strings.HasPrefix(strings.TrimPrefix(name, layout.AsidePrefix), "commitlog") &&
-		(op == "open" || op == "map" || slices.Contains(writesAndSyncs, op))
+	ofLog := strings.HasPrefix(strings.TrimPrefix(name, layout.AsidePrefix), "commitlog") || name == "." // its first sync includes the parent
+	d.unsynced = d.unsynced || ofLog && (op == "open" || op == "map" || slices.Contains(writesAndSyncs, op))
 	return f.err
 }
 

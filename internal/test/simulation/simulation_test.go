@@ -229,6 +229,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 
 		50250071: "a reset to the end, and a Truncate that fails before it cuts",
 		60251225: "a full disk, and more jobs than MaxBytes allows",
+		75660058: "the first sync of the log fails at the store's own folder",
 		83395943: "damage takes the time of the last record before the clock goes back",
 		96560041: "the deletion of a group, and damage to the record that ends an attempt",
 		96560477: "messages of 1970 in the write buffer while the clock is corrected",
