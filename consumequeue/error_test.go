@@ -120,3 +120,17 @@ func TestFailingCutsAreErrors(t *testing.T) {
 	require.ErrorIs(t, short.Append(0, nth(0)), syscall.EACCES)
 	require.ErrorIs(t, short.TruncateAfter(0), syscall.EACCES)
 }
+
+func TestAFileOfAKilledWriterIsDurableBeforeItsSuccessor(t *testing.T) {
+	const perFile = small / consumequeue.UnitSize
+	disk := crashfs.New(memfs.New())
+	killed := openTable(t, disk, nil)
+	appendRange(t, ensure(t, killed, "T", 0), 0, perFile+1)
+	require.NoError(t, killed.Abandon())
+	appendRange(t, openTable(t, disk, nil).Lookup("T", 0), perFile+1, 2*perFile+1)
+	for seed := range uint64(100) {
+		u, err := openTable(t, disk.Image(seed), nil).Lookup("T", 0).Get(perFile)
+		require.NoError(t, err)
+		require.Equal(t, nth(perFile), u)
+	}
+}

@@ -212,6 +212,7 @@ const maxPrefetch = 4 << 10
 // roll adds the segment at start to the list. It uses the prepared segment or creates one.
 func (q *Queue) roll(start int64) (*segment, error) {
 	// Make the earlier names durable first, so that a power cut cannot leave a gap.
+	q.doubtFoundSegment()
 	if err := q.syncNewSegments(); err != nil {
 		return nil, err
 	}

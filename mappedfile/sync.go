@@ -204,6 +204,21 @@ func (q *Queue) settleSoon(end int64) {
 	}()
 }
 
+// doubtFoundSegment counts the last segment as new if the opening has found it. A killed process may have left its length
+// unsynced. With Ahead, a roll must not wait for a whole segment; recovery syncs such a log before its first append.
+func (q *Queue) doubtFoundSegment() {
+	list := q.list()
+	if q.opts.Ahead || q.made.Load() > 0 || len(list) == 0 {
+		return
+	}
+	q.freshMu.Lock()
+	defer q.freshMu.Unlock()
+	if last := list[len(list)-1]; len(q.fresh) == 0 && !linked(q.fsys, last.name) {
+		q.fresh = append(q.fresh, last)
+		q.anyFresh.Store(true)
+	}
+}
+
 // syncNewSegments implements Settle without its precondition check.
 func (q *Queue) syncNewSegments() error {
 	if !q.anyFresh.Load() {
