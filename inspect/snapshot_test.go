@@ -98,6 +98,31 @@ func TestASnapshotLeavesOutTheFillersBeforeAMissingMessage(t *testing.T) {
 	require.Equal(t, want, m.files["consumequeue/TopicA/0/00000000000000000000"].b)
 }
 
+// lateUnit is a target whose copy of a queue file misses one unit, as if the broker had written it a moment later.
+type lateUnit struct {
+	memTarget
+	at int
+}
+
+func (m *lateUnit) Open(name string) (inspect.SnapshotFile, error) {
+	clear(m.files[name].b[m.at*consumequeue.UnitSize:][:consumequeue.UnitSize])
+	return m.memTarget.Open(name)
+}
+
+func TestASnapshotCopiesAMissedUnitAgain(t *testing.T) {
+	const name = "consumequeue/TopicA/0/00000000000000000000"
+	s := newTree()
+	s.put("abort", nil)
+	s.log(0, 4096, records(0, 3))
+	s.queue("TopicA", 0, 0, 10, unit(0, recordSize), unit(recordSize, recordSize), unit(2*recordSize, recordSize))
+	for at := range 2 {
+		m := &lateUnit{at: at}
+		_, err := mustOpen(s).Snapshot(t.Context(), m, func(f inspect.Finding) { t.Fatal(f) })
+		require.NoError(t, err)
+		require.Equal(t, s.MapFS[name].Data, m.files[name].b)
+	}
+}
+
 func ExampleDir_Snapshot() {
 	s := exampleStore()
 	m := &memTarget{} // a directory: see storectl snapshot

@@ -47,7 +47,7 @@ func (s *copier) cutUnits(name string, used int64) (err error) {
 		size = consumequeue.BatchUnitSize
 	}
 	buf := make([]byte, 512*size)
-	hole := int64(-1) // start of the current zeroed range after a unit
+	hole := int64(-1) // start of the current zeroed range
 	gap := int64(0)   // start of the fillers that depend on the next unit
 	var last consumequeue.Unit
 	for pos := int64(0); ; pos += int64(len(buf)) {
@@ -62,7 +62,7 @@ func (s *copier) cutUnits(name string, used int64) (err error) {
 			}
 			zero, here := u == (consumequeue.Unit{}), pos+int64(at)
 			switch {
-			case zero && hole < 0 && here > 0:
+			case zero && hole < 0:
 				hole = here
 			case !zero && hole >= 0:
 				if err := s.recopy(name, f, hole, here); err != nil {
@@ -88,7 +88,7 @@ func (s *copier) cutUnits(name string, used int64) (err error) {
 	}
 }
 
-// recopy copies a zeroed range between two units again. The broker may have written it just after the first copy
+// recopy copies a zeroed range before a unit again. The broker may have written it just after the first copy
 // passed.
 func (s *copier) recopy(name string, to TargetFile, from, end int64) error {
 	const maxHole = 1 << 20
