@@ -21,6 +21,7 @@ type reader struct {
 	last        Pack // its bytes are in log
 	log         []byte
 	segmentSize int64
+	fetched     int64               // bytes since the last collection
 	sums        map[inside]pack.Sum // at the ends of all objects inside the packs that were read
 }
 
@@ -118,15 +119,16 @@ func (l *Listing) loadMerged(ctx context.Context, tail Pack) error {
 
 var errMissing = fmt.Errorf("the object is missing: %w", fs.ErrNotExist)
 
-// largeObject is the size in bytes from which two dead objects would double the heap.
-const largeObject = 16 << 20
+// maxDead limits the bytes of the objects that are fetched between two collections. They would otherwise double the heap.
+const maxDead = 16 << 20
 
 func (l *Listing) fetch(ctx context.Context, o Object) ([]byte, error) {
 	if o.Size > o.MaxSize() {
 		return nil, &mappedfile.CorruptError{File: o.String(), Err: fmt.Errorf("it has %d bytes, expected at most %d", o.Size, o.MaxSize())}
 	}
-	if o.Size >= largeObject {
+	if l.fetched += o.Size; l.fetched >= maxDead {
 		runtime.GC()
+		l.fetched = 0
 	}
 	object, err := l.Bucket.Get(ctx, o.String(), 0, -1)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -194,7 +196,7 @@ func SegmentFile(offset, segmentSize int64) string {
 
 // Release frees the buffers of the last pack.
 func (l *Listing) Release() {
-	large := cap(l.log) >= largeObject
+	large := cap(l.log) >= maxDead
 	l.decoder, l.last, l.log = pack.Decoder{}, Pack{}, nil
 	if large { // or the heap may grow to twice their size before the next collection
 		runtime.GC()
