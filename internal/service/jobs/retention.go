@@ -325,7 +325,7 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 				results, _ := e.draft.Stored()
 				c := *j
 				c.lane, c.offset, c.physical = g.lane(pops.LaneKey{From: pops.FromRetry, ID: pops.ParkingQueue}), results[n].QueueOffset, results[n].PhysicalOffset
-				c.earlier, c.tries, copies[j] = int32(max(0, j.attempt()-1)), 1, &c
+				c.earlier, c.tries, copies[j] = int32(max(0, j.attempt()-1)), int32(min(1, j.attempt())), &c
 			})
 		}
 	})
