@@ -231,11 +231,20 @@ func (w *world) whyStuck() string {
 	return ""
 }
 
-// followAdvice gives more room to a store that has owed more than its reserve can move, and says so. Nothing else may be stuck.
+// owesTooMuch reports whether a store has owed more than its reserve can move, and says so.
+func (w *world) owesTooMuch(owed int64) bool {
+	if w.store == nil || owed < w.disk.space().reserve/2 {
+		return false
+	}
+	health := w.store.Err()
+	filled := w.model.owedBytes() > (w.model.end-w.model.start)*2/3 // no deletion can help
+	return health != nil && (filled || strings.Contains(health.Error(), "still owes"))
+}
+
+// followAdvice gives more room to such a store. Nothing else may be stuck.
 func (w *world) followAdvice(why string, owed int64) {
 	r, health := w.disk.space(), w.store.Err()
-	filled := w.model.owedBytes() > (w.model.end-w.model.start)*2/3 // no deletion can help
-	if owed < r.reserve/2 || health == nil || !filled && !strings.Contains(health.Error(), "still owes") {
+	if !w.owesTooMuch(owed) {
 		fail("the store is stuck: %s\nErr: %v\nit owes %d bytes, has the log from %d to %d, and %v", why, health, owed, w.model.start, w.model.end, w.usage())
 	}
 	w.say("the store owes %d bytes, and gets more room", owed)

@@ -250,7 +250,11 @@ func (w *world) judgeShortage() {
 		return
 	}
 	if r.other == 0 && r.starved > 20*mostStarved {
-		fail("the store has filled its disk, and has no reserve left: %v", w.usage())
+		if !w.owesTooMuch(w.debt) {
+			fail("the store has filled its disk, and has no reserve left: %v", w.usage())
+		}
+		w.say("the store has owed %d bytes, and gets more room", w.debt)
+		w.disk.locked(func() { w.disk.room.size, w.disk.room.starved = r.size+min(r.size, w.debt), 0 })
 	}
 	if r.other == 0 && w.usage()[layout.LostAndFound] > 0 { // those files are the operator's
 		w.remove(layout.LostAndFound)

@@ -227,6 +227,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		541047: "a cut that empties a queue, and a lost unit",
 		542477: "a member that mends a unit of a dropped queue",
 
+		26780002: "delayed messages fill the disk, and their new queues take the reserve",
 		50250071: "a reset to the end, and a Truncate that fails before it cuts",
 		60251225: "a full disk, and more jobs than MaxBytes allows",
 		75660058: "the first sync of the log fails at the store's own folder",
@@ -263,6 +264,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		200432359: "Truncate waits while retention deletes",
 		200432920: "recovery skips the marks of ordered jobs, and retention follows",
 		200436259: "the clock goes back, and the checkpoint's index file expires before a power cut",
+		203311427: "the clock goes back, and retention parks a released job",
 		210202494: "erase gives two keys the same stars after a round",
 		273091096: "MaxBytes, and values that take a third of a segment",
 		273092489: "a group is founded after a skip has taken the only message of a dropped queue",
