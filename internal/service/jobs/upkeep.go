@@ -29,6 +29,7 @@ type upkeep struct {
 	*Service
 	informed            *Lister // see listClosed
 	nextTick, nextSweep time.Time
+	nextAttempt         time.Time // to attach the open queues, after a failure
 	nextUnlisting       time.Time
 	nextMend, nextEntry time.Time
 	restated            int64 // records that the last compaction wrote
@@ -41,7 +42,11 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	if rest := tickEvery - time.Since(u.cutAt); rest > 0 { // the caller of Truncate finds the log as it was cut
 		return rest
 	}
+	if rest := time.Until(u.nextAttempt); rest > 0 { // the failed attempt itself may have nudged the service
+		return rest
+	}
 	if err := u.attachAll(ctx); err != nil {
+		u.nextAttempt = time.Now().Add(tickEvery)
 		u.complain(err)
 		return tickEvery
 	}

@@ -228,6 +228,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		542477: "a member that mends a unit of a dropped queue",
 
 		26780002: "delayed messages fill the disk, and their new queues take the reserve",
+		26780160: "reading the groups after a cut keeps failing",
 		50250071: "a reset to the end, and a Truncate that fails before it cuts",
 		60251225: "a full disk, and more jobs than MaxBytes allows",
 		75660058: "the first sync of the log fails at the store's own folder",
