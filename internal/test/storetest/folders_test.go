@@ -340,8 +340,8 @@ func TestGetReusesItsCopiesWhereFilesArePinned(t *testing.T) {
 	for range 8 {
 		require.NoError(t, putInto(t, s, "T"))
 	}
-	_, err := s.OffsetAt(t.Context(), "T", 0, 0) // it waits for dispatch, which a Get need not do
-	require.NoError(t, err)
+	_, end := s.Bounds()
+	require.NoError(t, s.WaitDispatched(t.Context(), end)) // one Get may miss the newest messages
 	got := allocsOf(func() {
 		res, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "T"})
 		require.NoError(t, err)
