@@ -359,7 +359,7 @@ func (m *model) accept(r *record) {
 		}
 		return
 	}
-	earlier := slices.DeleteFunc(slices.Clone(m.log), func(e *record) bool { return e.Flag != r.Flag })
+	earlier := slices.DeleteFunc(slices.Clone(m.log), func(e *record) bool { return e.Flag != r.Flag || isJobCopy(e) })
 	repeats := slices.ContainsFunc(earlier, func(e *record) bool { return !waits(e) && string(e.Topic) != names.GiveUpTopic })
 	switch {
 	case queueOf(r) != queue{s.Topic, s.QueueID}:
@@ -454,5 +454,5 @@ func (m *model) checkPaid(before int64) {
 
 // wasPaid reports whether the message of a half record has arrived somewhere.
 func (m *model) wasPaid(half *record) bool {
-	return slices.ContainsFunc(m.log, func(r *record) bool { return r.Flag == half.Flag && !waits(r) })
+	return slices.ContainsFunc(m.log, func(r *record) bool { return r.Flag == half.Flag && !waits(r) && !isJobCopy(r) })
 }

@@ -253,6 +253,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		129360360: "a removal of compaction files fails halfway during Close",
 		129362959: "two cuts leave a revive queue that ends with fillers",
 		129363983: "DropQueue fails to sync its rule, is repeated, and the power goes",
+		145892215: "a commit is lost after its job was copied for a retry",
 		150970257: "a full disk whose log is nearly all timers",
 		150972149: "a cut at the damaged acknowledgement of a renewed check point",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
