@@ -27,6 +27,7 @@ type brokenBatch struct {
 	from, to  int64 // physical offsets that enclose it
 	storeTime int64 // ms; 0 if its head is lost too
 	foreign   bool  // it begins with a record that no batch of check points has
+	marked    bool  // the loss lies after a record of marks, and so after all copies
 }
 
 // search reads the surroundings of one hole.
@@ -168,6 +169,7 @@ func (s *search) follow(span *batchlog.Span) (b brokenBatch, broken bool, _ erro
 		if _, isRevive := revivePlace(r); !isRevive {
 			b.foreign = true
 		}
+		b.marked = b.marked || string(r.Topic) == names.JobsTopic
 		if span.State == batchlog.Whole {
 			break
 		}

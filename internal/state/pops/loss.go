@@ -90,6 +90,9 @@ func Originals(ctx context.Context, log Log, lost Place, cause error) (all []Pla
 	}
 	batches, err := s.brokenBatches()
 	for _, b := range batches {
+		if b.marked {
+			continue
+		}
 		ended, failure := s.endedIn(b)
 		maps.DeleteFunc(ended, func(p Place, _ int64) bool { return p.Key != lost.Key || p == lost })
 		uncopied, unread := s.withoutCopy(b, lost.Key, slices.Collect(maps.Keys(ended)))

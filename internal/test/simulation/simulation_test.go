@@ -254,6 +254,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		129362959: "two cuts leave a revive queue that ends with fillers",
 		129363983: "DropQueue fails to sync its rule, is repeated, and the power goes",
 		145892215: "a commit is lost after its job was copied for a retry",
+		145892675: "the lost trailer of an AckIn, beside a retry queue that a cut has emptied",
 		150970257: "a full disk whose log is nearly all timers",
 		150972149: "a cut at the damaged acknowledgement of a renewed check point",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
