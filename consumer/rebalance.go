@@ -75,20 +75,19 @@ const rebalanceRetry = time.Second
 
 // rebalanceLoop rebalances at startup, on request and periodically.
 func (c *Consumer) rebalanceLoop() {
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(c.opts.RebalanceEvery)
 	defer timer.Stop()
-	for {
-		select {
-		case <-timer.C:
-		case <-c.kick:
-		case <-c.ctx.Done():
-			return
-		}
+	for c.ctx.Err() == nil {
 		next := c.opts.RebalanceEvery
 		if !c.rebalance(c.ctx) {
 			next = min(next, max(client.RetryPause(c.net, rebalanceRetry), rebalanceRetry/4))
 		}
 		timer.Reset(next)
+		select {
+		case <-timer.C:
+		case <-c.kick:
+		case <-c.ctx.Done():
+		}
 	}
 }
 

@@ -36,7 +36,7 @@ type pacer struct {
 }
 
 func newPacer(chore func() bool) *pacer {
-	return &pacer{timer: time.NewTimer(0), hurried: make(chan struct{}, 1), chore: chore}
+	return &pacer{timer: time.NewTimer(streamRest), hurried: make(chan struct{}, 1), chore: chore}
 }
 
 // rest does the chore if the latest records form a stream, and then pauses if that pays. It reports whether the chore is

@@ -111,19 +111,18 @@ func (c *Checker) Lead(ctx context.Context, rounds Rounds) {
 	if c.Check == nil {
 		return
 	}
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(c.Every)
 	defer timer.Stop()
 	defer c.question.end()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		case <-rounds.Wake():
-		}
+	for ctx.Err() == nil {
 		next := rounds.RunDue(ctx, time.Now())
 		c.question.end()
 		timer.Reset(max(time.Millisecond, time.Until(next)))
+		select {
+		case <-ctx.Done():
+		case <-timer.C:
+		case <-rounds.Wake():
+		}
 	}
 }
 
