@@ -180,10 +180,12 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 	s.dispatch = dispatch.New(parts, nil, d.LogEnd, s.opts.Logger)
 	s.reader = reader.New(parts, &s.dispatch.Offset)
 	s.createWriter()
-	if err := errors.Join(s.createServices(), s.progress.Replay(s.lastStop, s.batches.CatchUp)); err != nil {
+	if err := errors.Join(s.adoptEnds(), s.createServices(), s.progress.Replay(s.lastStop, s.batches.CatchUp)); err != nil {
 		return err
 	}
-	s.adoptEnds()
+	if err := s.adoptEnds(); err != nil {
+		return err
+	}
 	return s.services.review(ctx, s.unsettled())
 }
 

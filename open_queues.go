@@ -93,13 +93,22 @@ func (s *opener) restartDeleted() {
 }
 
 // adoptEnds gives the queues of a read-only store the ends that opening for writing would. A member gets its lost messages
-// back from its group, so only the saved ends count there.
-func (s *opener) adoptEnds() {
+// back from its group, so only the saved ends count there. Like resumeEnds, it runs before and after the services are created.
+func (s *opener) adoptEnds() (err error) {
 	if errors.Is(s.role.checkDir(), ErrMember) {
 		ends.New(s.idle).Raise(s.queues, false)
-		return
+	} else {
+		s.raiseEnds()
 	}
-	s.raiseEnds()
+	for q := range s.queues.All() {
+		if len(q.Segments()) > 0 {
+			continue
+		}
+		if _, end := q.Bounds(); end == 0 && q.NextOffset() > 0 {
+			err = errors.Join(err, s.queues.InMemory(func() error { return q.Resume(q.NextOffset()) }))
+		}
+	}
+	return err
 }
 
 // resumeEnds raises the ends of the queues and saves those that the files do not show. That happens before the first put,

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// InMemory runs change on a read-only table. Meanwhile [Table.Ensure], [Queue.Append], [Queue.AppendAfterGap], [Queue.Set] and
-// [Queue.TruncateAfter] work without touching a file, and readers see the result afterwards. Each changed unit takes 20 bytes of
-// memory, as does each later one. Nobody else may use the table during the call.
+// InMemory runs change on a read-only table. Meanwhile [Table.Ensure], [Queue.Append], [Queue.AppendAfterGap], [Queue.Set],
+// [Queue.Resume] and [Queue.TruncateAfter] work without touching a file, and readers see the result afterwards. Each changed unit
+// takes 20 bytes of memory, as does each later one. Nobody else may use the table during the call.
 func (t *Table) InMemory(change func() error) error {
 	t.inMemory = true
 	defer func() { t.inMemory = false }()

@@ -50,7 +50,9 @@ func (q *Queue) Resume(index int64) error {
 	if q.files || index < 0 || index > math.MaxInt64/UnitSize-1 {
 		return fmt.Errorf("resume queue %s/%d at %d: %w", q.topic, q.id, index, mappedfile.ErrOutOfRange)
 	}
-	if err := q.segs.Begin(q.segmentOf(index)); err != nil {
+	if q.table.inMemory {
+		q.overlay = &overlay{from: index}
+	} else if err := q.segs.Begin(q.segmentOf(index)); err != nil {
 		return q.fail(index, err)
 	}
 	q.edges.Store(nil)
