@@ -62,7 +62,13 @@ func (w *world) dropQueue() {
 	end := m.end
 	w.say("%v is dropped before %d", q, end)
 	m.drops.at, m.drops.underWay = append(m.drops.at, end), true
-	for !w.ok("DropQueue", w.store.DropQueue(w.ctx, q.topic, q.id, end)) {
+	for tries := 1; !w.ok("DropQueue", w.store.DropQueue(w.ctx, q.topic, q.id, end)); tries++ {
+		if tries == 20 {
+			fail("DropQueue keeps failing")
+		} else if tries == 10 && w.disk.space().size > 0 { // it needs a checkpoint, and so room for the copies of compacted topics
+			w.disk.locked(func() { w.disk.room.size += m.end - m.start })
+			w.leave(1<<40, false)
+		}
 		if w.settle(); !w.healthy() || w.oneIn(2) {
 			w.stop(pick(w, alive, killed, powerCut))
 			w.whole = false // a member drops queues only while it joins

@@ -253,6 +253,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		129360360: "a removal of compaction files fails halfway during Close",
 		129362959: "two cuts leave a revive queue that ends with fillers",
 		129363983: "DropQueue fails to sync its rule, is repeated, and the power goes",
+		138050652: "a queue is dropped on a disk that has no room for a checkpoint",
 		145892215: "a commit is lost after its job was copied for a retry",
 		145892675: "the lost trailer of an AckIn, beside a retry queue that a cut has emptied",
 		150970257: "a full disk whose log is nearly all timers",
