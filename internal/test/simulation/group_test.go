@@ -33,13 +33,16 @@ type group struct {
 	next map[string]map[int32]int64 // nil outside a term, and after a failure
 }
 
-// lead begins a term.
+// lead begins a term. A member that cannot begin one refuses changes.
 func (g *group) lead() {
 	if g == nil {
 		return
 	}
 	w := g.world
 	if w.settle(); !w.healthy() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.halt()
 		return
 	}
 	state := w.store.State()

@@ -256,6 +256,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		138050652: "a queue is dropped on a disk that has no room for a checkpoint",
 		145892215: "a commit is lost after its job was copied for a retry",
 		145892675: "the lost trailer of an AckIn, beside a retry queue that a cut has emptied",
+		148591923: "a group is resumed on a member that could not begin its term",
 		150970257: "a full disk whose log is nearly all timers",
 		150972149: "a cut at the damaged acknowledgement of a renewed check point",
 		156610595: "a failed sync, and an opening that cannot write its pages again",
