@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 // openingLog opens and closes a broker, and returns its log.
@@ -72,5 +73,26 @@ func TestAStoreWithoutTopicSettingsOffersItsQueues(t *testing.T) {
 		w.stop()
 		w.start()
 		require.Equal(t, remoting.TopicNotExist, w.peer().pull(pulling{topic: "T"}).Code)
+	})
+}
+
+func TestAQueueThatIsNewerThanTheTableOfAWorkQueueIsOffered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := small("4.9")
+		s, err := rocketstore.Open("", &o.Store)
+		require.NoError(t, err)
+		_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("job")})
+		require.NoError(t, err)
+		q, err := workqueue.Open(s, "T", "workers", nil)
+		require.NoError(t, err)
+		jobs, err := q.Receive(t.Context(), 1)
+		require.NoError(t, err)
+		require.NoError(t, errors.Join(jobs[0].Ack(t.Context()), q.Close(t.Context()), s.Close(t.Context())))
+
+		s, err = rocketstore.Open("", &o.Store)
+		require.NoError(t, err)
+		_, err = s.Put(t.Context(), &message.Message{Topic: "T", QueueID: 11, Body: []byte("later")})
+		require.NoError(t, errors.Join(err, s.Abandon()))
+		require.Equal(t, []string{"later"}, bodies(t, newWorld(t, o).peer().pull(pulling{topic: "T", queue: 11})))
 	})
 }

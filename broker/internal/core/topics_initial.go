@@ -57,7 +57,7 @@ func (c *Topics) applyQuota() {
 // clientDefaultQueues is the number of queues that clients request for a new topic.
 const clientDefaultQueues = 4
 
-// adoptTopics creates topics for the queues of a store that has no topic table, such as one made by an import.
+// adoptTopics lists all queues of a store whose topics no broker has listed, such as one made by an import or by a program.
 func (c *Topics) adoptTopics(ctx context.Context) error {
 	if c.topics.Complete() {
 		return nil
@@ -70,6 +70,9 @@ func (c *Topics) adoptTopics(ctx context.Context) error {
 		if message.ValidTopic(q.Topic) && q.QueueID < meta.MaxQueues && !c.isSystemTopic(q.Topic) && !strings.HasPrefix(q.Topic, names.LightQueuePrefix) {
 			queues[q.Topic] = max(queues[q.Topic], q.QueueID+1)
 		}
+	}
+	if err := c.topics.Widen(queues); meta.UnlessDiskFull(err) != nil {
+		return err
 	}
 	var list []*config.Topic
 	for _, name := range slices.Sorted(maps.Keys(queues)) {

@@ -112,6 +112,18 @@ func (t *Topics) CreateAll(list []*config.Topic) (bool, error) {
 	})
 }
 
+// Widen makes at least some queues of each listed topic readable. Producers keep their queues, so the order of a key holds.
+func (t *Topics) Widen(queues map[string]int32) error {
+	return t.Edit(func(table *config.Topics) (changed bool) {
+		for name, c := range table.Table.All() {
+			if c.ReadQueues < queues[name] {
+				c.ReadQueues, changed = queues[name], true
+			}
+		}
+		return changed
+	})
+}
+
 // CreateRetries is CreateAll for the retry topics of consumers that join. They may stay unsaved until their first message.
 func (t *Topics) CreateRetries(list []*config.Topic) (bool, error) {
 	if !t.lacksAny(list) {

@@ -284,6 +284,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		307170762: "copies that find no room, and trims of other topics that use up their share of the reserve",
 		308490052: "a cut of the only timer while the clock shows 1970",
 		308492360: "a broken batch, and a group that later passes the gap of a cut",
+		323380420: "a topic gains a queue after a work queue has listed it, and a copy follows",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
