@@ -128,10 +128,13 @@ func (s *Service) NotifyClientTermination(ctx context.Context, req *pb.NotifyCli
 	x := &call{code: remoting.UnregisterClient, group: req.Group.GetName()}
 	x.invalid = checkClient(pb.ClientType_CLIENT_TYPE_UNSPECIFIED, x.group)
 	return &pb.NotifyClientTerminationResponse{Status: s.serve(ctx, x, func() error {
-		err := s.core.Members.Leave(ctx, &x.who, "", x.group)
-		if c := s.roster.find(keyOf(x)); c != nil && err == nil {
+		if err := s.core.Members.Leave(ctx, &x.who, "", x.group); err != nil {
+			return err
+		}
+		s.departures.add(keyOf(x))
+		if c := s.roster.find(keyOf(x)); c != nil {
 			c.leave(errTerminated)
 		}
-		return err
+		return nil
 	})}, nil
 }

@@ -189,3 +189,20 @@ func TestAStreamThatAClientLeavesOpenEndsAfterItsShutdown(t *testing.T) {
 		require.ErrorContains(t, err, errTerminated.Error())
 	})
 }
+
+func TestAStreamThatFollowsAShutdownEndsUnlessItComesMuchLater(t *testing.T) {
+	withBroker(t, func(t *testing.T, b *testBroker) {
+		u := b.user("a", "G")
+		var cancel context.CancelFunc
+		u.ctx, cancel = context.WithTimeout(u.ctx, time.Minute)
+		defer cancel()
+		wantCode(t, pb.Code_OK, u.terminate())
+		stream, _ := u.announce(publishing("DELAY"))
+		_, err := stream.Recv()
+		require.ErrorContains(t, err, errTerminated.Error())
+
+		stream, _ = u.announce(publishing("DELAY"))
+		_, err = stream.Recv()
+		require.NotContains(t, err.Error(), errTerminated.Error())
+	})
+}

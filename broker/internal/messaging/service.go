@@ -34,13 +34,14 @@ type Service struct {
 
 	cluster clusterMemory
 
-	roster    roster
-	holders   holders
-	unpackers unpackers
-	unread    unread
-	pending   budget.Pool   // the bytes of the calls on connections that have signed in
-	turns     chan struct{} // see readInTurn
-	warned    throttle
+	roster     roster
+	departures departures
+	holders    holders
+	unpackers  unpackers
+	unread     unread
+	pending    budget.Pool   // the bytes of the calls on connections that have signed in
+	turns      chan struct{} // see readInTurn
+	warned     throttle
 
 	running context.Context // ends with Drain
 	drain   context.CancelFunc

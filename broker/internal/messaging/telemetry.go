@@ -49,6 +49,9 @@ func (s *Service) serveTelemetry(stream pb.MessagingService_TelemetryServer) err
 		s.warn(x, "gRPC stream refused", statusOf(err))
 		return t.refuse(ctx, statusOf(err))
 	}
+	if s.departures.has(c.key) {
+		defer time.AfterFunc(shutdownTime, func() { end(errTerminated) }).Stop()
+	}
 	settings := make(chan *pb.Settings)
 	go t.read(ctx, settings)
 	detach := t.attach(c, end)
@@ -83,10 +86,6 @@ func (s *Service) serveTelemetry(stream pb.MessagingService_TelemetryServer) err
 		}
 	}
 }
-
-// shutdownTime is how long a client that shuts down has for ending its stream. The Java client may open a new stream meanwhile,
-// and then waits until the broker ends it.
-const shutdownTime = 10 * time.Second
 
 // attach makes this the stream of a client, and ends it if the client falls silent or shuts down.
 func (t *telemetry) attach(c *client, end context.CancelCauseFunc) (detach func()) {
