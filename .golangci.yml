@@ -1,9 +1,6 @@
 # golangci-lint v2. "CI_STAGES=lint bash .ci/run" runs it on every module.
 version: "2"
 
-run:
-  timeout: 10m
-
 linters:
   default: standard
   enable:
