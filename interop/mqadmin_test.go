@@ -26,9 +26,18 @@ const toolDriver = "rocketstore.interop.ToolDriver"
 // mqadmin exits with status 0 after most failures and prints an exception, so exceptions are compared too.
 // INTEROP_MQADMIN=quick runs the commands in one JVM, and therefore compares only their output.
 func TestEveryMqadminCommandMatchesTheRealServers(t *testing.T) {
+	avoidMidnight()
 	compareWithRealServers(t, "mqadmin", func(t *testing.T, run *scriptRun) {
 		require.Empty(t, run.untried, "subcommands that the script lacks")
 	})
+}
+
+// avoidMidnight waits for a new day that is near. Brokers count messages by day, and two scripts would meet it at different lines.
+func avoidMidnight() {
+	year, month, day := time.Now().Date()
+	if left := time.Until(time.Date(year, month, day+1, 0, 0, 0, 0, time.Local)); left < 15*time.Minute {
+		time.Sleep(left)
+	}
 }
 
 const ourToolBroker = "127.0.0.1:10921"
