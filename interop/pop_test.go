@@ -4,12 +4,14 @@ package interop_test
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +38,16 @@ func behindProxy(t *testing.T, quick bool) {
 	ns := startOurs(t, namesrv.Options{})
 	o := broker.Options{NameServers: []string{ns.addr}, Dir: t.TempDir()}
 	o.Store.Checks.Every = time.Second
+	// The proxy's own consumer skips a heartbeat while another is under way. Its pulls then name a subscription that it has
+	// not announced yet.
+	var refusedOtherwise atomic.Int32
+	o.Hooks.After = func(_ context.Context, r *broker.Request, code int32, _ time.Duration) {
+		const held = -1
+		expected := []int32{held, remoting.Success, remoting.PullNotFound, remoting.PullRetryImmediately, remoting.SubscriptionNotLatest}
+		if r.Code == remoting.PullMessage && !slices.Contains(expected, code) {
+			refusedOtherwise.Store(code)
+		}
+	}
 	b := startOurBroker(t, o)
 	cases := append(fiveCases(), grpcCase{"dead", "NORMAL", deadLetterCase(b, nil)}, grpcCase{"deadfifo", "FIFO", deadLetterCase(b, fields{"order": "one"})})
 	if !quick {
@@ -58,7 +70,9 @@ func behindProxy(t *testing.T, quick bool) {
 	stats := b.broker.Stats()
 	require.Equal(t, quick, stats.Requests[remoting.BatchAckMessage] > 0)
 	delete(stats.Refusals, remoting.EndTransaction) // a slow producer answers two checks
+	delete(stats.Refusals, remoting.PullMessage)
 	require.Empty(t, stats.Refusals)
+	require.Zero(t, refusedOtherwise.Load(), "the response code of a pull")
 	require.Eventually(t, func() bool { return b.broker.Store().Stats().Jobs == 0 }, patience, 50*time.Millisecond)
 	if !quick {
 		abandonCase(b, nil)(t, c.on("restart"))
