@@ -355,7 +355,9 @@ public final class GrpcContract {
             Thread.sleep(100);
         }
         Thread.sleep(3000);
-        equal(count, got.size());
+        if (got.size() != count) {
+            throw new AssertionError(new Throwable().getStackTrace()[1] + ": want " + count + " messages, got " + got.size() + ": " + texts(got));
+        }
         return got;
     }
 
