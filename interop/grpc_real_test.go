@@ -48,7 +48,9 @@ func TestGRPCContractHoldsForBothBrokers(t *testing.T) {
 	t.Run("ours", func(t *testing.T) { check(t, startGRPCBroker(t, builtStorectl(t), 0).names) })
 	t.Run("real", func(t *testing.T) {
 		// With the default maxMessageSize, the largest timer that the original accepts stops all later ones.
-		_, names := startRealWithProxy(t, "maxMessageSize=4300000\nenablePropertyFilter=true\nwaitTimeMillsInSendQueue=10000\n")
+		// It marks a commit seconds later. On a slow machine, the default transactionTimeOut lets a check come first.
+		_, names := startRealWithProxy(t, "maxMessageSize=4300000\nenablePropertyFilter=true\nwaitTimeMillsInSendQueue=10000\n"+
+			"transactionTimeOut=20000\n")
 		check(t, names)
 	})
 }
