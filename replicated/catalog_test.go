@@ -319,7 +319,7 @@ func TestANewLeaderKnowsTheSubscribersThatRetentionWaitsFor(t *testing.T) {
 
 func TestATopicThatRocketMQDeletedIsNewOnAllMembers(t *testing.T) {
 	longtest.Only(t)
-	g := newGroup(t, func(_ int, o *Options) { o.Store = rocketstore.Options{} })
+	g := newGroup(t, func(_ int, o *Options) { o.Store = rocketstore.Options{HoldDelayed: true} }) // a message for Gone is due
 	g.opts[0].Dir = golden.Unpack(t, "deleted-topics/4.9.7-clean")
 	g.start(0, 1, 2)
 	g.awaitVoters(0, 1, 2)
