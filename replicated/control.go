@@ -104,11 +104,13 @@ func (c *Client) callLeader(ctx context.Context, via []string, req request) erro
 		if errors.Is(err, ErrCredentials) { // one member with wrong credentials must not prevent its own removal
 			refusals++
 			resp.Final = refusals >= len(via)
-		} else if err == nil && resp.Status.Leader == "" {
-			err = fmt.Errorf("member %s knows no leader; a majority must be running", resp.Status.Addr)
 		} else if err == nil {
 			refusals = 0
-			resp, err = c.call(ctx, resp.Status.Leader, req)
+			if resp.Status.Leader == "" {
+				err = fmt.Errorf("member %s knows no leader; a majority must be running", resp.Status.Addr)
+			} else {
+				resp, err = c.call(ctx, resp.Status.Leader, req)
+			}
 		}
 		if err == nil || resp.Final {
 			return err

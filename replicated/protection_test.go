@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"io"
 	"log/slog"
@@ -116,6 +117,18 @@ func TestAProtectedGroupAdmitsOnlyItsOwnSecret(t *testing.T) {
 		require.NotErrorIs(t, err, ErrCredentials)
 		return len(g.members[1].Status().Peers) == 2
 	})
+}
+
+func TestAChangeWaitsForALeaderBesideAMemberWithAnotherSecret(t *testing.T) {
+	secret := newSecret(t)
+	g := newGroup(t)
+	g.opts[0].Protection, g.opts[1].Protection = newSecret(t), secret
+	g.start(0, 1)
+	via := g.opts[0].Peers[:2]
+	ctx, cancel := context.WithTimeout(t.Context(), 10*retryLeader)
+	defer cancel()
+	require.ErrorIs(t, g.clientWith(secret).Remove(ctx, via, via[0]), context.DeadlineExceeded)
+	require.ErrorIs(t, g.clientWith(newSecret(t)).Remove(t.Context(), via, via[0]), ErrCredentials, "all refuse")
 }
 
 func TestCredentialsNeverChangeAnUnprotectedGroup(t *testing.T) {
