@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -132,6 +134,19 @@ func TestAStoppedBrokerServesNobody(t *testing.T) {
 		require.False(t, w.broker.Ready())
 		require.ErrorIs(t, w.broker.Serve(context.Background(), testport.NewPipe()), broker.ErrClosed)
 		require.NoError(t, w.broker.Shutdown(context.Background()))
+	})
+}
+
+func TestAShutdownWhileServeBeginsIsNoError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := small("4.9")
+		b, err := broker.New(t.Context(), &o)
+		require.NoError(t, err)
+		l := testport.NewPipe()
+		l.OnAddr = func() { require.NoError(t, b.Shutdown(t.Context())) }
+		require.NoError(t, b.Serve(t.Context(), l))
+		_, err = l.Accept()
+		require.ErrorIs(t, err, net.ErrClosed)
 	})
 }
 

@@ -68,6 +68,18 @@ func TestServeEndsWithItsContext(t *testing.T) {
 	})
 }
 
+func TestAShutdownWhileServeBeginsIsNoError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := namesrv.New(nil)
+		require.NoError(t, err)
+		l := testport.NewPipe()
+		l.OnAddr = func() { require.NoError(t, s.Shutdown(t.Context())) }
+		require.NoError(t, s.Serve(t.Context(), l))
+		_, err = l.Accept()
+		require.ErrorIs(t, err, net.ErrClosed)
+	})
+}
+
 func TestStopWithoutServe(t *testing.T) {
 	s, err := namesrv.New(nil)
 	require.NoError(t, err)

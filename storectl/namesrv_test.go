@@ -120,6 +120,16 @@ func TestNamesrvServesAndStopsOnSIGTERM(t *testing.T) {
 	require.Error(t, err)
 }
 
+func TestNamesrvStopsCleanlyBeforeItServes(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 20 { // the stop mostly comes first, but not always
+		var errOut bytes.Buffer
+		status := run(ctx, []string{"namesrv", "--port", "0", "--home", golden.TempDir(t)}, io.Discard, &errOut)
+		require.Equal(t, cli.StatusFine, status, errOut.String())
+	}
+}
+
 func TestNamesrvHomeComesFromTheEnvironment(t *testing.T) {
 	t.Setenv("ROCKETMQ_HOME", "/opt/from-env")
 	for want, args := range map[string][]string{"/opt/from-env": nil, "/opt/from-flag": {"--home", "/opt/from-flag"}} {

@@ -170,10 +170,11 @@ func NewServer(o *ServerOptions) (*Server, error) {
 }
 
 // Serve accepts connections from l until [Server.Shutdown] is called, or until ctx ends, which closes everything at once.
-// It closes l and returns nil, or the error that ended accepting. It may be called for several listeners.
+// It closes l and returns nil, or the error that ended accepting. It may be called for several listeners. After Shutdown,
+// it only closes l.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	if !s.addListener(l) {
-		return errors.Join(fmt.Errorf("server: %w", ErrClosed), l.Close())
+		return l.Close()
 	}
 	defer s.removeListener(l)
 	stop := context.AfterFunc(ctx, func() { _ = s.Shutdown(ctx) }) // ctx has ended, so Shutdown does not wait

@@ -185,7 +185,10 @@ func TestShutdownAnswersWhatWasReadAndClosesTheRest(t *testing.T) {
 		_, err = c.Call(within(t, time.Second), "a", remoting.NewRequest(1))
 		require.ErrorIs(t, err, remoting.ErrConnect)
 		require.NoError(t, s.Shutdown(within(t, time.Second))) // twice is fine
-		require.ErrorIs(t, s.Serve(t.Context(), testport.NewPipe()), remoting.ErrClosed)
+		late := testport.NewPipe()
+		require.NoError(t, s.Serve(t.Context(), late))
+		_, err = late.Accept()
+		require.ErrorIs(t, err, net.ErrClosed)
 	})
 }
 

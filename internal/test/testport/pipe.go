@@ -10,6 +10,8 @@ import (
 // Pipe is a listener in memory: it accepts the connections that [Pipe.Dial] opens. With it, tests run whole servers and
 // clients inside a synctest bubble, where sockets do not work.
 type Pipe struct {
+	OnAddr func() // if set, Addr calls it
+
 	queue  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
@@ -48,7 +50,12 @@ func (p *Pipe) Close() error {
 }
 
 // Addr implements net.Listener.
-func (p *Pipe) Addr() net.Addr { return pipeAddr{} }
+func (p *Pipe) Addr() net.Addr {
+	if p.OnAddr != nil {
+		p.OnAddr()
+	}
+	return pipeAddr{}
+}
 
 type pipeAddr struct{}
 

@@ -94,7 +94,13 @@ func serveNamesrv(ctx context.Context, a *cli.App, o *namesrv.Options, f *namesr
 		return errors.Join(err, l.Close())
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- s.Serve(context.WithoutCancel(ctx), l) }()
+	go func() {
+		err := s.Serve(context.WithoutCancel(ctx), l)
+		if errors.Is(err, namesrv.ErrClosed) { // it stopped before it began to serve
+			err = nil
+		}
+		ended <- err
+	}()
 	if err := cli.Announce(a, "name server", l.Addr().String(), probes.Addr); err != nil {
 		return errors.Join(err, s.Shutdown(ctx), <-ended, probes.Stop(ctx))
 	}
