@@ -90,14 +90,13 @@ func (r *GetResult) Release() {
 		clear(r.views)
 		clear(r.Records)
 		used.records, used.offsets, used.views = r.Records[:0], r.Offsets[:0], r.views[:0]
-		used.pool.Put(used)
+		spares.Put(used)
 	}
 	r.views, r.Records, r.Offsets, r.spare = nil, nil, nil, nil
 }
 
 // spare holds the slices of a result between two Gets.
 type spare struct {
-	pool      *sync.Pool
 	returns   atomic.Uint64 // counts the releases
 	records   []commitlog.Record
 	offsets   []int64
@@ -105,6 +104,9 @@ type spare struct {
 	selection selection // used only while records are collected
 	archived  archive.Batch
 }
+
+// spares serves all stores. A pool inside a store would keep it alive for one collection after Close.
+var spares = sync.Pool{New: func() any { return new(spare) }}
 
 // maxScan limits how many units one Get scans while a filter or a gap skips them. Java's limit is 16,000 bytes.
 const maxScan = 800
@@ -176,7 +178,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 			res.Status = OffsetOverflowOne
 		}
 	default:
-		res.spare = s.spares.Get().(*spare)
+		res.spare = spares.Get().(*spare)
 		res.Records, res.Offsets, res.views, res.loan = res.spare.records, res.spare.offsets, res.spare.views, res.spare.returns.Load()
 		var err error
 		if old != nil {
@@ -188,7 +190,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 			res.Min = max(res.Min, min(res.Next, s.firstKept(q)))
 		}
 		if len(res.Records) == 0 { // an empty result needs no Release
-			s.spares.Put(res.spare)
+			spares.Put(res.spare)
 			res.Records, res.Offsets, res.views, res.spare = nil, nil, nil, nil
 		}
 		return res, err

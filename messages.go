@@ -128,8 +128,8 @@ func (s *Store) copyNext(q *consumequeue.Queue, at, end int64, ahead *readAhead)
 		a = s.tiered.Archive(q) // retention has overtaken the read
 	}
 	if cuts := len(s.cuts.list); len(ahead.entries) == 0 || ahead.entries[0].offset < at || ahead.cuts != cuts {
-		spare := s.spares.Get().(*spare)
-		defer s.spares.Put(spare)
+		spare := spares.Get().(*spare)
+		defer spares.Put(spare)
 		b := &spare.archived
 		b.Reset(32, 64<<10, nil)
 		e.offset, err = a.Read(at, end, b) // after some records, the next read repeats the error

@@ -66,7 +66,6 @@ type attempt struct {
 func openStore(ctx context.Context, dir string, opts Options, newRole func(*Store) role, try *attempt) (*Store, error) {
 	s := &opener{Store: &Store{opts: opts, fsys: opts.FS, inherited: map[*consumequeue.Queue]bool{}}, attempt: try}
 	s.role = newRole(s.Store)
-	s.spares.New = func() any { return &spare{pool: &s.spares} }
 	if err := s.openDir(dir, opts.ReadOnly); err != nil {
 		return nil, err
 	}

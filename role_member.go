@@ -25,16 +25,17 @@ type memberRole struct {
 	replicator Replicator
 	leading    atomic.Bool
 	terms      chan func(open context.Context) // run one by one in the background, so that Close waits for them
-	proposals  sync.Pool                       // of *Change
 }
 
 // maxReplicatedRun limits a run or a batch in a group, in bytes, because members exchange it in one piece.
 const maxReplicatedRun = 16 << 20
 
+var proposals = sync.Pool{New: func() any { return new(Change) }}
+
 // propose passes a change to the Replicator, in its public form.
 func (r *memberRole) propose(ctx context.Context, c *change.Change) error {
-	proposal := r.proposals.Get().(*Change)
-	defer r.proposals.Put(proposal)
+	proposal := proposals.Get().(*Change)
+	defer proposals.Put(proposal)
 	*proposal = Change{Records: c.Records, Owed: c.Reserve != reserve.None, Ends: proposal.Ends[:0], Results: proposal.Results[:0]}
 	for _, run := range c.Runs {
 		proposal.Ends = append(proposal.Ends, run.To)

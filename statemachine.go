@@ -75,7 +75,6 @@ func OpenStateMachine(ctx context.Context, dir string, o *Options, group Replica
 	}
 	opts.Sync, opts.Write = SyncInterval, mappedfile.Pwrite
 	member := &memberRole{replicator: group, terms: make(chan func(context.Context))}
-	member.proposals.New = func() any { return new(Change) }
 	s, err := openWith(ctx, dir, opts, func(s *Store) role {
 		member.store = s
 		return member

@@ -96,8 +96,6 @@ type Store struct {
 
 	maxMessageSize atomic.Int32 // that option, as last set
 
-	spares sync.Pool // of *spare, for the results of Get
-
 	closed     atomic.Bool
 	closing    sync.Mutex // held by Close and Abandon
 	stop       context.CancelFunc

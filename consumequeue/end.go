@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sort"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -18,6 +19,8 @@ const stepBack = 2 * mappedfile.PageSize / UnitSize
 
 // searchBuffer holds the units that the search for an end reads at once.
 type searchBuffer [stepBack * UnitSize]byte
+
+var searchBuffers = sync.Pool{New: func() any { return new(searchBuffer) }} // see BenchmarkScale in package bench
 
 // javaRecoverSegments is how many of a queue's last files Java's recovery reads.
 const javaRecoverSegments = 3
@@ -75,8 +78,8 @@ func newStretch(from int64, b []byte) stretch {
 // inOrderSince reads backwards from s and reports whether the units are in order, back to a durable one or as far as
 // the thorough search reads.
 func (q *Queue) inOrderSince(s stretch, durable int64) bool {
-	buffer := q.table.buffers.Get().(*searchBuffer)
-	defer q.table.buffers.Put(buffer)
+	buffer := searchBuffers.Get().(*searchBuffer)
+	defer searchBuffers.Put(buffer)
 	start, _ := q.segs.Bounds()
 	start = max(start, q.segmentOf(s.from)-(javaRecoverSegments-1)*q.segs.SegmentSize())
 	for s.ordered && s.reaches > durable && s.from > start/UnitSize {
@@ -155,8 +158,8 @@ func (q *Queue) searchFile(s mappedfile.SegmentInfo) (e *edges, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	buffer := q.table.buffers.Get().(*searchBuffer)
-	defer q.table.buffers.Put(buffer)
+	buffer := searchBuffers.Get().(*searchBuffer)
+	defer searchBuffers.Put(buffer)
 	mappedfile.SetReadAhead(f, false)
 	size := dataEnd(f, s.Length)
 	search := endSearch{file: io.NewSectionReader(f, 0, size), b: buffer[:]}

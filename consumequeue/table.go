@@ -54,10 +54,9 @@ type Table struct {
 	dirty   []*Queue // queues written since their last sync; guarded by dirtyMu
 	spare   []*Queue // guarded by syncMu
 
-	grown   grownQueues
-	holes   atomic.Int64
-	added   atomic.Int64
-	buffers sync.Pool // of *searchBuffer; see BenchmarkScale in package bench
+	grown grownQueues
+	holes atomic.Int64
+	added atomic.Int64
 }
 
 // Stats are counters of a [Table].
@@ -81,7 +80,6 @@ func OpenTable(fsys mappedfile.FS, dir string, o *Options) (*Table, error) {
 		shelf:  make(map[string][]shelved),
 		order:  btree.NewG(btreeDegree, (*Queue).before),
 	}
-	t.buffers.New = func() any { return new(searchBuffer) }
 	if err := t.list(); err != nil {
 		return nil, errors.Join(err, t.Abandon())
 	}

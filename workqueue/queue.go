@@ -60,7 +60,6 @@ type Options struct {
 type Queue struct {
 	core    *jobs.Queue
 	request jobs.Request
-	rooms   sync.Pool // of *[]jobs.Delivery
 }
 
 // Open starts or continues the work of a group. A new group starts at the oldest message, and the topic need not exist yet.
@@ -90,7 +89,6 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 		return nil, err
 	}
 	q = &Queue{request: jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second)}}
-	q.rooms.New = func() any { return new([]jobs.Delivery) }
 	if len(tags) > 0 {
 		q.request.Code = filter.ParseTags(o.Filter).Matches
 		q.request.Match = func(m *message.Message) bool { return slices.Contains(tags, m.Tag()) }
@@ -123,6 +121,8 @@ func checkDuration(what string, d time.Duration) error {
 	return nil
 }
 
+var rooms = sync.Pool{New: func() any { return new([]jobs.Delivery) }}
+
 // Receive waits for at least one job, and returns at most n. It returns jobs or an error, never both.
 // It also waits while the [rocketstore.ConsumerGroup] is paused or over its rate.
 //
@@ -134,8 +134,8 @@ func (q *Queue) Receive(ctx context.Context, n int) ([]*Job, error) {
 	}
 	request := q.request
 	request.Max = n
-	room := q.rooms.Get().(*[]jobs.Delivery)
-	defer q.rooms.Put(room)
+	room := rooms.Get().(*[]jobs.Delivery)
+	defer rooms.Put(room)
 	got, err := q.core.Receive(ctx, &request, *room)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,6 @@ type outbox struct {
 	mu     sync.Mutex
 	buf    []byte        // not yet taken by the writer
 	spare  []byte        // the next buf, returned by the writer
-	large  sync.Pool     // *[]byte that are too large to keep for long: the garbage collector frees those of idle connections
 	queued int64         // bytes put since the start
 	room   chan struct{} // closed when buf is taken; nil if no sender waits
 	taken  bool          // the writer is writing; it checks buf again afterwards
@@ -33,6 +32,9 @@ type outbox struct {
 
 // keepBuffer is the size of the largest buffer that is kept for reuse.
 const keepBuffer = 64 << 10
+
+// largeBuffers holds the *[]byte that are too large for a connection to keep.
+var largeBuffers sync.Pool
 
 // eagerLimits is how many times the limit may wait to be written before an eager sender has to wait.
 const eagerLimits = 32
@@ -105,7 +107,7 @@ func (o *outbox) grow(n int) {
 	if need <= max(cap(o.buf), keepBuffer) {
 		return
 	}
-	large, ok := o.large.Get().(*[]byte)
+	large, ok := largeBuffers.Get().(*[]byte)
 	if !ok || cap(*large) < need {
 		large = new(make([]byte, 0, need+min(need, o.limit)))
 	}
@@ -208,7 +210,7 @@ func (o *outbox) keep(b []byte) {
 		o.spare = b[:0]
 		return
 	}
-	o.large.Put(&b)
+	largeBuffers.Put(&b)
 }
 
 // freeWaiters wakes the senders that wait for room. The caller holds mu.

@@ -12,6 +12,7 @@ package change
 
 import (
 	"context"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
@@ -64,24 +65,29 @@ type Result struct {
 	StoreHost      message.Host
 }
 
+var changes = sync.Pool{New: func() any { return &Change{Records: make([]byte, 0, 8<<10), Light: new(Numbering)} }}
+
 // NewChange returns an empty change. The caller releases it.
 func (e *Encoder) NewChange() *Change {
-	if c, ok := e.changes.Get().(*Change); ok {
-		return c
-	}
-	return &Change{Records: make([]byte, 0, 8<<10), Light: new(Numbering), encoder: e}
+	c := changes.Get().(*Change)
+	c.encoder = e
+	return c
 }
 
 // Reset empties the change and keeps its memory.
 func (c *Change) Reset() {
+	clear(c.Runs) // they point to queues
+	clear(c.Light.units)
+	clear(c.Light.runs)
 	*c = Change{Records: c.Records[:0], Runs: c.Runs[:0], Ends: c.Ends[:0], Results: c.Results[:0], Light: c.Light, encoder: c.encoder}
-	c.Light.units = c.Light.units[:0]
+	c.Light.units, c.Light.runs = c.Light.units[:0], c.Light.runs[:0]
 }
 
 // Release returns the change to its pool.
 func (c *Change) Release() {
 	c.Reset()
-	c.encoder.changes.Put(c)
+	c.encoder = nil
+	changes.Put(c)
 }
 
 // Add adds a message as a run of its own. After an error the change is as before.

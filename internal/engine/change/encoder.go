@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -33,8 +32,6 @@ type Encoder struct {
 
 	// NewQueues counts the queues that were created. Their files follow at dispatch.
 	NewQueues atomic.Int64
-
-	changes sync.Pool
 }
 
 // Queue returns a consume queue, creating it if needed.

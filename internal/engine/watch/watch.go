@@ -29,7 +29,8 @@ type Queues struct {
 	gate    *batchlog.Gate
 	stopped <-chan struct{}
 	seed    maphash.Seed
-	spares  sync.Pool // of *Sleeper; see BenchmarkPoll in package bench
+	// spares holds *Sleeper; see BenchmarkPoll in package bench. Stores cannot share them: a channel stays in its synctest bubble.
+	spares *sync.Pool
 
 	mu sync.Mutex
 	// chains holds the entries by the hash of their queue. Unlike a map, it takes thousands of them within microseconds.
@@ -47,9 +48,8 @@ type entry struct {
 
 // New returns a watch over a table. Nobody sleeps once stopped is closed.
 func New(table *consumequeue.Table, gate *batchlog.Gate, stopped <-chan struct{}) *Queues {
-	w := &Queues{table: table, gate: gate, stopped: stopped, seed: maphash.MakeSeed()}
-	w.spares.New = func() any { return &Sleeper{queues: w, wake: make(chan struct{}, 1)} }
-	return w
+	spares := &sync.Pool{New: func() any { return &Sleeper{wake: make(chan struct{}, 1)} }}
+	return &Queues{table: table, gate: gate, stopped: stopped, seed: maphash.MakeSeed(), spares: spares}
 }
 
 // Wait blocks until the queue may hold the offset, ctx ends or the store stops. The caller checks which.
@@ -64,7 +64,7 @@ func (w *Queues) Wait(ctx context.Context, p Place) {
 // Add begins to watch n places. They start out marked: the caller must look at each before it sleeps.
 func (w *Queues) Add(n int, place func(i int) Place) *Sleeper {
 	s := w.spares.Get().(*Sleeper)
-	s.entries = slices.Grow(s.entries[:0], n)[:n]
+	s.queues, s.entries = w, slices.Grow(s.entries[:0], n)[:n]
 	for i := range s.entries {
 		e := &s.entries[i]
 		e.Place, e.wake = place(i), s.wake
@@ -163,5 +163,7 @@ func (s *Sleeper) Remove() {
 	if len(s.wake) > 0 {
 		<-s.wake
 	}
-	s.queues.spares.Put(s)
+	spares := s.queues.spares
+	s.queues = nil
+	spares.Put(s)
 }

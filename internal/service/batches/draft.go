@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
@@ -24,12 +25,13 @@ type Draft struct {
 	body    []byte         // of the head or the trailer
 }
 
+var drafts = sync.Pool{New: func() any { return new(Draft) }}
+
 // NewDraft returns an empty draft. Releasing it saves allocations.
 func (l *Service) NewDraft() *Draft {
-	if d, ok := l.drafts.Get().(*Draft); ok {
-		return d
-	}
-	return &Draft{Trailer: batchlog.Trailer{Window: l.ids.window}, service: l, change: l.store.Encoder().NewChange()}
+	d := drafts.Get().(*Draft)
+	d.Window, d.service, d.change = l.ids.window, l, l.store.Encoder().NewChange()
+	return d
 }
 
 // Touch stores a batch that has only an empty trailer.
@@ -53,9 +55,10 @@ func (d *Draft) Release() {
 		return
 	}
 	clear(d.IDs)
-	d.change.Reset()
+	d.change.Release()
+	d.service, d.change = nil, nil
 	d.Offsets, d.IDs, d.queues, d.keys = d.Offsets[:0], d.IDs[:0], d.queues[:0], d.keys[:0]
-	d.service.drafts.Put(d)
+	drafts.Put(d)
 }
 
 // Add encodes a message. With wait, the commit waits for the sync.

@@ -27,7 +27,6 @@ type Service struct {
 	store  service.Store
 	logger *slog.Logger
 	asked  int64 // the window in the store's options, ms; 0 for the default
-	drafts sync.Pool
 
 	// committing is held for reading during a commit. Restore waits for it, so that no test of a condition outlives a
 	// change of leader.

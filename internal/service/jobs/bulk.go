@@ -3,6 +3,7 @@ package jobs
 import (
 	"bytes"
 	"strings"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
@@ -21,14 +22,13 @@ type bulk struct {
 	bodies  [][]byte
 }
 
+var bulks = sync.Pool{New: func() any { return new(bulk) }}
+
 // readBulk reads the first of some reserved messages, and returns how many. It stops before anything unusual, which
 // readUnit then handles.
 func (g *group) readBulk(list []Delivery) (n int) {
-	b, ok := g.bulks.Get().(*bulk)
-	if !ok {
-		b = new(bulk)
-	}
-	defer g.bulks.Put(b)
+	b := bulks.Get().(*bulk)
+	defer bulks.Put(b)
 	b.places = b.places[:0]
 	for i, size := 0, 0; i < len(list) && list[i].unread != nil && size < maxShared; i++ {
 		u := &list[i].unit
@@ -61,6 +61,9 @@ func (g *group) readBulk(list []Delivery) (n int) {
 	for _, v := range b.views {
 		v.Release()
 	}
+	clear(b.views) // the pool outlives the mappings
+	clear(b.records)
+	clear(b.bodies)
 	if err != nil {
 		return 0
 	}

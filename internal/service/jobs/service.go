@@ -90,7 +90,6 @@ type Service struct {
 	complained atomic.Int64               // time of the last logged failure, s
 	lister     atomic.Pointer[Lister]     // see ListWith
 	unmended   atomic.Bool                // the last attempt to mend has failed
-	bulks      sync.Pool                  // of *bulk
 	unreadable sync.Map                   // the errors of damaged records that were logged
 	pulled     sync.Map                   // by group: when a pull consumer has last received a retry
 	marks      atomic.Pointer[readMarks]  // while there is no book

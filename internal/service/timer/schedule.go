@@ -70,21 +70,19 @@ func isRecall(p message.Properties) bool {
 type Scheduled struct {
 	message.Message
 	given, built properties
-	pool         *sync.Pool
 }
+
+var scheduled = sync.Pool{New: func() any { return new(Scheduled) }}
 
 // Release gives the memory back.
 func (w *Scheduled) Release() {
 	w.Body = nil
-	w.pool.Put(w)
+	scheduled.Put(w)
 }
 
 // Schedule returns the message that waits for m in the timer topic. The caller releases it.
 func (s *Service) Schedule(m *message.Message, wish Wish) (*Scheduled, error) {
-	w, ok := s.scheduled.Get().(*Scheduled)
-	if !ok {
-		w = &Scheduled{pool: &s.scheduled}
-	}
+	w := scheduled.Get().(*Scheduled)
 	stale := []string{
 		message.PropertyTimerDelayMillis, message.PropertyTimerDelaySeconds,
 		message.PropertyRealTopic, message.PropertyRealQueueID, timerindex.PropertyOut, timerindex.PropertyRolls,

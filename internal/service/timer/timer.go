@@ -10,7 +10,6 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -48,7 +47,6 @@ type Service struct {
 	store service.Store
 	opts  Options
 
-	scheduled sync.Pool // of *Scheduled
 	keyPrefix [8]byte
 	keys      atomic.Uint64 // counts the unique keys that were made
 	restored  atomic.Bool   // another store may depend on this log
