@@ -7,7 +7,7 @@ import "time"
 func Retry(call func() error) error {
 	err := call()
 	for pause := time.Millisecond; Is(err) && pause < time.Second; pause *= 2 {
-		time.Sleep(pause)
+		sleep(pause)
 		err = call()
 	}
 	return err
