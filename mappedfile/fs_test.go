@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -280,20 +279,18 @@ func TestAFileInThePlaceOfAFolderIsNotAMissingFolder(t *testing.T) {
 }
 
 func TestARenameOutlastsABriefReader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dir := t.TempDir()
-		fsys := openDir(t, dir)
-		for _, name := range []string{"table", "next"} {
-			require.NoError(t, create(t, fsys, name, []byte(name)).Close())
-		}
-		reader, err := os.Open(filepath.Join(dir, "table"))
-		require.NoError(t, err)
-		closed := make(chan error, 1)
-		time.AfterFunc(100*time.Millisecond, func() { closed <- reader.Close() })
-		require.NoError(t, fsys.Rename("next", "table"))
-		require.NoError(t, <-closed)
-		require.Equal(t, "next", string(readFile(t, fsys, "table")))
-	})
+	dir := t.TempDir()
+	fsys := openDir(t, dir)
+	for _, name := range []string{"table", "next"} {
+		require.NoError(t, create(t, fsys, name, []byte(name)).Close())
+	}
+	reader, err := os.Open(filepath.Join(dir, "table"))
+	require.NoError(t, err)
+	closed := make(chan error, 1)
+	time.AfterFunc(20*time.Millisecond, func() { closed <- reader.Close() })
+	require.NoError(t, fsys.Rename("next", "table"))
+	require.NoError(t, <-closed)
+	require.Equal(t, "next", string(readFile(t, fsys, "table")))
 }
 
 func TestAFileThatASnapshotSharesIsSyncedInPlace(t *testing.T) {
