@@ -120,15 +120,15 @@ func checkMarkup(t tab, address string) {
 // slowDisk holds the reading of the shop's third segment until a request ends, and notes whether the search goes on.
 type slowDisk struct {
 	fs.FS
-	ended        <-chan struct{}
+	request      *http.Request
 	held, wentOn bool
 }
 
 func (d *slowDisk) Open(name string) (fs.File, error) {
 	d.wentOn = d.wentOn || d.held && name == "commitlog/00000000000000008192"
 	if name == "commitlog/00000000000000016384" {
-		<-d.ended
-		d.held = true
+		<-d.request.Context().Done()
+		d.held = context.Cause(d.request.Context()) != nil // Cause waits until the derived contexts have ended too
 	}
 	return d.FS.Open(name)
 }
@@ -143,7 +143,7 @@ func checkStop(t tab, dir string) {
 			fast.ServeHTTP(w, r)
 			return
 		}
-		disk := &slowDisk{FS: os.DirFS(dir), ended: r.Context().Done()}
+		disk := &slowDisk{FS: os.DirFS(dir), request: r}
 		if d, err := inspect.Open(disk); err == nil {
 			if slow, err := report.NewServer(d, "the store"); err == nil {
 				slow.ServeHTTP(w, r)
