@@ -25,7 +25,11 @@ func (t *state) traceLosses(ctx context.Context, src *jobSource, jobs *pops.Stat
 		}
 		jobs.Losses = append(jobs.Losses, loss)
 	}
-	return nil
+	originals, err := jobs.LostCopies(ctx, src)
+	if len(originals) > 0 {
+		jobs.Losses = append(jobs.Losses, pops.Loss{Jobs: originals})
+	}
+	return err
 }
 
 // Records implements [pops.Log].

@@ -200,10 +200,7 @@ func (e *edit) bringBack(p pops.Place) error {
 // repeats no settled job.
 func (g *group) rewind(ctx context.Context, l *lane, back pops.Rewind) error {
 	saved := g.storedOffset(l)
-	settled := slices.DeleteFunc(slices.Clone(back.Settled), func(at int64) bool { return at >= saved || l.jobs[at] != nil })
-	if saved <= back.Offset {
-		settled = nil
-	}
+	settled := back.Finished(saved, func(at int64) bool { return l.jobs[at] != nil })
 	for part := range slices.Chunk(settled, maxEditJobs*pops.MarksPerRecord) {
 		e := g.newEdit()
 		for _, at := range part {

@@ -88,3 +88,44 @@ func LostTimers(ctx context.Context, src Source, index *timerindex.Index) (holes
 	}
 	return holes, ctx.Err()
 }
+
+// LostCopies returns the originals of the unfinished retry copies that a repair has skipped. A work queue copies them again
+// when it gets there.
+func (s *State) LostCopies(ctx context.Context, log Log) (originals []Place, _ error) {
+	var lost []Place
+	groups := map[Key]bool{}
+	for k, l := range s.Lanes {
+		groups[k.Key] = true
+		for at, j := range l.Jobs {
+			if k.From != FromTopic && j.Gone && !j.Removed {
+				lost = append(lost, Place{k, at})
+			}
+		}
+	}
+	for k := range groups {
+		lost = append(lost, s.unreadGaps(log, GroupLane{k, LaneKey{From: FromRetry}})...)
+	}
+	for _, p := range lost {
+		found, err := Originals(ctx, log, p, nil)
+		if err != nil {
+			return nil, err
+		}
+		originals = append(originals, found...)
+	}
+	return sortPlaces(originals), nil
+}
+
+// unreadGaps returns the first place of each gap that a group has not passed.
+func (s *State) unreadGaps(src Source, k GroupLane) (gaps []Place) {
+	topic, l, inGap := k.StoredTopic(), s.Lanes[k], false
+	saved, _ := src.Offset(topic, k.Name, k.ID)
+	for at, end := max(0, saved, src.Floor(topic, k.ID)), src.NextOffset(topic, k.ID); at < end; at++ {
+		_, err := src.Unit(topic, k.ID, at)
+		missing := errors.Is(err, mappedfile.ErrOutOfRange) && (l == nil || !l.IsDone(at))
+		if missing && !inGap {
+			gaps = append(gaps, Place{k, at})
+		}
+		inGap = missing
+	}
+	return gaps
+}

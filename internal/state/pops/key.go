@@ -2,6 +2,7 @@ package pops
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -91,3 +92,8 @@ func LaneOf(topic, group string, id int32) GroupLane {
 
 // StoredTopic returns the topic that holds the lane's records.
 func (l GroupLane) StoredTopic() string { return l.TopicOf(l.From) }
+
+// Compare orders lanes by topic, group, source and queue id.
+func (l GroupLane) Compare(o GroupLane) int {
+	return cmp.Or(cmp.Compare(l.Topic, o.Topic), cmp.Compare(l.Name, o.Name), cmp.Compare(l.From, o.From), cmp.Compare(l.ID, o.ID))
+}

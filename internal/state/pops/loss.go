@@ -46,6 +46,11 @@ type Rewind struct {
 	Settled []int64
 }
 
+// Finished returns the settled messages that need a [MarkDone] if the offset goes back from saved.
+func (r Rewind) Finished(saved int64, isOpen func(at int64) bool) []int64 {
+	return slices.DeleteFunc(slices.Clone(r.Settled), func(at int64) bool { return at >= saved || isOpen(at) })
+}
+
 // Trace finds out what a hole in the timer queue or in a revive queue has taken.
 func Trace(ctx context.Context, log Log, h Hole) (loss Loss, _ error) {
 	s := &search{ctx, log, h}
@@ -431,8 +436,6 @@ func (s *search) isGap(k GroupLane, at int64) bool {
 }
 
 func sortPlaces(all []Place) []Place {
-	slices.SortFunc(all, func(a, b Place) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name), cmp.Compare(a.From, b.From), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Offset, b.Offset))
-	})
+	slices.SortFunc(all, func(a, b Place) int { return cmp.Or(a.Compare(b.GroupLane), cmp.Compare(a.Offset, b.Offset)) })
 	return all
 }

@@ -111,7 +111,9 @@ type stateExporter struct {
 	// isDeleted finds the messages of a topic that RocketMQ has deleted. Those of a new topic of that name have the same offsets.
 	isDeleted          func(context.Context, *commitlog.Record) bool
 	hasJobs, hasDamage bool
-	topics             map[string]bool // of the records
+	topics             map[string]bool  // of the records
+	lastMarks          commitlog.Record // the pattern for the marks that the export adds
+	lastTime           int64            // of any record
 }
 
 func (s *stateExporter) begin(ctx context.Context) error {
@@ -153,6 +155,7 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 	if r.Damaged == "" && !s.topics[string(r.Topic)] {
 		s.topics[string(r.Topic)] = true
 	}
+	s.lastTime = r.StoreTimestamp
 	s.hasJobs = s.hasJobs || string(r.Topic) == names.JobsTopic || bytes.HasPrefix(r.Topic, []byte(names.RevivePrefix))
 	switch {
 	case r.Damaged != "":
@@ -161,6 +164,7 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 	case s.isDeleted(ctx, &r.Record):
 		return s.writeOrphan(ctx, r)
 	case string(r.Topic) == names.JobsTopic:
+		s.lastMarks = r.Record.Clone()
 		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})
 	case !batchlog.IsTrailer(&r.Record):
 		return s.Write(ctx, r)
@@ -184,7 +188,7 @@ func (s *stateExporter) reportDamage(f inspect.Finding) {
 }
 
 func (s *stateExporter) end(ctx context.Context, logEnd int64) error {
-	if err := s.rewindLostJobs(ctx); err != nil {
+	if err := s.rewindLostJobs(ctx, logEnd); err != nil {
 		return err
 	}
 	lines, err := s.settings()

@@ -1,19 +1,22 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-var errUntraced = errors.New("a damaged record may have listed open jobs, which only the source can trace: " +
-	"open its work queues once, and export again")
+var errUntraced = errors.New("a damaged record may have held open jobs, which only the source can trace: " +
+	"run its workers until they have read their retries, and export again")
 
 // rewindLostJobs sets the offsets back to the jobs of skipped check points, as the source will when its work queues run.
 // An import cannot do that, because an export has no batches.
-func (s *stateExporter) rewindLostJobs(ctx context.Context) error {
+func (s *stateExporter) rewindLostJobs(ctx context.Context, logEnd int64) error {
 	if !s.hasJobs || !s.hasDamage && !s.hasSkipped {
 		return nil
 	}
@@ -33,12 +36,48 @@ func (s *stateExporter) rewindLostJobs(ctx context.Context) error {
 	if slices.ContainsFunc(jobs.Losses, func(l pops.Loss) bool { return l.Untraced || slices.ContainsFunc(l.Jobs, isLost) }) {
 		s.w.Warn(errUntraced)
 	}
+	s.lastMarks.PhysicalOffset, s.lastMarks.StoreTimestamp = logEnd, s.lastTime
 	for _, loss := range jobs.Losses {
-		for l, back := range loss.Back {
-			if at, _ := s.offsets.At(l.StoredTopic(), l.Name, l.ID); back.Offset < at {
-				s.offsets.Set(l.StoredTopic(), l.Name, l.ID, back.Offset)
+		for _, k := range slices.SortedFunc(maps.Keys(loss.Back), pops.GroupLane.Compare) {
+			if err := s.rewind(cmp.Or(jobs.Lanes[k], &pops.Lane{GroupLane: k}), loss.Back[k]); err != nil {
+				return err
 			}
 		}
+	}
+	return nil
+}
+
+// rewind sets an offset back, with the marks that keep the other jobs from coming again.
+func (s *stateExporter) rewind(l *pops.Lane, back pops.Rewind) error {
+	var marks []pops.Mark
+	add := func(kind pops.MarkKind, at int64) {
+		marks = append(marks, pops.Mark{Kind: kind, Lane: l.LaneKey, Offset: at})
+	}
+	saved, _ := s.offsets.At(l.StoredTopic(), l.Name, l.ID)
+	for _, at := range back.Finished(saved, func(at int64) bool { return l.Jobs[at] != nil }) {
+		add(pops.MarkDone, at)
+	}
+	add(pops.MarkOwed, back.End)
+	if back.Offset < saved {
+		add(pops.MarkPassed, back.Offset)
+		s.offsets.Set(l.StoredTopic(), l.Name, l.ID, back.Offset)
+	}
+	return s.writeMarks(l.Key, marks)
+}
+
+// writeMarks adds records after the end of the log.
+func (s *stateExporter) writeMarks(k pops.Key, marks []pops.Mark) error {
+	r := &s.lastMarks
+	if r.Topic == nil {
+		return nil // a running source wrote its first marks after the export had read the log
+	}
+	for part := range slices.Chunk(marks, pops.MarksPerRecord) {
+		r.QueueOffset++
+		b := inspect.WithPlainBody(r, pops.AppendMarks(nil, k, part))
+		if err := s.w.writeBytes(r, b, Marks{}); err != nil {
+			return err
+		}
+		r.PhysicalOffset += int64(len(b))
 	}
 	return nil
 }

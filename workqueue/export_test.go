@@ -1,0 +1,82 @@
+package workqueue_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
+	"github.com/rocketstore/rocketstore/internal/tool/transfer"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+)
+
+// move replaces the stopped store with the import of its export, unless the export lacks something.
+func (r *rig) move() (lacks error) {
+	d, err := inspect.Open(readfs.Of(r.disk))
+	r.ok(err)
+	var lines bytes.Buffer
+	out := json.NewEncoder(&lines)
+	_, err = transfer.Export(r.ctx, d, &transfer.Writer{
+		Line:  func(l transfer.Line) error { return out.Encode(l) },
+		State: func(l transfer.StateLine) error { return out.Encode(l) },
+		Warn:  func(err error) { lacks = errors.Join(lacks, err) },
+	}, func(inspect.Finding) {})
+	if r.ok(err); lacks != nil {
+		return lacks
+	}
+	spool, err := transfer.NewSpool(r.ctx, &lines, r.TempDir())
+	r.ok(err)
+	r.disk = memfs.New()
+	r.options.FS = r.disk
+	options := r.options
+	options.HoldDelayed = true
+	_, err = transfer.Import(r.ctx, "", &options, spool, rocketstore.OpenContext)
+	r.ok(errors.Join(err, spool.Close()))
+	return nil
+}
+
+func TestAnExportAfterASkipKeepsEachJobOrSaysWhatToDo(t *testing.T) {
+	bubble(t, func(r *rig) {
+		owed := r.leaveJobs()
+		own := r.records(func(c *commitlog.Record) bool {
+			return !slices.Contains([]string{topic, "Filler", "Results"}, string(c.Topic))
+		})
+		r.ok(r.store.Close(r.ctx))
+		whole, stopped := r.disk, r.now()
+		for _, record := range own {
+			what := fmt.Sprintf("%s/%d/%d %q", record.Topic, record.QueueID, record.QueueOffset, record.Body)
+			holdsJobs := isCheckPoint(&record) || string(record.Topic) == retryTopic
+			r.disk = copyOf(r, whole)
+			r.options.FS = r.disk
+			r.ahead.Store(stopped - time.Now().UnixMilli())
+			harms["repair skip"](r, &record)
+			var got []string
+			if lacks := r.move(); lacks != nil {
+				require.ErrorContains(r, lacks, "run its workers", what)
+				require.True(r, holdsJobs, what)
+				r.start()
+				got = r.drain()
+				r.ok(errors.Join(r.queue.Close(r.ctx), r.store.Close(r.ctx)))
+				require.NoError(r, r.move(), what)
+			}
+			r.start()
+			r.jump(24 * time.Hour)
+			got = slices.Concat(got, r.drain(), r.drain())
+			require.Subset(r, got, owed, what)
+			if holdsJobs {
+				require.NotContains(r, strings.Join(got, ","), "once", what)
+			}
+			r.ok(r.store.Abandon())
+		}
+	})
+}
