@@ -164,7 +164,7 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 	case s.isDeleted(ctx, &r.Record):
 		return s.writeOrphan(ctx, r)
 	case string(r.Topic) == names.JobsTopic:
-		s.lastMarks = r.Record.Clone()
+		s.lastMarks = r.Clone()
 		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})
 	case !batchlog.IsTrailer(&r.Record):
 		return s.Write(ctx, r)
