@@ -42,8 +42,14 @@ func (a *mqadmin) shows(pattern string, words ...string) string {
 // one second after startup.
 func (a *mqadmin) lists(broker *javaProcess, pattern string) {
 	a.t.Helper()
+	a.awaits(broker, pattern, "clusterList")
+}
+
+// awaits repeats a command until its output matches a pattern.
+func (a *mqadmin) awaits(p *javaProcess, pattern string, words ...string) {
+	a.t.Helper()
 	want := regexp.MustCompile(pattern)
-	eventually(a.t, patience, broker, pattern, func() bool { return want.MatchString(a.run("clusterList")) })
+	eventually(a.t, patience, p, pattern, func() bool { return want.MatchString(a.run(words...)) })
 }
 
 // TestMqadminWorksWithOurBroker runs the real mqadmin 4.9.7 on our broker beside a real 4.9.7 one.
@@ -127,7 +133,7 @@ func toolOnGroup(t *testing.T, tool *mqadmin, client *javaProcess, topic, group,
 	})
 	tool.shows(`(?m)^`+topic+` +broker-ours +0 +`+n+` +`+n+` `, "consumerProgress", "-g", group)
 	tool.shows(`(?m)^`+topic+` +`+group+` +broker-ours +0 +`+n+` +`+n+` +0 `, "brokerConsumeStats", "-b", "127.0.0.1:10921", "-l", "0")
-	tool.shows(`(?m)^`+topic+` +`+group+` +0 +[0-9.]+ +[0-9.]+ +16 +16$`, "statsAll", "-t", topic)
+	tool.awaits(client, `(?m)^`+topic+` +`+group+` +0 +[0-9.]+ +[0-9.]+ +16 +16$`, "statsAll", "-t", topic) // the real broker samples every 10 s
 	tool.shows(`(?m)^`+group+` +1 +V4_9_7 +PUSH +CLUSTERING`, "consumerProgress")
 	reset := tool.shows(`(?s)broker-a +0 +0.*`, "resetOffsetByTime", "-g", group, "-t", topic, "-s", "0")
 	require.Regexp(t, `(?m)^broker-ours +0 +0`, reset)
