@@ -106,7 +106,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 	s, resumed := c.store, c.resumed.Load()
 	// Read the positions first: the checkpoint may claim only what the syncs cover.
 	offset, logics, redo := s.dispatch.Offset.Load(), s.dispatch.Live.StoreTime(), s.redoEnd()
-	settled := s.settledUpTo(offset, s.writer.Propose != nil || s.writer.IsCopy())
+	settled := s.settledUpTo(offset)
 	mark, err := derive.IndexMark(s.index)
 	if err != nil {
 		return err
@@ -151,9 +151,9 @@ func (c *checkpointer) countUnits(offset int64) int64 {
 }
 
 // settledUpTo returns the physical offset from which the next opening must review a log that is dispatched up to an offset.
-// The progress of a copy lags, because it arrives apart from the log.
-func (s *Store) settledUpTo(offset int64, lags bool) int64 {
-	if lags {
+// The progress of a copy or a member lags, because it arrives apart from the log. Either may also stop within a change.
+func (s *Store) settledUpTo(offset int64) int64 {
+	if s.writer.Propose != nil || s.writer.IsCopy() {
 		offset = progress.Recent(offset, s.log.SegmentSize())
 	}
 	for _, service := range s.services {
@@ -172,7 +172,7 @@ func (s *Store) recordCleanStop(ctx context.Context) error {
 		return err
 	}
 	_, end := s.log.Bounds()
-	s.checkpoints.settled = new(s.settledUpTo(end, s.writer.IsCopy()))
+	s.checkpoints.settled = new(s.settledUpTo(end))
 	err = s.saveMarker(&recovery.Hint{
 		LogEnd: end, LastRecord: s.lastRecord(), Dispatched: end, RedoEnd: s.redoEnd(), Index: mark,
 		Fingerprint: recovery.Fingerprint(s.queues, s.index, s.tx),

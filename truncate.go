@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -314,7 +315,7 @@ func (c *truncation) resumeEmptied() (err error) {
 
 // withdrawCheckpoint makes a recovery compare the whole log with the derived files.
 func (c *truncation) withdrawCheckpoint() error {
-	c.checkpoints.last, c.checkpoints.settled = recovery.Checkpoint{}, new(c.settledUpTo(c.offset, true))
+	c.checkpoints.last, c.checkpoints.settled = recovery.Checkpoint{}, new(min(c.settledUpTo(c.offset), progress.Recent(c.offset, c.log.SegmentSize())))
 	if err := recovery.WriteCheckpoint(c.fsys, c.checkpoints.last, filePerm); err != nil {
 		return err
 	}

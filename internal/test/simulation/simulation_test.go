@@ -229,6 +229,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 
 		26780002: "delayed messages fill the disk, and their new queues take the reserve",
 		26780160: "reading the groups after a cut keeps failing",
+		38132247: "a member's disk fills between a commit and its op message",
 		50250071: "a reset to the end, and a Truncate that fails before it cuts",
 		60251225: "a full disk, and more jobs than MaxBytes allows",
 		75660058: "the first sync of the log fails at the store's own folder",

@@ -21,6 +21,7 @@ type agreeingGroup struct {
 	machine *rocketstore.StateMachine
 	next    map[string]int64
 	changes chan string
+	full    bool // a change fails after its first record
 }
 
 func (g *agreeingGroup) SaveTable(config.Table) error { return nil }
@@ -38,6 +39,9 @@ func (g *agreeingGroup) Append(c *rocketstore.Change) error {
 		b, res := commitlog.AppendPlaced(nil, c.Records[from:to], end, s.Layout().SegmentSize, time.Now().UnixMilli(), g.next[string(r.Topic)])
 		if err := s.AppendRaw(context.Background(), end, b); err != nil {
 			return err
+		}
+		if g.full {
+			return rocketstore.ErrDiskFull
 		}
 		g.next[string(r.Topic)]++
 		c.Results, from, held = append(c.Results, res), to, held+" "+string(r.Topic)
@@ -98,6 +102,45 @@ func TestRestoredOffsetAfterAHoleOutlastsTheGroup(t *testing.T) {
 	require.NoError(t, m.Restore(t.Context(), rocketstore.State{Next: map[string]map[int32]int64{"T": {0: 5}}}))
 	require.NoError(t, m.Store().Close(t.Context()))
 	require.EqualValues(t, 5, putAlone())
+}
+
+func TestAMemberThatStopsWithinAChangeRepeatsNothingAlone(t *testing.T) {
+	for name, m := range map[string]message.Message{
+		"commit":   {Topic: "T", SysFlag: message.FlagPrepared, Properties: "PGROUP\x01G"},
+		"delivery": {Topic: "T", Properties: "DELAY\x011"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				opts := &rocketstore.Options{FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true}
+				g := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}
+				var err error
+				g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", opts, g)
+				require.NoError(t, err)
+				s := g.machine.Store()
+				res, err := s.Put(t.Context(), &m)
+				require.NoError(t, err)
+				g.full = true
+				go g.machine.Lead(t.Context())
+				_, err = s.EndTransaction(t.Context(), endOf(res, true))
+				require.Error(t, err)
+				arrived := func() int64 {
+					q, _ := s.Queue("T", 0)
+					return q.Max
+				}
+				for arrived() == 0 {
+					time.Sleep(time.Millisecond)
+				}
+				require.NoError(t, s.Close(t.Context()))
+
+				s, err = rocketstore.Open("", opts)
+				require.NoError(t, err)
+				defer func() { require.NoError(t, s.Close(context.Background())) }()
+				_, _ = s.EndTransaction(t.Context(), endOf(res, true)) // only what it stores matters
+				time.Sleep(time.Minute)
+				require.EqualValues(t, 1, arrived())
+			})
+		})
+	}
 }
 
 // blockingChecker reports the start and the end of each question, which lasts until its context ends.
