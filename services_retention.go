@@ -58,6 +58,8 @@ func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
 
 func (r retainedStore) DeadEnd() int64 { return r.store.removals.DeadEnd(r.store.jobs.IsParking) }
 
+func (r retainedStore) SpentEnd() int64 { return r.store.removals.SpentEnd(r.store.jobs.IsParking) }
+
 func (r retainedStore) FirstUnconsumed() (int64, string) { return r.store.removals.FirstUnconsumed() }
 
 func (r retainedStore) TrimAged(ctx context.Context) error {

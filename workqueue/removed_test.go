@@ -1,6 +1,8 @@
 package workqueue_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -108,6 +110,36 @@ func TestFinishedCopiesDoNotKeepATrimmedLog(t *testing.T) {
 		require.ElementsMatch(r, []string{"waits", "in flight", "copy"}, r.drain())
 		require.Greater(r, reclaim(), end)
 	})
+}
+
+func TestCopiesAfterTheLastTrimDoNotKeepADiskFull(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		bubble(t, func(r *rig) {
+			r.start(slices.Repeat([]string{strings.Repeat("x", segment/3)}, 12)...)
+			copyAll := func() {
+				for range 12 {
+					r.ok(r.receive(1)[0].Retry(r.ctx, time.Minute))
+				}
+				time.Sleep(2 * time.Minute)
+			}
+			copyAll()
+			r.ok(r.store.Trim(r.ctx, topic, 0, 12))
+			copyAll()
+			require.Len(r, r.drain(), 12)
+			r.put(0, "kept")
+			if time.Sleep(time.Minute); restarts {
+				r.restart()
+			}
+			r.disk.Limit(r.disk.Used())
+			large := &message.Message{Topic: "Large", Body: make([]byte, segment/2)}
+			for err := error(nil); err == nil; {
+				_, err = r.store.Put(r.ctx, large)
+			}
+			time.Sleep(time.Minute)
+			r.send(large)
+			require.Equal(r, []string{"kept"}, r.drain())
+		})
+	}
 }
 
 func TestTurningKeepUnconsumedOnRepeatsNoJob(t *testing.T) {

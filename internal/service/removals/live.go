@@ -62,20 +62,32 @@ func (k *Service) FirstUnconsumed() (physical int64, consumer string) {
 // queues know; their debts keep what they need.
 func (k *Service) DeadEnd(isParking func(*consumequeue.Queue) bool) int64 {
 	rd, last := k.store.Reader(), k.lastRemoval.Load()
-	start, _ := rd.Bounds()
-	if last <= start {
+	if start, _ := rd.Bounds(); last <= start {
 		return start
 	}
-	end, unread := min(rd.Dispatched(), last+rd.SegmentSize()), k.Unconsumed()
+	return k.firstLive(min(rd.Dispatched(), last+rd.SegmentSize()), func(q *consumequeue.Queue) bool {
+		return k.store.Encoder().Compacted.Has(q.Topic()) || isRetry(q) && isParking(q)
+	})
+}
+
+// SpentEnd is DeadEnd for the whole log, also after the last removal. There the messages of compacted topics count as live.
+func (k *Service) SpentEnd(isParking func(*consumequeue.Queue) bool) int64 {
+	return k.firstLive(k.store.Reader().Dispatched(), func(q *consumequeue.Queue) bool { return isRetry(q) && isParking(q) })
+}
+
+// firstLive returns a physical offset, at most end, before which only the skipped queues have messages for consumers.
+func (k *Service) firstLive(end int64, skips func(*consumequeue.Queue) bool) int64 {
+	rd, unread := k.store.Reader(), k.Unconsumed()
+	start, _ := rd.Bounds()
 	useful := min(end, start+rd.SegmentSize()) // a segment, or the whole log
 	for q := range k.store.Encoder().Queues.All() {
 		switch {
 		case end < useful:
 			return start
-		case names.OfStore(q.Topic()), k.store.Encoder().Compacted.Has(q.Topic()):
+		case names.OfStore(q.Topic()), skips(q):
 		case !isRetry(q):
 			end = min(end, k.firstFrom(q, 0))
-		case !isParking(q):
+		default:
 			end = min(end, k.firstFrom(q, unread[q].Offset))
 		}
 	}

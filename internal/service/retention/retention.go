@@ -39,6 +39,8 @@ type Store interface {
 	Removed() <-chan struct{}
 	// DeadEnd returns a physical offset before which removals have left nothing to read.
 	DeadEnd() int64
+	// SpentEnd is like DeadEnd, but also looks past the last removal.
+	SpentEnd() int64
 	// FirstUnconsumed returns the physical offset of the oldest message that a group has yet to consume, with its topic@group.
 	FirstUnconsumed() (physical int64, consumer string)
 	// TrimAged applies Rules.TopicAge.

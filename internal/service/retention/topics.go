@@ -23,7 +23,7 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 		return err
 	}
 	run := &expiry{files: r.Rules().FilesPerRound, pause: r.Rules().Interval, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }}
-	if !r.addDead(run) {
+	if !r.addDead(run) && !r.addSpent(run) {
 		return r.moveLeftovers(ctx)
 	}
 	defer r.applyRefuseRatio()
@@ -33,10 +33,22 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 
 // addDead makes a run delete the segments without a live message too, and reports whether there are any.
 func (r *Retainer) addDead(run *expiry) bool {
-	due, last := run.due, r.store.DeadEnd()-r.files.Log.SegmentSize()
+	return r.addBefore(run, r.store.DeadEnd(), service.Dead)
+}
+
+// addSpent is addDead for what the store itself has written since the last removal, such as copies of jobs. While puts lack
+// room, there may be nothing left to remove. A store that has never deleted a segment keeps them all.
+func (r *Retainer) addSpent(run *expiry) bool {
+	start, _ := r.files.Log.Bounds()
+	return start > 0 && r.lacksRoom() && r.addBefore(run, r.store.SpentEnd(), service.TooBig)
+}
+
+// addBefore makes the segments before a physical offset due, and reports whether there are any.
+func (r *Retainer) addBefore(run *expiry, end int64, urgency service.Urgency) bool {
+	due, last := run.due, end-r.files.Log.SegmentSize()
 	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
 		if f.Start <= last {
-			return max(service.Dead, due(f, total))
+			return max(urgency, due(f, total))
 		}
 		return due(f, total)
 	}

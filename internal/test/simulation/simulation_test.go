@@ -227,6 +227,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		541047: "a cut that empties a queue, and a lost unit",
 		542477: "a member that mends a unit of a dropped queue",
 
+		25120117: "the copies that deletion makes after the last trim fill the disk",
 		26780002: "delayed messages fill the disk, and their new queues take the reserve",
 		26780160: "reading the groups after a cut keeps failing",
 		38132247: "a member's disk fills between a commit and its op message",
