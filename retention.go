@@ -12,8 +12,8 @@ import (
 )
 
 // Retention decides when the oldest commit log segments are deleted, with the queue and index files that depend on them.
-// The zero value deletes only what [Store.Trim] and [Store.DeleteTopic] have removed. A RocketMQ broker keeps 72 hours by default.
-// The rules work in the background. [Store.Expire] deletes on request.
+// The zero value deletes only what [Store.Trim] and [Store.DeleteTopic] have removed, and finished copies of jobs and timers.
+// A RocketMQ broker keeps 72 hours by default. The rules work in the background. [Store.Expire] deletes on request.
 //
 // Retention deletes whole segments, oldest first, and stops at the first segment that no rule selects. It never deletes
 // the segment that is being written.

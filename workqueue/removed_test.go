@@ -142,6 +142,27 @@ func TestCopiesAfterTheLastTrimDoNotKeepADiskFull(t *testing.T) {
 	}
 }
 
+func TestADiskFullOfTimersIsNotCopiedWithoutARule(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.start()
+		r.expire()
+		r.ok(r.store.DeleteTopic(r.ctx, "Filler"))
+		time.Sleep(time.Minute)
+		r.disk.Limit(r.disk.Used() + 12*segment)
+		timer := &message.Message{Topic: topic, Body: make([]byte, segment/8)}
+		timer.SetDeliverAt(time.Now().Add(time.Hour))
+		for err := error(nil); err == nil; time.Sleep(10 * time.Second) {
+			_, err = r.store.Put(r.ctx, timer)
+		}
+		_, end := r.store.Bounds()
+		time.Sleep(time.Minute)
+		start, later := r.store.Bounds()
+		require.Positive(r, start)
+		require.Equal(r, end, later)
+		r.disk.Limit(0)
+	})
+}
+
 func TestTurningKeepUnconsumedOnRepeatsNoJob(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.start("a")

@@ -40,6 +40,7 @@ type expiry struct {
 	asked  bool                                                        // by Store.Expire: trim and count completely
 	dry    bool                                                        // change nothing
 	agreed bool                                                        // the group has already agreed on the deletion
+	frugal bool                                                        // delete only what needs no copy
 	rolls  bool                                                        // timers and jobs may be written again at the end of the log
 	tight  int64                                                       // see service.Deletion
 	rolled int64                                                       // bytes that this has taken
@@ -112,7 +113,7 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		}
 		if debts == nil {
 			dueEnd = r.dueEnd(run, files, total)
-			run.rolls = run.asked || due == service.Forced || due == service.Dead && r.lacksRoom() || r.mayRoll(f)
+			run.rolls = !run.frugal && (run.asked || due == service.Forced || due == service.Dead && r.lacksRoom() || r.mayRoll(f))
 			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
 			defer endRun()
 			if debts = all; err != nil {

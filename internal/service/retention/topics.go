@@ -2,6 +2,7 @@ package retention
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -23,32 +24,34 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 		return err
 	}
 	run := &expiry{files: r.Rules().FilesPerRound, pause: r.Rules().Interval, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }}
-	if !r.addDead(run) && !r.addSpent(run) {
-		return r.moveLeftovers(ctx)
+	var err error
+	if !r.addDead(run) {
+		if err = r.moveLeftovers(ctx); !r.addSpent(run) {
+			return err
+		}
 	}
 	defer r.applyRefuseRatio()
 	run.sweep = r.sweepDue()
-	return r.expire(ctx, run)
+	return errors.Join(err, r.expire(ctx, run))
 }
 
 // addDead makes a run delete the segments without a live message too, and reports whether there are any.
-func (r *Retainer) addDead(run *expiry) bool {
-	return r.addBefore(run, r.store.DeadEnd(), service.Dead)
-}
+func (r *Retainer) addDead(run *expiry) bool { return r.addBefore(run, r.store.DeadEnd()) }
 
 // addSpent is addDead for what the store itself has written since the last removal, such as copies of jobs. While puts lack
 // room, there may be nothing left to remove. A store that has never deleted a segment keeps them all.
 func (r *Retainer) addSpent(run *expiry) bool {
 	start, _ := r.files.Log.Bounds()
-	return start > 0 && r.lacksRoom() && r.addBefore(run, r.store.SpentEnd(), service.TooBig)
+	run.frugal = true // its own copies would be due next, without end
+	return start > 0 && r.lacksRoom() && r.addBefore(run, r.store.SpentEnd())
 }
 
 // addBefore makes the segments before a physical offset due, and reports whether there are any.
-func (r *Retainer) addBefore(run *expiry, end int64, urgency service.Urgency) bool {
+func (r *Retainer) addBefore(run *expiry, end int64) bool {
 	due, last := run.due, end-r.files.Log.SegmentSize()
 	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
 		if f.Start <= last {
-			return max(urgency, due(f, total))
+			return max(service.Dead, due(f, total))
 		}
 		return due(f, total)
 	}
