@@ -66,6 +66,7 @@ func startRealWithProxy(t *testing.T, settings string) (p *javaProcess, names st
 	p = wireLine{module: "proxy53"}.startJava(t, home, false, "org.apache.rocketmq.proxy.ProxyStartup", "-bc", brokerFile, "-pc", proxyFile)
 	p.logOnFailure(t, "the real broker")
 	p.awaitListening(t, defaultRemoting, defaultGRPC)
+	eventually(t, patience, p, "the broker at the name server", func() bool { return len(ns.brokers(t, "DefaultCluster")) == 1 })
 	return p, ns.addr
 }
 
