@@ -7,7 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"iter"
-	"runtime"
+	"runtime/debug"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -127,7 +127,7 @@ func (l *Listing) fetch(ctx context.Context, o Object) ([]byte, error) {
 		return nil, &mappedfile.CorruptError{File: o.String(), Err: fmt.Errorf("it has %d bytes, expected at most %d", o.Size, o.MaxSize())}
 	}
 	if l.fetched += o.Size; l.fetched >= maxDead {
-		runtime.GC()
+		debug.FreeOSMemory() // the next object may not fit where the last one was
 		l.fetched = 0
 	}
 	object, err := l.Bucket.Get(ctx, o.String(), 0, -1)
@@ -199,6 +199,6 @@ func (l *Listing) Release() {
 	large := cap(l.log) >= maxDead
 	l.decoder, l.last, l.log = pack.Decoder{}, Pack{}, nil
 	if large { // or the heap may grow to twice their size before the next collection
-		runtime.GC()
+		debug.FreeOSMemory()
 	}
 }
