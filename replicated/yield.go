@@ -28,7 +28,8 @@ func (m *Member) yieldWhileStuck() {
 			h.resigned.Store(number)
 			limit.yield(wait, time.Now())
 		}
-		if t := m.term.Load(); t != nil && t.number <= h.resigned.Load() {
+		// An election may end the term first. Its committed changes would still wait for the disk.
+		if t := m.term.Load(); t != nil && wait >= m.patience() && !m.leads(t.number) {
 			(*t.abandon)()
 		}
 	}

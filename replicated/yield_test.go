@@ -87,6 +87,22 @@ func TestALeaderWhoseDiskHangsIsReplacedAndRejoins(t *testing.T) {
 	}
 }
 
+func TestAPutReturnsWhenItsStuckLeaderIsVotedOut(t *testing.T) {
+	d := startDisks(t)
+	for i := range d.members { // so that no leader yields by itself
+		d.hang(i, workProbe)
+	}
+	old, term := d.term()
+	other, result := d.members[(old+1)%3], make(chan error, 1)
+	end := d.members[old].Status().LogEnd
+	d.hang(old, workApply)
+	go func() { result <- d.putTo(term.Store(), "T", 1) }()
+	d.await("the commit", func() bool { return other.Status().LogEnd > end || !term.member.leads(term.number) })
+	d.await("the end of the term", func() bool { return !term.member.leads(term.number) || term.raft.LeadershipTransfer().Error() == nil })
+	d.await("the put's result", func() bool { return len(result) > 0 })
+	require.ErrorIs(t, <-result, ErrNotLeader)
+}
+
 func TestAStuckLeaderStopsConfirmingConsumerOffsets(t *testing.T) {
 	longtest.Only(t)
 	d := startDisks(t)
