@@ -130,8 +130,9 @@ type conversion struct {
 	rules            *dialect.Dialect // of the result
 	layout           inspect.Layout
 	sizes            inspect.Sizes
-	logStart, logEnd int64 // of the source's segments
-	keepBefore       int64 // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
+	note             config.Marker // of the source; zero if it has none
+	logStart, logEnd int64         // of the source's segments
+	keepBefore       int64         // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
 	queues           map[names.Queue]*sourceQueue
 	cluster          []byte // the last name that a record states
 	jobs             *pops.State

@@ -10,11 +10,13 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -65,6 +67,7 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 	if c.sizes, _ = c.source.Sizes(); len(segments) == 0 || c.sizes.CommitLog == 0 { // other sizes have defaults
 		return errors.New("the commit log has no segments; if it is in other directories, name them with --commitlog")
 	}
+	c.readNote()
 	c.logStart, c.logEnd = segments[0].Start, segments[len(segments)-1].End()
 	if err := c.planUncommitted(); err != nil {
 		return err
@@ -84,6 +87,21 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 		c.notef("physical offsets have changed: rocketstore still finds old offset message ids, a real broker does not")
 	}
 	return nil
+}
+
+// readNote loads the source's note. It has the sizes of files that are missing or cut short.
+func (c *conversion) readNote() {
+	fsys := mappedfile.IOFS(c.source.FS())
+	note, err := config.LoadMarker[mappedfile.File](fsys)
+	if err != nil {
+		return
+	}
+	c.note = *note
+	if id, err := derive.Identify(fsys); err == nil { // the surveys report unreadable files
+		c.note = derive.Sized(id, c.note)
+	}
+	c.sizes.Queue = cmp.Or(c.note.QueueSegmentSize, c.sizes.Queue)
+	c.sizes.IndexSlots, c.sizes.IndexEntries = cmp.Or(c.note.IndexSlots, c.sizes.IndexSlots), cmp.Or(c.note.IndexEntries, c.sizes.IndexEntries)
 }
 
 func (c *conversion) planUncommitted() error {

@@ -46,11 +46,9 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 	}
 	marker := &config.Marker{
 		Dialect: c.rules.Name, Since55: c.rules.IndexesTags, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
-		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: c.opts.DelayLevels, Clean: &c.clean,
-	}
-	if old, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(c.source.FS())); err == nil {
-		marker.DelayLevels, marker.FormatVersion = cmp.Or(marker.DelayLevels, old.DelayLevels), old.FormatVersion
-		marker.KeepUnconsumed = old.KeepUnconsumed
+		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: cmp.Or(c.opts.DelayLevels, c.note.DelayLevels), Clean: &c.clean,
+		FormatVersion: c.note.FormatVersion, KeepUnconsumed: c.note.KeepUnconsumed, RecordCRC: c.note.RecordCRC,
+		CompactionLogSize: c.note.CompactionLogSize, CompactionQueueSize: c.note.CompactionQueueSize,
 	}
 	return config.SaveMarker[mappedfile.File](c.target, marker)
 }
@@ -140,8 +138,7 @@ func (c *conversion) addDeliveries(ctx context.Context) error {
 	if _, err := c.source.ApplyDeliveries(ctx, &delays); err != nil {
 		c.lostf("the last deliveries of delayed messages, which may arrive a second time: %v", err)
 	}
-	note, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(c.source.FS()))
-	unsettled := err == nil && (progress.Opening{Stop: note.Clean}).Unsettled(0, 1) != progress.All
+	unsettled := progress.Opening{Stop: c.note.Clean}.Unsettled(0, 1) != progress.All
 	if !c.source.Clean() || unsettled || delays.Delivered.Len() > 0 {
 		c.clean.Settled = new(int64(0))
 	}

@@ -237,13 +237,13 @@ func warningSink(report func(finding.Finding)) func(recovery.Warning) {
 
 // targetSizes fills the zero fields of asked with the sizes that opening the store for writing would use.
 func targetSizes(d *read.Dir, id *derive.Identity, asked read.Sizes) read.Sizes {
-	n := d.Note()
+	n := derive.Sized(id, *d.Note())
 	return read.Sizes{
-		Queue:        cmp.Or(asked.Queue, id.Queue.Or(n.QueueSegmentSize)),
-		StateTable:   cmp.Or(asked.StateTable, id.StateTable.Or(n.StateSegmentSize)),
-		RedoLog:      cmp.Or(asked.RedoLog, id.Redo.Or(n.RedoSegmentSize)),
-		IndexSlots:   cmp.Or(asked.IndexSlots, id.IndexSlots, n.IndexSlots),
-		IndexEntries: cmp.Or(asked.IndexEntries, id.IndexEntries, n.IndexEntries),
+		Queue:        cmp.Or(asked.Queue, n.QueueSegmentSize),
+		StateTable:   cmp.Or(asked.StateTable, n.StateSegmentSize),
+		RedoLog:      cmp.Or(asked.RedoLog, n.RedoSegmentSize),
+		IndexSlots:   cmp.Or(asked.IndexSlots, n.IndexSlots),
+		IndexEntries: cmp.Or(asked.IndexEntries, n.IndexEntries),
 	}
 }
 

@@ -126,9 +126,6 @@ func (d *Dir) identify(n config.Marker) error {
 	}
 	n.Dialect, n.Since55, n.DelayLevels = deriver.Dialect.Name, deriver.Dialect.IndexesTags, deriver.Levels.String()
 	n.SegmentSize = cmp.Or(id.CommitLog.Or(n.SegmentSize), derive.DefaultLogSize)
-	n.QueueSegmentSize = id.Queue.Or(n.QueueSegmentSize)
-	n.StateSegmentSize, n.RedoSegmentSize = id.StateTable.Or(n.StateSegmentSize), id.Redo.Or(n.RedoSegmentSize)
-	n.IndexSlots, n.IndexEntries = cmp.Or(id.IndexSlots, n.IndexSlots), cmp.Or(id.IndexEntries, n.IndexEntries)
-	d.shown = n
+	d.shown = derive.Sized(id, n)
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -37,6 +38,14 @@ func (s Size) Or(noted int64) int64 {
 		return noted
 	}
 	return s.Bytes
+}
+
+// Sized returns a note with the sizes that new derived files get: those that the files show, or else the noted ones.
+func Sized(id *Identity, n config.Marker) config.Marker {
+	n.QueueSegmentSize = id.Queue.Or(n.QueueSegmentSize)
+	n.StateSegmentSize, n.RedoSegmentSize = id.StateTable.Or(n.StateSegmentSize), id.Redo.Or(n.RedoSegmentSize)
+	n.IndexSlots, n.IndexEntries = cmp.Or(id.IndexSlots, n.IndexSlots), cmp.Or(id.IndexEntries, n.IndexEntries)
+	return n
 }
 
 // Allows reports whether the files may have another size than Bytes. That is so if Bytes comes from the names, because missing

@@ -256,6 +256,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		129362959: "two cuts leave a revive queue that ends with fillers",
 		129363983: "DropQueue fails to sync its rule, is repeated, and the power goes",
 		138050652: "a queue is dropped on a disk that has no room for a checkpoint",
+		143092433: "convert, and a store without a queue file",
 		145892215: "a commit is lost after its job was copied for a retry",
 		145892675: "the lost trailer of an AckIn, beside a retry queue that a cut has emptied",
 		148591923: "a group is resumed on a member that could not begin its term",
