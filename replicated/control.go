@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
@@ -99,27 +100,39 @@ func (c *Client) callLeader(ctx context.Context, via []string, req request) erro
 		return errors.New("no member to ask: give the address of at least one")
 	}
 	last := errors.New("no answer")
-	for i, refusals := 0, 0; ; i++ {
+	answers := slices.Repeat([]error{last}, len(via))
+	for i := 0; ; i++ {
 		resp, err := callStatus(ctx, &caller{keys: c.keys, lenient: ctx}, via[i%len(via)])
-		if errors.Is(err, ErrCredentials) { // one member with wrong credentials must not prevent its own removal
-			refusals++
-			resp.Final = refusals >= len(via)
-		} else if err == nil {
-			refusals = 0
-			if resp.Status.Leader == "" {
-				err = fmt.Errorf("member %s knows no leader; a majority must be running", resp.Status.Addr)
-			} else {
-				resp, err = c.call(ctx, resp.Status.Leader, req)
-			}
+		answers[i%len(via)] = err
+		refusals := refusalsOf(answers)
+		switch {
+		case i >= len(via)-1 && 2*len(refusals) > len(via):
+			return refusals[0]
+		case errors.Is(err, ErrCredentials): // one member with wrong credentials must not prevent its own removal
+			resp.Final = false
+		case err == nil && resp.Status.Leader == "":
+			err = fmt.Errorf("member %s knows no leader; a majority must be running", resp.Status.Addr)
+		case err == nil:
+			resp, err = c.call(ctx, resp.Status.Leader, req)
 		}
 		if err == nil || resp.Final {
 			return err
 		}
-		if ctx.Err() == nil {
+		if len(refusals) > 0 {
+			last = refusals[0]
+		} else if ctx.Err() == nil {
 			last = err
 		}
 		if !sleep.For(ctx, retryLeader) {
 			return fmt.Errorf("%w: %w", ctx.Err(), last)
 		}
 	}
+}
+
+// refusalsOf returns the answers that refuse the caller's credentials, unless a member has accepted them.
+func refusalsOf(answers []error) []error {
+	if slices.Contains(answers, nil) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(answers), func(err error) bool { return !errors.Is(err, ErrCredentials) })
 }

@@ -131,6 +131,18 @@ func TestAChangeWaitsForALeaderBesideAMemberWithAnotherSecret(t *testing.T) {
 	require.ErrorIs(t, g.clientWith(newSecret(t)).Remove(t.Context(), via, via[0]), ErrCredentials, "all refuse")
 }
 
+func TestCredentialsCountAsWrongOnlyIfMostMembersRefuseThem(t *testing.T) {
+	g := newGroup(t)
+	g.opts[0].Protection, g.opts[1].Protection = newSecret(t), newSecret(t)
+	client, via := g.clientWith(newSecret(t)), g.opts[0].Peers
+	g.start(0)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*retryLeader)
+	defer cancel()
+	require.ErrorIs(t, client.Remove(ctx, via, via[0]), context.DeadlineExceeded, "the silent members may accept them")
+	g.start(1)
+	require.ErrorIs(t, client.Remove(t.Context(), via, via[0]), ErrCredentials)
+}
+
 func TestCredentialsNeverChangeAnUnprotectedGroup(t *testing.T) {
 	g := startGroup(t)
 	err := g.clientWith(newSecret(t)).Remove(t.Context(), g.opts[0].Peers, g.opts[0].Self)
