@@ -104,10 +104,10 @@ func (c *Client) callLeader(ctx context.Context, via []string, req request) erro
 	for i := 0; ; i++ {
 		resp, err := callStatus(ctx, &caller{keys: c.keys, lenient: ctx}, via[i%len(via)])
 		answers[i%len(via)] = err
-		refusals := refusalsOf(answers)
+		refused := refusalsOf(answers)
 		switch {
-		case i >= len(via)-1 && 2*len(refusals) > len(via):
-			return refusals[0]
+		case i >= len(via)-1 && 2*len(refused) > len(via):
+			return refused[0]
 		case errors.Is(err, ErrCredentials): // one member with wrong credentials must not prevent its own removal
 			resp.Final = false
 		case err == nil && resp.Status.Leader == "":
@@ -118,8 +118,8 @@ func (c *Client) callLeader(ctx context.Context, via []string, req request) erro
 		if err == nil || resp.Final {
 			return err
 		}
-		if len(refusals) > 0 {
-			last = refusals[0]
+		if len(refused) > 0 {
+			last = refused[0]
 		} else if ctx.Err() == nil {
 			last = err
 		}

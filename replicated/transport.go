@@ -30,8 +30,9 @@ func hostPort(a raft.ServerAddress) string {
 
 // streams implements raft.StreamLayer on the member's port.
 type streams struct {
-	member *Member
-	closed chan struct{}
+	member   *Member
+	closed   chan struct{}
+	refusals *refusals
 }
 
 func (s streams) Accept() (net.Conn, error) {
@@ -54,11 +55,13 @@ func (s streams) Addr() net.Addr {
 
 func (s streams) Dial(target raft.ServerAddress, _ time.Duration) (net.Conn, error) {
 	id, addr, _ := strings.Cut(string(target), "@")
-	conn, _, err := connect(s.member.ctx, s.member.from, addr, request{Verb: verbRaft, ID: id})
-	if err != nil {
-		return nil, err
-	}
-	return s.member.own(newPatientConn(conn)), nil
+	return s.refusals.dial(addr, func() (net.Conn, error) {
+		conn, _, err := connect(s.member.ctx, s.member.from, addr, request{Verb: verbRaft, ID: id})
+		if err != nil {
+			return nil, err
+		}
+		return s.member.own(newPatientConn(conn)), nil
+	})
 }
 
 // transport is raft's TCP transport with quicker retries.
@@ -69,7 +72,7 @@ type transport struct {
 
 func newTransport(m *Member, logger hclog.Logger) transport {
 	return transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streams{m, make(chan struct{})}, Logger: logger, MaxPool: maxIdleConns, MaxRPCsInFlight: 1,
+		Stream: streams{m, make(chan struct{}), newRefusals()}, Logger: logger, MaxPool: maxIdleConns, MaxRPCsInFlight: 1,
 	}), m}
 }
 
