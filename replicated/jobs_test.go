@@ -86,7 +86,8 @@ func TestMembersAgreeOnAWorkQueuesTablesBeforeItsFirstRetry(t *testing.T) {
 }
 
 func TestTheChangesOfAConsumerGroupOutlastTheirLeader(t *testing.T) {
-	g, ctx := startGroup(t), t.Context()
+	// The default timeout lets the first leader last on a busy machine.
+	g, ctx := startGroup(t, func(_ int, o *Options) { o.ElectionTimeout = 0 }), t.Context()
 	g.put("Jobs", 3)
 	first := g.leader()
 	store := g.members[first].Store()
