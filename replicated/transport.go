@@ -30,9 +30,9 @@ func hostPort(a raft.ServerAddress) string {
 
 // streams implements raft.StreamLayer on the member's port.
 type streams struct {
-	member   *Member
-	closed   chan struct{}
-	refusals *refusals
+	member *Member
+	closed chan struct{}
+	dials  *dials
 }
 
 func (s streams) Accept() (net.Conn, error) {
@@ -55,7 +55,7 @@ func (s streams) Addr() net.Addr {
 
 func (s streams) Dial(target raft.ServerAddress, _ time.Duration) (net.Conn, error) {
 	id, addr, _ := strings.Cut(string(target), "@")
-	return s.refusals.dial(addr, func() (net.Conn, error) {
+	return s.dials.dial(addr, func() (net.Conn, error) {
 		conn, _, err := connect(s.member.ctx, s.member.from, addr, request{Verb: verbRaft, ID: id})
 		if err != nil {
 			return nil, err
@@ -72,7 +72,7 @@ type transport struct {
 
 func newTransport(m *Member, logger hclog.Logger) transport {
 	return transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streams{m, make(chan struct{}), newRefusals()}, Logger: logger, MaxPool: maxIdleConns, MaxRPCsInFlight: 1,
+		Stream: streams{m, make(chan struct{}), newDials()}, Logger: logger, MaxPool: maxIdleConns, MaxRPCsInFlight: 1,
 	}), m}
 }
 

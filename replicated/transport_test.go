@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -65,4 +67,42 @@ func TestAPutSaysWhetherItMayBeStored(t *testing.T) {
 		return errors.Is(first, ErrUnknownOutcome)
 	})
 	require.Zero(t, g.queueEnd("Refused"))
+}
+
+// standIn takes the port of a stopped member, and passes raft's connections to serve before it has answered them.
+func (g *group) standIn(i int, serve func(net.Conn)) {
+	addr, err := groupAddr(g.opts[i].Self, "")
+	require.NoError(g, err)
+	l, err := net.Listen("tcp", addr)
+	require.NoError(g, err)
+	g.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go func() {
+				defer conn.Close()
+				if req := (request{}); readFrame(conn, &req) == nil && req.Verb == verbRaft {
+					serve(conn)
+				}
+			}()
+		}
+	}()
+}
+
+func TestElectionsDoNotPileUpCallsToASlowMember(t *testing.T) {
+	g := startGroup(t)
+	g.await("three known voters", func() bool {
+		servers := g.members[0].servers()
+		return len(servers) == 3 && !slices.ContainsFunc(servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+	})
+	g.kill(1, 2)
+	g.await("an election", func() bool { return g.members[0].raft.Load().State() == raft.Candidate })
+	var waiting, dropped atomic.Int64
+	g.standIn(1, func(conn net.Conn) {
+		waiting.Add(1)
+		defer waiting.Add(-1)
+		_, _ = io.Copy(io.Discard, conn)
+	})
+	g.standIn(2, func(net.Conn) { dropped.Add(1) })
+	g.await("six rounds", func() bool { return dropped.Load() >= 6*(1+maxIdleConns) })
+	require.LessOrEqual(t, waiting.Load(), int64(2*maxIdleConns), "each call may overlap with one that has just timed out")
 }
