@@ -47,7 +47,7 @@ func startBroker(t *testing.T, more ...string) (namesrv string) {
 // call runs the program and returns its exit status and output.
 func call(t *testing.T, args ...string) (status int, out, errOut string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // ends a hang, but not a large export on a busy machine
 	defer cancel()
 	var o, e bytes.Buffer
 	status = run(ctx, args, &o, &e)
