@@ -240,24 +240,40 @@ func (p *planner) planVoids(pl *queuePlan) error {
 	return nil
 }
 
-// voidsBefore returns the void units directly before a queue offset. An interrupted skip of a queue's first records leaves them.
-func (p *planner) voidsBefore(q *consumequeue.Queue, end int64) (voids []int64) {
-	for at := end - 1; at >= 0 && !p.confirmed[unitPlace{q, at}]; at-- {
-		u, err := q.Peek(at)
-		if err == nil && u.IsFiller() && u != consumequeue.Filler() {
-			continue // the gap of an earlier repair
-		}
-		if err == nil && p.Unclean && !u.Valid() && p.d.Start <= p.d.LogStart { // a power cut has taken a filler
-			voids = append(voids, at)
-			continue
-		}
-		if err != nil || !u.Valid() || u.PhysicalOffset < p.d.Start || !p.isVoid(u) && !p.mayBeTornFiller(at, u) {
+// voidsBefore returns the void units between a queue offset and the last message before it. An interrupted skip of a
+// queue's first records leaves them, and so does a power cut that takes fillers.
+func (p *planner) voidsBefore(q *consumequeue.Queue, end int64) []int64 {
+	var voids, doubtful []int64 // doubtful: from the first invalid unit back, because its record may precede the walk
+	for !p.confirmed[unitPlace{q, end - 1}] {
+		at, u, err := beforeFillers(q, end)
+		void := u.Valid() && u.PhysicalOffset >= p.d.Start && (p.isVoid(u) || p.mayBeTornFiller(at, u))
+		taken := !u.Valid() && p.Unclean
+		if err != nil || !void && !taken {
+			end = at + 1
 			break
 		}
-		voids = append(voids, at)
+		if end = at; taken || doubtful != nil {
+			doubtful = append(doubtful, at)
+		} else {
+			voids = append(voids, at)
+		}
+	}
+	if doubtful != nil && p.d.Start <= p.endOf(q, end) {
+		voids = append(voids, doubtful...)
 	}
 	slices.Reverse(voids)
 	return voids
+}
+
+// beforeFillers returns the last unit before end that is not a filler, and its queue offset. It fails if the files have none.
+func beforeFillers(q *consumequeue.Queue, end int64) (int64, consumequeue.Unit, error) {
+	at := end - 1
+	u, err := q.Peek(at) // most queues have no filler there, and stay unmapped
+	for err == nil && u.IsFiller() {
+		at--
+		u, err = q.Get(at)
+	}
+	return at, u, err
 }
 
 // mayBeTornFiller reports whether a power cut may have taken the tags code that marked a unit as a filler.

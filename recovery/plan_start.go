@@ -235,7 +235,7 @@ func (p *planner) queueNeeds(q *consumequeue.Queue) (int64, string) {
 // beginsAfterFillers reports whether the writer began the queue at a queue offset, as a slave does that joins late.
 // Only fillers precede that unit.
 func (p *planner) beginsAfterFillers(q *consumequeue.Queue, at int64) bool {
-	if u, err := q.Peek(at - 1); err != nil || !u.IsFiller() {
+	if last, _, err := beforeFillers(q, at); err == nil || last == at-1 {
 		return false
 	}
 	if first, err := q.MinFor(0); err != nil || first != at {

@@ -230,6 +230,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		25120117: "the copies that deletion makes after the last trim fill the disk",
 		26780002: "delayed messages fill the disk, and their new queues take the reserve",
 		26780160: "reading the groups after a cut keeps failing",
+		33321785: "a power cut takes some fillers of a gap, and leaves the plain ones after them",
 		38132247: "a member's disk fills between a commit and its op message",
 		50250071: "a reset to the end, and a Truncate that fails before it cuts",
 		60251225: "a full disk, and more jobs than MaxBytes allows",

@@ -81,11 +81,7 @@ func TestTornRecordWithZerosIsNotServed(t *testing.T) {
 // patchSegment changes bytes of the first segment.
 func patchSegment(t *testing.T, fsys mappedfile.FS, at int64, b string) {
 	t.Helper()
-	f, err := fsys.OpenFile("commitlog/"+mappedfile.SegmentName(0), os.O_RDWR, 0)
-	require.NoError(t, err)
-	_, err = f.WriteAt([]byte(b), at)
-	require.NoError(t, err)
-	require.NoError(t, f.Close())
+	patchIn(t, fsys, "commitlog", math.MaxInt64, at, b)
 }
 
 // RocketMQ and earlier releases write such records without a checksum.
