@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -436,8 +437,7 @@ func (p *planner) planDerived() error {
 	p.reportMissing()
 	err := p.findLost()
 	p.refuseSeveralGaps()
-	p.keepPlaceOfHead()
-	return err
+	return cmp.Or(err, p.keepPlaceOfHead())
 }
 
 // predictWarnings adds the replay's predictable warnings: unsafe topic names and those of a state table rebuild. Wrong

@@ -9,8 +9,10 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -23,6 +25,8 @@ type unfinishedBatch struct {
 	scattered bool
 	// keptAlone is true if the batch is the only reason to save the cut bytes. A full disk then opens without the copy.
 	keptAlone bool
+	// served is true if the batch may have been whole once.
+	served bool
 }
 
 // headBefore returns the physical offset of the last head that has a unit and starts before an offset, or -1.
@@ -161,14 +165,14 @@ func (p *planner) planBatchCut(kept *walk) error {
 	if err := p.findUnitsPastEnd(); err != nil {
 		return err
 	}
-	served := len(p.d.lacking) > 0 || !p.Unclean || p.Hint == nil || p.Hint.Dispatched > b.Start || p.Checkpoint.Physic > b.StoreTime
+	b.served = len(p.d.lacking) > 0 || !p.Unclean || p.Hint == nil || p.Hint.Dispatched > b.Start || p.Checkpoint.Physic > b.StoreTime
 	if !wasLonger { // the batch was never stored, so only what a group has read counts as lost
 		maps.DeleteFunc(p.d.lacking, func(_ *consumequeue.Queue, l Lost) bool { return p.Derive.ReadTo[l.Topic][l.QueueID] <= l.From })
 	}
 	// The head's unit is cut before the log. If a crash comes in between, the next walk must still meet the head.
-	p.d.early = p.d.early || served && (p.Hint == nil || p.Hint.Dispatched > b.Start)
+	p.d.early = p.d.early || b.served && (p.Hint == nil || p.Hint.Dispatched > b.Start)
 	text := fmt.Sprintf("the log ends after %d of the %d records of the batch at %d; the batch is cut", b.Found, b.Records, b.Start)
-	if b.keptAlone = p.d.keep.End == 0; served || b.scattered || !b.keptAlone {
+	if b.keptAlone = p.d.keep.End == 0; b.served || b.scattered || !b.keptAlone {
 		p.d.keep.End = end
 		text += keptIn(p.FS)
 	}
@@ -183,15 +187,22 @@ func (p *planner) planBatchCut(kept *walk) error {
 
 // keepPlaceOfHead plans a filler instead of the head if retention has deleted all earlier records. A log without a record
 // would forget its offsets, and the next opening would refuse the queues.
-func (p *planner) keepPlaceOfHead() {
+//
+// If no queue has a unit, two stores stay empty because they get the batch again: a member, and a copy that began with it.
+func (p *planner) keepPlaceOfHead() error {
 	b := p.d.batch
+	if b == nil || b.Start != p.d.LogStart || b.Start == 0 {
+		return nil
+	}
 	hasUnits := func(pl queuePlan) bool {
 		u, err := pl.queue.Peek(pl.end - 1)
 		return err == nil && u.Valid() && !u.IsFiller()
 	}
-	if b != nil && b.Start == p.d.LogStart && slices.ContainsFunc(p.d.queues, hasUnits) {
+	member, err := safefile.Exists(p.FS, layout.MemberIdentity)
+	if b.served && !member || slices.ContainsFunc(p.d.queues, hasUnits) {
 		p.d.LogEnd, p.d.LastRecord, p.d.lastTime = b.headEnd, b.Start, b.StoreTime
 	}
+	return err
 }
 
 // omitBatchRecords takes heads and notes out of the lost messages. Until the replay is over, they must be listed, so that

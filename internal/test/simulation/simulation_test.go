@@ -253,6 +253,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		117770074: "a queue of the store with only a filler, and a cut that empties the log",
 		119610289: "CancelTimer cannot read a timer whose topic is deleted",
 		119611244: "a redrive in the write buffer, and a power cut",
+		126830856: "a cut of the only batch in the log, and no queue with an earlier unit",
 		129360360: "a removal of compaction files fails halfway during Close",
 		129362959: "two cuts leave a revive queue that ends with fillers",
 		129363983: "DropQueue fails to sync its rule, is repeated, and the power goes",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"path"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -20,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
 )
 
@@ -270,6 +272,48 @@ func TestStoreOpensAfterACutOfTheOnlyBatchThatRetentionHasLeft(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 1, res.QueueOffset)
 	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
+}
+
+// onlyADamagedBatch leaves a log that has one batch, and no queue with an earlier unit. It returns the physical offset of the first message.
+func onlyADamagedBatch(t *testing.T) (*rocketstore.Options, int64) {
+	t.Helper()
+	o := small()
+	o.FS, o.Recovery.OnDamage = memfs.New(), recovery.CutAndKeep
+	s := open(t, "", o)
+	_, err := s.Put(t.Context(), msg("Expired", 0, stepBody(0, 7000), "", ""))
+	require.NoError(t, err)
+	b := s.NewBatch()
+	for i := range 3 {
+		b.Put(msg("T", 0, stepBody(i, 2000), "", ""))
+	}
+	results, err := b.Commit(t.Context())
+	require.NoError(t, err)
+	require.Len(t, bodies(t, s, "T", 0), 3)
+	_, err = s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	require.NoError(t, errors.Join(err, s.Checkpoint(t.Context()), s.Abandon()))
+	patchIn(t, o.FS, "commitlog", o.SegmentSize, results[1].PhysicalOffset+88, "X")
+	return o, results[0].PhysicalOffset
+}
+
+func TestTheLogKeepsItsPlaceWhenRecoveryCutsItsOnlyBatch(t *testing.T) {
+	o, first := onlyADamagedBatch(t)
+	require.NoError(t, open(t, "", o).Close(t.Context()))
+	s := open(t, "", o)
+	res, err := s.Put(t.Context(), msg("T", 0, "after", "", ""))
+	require.NoError(t, err)
+	require.Equal(t, first, res.PhysicalOffset)
+	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
+}
+
+func TestAMemberKeepsNoByteOfItsOnlyBatch(t *testing.T) {
+	o, _ := onlyADamagedBatch(t)
+	require.NoError(t, o.FS.MkdirAll(path.Dir(rocketstore.MemberFile), 0o750))
+	require.NoError(t, o.FS.(*memfs.FS).WriteFile(rocketstore.MemberFile, []byte("{}")))
+	machine, err := rocketstore.OpenStateMachine(t.Context(), "", o, &agreeingGroup{})
+	require.NoError(t, err)
+	start, end := machine.Store().Bounds()
+	require.NoError(t, machine.Store().Abandon())
+	require.Equal(t, start, end)
 }
 
 func TestTruncateRefusesAPartOfTheBatchBeforeALostHead(t *testing.T) {
