@@ -25,6 +25,7 @@ type batch struct {
 	tight    bool   // the store may refuse it as illegal
 
 	began  time.Time     // world.forward before its commit
+	logEnd int64         // at that time
 	skew   int64         // of the clock at that time
 	window time.Duration // the shortest DedupWindow since then
 

@@ -41,6 +41,7 @@ func (w *world) drawBatch() *batch {
 
 // commit gives a batch to a store. Any goroutine may call it.
 func (w *world) commit(s *rocketstore.Store, b *batch) ([]rocketstore.PutResult, error) {
+	_, b.logEnd = s.Bounds()
 	draft := s.NewBatch()
 	for _, m := range b.messages {
 		draft.Put(m.Message)
@@ -174,11 +175,23 @@ func (w *world) checkEnd(b *batch, results []rocketstore.PutResult, err error) {
 			return
 		}
 		results, i = []rocketstore.PutResult{res}, 0
-		overtaken = w.forward().After(b.began) // by a delivery
+		overtaken = w.forward().After(b.began) || res.QueueOffset > end.offset && w.storedAfter(b, end) // by a delivery
 	}
 	if got := results[i].QueueOffset; got < end.offset || got > end.offset && !overtaken {
 		fail("IfEnd has found the end %v, but the next message gets the offset %d", end, got)
 	}
+}
+
+// storedAfter reports whether the message at a place follows a batch in the log, or the start of its commit if it left no record.
+// After a jump of the clock, a commit wakes the timers although no time passes.
+func (w *world) storedAfter(b *batch, at place) bool {
+	from := b.logEnd
+	if w.observe(); b.records != nil {
+		from = b.last().PhysicalOffset
+	}
+	return slices.ContainsFunc(w.model.log, func(r *record) bool {
+		return r.PhysicalOffset >= from && place{queue{string(r.Topic), r.QueueID}, r.QueueOffset} == at
+	})
 }
 
 // raceBatches commits batches with the same condition at once, among plain puts. At most one may win.
