@@ -3,7 +3,6 @@ package storetest
 import (
 	"cmp"
 	"errors"
-	"os"
 	"path"
 	"strconv"
 	"strings"
@@ -337,11 +336,7 @@ func TestTruncateRefusesAPartOfTheBatchBeforeALostHead(t *testing.T) {
 
 // skipRecord zeroes a record of a closed store, and repairs the store.
 func skipRecord(t *testing.T, o *rocketstore.Options, at, size int64) {
-	f, err := o.FS.OpenFile("commitlog/"+mappedfile.SegmentName(at-at%o.SegmentSize), os.O_RDWR, 0)
-	require.NoError(t, err)
-	_, err = f.WriteAt(make([]byte, size), at%o.SegmentSize)
-	require.NoError(t, errors.Join(err, f.Close()))
-
+	patchIn(t, o.FS, "commitlog", o.SegmentSize, at, zeros(int(size)))
 	fix, err := repair.Open(o.FS)
 	require.NoError(t, err)
 	_, err = fix.Skip(t.Context())

@@ -16,7 +16,7 @@ import (
 )
 
 // overwrite writes bytes into a file.
-func overwrite(t *testing.T, fsys *memfs.FS, name string, at int64, b []byte) {
+func overwrite(t *testing.T, fsys mappedfile.FS, name string, at int64, b []byte) {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	require.NoError(t, err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -157,10 +156,7 @@ func TestTailOutlivesTheFilesOfAnIdleQueue(t *testing.T) {
 // overwriteLog changes bytes in the first segment.
 func overwriteLog(t *testing.T, fsys mappedfile.FS, at int64, b []byte) {
 	t.Helper()
-	f, err := fsys.OpenFile("commitlog/"+mappedfile.SegmentName(0), os.O_RDWR, 0)
-	require.NoError(t, err)
-	_, err = f.WriteAt(b, at)
-	require.NoError(t, errors.Join(err, f.Close()))
+	overwrite(t, fsys, "commitlog/"+mappedfile.SegmentName(0), at, b)
 }
 
 func TestTailContinuesAfterADamagedRecord(t *testing.T) {

@@ -2,7 +2,6 @@ package storetest
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -107,9 +106,5 @@ func crashAfterLongGap(t *testing.T, o *rocketstore.Options, earlier string) {
 // patchIn changes bytes within one of the segments in a folder.
 func patchIn(t *testing.T, fsys mappedfile.FS, dir string, segmentSize, at int64, b string) {
 	t.Helper()
-	f, err := fsys.OpenFile(dir+"/"+mappedfile.SegmentName(at-at%segmentSize), os.O_RDWR, 0)
-	require.NoError(t, err)
-	_, err = f.WriteAt([]byte(b), at%segmentSize)
-	require.NoError(t, err)
-	require.NoError(t, f.Close())
+	overwrite(t, fsys, dir+"/"+mappedfile.SegmentName(at-at%segmentSize), at%segmentSize, []byte(b))
 }

@@ -81,7 +81,7 @@ func TestTornRecordWithZerosIsNotServed(t *testing.T) {
 // patchSegment changes bytes of the first segment.
 func patchSegment(t *testing.T, fsys mappedfile.FS, at int64, b string) {
 	t.Helper()
-	patchIn(t, fsys, "commitlog", math.MaxInt64, at, b)
+	overwriteLog(t, fsys, at, []byte(b))
 }
 
 // RocketMQ and earlier releases write such records without a checksum.
