@@ -53,6 +53,12 @@ func leaveErase(t *testing.T, dir string) {
 	require.NoError(t, f.Close())
 }
 
+// checkpointAll waits for dispatch first, because a checkpoint covers only the messages that are dispatched.
+func (c *compacted) checkpointAll() {
+	_, end := c.embedded.Bounds()
+	require.NoError(c.t, errors.Join(c.embedded.WaitDispatched(c.t.Context(), end), c.embedded.Checkpoint(c.t.Context())))
+}
+
 func TestRocketMQStartsAfterAKillInCompaction(t *testing.T) {
 	inShifts(t, wireLines()[2], "policy_of_old_messages_and_erase", func(t *testing.T, s *shifts) {
 		c := newCompacted(s, true)
@@ -64,8 +70,7 @@ func TestRocketMQStartsAfterAKillInCompaction(t *testing.T) {
 			clock.Add(1000)
 			c.send(1)
 		}
-		_, end := c.embedded.Bounds()
-		require.NoError(t, errors.Join(c.embedded.WaitDispatched(t.Context(), end), c.embedded.Checkpoint(t.Context())))
+		c.checkpointAll()
 		require.ErrorIs(t, c.embedded.SetCompacted("Prices"), errKilled)
 		_ = c.embedded.Abandon()
 		c.embedded = nil
@@ -94,7 +99,7 @@ func TestRocketMQStartsAfterAKillInCompaction(t *testing.T) {
 			return c.Op == faultfs.Remove && strings.HasPrefix(c.Name, compactlog.LogRoot+"/Prices/1/")
 		}))
 		c.send(60)
-		require.NoError(t, c.embedded.Checkpoint(t.Context()))
+		c.checkpointAll()
 		require.ErrorIs(t, c.embedded.DeleteTopic(t.Context(), "Prices"), errKilled)
 		_ = c.embedded.Abandon()
 		c.embedded = nil
