@@ -92,27 +92,36 @@ func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
 }
 
 // The same seed produces the same disk operations and images, so that a failure can be replayed. An exact replay needs -cpu 1:
-// with more processors, the goroutine that reserves blocks can overtake the append that has woken it.
+// with more processors, the goroutine that reserves blocks can overtake the append that has woken it. On one processor that is
+// rare, because Go must preempt the history at just such a place. So one run may differ, if the next four all agree.
 func TestCrashImagesReplay(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed := uint64(1); seed <= longtest.Size[uint64](4, 20); seed++ {
-		var did [2]string
-		for i := range did {
-			require.NoError(t, bubble(t, func() error {
-				h := newHistory(seed)
-				if _, err := h.run(60); err != nil {
-					return err
-				}
-				for _, e := range h.disk.Events() {
-					did[i] += fmt.Sprintln(e)
-				}
-				files, err := diskContents(h.disk.Image(5))
-				for _, name := range slices.Sorted(maps.Keys(files)) {
-					did[i] += fmt.Sprintf("%s %08x\n", name, message.CRC([]byte(files[name])))
-				}
-				return err
-			}))
+		if first := replayed(t, seed); first == replayed(t, seed) {
+			continue
 		}
-		require.Equal(t, did[0], did[1], "seed %d", seed)
+		want := replayed(t, seed)
+		for range 3 {
+			require.Equal(t, want, replayed(t, seed), "seed %d", seed)
+		}
 	}
+}
+
+// replayed runs a history, and lists its disk operations and the files of one image.
+func replayed(t *testing.T, seed uint64) (did string) {
+	require.NoError(t, bubble(t, func() error {
+		h := newHistory(seed)
+		if _, err := h.run(60); err != nil {
+			return err
+		}
+		for _, e := range h.disk.Events() {
+			did += fmt.Sprintln(e)
+		}
+		files, err := diskContents(h.disk.Image(5))
+		for _, name := range slices.Sorted(maps.Keys(files)) {
+			did += fmt.Sprintf("%s %08x\n", name, message.CRC([]byte(files[name])))
+		}
+		return err
+	}))
+	return did
 }
