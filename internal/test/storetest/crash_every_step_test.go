@@ -7,6 +7,7 @@ import (
 	"maps"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -108,20 +109,21 @@ func TestCrashImagesReplay(t *testing.T) {
 }
 
 // replayed runs a history, and lists its disk operations and the files of one image.
-func replayed(t *testing.T, seed uint64) (did string) {
+func replayed(t *testing.T, seed uint64) string {
+	var did strings.Builder
 	require.NoError(t, bubble(t, func() error {
 		h := newHistory(seed)
 		if _, err := h.run(60); err != nil {
 			return err
 		}
 		for _, e := range h.disk.Events() {
-			did += fmt.Sprintln(e)
+			fmt.Fprintln(&did, e)
 		}
 		files, err := diskContents(h.disk.Image(5))
 		for _, name := range slices.Sorted(maps.Keys(files)) {
-			did += fmt.Sprintf("%s %08x\n", name, message.CRC([]byte(files[name])))
+			fmt.Fprintf(&did, "%s %08x\n", name, message.CRC([]byte(files[name])))
 		}
 		return err
 	}))
-	return did
+	return did.String()
 }
