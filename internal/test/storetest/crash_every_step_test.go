@@ -94,7 +94,7 @@ func TestCrashOfSmallHistoriesAtEveryStep(t *testing.T) {
 
 // The same seed produces the same disk operations and images, so that a failure can be replayed. An exact replay needs -cpu 1:
 // with more processors, the goroutine that reserves blocks can overtake the append that has woken it. On one processor that is
-// rare, because Go must preempt the history at just such a place. So one run may differ, if the next four all agree.
+// rare, because Go must preempt the history at just such a place. So if two runs differ, the next four must agree.
 func TestCrashImagesReplay(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed := uint64(1); seed <= longtest.Size[uint64](4, 20); seed++ {
