@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -147,4 +149,38 @@ func TestAPartOfTheLogIsNotWrittenTo(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Damage can take the only record that retention has left. A store that starts anew must not number its next message
+// below a group's offset, or the group would skip it.
+func TestAGroupMissesNothingAfterALogWithoutAGoodRecord(t *testing.T) {
+	o := small()
+	o.FS = memfs.New()
+	s := open(t, "", o)
+	_, err := s.Put(t.Context(), msg("T", 0, stepBody(0, 7000), "", ""))
+	require.NoError(t, err)
+	only, err := s.Put(t.Context(), msg("T", 0, stepBody(1, 2000), "", ""))
+	require.NoError(t, err)
+	require.Len(t, bodies(t, s, "T", 0), 2)
+	s.SetConsumerOffset("T", "g", 0, 2)
+	expired, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	require.NoError(t, errors.Join(err, s.Close(t.Context())))
+	require.Equal(t, only.PhysicalOffset, expired.LogStart)
+	patchIn(t, o.FS, "commitlog", o.SegmentSize, only.PhysicalOffset+88, "X")
+
+	_, err = rocketstore.Open("", o)
+	var refused *recovery.RefusedError
+	require.ErrorAs(t, err, &refused)
+	require.Equal(t, recovery.KindEmptyLog, refused.Kind)
+
+	anew := *o
+	anew.Recovery.StartAnew = true
+	require.NoError(t, open(t, "", &anew).Close(t.Context()))
+	s = open(t, "", o)
+	next, err := s.Put(t.Context(), msg("T", 0, "after", "", ""))
+	require.NoError(t, err)
+	offset, _ := s.ConsumerOffset("T", "g", 0)
+	require.EqualValues(t, 2, offset)
+	require.Equal(t, offset, next.QueueOffset)
+	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
 }
