@@ -175,8 +175,12 @@ func FuzzRecords(f *testing.F) {
 func FuzzBlock(f *testing.F) {
 	f.Add(byte(noCompression), []byte("\x00\x01\x01kv\x00\x00\x00\x00\x01\x00\x00\x00"))
 	f.Add(byte(lz4Compression), []byte("\x0d\xd0\x00\x01\x01kv\x00\x00\x00\x00\x01\x00\x00\x00"))
+	f.Add(byte(10), []byte("\xb6\xce\x83\x1d\x8e3v\x00")) // an unknown compression that claims 58 MiB
 	f.Fuzz(func(t *testing.T, kind byte, stored []byte) {
-		plain, _ := decompress(kind, stored)
+		plain, err := decompress(kind, stored)
+		if err != nil || len(plain) > 64<<10 { // the checks below would take half a minute for the largest block
+			return
+		}
 		b, err := newBlock(plain)
 		if err != nil {
 			return
