@@ -158,6 +158,7 @@ type Decision struct {
 	lastHead      int64                        // physical offset of the last batch head that the walk saw, even past damage, or -1
 	batch         *unfinishedBatch             // ends the log and is cut, or nil
 	keep          Beyond                       // the cut bytes that go to lost+found
+	keepIfRoom    bool                         // a full disk opens without that copy
 	holes         []hole                       // skipped damage
 	owed          *cut.Plan                    // nil unless the saved progress may rest on records that go
 	staleCatalog  bool                         // the cache of the catalog does

@@ -23,8 +23,6 @@ type unfinishedBatch struct {
 	headEnd int64 // physical offset after the head
 	// scattered is true if good records follow damage in the batch, and all of them belong to it. An interrupted cut leaves that.
 	scattered bool
-	// keptAlone is true if the batch is the only reason to save the cut bytes. A full disk then opens without the copy.
-	keptAlone bool
 	// served is true if the batch may have been whole once.
 	served bool
 }
@@ -172,7 +170,8 @@ func (p *planner) planBatchCut(kept *walk) error {
 	// The head's unit is cut before the log. If a crash comes in between, the next walk must still meet the head.
 	p.d.early = p.d.early || b.served && (p.Hint == nil || p.Hint.Dispatched > b.Start)
 	text := fmt.Sprintf("the log ends after %d of the %d records of the batch at %d; the batch is cut", b.Found, b.Records, b.Start)
-	if b.keptAlone = p.d.keep.End == 0; b.served || b.scattered || !b.keptAlone {
+	alone := p.d.keep.End == 0
+	if p.d.keepIfRoom = p.d.keepIfRoom || alone; b.served || b.scattered || !alone {
 		p.d.keep.End = end
 		text += keptIn(p.FS)
 	}

@@ -33,7 +33,7 @@ func (p *planner) findMissing() error {
 		return nil
 	}
 	if p.Unclean {
-		p.ignoreTornRecord()
+		p.judgeLastRecord()
 		return nil
 	}
 	why := p.longerLogEvidence()
@@ -114,15 +114,34 @@ func (p *planner) logHasRecordOf(q *consumequeue.Queue, at int64) bool {
 	return err == nil && u.Valid() && !u.IsFiller() && u.PhysicalOffset < sp.lastPhysical
 }
 
-// ignoreTornRecord does not count a torn last record as missing if its queue lacks nothing else: the message was never
-// stored.
-func (p *planner) ignoreTornRecord() {
-	if p.opts.OnDamage == CutAndKeep && p.w.beyond.Records > 0 || p.endWasDurable() {
-		return // the record is damaged, not torn
+// judgeLastRecord decides about an unreadable record that ends the log and has a unit. If the crash may have torn it, and its
+// queue lacks nothing else, the message was never stored. Otherwise it is damaged: it counts as missing, and its bytes are kept.
+// A kill alone cannot tear it, because a unit is written after its record.
+func (p *planner) judgeLastRecord() {
+	if p.opts.OnDamage == CutAndKeep && p.w.beyond.Records > 0 || !p.w.beyond.NotZero {
+		return
 	}
+	damaged := p.endWasDurable() || p.Hint != nil && p.Hint.SameBoot
 	for q, l := range p.d.lacking {
-		if u, err := q.Get(l.From); err == nil && l.From == l.To && u.PhysicalOffset == p.w.end && p.w.beyond.NotZero {
+		switch u, err := q.Get(l.From); {
+		case err != nil || u.PhysicalOffset != p.w.end:
+		case damaged:
+			p.keepDamagedEnd()
+		case l.From == l.To:
 			delete(p.d.lacking, q)
+		}
+	}
+}
+
+// keepDamagedEnd saves the bytes after the last good record, if the disk has room.
+func (p *planner) keepDamagedEnd() {
+	if p.d.keep.End > 0 {
+		return
+	}
+	p.d.keep, p.d.keepIfRoom = p.w.beyond, true
+	for i, w := range p.d.Warnings {
+		if w.Kind == KindTornTail {
+			p.d.Warnings[i].Text += keptIn(p.FS)
 		}
 	}
 }

@@ -27,9 +27,9 @@ func (r *runner) cutBatch() error {
 	return r.overwriteLog(Fillers(b.Start, b.headEnd, b.StoreTime), b.Start) // see keepPlaceOfHead
 }
 
-// saveIfRoom is saveCutBytes, but a full disk opens without the copy of an unfinished batch.
+// saveIfRoom is saveCutBytes, but a full disk opens without the copy of an unfinished batch or a damaged last record.
 func (r *runner) saveIfRoom() error {
-	if r.d.batch == nil || !r.d.batch.keptAlone || len(r.d.holes) > 0 {
+	if !r.d.keepIfRoom || len(r.d.holes) > 0 {
 		return r.saveCutBytes()
 	}
 	dir := path.Join(derive.KeepDir(r.FS), CommitLogDir)
@@ -45,8 +45,8 @@ func (r *runner) saveIfRoom() error {
 		}
 	}
 	for i, w := range r.d.Warnings {
-		if w.Kind == KindUnfinishedBatch {
-			r.d.Warnings[i].Text = strings.TrimSuffix(w.Text, keptIn(r.FS)) + "; the disk is too full for a copy"
+		if text, kept := strings.CutSuffix(w.Text, keptIn(r.FS)); kept {
+			r.d.Warnings[i].Text = text + "; the disk is too full for a copy"
 		}
 	}
 	return nil
