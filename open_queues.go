@@ -33,6 +33,7 @@ func (s *opener) loadIdle() error {
 // Archives and the offsets of batches count once the services exist.
 func (s *opener) raiseEnds() bool {
 	known := ends.New(s.idle)
+	known.AddLogStart(s.report.LogStart)
 	for topic, queues := range s.deriver.Next { // recovery has added the lost messages
 		for id, next := range queues {
 			known.AddGiven(topic, id, next)

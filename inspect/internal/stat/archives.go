@@ -66,14 +66,16 @@ func (s *counter) countArchive(ctx context.Context, q *archived.Queue, lags []*G
 	}
 	first := max(end, q.End())
 	end = first
-	if t := s.topics[q.Topic]; t != nil && t.queues[q.QueueID] != nil && t.queues[q.QueueID].count > 0 {
+	t := s.topics[q.Topic]
+	logged := t != nil && t.queues[q.QueueID] != nil && t.queues[q.QueueID].count > 0
+	if logged {
 		first, end = t.queues[q.QueueID].first, max(end, t.queues[q.QueueID].end)
 	}
 	if p := parts[0]; p.Records > 0 && (p.Kind == archived.Compaction || p.First < first) {
 		first = p.First
 	}
 	first = min(end, max(first, s.removals.ArchivedFrom(q.Name)))
-	next := s.ends.Next(q.Topic, q.QueueID, end)
+	next := s.ends.Next(q.Topic, q.QueueID, end, !logged)
 	for _, p := range parts {
 		s.out.Archived.Queues = append(s.out.Archived.Queues, ArchiveUse{p.Kind, q.Topic, q.QueueID, p.Files, p.Bytes, p.Records, p.First, p.End, first, next})
 	}

@@ -28,6 +28,7 @@ func (s *counter) computeLags(ctx context.Context) error {
 	}
 	s.ends = ends.New(s.dir.IdleQueues())
 	s.ends.AddOffsets(offsets)
+	s.ends.AddLogStart(s.out.Log.Start)
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		if !find.AllowsTopic(&s.o.Filter, topic) || group == names.BatchGroup {
@@ -83,7 +84,7 @@ func (s *counter) computeLag(ctx context.Context, l *GroupLag) (_ backlog.Span, 
 		logged = queued
 	}
 	span := backlog.Span{ID: l.QueueID, First: min(floor, logged), End: logged}
-	l.End, l.Lag = s.ends.Next(l.Topic, l.QueueID, max(logged, queued)), afterOffset(l, span)
+	l.End, l.Lag = s.ends.Next(l.Topic, l.QueueID, max(logged, queued), logged == 0), afterOffset(l, span)
 	return span, s.handleError(ctx, derive.QueueDir, err)
 }
 

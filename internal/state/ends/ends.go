@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -22,6 +23,8 @@ const maxReadPastEnd = 1 << 16
 type Evidence struct {
 	given map[names.Queue]int64   // all offsets before this one were given out
 	read  map[names.Queue][]int64 // the offsets of the groups, ascending
+
+	expired int64 // the most messages that retention can have deleted
 }
 
 // New returns the evidence of config/rocketstoreQueues.json. noted may be nil.
@@ -53,6 +56,9 @@ func (e *Evidence) AddRead(topic string, id int32, offset int64) {
 	}
 }
 
+// AddLogStart notes where the log begins. An empty queue may have had all the messages before that.
+func (e *Evidence) AddLogStart(physical int64) { e.expired = physical / commitlog.MinRecordSize }
+
 // AddOffsets is AddRead for all offsets of a table.
 func (e *Evidence) AddOffsets(stored *config.ConsumerOffsets) {
 	for key, offsets := range stored.Table.All() {
@@ -63,12 +69,16 @@ func (e *Evidence) AddOffsets(stored *config.ConsumerOffsets) {
 	}
 }
 
-// Next returns the queue offset of the next message, for a queue whose units or records end at shown.
-func (e *Evidence) Next(topic string, id int32, shown int64) int64 {
+// Next returns the queue offset of the next message, for a queue whose units or records end at shown. A queue is empty
+// if the log has none of its messages. Nothing then confirms that its files still show its end.
+func (e *Evidence) Next(topic string, id int32, shown int64, empty bool) int64 {
 	k := names.Queue{Topic: topic, ID: id}
-	next := max(shown, e.given[k])
+	next, unseen := max(shown, e.given[k]), int64(0)
+	if empty {
+		unseen = e.expired
+	}
 	for _, offset := range e.read[k] {
-		if offset > next && offset-next <= maxReadPastEnd {
+		if offset > next && offset-max(next, unseen) <= maxReadPastEnd {
 			next = offset
 		}
 	}
@@ -90,18 +100,20 @@ func (e *Evidence) Queues() iter.Seq[names.Queue] {
 // Raise makes the queues of a table continue where the evidence says, in memory, and returns those that it has moved.
 // Nobody may put meanwhile.
 //
-// It adds the queues that have no files. A queue that only groups know is added if mayHaveLost is true, because it may be
-// lost with its folder. In a healthy or new store such offsets are only left over.
+// It adds the queues that have no files. A queue that only groups know is added if mayHaveLost is true or records have
+// expired, because it may be lost with its folder. In a healthy store with its whole log, such offsets are only left over.
 func (e *Evidence) Raise(table *consumequeue.Table, mayHaveLost bool) (moved []*consumequeue.Queue) {
+	mayHaveLost = mayHaveLost || e.expired > 0
 	for k := range e.Queues() {
 		q := table.Lookup(k.Topic, k.ID)
-		if q == nil && (e.given[k] > 0 || mayHaveLost && e.Next(k.Topic, k.ID, 0) > 0) {
+		if q == nil && (e.given[k] > 0 || mayHaveLost && e.Next(k.Topic, k.ID, 0, true) > 0) {
 			q, _ = table.Declare(k.Topic, k.ID) // a put into this queue would fail in the same way
 		}
 		if q == nil {
 			continue
 		}
-		if next := e.Next(k.Topic, k.ID, Assigned(q)); next > Assigned(q) {
+		first, end := q.Bounds()
+		if next := e.Next(k.Topic, k.ID, Assigned(q), first == end); next > Assigned(q) {
 			Set(q, next)
 			moved = append(moved, q)
 		}

@@ -1,0 +1,103 @@
+package storetest
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+const unitsPerFile = 80_000
+
+// withExpiredQueue returns a store that has deleted all messages of T/0, after the group G read them. The queue ends at next.
+func withExpiredQueue(t *testing.T, dir string, next int64) *rocketstore.Store {
+	t.Helper()
+	o := small()
+	o.QueueSegmentSize = unitsPerFile * consumequeue.UnitSize
+	o.Retention.KeepQueues = true // as between two sweeps, only the queue's file shows its end
+	s := open(t, dir, o)
+	// The store continues a log that had room for all the messages.
+	start := (next*commitlog.MinRecordSize/o.SegmentSize + 1) * o.SegmentSize
+	last := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("T"), PhysicalOffset: start, QueueOffset: next - 1, StoreTimestamp: 1}
+	require.NoError(t, s.AppendRaw(t.Context(), start, last.AppendTo(nil)))
+	for range 2 {
+		_, err := s.Put(t.Context(), msg("Other", 0, stepBody(0, 7000), "", ""))
+		require.NoError(t, err)
+	}
+	require.Len(t, bodies(t, s, "Other", 0), 2)
+	s.SetConsumerOffset("T", "G", 0, next)
+	s.SetConsumerOffset("T", "wild", 0, 1<<30)
+	expired, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	require.NoError(t, errors.Join(err, s.Checkpoint(t.Context())))
+	require.Greater(t, expired.LogStart, start)
+	return s
+}
+
+// The log cannot rebuild a queue whose messages have expired. If it began again at 0, its groups would miss new messages.
+func TestAnExpiredQueueThatIsLostContinuesAfterItsGroups(t *testing.T) {
+	harms := map[string]func(t *testing.T, file string){
+		"its topic": func(t *testing.T, file string) { remove(t, filepath.Dir(filepath.Dir(file))) },
+		"its file":  remove,
+		"its units": func(t *testing.T, file string) { writeAt(t, file, 0, make([]byte, unitsPerFile*consumequeue.UnitSize)) },
+	}
+	for name, harm := range harms {
+		for length, next := range map[string]int64{"short": 5, "long": unitsPerFile + 70_000} {
+			for _, stop := range []string{"closed", "killed"} {
+				t.Run(name+", "+length+", "+stop, func(t *testing.T) {
+					dir := golden.TempDir(t)
+					if s := withExpiredQueue(t, dir, next); stop == "killed" {
+						require.NoError(t, s.Abandon())
+					} else {
+						require.NoError(t, s.Close(t.Context()))
+					}
+					files, err := filepath.Glob(filepath.Join(dir, "consumequeue", "T", "0", "*"))
+					require.NoError(t, err)
+					require.Len(t, files, 1)
+					harm(t, files[0])
+					for range 2 { // before and after a recovery
+						lag := lagOfG(t, os.DirFS(dir))
+						require.Equal(t, [2]int64{next, 0}, [2]int64{lag.End, lag.Lag})
+						for _, o := range []*rocketstore.Options{{ReadOnly: true}, nil} {
+							s := open(t, dir, o)
+							info, _ := s.Queue("T", 0)
+							require.NoError(t, s.Close(t.Context()))
+							require.Equal(t, next, info.Max)
+						}
+					}
+					requireWritersEnd(t, open(t, dir, nil), next)
+				})
+			}
+		}
+	}
+}
+
+// A unit is written after its record, so a kill cannot tear a record that has one.
+func TestAKillDoesNotExplainDamageInARecordThatHasAUnit(t *testing.T) {
+	o := small()
+	disk := memfs.New()
+	o.FS = unrestarted{disk}
+	s := open(t, "", o)
+	last := putFive(t, s)[4]
+	require.NoError(t, s.Abandon())
+	patchIn(t, disk, "commitlog", o.SegmentSize, last.PhysicalOffset+88, "X")
+
+	s = open(t, "", o)
+	require.Equal(t, []recovery.Lost{{Topic: "T", From: 4, To: 4, NextReadable: 5}}, s.Report().Lost)
+	requireWritersEnd(t, s, 5)
+	kept, err := fs.ReadFile(readfs.Of(disk), fmt.Sprintf("lost+found/commitlog/%s.%d", mappedfile.SegmentName(0), last.PhysicalOffset))
+	require.NoError(t, err)
+	require.Contains(t, string(kept), "Xody")
+}
