@@ -84,20 +84,33 @@ func TestAnExpiredQueueThatIsLostContinuesAfterItsGroups(t *testing.T) {
 	}
 }
 
-// A unit is written after its record, so a kill cannot tear a record that has one.
-func TestAKillDoesNotExplainDamageInARecordThatHasAUnit(t *testing.T) {
-	o := small()
-	disk := memfs.New()
+// killedWithDamagedEnd leaves a killed store with five messages in T/0. The last one is damaged.
+func killedWithDamagedEnd(t *testing.T) (*rocketstore.Options, *memfs.FS, rocketstore.PutResult) {
+	t.Helper()
+	o, disk := small(), memfs.New()
 	o.FS = unrestarted{disk}
 	s := open(t, "", o)
 	last := putFive(t, s)[4]
 	require.NoError(t, s.Abandon())
 	patchIn(t, disk, "commitlog", o.SegmentSize, last.PhysicalOffset+88, "X")
+	return o, disk, last
+}
 
-	s = open(t, "", o)
+// A unit is written after its record, so a kill cannot tear a record that has one.
+func TestAKillDoesNotExplainDamageInARecordThatHasAUnit(t *testing.T) {
+	o, disk, last := killedWithDamagedEnd(t)
+	s := open(t, "", o)
 	require.Equal(t, []recovery.Lost{{Topic: "T", From: 4, To: 4, NextReadable: 5}}, s.Report().Lost)
 	requireWritersEnd(t, s, 5)
 	kept, err := fs.ReadFile(readfs.Of(disk), fmt.Sprintf("lost+found/commitlog/%s.%d", mappedfile.SegmentName(0), last.PhysicalOffset))
 	require.NoError(t, err)
 	require.Contains(t, string(kept), "Xody")
+}
+
+func TestAFullDiskOpensWithoutACopyOfADamagedLastRecord(t *testing.T) {
+	o, disk, _ := killedWithDamagedEnd(t)
+	disk.Limit(disk.Used())
+	s := open(t, "", o)
+	require.Contains(t, fmt.Sprint(s.Report().Warnings), "too full for a copy")
+	requireReadersEnd(t, s, 4, 5)
 }
