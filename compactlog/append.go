@@ -73,7 +73,10 @@ func (l *Log) roll(u Unit, raw []byte) error {
 	}
 	sizes, old, p := l.dir.sizes, l.newest(), l.newPair(0)
 	if old != nil {
-		p, old.closed = l.newPair(old.Start+sizes.Log), true
+		p = l.newPair(old.Start + sizes.Log)
+		l.mu.Lock()
+		old.closed, old.Full = true, true
+		l.mu.Unlock()
 		if err := errors.Join(
 			unlessMissing(l.files.write(old.Log, commitlog.AppendBlank(nil, int(sizes.Log-old.Bytes)), old.Bytes)),
 			unlessMissing(l.files.write(old.Units, endUnit(), int64(old.Records)*UnitSize)),
@@ -97,9 +100,7 @@ func (l *Log) roll(u Unit, raw []byte) error {
 	}
 	p.add(unit)
 	l.synced = p.End
-	if l.pairs = append(l.pairs, p); old != nil {
-		old.Full = true
-	}
+	l.pairs = append(l.pairs, p)
 	return l.files.closeAll()
 }
 
@@ -138,10 +139,23 @@ func (l *Log) Sync() error {
 	return l.change(func() error {
 		err := l.sync()
 		if err == nil {
-			_ = l.saveRebuilt() // the records are safe without those files
+			_ = errors.Join(l.undoRoll(), l.saveRebuilt()) // the records are safe without these, and the next sync tries again
 		}
 		return err
 	})
+}
+
+// undoRoll clears the end marks that a failed roll has left in the newest pair. They would claim that a further pair is lost.
+func (l *Log) undoRoll() error {
+	p := l.newest()
+	if p == nil || !p.Full {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.clearRest(p)
+	p.Full = err != nil
+	return err
 }
 
 func (l *Log) sync() error {

@@ -339,6 +339,25 @@ func TestAFailedWriteOrSyncIsRepeated(t *testing.T) {
 	}
 }
 
+// In a store that has stopped cleanly, an end mark in the newest pair means that the next pair is lost.
+func TestAPairThatCannotBeBegunLeavesNoEndMark(t *testing.T) {
+	fsys := crashfs.New(memfs.New())
+	l := filled(t, fsys, 2)
+	require.NoError(t, l.Seal())
+	fsys.Fail(crashfs.OpRename, "", syscall.ENOSPC)
+	require.ErrorIs(t, l.Append(record(2), 0), syscall.ENOSPC)
+	require.NoError(t, l.Sync())
+	files := open(t, fsys.Image(0), true).Files()
+	require.Len(t, files, 1)
+	require.False(t, files[0].Full)
+
+	fsys.Fail(crashfs.OpRename, "", nil)
+	require.NoError(t, l.Append(record(2), 0))
+	require.NoError(t, l.Sync())
+	require.True(t, open(t, fsys.Image(0), true).Files()[0].Full)
+	requireOneOf(t, fsys.Image(0), []int64{0, 1, 2})
+}
+
 func TestTruncateRemoveAndOffsetAt(t *testing.T) {
 	fsys := memfs.New()
 	l := filled(t, fsys, 30)
