@@ -279,6 +279,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		215581170: "a read-only store meets the deletion of a compacted queue that has no queue file",
 		224760479: "an export sets an offset back over finished jobs",
 		193771367: "IfEnd, and a timer that a corrected clock has made due",
+		82832582:  "Stats, while a forced deletion pauses between two segments",
 		125340192: "a full disk while a compaction log begins a file, and a cut of the record that needed it",
 		273091096: "MaxBytes, and values that take a third of a segment",
 		273092489: "a group is founded after a skip has taken the only message of a dropped queue",

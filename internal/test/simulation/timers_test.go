@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -163,8 +164,11 @@ func (w *world) countTimers() {
 
 func (w *world) checkTimerStats(s *rocketstore.Store, m *model) {
 	got, waiting, unsure := s.Stats(), m.waitingTimers(), 0
-	for _, r := range m.live() {
-		if sent := m.sent[r.Flag]; sent != nil && sent.excused && isTimer(r) {
+	queued, _ := s.Queue(names.TimerTopic, 0)
+	untrimmed := s == w.store && w.inDeletion() // a run trims the queues after its last segment
+	for _, r := range m.log {
+		counts := r.PhysicalOffset >= m.start || untrimmed && r.QueueOffset >= queued.Min
+		if sent := m.sent[r.Flag]; sent != nil && sent.excused && isTimer(r) && counts {
 			unsure++
 		}
 	}
