@@ -3,6 +3,7 @@ package rocketstore
 import (
 	"errors"
 	"path"
+	"syscall"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
@@ -133,11 +134,25 @@ func (s *opener) resumeEnds() error {
 			ends.Set(q, assigned)
 		}
 	}
-	if s.endsPostponed = s.replayPostponed(); s.endsPostponed { // a queue that looks short may only wait for its units
-		s.showGaps()
-		return nil
+	s.noteLostEnds()
+	if s.endsPostponed = s.replayPostponed(); !s.endsPostponed {
+		return s.writeEnds()
 	}
-	return s.writeEnds()
+	s.showGaps() // a queue that looks short may only wait for its units, so Close writes the other ends
+	if err := s.saveIdleQueues(); !errors.Is(err, syscall.ENOSPC) {
+		return err
+	}
+	return nil // a full disk must still open; the next sweep of retention tries again
+}
+
+// noteLostEnds notes where the queues continue whose last messages recovery has reported as lost.
+func (s *opener) noteLostEnds() {
+	for _, l := range s.report.Lost {
+		q, key := s.queues.Lookup(l.Topic, l.QueueID), config.IdleKey(l.Topic, l.QueueID)
+		if _, end := bounds(q); end <= l.To && l.To < ends.Assigned(q) && l.To >= s.retention.Idle[key] {
+			s.retention.SetIdle(key, l.To+1)
+		}
+	}
 }
 
 // writeEnds makes the files show where the queues end. The queues must have all their units.

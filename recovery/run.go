@@ -118,6 +118,9 @@ func (r *runner) cut() error {
 	if _, err := r.Log.Queue().Repair(); err != nil {
 		return err
 	}
+	if err := r.saveLostEnds(); err != nil {
+		return err
+	}
 	if r.d.batch != nil {
 		if err := r.cutBatch(); err != nil {
 			return err
@@ -127,9 +130,6 @@ func (r *runner) cut() error {
 		return err
 	}
 	if err := r.cutIndex(); err != nil { // first, because a filled hole no longer shows that entries point into it
-		return err
-	}
-	if err := r.saveLostEnds(); err != nil {
 		return err
 	}
 	if err := r.fillHoles(); err != nil {

@@ -1,12 +1,16 @@
 package recovery
 
 import (
+	"errors"
 	"maps"
 	"slices"
+	"syscall"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -21,17 +25,21 @@ func (r *runner) trackSkipped(l Lost) {
 	}
 }
 
-// saveLostEnds notes where the queues continue whose last messages are skipped. Once the damage is replaced, their units look
-// stale, so the next recovery would use those offsets again.
+// saveLostEnds notes where the queues continue whose last messages are lost. Only their units show that, and the next steps
+// cut those or make them look stale. A member gets the messages after the end of its log back from its group.
 func (r *runner) saveLostEnds() error {
-	if len(r.d.holes) == 0 {
+	skips := len(r.d.holes) > 0
+	if !skips && len(r.d.lacking) == 0 {
 		return nil
+	}
+	if member, err := safefile.Exists(r.FS, layout.MemberIdentity); err != nil || member && !skips {
+		return err
 	}
 	noted, _, err := config.LoadIdleQueues[mappedfile.File](r.FS)
 	next := maps.Collect(maps.All(noted))
 	for _, l := range r.d.Lost {
 		q, key := r.Queues.Lookup(l.Topic, l.QueueID), config.IdleKey(l.Topic, l.QueueID)
-		if q == nil {
+		if q == nil || !skips && l.To >= r.Derive.Next[l.Topic][l.QueueID] { // see reportMissing
 			continue
 		}
 		if _, end := q.Bounds(); l.NextReadable >= end {
@@ -41,7 +49,10 @@ func (r *runner) saveLostEnds() error {
 	if err != nil || maps.Equal(next, noted) {
 		return err
 	}
-	return config.SaveIdleQueues[mappedfile.File](r.FS, next)
+	if err = config.SaveIdleQueues[mappedfile.File](r.FS, next); !skips && errors.Is(err, syscall.ENOSPC) {
+		return nil // a full disk must open; the store tries again with its reserve
+	}
+	return err
 }
 
 // trackChanged notes a unit that is replaced or lost. Fillers next to it may point to what it pointed to.

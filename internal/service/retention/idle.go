@@ -117,10 +117,7 @@ func (r *Retainer) removeIdle(ctx context.Context, run *expiry) error {
 			r.SetIdle(key, end)
 		}
 	}
-	if len(found) == 0 {
-		return nil
-	}
-	if err := r.SaveIdle(); err != nil {
+	if err := r.SaveIdle(); err != nil || len(found) == 0 {
 		return err
 	}
 	for _, q := range found {

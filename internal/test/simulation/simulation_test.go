@@ -281,6 +281,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		193771367: "IfEnd, and a timer that a corrected clock has made due",
 		82832582:  "Stats, while a forced deletion pauses between two segments",
 		125340192: "a full disk while a compaction log begins a file, and a cut of the record that needed it",
+		271852335: "a cut of damage, a full disk that postpones the replay, and a power cut",
 		273091096: "MaxBytes, and values that take a third of a segment",
 		273092489: "a group is founded after a skip has taken the only message of a dropped queue",
 		278990478: "a reset while retention deletes the original of a retry",

@@ -6,16 +6,20 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -113,4 +117,67 @@ func TestAFullDiskOpensWithoutACopyOfADamagedLastRecord(t *testing.T) {
 	s := open(t, "", o)
 	require.Contains(t, fmt.Sprint(s.Report().Warnings), "too full for a copy")
 	requireReadersEnd(t, s, 4, 5)
+}
+
+// crashedWithLostEnd leaves a crashed store with one message in Other/0 and five in T/0. The log lacks the last two.
+func crashedWithLostEnd(t *testing.T) (*rocketstore.Options, *memfs.FS) {
+	t.Helper()
+	o, files := small(), memfs.New()
+	o.FS = files
+	s := open(t, "", o)
+	_, err := s.Put(t.Context(), msg("Other", 0, "body", "", ""))
+	require.NoError(t, err)
+	from := putFive(t, s)[3].PhysicalOffset
+	_, end := s.Bounds()
+	require.NoError(t, s.Abandon())
+	patchIn(t, files, "commitlog", o.SegmentSize, from, string(make([]byte, end-from)))
+	return o, files
+}
+
+// Recovery cuts the units that show the offsets of lost messages. It must save those offsets first.
+func TestAnInterruptedRecoveryKeepsTheOffsetsOfLostMessages(t *testing.T) {
+	for steps, finished := 0, false; !finished; steps++ {
+		o, files := crashedWithLostEnd(t)
+		disk := crashfs.New(files)
+		disk.CrashAfter(steps)
+		o.FS = disk
+		if s, err := rocketstore.Open("", o); err == nil {
+			finished = len(disk.Events()) < steps
+			_ = s.Abandon() // the power may be off
+		}
+		for image := range uint64(3) {
+			o.FS = disk.Image(image)
+			s := open(t, "", o)
+			info, _ := s.Queue("T", 0)
+			require.EqualValues(t, 5, info.Max, "image %d after %d steps", image, steps)
+			require.NoError(t, s.Abandon())
+		}
+	}
+}
+
+// roomFromReserve has room for the ends of queues once the store has touched its reserve.
+type roomFromReserve struct {
+	*crashfs.FS
+}
+
+func (d roomFromReserve) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
+	if name == layout.Reserve {
+		d.Fail(crashfs.OpCreate, config.IdleQueuesFile+"*", nil)
+	}
+	return d.FS.OpenFile(name, flag, perm)
+}
+
+func TestAFullDiskThatPostponesTheReplayKeepsTheOffsetsOfLostMessages(t *testing.T) {
+	o, files := crashedWithLostEnd(t)
+	const other = "consumequeue/Other/0"
+	require.NoError(t, errors.Join(files.Remove(other+"/"+mappedfile.SegmentName(0)), files.Remove(other)))
+	disk := crashfs.New(files)
+	disk.Fail(crashfs.OpMkdir, other, syscall.ENOSPC)
+	disk.Fail(crashfs.OpCreate, config.IdleQueuesFile+"*", syscall.ENOSPC)
+	o.FS = roomFromReserve{disk}
+	s := open(t, "", o)
+	require.Positive(t, s.Stats().Undispatched)
+	o.FS = disk.Image(0)
+	require.NoError(t, s.Abandon())
+	requireWritersEnd(t, open(t, "", o), 5)
 }
