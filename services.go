@@ -75,6 +75,9 @@ func (s *opener) createServices() error {
 	for _, n := range notices {
 		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindCompaction, File: n.File, Text: n.Text})
 	}
+	if err == nil && !s.opts.ReadOnly && s.report.Unclean && s.replayPostponed() {
+		err = s.compactor.MendUndispatched(s.dispatch.Live.Offset(), s.report.LogEnd)
+	}
 	return err
 }
 

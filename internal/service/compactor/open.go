@@ -168,6 +168,9 @@ func (q *queue) reconcile(unclean bool) (string, error) {
 	return q.startAgain(c.good)
 }
 
+// A copy differs from its original only in the bytes of its position.
+const positionFrom, positionTo = 28, 36
+
 // comparison walks along the copies and the commit log.
 type comparison struct {
 	*queue
@@ -207,7 +210,7 @@ func (c *comparison) check(e *compactlog.Entry) {
 	}
 	c.test(e.QueueOffset, func(original *compactlog.Entry) bool {
 		c.matched = true
-		if e.Err == nil && bytes.Equal(e.Raw[:28], original.Raw[:28]) && bytes.Equal(e.Raw[36:], original.Raw[36:]) { // all but the position
+		if e.Err == nil && bytes.Equal(e.Raw[:positionFrom], original.Raw[:positionFrom]) && bytes.Equal(e.Raw[positionTo:], original.Raw[positionTo:]) {
 			return false
 		}
 		if !isCopy(e, original) {

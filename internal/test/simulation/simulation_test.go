@@ -282,6 +282,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		82832582:  "Stats, while a forced deletion pauses between two segments",
 		125340192: "a full disk while a compaction log begins a file, and a cut of the record that needed it",
 		271852335: "a cut of damage, a full disk that postpones the replay, and a power cut",
+		290541669: "a power cut tears the properties of a compacted copy, and a full disk postpones the replay",
 		273091096: "MaxBytes, and values that take a third of a segment",
 		273092489: "a group is founded after a skip has taken the only message of a dropped queue",
 		278990478: "a reset while retention deletes the original of a retry",

@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -27,6 +28,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -156,6 +158,31 @@ func TestAUnitFromATornCopyGetsItsTagBack(t *testing.T) {
 	p.kill()
 	p.check()
 	require.Equal(t, want, fileBytes(t, p.disk, compactlog.UnitRoot+file))
+}
+
+// No CRC covers properties. Only the commit log shows that a copy is torn there, even if no unit leads to the original yet.
+func TestATornCopyIsMendedAlthoughAFullDiskPostponesTheReplay(t *testing.T) {
+	const file, queue = "/Prices/0/00000000000000000000", "consumequeue/Prices/0"
+	p := newPrices(t)
+	p.update(3)
+	require.NoError(t, p.Close(t.Context()))
+	want := fileBytes(t, p.disk, compactlog.LogRoot+file)
+	f, err := p.disk.OpenFile(compactlog.LogRoot+file, os.O_RDWR, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt(make([]byte, 4), int64(bytes.Index(want, []byte("tagk2"))))
+	require.NoError(t, errors.Join(err, f.Close(), p.disk.Remove("consumequeue"+file), p.disk.Remove(queue)))
+	require.NoError(t, errors.Join(p.disk.Remove(recovery.CheckpointFile), recovery.MarkOpen(p.disk, dialect.V49(), 0o640)))
+
+	disk, o := crashfs.New(p.disk), *p.opts
+	disk.Fail(crashfs.OpMkdir, queue, syscall.ENOSPC)
+	o.FS = disk
+	s := open(t, "", &o)
+	require.Positive(t, s.Stats().Undispatched)
+	r, err := s.Message(t.Context(), "Prices", 0, 1)
+	require.NoError(t, err)
+	require.Equal(t, "tagk2", string(message.Lookup(r.Properties, message.PropertyTags)))
+	require.Equal(t, want, fileBytes(t, disk, compactlog.LogRoot+file))
+	require.NoError(t, s.Abandon())
 }
 
 // failSwap makes a round fail after it has replaced its files. The log's memory then still describes the old ones.

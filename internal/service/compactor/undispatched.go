@@ -1,0 +1,58 @@
+package compactor
+
+import (
+	"context"
+	"errors"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/compactlog"
+)
+
+// MendUndispatched mends the torn copies of the records between two physical offsets. Call it after [Service.Open] if a full
+// disk has postponed their replay. Open cannot compare these copies, because no unit leads to their originals.
+func (s *Service) MendUndispatched(from, to int64) (failure error) {
+	if len(s.queues) == 0 || s.unreadable != nil {
+		return nil
+	}
+	var raw []byte
+	_, err := s.store.Log().Scan(context.Background(), from, to, func(r *commitlog.Record) {
+		q := s.queues[compactlog.Name{Topic: string(r.Topic), QueueID: r.QueueID}]
+		if failure == nil && q != nil && r.SysFlag.Queued() && r.QueueOffset < q.copied() {
+			raw = r.AppendTo(raw[:0])
+			failure = q.wrap(errors.Join(q.mendIfTorn(r.QueueOffset, raw), q.log.Rest()))
+		}
+	})
+	return errors.Join(err, failure)
+}
+
+// mendIfTorn compares the copy at a queue offset with its original. If a torn one cannot be mended, the copies end before it.
+func (q *queue) mendIfTorn(at int64, original []byte) error {
+	torn := false
+	err := q.log.Scan(at, at+1, 1, func(e *compactlog.Entry) bool {
+		torn = isTorn(e.Raw, original)
+		return false
+	})
+	if err != nil || !torn {
+		return err
+	}
+	if errors.Join(q.forgetFrom(context.Background(), at), q.log.Mend(original)) != nil {
+		return q.cut(at)
+	}
+	return nil
+}
+
+// isTorn reports whether a copy has zeros in place of some bytes of the original, and all the others right.
+func isTorn(copied, original []byte) (torn bool) {
+	if len(copied) != len(original) {
+		return false
+	}
+	for i, b := range copied {
+		if b == original[i] || i >= positionFrom && i < positionTo {
+			continue
+		}
+		if torn = b == 0; !torn {
+			break
+		}
+	}
+	return torn
+}
