@@ -219,8 +219,13 @@ func (c *comparison) check(e *compactlog.Entry) {
 		if c.opts.ReadOnly {
 			return e.Err == nil // else a read goes to the commit log
 		}
-		return errors.Join(c.forgetFrom(context.Background(), e.QueueOffset), c.log.Mend(original.Raw)) != nil
+		return c.replaceCopy(e.QueueOffset, original.Raw) != nil
 	})
+}
+
+// replaceCopy overwrites a torn copy with its original. The index may have a wrong key for it, so it ends before the copy.
+func (q *queue) replaceCopy(at int64, original []byte) error {
+	return errors.Join(q.forgetFrom(context.Background(), at), q.log.Mend(original))
 }
 
 // isCopy reports whether two records are the same message, although one may be torn.

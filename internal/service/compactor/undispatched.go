@@ -35,13 +35,13 @@ func (q *queue) mendIfTorn(at int64, original []byte) error {
 	if err != nil || !torn {
 		return err
 	}
-	if errors.Join(q.forgetFrom(context.Background(), at), q.log.Mend(original)) != nil {
+	if q.replaceCopy(at, original) != nil {
 		return q.cut(at)
 	}
 	return nil
 }
 
-// isTorn reports whether a copy has zeros in place of some bytes of the original, and all the others right.
+// isTorn reports whether a copy differs from its original, but only by zeros. Its position does not count.
 func isTorn(copied, original []byte) (torn bool) {
 	if len(copied) != len(original) {
 		return false
@@ -50,9 +50,10 @@ func isTorn(copied, original []byte) (torn bool) {
 		if b == original[i] || i >= positionFrom && i < positionTo {
 			continue
 		}
-		if torn = b == 0; !torn {
-			break
+		if b != 0 {
+			return false
 		}
+		torn = true
 	}
 	return torn
 }
