@@ -85,6 +85,7 @@ func (w *world) keepForWays(cuts bool) {
 			way.Name == "recovery" && w.model.lostMarksFrom(s.Cut),               // it keeps their gap, so finished jobs come once more
 			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote), // an import knows more: it goes by names
 			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
+			way.Name == "export" && w.model.hasLost(w.model.isRollback),          // only a consumer offset may still know the end, and that is state
 			follows(&way) && w.model.hasLost(isKeyed),                            // the protocol carries only the commit log, where those bytes are gone
 			way.Name == "why" && w.model.mayHaveTwinJobs():                       // it counts messages
 			continue
@@ -127,6 +128,12 @@ func follows(w *agreement.Way) bool {
 }
 
 func isKeyed(r *record) bool { return string(r.Topic) == keyedTopic }
+
+// isRollback reports whether a record is the op message of a transaction that its producer has rolled back.
+func (m *model) isRollback(r *record) bool {
+	number := m.numberOf(r)
+	return string(r.Topic) == names.OpTopic && number != 0 && !commits(number)
+}
 
 // hasLost reports whether a skip has taken a record of some kind.
 func (m *model) hasLost(is func(*record) bool) bool {

@@ -270,6 +270,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		157761568: "a restore of a store whose first check point was skipped",
 		157763309: "properties that hold a magic number and their own offset by chance",
 		157765568: "a power cut takes the filler before a queue's first message, and leaves later files",
+		197402478: "an export, and a rollback whose op message is skipped",
 		200430497: "a trim on a full disk is the first write after a cut to 0",
 		200432359: "Truncate waits while retention deletes",
 		200432920: "recovery skips the marks of ordered jobs, and retention follows",
