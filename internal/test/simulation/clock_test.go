@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -107,14 +108,23 @@ func (w *world) noteLogEnd() {
 	w.clock.seen = append(w.clock.seen, sighting{end, w.forward()})
 }
 
+// standIn returns the record with whose time a blotted record may count: the next believed one. For others it returns nil.
+func (w *world) standIn(r *record, now int64) *record {
+	if r != w.clock.blotted {
+		return nil
+	}
+	i := slices.IndexFunc(w.model.log, func(later *record) bool { return later.PhysicalOffset > r.PhysicalOffset && believed(later, now) })
+	if i < 0 {
+		return nil
+	}
+	return w.model.log[i]
+}
+
 // mayBeOld reports whether a record may have reached an age, at a time of the store's clock. A record with a wrong time must
 // really be that old, where a jump forward counts as time that has passed.
 func (w *world) mayBeOld(r *record, age time.Duration, now int64) bool {
-	if log := w.model.log; r == w.clock.blotted { // it may count with the next believed time
-		i := slices.IndexFunc(log, func(later *record) bool { return later.PhysicalOffset > r.PhysicalOffset && believed(later, now) })
-		if i >= 0 && w.mayBeOld(log[i], age, now) {
-			return true
-		}
+	if next := w.standIn(r, now); next != nil && w.mayBeOld(next, age, now) {
+		return true
 	}
 	if believed(r, now) {
 		return now-r.StoreTimestamp >= age.Milliseconds()
@@ -177,7 +187,10 @@ func (w *world) checkExpiredByAge(o rocketstore.ExpireOptions, done rocketstore.
 	if live := w.model.live(); len(live) == 0 || live[0].PhysicalOffset >= next { // without a record it is as old as the next one
 		return
 	}
-	if !slices.ContainsFunc(w.model.live(), func(r *record) bool { return r.PhysicalOffset < next && !w.isOld(r, o.OlderThan, now) }) {
+	keeps := func(r *record) bool {
+		return r.PhysicalOffset < next && (!w.isOld(r, o.OlderThan, now) || !w.isOld(cmp.Or(w.standIn(r, now), r), o.OlderThan, now))
+	}
+	if !slices.ContainsFunc(w.model.live(), keeps) {
 		fail("Expire has left the old segment at %d", w.model.start)
 	}
 }

@@ -234,6 +234,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		38132247: "a member's disk fills between a commit and its op message",
 		50250071: "a reset to the end, and a Truncate that fails before it cuts",
 		60251225: "a full disk, and more jobs than MaxBytes allows",
+		69221086: "an expiry by age, and a member whose segment ends with a damaged record",
 		75660058: "the first sync of the log fails at the store's own folder",
 		83395943: "damage takes the time of the last record before the clock goes back",
 		96560041: "the deletion of a group, and damage to the record that ends an attempt",
