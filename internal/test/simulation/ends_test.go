@@ -174,7 +174,11 @@ func (w *world) zeroLastUnit() {
 		return
 	}
 	at, size := stored[len(stored)-1].QueueOffset*consumequeue.UnitSize, w.shape.QueueSegmentSize
-	name := path.Join(recovery.QueueDir, q.topic, strconv.Itoa(int(q.id)), mappedfile.SegmentName(at-at%size))
+	dir := path.Join(recovery.QueueDir, q.topic, strconv.Itoa(int(q.id)))
+	name := path.Join(dir, mappedfile.SegmentName(at-at%size))
+	if !mappedfile.AllZero(readFile(w.disk.power, path.Join(dir, mappedfile.SegmentName(at-at%size+size)))) {
+		return // fillers follow, so the unit is not the last
+	}
 	if b := readFile(w.disk.power, name); int64(len(b)) == size && mappedfile.AllZero(b[at%size+consumequeue.UnitSize:]) {
 		w.say("the last unit of %v is zeroed", q)
 		clear(b[at%size:])

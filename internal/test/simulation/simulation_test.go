@@ -277,6 +277,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		200432920: "recovery skips the marks of ordered jobs, and retention follows",
 		200436259: "the clock goes back, and the checkpoint's index file expires before a power cut",
 		203311427: "the clock goes back, and retention parks a released job",
+		209520670: "the unit of a queue's last message ends its file, and fillers follow",
 		210202494: "erase gives two keys the same stars after a round",
 		215581170: "a read-only store meets the deletion of a compacted queue that has no queue file",
 		224760479: "an export sets an offset back over finished jobs",
