@@ -281,6 +281,32 @@ func TestBatchThatFailsIsTakenUpAgain(t *testing.T) {
 	require.Greater(t, failures, 10)
 }
 
+// The disk fills within a gap, whose fillers then end at the offset that an earlier record claims.
+func TestAClaimDoesNotContinueAGapThatIsHalfFilled(t *testing.T) {
+	f, d := newFeed(t), newDerived(t)
+	live := recovery.NewDispatcher(f.log, d.derive, 0, d.queue, d.index)
+	defer live.Close()
+	put := func(topic string, queueOffset int64, properties string) {
+		r := commitlog.Record{
+			Magic: commitlog.MagicV1, PhysicalOffset: f.at, QueueOffset: queueOffset, Topic: []byte(topic), Properties: []byte(properties),
+			BornHost: host(t, "10.0.0.1:1"), StoreHost: host(t, "10.0.0.1:1"),
+		}
+		b := r.AppendTo(nil)
+		require.NoError(t, f.log.AppendRaw(t.Context(), f.at, b, false))
+		f.at += int64(len(b))
+	}
+	put("A", 0, "")
+	put("B", 48, "")
+	require.NoError(t, live.CatchUp(t.Context()))
+	put("A", 1, message.PropertyMultiDispatch+"\x01B\x02"+message.PropertyMultiQueueOffset+"\x0150\x02")
+	put("B", 51, "")
+	d.fsys.Limit(1)
+	require.ErrorIs(t, live.CatchUp(t.Context()), syscall.ENOSPC)
+	d.fsys.Limit(0)
+	require.NoError(t, live.CatchUp(t.Context()))
+	d.same(t, f.log, false)
+}
+
 func placesBefore(t *testing.T, log *commitlog.Log, offset int64) (places []int64) {
 	for r, err := range log.Records(0) {
 		require.NoError(t, err)
