@@ -124,6 +124,17 @@ func (f *feed) put(t *testing.T, n int) {
 	}
 }
 
+// putPlain appends a record without a body to queue 0 of a topic, within the current segment.
+func (f *feed) putPlain(t *testing.T, topic string, queueOffset int64, properties string) {
+	r := commitlog.Record{
+		Magic: commitlog.MagicV1, PhysicalOffset: f.at, QueueOffset: queueOffset, Topic: []byte(topic), Properties: []byte(properties),
+		BornHost: host(t, "10.0.0.1:1"), StoreHost: host(t, "10.0.0.1:1"),
+	}
+	b := r.AppendTo(nil)
+	require.NoError(t, f.log.AppendRaw(t.Context(), f.at, b, false))
+	f.at += int64(len(b))
+}
+
 // derived holds queues and index on their own disk, and the warnings of their sinks.
 type derived struct {
 	fsys         *memfs.FS
@@ -235,16 +246,12 @@ func TestOneRecordIsDispatchedAtOnce(t *testing.T) {
 	told := 0
 	live.OnApplied(func(_ *commitlog.Record, _ *recovery.Derived) { told++ })
 	for i := range int64(5) {
-		r := commitlog.Record{
-			Magic: commitlog.MagicV1, PhysicalOffset: f.at, QueueOffset: i, Topic: []byte("T"), BornHost: host(t, "10.0.0.1:1"), StoreHost: host(t, "10.0.0.1:1"),
-		}
-		b := r.AppendTo(nil)
-		require.NoError(t, f.log.AppendRaw(t.Context(), f.at, b, false))
-		f.at += int64(len(b))
+		at := f.at
+		f.putPlain(t, "T", i, "")
 		require.NoError(t, live.CatchUp(t.Context()))
 		u, err := d.queues.Lookup("T", 0).Get(i)
 		require.NoError(t, err)
-		require.Equal(t, r.PhysicalOffset, u.PhysicalOffset)
+		require.Equal(t, at, u.PhysicalOffset)
 		require.EqualValues(t, i+1, told)
 	}
 }
@@ -254,8 +261,12 @@ func TestBatchThatFailsIsTakenUpAgain(t *testing.T) {
 	longtest.Only(t)
 	f := newFeed(t)
 	f.put(t, 800)
-	failures := 0
-	for limit := int64(0); ; limit += 20 << 10 {
+	require.Greater(t, f.dispatchOnFullDisks(t, 20<<10), 10)
+}
+
+// dispatchOnFullDisks dispatches the log on disks that grow by step bytes until one has room, and counts the full ones.
+func (f *feed) dispatchOnFullDisks(t *testing.T, step int64) (failures int) {
+	for limit := int64(0); ; limit += step {
 		d := newDerived(t)
 		live := recovery.NewDispatcher(f.log, d.derive, 0, d.queue, d.index)
 		defer live.Close()
@@ -264,7 +275,7 @@ func TestBatchThatFailsIsTakenUpAgain(t *testing.T) {
 		d.fsys.Limit(max(1, limit))
 		err := live.CatchUp(t.Context())
 		if err == nil {
-			break
+			return failures
 		}
 		failures++
 		require.ErrorIs(t, err, syscall.ENOSPC)
@@ -278,33 +289,27 @@ func TestBatchThatFailsIsTakenUpAgain(t *testing.T) {
 		require.Equal(t, told, placesBefore(t, f.log, f.at))
 		d.same(t, f.log, false)
 	}
-	require.Greater(t, failures, 10)
 }
 
-// The disk fills within a gap, whose fillers then end at the offset that an earlier record claims.
+// The disk fills within a gap, so that the queue ends at the offset that an earlier record claims.
 func TestAClaimDoesNotContinueAGapThatIsHalfFilled(t *testing.T) {
-	f, d := newFeed(t), newDerived(t)
-	live := recovery.NewDispatcher(f.log, d.derive, 0, d.queue, d.index)
-	defer live.Close()
-	put := func(topic string, queueOffset int64, properties string) {
-		r := commitlog.Record{
-			Magic: commitlog.MagicV1, PhysicalOffset: f.at, QueueOffset: queueOffset, Topic: []byte(topic), Properties: []byte(properties),
-			BornHost: host(t, "10.0.0.1:1"), StoreHost: host(t, "10.0.0.1:1"),
-		}
-		b := r.AppendTo(nil)
-		require.NoError(t, f.log.AppendRaw(t.Context(), f.at, b, false))
-		f.at += int64(len(b))
+	for name, c := range map[string]struct {
+		before       []int64 // queue offsets
+		claim, after int64
+	}{
+		"between two messages":     {[]int64{48}, 50, 51},
+		"before the first message": {nil, 4, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFeed(t)
+			for _, queueOffset := range c.before {
+				f.putPlain(t, "B", queueOffset, "")
+			}
+			f.putPlain(t, "A", 0, fmt.Sprint(message.PropertyMultiDispatch, "\x01B\x02", message.PropertyMultiQueueOffset, "\x01", c.claim, "\x02"))
+			f.putPlain(t, "B", c.after, "")
+			require.Positive(t, f.dispatchOnFullDisks(t, 500))
+		})
 	}
-	put("A", 0, "")
-	put("B", 48, "")
-	require.NoError(t, live.CatchUp(t.Context()))
-	put("A", 1, message.PropertyMultiDispatch+"\x01B\x02"+message.PropertyMultiQueueOffset+"\x0150\x02")
-	put("B", 51, "")
-	d.fsys.Limit(1)
-	require.ErrorIs(t, live.CatchUp(t.Context()), syscall.ENOSPC)
-	d.fsys.Limit(0)
-	require.NoError(t, live.CatchUp(t.Context()))
-	d.same(t, f.log, false)
 }
 
 func placesBefore(t *testing.T, log *commitlog.Log, offset int64) (places []int64) {

@@ -12,7 +12,7 @@ import (
 // claims. RocketMQ 4.9 can also write claims on ordinary queues. A producer may have written the property, so these rules hold:
 //
 //   - A queue's own record wins over a claim.
-//   - A claim on an ordinary queue counts only if it continues the queue. Fillers after the last message end that: a full disk or a
+//   - A claim on an ordinary queue counts only if it continues the queue's messages. Fillers do not count: a full disk or a
 //     crash may have interrupted the gap before a later record.
 
 // IsOwn reports whether a queue is the one to which a record was sent.
@@ -34,14 +34,18 @@ func Honours(d *Deriver, q *consumequeue.Queue, p Placement) bool {
 	if q != nil {
 		first, end = q.Bounds()
 	}
-	if q == nil || first == end && len(q.Segments()) == 0 { // retention may have deleted the earlier claims
-		return p.QueueOffset == 0 || d.Shape().Start > 0 && InRange(p.QueueOffset)
+	mayBeFirst := p.QueueOffset == 0 || d.Shape().Start > 0 && InRange(p.QueueOffset) // retention may have deleted the earlier claims
+	if q == nil || first == end && len(q.Segments()) == 0 {
+		return mayBeFirst
 	}
 	if p.QueueOffset != end || p.Unit.PhysicalOffset < q.MaxPhysical() {
 		return false
 	}
-	after, last, _ := lastMessage(q, end) // MaxPhysical has logged a failure
-	return after == end || !last.Valid()
+	after, last, err := lastMessage(q, end)
+	if err == nil && !last.Valid() {
+		return mayBeFirst
+	}
+	return err != nil || after == end // MaxPhysical has logged the failure
 }
 
 // Reclaim gives a queue's own record its place if claims have taken it, and reports whether they had. The claims after that place
