@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -29,7 +30,7 @@ func (r *runner) trackSkipped(l Lost) {
 // cut those or make them look stale. A member gets the messages after the end of its log back from its group.
 func (r *runner) saveLostEnds() error {
 	skips := len(r.d.holes) > 0
-	if !skips && len(r.d.lacking) == 0 {
+	if !skips && len(r.d.lacking) == 0 && !r.d.dropDerived {
 		return nil
 	}
 	if member, err := safefile.Exists(r.FS, layout.MemberIdentity); err != nil || member && !skips {
@@ -46,6 +47,7 @@ func (r *runner) saveLostEnds() error {
 			next[key] = max(next[key], l.To+1)
 		}
 	}
+	r.keepReadOffsets(next)
 	if err != nil || maps.Equal(next, noted) {
 		return err
 	}
@@ -53,6 +55,21 @@ func (r *runner) saveLostEnds() error {
 		return nil // a full disk must open; the store tries again with its reserve
 	}
 	return err
+}
+
+// keepReadOffsets makes the queues that StartAnew drops continue after what their groups have read, and adds that to next.
+func (r *runner) keepReadOffsets(next config.IdleQueues) {
+	if !r.d.dropDerived {
+		return
+	}
+	for q := range r.Queues.All() {
+		_, end := q.Bounds()
+		if read := min(end, r.Derive.ReadTo[q.Topic()][q.ID()]); read > 0 && !names.ReadByStore(q.Topic()) {
+			key := config.IdleKey(q.Topic(), q.ID())
+			next[key] = max(next[key], read)
+			r.Derive.Next.Raise(q.Topic(), q.ID(), read)
+		}
+	}
 }
 
 // trackChanged notes a unit that is replaced or lost. Fillers next to it may point to what it pointed to.

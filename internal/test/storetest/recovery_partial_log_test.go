@@ -184,3 +184,27 @@ func TestAGroupMissesNothingAfterALogWithoutAGoodRecord(t *testing.T) {
 	require.Equal(t, offset, next.QueueOffset)
 	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
 }
+
+// The same holds if no segment has expired, so that nothing but the dropped units shows that the offsets were given out.
+func TestAGroupMissesNothingAfterTheWholeLogIsLost(t *testing.T) {
+	o := small()
+	o.FS = memfs.New()
+	s := open(t, "", o)
+	for range 2 {
+		_, err := s.Put(t.Context(), msg("T", 0, "before", "", ""))
+		require.NoError(t, err)
+	}
+	require.Len(t, bodies(t, s, "T", 0), 2)
+	s.SetConsumerOffset("T", "g", 0, 2)
+	require.NoError(t, s.Close(t.Context()))
+	require.NoError(t, o.FS.Remove("commitlog/00000000000000000000"))
+
+	anew := *o
+	anew.Recovery.StartAnew = true
+	require.NoError(t, open(t, "", &anew).Close(t.Context()))
+	s = open(t, "", o)
+	next, err := s.Put(t.Context(), msg("T", 0, "after", "", ""))
+	require.NoError(t, err)
+	require.EqualValues(t, 2, next.QueueOffset)
+	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
+}
