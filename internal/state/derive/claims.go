@@ -2,10 +2,12 @@ package derive
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // A claim is a unit that a record asks for in another queue than its own, with INNER_MULTI_QUEUE_OFFSET. Light queues consist of
@@ -53,6 +55,9 @@ func Honours(d *Deriver, q *consumequeue.Queue, p Placement) bool {
 func Reclaim(d *Deriver, q *consumequeue.Queue, p Placement, isClaim func(at int64, u consumequeue.Unit) bool) (bool, error) {
 	first, end := q.Bounds()
 	cut := end
+	if _, err := q.Get(p.QueueOffset); first == end && errors.Is(err, mappedfile.ErrOutOfRange) {
+		cut = p.QueueOffset // a claim that is gone has left its empty file
+	}
 	for cut > p.QueueOffset && (!names.IsLight(q.Topic()) || p.QueueOffset < first) {
 		after, u, err := lastMessage(q, cut)
 		switch {
