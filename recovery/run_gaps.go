@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -64,7 +65,7 @@ func (r *runner) keepReadOffsets(next config.IdleQueues) {
 	}
 	for q := range r.Queues.All() {
 		_, end := q.Bounds()
-		if read := min(end, r.Derive.ReadTo[q.Topic()][q.ID()]); read > 0 && !names.ReadByStore(q.Topic()) {
+		if read := derive.KeptEnd(q.Topic(), 0, end, r.Derive.ReadTo[q.Topic()][q.ID()]); read > 0 && !names.ReadByStore(q.Topic()) {
 			key := config.IdleKey(q.Topic(), q.ID())
 			next[key] = max(next[key], read)
 			r.Derive.Next.Raise(q.Topic(), q.ID(), read)

@@ -55,8 +55,10 @@ func Honours(d *Deriver, q *consumequeue.Queue, p Placement) bool {
 func Reclaim(d *Deriver, q *consumequeue.Queue, p Placement, isClaim func(at int64, u consumequeue.Unit) bool) (bool, error) {
 	first, end := q.Bounds()
 	cut := end
-	if _, err := q.Get(p.QueueOffset); first == end && errors.Is(err, mappedfile.ErrOutOfRange) {
-		cut = p.QueueOffset // a claim that is gone has left its empty file
+	if first == end {
+		if _, err := q.Get(p.QueueOffset); errors.Is(err, mappedfile.ErrOutOfRange) {
+			cut = p.QueueOffset // a claim that is gone has left its empty file
+		}
 	}
 	for cut > p.QueueOffset && (!names.IsLight(q.Topic()) || p.QueueOffset < first) {
 		after, u, err := lastMessage(q, cut)

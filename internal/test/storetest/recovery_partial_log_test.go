@@ -173,9 +173,7 @@ func TestAGroupMissesNothingAfterALogWithoutAGoodRecord(t *testing.T) {
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, recovery.KindEmptyLog, refused.Kind)
 
-	anew := *o
-	anew.Recovery.StartAnew = true
-	require.NoError(t, open(t, "", &anew).Close(t.Context()))
+	startAnew(t, *o)
 	s = open(t, "", o)
 	next, err := s.Put(t.Context(), msg("T", 0, "after", "", ""))
 	require.NoError(t, err)
@@ -199,12 +197,18 @@ func TestAGroupMissesNothingAfterTheWholeLogIsLost(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 	require.NoError(t, o.FS.Remove("commitlog/00000000000000000000"))
 
-	anew := *o
-	anew.Recovery.StartAnew = true
-	require.NoError(t, open(t, "", &anew).Close(t.Context()))
+	startAnew(t, *o)
 	s = open(t, "", o)
 	next, err := s.Put(t.Context(), msg("T", 0, "after", "", ""))
 	require.NoError(t, err)
 	require.EqualValues(t, 2, next.QueueOffset)
 	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
+}
+
+// startAnew opens a store once with StartAnew, and closes it.
+func startAnew(t *testing.T, o rocketstore.Options) {
+	t.Helper()
+	o.Recovery.StartAnew = true
+	s := open(t, "", &o)
+	require.NoError(t, s.Close(t.Context()))
 }
