@@ -162,6 +162,16 @@ func TestSwapListsAMessageWhoseQueueOffsetAnotherRecordTakes(t *testing.T) {
 	}
 }
 
+// New messages take the offsets that no group has read, so a cut cannot tell where the next one will be.
+func TestACutNamesNoNextMessage(t *testing.T) {
+	t.Parallel()
+	s := openTiny(t).add("A", 5, "")
+	s.stop()
+	s.poke(s.at[4]+500, 1)
+	require.Regexp(t, `(?m)^would lose +A/0: queue offset 4$`, output(t, 0, "repair", s.dir, "cut", "--dry-run"))
+	require.Regexp(t, `(?m)^lost +A/0: queue offset 4$`, output(t, 0, "repair", s.dir, "cut"))
+}
+
 func TestCheckAcceptsAGroupAtTheNotedNextOffset(t *testing.T) {
 	t.Parallel()
 	s := openTiny(t).add("B", 2, "").add("A", 3, "")

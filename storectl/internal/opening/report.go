@@ -103,12 +103,12 @@ func printLastStop(a *cli.App, unclean bool) {
 // PrintLost prints one line for each range of lost messages.
 func PrintLost(a *cli.App, label string, lost []LostRow) {
 	for _, l := range lost {
-		a.Labeled(label, "%s/%d: %s, the next one is %d", l.Topic, l.QueueID, offsetsOf(l.FromOffset, l.ToOffset), l.NextReadable)
+		a.Labeled(label, "%s/%d: %s, the next one is %d", l.Topic, l.QueueID, OffsetsOf(l.FromOffset, l.ToOffset), l.NextReadable)
 	}
 }
 
-// offsetsOf formats an inclusive range of queue offsets.
-func offsetsOf(from, to int64) string {
+// OffsetsOf formats an inclusive range of queue offsets.
+func OffsetsOf(from, to int64) string {
 	if from == to {
 		return fmt.Sprintf("queue offset %d", from)
 	}

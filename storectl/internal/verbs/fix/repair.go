@@ -159,6 +159,10 @@ func printJournal(a *cli.App, j *repair.Journal, dry bool) error {
 // printGivenUp lists the messages that a repair loses.
 func printGivenUp(a *cli.App, label string, j *repair.Journal) {
 	for _, l := range j.Lost {
+		if j.Kind == "cut" { // it leaves no next message, and new ones may take these offsets
+			a.Labeled(label, "%s/%d: %s", l.Topic, l.QueueID, opening.OffsetsOf(l.From, l.To))
+			continue
+		}
 		opening.PrintLost(a, label, []opening.LostRow{{Topic: l.Topic, QueueID: l.QueueID, FromOffset: l.From, ToOffset: l.To, NextReadable: l.NextReadable}})
 	}
 	for _, at := range j.LostPrepared {
