@@ -84,8 +84,9 @@ func (r Remedy) steps() *Text {
 	switch r.Action {
 	case FinishRepair:
 		return Textf("run %v before the store is opened for writing; if it was opened since, move the journal away instead", FinishOrUndo())
-	case BringLogBack:
-		return Textf("start no broker; bring the log back: mount its disk, name its directories (--commitlog), or restore it from a replica or a backup")
+	case BringLogBack: // no command to paste: the usual cause is a disk that is not mounted
+		return Textf("start no broker; bring the log back: mount its disk, name its directories (--commitlog), or restore it from a replica or a backup; " +
+			"if it is gone for good, see the flag --start-anew of recover")
 	case Copy:
 		return Textf("restore the file from a replica or a backup of the same moment")
 	case Explain:
