@@ -373,6 +373,8 @@ func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
 		}
 	}
 	switch {
+	case p.QueueOffset < first && end > first && own:
+		return s.putBeforeFirst(q, p)
 	case p.QueueOffset < first && end > first:
 		return nil // its file was deleted
 	case p.QueueOffset >= end:
@@ -407,17 +409,6 @@ func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
 		s.rewrote(q, p.QueueOffset)
 	}
 	return q.Set(p.QueueOffset, p.Unit)
-}
-
-// putAtEnd appends a unit with an implausible queue offset, so that its message can be read. RocketMQ does the same.
-func (s *queueSink) putAtEnd(q *consumequeue.Queue, p Placement) error {
-	_, end := q.Bounds()
-	if p.Unit.PhysicalOffset < q.MaxPhysical() {
-		return nil // already dispatched
-	}
-	s.warn(Warning{Kind: KindHole, File: CommitLogDir, Offset: p.Unit.PhysicalOffset, Text: fmt.Sprintf(
-		"the record at %d claims queue offset %d of %s, which ends at %d; it is put there", p.Unit.PhysicalOffset, p.QueueOffset, q.Dir(), end)})
-	return q.Append(end, p.Unit)
 }
 
 // putInRun buffers a unit that continues its queue, up to long units. It flushes the buffer before writing any other unit.
