@@ -119,6 +119,7 @@ type opener struct {
 	noCheckpoint bool               // the file is missing, damaged or blank
 	idle         config.IdleQueues  // as loaded
 	mayHaveLost  bool               // see trackLosses
+	lostLog      int64              // where the log ended, if all of it is gone
 	*attempt
 }
 

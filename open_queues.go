@@ -34,7 +34,7 @@ func (s *opener) loadIdle() error {
 // Archives and the offsets of batches count once the services exist.
 func (s *opener) raiseEnds() bool {
 	known := ends.New(s.idle)
-	known.AddLogStart(s.report.LogStart)
+	known.AddLogStart(max(s.report.LogStart, s.lostLog))
 	for topic, queues := range s.deriver.Next { // recovery has added the lost messages
 		for id, next := range queues {
 			known.AddGiven(topic, id, next)
@@ -64,7 +64,10 @@ func (s *opener) raiseEnds() bool {
 // trackLosses notes whether recovery has found a reason why a queue may be lost with its folder.
 func (s *opener) trackLosses() {
 	_, end := s.log.Bounds()
-	s.mayHaveLost = end > 0 && (s.report.Unclean || len(s.report.Warnings) > 0)
+	s.mayHaveLost = s.opts.Recovery.StartAnew || end > 0 && (s.report.Unclean || len(s.report.Warnings) > 0)
+	if h := s.shape.hint; h != nil && end == 0 { // the store only looks new
+		s.lostLog = max(h.LogEnd, h.Dispatched)
+	}
 }
 
 // restartDeleted moves the groups of a topic that RocketMQ has deleted to offset 0; 4.9 keeps their offsets. The queues then

@@ -88,6 +88,32 @@ func TestAnExpiredQueueThatIsLostContinuesAfterItsGroups(t *testing.T) {
 	}
 }
 
+// A store that has lost its log and its queues looks new. Its note, or the option StartAnew, tells that the groups have read something.
+func TestGroupsMissNothingAfterTheLogAndTheQueuesAreLost(t *testing.T) {
+	for _, c := range []struct {
+		name            string
+		next            int64
+		killed, hasNote bool
+	}{{"closed", 5, false, true}, {"killed", 5, true, true}, {"long", unitsPerFile + 70_000, false, true}, {"without the note", 5, false, false}} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := golden.TempDir(t)
+			if s := withExpiredQueue(t, dir, c.next); c.killed {
+				require.NoError(t, s.Abandon())
+			} else {
+				require.NoError(t, s.Close(t.Context()))
+			}
+			remove(t, filepath.Join(dir, "commitlog"))
+			remove(t, filepath.Join(dir, "consumequeue"))
+			o := small()
+			if o.QueueSegmentSize, o.Recovery.StartAnew = 0, !c.hasNote; !c.hasNote {
+				remove(t, filepath.Join(dir, "config", "rocketstore.json"))
+			}
+			require.NoError(t, open(t, dir, o).Abandon())
+			requireWritersEnd(t, open(t, dir, nil), c.next)
+		})
+	}
+}
+
 // killedWithDamagedEnd leaves a killed store with five messages in T/0. The last one is damaged.
 func killedWithDamagedEnd(t *testing.T) (*rocketstore.Options, *memfs.FS, rocketstore.PutResult) {
 	t.Helper()
