@@ -145,7 +145,7 @@ func (p *Plan) planTransactions(context.Context) (err error) {
 }
 
 func (p *Plan) planTimers(context.Context) error {
-	if len(p.doneTimers) == 0 {
+	if len(p.doneTimers) == 0 || p.Log.Start() == 0 {
 		return nil
 	}
 	first := p.Queues.Oldest(names.Queue{Topic: names.TimerTopic})

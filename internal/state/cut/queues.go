@@ -158,9 +158,6 @@ func firstUnitsFrom(fsys mappedfile.FS, physical int64) map[names.Queue]cutUnit 
 }
 
 func (s *scannedQueues) Oldest(name names.Queue) int64 {
-	if s.log.Start() == 0 {
-		return 0
-	}
 	if q := s.queue(name); q != nil && q.kept >= 0 {
 		return q.first
 	}

@@ -49,7 +49,7 @@ func TestWaysAgreeAboutDeliveriesThatAreOwedAgain(t *testing.T) {
 
 // The protocol of a live copy carries only the commit log, which lacks the skipped message.
 func TestCutsKeepTheCopyOfAnEarlierSkippedMessage(t *testing.T) {
-	for _, name := range []string{"last", "middle"} {
+	for _, name := range []string{"first", "last", "middle"} {
 		t.Run(name, func(t *testing.T) {
 			play(t, "testdata/orphans/"+name+".case", "5.3", func(way, cost int) bool {
 				name := agreement.Ways()[way].Name

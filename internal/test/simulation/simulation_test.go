@@ -283,6 +283,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		224760479: "an export sets an offset back over finished jobs",
 		193771367: "IfEnd, and a timer that a corrected clock has made due",
 		82832582:  "Stats, while a forced deletion pauses between two segments",
+		89760021:  "a cut takes back a round, after a skip has taken the first message of the queue",
 		125340192: "a full disk while a compaction log begins a file, and a cut of the record that needed it",
 		271852335: "a cut of damage, a full disk that postpones the replay, and a power cut",
 		290541669: "a power cut tears the properties of a compacted copy, and a full disk postpones the replay",
