@@ -20,8 +20,16 @@ func TestAWrongQueueOffsetHidesNoOtherMessage(t *testing.T) {
 	t.Parallel()
 	const messages, queueOffsetAt = 10, 20
 	for _, c := range []struct{ first, record, claims int64 }{
-		{0, 0, 16}, {0, 0, 256}, {0, 0, 1 << 20}, {0, 0, 1 << 40},
-		{5000, 0, 5016}, {5000, 0, 1 << 30}, {5000, 1, 4990}, {5000, 1, 905}, {5000, 5, 4990}, {5000, 5, 905},
+		{0, 0, 16},
+		{0, 0, 256},
+		{0, 0, 1 << 20},
+		{0, 0, 1 << 40},
+		{5000, 0, 5016},
+		{5000, 0, 1 << 30},
+		{5000, 1, 4990},
+		{5000, 1, 905},
+		{5000, 5, 4990},
+		{5000, 5, 905},
 		{0, 0, 4}, // takes the place of one
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
