@@ -100,7 +100,7 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 				if l.FromOffset == l.ToOffset {
 					offsets = "queue offset " + itoa(l.FromOffset)
 				}
-				require.Regexp(t, "^(lost|would lose) +"+l.Topic+"/0: "+offsets+",", line)
+				require.Regexp(t, "^(lost|would lose) +"+l.Topic+"/0: "+offsets+"(,|$)", line)
 			}
 		})
 	}
