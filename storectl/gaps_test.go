@@ -100,7 +100,11 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 				if l.FromOffset == l.ToOffset {
 					offsets = "queue offset " + itoa(l.FromOffset)
 				}
-				require.Regexp(t, "^(lost|would lose) +"+l.Topic+"/0: "+offsets+"(,|$)", line)
+				after := ","
+				if tt.args[1] == "cut" { // it names no next message
+					after = "$"
+				}
+				require.Regexp(t, "^(lost|would lose) +"+l.Topic+"/0: "+offsets+after, line)
 			}
 		})
 	}
