@@ -105,7 +105,9 @@ func TestGroupsMissNothingAfterTheLogAndTheQueuesAreLost(t *testing.T) {
 			remove(t, filepath.Join(dir, "commitlog"))
 			remove(t, filepath.Join(dir, "consumequeue"))
 			o := small()
-			if o.QueueSegmentSize, o.Recovery.StartAnew = 0, !c.hasNote; !c.hasNote {
+			o.QueueSegmentSize = 0
+			if !c.hasNote {
+				o.Recovery.StartAnew = true
 				remove(t, filepath.Join(dir, "config", "rocketstore.json"))
 			}
 			require.NoError(t, open(t, dir, o).Abandon())

@@ -3,7 +3,6 @@ package storetest
 import (
 	"encoding/binary"
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -53,7 +52,7 @@ func TestAWrongQueueOffsetHidesNoOtherMessage(t *testing.T) {
 			}
 			require.NoError(t, s.Close(t.Context()))
 			writeAt(t, filepath.Join(dir, "commitlog", mappedfile.SegmentName(start)), damaged-start+queueOffsetAt, binary.BigEndian.AppendUint64(nil, uint64(c.claims)))
-			require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue")))
+			remove(t, filepath.Join(dir, "consumequeue"))
 
 			for _, stop := range []string{"killed", "closed", "killed again"} {
 				s = open(t, dir, o)
