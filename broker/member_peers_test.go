@@ -100,7 +100,10 @@ func TestRulesAndSettingsHoldOnTheNextLeader(t *testing.T) {
 	})
 
 	g.start(first) // without reading its file of settings
-	g.await(func() bool { return len(filesWith(t, g.options[first].ACLFile, "accessKey: late")) > 0 })
+	g.await(func() bool {
+		rules, err := os.ReadFile(g.options[first].ACLFile) // Windows refuses while the member replaces the file
+		return err == nil && bytes.Contains(rules, []byte("accessKey: late"))
+	})
 	g.await(func() bool {
 		return strings.Contains(g.members[first].Status().Differs, "its fileReservedTime differs")
 	})
