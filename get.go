@@ -116,7 +116,9 @@ const maxScan = 800
 // Deleted messages get a result of their own, with the status OffsetTooSmall or MessageWasRemoving.
 //
 // Get never serves a damaged record. If the first record is damaged, Get returns a [*mappedfile.CorruptError], and Next
-// is the offset after it. One call may miss the newest messages, but following Next to the end finds every earlier put.
+// is the offset after it.
+//
+// One call may miss the newest messages, and so may its Max. To find every earlier put, follow Next until it stays the same.
 //
 // In a group, Get and all other reads first mend the damage from other members, which may take seconds. While that is
 // not possible yet, the error is [ErrNotMended], and Next stays at the message.

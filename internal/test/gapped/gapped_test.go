@@ -96,6 +96,7 @@ func checkOurReaders(t *testing.T, s *gapped.Store) {
 	require.NoError(t, store.Close(t.Context()))
 }
 
+// getAll does not stop at Max, because only a read at the end waits for dispatch.
 func getAll(t *testing.T, store *rocketstore.Store, topic string) (bodies []string) {
 	for at := int64(0); ; {
 		res, err := store.Get(t.Context(), rocketstore.GetRequest{Topic: topic, Offset: at})
@@ -104,9 +105,10 @@ func getAll(t *testing.T, store *rocketstore.Store, topic string) (bodies []stri
 			bodies = append(bodies, string(r.Body))
 		}
 		res.Release()
-		if at = res.Next; at >= res.Max {
+		if res.Next == at {
 			return bodies
 		}
+		at = res.Next
 	}
 }
 
