@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -57,6 +58,7 @@ type Batch struct {
 	puts   int
 	rules  change.Version // the compacted topics before the first put
 	values []catalog.Entry
+	seeks  []batchlog.Offset // from FromOldest and FromEnd; they follow the draft's offsets
 	err    error
 	jobAcks
 }
@@ -117,15 +119,36 @@ func (b *Batch) put(m *message.Message) error {
 	return b.draft.Add(s.encoder.WithoutTransaction(m), a.waits())
 }
 
-// SetOffset sets the queue offset that a group reads next, like [Store.SetConsumerOffset]. The last call for a queue counts.
+// SetOffset sets the queue offset that a group reads next. The last call for a queue counts.
+//
+// It does not undo a [ConsumerGroup.Reset] or the group's deletion. If a loop of a [Cursor] has yielded the record before the offset
+// earlier than that, and not since, the batch is stored without this offset. [Store.SetConsumerOffset] always sets.
+//
+// [FromOldest] and [FromEnd] stand for the queue's bounds at this call, and are always set.
 func (b *Batch) SetOffset(topic, group string, queueID int32, offset int64) {
 	if !b.usable() {
 		return
 	}
-	if err := errors.Join(checkPlace(topic, queueID, offset), b.store.progress.CheckGroup(group)); err != nil {
+	o := batchlog.Offset{Topic: topic, Group: group, QueueID: queueID, Offset: offset}
+	seeks := offset == FromOldest || offset == FromEnd
+	if seeks {
+		info, _ := b.store.Queue(topic, queueID)
+		o.Offset = info.Max
+		if offset == FromOldest {
+			o.Offset = info.Min
+		}
+	}
+	if err := errors.Join(checkPlace(topic, queueID, o.Offset), b.store.progress.CheckGroup(group)); err != nil {
 		b.err = fmt.Errorf("SetOffset of the batch: %w", err)
 	}
-	b.draft.Offsets = append(b.draft.Offsets, batchlog.Offset{Topic: topic, Group: group, QueueID: queueID, Offset: offset})
+	b.seeks = slices.DeleteFunc(b.seeks, func(earlier batchlog.Offset) bool {
+		return earlier.Topic == topic && earlier.Group == group && earlier.QueueID == queueID
+	})
+	if seeks {
+		b.seeks = append(b.seeks, o)
+	} else {
+		b.draft.Offsets = append(b.draft.Offsets, o)
+	}
 }
 
 // SetValue stores a copy of a value under a key, for [Store.Value]. Values are for a program's own small state, such as its topics
@@ -178,18 +201,48 @@ func (b *Batch) IfNew(id string) {
 // Commit stores the batch if its conditions hold, and returns a result for each Put, in order. It waits for the disk as
 // [Store.Put] does. If both kinds of condition fail, the error is [ErrDuplicate].
 //
+// A batch with [Batch.SetOffset] or a job's AckIn records finished work, so it is stored even if ctx has ended. The call then gives
+// up after five seconds without progress. Any other batch stores nothing if ctx has ended before the call.
+//
 // After an error the results are nil and nothing is stored, with two exceptions. If the wait for the disk fails or
 // ctx ends it, the results are not nil: the batch is stored and its offsets apply, but readers see its messages only after the
 // sync. In a group, replicated.ErrUnknownOutcome leaves it open. A batch with an id is safe to build and commit again.
-func (b *Batch) Commit(ctx context.Context) ([]PutResult, error) {
+func (b *Batch) Commit(ctx context.Context) (results []PutResult, err error) {
 	s, d := b.store, b.draft
 	if d == nil {
 		return nil, errBatchUsed
 	}
 	defer d.Release()
-	if b.draft = nil; b.err != nil {
+	b.draft = nil
+	if b.err != nil {
 		return nil, b.err
 	}
+	if len(d.Offsets)+len(b.seeks) == 0 && !jobs.HasAcks(b.jobAcks) {
+		return b.commit(ctx, d)
+	}
+	err = grace.Do(ctx, s.advancing, func(ctx context.Context) (err error) {
+		results, err = b.commitProgress(ctx, d)
+		return err
+	})
+	return results, err
+}
+
+// commitProgress is commit for a batch that may have stale offsets.
+func (b *Batch) commitProgress(ctx context.Context, d *batches.Draft) ([]PutResult, error) {
+	if len(d.Offsets) > 0 {
+		fresh, admission, err := b.store.groups.AdmitOffsets(ctx, d.Offsets)
+		if err != nil {
+			return nil, err
+		}
+		defer b.store.groups.EndAdmission(admission)
+		d.Offsets = fresh
+	}
+	d.Offsets = append(d.Offsets, b.seeks...)
+	return b.commit(ctx, d)
+}
+
+func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, error) {
+	s := b.store
 	defer s.encoder.Compacted.BeginPut().End()
 	if err := d.CheckAgain(b.rules); err != nil {
 		return nil, fmt.Errorf("a message of the batch: %w", err)

@@ -4,27 +4,81 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Close waits for dispatch, syncs all files, writes the checkpoint, removes the abort file and releases the lock.
-// If ctx ends first or a sync fails, the abort file stays and the next Open recovers. A second call does nothing.
+// Close records the state of the open work queues, waits for dispatch, syncs all files, writes the checkpoint, removes the abort
+// file and releases the lock. It returns nil only after such a clean stop. Otherwise the next Open recovers, and finished work
+// may repeat. Further calls wait for the same result. After [Store.Abandon] it does nothing.
+//
+// Close does all that even if ctx has ended, so a program may pass the context that SIGTERM has cancelled. It then gives up after five
+// seconds without progress, with an error that matches that of ctx. The store goes on closing, and keeps the lock until it is done.
 //
 // With [Options].Backup it also uploads the rest, for at most 20 seconds. A failed upload is logged, and is not an error of Close.
 func (s *Store) Close(ctx context.Context) error {
+	c := &s.shutdown
+	c.once.Do(func() {
+		c.done = make(chan struct{})
+		go func() { // a system call on a hung disk cannot be interrupted, so the caller must not make it
+			defer close(c.done)
+			c.err = s.close(ctx)
+		}()
+	})
+	defer badnews.Flush(s.opts.Logger)
+	if !grace.Wait(ctx, c.done, s.activity) {
+		return fmt.Errorf("the store is not closed yet: it has made no progress for %v; check its disk: %w", grace.Period, ctx.Err())
+	}
+	return c.err
+}
+
+// shutdown is the one run of [Store.close].
+type shutdown struct {
+	once      sync.Once
+	done      chan struct{}
+	err       error       // set before done is closed
+	uploading atomic.Bool // only the bucket is awaited
+}
+
+// activity is the store's [grace.Progress].
+func (s *Store) activity() int64 {
+	if s.shutdown.uploading.Load() { // the upload gives up by itself, and the store must still close cleanly then
+		s.steps.Add()
+	}
+	return s.log.Queue().Written() + s.log.Flushed() + s.dispatch.Offset.Load() + s.queues.Activity() + s.steps.Count()
+}
+
+// close does the work of Close. The caller's context limits only the upload.
+func (s *Store) close(caller context.Context) error {
 	s.closing.Lock()
 	defer s.closing.Unlock()
+	ctx := s.steps.Context(caller)
 	if !s.opts.ReadOnly {
 		s.dispatch.SetLimit(NoDispatchLimit)
 	}
-	if s.jobs.Close(ctx); s.closed.Swap(true) {
+	unrecorded := s.jobs.Close(ctx)
+	if s.closed.Swap(true) {
 		return nil
 	}
 	if s.opts.ReadOnly {
 		return s.release()
 	}
+	err := s.finishFiles(ctx)
+	s.finishBackup(caller)
+	err = errors.Join(err, s.release())
+	if err == nil {
+		err = recovery.MarkClosed(s.fsys)
+	}
+	return errors.Join(unrecorded, err, s.unlock())
+}
+
+// finishFiles stops the background work, and makes all files complete and durable.
+func (s *Store) finishFiles(ctx context.Context) error {
 	end, err := derive.FinishLog(s.log)
 	if err == nil {
 		err = s.dispatch.Wait(ctx, end)
@@ -43,14 +97,21 @@ func (s *Store) Close(ctx context.Context) error {
 		err = s.compactor.ApplyRemovals(ctx)
 		s.timers.Export(ctx) // last, because a full disk needs its room for the other files
 	}
-	if s.backup != nil {
+	return err
+}
+
+// finishBackup uploads the rest. The uploader logs a failure.
+func (s *Store) finishBackup(ctx context.Context) {
+	if s.backup == nil {
+		return
+	}
+	s.shutdown.uploading.Store(true)
+	defer s.shutdown.uploading.Store(false)
+	uploaded := func() int64 { return s.backup.Status().Uploaded }
+	_ = grace.Do(ctx, uploaded, func(ctx context.Context) error {
 		s.backup.Finish(ctx)
-	}
-	err = errors.Join(err, s.release())
-	if err == nil {
-		err = recovery.MarkClosed(s.fsys)
-	}
-	return errors.Join(err, s.unlock())
+		return nil
+	})
 }
 
 // cutTornFeed ends the log before an unfinished record or batch. A failure while zeroing a batch would leave good records
@@ -65,6 +126,7 @@ func (s *Store) cutTornFeed(at int64) error {
 // Abandon stops the store as if its process had died: nothing is synced, and the abort file stays.
 // Use it to test recovery, or after the disk has failed.
 func (s *Store) Abandon() error {
+	defer badnews.Flush(s.opts.Logger)
 	s.closing.Lock()
 	defer s.closing.Unlock()
 	if s.jobs.Stop(); s.closed.Swap(true) {
@@ -92,6 +154,7 @@ func (s *Store) stopBackground() {
 	s.background.Wait()
 	_ = s.retention.Do(context.Background(), func() error { return nil }) // a running Expire ends at its next step
 	s.dispatch.Close()
+	s.steps.Add()
 }
 
 // release closes the open files. If the background never started, it also calls unlock.

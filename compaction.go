@@ -47,7 +47,7 @@ func (s *Store) SetCompacted(topic string) error {
 // It reports false if the key is unknown, deleted or trimmed. If that record is damaged, or one that may be it, the error matches
 // [ErrCorrupt].
 func (s *Store) Last(ctx context.Context, topic string, queueID int32, key string) (r commitlog.Record, ok bool, err error) {
-	if err = cmp.Or(checkPlace(topic, queueID, 0), s.waitWritten(ctx)); err == nil && !s.compactor.Has(topic) {
+	if err = cmp.Or(checkPlace(topic, queueID, 0), s.waitQueueWritten(ctx, names.Queue{Topic: topic, ID: queueID})); err == nil && !s.compactor.Has(topic) {
 		err = compactor.ErrNotCompacted
 	}
 	if q := s.queues.Lookup(topic, queueID); err == nil && q != nil {

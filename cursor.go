@@ -18,6 +18,9 @@ import (
 // messages: give each queue one reader per group. Its methods may be called from many goroutines.
 //
 // Its loops obey the [ConsumerGroup]: they keep to its rate, and continue at the new position after a reset.
+//
+// Reading does not move the cursor, except past a gap. If retention or a trim has deleted messages that the group has not read, a loop
+// yields one [*OffsetError] whose Offset is below its Min, and commits Min. So the loop, or the next one, gets the messages that are left.
 type Cursor struct {
 	store *Store
 	group string
@@ -38,42 +41,75 @@ func (c Cursor) Offset() int64 {
 	return FromOldest
 }
 
-// Messages is [Store.Messages] from where the group stopped. Reading does not move the cursor. If the position is outside
-// the queue, the first value is an [*OffsetError], as in [Store.Tail]. The loop ends when the group is paused.
+// Messages is [Store.Messages] from where the group stopped. It yields an [*OffsetError] for a gap, and for a position past the end
+// of the queue. The loop ends when the group is paused.
 func (c Cursor) Messages() iter.Seq2[commitlog.Record, error] {
-	return func(yield func(commitlog.Record, error) bool) {
-		(&cursorLoop{Cursor: c, yield: yield}).run(context.Background(), c.messages)
-	}
+	return c.loop(context.Background(), c.messages, false)
 }
 
 func (c Cursor) messages(ctx context.Context) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		from := c.Offset()
-		info, err := c.store.queueInfo(ctx, c.queue)
-		if err != nil {
+		next := c.Offset()
+		if _, err := c.store.queueInfo(ctx, c.queue); err != nil {
 			yield(commitlog.Record{}, err)
 			return
 		}
-		info.Min = c.store.firstFor(c.store.queues.Lookup(info.Topic, info.QueueID), from, info.Min)
-		outside := from != FromOldest && c.store.misses(info, from) || c.store.pastEnd(info, from)
-		if outside && !yield(commitlog.Record{}, &OffsetError{info, from}) {
-			return
+		if outside := c.outside(next); outside != nil {
+			if !yield(commitlog.Record{}, outside) {
+				return
+			}
+			next = max(next, outside.Min)
 		}
-		for e, err := range c.store.entries(c.queue, from) {
+		for e, err := range c.store.entries(c.queue, next) {
+			if e.offset > next { // deletion may have overtaken the loop
+				if outside := c.outside(next); outside != nil && !yield(commitlog.Record{}, outside) {
+					return
+				}
+			}
+			next = max(next, e.offset+1)
 			e.record.QueueOffset = e.offset // a light queue has offsets of its own
 			if !yield(e.record, err) {
 				return
 			}
 		}
+		if gap := c.outside(next); gap != nil && gap.Offset < gap.Min {
+			yield(commitlog.Record{}, gap)
+		}
 	}
 }
 
-// Tail is [Store.Tail] from where the group stopped. Reading does not move the cursor. It waits while the group is paused.
+// outside returns the error for a reader at a queue offset who has missed messages or would miss the next one, or nil.
+func (c Cursor) outside(at int64) *OffsetError {
+	s, info := c.store, QueueInfo{Topic: c.queue.Topic, QueueID: c.queue.ID}
+	q := s.queues.Lookup(info.Topic, info.QueueID)
+	info.Min, info.Max = s.visible(q)
+	info.Min = s.firstFor(q, at, info.Min)
+	if at != FromOldest && s.misses(info, at) || s.pastEnd(info, at) {
+		return &OffsetError{info, at}
+	}
+	return nil
+}
+
+// Tail is [Store.Tail] from where the group stopped. It waits while the group is paused.
 func (c Cursor) Tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
+	return c.loop(ctx, c.tail, true)
+}
+
+func (c Cursor) tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
+	return c.store.Tail(ctx, c.queue.Topic, c.queue.ID, c.Offset())
+}
+
+// loop yields what read finds as the group allows, and calls it again after each reset.
+func (c Cursor) loop(ctx context.Context, read func(context.Context) iter.Seq2[commitlog.Record, error], patient bool) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		(&cursorLoop{Cursor: c, yield: yield, patient: true}).run(ctx, func(ctx context.Context) iter.Seq2[commitlog.Record, error] {
-			return c.store.Tail(ctx, c.queue.Topic, c.queue.ID, c.Offset())
+		err := followResets(ctx, func(ctx context.Context, interrupt context.CancelCauseFunc) error {
+			loop := c.beginLoop(interrupt, yield)
+			defer loop.End()
+			return loop.pass(ctx, read(ctx), patient)
 		})
+		if err != nil {
+			yield(commitlog.Record{}, err)
+		}
 	}
 }
 

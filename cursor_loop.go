@@ -13,85 +13,162 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// cursorLoop passes records to a consumer as its group allows.
+var (
+	errLoopOver = errors.New("the loop has yielded its last value")
+	errPaused   = errors.New("the consumer group is paused")
+)
+
+// followResets calls read, and again after each reset. read passes interrupt to [Cursor.beginLoop]. The result is the error that the
+// consumer has yet to get, or nil.
+func followResets(outer context.Context, read func(ctx context.Context, interrupt context.CancelCauseFunc) error) error {
+	for {
+		ctx, interrupt := context.WithCancelCause(outer)
+		err := read(ctx, interrupt)
+		cause := context.Cause(ctx)
+		interrupt(nil)
+		switch {
+		case err == nil, errors.Is(err, errLoopOver):
+			return nil
+		case cause == nil:
+			return err
+		case outer.Err() != nil, !errors.Is(cause, groups.ErrMoved):
+			return cmp.Or(outer.Err(), cause)
+		}
+	}
+}
+
+// cursorLoop passes the records of one queue to a consumer as its group allows, up to the next reset.
 type cursorLoop struct {
 	Cursor
-	yield   func(commitlog.Record, error) bool
-	patient bool // it waits for the end of a pause
+	*groups.Loop
+	yield        func(commitlog.Record, error) bool
+	readsRetries bool  // the queue holds the retries of the group's pull consumers
+	gapEnd       int64 // queue offset after the last gap that was reported
 }
 
-var errLoopOver = errors.New("the loop is over")
-
-// run yields what read finds, and calls it again after each reset.
-func (c *cursorLoop) run(ctx context.Context, read func(context.Context) iter.Seq2[commitlog.Record, error]) {
-	err := groups.ErrMoved
-	for errors.Is(err, groups.ErrMoved) {
-		err = c.pass(ctx, read)
-	}
-	if err != nil && !errors.Is(err, errLoopOver) {
-		c.yield(commitlog.Record{}, err)
-	}
+// beginLoop returns a loop that the caller must end. Read the cursor's offset afterwards.
+func (c Cursor) beginLoop(interrupt context.CancelCauseFunc, yield func(commitlog.Record, error) bool) *cursorLoop {
+	lane := c.lane()
+	return &cursorLoop{Cursor: c, Loop: c.store.groups.BeginLoop(lane, interrupt), yield: yield, readsRetries: lane.Key == lane.Pulled()}
 }
 
-// pass is run up to the next reset.
-func (c *cursorLoop) pass(outer context.Context, read func(context.Context) iter.Seq2[commitlog.Record, error]) error {
-	ctx, loop := c.store.groups.BeginLoop(outer, c.lane())
-	defer loop.End()
-	retries := c.lane().Key == c.lane().Pulled()
-	for r, failure := range read(ctx) {
-		wanted := true
-		if failure == nil {
-			var err error
-			if wanted, err = c.admit(ctx, &r, retries); err != nil && ctx.Err() == nil {
-				return err
-			}
-			wanted = wanted && loop.Yield(ctx, r.QueueOffset)
+// pass hands on what a reader finds. During a pause it waits if it is patient, and ends otherwise.
+func (c *cursorLoop) pass(ctx context.Context, records iter.Seq2[commitlog.Record, error], patient bool) error {
+	for r, failure := range records {
+		var err error
+		if failure != nil {
+			err = c.report(ctx, failure)
+		} else {
+			err = c.offer(ctx, &r, patient)
 		}
-		if ctx.Err() != nil {
-			return cmp.Or(outer.Err(), context.Cause(ctx))
-		}
-		if wanted && !c.yield(r, failure) {
+		if errors.Is(err, errPaused) {
 			return nil
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// admit waits until the group may get a record. It reports false if the record has ended or is gone.
-func (c *cursorLoop) admit(ctx context.Context, r *commitlog.Record, isRetry bool) (bool, error) {
-	s := c.store
-	if isRetry {
-		if ended, err := s.jobs.HasEnded(ctx, pops.Place{GroupLane: c.lane(), Offset: r.QueueOffset}); ended || err != nil {
-			return false, err
+// offer yields a record once the group may get it, unless it has ended or is gone by then.
+func (c *cursorLoop) offer(ctx context.Context, r *commitlog.Record, patient bool) error {
+	if r.QueueOffset < c.gapEnd {
+		return nil
+	}
+	if c.readsRetries {
+		ended, err := c.store.jobs.HasEnded(ctx, pops.Place{GroupLane: c.lane(), Offset: r.QueueOffset})
+		if ended || err != nil {
+			return err
 		}
 	}
-	for waited := false; ; waited = true {
+	waited, err := c.awaitTurn(ctx, patient)
+	if err != nil {
+		return err
+	}
+	if waited && r.QueueOffset < c.store.removals.FloorOf(c.queue.Topic, c.queue.ID) {
+		return c.report(ctx, c.gapFrom(r.QueueOffset))
+	}
+	if waited && c.isCut(ctx, r) {
+		return nil
+	}
+	if !c.Yield(ctx, r.QueueOffset) {
+		return ctx.Err()
+	}
+	return c.hand(*r, nil)
+}
+
+// report yields an error of the reader. It commits a gap first, so that a program that stops at each error gets on at its next start.
+func (c *cursorLoop) report(ctx context.Context, failure error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	gap, ok := asGap(failure)
+	if !ok {
+		return c.hand(commitlog.Record{}, failure)
+	}
+	if gap.Min <= c.gapEnd {
+		return nil
+	}
+	if !c.Yield(ctx, gap.Min-1) { // from here on, a reset makes the commit stale
+		return ctx.Err()
+	}
+	c.gapEnd = gap.Min
+	// Tiered storage may still have the group's uncommitted messages before the gap.
+	if at := c.Offset(); at != FromOldest && c.store.misses(gap.QueueInfo, at) && c.store.checkOpenForWriting() == nil {
+		c.store.groups.Raise(c.lane(), gap.Min)
+	}
+	return c.hand(commitlog.Record{}, failure)
+}
+
+// asGap reports whether an error tells of deleted messages.
+func asGap(err error) (*OffsetError, bool) {
+	outside, ok := errors.AsType[*OffsetError](err)
+	return outside, ok && outside.Offset < outside.Min
+}
+
+// gapFrom returns the error for a queue offset that a removal has passed.
+func (c *cursorLoop) gapFrom(offset int64) error {
+	info, err := c.store.dispatchedInfo(c.queue)
+	if err != nil {
+		return err
+	}
+	return &OffsetError{info, offset}
+}
+
+func (c *cursorLoop) hand(r commitlog.Record, err error) error {
+	if !c.yield(r, err) {
+		return errLoopOver
+	}
+	return nil
+}
+
+// awaitTurn waits until the group may get one more message, and reports whether that took time. Unless it is patient, it returns
+// errPaused instead of waiting for the end of a pause.
+func (c Cursor) awaitTurn(ctx context.Context, patient bool) (waited bool, _ error) {
+	s := c.store
+	for ; ; waited = true {
 		changed := s.groups.Gate.Changed()
 		granted, delay, err := s.groups.Gate.Take(c.group, 1)
 		switch {
 		case s.closed.Load():
-			return false, ErrClosed
-		case err != nil:
-			return false, err
-		case granted > 0:
-			return !waited || !c.isGone(ctx, r), nil
-		case delay == gate.Paused && !c.patient:
-			return false, errLoopOver
+			return waited, ErrClosed
+		case err != nil, granted > 0:
+			return waited, err
+		case delay == gate.Paused && !patient:
+			return waited, errPaused
 		}
 		select {
 		case <-time.After(delay):
 		case <-changed:
 		case <-ctx.Done():
-			return false, ctx.Err()
+			return waited, ctx.Err()
 		}
 	}
 }
 
-// isGone reports whether a removal or a cut has taken a record since it was read.
-func (c *cursorLoop) isGone(ctx context.Context, r *commitlog.Record) bool {
-	if r.QueueOffset < c.store.removals.FloorOf(c.queue.Topic, c.queue.ID) {
-		return true
-	}
+// isCut reports whether a truncation has taken a record since it was read.
+func (c *cursorLoop) isCut(ctx context.Context, r *commitlog.Record) bool {
 	now, err := c.store.Message(ctx, c.queue.Topic, c.queue.ID, r.QueueOffset)
 	if outside, ok := errors.AsType[*OffsetError](err); ok {
 		return r.QueueOffset >= outside.Max

@@ -33,4 +33,7 @@ func (s *Store) DiskUse() (float64, error) {
 func (s *Store) DiskSpace() (mappedfile.Usage, error) { return s.retention.Usage() }
 
 // saveState runs a save that can be repeated. On a full disk it may use the reserve.
-func (s *Store) saveState(save func() error) error { return s.reserve.Do(reserve.State, save) }
+func (s *Store) saveState(save func() error) error {
+	defer s.steps.Add()
+	return s.reserve.Do(reserve.State, save)
+}

@@ -38,6 +38,7 @@
 //
 //   - To stop at the end of the queue, use [Store.Messages]. For one queue offset, use [Store.Message].
 //   - To borrow many records without copying them, use [Store.Get]. [Store.Poll] does so for many queues, and waits.
+//     [Store.PollCursors] does that for a consumer group.
 //   - To find by key, use [Store.Query]; by id, [Store.Lookup]; by time, [Store.OffsetAt]; by physical offset, [Store.MessageAt].
 //
 // # The other methods, by task

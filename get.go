@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -143,7 +144,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	}
 	q := s.queues.Lookup(req.Topic, req.QueueID)
 	if _, end := s.stored(q); req.Offset >= end && !s.opts.ReadOnly {
-		if err := s.waitReadable(ctx); err != nil {
+		if err := s.waitQueue(ctx, names.Queue{Topic: req.Topic, ID: req.QueueID}); err != nil {
 			res := GetResult{Next: req.Offset}
 			res.Min, res.Max = s.stored(q)
 			return res, err

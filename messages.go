@@ -23,7 +23,7 @@ func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset
 	req := GetRequest{Topic: topic, QueueID: queueID, Offset: offset, Max: 1}
 	res, err := s.Get(ctx, req)
 	if err == nil && offset >= res.Max && s.opts.Write == mappedfile.Staged {
-		_ = s.waitWritten(ctx) // Get reports a failure
+		_ = s.waitQueueWritten(ctx, names.Queue{Topic: topic, ID: queueID}) // Get reports a failure
 		res, err = s.Get(ctx, req)
 	}
 	defer res.Release()
@@ -78,7 +78,7 @@ type queueEntry struct {
 // entries is Messages with the queue offsets.
 func (s *Store) entries(k names.Queue, from int64) iter.Seq2[queueEntry, error] {
 	return func(yield func(queueEntry, error) bool) {
-		stalled := s.waitReadable(context.Background())
+		stalled := s.waitQueue(context.Background(), k)
 		if stalled != nil && !errors.Is(stalled, ErrDiskFull) {
 			yield(queueEntry{}, stalled)
 			return

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -38,6 +39,7 @@ func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 
 // openWith opens a store in the role that newRole returns.
 func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store) role) (*Store, error) {
+	defer badnews.Flush(opts.Logger)
 	try := attempt{obeysNote: inside.ObeysNote(ctx)}
 	s, err := openStore(ctx, dir, opts, newRole, &try)
 	if try.collected {
@@ -157,8 +159,25 @@ func (s *opener) open(ctx context.Context) error {
 	if s.reserve.Check(); s.report.LogEnd > 0 && !s.opts.HoldDelayed { // an empty store and a tool wait for the first put
 		_ = s.reserve.Admit() // a full disk must still open
 	}
+	s.logLosses()
 	s.startBackground()
 	return nil
+}
+
+// lossKinds are the warnings of recovery after which a consumer misses a message. An ordinary kill leaves none of them.
+var lossKinds = []string{
+	recovery.KindLostPages, recovery.KindLost, recovery.KindMissing, recovery.KindCut, recovery.KindSkipped, recovery.KindHidden,
+	recovery.KindOffsetTwice, recovery.KindUnsafeTopic, recovery.KindNoPrepared, recovery.KindOtherEngine, recovery.KindNotRead, recovery.KindGone,
+}
+
+// logLosses tells a program that does not read [Store.Report].
+func (s *opener) logLosses() {
+	for _, w := range s.report.Warnings {
+		if slices.Contains(lossKinds, w.Kind) {
+			s.opts.Logger.Error("some messages are lost or cannot be served; Store.Report lists all warnings", "kind", w.Kind, "file", w.File, "text", w.Text)
+			return
+		}
+	}
 }
 
 // adopt prepares the files for reading as they are.

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -116,8 +117,10 @@ type Options struct {
 	Recovery recovery.Options
 	// Now is the store's clock, ms since 1970 UTC. Default: the system's. It runs under locks, so it must not call the store.
 	Now func() int64
-	// Logger receives the events and failures of background work, never a line per message. Default: discard.
-	// Its handler runs under locks, so it must not call the store.
+	// Logger receives the events and failures of background work, never a line per message. The level Error means that work is
+	// lost or stuck. The handler runs under locks, so it must not call the store.
+	//
+	// Default: only errors are logged, to [slog.Default] and outside all locks. For silence, use slog.New(slog.DiscardHandler).
 	Logger *slog.Logger
 }
 
@@ -154,9 +157,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if c.MaxMapped == 0 {
 		c.MaxMapped = 24576
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = badnews.Or(c.Logger)
 	if c.Recovery.Logger == nil {
 		c.Recovery.Logger = c.Logger
 	}

@@ -36,30 +36,12 @@ type PollResult struct {
 //
 // Poll returns results or an error, never both. It fails when ctx ends, the store closes or a request is invalid. A
 // read-only store returns mappedfile.ErrReadOnly instead of waiting.
+//
+// Poll knows no consumer groups. To read for one, and to follow its resets and pauses, use [Store.PollCursors].
 func (s *Store) Poll(ctx context.Context, requests []GetRequest) ([]PollResult, error) {
 	p := poller{store: s, requests: requests, cuts: s.Truncations()}
-	if err := p.checkRequests(ctx); err != nil {
-		return nil, err
-	}
-	for ctx.Err() == nil {
-		if s.closed.Load() {
-			return nil, ErrClosed
-		}
-		switch more := p.readQueues(ctx); {
-		case len(p.results) > 0:
-			return p.results, nil
-		case more:
-		case s.opts.ReadOnly:
-			return nil, fmt.Errorf("wait for new messages: %w", mappedfile.ErrReadOnly)
-		case p.sleeper == nil: // the next round finds what has arrived before this
-			p.sleeper = s.dispatch.Tails.Add(len(requests), p.place)
-			defer p.sleeper.Remove()
-			defer s.dispatch.Follow()()
-		default:
-			p.sleeper.Sleep(ctx)
-		}
-	}
-	return nil, ctx.Err()
+	err := p.poll(ctx)
+	return p.results, err
 }
 
 // poller is the state of one call of [Store.Poll].
@@ -69,6 +51,34 @@ type poller struct {
 	results  []PollResult
 	cuts     int            // truncations that the offsets reflect
 	sleeper  *watch.Sleeper // nil until a round has found nothing
+}
+
+// poll waits for results, or returns an error instead.
+func (p *poller) poll(ctx context.Context) error {
+	s := p.store
+	p.sleeper = nil
+	if err := p.checkRequests(ctx); err != nil {
+		return err
+	}
+	for ctx.Err() == nil {
+		if s.closed.Load() {
+			return ErrClosed
+		}
+		switch more := p.readQueues(ctx); {
+		case len(p.results) > 0:
+			return nil
+		case more:
+		case s.opts.ReadOnly:
+			return fmt.Errorf("wait for new messages: %w", mappedfile.ErrReadOnly)
+		case p.sleeper == nil: // the next round finds what has arrived before this
+			p.sleeper = s.dispatch.Tails.Add(len(p.requests), p.place)
+			defer p.sleeper.Remove()
+			defer s.dispatch.Follow()()
+		default:
+			p.sleeper.Sleep(ctx)
+		}
+	}
+	return ctx.Err()
 }
 
 func (p *poller) place(i int) watch.Place {
@@ -82,11 +92,7 @@ func (p *poller) checkRequests(ctx context.Context) error {
 	if len(p.requests) == 0 {
 		return errors.New("poll: want at least one request")
 	}
-	wait := s.waitReadable
-	if s.opts.Write == mappedfile.Staged && slices.ContainsFunc(p.requests, func(r GetRequest) bool { return r.Offset == FromEnd }) {
-		wait = s.waitWritten
-	}
-	if err := wait(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
+	if err := p.awaitPuts(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
 		return err
 	}
 	for i := range p.requests {
@@ -106,6 +112,19 @@ func (p *poller) checkRequests(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// awaitPuts is [Store.waitQueue] for all requests.
+func (p *poller) awaitPuts(ctx context.Context) error {
+	s := p.store
+	if s.opts.Write == mappedfile.Staged && slices.ContainsFunc(p.requests, func(r GetRequest) bool { return r.Offset == FromEnd }) {
+		return s.waitWritten(ctx)
+	}
+	lacksPuts := func(r GetRequest) bool { return !s.hasAllPuts(s.queues.Lookup(r.Topic, r.QueueID)) }
+	if s.maySkipWait() && !slices.ContainsFunc(p.requests, lacksPuts) {
+		return nil
+	}
+	return s.waitReadable(ctx)
 }
 
 // readQueues reads once from each queue that may have news. It reports whether one has more to scan.

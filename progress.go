@@ -24,7 +24,9 @@ func (s *Store) ConsumerOffset(topic, group string, queueID int32) (int64, bool)
 // SetConsumerOffset sets the queue offset that a group reads next. Offsets are saved every 10 seconds, and by
 // [Store.SaveConsumerOffsets], [Store.Checkpoint] and [Store.Close]. An open work queue of the group continues at the offset,
 // and forgets its jobs from the lower of the old and the new offset on. The offset may be [FromOldest] or [FromEnd].
-// [ConsumerGroup.Reset] also ends retries, and reaches running consumers.
+//
+// It is a seek, and always sets. So a consumer that records its progress with it undoes a [ConsumerGroup.Reset]; use [Cursor.Commit] or
+// [Batch.SetOffset] for that. Unlike Reset, it does not end retries, and does not reach the running loops of cursors.
 //
 // A group's name has 1 to 120 letters, digits and %, |, - or _; message.EscapeName makes any name valid. A group that already
 // has offsets keeps working, whatever its name. For any other name, or another negative offset, nothing is set: the error is logged,

@@ -19,7 +19,8 @@ import (
 // Max is the queue offset of the next message, which [Batch.IfEnd] expects. The offsets before it may have lost their messages.
 func (s *Store) Queue(topic string, queueID int32) (QueueInfo, bool) {
 	info := QueueInfo{Topic: topic, QueueID: queueID}
-	if _ = s.waitWritten(context.Background()); s.closed.Load() { // a stalled store has bounds too
+	_ = s.waitQueueWritten(context.Background(), names.Queue{Topic: topic, ID: queueID}) // a stalled store has bounds too
+	if s.closed.Load() {
 		return info, false
 	}
 	q := s.queues.Lookup(topic, queueID)
@@ -62,7 +63,7 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 // Store times need not be sorted. A message that is dated in the future counts with the time of the next record that is not,
 // unless the time that you ask for is in the future too.
 func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time int64) (int64, error) {
-	stalled := s.waitReadable(ctx)
+	stalled := s.waitQueue(ctx, names.Queue{Topic: topic, ID: queueID})
 	if stalled != nil && !errors.Is(stalled, ErrDiskFull) {
 		return 0, stalled
 	}
@@ -102,7 +103,7 @@ func (s *Store) offsetAt(q *consumequeue.Queue, search ages.Search, from, to int
 // queueInfo returns the bounds of a queue, including every earlier put. A queue that may still be created is empty.
 func (s *Store) queueInfo(ctx context.Context, k names.Queue) (QueueInfo, error) {
 	// A full disk stalls dispatch only for a while, and what is in the queues stays readable.
-	if err := s.waitReadable(ctx); err != nil && !errors.Is(err, ErrDiskFull) {
+	if err := s.waitQueue(ctx, k); err != nil && !errors.Is(err, ErrDiskFull) {
 		return QueueInfo{}, err
 	}
 	return s.dispatchedInfo(k)

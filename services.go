@@ -48,6 +48,7 @@ func (s *opener) createServices() error {
 		s.engine = statetx.New(store, checks, s.tx.States, &s.writer.Numbers)
 	}
 	s.topicTable = service.NewTurn()
+	s.advancing = s.activity
 	s.createJobs()
 	s.createCompactor()
 	s.services = services{s.compactor, s.removals, s.delays, s.engine, s.batches, s.timers, s.jobs}
@@ -102,6 +103,10 @@ func (s serviceStore) Removed(r *commitlog.Record) bool { return s.store.removal
 func (s serviceStore) LastDeletion() int64              { return s.store.removals.LastDeletion() }
 
 func (s serviceStore) WaitReadable(ctx context.Context) error { return s.store.waitReadable(ctx) }
+
+func (s serviceStore) WaitTopics(ctx context.Context, topics []string) error {
+	return s.store.waitTopics(ctx, topics)
+}
 
 func (s serviceStore) WaitWritten(ctx context.Context) error { return s.store.waitWritten(ctx) }
 

@@ -23,6 +23,7 @@ func (s *Store) createJobs() {
 	s.jobs = jobs.New(jobsStore{serviceStore{s.writer, s}}, s.batches, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: jobsTables{s},
 		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Gate: s.groups.Gate, RealClock: s.opts.Now == nil, IsCopy: s.writer.IsCopy,
+		Advancing: s.advancing,
 	})
 	s.dispatch.Tails.OnGrowth, s.progress.OnChange, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackOffset, s.jobs.TrackRemoval
 	if s.groups.Jobs = s.jobs; s.role.sharesTables() { // the consumers of any other store can read all queues

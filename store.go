@@ -32,6 +32,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -97,7 +98,10 @@ type Store struct {
 	maxMessageSize atomic.Int32 // that option, as last set
 
 	closed     atomic.Bool
-	closing    sync.Mutex // held by Close and Abandon
+	closing    sync.Mutex // held while the store closes, and by Abandon
+	shutdown   shutdown
+	steps      grace.Steps    // the part of activity that no offset shows
+	advancing  grace.Progress // activity, bound once so that its use allocates nothing
 	stop       context.CancelFunc
 	background sync.WaitGroup
 }

@@ -5,8 +5,10 @@ import (
 	"context"
 	"iter"
 
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -70,6 +72,8 @@ type OpenTransaction struct {
 // [ErrNoPrepared], [ErrWrongGroup] or [ErrWrongNumber]. In dialect 5.3, an Unasked end after the message's
 // CHECK_IMMUNITY_TIME_IN_SECONDS returns [ErrTooLate]. The errors of Put also apply, but an end may use the store's reserve
 // on a full disk.
+//
+// The end is stored even if ctx has ended. The call then gives up after five seconds without progress.
 func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult, error) {
 	if err := s.checkWritable(); err != nil {
 		return PutResult{}, err
@@ -77,7 +81,11 @@ func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult
 	if err := s.reader.Unstage(e.PreparedOffset); err != nil {
 		return PutResult{}, err
 	}
-	res, err := s.engine.End(ctx, transaction.End(e))
+	var res change.Result
+	err := grace.Do(ctx, s.advancing, func(ctx context.Context) (err error) {
+		res, err = s.engine.End(ctx, transaction.End(e))
+		return err
+	})
 	return PutResult(res), err
 }
 

@@ -5,6 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // WaitDispatched blocks until all records before the physical offset upTo are in queues and index, where every read
@@ -25,6 +29,47 @@ func (s *Store) waitReadable(ctx context.Context) error {
 		return nil
 	}
 	return s.dispatch.WaitReadable(ctx)
+}
+
+// waitQueue is waitReadable for the reader of one queue. Dispatch may need seconds for other records, such as the first messages of
+// many new queues. So the reader waits only if its own queue lacks a message.
+func (s *Store) waitQueue(ctx context.Context, k names.Queue) error {
+	if s.maySkipWait() && s.hasAllPuts(s.queues.Lookup(k.Topic, k.ID)) {
+		return nil
+	}
+	return s.waitReadable(ctx)
+}
+
+// waitTopics is waitQueue for all queues of some topics.
+func (s *Store) waitTopics(ctx context.Context, topics []string) error {
+	if !s.maySkipWait() {
+		return s.waitReadable(ctx)
+	}
+	for _, topic := range topics {
+		for q := range s.queues.Queues(topic) {
+			if !s.hasAllPuts(q) {
+				return s.waitReadable(ctx)
+			}
+		}
+	}
+	return nil
+}
+
+// maySkipWait reports whether dispatch is behind, and hasAllPuts can tell who must wait for it. A copy or a member learns the queue
+// of a record only from dispatch. The reader of a closed or stalled store must get its error.
+func (s *Store) maySkipWait() bool {
+	_, end := s.log.Bounds()
+	return s.dispatch.Offset.Load() < end && !s.writer.EverUncounted() && !s.dispatch.Stalled() && !s.closed.Load()
+}
+
+// hasAllPuts reports whether readers see each message that has got an offset in a queue. The queue may be nil.
+func (s *Store) hasAllPuts(q *consumequeue.Queue) bool {
+	if q == nil {
+		return true
+	}
+	next := q.NextOffset()
+	_, end := s.dispatch.Gate.Bounds(q)
+	return next <= ends.Of(q, end)
 }
 
 // WaitDurable blocks until the record at a physical offset is on the disk, with its whole [Batch] and all earlier
@@ -54,4 +99,10 @@ func (s *Store) WaitDurable(ctx context.Context, physicalOffset int64) error {
 func (s *Store) waitWritten(ctx context.Context) error {
 	_, end := s.log.Bounds()
 	return cmp.Or(s.reader.Unstage(end), s.waitReadable(ctx))
+}
+
+// waitQueueWritten is waitWritten for the reader of one queue.
+func (s *Store) waitQueueWritten(ctx context.Context, k names.Queue) error {
+	_, end := s.log.Bounds()
+	return cmp.Or(s.reader.Unstage(end), s.waitQueue(ctx, k))
 }

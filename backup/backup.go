@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/upload"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 )
 
 // ErrOtherStore refuses an upload, because the bucket holds a log that has nothing in common with the store's. Usually the store
@@ -35,7 +36,7 @@ type Options struct {
 	// LogDirs and TieredDir are those of rocketstore.Options, for [Backup.Upload] and [Backup.Follow].
 	LogDirs   []string
 	TieredDir string
-	// Logger receives failures, gaps and files that are left out. Default: that of the store, or else discard.
+	// Logger receives failures, gaps and files that are left out. Default: that of the store, or else only errors, to [slog.Default].
 	Logger *slog.Logger
 }
 
@@ -83,7 +84,9 @@ func (b *Backup) read(ctx context.Context, dir string, run func(*upload.Uploader
 	if err != nil {
 		return err
 	}
-	u := b.attach(d, nil)
+	logger := badnews.Or(nil)
+	defer badnews.Flush(logger)
+	u := b.attach(d, logger)
 	defer u.Detach()
 	return run(u, ctx)
 }

@@ -67,7 +67,7 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	tiered := b.logOpening()
 	b.opts.warnUnreplicated()
 	if err := b.prepare(ctx, core.Storage{Store: b.store, Tiered: tiered}); err != nil {
-		return nil, errors.Join(err, b.closeStore(ctx))
+		return nil, errors.Join(err, b.store.Close(ctx))
 	}
 	return b, nil
 }
@@ -169,14 +169,11 @@ func (b *Broker) SetTransactionChecks(on bool) { b.core.SetTransactionChecks(on)
 
 // Shutdown unregisters, finishes pending requests, stops all goroutines, saves the consumer offsets and closes the
 // store. If ctx ends first, Shutdown aborts the remaining requests and returns the context's error; the store still
-// gets ten seconds to close cleanly. Further calls wait for the first one and return its result.
+// closes as in [rocketstore.Store.Close]. Further calls wait for the first one and return its result.
 func (b *Broker) Shutdown(ctx context.Context) error {
 	b.closing.Do(func() { b.closed = b.shutdown(ctx) })
 	return b.closed
 }
-
-// storeGrace is the time for closing the store after the shutdown deadline.
-const storeGrace = 10 * time.Second
 
 func (b *Broker) shutdown(ctx context.Context) error {
 	b.opts.Logger.Info("broker stopping")
@@ -202,15 +199,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	if err = errors.Join(err, b.core.Close()); b.inBrokerGroup {
 		return err
 	}
-	return errors.Join(err, b.closeStore(ctx))
-}
-
-// closeStore closes the store, and gives up storeGrace after the end of ctx.
-func (b *Broker) closeStore(ctx context.Context) error {
-	closing, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(storeGrace, cancel) })()
-	return b.store.Close(closing)
+	return errors.Join(err, b.store.Close(ctx))
 }
 
 // startTimers starts registration and the periodic tasks.

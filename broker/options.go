@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/excerpt"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
@@ -201,7 +202,7 @@ type Options struct {
 	Hooks Hooks
 	// Client configures the connections to name servers. Default: TCP.
 	Client *remoting.ClientOptions
-	// Logger receives the broker's events, never a line per message. Default: discard.
+	// Logger receives the broker's events, never a line per message. Default: only errors, to [slog.Default].
 	Logger *slog.Logger
 
 	// Only SetProperties sets the rest.
@@ -269,7 +270,7 @@ func (o *Options) filled() (d Options, errs []error) {
 	d.fillTimes()
 	d.fillLimits()
 	d.Store.ConsumerOffsetsFile = cmp.Or(d.Store.ConsumerOffsetsFile, config.ConsumerOffsetsFile)
-	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
+	d.Logger = badnews.Or(d.Logger)
 	d.Store.Logger = cmp.Or(d.Store.Logger, d.Logger)
 	d.Logger = excerpt.Logger(d.Logger)
 	if err := d.fillAccess(); err != nil {

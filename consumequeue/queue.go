@@ -51,10 +51,10 @@ type Queue struct {
 
 	scratch [UnitSize]byte // for the appending goroutine: keeps the unit's bytes off the heap
 
-	_       [64]byte // separates next from the fields above, because another processor writes it
-	next    int64    // see NextOffset
-	shelved bool     // see counter; guarded as next is
-	_       [63]byte
+	_       [64]byte     // separates next from the fields above, because another processor writes it
+	next    atomic.Int64 // see NextOffset
+	shelved atomic.Bool  // see counter
+	_       [60]byte
 }
 
 // Topic returns the topic's name, which is also the folder's name.
@@ -78,14 +78,15 @@ func (q *Queue) HolesFilled() int64 { return q.holes.Load() }
 
 // NextOffset returns the queue offset for the next message. It is ahead of the queue's end, because a message is written to
 // the log before it is queued. This package only stores the value for the code that assigns offsets; it starts at 0. The
-// caller protects NextOffset, Advance and SetNext with one lock of its own.
-func (q *Queue) NextOffset() int64 { return *q.counter() }
+// caller protects Advance and SetNext with one lock of its own. Without that lock, NextOffset may include a message that is
+// still being written.
+func (q *Queue) NextOffset() int64 { return q.counter().Load() }
 
 // Advance assigns n queue offsets.
-func (q *Queue) Advance(n int64) { *q.counter() += n }
+func (q *Queue) Advance(n int64) { q.counter().Add(n) }
 
 // SetNext sets the queue offset for the next message.
-func (q *Queue) SetNext(n int64) { *q.counter() = n }
+func (q *Queue) SetNext(n int64) { q.counter().Store(n) }
 
 // Reserved returns the offset that [Queue.Reserve] has set, or 0. Any goroutine may call it.
 func (q *Queue) Reserved() int64 { return q.reserved.Load() }

@@ -60,7 +60,7 @@ func (q *Queue) Resume(index int64) error {
 	q.max.Store(index)
 	q.loaded.Store(true)
 	q.markGrown()
-	q.next = index
+	q.next.Store(index)
 	q.reserved.Store(0)
 	return nil
 }

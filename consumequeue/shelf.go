@@ -2,6 +2,7 @@ package consumequeue
 
 import (
 	"strings"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -49,14 +50,14 @@ func (t *Table) Shelve(topic string) bool {
 	ends := make([]shelved, 0, len(queues))
 	for id, q := range queues {
 		end := q.max.Load()
-		if q.files || q.overlay != nil || q.dirty.Load() || max(q.next, q.Reserved()) > end {
+		if q.files || q.overlay != nil || q.dirty.Load() || max(q.next.Load(), q.Reserved()) > end {
 			return false
 		}
 		ends = append(ends, shelved{id, end})
 	}
 	for _, q := range queues {
 		q.removed.Store(true)
-		q.shelved = true
+		q.shelved.Store(true)
 		t.order.Delete(q)
 	}
 	delete(t.topics, topic)
@@ -102,14 +103,14 @@ func (t *Table) lookupShelved(topic string, id int32) *Queue {
 }
 
 // counter returns the value that assigns the queue's offsets. A put may have found q just before it was shelved.
-func (q *Queue) counter() *int64 {
-	if q.shelved {
+func (q *Queue) counter() *atomic.Int64 {
+	if q.shelved.Load() {
 		return q.successorsCounter()
 	}
 	return &q.next
 }
 
-func (q *Queue) successorsCounter() *int64 {
+func (q *Queue) successorsCounter() *atomic.Int64 {
 	if successor := q.table.lookupShelved(q.topic, q.id); successor != nil {
 		return &successor.next
 	}

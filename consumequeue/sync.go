@@ -47,6 +47,7 @@ func (t *Table) Sync(leastPages int) error {
 		default:
 			q.unmapAgain()
 		}
+		t.steps.Add(1)
 		if q.removed.Load() {
 			continue
 		}
@@ -97,9 +98,14 @@ func (t *Table) end(end func(*Queue) error) error {
 		if err := end(q); err != nil {
 			errs = append(errs, fmt.Errorf("close queue %s/%d: %w", q.topic, q.id, err))
 		}
+		t.steps.Add(1)
 	}
 	return errors.Join(errs...)
 }
+
+// Activity returns a number that grows with each queue that the table has synced or closed. It never blocks, so it tells a slow
+// [Table.Sync] from one that hangs.
+func (t *Table) Activity() int64 { return t.steps.Load() }
 
 // close closes the queue's files. Later use of the queue returns [mappedfile.ErrClosed].
 func (q *Queue) close() error { return q.segs.Close() }

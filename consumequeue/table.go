@@ -57,6 +57,7 @@ type Table struct {
 	grown grownQueues
 	holes atomic.Int64
 	added atomic.Int64
+	steps atomic.Int64 // see Activity
 }
 
 // Stats are counters of a [Table].

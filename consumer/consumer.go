@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -266,6 +267,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 }
 
 func (c *Consumer) close(ctx context.Context) error {
+	defer badnews.Flush(c.opts.Logger)
 	c.isOpen.Store(false)
 	c.cancel()
 	stop := context.AfterFunc(ctx, c.quit)

@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -97,7 +98,7 @@ func (c *Consumer) consume(b *Batch) {
 			continue
 		}
 		if c.opts.Broadcast {
-			c.opts.Logger.Warn("message dropped, broadcast has no retry", "queue", b.Queue.String(), "offset", m.QueueOffset, "err", err)
+			c.opts.Logger.Error("message dropped, broadcast has no retry", "queue", b.Queue.String(), "offset", m.QueueOffset, "err", err)
 			p.markDone(number, 1)
 			continue
 		}
@@ -166,6 +167,8 @@ func (c *Consumer) sendBackOverdue() {
 
 // SendBack schedules a message for redelivery after a delay level. Level 0 lets the broker choose, and -1 sends the
 // message to the dead letter queue. Broadcast messages cannot be sent back.
+//
+// It works even if ctx has ended, because the loop would otherwise pass the failed message. It then gives up after five seconds.
 func (c *Consumer) SendBack(ctx context.Context, m *message.Received, delayLevel int32) error {
 	switch {
 	case !c.isOpen.Load():
@@ -173,5 +176,5 @@ func (c *Consumer) SendBack(ctx context.Context, m *message.Received, delayLevel
 	case c.opts.Broadcast:
 		return errors.New("a broadcast message cannot be sent back")
 	}
-	return c.trySendBack(ctx, m, delayLevel)
+	return grace.Do(ctx, grace.Unknown, func(ctx context.Context) error { return c.trySendBack(ctx, m, delayLevel) })
 }

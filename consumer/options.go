@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -203,7 +204,7 @@ type Options struct {
 	// Trace receives a record before and after each listener call. The consumer starts and stops it. Use
 	// producer.NewAsyncDispatcher to send the records to the trace topic.
 	Trace trace.Dispatcher
-	// Logger receives queue changes and errors, never a line per message. Default: discard.
+	// Logger receives queue changes and errors, never a line per message. Default: only errors, to [slog.Default].
 	Logger *slog.Logger
 }
 
@@ -268,7 +269,7 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	d.RebalanceEvery = cmp.Or(d.RebalanceEvery, 20*time.Second)
 	d.SaveEvery = cmp.Or(d.SaveEvery, 5*time.Second)
-	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
+	d.Logger = badnews.Or(d.Logger)
 	d.ClientOptions.Logger = cmp.Or(d.ClientOptions.Logger, d.Logger)
 	if d.NameServers != nil {
 		d.ClientOptions.NameServers = d.NameServers

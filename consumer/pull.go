@@ -292,7 +292,7 @@ func (c *Consumer) deliver(p *queueState, epoch, offset int64, a *pulled) time.D
 // correctOffset moves an out-of-range offset to the broker's suggestion. It first waits up to pullMoved for the cache to
 // drain.
 func (c *Consumer) correctOffset(p *queueState, epoch, offset, next int64) {
-	c.opts.Logger.Warn("offset out of range", "queue", p.queue.String(), "offset", offset, "next", next)
+	c.opts.Logger.Error("offset out of range", "queue", p.queue.String(), "offset", offset, "next", next)
 	c.counters.moved.Add(1)
 	until := time.Now().Add(pullMoved)
 	for {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -41,7 +42,7 @@ type PullOptions struct {
 	PullBatch      int
 	MaxCached      int
 	MaxCachedBytes int64
-	// Logger receives queue changes and errors, never a line per message. Default: discard.
+	// Logger receives queue changes and errors, never a line per message. Default: only errors, to [slog.Default].
 	Logger *slog.Logger
 }
 
@@ -217,14 +218,15 @@ func (p *Puller) ackLastPoll() {
 	}
 }
 
-// Commit acknowledges all polled messages and waits until the brokers have stored the offsets.
+// Commit acknowledges all polled messages and waits until the brokers have stored the offsets. It works even if ctx has ended, and
+// then gives up after five seconds.
 func (p *Puller) Commit(ctx context.Context) error {
 	p.ackLastPoll()
 	offsets := map[Queue]int64{}
 	for _, q := range p.c.held() {
 		offsets[q.queue] = q.at.Load()
 	}
-	return p.c.store.write(ctx, offsets, true)
+	return grace.Do(ctx, grace.Unknown, func(ctx context.Context) error { return p.c.store.write(ctx, offsets, true) })
 }
 
 // Committed returns the group's stored offset for a queue, or false if there is none.

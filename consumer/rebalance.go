@@ -294,7 +294,7 @@ func (c *Consumer) storeLast(ctx context.Context, p *queueState) (ok bool) {
 		}
 	}
 	if err != nil {
-		c.opts.Logger.Warn("offset of a released queue not stored", "queue", p.queue.String(), "err", err)
+		c.opts.Logger.Error("offset of a released queue not stored", "queue", p.queue.String(), "err", err)
 	}
 	return err == nil
 }

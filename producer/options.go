@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/message"
@@ -208,7 +209,7 @@ type Options struct {
 	// formats, so the first send to a broker waits for a heartbeat that reveals its version. Dialect 3.1 always uses the old
 	// format and skips that wait.
 	Dialect *dialect.Dialect
-	// Logger receives errors and, at debug level, each send's result. Default: discard.
+	// Logger receives errors and, at debug level, each send's result. Default: only errors, to [slog.Default].
 	Logger *slog.Logger
 }
 
@@ -273,7 +274,7 @@ func (o *Options) withDefaults() (Options, error) {
 	d.CheckWorkers = cmp.Or(d.CheckWorkers, 1)
 	d.CheckQueue = cmp.Or(d.CheckQueue, 2000)
 	d.Hooks = slices.Clone(d.Hooks)
-	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
+	d.Logger = badnews.Or(d.Logger)
 	if d.NameServers != nil {
 		d.ClientOptions.NameServers = d.NameServers
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/trace"
 )
 
@@ -177,6 +178,7 @@ func (p *Producer) Shutdown(ctx context.Context) error {
 }
 
 func (p *Producer) stop(ctx context.Context) error {
+	defer badnews.Flush(p.opts.Logger)
 	p.life.Lock()
 	before := p.state.Swap(stopped)
 	p.life.Unlock()

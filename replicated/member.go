@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/wire/errand"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
@@ -135,15 +136,12 @@ func (m *Member) Err() error {
 	return nil
 }
 
-// Close stops the member and closes its store. Unless ctx ends, a leader first waits for [Options].Lead, replicates the
-// consumer offsets and hands the lead over.
+// Close stops the member and closes its store. A leader first waits for [Options].Lead, replicates the consumer offsets and
+// hands the lead over. Once ctx has ended, it gives that up after five seconds in which the group has agreed on nothing.
 func (m *Member) Close(ctx context.Context) error {
 	m.leaving.Store(true)
-	if m.term.Load() != nil {
-		select {
-		case <-ctx.Done():
-		case <-m.done:
-		}
+	if t := m.term.Load(); t != nil {
+		grace.Wait(ctx, m.done, func() int64 { return int64(t.raft.AppliedIndex()) })
 	}
 	m.stop(errClosed)
 	<-m.done

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 )
 
 // PortOffset is the distance from the port in a member's address up to the port that members talk on.
@@ -45,7 +46,7 @@ type Options struct {
 	// Lead is called each time this member becomes the leader, and must return soon after ctx ends. An error other than
 	// [ErrNotLeader] before that stops the member.
 	Lead func(ctx context.Context, t *Term) error
-	// Logger receives elections, changes of members and failures. Default: discard.
+	// Logger receives elections, changes of members and failures. Default: only errors, to [slog.Default].
 	Logger *slog.Logger
 	// Findable reports whether clients could find this member if it led. It must not block. A leader for which it stays
 	// false hands over to a member for which it is true. Default: no such handover.
@@ -72,7 +73,7 @@ func (o *Options) withDefaults() (Options, error) {
 		c.kinds = knownKinds()
 	}
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, 750*time.Millisecond)
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Logger = badnews.Or(c.Logger)
 	c.Store.Logger = cmp.Or(c.Store.Logger, c.Logger)
 	for i, addr := range c.Peers {
 		if _, err := groupAddr(addr, ""); err != nil {

@@ -13,6 +13,9 @@ import (
 //
 // After any other error the job is still open. As with a put, the call may have taken effect if only the wait for the disk
 // failed, or if a group reports replicated.ErrUnknownOutcome.
+//
+// Ack, Retry, Release and a batch with AckIn work even if ctx has ended, so a worker can finish its job after SIGTERM. They then give
+// up after five seconds in which the store has made no progress. Extend and Reject fail with the error of ctx.
 type Job struct {
 	// Message is the worker's own copy. It names the queue's topic in every attempt.
 	Message *message.Message
@@ -46,14 +49,8 @@ func (j *Job) Retry(ctx context.Context, after time.Duration) error {
 	return j.lease.Retry(ctx, after)
 }
 
-// Release gives the job back without using an attempt. It comes again at once. Release is for a clean shutdown, so it works even
-// if ctx has already ended.
-func (j *Job) Release(ctx context.Context) error {
-	if ctx.Err() != nil {
-		ctx = context.WithoutCancel(ctx)
-	}
-	return j.lease.Release(ctx)
-}
+// Release gives the job back without using an attempt. It comes again at once. Use it for a job that a shutdown has interrupted.
+func (j *Job) Release(ctx context.Context) error { return j.lease.Release(ctx) }
 
 // Extend makes the invisible time end d from now. The attempt and the receipt stay the same.
 func (j *Job) Extend(ctx context.Context, d time.Duration) error {
@@ -63,5 +60,6 @@ func (j *Job) Extend(ctx context.Context, d time.Duration) error {
 	return j.lease.Extend(ctx, d)
 }
 
-// Reject moves the job to the dead letters, in queue 0 of the topic "%DLQ%" + group.
+// Reject moves the job to the dead letters, in queue 0 of the topic "%DLQ%" + group. It fails once ctx has ended, because the
+// stop itself may have made the handler fail.
 func (j *Job) Reject(ctx context.Context) error { return j.lease.Reject(ctx) }

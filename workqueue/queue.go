@@ -173,7 +173,7 @@ func (q *Queue) Jobs(ctx context.Context) iter.Seq2[*Job, error] {
 	}
 }
 
-// Close ends all receipts and saves the group's progress, even if ctx has already ended. Jobs in flight come again when their
-// invisible time is over. After an error the queue is closed too, and acknowledged jobs may repeat.
+// Close ends all receipts and saves the group's progress. Once ctx has ended, it gives up after five seconds without progress.
+// Jobs in flight come again when their invisible time is over. After an error the queue is closed too, and acknowledged jobs may repeat.
 // A second call does nothing. [rocketstore.Store.Close] closes the store's queues.
 func (q *Queue) Close(ctx context.Context) error { return q.core.Close(ctx) }

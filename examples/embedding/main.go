@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -45,7 +47,8 @@ func run(ctx context.Context, dir string) error {
 		publish(ctx, store, newMessage("orders.created", map[string][]byte{"TTL": {0, 1}}, "coffee"), newMessage("orders.created", nil, "tea")),
 		connect(ctx, store, "till-1", []byte("qos=1")),
 		listSessions(ctx, store),
-		deliver(ctx, store, group, subscribe(store, group, orders, clients)),
+		deliverSome(ctx, store, 3, group, orders, clients),
+		work(ctx, q, cook),
 		work(ctx, q, cook),
 		transact(ctx, store, "paid", func() error { return nil }),
 		showNewest(ctx, store, "Payments"),
@@ -55,4 +58,22 @@ func run(ctx context.Context, dir string) error {
 		backUp(ctx, store, dir),
 		store.Close(ctx),
 	)
+}
+
+// deliverSome shows n messages, and then stops the loop as SIGTERM would.
+func deliverSome(ctx context.Context, store *rocketstore.Store, n int, group string, topics ...string) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	err := deliver(ctx, store, group, topics, func(r *commitlog.Record) error {
+		show(r)
+		n--
+		if n == 0 {
+			stop()
+		}
+		return nil
+	})
+	if n == 0 {
+		return nil
+	}
+	return err
 }

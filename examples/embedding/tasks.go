@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"log/slog"
 	"path/filepath"
 	"time"
@@ -67,25 +68,27 @@ func listSessions(ctx context.Context, store *rocketstore.Store) error {
 	return err
 }
 
-func subscribe(store *rocketstore.Store, group string, topics ...string) (requests []rocketstore.GetRequest) {
+func deliver(ctx context.Context, store *rocketstore.Store, group string, topics []string, send func(*commitlog.Record) error) error {
+	var cursors []rocketstore.Cursor
 	for _, topic := range topics {
-		requests = append(requests, rocketstore.GetRequest{Topic: topic, Offset: store.Cursor(topic, group, 0).Offset()})
+		cursors = append(cursors, store.Cursor(topic, group, 0))
 	}
-	return requests
-}
-
-func deliver(ctx context.Context, store *rocketstore.Store, group string, requests []rocketstore.GetRequest) error {
-	results, err := store.Poll(ctx, requests) // moves each request past what it returns
-	for _, result := range results {
-		for i := range result.Records {
-			show(&result.Records[i])
+	for polled, err := range store.PollCursors(ctx, cursors...) {
+		if errors.Is(err, rocketstore.ErrCorrupt) {
+			log.Print(err) // only this message is lost
+			continue
 		}
-		result.Release()
-		r := requests[result.Index]
-		store.SetConsumerOffset(r.Topic, group, r.QueueID, r.Offset)
-		err = errors.Join(err, result.Err) // concerns only this queue
+		if err != nil {
+			return err
+		}
+		if err := send(&polled.Record); err != nil {
+			return err
+		}
+		if err := polled.Cursor.Commit(polled.Record); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func showNewest(ctx context.Context, store *rocketstore.Store, topic string) error {
@@ -101,15 +104,14 @@ func showNewest(ctx context.Context, store *rocketstore.Store, topic string) err
 }
 
 func work(ctx context.Context, q *workqueue.Queue, handle func(*message.Message) error) error {
-	jobs, err := q.Receive(ctx, 32)
-	for _, job := range jobs {
-		if handle(job.Message) == nil {
-			err = errors.Join(err, job.Ack(ctx))
-		} else {
-			err = errors.Join(err, job.Retry(ctx, 10*time.Second))
-		}
+	jobs, err := q.Receive(ctx, 1) // the invisible time of each job starts now, so take only what you begin at once
+	if err != nil {
+		return err
 	}
-	return err
+	if handle(jobs[0].Message) != nil {
+		return jobs[0].Retry(ctx, 10*time.Second)
+	}
+	return jobs[0].Ack(ctx)
 }
 
 func keepNewest(ctx context.Context, store *rocketstore.Store, topic string, n int64) error {
@@ -136,10 +138,10 @@ func transact(ctx context.Context, store *rocketstore.Store, body string, local 
 	if err != nil {
 		return err
 	}
-	if err := store.WaitDurable(ctx, prepared.PhysicalOffset); err != nil {
-		return err
+	failure := store.WaitDurable(ctx, prepared.PhysicalOffset)
+	if failure == nil {
+		failure = local() // consumers do not see the message yet
 	}
-	failure := local() // consumers do not see the message yet
 	_, err = store.EndTransaction(ctx, rocketstore.TransactionEnd{
 		ProducerGroup: "shop", PreparedOffset: prepared.PhysicalOffset, Number: prepared.QueueOffset, Commit: failure == nil,
 	})

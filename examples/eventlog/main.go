@@ -45,10 +45,10 @@ func routes(store *rocketstore.Store) http.Handler {
 		w.(http.Flusher).Flush()
 		for event, err := range store.Tail(r.Context(), r.PathValue("topic"), 0, from) {
 			if err != nil {
-				fmt.Fprintln(w, "error:", err)
-				return
+				fmt.Fprintln(w, "error:", err) // Tail goes on after a gap, and ends by itself otherwise
+			} else {
+				fmt.Fprintf(w, "%d %q\n", event.QueueOffset, event.Body)
 			}
-			fmt.Fprintf(w, "%d %q\n", event.QueueOffset, event.Body)
 			w.(http.Flusher).Flush()
 		}
 	})

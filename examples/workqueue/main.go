@@ -57,7 +57,7 @@ func run(ctx context.Context) (err error) {
 				if err == nil {
 					err = work(working, store, job)
 				}
-				if err != nil && working.Err() == nil {
+				if err != nil && !errors.Is(err, working.Err()) {
 					log.Print(err) // a job that is not settled comes again
 				}
 			}

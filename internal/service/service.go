@@ -22,6 +22,8 @@ type Store interface {
 	WaitDispatched(ctx context.Context, upTo int64) error
 	// WaitReadable blocks until every earlier change that consumers may see is in its queues.
 	WaitReadable(ctx context.Context) error
+	// WaitTopics is WaitReadable for the changes of some topics. It may return before dispatch has reached the others.
+	WaitTopics(ctx context.Context, topics []string) error
 	// WaitQueue blocks until a queue may hold a queue offset, ctx ends or the store closes.
 	WaitQueue(ctx context.Context, topic string, id int32, at int64)
 

@@ -39,7 +39,7 @@ func (m *meter) update(f func()) {
 func (m *meter) measure() func(*error) {
 	began := time.Now()
 	m.update(func() { m.running = true })
-	slow := time.AfterFunc(m.maxLag, func() { m.logger.Warn("the backup is behind", "bytes", m.status().Behind) })
+	slow := time.AfterFunc(m.maxLag, func() { m.logger.Error("the backup is behind", "bytes", m.status().Behind) })
 	return func(err *error) {
 		slow.Stop()
 		m.mu.Lock()

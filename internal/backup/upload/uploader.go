@@ -139,7 +139,7 @@ func (u *Uploader) repeat(ctx context.Context, ends func(error) bool) error {
 			return err
 		}
 		if err != nil && !failed && ctx.Err() == nil {
-			u.logger.Warn("the backup fails", "err", err)
+			u.logger.Error("the backup fails", "err", err)
 		}
 		failed = err != nil
 		if !sleep.For(ctx, u.opts.Interval-time.Since(began)) || ctx.Err() != nil {

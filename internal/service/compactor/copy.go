@@ -91,7 +91,7 @@ func (q *queue) copy(ctx context.Context, from, to int64) (err error) {
 		err = cmp.Or(err, failure, ctx.Err())
 	}
 	if keyless > 0 {
-		q.opts.Logger.Warn("messages without a key are left out of their compacted queue", "queue", q.name, "messages", keyless, "from", from)
+		q.opts.Logger.Error("messages without a key are left out of their compacted queue", "queue", q.name, "messages", keyless, "from", from)
 	}
 	if err = cmp.Or(q.log.Flush(), err); err == nil {
 		q.skipped.from, q.skipped.to = last, to

@@ -299,7 +299,7 @@ func (l *level) stage(ctx context.Context, q *consumequeue.Queue, at int64, u co
 	topic, id, ok := derive.RealQueue(m.Properties)
 	if !ok {
 		text, _ := m.Properties.Get(message.PropertyRealQueueID)
-		l.opts.Logger.Warn("delayed message skipped: invalid destination queue", "offset", offset, "topic", topic, "queue", text)
+		l.opts.Logger.Error("delayed message skipped: invalid destination queue", "offset", offset, "topic", topic, "queue", text)
 		return nil
 	}
 	m.Topic, m.QueueID = topic, s.Encoder().ArrivalQueue(topic, id)

@@ -97,9 +97,13 @@ func (s *Service) Delete(ctx context.Context, group string) error {
 // move writes a change of some offsets while no consumer commits there, and then interrupts those consumers.
 func (s *Service) move(ctx context.Context, moved func(pops.GroupLane) bool, cause error, write func(stored func()) error) error {
 	return s.store.Durably(ctx, func() error {
-		stored, end := false, s.readers.beginMove(moved, s.store.Progress())
-		err := write(func() { stored = true })
-		end(stored, cause)
+		end, err := s.readers.beginMove(ctx, moved, s.store.Progress())
+		if err != nil {
+			return err
+		}
+		stored := false
+		err = write(func() { stored = true })
+		end(stored || err == nil, cause) // a group without a commit has nothing to store, but may have loops
 		s.Gate.Announce()
 		return err
 	})

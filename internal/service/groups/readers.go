@@ -2,38 +2,103 @@ package groups
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 )
 
 // readers holds what cursors and pull consumers have read. They keep their own position, so their next commit would undo a reset.
+//
+// A move is a reset or the deletion of a group. It makes the commits stale that were outstanding then. For example, a group has
+// committed 7, its loop has yielded the records up to 9, and an operator resets it to 0. The commits 8 to 10 are now stale. The loop
+// starts again, and each of them counts again once the loop has yielded its record a second time.
+//
+// A cursor's commit takes effect under mu, so it comes wholly before or after a move. A batch is checked first and stored later. So a
+// move waits for the batches that have passed their check, and further batches wait for the move.
 type readers struct {
 	mu      sync.Mutex
-	moving  []*func(pops.GroupLane) bool // the resets and deletions in progress
+	changed sync.Cond                    // on mu: a move or a batch has ended
+	moving  []*func(pops.GroupLane) bool // the moves in progress
 	moves   atomic.Int64                 // counts those that have ended
 	cursors map[pops.GroupLane]*cursor
 	pulls   map[pops.GroupLane]*followed
 }
 
-// cursor describes the loops over one queue. All offsets are those that a commit would store.
+// cursor describes the readers of one queue. It exists while they have a loop or may still commit. readers.mu guards it.
 type cursor struct {
 	loops   []*Loop
-	yielded atomic.Int64 // the highest since the last move
-	// The commits after staleFrom and up to staleTo were outstanding at a move.
-	staleFrom, staleTo int64
+	batches int // that have passed their check, and may not be stored yet
+	stale   commits
+
+	yielding sync.Mutex // guards yielded instead, so that loops of different queues share no lock; taken after readers.mu
+	yielded  commits    // for the records since the last move
 }
 
-// beginMove makes commits in some lanes void, until end is called.
-func (r *readers) beginMove(moved func(pops.GroupLane) bool, offsets *progress.Tables) (end func(stored bool, cause error)) {
+// commits is a range of the offsets that a commit would store: those above after, up to and including last.
+type commits struct{ after, last int64 }
+
+func (c commits) isEmpty() bool { return c.last <= c.after }
+
+func (c commits) has(offset int64) bool { return c.after < offset && offset <= c.last }
+
+// union returns the least range that has both.
+func (c commits) union(other commits) commits {
+	switch {
+	case c.isEmpty():
+		return other
+	case other.isEmpty():
+		return c
+	}
+	return commits{min(c.after, other.after), max(c.last, other.last)}
+}
+
+// accept reports whether a commit counts. The cursor may be nil.
+func (c *cursor) accept(offset int64) bool {
+	switch {
+	case c == nil || c.stale.isEmpty():
+		return true
+	case c.stale.has(offset) && !c.sinceMove().has(offset):
+		return false
+	case offset >= c.stale.last: // the group has passed them all
+		c.stale = commits{}
+	}
+	return true
+}
+
+func (c *cursor) sinceMove() commits {
+	c.yielding.Lock()
+	defer c.yielding.Unlock()
+	return c.yielded
+}
+
+// interrupt ends the loops after a move. committed is the group's offset before it.
+func (c *cursor) interrupt(committed int64, cause error) {
+	c.yielding.Lock()
+	defer c.yielding.Unlock()
+	for _, loop := range c.loops {
+		loop.cancel(cause)
+	}
+	c.stale = c.stale.union(commits{committed, c.yielded.last})
+	c.yielded = commits{}
+}
+
+// beginMove makes commits in some lanes void, until end is called. After an error nothing has begun.
+func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupLane) bool, offsets *progress.Tables) (end func(stored bool, cause error), _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.moving = append(r.moving, &moved)
+	for r.hasBatches(moved) {
+		if err := service.Await(ctx, &r.changed); err != nil {
+			r.endMove(&moved)
+			return nil, err
+		}
+	}
 	committed := map[pops.GroupLane]int64{}
 	for l := range r.cursors {
 		if moved(l) {
@@ -43,8 +108,8 @@ func (r *readers) beginMove(moved func(pops.GroupLane) bool, offsets *progress.T
 	return func(stored bool, cause error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.moves.Add(1)
-		if r.moving = slices.DeleteFunc(r.moving, func(f *func(pops.GroupLane) bool) bool { return f == &moved }); !stored {
+		r.endMove(&moved)
+		if !stored {
 			return
 		}
 		maps.DeleteFunc(r.pulls, func(l pops.GroupLane, _ *followed) bool { return moved(l) })
@@ -53,19 +118,24 @@ func (r *readers) beginMove(moved func(pops.GroupLane) bool, offsets *progress.T
 				c.interrupt(committed[l], cause)
 			}
 		}
-	}
+	}, nil
 }
 
-func (c *cursor) interrupt(committed int64, cause error) {
-	for _, loop := range c.loops {
-		loop.mu.Lock()
-		loop.cancel(cause)
-		loop.mu.Unlock()
+// endMove needs mu.
+func (r *readers) endMove(moved *func(pops.GroupLane) bool) {
+	r.moves.Add(1)
+	r.moving = slices.DeleteFunc(r.moving, func(f *func(pops.GroupLane) bool) bool { return f == moved })
+	r.changed.Broadcast()
+}
+
+// hasBatches needs mu.
+func (r *readers) hasBatches(in func(pops.GroupLane) bool) bool {
+	for l, c := range r.cursors {
+		if c.batches > 0 && in(l) {
+			return true
+		}
 	}
-	if c.staleTo > c.staleFrom {
-		committed = min(committed, c.staleFrom)
-	}
-	c.staleFrom, c.staleTo = committed, max(c.staleTo, c.yielded.Swap(0))
+	return false
 }
 
 // isMoving needs mu.
@@ -73,75 +143,99 @@ func (r *readers) isMoving(l pops.GroupLane) bool {
 	return slices.ContainsFunc(r.moving, func(moved *func(pops.GroupLane) bool) bool { return (*moved)(l) })
 }
 
-// ErrMoved ends a [Loop] whose group was reset.
-var ErrMoved = errors.New("the consumer group was reset")
-
-// Loop is one reading of a queue from its group's offset on.
-type Loop struct {
-	service *Service
-	lane    pops.GroupLane
-	cursor  *cursor
-	mu      sync.Mutex // taken after readers.mu
-	cancel  context.CancelCauseFunc
-}
-
-// BeginLoop returns a loop, and a context that ends with ErrMoved or jobs.ErrDeleted. Read the group's offset afterwards.
-func (s *Service) BeginLoop(ctx context.Context, l pops.GroupLane) (context.Context, *Loop) {
-	r := &s.readers
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.cursors[l] == nil {
-		r.cursors[l] = new(cursor)
+// dropIfIdle forgets a cursor without loops and without outstanding commits. It needs readers.mu.
+func (s *Service) dropIfIdle(l pops.GroupLane, c *cursor) {
+	if len(c.loops) > 0 || c.batches > 0 || !c.stale.isEmpty() || s.readers.isMoving(l) {
+		return
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	loop := &Loop{service: s, lane: l, cursor: r.cursors[l], cancel: cancel}
-	loop.cursor.loops = append(loop.cursor.loops, loop)
-	return ctx, loop
-}
-
-// Yield notes that a record goes to the consumer, unless the loop's context has ended.
-func (l *Loop) Yield(ctx context.Context, queueOffset int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if ctx.Err() != nil {
-		return false
-	}
-	for yielded := &l.cursor.yielded; ; {
-		if old := yielded.Load(); old > queueOffset || yielded.CompareAndSwap(old, queueOffset+1) {
-			return true
-		}
+	if committed, _ := s.store.Progress().Offset(l.Topic, l.Name, l.ID); committed >= c.sinceMove().last {
+		delete(s.readers.cursors, l)
 	}
 }
 
-// End ends the loop.
-func (l *Loop) End() {
-	l.cancel(nil)
-	r, c := &l.service.readers, l.cursor
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	c.loops = slices.DeleteFunc(c.loops, func(other *Loop) bool { return other == l })
-	if committed, _ := l.service.store.Progress().Offset(l.lane.Topic, l.lane.Name, l.lane.ID); !r.isMoving(l.lane) {
-		r.dropIfIdle(l.lane, committed)
-	}
-}
-
-// dropIfIdle forgets a cursor without loops and without outstanding commits. It needs mu.
-func (r *readers) dropIfIdle(l pops.GroupLane, committed int64) {
-	if c := r.cursors[l]; len(c.loops) == 0 && committed >= c.yielded.Load() && c.staleTo <= max(committed, c.staleFrom) {
-		delete(r.cursors, l)
-	}
-}
-
-// Raise is a cursor's commit. It ignores a record that a loop has yielded before a reset or a deletion, and not since.
+// Raise is a cursor's commit. It ignores one that is stale.
 func (s *Service) Raise(l pops.GroupLane, offset int64) {
 	r := &s.readers
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.cursors[l]
-	if r.isMoving(l) || c != nil && max(c.staleFrom, c.yielded.Load()) < offset && offset <= c.staleTo {
+	if r.isMoving(l) || !c.accept(offset) {
 		return
 	}
-	if s.store.Progress().RaiseOffset(l.Topic, l.Name, l.ID, offset); c != nil && len(c.loops) == 0 {
-		r.dropIfIdle(l, offset)
+	s.store.Progress().RaiseOffset(l.Topic, l.Name, l.ID, offset)
+	if c != nil {
+		s.dropIfIdle(l, c)
 	}
+}
+
+// Admission keeps moves out of some queues while a batch stores its offsets there. The zero value holds none.
+type Admission struct {
+	first held // most batches have one offset, and this saves their allocation
+	more  []held
+}
+
+type held struct {
+	lane   pops.GroupLane
+	cursor *cursor
+}
+
+func laneOf(o batchlog.Offset) pops.GroupLane {
+	return pops.Key{Topic: o.Topic, Name: o.Group}.Lane(pops.FromTopic, o.QueueID)
+}
+
+// AdmitOffsets removes the stale offsets of a batch, in place. Call [Service.EndAdmission] once the groups have the others, or the
+// batch has failed.
+//
+// Unlike Raise, it waits for a move in progress. That move may fail, and a batch without its offset would then be handled twice.
+func (s *Service) AdmitOffsets(ctx context.Context, offsets []batchlog.Offset) (fresh []batchlog.Offset, a Admission, _ error) {
+	r := &s.readers
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	mustWait := func(o batchlog.Offset) bool { return r.isMoving(laneOf(o)) && r.cursors[laneOf(o)] != nil }
+	for slices.ContainsFunc(offsets, mustWait) {
+		if err := service.Await(ctx, &r.changed); err != nil {
+			return offsets, a, err
+		}
+	}
+	fresh = offsets[:0]
+	for _, o := range offsets {
+		c := r.cursors[laneOf(o)]
+		if !c.accept(o.Offset) {
+			fresh = slices.DeleteFunc(fresh, func(earlier batchlog.Offset) bool { return laneOf(earlier) == laneOf(o) }) // the last one counts
+			continue
+		}
+		fresh = append(fresh, o)
+		if c != nil {
+			a.hold(held{laneOf(o), c})
+		}
+	}
+	return fresh, a, nil
+}
+
+func (a *Admission) hold(h held) {
+	h.cursor.batches++
+	if a.first.cursor == nil {
+		a.first = h
+	} else {
+		a.more = append(a.more, h)
+	}
+}
+
+// EndAdmission lets moves go on.
+func (s *Service) EndAdmission(a Admission) {
+	if a.first.cursor == nil {
+		return
+	}
+	r := &s.readers
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	release := func(h held) {
+		h.cursor.batches--
+		s.dropIfIdle(h.lane, h.cursor)
+	}
+	release(a.first)
+	for _, h := range a.more {
+		release(h)
+	}
+	r.changed.Broadcast()
 }

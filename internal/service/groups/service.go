@@ -63,6 +63,7 @@ func New(store Store, editing service.Turn, logger *slog.Logger) *Service {
 	s := &Service{store: store, logger: logger, editing: editing}
 	s.Gate, s.shapes.Load = gate.New(s.loadRules), s.loadShapes
 	s.readers.cursors, s.readers.pulls = map[pops.GroupLane]*cursor{}, map[pops.GroupLane]*followed{}
+	s.readers.changed.L = &s.readers.mu
 	return s
 }
 

@@ -326,6 +326,6 @@ func (r *rounds) giveUp(ctx context.Context, run *transaction.CheckRun, h *halve
 		return err
 	}
 	run.GaveUp++
-	r.Logger.Warn("transaction given up", "topic", names.GiveUpTopic, "number", h.Number, "offset", h.PhysicalOffset, "checks", h.Checks)
+	r.Logger.Error("transaction given up", "topic", names.GiveUpTopic, "number", h.Number, "offset", h.PhysicalOffset, "checks", h.Checks)
 	return err
 }

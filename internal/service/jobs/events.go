@@ -96,6 +96,7 @@ func (all *audiences) alert(topic string, id int32) {
 		a.known[id] = !strings.HasPrefix(topic, names.RetryPrefix)
 		for q := range a.members {
 			q.group.Load().alert()
+			q.wake() // a receiver finds a new queue sooner than the upkeep
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -128,8 +129,18 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 	return f(l.group, l.job)
 }
 
+// outlast gives an answer that must be recorded even after the end of ctx; see package grace.
+func (l Lease) outlast(ctx context.Context, answer func(context.Context) error) error {
+	if l.group == nil {
+		return errNoLease
+	}
+	return grace.Do(ctx, l.group.Advancing, answer)
+}
+
 // Ack finishes the job. It writes only if the log knows the job, or the job overtakes another of its run.
-func (l Lease) Ack(ctx context.Context) error {
+func (l Lease) Ack(ctx context.Context) error { return l.outlast(ctx, l.ackWithRoom) }
+
+func (l Lease) ackWithRoom(ctx context.Context) error {
 	const pause, mostTries = 10 * time.Millisecond, 100
 	err := l.ack(ctx)
 	// Between a move and its deletion, retention has taken the room that it is about to free.
@@ -165,6 +176,10 @@ func (l Lease) ack(ctx context.Context) error {
 
 // Retry ends the lease, and lets the job come again after a time. An exhausted job becomes a dead letter at once.
 func (l Lease) Retry(ctx context.Context, after time.Duration) error {
+	return l.outlast(ctx, func(ctx context.Context) error { return l.retry(ctx, after) })
+}
+
+func (l Lease) retry(ctx context.Context, after time.Duration) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
 		if moves := g.exhausted(j) || after == 0 && !g.staysInPlace(j); !moves || e.move(j, false) != nil {
@@ -177,7 +192,9 @@ func (l Lease) Retry(ctx context.Context, after time.Duration) error {
 }
 
 // Release ends the lease, and takes its attempt back. The job comes again at once. It writes only if the log knows the job.
-func (l Lease) Release(ctx context.Context) error {
+func (l Lease) Release(ctx context.Context) error { return l.outlast(ctx, l.giveBack) }
+
+func (l Lease) giveBack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		if !j.marked && len(j.points) == 0 {
 			j.tries--
@@ -222,6 +239,9 @@ func (l Lease) Reject(ctx context.Context) error {
 type Acks struct{ leases []Lease }
 
 func (a *Acks) acks() *Acks { return a }
+
+// HasAcks reports whether a batch finishes a job. As a method, it would be part of the API of Batch.
+func HasAcks(a Acks) bool { return len(a.leases) > 0 }
 
 // AckIn makes a batch finish the job.
 func (l Lease) AckIn(batch interface{ acks() *Acks }) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/bell"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -37,6 +38,7 @@ type Config struct {
 type Queue struct {
 	service  *Service
 	key      pops.Key
+	read     []string // the topics of its lanes
 	config   Config
 	names    pointNames
 	open     context.Context // ends when the queue closes
@@ -55,6 +57,7 @@ type Queue struct {
 // Open opens a group.
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q := &Queue{service: s, key: pops.Key{Topic: topic, Name: name}, config: c, woken: make(chan struct{}, 1)}
+	q.read = laneTopics(q.key)
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
 		if err := cmp.Or(s.store.Refusal(), s.Check(topic, name, c)); err != nil {
@@ -306,34 +309,44 @@ func (g *group) discover() (found bool) {
 // Close records the open jobs and the offsets. A second call does nothing.
 func (q *Queue) Close(ctx context.Context) error { return q.service.CloseQueues(ctx, q) }
 
-// CloseQueues closes several queues, which share their waits for the disk.
+// CloseQueues closes several queues, which share their waits for the disk. It outlasts ctx; see package grace.
 func (s *Service) CloseQueues(ctx context.Context, queues ...*Queue) error {
 	for _, q := range queues {
 		q.close(fmt.Errorf("work queue %s: %w", q.key, mappedfile.ErrClosed))
 	}
-	// A program often closes with the context that has stopped its workers. That must not repeat their work.
-	if ctx.Err() != nil {
-		ctx = context.WithoutCancel(ctx)
+	var err error
+	done := make(chan struct{})
+	go func() { // it may hang in a system call, and must free the queues' names even if the caller has given up
+		defer close(done)
+		err = s.detachAll(context.WithoutCancel(ctx), queues)
+	}()
+	if !grace.Wait(ctx, done, s.Advancing) {
+		return fmt.Errorf("the progress of a work queue is not saved yet: the store has made no progress for %v; check its disk: %w", grace.Period, ctx.Err())
 	}
-	return s.turn.Do(context.WithoutCancel(ctx), func() error {
-		var closed []*group
-		var errs []error
-		for _, q := range queues {
-			if g := q.group.Load(); s.unregister(q) && g != nil && g.term.Err() == nil {
-				closed, errs = append(closed, g), append(errs, g.detach(ctx))
-			}
+	return err
+}
+
+// detachAll records all that some closed queues know, and makes their offsets durable.
+func (s *Service) detachAll(ctx context.Context, queues []*Queue) error {
+	s.turn.Lock()
+	defer s.turn.Unlock()
+	var closed []*group
+	var errs []error
+	for _, q := range queues {
+		if g := q.group.Load(); s.unregister(q) && g != nil && g.term.Err() == nil {
+			closed, errs = append(closed, g), append(errs, g.detach(ctx))
 		}
-		if len(closed) == 0 {
-			return nil
-		}
-		return errors.Join(append(errs, s.saveOrders(closed), s.secureOffsets(closed))...)
-	})
+	}
+	if len(closed) == 0 {
+		return nil
+	}
+	return errors.Join(append(errs, s.saveOrders(closed), s.secureOffsets(closed))...)
 }
 
 // detach records all that an open group knows, and closes it. The caller holds the turn.
 func (g *group) detach(ctx context.Context) error {
 	g.outdated = g.outdated || g.Removals.DeletedAt(g.Topic) > 0
-	return g.exclusively(context.WithoutCancel(ctx), func() error {
+	return g.exclusively(ctx, func() error {
 		defer func() { g.queue = nil }()
 		g.touch()
 		g.updateListing()

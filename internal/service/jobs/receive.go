@@ -74,7 +74,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 			return nil, err
 		}
 		if req.Max > 1 || req.NoWait || req.Priority.Factor > 0 {
-			_ = g.store.WaitReadable(ctx) // what is in the queues stays readable
+			_ = g.store.WaitTopics(ctx, q.read) // what is in the queues stays readable
 		}
 		changed := g.Gate.Changed()
 		if req.Admit != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/sys/lazy"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -68,6 +69,8 @@ type Options struct {
 	IsCopy func() bool
 	// CheckInLog returns an error if only tiered storage has messages from a group's offsets on.
 	CheckInLog func(topic string, from map[int32]int64) error
+	// Advancing shows whether the store makes progress.
+	Advancing grace.Progress
 	// Tables is held while the table of topics is edited.
 	Tables sync.Locker
 	// Files holds the tables of topics and groups.
@@ -210,17 +213,18 @@ func (s *Service) Restore() error {
 }
 
 // Close closes the open groups, and enters all groups into RocketMQ's tables. The store calls it while it still accepts
-// changes. A failure can only repeat jobs, so it is logged.
-func (s *Service) Close(ctx context.Context) {
+// changes. After an error, acknowledged jobs may repeat. A failure of the tables is only logged, because the next opening mends them.
+func (s *Service) Close(ctx context.Context) error {
 	defer s.Stop()
-	if s.store.Refusal() != nil || ctx.Err() != nil {
-		return
+	if s.store.Refusal() != nil {
+		return nil //nolint:nilerr // a closed or read-only store has nothing to record
 	}
 	var open []*Queue
 	for _, q := range s.queues.Range {
 		open = append(open, q.(*Queue))
 	}
-	s.complain(s.CloseQueues(ctx, open...))
+	unrecorded := s.CloseQueues(ctx, open...)
+	s.complain(unrecorded)
 	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropBook(mappedfile.ErrClosed)
@@ -231,6 +235,7 @@ func (s *Service) Close(ctx context.Context) {
 		groups, err := s.groups(ctx)
 		return errors.Join(err, s.enterAtClose(groups))
 	}))
+	return unrecorded
 }
 
 // Stop closes the open groups without a write.

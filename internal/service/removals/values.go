@@ -27,7 +27,7 @@ const (
 
 // View calls f with a table that has every earlier batch. f must neither change nor keep it.
 func (k *Service) View(ctx context.Context, f func(*catalog.Table)) error {
-	err := k.store.WaitReadable(ctx)
+	err := k.store.WaitTopics(ctx, []string{names.CatalogTopic})
 	if errors.Is(err, syscall.ENOSPC) { // a program must be able to start on a full disk
 		err = k.readAhead()
 	}

@@ -69,7 +69,7 @@ func (r *Retainer) keeps(run *expiry, d service.Deletion, total int64) (stays bo
 	for _, h := range r.engine.Holders {
 		err := h.Keeps(d)
 		if reader, ok := errors.AsType[service.Wait](err); ok {
-			run.KeptFor = string(reader)
+			run.KeptFor, run.keptForGroup = string(reader), false
 			return true, nil
 		} else if err != nil {
 			return true, err

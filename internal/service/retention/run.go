@@ -45,7 +45,8 @@ type expiry struct {
 	tight  int64                                                       // see service.Deletion
 	rolled int64                                                       // bytes that this has taken
 
-	unconsumed func() (physical int64, consumer string) // Store.FirstUnconsumed before the run; nil without the rule
+	keptForGroup bool                                     // KeptFor names a consumer group
+	unconsumed   func() (physical int64, consumer string) // Store.FirstUnconsumed before the run; nil without the rule
 	Result
 }
 

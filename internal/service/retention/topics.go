@@ -75,7 +75,7 @@ func (r *Retainer) keepUnconsumed(run *expiry) {
 		if f.Start+r.files.Log.SegmentSize() <= first {
 			return level
 		}
-		run.KeptFor = consumer
+		run.KeptFor, run.keptForGroup = consumer, true
 		return service.NotDue
 	}
 }
@@ -84,7 +84,11 @@ func (r *Retainer) keepUnconsumed(run *expiry) {
 func (r *Retainer) logUnconsumed(run *expiry) {
 	if run.KeptFor != "" && run.KeptFor != r.keptFor {
 		r.keptFor = run.KeptFor
-		r.logger.Warn("retention keeps old segments, because a group has not consumed them, or a copy or the backup has not fetched them", "consumer", run.KeptFor)
+		if run.keptForGroup { // its messages have waited for longer than MaxAge
+			r.logger.Error("retention keeps old segments, because a group has not consumed them", "consumer", run.KeptFor)
+		} else {
+			r.logger.Warn("retention keeps old segments, because a copy or the backup has not fetched them", "consumer", run.KeptFor)
+		}
 	}
 	if run.unconsumed == nil || len(run.Files) == 0 {
 		return

@@ -88,6 +88,9 @@ func (s *Store) WaitDispatched(context.Context, int64) error { return nil }
 // WaitReadable never has to wait.
 func (s *Store) WaitReadable(context.Context) error { return nil }
 
+// WaitTopics returns at once, like WaitReadable.
+func (s *Store) WaitTopics(context.Context, []string) error { return nil }
+
 // WaitQueue pauses for a moment.
 func (s *Store) WaitQueue(context.Context, string, int32, int64) { time.Sleep(time.Millisecond) }
 

@@ -161,7 +161,7 @@ func (p *pass) addDue(upTo, now int64) error {
 func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid bool, now int64) (err error) {
 	e, topic := p.store.Encoder(), borrow(t.Topic)
 	if !valid || t.Recall || t.QueueID < 0 || !message.ValidTopic(topic) || topic == names.TimerTopic {
-		p.opts.Logger.Warn("timed message skipped: invalid time or destination", "offset", r.PhysicalOffset, "topic", string(t.Topic), "queue", t.QueueID)
+		p.opts.Logger.Error("timed message skipped: invalid time or destination", "offset", r.PhysicalOffset, "topic", string(t.Topic), "queue", t.QueueID)
 		p.end(at)
 		return nil
 	}

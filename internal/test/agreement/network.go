@@ -140,8 +140,8 @@ func (x *trial) runGroup(founder, joiner *home) {
 	end()
 	var members []*replicated.Member
 	defer func() {
-		for _, m := range members {
-			_ = m.Close(ended) // no hand-over; opening the directory shows any harm
+		for _, m := range slices.Backward(members) {
+			_ = m.Close(ended) // the leader goes last, so it hands nothing over; opening the directory shows any harm
 			<-m.Done()
 		}
 	}()

@@ -65,6 +65,9 @@ func (w *world) commit(s *rocketstore.Store, b *batch) ([]rocketstore.PutResult,
 	if b.job != nil {
 		b.job.AckIn(draft)
 	}
+	if b.job != nil || len(b.offsets) > 0 {
+		return draft.Commit(w.stopping)
+	}
 	return draft.Commit(w.ctx)
 }
 

@@ -44,7 +44,7 @@ func (w *world) closeQueue() {
 		return
 	}
 	w.say("%s closes", c.name)
-	closed := w.ok("Queue.Close", c.queue.Close(w.ctx))
+	closed := w.ok("Queue.Close", c.queue.Close(w.stopping))
 	if w.settle(); closed && w.healthy() {
 		for _, j := range c.jobs {
 			j.secure(w.model.end)
@@ -249,11 +249,11 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	var err error
 	switch way {
 	case "Ack":
-		err = h.Ack(w.ctx)
+		err = h.Ack(w.stopping)
 	case "AckIn":
 		err = w.ackIn(h)
 	case "Retry":
-		err = h.Retry(w.ctx, d)
+		err = h.Retry(w.stopping, d)
 	case "Extend":
 		err = h.Extend(w.ctx, d)
 	case "Reject":

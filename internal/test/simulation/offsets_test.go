@@ -1,9 +1,13 @@
 package simulation
 
 import (
+	"context"
+	"iter"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
@@ -189,8 +193,11 @@ func (w *world) consume() {
 	c := w.store.Cursor(q.topic, consumerGroup, q.id)
 	from := c.Offset()
 	want := slices.DeleteFunc(w.offered(q), func(r *record) bool { return r.QueueOffset < from })
-	for r, err := range c.Messages() {
-		if _, outside := err.(*rocketstore.OffsetError); outside { //nolint:errorlint // the cursor yields it unwrapped
+	for r, err := range w.loopOf(c, min(left, len(want))) {
+		if outside, ok := err.(*rocketstore.OffsetError); ok { //nolint:errorlint // the cursor yields it unwrapped
+			if outside.Offset < outside.Min {
+				w.passedGap(c, q, outside)
+			}
 			continue
 		}
 		if left--; !w.ok("Cursor.Messages", err) || left < 0 || len(want) == 0 {
@@ -206,6 +213,74 @@ func (w *world) consume() {
 	if lag, err := c.Lag(w.ctx); w.ok("Lag", err) && w.healthy() && lag < int64(len(want)) {
 		fail("the lag in %v is %d, but %d messages wait", q, lag, len(want))
 	}
+}
+
+// loopOf returns a loop of a cursor that waits for nothing. The queue has at least n messages for it.
+func (w *world) loopOf(c rocketstore.Cursor, n int) iter.Seq2[commitlog.Record, error] {
+	if n == 0 || n%2 == 1 || !w.unharmed() {
+		return c.Messages()
+	}
+	return func(yield func(commitlog.Record, error) bool) {
+		ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
+		defer cancel()
+		for polled, err := range w.store.PollCursors(ctx, c) {
+			if err == nil {
+				n--
+			}
+			if !yield(polled.Record.Clone(), err) || n == 0 {
+				return
+			}
+		}
+	}
+}
+
+// passedGap checks that a loop has committed the gap that it reports.
+func (w *world) passedGap(c rocketstore.Cursor, q queue, gap *rocketstore.OffsetError) {
+	switch at := c.Offset(); {
+	case at == gap.Min:
+		w.model.offsets.set(q, at)
+	case at != rocketstore.FromOldest && !w.model.compacts(q):
+		fail("after the gap %q, the cursor is at %d", gap, at)
+	}
+}
+
+// overtake lets an operator change a group while its reader holds a record. The reader's commit must not undo that.
+func (w *world) overtake() {
+	const name = "overtaken"
+	q := w.drawQueue()
+	w.sync()
+	if !w.unharmed() || w.opts.Retention.KeepUnconsumed { // after a fault the group would stay, and hold retention back
+		return
+	}
+	c, g := w.store.Cursor(q.topic, name, q.id), w.store.ConsumerGroup(name)
+	for r, err := range c.Messages() {
+		if err != nil {
+			continue // consume judges the errors
+		}
+		if w.oneIn(3) {
+			err = g.Delete(w.ctx)
+		} else {
+			err = g.Reset(w.ctx, q.topic, pick(w, time.Time{}, time.UnixMilli(w.now()).Add(day)))
+		}
+		w.observe()
+		if !w.ok("the change of a group", err) {
+			return
+		}
+		want := c.Offset()
+		if w.oneIn(2) {
+			err = c.Commit(r)
+		} else {
+			b := w.store.NewBatch()
+			b.SetOffset(q.topic, name, q.id, r.QueueOffset+1)
+			_, err = b.Commit(w.stopping)
+		}
+		if w.ok("the late commit", err) && c.Offset() != want {
+			fail("the late commit of #%d moves the group in %v from %d to %d", r.Flag, q, want, c.Offset())
+		}
+		break
+	}
+	w.ok("Delete", g.Delete(w.ctx))
+	w.observe()
 }
 
 // setOffset moves the group back, or removes its offsets.

@@ -25,6 +25,7 @@ func steeringOperations() []operation {
 			w.arm(pick(w, alive, alive, killed, powerCut))
 			pick(w, w.resetGroup, w.redrive, w.deleteGroup, w.pauseGroup)()
 		}},
+		{"overtake a reader", 4, (*world).overtake},
 		{"pause a group", 3, (*world).pauseGroup},
 		{"set a rate", 2, (*world).slowGroup},
 		{"ask for a status", 6, (*world).checkStatus},
@@ -217,7 +218,7 @@ func (w *world) checkStatus() {
 // release gives a job back, whose attempt must then not count.
 func (w *world) release(c *crew, h *receipt) {
 	w.settle()
-	j, err := h.state, h.lease.(*workqueue.Job).Release(w.ctx)
+	j, err := h.state, h.lease.(*workqueue.Job).Release(w.stopping)
 	if w.say("%s: Release #%d: %v", c.name, j.Flag, err); errors.Is(err, workqueue.ErrExpired) {
 		return
 	}

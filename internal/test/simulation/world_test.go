@@ -25,7 +25,10 @@ import (
 type world struct {
 	debt int64 // the most bytes that the store has owed since its reserve was whole
 
-	ctx   context.Context
+	ctx context.Context
+	// stopping is for the calls that record finished work. In one history of three it has ended, as after SIGTERM.
+	stopping context.Context
+
 	rng   *rand.Rand // of the current step
 	disk  *disk
 	shape rocketstore.Options // what all lives of the store share
@@ -68,6 +71,12 @@ type life struct {
 
 func newWorld(seed uint64, log io.Writer) *world {
 	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed)}
+	w.stopping = w.ctx
+	if seed%3 == 1 {
+		ended, cancel := context.WithCancel(w.ctx)
+		cancel()
+		w.stopping = ended
+	}
 	w.shape, w.usesLight = w.drawShape(), usesLight(seed)
 	w.model = newModel(&w.shape)
 	w.model.mayBeOld = w.mayBeOld
@@ -213,7 +222,7 @@ func (w *world) stop(how death) {
 		if w.group.resign(); w.group == nil {
 			w.founding = w.store.State().Next
 		}
-		if w.ok("Close", w.store.Close(w.ctx)) {
+		if w.ok("Close", w.store.Close(w.stopping)) {
 			w.say("closed")
 			w.model.synced(w.model.keptEnd)
 			w.model.offsets.saved()

@@ -131,7 +131,7 @@ func TestARefusedBatchLeavesNothing(t *testing.T) {
 		"store's batches":        func(b *rocketstore.Batch) { b.Put(&message.Message{Topic: names.BatchTopic}) },
 		"invalid group":          func(b *rocketstore.Batch) { b.SetOffset("A", "a@b", 0, 1) },
 		"reserved":               func(b *rocketstore.Batch) { b.SetOffset("A", names.BatchGroup, 0, 1) },
-		"want 0 or more":         func(b *rocketstore.Batch) { b.SetOffset("A", "group", 0, -1) },
+		"want 0 or more":         func(b *rocketstore.Batch) { b.SetOffset("A", "group", 0, -3) },
 		"invalid topic":          func(b *rocketstore.Batch) { b.IfEnd("", 0, 0) },
 		"the next offset is 0":   func(b *rocketstore.Batch) { b.IfEnd("C", 0, 1) },
 		"the id has 0 bytes":     func(b *rocketstore.Batch) { b.IfNew("") },
@@ -144,7 +144,10 @@ func TestARefusedBatchLeavesNothing(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := s.step(1, 1).Commit(ended)
+	cancelled := s.NewBatch()
+	cancelled.Put(msg("A", 0, "a", "", ""))
+	cancelled.SetValue("key", nil)
+	_, err := cancelled.Commit(ended)
 	require.ErrorIs(t, err, context.Canceled)
 	require.NoError(t, s.try(s.NewBatch()))
 	_, end := s.Bounds()
@@ -227,7 +230,9 @@ func TestTheOffsetOfABatchOutlivesItsSegmentAndYieldsToALaterOne(t *testing.T) {
 func TestABatchThatGivesUpOnItsSyncHasMovedTheOffset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, syncs := hangingDisk()
-		s := newBatcher(t, func(o *rocketstore.Options) { o.FS, o.Sync, o.FlushEvery = disk, rocketstore.SyncGroup, time.Hour })
+		s := newBatcher(t, func(o *rocketstore.Options) {
+			o.FS, o.Sync, o.FlushEvery, o.SyncTimeout = disk, rocketstore.SyncGroup, time.Hour, 2*time.Second
+		})
 		require.NoError(t, s.try(s.step(1, 1)))
 		synctest.Wait()
 		syncs.Shut()
@@ -236,7 +241,7 @@ func TestABatchThatGivesUpOnItsSyncHasMovedTheOffset(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		results, err := s.step(3, 1).Commit(ctx)
-		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorIs(t, err, rocketstore.ErrSyncTimeout, "a batch with an offset outlasts its context")
 		require.Len(t, results, 2)
 		require.Equal(t, [3]int64{1, 1, 3}, s.state())
 		require.ErrorContains(t, s.try(s.step(3, 1)), "not synced in time", "no duplicate of what a power cut can take")

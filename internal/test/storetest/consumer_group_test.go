@@ -1,7 +1,6 @@
 package storetest
 
 import (
-	"cmp"
 	"errors"
 	"strings"
 	"testing"
@@ -27,20 +26,38 @@ func (d *depot) follow(c rocketstore.Cursor) (news func() string) {
 	got := make(chan string, 100)
 	go func() {
 		for r, err := range c.Tail(d.Context()) {
-			if err = cmp.Or(err, c.Commit(r)); errors.Is(err, rocketstore.ErrClosed) {
-				got <- "closed"
-			} else {
-				got <- string(r.Body)
+			if err == nil {
+				err = c.Commit(r)
 			}
+			got <- wordFor(&r, err)
 		}
 	}()
-	return func() string {
-		var words []string
-		for time.Sleep(time.Second); len(got) > 0; {
-			words = append(words, <-got)
-		}
-		return strings.Join(words, " ")
+	return func() string { return wordsAfterASecond(got) }
+}
+
+func wordsAfterASecond(got <-chan string) string {
+	time.Sleep(time.Second)
+	var words []string
+	for len(got) > 0 {
+		words = append(words, <-got)
 	}
+	return strings.Join(words, " ")
+}
+
+// wordFor returns the body of a record, or a word for its error.
+func wordFor(r *commitlog.Record, err error) string {
+	outside, isOutside := errors.AsType[*rocketstore.OffsetError](err)
+	switch {
+	case err == nil:
+		return string(r.Body)
+	case errors.Is(err, rocketstore.ErrClosed):
+		return "closed"
+	case errors.Is(err, rocketstore.ErrCorrupt):
+		return "damage"
+	case isOutside && outside.Offset < outside.Min:
+		return "gap"
+	}
+	return err.Error()
 }
 
 func TestAWaitingCursorObeysEachChangeOfItsGroup(t *testing.T) {
@@ -61,7 +78,7 @@ func TestAWaitingCursorObeysEachChangeOfItsGroup(t *testing.T) {
 		d.putWords("T", "trimmed c")
 		require.Empty(d, news())
 		require.NoError(d, errors.Join(d.Trim(ctx, "T", 0, 4), g.Resume(ctx)))
-		require.Equal(d, "c", news())
+		require.Equal(d, "gap c", news())
 		require.NoError(d, errors.Join(g.Pause(ctx), g.Delete(ctx)))
 		require.Equal(d, "closed", news())
 		require.Empty(d, d.ConsumedTopics("g"))

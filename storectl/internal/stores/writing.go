@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
 
@@ -73,6 +74,7 @@ func Open(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options) (
 		}
 	}
 	o.TieredDir = cmp.Or(o.TieredDir, a.Tiered)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) // the verbs report in their own words
 	bar := cli.WatchRecovery(a, o)
 	s, err := rocketstore.OpenContext(ctx, dir, o)
 	bar.Clear()
