@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// keepTheirNames holds the packages whose types the last release lists under their internal names.
+// keepTheirNames holds the packages whose types testdata/api.txt lists under their internal names.
 var keepTheirNames = []string{"internal/client", "internal/remoting"}
 
-// moved gives internal packages the paths that they had in the last release. No caller can name either path.
+// moved gives internal packages the paths that they have in testdata/api.txt. No caller can name either path.
 var moved = strings.NewReplacer(
 	"internal/state/catalog", "internal/catalog",
 	"internal/format/tiered", "internal/tiered",
