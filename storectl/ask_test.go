@@ -90,6 +90,7 @@ func TestABackupAnswersLikeItsStore(t *testing.T) {
 		"rocketmq-3.1.4/clean", "rocketmq-4.9.7/clean", "rocketmq-4.9.7/lmq", "rocketmq-5.3.3/lmq", "rocketmq-5.3.3/ipv6",
 		"rocketmq-5.3.3/crc", "rocketmq-5.3.3/timer", "shop-4.9.7/orders", "gaps-43fdf86/skip",
 		"rocketstore-c1eb98c2/features/4.9-format7-clean", "rocketstore-c1eb98c2/features/5.3-format7-killed", golden.Compacted, golden.Tiered,
+		"rocketstore-2b2160f4/features/4.9-format7-clean", "rocketstore-2b2160f4/features/5.3-format7-killed",
 	}) {
 		t.Run(name, func(t *testing.T) {
 			dir := golden.Unpack(t, name)

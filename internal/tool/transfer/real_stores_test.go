@@ -53,7 +53,10 @@ func consumerView(t *testing.T, dir string) (view []string) {
 }
 
 func TestConsumersFindTheSameInAnImportOfARealStore(t *testing.T) {
-	features := []string{"rocketstore-c1eb98c2/features/4.9-format7-killed", "rocketstore-c1eb98c2/features/5.3-format7-clean"}
+	features := []string{
+		"rocketstore-c1eb98c2/features/4.9-format7-killed", "rocketstore-c1eb98c2/features/5.3-format7-clean",
+		"rocketstore-2b2160f4/features/4.9-format7-killed", "rocketstore-2b2160f4/features/5.3-format7-clean",
+	}
 	for _, name := range longtest.Size([]string{"rocketmq-3.1.4/rebuilt-continued", features[0]}, slices.Concat(golden.Names(), golden.Releases(), features)) {
 		if strings.Contains(name, "batchcq") || strings.Contains(name, "badcrc") { // the store refuses to open the source
 			continue

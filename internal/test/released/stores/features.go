@@ -17,17 +17,38 @@ import (
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-// writtenAt is the clock of the stores with features, in ms. It moves by two seconds while they are written.
+// writtenAt is the clock of the stores with features, in ms. It moves by a few seconds while they are written.
 const writtenAt = 1_750_000_000_000
 
-// writeFeatures makes a store that uses the features of all format versions from 3 to that of the recipe.
+// writeFeatures makes a store that uses the features of format versions 3 to 7, and its backup.
 func writeFeatures(ctx context.Context, r *recipe, dir string) error {
+	if r.encrypted {
+		if err := writeKey(dir); err != nil {
+			return err
+		}
+	}
+	upload, err := backupIn(dir)
+	if err != nil {
+		return err
+	}
 	var elapsed atomic.Int64
-	s, err := openWithGap(ctx, filepath.Join(dir, "store"), &rocketstore.Options{
-		Dialect: r.dialect, SegmentSize: segmentSize, QueueSegmentSize: 400, IndexSlots: 20, IndexEntries: 50,
+	o := &rocketstore.Options{
+		Dialect:    r.dialect,
+		Retention:  rocketstore.Retention{KeepUnconsumed: true},
 		Compaction: rocketstore.Compaction{SegmentSize: 1 << 16, QueueSegmentSize: 4600},
 		Now:        func() int64 { return writtenAt + elapsed.Load() },
-	})
+	}
+	if r.sparse {
+		o.Retention.MaxDisk = 16 << 20
+	} else {
+		o.SegmentSize, o.QueueSegmentSize, o.IndexSlots, o.IndexEntries = segmentSize, 400, 20, 50
+	}
+	storeDir := filepath.Join(dir, "store")
+	if err := writeGap(ctx, storeDir, o); err != nil {
+		return err
+	}
+	o.Recovery.OnDamage, o.Backup = recovery.Skip, upload
+	s, err := rocketstore.Open(storeDir, o)
 	if err != nil {
 		return err
 	}
@@ -35,19 +56,18 @@ func writeFeatures(ctx context.Context, r *recipe, dir string) error {
 	// After a kill, the first round is in the checkpoint and the second only in the log.
 	for _, round := range []string{"A", "B"} {
 		w.keep(s.Checkpoint(ctx))
-		if r.format >= 4 {
-			w.batch(ctx, round)
-		}
-		if r.format >= 5 {
-			w.timers(ctx, round, &elapsed)
-			w.keep(w.jobs(ctx, round))
-		}
-		if r.format >= 6 {
-			w.catalog(ctx, round)
-		}
-		if r.format >= 7 {
-			w.compacted(ctx, round)
-		}
+		w.batch(ctx, round)
+		w.timers(ctx, round, &elapsed)
+		w.keep(w.jobs(ctx, round))
+		w.catalog(ctx, round)
+		w.compacted(ctx, round)
+		w.keptDeletion(ctx, round)
+		w.lightQueues(ctx, round)
+		w.priorities(ctx, round)
+		w.keep(w.resets(ctx, round, &elapsed))
+		w.keep(w.redrive(ctx, round))
+		w.groups(ctx, round)
+		w.keep(upload.Flush(ctx))
 	}
 	if w.err != nil {
 		return w.err
@@ -55,11 +75,11 @@ func writeFeatures(ctx context.Context, r *recipe, dir string) error {
 	return stop(ctx, r, s)
 }
 
-// openWithGap returns a store whose topic Gaps has lost the second of three messages.
-func openWithGap(ctx context.Context, dir string, o *rocketstore.Options) (*rocketstore.Store, error) {
+// writeGap leaves a store in which the second of three messages of topic Gaps is damaged.
+func writeGap(ctx context.Context, dir string, o *rocketstore.Options) error {
 	s, err := rocketstore.Open(dir, o)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	w := &writer{Store: s}
 	for _, body := range []string{"before", "damaged", "after"} {
@@ -72,11 +92,7 @@ func openWithGap(ctx context.Context, dir string, o *rocketstore.Options) (*rock
 	w.keep(os.WriteFile(segment, bytes.Replace(b, []byte("damaged"), []byte("DAMAGED"), 1), 0o600))
 	w.keep(os.WriteFile(filepath.Join(dir, "abort"), nil, 0o600))
 	w.keep(os.RemoveAll(filepath.Join(dir, "consumequeue")))
-	if w.err != nil {
-		return nil, w.err
-	}
-	o.Recovery.OnDamage = recovery.Skip
-	return rocketstore.Open(dir, o)
+	return w.err
 }
 
 func (w *writer) keep(err error) { w.err = errors.Join(w.err, err) }
@@ -122,20 +138,30 @@ func (w *writer) jobs(ctx context.Context, round string) error {
 	for _, body := range []string{"held", "done", "retried", "rejected", "new"} {
 		w.put(ctx, "Jobs"+round, 0, body)
 	}
-	q, err := workqueue.Open(w.Store, "Jobs"+round, "workers"+round, &workqueue.Options{Invisible: time.Hour, BrokerName: "broker-a"})
+	jobs, err := w.receive(ctx, "Jobs"+round, "workers"+round, 4)
 	if err != nil {
 		return err
 	}
+	w.keep(jobs[0].Extend(ctx, time.Hour)) // records the job now; otherwise it depends on timing whether a kill comes first
+	w.commit(ctx, jobs[1].AckIn)
+	return errors.Join(jobs[2].Retry(ctx, 24*time.Hour), jobs[3].Reject(ctx))
+}
+
+// receive returns the next n jobs of a group, which it holds for an hour.
+func (w *writer) receive(ctx context.Context, topic, group string, n int) ([]*workqueue.Job, error) {
+	q, err := workqueue.Open(w.Store, topic, group, &workqueue.Options{Invisible: time.Hour, BrokerName: "broker-a"})
+	if err != nil {
+		return nil, err
+	}
 	var jobs []*workqueue.Job
-	for len(jobs) < 4 {
-		more, err := q.Receive(ctx, 4-len(jobs))
+	for len(jobs) < n {
+		more, err := q.Receive(ctx, n-len(jobs))
 		if err != nil {
-			return err
+			return nil, err
 		}
 		jobs = append(jobs, more...)
 	}
-	w.commit(ctx, jobs[1].AckIn)
-	return errors.Join(jobs[2].Retry(ctx, 24*time.Hour), jobs[3].Reject(ctx))
+	return jobs, nil
 }
 
 func (w *writer) catalog(ctx context.Context, round string) {
@@ -164,4 +190,44 @@ func (w *writer) compacted(ctx context.Context, round string) {
 	}
 	w.keep(w.Compact(ctx, topic))
 	w.put(ctx, topic, 0, "1.27", message.PropertyKeys, "GBP")
+}
+
+// keptDeletion leaves a deletion that compaction keeps for a day, because a group has yet to reach it.
+func (w *writer) keptDeletion(ctx context.Context, round string) {
+	topic := "Stock" + round
+	w.keep(w.SetCompacted(topic))
+	for _, m := range [][2]string{{"tea", "5"}, {"tea", ""}, {"rice", "7"}} {
+		w.put(ctx, topic, 0, m[1], message.PropertyKeys, m[0])
+	}
+	w.commit(ctx, func(b *rocketstore.Batch) { b.SetOffset(topic, "slow"+round, 0, 1) })
+	w.keep(w.Compact(ctx, topic))
+}
+
+// lightQueues leaves two light queues and a lite topic. One message waits for an hour before it enters its light queue.
+func (w *writer) lightQueues(ctx context.Context, round string) {
+	event := func(body string) *message.Message {
+		return &message.Message{Topic: "Events" + round, Body: []byte(body)}
+	}
+	all, device := "%LMQ%all"+round, "%LMQ%device"+round
+	one, both, room, later := event("to one"), event("to both"), event("to the room"), event("in an hour")
+	w.keep(one.SetLightQueues(all))
+	w.keep(both.SetLightQueues(all, device))
+	w.keep(room.SetLiteTopic("room"))
+	w.keep(later.SetLightQueues(device))
+	later.SetDeliverAt(time.UnixMilli(writtenAt).Add(time.Hour))
+	for _, m := range []*message.Message{one, both, room, later} {
+		_, err := w.Put(ctx, m)
+		w.keep(err)
+	}
+	w.commit(ctx, func(b *rocketstore.Batch) { b.SetOffset(all, "app"+round, 0, 1) })
+}
+
+// priorities leaves one job on each of three levels.
+func (w *writer) priorities(ctx context.Context, round string) {
+	for _, level := range []int32{1, 0, 2} {
+		m := &message.Message{Topic: "Urgent" + round, Body: fmt.Append(nil, "level ", level)}
+		m.SetPriority(level)
+		_, err := w.Put(ctx, m)
+		w.keep(err)
+	}
 }

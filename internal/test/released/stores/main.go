@@ -1,6 +1,6 @@
 // Stores writes small store directories as this commit leaves them, each with an account of what is in it. The tests of later
-// releases open them and compare. The stores in the folder "features" use format versions 3 to 7. Their test states what they
-// hold, and lists the releases that have them.
+// releases open them and compare. The stores in the folder "features" use format versions 3 to 7, and each has its backup beside
+// it. Their tests state what they hold, and list the releases that have them.
 //
 //	go run ./internal/test/released/stores testdata/stores/rocketstore-VERSION
 //
@@ -30,11 +30,14 @@ type recipe struct {
 	engine  rocketstore.Engine
 	killed  bool // the process dies; else it closes the store
 	full    bool // the last log file has no room for another message
-	format  int  // the highest format version whose features it uses; 0 for a store with an account
+
+	features  bool // it uses every feature, and has a backup instead of an account
+	sparse    bool // Retention.MaxDisk chooses the sizes of its files, which stay almost empty
+	encrypted bool // its backup needs a key
 }
 
 func recipes() []recipe {
-	return append([]recipe{
+	return []recipe{
 		{name: "3.1-clean", dialect: "3.1"},
 		{name: "3.1-killed", dialect: "3.1", killed: true, full: true},
 		{name: "4.9-clean", dialect: "4.9", full: true},
@@ -44,20 +47,11 @@ func recipes() []recipe {
 		{name: "5.3-clean", dialect: "5.3"},
 		{name: "5.3-killed", dialect: "5.3", killed: true, full: true},
 		{name: "5.3-table-killed", dialect: "5.3", engine: rocketstore.StateTable, killed: true},
-	}, featureRecipes()...)
-}
-
-func featureRecipes() (all []recipe) {
-	add := func(dialect string, format int) {
-		name := fmt.Sprintf("features/%s-format%d-", dialect, format)
-		all = append(all, recipe{name: name + "clean", dialect: dialect, format: format},
-			recipe{name: name + "killed", dialect: dialect, format: format, killed: true})
+		{name: "features/4.9-format7-clean", dialect: "4.9", features: true, encrypted: true},
+		{name: "features/4.9-format7-killed", dialect: "4.9", features: true, killed: true},
+		{name: "features/5.3-format7-clean", dialect: "5.3", features: true, sparse: true},
+		{name: "features/5.3-format7-killed", dialect: "5.3", features: true, killed: true, sparse: true, encrypted: true},
 	}
-	for format := 3; format <= 7; format++ {
-		add("4.9", format)
-	}
-	add("5.3", 7)
-	return all
 }
 
 func main() {
@@ -81,7 +75,7 @@ func run(ctx context.Context, args []string) error {
 		return nil
 	case 2: // pack started this process
 		for _, r := range recipes() {
-			if r.name == args[0] && r.format > 0 {
+			if r.name == args[0] && r.features {
 				return writeFeatures(ctx, &r, args[1])
 			}
 			if r.name == args[0] {
