@@ -47,7 +47,7 @@ func TestTheManualAndTheTableListTheSameFiles(t *testing.T) {
 }
 
 func TestTheTableHasTheFilesOfRealBrokersAndOfReleases(t *testing.T) {
-	bundles := []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/ext", "member-c1eb98c2/killed"}
+	bundles := []string{"rocketmq-3.1.4/clean", "rocketmq-4.9.7/ext", "member-c1eb98c2/killed", "member-2b2160f4/killed"}
 	for i, name := range bundles {
 		bundles[i] = filepath.Join(root, "testdata", "stores", name+".tar.gz")
 	}
