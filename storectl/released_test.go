@@ -4,16 +4,21 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/released"
+	"github.com/rocketstore/rocketstore/replica"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/metrics"
 )
 
 func TestReleasedVerbsAndFlagsAreStillThere(t *testing.T) {
@@ -43,8 +48,28 @@ func interfaceOf(verb *cobra.Command) []string {
 	return lines
 }
 
+func TestReleasedMetricsAreStillThere(t *testing.T) {
+	t.Parallel()
+	descs := make(chan *prometheus.Desc)
+	go func() {
+		defer close(descs)
+		new(metrics.Broker).Describe(descs) // includes those of a member and of a backup
+		metrics.NameServer{}.Describe(descs)
+		metrics.Follower{Status: func() replica.Status { return replica.Status{} }}.Describe(descs)
+	}()
+	nameAndLabels := regexp.MustCompile(`fqName: "(\w+)".*variableLabels: (\{.*\})\}`) // a Desc shows them only as text
+	var today []string
+	for desc := range descs {
+		found := nameAndLabels.FindStringSubmatch(desc.String())
+		require.NotNil(t, found, desc.String())
+		today = append(today, fmt.Sprintf("%s: labels %s", found[1], found[2]))
+	}
+	slices.Sort(today)
+	released.Check(t, filepath.Join("testdata", "released", "metrics.txt"), slices.Compact(today), *update)
+}
+
 // releasedCalls lists, by golden store, commands whose exit status scripts may rely on. STORE is a fresh copy of the
-// store, and NEW is a path that does not exist.
+// store, URL is the backup beside it, and NEW is a path that does not exist.
 var releasedCalls = map[string][]string{
 	"rocketmq-4.9.7/clean": {
 		"help", "no-such-verb", "check", "check STORE", "check STORE --json", "check STORE --no-such-flag", "check NEW",
@@ -66,6 +91,17 @@ var releasedCalls = map[string][]string{
 		"resend STORE", "resend STORE --topic Gaps --in-place --dry-run", "resend STORE --topic Gaps --in-place",
 	},
 	"rocketstore-c1eb98c2/features/5.3-format7-killed": {"check STORE", "recover STORE", "values STORE", "pending STORE"},
+	"rocketstore-2b2160f4/features/4.9-format7-killed": {
+		"check STORE", "recover STORE", "cat STORE --count", "export STORE --state",
+		"group list STORE", "group list NEW", "group status STORE -g workersA", "group status STORE",
+		"group reset STORE -g workersA -t JobsA --to start", "group reset STORE -g workersA -t JobsA --to x",
+		"group pause STORE -g workersA", "group resume STORE -g pausedA", "group rate STORE -g workersA --per-second 5",
+		"group redrive STORE -g workersA", "group delete STORE -g workersA",
+		"backup STORE", "backup STORE URL", "backup list URL", "backup list file://NEW", "backup verify URL --store STORE",
+		"backup verify file://NEW", "backup prune URL", "backup prune URL --older-than 30d --dry-run",
+		"restore URL NEW", "restore URL STORE", "restore URL", "cat URL --topic Gaps", "get URL --topic PricesA --key EUR",
+	},
+	"rocketstore-2b2160f4/features/5.3-format7-killed": {"backup verify URL", "restore URL NEW"}, // the backup needs a key
 	"rocketmq-4.9.7/abort-badcrc": {
 		"check STORE", "cat STORE", "export STORE", "plan STORE", "recover STORE", "recover STORE --on-damage skip", "recover STORE --on-damage x",
 	},
@@ -79,10 +115,11 @@ func TestReleasedExitStatusesAreKept(t *testing.T) {
 	for name, calls := range releasedCalls {
 		for _, words := range calls {
 			store, fresh := "", filepath.Join(golden.TempDir(t), "new")
-			if strings.Contains(words, "STORE") {
+			if strings.Contains(words, "STORE") || strings.Contains(words, "URL") {
 				store = golden.Unpack(t, name)
 			}
-			args := strings.Fields(strings.NewReplacer("STORE", store, "NEW", fresh).Replace(words))
+			url := "file://" + filepath.Join(filepath.Dir(store), "bucket")
+			args := strings.Fields(strings.NewReplacer("STORE", store, "URL", url, "NEW", fresh).Replace(words))
 			status := run(t.Context(), args, io.Discard, io.Discard)
 			today = append(today, fmt.Sprintf("%s, storectl %s: exit status %d", name, words, status))
 		}
