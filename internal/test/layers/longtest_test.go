@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const longtestPath = module + "/internal/longtest"
+const longtestPath = module + "/internal/test/longtest"
 
 var (
 	testName = regexp.MustCompile(`^(Test|Fuzz)([^a-z]|$)`)

@@ -246,14 +246,18 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	overtakes := c.pops && c.Ordered && slices.ContainsFunc(w.model.jobsOf(c), func(e *job) bool {
 		return e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.touched() && !e.finished() && !e.overtook
 	})
+	stopping := w.stopping
+	if c.pops { // its context is that of a request, with which it first looks for the job
+		stopping = w.ctx
+	}
 	var err error
 	switch way {
 	case "Ack":
-		err = h.Ack(w.stopping)
+		err = h.Ack(stopping)
 	case "AckIn":
 		err = w.ackIn(h)
 	case "Retry":
-		err = h.Retry(w.stopping, d)
+		err = h.Retry(stopping, d)
 	case "Extend":
 		err = h.Extend(w.ctx, d)
 	case "Reject":

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -11,9 +12,21 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-const consumerGroup = "billing"
+const (
+	consumerGroup  = "billing"
+	overtakenGroup = "overtaken" // see overtake
+)
+
+// retriedTopic returns the topic with which a retry topic is deleted.
+func retriedTopic(retryTopic string) string {
+	if topic, ok := strings.CutPrefix(retryTopic, names.RetryPrefix+overtakenGroup); ok {
+		return topic[1:] // after the separator
+	}
+	return jobTopic
+}
 
 // offsets holds, for each queue, the group's offsets since the last save. A crash may bring back any of them. An absent
 // offset is rocketstore.FromOldest, and an empty list allows any value.
@@ -246,13 +259,12 @@ func (w *world) passedGap(c rocketstore.Cursor, q queue, gap *rocketstore.Offset
 
 // overtake lets an operator change a group while its reader holds a record. The reader's commit must not undo that.
 func (w *world) overtake() {
-	const name = "overtaken"
 	q := w.drawQueue()
 	w.sync()
 	if !w.unharmed() || w.opts.Retention.KeepUnconsumed { // after a fault the group would stay, and hold retention back
 		return
 	}
-	c, g := w.store.Cursor(q.topic, name, q.id), w.store.ConsumerGroup(name)
+	c, g := w.store.Cursor(q.topic, overtakenGroup, q.id), w.store.ConsumerGroup(overtakenGroup)
 	for r, err := range c.Messages() {
 		if err != nil {
 			continue // consume judges the errors
@@ -271,7 +283,7 @@ func (w *world) overtake() {
 			err = c.Commit(r)
 		} else {
 			b := w.store.NewBatch()
-			b.SetOffset(q.topic, name, q.id, r.QueueOffset+1)
+			b.SetOffset(q.topic, overtakenGroup, q.id, r.QueueOffset+1)
 			_, err = b.Commit(w.stopping)
 		}
 		if w.ok("the late commit", err) && c.Offset() != want {

@@ -89,6 +89,7 @@ func (w *world) drawOptions() rocketstore.Options {
 		at := place{queue{string(u.Topic), u.QueueID}, u.QueueOffset}
 		w.later(func() { w.model.shown = append(w.model.shown, at) })
 	}
+	o.Logger = slog.New(slog.DiscardHandler)
 	if w.log != nil {
 		o.Logger = slog.New(slog.NewTextHandler(w.log, nil))
 	}
