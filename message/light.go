@@ -1,7 +1,6 @@
 package message
 
 import (
-	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -17,11 +16,11 @@ const lightPrefix = "%LMQ%"
 func CheckLightQueue(name string) error {
 	switch {
 	case len(name) <= len(lightPrefix) || !strings.HasPrefix(name, lightPrefix):
-		return &nameError{"light queue", name, "want " + lightPrefix + " followed by a name"}
+		return invalid("light queue", name, "want "+lightPrefix+" followed by a name")
 	case len(name) > 255:
-		return &nameError{"light queue", name, "want at most 255 bytes"}
+		return invalid("light queue", name, "want at most 255 bytes")
 	case !utf8.ValidString(name) || strings.ContainsAny(name, `,/\@`) || strings.ContainsFunc(name, unicode.IsControl):
-		return &nameError{"light queue", name, "want UTF-8 without commas, slashes, backslashes, @ and control characters"}
+		return invalid("light queue", name, "want UTF-8 without commas, slashes, backslashes, @ and control characters")
 	}
 	return nil
 }
@@ -49,20 +48,12 @@ func (m *Message) SetLightQueues(names ...string) error {
 func (m *Message) SetLiteTopic(name string) error {
 	switch {
 	case m.Topic == "":
-		return &nameError{"lite topic", name, "set the message's Topic first"}
+		return invalid("lite topic", name, "set the message's Topic first")
 	case name == "" || strings.Contains(name, "$"):
-		return &nameError{"lite topic", name, "want a name without $"}
+		return invalid("lite topic", name, "want a name without $")
 	}
 	if err := m.SetLightQueues(lightPrefix + "$" + m.Topic + "$" + name); err != nil {
 		return err
 	}
 	return m.set(PropertyLiteTopic, name)
 }
-
-// nameError reports an invalid light queue or lite topic.
-type nameError struct{ kind, name, advice string }
-
-func (e *nameError) Error() string {
-	return fmt.Sprintf("invalid %s %.80q: %s", e.kind, e.name, e.advice)
-}
-func (e *nameError) Unwrap() error { return ErrProperty }

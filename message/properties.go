@@ -3,7 +3,6 @@ package message
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"iter"
 	"maps"
 	"strings"
@@ -46,13 +45,11 @@ const (
 // The zero value is the empty list. Values are immutable; Set and Delete return a new list.
 type Properties string
 
-// ErrProperty means that a name or value cannot be stored: it is empty or contains 0x01 or 0x02, which cannot be escaped.
-var ErrProperty = errors.New("a property's name and value must not be empty or hold the bytes 0x01 or 0x02")
-
 // NewProperties returns a list of alternating names and values: NewProperties("TAGS", "a", "KEYS", "k1 k2").
+// An error matches [ErrProperty].
 func NewProperties(namesAndValues ...string) (Properties, error) {
 	if len(namesAndValues)%2 != 0 {
-		return "", ErrProperty
+		return "", invalid("property", namesAndValues[len(namesAndValues)-1], "it has no value; pass names and values in pairs")
 	}
 	size := len(namesAndValues)
 	for _, s := range namesAndValues {
@@ -62,7 +59,7 @@ func NewProperties(namesAndValues ...string) (Properties, error) {
 	rest := b
 	for i, s := range namesAndValues {
 		if !copyStorable(rest, s) {
-			return "", ErrProperty
+			return "", invalidPair(namesAndValues[i&^1], namesAndValues[i|1])
 		}
 		rest[len(s)] = nameEnd + byte(i&1) // valueEnd after every second text
 		rest = rest[len(s)+1:]
@@ -152,11 +149,11 @@ func (p Properties) Get(name string) (string, bool) {
 	return found, ok
 }
 
-// Set replaces the value of name in its place, or adds the pair at the end. It returns ErrProperty for a pair that cannot
-// be stored.
+// Set replaces the value of name in its place, or adds the pair at the end. The error for a pair that cannot be
+// stored matches [ErrProperty].
 func (p Properties) Set(name, value string) (Properties, error) {
 	if !storable(name) || !storable(value) {
-		return p, ErrProperty
+		return p, invalidPair(name, value)
 	}
 	if !strings.Contains(string(p), name) {
 		end := ""

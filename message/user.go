@@ -1,7 +1,7 @@
 package message
 
 import (
-	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -54,14 +54,11 @@ func SystemProperties() []string {
 	return names
 }
 
-// ErrReserved means that the name of a property belongs to the system.
-var ErrReserved = errors.New("the property's name is reserved")
-
 // SetProperty sets one of the user's own properties. Errors match [ErrReserved] or [ErrProperty].
 // [Message.SetHeader] accepts any name and value.
 func (m *Message) SetProperty(name, value string) error {
 	if slices.Contains(SystemProperties(), name) {
-		return ErrReserved
+		return fmt.Errorf("%w: %s belongs to the system; choose another name, or use SetHeader", ErrReserved, strconv.Quote(name))
 	}
 	return m.set(name, value)
 }
@@ -80,15 +77,23 @@ func (m *Message) set(name, value string) error {
 	return err
 }
 
-// SetTag sets the tag, by which consumers select messages. "" removes it.
-func (m *Message) SetTag(tag string) error { return m.setOrDelete(PropertyTags, tag) }
+// SetTag sets the tag, by which consumers select messages. "" removes it. An error matches [ErrProperty].
+func (m *Message) SetTag(tag string) error {
+	if tag != "" && !storable(tag) {
+		return invalid("tag", tag, whyUnstorable(tag))
+	}
+	return m.setOrDelete(PropertyTags, tag)
+}
 
 // SetKeys sets the keys, by which the broker's index finds the message. Without arguments it removes them. A key must not
-// contain a space, because spaces separate the keys.
+// contain a space, because spaces separate the keys. An error matches [ErrProperty].
 func (m *Message) SetKeys(keys ...string) error {
 	for _, key := range keys {
-		if key == "" || strings.Contains(key, " ") {
-			return ErrProperty
+		switch {
+		case !storable(key):
+			return invalid("key", key, whyUnstorable(key))
+		case strings.Contains(key, " "):
+			return invalid("key", key, "it contains a space, which separates keys; replace the space, or pass each word as a key")
 		}
 	}
 	return m.setOrDelete(PropertyKeys, strings.Join(keys, " "))

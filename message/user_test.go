@@ -68,3 +68,48 @@ func ExampleMessage_SetKeys() {
 	fmt.Println(m.Keys(), m.DelayLevel())
 	// Output: [order-1 customer-9] 2
 }
+
+func TestARefusedPropertyNamesItsCause(t *testing.T) {
+	m := message.Message{Properties: "a\x01b\x02"}
+	list := func(texts ...string) error {
+		_, err := message.NewProperties(texts...)
+		return err
+	}
+	for want, err := range map[string]error{
+		`invalid key "order 7": it contains a space`:                m.SetKeys("first", "order 7"),
+		`invalid key "": it is empty`:                               m.SetKeys("first", ""),
+		`invalid key "a\x02": it contains the byte 0x02`:            m.SetKeys("first", "a\x02"),
+		`invalid tag "a\x01": it contains the byte 0x01`:            m.SetTag("a\x01"),
+		`invalid property name "": it is empty`:                     m.SetProperty("", "v"),
+		`invalid property name "a\x01": it contains the byte 0x01`:  m.SetProperty("a\x01", "v"),
+		`invalid value of property "mine": it is empty`:             m.SetProperty("mine", ""),
+		`invalid value of property "x": it contains the byte 0x02`:  m.SetProperty("x", "a\x02"),
+		`invalid value of property "b": it is empty`:                list("a", "1", "b", ""),
+		`invalid property name "b\x02": it contains the byte 0x02`:  list("a", "1", "b\x02", "2"),
+		`invalid property "b": it has no value; pass names and val`: list("a", "1", "b"),
+	} {
+		require.ErrorIs(t, err, message.ErrProperty, want)
+		require.ErrorContains(t, err, want)
+	}
+	require.EqualValues(t, "a\x01b\x02", m.Properties)
+}
+
+func TestAReservedPropertyIsNamed(t *testing.T) {
+	err := new(message.Message).SetProperty("DELAY", "3")
+	require.ErrorIs(t, err, message.ErrReserved)
+	require.ErrorContains(t, err, `"DELAY"`)
+	require.ErrorContains(t, err, "SetHeader")
+}
+
+// An error that kept its arguments would move them to the heap, also in the calls that succeed.
+func TestSettersAllocateOnlyTheNewList(t *testing.T) {
+	text := []byte("order-7")
+	for name, set := range map[string]func(){
+		"SetKeys":       func() { _ = new(message.Message).SetKeys(string(text)) },
+		"SetTag":        func() { _ = new(message.Message).SetTag(string(text)) },
+		"Set":           func() { _, _ = message.Properties("").Set(string(text), string(text)) },
+		"NewProperties": func() { _, _ = message.NewProperties(string(text), string(text)) },
+	} {
+		require.LessOrEqual(t, testing.AllocsPerRun(10, set), 1.0, name)
+	}
+}
