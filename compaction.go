@@ -47,7 +47,11 @@ func (s *Store) SetCompacted(topic string) error {
 // It reports false if the key is unknown, deleted or trimmed. If that record is damaged, or one that may be it, the error matches
 // [ErrCorrupt].
 func (s *Store) Last(ctx context.Context, topic string, queueID int32, key string) (r commitlog.Record, ok bool, err error) {
-	if err = cmp.Or(checkPlace(topic, queueID, 0), s.waitQueueWritten(ctx, names.Queue{Topic: topic, ID: queueID})); err == nil && !s.compactor.Has(topic) {
+	err = s.checkName(topic, queueID)
+	if err == nil {
+		err = s.waitQueueWritten(ctx, names.Queue{Topic: topic, ID: queueID})
+	}
+	if err == nil && !s.compactor.Has(topic) {
 		err = compactor.ErrNotCompacted
 	}
 	if q := s.queues.Lookup(topic, queueID); err == nil && q != nil {
@@ -68,6 +72,9 @@ func (s *Store) Last(ctx context.Context, topic string, queueID int32, key strin
 // begun the queue has yet to reach it. In a group the call concerns only this member.
 func (s *Store) Compact(ctx context.Context, topic string) error {
 	err := s.checkOpenForWriting()
+	if err == nil && !s.compactor.Has(topic) {
+		err = s.checkName(topic, 0)
+	}
 	if err == nil {
 		err = cmp.Or(s.waitWritten(ctx), s.compactor.Compact(ctx, topic))
 	}

@@ -119,6 +119,9 @@ const maxScan = 800
 // Get never serves a damaged record. If the first record is damaged, Get returns a [*mappedfile.CorruptError], and Next
 // is the offset after it.
 //
+// An unknown queue has the status NoMatchedLogicQueue. If no message can have its topic or id, Get also returns an error that
+// matches consumequeue.ErrName; see message.EscapeName.
+//
 // One call may miss the newest messages, and so may its Max. To find every earlier put, follow Next until it stays the same.
 //
 // In a group, Get and all other reads first mend the damage from other members, which may take seconds. While that is
@@ -168,6 +171,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	switch {
 	case q == nil:
 		res.Status, res.Next = NoMatchedLogicQueue, 0
+		return res, s.checkName(req.Topic, req.QueueID)
 	case res.Max == 0:
 		res.Status, res.Next = NoMessageInQueue, 0
 	case req.Offset < res.Min && old == nil:

@@ -18,7 +18,8 @@ import (
 // wait for later ones.
 //
 // The error matches [ErrNotFound] if the queue has no message there. If the offset is outside the queue, it also matches an
-// [*OffsetError] with the bounds. A queue that does not exist is empty. Other errors are those of [Store.Get].
+// [*OffsetError] with the bounds. A queue that does not exist is empty. If no message can have the topic or queue id, the error
+// matches ErrNotFound and consumequeue.ErrName. Other errors are those of [Store.Get].
 func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset int64) (r commitlog.Record, err error) {
 	req := GetRequest{Topic: topic, QueueID: queueID, Offset: offset, Max: 1}
 	res, err := s.Get(ctx, req)
@@ -40,6 +41,8 @@ func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset
 		}
 		r.QueueOffset = offset // a light queue has offsets of its own
 		return r, err
+	case errors.Is(err, consumequeue.ErrName):
+		return r, fmt.Errorf("%w: %w", ErrNotFound, err)
 	case err != nil && res.Next-1 <= max(offset, 0): // otherwise it concerns a record after a gap
 		return r, err
 	case offset < res.Min || offset >= res.Max:
@@ -55,7 +58,8 @@ func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset
 // [FromEnd] starts at the end, as in Tail, so it yields nothing. So does an offset past the end. [FromOldest] and every
 // other offset before the first message start at that message. Unlike Tail, Messages yields no [*OffsetError].
 // While a full disk keeps newer messages out of the queues, the last value is [ErrDiskFull].
-// In a group, [ErrNotMended] is a last value too.
+// In a group, [ErrNotMended] is a last value too. If no message can have the topic or queue id, the only value is
+// consumequeue.ErrName, as in Tail.
 func (s *Store) Messages(topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
 		for e, err := range s.entries(names.Queue{Topic: topic, ID: queueID}, from) {
@@ -84,6 +88,12 @@ func (s *Store) entries(k names.Queue, from int64) iter.Seq2[queueEntry, error] 
 			return
 		}
 		q := s.queues.Lookup(k.Topic, k.ID)
+		if q == nil {
+			if err := s.checkName(k.Topic, k.ID); err != nil {
+				yield(queueEntry{}, err)
+				return
+			}
+		}
 		first, end := s.stored(q)
 		if from == FromEnd {
 			first = end

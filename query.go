@@ -37,7 +37,27 @@ var errNoTags = fmt.Errorf("%w: a query by tag needs the index of a store that R
 // A damaged index entry hides the older entries of its key in that file.
 // A record with a damaged magic number or position is left out, because it looks like a stale index entry.
 // While a full disk keeps messages out of the index, [ErrDiskFull] comes first, and the older records follow.
+// If no message can have the topic, the only value is consumequeue.ErrName.
 func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog.Record, error] {
+	return func(yield func(commitlog.Record, error) bool) {
+		empty := true
+		for r, err := range s.query(ctx, req) {
+			empty = false
+			if !yield(r, err) {
+				return
+			}
+		}
+		if !empty { // the index may know a topic that has no queue
+			return
+		}
+		if err := s.checkName(req.Topic, 0); err != nil {
+			yield(commitlog.Record{}, err)
+		}
+	}
+}
+
+// query is Query without the check of the topic.
+func (s *Store) query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
 		if err := s.waitReadable(ctx); err != nil && (!yield(commitlog.Record{}, err) || !errors.Is(err, ErrDiskFull)) {
 			return

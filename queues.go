@@ -58,7 +58,8 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 
 // OffsetAt returns the queue offset of the first message stored at or after a time (ms), or the end of the queue if
 // all messages are older. It returns [ErrNotFound] for an unknown queue. While a full disk keeps messages out of the
-// queues, it returns [ErrDiskFull] if the answer may be among them.
+// queues, it returns [ErrDiskFull] if the answer may be among them. If no message can have the topic or queue id, the error also
+// matches consumequeue.ErrName.
 //
 // Store times need not be sorted. A message that is dated in the future counts with the time of the next record that is not,
 // unless the time that you ask for is in the future too.
@@ -69,7 +70,7 @@ func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time 
 	}
 	q := s.queues.Lookup(topic, queueID)
 	if q == nil {
-		return 0, cmp.Or(stalled, ErrNotFound)
+		return 0, cmp.Or(stalled, s.unknownQueue(topic, queueID))
 	}
 	s.cuts.RLock()
 	defer s.cuts.RUnlock()
@@ -113,15 +114,37 @@ func (s *Store) queueInfo(ctx context.Context, k names.Queue) (QueueInfo, error)
 func (s *Store) dispatchedInfo(k names.Queue) (QueueInfo, error) {
 	q := s.queues.Lookup(k.Topic, k.ID)
 	if q == nil {
-		if err := consumequeue.CheckName(k.Topic, k.ID); err != nil && names.Readable(k.Topic) {
+		if err := s.checkName(k.Topic, k.ID); err != nil {
 			return QueueInfo{}, err
-		}
-		if !names.Readable(k.Topic) {
-			return QueueInfo{}, fmt.Errorf("%w: topic %q: %s", consumequeue.ErrName, k.Topic, names.Want)
 		}
 	}
 	first, end := s.visible(q)
 	return QueueInfo{k.Topic, k.ID, first, end}, nil
+}
+
+// checkName returns an error that matches consumequeue.ErrName if no message can have a topic or queue id. Readers call it so
+// that such a name does not pass for an empty queue. A topic that the store has is valid, because RocketMQ has stored names
+// that a put refuses.
+func (s *Store) checkName(topic string, queueID int32) error {
+	if !names.Readable(topic) && !s.hasQueues(topic) {
+		return fmt.Errorf("%w: topic %q: %s", consumequeue.ErrName, topic, names.Want)
+	}
+	return consumequeue.CheckName(topic, queueID)
+}
+
+func (s *Store) hasQueues(topic string) bool {
+	for range s.queues.Queues(topic) {
+		return true
+	}
+	return false
+}
+
+// unknownQueue returns the error for a queue that does not exist. It matches [ErrNotFound].
+func (s *Store) unknownQueue(topic string, queueID int32) error {
+	if err := s.checkName(topic, queueID); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotFound, err)
+	}
+	return ErrNotFound
 }
 
 // pastEnd reports whether a reader at the offset would miss the next put.

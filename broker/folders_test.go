@@ -20,3 +20,20 @@ func TestATopicWithoutAFolderIsNotCreated(t *testing.T) {
 		}
 	})
 }
+
+// The store refuses to read such a queue, but RocketMQ answers that it is empty.
+func TestAQueueWithAnImpossibleNameIsEmpty(t *testing.T) {
+	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
+		p := w.peer()
+		for topic, id := range map[string]int64{"a.b": 0, "T": -1} {
+			queue := []remoting.Field{remoting.String("topic", topic), remoting.Int("queueId", id), remoting.Int("timestamp", 1)}
+			for _, code := range []int32{remoting.GetMaxOffset, remoting.GetMinOffset, remoting.SearchOffsetByTimestamp} {
+				resp := p.ask(code, queue...)
+				require.Equal(t, remoting.Success, resp.Code, resp.Remark)
+				require.Equal(t, "0", resp.Fields.Get("offset"))
+			}
+		}
+		p.expect(remoting.QueryNotFound, remoting.NewRequest(remoting.QueryMessage, remoting.String("topic", "a.b"), remoting.String("key", "k"),
+			remoting.Int("maxNum", 1), remoting.Int("beginTimestamp", 0), remoting.Int("endTimestamp", 1<<50)))
+	})
+}

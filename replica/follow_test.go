@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replica"
 )
 
@@ -216,6 +217,17 @@ func TestARecreatedTopicServesOnlyItsNewMessages(t *testing.T) {
 			})
 		}
 	}
+}
+
+// RocketMQ has stored topics that a put refuses.
+func TestATopicWithAnInvalidNameIsFollowed(t *testing.T) {
+	master, backup := newStore(t), newStore(t)
+	_, err := master.Put(t.Context(), &message.Message{Topic: "odd_topic", Body: []byte("a")})
+	require.NoError(t, err)
+	log := bytes.Replace(logOf(t, master), []byte("odd_topic"), []byte("odd.topic"), 1)
+	require.ErrorIs(t, replay(t, backup, frames(log, segment)), io.EOF)
+	_, err = backup.Message(t.Context(), "odd.topic", 0, 0)
+	require.NoError(t, err)
 }
 
 func FuzzFollow(f *testing.F) {

@@ -162,7 +162,7 @@ func (c *state) checkMove(ctx context.Context, who *Caller, group string, q name
 
 // pass checks the first records between two queue offsets, and returns the offset after them.
 func (s *sieve) pass(ctx context.Context, id int32, from, to int64) (next int64, err error) {
-	res, err := s.store.Get(ctx, rocketstore.GetRequest{Topic: s.topic, QueueID: id, Offset: from, Max: int(min(to-from, MaxPop))})
+	res, err := s.get(ctx, rocketstore.GetRequest{Topic: s.topic, QueueID: id, Offset: from, Max: int(min(to-from, MaxPop))})
 	defer res.Release()
 	if err != nil && !errors.Is(err, rocketstore.ErrCorrupt) {
 		return from, err

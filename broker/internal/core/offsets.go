@@ -36,7 +36,7 @@ func (c *Offsets) Committed(ctx context.Context, who *Caller, group string, q na
 
 // wholeQueueInMemory reports whether a queue is empty, or starts at its origin with a message that counts as in memory.
 func (c *Offsets) wholeQueueInMemory(ctx context.Context, topic string, id int32, origin int64) (bool, error) {
-	res, err := c.store.Get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Offset: origin, Max: 1})
+	res, err := c.get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Offset: origin, Max: 1})
 	if errors.Is(err, rocketstore.ErrCorrupt) {
 		return false, nil
 	}

@@ -78,7 +78,7 @@ func (p *Pull) read(ctx context.Context, account *acl.Account, buffer []byte) (p
 		get.Filter = p.wish.Tags.Matches
 	}
 	began := time.Now()
-	res, err := c.store.Get(ctx, get)
+	res, err := c.get(ctx, get)
 	defer res.Release()
 	if found := len(res.Records) > 0; found || p.waiter == nil { // the miss of a parked pull is already counted
 		c.traffic.CountRead(found, time.Since(began))
@@ -137,7 +137,7 @@ func (p *Pull) countToGet(ctx context.Context) int {
 	if cached <= 0 {
 		return count
 	}
-	first, _ := c.store.Get(ctx, rocketstore.GetRequest{Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: p.wish.From, Max: 1}) // the real read reports errors
+	first, _ := c.get(ctx, rocketstore.GetRequest{Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: p.wish.From, Max: 1}) // the real read reports errors
 	defer first.Release()
 	if len(first.Records) > 0 && first.Records[0].PhysicalOffset < cached {
 		return few
@@ -166,7 +166,7 @@ func (c *Reads) skipDamage(ctx context.Context, get rocketstore.GetRequest, next
 	skipped := Pulled{Status: Skipped, Reason: "messages cannot be read"}
 	for range maxSkips {
 		get.Offset = next
-		res, err := c.store.Get(ctx, get)
+		res, err := c.get(ctx, get)
 		skipped.Next, skipped.Min, skipped.Max, next = get.Offset, res.Min, res.Max, res.Next
 		res.Release()
 		if !errors.Is(err, rocketstore.ErrCorrupt) {

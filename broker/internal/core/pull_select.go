@@ -51,7 +51,7 @@ func (p *Pull) search(ctx context.Context, res *rocketstore.GetResult, add func(
 func (p *Pull) refill(ctx context.Context, res *rocketstore.GetResult, offset int64) bool {
 	res.Release()
 	var err error
-	*res, err = p.reads.store.Get(ctx, rocketstore.GetRequest{Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: offset})
+	*res, err = p.reads.get(ctx, rocketstore.GetRequest{Topic: p.wish.Topic, QueueID: p.wish.QueueID, Offset: offset})
 	return err == nil && len(res.Records) > 0
 }
 

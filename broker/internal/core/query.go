@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -55,6 +56,9 @@ func (c *Reads) queryRecords(ctx context.Context, q rocketstore.QueryRequest, a 
 		}
 		if errors.Is(err, rocketstore.ErrDiskFull) {
 			continue // the older records follow
+		}
+		if errors.Is(err, consumequeue.ErrName) {
+			break // RocketMQ finds nothing
 		}
 		if err != nil {
 			return nil, err
@@ -127,7 +131,7 @@ func (c *Reads) Units(ctx context.Context, who *Caller, ask UnitsRequest) (*Unit
 	}
 	units := &Units{Min: first, Max: end}
 	for count := min(ask.Count, maxListedUnits); count > 0 && get.Offset < end; count-- {
-		res, err := c.store.Get(ctx, get)
+		res, err := c.get(ctx, get)
 		if err != nil {
 			return nil, err
 		}

@@ -11,10 +11,19 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
+// get is [rocketstore.Store.Get] as RocketMQ answers: a queue whose name no message can have is merely unknown.
+func (c *state) get(ctx context.Context, req rocketstore.GetRequest) (rocketstore.GetResult, error) {
+	res, err := c.store.Get(ctx, req)
+	if res.Status == rocketstore.NoMatchedLogicQueue { // the only error with this status is about the name
+		return res, nil
+	}
+	return res, err
+}
+
 // bounds returns a queue's first and end offsets, or zeros for a missing queue. It includes every completed put,
 // except those that a full disk keeps out of the queues.
 func (c *state) bounds(ctx context.Context, topic string, id int32) (first, end int64, err error) {
-	res, err := c.store.Get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Offset: math.MaxInt64})
+	res, err := c.get(ctx, rocketstore.GetRequest{Topic: topic, QueueID: id, Offset: math.MaxInt64})
 	return res.Min, res.Max, meta.UnlessDiskFull(err)
 }
 
@@ -23,7 +32,7 @@ func (c *state) storeTime(ctx context.Context, q names.Queue, offset int64) int6
 	if offset < 0 {
 		return 0
 	}
-	res, err := c.store.Get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: offset, Max: 1})
+	res, err := c.get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: offset, Max: 1})
 	defer res.Release()
 	if err != nil || len(res.Records) == 0 {
 		return 0

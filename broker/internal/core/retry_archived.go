@@ -101,7 +101,7 @@ func (c *Retries) visitPosition(ctx context.Context, q names.Queue, position int
 	for from < to && err == nil {
 		var res rocketstore.GetResult
 		middle := from + (to-from)/2
-		res, err = c.store.Get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: middle, Max: 1})
+		res, err = c.get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: middle, Max: 1})
 		switch {
 		case len(res.Records) == 0 || res.Records[0].PhysicalOffset > position:
 			to = middle

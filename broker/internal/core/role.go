@@ -32,7 +32,7 @@ func (c *state) closedMeanwhile(ctx context.Context) error {
 	if !c.follows() {
 		return nil
 	}
-	_, err := c.store.Get(ctx, rocketstore.GetRequest{Topic: names.SelfTestTopic, Offset: -1}) // reads nothing
+	_, err := c.get(ctx, rocketstore.GetRequest{Topic: names.SelfTestTopic, Offset: -1}) // reads nothing
 	if errors.Is(err, rocketstore.ErrClosed) {
 		return err
 	}

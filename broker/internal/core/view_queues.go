@@ -54,7 +54,7 @@ func (c *View) Earliest(ctx context.Context, q names.Queue) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	res, err := c.store.Get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: first, Max: 1})
+	res, err := c.get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: first, Max: 1})
 	if err != nil {
 		return 0, err
 	}
