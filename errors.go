@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -20,6 +21,9 @@ var (
 	ErrSyncTimeout = commitlog.ErrSyncTimeout
 	// ErrCorrupt matches every error about damaged bytes on disk.
 	ErrCorrupt = mappedfile.ErrCorrupt
+	// ErrOptions matches the error for an invalid option, and for one that contradicts a healthy store, such as another
+	// SegmentSize. The error does not match ErrCorrupt.
+	ErrOptions = remedy.ErrOptions
 	// ErrNotMended reports damage in a member of a group while another member may have a sound copy. The reader has not
 	// passed the message. The error does not match ErrCorrupt.
 	ErrNotMended = reader.ErrNotMended

@@ -24,8 +24,11 @@ import (
 
 // Open opens the store in dir, or creates one. Unless it is read-only, it takes the writer's lock and recovers.
 //
-// These errors leave the directory unchanged: [ErrLocked] when another writer has it, a [*recovery.RefusedError] when
-// damage needs a decision ([Options].Recovery), and a [*mappedfile.CorruptError] when the files contradict the options.
+// These errors leave the store unchanged:
+//   - [ErrLocked]: another writer has the directory;
+//   - [ErrOptions]: an option is invalid, or contradicts the store;
+//   - a [*recovery.RefusedError]: damage needs a decision; see [Options].Recovery;
+//   - a [*mappedfile.CorruptError] for a file of the wrong type or length, or a missing directory of the log.
 func Open(dir string, o *Options) (*Store, error) { return OpenContext(context.Background(), dir, o) }
 
 // OpenContext is Open with a context that can cancel recovery. The next Open completes a cancelled recovery.

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -61,14 +62,14 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 		err = s.queues.Load()
 	}
 	if err != nil {
-		return nil, err
+		return nil, nameOption(remedy.Option("QueueSegmentSize"), err)
 	}
 	if !s.opts.NoIndex {
 		s.index, err = index.Open(s.fsys, recovery.IndexDir, &index.Options{
 			Slots: s.shape.indexSlots, Entries: s.shape.indexEntries, Dialect: s.dialect, ReadOnly: s.opts.ReadOnly, Logger: s.opts.Logger,
 		})
 		if err != nil {
-			return nil, err
+			return nil, nameOption(remedy.Textf("%v and %v", remedy.Option("IndexSlots"), remedy.Option("IndexEntries")), err)
 		}
 	}
 	if s.shape.engine == StateTable {
@@ -116,13 +117,21 @@ func (s *opener) openTransactions(budget *mappedfile.Budget) error {
 		SegmentSize: s.shape.stateSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
 	})
 	if err != nil {
-		return err
+		return nameOption(remedy.Option("StateSegmentSize"), err)
 	}
 	s.tx = &recovery.Transactions{States: states}
 	s.tx.Redo, err = redolog.Open(s.fsys, redolog.Dir, &redolog.Options{
 		SegmentSize: s.shape.redoSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
 	})
-	return err
+	return nameOption(remedy.Option("RedoSegmentSize"), err)
+}
+
+// nameOption adds the store's name of an option if a part has refused its value. It returns any other error unchanged.
+func nameOption(option remedy.Phrase, err error) error {
+	if !errors.Is(err, ErrOptions) {
+		return err
+	}
+	return remedy.Errorf("%v: %w", option, err)
 }
 
 // makeStateDirs creates the folders of the state table, if the store has one.

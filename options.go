@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
@@ -38,7 +39,7 @@ type Options struct {
 	Dialect string
 
 	// The sizes are fixed when a store is created. Zero means the size of the existing files, or RocketMQ's default
-	// for a new store. A size that contradicts the files is an error.
+	// for a new store. A size that contradicts the files is an error that matches [ErrOptions].
 
 	// SegmentSize is the length of a commit log segment in bytes. Default 1 GiB. Java: mapedFileSizeCommitLog.
 	SegmentSize int64
@@ -172,31 +173,51 @@ func (o *Options) withDefaults() (Options, error) {
 		errs = append(errs, fmt.Errorf("rocketstore: ConsumerOffsetsFile is %q, want %s or %s", f, config.ConsumerOffsetsFile, config.LMQOffsetsFile))
 	}
 	if _, err := c.Compaction.sizes(); err != nil {
-		errs = append(errs, fmt.Errorf("rocketstore: %w", err))
+		errs = append(errs, fmt.Errorf("rocketstore: %w", compactor.WrongSizes(err)))
 	}
 	c.Retention, errs = Retention(rules), append(errs, c.Checks.validate()...)
+	errs = append(errs, c.checkNumbers()...)
+	return c, remedy.WrongOptions(errors.Join(errs...))
+}
+
+// checkNumbers refuses negative amounts, and numbers that are none of their type's constants.
+func (o *Options) checkNumbers() (errs []error) {
 	for _, s := range []struct {
 		name  string
 		value int64
 	}{
-		{"SegmentSize", c.SegmentSize},
-		{"QueueSegmentSize", c.QueueSegmentSize},
-		{"IndexSlots", int64(c.IndexSlots)},
-		{"IndexEntries", int64(c.IndexEntries)},
-		{"StateSegmentSize", c.StateSegmentSize},
-		{"RedoSegmentSize", c.RedoSegmentSize},
-		{"MaxMessageSize", int64(c.MaxMessageSize)},
-		{"MaxMapped", int64(c.MaxMapped)},
-		{"DedupWindow", int64(c.DedupWindow)},
-		{"Compaction.Every", int64(c.Compaction.Every)},
-		{"FlushEvery", int64(c.FlushEvery)},
-		{"CheckpointEvery", int64(c.CheckpointEvery)},
+		{"SegmentSize", o.SegmentSize},
+		{"QueueSegmentSize", o.QueueSegmentSize},
+		{"IndexSlots", int64(o.IndexSlots)},
+		{"IndexEntries", int64(o.IndexEntries)},
+		{"StateSegmentSize", o.StateSegmentSize},
+		{"RedoSegmentSize", o.RedoSegmentSize},
+		{"MaxMessageSize", int64(o.MaxMessageSize)},
+		{"MaxMapped", int64(o.MaxMapped)},
+		{"DedupWindow", int64(o.DedupWindow)},
+		{"Compaction.Every", int64(o.Compaction.Every)},
+		{"SyncTimeout", int64(o.SyncTimeout)},
+		{"FlushEvery", int64(o.FlushEvery)},
+		{"CheckpointEvery", int64(o.CheckpointEvery)},
 	} {
 		if s.value < 0 {
 			errs = append(errs, remedy.Errorf("rocketstore: %v is %d, want 0 or more", remedy.Option(s.name), s.value))
 		}
 	}
-	return c, errors.Join(errs...)
+	for _, s := range []struct {
+		name        remedy.Option
+		value, last int
+	}{
+		{"Transactions", int(o.Transactions), int(HalfTopic)},
+		{"Sync", int(o.Sync), int(SyncGroup)},
+		{"Write", int(o.Write), int(mappedfile.Staged)},
+		{"Recovery.OnDamage", int(o.Recovery.OnDamage), int(recovery.Skip)},
+	} {
+		if s.value < 0 || s.value > s.last {
+			errs = append(errs, remedy.Errorf("rocketstore: %v is %d, want one of its type's constants", s.name, s.value))
+		}
+	}
+	return errs
 }
 
 // QueuedUnit is a message in a queue, for [Options].Queued.

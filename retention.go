@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -103,7 +104,7 @@ func (s *Store) Retention() Retention {
 // its own rules, and keeps its Usage.
 func (s *Store) SetRetention(ctx context.Context, r Retention) error {
 	rules, errs := (*retention.Rules)(&r).WithDefaults()
-	if err := cmp.Or(s.checkOpenForWriting(), ctx.Err(), errors.Join(errs...), checkMaxDisk(r.MaxDisk, s.sizes())); err != nil {
+	if err := cmp.Or(s.checkOpenForWriting(), ctx.Err(), remedy.WrongOptions(errors.Join(errs...)), checkMaxDisk(r.MaxDisk, s.sizes())); err != nil {
 		return err
 	}
 	if s.writer.Propose != nil {

@@ -102,6 +102,9 @@ func (s *opener) chooseDialect(id *derive.Identity, note *config.Marker) error {
 		name = id.Line
 	}
 	d, err := derive.DialectOf(id, name)
+	if err != nil && s.opts.Dialect != "" {
+		return remedy.WrongOptions(remedy.Errorf("%v: %w", remedy.Option("Dialect"), err))
+	}
 	if err != nil {
 		return err
 	}
@@ -118,7 +121,8 @@ func (s *opener) chooseEngine(id *derive.Identity, note *config.Marker) error {
 	}
 	s.shape.engine = cmp.Or(s.opts.Transactions, shown)
 	if !id.Empty && s.shape.engine != shown && (known || s.dialect.HasStateTable) {
-		return fmt.Errorf("engine %v requested, but the directory uses %v", s.shape.engine, shown)
+		return remedy.WrongOptions(remedy.Errorf("%v %v requested, but the directory uses %v; leave the option out, because a store keeps its engine",
+			remedy.Option("Transactions"), s.shape.engine, shown))
 	}
 	return nil
 }
@@ -204,33 +208,69 @@ func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted in
 			"the file has %d bytes and was cut short; nothing shows its real length: copy it again, or %v "+
 				"(a guess: use the broker's size if you know it)", shown.Bytes, remedy.Reopen{Size: k.option, Bytes: guess})}
 	case asked != 0 && shown.Bytes != 0 && asked != shown.Bytes:
+		if !cut && shown.Sound(noted, k.standard) && !k.looksDamaged(shown, noted, asked) {
+			return 0, contradiction(shown.File, k.option, shown.Bytes, asked)
+		}
 		return 0, &mappedfile.CorruptError{File: shown.File, Err: remedy.Errorf("the file has %d bytes, %v %d asked for", shown.Bytes, k.option, asked)}
 	case asked != 0 && shown.Bytes == 0 && noted != 0 && asked != noted:
-		return 0, contradiction(k.option, noted, asked)
+		return 0, contradiction(config.MarkerFile, k.option, noted, asked)
 	}
 	return cmp.Or(shown.Bytes, asked, noted, k.standard), nil
 }
 
-// contradiction returns the error for an option that contradicts the store's note.
-func contradiction(what, noted, asked any) error {
-	return &mappedfile.CorruptError{File: config.MarkerFile, Err: remedy.Errorf("the store was made with %v %v, %v asked for", what, noted, asked)}
+// looksDamaged reports whether the only evidence for a size is one segment of the log with an odd length. People choose round sizes.
+func (k fileKind) looksDamaged(shown derive.Size, noted, asked int64) bool {
+	round := func(size int64) bool { return size%1024 == 0 || size%1000 == 0 }
+	return k.unit == 1 && shown.Alone && noted == 0 && !round(shown.Bytes) && round(asked)
+}
+
+// contradiction returns the error for a size that differs from the one that a healthy store shows in a file.
+func contradiction(file string, option remedy.Option, has, asked int64) error {
+	return &remedy.ContradictionError{Option: option, File: file, Err: remedy.Errorf(
+		"%v %d asked for, but the store was made with %d and keeps that size; leave the option out, or set it to %[3]d", option, asked, has)}
 }
 
 func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
+	asked := index.Shape{Slots: s.opts.IndexSlots, Entries: s.opts.IndexEntries}
+	shown := index.Shape{Slots: id.IndexSlots, Entries: id.IndexEntries}
+	noted := index.Shape{Slots: note.IndexSlots, Entries: note.IndexEntries}
+	if err := s.checkIndex(asked, shown, noted, id.IndexFile); err != nil {
+		return err
+	}
+	s.shape.indexSlots = cmp.Or(shown.Slots, asked.Slots, noted.Slots, index.DefaultSlots)
+	s.shape.indexEntries = cmp.Or(shown.Entries, asked.Entries, noted.Entries, index.DefaultEntries)
+	return nil
+}
+
+// checkIndex refuses a shape that differs from the one that a file shows, or else from the noted one. Zeros mean unknown.
+func (s *opener) checkIndex(asked, shown, noted index.Shape, file string) error {
+	unknown, standard := index.Shape{}, index.Shape{Slots: index.DefaultSlots, Entries: index.DefaultEntries}
+	if asked == unknown {
+		return nil
+	}
+	// A file of a wrong length shows a wrong shape. RocketMQ may have written the index again since the note was saved.
+	has, sound := shown, shown == noted || shown == standard
+	switch length, anyFile := derive.IndexLength(s.fsys); {
+	case noted != unknown && shown == unknown:
+		has, sound, file = noted, true, config.MarkerFile
+	case noted != unknown:
+	case shown != unknown:
+		sound = length == shown.Size()
+	case length == standard.Size() && asked.Size() != length && !s.opts.NoIndex: // a file without keys shows only its length
+		has, sound, file = standard, true, anyFile
+	}
 	for _, c := range []struct {
-		what         remedy.Option
-		asked, shown int32
-		noted        int32
-	}{{"IndexSlots", s.opts.IndexSlots, id.IndexSlots, note.IndexSlots}, {"IndexEntries", s.opts.IndexEntries, id.IndexEntries, note.IndexEntries}} {
+		option     remedy.Option
+		asked, has int32
+	}{{"IndexSlots", asked.Slots, has.Slots}, {"IndexEntries", asked.Entries, has.Entries}} {
 		switch {
-		case c.asked != 0 && c.shown == 0 && c.noted != 0 && c.asked != c.noted:
-			return contradiction(c.what, c.noted, c.asked)
-		case c.asked != 0 && c.shown != 0 && c.asked != c.shown:
-			return &mappedfile.CorruptError{File: id.IndexFile, Err: remedy.Errorf("the file has %d, %v %d asked for", c.shown, c.what, c.asked)}
+		case c.asked == 0 || c.has == 0 || c.asked == c.has:
+		case sound:
+			return contradiction(file, c.option, int64(c.has), int64(c.asked))
+		default:
+			return &mappedfile.CorruptError{File: file, Err: remedy.Errorf("the file has %d, %v %d asked for", c.has, c.option, c.asked)}
 		}
 	}
-	s.shape.indexSlots = cmp.Or(id.IndexSlots, s.opts.IndexSlots, note.IndexSlots, index.DefaultSlots)
-	s.shape.indexEntries = cmp.Or(id.IndexEntries, s.opts.IndexEntries, note.IndexEntries, index.DefaultEntries)
 	return nil
 }
 
@@ -291,8 +331,10 @@ func (s *opener) findPropertyCRC(last int64) bool {
 
 // learnLevels determines the delay levels of the stored messages. Recovery needs them to rebuild missing units.
 func (s *opener) learnLevels(p *recovery.Parts) error {
-	if _, err := derive.ParseDelayLevels(s.opts.DelayLevels); err != nil {
-		return err
+	for _, levels := range []string{s.opts.DelayLevels, s.opts.Recovery.DelayLevels} {
+		if _, err := derive.ParseLevelsOption(levels); err != nil {
+			return err
+		}
 	}
 	shown, err := s.deriver.StoredDelays(p.FS, p.Log, p.Queues)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
 // fitSizes chooses the sizes that the options leave open, so that a new store fits into [Retention].MaxDisk.
@@ -59,8 +60,8 @@ func (s *opener) checkLimit(z retention.Sizes) error {
 
 func checkMaxDisk(limit int64, z retention.Sizes) error {
 	if least := z.SmallestLimit(limit); limit > 0 && least > limit {
-		return fmt.Errorf("rocketstore: Retention.MaxDisk is %d, but the sizes of the store's files need at least %d; "+
-			"raise the limit, or use a new store with smaller files", limit, least)
+		return remedy.WrongOptions(fmt.Errorf("rocketstore: Retention.MaxDisk is %d, but the sizes of the store's files need at least %d; "+
+			"raise the limit, or use a new store with smaller files", limit, least))
 	}
 	return nil
 }

@@ -96,3 +96,17 @@ func TestAQueueThatIsNewerThanTheTableOfAWorkQueueIsOffered(t *testing.T) {
 		require.Equal(t, []string{"later"}, bodies(t, newWorld(t, o).peer().pull(pulling{topic: "T", queue: 11})))
 	})
 }
+
+func TestASizeThatContradictsTheStoreIsAWrongOption(t *testing.T) {
+	o := small("4.9")
+	b, err := broker.New(t.Context(), &o)
+	require.NoError(t, err)
+	_, err = b.Store().Put(t.Context(), &message.Message{Topic: "T", Body: []byte("x")})
+	require.NoError(t, err)
+	require.NoError(t, b.Shutdown(t.Context()))
+	o.Store.SegmentSize = 1 << 20
+	_, err = broker.New(t.Context(), &o)
+	require.ErrorIs(t, err, rocketstore.ErrOptions)
+	require.NotErrorIs(t, err, rocketstore.ErrCorrupt)
+	require.ErrorContains(t, err, "mappedFileSizeCommitLog")
+}

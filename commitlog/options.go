@@ -116,5 +116,5 @@ func (o *Options) withDefaults() (Options, error) {
 	if c.FlushEvery < 0 || c.FlushPages < 0 || c.FlushThorough < 0 || c.SyncTimeout < 0 {
 		errs = append(errs, errors.New("commitlog: a flush option is negative"))
 	}
-	return c, errors.Join(errs...)
+	return c, remedy.WrongOptions(errors.Join(errs...))
 }

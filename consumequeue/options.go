@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -59,7 +60,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	return opts, errors.Join(errs...)
+	return opts, remedy.WrongOptions(errors.Join(errs...))
 }
 
 // segmentOptions returns the options for the segments of each queue.

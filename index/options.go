@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
 // Options configure an [Index]. The zero value, and nil, mean the defaults below.
@@ -49,7 +50,7 @@ func (o *Options) withDefaults() (Options, error) {
 		errs = append(errs, fmt.Errorf("modes %v and %v: want permission bits only", r.FileMode, r.DirMode))
 	}
 	if len(errs) > 0 {
-		return r, fmt.Errorf("index options: %w", errors.Join(errs...))
+		return r, remedy.WrongOptions(fmt.Errorf("index options: %w", errors.Join(errs...)))
 	}
 	if r.Dialect == nil {
 		r.Dialect = dialect.V49()

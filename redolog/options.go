@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -43,8 +44,8 @@ func (o *Options) withDefaults() (Options, error) {
 		out.Logger = slog.New(slog.DiscardHandler)
 	}
 	if out.SegmentSize < 0 || out.SegmentSize%UnitSize != 0 {
-		return Options{}, fmt.Errorf("transaction redo log: segment size %d: must be a positive multiple of the unit's %d bytes",
-			out.SegmentSize, UnitSize)
+		return Options{}, remedy.WrongOptions(fmt.Errorf("transaction redo log: segment size %d: must be a positive multiple of the unit's %d bytes",
+			out.SegmentSize, UnitSize))
 	}
 	return out, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -173,6 +174,10 @@ func (c *Copy) prepareStore(ctx context.Context, m *master) (opener, error) {
 			return nil, err
 		}
 		s, err := rocketstore.OpenContext(inside.ObeyNote(ctx, keeps == ""), c.Dir, &o)
+		if wrong, ok := errors.AsType[*remedy.ContradictionError](err); ok && wrong.Option == "SegmentSize" { // the caller cannot change it
+			return nil, &remedy.ContradictionError{Option: wrong.Option, File: wrong.File, Err: fmt.Errorf(
+				"the master has segments of %d bytes, but this copy was made with another size; copy into an empty directory", o.SegmentSize)}
+		}
 		if err == nil {
 			inside.Of(s).Compactor.KnowUpTo(0)
 		}

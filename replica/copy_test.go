@@ -288,6 +288,20 @@ func TestOtherKindsOfBrokersAreRefusedByName(t *testing.T) {
 	}
 }
 
+func TestACopyOfAnotherSegmentSizeIsNoDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, disk := startJavaMaster(t), memfs.New()
+		o := small(disk)
+		o.SegmentSize *= 2
+		other := open(t, "", o)
+		put(t, other, "a", 1)
+		require.NoError(t, other.Close(t.Context()))
+		err := m.copyTo(disk).Run(t.Context())
+		require.ErrorIs(t, err, rocketstore.ErrOptions)
+		require.ErrorContains(t, err, "copy into an empty directory")
+	})
+}
+
 func TestOnlyChangedTablesAreWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, disk := startJavaMaster(t), crashfs.New(memfs.New())

@@ -3,10 +3,10 @@ package replicated
 import (
 	"cmp"
 	"errors"
-	"fmt"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
 // Layout holds the store options that belong to the group. The first four shape the log, so all members must share them.
@@ -30,10 +30,15 @@ func layoutOf(o rocketstore.Options) Layout {
 	}
 }
 
+// layoutSizes returns the options of a layout that give files their lengths.
+func layoutSizes() []remedy.Option {
+	return []remedy.Option{"SegmentSize", "QueueSegmentSize", "StateSegmentSize", "RedoSegmentSize", "IndexSlots", "IndexEntries"}
+}
+
 // fill returns o with the layout filled in, or an error if o contradicts the group.
 func (l *Layout) fill(o rocketstore.Options) (rocketstore.Options, error) {
 	if o.DelayLevels != "" {
-		levels, err := derive.ParseDelayLevels(o.DelayLevels)
+		levels, err := derive.ParseLevelsOption(o.DelayLevels)
 		if err != nil {
 			return o, err
 		}
@@ -42,14 +47,14 @@ func (l *Layout) fill(o rocketstore.Options) (rocketstore.Options, error) {
 	o.QueueSegmentSize = cmp.Or(o.QueueSegmentSize, l.QueueSegmentSize)
 	o.StateSegmentSize, o.RedoSegmentSize = cmp.Or(o.StateSegmentSize, l.StateSegmentSize), cmp.Or(o.RedoSegmentSize, l.RedoSegmentSize)
 	o.IndexSlots, o.IndexEntries = cmp.Or(o.IndexSlots, l.IndexSlots), cmp.Or(o.IndexEntries, l.IndexEntries)
-	err := errors.Join(adopt("dialect", &o.Dialect, l.Dialect), adopt("transaction engine", &o.Transactions, l.Transactions),
-		adopt("segment size", &o.SegmentSize, l.SegmentSize), adopt("delay levels", &o.DelayLevels, l.DelayLevels))
+	err := errors.Join(adopt("Dialect", &o.Dialect, l.Dialect), adopt("Transactions", &o.Transactions, l.Transactions),
+		adopt("SegmentSize", &o.SegmentSize, l.SegmentSize), adopt("DelayLevels", &o.DelayLevels, l.DelayLevels))
 	return o, err
 }
 
-func adopt[T comparable](what string, own *T, group T) error {
+func adopt[T comparable](what remedy.Option, own *T, group T) error {
 	if *own = cmp.Or(*own, group); *own != group {
-		return fmt.Errorf("this member is set to %s %v, but the group has %v: remove the setting", what, *own, group)
+		return remedy.WrongOptions(remedy.Errorf("this member is set to %v %v, but the group has %v: remove the setting", what, *own, group))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
 )
@@ -52,9 +53,9 @@ func TestConflictsAreExplained(t *testing.T) {
 		"each have data":        func(g *group) { g.fill(1); g.fill(2) },
 		"the same name":         func(g *group) { g.opts[2].Name = "other" },
 		"another list of peers": func(g *group) { g.opts[2].Peers = g.opts[2].Peers[1:] },
-		"segment size 8192":     func(g *group) { g.opts[2].Store.SegmentSize = 8192 },
-		"dialect 5.3":           func(g *group) { g.opts[2].Store.Dialect = "5.3" },
-		"delay levels 1s 2s":    func(g *group) { g.opts[2].Store.DelayLevels = "1s 2s" },
+		"SegmentSize 8192":      func(g *group) { g.opts[2].Store.SegmentSize = 8192 },
+		"Dialect 5.3":           func(g *group) { g.opts[2].Store.Dialect = "5.3" },
+		"DelayLevels 1s 2s":     func(g *group) { g.opts[2].Store.DelayLevels = "1s 2s" },
 	} {
 		t.Run(want, func(t *testing.T) {
 			g := newGroup(t)
@@ -65,6 +66,30 @@ func TestConflictsAreExplained(t *testing.T) {
 			})
 			require.False(t, IsMember(g.opts[2].Dir))
 		})
+	}
+}
+
+func TestAWrongOptionStopsAMemberAndRemovesNothing(t *testing.T) {
+	g := startGroup(t)
+	g.put("T", 3)
+	g.requireEqual(0, 1, 2)
+	g.kill(0, 1, 2)
+	right := g.opts[2].Store
+	before := golden.Snapshot(t, g.opts[2].Dir)
+	for want, change := range map[string]func(o *rocketstore.Options){
+		"SegmentSize 1048576":  func(o *rocketstore.Options) { o.SegmentSize = 1 << 20 },
+		"QueueSegmentSize 140": func(o *rocketstore.Options) { o.QueueSegmentSize = 140 },
+		"IndexSlots 3":         func(o *rocketstore.Options) { o.IndexSlots = 3 },
+		"LogDirs":              func(o *rocketstore.Options) { o.LogDirs = []string{t.TempDir()} },
+	} {
+		g.opts[2].Store = right
+		change(&g.opts[2].Store)
+		g.start(2)
+		err := g.failure(2)
+		require.ErrorIs(t, err, rocketstore.ErrOptions)
+		require.NotErrorIs(t, err, rocketstore.ErrCorrupt)
+		require.ErrorContains(t, err, want)
+		require.Equal(t, before, golden.Snapshot(t, g.opts[2].Dir))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
 // PortOffset is the distance from the port in a member's address up to the port that members talk on.
@@ -87,7 +88,7 @@ func (o *Options) withDefaults() (Options, error) {
 	case c.Dir == "" || c.Name == "":
 		return c, errors.New("a member needs a directory and the name of its group")
 	case c.Store.FS != nil || c.Store.ReadOnly || len(c.Store.Tables) > 0:
-		return c, errors.New("a member does not support Store.FS, Store.ReadOnly or Store.Tables")
+		return c, remedy.WrongOptions(errors.New("a member does not support Store.FS, Store.ReadOnly or Store.Tables"))
 	case !slices.Contains(c.Peers, c.Self):
 		return c, fmt.Errorf("this member's address %q is not among the peers %v", c.Self, c.Peers)
 	case c.ElectionTimeout < minElectionTimeout:

@@ -49,7 +49,7 @@ func (r replicator) Membership() *compactor.Membership {
 // loadPolicy prepares the opening of the store. It takes the sizes out of the options, because the group's outrank them.
 func (m *Member) loadPolicy(o *rocketstore.Compaction) error {
 	if _, err := compactlog.SizesFor(o.SegmentSize, o.QueueSegmentSize); err != nil {
-		return err
+		return compactor.WrongSizes(err)
 	}
 	o.SegmentSize, o.QueueSegmentSize = 0, 0
 	saved, err := compacted.Load(mappedfile.IOFS(mappedfile.ReadFS(m.opts.Dir, layout.Queues)))

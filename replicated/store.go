@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -34,8 +35,7 @@ func (m *Member) openStore() error {
 	}
 	o.Retention.Usage, o.Recovery.OnDamage = m.fullestDisk, recovery.Refuse
 	machine, err := rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
-	_, refused := errors.AsType[*recovery.RefusedError](err)
-	if refused || errors.Is(err, rocketstore.ErrCorrupt) || err == nil && m.needsMending(machine.Store()) {
+	if m.isDamage(err, o) || err == nil && m.needsMending(machine.Store()) {
 		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", cmp.Or(err, rocketstore.ErrCorrupt))
 		if err == nil {
 			_ = machine.Store().Abandon() // what it wrote is removed next
@@ -53,6 +53,16 @@ func (m *Member) openStore() error {
 		m.machine.Store(machine)
 	}
 	return err
+}
+
+// isDamage reports whether opening the store with o has failed because of damage. The store was made with the member's layout,
+// so a file that contradicts a size of the layout is damaged too.
+func (m *Member) isDamage(err error, o rocketstore.Options) bool {
+	if c, ok := errors.AsType[*remedy.ContradictionError](err); ok {
+		return slices.Contains(layoutSizes(), c.Option) && layoutOf(o) == m.identity.Layout
+	}
+	_, refused := errors.AsType[*recovery.RefusedError](err)
+	return refused || errors.Is(err, rocketstore.ErrCorrupt)
 }
 
 const gapAdvice = "only a lone broker serves a log with a gap (for a member, run `storectl members recover --plain`); " +

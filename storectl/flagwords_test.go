@@ -30,3 +30,26 @@ func TestOptionsAreNamedAsFlags(t *testing.T) {
 		require.NotRegexp(t, goName, out+errOut)
 	}
 }
+
+// A flag that contradicts a file is a refusal of the store, as damage is. Any other wrong flag is trouble.
+func TestWrongFlagsKeepTheirExitStatus(t *testing.T) {
+	t.Parallel()
+	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
+	for _, c := range []struct {
+		flag, value string
+		status      int
+	}{
+		{"--segment-size", "4096", 1},
+		{"--index-slots", "7", 1},
+		{"--commitlog", t.TempDir(), 1},
+		{"--dialect", "3.1", 2},
+		{"--queue-segment-size", "-5", 2},
+	} {
+		status, out, errOut := call(t, "recover", dir, c.flag, c.value)
+		require.Equal(t, c.status, status, out+errOut)
+		require.Contains(t, out+errOut, c.flag)
+	}
+	status, out, _ := call(t, "plan", dir, "--json", "--segment-size", "4096")
+	require.Equal(t, 1, status)
+	require.Contains(t, out, `"kind":"contradiction","file":"commitlog/00000000000000000000"`)
+}

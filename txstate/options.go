@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -58,7 +59,7 @@ func (o *Options) withDefaults() (Options, error) {
 		errs = append(errs, fmt.Errorf("MaxFill %d is negative", out.MaxFill))
 	}
 	if err := errors.Join(errs...); err != nil {
-		return Options{}, fmt.Errorf("transaction state table: %w", err)
+		return Options{}, remedy.WrongOptions(fmt.Errorf("transaction state table: %w", err))
 	}
 	return out, nil
 }

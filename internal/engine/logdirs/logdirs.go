@@ -30,7 +30,7 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 		if noted.Store == resolved(dir) {
 			log.Dirs, log.ReadOnly = noted.Dirs, noted.ReadOnly
 		} else if files, err := logFiles(own); err != nil || len(files) == 0 { // else it is a copy with a log of its own
-			return nil, errors.Join(err, wrongLog("the log was in %v before the store was moved or copied from %s: name the directories (%v)",
+			return nil, errors.Join(err, wrongDirs("the log was in %v before the store was moved or copied from %s: name the directories (%v)",
 				noted.Dirs, noted.Store, remedy.LogDirs))
 		}
 	}
@@ -127,8 +127,14 @@ func loadNote(dir string) (_ *config.Marker, err error) {
 	return note, nil
 }
 
+// wrongLog returns the error for a log that is missing or incomplete.
 func wrongLog(format string, args ...any) error {
 	return &mappedfile.CorruptError{File: recovery.CommitLogDir, Err: remedy.Errorf(format, args...)}
+}
+
+// wrongDirs returns the error for options that do not lead to the log.
+func wrongDirs(format string, args ...any) error {
+	return &remedy.ContradictionError{Option: remedy.LogDirs, File: recovery.CommitLogDir, Err: remedy.Errorf(format, args...)}
 }
 
 // checkLog fails if a log directory is missing or part of the log is elsewhere. Continuing would start an empty log,
@@ -145,6 +151,9 @@ func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
 		files, err := logFiles(d)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
+			if !slices.Contains(known, d) && slices.Contains(log.ReadOnly, d) {
+				return wrongDirs("its directory %s is not there: mount its disk, or correct the path (%v)", d, remedy.Option("ReadOnlyLogDirs"))
+			}
 			if d != own && slices.Contains(known, d) || slices.Contains(log.ReadOnly, d) {
 				return wrongLog("its directory %s is not there: mount its disk; or name the directories that hold the log now (%v)", d, remedy.LogDirs)
 			}
@@ -210,7 +219,7 @@ func checkLeftOut(known, chosen []string, starts []int64) error {
 		}
 		for _, f := range files {
 			if f.start >= first && !slices.Contains(starts, f.start) {
-				return wrongLog("segment %s is in %s, which is not among the log directories %v: name it too (%v), or move its files there",
+				return wrongDirs("segment %s is in %s, which is not among the log directories %v: name it too (%v), or move its files there",
 					mappedfile.SegmentName(f.start), d, chosen, remedy.LogDirs)
 			}
 		}

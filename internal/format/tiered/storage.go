@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -46,6 +47,9 @@ func Load(store mappedfile.FS, named string) (*Storage, error) {
 	if e, ok := errors.AsType[*NotFoundError](err); ok && named == "" {
 		s := &Storage{fsys: store, notFound: e, floors: new(floors), notices: []Notice{{File: MetadataFile, Text: e.Error(), Loss: true}}}
 		return s, s.floors.load(store)
+	}
+	if _, ok := errors.AsType[*NotFoundError](err); ok {
+		return nil, remedy.WrongOptions(err)
 	}
 	if d == nil {
 		return nil, err

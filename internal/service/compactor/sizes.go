@@ -3,10 +3,12 @@ package compactor
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"log/slog"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -33,11 +35,26 @@ func ChooseSizes(fsys mappedfile.FS, asked, noted compactlog.Sizes, logger *slog
 		return asked, err
 	}
 	if _, other := compactlog.Open(fsys, compactlog.Options{ReadOnly: true, Sizes: defaultSizes()}); other != nil {
-		return asked, err
+		return asked, contradiction(err)
 	}
 	logger.Warn("the compaction files keep their default sizes; the settings apply once no such file is left",
 		"file", compactlog.Root, "sizes", defaultSizes(), "settings", asked)
 	return asked, nil
+}
+
+// sizeOptions names the two options in errors.
+const sizeOptions = "Compaction.SegmentSize and Compaction.QueueSegmentSize"
+
+// WrongSizes names the options in an error of [compactlog.SizesFor].
+func WrongSizes(err error) error { return remedy.WrongOptions(fmt.Errorf("%s: %w", sizeOptions, err)) }
+
+// contradiction blames the options if compactlog.Open has refused their sizes. It returns any other error unchanged.
+func contradiction(err error) error {
+	refusal, ok := errors.AsType[*mappedfile.CorruptError](err)
+	if !ok || refusal.File != compactlog.Root {
+		return err
+	}
+	return &remedy.ContradictionError{Option: "Compaction", File: refusal.File, Err: fmt.Errorf("%w (%s)", refusal.Err, sizeOptions)}
 }
 
 // shownSizes returns the sizes of the files if they show a choice, or zeros. [Service.Open] reports what is unreadable.

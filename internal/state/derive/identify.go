@@ -137,6 +137,23 @@ func (id *Identity) sampleIndex(fsys mappedfile.FS) error {
 	return nil
 }
 
+// IndexLength returns the length in bytes that all index files have, and one of them. It returns 0 if the lengths differ.
+func IndexLength(fsys mappedfile.FS) (length int64, file string) {
+	entries, _ := fsys.ReadDir(IndexDir) // Identify has reported any error
+	for _, e := range entries {
+		_, isIndex := index.ParseFileName(e.Name())
+		info, err := e.Info()
+		switch {
+		case !isIndex || err != nil || info.Size() == 0:
+		case length != 0 && info.Size() != length:
+			return 0, ""
+		default:
+			length, file = info.Size(), path.Join(IndexDir, e.Name())
+		}
+	}
+	return length, file
+}
+
 // addIndexFile reads the header and the first entries of an index file.
 func (e *evidence) addIndexFile(fsys mappedfile.FS, name string, shape index.Shape) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)

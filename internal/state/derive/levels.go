@@ -45,6 +45,15 @@ func ParseDelayLevels(s string) (DelayLevels, error) {
 	return levels, nil
 }
 
+// ParseLevelsOption is [ParseDelayLevels] with an error that names the option, and matches [remedy.ErrOptions].
+func ParseLevelsOption(s string) (DelayLevels, error) {
+	levels, err := ParseDelayLevels(s)
+	if err != nil {
+		return nil, remedy.WrongOptions(remedy.Errorf("%v: %w", remedy.Option("DelayLevels"), err))
+	}
+	return levels, nil
+}
+
 // DeliverAt returns the delivery time of a message stored at storeTime, both in milliseconds. As in RocketMQ, a
 // level that is too high counts as the last level, and a level below 1 as one second.
 func (d DelayLevels) DeliverAt(level int, storeTime int64) int64 {
@@ -101,7 +110,7 @@ type LevelSources struct {
 	Shown []ShownDelay
 }
 
-// LearnLevels sets Levels to the levels of the stored messages. It returns a [*mappedfile.CorruptError] if a unit
+// LearnLevels sets Levels to the levels of the stored messages. It returns a [*remedy.ContradictionError] if a unit
 // contradicts from.Asked.
 func (d *Deriver) LearnLevels(from LevelSources) error {
 	if _, err := ParseDelayLevels(from.Noted); err != nil {
@@ -138,7 +147,7 @@ func (d *Deriver) LearnLevels(from LevelSources) error {
 
 func contradictedLevels(s ShownDelay, told time.Duration) error {
 	queue := path.Join(QueueDir, names.ScheduleTopic, strconv.Itoa(s.Level-1))
-	return &mappedfile.CorruptError{File: queue, Offset: s.QueueOffset * consumequeue.UnitSize, Err: remedy.Errorf(
+	return &remedy.ContradictionError{Option: "DelayLevels", File: queue, Offset: s.QueueOffset * consumequeue.UnitSize, Err: remedy.Errorf(
 		"the message at %d waits for %s, but level %d of %v is %s; nothing was changed. "+
 			"Leave %[4]v out to keep the delivery times, or move this folder away to have them computed again",
 		s.PhysicalOffset, levelText(s.Delay), s.Level, remedy.Option("DelayLevels"), levelText(told))}

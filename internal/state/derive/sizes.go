@@ -29,6 +29,8 @@ type Size struct {
 
 	impossible bool  // Bytes does not divide the name of the only such file, or ends inside a unit
 	longest    int64 // if every file was cut short and Bytes comes from other evidence: the length of the longest
+	uneven     bool  // Bytes does not fit all names, or nothing confirms it and other files have other lengths
+	chained    bool  // one file starts Bytes after another, which no cut can feign
 }
 
 // Or returns the size to use, given the size in the store's note. The note wins if there is no file, or if the files
@@ -38,6 +40,18 @@ func (s Size) Or(noted int64) int64 {
 		return noted
 	}
 	return s.Bytes
+}
+
+// Sound reports whether Bytes is the size that the store was written with, and not the result of damage. noted is the size in the
+// store's note or 0, and standard is RocketMQ's default. RocketMQ may have written the files again since the note was saved.
+func (s Size) Sound(noted, standard int64) bool {
+	switch {
+	case s.impossible || s.longest > 0:
+		return false
+	case s.Bytes == noted:
+		return true
+	}
+	return !s.uneven && (noted == 0 || s.chained || s.Bytes == standard)
 }
 
 // Sized returns a note with the sizes that new derived files get: those that the files show, or else the noted ones.
@@ -157,7 +171,10 @@ func CommonSize(files []Segment) Size {
 	}
 	f := files[slices.IndexFunc(files, func(f Segment) bool { return f.Length == best })]
 	alone := count[best] == 1 && confirmed[best] == 0
-	return Size{Bytes: best, File: f.File, Alone: alone, impossible: best%unit != 0 || alone && f.Start%best != 0}
+	return Size{
+		Bytes: best, File: f.File, Alone: alone, impossible: best%unit != 0 || alone && f.Start%best != 0,
+		uneven: fits(best) == 0 || confirmed[best] == 0 && len(sizes) > 1, chained: confirmed[best] > 0,
+	}
 }
 
 // unitOf returns a number of bytes that divides the size of a segment.

@@ -1,12 +1,12 @@
 package derive
 
 import (
-	"fmt"
 	"io/fs"
 	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -17,7 +17,8 @@ func CheckLine(id *Identity, note *config.Marker, requested string) error {
 	}
 	id.Weigh(note.Dialect, note.TransactionEngine == StateTableEngine)
 	if requested != "" && !AllowsLine(id, requested) {
-		return fmt.Errorf("dialect %s requested, but the directory was written by %s: %s", requested, id.Line, id.Why)
+		return remedy.WrongOptions(remedy.Errorf("%v %s requested, but the directory was written by %s: %s; leave the option out, or set it to %[3]s",
+			remedy.Option("Dialect"), requested, id.Line, id.Why))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -100,6 +101,8 @@ func (a *App) Complain(err error) {
 			"\nfree some space on that disk; if a store fills it, storectl expire deletes its oldest messages"
 	}
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
+		p.File, p.Offset = c.File, c.Offset
+	} else if c, ok := errors.AsType[*remedy.ContradictionError](err); ok {
 		p.File, p.Offset = c.File, c.Offset
 	}
 	if a.JSON {

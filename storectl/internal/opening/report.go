@@ -46,6 +46,8 @@ func Refusal(a *cli.App, err error) *WarningRow {
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
 		row.File, row.Offset = c.File, c.Offset
 		row.Text += adviceForFile(a, c)
+	} else if c, ok := errors.AsType[*remedy.ContradictionError](err); ok {
+		row.File, row.Offset = c.File, c.Offset
 	}
 	return row
 }

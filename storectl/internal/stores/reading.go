@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
@@ -94,6 +95,8 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) er
 	logs, err := r.Logs(name)
 	if c, ok := errors.AsType[*mappedfile.CorruptError](err); ok { // print it now, because a verb may read several stores
 		err = &mappedfile.CorruptError{File: c.File, Offset: c.Offset, Err: errors.New(store.ErrorText(c.Err))}
+	} else if c, ok := errors.AsType[*remedy.ContradictionError](err); ok {
+		err = &remedy.ContradictionError{Option: c.Option, File: c.File, Offset: c.Offset, Err: errors.New(store.ErrorText(c.Err))}
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/repair"
@@ -120,7 +121,7 @@ func (w *Writing) RequireStore(dir string) error {
 		return err
 	}
 	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: w.Options.LogDirs})
-	if errors.Is(err, mappedfile.ErrCorrupt) {
+	if errors.Is(err, mappedfile.ErrCorrupt) || isContradiction(err) {
 		return nil // opening the store reports the missing log
 	}
 	if err != nil {
@@ -140,5 +141,11 @@ func (w *Writing) RequireStore(dir string) error {
 // IsRefusal reports whether opening failed because of the store's content.
 func IsRefusal(err error) bool {
 	var refused *recovery.RefusedError
-	return errors.As(err, &refused) || errors.Is(err, mappedfile.ErrCorrupt) && !errors.Is(err, fs.ErrPermission)
+	return errors.As(err, &refused) || (errors.Is(err, mappedfile.ErrCorrupt) || isContradiction(err)) && !errors.Is(err, fs.ErrPermission)
+}
+
+// isContradiction reports whether an option contradicts a file of the store.
+func isContradiction(err error) bool {
+	_, ok := errors.AsType[*remedy.ContradictionError](err)
+	return ok
 }
