@@ -27,7 +27,7 @@ var (
 	// ErrNotMended reports damage in a member of a group while another member may have a sound copy. The reader has not
 	// passed the message. The error does not match ErrCorrupt.
 	ErrNotMended = reader.ErrNotMended
-	// ErrLocked reports that another writer has the directory.
+	// ErrLocked reports that another writer has the directory. [Options].LockWait makes Open wait for it.
 	ErrLocked = mappedfile.ErrLocked
 	// ErrMember reports that a directory cannot be written alone, because it belongs to a group.
 	ErrMember = errors.New("the directory belongs to a member of a broker group (" + MemberFile +

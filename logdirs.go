@@ -1,11 +1,11 @@
 package rocketstore
 
 import (
-	"io"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -17,11 +17,11 @@ func OpenDir(dir string, o *Options) (mappedfile.FS, error) {
 	if o == nil {
 		o = &Options{}
 	}
-	log, err := logdirs.Find(dir, o.LogDirs, o.ReadOnlyLogDirs)
+	d, err := storedir.Place{Dir: dir, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs}.Open(o.ReadOnly)
 	if err != nil {
 		return nil, err
 	}
-	return mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: o.ReadOnly, Elsewhere: log})
+	return d.FS, nil
 }
 
 // FindLog returns the commit log directories of the store in dir, from the options or else from the store's note.
@@ -38,20 +38,9 @@ func FindLog(dir string, o *Options) ([]string, error) {
 	return slices.Concat(log.Dirs, log.ReadOnly), nil
 }
 
-// openDir opens the file system, unless the options provide one.
-func (s *opener) openDir(dir string, readOnly bool) (err error) {
-	if s.fsys != nil {
-		return nil
-	}
-	s.dir = dir
-	if s.logDir, err = logdirs.Find(dir, s.opts.LogDirs, s.opts.ReadOnlyLogDirs); err != nil {
-		return err
-	}
-	if s.fsys, err = mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: readOnly, Elsewhere: s.logDir}); err != nil {
-		return err
-	}
-	s.ownFS = s.fsys.(io.Closer)
-	return nil
+// place returns where the options put the store of dir.
+func (o *Options) place(dir string) storedir.Place {
+	return storedir.Place{Dir: dir, FS: o.FS, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs}
 }
 
 // makeLogDirs creates the log directories before the note lists them. After that, a missing directory means an

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
@@ -25,13 +26,14 @@ import (
 // Open opens the store in dir, or creates one. Unless it is read-only, it takes the writer's lock and recovers.
 //
 // These errors leave the store unchanged:
-//   - [ErrLocked]: another writer has the directory;
+//   - [ErrLocked]: another writer has the directory, and has not closed it within [Options].LockWait;
 //   - [ErrOptions]: an option is invalid, or contradicts the store;
 //   - a [*recovery.RefusedError]: damage needs a decision; see [Options].Recovery;
 //   - a [*mappedfile.CorruptError] for a file of the wrong type or length, or a missing directory of the log.
 func Open(dir string, o *Options) (*Store, error) { return OpenContext(context.Background(), dir, o) }
 
-// OpenContext is Open with a context that can cancel recovery. The next Open completes a cancelled recovery.
+// OpenContext is Open with a context that can end the wait for the lock, and cancel recovery. The next Open completes a
+// cancelled recovery.
 func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
@@ -43,19 +45,48 @@ func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 // openWith opens a store in the role that newRole returns.
 func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store) role) (*Store, error) {
 	defer badnews.Flush(opts.Logger)
+	d, err := newOpener(dir, opts, newRole, nil).openDir(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := openInAttempts(ctx, func(try *attempt) *opener {
+		s := newOpener(dir, opts, newRole, try)
+		s.fsys, s.logDir = d.FS, d.Log
+		return s
+	})
+	if err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	s.lock, s.ownFS = d.Lock, d.OwnFS
+	return s, nil
+}
+
+// openDir opens the directory. Unless the store is read-only, it takes the writer's lock.
+func (s *opener) openDir(ctx context.Context) (*storedir.Dir, error) {
+	place := s.opts.place(s.dir)
+	if s.opts.ReadOnly {
+		return place.Open(true)
+	}
+	return storedir.Waiter{Place: place, Wait: s.opts.LockWait, Logger: s.opts.Logger}.Lock(ctx, s.checkPlaces)
+}
+
+// openInAttempts opens the store, and tries again after the failures that have a way out. The caller holds the lock throughout,
+// so no waiting writer gets between two attempts.
+func openInAttempts(ctx context.Context, next func(*attempt) *opener) (*Store, error) {
 	try := attempt{obeysNote: inside.ObeysNote(ctx)}
-	s, err := openStore(ctx, dir, opts, newRole, &try)
+	first := next(&try)
+	s, err := first.openStore(ctx)
 	if try.collected {
-		s, err = openStore(ctx, dir, opts, newRole, &try)
+		s, err = next(&try).openStore(ctx)
 	}
 	if errors.Is(err, ErrDiskFull) && errors.Is(err, mappedfile.ErrFault) {
 		// A full copy-on-write disk cannot repair the last index file in place. Rebuilding it frees its space first.
 		try.ignoreIndexMark = true
-		s, err = openStore(ctx, dir, opts, newRole, &try)
+		s, err = next(&try).openStore(ctx)
 	}
-	if errors.Is(err, ErrDiskFull) && !opts.ReadOnly {
+	if errors.Is(err, ErrDiskFull) && !first.opts.ReadOnly {
 		try.useReserve = true
-		return openStore(ctx, dir, opts, newRole, &try)
+		return next(&try).openStore(ctx)
 	}
 	return s, err
 }
@@ -68,32 +99,39 @@ type attempt struct {
 	obeysNote       bool // see inside.ObeyNote
 }
 
-func openStore(ctx context.Context, dir string, opts Options, newRole func(*Store) role, try *attempt) (*Store, error) {
-	s := &opener{Store: &Store{opts: opts, fsys: opts.FS, inherited: map[*consumequeue.Queue]bool{}}, attempt: try}
-	s.role = newRole(s.Store)
-	if err := s.openDir(dir, opts.ReadOnly); err != nil {
-		return nil, err
+func newOpener(dir string, opts Options, newRole func(*Store) role, try *attempt) *opener {
+	s := &opener{Store: &Store{opts: opts, inherited: map[*consumequeue.Queue]bool{}}, attempt: try}
+	if opts.FS == nil {
+		s.dir = dir
 	}
-	if err := s.open(ctx); err != nil {
+	s.role = newRole(s.Store)
+	return s
+}
+
+// openStore makes one attempt. After an error, the files in the directory are closed again.
+func (s *opener) openStore(ctx context.Context) (*Store, error) {
+	err := s.open(ctx)
+	if err != nil {
 		return nil, errors.Join(err, s.release())
 	}
 	return s.Store, nil
 }
 
-// Plan returns what opening dir for writing would do, and the files that would change. It changes nothing.
+// Plan returns what opening dir for writing would do, and the files that would change. It changes nothing, and takes no lock.
 func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []recovery.Change, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
 		return nil, nil, err
 	}
 	opts.ReadOnly = false // so that a store that can only be read is refused
-	s := &opener{Store: &Store{opts: opts, fsys: opts.FS}, attempt: &attempt{}}
-	s.role = newLoneRole(s.Store)
-	if err := s.openDir(dir, true); err != nil {
+	home, err := opts.place(dir).Open(true)
+	if err != nil {
 		return nil, nil, err
 	}
+	s := newOpener(dir, opts, newLoneRole, &attempt{})
+	s.fsys, s.logDir, s.ownFS = home.FS, home.Log, home.OwnFS
 	defer func() { _ = s.release() }() // nothing was written
-	if err := s.checkPlaces(); err != nil {
+	if err := s.checkPlaces(s.fsys); err != nil {
 		return nil, nil, err
 	}
 	if err := s.identify(); err != nil {
@@ -128,16 +166,8 @@ type opener struct {
 	*attempt
 }
 
-// open runs the steps of opening. After an error the caller releases the files and the lock.
+// open runs the steps of opening. After an error the caller releases the files.
 func (s *opener) open(ctx context.Context) error {
-	if !s.opts.ReadOnly {
-		if err := s.checkPlaces(); err != nil {
-			return err
-		}
-		if err := s.acquireLock(); err != nil {
-			return err
-		}
-	}
 	if err := s.identify(); err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package rocketstore
 
 import (
 	"errors"
-	"os"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -19,25 +18,6 @@ import (
 	"github.com/rocketstore/rocketstore/redolog"
 	"github.com/rocketstore/rocketstore/txstate"
 )
-
-// acquireLock takes the writer's lock and fills the lock file as RocketMQ does.
-func (s *opener) acquireLock() error {
-	lock, err := s.fsys.Lock(recovery.LockFile)
-	if err != nil {
-		return err
-	}
-	s.lock = lock
-	f, err := s.fsys.OpenFile(recovery.LockFile, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	size, err := f.Size()
-	if err == nil && size == 0 {
-		// The lock works without the content. The disk may be full, and Windows refuses writes to a locked byte.
-		_, _ = f.WriteAt([]byte("lock"), 0)
-	}
-	return errors.Join(err, f.Close())
-}
 
 // openParts opens log, queues and index without repairing them.
 func (s *opener) openParts() (*recovery.Parts, error) {

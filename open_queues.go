@@ -100,7 +100,7 @@ func (s *opener) restartDeleted() {
 // adoptEnds gives the queues of a read-only store the ends that opening for writing would. A member gets its lost messages
 // back from its group, so only the saved ends count there. Like resumeEnds, it runs before and after the services are created.
 func (s *opener) adoptEnds() (err error) {
-	if errors.Is(s.role.checkDir(), ErrMember) {
+	if errors.Is(s.role.checkDir(s.fsys), ErrMember) {
 		ends.New(s.idle).Raise(s.queues, false)
 	} else {
 		s.raiseEnds()

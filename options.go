@@ -35,6 +35,9 @@ type Options struct {
 	TieredDir string
 	// ReadOnly opens the store without the lock. Nothing is created, changed or repaired.
 	ReadOnly bool
+	// LockWait is how long Open waits for another writer to close the store, as in a rolling deployment. Then it fails with
+	// [ErrLocked]. Default: it fails at once. Waiting writers get the store in no particular order. ReadOnly never waits.
+	LockWait time.Duration
 	// Dialect is "3.1", "4.9" or "5.3". Default: the line that wrote the directory, or "4.9" for a new store.
 	Dialect string
 
@@ -196,6 +199,7 @@ func (o *Options) checkNumbers() (errs []error) {
 		{"MaxMapped", int64(o.MaxMapped)},
 		{"DedupWindow", int64(o.DedupWindow)},
 		{"Compaction.Every", int64(o.Compaction.Every)},
+		{"LockWait", int64(o.LockWait)},
 		{"SyncTimeout", int64(o.SyncTimeout)},
 		{"FlushEvery", int64(o.FlushEvery)},
 		{"CheckpointEvery", int64(o.CheckpointEvery)},

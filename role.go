@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // role holds all that differs between a lone store and a member of a broker group. No other code here asks which one it is.
@@ -28,7 +29,7 @@ type role interface {
 	leads() bool
 
 	// checkDir refuses a directory that this role must not write.
-	checkDir() error
+	checkDir(fsys mappedfile.FS) error
 	// configure sets where the writer sends changes, and how large they may be.
 	configure(w *write.Writer)
 	// resume decides at which offsets the queues continue after recovery.

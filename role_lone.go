@@ -84,8 +84,8 @@ func (r loneRole) leads() bool { return true }
 
 func (r loneRole) resume(o *opener) error { return o.resumeEnds() }
 
-func (r loneRole) checkDir() error {
-	if isMember, _ := safefile.Exists(r.store.fsys, MemberFile); isMember {
+func (r loneRole) checkDir(fsys mappedfile.FS) error {
+	if isMember, _ := safefile.Exists(fsys, MemberFile); isMember {
 		return ErrMember
 	}
 	return nil

@@ -78,7 +78,7 @@ func (r *memberRole) sharesTables() bool { return true }
 
 func (r *memberRole) leads() bool { return r.leading.Load() }
 
-func (r *memberRole) checkDir() error { return nil }
+func (r *memberRole) checkDir(mappedfile.FS) error { return nil }
 
 func (r *memberRole) allowExpiry(before int64) error {
 	if err := r.replicator.Expire(before); err != nil {

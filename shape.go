@@ -275,8 +275,8 @@ func (s *opener) checkIndex(asked, shown, noted index.Shape, file string) error 
 }
 
 // checkPlaces refuses a store in which a file or folder has been replaced by something of another type.
-func (s *opener) checkPlaces() error {
-	if err := s.role.checkDir(); err != nil {
+func (s *opener) checkPlaces(fsys mappedfile.FS) error {
+	if err := s.role.checkDir(fsys); err != nil {
 		return err
 	}
 	files := []string{
@@ -287,7 +287,7 @@ func (s *opener) checkPlaces() error {
 	for _, t := range s.opts.Tables {
 		files = append(files, t.File())
 	}
-	return recovery.CheckPlaces(s.fsys, files...)
+	return recovery.CheckPlaces(fsys, files...)
 }
 
 // crcSampleSegments is how many of the last segments findPropertyCRC samples.

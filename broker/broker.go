@@ -57,6 +57,10 @@ type Broker struct {
 // New opens and recovers the store, and returns a broker that is not listening yet. An error names the invalid option
 // or file, and leaves nothing open.
 func New(ctx context.Context, o *Options) (*Broker, error) {
+	o, err := o.awaitStore(ctx)
+	if err != nil {
+		return nil, err
+	}
 	b, err := newBroker(ctx, o)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,10 @@ import (
 // Start listens, opens the store and serves until [Broker.Shutdown]. It waits up to three seconds for registration
 // with the name servers, and keeps trying in the background after that.
 func Start(ctx context.Context, o *Options) (*Broker, error) {
+	o, err := o.awaitStore(ctx)
+	if err != nil {
+		return nil, err
+	}
 	port, err := listenGRPC(ctx, o, nil)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/wire/ownaddr"
 )
 
@@ -22,6 +23,9 @@ func (o *Options) forMember(ctx context.Context) (Options, error) {
 	}
 	if d.ID != 0 {
 		errs = append(errs, errors.New("a group assigns brokerId itself: remove the setting"))
+	}
+	if d.Store.LockWait != 0 { // before the ports, which the old process may still have
+		errs = append(errs, storedir.ErrMemberWaits)
 	}
 	if d.haBypassesAccess() {
 		errs = append(errs, errors.New("the group's port has no access rules and no TLS: set haSecretFile or haTLSDir, or list the members in haAllowedAddresses"))

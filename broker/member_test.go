@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -93,6 +94,7 @@ func TestMemberOptionsAreChecked(t *testing.T) {
 		"want HOST:PORT":      {Name: "n", Peers: []string{a, "b"}},
 		"listed twice":        {Name: "n", Peers: []string{a, b, b}, Self: a},
 		"the port is set to":  {Name: "n", Peers: []string{a}, Self: a, Port: 1},
+		"Store.LockWait":      {Name: "n", Peers: []string{a}, Store: rocketstore.Options{LockWait: time.Second}},
 		"need one name":       {Peers: []string{a}},
 		"brokerId":            {Name: "n", Peers: []string{a}, ID: 1},
 		"haAllowedAddresses":  {Name: "n", Peers: []string{a}, ACL: true},

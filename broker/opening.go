@@ -1,12 +1,15 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"io"
 	"io/fs"
 	"path"
 	"strings"
+	"time"
 
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -74,4 +77,25 @@ func (b *Broker) logUnreadFiles(fsys mappedfile.FS, uploads string) error {
 // isKnownFile reports whether the broker uses an entry of the store directory or of config/. Backups count as known.
 func isKnownFile(name string) bool {
 	return layout.Of(name).Owner != layout.RocketMQ || strings.HasSuffix(name, layout.Backup)
+}
+
+// awaitStore waits for another writer to close the store, and returns the options with the rest of Store.LockWait. Opening the
+// store would wait too late: the broker has read the directory by then, and the old broker may have had its ports.
+func (o *Options) awaitStore(ctx context.Context) (*Options, error) {
+	if o == nil || o.Store.LockWait <= 0 || o.Store.ReadOnly {
+		return o, nil
+	}
+	d, err := o.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	w := storedir.Waiter{Place: storedir.Place{Dir: d.Dir, FS: d.Store.FS}, Wait: d.Store.LockWait, Logger: d.Store.Logger}
+	err = w.AwaitClosed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rest := *o
+	rest.Store.LockWait = max(w.Wait-time.Since(began), time.Millisecond)
+	return &rest, nil
 }

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/testport"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -109,4 +112,22 @@ func TestASizeThatContradictsTheStoreIsAWrongOption(t *testing.T) {
 	require.ErrorIs(t, err, rocketstore.ErrOptions)
 	require.NotErrorIs(t, err, rocketstore.ErrCorrupt)
 	require.ErrorContains(t, err, "mappedFileSizeCommitLog")
+}
+
+func TestABrokerWaitsForTheOldOneBeforeItOpensItsPort(t *testing.T) {
+	o := small("4.9")
+	o.Port = int(netip.MustParseAddrPort(testport.Addr(t)).Port())
+	old, err := broker.Start(t.Context(), &o)
+	require.NoError(t, err)
+	o.Store.LockWait = time.Millisecond
+	_, err = broker.Start(t.Context(), &o)
+	require.ErrorIs(t, err, rocketstore.ErrLocked)
+
+	stopped := make(chan error)
+	time.AfterFunc(10*time.Millisecond, func() { stopped <- old.Shutdown(t.Context()) })
+	o.Store.LockWait = time.Minute
+	b, err := broker.Start(t.Context(), &o)
+	require.NoError(t, <-stopped)
+	require.NoError(t, err)
+	require.NoError(t, b.Shutdown(t.Context()))
 }

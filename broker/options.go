@@ -101,6 +101,7 @@ type Options struct {
 	noCompaction bool // enableCompaction=false
 	tieredPlugIn bool // messageStorePlugIn asks for uploads
 	// Store holds the store's options. The broker sets Queued, Tables, StoreHost and the unset fields of Checks.
+	// With LockWait, a broker opens its ports only after the old one has closed the store. A member refuses LockWait.
 	Store rocketstore.Options
 
 	// SyncMaster answers sends that wait for replication with SLAVE_NOT_AVAILABLE instead of SEND_OK, because this broker

@@ -93,6 +93,13 @@ func TestAWrongOptionStopsAMemberAndRemovesNothing(t *testing.T) {
 	}
 }
 
+func TestAMemberRefusesLockWait(t *testing.T) {
+	const self = "127.0.0.1:1"
+	_, err := Start(t.Context(), &Options{Dir: t.TempDir(), Name: "n", Self: self, Peers: []string{self}, Store: rocketstore.Options{LockWait: 1}})
+	require.ErrorIs(t, err, rocketstore.ErrOptions)
+	require.ErrorContains(t, err, "LockWait")
+}
+
 func TestWipedMemberNeitherFoundsNorStandsInForItsPredecessor(t *testing.T) {
 	longtest.Only(t)
 	g := startGroup(t)

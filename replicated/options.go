@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
@@ -40,7 +41,7 @@ type Options struct {
 	// one member after the other; see [ProtectionState]. Default: none.
 	Protection Protection
 	// Store holds the store's options. A new member takes unset sizes, the dialect and the delay levels from the group.
-	// FS and ReadOnly are not supported; instead of Tables, use [Term.LoadTable].
+	// FS, ReadOnly and LockWait are not supported; instead of Tables, use [Term.LoadTable].
 	Store rocketstore.Options
 	// ElectionTimeout is how long a leader may be silent. A failover takes one to three times as long. Default 750 ms.
 	ElectionTimeout time.Duration
@@ -89,6 +90,8 @@ func (o *Options) withDefaults() (Options, error) {
 		return c, errors.New("a member needs a directory and the name of its group")
 	case c.Store.FS != nil || c.Store.ReadOnly || len(c.Store.Tables) > 0:
 		return c, remedy.WrongOptions(errors.New("a member does not support Store.FS, Store.ReadOnly or Store.Tables"))
+	case c.Store.LockWait != 0:
+		return c, storedir.ErrMemberWaits
 	case !slices.Contains(c.Peers, c.Self):
 		return c, fmt.Errorf("this member's address %q is not among the peers %v", c.Self, c.Peers)
 	case c.ElectionTimeout < minElectionTimeout:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
@@ -52,4 +53,16 @@ func TestWrongFlagsKeepTheirExitStatus(t *testing.T) {
 	status, out, _ := call(t, "plan", dir, "--json", "--segment-size", "4096")
 	require.Equal(t, 1, status)
 	require.Contains(t, out, `"kind":"contradiction","file":"commitlog/00000000000000000000"`)
+}
+
+func TestALockedStoreNamesNoGoOption(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 4096, NoIndex: true})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close(t.Context())) }()
+	status, _, errOut := call(t, "put", dir, "--topic", "T")
+	require.Equal(t, 2, status)
+	require.Contains(t, errOut, "locked by another writer")
+	require.NotContains(t, errOut, "LockWait")
 }

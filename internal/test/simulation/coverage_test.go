@@ -19,6 +19,7 @@ var notDrawn = map[string][]string{
 		"Store.Backlog", "Store.CheckStats", "Store.DelayLevels", "Store.IndexEnd", "Store.StateTableInfo", "StateMachine.DiskSpace", "StateMachine.Progress",
 	},
 	"they need real directories":          {"Options.LogDirs", "Options.ReadOnlyLogDirs"},
+	"it has one writer at a time":         {"Options.LockWait"},
 	"only RocketMQ writes tiered storage": {"Options.TieredDir", "Retention.IgnoreUploads"},
 	"only a follower in a group calls it": {"StateMachine.Expire", "StateMachine.SetOffsets"},
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -235,6 +235,7 @@ func TestAnInvalidOptionIsNamed(t *testing.T) {
 		{"Write", rocketstore.Options{Write: 3}},
 		{"OnDamage", rocketstore.Options{Recovery: recovery.Options{OnDamage: -1}}},
 		{"SyncTimeout", rocketstore.Options{SyncTimeout: -1}},
+		{"LockWait", rocketstore.Options{LockWait: -1}},
 		{"LogDirs", rocketstore.Options{LogDirs: []string{"log"}}},
 		{"ConsumerOffsetsFile", rocketstore.Options{ConsumerOffsetsFile: "offsets"}},
 		{"Compaction.QueueSegmentSize", rocketstore.Options{Compaction: rocketstore.Compaction{QueueSegmentSize: 1}}},

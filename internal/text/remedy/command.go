@@ -71,6 +71,17 @@ func (o Option) Flag() string {
 	return strings.ToLower(b.String())
 }
 
+// ForGo is advice that only a user of the library can follow. The user of a program does not get it.
+type ForGo string
+
+// TextFor implements [Phrase].
+func (g ForGo) TextFor(s Store) string {
+	if s.NameOption != nil {
+		return ""
+	}
+	return string(g)
+}
+
 // AddLog advises to repeat a command with these folders of the store as its log.
 type AddLog []string
 
