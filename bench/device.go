@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -93,6 +94,7 @@ func openDevice(dir folder, how, blocks string, block int64, o *Options) (*Run, 
 	}
 	m, err := f.Map(size, mappedfile.ReadWrite)
 	if err != nil {
+		err = mapfail.Error("device", size, err)
 		return nil, errors.Join(err, f.Close())
 	}
 	run.Step = func(int) error {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -108,6 +109,7 @@ func openReader(dir folder, how, order string, cold bool, piece int64, o *Option
 	}
 	m, err := f.Map(size, mappedfile.ReadOnly)
 	if err != nil {
+		err = mapfail.Error("read", size, err)
 		return nil, errors.Join(err, f.Close())
 	}
 	r := &reader{name: filepath.Join(dir.path, "read"), m: m, f: f, buf: make([]byte, piece), size: size, order: order, pread: how == "pread", cold: cold}

@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/rocketstore/rocketstore/internal/sys/pagecache"
+	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -92,7 +93,7 @@ func (f *file) readHeader() (h Header, damaged, err error) {
 
 func (f *file) mapAll() (err error) {
 	if f.m, err = f.h.Map(f.shape.Size(), mappedfile.ReadWrite); err != nil {
-		return fmt.Errorf("map %s: %w", f.path, err)
+		return mapfail.Error(f.path, f.shape.Size(), err)
 	}
 	if f.b = f.m.Bytes(); pagecache.Supports(f.h) {
 		f.pages = pagecache.New(f.b, f.h, true, nil)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
+	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 )
 
 // New is [Open] for a dir that is known to have no segments. It touches no file.
@@ -182,7 +183,7 @@ func findNonZero(f File, name string, from, to int64) (lo, hi int64, err error) 
 	}
 	m, err := f.Map(to, ReadOnly)
 	if err != nil {
-		return lo, hi, err
+		return lo, hi, mapfail.Error(name, to, err)
 	}
 	defer func() { err = errors.Join(err, m.Unmap()) }()
 	_ = m.Advise(0, int(to), Random) // a failure only costs time

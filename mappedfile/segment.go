@@ -2,7 +2,6 @@ package mappedfile
 
 import (
 	"errors"
-	"fmt"
 	"math/bits"
 	"os"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/bell"
 	"github.com/rocketstore/rocketstore/internal/sys/invariant"
 	"github.com/rocketstore/rocketstore/internal/sys/pagecache"
+	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 )
 
 // segment is one file of a queue.
@@ -157,7 +157,8 @@ func (s *segment) open(flag int, access Access) (h *handle, err error) {
 func (s *segment) adopt(f File, access Access) (*handle, error) {
 	m, err := f.Map(s.length.Load(), access)
 	if err != nil {
-		return nil, fmt.Errorf("map %s: %w", s.name, errors.Join(err, f.Close()))
+		err = mapfail.Error(s.name, s.length.Load(), err)
+		return nil, errors.Join(err, f.Close())
 	}
 	h := &handle{seg: s, file: f, m: m, bytes: m.Bytes(), shared: access == ReadOnly && !s.q.opts.ReadOnly}
 	h.unstaged = s.q.opts.Mode == Staged && copiesOnWrite(f)

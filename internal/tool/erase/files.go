@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
+	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -179,7 +180,7 @@ func (p *Plan) view(f *file, use func(contents) error) (err error) {
 	defer func() { err = errors.Join(err, h.Close()) }()
 	m, err := h.Map(f.info.Size(), mappedfile.ReadOnly)
 	if err != nil {
-		return err
+		return mapfail.Error(name, f.info.Size(), err)
 	}
 	defer func() { err = errors.Join(err, m.Unmap()) }()
 	nextData := func(at int) int {
