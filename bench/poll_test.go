@@ -83,6 +83,41 @@ func BenchmarkPoll(b *testing.B) {
 	}
 }
 
+// BenchmarkPollCursors reads and commits one message in each round.
+func BenchmarkPollCursors(b *testing.B) {
+	onlyWideOrNamed(b)
+	for _, queues := range []int{1, 100} {
+		b.Run(fmt.Sprintf("queues=%d", queues), func(b *testing.B) {
+			s, m := openWithSmallQueues(b, rocketstore.SyncInterval), &message.Message{Topic: "Bench", Body: make([]byte, 128)}
+			var cursors []rocketstore.Cursor
+			for id := range int32(queues) {
+				cursors = append(cursors, s.Cursor(m.Topic, "readers", id))
+			}
+			for i := range b.N {
+				m.QueueID = int32(i % queues)
+				_, err := s.Put(b.Context(), m)
+				require.NoError(b, err)
+			}
+			require.NoError(b, s.Checkpoint(b.Context()))
+			b.ReportAllocs()
+			b.ResetTimer()
+			left := b.N
+			for polled, err := range s.PollCursors(b.Context(), cursors...) {
+				if err == nil {
+					err = polled.Cursor.Commit(polled.Record)
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+				left--
+				if left == 0 {
+					break
+				}
+			}
+		})
+	}
+}
+
 func pollOnce(b *testing.B, s *rocketstore.Store, requests []rocketstore.GetRequest) {
 	results, err := s.Poll(b.Context(), requests)
 	if err != nil {

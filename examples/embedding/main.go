@@ -21,23 +21,19 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	err = errors.Join(run(ctx, dir), os.RemoveAll(dir))
-	cancel()
-	if err != nil {
+	err = serve(filepath.Join(dir, "store"), func(ctx context.Context, store *rocketstore.Store) error { return run(ctx, store, dir) })
+	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, dir string) error {
-	store, err := open(filepath.Join(dir, "store"))
-	if err != nil {
-		return err
-	}
+func run(ctx context.Context, store *rocketstore.Store, backups string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
 	orders, clients, group := message.EscapeName("orders.created"), message.EscapeName("clients.connected"), message.EscapeName("audit/eu")
 	q, err := workqueue.Open(store, orders, "kitchen", nil)
 	if err != nil {
-		return errors.Join(err, store.Close(ctx))
+		return err
 	}
 	cook := func(m *message.Message) error {
 		_, err := fmt.Printf("making %s\n", m.Body)
@@ -55,8 +51,7 @@ func run(ctx context.Context, dir string) error {
 		keepNewest(ctx, store, orders, 1),
 		store.DeleteTopic(ctx, clients),
 		health(store),
-		backUp(ctx, store, dir),
-		store.Close(ctx),
+		backUp(ctx, store, backups),
 	)
 }
 

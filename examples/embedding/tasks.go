@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"log/slog"
+	"os"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -17,12 +19,26 @@ import (
 
 func open(dir string) (*rocketstore.Store, error) {
 	return rocketstore.Open(dir, &rocketstore.Options{
-		Dialect:     "5.3",    // has room for the longest names in work queues
-		SegmentSize: 16 << 20, // the unit in which the disk is freed
-		NoIndex:     true,     // unless you search by key
-		Logger:      slog.Default(),
+		Dialect:     "5.3",       // has room for the longest names in work queues
+		SegmentSize: 16 << 20,    // the unit in which the disk is freed
+		NoIndex:     true,        // unless you search by key
+		LockWait:    time.Minute, // in a deployment, the old process may still be stopping
 		Retention:   rocketstore.Retention{MaxAge: 72 * time.Hour, MaxBytes: 10 << 30, KeepUnconsumed: true},
 	})
+}
+
+func serve(dir string, run func(context.Context, *rocketstore.Store) error) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	store, err := open(dir)
+	if err != nil {
+		return err
+	}
+	err = run(ctx, store) // your loops; wait for their goroutines before you return
+	if errors.Is(err, context.Canceled) {
+		err = nil
+	}
+	return errors.Join(err, store.Close(ctx))
 }
 
 func newMessage(subject string, headers map[string][]byte, body string) *message.Message {
