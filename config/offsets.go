@@ -35,11 +35,10 @@ func (c *ConsumerOffsets) At(topic, group string, queueID int32) (int64, bool) {
 
 // Set stores a group's next offset in a queue.
 func (c *ConsumerOffsets) Set(topic, group string, queueID int32, offset int64) {
-	key := topic + "@" + group
-	offsets, ok := c.Table.Get(key)
+	offsets, ok := c.Table.Get(topic + "@" + group) // a short key that is not kept needs no allocation
 	if !ok {
 		offsets = new(Offsets)
-		c.Table.Set(key, offsets)
+		c.Table.Set(topic+"@"+group, offsets)
 	}
 	offsets.Set(queueID, offset)
 }
