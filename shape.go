@@ -208,7 +208,7 @@ func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted in
 			"the file has %d bytes and was cut short; nothing shows its real length: copy it again, or %v "+
 				"(a guess: use the broker's size if you know it)", shown.Bytes, remedy.Reopen{Size: k.option, Bytes: guess})}
 	case asked != 0 && shown.Bytes != 0 && asked != shown.Bytes:
-		if !cut && shown.Sound(noted, k.standard) && !k.looksDamaged(shown, noted, asked) {
+		if !cut && derive.IsSound(shown, noted, k.standard) && !k.looksDamaged(shown, noted, asked) {
 			return 0, contradiction(shown.File, k.option, shown.Bytes, asked)
 		}
 		return 0, &mappedfile.CorruptError{File: shown.File, Err: remedy.Errorf("the file has %d bytes, %v %d asked for", shown.Bytes, k.option, asked)}

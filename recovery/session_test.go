@@ -111,7 +111,7 @@ func TestASessionContinuesAQueueWhoseFilesHaveExpired(t *testing.T) {
 func TestStartRefusesPartsThatDoNotFit(t *testing.T) {
 	for want, change := range map[string]func(*recovery.Parts, *config.Marker){
 		"need FS, Log":          func(p *recovery.Parts, _ *config.Marker) { p.Derive = nil },
-		"dialect 3.1 requested": func(p *recovery.Parts, _ *config.Marker) { p.Derive.Dialect = dialect.V31() },
+		"Dialect 3.1 requested": func(p *recovery.Parts, _ *config.Marker) { p.Derive.Dialect = dialect.V31() },
 		"set Parts.Tx":          func(_ *recovery.Parts, m *config.Marker) { m.TransactionEngine = "stateTable" },
 		"compacted topics":      func(_ *recovery.Parts, m *config.Marker) { m.FormatVersion = 7 },
 		"other directories":     func(_ *recovery.Parts, m *config.Marker) { m.Log = &config.LogPlaces{} },

@@ -123,7 +123,7 @@ func TestSendSaysWhatIsWrong(t *testing.T) {
 		"escaping, the limit is 127": {"send", "-n", brokenServer(t), "-t", strings.Repeat("a b", 40), "x"},
 		syscall.ENOENT.Error():       {"send", "-n", brokenServer(t), "-t", "T", "--file", filepath.Join(golden.TempDir(t), "none")},
 		"missing port":               {"trace", "-n", "x", "ID"},
-		"property's name and valu":   {"send", "-n", brokenServer(t), "-t", "T", "-k", "a b", "x"},
+		"it contains a space":        {"send", "-n", brokenServer(t), "-t", "T", "-k", "a b", "x"},
 	} {
 		status, _, errOut := call(t, args...)
 		require.Equal(t, cli.StatusTrouble, status, want)

@@ -42,9 +42,9 @@ func (s Size) Or(noted int64) int64 {
 	return s.Bytes
 }
 
-// Sound reports whether Bytes is the size that the store was written with, and not the result of damage. noted is the size in the
+// IsSound reports whether s.Bytes is the size that the store was written with, and not the result of damage. noted is the size in the
 // store's note or 0, and standard is RocketMQ's default. RocketMQ may have written the files again since the note was saved.
-func (s Size) Sound(noted, standard int64) bool {
+func IsSound(s Size, noted, standard int64) bool {
 	switch {
 	case s.impossible || s.longest > 0:
 		return false

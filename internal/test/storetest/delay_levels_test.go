@@ -134,7 +134,7 @@ func TestMissingUnitsGetTheLevelsThatTheStoreShows(t *testing.T) {
 func TestGivenLevelsThatWaitingMessagesContradictAreRefused(t *testing.T) {
 	dir, want := withOwnLevels(t, "4.9", false)
 	_, err := rocketstore.Open(dir, &rocketstore.Options{HoldDelayed: true, NoIndex: true, Recovery: recovery.Options{DelayLevels: "1s 5s 2h"}})
-	require.ErrorIs(t, err, rocketstore.ErrCorrupt)
+	require.ErrorIs(t, err, rocketstore.ErrOptions)
 	require.ErrorContains(t, err, "consumequeue/SCHEDULE_TOPIC_XXXX/2: offset 40: the message at ")
 	require.ErrorContains(t, err, "waits for 1d, but level 3 of DelayLevels is 2h")
 	_, err = os.Stat(filepath.Join(dir, "abort"))

@@ -138,24 +138,24 @@ func TestMissingPartOfTheLogIsRefusedByName(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 	before := filesOf(t, dir)
 
-	refused := func(o *rocketstore.Options, want ...string) {
+	refused := func(class error, o *rocketstore.Options, want ...string) {
 		t.Helper()
 		_, err := rocketstore.Open(dir, o)
-		require.ErrorIs(t, err, mappedfile.ErrCorrupt)
+		require.ErrorIs(t, err, class)
 		for _, w := range want {
 			require.ErrorContains(t, err, w)
 		}
 		_, _, err = rocketstore.Plan(t.Context(), dir, o)
-		require.ErrorIs(t, err, mappedfile.ErrCorrupt)
+		require.ErrorIs(t, err, class)
 		require.Equal(t, before, filesOf(t, dir))
 	}
 	require.NoError(t, os.Rename(b, b+"-away")) // a disk that is not mounted
-	refused(nil, b, "mount its disk", "LogDirs")
-	refused(o, b, "mount its disk")
+	refused(mappedfile.ErrCorrupt, nil, b, "mount its disk", "LogDirs")
+	refused(mappedfile.ErrCorrupt, o, b, "mount its disk")
 	require.NoDirExists(t, b)
 	require.NoError(t, os.Rename(b+"-away", b))
-	refused(&rocketstore.Options{LogDirs: []string{a}}, b, "LogDirs")
-	refused(&rocketstore.Options{LogDirs: []string{filepath.Join(disk, "new")}}, a, "LogDirs")
+	refused(rocketstore.ErrOptions, &rocketstore.Options{LogDirs: []string{a}}, b, "LogDirs")
+	refused(rocketstore.ErrOptions, &rocketstore.Options{LogDirs: []string{filepath.Join(disk, "new")}}, a, "LogDirs")
 
 	// A copy of the store does not write to the log of RocketMQ.
 	other := filepath.Join(golden.TempDir(t), "copy")

@@ -48,7 +48,7 @@ func TestAFailedMappingSaysWhatToChange(t *testing.T) {
 				failing.Store(false)
 				putAndClose(t, open(t, "", o))
 				failing.Store(true)
-				if folder != "consumequeue" { // a short queue can be read without a mapping
+				if folder != "consumequeue" { // a read of a queue's first unit needs no mapping
 					_, err = rocketstore.Open("", o)
 					requireExplained(err)
 				}

@@ -91,7 +91,7 @@ func TestNotedSizesHoldWhereNoFileShowsThem(t *testing.T) {
 		"QueueSegmentSize": {QueueSegmentSize: 6_000_000}, "IndexSlots": {IndexSlots: 5_000_000}, "IndexEntries": {IndexEntries: 20_000_000},
 	} {
 		_, err := rocketstore.Open(dir, o)
-		require.ErrorIs(t, err, rocketstore.ErrCorrupt)
+		require.ErrorIs(t, err, rocketstore.ErrOptions)
 		require.ErrorContains(t, err, "config/rocketstore.json")
 		require.ErrorContains(t, err, name)
 	}

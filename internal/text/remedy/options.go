@@ -29,7 +29,12 @@ type ContradictionError struct {
 	Err    error  // what the store has, and what to do
 }
 
-func (e *ContradictionError) Error() string { return fmt.Sprintf("%s: %v", e.File, e.Err) }
+func (e *ContradictionError) Error() string {
+	if e.Offset == 0 { // the whole file
+		return fmt.Sprintf("%s: %v", e.File, e.Err)
+	}
+	return fmt.Sprintf("%s: offset %d: %v", e.File, e.Offset, e.Err)
+}
 
 // Unwrap lets errors.Is find both the class and the cause.
 func (e *ContradictionError) Unwrap() []error { return []error{ErrOptions, e.Err} }
