@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -101,6 +102,7 @@ func TestRetentionRestsAfterAMoveThatFindsNoRoom(t *testing.T) {
 		d.fillDisk()
 		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))
 		time.Sleep(5 * time.Second)
+		synctest.Wait() // a round of retention starts at this instant, and lends the reserve's blocks
 		require.Zero(d, d.start())
 
 		d.disk.Limit(d.disk.Used() + 1<<20)
