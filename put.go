@@ -43,7 +43,7 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 //
 // The error matches [ErrMessageIllegal] for a message that cannot be stored, and [ErrDiskFull] on a full disk. Puts work
 // again once there is room. If the wait for the disk ends with [ErrSyncTimeout] or the error of ctx, the result has a
-// Size: the message is stored, but may not be durable yet.
+// Size: the message is stored, but may not be durable yet. ctx ends only that wait, so Put stores the message even if ctx has ended.
 func (s *Store) Put(ctx context.Context, m *message.Message) (res PutResult, err error) {
 	defer s.encoder.Compacted.BeginPut().End()
 	var a putProperties

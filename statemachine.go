@@ -126,6 +126,9 @@ func (s *Store) DelayLevels() string { return s.deriver.Levels.String() }
 // Restore replaces the store's state. The log must hold all records that the state covers.
 func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	s := m.store
+	if err := ctx.Err(); err != nil { // a later step would fail, and leave a part of the state
+		return err
+	}
 	if err := s.waitReadable(ctx); err != nil {
 		return err
 	}
@@ -200,6 +203,9 @@ func (m *StateMachine) SetDelay(d DelayProgress) {
 
 // Expire deletes the segments before a physical offset that the group has agreed on, and the files that depend on them.
 func (m *StateMachine) Expire(ctx context.Context, before int64) error {
+	if err := ctx.Err(); err != nil { // a later step would fail, and leave the files of queues behind
+		return err
+	}
 	if err := m.store.removals.Restore(); err != nil { // the last chance for a damaged record of the catalog
 		return err
 	}

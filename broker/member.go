@@ -148,7 +148,8 @@ func (m *Member) Done() <-chan struct{} { return m.done }
 // Err returns why the member has stopped by itself, or nil.
 func (m *Member) Err() error { return m.brokerGroup.Err() }
 
-// Shutdown stops the member and closes its store. Unless ctx ends, a leader finishes its requests and hands over first.
+// Shutdown stops the member and closes its store. A leader first finishes its requests and hands over, even if ctx has ended;
+// see [replicated.Member.Close].
 func (m *Member) Shutdown(ctx context.Context) error {
 	m.opts.grpcPort.close() // first, so that clients go to another member
 	err := m.brokerGroup.Close(ctx)

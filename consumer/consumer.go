@@ -51,11 +51,14 @@ type Consumer struct {
 	queues    map[Queue]*queueState
 	leaving   map[Queue]struct{}   // released queues whose listener is still running
 	ends      map[string]topicEnds // by topic, for FromLast
+	unstored  []error              // of the last offsets that could not be stored during Close
 
-	closing sync.Once
-	closed  error
-	isOpen  atomic.Bool
-	paused  atomic.Bool
+	closing     sync.Once
+	closed      error
+	isOpen      atomic.Bool
+	paused      atomic.Bool
+	interrupted atomic.Bool // Close has cancelled the context of a running listener
+	drained     atomic.Bool // Close has waited for the listeners and the loops over Messages
 }
 
 // Start creates a consumer and joins its group. It does not wait for queues to be assigned. If servers are unreachable,
@@ -257,8 +260,11 @@ func (c *Consumer) reportError(text string, err error, args ...any) {
 }
 
 // Close stops pulling, waits for running listeners, stores the offsets, releases the locks and leaves the group. If ctx
-// ends first, Close cancels the listeners' context, still waits for them, and returns ctx's error. Unconsumed messages
-// are delivered again later.
+// ends before a listener returns, Close cancels the listeners' context, still waits for them, and returns ctx's error. A listener's
+// failure then uses up no retry. Unconsumed messages are delivered again later.
+//
+// Close stores the offsets even if ctx has ended, and each request has a limit of five seconds. If it cannot store one, it returns an
+// error, and consumed messages may come again.
 //
 // Further calls wait for the first. Close must not be called from a listener or inside a loop over [Consumer.Messages].
 func (c *Consumer) Close(ctx context.Context) error {
@@ -273,8 +279,8 @@ func (c *Consumer) close(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, c.quit)
 	defer stop()
 	c.work.Wait()
-	err := ctx.Err()
-	if err != nil { // allow a few seconds for the remaining cleanup
+	caller := ctx
+	if ctx.Err() != nil { // allow a few seconds for the remaining cleanup
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), c.net.Options().CallTimeout)
 		defer cancel()
@@ -287,6 +293,14 @@ func (c *Consumer) close(ctx context.Context) error {
 	}
 	all.Wait()
 	c.work.Wait() // ordered queues may still be releasing
+	c.drained.Store(true)
+	var err error
+	if c.interrupted.Load() {
+		err = caller.Err()
+	}
+	if unstored := c.unstoredOffsets(); unstored != nil {
+		err = errors.Join(err, unstored)
+	}
 	if c.tracer != nil {
 		err = errors.Join(err, c.tracer.close(ctx))
 	}

@@ -85,7 +85,7 @@ func (c *Consumer) consume(b *Batch) {
 	done := b.consumed(err)
 	c.counters.consumed.Add(int64(done))
 	failed := b.Messages[done:]
-	if errors.Is(err, errUnfinished) || err != nil && c.listen.Err() != nil { // Close has interrupted the listener
+	if c.wasInterrupted(err) {
 		failed = nil // they stay unconsumed
 	} else if len(failed) > 0 {
 		c.counters.failed.Add(int64(len(failed)))
@@ -102,12 +102,18 @@ func (c *Consumer) consume(b *Batch) {
 			p.markDone(number, 1)
 			continue
 		}
-		if err := c.sendBack(c.listen, m, b.DelayLevel); err != nil {
+		err := grace.Do(c.listen, grace.Unknown, func(ctx context.Context) error { return c.sendBack(ctx, m, b.DelayLevel) })
+		if err != nil {
 			c.retryHere(p, number, m, err)
 			continue
 		}
 		p.markDone(number, 1)
 	}
+}
+
+// wasInterrupted reports whether a stop may have caused a listener's error. Such an error uses up no retry.
+func (c *Consumer) wasInterrupted(err error) bool {
+	return errors.Is(err, errUnfinished) || err != nil && c.listen.Err() != nil
 }
 
 // call runs hooks, trace and the listener.
@@ -124,6 +130,9 @@ func (c *Consumer) call(b *Batch, begun time.Time) error {
 	}
 	err := c.guard(b)
 	took := time.Since(begun)
+	if !c.byLoop && c.listen.Err() != nil {
+		c.interrupted.Store(true)
+	}
 	if c.tracer != nil {
 		c.tracer.after(traced, err, took)
 	}
@@ -169,9 +178,10 @@ func (c *Consumer) sendBackOverdue() {
 // message to the dead letter queue. Broadcast messages cannot be sent back.
 //
 // It works even if ctx has ended, because the loop would otherwise pass the failed message. It then gives up after five seconds.
+// For the same reason it works while [Consumer.Close] waits for the loop.
 func (c *Consumer) SendBack(ctx context.Context, m *message.Received, delayLevel int32) error {
 	switch {
-	case !c.isOpen.Load():
+	case c.drained.Load():
 		return ErrClosed
 	case c.opts.Broadcast:
 		return errors.New("a broadcast message cannot be sent back")

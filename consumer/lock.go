@@ -118,24 +118,25 @@ func (c *Consumer) requestLocks(ctx context.Context, broker string, queues []Que
 const electionWait = 2 * time.Second
 
 // storeAndUnlock stores a released queue's offset and unlocks the queue. It waits for an election, because the next leader
-// would keep the lock until it expires.
-func (c *Consumer) storeAndUnlock(ctx context.Context, p *queueState) {
+// would keep the lock until it expires. It returns an error only if the offset is not stored.
+func (c *Consumer) storeAndUnlock(ctx context.Context, p *queueState) error {
 	until := time.Now().Add(electionWait)
 	mayRetry := func() bool {
 		pause := client.RetryPause(c.net, electionWait)
-		return pause < time.Until(until) && sleep.For(c.listen, pause)
+		return pause < time.Until(until) && sleep.For(ctx, pause)
 	}
-	for stored := c.storeLast(ctx, p); !stored && mayRetry(); {
-		stored = c.storeLast(ctx, p)
+	unstored := c.storeLast(ctx, p)
+	for unstored != nil && mayRetry() {
+		unstored = c.storeLast(ctx, p)
 	}
 	for {
 		_, err := c.callLocks(ctx, remoting.UnlockBatchQueues, p.queue.BrokerName, []Queue{p.queue})
 		if err == nil {
-			return
+			return unstored
 		}
 		if !mayRetry() {
 			c.opts.Logger.Warn("unlock failed; the lock will expire", "queue", p.queue.String(), "err", err)
-			return
+			return unstored
 		}
 	}
 }

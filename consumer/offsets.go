@@ -127,6 +127,26 @@ func (c *Consumer) saveLoop(p *queueState) {
 	})
 }
 
+// trackUnstored keeps the failure to store a queue's last offset for Close, if that is running. err may be nil.
+func (c *Consumer) trackUnstored(err error) {
+	if err == nil || c.ctx.Err() == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.unstored = append(c.unstored, err)
+}
+
+// unstoredOffsets returns the failures of trackUnstored as one error, or nil.
+func (c *Consumer) unstoredOffsets() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.unstored) == 0 {
+		return nil
+	}
+	return fmt.Errorf("not all offsets are stored, so consumed messages may come again: %w", errors.Join(c.unstored...))
+}
+
 // noOffset reports whether err means that no offset is stored.
 func noOffset(err error) bool { return errors.Is(err, client.ErrNoOffset) }
 

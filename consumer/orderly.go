@@ -46,7 +46,7 @@ func (c *Consumer) consumeFirst(p *queueState, number int64, list []*message.Rec
 	c.counters.consumed.Add(int64(done))
 	p.markDone(number, done)
 	failed := list[done:]
-	if len(failed) == 0 || errors.Is(err, errUnfinished) {
+	if len(failed) == 0 || c.wasInterrupted(err) {
 		return 0
 	}
 	c.counters.failed.Add(int64(len(failed)))

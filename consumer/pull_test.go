@@ -211,7 +211,7 @@ func TestPullsGoOnAfterABrokerWasRestarted(t *testing.T) {
 		s := &seen{}
 		o := w.options("one", s, "T")
 		o.From = consumer.FromLast
-		w.consume(o)
+		c := w.consume(o)
 		settle(12 * time.Second)
 		w.stop("a")
 		settle(10 * time.Second)
@@ -219,6 +219,19 @@ func TestPullsGoOnAfterABrokerWasRestarted(t *testing.T) {
 		more := w.fill("T", "after", 8)
 		settle(5 * time.Second)
 		require.ElementsMatch(t, append(want, more...), s.bodies())
+		require.NoError(t, c.Close(t.Context())) // before the cleanup stops the new broker
+	})
+}
+
+func TestCloseSaysThatOffsetsAreNotStored(t *testing.T) {
+	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
+		w.fill("T", "m", 8)
+		o := w.options("one", &seen{}, "T")
+		c, err := consumer.Start(t.Context(), &o)
+		require.NoError(t, err)
+		settle(time.Second)
+		w.stop("a")
+		require.ErrorContains(t, c.Close(t.Context()), "consumed messages may come again")
 	})
 }
 

@@ -100,11 +100,15 @@ func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 
 // Assign sets the queues to read and their expression. Queues that were already assigned keep their position. New
 // queues start at the stored offset or at PullOptions.From. If a queue's offset cannot be fetched, Assign returns that
-// error and still assigns the rest. Other errors match [ErrExpression] or [ErrClosed].
+// error and still assigns the rest. Other errors match [ErrExpression] or [ErrClosed]. If ctx has ended before the call, Assign
+// returns its error and changes nothing.
 func (p *Puller) Assign(ctx context.Context, expression string, queues ...Queue) error {
 	c := p.c
 	if !c.isOpen.Load() {
 		return ErrClosed
+	}
+	if err := ctx.Err(); err != nil {
+		return err
 	}
 	c.balancing.Lock()
 	defer c.balancing.Unlock()
@@ -180,12 +184,17 @@ func (p *Puller) add(ctx context.Context, q Queue, s *Subscription) error {
 
 // Poll acknowledges the previous poll's messages, then waits for more and returns them in order, all from one queue. It
 // fails with the context's error, [ErrClosed] or a background pull error. Polling may continue after a pull error.
+//
+// Once ctx has ended, Poll still acknowledges the previous messages, but returns no more, not even prefetched ones.
 func (p *Puller) Poll(ctx context.Context) ([]*message.Received, error) {
 	p.ackLastPoll()
 	c := p.c
 	for {
 		if !c.isOpen.Load() {
 			return nil, ErrClosed
+		}
+		if err := ctx.Err(); err != nil { // Close would acknowledge messages that a stopping program no longer handles
+			return nil, err
 		}
 		select {
 		case b := <-c.batches:
@@ -330,8 +339,8 @@ func (p *Puller) TopicProgress(ctx context.Context, topic string) ([]Progress, e
 // Stats returns the current counters.
 func (p *Puller) Stats() Stats { return p.c.Stats() }
 
-// Close acknowledges the last poll, stores the offsets unless [PullOptions.NoSave] is set, and closes the connections. A
-// second call does nothing.
+// Close acknowledges the last poll, stores the offsets unless [PullOptions.NoSave] is set, and closes the connections. It does
+// that even if ctx has ended, and returns an error if it cannot store an offset. Further calls return the same result.
 func (p *Puller) Close(ctx context.Context) error {
 	p.ackLastPoll()
 	if p.noSave {

@@ -255,7 +255,8 @@ func (c *Consumer) releaseQueue(ctx context.Context, p *queueState) {
 	c.opts.Logger.Info("queue released", "queue", p.queue.String(), "offset", p.at.Load())
 	if !c.opts.Orderly {
 		p.work.Wait() // the pull loop ends at once
-		c.storeLast(ctx, p)
+		err := c.storeLast(ctx, p)
+		c.trackUnstored(err)
 		return
 	}
 	done := make(chan struct{})
@@ -271,11 +272,13 @@ func (c *Consumer) releaseQueue(ctx context.Context, p *queueState) {
 // releaseOrdered waits for a released queue's listener, stores the offset and unlocks the queue.
 func (c *Consumer) releaseOrdered(ctx context.Context, p *queueState, done chan<- struct{}) {
 	p.work.Wait()
+	var err error
 	if c.locksQueues() {
-		c.storeAndUnlock(ctx, p)
+		err = c.storeAndUnlock(ctx, p)
 	} else {
-		c.storeLast(ctx, p)
+		err = c.storeLast(ctx, p)
 	}
+	c.trackUnstored(err)
 	c.mu.Lock()
 	delete(c.leaving, p.queue)
 	c.mu.Unlock()
@@ -285,7 +288,7 @@ func (c *Consumer) releaseOrdered(ctx context.Context, p *queueState, done chan<
 
 // storeLast stores a released queue's offset for the next member. It reads the offset back, because a request in flight
 // may overwrite it with an older one. A locked queue has no such request, unless a save has timed out.
-func (c *Consumer) storeLast(ctx context.Context, p *queueState) (ok bool) {
+func (c *Consumer) storeLast(ctx context.Context, p *queueState) error {
 	at := p.at.Load()
 	err := c.store.write(ctx, map[Queue]int64{p.queue: at}, true)
 	if err == nil {
@@ -296,7 +299,7 @@ func (c *Consumer) storeLast(ctx context.Context, p *queueState) (ok bool) {
 	if err != nil {
 		c.opts.Logger.Error("offset of a released queue not stored", "queue", p.queue.String(), "err", err)
 	}
-	return err == nil
+	return err
 }
 
 // bumpVersions renews the subscription versions, as the Java client does when its queues change.

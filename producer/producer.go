@@ -170,6 +170,9 @@ func (p *Producer) subtract(count *atomic.Int64, n int64) {
 // ctx ends first, pending sends fail with [ErrClosed], and their callbacks still run. Shutdown then flushes the trace,
 // unregisters the group and closes the client instance unless it is shared.
 //
+// The last steps outlast ctx, so that earlier oneway sends, outcomes of transactions and the built-in trace reach the brokers. Each
+// gives up after five seconds at most. Shutdown returns the error of ctx only if it could not wait for something.
+//
 // Only goroutines blocked in callbacks, listeners, hooks or selectors can outlive Shutdown. Calling Shutdown from such
 // code blocks until ctx ends. Further calls wait for the first and return its result.
 func (p *Producer) Shutdown(ctx context.Context) error {

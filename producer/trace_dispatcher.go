@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -345,8 +346,12 @@ func (d *AsyncDispatcher) Flush(ctx context.Context) {
 	}
 }
 
-// Shutdown implements [trace.Dispatcher].
+// Shutdown implements [trace.Dispatcher]. It flushes even if ctx has ended, and then gives up after five seconds at most.
 func (d *AsyncDispatcher) Shutdown(ctx context.Context) error {
+	return grace.Do(ctx, grace.Unknown, d.shutdown)
+}
+
+func (d *AsyncDispatcher) shutdown(ctx context.Context) error {
 	d.mu.Lock()
 	started, closed := d.started, d.closed
 	d.closed = true

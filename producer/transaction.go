@@ -59,7 +59,7 @@ type TransactionResult struct {
 // SendInTransaction stores a message hidden from consumers, calls Options.Listener.Execute and sends the outcome to the
 // broker. If the outcome is lost, the broker checks later. A status other than [OK] causes a rollback without calling
 // Execute. The message's delay level is ignored. SendInTransaction returns the errors of [Producer.Send], or
-// [ErrNoListener].
+// [ErrNoListener]. Once Execute has run, the outcome is sent even if ctx has ended.
 func (p *Producer) SendInTransaction(ctx context.Context, m *message.Message, arg any) (TransactionResult, error) {
 	if p.opts.Listener == nil {
 		return TransactionResult{}, ErrNoListener

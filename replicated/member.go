@@ -136,8 +136,9 @@ func (m *Member) Err() error {
 	return nil
 }
 
-// Close stops the member and closes its store. A leader first waits for [Options].Lead, replicates the consumer offsets and
-// hands the lead over. Once ctx has ended, it gives that up after five seconds in which the group has agreed on nothing.
+// Close stops the member and closes its store. A leader first waits for [Options].Lead, closes the open work queues, replicates the
+// consumer offsets and hands the lead over. Once ctx has ended, it gives that up after five seconds in which the group has agreed
+// on nothing. A failed handover is not an error of Close; finished work may then repeat, as after any failover.
 func (m *Member) Close(ctx context.Context) error {
 	m.leaving.Store(true)
 	if t := m.term.Load(); t != nil {

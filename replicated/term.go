@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 )
 
@@ -79,7 +80,7 @@ func (m *Member) lead(number uint64) error {
 	})
 	tasks.Go(func() { t.watchMembers(ctx) })
 	tasks.Go(func() { t.yieldWhileHidden(serving) })
-	err = t.serve(serving)
+	err = t.serve(serving, ctx)
 	if m.leaving.Load() && ctx.Err() == nil {
 		if err := t.transferByReports(""); err != nil {
 			m.opts.Logger.Info("the lead was not handed over", "err", err)
@@ -130,19 +131,28 @@ func (m *Member) endTerm(t *Term) {
 }
 
 // serve runs the store's own work and [Options].Lead until ctx ends.
-func (t *Term) serve(ctx context.Context) error {
+//
+// If the member is closing, the store goes on leading until Lead has returned and the work queues have recorded their progress.
+// Otherwise the next leader would repeat acknowledged jobs. The end of term cuts that short.
+func (t *Term) serve(ctx, term context.Context) error {
 	if !t.awaitVoters(ctx) {
 		return nil
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	working, endWork := context.WithCancel(term)
 	var tasks sync.WaitGroup
 	t.serving.Store(true)
 	defer t.serving.Store(false)
 	defer tasks.Wait()
-	defer cancel()
-	tasks.Go(func() { t.machine.Lead(ctx) })
+	defer endWork()
+	unwatch := context.AfterFunc(ctx, func() {
+		if !t.handsOver() {
+			endWork()
+		}
+	})
+	defer unwatch()
+	tasks.Go(func() { t.machine.Lead(working) })
 	tasks.Go(func() {
-		for sleep.For(ctx, offsetsEvery) {
+		for sleep.For(working, offsetsEvery) {
 			_ = t.replicateOffsets() // a failure ends the term
 		}
 	})
@@ -152,8 +162,14 @@ func (t *Term) serve(ctx context.Context) error {
 		}
 	}
 	<-ctx.Done()
+	if working.Err() == nil && t.handsOver() {
+		_ = inside.Of(t.Store()).Jobs.CloseAllQueues(working) // it logs a failure
+	}
 	return nil
 }
+
+// handsOver reports whether the member is closing while it still leads.
+func (t *Term) handsOver() bool { return t.member.leaving.Load() && t.member.leads(t.number) }
 
 // foundingWait is how long a founder waits for the other members, in election timeouts.
 const foundingWait = 8

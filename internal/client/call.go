@@ -10,8 +10,14 @@ import (
 )
 
 // Call sends a request and returns the response, whatever its code. Errors come from package remoting or match
-// [ErrClosed].
+// [ErrClosed]. It sends nothing if ctx has ended.
 func (c *Client) Call(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
+	if err := ctx.Err(); err != nil {
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = fmt.Errorf("%w: %w", remoting.ErrTimeout, err)
+		}
+		return nil, c.Closed(fmt.Errorf("request %d to %s: %w", req.Code, addr, err))
+	}
 	req = c.before(addr, req)
 	resp, err := c.rpc.Call(ctx, addr, req)
 	if err != nil {

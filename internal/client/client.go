@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/wire/uniqueid"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -163,6 +164,9 @@ func (c *Client) UnregisterConsumer(ctx context.Context, group string) {
 }
 
 // unregister removes a group from all connected brokers. Other brokers dropped it with the connection.
+//
+// It outlasts ctx, because the response also shows that the broker has read all earlier oneway requests. Close would drop those that
+// are still in a connection's buffer, such as the outcome of a transaction.
 func (c *Client) unregister(ctx context.Context, field, group string) {
 	var all sync.WaitGroup
 	for _, addr := range c.routes.addrs() {
@@ -170,10 +174,14 @@ func (c *Client) unregister(ctx context.Context, field, group string) {
 			continue
 		}
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, c.opts.CallTimeout)
-			defer cancel()
 			req := remoting.NewRequest(remoting.UnregisterClient, remoting.String("clientID", c.id), remoting.String(field, group))
-			if _, err := c.Do(ctx, addr, req); err != nil {
+			err := grace.Do(ctx, grace.Unknown, func(ctx context.Context) error {
+				ctx, cancel := context.WithTimeout(ctx, c.opts.CallTimeout)
+				defer cancel()
+				_, err := c.Do(ctx, addr, req)
+				return err
+			})
+			if err != nil {
 				c.opts.Logger.Debug("not unregistered", "group", group, "broker", addr, "err", err)
 			}
 		})

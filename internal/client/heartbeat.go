@@ -77,6 +77,10 @@ func Announce(ctx context.Context, c *Client, addrs ...string) error {
 	if len(m.producers) == 0 && len(m.consumers) == 0 {
 		return nil
 	}
+	if ctx.Err() != nil { // the caller does not wait, but the brokers must still hear of a change
+		c.kickHeartbeat()
+		return nil //nolint:nilerr // only refusals are returned
+	}
 	body := appendHeartbeat(nil, c.id, m)
 	if len(addrs) == 0 {
 		addrs = c.heartbeatAddrs(len(m.consumers) > 0)

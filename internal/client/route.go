@@ -196,12 +196,14 @@ func (c *Client) awaitRoute(ctx context.Context, topic string, good func(*Route)
 		}
 	}
 	c.routes.mu.Unlock()
-	select {
-	case <-f.done:
-		return f.route, f.err
-	case <-ctx.Done():
-		return nil, fmt.Errorf("route of topic %s: %w", topic, ctx.Err())
+	if ctx.Err() == nil { // otherwise the select could choose at random
+		select {
+		case <-f.done:
+			return f.route, f.err
+		case <-ctx.Done():
+		}
 	}
+	return nil, fmt.Errorf("route of topic %s: %w", topic, ctx.Err())
 }
 
 // spawn runs f on a goroutine that Close waits for.

@@ -348,11 +348,13 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.serves.Wait()
 		close(done)
 	}()
-	var err error
-	select {
-	case <-done:
-	case <-ctx.Done():
-		err = ctx.Err()
+	err := ctx.Err()
+	if err == nil { // otherwise the select could choose at random
+		select {
+		case <-done:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
 	}
 	s.cancel()
 	<-done

@@ -23,6 +23,9 @@ func (t Turn) Held() bool { return len(t) > 0 }
 
 // Do calls f with the turn held, unless ctx ends first.
 func (t Turn) Do(ctx context.Context, f func() error) error {
+	if err := ctx.Err(); err != nil { // the select would choose at random
+		return err
+	}
 	select {
 	case t <- struct{}{}:
 		defer t.Unlock()

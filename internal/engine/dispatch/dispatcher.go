@@ -231,6 +231,9 @@ func (d *Dispatcher) RunIdleJob(ctx context.Context, job func() error) error {
 }
 
 func (d *Dispatcher) submit(ctx context.Context, jobs chan<- func(), job func() error) error {
+	if err := ctx.Err(); err != nil { // the select would choose at random
+		return err
+	}
 	result := make(chan error, 1)
 	select {
 	case jobs <- func() { result <- job() }:

@@ -219,12 +219,7 @@ func (s *Service) Close(ctx context.Context) error {
 	if s.store.Refusal() != nil {
 		return nil //nolint:nilerr // a closed or read-only store has nothing to record
 	}
-	var open []*Queue
-	for _, q := range s.queues.Range {
-		open = append(open, q.(*Queue))
-	}
-	unrecorded := s.CloseQueues(ctx, open...)
-	s.complain(unrecorded)
+	unrecorded := s.CloseAllQueues(ctx)
 	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropBook(mappedfile.ErrClosed)
@@ -236,6 +231,17 @@ func (s *Service) Close(ctx context.Context) error {
 		return errors.Join(err, s.enterAtClose(groups))
 	}))
 	return unrecorded
+}
+
+// CloseAllQueues is [Service.CloseQueues] for all open queues. It also logs a failure.
+func (s *Service) CloseAllQueues(ctx context.Context) error {
+	var open []*Queue
+	for _, q := range s.queues.Range {
+		open = append(open, q.(*Queue))
+	}
+	err := s.CloseQueues(ctx, open...)
+	s.complain(err)
+	return err
 }
 
 // Stop closes the open groups without a write.
