@@ -102,11 +102,14 @@ func (c Cursor) tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
 // loop yields what read finds as the group allows, and calls it again after each reset.
 func (c Cursor) loop(ctx context.Context, read func(context.Context) iter.Seq2[commitlog.Record, error], patient bool) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		err := followResets(ctx, func(ctx context.Context, interrupt context.CancelCauseFunc) error {
-			loop := c.beginLoop(interrupt, yield)
-			defer loop.End()
-			return loop.pass(ctx, read(ctx), patient)
-		})
+		err := c.store.progress.CheckGroup(c.group) // it could never commit, so each loop would repeat the first record
+		if err == nil {
+			err = followResets(ctx, func(ctx context.Context, interrupt context.CancelCauseFunc) error {
+				loop := c.beginLoop(interrupt, yield)
+				defer loop.End()
+				return loop.pass(ctx, read(ctx), patient)
+			})
+		}
 		if err != nil {
 			yield(commitlog.Record{}, err)
 		}

@@ -37,7 +37,7 @@ func (s *Store) PollCursors(ctx context.Context, cursors ...Cursor) iter.Seq2[Po
 	}
 }
 
-// checkCursors refuses several groups, because the pause of one would stop them all.
+// checkCursors refuses a group that cannot commit, and several groups, because the pause of one would stop them all.
 func (s *Store) checkCursors(cursors []Cursor) error {
 	if len(cursors) == 0 {
 		return errors.New("poll: want at least one cursor")
@@ -50,7 +50,7 @@ func (s *Store) checkCursors(cursors []Cursor) error {
 			return fmt.Errorf("poll: the cursors belong to the groups %q and %q; give each group a loop of its own", cursors[0].group, c.group)
 		}
 	}
-	return nil
+	return s.progress.CheckGroup(cursors[0].group)
 }
 
 // cursorPoll is a loop over [Store.PollCursors], up to the next reset. It has one request and one loop for each cursor.

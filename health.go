@@ -13,7 +13,7 @@ import (
 // first one that finds the disk full.
 //
 // An error that matches [ErrDiskFull] ends when there is room again. If retention cannot make room, it says why, and what to do.
-// A failed sync lasts until the store is opened again.
+// A segment that cannot be mapped is reported until a put succeeds. A failed sync lasts until the store is opened again.
 // So does the removal of the log file in use, which the store notices within two seconds.
 // A closed store returns [ErrClosed], and a read-only one mappedfile.ErrReadOnly.
 //
@@ -24,7 +24,7 @@ func (s *Store) Err() error {
 		return err
 	}
 	err := cmp.Or(s.checkRefuseRatio(), s.reserve.Err(), s.retention.Size.Err(s.log.Queue().Written()))
-	return s.retention.Explain(err)
+	return cmp.Or(s.retention.Explain(err), s.writer.MappingErr())
 }
 
 // watchEvery is the interval at which the store looks for its newest log files.

@@ -321,8 +321,10 @@ func (s *opener) warned(kind string) bool {
 // createWriter builds the way into the log, after recovery.
 func (s *opener) createWriter() {
 	s.chooseEncoding()
-	s.writer = &write.Writer{FS: s.fsys, Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress, Reserve: s.reserve}
-	s.writer.Size = &s.retention.Size
+	s.writer = &write.Writer{
+		FS: s.fsys, Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress,
+		Reserve: s.reserve, Size: &s.retention.Size, Logger: s.opts.Logger,
+	}
 	s.maxMessageSize.Store(s.opts.MaxMessageSize)
 	s.role.configure(s.writer)
 }

@@ -76,8 +76,8 @@ func (w *logWriter) flush(ctx context.Context) error {
 // it again.
 func (w *logWriter) restartQueue(ctx context.Context, q names.Queue, at int64) error {
 	old, err := w.store.Get(ctx, rocketstore.GetRequest{Topic: q.Topic, QueueID: q.ID, Offset: math.MaxInt64}) // only the bounds
-	if old.Status == rocketstore.NoMatchedLogicQueue { // also if a put would refuse the name
-		return nil
+	if old.Status == rocketstore.NoMatchedLogicQueue {
+		return nil // also if a put would refuse the name
 	}
 	if err != nil || old.Max == 0 {
 		return err

@@ -26,7 +26,7 @@ import (
 // Errors to test for with errors.Is.
 var (
 	// ErrExpired reports that a job's receipt has ended, and that the call has changed nothing. A receipt ends with its
-	// invisible time, when the job is settled, when the queue closes, and at a change of leader, a truncation or a reset of the offset.
+	// invisible time, when the job is settled, when the queue closes, and at a change of leader, a truncation, a trim or a reset.
 	ErrExpired = jobs.ErrExpired
 	// ErrInUse reports that the store already has an open queue for this topic and group.
 	ErrInUse = jobs.ErrInUse

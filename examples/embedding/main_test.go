@@ -1,5 +1,32 @@
 package main
 
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPublishSucceedsDuringAStop(t *testing.T) {
+	store, err := open(t.Context(), t.TempDir())
+	require.NoError(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	stop()
+	require.NoError(t, publish(ctx, store, newMessage("orders", nil, "tea")))
+	require.NoError(t, store.Close(ctx))
+}
+
+func TestAStopEndsTheWaitForTheLock(t *testing.T) {
+	dir := t.TempDir()
+	old, err := open(t.Context(), dir)
+	require.NoError(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	stop()
+	_, err = open(ctx, dir)
+	require.ErrorIs(t, err, context.Canceled)
+	require.NoError(t, old.Close(ctx))
+}
+
 func Example() {
 	main()
 	// Output:

@@ -17,8 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-func open(dir string) (*rocketstore.Store, error) {
-	return rocketstore.Open(dir, &rocketstore.Options{
+func open(ctx context.Context, dir string) (*rocketstore.Store, error) {
+	return rocketstore.OpenContext(ctx, dir, &rocketstore.Options{
 		Dialect:     "5.3",       // has room for the longest names in work queues
 		SegmentSize: 16 << 20,    // the unit in which the disk is freed
 		NoIndex:     true,        // unless you search by key
@@ -30,7 +30,7 @@ func open(dir string) (*rocketstore.Store, error) {
 func serve(dir string, run func(context.Context, *rocketstore.Store) error) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	store, err := open(dir)
+	store, err := open(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -65,6 +65,8 @@ func publish(ctx context.Context, store *rocketstore.Store, messages ...*message
 		}
 		last = result.PhysicalOffset
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second) // a stop must not fail stored messages
+	defer cancel()
 	return store.WaitDurable(ctx, last) // covers all earlier records
 }
 

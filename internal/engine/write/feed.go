@@ -50,7 +50,7 @@ func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if err := w.fillBefore(ctx, offset); err != nil {
 		return err
 	}
-	return w.Reserve.Refused(w.Log.AppendRaw(ctx, offset, b, true))
+	return w.refused(w.Log.AppendRaw(ctx, offset, b, true))
 }
 
 // fillBefore lets an empty log start in the middle of a segment. Readers start at a segment's first byte, so it fills

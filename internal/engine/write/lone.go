@@ -106,7 +106,7 @@ func (w *Writer) withRoom(c *change.Change, try func() (stored bool, err error))
 		}
 		return err
 	})
-	return cmp.Or(w.Reserve.Refused(refusal), err)
+	return cmp.Or(w.refused(refusal), err)
 }
 
 // prepare blocks until a new record can be appended.
@@ -116,7 +116,7 @@ func (w *Writer) prepare(ctx context.Context, c *change.Change) error {
 	}
 	if w.LeaveFirst.Load() {
 		if err := w.Reserve.Do(c.Reserve, w.Log.LeaveFirstSegment); err != nil {
-			return w.Reserve.Refused(err)
+			return w.refused(err)
 		}
 		w.LeaveFirst.Store(false)
 	}

@@ -3,6 +3,7 @@ package write
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 
@@ -31,6 +32,7 @@ type Writer struct {
 	Progress *progress.Tables
 	Reserve  *reserve.Reserve // nil when read-only
 	Size     *SizeWatch
+	Logger   *slog.Logger
 	// Propose returns once a broker group has stored the change on this member, with AppendRaw. It is nil for a lone store.
 	Propose func(context.Context, *change.Change) error
 
@@ -44,6 +46,7 @@ type Writer struct {
 	feed       feed
 	locks      change.QueueLocks // of a member
 	lightTurns lineup.Line
+	unmapped   atomic.Pointer[failedMapping]
 }
 
 // Apply stores the records of a change, and then its progress. After an error, c.Results shows which runs are stored: a lone log
@@ -85,7 +88,7 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
 		res.StoreHost = *host
 	} else if err != nil {
-		return w.Reserve.Refused(err)
+		return w.refused(err)
 	}
 	return err
 }

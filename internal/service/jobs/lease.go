@@ -86,7 +86,7 @@ func (l Lease) check(now int64) error {
 	case g.term.Err() != nil:
 		why = context.Cause(g.term)
 	case j.lease != l.number || j.deadline <= now:
-		why = errors.New("its invisible time is over, or it was settled before")
+		why = errors.New("its invisible time is over, it was settled before, or a reset or trim has taken the job")
 	default:
 		return nil
 	}

@@ -13,16 +13,16 @@ import (
 )
 
 // A rule checks a call with an ended context.
-type rule func(t *testing.T, ended context.Context, tr trial)
+type rule func(ended context.Context, t *testing.T, tr trial)
 
 // records: the call records finished work, so it succeeds and has its effect.
-func records(t *testing.T, ended context.Context, tr trial) {
+func records(ended context.Context, t *testing.T, tr trial) {
 	require.NoError(t, tr.call(ended))
 	require.True(t, tr.effect(), "the call has no effect")
 }
 
 // refuses: the call fails with the error of its context, and has no effect.
-func refuses(t *testing.T, ended context.Context, tr trial) {
+func refuses(ended context.Context, t *testing.T, tr trial) {
 	for range repeats {
 		require.ErrorIs(t, tr.call(ended), ended.Err())
 	}
@@ -30,18 +30,18 @@ func refuses(t *testing.T, ended context.Context, tr trial) {
 }
 
 // waits: the context ends only a wait, so the call works if it need not wait.
-func waits(t *testing.T, ended context.Context, tr trial) {
-	records(t, ended, tr)
+func waits(ended context.Context, t *testing.T, tr trial) {
+	records(ended, t, tr)
 	if tr.blocked != nil {
 		require.ErrorIs(t, tr.blocked(ended), ended.Err())
 	}
 }
 
 // skipsSync: the call has its effect, but returns the error of its context instead of waiting for the disk.
-func skipsSync(t *testing.T, ended context.Context, tr trial) { interrupts(t, ended, tr) }
+func skipsSync(ended context.Context, t *testing.T, tr trial) { interrupts(ended, t, tr) }
 
 // ends: the call runs as long as its context, so it returns at once, without an error or an effect.
-func ends(t *testing.T, ended context.Context, tr trial) {
+func ends(ended context.Context, t *testing.T, tr trial) {
 	for range repeats {
 		require.NoError(t, tr.call(ended))
 	}
@@ -49,7 +49,7 @@ func ends(t *testing.T, ended context.Context, tr trial) {
 }
 
 // interrupts: the call aborts unfinished work and returns the error of its context, but still records finished work and stops.
-func interrupts(t *testing.T, ended context.Context, tr trial) {
+func interrupts(ended context.Context, t *testing.T, tr trial) {
 	require.ErrorIs(t, tr.call(ended), ended.Err())
 	require.True(t, tr.effect(), "the call has no effect")
 }
@@ -93,7 +93,7 @@ func TestEachMethodFollowsItsRuleWithAnEndedContext(t *testing.T) {
 			}
 			t.Parallel()
 			for _, ended := range ways {
-				r.subject(t, func(t *testing.T, tr trial) { r.rule(t, ended(t), tr) })
+				r.subject(t, func(t *testing.T, tr trial) { r.rule(ended(t), t, tr) })
 			}
 		})
 	}

@@ -120,8 +120,10 @@ func TestABatchAfterItsLoopDoesNotUndoAChangeEither(t *testing.T) {
 		inDepot(t, noRules, func(d *depot) {
 			d.putWords("T", "a b c d")
 			var held commitlog.Record
-			for r := range d.Cursor("T", "g", 0).Messages() {
-				if held = r; r.QueueOffset == 1 {
+			for r, err := range d.Cursor("T", "g", 0).Messages() {
+				require.NoError(d, err)
+				held = r
+				if r.QueueOffset == 1 {
 					require.NoError(d, tt.move(d))
 					break
 				}
@@ -165,7 +167,8 @@ func TestAResetWaitsForABatchThatHasPassedItsCheck(t *testing.T) {
 		d.putWords("T", "a b")
 		next, stop := iter.Pull2(d.Cursor("T", "g", 0).Tail(d.Context()))
 		defer stop()
-		next()
+		_, err, _ := next()
+		require.NoError(d, err)
 		synctest.Wait()
 		clock.Shut()
 		once.Store(true)

@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -37,8 +36,8 @@ func waitingFor(fsys mappedfile.FS, wait time.Duration) *rocketstore.Options {
 func putAndClose(t *testing.T, s *rocketstore.Store) {
 	t.Helper()
 	_, err := s.Put(t.Context(), msg("T", 0, "body", "tag", "k"))
-	assert.NoError(t, err)
-	assert.NoError(t, s.Close(t.Context()))
+	require.NoError(t, err)
+	require.NoError(t, s.Close(t.Context()))
 }
 
 func requireEndOfT(t *testing.T, s *rocketstore.Store, want int64) {
@@ -118,8 +117,8 @@ func TestARefusalDoesNotCountWhileAnotherWriterHasTheStore(t *testing.T) {
 		lock, err := disk.Lock(recovery.LockFile)
 		require.NoError(t, err)
 		time.AfterFunc(time.Second, func() {
-			assert.NoError(t, disk.Remove(rocketstore.MemberFile))
-			assert.NoError(t, lock.Close())
+			require.NoError(t, disk.Remove(rocketstore.MemberFile))
+			require.NoError(t, lock.Close())
 		})
 		open(t, "", waitingFor(disk, time.Minute))
 	})
@@ -193,9 +192,8 @@ func TestWritersThatBeginOnANewDirectoryTakeTurns(t *testing.T) {
 	for range 4 {
 		writers.Go(func() {
 			s, err := rocketstore.Open(dir, o)
-			if assert.NoError(t, err) {
-				putAndClose(t, s)
-			}
+			require.NoError(t, err)
+			putAndClose(t, s)
 		})
 	}
 	writers.Wait()
@@ -244,7 +242,7 @@ func TestOpenWaitsForAnotherProcess(t *testing.T) {
 				stop, messages = other.Process.Kill, 0
 			}
 			o := waitingFor(nil, time.Minute) // its first log line says that it waits
-			o.Logger = slog.New(slog.NewTextHandler(onWrite(sync.OnceFunc(func() { assert.NoError(t, stop()) })), nil))
+			o.Logger = slog.New(slog.NewTextHandler(onWrite(sync.OnceFunc(func() { require.NoError(t, stop()) })), nil))
 			s := open(t, dir, o)
 			require.Equal(t, killed, other.Wait() != nil)
 			require.Equal(t, killed, s.Report().Unclean)

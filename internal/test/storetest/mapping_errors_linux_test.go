@@ -1,7 +1,9 @@
 package storetest
 
 import (
+	"bytes"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"strings"
@@ -43,6 +45,7 @@ func TestAFailedMappingSaysWhatToChange(t *testing.T) {
 					err = firstError(s.Messages("T", 0, 0))
 				}
 				requireExplained(err)
+				requireExplained(s.Err())
 				require.NoError(t, s.Abandon())
 
 				failing.Store(false)
@@ -55,6 +58,32 @@ func TestAFailedMappingSaysWhatToChange(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAStoreThatCannotMapItsLogSaysSoOnceAndRecovers(t *testing.T) {
+	var failing atomic.Bool
+	failing.Store(true)
+	var logged bytes.Buffer
+	o := small()
+	o.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
+	o.FS = faultfs.On(memfs.New(), faultfs.Map, func(c faultfs.Call) error {
+		if failing.Load() {
+			return syscall.ENOMEM
+		}
+		return c.Do()
+	})
+	s := open(t, "", o)
+	for range 3 {
+		_, err := s.Put(t.Context(), msg("T", 0, "body", "tag", "k"))
+		require.ErrorIs(t, err, syscall.ENOMEM)
+		require.ErrorIs(t, s.Err(), syscall.ENOMEM)
+	}
+	failing.Store(false)
+	_, err := s.Put(t.Context(), msg("T", 0, "body", "tag", "k"))
+	require.NoError(t, err)
+	require.NoError(t, s.Err())
+	require.NoError(t, s.Close(t.Context()))
+	require.Equal(t, 1, strings.Count(logged.String(), "until the log can be mapped"), logged.String())
 }
 
 // limitVariable is set in the process that TestTheAdviceUnderALimitOnAddressSpaceWorks limits.

@@ -41,6 +41,22 @@ func readEachWay(t *testing.T, s *rocketstore.Store, topic string, id int32) map
 	return errs
 }
 
+func TestALoopRefusesAnInvalidGroupBeforeItsFirstRecord(t *testing.T) {
+	inDepot(t, noRules, func(d *depot) {
+		d.putWords("T", "a")
+		cursor := d.Cursor("T", "billing.v2", 0)
+		errs := []error{firstError(cursor.Messages()), firstError(cursor.Tail(d.Context()))}
+		for _, err := range d.PollCursors(d.Context(), cursor) {
+			errs = append(errs, err)
+			break
+		}
+		require.Len(d, errs, 3)
+		for _, err := range errs {
+			require.ErrorContains(d, err, `invalid group "billing.v2"`)
+		}
+	})
+}
+
 func TestEveryReaderRefusesANameThatNoMessageCanHave(t *testing.T) {
 	s := open(t, golden.TempDir(t), small())
 	_, err := s.Put(t.Context(), msg(message.EscapeName("orders.created"), 0, "body", "tag", "k"))
@@ -81,7 +97,7 @@ func TestAStoredTopicKeepsItsInvalidName(t *testing.T) {
 	source, s := open(t, golden.TempDir(t), small()), open(t, golden.TempDir(t), small())
 	put, err := source.Put(t.Context(), msg("odd_topic", 0, "body", "tag", "k"))
 	require.NoError(t, err)
-	require.NoError(t, source.ReadRaw(0, int(put.Size), func(b []byte) error {
+	require.NoError(t, source.ReadRaw(0, put.Size, func(b []byte) error {
 		return s.AppendRaw(t.Context(), 0, bytes.Replace(b, []byte("odd_topic"), []byte("odd.topic"), 1))
 	}))
 	for way, err := range readEachWay(t, s, "odd.topic", 0) {

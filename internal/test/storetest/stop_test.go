@@ -3,6 +3,7 @@ package storetest
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -36,7 +37,7 @@ func hookSyncs(hook faultfs.Hook) func(*rocketstore.Options) {
 // takeJobs puts n jobs, and returns their queue with all of them in hand.
 func (d *depot) takeJobs(n int) (*workqueue.Queue, []*workqueue.Job) {
 	for i := range n {
-		d.putWords("Jobs", fmt.Sprint(i))
+		d.putWords("Jobs", strconv.Itoa(i))
 	}
 	q, err := workqueue.Open(d.Store, "Jobs", "g", nil)
 	require.NoError(d, err)
@@ -156,7 +157,7 @@ func TestACloseThatCannotRecordJobsSaysSoEachTime(t *testing.T) {
 	failWrites := func(o *rocketstore.Options) {
 		o.Sync = rocketstore.SyncGroup
 		o.FS = faultfs.On(o.FS, faultfs.Write, func(c faultfs.Call) error {
-if err := failure.Load(); err != nil && strings.Contains(c.Name, "commitlog") {
+			if err := failure.Load(); err != nil && strings.Contains(c.Name, "commitlog") {
 				return *err
 			}
 			return c.Do()

@@ -25,6 +25,12 @@ func Error(file string, size int64, err error) error {
 	return &fs.PathError{Op: "map", Path: file, Err: err}
 }
 
+// Is reports whether err tells of a failed mapping.
+func Is(err error) bool {
+	e, ok := errors.AsType[*fs.PathError](err)
+	return ok && e.Op == "map"
+}
+
 // shortage names the limit that a mapping of size bytes has met.
 func shortage(size int64) remedy.Phrase {
 	used, limit := addressSpace()
