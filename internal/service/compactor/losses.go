@@ -80,8 +80,11 @@ func (s *Service) checkBeginnings(foreign bool) ([]compactlog.Notice, error) {
 // bringBack copies the messages again whose removal a repair has cut from the commit log.
 func (q *queue) bringBack(h *beginning) (err error) {
 	start, _ := q.store.Reader().Bounds()
-	from, _ := q.logged()
+	from, end := q.logged()
 	from = max(from, q.floor())
+	if from >= end { // the commit log has nothing to bring back, and the copies may be the only ones
+		return nil
+	}
 	if first, _ := q.log.Bounds(); h != nil && h.Removal >= start && min(h.Floor, first) > from {
 		_, err = q.startAgain(from)
 	}

@@ -328,6 +328,26 @@ func TestACutSavesTheOnlyCopyOfAMessage(t *testing.T) {
 	require.Contains(t, string(fileBytes(t, p.disk, fmt.Sprint("lost+found/compacted.Prices.0.0.", p.clock.Load()))), "only copy")
 }
 
+func TestACutOfATrimKeepsTheCopiesOfExpiredMessages(t *testing.T) {
+	p := newPrices(t)
+	p.set("trimmed", "x")
+	p.set("old", "only copy")
+	p.expireAll()
+	cut := p.set("new", "x")
+	require.NoError(t, p.Trim(t.Context(), "Prices", 0, 1))
+	require.NoError(t, p.Close(t.Context()))
+	fix, err := repair.Open(p.disk)
+	require.NoError(t, err)
+	_, err = fix.Cut(t.Context(), cut.PhysicalOffset)
+	require.NoError(t, errors.Join(err, fix.Close()))
+	require.NoError(t, p.disk.Remove("consumequeue/Prices/0/00000000000000000000")) // as the cut does if only fillers are left
+	p.kill()
+	r, ok, err := p.Last(t.Context(), "Prices", 0, "old")
+	require.NoError(t, err)
+	require.True(t, ok)
+	require.Equal(t, "only copy", string(r.Body))
+}
+
 func TestTheSizesOfUnlistedCompactionFilesAreNotGuessed(t *testing.T) {
 	p := newPrices(t)
 	p.update(1)
