@@ -268,6 +268,9 @@ func (w *world) judgeShortage() {
 // lacksRoom reports whether a full disk or MaxDisk is a reason for the error of a call.
 func (w *world) lacksRoom(what string, err error) bool {
 	r, need := w.disk.space(), cmp.Or(excuses[what], noReserve)
+	if what == "Close" && strings.HasPrefix(err.Error(), "work queue ") { // it passes on the error of Queue.Close
+		need = excuses["Queue.Close"]
+	}
 	switch limit := w.opts.Retention.MaxDisk; {
 	case !errors.Is(err, rocketstore.ErrDiskFull) || r.strict:
 		return false

@@ -78,6 +78,11 @@ func drawHistory(seed uint64) []step {
 	for i := range steps {
 		steps[i] = step{i, pool[rng.IntN(len(pool))], rng.Uint64()}
 	}
+	if steers(seed) { // at the end, so that the seeds of TestHistoriesWithRareMeetings keep their histories
+		for range 3 {
+			steps = append(steps, step{len(steps), &operation{name: "overtake a reader", run: (*world).overtake}, rng.Uint64()})
+		}
+	}
 	return steps
 }
 

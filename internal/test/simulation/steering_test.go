@@ -25,7 +25,6 @@ func steeringOperations() []operation {
 			w.arm(pick(w, alive, alive, killed, powerCut))
 			pick(w, w.resetGroup, w.redrive, w.deleteGroup, w.pauseGroup)()
 		}},
-		{"overtake a reader", 4, (*world).overtake},
 		{"pause a group", 3, (*world).pauseGroup},
 		{"set a rate", 2, (*world).slowGroup},
 		{"ask for a status", 6, (*world).checkStatus},
