@@ -268,12 +268,19 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 // admit lets a batch that only acknowledges or deletes pass where a put is refused for lack of room.
 func (b *Batch) admit(ctx context.Context, d *batches.Draft) error {
 	s, check := b.store, (*Store).checkAcceptsPuts
-	if b.puts+len(d.IDs) == 0 && !slices.ContainsFunc(b.values, func(e catalog.Entry) bool { return e.Kind == catalog.SetValue }) {
+	adds := b.puts+len(d.IDs) > 0 || slices.ContainsFunc(b.values, func(e catalog.Entry) bool { return e.Kind == catalog.SetValue })
+	if !adds {
 		check = (*Store).checkWritable
 		d.MayUse(reserve.Owed)
 	}
 	if err := check(s); err != nil {
 		return err
+	}
+	if adds && jobs.HasAcks(b.jobAcks) { // it waits now, because deletion waits for the jobs that a batch has claimed
+		if err := s.writer.AwaitRoom(ctx); err != nil {
+			return err
+		}
+		d.Admit()
 	}
 	if ctx.Err() == nil && len(d.IDs) > 0 && s.writer.Uncounted() {
 		return s.waitReadable(ctx) // the ids in another log's records are known only from dispatch

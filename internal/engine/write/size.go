@@ -58,7 +58,7 @@ func (w *SizeWatch) Err(end int64) error {
 
 // keepUp is called before a put. It starts a deletion if the log is too long.
 func (w *SizeWatch) keepUp(ctx context.Context, end int64, c *change.Change) error {
-	if end <= w.from.Load() {
+	if end <= w.from.Load() || c.Admitted {
 		return nil
 	}
 	return w.await(ctx, end, c)

@@ -96,6 +96,11 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 // ordinary stands for a change without privileges. It is only read.
 var ordinary = new(change.Change)
 
+// AwaitRoom waits for deletion as a put does. A change may then be stored as [change.Change].Admitted.
+func (w *Writer) AwaitRoom(ctx context.Context) error {
+	return w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary)
+}
+
 // catchUp lets deletion and overdue saves go before the records of a change.
 func (w *Writer) catchUp(ctx context.Context, c *change.Change) error {
 	if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {

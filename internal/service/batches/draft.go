@@ -127,6 +127,9 @@ func (l *Service) RecordRoom() int64 { return min(256<<10, l.store.Encoder().Max
 // Hurry makes the draft's change urgent.
 func (d *Draft) Hurry() { d.change.Urgent = true }
 
+// Admit exempts the draft from the size limits of retention; see [change.Change].Admitted.
+func (d *Draft) Admit() { d.change.Admitted = true }
+
 // MayUse lets the commit take from the reserve on a full disk.
 func (d *Draft) MayUse(u reserve.Use) { d.change.Reserve = u }
 

@@ -343,6 +343,7 @@ func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset)
 	d := s.batches.NewDraft()
 	defer d.Release()
 	d.Offsets, s.unsaved = append(d.Offsets, offsets...), true
+	d.Admit() // deletion waits for the turn
 	return s.store.Commit(ctx, d)
 }
 

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
@@ -36,6 +37,11 @@ func longHistories() uint64 {
 		return 15
 	}
 	return 150
+}
+
+func TestMain(m *testing.M) {
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // the copies of a damaged store would bury a failure under their errors
+	m.Run()
 }
 
 // step is one entry of a history. Its seed draws its arguments, so it does the same when other steps are left out.
@@ -205,6 +211,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		2021:   "a skip before the first timer, and jobs that end later",
 		2217:   "a full disk, and a compaction log without its units",
 		3126:   "a job that is released after a crash has counted its attempt",
+		3532:   "an AckIn with puts at MaxDisk, while deletion must move jobs",
 		3546:   "a finished timer in the first second of 1970",
 		5443:   "why, and a job of a paused group",
 		7375:   "a reset, an unrecorded Ack of a retry, and a power cut",
@@ -232,6 +239,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		541047: "a cut that empties a queue, and a lost unit",
 		542477: "a member that mends a unit of a dropped queue",
 
+		1000402:  "Close, while the upkeep of jobs writes at MaxDisk",
 		25120117: "the copies that deletion makes after the last trim fill the disk",
 		26780002: "delayed messages fill the disk, and their new queues take the reserve",
 		26780160: "reading the groups after a cut keeps failing",

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -75,6 +76,7 @@ func (v *victim) options() *rocketstore.Options {
 func TestMain(m *testing.M) {
 	task := os.Getenv(killVariable)
 	if task == "" {
+		slog.SetDefault(slog.New(slog.DiscardHandler)) // the errors of planned faults would bury a failure
 		os.Exit(m.Run())
 	}
 	var v victim
