@@ -257,11 +257,11 @@ func (q *Queue) createSegment(start int64, durable bool) (*segment, error) {
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close(), q.fsys.Remove(s.name))
+		return nil, errors.Join(err, f.Close(), q.discard(s.name))
 	}
 	h, err := s.adopt(f, ReadWrite)
 	if err != nil {
-		return nil, errors.Join(err, q.fsys.Remove(s.name))
+		return nil, errors.Join(err, q.discard(s.name))
 	}
 	if q.opts.LockMemory {
 		if err := h.m.Advise(0, len(h.bytes), Pin); err != nil {

@@ -31,9 +31,30 @@ func (q *Queue) createFile(s *segment) (File, error) {
 	}
 	err = errors.Join(err, f.Close())
 	if made {
-		err = errors.Join(err, q.fsys.Remove(s.name))
+		err = errors.Join(err, q.discard(s.name))
 	}
 	return nil, err
+}
+
+// discard removes a closed file whose creation has failed. If the file stays, discard makes it durable or fails the queue. An opening
+// after a clean stop takes each segment for durable, and a power cut would then take the records that were synced into this one.
+func (q *Queue) discard(name string) error {
+	stays := q.fsys.Remove(name)
+	if stays == nil || isNotExist(stays) {
+		return stays
+	}
+	f, err := q.fsys.OpenFile(name, os.O_RDWR, 0)
+	if err == nil {
+		err = f.Sync()
+		err = errors.Join(err, f.Close())
+	}
+	if err == nil {
+		err = q.syncDir()
+	}
+	if err != nil && !isNotExist(err) {
+		return errors.Join(stays, q.fail(err))
+	}
+	return stays
 }
 
 // createSized creates a sparse file of the segment size. It sets the length under a temporary name, because RocketMQ 4.x
@@ -72,7 +93,7 @@ func (q *Queue) renameOpen(f File, from, to string) (File, error) {
 	}
 	f, err := q.fsys.OpenFile(to, os.O_RDWR, 0)
 	if err != nil {
-		return nil, errors.Join(err, q.fsys.Remove(to))
+		return nil, errors.Join(err, q.discard(to))
 	}
 	return f, nil
 }
@@ -91,7 +112,7 @@ func (q *Queue) openSized(name string) (File, error) {
 		err = f.Truncate(q.opts.SegmentSize)
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close(), q.fsys.Remove(name))
+		return nil, errors.Join(err, f.Close(), q.discard(name))
 	}
 	return f, nil
 }

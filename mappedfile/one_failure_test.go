@@ -3,6 +3,7 @@ package mappedfile_test
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -154,6 +155,27 @@ func TestOneFailedCallLosesNoAppendedBytes(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestASegmentThatAFailedCreationLeavesIsDurable(t *testing.T) {
+	disk := crashfs.New(memfs.New())
+	o := mappedfile.Options{SegmentSize: page, Reserve: mappedfile.ReserveWhole}
+	q := open(t, disk, "q", o)
+	put(t, q, strings.Repeat("x", page))
+	require.NoError(t, q.Sync(0))
+	disk.Fail(crashfs.OpAllocate, "", syscall.ENOSPC)
+	disk.Fail(crashfs.OpRemove, "", syscall.EIO)
+	_, err := q.Append([]byte("refused"))
+	require.ErrorIs(t, err, syscall.EIO)
+	require.NoError(t, q.Sync(0))
+	require.NoError(t, q.Close())
+	disk.Fail(crashfs.OpAllocate, "", nil)
+
+	q = open(t, disk, "q", o)
+	require.NoError(t, q.SetEnd(page))
+	put(t, q, "acknowledged")
+	require.NoError(t, q.Sync(0))
+	require.Equal(t, "acknowledged", text(t, open(t, disk.Image(0), "q", o), page, 12))
 }
 
 // The budget must not close the file that staged bytes still need.

@@ -86,7 +86,7 @@ func drawHistory(seed uint64) []step {
 	}
 	if steers(seed) { // at the end, so that the seeds of TestHistoriesWithRareMeetings keep their histories
 		for range 3 {
-			steps = append(steps, step{len(steps), &operation{name: "overtake a reader", run: (*world).overtake}, rng.Uint64()})
+			steps = append(steps, step{len(steps), &operation{name: "change a group under its reader", run: (*world).overtake}, rng.Uint64()})
 		}
 	}
 	return steps
@@ -240,6 +240,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		542477: "a member that mends a unit of a dropped queue",
 
 		1000402:  "Close, while the upkeep of jobs writes at MaxDisk",
+		1000662:  "a new segment that can be neither reserved nor removed, a clean stop, and a power cut",
 		25120117: "the copies that deletion makes after the last trim fill the disk",
 		26780002: "delayed messages fill the disk, and their new queues take the reserve",
 		26780160: "reading the groups after a cut keeps failing",
