@@ -124,11 +124,13 @@ func TestAnIndexShapeThatContradictsAFileWithoutKeysIsNoDamage(t *testing.T) {
 
 func TestOptionsThatContradictARealStoreAreNoDamage(t *testing.T) {
 	for _, name := range longtest.Size([]string{"rocketmq-4.9.7/clean"}, golden.Names()) {
+		if name == "rocketmq-5.3.3/batchcq" {
+			continue // no options open it for writing
+		}
 		t.Run(name, func(t *testing.T) {
 			dir := golden.Unpack(t, name)
-			if _, _, err := rocketstore.Plan(t.Context(), dir, nil); err != nil {
-				t.Skip("the store is not healthy: ", err)
-			}
+			_, _, err := rocketstore.Plan(t.Context(), dir, nil)
+			require.NoError(t, err)
 			for _, o := range []rocketstore.Options{
 				{SegmentSize: 3 << 20}, {SegmentSize: 12288}, {QueueSegmentSize: 140}, {QueueSegmentSize: 7_000_000}, {IndexSlots: 3}, {IndexEntries: 33},
 			} {
