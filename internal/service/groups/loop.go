@@ -32,8 +32,12 @@ func (s *Service) BeginLoop(l pops.GroupLane, cancel context.CancelCauseFunc) *L
 	return loop
 }
 
-// Yield notes that a record goes to the consumer, unless ctx has ended. ctx must end with the loop's cancel.
+// Yield notes that a record goes to the consumer, unless ctx has ended. It first waits for a move in progress.
+// ctx must end with the loop's cancel.
 func (l *Loop) Yield(ctx context.Context, queueOffset int64) bool {
+	if l.service.readers.awaitMoves(ctx, l.lane) != nil {
+		return false
+	}
 	c := l.cursor
 	c.yielding.Lock()
 	defer c.yielding.Unlock()

@@ -21,10 +21,13 @@ import (
 //
 // A cursor's commit takes effect under mu, so it comes wholly before or after a move. A batch is checked first and stored later. So a
 // move waits for the batches that have passed their check, and further batches wait for the move.
+//
+// Loops wait for the move too. It shows the new offset before it ends, and a loop that read from there could not commit.
 type readers struct {
 	mu      sync.Mutex
 	changed sync.Cond                    // on mu: a move or a batch has ended
 	moving  []*func(pops.GroupLane) bool // the moves in progress
+	running atomic.Int64                 // len(moving), for loops, which read it without mu
 	moves   atomic.Int64                 // counts those that have ended
 	cursors map[pops.GroupLane]*cursor
 	pulls   map[pops.GroupLane]*followed
@@ -93,6 +96,7 @@ func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupLane) bool
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.moving = append(r.moving, &moved)
+	r.running.Add(1)
 	for r.hasBatches(moved) {
 		if err := service.Await(ctx, &r.changed); err != nil {
 			r.endMove(&moved)
@@ -108,7 +112,7 @@ func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupLane) bool
 	return func(stored bool, cause error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.endMove(&moved)
+		defer r.endMove(&moved) // a loop that sees no move in progress must have been interrupted already
 		if !stored {
 			return
 		}
@@ -125,7 +129,23 @@ func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupLane) bool
 func (r *readers) endMove(moved *func(pops.GroupLane) bool) {
 	r.moves.Add(1)
 	r.moving = slices.DeleteFunc(r.moving, func(f *func(pops.GroupLane) bool) bool { return f == moved })
+	r.running.Add(-1)
 	r.changed.Broadcast()
+}
+
+// awaitMoves waits until no move of a lane is in progress.
+func (r *readers) awaitMoves(ctx context.Context, l pops.GroupLane) error {
+	if r.running.Load() == 0 {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for r.isMoving(l) {
+		if err := service.Await(ctx, &r.changed); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // hasBatches needs mu.

@@ -191,6 +191,49 @@ func TestAResetWaitsForABatchThatHasPassedItsCheck(t *testing.T) {
 	})
 }
 
+func TestALoopThatBeginsDuringAResetHandlesEachMessageOnce(t *testing.T) {
+	for name, loop := range cursorLoops {
+		t.Run(name, func(t *testing.T) {
+			var saving faultfs.Gate
+			holdOffsets := func(c faultfs.Call) error {
+				if strings.HasSuffix(c.NewName, "consumerOffset.json") {
+					saving.Wait()
+				}
+				return c.Do()
+			}
+			inDepot(t, func(o *rocketstore.Options) { o.FS = faultfs.On(o.FS, faultfs.Rename, holdOffsets) }, func(d *depot) {
+				defer saving.Open()
+				d.putWords("T", "a b")
+				cursor := d.Cursor("T", "g", 0)
+				require.NoError(d, d.skip()) // the first reset of a store also saves the offsets before it begins
+				synctest.Wait()
+				saving.Shut()
+				reset := make(chan error, 1)
+				go func() { reset <- d.rewind() }()
+				synctest.Wait()
+				require.Zero(d, cursor.Offset(), "the reset shows its offset before it has saved it")
+
+				ctx, cancel := context.WithTimeout(d.Context(), time.Minute)
+				defer cancel()
+				time.AfterFunc(time.Millisecond, saving.Open)
+				var seen []string
+				for ; ctx.Err() == nil; time.Sleep(time.Second) { // Messages ends at the end of the queue
+					for r, err := range loop(ctx, d.Store) {
+						if err != nil {
+							require.ErrorIs(d, err, context.DeadlineExceeded)
+							break
+						}
+						seen = append(seen, string(r.Body))
+						require.NoError(d, cursor.Commit(r))
+					}
+				}
+				require.NoError(d, <-reset)
+				require.Equal(d, []string{"a", "b"}, seen)
+			})
+		})
+	}
+}
+
 func TestABatchSeeksToTheBoundsOfAQueue(t *testing.T) {
 	inDepot(t, noRules, func(d *depot) {
 		d.putWords("T", "a b c")
