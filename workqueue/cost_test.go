@@ -39,11 +39,13 @@ func TestTenTimesTheQueuesCostTenTimesAsMuch(t *testing.T) {
 				})
 				r.rules.Ordered, r.rules.Priority = name == "ordered", name == "priority"
 				r.start("a")
+				synctest.Wait() // the first step of upkeep reads the tables, and must not race with the groups below
 				for i := range n {
 					r.openQueue(topic, fmt.Sprint("g", i))
 					use(r)
 				}
 				r.restart()
+				synctest.Wait()
 				i := 0
 				allocations = float64(n) * testing.AllocsPerRun(n-1, func() { r.openQueue(topic, fmt.Sprint("g", i)); i++ })
 				r.ok(r.store.Close(r.ctx))
