@@ -13,10 +13,7 @@ import (
 // [ErrClosed]. It sends nothing if ctx has ended.
 func (c *Client) Call(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
 	if err := ctx.Err(); err != nil {
-		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("%w: %w", remoting.ErrTimeout, err)
-		}
-		return nil, c.Closed(fmt.Errorf("request %d to %s: %w", req.Code, addr, err))
+		return nil, c.Closed(remoting.GivenUp(req.Code, addr, err))
 	}
 	req = c.before(addr, req)
 	resp, err := c.rpc.Call(ctx, addr, req)

@@ -117,10 +117,15 @@ func (c *Conn) lost(p *Pending) error {
 
 // givenUp returns the error for a request that was aborted or timed out.
 func (c *Conn) givenUp(p *Pending, cause error) error {
+	return GivenUp(p.code, c.RemoteAddr(), cause)
+}
+
+// GivenUp returns the error for a request whose caller no longer waits. It matches the cause, and [ErrTimeout] if that is a deadline.
+func GivenUp(code int32, peer string, cause error) error {
 	if errors.Is(cause, context.DeadlineExceeded) {
-		return fmt.Errorf("%w: request %d to %s: %w", ErrTimeout, p.code, c.RemoteAddr(), cause)
+		return fmt.Errorf("%w: request %d to %s: %w", ErrTimeout, code, peer, cause)
 	}
-	return fmt.Errorf("request %d to %s: %w", p.code, c.RemoteAddr(), cause)
+	return fmt.Errorf("request %d to %s: %w", code, peer, cause)
 }
 
 // deliver passes the outcome to the waiter. The caller has removed p from the connection's pending requests, so there is
