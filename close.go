@@ -129,10 +129,12 @@ func (s *Store) Abandon() error {
 	defer badnews.Flush(s.opts.Logger)
 	s.closing.Lock()
 	defer s.closing.Unlock()
-	if s.jobs.Stop(); s.closed.Swap(true) {
+	s.jobs.Stop()
+	if s.closed.Swap(true) {
 		return nil
 	}
-	if s.stopBackground(); s.backup != nil {
+	s.stopBackground()
+	if s.backup != nil {
 		s.backup.Detach()
 	}
 	errs := []error{s.compactor.Close(), s.tiered.Close(), s.log.Abandon(), s.queues.Abandon()}

@@ -75,7 +75,8 @@ func TestNoReaderWaitsForTheRestBehindBriskPuts(t *testing.T) {
 				synctest.Wait()
 			}
 			putBriskly(t, s, func(offset int64) {
-				if before := time.Now(); reader == "Get" {
+				before := time.Now()
+				if reader == "Get" {
 					res, err := s.Get(t.Context(), GetRequest{Topic: "T", Offset: offset})
 					require.NoError(t, err)
 					require.Zero(t, time.Since(before)) // the clock is simulated

@@ -181,7 +181,8 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	case req.Offset > res.Max:
 		res.Status, res.Next = OffsetOverflowBadly, res.Max
 	case req.Offset >= end: // the gap at the end of the queue
-		if res.Status, res.Next = NoMatchedMessage, s.skipGap(q, req.Offset); res.Next == req.Offset {
+		res.Status, res.Next = NoMatchedMessage, s.skipGap(q, req.Offset)
+		if res.Next == req.Offset {
 			res.Status = OffsetOverflowOne
 		}
 	default:
@@ -190,11 +191,14 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		var err error
 		if old != nil {
 			err = res.collectArchived(old, &req, end)
-		} else if err = s.collect(q, &req, &res, end); s.inTiered(q, req.Offset) { // retention has overtaken the read
-			res.Release()
-			return s.get(ctx, req)
-		} else if res.Status == MessageWasRemoving {
-			res.Min = max(res.Min, min(res.Next, s.firstKept(q)))
+		} else {
+			err = s.collect(q, &req, &res, end)
+			if s.inTiered(q, req.Offset) { // retention has overtaken the read
+				res.Release()
+				return s.get(ctx, req)
+			} else if res.Status == MessageWasRemoving {
+				res.Min = max(res.Min, min(res.Next, s.firstKept(q)))
+			}
 		}
 		if len(res.Records) == 0 { // an empty result needs no Release
 			spares.Put(res.spare)
@@ -312,7 +316,8 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 		}
 		res.Status, res.Next = Found, at+1
 		res.Offsets = append(res.Offsets, at)
-		if res.size += int(units[i].Size); len(res.Offsets) >= req.Max || res.size >= req.MaxBytes {
+		res.size += int(units[i].Size)
+		if len(res.Offsets) >= req.Max || res.size >= req.MaxBytes {
 			return false, nil
 		}
 	}
@@ -325,7 +330,8 @@ func (s *Store) mendFiltered(q *consumequeue.Queue, res *GetResult) error {
 		return nil // the next Get starts here
 	}
 	_, v, err := s.reader.RecordOf(q, res.Next, &consumequeue.Unit{})
-	if v.Release(); errors.Is(err, ErrCorrupt) {
+	v.Release()
+	if errors.Is(err, ErrCorrupt) {
 		res.Next++
 	}
 	return err

@@ -52,7 +52,8 @@ func (r *GetResult) collectArchived(a archive.Queue, req *GetRequest, end int64)
 	b := &r.spare.archived
 	b.Reset(req.Max, req.MaxBytes, req.Filter)
 	r.Status = NoMatchedMessage
-	if r.Next, err = a.Read(req.Offset, end, b); len(b.Records) > 0 { // the next Get returns the error
+	r.Next, err = a.Read(req.Offset, end, b)
+	if len(b.Records) > 0 { // the next Get returns the error
 		r.Status, r.Records, r.Offsets = Found, append(r.Records, b.Records...), append(r.Offsets, b.Offsets...)
 		return nil
 	}

@@ -107,7 +107,8 @@ func (s *Store) entries(k names.Queue, from int64) iter.Seq2[queueEntry, error] 
 				break
 			}
 			e, found, err := s.copyNext(q, at, end, &ahead)
-			if at = e.offset; !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
+			at = e.offset
+			if !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
 				continue
 			}
 			if !yield(e, err) || errors.Is(err, ErrClosed) || errors.Is(err, ErrNotMended) {
@@ -131,7 +132,8 @@ func (s *Store) copyNext(q *consumequeue.Queue, at, end int64, ahead *readAhead)
 	s.cuts.RLock()
 	defer s.cuts.RUnlock()
 	a := s.archiveAt(q, at)
-	if e.offset = at; a == nil {
+	e.offset = at
+	if a == nil {
 		if e.record, found, err = s.copyRecord(q, at); found || !s.inTiered(q, at) {
 			return e, found, err
 		}

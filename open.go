@@ -182,14 +182,16 @@ func (s *opener) open(ctx context.Context) error {
 	if s.opts.ReadOnly {
 		return s.adopt(ctx, parts)
 	}
-	if s.reserve = reserve.Open(s.fsys, s.log.Queue(), reserve.SizeFor(s.shape.segment, s.opts.Sparse), s.opts.Logger); s.useReserve {
+	s.reserve = reserve.Open(s.fsys, s.log.Queue(), reserve.SizeFor(s.shape.segment, s.opts.Sparse), s.opts.Logger)
+	if s.useReserve {
 		s.reserve.GiveUp()
 	}
 	if err := s.runRecovery(ctx, parts); err != nil {
 		s.collected = s.collected || parts.Unclean && s.collectOldFailures(ctx, err)
 		return err
 	}
-	if s.reserve.Check(); s.report.LogEnd > 0 && !s.opts.HoldDelayed { // an empty store and a tool wait for the first put
+	s.reserve.Check()
+	if s.report.LogEnd > 0 && !s.opts.HoldDelayed { // an empty store and a tool wait for the first put
 		_ = s.reserve.Admit() // a full disk must still open
 	}
 	s.logLosses()

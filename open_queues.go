@@ -129,7 +129,8 @@ func (s *opener) resumeEnds() error {
 		if !ok || q == nil || !first {
 			continue
 		}
-		if s.retention.Idle[key] = next; len(q.Segments()) == 0 {
+		s.retention.Idle[key] = next
+		if len(q.Segments()) == 0 {
 			assigned := ends.Assigned(q)
 			if err := q.Resume(next); err != nil {
 				return err

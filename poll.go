@@ -138,7 +138,8 @@ func (p *poller) readQueues(ctx context.Context) (more bool) {
 		if p.sleeper != nil && !p.sleeper.Unmark(i) || p.rewind(i, cuts) || !p.read(ctx, i) {
 			continue
 		}
-		if more = true; p.sleeper != nil {
+		more = true
+		if p.sleeper != nil {
 			p.sleeper.Mark(i)
 		}
 	}
@@ -181,7 +182,8 @@ func (p *poller) read(ctx context.Context, i int) (more bool) {
 		res.Next = max(res.Next, res.Min)
 		err = &OffsetError{QueueInfo{r.Topic, r.QueueID, res.Next, res.Max}, r.Offset}
 	}
-	if r.Offset = res.Next; err == nil && len(res.Records) == 0 {
+	r.Offset = res.Next
+	if err == nil && len(res.Records) == 0 {
 		return res.Next < res.Max
 	}
 	p.results = append(p.results, PollResult{res, i, err})

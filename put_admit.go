@@ -36,7 +36,8 @@ func (s *Store) admitNew(m *message.Message, a *putProperties) error {
 	if err := commitlog.CheckSize(m, s.dialect, s.maxMessageSize.Load()); err != nil {
 		return err
 	}
-	if a.read(m.Properties); a.light != "" {
+	a.read(m.Properties)
+	if a.light != "" {
 		if err := s.encoder.CheckLight(m, a.light); err != nil {
 			return err
 		}

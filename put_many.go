@@ -66,7 +66,8 @@ func (s *Store) putEach(ctx context.Context, messages []message.Message, outcome
 	for i := range messages {
 		outcomes[i] = change.Outcome{Err: s.addPlain(c, &messages[i])}
 	}
-	if c.Whole = true; len(c.Runs) == 0 {
+	c.Whole = true
+	if len(c.Runs) == 0 {
 		return
 	}
 	err, run := s.writer.Apply(ctx, c), 0

@@ -97,7 +97,8 @@ func (s *Store) query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 			case err == nil && s.inTiered(s.queues.Lookup(req.Topic, r.QueueID), r.QueueOffset):
 				continue
 			case err == nil:
-				if given++; spans != nil && r.SysFlag.Queued() { // a prepared message of 3.1 has no queue offset
+				given++
+				if spans != nil && r.SysFlag.Queued() { // a prepared message of 3.1 has no queue offset
 					places[[2]int64{int64(r.QueueID), r.QueueOffset}] = true
 				}
 			default:

@@ -84,8 +84,10 @@ func (span archiveSpan) records(ctx context.Context) iter.Seq2[*commitlog.Record
 					return
 				}
 			}
-			if at, err = next, cmp.Or(ctx.Err(), err); err != nil {
-				if at++; !yield(nil, err) || !errors.Is(err, ErrCorrupt) {
+			at, err = next, cmp.Or(ctx.Err(), err)
+			if err != nil {
+				at++
+				if !yield(nil, err) || !errors.Is(err, ErrCorrupt) {
 					return
 				}
 			}

@@ -204,7 +204,8 @@ func (s *Store) ReadRaw(offset int64, limit int, use func(b []byte) error) error
 	}
 	defer func() { v.Release() }()
 	v.Load(0, min(limit, maxRawLoad), nil)
-	if lent := v; inuse.Pins(s.fsys) { // use may wait for the network
+	lent := v
+	if inuse.Pins(s.fsys) { // use may wait for the network
 		if err := mappedfile.Guard(v.File(), func() error { v = lent.Copy(min(limit, len(lent.Bytes()))); return nil }); err != nil {
 			return err
 		}

@@ -26,7 +26,8 @@ func (s *Store) createJobs() {
 		Advancing: s.advancing,
 	})
 	s.dispatch.Tails.OnGrowth, s.progress.OnChange, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackOffset, s.jobs.TrackRemoval
-	if s.groups.Jobs = s.jobs; s.role.sharesTables() { // the consumers of any other store can read all queues
+	s.groups.Jobs = s.jobs
+	if s.role.sharesTables() { // the consumers of any other store can read all queues
 		s.encoder.Reroute = s.groups.ReadQueue
 	}
 }

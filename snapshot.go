@@ -56,7 +56,8 @@ func (s *Store) snapshotSource() *snapshot.OpenStore {
 		Files: s.fsys, Home: snapshot.Home{Dir: s.dir}, CommitLog: s.log,
 		Index: index.Shape{Slots: s.shape.indexSlots, Entries: s.shape.indexEntries},
 	}
-	if from.Options.Tiered.Dir = s.opts.TieredDir; s.opts.TieredDir == "" {
+	from.Options.Tiered.Dir = s.opts.TieredDir
+	if s.opts.TieredDir == "" {
 		from.Options.WithoutTiered = func(err error) { s.opts.Logger.Warn("the snapshot lacks tiered storage, like the store", "err", err) }
 	}
 	if inuse.Pins(s.fsys) {

@@ -145,7 +145,8 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	}
 	s.writer.HoldOffsets(func() {
 		for q := range s.queues.All() {
-			if ends.Set(q, state.Next[q.Topic()][q.ID()]); slices.Contains(short, q) {
+			ends.Set(q, state.Next[q.Topic()][q.ID()])
+			if slices.Contains(short, q) {
 				q.Reserve(0) // readers must wait for the missing units
 			}
 		}

@@ -81,7 +81,8 @@ const (
 func (s *Store) Stats() Stats {
 	ctx, cancel := context.WithTimeout(context.Background(), statsPatience)
 	defer cancel()
-	if _ = s.waitReadable(ctx); s.closed.Load() { // a stalled store has figures too
+	_ = s.waitReadable(ctx)
+	if s.closed.Load() { // a stalled store has figures too
 		return Stats{}
 	}
 	stats := s.census.run(s.countContents)
@@ -116,7 +117,8 @@ func (s *Store) countContents() (stats Stats) {
 	stats.Timers, stats.OldestTimer, stats.TimerLag = timers.Waiting, timers.Age, timers.Lag
 	stats.Jobs, stats.OldestJob = s.jobs.Stats()
 	for q := range s.queues.All() {
-		if first, end := s.visible(q); !names.OfStore(q.Topic()) && !s.removals.IsDeleted(q) {
+		first, end := s.visible(q)
+		if !names.OfStore(q.Topic()) && !s.removals.IsDeleted(q) {
 			stats.Queues, stats.Messages = stats.Queues+1, stats.Messages+end-first
 		}
 	}

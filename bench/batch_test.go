@@ -41,7 +41,8 @@ func compareBatch(b *testing.B, size int, extras bool) {
 			m.QueueID = i % 4
 			batch.Put(m)
 		}
-		if n++; extras {
+		n++
+		if extras {
 			batch.SetOffset("In", "group", 0, n)
 			batch.IfNew(strconv.FormatInt(n, 10))
 		}

@@ -61,7 +61,8 @@ func fillFile(f mappedfile.File, b []byte, o *Options) (size int64, err error) {
 		var n int
 		n, err = f.WriteAt(b[:min(int64(len(b)), o.SegmentSize-size)], size)
 		// A sync at each power of two keeps the page cache from hiding a slow disk.
-		if size += int64(n); err == nil && size&(size-1) == 0 {
+		size += int64(n)
+		if err == nil && size&(size-1) == 0 {
 			err = f.Sync()
 		}
 	}

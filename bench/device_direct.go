@@ -57,7 +57,8 @@ func openDirectCase(dir folder, op string, block int64, o Options, open func(str
 		transfer = f.ReadAt
 	}
 	run.Step = func(int) error {
-		if next = (next + 1) % (size / block); op == "randread" {
+		next = (next + 1) % (size / block)
+		if op == "randread" {
 			next = rand.Int64N(size / block)
 		}
 		if _, err := transfer(b, next*block); err != nil || op != "syncwrite" {

@@ -131,7 +131,8 @@ type reader struct {
 
 func (r *reader) step(int) error {
 	piece := int64(len(r.buf))
-	if r.steps++; r.cold && (r.steps-1)%max(r.size/piece/2, 1) == 0 {
+	r.steps++
+	if r.cold && (r.steps-1)%max(r.size/piece/2, 1) == 0 {
 		if err := errors.Join(r.m.Advise(0, int(r.size), mappedfile.DontNeed), drop(r.name)); err != nil {
 			return err
 		}

@@ -180,7 +180,8 @@ func txCases(*Options) []Case {
 			n := int64(0)
 			return &Run{Close: t.Abandon, Step: repeat(func() error {
 				err := t.Append(n, txstate.Record{CommitOffset: n * 1200, Size: 1200, GroupHash: 1, State: txstate.Prepared})
-				if n++; err == nil && update {
+				n++
+				if err == nil && update {
 					_, err = t.Update(n-1, (n-1)*1200, 1, txstate.Committed)
 				}
 				return err

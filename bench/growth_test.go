@@ -115,7 +115,8 @@ type population struct {
 
 func (k kind) populate(b *testing.B, n int) *population {
 	p := &population{b: b, dir: newDir(b), queues: map[int]*workqueue.Queue{}}
-	if p.start(k.brokered); k.brokered {
+	p.start(k.brokered)
+	if k.brokered {
 		p.call(remoting.CreateTopic, "topic=Orders "+topicFields, "")
 	}
 	p.put(&message.Message{Topic: "Orders"})

@@ -67,7 +67,8 @@ func BenchmarkWaitingTimers(b *testing.B) {
 			m := message.Message{Topic: "Bench"}
 			m.SetDeliverAt(start.Add(rand.N(365 * 24 * time.Hour)))
 			_, err := s.Put(b.Context(), &m)
-			if require.NoError(b, err); i%10_000 == 0 {
+			require.NoError(b, err)
+			if i%10_000 == 0 {
 				most = max(most, residentMiB(b, "RssAnon:"))
 			}
 		}

@@ -122,7 +122,8 @@ func (t *roundTimer) Check(context.Context, rocketstore.CheckRequest) error {
 	if t.asked == 0 {
 		t.began = time.Now()
 	}
-	if t.asked++; t.asked == t.questions {
+	t.asked++
+	if t.asked == t.questions {
 		t.asked = 0
 		t.rounds <- time.Since(t.began)
 	}
@@ -193,7 +194,8 @@ func redoStore(b *testing.B, units int64) (*commitlog.Log, *recovery.Transaction
 		fatal(b, err)
 		_, err = redo.Append(redolog.Unit{PhysicalOffset: res.PhysicalOffset, Size: int32(res.Size), TagsCode: redolog.Prepared})
 		fatal(b, err)
-		if n++; n/2%1000 == 0 {
+		n++
+		if n/2%1000 == 0 {
 			continue
 		}
 		end := *m

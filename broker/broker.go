@@ -200,7 +200,8 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	b.tasks.Wait()
 	b.registrar.Close()
 	b.own.Wait()
-	if err = errors.Join(err, b.core.Close()); b.inBrokerGroup {
+	err = errors.Join(err, b.core.Close())
+	if b.inBrokerGroup {
 		return err
 	}
 	return errors.Join(err, b.store.Close(ctx))

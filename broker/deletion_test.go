@@ -50,7 +50,8 @@ func TestNoRequestFindsARemovedMessage(t *testing.T) {
 				remove(p)
 				synctest.Wait()
 				p.puts("T", "new")
-				if answer := <-held; name == "delete" {
+				answer := <-held
+				if name == "delete" {
 					require.Equal(t, remoting.TopicNotExist, answer.Code)
 				} else {
 					require.Equal(t, []string{"new"}, bodies(t, answer))
@@ -184,7 +185,8 @@ func TestTheNextLeaderFinishesOnlyTheDeletionsThatAreStored(t *testing.T) {
 		topic := config.NewTopic(name)
 		topic.Attributes.Set("rocketstore.deleting", "0")
 		table.Table.Set(name, topic)
-		if put(name); name != "Untouched" {
+		put(name)
+		if name != "Untouched" {
 			require.NoError(t, store.DeleteTopic(t.Context(), name))
 		}
 	}

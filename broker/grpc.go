@@ -152,7 +152,8 @@ func listenGRPC(ctx context.Context, opts *Options, relay func(context.Context, 
 		return nil, fmt.Errorf("gRPC port (grpcServerPort): %w", err)
 	}
 	public, fixed := o.fixedEndpoint()
-	if bound := port.Addr(); !fixed {
+	bound := port.Addr()
+	if !fixed {
 		public = meta.Endpoint{Host: o.AdvertisedIP, Port: uint16(bound.Port)}
 		if po.Host != o.BindAddress && !bound.IP.IsUnspecified() {
 			public.Host = bound.IP.String()
@@ -176,7 +177,8 @@ func (o *Options) setGRPCEncryption(po *plug.PortOptions) error {
 		return nil
 	}
 	s, err := t.Server(o.Logger)
-	if po.OnlyTLS = s.Mode == remoting.TLSEnforcing; s.Mode != remoting.TLSDisabled {
+	po.OnlyTLS = s.Mode == remoting.TLSEnforcing
+	if s.Mode != remoting.TLSDisabled {
 		po.TLS = func() (*tls.Config, error) { return s.Config, nil }
 	}
 	return err
@@ -199,7 +201,8 @@ func (b *Broker) serveGRPC(ctx context.Context) error {
 		if p == nil && o.GRPC != nil {
 			p, g.err = listenGRPC(ctx, o, nil)
 		}
-		if g.port.Store(p); p == nil || b.core.Follows() {
+		g.port.Store(p)
+		if p == nil || b.core.Follows() {
 			return
 		}
 		g.stop = p.Serve(b.ctx, &plug.Broker{Core: b.core, Routing: plug.Routing{

@@ -65,7 +65,8 @@ func TestTheHAPortBypassesNoProtection(t *testing.T) {
 			if name == "TLS" {
 				c.TLS = &tls.Config{InsecureSkipVerify: true} // the broker made its own certificate
 			}
-			if err := c.Run(t.Context()); tt.want != "" {
+			err := c.Run(t.Context())
+			if tt.want != "" {
 				require.ErrorContains(t, err, tt.want)
 				require.Zero(t, c.Status().Synced)
 			} else {

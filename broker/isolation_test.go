@@ -70,10 +70,12 @@ func (h *tenancy) round(n int) {
 	for range 60 {
 		h.intrude()
 	}
-	if h.sent = append(h.sent, body); way[0] == "TRAN_MSG" {
+	h.sent = append(h.sent, body)
+	if way[0] == "TRAN_MSG" {
 		h.owner.must(endOf(number, offset, 8))
 	}
-	if h.consume(); n == 12 {
+	h.consume()
+	if n == 12 {
 		h.stop()
 		h.start()
 		h.connect()
@@ -84,7 +86,8 @@ func (h *tenancy) round(n int) {
 func (h *tenancy) consume() {
 	resp := h.owner.must(popWages("invisibleTime=1000"))
 	for _, r := range decodeRecords(h.t, resp) {
-		if h.popped = append(h.popped, string(r.Body)); r.ReconsumeTimes > 0 {
+		h.popped = append(h.popped, string(r.Body))
+		if r.ReconsumeTimes > 0 {
 			h.owner.must(popRequest(remoting.AckMessage, append(popped{r, resp.Fields}.receipt(), "consumerGroup=Clerks", "topic=Wages")...))
 		}
 	}

@@ -33,7 +33,8 @@ func startGuardedSet(t *testing.T, protected bool) *guardedSet {
 		o, _ := guarded(t)
 		o.Dir, o.Store.FS, o.Peers, o.Self, o.ConfigFile = t.TempDir(), nil, peers, self, filepath.Join(t.TempDir(), "broker.conf")
 		o.HAAllowed, o.ElectionTimeout = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, 300*time.Millisecond
-		if g.options[self] = &o; protected {
+		g.options[self] = &o
+		if protected {
 			o.HAProtection.SecretFile = secret
 		}
 		g.start(self)

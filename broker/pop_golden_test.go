@@ -225,7 +225,8 @@ func TestTheRecordedWayToADeadLetter(t *testing.T) {
 				m = p.pop("topic=TNORMAL", "consumerGroup=GDLQ", "pollTime=8000")[0]
 				require.EqualValues(t, i, m.ReconsumeTimes)
 			}
-			if setFields(e.req, m.receipt()...); e.req.Code == remoting.ConsumerSendMessageBack {
+			setFields(e.req, m.receipt()...)
+			if e.req.Code == remoting.ConsumerSendMessageBack {
 				setFields(e.req, fmt.Sprint("offset=", m.PhysicalOffset))
 			}
 			resp := p.send(e.req)

@@ -107,7 +107,8 @@ func (d diskSettings) apply(r *rocketstore.Retention) {
 	r.ForceRatio = min(r.ForceRatio, cmp.Or(r.RefuseRatio, 1))
 	r.DiskRatio = min(r.DiskRatio, r.ForceRatio)
 	if d.keepUnexpired {
-		if r.ForceRatio = 0; r.MaxAge == 0 { // without an age, DiskRatio would delete any segment
+		r.ForceRatio = 0
+		if r.MaxAge == 0 { // without an age, DiskRatio would delete any segment
 			r.DiskRatio = 0
 		}
 	}

@@ -169,7 +169,8 @@ func TestEachLiveSettingIsShownAndTakesEffect(t *testing.T) {
 			for _, changes := range []bool{false, true} {
 				inAgingWorld(t, "5.3", e.start, func(p *peer) {
 					p.puts("T", "a", "b", "c")
-					if p.pull(pulling{topic: "T"}); changes {
+					p.pull(pulling{topic: "T"})
+					if changes {
 						p.set(name + "=" + e.value)
 						p.shows(name + "=" + e.value)
 					}

@@ -286,7 +286,8 @@ func lmqSetting() setting {
 		return strconv.FormatBool(o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile)
 	}, Set: func(o *Options, v string) error {
 		on, err := properties.ParseSwitch(v)
-		if o.Store.ConsumerOffsetsFile = config.ConsumerOffsetsFile; on {
+		o.Store.ConsumerOffsetsFile = config.ConsumerOffsetsFile
+		if on {
 			o.Store.ConsumerOffsetsFile = config.LMQOffsetsFile
 		}
 		return err

@@ -70,7 +70,8 @@ func (b *Broker) logTiered(store mappedfile.FS) (entry string, topics map[string
 		for _, q := range d.Queues() {
 			topics[q.Topic] = true
 		}
-		if entry = d.Root(); !d.Inside() {
+		entry = d.Root()
+		if !d.Inside() {
 			entry, _ = filepath.Rel(b.opts.Dir, d.Show(d.Root()))
 		}
 	case d != nil || err != nil || b.opts.tieredPlugIn || b.opts.Store.TieredDir != "":

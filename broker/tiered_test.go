@@ -54,7 +54,8 @@ func takeover(t *testing.T, kind, dir string) (o broker.Options, _ realAnswers) 
 	z, err := gzip.NewReader(bytes.NewReader(b))
 	require.NoError(t, err)
 	require.NoError(t, json.NewDecoder(z).Decode(&expected))
-	if o.Dir = dir; kind == "tiered" {
+	o.Dir = dir
+	if kind == "tiered" {
 		expected.Config["tieredStoreFilePath"] = filepath.ToSlash(o.Dir + "-cold")
 	}
 	var text []byte

@@ -21,7 +21,8 @@ type placer interface {
 // Records that fit into one segment stay together. Others begin a new segment, and a failure removes the segments that
 // they have filled. Nobody may use those bytes before the call returns.
 func (l *Log) AppendAll(records []byte, p placer, waits bool) (stored bool, err error) {
-	if l.appendMu.Lock(); waits && l.opts.Sync == SyncGroup {
+	l.appendMu.Lock()
+	if waits && l.opts.Sync == SyncGroup {
 		err = l.awaiting(func() error { return l.appendAll(records, p) })
 	} else {
 		err = l.appendAll(records, p)

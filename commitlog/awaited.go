@@ -32,7 +32,8 @@ func (a *awaited) end(at int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	last := len(a.spans) - 1
-	if a.spans[last].to = at; a.spans[last].from >= at {
+	a.spans[last].to = at
+	if a.spans[last].from >= at {
 		a.spans = a.spans[:last]
 	}
 }

@@ -109,7 +109,8 @@ func ReservePropertyCRC(b []byte, from int) ([]byte, error) {
 		b = append(b, 0x02)
 		properties++
 	}
-	if properties += PropertyCRCSize; properties > math.MaxInt16 {
+	properties += PropertyCRCSize
+	if properties > math.MaxInt16 {
 		return b, &LimitError{What: "properties", Size: int64(properties), Limit: math.MaxInt16}
 	}
 	b = append(b, reservedCRC...)

@@ -209,7 +209,8 @@ func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (
 // AppendInto is [Log.Append] without the cost of copying the result.
 func (l *Log) AppendInto(ctx context.Context, run []byte, seq Sequence, wait bool, res *Result) error {
 	var err error
-	if l.appendMu.Lock(); wait && l.opts.Sync == SyncGroup {
+	l.appendMu.Lock()
+	if wait && l.opts.Sync == SyncGroup {
 		err = l.awaiting(func() error { return l.append(run, seq, res) })
 	} else {
 		err = l.append(run, seq, res)
@@ -370,7 +371,8 @@ func (l *Log) AppendRaw(ctx context.Context, offset int64, b []byte, wait bool) 
 	l.appendMu.Lock()
 	err := l.appendRaw(offset, b)
 	l.appendMu.Unlock()
-	if writeErr := l.afterAppend(wait && err == nil); err == nil { // part of b may be written
+	writeErr := l.afterAppend(wait && err == nil)
+	if err == nil { // part of b may be written
 		err = writeErr
 	}
 	if err != nil {

@@ -17,7 +17,8 @@ func (l *Log) Put(ctx context.Context, m *message.Message, d *dialect.Dialect, h
 		return err
 	}
 	var err error
-	if l.appendMu.Lock(); wait && l.opts.Sync == SyncGroup {
+	l.appendMu.Lock()
+	if wait && l.opts.Sync == SyncGroup {
 		err = l.awaiting(func() error { return l.put(&r, seq) })
 	} else {
 		err = l.put(&r, seq)

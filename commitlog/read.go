@@ -54,7 +54,8 @@ const (
 // views of the same call.
 func (l *Log) ReadMany(places []Place, trust Trust, records []Record, views []mappedfile.View) ([]Record, []mappedfile.View) {
 	first, before := len(views), len(records)
-	if views = l.viewMany(places, views); l.pinned {
+	views = l.viewMany(places, views)
+	if l.pinned {
 		views = views[:first+copyMany(places, views[first:])]
 	}
 	n := len(views) - first
@@ -242,7 +243,8 @@ func (l *Log) Peek(offset int64) (Header, error) {
 		h.SysFlag = message.SysFlag(binary.BigEndian.Uint32(b[posSysFlag:]))
 		at := storeTimePosition(b)
 		h.StoreTimestamp = int64(binary.BigEndian.Uint64(b[at:]))
-		if at += storeTimeToPrepared; h.SysFlag.Has(message.FlagStoreHostIPv6) {
+		at += storeTimeToPrepared
+		if h.SysFlag.Has(message.FlagStoreHostIPv6) {
 			at += ipv6Extra
 		}
 		if len(b) >= at+8 {

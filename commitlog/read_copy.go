@@ -104,7 +104,8 @@ func copyMany(places []Place, views []mappedfile.View) int {
 			}
 			return nil
 		})
-		if v.Release(); err != nil || views[i].Bytes() == nil {
+		v.Release()
+		if err != nil || views[i].Bytes() == nil {
 			n = i
 		}
 	}

@@ -96,7 +96,8 @@ func (s *Scanner) Next() bool { return s.nextInto(&s.rec) }
 // nextInto is like Next, but decodes into rec. It zeroes rec if decoding fails.
 func (s *Scanner) nextInto(rec *Record) bool {
 	s.pos = s.next
-	if s.err = nil; s.size-s.pos < BlankSize {
+	s.err = nil
+	if s.size-s.pos < BlankSize {
 		s.ending = EndOfSegment
 		return false
 	}
@@ -243,7 +244,8 @@ func (s *Scanner) findMagic(from, to int64) (int64, bool, error) {
 			if k < 0 {
 				break
 			}
-			if i += k; i+3 < len(b) && (b[i+3] == byte(MagicV1&0xFF) || b[i+3] == byte(MagicV2&0xFF)) {
+			i += k
+			if i+3 < len(b) && (b[i+3] == byte(MagicV1&0xFF) || b[i+3] == byte(MagicV2&0xFF)) {
 				return at + int64(i) - posMagic, true, nil
 			}
 		}
@@ -324,7 +326,8 @@ func (s *Scanner) bytes(pos, n int64) ([]byte, error) {
 	}
 	s.win, s.winAt = s.win[:want], pos
 	got, err := s.src.ReadAt(s.win, pos)
-	if s.win = s.win[:got]; int64(got) >= n {
+	s.win = s.win[:got]
+	if int64(got) >= n {
 		return s.win[:n], nil
 	}
 	if errors.Is(err, io.EOF) {

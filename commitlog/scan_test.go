@@ -235,7 +235,8 @@ func TestScanStopsWhenTheCallerDoes(t *testing.T) {
 	for r, err := range commitlog.Scan(segmentFile, segmentBase, bytes.NewReader(b), int64(len(b))) {
 		require.NoError(t, err)
 		require.Equal(t, segmentBase+starts[n], r.PhysicalOffset)
-		if n++; n == 2 {
+		n++
+		if n == 2 {
 			break
 		}
 	}

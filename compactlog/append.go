@@ -218,7 +218,8 @@ func (l *Log) replaceUnit(p *pair, u Unit) error {
 		return err
 	}
 	copy(units[bytesBelow(units, u.QueueOffset):], u.AppendTo(nil))
-	if p.blocks[i].sum = crc32.ChecksumIEEE(units); p.rebuilt != nil {
+	p.blocks[i].sum = crc32.ChecksumIEEE(units)
+	if p.rebuilt != nil {
 		return nil
 	}
 	return errors.Join(l.files.write(p.Units, units, int64(i)*blockUnits*UnitSize), l.files.sync(p.Units))

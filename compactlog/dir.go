@@ -136,7 +136,8 @@ func listQueues(fsys mappedfile.FS) (names []Name, failure error) {
 }
 
 func (d *Dir) chooseSizes(want Sizes) error {
-	if d.sizes = want; want == (Sizes{}) {
+	d.sizes = want
+	if want == (Sizes{}) {
 		d.sizes, _ = SizesFor(0, 0)
 	} else if want.Units < 2*UnitSize || want.Units%UnitSize != 0 || want.Log < leastRatio*want.Units || want.Log%want.Units != 0 {
 		return fmt.Errorf("compaction files cannot have %d and %d bytes; use SizesFor", want.Log, want.Units)
@@ -147,7 +148,8 @@ func (d *Dir) chooseSizes(want Sizes) error {
 		return err
 	}
 	d.sizes = Sizes{cmp.Or(log, d.sizes.Log), cmp.Or(units, d.sizes.Units)}
-	if s := &d.sizes; log == 0 {
+	s := &d.sizes
+	if log == 0 {
 		s.Log = max(leastRatio, s.Log/s.Units) * s.Units
 	} else { // without queue files, take the longest that RocketMQ could have had
 		for n := log / leastRatio / UnitSize; log%s.Units != 0 && n >= 2; n-- {
@@ -170,7 +172,8 @@ func (d *Dir) usualLength(root string, possible func(int64) bool) (usual int64, 
 		failure = cmp.Or(failure, err)
 		for _, f := range files.live {
 			if n := f.length; n%UnitSize == 0 && n <= math.MaxInt32 && possible(n) {
-				if counts[n]++; counts[n] > counts[usual] || counts[n] == counts[usual] && n > usual {
+				counts[n]++
+				if counts[n] > counts[usual] || counts[n] == counts[usual] && n > usual {
 					usual = n
 				}
 			}
@@ -235,7 +238,8 @@ func (d *Dir) setCovered(n Name, end int64) error {
 }
 
 func setPosition(positions map[string]int64, n Name, end int64) {
-	if positions[n.positionKey()] = end - 1; end == 0 {
+	positions[n.positionKey()] = end - 1
+	if end == 0 {
 		delete(positions, n.positionKey())
 	}
 }

@@ -155,7 +155,8 @@ func (o *openFiles) read(name string, b []byte, at int64) error {
 		n, err = f.ReadAt(b, at)
 		return err
 	})
-	if clear(b[n:]); errors.Is(err, io.EOF) {
+	clear(b[n:])
+	if errors.Is(err, io.EOF) {
 		return nil
 	}
 	return unlessMissing(err)

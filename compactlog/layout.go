@@ -57,7 +57,8 @@ func listFolder(fsys mappedfile.FS, dir string) (folder, error) {
 	for _, e := range entries {
 		base, old := strings.CutSuffix(e.Name(), theirOldSuffix)
 		start, numbered := mappedfile.ParseSegmentName(base)
-		switch name := path.Join(dir, e.Name()); {
+		name := path.Join(dir, e.Name())
+		switch {
 		case base == planFile:
 			f.hasPlan = true
 		case base == theirOutput && e.IsDir():
@@ -71,7 +72,8 @@ func listFolder(fsys mappedfile.FS, dir string) (folder, error) {
 			case old:
 				f.old[start] = found{name, info.Size()}
 			default:
-				if f.live[start] = (found{name, info.Size()}); f.stamp == "" && len(entries) > 1 { // a lone file changes with each append
+				f.live[start] = (found{name, info.Size()})
+				if f.stamp == "" && len(entries) > 1 { // a lone file changes with each append
 					f.stamp = fmt.Sprint(start, info.ModTime().UnixNano())
 				}
 			}

@@ -63,7 +63,8 @@ func (l *Log) load() error {
 		if err = cmp.Or(err, l.files.closeAll()); err == nil {
 			err = l.loadLayout(y)
 		}
-		if l.stamp = y.stamp(); !l.dir.readOnly || !l.isStale() {
+		l.stamp = y.stamp()
+		if !l.dir.readOnly || !l.isStale() {
 			l.failure = err
 			return err
 		}
@@ -99,10 +100,12 @@ func (l *Log) loadLayout(y *layout) (err error) {
 	if err := l.loadPairs(y); err != nil {
 		return err
 	}
-	if l.covered = l.dir.covered(l.name); y.plan != nil {
+	l.covered = l.dir.covered(l.name)
+	if y.plan != nil {
 		l.covered = y.plan.Covered
 	}
-	if l.covered = min(l.covered, l.end()); l.dir.readOnly {
+	l.covered = min(l.covered, l.end())
+	if l.dir.readOnly {
 		return nil
 	}
 	if p := l.newest(); p != nil { // a torn write
@@ -165,9 +168,11 @@ func (l *Log) loadPair(p *pair, y *layout, newest bool, units *[]byte) (err erro
 	sizes, log, queue := l.dir.sizes, y.logs[p.Start], y.units[p.Start]
 	p.Log, p.Units = cmp.Or(log.path, p.Log), cmp.Or(queue.path, p.Units)
 	sound := queue.length == sizes.Units
-	if *units = (*units)[:0]; queue.path != "" {
+	*units = (*units)[:0]
+	if queue.path != "" {
 		endsWell, err := l.readUnits(p, units)
-		if sound = sound && endsWell; err != nil {
+		sound = sound && endsWell
+		if err != nil {
 			return err
 		}
 	}
@@ -175,7 +180,8 @@ func (l *Log) loadPair(p *pair, y *layout, newest bool, units *[]byte) (err erro
 	if err != nil {
 		return err
 	}
-	if p.add(*units); torn && !newest {
+	p.add(*units)
+	if torn && !newest {
 		l.notice(p.Log, true, "unreadable from byte %d on", p.Bytes)
 	}
 	switch {
@@ -202,7 +208,8 @@ func (l *Log) loadPair(p *pair, y *layout, newest bool, units *[]byte) (err erro
 
 // writeUnits replaces the queue file of a pair. The caller holds both locks.
 func (l *Log) writeUnits(p *pair, units []byte) error {
-	if units = units[:p.Records*UnitSize]; p.Full {
+	units = units[:p.Records*UnitSize]
+	if p.Full {
 		units = slices.Concat(units, endUnit())
 	}
 	return errors.Join(l.files.closeAll(), l.create(p.Units, units, l.dir.sizes.Units))
@@ -218,7 +225,8 @@ func (l *Log) saveRebuilt() (failures error) {
 		if p.rebuilt != nil {
 			l.mu.Lock()
 			err := l.writeUnits(p, p.rebuilt)
-			if failures = errors.Join(failures, err); err == nil {
+			failures = errors.Join(failures, err)
+			if err == nil {
 				p.rebuilt = nil
 			}
 			l.mu.Unlock()

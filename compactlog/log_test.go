@@ -77,7 +77,8 @@ func filled(tb testing.TB, fsys mappedfile.FS, n int64) *compactlog.Log {
 func offsets(tb testing.TB, l *compactlog.Log) (all []int64) {
 	tb.Helper()
 	require.NoError(tb, l.Scan(0, math.MaxInt64, 0, func(e *compactlog.Entry) bool {
-		if all = append(all, e.QueueOffset); e.Err != nil {
+		all = append(all, e.QueueOffset)
+		if e.Err != nil {
 			all[len(all)-1] = -1
 		}
 		return true

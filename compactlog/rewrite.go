@@ -33,7 +33,8 @@ func (l *Log) Rewrite(before, covered int64, keep func(*Entry) (bool, error)) er
 			if p.First >= before {
 				break
 			}
-			if last = p.File; p == l.newest() && !p.closed {
+			last = p.File
+			if p == l.newest() && !p.closed {
 				return fmt.Errorf("rewrite %s: the newest file is not sealed", l.logDir)
 			}
 		}

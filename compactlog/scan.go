@@ -49,14 +49,19 @@ func (l *Log) Scan(from, to int64, ahead int, visit func(*Entry) bool) error {
 			e := &w.entry
 			e.Unit, _ = DecodeUnit(units)
 			e.Raw, records = records[:e.Size], records[e.Size:]
-			if l.check(e, w.start); e.Err != nil && tries < loadTries && l.wasReplaced(w) {
+			l.check(e, w.start)
+			if e.Err != nil && tries < loadTries && l.wasReplaced(w) {
 				err = errUnitsChanged
-			} else if from, tries = e.QueueOffset+1, 0; !visit(e) {
-				return nil
+			} else {
+				from, tries = e.QueueOffset+1, 0
+				if !visit(e) {
+					return nil
+				}
 			}
 		}
 		if err != nil {
-			if tries++; tries > loadTries {
+			tries++
+			if tries > loadTries {
 				return err
 			}
 			if err := l.reloadAfter(w, err); err != nil {

@@ -151,7 +151,8 @@ func (v *value) resolveReferences(table string) error {
 		if target == nil {
 			return ref.invalid(errNoTarget)
 		}
-		if copied += target.count() + len(target.offsets); copied > maxNodes {
+		copied += target.count() + len(target.offsets)
+		if copied > maxNodes {
 			return ref.invalid(errors.New("the $ref entries expand to too many values"))
 		}
 		v.members[i].value = target.clone()

@@ -64,7 +64,8 @@ type parser struct {
 
 // reserve counts n more values and reports whether they are within the limit.
 func (p *parser) reserve(n int) bool {
-	if p.nodes += n; p.nodes > maxNodes {
+	p.nodes += n
+	if p.nodes > maxNodes {
 		p.Fail(fmt.Errorf("more than %d values", maxNodes))
 	}
 	return p.nodes <= maxNodes

@@ -164,7 +164,8 @@ func (q *Queue) beginAt(first int64) error {
 	q.edges.Store(nil)
 	if q.files { // the other segments have no units
 		err := q.segs.Clear(first * UnitSize)
-		if q.files = len(q.segs.Segments()) > 0; err != nil {
+		q.files = len(q.segs.Segments()) > 0
+		if err != nil {
 			return err
 		}
 	}

@@ -67,7 +67,8 @@ func newStretch(from int64, b []byte) stretch {
 		if !u.real() || u.PhysicalOffset < physical {
 			return s
 		}
-		if physical = u.End(); at == UnitSize {
+		physical = u.End()
+		if at == UnitSize {
 			s.reaches = physical
 		}
 	}
@@ -196,7 +197,8 @@ func (s *endSearch) run(n int64) error {
 		if s.end > s.from {
 			return s.readBefore(s.end)
 		}
-		if n = s.from; s.untidy {
+		n = s.from
+		if s.untidy {
 			break
 		}
 	}
@@ -312,7 +314,8 @@ func (q *Queue) findEndThoroughly() (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if end = s.Start/UnitSize + good; good < n {
+		end = s.Start/UnitSize + good
+		if good < n {
 			break
 		}
 	}

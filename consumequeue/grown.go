@@ -17,7 +17,8 @@ func (t *Table) VisitGrown(visit func(*Queue) (again bool)) {
 	g.list, g.spare = g.spare[:0], g.list
 	g.mu.Unlock()
 	for _, q := range g.spare {
-		if q.grown.Store(false); visit(q) {
+		q.grown.Store(false)
+		if visit(q) {
 			q.markGrown()
 		}
 	}

@@ -25,7 +25,8 @@ func (q *Queue) Retire() error {
 	if len(q.segs.Segments()) == 0 { // also after a failure, so that the next unit begins a new file
 		q.files, q.short = false, false
 	}
-	if q.leftovers = err != nil; err != nil {
+	q.leftovers = err != nil
+	if err != nil {
 		q.markDirty() // the files may come back after a power cut, so the next sync must not succeed
 		return q.fail(end, err)
 	}

@@ -215,7 +215,8 @@ func (w *window) bytes(pos, n int64) ([]byte, error) {
 	}
 	w.buf, w.at = w.buf[:want], pos
 	got, err := w.src.ReadAt(w.buf, pos)
-	if w.buf = w.buf[:got]; int64(got) >= n {
+	w.buf = w.buf[:got]
+	if int64(got) >= n {
 		return w.buf[:n], nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {

@@ -179,7 +179,8 @@ func TestScanManyGivesWhatScanDoes(t *testing.T) {
 			var manyErr error
 			for batch, err := range consumequeue.ScanMany(scanned, 2000, bytes.NewReader(b), int64(len(b)), n) {
 				require.LessOrEqual(t, len(batch), max(n, 1), name)
-				if manyErr = err; err != nil && len(batch) > 0 {
+				manyErr = err
+				if err != nil && len(batch) > 0 {
 					batch = batch[:len(batch)-1]
 				}
 				many = append(many, batch...)

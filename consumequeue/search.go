@@ -200,7 +200,8 @@ func (q *Queue) DeleteBefore(logMin int64) ([]string, error) {
 		q.min.Store(first)
 	}
 	names, err := q.segs.DeleteBefore(keep)
-	if q.leftovers = err != nil; err != nil {
+	q.leftovers = err != nil
+	if err != nil {
 		return names, q.fail(keep/UnitSize, err)
 	}
 	return names, nil

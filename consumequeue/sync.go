@@ -119,7 +119,8 @@ func (t *Table) Remove(q *Queue) error {
 	t.mu.Lock()
 	if t.topics[q.topic][q.id] == q {
 		t.order.Delete(q)
-		if delete(t.topics[q.topic], q.id); len(t.topics[q.topic]) == 0 {
+		delete(t.topics[q.topic], q.id)
+		if len(t.topics[q.topic]) == 0 {
 			delete(t.topics, q.topic)
 		}
 	}

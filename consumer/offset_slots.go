@@ -124,7 +124,8 @@ func freeSlots(dir string) (free []*slot, err error) {
 		} else if err != nil {
 			return nil, fmt.Errorf("lock broadcast offsets: %w", err)
 		}
-		if free = append(free, p); p.used.IsZero() {
+		free = append(free, p)
+		if p.used.IsZero() {
 			break
 		}
 	}

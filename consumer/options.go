@@ -256,11 +256,13 @@ func (o *Options) withDefaults() (Options, error) {
 	d.ConsumeTimeout = cmp.Or(d.ConsumeTimeout, defaultTimeout)
 	d.MaxCached = cmp.Or(d.MaxCached, defaultCached)
 	d.MaxCachedBytes = cmp.Or(d.MaxCachedBytes, defaultCachedBytes)
-	if d.MaxSpan = cmp.Or(d.MaxSpan, defaultSpan); d.Orderly {
+	d.MaxSpan = cmp.Or(d.MaxSpan, defaultSpan)
+	if d.Orderly {
 		d.MaxSpan = 0
 	}
 	if d.MaxReconsume == 0 {
-		if d.MaxReconsume = defaultReconsume; d.Orderly {
+		d.MaxReconsume = defaultReconsume
+		if d.Orderly {
 			d.MaxReconsume = orderlyReconsume
 		}
 	}

@@ -17,7 +17,8 @@ func (s *pullSize) next(roomCount int, roomBytes int64) int {
 // observe follows a pull that has brought n messages. It lets the next ask for twice as many if the queue has more. So a
 // broker that sends fewer than it is asked for keeps the pulls small.
 func (s *pullSize) observe(n int, bytes int64, behind bool) {
-	if s.count = 0; behind && n > 0 {
+	s.count = 0
+	if behind && n > 0 {
 		s.count, s.each = min(2*n, maxGrownPull), bytes/int64(n)
 	}
 }

@@ -246,7 +246,8 @@ func (p *queueState) dropDone() {
 		p.front++
 	}
 	p.advance()
-	if wake(&p.room); p.count <= p.half {
+	wake(&p.room)
+	if p.count <= p.half {
 		wake(&p.drained)
 	}
 }

@@ -59,7 +59,8 @@ func (c *conversion) copyAccessDatabase(dir string) error {
 	}
 	err := c.target.MkdirAll(dir, dirMode)
 	for _, e := range entries {
-		if name := path.Join(dir, e.Name()); err == nil && rocksdb.Owns(e.Name()) {
+		name := path.Join(dir, e.Name())
+		if err == nil && rocksdb.Owns(e.Name()) {
 			err = safefile.Replace[mappedfile.File](c.target, name, c.readSecret(name), secretMode)
 		}
 	}

@@ -20,7 +20,8 @@ func (c *conversion) leaves5() bool { return !c.targetIs5() && c.deriver.Dialect
 
 func (c *conversion) reportCompacted(context.Context) error {
 	topics, _ := compacted.Topics(mappedfile.IOFS(c.source.FS())) // copying the files reports an error
-	switch names := strings.Join(topics, ", "); {
+	names := strings.Join(topics, ", ")
+	switch {
 	case len(topics) == 0:
 	case c.leaves5():
 		c.lostf("compacted topics (%s): rocketstore serves them whole, RocketMQ 4.9 only what the commit log has", names)

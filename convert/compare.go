@@ -32,7 +32,8 @@ func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Tab
 			continue // the claim was false, and the message is in its own queue
 		}
 		id := names.Queue{Topic: u.Topic, ID: u.QueueID}
-		if missing[id]++; missing[id] == 1 {
+		missing[id]++
+		if missing[id] == 1 {
 			firsts = append(firsts, u)
 		}
 	}

@@ -254,7 +254,8 @@ func TestTopicThatWasCreatedAgainServesOnlyItsNewMessages(t *testing.T) {
 	for i, offset := range []int64{0, 1, 2, 0, 1} {
 		r := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("T"), Flag: int32(i), QueueOffset: offset, PhysicalOffset: int64(len(log))}
 		r.Size, r.BornTimestamp, r.StoreTimestamp = int32(r.EncodedSize()), 1.7e12, 1.7e12
-		if log = r.AppendTo(log); i >= 3 {
+		log = r.AppendTo(log)
+		if i >= 3 {
 			units = consumequeue.Unit{PhysicalOffset: r.PhysicalOffset, Size: r.Size}.AppendTo(units)
 		}
 	}

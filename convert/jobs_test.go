@@ -120,7 +120,8 @@ func TestWhichMessagesKVStoreShowsAsReceived(t *testing.T) {
 		"a pop that was never saved":   {at0, append(popKeys(old, 0, "xx"), popKeys(recent, 2, "ox")...), true, 4},
 		"a key that a crash has taken": {pulled3, popKeys(recent, 0, "x-x"), true, 1},
 	} {
-		if write(t, source, layout.Abort, ""); !tt.killed {
+		write(t, source, layout.Abort, "")
+		if !tt.killed {
 			require.NoError(t, os.Remove(filepath.Join(source, layout.Abort)))
 		}
 		write(t, source, layout.ConsumerOffsets, "{"+tt.offsets+"}")

@@ -119,7 +119,8 @@ func (w *logWriter) roll() (err error) {
 		_, err = w.segment.Write(commitlog.AppendBlank(nil, int(left)))
 	}
 	err = errors.Join(err, w.segment.close())
-	if w.segment = nil; err != nil {
+	w.segment = nil
+	if err != nil {
 		return err
 	}
 	w.next, w.limit = w.limit, w.limit+w.segmentSize

@@ -141,7 +141,8 @@ func (c *conversion) appendUnit(queues *consumequeue.Table, p derive.Placement, 
 	}
 	q := queues.LookupBytes(p.Topic, p.QueueID)
 	moved, own := p, derive.IsOwn(r, string(p.Topic), p.QueueID)
-	if moved.Unit.PhysicalOffset = r.PhysicalOffset; !own && !derive.Honours(c.deriver, q, moved) {
+	moved.Unit.PhysicalOffset = r.PhysicalOffset
+	if !own && !derive.Honours(c.deriver, q, moved) {
 		return nil
 	}
 	if own && source.ownEnd <= p.QueueOffset && p.QueueOffset < source.newEnd {

@@ -105,7 +105,8 @@ func (f *file) reserve() error {
 	if err := f.h.Allocate(at, end-at); err != nil {
 		return fmt.Errorf("reserve %s: %w", f.path, err)
 	}
-	if f.reserved = end; f.young != nil {
+	f.reserved = end
+	if f.young != nil {
 		f.young = nil
 		f.setReadAhead(true)
 	}

@@ -82,7 +82,8 @@ func TestHeaderCheckNamesWhatCannotBe(t *testing.T) {
 		{"end before begin", "begin offset 7, end offset 5", index.Header{BeginOffset: 7, EndOffset: 5}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if err := tt.h.Check(shape); tt.want == "" {
+			err := tt.h.Check(shape)
+			if tt.want == "" {
 				require.NoError(t, err)
 			} else {
 				require.ErrorContains(t, err, tt.want)

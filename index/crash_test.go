@@ -38,7 +38,8 @@ func randomLog(rng *rand.Rand, n int) []index.Keys {
 			log[len(log)-1].UniqueKey, log[len(log)-1].Keys = nil, nil
 		}
 		offset += 100 + rng.Int64N(400)
-		if now += rng.Int64N(2000); rng.IntN(50) == 0 {
+		now += rng.Int64N(2000)
+		if rng.IntN(50) == 0 {
 			now -= 60_000
 		}
 	}

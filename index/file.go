@@ -95,7 +95,8 @@ func (f *file) mapAll() (err error) {
 	if f.m, err = f.h.Map(f.shape.Size(), mappedfile.ReadWrite); err != nil {
 		return mapfail.Error(f.path, f.shape.Size(), err)
 	}
-	if f.b = f.m.Bytes(); pagecache.Supports(f.h) {
+	f.b = f.m.Bytes()
+	if pagecache.Supports(f.h) {
 		f.pages = pagecache.New(f.b, f.h, true, nil)
 	}
 	return nil

@@ -176,7 +176,8 @@ func (p *prober) try(s Shape) {
 	for i := range count {
 		// Check the last entry first, because most wrong shapes put it in unwritten space.
 		if !p.agrees(s, n-int32(int64(i)*int64(n)/int64(count))) {
-			if wrong++; wrong > p.wrong {
+			wrong++
+			if wrong > p.wrong {
 				return
 			}
 		}

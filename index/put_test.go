@@ -300,7 +300,8 @@ func TestASyncEndsWhilePutsGoOn(t *testing.T) {
 	put(t, x, 1, start, "a")
 	ranges := int64(0)
 	duringSync = func() {
-		if ranges++; ranges < 100 {
+		ranges++
+		if ranges < 100 {
 			put(t, x, 1+ranges, start, "b")
 		}
 	}

@@ -64,7 +64,8 @@ func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error]
 			signed: (&rules{signedHash: true}).stored(hash), absolute: message.AbsHash(hash), slot: Slot(hash, x.shape.Slots),
 		}
 		if adopted != nil {
-			if files = files[:min(adopted.keep, len(files))]; !adopted.query(x, x.rules.stored(hash), yield) {
+			files = files[:min(adopted.keep, len(files))]
+			if !adopted.query(x, x.rules.stored(hash), yield) {
 				return
 			}
 		}
@@ -181,7 +182,8 @@ func (q *search) walk() error {
 			}
 		}
 		if q.trial > 0 {
-			if q.trial--; len(q.hits) > 0 || q.header.endsBefore(e) {
+			q.trial--
+			if len(q.hits) > 0 || q.header.endsBefore(e) {
 				q.trial = -1
 			} else if q.trial == 0 {
 				return nil

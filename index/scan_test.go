@@ -30,12 +30,14 @@ func TestScanContinuesBehindDamage(t *testing.T) {
 	d := dump(t, b, 3)
 	entries, slots, bad := 0, 0, []error{}
 	for _, err := range d.Entries() {
-		if entries++; err != nil {
+		entries++
+		if err != nil {
 			bad = append(bad, err)
 		}
 	}
 	for _, err := range d.Slots() {
-		if slots++; err != nil {
+		slots++
+		if err != nil {
 			bad = append(bad, err)
 		}
 	}

@@ -44,7 +44,8 @@ func TestEveryRecordIsFoundByItsPlace(t *testing.T) {
 		n := 0
 		for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
 			require.NoError(t, err)
-			if n++; n%7 != 0 || !r.SysFlag.Queued() {
+			n++
+			if n%7 != 0 || !r.SysFlag.Queued() {
 				continue
 			}
 			var got []int64

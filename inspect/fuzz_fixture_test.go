@@ -139,7 +139,8 @@ func FuzzVerbsOfFixtures(f *testing.F) {
 		n := 0
 		for r, err := range d.Log(t.Context(), inspect.LogRange{}, c.add) {
 			require.NoError(t, err)
-			if n++; n%97 != 1 || n > 500 {
+			n++
+			if n%97 != 1 || n > 500 {
 				continue
 			}
 			id, topic, queue, offset := r.ID(), string(r.Topic), r.QueueID, r.QueueOffset

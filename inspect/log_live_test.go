@@ -24,7 +24,8 @@ func TestAWalkLosesNoRecordToAWriterThatOvertakesIt(t *testing.T) {
 		n := 0
 		for _, err := range open(t, s.Dir).Log(t.Context(), inspect.LogRange{}, func(f inspect.Finding) { t.Error(f) }) {
 			require.NoError(t, err)
-			if n++; n == 3 {
+			n++
+			if n == 3 {
 				commit("second", 3000)
 			}
 		}

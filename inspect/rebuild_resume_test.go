@@ -43,7 +43,8 @@ func hashFiles(t *testing.T, fsys mappedfile.FS, dir string, sums map[string]uin
 	entries, err := fsys.ReadDir(dir)
 	require.NoError(t, err)
 	for _, e := range entries {
-		if name := path.Join(dir, e.Name()); e.IsDir() {
+		name := path.Join(dir, e.Name())
+		if e.IsDir() {
 			hashFiles(t, fsys, name, sums)
 		} else {
 			sums[name] = xxhash.Sum64String(golden.ReadFile(t, fsys, name))

@@ -66,7 +66,8 @@ func TestTransactionFilesAreMadeAsJavaWroteThem(t *testing.T) {
 			n := int64(0)
 			for s, err := range rebuilt.StateTable(t.Context(), func(inspect.Finding) {}) {
 				require.NoError(t, err)
-				if n++; s.State == 4 {
+				n++
+				if s.State == 4 {
 					got = append(got, golden.OpenTransaction{PhysicalOffset: s.CommitOffset, Number: s.Number})
 				}
 			}

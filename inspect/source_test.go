@@ -71,7 +71,8 @@ func filesOf(t *testing.T, fsys mappedfile.FS) fstest.MapFS {
 		require.NoError(t, err)
 		for _, e := range entries {
 			name := path.Join(dirs[0], e.Name())
-			if files[name] = (&fstest.MapFile{Mode: fs.ModeDir}); e.IsDir() {
+			files[name] = (&fstest.MapFile{Mode: fs.ModeDir})
+			if e.IsDir() {
 				dirs = append(dirs, name)
 				continue
 			}

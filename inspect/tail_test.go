@@ -67,7 +67,8 @@ func TestTailBeginsAfterTheLastRecord(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	waits := 0
 	wait := func(context.Context) error {
-		if waits++; waits == 1 {
+		waits++
+		if waits == 1 {
 			s.log(0, 4096, records(0, 4))
 			return nil
 		}

@@ -91,7 +91,8 @@ func TestWhySaysSomethingOfEveryRecord(t *testing.T) {
 		n := 0
 		for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
 			require.NoError(t, err)
-			if n++; n%9 != 0 {
+			n++
+			if n%9 != 0 {
 				continue
 			}
 			w := why(t, dir, inspect.WhyRequest{ID: r.ID()})

@@ -289,7 +289,8 @@ func (w *wholeSystem) checkStored(t *testing.T, p *brokerProcess) {
 		}
 		keys := map[string]int{}
 		for at, body := range w.acked {
-			if key, _, _ := strings.Cut(body, "-"); at.broker == p.name && at.queue == queue {
+			key, _, _ := strings.Cut(body, "-")
+			if at.broker == p.name && at.queue == queue {
 				require.Less(t, at.offset, int64(len(stored)), "%s", body)
 				keys[key] = w.last[key]
 			}

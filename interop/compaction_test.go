@@ -88,7 +88,8 @@ func (c *compacted) send(n int) {
 		}
 		c.sent = append(c.sent, [2]string{key, body})
 		var err error
-		if properties := "KEYS\x01" + key + "\x02"; c.embedded != nil {
+		properties := "KEYS\x01" + key + "\x02"
+		if c.embedded != nil {
 			_, err = c.embedded.Put(c.t.Context(), &message.Message{Topic: "Prices", QueueID: 1, Body: []byte(body), Properties: message.Properties(properties)})
 		} else {
 			b := append(binary.BigEndian.AppendUint32(nil, uint32(22+len(body)+len(properties))), make([]byte, 12)...)
@@ -154,7 +155,8 @@ func (c *compacted) goOn() {
 	c.t.Helper()
 	c.awaitState(len(c.sent))
 	c.sendBetweenRounds(80)
-	if c.awaitState(len(c.sent)); c.hasSmallFiles() {
+	c.awaitState(len(c.sent))
+	if c.hasSmallFiles() {
 		c.awaitState(12)
 	}
 	c.send(3) // too few to begin a second file
@@ -206,7 +208,8 @@ func TestCompactedTopicsOfBrokersGoBothWays(t *testing.T) {
 					if turn == 0 {
 						c.create()
 					}
-					if c.goOn(); s.ours != nil {
+					c.goOn()
+					if s.ours != nil {
 						c.expire(s.ours.Store())
 						c.send(3)
 					}
@@ -223,7 +226,8 @@ func TestRocketMQContinuesAnEmbeddedCompactedTopic(t *testing.T) {
 			has := func(word string) bool { return strings.Contains(name, word) }
 			c := newCompacted(s, has("small"))
 			c.embed(nil)
-			if c.send(121); !has("young") {
+			c.send(121)
+			if !has("young") {
 				c.expire(c.embedded)
 			}
 			if has("trim") {

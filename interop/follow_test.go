@@ -295,7 +295,8 @@ func (p *replicaPair) killRounds() {
 	sender.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
 			_ = p.send("Orders", 1+n*37%3000) // fails while the master is down
-			if time.Sleep(2 * time.Millisecond); !connected.Load() {
+			time.Sleep(2 * time.Millisecond)
+			if !connected.Load() {
 				time.Sleep(100 * time.Millisecond) // keeps the log short while a JVM starts
 			}
 		}

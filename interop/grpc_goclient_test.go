@@ -77,7 +77,8 @@ func (d *goGRPCDriver) build(command fields) (goGRPCClient, error) {
 	case "push":
 		failures, _ := strconv.Atoi(command["failures"])
 		consume := func(m *apache.MessageView) apache.ConsumerResult {
-			if d.reportView(command, m, m.GetDeliveryAttempt()); int(m.GetDeliveryAttempt()) > failures {
+			d.reportView(command, m, m.GetDeliveryAttempt())
+			if int(m.GetDeliveryAttempt()) > failures {
 				return apache.SUCCESS
 			}
 			return apache.FAILURE
@@ -120,7 +121,8 @@ func (d *goGRPCDriver) receive(ctx context.Context, c apache.SimpleConsumer, com
 		return nil
 	}
 	for _, m := range messages {
-		if d.reportView(command, m, m.GetDeliveryAttempt()); command["abandon"] == "" && err == nil {
+		d.reportView(command, m, m.GetDeliveryAttempt())
+		if command["abandon"] == "" && err == nil {
 			err = c.Ack(ctx, m)
 		}
 	}

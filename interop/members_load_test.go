@@ -75,7 +75,8 @@ func newMemberLoad(g *trio) *memberLoad {
 		l.senders.Wait()
 	})
 	g.t.Cleanup(func() {
-		if l.stopLoad(); g.t.Failed() {
+		l.stopLoad()
+		if g.t.Failed() {
 			g.t.Log("the last errors of the clients:", l.lastErr)
 		}
 	})

@@ -47,7 +47,8 @@ func useGoClient(t *testing.T, namesrvs string) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, m := range messages {
-			if seen[string(m.Body)] = true; len(seen) == count {
+			seen[string(m.Body)] = true
+			if len(seen) == count {
 				done()
 			}
 		}

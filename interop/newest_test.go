@@ -115,7 +115,8 @@ func (r *run55) makeKilledStore() string {
 // takeOver lets our broker serve everything from a copy. It converts the store if the broker asks for that.
 func (r *run55) takeOver(dir string) (plain string, direct bool) {
 	p, client := r.ours(golden.Copy(r.t, dir))
-	if plain, direct = dir, client != nil; !direct {
+	plain, direct = dir, client != nil
+	if !direct {
 		require.Contains(r.t, p.log.String(), "storectl convert")
 		plain = filepath.Join(r.t.TempDir(), "plain")
 		r.storectl("convert", dir, "--to", plain, "--queue-segment-size", "6000")

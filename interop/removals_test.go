@@ -98,7 +98,8 @@ func (r *removals) pull(topic string) (bodies []string, _ error) {
 // serve checks what the real broker ignores. It returns what that broker has delivered to the deleted topic.
 func (r *removals) serve() []string {
 	t := r.t
-	if r.await("delayed"); r.hasTimers() {
+	r.await("delayed")
+	if r.hasTimers() {
 		r.await("timed")
 	}
 	bodies, err := r.pull(r.trimmed)

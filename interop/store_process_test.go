@@ -157,7 +157,8 @@ func killOurs(t *testing.T, l line, dir string, s shape, who string, messages, a
 			break // cut by the kill, so not acknowledged
 		}
 		all = append(all, located(steps[n], places)...)
-		if n++; n == acknowledged {
+		n++
+		if n == acknowledged {
 			require.NoError(t, cmd.Process.Kill())
 		}
 	}

@@ -52,7 +52,8 @@ func newShifts(t *testing.T, l wireLine) *shifts {
 
 func (s *shifts) beginOurs() {
 	o := &broker.Options{Name: "broker-a", Dir: s.masterDir, NameServers: []string{s.namesrv}}
-	if o.Store.Dialect = "5.3"; s.line.version == "4.9.7" {
+	o.Store.Dialect = "5.3"
+	if s.line.version == "4.9.7" {
 		o.Store.Dialect = "4.9"
 	}
 	for name, value := range s.settings {
@@ -150,7 +151,8 @@ func requireBodies(t *testing.T, got map[string]int, repeats bool, bodies ...str
 	t.Helper()
 	want := map[string]int{}
 	for _, body := range bodies {
-		if want[body] = 1; repeats {
+		want[body] = 1
+		if repeats {
 			want[body] = max(got[body], 1)
 		}
 	}
@@ -160,7 +162,8 @@ func requireBodies(t *testing.T, got map[string]int, repeats bool, bodies ...str
 // inShifts runs a subtest in a network namespace.
 func inShifts(t *testing.T, l wireLine, name string, test func(*testing.T, *shifts)) {
 	t.Run(l.version+"_"+name, func(t *testing.T) {
-		if t.Parallel(); inNamespace(t) {
+		t.Parallel()
+		if inNamespace(t) {
 			test(t, newShifts(t, l))
 		}
 	})

@@ -100,13 +100,15 @@ func (s *shifts) takeTurns(brokers []string, kill bool) {
 			}
 		}
 		s.set("far"+n, longest)
-		if far = append(far, "far"+n); !last {
+		far = append(far, "far"+n)
+		if !last {
 			handed = s.set("recalled-by-the-next"+n, day)
 			want = append(want, s.leaveTimers(n, near)...)
 		}
 		s.set("delivered"+n, time.Second)
 		s.await("delivered" + n)
-		if want = append(want, "delivered"+n); last {
+		want = append(want, "delivered"+n)
+		if last {
 			requireBodies(s.t, s.arrived, kill, want...)
 		}
 		s.end(kill)

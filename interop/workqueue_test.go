@@ -57,7 +57,8 @@ func (s *shifts) requirePopped(open []string, kill bool) {
 		}
 	}
 	time.Sleep(20 * time.Second) // a surplus retry may wait for the end of a poll
-	if seen := client.do(t, "seen"); kill {
+	seen := client.do(t, "seen")
+	if kill {
 		require.Subset(t, seen, open)
 	} else {
 		require.ElementsMatch(t, open, seen)

@@ -23,7 +23,8 @@ func TestAHalfErasedAppendHasNoZerosBeforeItsRemains(t *testing.T) {
 				_ = c.Do()
 				return syscall.ENOSPC
 			}
-			if erasures--; erasures < 0 {
+			erasures--
+			if erasures < 0 {
 				return syscall.ENOSPC
 			}
 			return c.Do()

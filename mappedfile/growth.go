@@ -11,8 +11,11 @@ func (q *Queue) Held() (bytes int64) {
 	for _, s := range slices.Backward(q.list()) {
 		if end < s.end() {
 			bytes += max(end-s.start, 0)
-		} else if bytes += size - s.skipped.Load(); bytes >= size {
-			return size
+		} else {
+			bytes += size - s.skipped.Load()
+			if bytes >= size {
+				return size
+			}
 		}
 	}
 	return bytes
@@ -44,7 +47,8 @@ func (q *Queue) lookAhead(s *segment, end int64) {
 	const longestStride = 16 << 20
 	s.skipped.Store(0)
 	young := q.isYoung()
-	if q.lookAt = s.end(); young || q.opts.Reserve == ReserveGrowing && s.blocksEnd.Load() < q.opts.SegmentSize {
+	q.lookAt = s.end()
+	if young || q.opts.Reserve == ReserveGrowing && s.blocksEnd.Load() < q.opts.SegmentSize {
 		q.lookAt = min(end+min(q.lead()/4, longestStride), s.end())
 	}
 	next := int64(-1)

@@ -35,7 +35,8 @@ func FitBudget(maxMapped int, logger *slog.Logger) *Budget {
 	b.process.files.setMax(files)
 	b.process.mappings.setMax(mappings)
 	low := mappings < maxMapped || files < min(maxMapped, enoughFiles)
-	if b.logged.Store(low); low && logger != nil {
+	b.logged.Store(low)
+	if low && logger != nil {
 		logger.Warn(fewerFiles, "limit", name, "files", files, "maxMapped", maxMapped)
 	}
 	return b

@@ -81,13 +81,15 @@ func (h *history) fill() {
 func (h *history) truncate(n int) {
 	end := len(h.want) - n
 	h.next(0)
-	if err := h.q.TruncateAfter(int64(end)); h.q.Written() == int64(end) {
+	err := h.q.TruncateAfter(int64(end))
+	if h.q.Written() == int64(end) {
 		h.want, h.unsure = h.want[:end], err != nil && h.q.Sync(0) != nil
 	}
 }
 
 func (h *history) sync() {
-	if h.next(0); h.q.Sync(0) == nil {
+	h.next(0)
+	if h.q.Sync(0) == nil {
 		h.requireFiles(h.disk.inner.Image(0))
 	}
 }

@@ -19,7 +19,8 @@ func (s *segment) whenUnpinned(patience time.Duration, change func() error) erro
 	var timeout <-chan time.Time
 	for {
 		s.openMu.Lock()
-		if s.drop(); !inuse.Pins(s.q.fsys) {
+		s.drop()
+		if !inuse.Pins(s.q.fsys) {
 			break
 		}
 		unmapped := s.unmapped.Listen()

@@ -76,7 +76,8 @@ func (s *seat) take(h *handle) {
 	p := s.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s.h = h; p.hand == nil {
+	s.h = h
+	if p.hand == nil {
 		s.prev, s.next = s, s
 		p.hand = s
 	} else {

@@ -285,7 +285,8 @@ func (g *background) populateSegment(s *segment, pos, n int64) {
 // stopReadAheadAtEnd turns off read-ahead for the unwritten part of the mapping. Otherwise one fault there would create
 // megabytes of pages while an append waits.
 func (h *handle) stopReadAheadAtEnd() {
-	if end := int(max(h.seg.q.Written()-h.seg.start, 0)); !h.noReadAheadAtEnd.Swap(true) {
+	end := int(max(h.seg.q.Written()-h.seg.start, 0))
+	if !h.noReadAheadAtEnd.Swap(true) {
 		_ = h.m.Advise(end, max(len(h.bytes)-end, 0), Random) // a failure only costs speed
 	}
 }

@@ -131,7 +131,8 @@ func TestDeleteBeforeTakesWholeSegmentsButNeverTheLast(t *testing.T) {
 		gone, err = q.DeleteBefore(2*page + 1)
 		require.Equal(t, "xxx", string(v.Bytes()))
 		want := []string{path.Join(dir, seg(0)), path.Join(dir, seg(page))}
-		if v.Release(); inuse.Pins(fsys) { // the first segment has left the queue, and the next call removes its file
+		v.Release()
+		if inuse.Pins(fsys) { // the first segment has left the queue, and the next call removes its file
 			require.ErrorIs(t, err, inuse.Err)
 			gone, err = q.DeleteBefore(2*page + 1)
 			want = want[1:]

@@ -184,7 +184,8 @@ func (s *pending) answered(a *answer) {
 		s.p.work.Go(func() { s.try(false) })
 		return
 	}
-	if s.complete(result, err, a.at); a.ready == nil {
+	s.complete(result, err, a.at)
+	if a.ready == nil {
 		s.p.callBack(s)
 	} else {
 		*a.ready = append(*a.ready, s)

@@ -316,7 +316,8 @@ func TestOneBadMessageFailsAlone(t *testing.T) {
 		require.Equal(t, []string{"a+bad+b", "a", "bad", "b", "c"}, j.requests())
 		for body, o := range j.results {
 			failed, _ := errors.AsType[*producer.SendError](o.err)
-			if require.Equal(t, body == "bad", failed != nil, body); failed != nil {
+			require.Equal(t, body == "bad", failed != nil, body)
+			if failed != nil {
 				require.Equal(t, 1, failed.Tries)
 				require.False(t, failed.MayBeStored)
 			}
@@ -418,7 +419,8 @@ func TestOnlyBrokersThatKeepABatchsMessagesApartGetOne(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				j := newJam(t, tt.o, func(req *remoting.Command) *remoting.Command {
 					resp := req.Reply(remoting.Success)
-					if resp.Version = tt.version; tt.marked {
+					resp.Version = tt.version
+					if tt.marked {
 						resp.Fields.Set(remoting.FieldKeepsIDs, "true")
 					}
 					return resp
@@ -438,7 +440,8 @@ func TestOnlyBrokersThatKeepABatchsMessagesApartGetOne(t *testing.T) {
 				}
 				j.release()
 				require.Equal(t, tt.want, len(j.broker.got(remoting.SendBatchMessage)) > 0)
-				if o := j.results["99"]; tt.version == remoting.Version533 {
+				if tt.version == remoting.Version533 {
+					o := j.results["99"]
 					require.Equal(t, o.result.MessageID, o.result.TransactionID)
 				}
 			})
@@ -491,7 +494,8 @@ func TestAQueueKeepsTheOrderOfTheCallsWhateverIsRefused(t *testing.T) {
 				case 3:
 					time.Sleep(time.Duration(rng.IntN(1500)) * time.Millisecond)
 				}
-				if j.send(body); !strings.HasPrefix(body, "bad") {
+				j.send(body)
+				if !strings.HasPrefix(body, "bad") {
 					good = append(good, body)
 				}
 			}

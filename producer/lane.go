@@ -106,7 +106,8 @@ func (l *lane) next() *load {
 
 func (l *lane) pop() *load {
 	d := l.waiting[0]
-	if l.waiting[0], l.waiting = nil, l.waiting[1:]; len(l.waiting) == 0 {
+	l.waiting[0], l.waiting = nil, l.waiting[1:]
+	if len(l.waiting) == 0 {
 		l.waiting = nil
 	}
 	return d

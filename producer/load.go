@@ -130,7 +130,8 @@ func (d *load) single(i int) *load {
 
 // seal closes the load, and drops the messages whose sends have ended meanwhile.
 func (d *load) seal() {
-	if d.open = false; d.live == len(d.riders) {
+	d.open = false
+	if d.live == len(d.riders) {
 		return
 	}
 	riders, size := d.riders, 0
@@ -214,7 +215,8 @@ func (d *load) Answered(resp *remoting.Command, err error) {
 	d.live = 0
 	l.rest()
 	t.mu.Unlock()
-	if a := (&answer{resp: resp, err: err, at: time.Now(), ready: &d.ready}); err == nil && d.isSpread() && isStored(resp) {
+	a := (&answer{resp: resp, err: err, at: time.Now(), ready: &d.ready})
+	if err == nil && d.isSpread() && isStored(resp) {
 		d.deliverSpread(a)
 	} else {
 		d.deliver(a)

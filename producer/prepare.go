@@ -145,7 +145,8 @@ func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []strin
 		r.gathers = r.gathers && !needsOwnRequest(name, value)
 		switch name {
 		case message.PropertyKeys:
-			if r.checks |= checkKeyless; strings.ContainsFunc(value, func(c rune) bool { return c > ' ' && !unicode.IsSpace(c) }) {
+			r.checks |= checkKeyless
+			if strings.ContainsFunc(value, func(c rune) bool { return c > ' ' && !unicode.IsSpace(c) }) {
 				r.checks &^= checkKeyless
 			}
 		case propertyShardingKey:
@@ -180,7 +181,8 @@ func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []strin
 	}
 	b = appendProperty(b, message.PropertyUniqueKey, "")
 	idAt := len(b)
-	if b = append(b, r.id...); r.id == "" {
+	b = append(b, r.id...)
+	if r.id == "" {
 		b = client.AppendUniqueID(p.client, b, now)
 	}
 	idEnd := len(b)

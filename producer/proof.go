@@ -42,7 +42,8 @@ func (t *brokerTopic) learn(passed checks, epoch uint32, resp *remoting.Command)
 	}
 	t.ours, t.spreads = client.IsOurs(t.p.client, t.addr), client.TakesSpread(t.p.client, t.addr)
 	t.familiar.Store(t.ours || client.TakesBatches(t.p.client, t.addr, resp))
-	if t.proof.passed |= passed; t.ours {
+	t.proof.passed |= passed
+	if t.ours {
 		return
 	}
 	now := time.Now()

@@ -114,7 +114,8 @@ func (a *answer) result(status Status, q Queue, addr, id string) (r Result, err 
 		r.MessageID = id
 		return r, err
 	}
-	if r = a.batch.Result; a.batch.namesIDs {
+	r = a.batch.Result
+	if a.batch.namesIDs {
 		r.TransactionID = id
 	}
 	r.MessageID, r.OffsetID, r.Queue.QueueID, r.QueueOffset = id, a.offsetID, a.queueID, a.queueOffset

@@ -118,7 +118,8 @@ func (s *send) init(ctx context.Context, p *Producer, m *message.Message, r *pre
 	s.p, s.prepared, s.msg, s.target, s.mode, s.began, s.limit = p, r, m, t, mode, now, 1+p.opts.Retries
 	s.budget.reset(ctx, p.ctx, s.began, p.opts.SendTimeout)
 	s.rpc.Owner = p
-	if s.born = s.began.UnixMilli(); p.opts.KeepBorn && m.BornTimestamp > 0 {
+	s.born = s.began.UnixMilli()
+	if p.opts.KeepBorn && m.BornTimestamp > 0 {
 		s.born = m.BornTimestamp
 	}
 	switch {
@@ -394,7 +395,8 @@ func (s *send) evaluateTry(addr string, a *answer, took time.Duration) (Result, 
 		p.opts.Logger.Warn("bad send response", "topic", s.prepared.topic, "broker", addr, "err", err)
 		return Result{}, err, false
 	}
-	if r.Queue.Topic = s.prepared.topic; p.client.Namespace() != "" {
+	r.Queue.Topic = s.prepared.topic
+	if p.client.Namespace() != "" {
 		r.Queue.Topic = p.client.Namespace().Unwrap(r.Queue.Topic)
 	}
 	if status != OK && p.opts.RetryNotStored && s.mode == Sync && s.hasTry() {

@@ -69,7 +69,8 @@ func (j *jam) answerSpread(refusals map[int]*batchbody.Refusal) {
 		resp := req.Reply(remoting.FlushDiskTimeout, remoting.Int("queueId", 0), remoting.Int("queueOffset", 0))
 		for _, item := range itemsOf(req) {
 			n, _ := strconv.Atoi(string(item.Body))
-			if resp.Body = (batchbody.Outcome{QueueOffset: int64(n), Refusal: refusals[n]}).AppendTo(resp.Body); refusals[n] == nil {
+			resp.Body = (batchbody.Outcome{QueueOffset: int64(n), Refusal: refusals[n]}).AppendTo(resp.Body)
+			if refusals[n] == nil {
 				ids = append(ids, string(item.Body))
 			}
 			delete(refusals, n)
@@ -163,7 +164,8 @@ func TestSelectorsShareACopyOfTheQueuesUntilOneChangesIt(t *testing.T) {
 		for i := range 100 {
 			_, err := p.SendSelect(t.Context(), msg("T", "x"), func(queues []producer.Queue, _ *message.Message, _ any) (producer.Queue, error) {
 				require.True(t, slices.IsSortedFunc(queues, producer.Queue.Compare))
-				if copies[&queues[0]] = true; i%20 == 0 {
+				copies[&queues[0]] = true
+				if i%20 == 0 {
 					slices.Reverse(queues)
 				}
 				return queues[0], nil

@@ -159,7 +159,8 @@ func GCPause(share float64) time.Duration {
 		all += n
 	}
 	for i, n := range h.Counts {
-		if seen += n; seen > 0 && float64(seen) >= share*float64(all) {
+		seen += n
+		if seen > 0 && float64(seen) >= share*float64(all) {
 			return time.Duration(h.Buckets[i+1] * float64(time.Second))
 		}
 	}

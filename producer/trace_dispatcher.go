@@ -284,7 +284,8 @@ func (d *AsyncDispatcher) gather(c *trace.Context) {
 			batch.keyBytes += len(key) + 1
 		}
 	}
-	if batch.count++; batch.count >= d.opts.BatchSize {
+	batch.count++
+	if batch.count >= d.opts.BatchSize {
 		d.submit(batch)
 	}
 }

@@ -90,7 +90,8 @@ func (p *Producer) transact(ctx context.Context, m *message.Message, execute Exe
 	if t.TransactionID == "" {
 		t.TransactionID = t.MessageID
 	}
-	if t.State = Rollback; t.Status == OK {
+	t.State = Rollback
+	if t.Status == OK {
 		t.State, t.Err = p.callListener(func() (TransactionState, error) { return execute(ctx, m, t.Result, arg) })
 	}
 	if err := p.endTransaction(ctx, m, r, &t); err != nil {

@@ -230,7 +230,8 @@ func (p *Parts) afterDamage(at, to int64) (int64, error) {
 	defer v.Release()
 	err = mappedfile.Guard(v.File(), func() error {
 		s := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
-		if s.SeekTo(at); !s.Next() && s.ResumeBefore(min(to, next)+commitlog.BlankSize) && s.Next() && s.Offset() > at {
+		s.SeekTo(at)
+		if !s.Next() && s.ResumeBefore(min(to, next)+commitlog.BlankSize) && s.Next() && s.Offset() > at {
 			next = s.Offset()
 		}
 		return nil

@@ -176,7 +176,8 @@ func (d *Dispatcher) announceBatch(ctx context.Context) error {
 		return fault
 	}
 	last := &b.records[n-1]
-	if err := d.advance(ctx, n, last.PhysicalOffset, last.StoreTimestamp); fault == nil {
+	err := d.advance(ctx, n, last.PhysicalOffset, last.StoreTimestamp)
+	if fault == nil {
 		return err
 	}
 	return fault
@@ -188,7 +189,8 @@ func (d *Dispatcher) advance(ctx context.Context, n int, physicalOffset, storeTi
 	d.last = physicalOffset
 	d.time.Store(storeTime)
 	before := d.count
-	if d.count += int64(n); d.count/often == before/often {
+	d.count += int64(n)
+	if d.count/often == before/often {
 		return nil
 	}
 	if d.progress != nil {
@@ -269,7 +271,8 @@ func (s *queueSink) Durable() int64 { return s.durable }
 
 func (s *queueSink) Apply(r *commitlog.Record) error {
 	var x Derived
-	if s.derive.Derive(r, &x); !x.Queued {
+	s.derive.Derive(r, &x)
+	if !x.Queued {
 		return nil
 	}
 	if err := s.put(x.Own(r), true); err != nil {

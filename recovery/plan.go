@@ -315,7 +315,8 @@ func (p *planner) walkEnough(ctx context.Context) error {
 		if p.markBlanks() {
 			continue
 		}
-		if p.findRecreated(); p.reviseDeleted() {
+		p.findRecreated()
+		if p.reviseDeleted() {
 			continue
 		}
 		need, why, err := p.requiredStart(ctx, p.d.Start)
@@ -353,7 +354,8 @@ func (p *planner) walkFrom(ctx context.Context, start int64) error {
 	if p.replay && p.Tx == nil { // the state table needs more than digests
 		p.w.budget = newCacheBudget(p.Index, p.opts.ReplayMemory)
 	}
-	if total := p.bytesFrom(start); p.opts.Progress != nil {
+	total := p.bytesFrom(start)
+	if p.opts.Progress != nil {
 		p.w.progress = func(done int64) { p.opts.Progress("check", done, total) }
 	}
 	if p.Tx != nil {
@@ -421,7 +423,8 @@ func (p *planner) checkEnd() error {
 
 // planDerived decides about queues, index and transactions.
 func (p *planner) planDerived() error {
-	if p.planDeleted(); p.d.Refused != nil {
+	p.planDeleted()
+	if p.d.Refused != nil {
 		return nil
 	}
 	p.warnOfRecreated()

@@ -171,7 +171,8 @@ func (p *planner) planBatchCut(kept *walk) error {
 	p.d.early = p.d.early || b.served && (p.Hint == nil || p.Hint.Dispatched > b.Start)
 	text := fmt.Sprintf("the log ends after %d of the %d records of the batch at %d; the batch is cut", b.Found, b.Records, b.Start)
 	alone := p.d.keep.End == 0
-	if p.d.keepIfRoom = p.d.keepIfRoom || alone; b.served || b.scattered || !alone {
+	p.d.keepIfRoom = p.d.keepIfRoom || alone
+	if b.served || b.scattered || !alone {
 		p.d.keep.End = end
 		text += keptIn(p.FS)
 	}

@@ -35,7 +35,8 @@ func (p *planner) resolveDoubts(ctx context.Context, start int64) (int64, string
 			}
 			k := names.Queue{Topic: q.Topic(), ID: q.ID()}
 			doubts[k], light = append(doubts[k], d), light || isLight(q)
-			if all.to = max(all.to, min(d.to, start)); d.from < all.from {
+			all.to = max(all.to, min(d.to, start))
+			if d.from < all.from {
 				all.from, all.why = d.from, d.why
 			}
 		}

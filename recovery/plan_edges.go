@@ -52,7 +52,8 @@ func (p *planner) edgesOf(q *consumequeue.Queue) []int64 {
 	}
 	edges := []int64{end - 1}
 	for i, f := range q.Segments() {
-		if border := f.Start / consumequeue.UnitSize; i > 0 {
+		border := f.Start / consumequeue.UnitSize
+		if i > 0 {
 			edges = append(edges, border-1, border)
 		}
 	}

@@ -137,7 +137,8 @@ func (p *planner) planMissingFiles(pl *queuePlan, found int64) error {
 	from, to := p.holeBetweenFiles(q)
 	switch {
 	case gone:
-		if pl.rebuild = true; right {
+		pl.rebuild = true
+		if right {
 			pl.keepEnd = pl.end
 		}
 		pl.end = first
@@ -252,7 +253,8 @@ func (p *planner) voidsBefore(q *consumequeue.Queue, end int64) []int64 {
 			end = at + 1
 			break
 		}
-		if end = at; taken || doubtful != nil {
+		end = at
+		if taken || doubtful != nil {
 			doubtful = append(doubtful, at)
 		} else {
 			voids = append(voids, at)

@@ -365,7 +365,8 @@ func (r *runner) overwriteLog(b []byte, offset int64) error {
 	}
 	file, old := v.File(), make([]byte, len(b))
 	err = mappedfile.Guard(file, func() error { copy(old, v.Bytes()); return nil })
-	if v.Release(); err != nil {
+	v.Release()
+	if err != nil {
 		return err
 	}
 	if err = errors.Join(q.WriteAt(b, offset), q.Sync(0)); err == nil {
@@ -404,7 +405,8 @@ func Fillers(from, to, storeTime int64) []byte {
 			rec.Topic = rec.Topic[:size-commitlog.MinRecordSize]
 		}
 		rec.BodyCRC = message.CRC(rec.Body)
-		if b = rec.AppendTo(b); len(rec.Properties) > 0 {
+		b = rec.AppendTo(b)
+		if len(rec.Properties) > 0 {
 			whole := b[at-from:]
 			commitlog.AppendPropertyCRC(whole[:len(whole)-commitlog.PropertyCRCSize])
 		}

@@ -185,7 +185,8 @@ func (r *runner) indexCached(ctx context.Context, all []*segmentCache) error {
 				return fmt.Errorf("index: records from %d on: %w", c.digests[0].unit.PhysicalOffset, err)
 			}
 		}
-		if all[i] = nil; k.full {
+		all[i] = nil
+		if k.full {
 			return nil
 		}
 	}
@@ -218,7 +219,8 @@ func (r *runner) queueCached(ctx context.Context, all []*segmentCache, live *Dis
 				return fmt.Errorf("%s: %w", queues.Name(), err)
 			}
 		}
-		if all[i] = nil; k.full {
+		all[i] = nil
+		if k.full {
 			return nil
 		}
 	}
@@ -254,7 +256,8 @@ func (u *cachedRun) isStored(p *Placement, last int64) bool {
 	if len(u.stored) == 0 || u.storedFrom != p.QueueOffset {
 		_, end := u.Queue.Bounds()
 		n := min(end, last+1, p.QueueOffset+u.ahead) - p.QueueOffset
-		if u.stored = nil; n <= 0 {
+		u.stored = nil
+		if n <= 0 {
 			return false
 		}
 		if n == 1 { // mostly the last unit, which the queue remembers

@@ -150,7 +150,8 @@ func (r *runner) keepEnds() error {
 			continue
 		}
 		tail, err := r.Derive.TailOf(q, end, pl.keepEnd)
-		if tail.End = pl.keepEnd; err == nil { // opening cuts the spare fillers once it has saved the end
+		tail.End = pl.keepEnd
+		if err == nil { // opening cuts the spare fillers once it has saved the end
 			err = tail.Write(q, r.Derive.Shape())
 		}
 		if err != nil {

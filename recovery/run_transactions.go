@@ -253,7 +253,8 @@ func foldRedo(ctx context.Context, log Records, events iter.Seq2[redolog.Entry, 
 		if err != nil {
 			return nil, err
 		}
-		if n++; n%4096 == 0 && ctx.Err() != nil {
+		n++
+		if n%4096 == 0 && ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		if e.TagsCode != redolog.Prepared {
@@ -284,7 +285,8 @@ func foldRedo(ctx context.Context, log Records, events iter.Seq2[redolog.Entry, 
 			rows = append(rows, row{number: r.QueueOffset, noProducerGroup: noGroup, Record: rec})
 			return nil
 		})
-		if v.Release(); err != nil {
+		v.Release()
+		if err != nil {
 			return nil, err
 		}
 	}

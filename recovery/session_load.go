@@ -106,7 +106,8 @@ func (p *Parts) loadStop(note *config.Marker, levels string) (warnings []Warning
 	if err != nil {
 		return nil, err
 	}
-	if p.Derive.Next = idle.ByTopic(); damaged != nil {
+	p.Derive.Next = idle.ByTopic()
+	if damaged != nil {
 		warnings = []Warning{{Kind: KindIdleQueues, File: config.IdleQueuesFile, Text: damaged.Error() + "; queues without files restart at 0"}}
 	}
 	from := derive.LevelSources{Asked: levels, Noted: note.DelayLevels, Default: p.Derive.Levels.String()}

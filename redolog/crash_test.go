@@ -57,7 +57,8 @@ func (h *history) Work(log *redolog.Log, rnd *rand.Rand) error {
 			if _, err := log.TruncateFrom(unit(number).PhysicalOffset); err != nil {
 				return err
 			}
-			if h.next, h.durable = number, number; number == h.first {
+			h.next, h.durable = number, number
+			if number == h.first {
 				h.first, h.next, h.durable = 0, 0, 0 // it begins again
 			}
 		default:

@@ -85,7 +85,8 @@ func use(t *testing.T, log *redolog.Log) {
 	last := int64(-1)
 	for e, err := range log.Replay(0) {
 		require.Greater(t, e.Index, last)
-		if last = e.Index; err != nil {
+		last = e.Index
+		if err != nil {
 			require.ErrorIs(t, err, mappedfile.ErrCorrupt)
 		}
 	}

@@ -214,7 +214,8 @@ func TestReplayPassesOverInvalidData(t *testing.T) {
 	n := 0
 	for e, err := range log.Replay(3) {
 		require.Equal(t, int64(n)+3, e.Index)
-		if n++; e.Index == 14 {
+		n++
+		if e.Index == 14 {
 			require.ErrorIs(t, err, mappedfile.ErrCorrupt)
 			require.ErrorContains(t, err, redolog.Dir+"/00000000000000000200: offset 80: redo log unit 14: message size is not positive")
 		} else {

@@ -67,7 +67,8 @@ func TestLogAgreesWithAModel(t *testing.T) {
 				removed, err := log.TruncateFrom(cut)
 				require.NoError(t, err)
 				require.Equal(t, int64(len(units)-keep), removed)
-				if units = units[:keep:keep]; keep == 0 {
+				units = units[:keep:keep]
+				if keep == 0 {
 					units, first = nil, 0
 				}
 			},

@@ -56,7 +56,8 @@ func (s *OpenSet) remove(offset int64) {
 		delete(s.stray, offset)
 	case s.offsets[i] >= 0:
 		s.offsets[i] = ^offset
-		if s.resolved++; s.resolved > len(s.offsets)/2 && len(s.offsets) >= compactFrom {
+		s.resolved++
+		if s.resolved > len(s.offsets)/2 && len(s.offsets) >= compactFrom {
 			s.compact()
 		}
 	}

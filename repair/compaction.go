@@ -39,7 +39,8 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 	}
 	store := audit.StoreOf(ctx, r.dir)
 	res, err := audit.Rewrite(ctx, store, made)
-	if store.Close(); err != nil {
+	store.Close()
+	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
 	p := &plan{Repair: r}
@@ -51,7 +52,8 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 	}
 	next := []string{nextCheck}
 	for _, q := range res.Queues {
-		if p.replaceCompacted(q, made, scratch); q.Incomplete {
+		p.replaceCompacted(q, made, scratch)
+		if q.Incomplete {
 			next = append(next, q.String()+" still lacks what only its missing bytes had")
 		}
 	}
@@ -74,7 +76,8 @@ func (p *plan) replaceCompacted(q audit.RewrittenQueue, made mappedfile.FS, scra
 		for _, name := range names {
 			p.steps = append(p.steps, Step{Op: Move, File: name, Why: q.Why})
 		}
-		if names = nil; made != nil && err == nil {
+		names = nil
+		if made != nil && err == nil {
 			names, err = listFiles(made, folder)
 		}
 		for _, name := range names {

@@ -63,7 +63,8 @@ func (r *Repair) Drop(ctx context.Context) (*Journal, error) {
 	}
 	p.lowerTimerOffset()
 	err := p.dropTimerUnits(ctx, func(file string, offset, _ int64) bool { return stray[place{file, offset}] })
-	if p.dropTimerCache(); err != nil || p.err != nil {
+	p.dropTimerCache()
+	if err != nil || p.err != nil {
 		return nil, errors.Join(err, p.err)
 	}
 	return p.run(ctx, "drop", nextCheck)

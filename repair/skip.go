@@ -157,7 +157,8 @@ func (p *plan) scanLog(ctx context.Context, damage []inspect.Finding) (map[int64
 		if rec.Damaged != "" {
 			continue
 		}
-		if last = rec.StoreTimestamp; !span.Add(&rec.Record) {
+		last = rec.StoreTimestamp
+		if !span.Add(&rec.Record) {
 			p.trackIncomplete(span)
 			span, _ = batchlog.Begin(&rec.Record)
 		}

@@ -35,7 +35,8 @@ func TestSkipLeavesNoFillerAtTheEndOfAQueue(t *testing.T) {
 			}
 			var lost []int64
 			for i, topic := range []string{"A", "A", "A", "A", "A", "B"} {
-				if at, _ := put(topic); slices.Contains(tt.lost, i) {
+				at, _ := put(topic)
+				if slices.Contains(tt.lost, i) {
 					lost = append(lost, at)
 				}
 			}

@@ -81,7 +81,8 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		p.place(made, recovery.CheckpointFile, recovery.CheckpointFile, "rebuilt")
 	}
 	outdated, err := p.swapTimers(made)
-	if p.dropTimerCache(); err != nil || p.err != nil {
+	p.dropTimerCache()
+	if err != nil || p.err != nil {
 		return nil, errors.Join(err, p.err)
 	}
 	const kept = "the timer files were kept, because the timer has run since the rebuild"
@@ -126,7 +127,8 @@ func (p *plan) emptiedQueues(ctx context.Context, made mappedfile.FS, old []stri
 // hasMessage reports whether a queue has a message at or after a physical offset.
 func (p *plan) hasMessage(ctx context.Context, d *inspect.Dir, queue inspect.QueueFilter, physical int64) bool {
 	for u, err := range d.Queues(ctx, queue, func(inspect.Finding) {}) {
-		if p.err = errors.Join(p.err, err); !u.IsFiller() && u.PhysicalOffset >= physical {
+		p.err = errors.Join(p.err, err)
+		if !u.IsFiller() && u.PhysicalOffset >= physical {
 			return true
 		}
 	}

@@ -45,7 +45,8 @@ func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.Re
 			of, have = u, last[config.IdleKey(u.Topic, u.QueueID)]
 		}
 		// Units past the end of the log are left over from a cut, and those out of order belong to another queue.
-		switch key := config.IdleKey(u.Topic, u.QueueID); {
+		key := config.IdleKey(u.Topic, u.QueueID)
+		switch {
 		case err != nil || u.Batch != nil || !u.Valid() || u.Index < have.Index || u.Unit == consumequeue.Filler():
 		case u.IsFiller():
 			keep(key, u.Index+1)

@@ -138,7 +138,8 @@ func (e *queueEditor) add(u inspect.QueueUnit) {
 		size = consumequeue.BatchUnitSize
 	}
 	e.gap.add(u.File, u.Offset, size, u.Index)
-	if e.stale = e.stale || lost; !u.IsFiller() {
+	e.stale = e.stale || lost
+	if !u.IsFiller() {
 		e.trackLost(u)
 	}
 }
@@ -180,7 +181,8 @@ func (e *queueEditor) fill(end int64, filler consumequeue.Unit) {
 			Op: Patch, File: r.file, Offset: r.from, Length: n * consumequeue.UnitSize, content: bytes.Repeat(filler.AppendTo(nil), int(n)),
 			Why: fmt.Sprintf("%s; fillers from unit %d of %s/%d on", e.loss.why, r.index, e.last.Topic, e.last.QueueID),
 		})
-		if r.index, r.from = r.index+n, r.from+n*consumequeue.UnitSize; r.from == r.to {
+		r.index, r.from = r.index+n, r.from+n*consumequeue.UnitSize
+		if r.from == r.to {
 			e.gap = e.gap[1:]
 		}
 	}
@@ -221,7 +223,8 @@ func (e *queueEditor) keepTail(end int64) {
 		given = max(next, min(end, readTo))
 	}
 	tail := derive.Gap{Topic: topic, Before: e.before}.Tail(e.gap[0].index, given, readTo, e.log)
-	if e.fill(tail.End, tail.Filler); len(e.gap) == 0 {
+	e.fill(tail.End, tail.Filler)
+	if len(e.gap) == 0 {
 		return
 	}
 	emptied := e.before == consumequeue.Unit{} && tail.End == tail.From && e.gap[0].from == 0

@@ -128,7 +128,8 @@ func (m *javaMaster) feed(conn net.Conn) {
 	}
 	for ; err == nil; _, err = readReport() {
 		var down, stalled bool
-		if m.with(func() { down, stalled = m.down, m.stalled }); down {
+		m.with(func() { down, stalled = m.down, m.stalled })
+		if down {
 			return
 		}
 		var chunk []byte
@@ -136,7 +137,8 @@ func (m *javaMaster) feed(conn net.Conn) {
 			_ = m.store.ReadRaw(at, 5000, func(b []byte) error { chunk = slices.Clone(b); return nil })
 		}
 		_, _ = conn.Write(append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(at)), uint32(len(chunk))), chunk...))
-		if at += int64(len(chunk)); len(chunk) == 0 {
+		at += int64(len(chunk))
+		if len(chunk) == 0 {
 			time.Sleep(time.Second)
 		}
 	}
@@ -176,7 +178,8 @@ func TestCopyGetsTheWholeLogOfAJavaMaster(t *testing.T) {
 	for _, n := range []int{0, 1, 40, 100} {
 		inBubble(t, fmt.Sprint(n, " messages"), func(t *testing.T) {
 			m, disk := startJavaMaster(t), memfs.New()
-			if put(t, m.store, "a", n); n == 100 {
+			put(t, m.store, "a", n)
+			if n == 100 {
 				expire(t, m.store)
 			}
 			require.NoError(t, m.copyTo(disk).Run(t.Context()))

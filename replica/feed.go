@@ -89,7 +89,8 @@ func (f *feeder) readReports(ctx context.Context) error {
 		case offset < 0 || offset > f.sent.Load():
 			return fmt.Errorf("%w: the follower acknowledges offset %d, but was sent only %d", ErrInvalid, offset, f.sent.Load())
 		default:
-			if f.hold.Next.Store(offset); f.opts.Acknowledged != nil {
+			f.hold.Next.Store(offset)
+			if f.opts.Acknowledged != nil {
 				f.opts.Acknowledged(offset)
 			}
 		}

@@ -50,7 +50,8 @@ func (f *feeder) sendLasting(ctx context.Context, request int64) (err error) {
 	if _, end := f.store.Bounds(); logStart < 0 || logStart > end {
 		return fmt.Errorf("%w: the follower's log starts at offset %d, but this one ends at %d", ErrInvalid, logStart, end)
 	}
-	if parts := inside.Of(f.store); request == requestCatalog {
+	parts := inside.Of(f.store)
+	if request == requestCatalog {
 		err = lasting.SendCatalog(ctx, parts, f.conn, logStart)
 	} else {
 		err = parts.Compactor.Share(ctx, f.conn, logStart)

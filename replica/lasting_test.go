@@ -83,7 +83,8 @@ func TestALateCopyThatIsToEndAsksAgainAfterAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, disk, calls := startExpiredMaster(t), memfs.New(), 0
 		require.NoError(t, m.copyByFeed(t, disk, func(conn net.Conn) net.Conn {
-			if calls++; calls == 3 { // after those for the log and the catalog
+			calls++
+			if calls == 3 { // after those for the log and the catalog
 				_ = conn.Close()
 			}
 			return conn

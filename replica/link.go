@@ -162,7 +162,8 @@ func (l *link) copyTables(ctx context.Context) error {
 		} else if staged {
 			continue
 		}
-		if l.warnPartial(); l.UntilCaughtUp {
+		l.warnPartial()
+		if l.UntilCaughtUp {
 			return errCaughtUp
 		}
 		sleep.For(ctx, cmp.Or(l.TablesEvery, 5*time.Second))

@@ -78,7 +78,8 @@ func TestACopyThatBeginsAfterExpiryHasTheValues(t *testing.T) {
 			setValue(t, master, "v")
 			put(t, master, "a", 80)
 			expire(t, master)
-			if o.HoldDelayed = false; tool {
+			o.HoldDelayed = false
+			if tool {
 				require.NoError(t, master.Close(t.Context()))
 				master = open(t, "", o)
 			}

@@ -35,7 +35,8 @@ func onlyRemoves(c *rocketstore.Change) bool {
 	from, removes := 0, len(c.Ends) == 0
 	for _, to := range c.Ends {
 		r, err := commitlog.Decode(c.Records[from:to])
-		if from = to; err == nil && string(r.Topic) == names.BatchTopic {
+		from = to
+		if err == nil && string(r.Topic) == names.BatchTopic {
 			continue
 		}
 		if err != nil || !catalog.Is(&r) {

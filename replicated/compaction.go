@@ -88,7 +88,8 @@ func (m *Member) offersCompaction(s Status) bool {
 
 // serveCompaction drops a receiver that stops reading.
 func (m *Member) serveCompaction(conn net.Conn, req request) {
-	if w := (compareConn{conn, callTimeout}); req.Part != nil {
+	w := (compareConn{conn, callTimeout})
+	if req.Part != nil {
 		_ = m.compaction().SharePart(m.ctx, w, *req.Part) // the receiver reports it
 	} else if err := m.compaction().Share(m.ctx, w, req.LogStart); errors.Is(err, mappedfile.ErrCorrupt) {
 		m.warnOnce(fmt.Errorf("this member cannot send its compaction logs: %w", err))
@@ -103,7 +104,8 @@ func (m *Member) scrubCompaction() {
 		if at, err = m.compaction().Check(at, scrubRate); err != nil && !errors.Is(err, mappedfile.ErrClosed) {
 			m.opts.Logger.Warn("a compaction log is not checked; the next pass tries again", "err", err)
 		}
-		if rest = time.Second; at == (compactor.Part{}) {
+		rest = time.Second
+		if at == (compactor.Part{}) {
 			rest = max(rest, scrubRest*m.opts.ElectionTimeout)
 		}
 	}
@@ -149,7 +151,8 @@ func (m *Member) mendPart(service *compactor.Service, part compactor.Part) bool 
 	if err = cmp.Or(err, p.unheard); err != nil && mending.Wants() {
 		m.warnOnce(fmt.Errorf("mend compacted queue %s: %w", part.Name, err))
 	}
-	if mending.Finish(err == nil); mending.Mended > 0 {
+	mending.Finish(err == nil)
+	if mending.Mended > 0 {
 		m.opts.Logger.Warn("damage in a compaction log mended from other members; check this disk", "queue", part.Name, "messages", mending.Mended)
 		m.mending.count.Add(int64(mending.Mended))
 	}

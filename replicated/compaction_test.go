@@ -59,7 +59,8 @@ func (g *group) hasKeys(topic, pairs string) func(*rocketstore.Store) {
 		for _, key := range slices.Sorted(maps.Keys(values)) {
 			r, ok, err := s.Last(g.Context(), topic, 0, key)
 			require.NoError(g, err)
-			if require.Equal(g, values[key], string(r.Body)); ok {
+			require.Equal(g, values[key], string(r.Body))
+			if ok {
 				got = append(got, key+"="+values[key])
 			}
 		}

@@ -50,7 +50,8 @@ func (m *Member) findCopies(peers []string, need int64) *copies {
 		case !ok:
 			p.unheard = fmt.Errorf("member %s does not answer", addr)
 		case addr != m.opts.Self && s.Group == m.identity.Group:
-			if p.sources = append(p.sources, s); s.LogEnd < need && s.Role != Copying { // a copy brings nothing new
+			p.sources = append(p.sources, s)
+			if s.LogEnd < need && s.Role != Copying { // a copy brings nothing new
 				p.unheard = fmt.Errorf("member %s has not caught up", addr)
 			}
 		}
@@ -134,7 +135,8 @@ func (p *copies) open(source *Status) (net.Conn, mend.Peer, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if conn = (compareConn{p.own(conn), callTimeout}); older {
+	conn = (compareConn{p.own(conn), callTimeout})
+	if older {
 		return conn, mend.AskFeed(conn, source.LogEnd), nil
 	}
 	return conn, mend.Ask(conn), nil

@@ -120,7 +120,8 @@ func (c *logCopy) sources() map[string]Status {
 // because following begins with a comparison of the last record.
 func (c *logCopy) passDamage(source *Status) error {
 	start, at := c.Store().Bounds()
-	if c.failures = 0; start == at {
+	c.failures = 0
+	if start == at {
 		at = source.LogStart
 	}
 	err := c.withClosedLog(func(l mend.Log) error {
@@ -178,7 +179,8 @@ func (c *logCopy) rebuild() error {
 	if _, stored := c.Store().Bounds(); stored < at {
 		at = c.segmentOf(stored)
 	}
-	if c.ownEnd, c.wrong = min(end, at), -1; end > at {
+	c.ownEnd, c.wrong = min(end, at), -1
+	if end > at {
 		return c.cutDamage(at, end)
 	}
 	return c.cutStore(at)
@@ -192,7 +194,8 @@ func (c *logCopy) cutWrong() error {
 	}
 	c.ownEnd, c.checked, c.wrong = min(c.ownEnd, at), min(c.checked, at), -1
 	delete(c.mended, at)
-	if c.repairs[at]++; c.repairs[at] > maxRepairs {
+	c.repairs[at]++
+	if c.repairs[at] > maxRepairs {
 		return fmt.Errorf("%w: no member has a sound copy of commitlog/%s; start a member that has one, or wait until it has expired",
 			ErrDiverged, mappedfile.SegmentName(at))
 	}
@@ -242,7 +245,8 @@ func (c *meteredConn) isIdle() bool {
 // handleBreak prepares the next attempt, or returns an error if none can succeed.
 func (c *logCopy) handleBreak(addr string, err error) error {
 	_, differs := errors.AsType[*replica.DivergedError](err)
-	switch _, end := c.Store().Bounds(); {
+	_, end := c.Store().Bounds()
+	switch {
 	case errors.Is(err, rocketstore.ErrDiskFull), c.ctx.Err() != nil:
 		return err
 	case c.complete():
@@ -256,7 +260,8 @@ func (c *logCopy) handleBreak(addr string, err error) error {
 		return c.cutStore(0)
 	case errors.Is(err, replica.ErrInvalid):
 		c.warnOnce(fmt.Errorf("member %s: %w", addr, err))
-		if c.failures++; c.damagedAt != end {
+		c.failures++
+		if c.damagedAt != end {
 			c.damagedAt, c.failures = end, 1
 		}
 		sleep.For(c.ctx, c.opts.ElectionTimeout)

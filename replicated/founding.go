@@ -41,7 +41,8 @@ func (m *Member) enterGroup() error {
 			sleep.For(m.ctx, 3*m.pollEvery()) // so that the other members see the conflict too
 			return err
 		}
-		if m.setWaiting(waiting); waiting == "" {
+		m.setWaiting(waiting)
+		if waiting == "" {
 			return m.found()
 		}
 		if !sleep.For(m.ctx, m.pollEvery()) {

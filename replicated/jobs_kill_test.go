@@ -55,7 +55,8 @@ func TestEachJobEndsOnceWhileLeadersDie(t *testing.T) {
 				g.await("finished jobs", func() bool {
 					_, term := g.term()
 					s := term.Store()
-					if g.now.Add(hour); queues[s] == nil {
+					g.now.Add(hour)
+					if queues[s] == nil {
 						var err error
 						queues[s], err = workqueue.Open(s, "Jobs", "workers", &workqueue.Options{Ordered: ordered, MaxAttempts: 1000})
 						require.NoError(t, err)
@@ -81,7 +82,8 @@ func TestEachJobEndsOnceWhileLeadersDie(t *testing.T) {
 			for _, topic := range []string{"Jobs", "Results", deadLetters} {
 				for r, err := range g.members[g.leader()].Store().Messages(topic, 0, 0) {
 					require.NoError(t, err)
-					if got[topic] = append(got[topic], string(r.Body)); topic == "Jobs" {
+					got[topic] = append(got[topic], string(r.Body))
+					if topic == "Jobs" {
 						end := []string{deadLetters, "Results"}[min(1, r.Flag)]
 						want[end] = append(want[end], string(r.Body))
 					}

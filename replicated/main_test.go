@@ -15,7 +15,8 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	keep := invariant.Enabled
 	flag.Visit(func(f *flag.Flag) { keep = keep || f.Name == "test.parallel" || f.Name == "test.fuzz" })
-	if procs := runtime.GOMAXPROCS(0); !keep {
+	procs := runtime.GOMAXPROCS(0)
+	if !keep {
 		if err := flag.Set("test.parallel", strconv.Itoa(max(procs, min(3*procs, 8)))); err != nil {
 			panic(err)
 		}

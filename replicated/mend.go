@@ -160,7 +160,8 @@ func (m *Member) scrub() {
 		if err != nil {
 			m.opts.Logger.Warn("a segment is not checked or not mended; the next pass tries again", "err", err)
 		}
-		if begins = done; done {
+		begins = done
+		if done {
 			rest = max(rest, scrubRest*m.opts.ElectionTimeout)
 		}
 	}

@@ -53,7 +53,8 @@ func (m *Member) loadPolicy(o *rocketstore.Compaction) error {
 	}
 	o.SegmentSize, o.QueueSegmentSize = 0, 0
 	saved, err := compacted.Load(mappedfile.IOFS(mappedfile.ReadFS(m.opts.Dir, layout.Queues)))
-	if m.policy.Store(saved); !errors.Is(err, mappedfile.ErrCorrupt) {
+	m.policy.Store(saved)
+	if !errors.Is(err, mappedfile.ErrCorrupt) {
 		return err
 	}
 	m.opts.Logger.Warn("the list of compacted topics is damaged; raft's log restores it", "file", layout.CompactedTopics)
@@ -65,7 +66,8 @@ func (m *Member) markCompaction(e *edit) error {
 	old := m.current().Compaction
 	_, grown, err := old.After(e.Tables[topicsFile()], 0)
 	if grown {
-		if e.Kind = kindCompaction; old.Equal(compacted.Policy{}) {
+		e.Kind = kindCompaction
+		if old.Equal(compacted.Policy{}) {
 			e.Sizes = m.compaction().Sizes()
 		}
 	}

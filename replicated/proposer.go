@@ -91,7 +91,8 @@ func (r replicator) propose(ctx context.Context, c *rocketstore.Change, e *edit)
 		return *err
 	}
 	kind, batch := kindOf(c)
-	if e = t.withKind(e, kind); batch {
+	e = t.withKind(e, kind)
+	if batch {
 		return t.proposeBatch(c, e)
 	}
 	return t.proposer.proposeInOrder(ctx, c, e)
@@ -216,7 +217,8 @@ func (p *proposer) gather(batch []*proposal, w *proposal) []*proposal {
 		if w.change != nil {
 			p.place(w.change)
 		}
-		if p.entry.edit = w.edit; w.edit != nil || len(p.entry.log) >= fullEntry {
+		p.entry.edit = w.edit
+		if w.edit != nil || len(p.entry.log) >= fullEntry {
 			return batch
 		}
 		select {
@@ -246,7 +248,8 @@ func (p *proposer) place(c *rocketstore.Change) {
 		if queues != nil {
 			queues[id] += int64(res.Records)
 		}
-		if p.next.countClaims(&first); res.Records > 1 {
+		p.next.countClaims(&first)
+		if res.Records > 1 {
 			visitRecords(run[first.Size:], func(r commitlog.Record) { p.next.countClaims(&r) })
 		}
 		c.Results, from = append(c.Results, res), to

@@ -97,7 +97,8 @@ func TestAProtectedGroupAdmitsOnlyItsOwnSecret(t *testing.T) {
 	for _, p := range []Protection{{}, other, secret} {
 		g.kill(0)
 		require.NoError(t, os.RemoveAll(g.opts[0].Dir))
-		if g.opts[0].Protection = p; p != secret {
+		g.opts[0].Protection = p
+		if p != secret {
 			require.ErrorIs(t, g.clientWith(p).Remove(t.Context(), peers[1:], peers[0]), ErrCredentials)
 			stranger, err := Start(t.Context(), g.opts[0])
 			require.NoError(t, err)

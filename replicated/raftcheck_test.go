@@ -48,7 +48,8 @@ func TestNoFlippedBitInRaftsFilesGoesUnnoticed(t *testing.T) {
 				require.ErrorContains(t, err, rejoinAdvice)
 				continue
 			}
-			if got, err := entriesOf(files); files.Testimony().Doubt {
+			got, err := entriesOf(files)
+			if files.Testimony().Doubt {
 				doubted++
 			} else if err == nil {
 				require.Equal(t, want, got[max(0, len(got)-len(want)):], "bit %d of %s", bit, pattern)
@@ -66,7 +67,8 @@ func TestNoFlippedBitInRaftsFilesGoesUnnoticed(t *testing.T) {
 // another page can end the process, which loses nothing but cannot be tested here.
 func bitsToFlip(name string, b []byte) (bits []int) {
 	spans := [][]int{{0, len(bytes.TrimRight(b, "\x00"))}}
-	if page := os.Getpagesize(); name == "wal-meta.db" {
+	page := os.Getpagesize()
+	if name == "wal-meta.db" {
 		values := regexp.MustCompile(`\{"Next[ -~]*\]\}|CurrentTerm\x05|LastVoteCandB`)
 		spans = append(values.FindAllIndex(b, -1), []int{16, 80}, []int{page + 16, page + 80})
 	}

@@ -48,7 +48,8 @@ func (s Status) canVote() bool { return s.Role.takesEntries() && !s.Abstains && 
 // describeHealth adds what the member knows about its disk, its lag and its reach.
 func (m *Member) describeHealth(s *Status) {
 	disk := m.diskReport()
-	if s.DiskWait = disk.Recent; disk.Wait >= m.patience() {
+	s.DiskWait = disk.Recent
+	if disk.Wait >= m.patience() {
 		s.Stuck = disk.Name
 	}
 	if s.Role == Leader && s.Term <= m.health.resigned.Load() { // raft learns it when the disk returns

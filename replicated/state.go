@@ -181,7 +181,8 @@ func (o queueOffsets) setAll(list []rocketstore.ConsumerProgress) {
 
 func (o queueOffsets) drop(p rocketstore.ConsumerProgress) {
 	key := offsetKey(p)
-	if delete(o[key], p.QueueID); len(o[key]) == 0 {
+	delete(o[key], p.QueueID)
+	if len(o[key]) == 0 {
 		delete(o, key)
 	}
 }

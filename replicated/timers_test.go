@@ -50,7 +50,8 @@ func (g *timedGroup) set(body string, after int64) (offset int64) {
 	g.await("a timer", func() bool {
 		_, term := g.term()
 		for r, err := range term.Store().Messages(names.TimerTopic, 0, from) {
-			if offset = r.PhysicalOffset; err == nil && string(r.Body) == body {
+			offset = r.PhysicalOffset
+			if err == nil && string(r.Body) == body {
 				return true
 			}
 		}

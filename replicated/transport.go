@@ -100,7 +100,8 @@ func partsOf(req *raft.AppendEntriesRequest) iter.Seq[*raft.AppendEntriesRequest
 			}
 			// A follower would also commit the entries that it has after this part, which may be another leader's.
 			part.LeaderCommitIndex = min(req.LeaderCommitIndex, part.PrevLogEntry+uint64(n))
-			if part.Entries = rest[:n]; !yield(&part) || n == len(rest) {
+			part.Entries = rest[:n]
+			if !yield(&part) || n == len(rest) {
 				return
 			}
 			part.PrevLogEntry, part.PrevLogTerm, rest = rest[n-1].Index, rest[n-1].Term, rest[n:]

@@ -49,7 +49,8 @@ func (t *tolerance) yield(wait time.Duration, now time.Time) { t.stall, t.yielde
 // exceeded takes the length of the current stall, and reports whether it is too long.
 func (t *tolerance) exceeded(wait time.Duration, now time.Time) bool {
 	const forgetAfter = 10 * time.Minute
-	switch limit := t.least + t.extra; {
+	limit := t.least + t.extra
+	switch {
 	case wait < t.stall:
 		if t.stall < 3*t.least+t.extra { // the disk was only slow
 			t.extra += limit
@@ -132,7 +133,8 @@ func (t yieldingTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 func (t *Term) yieldWhileHidden(ctx context.Context) {
 	m := t.member
 	for lasted := time.Duration(0); m.opts.Findable != nil && sleep.For(ctx, m.sampleEvery()); {
-		if lasted += m.sampleEvery(); m.opts.Findable() || t.findableVoter() == "" {
+		lasted += m.sampleEvery()
+		if m.opts.Findable() || t.findableVoter() == "" {
 			lasted = 0
 		}
 		if lasted < m.patience() {

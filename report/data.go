@@ -168,7 +168,8 @@ func (data *Data) collectTransactions(ctx context.Context, d *inspect.Dir) {
 			case err != nil:
 				data.addError(err)
 			case t.Open():
-				if data.OpenAll++; len(data.Open) < maxRows {
+				data.OpenAll++
+				if len(data.Open) < maxRows {
 					data.Open = append(data.Open, t)
 				}
 			}

@@ -97,7 +97,8 @@ func (s *Server) transactions(*http.Request) (*browser.View, error) {
 	return &browser.View{Title: "Open transactions", Doing: "Reading transactions", Rest: func(ctx context.Context, out *browser.Stream) error {
 		out.Show(s.pages.Command("tx", "--open"))
 		data := &Data{Stat: &inspect.Stat{}}
-		if data.collectTransactions(ctx, s.dir); ctx.Err() == nil {
+		data.collectTransactions(ctx, s.dir)
+		if ctx.Err() == nil {
 			out.Write("transactions", newSummary(data, true))
 		}
 		return ctx.Err()

@@ -66,7 +66,8 @@ func agreedAdvice(t *testing.T, dir string, faults []inspect.Finding) (todo []st
 		own = append(own, advice.Fill(text, dir))
 	}
 	for _, p := range problemsOfCheck(t, dir) {
-		if todo = append(todo, p.Todo); !strings.HasPrefix(p.Todo, "follow the advice above") {
+		todo = append(todo, p.Todo)
+		if !strings.HasPrefix(p.Todo, "follow the advice above") {
 			require.Contains(t, own, p.Todo)
 		}
 	}
@@ -95,7 +96,8 @@ func heal(t *testing.T, dir, replica string) string {
 		for _, todo := range agreedAdvice(t, dir, faults) {
 			done = append(done, todo)
 			for _, args := range commandsIn(t, todo) {
-				if mustWork(t, args...); args[0] == "convert" {
+				mustWork(t, args...)
+				if args[0] == "convert" {
 					dir = args[3]
 				}
 			}
@@ -157,7 +159,8 @@ func requireServed(t *testing.T, dir string, want map[string]bool) {
 			delete(want, messageText(&r))
 		}
 	}
-	if d, ignore := inspected(t, dir), func(inspect.Finding) {}; batches { // only inspect reads batch queues
+	d, ignore := inspected(t, dir), func(inspect.Finding) {}
+	if batches { // only inspect reads batch queues
 		for u, err := range d.Queues(t.Context(), inspect.QueueFilter{}, ignore) {
 			require.NoError(t, err)
 			r, _, err := d.RecordAt(u.PhysicalOffset, ignore)

@@ -187,7 +187,8 @@ func TestTheAdviceForTheSizeOfDerivedFilesWorks(t *testing.T) {
 					if way == "check" {
 						followCheck(t, dir)
 					}
-					if advised := followRefusals(t, dir); size > 0 {
+					advised := followRefusals(t, dir)
+					if size > 0 {
 						require.NotContains(t, advised, "segment-size")
 					}
 					requireFileSizes(t, dir, folder, size)

@@ -69,7 +69,8 @@ func TestEachVerbKnowsTheArchivesOrNamesThem(t *testing.T) {
 			require.Contains(t, out+errOut, want, line)
 			require.NotContains(t, errOut, "not read", line)
 		}
-		if _, out, _ := call(t, "why", dir, topic, "0", "70"); store == golden.Compacted {
+		_, out, _ := call(t, "why", dir, topic, "0", "70")
+		if store == golden.Compacted {
 			require.Contains(t, out, "it stops at: compaction")
 		}
 	}

@@ -49,7 +49,8 @@ func servedAfterOpening(t *testing.T, dir string, o rocketstore.Options) (messag
 	for q, err := range s.Queues(t.Context()) {
 		require.NoError(t, err)
 		for r, err := range s.Messages(q.Topic, q.QueueID, q.Min) {
-			if require.NoError(t, err); !names.IsSystem(q.Topic) {
+			require.NoError(t, err)
+			if !names.IsSystem(q.Topic) {
 				all = append(all, fmt.Sprintf("%s/%d:%s", q.Topic, q.QueueID, r.Body))
 			}
 		}
@@ -247,7 +248,8 @@ func TestAnUnlistedTopicOfOurOwnIsRebuilt(t *testing.T) {
 	t.Parallel()
 	for _, clean := range []bool{false, true} {
 		dir := withDeletions(t, "4.9.7-clean")
-		if afterOurRun(t, dir, func(s *rocketstore.Store) { putBody(t, s, "Unlisted", "ours") }); clean {
+		afterOurRun(t, dir, func(s *rocketstore.Store) { putBody(t, s, "Unlisted", "ours") })
+		if clean {
 			mustWork(t, "recover", dir)
 		}
 		removeIn(t, dir, layout.Queues+"/Unlisted")

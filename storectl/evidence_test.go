@@ -87,7 +87,8 @@ func TestLineAndTransactionsFollowFromWhateverSurvives(t *testing.T) {
 			}
 			t.Run(fmt.Sprint(name, kept), func(t *testing.T) {
 				dir := golden.Unpack(t, name)
-				if keepOnly(t, dir, kept...); line != "3.1" && subset&1 == 0 {
+				keepOnly(t, dir, kept...)
+				if line != "3.1" && subset&1 == 0 {
 					// Without the progress of the checks, the log has more to say about which half messages are open.
 					_, fromLog := openAfterOpening(t, dir, &rocketstore.Options{HoldDelayed: true})
 					require.Subset(t, fromLog, open)

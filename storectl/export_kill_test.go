@@ -133,7 +133,8 @@ func TestAnExportResumesAfterARealKill(t *testing.T) {
 		go func() { ended <- p.Wait() }()
 		for len(ended) == 0 {
 			b, _ := os.ReadFile(filepath.Join(dir, "cursor"))
-			if time.Sleep(5 * time.Millisecond); bytes.Contains(b, []byte(sign)) {
+			time.Sleep(5 * time.Millisecond)
+			if bytes.Contains(b, []byte(sign)) {
 				_ = p.Process.Kill() // it may have ended
 			}
 		}

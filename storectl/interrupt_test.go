@@ -38,7 +38,8 @@ func newCountdown(ctx context.Context, asked int) *countdown {
 func (c *countdown) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.left--; c.left < 0 {
+	c.left--
+	if c.left < 0 {
 		c.cancel()
 	}
 	return c.Context.Err()
@@ -164,7 +165,8 @@ type stopAfter struct {
 
 func (s *stopAfter) Read(b []byte) (int, error) {
 	n, err := s.f.Read(b)
-	if s.left -= n; s.left < 0 {
+	s.left -= n
+	if s.left < 0 {
 		s.stop()
 	}
 	return n, err

@@ -23,7 +23,8 @@ type fullDisk struct{ left int }
 var errFull = errors.New("no space left on device")
 
 func (f *fullDisk) Write(b []byte) (int, error) {
-	if f.left -= len(b); f.left < 0 {
+	f.left -= len(b)
+	if f.left < 0 {
 		return 0, errFull
 	}
 	return len(b), nil

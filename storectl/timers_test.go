@@ -187,7 +187,8 @@ func liveUnit(t *testing.T, dir string) (file string, offset, slot int64) {
 	c, err := timerlog.ReadCheckpoint(fsys)
 	require.NoError(t, err)
 	at, err := timerlog.ScanLog(fsys, func(_ int64, u timerlog.Unit) error {
-		if slot = timerlog.SlotNumber(u.SlotTime()/1000) * timerlog.SlotSize; u.SlotTime() >= c.ReadTime && u.Magic == timerlog.MagicDefault {
+		slot = timerlog.SlotNumber(u.SlotTime()/1000) * timerlog.SlotSize
+		if u.SlotTime() >= c.ReadTime && u.Magic == timerlog.MagicDefault {
 			return fs.SkipAll
 		}
 		return nil

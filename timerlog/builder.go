@@ -182,7 +182,8 @@ func (b *builder) finishFile() error {
 
 func (b *builder) closeFile() error {
 	f := b.file
-	if b.file = nil; f == nil {
+	b.file = nil
+	if f == nil {
 		return nil
 	}
 	return f.Close()

@@ -35,7 +35,8 @@ func TestRealFilesDecodeAndEncodeToTheSameBytes(t *testing.T) {
 				s = timerlog.Slot{Tick: tick, First: at, Last: -1}
 			}
 			require.Equal(t, s.Last, u.Previous)
-			if s.Last, s.Count = at, s.Count+1; u.Magic&timerlog.MagicDelete != 0 {
+			s.Last, s.Count = at, s.Count+1
+			if u.Magic&timerlog.MagicDelete != 0 {
 				s.Count -= 2
 			}
 			slots[timerlog.SlotNumber(tick)] = s

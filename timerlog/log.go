@@ -54,7 +54,8 @@ func ScanLog(fsys mappedfile.FS, visit func(position int64, u Unit) error) (end 
 			return end, corrupt(file.Name(), 0, "the file starts at position %d, expected %d", file.Start, end)
 		}
 		n, err := scanFile(fsys, file, buffer, visit)
-		if end = file.Start + n; err != nil || n < file.Size {
+		end = file.Start + n
+		if err != nil || n < file.Size {
 			return end, err
 		}
 	}
@@ -142,7 +143,8 @@ func fileSizeOf(files []File, logEnd int64) int64 {
 func readPrecision(fsys mappedfile.FS) (int64, error) {
 	precision, n := int64(DefaultPrecision), 0
 	_, err := ScanLog(fsys, func(_ int64, u Unit) error {
-		if n++; n&(n-1) != 0 && n%4096 != 0 {
+		n++
+		if n&(n-1) != 0 && n%4096 != 0 {
 			return nil
 		}
 		for _, p := range precisions() {

@@ -62,7 +62,8 @@ func decodeSlot(b []byte) Slot {
 // openWheel opens the last of [Wheels].
 func openWheel(fsys mappedfile.FS) (f mappedfile.File, name string, err error) {
 	all, err := Wheels(fsys)
-	if name = all[len(all)-1].Name; err == nil {
+	name = all[len(all)-1].Name
+	if err == nil {
 		f, err = fsys.OpenFile(name, os.O_RDONLY, 0)
 	}
 	return f, name, err

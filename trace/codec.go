@@ -22,7 +22,8 @@ func (c *Context) AppendTo(b []byte) []byte {
 	for i := range c.Beans {
 		w := writer{b}
 		w.b = append(w.b, c.Kind.String()...)
-		switch bean := &c.Beans[i]; c.Kind {
+		bean := &c.Beans[i]
+		switch c.Kind {
 		case Pub:
 			c.pub(&w, bean)
 		case SubBefore:

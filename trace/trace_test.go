@@ -133,7 +133,8 @@ func TestABadRecordIsAnErrorAndTheNextIsRead(t *testing.T) {
 	} {
 		n := 0
 		for c, err := range trace.Decode([]byte(bad + record("SubAfter", "Q", "M", "4", "true", "k"))) {
-			if n++; n == 1 {
+			n++
+			if n == 1 {
 				require.ErrorIs(t, err, trace.ErrRecord)
 			} else {
 				require.NoError(t, err)

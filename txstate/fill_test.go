@@ -93,7 +93,8 @@ func TestFillCrossesFilesAndBlocks(t *testing.T) {
 	for e, err := range table.Records(0) {
 		require.NoError(t, err)
 		require.Equal(t, 20_000+n, e.Number)
-		if n++; e.Number < 34_567 {
+		n++
+		if e.Number < 34_567 {
 			require.Equal(t, txstate.Filler(record(7)), e.Record)
 		}
 	}

@@ -67,7 +67,8 @@ func use(t *testing.T, table *txstate.Table) {
 		last := int64(-1)
 		for e, err := range walk {
 			require.Greater(t, e.Number, last)
-			if last = e.Number; err != nil {
+			last = e.Number
+			if err != nil {
 				require.ErrorIs(t, err, mappedfile.ErrCorrupt)
 			} else {
 				require.True(t, e.CommitOffset >= 0 && e.Size > 0 && e.State.Valid())

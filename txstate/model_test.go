@@ -85,7 +85,8 @@ func (m *model) truncate(t *rapid.T) {
 		return
 	}
 	maps.DeleteFunc(m.records, func(n int64, _ txstate.Record) bool { return n >= number })
-	if m.next = max(number, 0); len(m.records) == 0 {
+	m.next = max(number, 0)
+	if len(m.records) == 0 {
 		m.first = m.next
 	}
 }

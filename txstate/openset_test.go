@@ -74,7 +74,8 @@ func TestOpenTransactionsAreFoundWhileTheTableIsInUse(t *testing.T) {
 	var got []int64
 	for e, err := range table.All(0) {
 		require.NoError(t, err)
-		if got = append(got, e.Number); e.Number == 7 {
+		got = append(got, e.Number)
+		if e.Number == 7 {
 			resolve(t, table, 7)
 			require.NoError(t, table.Append(n+1, record(n+1)))
 		}
@@ -163,7 +164,8 @@ func TestDamagedRecordsAreCountedAndPassedOver(t *testing.T) {
 	var bad []int64
 	n := 0
 	for e, err := range table.All(0) {
-		if n++; err != nil {
+		n++
+		if err != nil {
 			require.ErrorIs(t, err, mappedfile.ErrCorrupt)
 			require.ErrorContains(t, err, "transaction/statetable/00000000000000000000: offset 144: transaction record 6: unknown state 99")
 			bad = append(bad, e.Number)
@@ -174,7 +176,8 @@ func TestDamagedRecordsAreCountedAndPassedOver(t *testing.T) {
 
 	bad, n = nil, 0
 	for e, err := range table.Records(2) {
-		if n++; err != nil {
+		n++
+		if err != nil {
 			require.ErrorIs(t, err, mappedfile.ErrCorrupt)
 			bad = append(bad, e.Number)
 		}

@@ -219,7 +219,8 @@ func (t *Table) viewFrom(from int64) (int64, mappedfile.View, error) {
 		if err == nil && len(v.Bytes()) >= RecordSize {
 			return from, v, nil
 		}
-		if v.Release(); err != nil && !errors.Is(err, mappedfile.ErrOutOfRange) {
+		v.Release()
+		if err != nil && !errors.Is(err, mappedfile.ErrOutOfRange) {
 			return from, mappedfile.View{}, err
 		}
 		from = t.files.AfterGap(from, t.next())

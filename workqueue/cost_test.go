@@ -97,7 +97,8 @@ func TestIdleQueuesAreNotVisited(t *testing.T) {
 				time.Sleep(asleep)
 				calls.Store(0)
 				for range 10 {
-					if time.Sleep(time.Second); state == "beside a busy one" {
+					time.Sleep(time.Second)
+					if state == "beside a busy one" {
 						r.send(&message.Message{Topic: "Busy"})
 						r.ok(r.expect("", 1).Ack(r.ctx))
 					}
@@ -128,7 +129,8 @@ func TestARestingGroupWakes(t *testing.T) {
 		},
 	} {
 		bubble(t, func(r *rig) {
-			if r.rules.Ordered = true; name == "real clock" {
+			r.rules.Ordered = true
+			if name == "real clock" {
 				r.options.Now = nil
 			}
 			r.start("a", "b", "c")

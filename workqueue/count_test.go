@@ -36,7 +36,8 @@ func (r *rig) requireListed(want int) {
 	for it, err := range pending.List(r.ctx, dir, pending.Query{Kinds: []string{pending.Unacknowledged}}, fault) {
 		r.ok(err)
 		at := inspect.WhyRequest{Topic: string(it.Record.Topic), QueueID: it.Record.QueueID, QueueOffset: it.Record.QueueOffset, Group: it.Group}
-		if listed++; !queued {
+		listed++
+		if !queued {
 			continue // why would stop at the missing unit
 		}
 		why, err := dir.Why(r.ctx, at, fault)

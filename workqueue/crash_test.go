@@ -94,7 +94,8 @@ func (r *rig) workAtRandom(random *rand.Rand) {
 		jobs, _ := r.queue.Receive(ctx, 1+random.IntN(3))
 		cancel()
 		for _, job := range jobs {
-			switch d := time.Duration(random.IntN(4)) * 400 * time.Millisecond; random.IntN(6) {
+			d := time.Duration(random.IntN(4)) * 400 * time.Millisecond
+			switch random.IntN(6) {
 			case 0:
 				continue
 			case 1:
@@ -129,10 +130,12 @@ func TestAckInIsExactlyOnceAcrossPowerCutsAndRestarts(t *testing.T) {
 					own := rand.New(rand.NewPCG(seed, random.Uint64()))
 					workers.Go(func() { r.workAtRandom(own) })
 				}
-				if workers.Wait(); stop == 0 {
+				workers.Wait()
+				if stop == 0 {
 					r.ok(r.store.Close(r.ctx))
 				}
-				if _ = r.store.Abandon(); stop > 1 {
+				_ = r.store.Abandon()
+				if stop > 1 {
 					disk = crashfs.New(disk.Image(seed))
 					r.options.FS = disk
 				}

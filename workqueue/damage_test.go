@@ -29,7 +29,8 @@ import (
 func (r *rig) records(match func(*commitlog.Record) bool) (all []commitlog.Record) {
 	start, _ := r.store.Bounds()
 	for record, err := range r.store.Records(start) {
-		if r.ok(err); match(record) {
+		r.ok(err)
+		if match(record) {
 			all = append(all, record.Clone())
 		}
 	}
@@ -119,7 +120,8 @@ func TestNoLostRecordOfAWorkQueueTakesAJobWithIt(t *testing.T) {
 		whole, stopped, n := r.disk, r.now(), 0
 		for _, how := range []string{"bit", "repair skip", "recover skip", "unit"} {
 			for _, record := range own {
-				if n++; n%stride != 0 {
+				n++
+				if n%stride != 0 {
 					continue
 				}
 				what := fmt.Sprintf("%s: %s/%d/%d %q", how, record.Topic, record.QueueID, record.QueueOffset, record.Body)
@@ -153,7 +155,8 @@ func copyOf(r *rig, from *memfs.FS) *memfs.FS {
 		entries, err := from.ReadDir(dir)
 		r.ok(err)
 		for _, e := range entries {
-			if name := strings.TrimPrefix(dir+"/"+e.Name(), "./"); e.IsDir() {
+			name := strings.TrimPrefix(dir+"/"+e.Name(), "./")
+			if e.IsDir() {
 				walk(name)
 			} else if !strings.HasPrefix(name, "timerwheel") && !strings.HasPrefix(name, "timerlog") {
 				r.ok(to.WriteFile(name, []byte(golden.ReadFile(r, from, name))))

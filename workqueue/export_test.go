@@ -31,7 +31,8 @@ func (r *rig) move() (lacks error) {
 		State: func(l transfer.StateLine) error { return out.Encode(l) },
 		Warn:  func(err error) { lacks = errors.Join(lacks, err) },
 	}, func(inspect.Finding) {})
-	if r.ok(err); lacks != nil {
+	r.ok(err)
+	if lacks != nil {
 		return lacks
 	}
 	spool, err := transfer.NewSpool(r.ctx, &lines, r.TempDir())

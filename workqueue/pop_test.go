@@ -128,7 +128,8 @@ func TestRocketMQFindsTheGroupAndItsTopicsInItsTables(t *testing.T) {
 			r.start()
 			r.put(4, "a")
 			r.expect("a", 1)
-			if time.Sleep(time.Second); shared {
+			time.Sleep(time.Second)
+			if shared {
 				r.ok(r.store.Close(r.ctx))
 			}
 			for _, table := range []config.Table{&topics, &groups} {

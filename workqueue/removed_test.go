@@ -127,7 +127,8 @@ func TestCopiesAfterTheLastTrimDoNotKeepADiskFull(t *testing.T) {
 			copyAll()
 			require.Len(r, r.drain(), 12)
 			r.put(0, "kept")
-			if time.Sleep(time.Minute); restarts {
+			time.Sleep(time.Minute)
+			if restarts {
 				r.restart()
 			}
 			r.disk.Limit(r.disk.Used())

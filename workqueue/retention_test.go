@@ -37,7 +37,8 @@ func TestAnAbandonedGroupPinsNothingAndLosesNothing(t *testing.T) {
 		r.start("a")
 		r.expect("a", 1)
 		r.ok(r.queue.Close(r.ctx))
-		if r.jump(time.Hour); !r.rules.Ordered {
+		r.jump(time.Hour)
+		if !r.rules.Ordered {
 			r.requireReviveTopicFinished()
 		}
 		for range 3 {

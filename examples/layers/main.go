@@ -25,7 +25,8 @@ import (
 func main() {
 	sales := flag.Int("sales", 3, "how many sales to begin")
 	kill := flag.Bool("kill", false, "then kill the process in the middle of one more")
-	if flag.Parse(); flag.NArg() != 1 {
+	flag.Parse()
+	if flag.NArg() != 1 {
 		log.Fatal("usage: layers [-sales N] [-kill] DIR")
 	}
 	fsys, err := mappedfile.OpenDir(flag.Arg(0), nil)

@@ -99,7 +99,8 @@ func TestKillsLoseNoSale(t *testing.T) {
 		require.NoError(t, cmd.Start())
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			printed.WriteString(lines.Text() + "\n")
-			if after--; after == 0 {
+			after--
+			if after == 0 {
 				require.NoError(t, cmd.Process.Kill())
 			}
 		}

@@ -56,7 +56,8 @@ func TrackRole(c *Client, addr string, resp *remoting.Command) (follower bool) {
 // holds mu.
 func (c *Client) trackHeartbeat(addr string, resp *remoting.Command) {
 	c.versions[addr], c.keepIDs[addr] = resp.Version, resp.Fields.Get(remoting.FieldKeepsIDs) != ""
-	if delete(c.followers, addr); remoting.FromFollower(resp) {
+	delete(c.followers, addr)
+	if remoting.FromFollower(resp) {
 		c.followers[addr] = true
 	}
 }

@@ -85,7 +85,8 @@ func (c *Conn) routeBurst(b *burst) error {
 	defer c.handlers.Done()
 	c.handleBurst(b)
 	relieved := c.leaveQuick(turn)
-	if c.answerBurst(b, relieved); relieved {
+	c.answerBurst(b, relieved)
+	if relieved {
 		c.detached.Add(-1)
 		return errRelieved
 	}
@@ -112,7 +113,8 @@ func (c *Conn) answerBurst(b *burst, wake bool) {
 	for i, req := range b.requests {
 		c.answer(req, b.answers[i], false)
 	}
-	if c.releaseBurst(b); wake {
+	c.releaseBurst(b)
+	if wake {
 		c.out.signal()
 	}
 }

@@ -112,7 +112,8 @@ func (o *outbox) grow(n int) {
 		large = new(make([]byte, 0, need+min(need, o.limit)))
 	}
 	small := o.buf
-	if o.buf = append((*large)[:0], small...); o.spare == nil && cap(small) <= keepBuffer {
+	o.buf = append((*large)[:0], small...)
+	if o.spare == nil && cap(small) <= keepBuffer {
 		o.spare = small[:0]
 	}
 }
@@ -191,7 +192,8 @@ func (o *outbox) unclaim(rest []byte) {
 
 // endLoan gives the connection back to the writer. The caller holds mu.
 func (o *outbox) endLoan() {
-	if o.lent = false; len(o.buf) > 0 || o.ending || o.err != nil {
+	o.lent = false
+	if len(o.buf) > 0 || o.ending || o.err != nil {
 		o.signal()
 	}
 }

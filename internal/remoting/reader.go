@@ -192,7 +192,8 @@ func (f *FrameReader) body(length int) ([]byte, error) {
 	f.r += filled
 	for {
 		n, err := io.ReadFull(f.src, b[filled:])
-		if filled += n; err != nil {
+		filled += n
+		if err != nil {
 			return b, unexpected(err)
 		}
 		if filled == length {

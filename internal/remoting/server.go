@@ -249,7 +249,8 @@ func (s *Server) accept(nc net.Conn, encryption *ServerTLS) {
 	s.serves.Go(func() {
 		defer end(nil)
 		defer unknown.leave()
-		if s.work(ctx, nc, encryption, unknown); errors.Is(context.Cause(ctx), errEvicted) {
+		s.work(ctx, nc, encryption, unknown)
+		if errors.Is(context.Cause(ctx), errEvicted) {
 			s.warnClosed(&s.warnedEvicted, nc, errEvicted)
 		}
 	})

@@ -58,7 +58,8 @@ func (s *socket) writeVectors(fd uintptr) (done bool) {
 		if errno != 0 {
 			break
 		}
-		if s.written += int(n); int(n) < want {
+		s.written += int(n)
+		if int(n) < want {
 			break
 		}
 		rest = rest[count:]

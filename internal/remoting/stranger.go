@@ -103,7 +103,8 @@ func (c *Conn) serveStranger() error {
 			return c.countError(err)
 		}
 		if !cmd.IsResponse() { // nothing is asked of a stranger
-			if c.opts.screen(c, cmd); c.stranger == nil {
+			c.opts.screen(c, cmd)
+			if c.stranger == nil {
 				return c.routeFirst(cmd, lent)
 			}
 			c.limits.handled.Add(1)

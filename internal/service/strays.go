@@ -79,7 +79,8 @@ func (s *Strays) First(q *consumequeue.Queue, from int64) (first int64, _ error)
 // expired reports whether a unit stands for no message in the log, and nothing suggests damage.
 func (s *Strays) expired(q *consumequeue.Queue, at int64) bool {
 	u, err := q.Get(at)
-	if first, _ := q.Bounds(); err != nil || u.IsFiller() {
+	first, _ := q.Bounds()
+	if err != nil || u.IsFiller() {
 		return at < first && (err == nil || errors.Is(err, mappedfile.ErrOutOfRange))
 	}
 	start, _ := s.store.Reader().Bounds()

@@ -93,7 +93,8 @@ func (l Log) RecordAt(physical int64) (r *commitlog.Record, err error) {
 			return err
 		}
 		s := commitlog.NewScanner(seg.Name, seg.Start, f, min(seg.Length, at+int64(binary.BigEndian.Uint32(size[:]))+commitlog.BlankSize))
-		if s.SeekTo(physical); s.Next() {
+		s.SeekTo(physical)
+		if s.Next() {
 			r = s.Record()
 		}
 		return readError(s)

@@ -202,7 +202,8 @@ func (c *FS) Images(limit int) iter.Seq[Image] { return c.Snapshot().Images(limi
 func (s *Snapshot) Images(limit int) iter.Seq[Image] {
 	return func(yield func(Image) bool) {
 		for choice := range s.choices(limit) {
-			if limit--; limit < 0 || !yield(Image{s.build(choice), s.describe(choice)}) {
+			limit--
+			if limit < 0 || !yield(Image{s.build(choice), s.describe(choice)}) {
 				return
 			}
 		}
@@ -213,7 +214,8 @@ func (s *Snapshot) Images(limit int) iter.Seq[Image] {
 func (s *Snapshot) Count(most int) int {
 	n := 1
 	for _, p := range s.points {
-		if n *= len(p.options); n >= most {
+		n *= len(p.options)
+		if n >= most {
 			return most
 		}
 	}
@@ -266,7 +268,8 @@ func (s *Snapshot) every(yield func([]int) bool) {
 		}
 		i := 0
 		for ; i < len(digits); i++ {
-			if digits[i]++; digits[i] < len(s.points[i].options) {
+			digits[i]++
+			if digits[i] < len(s.points[i].options) {
 				break
 			}
 			digits[i] = 0

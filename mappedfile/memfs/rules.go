@@ -96,7 +96,8 @@ func (r *ruled) use(stored string) (leave func()) {
 	return sync.OnceFunc(func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.users[stored]--; r.users[stored] == 0 {
+		r.users[stored]--
+		if r.users[stored] == 0 {
 			delete(r.users, stored)
 		}
 	})

@@ -57,7 +57,8 @@ func (t *Times) At(q float64) time.Duration {
 	want := int64(q * float64(t.total))
 	seen := int64(0)
 	for i, n := range t.counts {
-		if seen += n; n > 0 && seen > want || seen == t.total && seen > 0 {
+		seen += n
+		if n > 0 && seen > want || seen == t.total && seen > 0 {
 			return time.Duration(least(i))
 		}
 	}

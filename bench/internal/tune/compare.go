@@ -52,7 +52,8 @@ func (t *tuner) compare(ctx context.Context) error {
 // findTrialRate starts from a quarter of the peak, and goes down while p99 is far above the limit. Settings must be compared
 // near the rate at which they will be used.
 func (t *tuner) findTrialRate(ctx context.Context) error {
-	if t.TrialRate = t.Rate; t.Rate > 0 {
+	t.TrialRate = t.Rate
+	if t.Rate > 0 {
 		return nil
 	}
 	f, err := t.run(ctx, "finding the peak rate", plan{flatOut: t.unit})

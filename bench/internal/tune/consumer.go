@@ -111,7 +111,8 @@ func (r *rig) startConsumers(ctx context.Context, rate float64) (stop func(*Poin
 		all.Go(func() {
 			defer c.ready()
 			for ctx.Err() == nil && errs[i] == nil {
-				if err := c.pass(ctx); ctx.Err() == nil {
+				err := c.pass(ctx)
+				if ctx.Err() == nil {
 					errs[i] = err
 				}
 			}

@@ -76,7 +76,8 @@ func TestABurstQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, n := thousand(1, ms/2), 0
 		l.Gap = func() time.Duration {
-			if n++; n%100 == 0 {
+			n++
+			if n%100 == 0 {
 				return 100 * ms
 			}
 			return 0

@@ -51,7 +51,8 @@ func (v *View) Plot(width, height int) Plot {
 	plot := Plot{Limit: y(v.Limit)}
 	for e := left; e <= right; e++ {
 		for _, times := range []float64{1, 3} {
-			if rate := times * math.Pow10(e); times == 1 || e < right && right-left <= 3 {
+			rate := times * math.Pow10(e)
+			if times == 1 || e < right && right-left <= 3 {
 				plot.Rates = append(plot.Rates, Tick{x(rate), strings.NewReplacer(".00", "", ".0", "").Replace(PerSecond(rate))})
 			}
 		}
@@ -83,7 +84,8 @@ func (v *View) textPlot() string {
 		rows[d.P50][d.X] = '.'
 	}
 	for _, d := range plot.Dots {
-		if rows[d.P99][d.X] = 'x'; d.Met {
+		rows[d.P99][d.X] = 'x'
+		if d.Met {
 			rows[d.P99][d.X] = 'o'
 		}
 	}

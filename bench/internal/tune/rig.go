@@ -137,7 +137,8 @@ func (r *rig) run(ctx context.Context, p plan) (f figures, err error) {
 	if p.fixed > 0 {
 		f.Point, err = r.atFixedRate(ctx, p, put)
 	}
-	if began := time.Now(); err == nil && p.flatOut == 0 {
+	began := time.Now()
+	if err == nil && p.flatOut == 0 {
 		err = errors.Join(s.Sync(), dispatched(ctx, s))
 		f.Drain = time.Since(began)
 	} else if err == nil {

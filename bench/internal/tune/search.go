@@ -64,7 +64,8 @@ func (t *tuner) search(ctx context.Context) error {
 func (t *tuner) tally(rate float64) (met, runs int) {
 	for _, p := range t.Points {
 		if p.Rate == rate {
-			if runs++; p.Missed == "" {
+			runs++
+			if p.Missed == "" {
 				met++
 			}
 		}

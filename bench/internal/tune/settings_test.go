@@ -72,7 +72,8 @@ func TestRocketMQHasEveryKey(t *testing.T) {
 		require.Contains(t, string(defaults), "\nflushCommitLogTimed=true", "else the interval is only an upper bound")
 		for g, s := range everyAdvice {
 			for line := range strings.Lines(g.texts(s).RocketMQ) {
-				if key, _, _ := strings.Cut(line, "="); line[0] != '#' {
+				key, _, _ := strings.Cut(line, "=")
+				if line[0] != '#' {
 					require.Contains(t, string(defaults), "\n"+key+"=")
 				}
 			}

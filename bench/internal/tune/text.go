@@ -88,7 +88,8 @@ func Paragraph(heading, text string) string {
 	var b strings.Builder
 	column := width
 	for word := range strings.FieldsSeq(text) {
-		if column += 1 + len(word); column > width && word != "%" {
+		column += 1 + len(word)
+		if column > width && word != "%" {
 			b.WriteString("\n ")
 			column = 2 + len(word)
 		}

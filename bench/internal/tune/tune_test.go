@@ -122,7 +122,8 @@ func TestDoubtfulFiguresGiveAWarningAndNoAdvice(t *testing.T) {
 		m := &fake{diskBusy: 0.9} // once is no reason for doubt
 		m.change = func(p plan, f *figures) {
 			m.diskBusy = 0
-			if harm(m, f); p.setting.Field == "Sparse" {
+			harm(m, f)
+			if p.setting.Field == "Sparse" {
 				f.peak *= 10
 			}
 		}
@@ -138,7 +139,8 @@ func TestSearchFindsTheHighestRate(t *testing.T) {
 	for _, knee := range []float64{900, 30_000, 150_000, 700_000} {
 		for _, miss := range []Point{{P99: 5 * ms}, {Drain: time.Second}, {LagGrew: true}} {
 			r := (&fake{change: func(p plan, f *figures) {
-				if f.P99 = ms; p.rate > knee {
+				f.P99 = ms
+				if p.rate > knee {
 					f.P99, f.Drain, f.LagGrew = miss.P99, miss.Drain, miss.LagGrew
 				}
 			}}).tune(t, Goal{})

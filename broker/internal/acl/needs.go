@@ -54,7 +54,8 @@ func (n *Needs) add(x need) {
 		x.name, _ = names.ParentOfLite(x.name) // a lite topic belongs to its parent
 	}
 	if group, ok := strings.CutPrefix(x.name, names.RetryPrefix); ok && x.kind == access.Topic { // a retry topic belongs to its group
-		if x.name, x.kind = group, access.Group; x.granted == byLists {
+		x.name, x.kind = group, access.Group
+		if x.granted == byLists {
 			x.right = Sub
 		}
 	}

@@ -200,9 +200,11 @@ func (a *Account) readPolicies(list *yaml.Node) error {
 }
 
 func setInEntry(e *access.Entry, field string, values []string) (err error) {
-	switch value := strings.Join(values, ","); field {
+	value := strings.Join(values, ",")
+	switch field {
 	case "resource":
-		if e.Resource = value; len(values) > 1 {
+		e.Resource = value
+		if len(values) > 1 {
 			err = errors.New("want one resource for each policy")
 		}
 	case "actions":
@@ -221,7 +223,8 @@ func setInEntry(e *access.Entry, field string, values []string) (err error) {
 
 // Set changes a field, which is named and spelled as in the file.
 func (a *Account) Set(field string, values []string) (err error) {
-	switch value := strings.Join(values, ","); field {
+	value := strings.Join(values, ",")
+	switch field {
 	case "accessKey":
 		a.AccessKey = value
 	case "secretKey":

@@ -62,7 +62,8 @@ func (a *Account) listOf(r access.Resource) (table map[string]Right, fallback *R
 
 func (a *Account) unlist(r access.Resource) {
 	table, fallback := a.listOf(r)
-	if delete(table, r.Name); table != nil && r.Prefix {
+	delete(table, r.Name)
+	if table != nil && r.Prefix {
 		*fallback = 0
 	}
 }
@@ -81,7 +82,8 @@ func (a *Account) DeletePolicy(resource string, isDefault bool) error {
 	if err != nil {
 		return err
 	}
-	if a.dropPolicy(r, isDefault); !isDefault {
+	a.dropPolicy(r, isDefault)
+	if !isDefault {
 		a.unlist(r)
 	}
 	return nil

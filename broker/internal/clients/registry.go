@@ -68,7 +68,8 @@ func (r *Registry) count(c Session) bool {
 
 // uncount reverses count.
 func (r *Registry) uncount(c Session) {
-	if r.counted[c]--; r.counted[c] == 0 {
+	r.counted[c]--
+	if r.counted[c] == 0 {
 		delete(r.counted, c)
 	}
 }
@@ -138,7 +139,8 @@ func (r *Registry) dropProducer(group string, members map[Session]*Member, c Ses
 	if _, there := members[c]; there {
 		r.uncount(c)
 	}
-	if delete(members, c); len(members) == 0 {
+	delete(members, c)
+	if len(members) == 0 {
 		delete(r.producers, group)
 		delete(r.turns, group)
 	}
@@ -158,7 +160,8 @@ func (r *Registry) dropConsumer(group string, c Session) bool {
 	}
 	r.uncount(c)
 	g.list.Store(nil)
-	if delete(g.members, c); len(g.members) == 0 {
+	delete(g.members, c)
+	if len(g.members) == 0 {
 		r.size -= g.size
 		delete(r.consumers, group)
 	}

@@ -89,8 +89,11 @@ func (withoutAddress) RemoteAddrPort() netip.AddrPort { return netip.AddrPort{} 
 func (c *Core) Serve(ctx context.Context, who *Caller, handle func() error) (err error) {
 	if !c.follows() {
 		err = handle()
-	} else if err = mappedfile.Guard(recovery.CommitLogDir, handle); who.admitted {
-		err = cmp.Or(c.closedMeanwhile(ctx), err)
+	} else {
+		err = mappedfile.Guard(recovery.CommitLogDir, handle)
+		if who.admitted {
+			err = cmp.Or(c.closedMeanwhile(ctx), err)
+		}
 	}
 	if err == nil && !who.admitted {
 		return c.deny(errNoRule)

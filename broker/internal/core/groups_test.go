@@ -49,7 +49,8 @@ func (p *popper) pullAll(topic, want string) (records []commitlog.Record) {
 			require.NoError(p, err)
 			records, words, b = append(records, r), append(words, fmt.Sprintf("%s%d", r.Body, r.ReconsumeTimes+1)), b[r.Size:]
 		}
-		if at = got.Next; got.Status == NothingNew {
+		at = got.Next
+		if got.Status == NothingNew {
 			require.Equal(p, want, strings.Join(words, " "))
 			return records
 		}
@@ -136,11 +137,13 @@ func TestEveryChangeReachesEveryKindOfWaiting(t *testing.T) {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				withPopper(t, func(p *popper) {
 					p.host = closingHost{next: *p.settings()}
-					if p.Ordered = kind == "ordered pop"; kind == "pop of one queue" {
+					p.Ordered = kind == "ordered pop"
+					if kind == "pop of one queue" {
 						p.QueueID = 1
 					}
 					p.put(1, "first")
-					if first := p.expect("first1"); kind != "retry" {
+					first := p.expect("first1")
+					if kind != "retry" {
 						require.NoError(p, p.ack(first...))
 					}
 					came := make(chan bool)

@@ -144,7 +144,8 @@ func (c *Offsets) narrow(ctx context.Context, r *ResetRequest, targets *backlog.
 	}
 	if r.Offset != -1 {
 		first, end, err := c.bounds(ctx, r.Topic, r.Queue)
-		if m.To, targets.Time = r.Offset, math.MaxInt64; m.To >= 0 && c.isCompacted(r.Topic) { // any round may raise the minimum
+		m.To, targets.Time = r.Offset, math.MaxInt64
+		if m.To >= 0 && c.isCompacted(r.Topic) { // any round may raise the minimum
 			m.To = max(m.To, first)
 		}
 		if err != nil || m.To < first || m.To > end {

@@ -101,7 +101,8 @@ func (c *Pops) Pop(ctx context.Context, who *Caller, r *PopRequest) (*Pop, error
 		fromStart: r.FromStart,
 		request:   jobs.Request{Max: r.Count, MaxBytes: max(0, r.MaxBytes), Invisible: r.Invisible, Holder: r.Holder, Runs: r.Ordered},
 	}
-	if p.request.Admit = p.check; r.ByGroup {
+	p.request.Admit = p.check
+	if r.ByGroup {
 		p.request.Runs = g.Ordered
 	}
 	if r.QueueID >= 0 {
@@ -133,7 +134,8 @@ func (p *Pop) check() (err error) {
 	if p.queueID < 0 {
 		p.request.EndQueue = t.ReadQueues
 	}
-	if p.request.Priority = c.settings().Priority; t.Type == jobs.PriorityType {
+	p.request.Priority = c.settings().Priority
+	if t.Type == jobs.PriorityType {
 		g, _ := c.groups.Get(p.key.Group)
 		p.request.Priority.Factor = g.PriorityFactor
 	}
@@ -193,7 +195,8 @@ func (p *Pop) guard() {
 		return nil
 	}
 	if origin.Derived(p.key.Topic) { // Check must see every message, also one that the filter passes over
-		if r.Code = nil; r.Match == nil {
+		r.Code = nil
+		if r.Match == nil {
 			r.Match = func(*message.Message) bool { return true }
 		}
 	}
@@ -254,7 +257,8 @@ func (p *Pop) count(got []Popped) {
 	for i := range got {
 		n, bytes = n+1, bytes+int(got[i].Size())
 		if id := got[i].Message.QueueID; i+1 == len(got) || got[i+1].Message.QueueID != id {
-			if c.traffic.CountPulled(k.Topic, k.Group, n, bytes); c.pulled != nil {
+			c.traffic.CountPulled(k.Topic, k.Group, n, bytes)
+			if c.pulled != nil {
 				c.pulled(k.Group, k.Topic, id, n)
 			}
 			n, bytes = 0, 0

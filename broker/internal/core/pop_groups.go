@@ -135,7 +135,8 @@ func (c *state) listJobs(l jobs.Listing, first bool) (err error) {
 		c.log.Info("topics of a work queue created", "topic", l.Topic, "group", l.Name, "topics", len(missing))
 		c.host.TopicsChanged()
 	}
-	if err = errors.Join(err, failure); l.Urgent {
+	err = errors.Join(err, failure)
+	if l.Urgent {
 		err = errors.Join(err, c.saveTables())
 	}
 	return err

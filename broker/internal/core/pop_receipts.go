@@ -98,7 +98,8 @@ func (c *Pops) settle(ctx context.Context, k pop.Key, r Receipt, f func(jobs.Lea
 			_, why := q.Find(ctx, r)
 			err = cmp.Or(why, err)
 		}
-		if q.Release(); !q.Closed() || !errors.Is(err, rocketstore.ErrClosed) {
+		q.Release()
+		if !q.Closed() || !errors.Is(err, rocketstore.ErrClosed) {
 			return err
 		}
 	}

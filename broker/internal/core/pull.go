@@ -79,7 +79,8 @@ func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, e
 	if err := c.setFilter(p, r, &g); err != nil {
 		return nil, err
 	}
-	if c.pullers.set(pop.Key{Topic: r.Topic, Group: r.Group}, true); r.Commits {
+	c.pullers.set(pop.Key{Topic: r.Topic, Group: r.Group}, true)
+	if r.Commits {
 		if err := c.commit(ctx, who, r.Group, p.Queue(), r.CommitOffset); err != nil {
 			return nil, err
 		}

@@ -108,7 +108,8 @@ func (p *Pull) read(ctx context.Context, account *acl.Account, buffer []byte) (p
 // copyRecord adds record i to an answer. The comparison finds the zeros of a cut that was undone meanwhile.
 func (p *Pull) copyRecord(ctx context.Context, res *rocketstore.GetResult, i int, pulled *Pulled) {
 	pulled.Records = append(pulled.Records, res.Raw(i)...)
-	if p.checkUncut(ctx, res, i); !bytes.HasSuffix(pulled.Records, res.Raw(i)) {
+	p.checkUncut(ctx, res, i)
+	if !bytes.HasSuffix(pulled.Records, res.Raw(i)) {
 		p.fault = mappedfile.ErrFault
 	}
 }
@@ -186,7 +187,8 @@ func (p *Pull) deliver(ctx context.Context, s *sieve, all *rocketstore.GetResult
 	if pulled.Status != Found {
 		return pulled, nil
 	}
-	if pulled.Records = buffer; p.selector == nil {
+	pulled.Records = buffer
+	if p.selector == nil {
 		p.deliverAll(ctx, &res, &pulled)
 	} else if n := p.copySelected(ctx, s, all, &pulled); n > 0 {
 		p.countPulled(n, len(pulled.Records), pulled.Next)
@@ -199,7 +201,8 @@ func (p *Pull) deliver(ctx context.Context, s *sieve, all *rocketstore.GetResult
 func (p *Pull) countPulled(n, size int, next int64) {
 	c, topic := p.reads, p.wish.Topic
 	p.granted -= n
-	if c.owner.Served(p.lane(), p.asked, next); strings.HasPrefix(topic, names.RetryPrefix) {
+	c.owner.Served(p.lane(), p.asked, next)
+	if strings.HasPrefix(topic, names.RetryPrefix) {
 		c.owner.Jobs.NotePulledRetries(p.group)
 	}
 	c.traffic.CountPulled(topic, p.group, n, size)
@@ -251,11 +254,13 @@ func (c *Reads) cachedFrom(topic string) int64 {
 func (c *Reads) countFitting(topic string, res *rocketstore.GetResult, maxBytes int) (n int) {
 	o, cached, size := c.settings(), c.cachedFrom(topic), 0
 	for n < len(res.Records) {
-		if size += len(res.Raw(n)); n > 0 && size > maxBytes {
+		size += len(res.Raw(n))
+		if n > 0 && size > maxBytes {
 			break
 		}
 		onDisk := res.Records[n].PhysicalOffset < cached
-		if n++; onDisk && (n >= o.CountOnDisk || size >= o.BytesOnDisk) {
+		n++
+		if onDisk && (n >= o.CountOnDisk || size >= o.BytesOnDisk) {
 			break
 		}
 	}

@@ -34,7 +34,8 @@ func (p *Pull) search(ctx context.Context, res *rocketstore.GetResult, add func(
 			if p.selector.MatchesStored(res.Records[i].Properties) {
 				added, more = add(i)
 			}
-			if p.checkUncut(ctx, res, i); !added || p.fault != nil {
+			p.checkUncut(ctx, res, i)
+			if !added || p.fault != nil {
 				return res.Offsets[i]
 			}
 			if !more || time.Since(began) > maxSearchTime {

@@ -40,7 +40,8 @@ func (p *Pull) Wait(ctx context.Context) bool {
 		var again <-chan time.Time
 		if p.due {
 			granted, delay, err := p.reads.owner.Gate.Take(p.group, p.count)
-			if p.granted = granted; granted > 0 || err != nil {
+			p.granted = granted
+			if granted > 0 || err != nil {
 				return true
 			}
 			again = time.After(delay)
@@ -100,7 +101,8 @@ func (p *Pull) Read(ctx context.Context, buffer []byte) (Pulled, error) {
 		return pulled, err
 	}
 	pulled, err := p.read(ctx, account, buffer)
-	if p.due = false; err == nil && pulled.Status != Found {
+	p.due = false
+	if err == nil && pulled.Status != Found {
 		owner.Served(p.lane(), p.asked, pulled.Next)
 	}
 	return pulled, err

@@ -34,7 +34,8 @@ func (c *Reads) Query(ctx context.Context, who *Caller, q rocketstore.QueryReque
 	if err := c.admit(ctx, who, readerOf(q.Topic).as(access.Sub|access.Get).readOnly()); err != nil {
 		return found, err
 	}
-	if q.Max = min(q.Max, maxQueried); unique {
+	q.Max = min(q.Max, maxQueried)
+	if unique {
 		q.Max = maxUniqueHits
 	}
 	if q.Key != "" && q.Max > 0 && q.End > 0 && q.End >= q.Begin { // the store treats an end of 0 as unlimited

@@ -134,7 +134,8 @@ func restoreTopic(m *message.Message, group string) {
 	if topic, ok := names.CutPopRetry(m.Topic, group); ok && origin.IsFor(group, m.Topic, m.Properties) {
 		m.Topic = topic
 	}
-	if m.Properties = reserved.ForRetry(m.Properties); !origin.OfGroup(m.Topic) {
+	m.Properties = reserved.ForRetry(m.Properties)
+	if !origin.OfGroup(m.Topic) {
 		m.Properties = m.Properties.Delete(message.PropertyRetryTopic) // it was forwarded with the message
 	}
 }

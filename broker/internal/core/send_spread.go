@@ -45,7 +45,8 @@ func (c *Sends) putSpread(ctx context.Context, s *SendRequest, u *unpacked) (Sen
 		if err == nil {
 			m.Properties, err = c.placeLight(s, m.Properties)
 		}
-		if sent.Each[i].Err = err; err == nil {
+		sent.Each[i].Err = err
+		if err == nil {
 			w.order = append(w.order, uint64(m.QueueID)<<32|uint64(i))
 		}
 	}
@@ -67,13 +68,15 @@ func (c *Sends) countSpread(topic string, w *spread, sent *Sent) {
 	for n, key := range w.order {
 		i, o, m := uint32(key), &w.outcomes[n], &w.sorted[n]
 		durability, err := outcome(o.Err, c.lacksSlave(m))
-		if sent.Each[i] = (Placed{o.QueueOffset, err}); err == nil {
+		sent.Each[i] = (Placed{o.QueueOffset, err})
+		if err == nil {
 			w.results[i], sent.Durability = rocketstore.PutResult(o.Result), max(sent.Durability, durability)
 			bodies += len(m.Body)
 		}
 	}
 	stored := slices.DeleteFunc(w.results, func(r rocketstore.PutResult) bool { return r.Size == 0 })
-	if c.traffic.SendsRefused.Add(int64(len(sent.Each) - len(stored))); len(stored) > 0 {
+	c.traffic.SendsRefused.Add(int64(len(sent.Each) - len(stored)))
+	if len(stored) > 0 {
 		var records int64
 		sent.IDs, records = joinIDs(stored)
 		c.traffic.CountSent(topic, int64(len(stored)), bodies, records)

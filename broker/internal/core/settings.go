@@ -58,7 +58,8 @@ type Settings struct {
 
 // PullLimits returns the most messages and bytes of one answer. Clients rely on RocketMQ's defaults, unless they ask for large pulls.
 func (s *Settings) PullLimits(large bool) (count, bytes int) {
-	if count, bytes = 32, 256<<10; large {
+	count, bytes = 32, 256<<10
+	if large {
 		count, bytes = 1024, 1<<20
 	}
 	return cmp.Or(s.CountInMemory, count), cmp.Or(s.BytesInMemory, bytes)

@@ -69,7 +69,8 @@ func (c *Topics) deleteStored(ctx context.Context, name string) error {
 	if meta.UnlessDiskFull(err) == nil || errors.Is(err, config.ErrTooLarge) { // the deletion makes room
 		err = c.store.DeleteTopic(ctx, name)
 	}
-	if failed := c.resolveMarks(ctx, marks); err == nil {
+	failed := c.resolveMarks(ctx, marks)
+	if err == nil {
 		return meta.UnlessDiskFull(failed)
 	}
 	return err
@@ -110,7 +111,8 @@ func (c *Topics) resolveMarks(ctx context.Context, marks map[string]int64) error
 		}
 	}
 	return c.editMarked(marks, func(file *config.Topics, name string, t *config.Topic) {
-		if t.Attributes.Delete(deletingAttribute); !stays[name] {
+		t.Attributes.Delete(deletingAttribute)
+		if !stays[name] {
 			file.Table.Delete(name)
 		}
 	})

@@ -114,7 +114,8 @@ func (c *Transactions) Resume(ctx context.Context, who *Caller, id string) error
 	if err == nil {
 		r = anyAccount().as(access.Update).and(func(n *acl.Needs) {
 			m, err := c.store.MessageAt(offset)
-			if n.Admin = err != nil; err == nil {
+			n.Admin = err != nil
+			if err == nil {
 				n.Manage(access.Topic, origin.Topic(m.Topic, m.Properties), access.Update)
 				c.needOriginal(n, m.Topic, m.Properties, acl.Sub)
 			}

@@ -65,7 +65,8 @@ func (s *Service) serve(ctx context.Context, x *call, handle func() error) (stat
 		err = s.core.Serve(ctx, &x.who, handle)
 	}
 	x.who.Answered(codesOf(err).hook)
-	if status = statusOf(err); err != nil {
+	status = statusOf(err)
+	if err != nil {
 		s.warn(x, "gRPC call refused", status)
 	}
 	return status
@@ -74,7 +75,8 @@ func (s *Service) serve(ctx context.Context, x *call, handle func() error) (stat
 // identify sets the caller of a call that has passed [Service.screen], under the access rules of this moment.
 func (s *Service) identify(ctx context.Context, x *call) error {
 	p := &exchangeOf(ctx).proof
-	if x.from, x.clientID, x.signature = originOf(ctx), p.clientID, p.signature; p.refused != nil {
+	x.from, x.clientID, x.signature = originOf(ctx), p.clientID, p.signature
+	if p.refused != nil {
 		return p.refused
 	}
 	return s.identifyAs(ctx, x, &x.from)

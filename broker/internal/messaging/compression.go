@@ -37,7 +37,8 @@ func (s *Service) replaceGzip(r *core.SendRequest) (int, error) {
 	case err != nil:
 		return 0, refuse(pb.Code_MESSAGE_CORRUPTED, "the body's encoding is GZIP, but it cannot be unpacked: %v", err)
 	}
-	if r.Body = plain; len(plain) > s.maxBody() {
+	r.Body = plain
+	if len(plain) > s.maxBody() {
 		var packed bytes.Buffer
 		w := zlib.NewWriter(&packed)
 		if _, err := w.Write(plain); err != nil {

@@ -86,7 +86,8 @@ func (e *exchange) queue(bytes int) {
 func (e *exchange) atEnd(f func()) {
 	e.link.mu.Lock()
 	defer e.link.mu.Unlock()
-	if e.onEnd = f; e.ended {
+	e.onEnd = f
+	if e.ended {
 		f()
 	}
 }

@@ -37,7 +37,8 @@ func (s *frameScanner) scan(b []byte, found func(frame)) {
 	for len(b) > s.skip {
 		n := copy(s.header[s.filled:], b[s.skip:])
 		b, s.skip = b[s.skip+n:], 0
-		if s.filled += n; s.filled == len(s.header) {
+		s.filled += n
+		if s.filled == len(s.header) {
 			h := s.header[:]
 			s.skip, s.filled = int(binary.BigEndian.Uint32(h)>>8), 0
 			found(frame{s.skip, h[3], h[4], binary.BigEndian.Uint32(h[5:]) &^ (1 << 31)})

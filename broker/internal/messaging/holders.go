@@ -40,7 +40,8 @@ func (all *holders) of(conn netip.AddrPort, c *client) context.Context {
 func (all *holders) remove(conn netip.AddrPort, c *client) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if delete(all.byConn[conn], c); len(all.byConn[conn]) == 0 {
+	delete(all.byConn[conn], c)
+	if len(all.byConn[conn]) == 0 {
 		delete(all.byConn, conn)
 	}
 }

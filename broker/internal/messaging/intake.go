@@ -79,7 +79,8 @@ func (s *Service) guardStream(d grpc.StreamDesc) grpc.StreamHandler {
 	return func(service any, stream grpc.ServerStream) error {
 		e := exchangeOf(stream.Context())
 		defer e.queue(callSize / 2)
-		if s.screen(e, d.StreamName); d.ClientStreams {
+		s.screen(e, d.StreamName)
+		if d.ClientStreams {
 			return d.Handler(service, &telemetryStream{ServerStream: stream, call: e})
 		}
 		return d.Handler(service, receiveStream{stream, e})

@@ -34,7 +34,8 @@ func TestNoAccountReachesTheMessagesOfAnother(t *testing.T) {
 				b.saveTopic("Wages", 6, map[string]string{"+message.type": "MIXED"})
 				h := &tenancy{owner: b.signedAt(time.Now(), "owner", "Once"), rng: rand.New(rand.NewPCG(uint64(seed), 0))}
 				for n := range 12 {
-					if h.round(n); n == 7 {
+					h.round(n)
+					if n == 7 {
 						b.restart()
 					}
 				}

@@ -71,7 +71,8 @@ func (*link) AuthType() string { return "link" }
 
 func (l *link) Read(b []byte) (int, error) {
 	n, err := l.buffered.Read(b)
-	if l.in.scan(b[:n], l.received); l.evicted.Load() {
+	l.in.scan(b[:n], l.received)
+	if l.evicted.Load() {
 		return 0, net.ErrClosed
 	}
 	return n, err
@@ -127,7 +128,8 @@ func (l *link) end(stream uint32) {
 	e := l.calls[stream]
 	delete(l.calls, stream)
 	e.add(-e.held)
-	if e.ended = true; e.onEnd != nil {
+	e.ended = true
+	if e.onEnd != nil {
 		e.onEnd()
 	}
 }
@@ -142,7 +144,8 @@ func (l *link) signIn(clients *budget.Pool) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.share.Close(); l.calls != nil {
+	l.share.Close()
+	if l.calls != nil {
 		l.share = clients.Open(func() { l.evict(errPending) })
 	}
 	for _, e := range l.calls {

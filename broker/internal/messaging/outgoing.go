@@ -42,7 +42,8 @@ func (o *outgoing) fill(m *message.Received, topic *pb.Resource, u unpackers) (e
 		o.addProperty(item)
 	}
 	if o.priority = m.Priority(); o.priority >= 0 {
-		if p.Priority = &o.priority; p.MessageType == pb.MessageType_NORMAL {
+		p.Priority = &o.priority
+		if p.MessageType == pb.MessageType_NORMAL {
 			p.MessageType = pb.MessageType_PRIORITY
 		}
 	}

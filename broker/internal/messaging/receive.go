@@ -52,7 +52,8 @@ func (s *Service) ReceiveMessage(req *pb.ReceiveMessageRequest, stream pb.Messag
 		if err := r.take(ctx); err != nil || len(r.taken) == 0 {
 			return err
 		}
-		if r.translate(ctx); len(r.taken) > 0 && !s.unread.reserve(r.from.RemoteAddrPort(), r.bytes) {
+		r.translate(ctx)
+		if len(r.taken) > 0 && !s.unread.reserve(r.from.RemoteAddrPort(), r.bytes) {
 			r.pop.Undo(r.taken)
 			return errUnread
 		}

@@ -16,7 +16,8 @@ func TestSendsObeyTheTableOfReservedNames(t *testing.T) {
 		u := b.user("c", "G")
 		for _, row := range table.Table {
 			for _, name := range row.Names {
-				switch m := newMessage("NORMAL", "x"); {
+				m := newMessage("NORMAL", "x")
+				switch {
 				case row.Setter == table.Client:
 				case row.Kind == table.Topic:
 					m.Topic.Name = strings.TrimSuffix(name, "*")

@@ -66,7 +66,8 @@ func (s *Service) ownEndpoints(ctx context.Context, used *pb.Endpoints) *pb.Endp
 	members := []meta.Endpoint{r.Self}
 	if len(listed) > 1 && r.InBrokerGroup {
 		sites, _ := r.Sites(ctx, o.Cluster) // each broker has this topic; after a failure, the notes decide
-		if s.trackOthers(sites); !r.Fixed && !s.cluster.shared.Load() && canList(listed) {
+		s.trackOthers(sites)
+		if !r.Fixed && !s.cluster.shared.Load() && canList(listed) {
 			return endpointsOf(listed)
 		}
 		if i := slices.IndexFunc(sites, func(site meta.Site) bool { return site.Broker == o.Name }); i >= 0 {

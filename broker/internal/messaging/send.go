@@ -85,7 +85,8 @@ func (s *Service) readSends(x *call, messages []*pb.Message) ([]core.SendRequest
 			if err != nil {
 				return nil, err
 			}
-			if unpacked += n; unpacked > maxUnpacked {
+			unpacked += n
+			if unpacked > maxUnpacked {
 				return nil, refuse(pb.Code_PAYLOAD_TOO_LARGE, "the bodies unpack to more than %d bytes: send smaller batches", maxUnpacked)
 			}
 		}
@@ -134,7 +135,8 @@ var shortfalls = [...]error{
 // first of the messages, or from all if it is a batch.
 func (s *Service) store(ctx context.Context, x *call, r *core.SendRequest, messages []*pb.Message) ([]*pb.SendResultEntry, error) {
 	count := 1
-	if x.group, x.body = r.Group, r.Body; r.Batch {
+	x.group, x.body = r.Group, r.Body
+	if r.Batch {
 		x.code, count = remoting.SendBatchMessage, len(messages)
 	}
 	r.MixedByDefault = s.opts.Routing.AutoTopics

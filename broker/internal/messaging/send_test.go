@@ -38,7 +38,8 @@ func TestEveryTypeComesBackAsItWasSent(t *testing.T) {
 				p := m.SystemProperties
 				p.Tag, p.Keys, p.TraceContext, p.BornHost, p.BornTimestamp = new("tag"), []string{"k1", "k2"}, new("trace"), "host", timestamppb.New(time.UnixMilli(1234))
 				m.Topic.Name = topic
-				switch sent := u.send(m)[0]; kind {
+				sent := u.send(m)[0]
+				switch kind {
 				case "DELAY":
 					u.receive(topic, "")
 				case "TRANSACTION":

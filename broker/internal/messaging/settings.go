@@ -101,7 +101,8 @@ func readSubscriptions(entries []*pb.SubscriptionEntry) (map[string]*clients.Sub
 	all, size := map[string]*clients.Subscription{}, 0
 	for _, e := range entries {
 		text, sql, err := readFilter(e.Expression)
-		if size += len(text); size > maxExpressions {
+		size += len(text)
+		if size > maxExpressions {
 			err = refusal.BadFilter.Errorf("the filters have more than %d bytes", maxExpressions)
 		}
 		if err := cmp.Or(checkTopicCount(len(entries)), checkTopic(e.Topic.GetName()), err); err != nil {

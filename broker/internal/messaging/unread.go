@@ -39,7 +39,8 @@ func (u *unread) release(conn netip.AddrPort, bytes int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.total -= bytes
-	if u.byConn[conn] -= bytes; u.byConn[conn] == 0 {
+	u.byConn[conn] -= bytes
+	if u.byConn[conn] == 0 {
 		delete(u.byConn, conn)
 	}
 }

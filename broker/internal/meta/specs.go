@@ -26,7 +26,8 @@ func Set(list []TopicSpec) func(*config.Topics) bool {
 				file.Table.Set(c.Name, e)
 			}
 			e.ReadQueues, e.WriteQueues, e.Perm, e.SysFlag, e.Order = c.ReadQueueNums, c.WriteQueueNums, c.Perm, c.SysFlag, c.Order
-			if e.FilterType = "SINGLE_TAG"; c.FilterType == "MULTI_TAG" {
+			e.FilterType = "SINGLE_TAG"
+			if c.FilterType == "MULTI_TAG" {
 				e.FilterType = "MULTI_TAG"
 			}
 			AttributeChanges(c.Attributes).applyTo(&e.Attributes)
@@ -85,7 +86,8 @@ func (t *Topics) List(permission int32) Listing {
 	for name, c := range t.entries.All() {
 		perm := c.Perm
 		if permission != config.PermRead|config.PermWrite {
-			if perm = permission; t.store.Dialect().ReportsAsV5 {
+			perm = permission
+			if t.store.Dialect().ReportsAsV5 {
 				perm = c.Perm & permission
 			}
 		}

@@ -245,7 +245,8 @@ func (t *Topics) EditPolicies(edit func(*config.Topics) bool) error {
 		var added []string
 		for name, c := range t.entries.All() {
 			if compactlog.IsCompacted(c) && !inside.Of(t.store).Compactor.Has(name) {
-				if c.Attributes.Delete(compactlog.PolicyAttribute); !listed[name] {
+				c.Attributes.Delete(compactlog.PolicyAttribute)
+				if !listed[name] {
 					added = append(added, name)
 				}
 			}

@@ -16,7 +16,8 @@ func (l *Link) Run(ctx context.Context) {
 	for pause := time.Second / 20; sleep.For(ctx, pause); pause = min(2*pause, time.Second) {
 		found := l.compare(ctx)
 		lasts := found == last || found == "" // a change may be on its way
-		if last = found; lasts && *l.differs.Swap(&found) != found && found != "" {
+		last = found
+		if lasts && *l.differs.Swap(&found) != found && found != "" {
 			l.opts.Logger.Warn("a failover would change what clients may do: make the members equal", "difference", found)
 		}
 	}

@@ -100,7 +100,8 @@ func TestEachLeaderHasEveryChangeThatHasSucceeded(t *testing.T) {
 		require.Subset(t, g.accounts(leader), promised)
 		g.down[other] = rng.IntN(3) == 0
 		key := fmt.Sprint("account", g.term)
-		if warning, err := g.add(leader, key); g.down[other] {
+		warning, err := g.add(leader, key)
+		if g.down[other] {
 			require.ErrorContains(t, err, "a failover may undo it")
 			require.False(t, g.links[leader].meetsMajority(t.Context()))
 		} else {

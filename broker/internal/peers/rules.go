@@ -73,7 +73,8 @@ func (l *Link) trade(in *letter, protected bool) (out letter, err error) {
 		}
 	}
 	text, fingerprint := l.opts.Rules.Content()
-	if out.Version, out.Fingerprint = l.version, fingerprint; shares && l.version.after(in.Version) {
+	out.Version, out.Fingerprint = l.version, fingerprint
+	if shares && l.version.after(in.Version) {
 		out.Rules = text
 	}
 	return out, cmp.Or(err, l.save())
@@ -124,7 +125,8 @@ func (l *Link) meetsMajority(ctx context.Context) bool {
 	}
 	for r := range callOthers(ctx, &s, backgroundTime, l.exchange) {
 		if r.Voter && (r.err == nil || errors.Is(r.err, errand.ErrUnknown)) {
-			if needed--; needed == 0 {
+			needed--
+			if needed == 0 {
 				return true
 			}
 		}
@@ -173,7 +175,8 @@ func (l *Link) ChangeRules(ctx context.Context, t Term, edit func() error) (warn
 func (l *Link) advance(term uint64, edit func() error) (version, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.loadVersion(); l.version.Term > term {
+	l.loadVersion()
+	if l.version.Term > term {
 		return version{}, replicated.ErrNotLeader
 	}
 	if err := edit(); err != nil {

@@ -230,7 +230,8 @@ func (n *Registrar) publish(ctx context.Context, s *nameServer, afterChange bool
 	if err == nil && !hasAll() {
 		resp, err = n.submit(ctx, s, all, false)
 	}
-	if s.has = nil; hasAll() {
+	s.has = nil
+	if hasAll() {
 		s.has = all.Topics
 	}
 	return resp, err

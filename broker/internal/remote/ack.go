@@ -21,7 +21,8 @@ func readReceipt(x *call) (group, topic string, r core.Receipt) {
 	f := &x.header
 	group, topic = f.Text("consumerGroup"), f.Text("topic")
 	r, x.invalid = parseHandle(f.Text("extraInfo"))
-	if r.QueueID, r.Offset = f.Int32("queueId"), f.Int64("offset"); r.Source != 0 {
+	r.QueueID, r.Offset = f.Int32("queueId"), f.Int64("offset")
+	if r.Source != 0 {
 		topic, _ = names.CutPopRetry(topic, group)
 	}
 	return group, topic, r
@@ -94,7 +95,8 @@ func readBatchAck(body []byte) (list []acks, err error) {
 			} else {
 				list = append(list, a)
 			}
-			if room -= max(len(a.receipts), 1); room < 0 || len(list) > maxBatchPairs {
+			room -= max(len(a.receipts), 1)
+			if room < 0 || len(list) > maxBatchPairs {
 				r.Fail(fmt.Errorf("a batch may acknowledge at most %d messages of %d groups and topics: split it", maxBatchAcks, maxBatchPairs))
 			}
 		})

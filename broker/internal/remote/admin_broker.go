@@ -48,7 +48,8 @@ func expire(ctx context.Context, x *call) (*remoting.Command, error) {
 // findFlow returns the counter that RocketMQ knows by a name and a key, or nil.
 func findFlow(c *core.Core, name, key string) *rates.Flow {
 	topic, group, grouped := strings.Cut(key, "@")
-	switch t := c.Traffic(); {
+	t := c.Traffic()
+	switch {
 	case name == "BROKER_PUT_NUMS" && key == c.Settings().Cluster:
 		return t.Sent.Flow
 	case name == "BROKER_GET_NUMS" && key == c.Settings().Cluster:

@@ -95,7 +95,8 @@ func createGroupList(ctx context.Context, x *call) (*remoting.Command, error) {
 		if key == "groupConfigList" {
 			r.Array(func() {
 				g := readGroup(r)
-				if list = append(list, g); g.Name == "" {
+				list = append(list, g)
+				if g.Name == "" {
 					r.Fail(errors.New("a group has no groupName"))
 				}
 			})

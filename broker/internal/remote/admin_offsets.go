@@ -52,7 +52,8 @@ func announceReset(x *call, r *core.ResetRequest, positions []core.Position, mem
 	for _, m := range members {
 		reset := remoting.NewRequest(remoting.ResetConsumerOffset, remoting.String("topic", r.Topic), remoting.String("group", r.Group),
 			remoting.Int("timestamp", r.Time), remoting.Bool("isForce", r.Force))
-		if reset.Body = table; m.Language == remoting.CPP.String() || x.req.Language == remoting.CPP {
+		reset.Body = table
+		if m.Language == remoting.CPP.String() || x.req.Language == remoting.CPP {
 			reset.Body = list
 		}
 		x.tell(m.Session, reset)

@@ -40,7 +40,8 @@ func relay(ctx context.Context, x *call, to clients.Member, record []byte) (*rem
 	for _, name := range []string{remoting.FieldAccessKey, remoting.FieldSignature, remoting.FieldSecurityToken} {
 		asked.Fields.Delete(name) // credentials are not forwarded
 	}
-	if asked.Body = record; record != nil {
+	asked.Body = record
+	if record != nil {
 		asked.Fields.Set("brokerName", x.core.Settings().Name)
 	}
 	answer, err := ask(ctx, to.Session, asked)

@@ -75,7 +75,8 @@ func topicStats(ctx context.Context, x *call, v *core.View) (*remoting.Command, 
 		e.Int("minOffset", q.First)
 		table.B = e.Close()
 	}
-	if o.B = table.Close(); x.wantsV5Fields() {
+	o.B = table.Close()
+	if x.wantsV5Fields() {
 		o.B = appendDouble(o.Key("topicPutTps"), x.core.Traffic().PerSecond(topic, ""))
 	}
 	return x.body(o.Close())

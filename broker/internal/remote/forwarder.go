@@ -91,7 +91,8 @@ func (f *Forwarder) enqueue(client string, e *transit) {
 		f.lanes[client] = l
 		f.tasks.Go(func() { f.run(client, l) })
 	}
-	if l.waiting = append(l.waiting, e); len(l.added) == 0 {
+	l.waiting = append(l.waiting, e)
+	if len(l.added) == 0 {
 		l.added <- struct{}{}
 	}
 }
@@ -127,7 +128,8 @@ func (f *Forwarder) next(client string, l *lane) (list []*transit) {
 	if len(l.added) > 0 {
 		<-l.added
 	}
-	if list, l.waiting = l.waiting, nil; len(list) == 0 {
+	list, l.waiting = l.waiting, nil
+	if len(list) == 0 {
 		delete(f.lanes, client)
 		f.client.Disconnect(client)
 	}

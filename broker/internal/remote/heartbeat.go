@@ -60,7 +60,8 @@ func readHeartbeat(body []byte) (core.Heartbeat, error) {
 		return core.Heartbeat{}, fmt.Errorf("heartbeat of %d groups, at most %d are allowed", n, clients.MaxGroups)
 	}
 	for _, c := range h.Consumers {
-		if c.Unchanged = unchanged; len(c.Subscriptions) > maxSubscriptions {
+		c.Unchanged = unchanged
+		if len(c.Subscriptions) > maxSubscriptions {
 			return core.Heartbeat{}, fmt.Errorf("group %s subscribes to %d topics, at most %d are allowed", c.Group, len(c.Subscriptions), maxSubscriptions)
 		}
 	}
@@ -91,7 +92,8 @@ func readConsumer(r *fastjson.Reader) *clients.Consumer {
 				"CONSUME_FROM_MIN_OFFSET", "CONSUME_FROM_MAX_OFFSET", "CONSUME_FROM_FIRST_OFFSET", "CONSUME_FROM_TIMESTAMP")
 		case "subscriptionDataSet":
 			r.Array(func() {
-				if topic, s := readSubscription(r); len(c.Subscriptions) <= maxSubscriptions {
+				topic, s := readSubscription(r)
+				if len(c.Subscriptions) <= maxSubscriptions {
 					c.Subscriptions[topic] = s
 				}
 			})

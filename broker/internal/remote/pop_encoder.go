@@ -44,7 +44,8 @@ func (e *popEncoder) appendRecords(body []byte, list []core.Popped, limit int) [
 			topic = len(text)
 		}
 		text = append(text, properties...)
-		if r.Topic, r.Properties = text[:topic], text[topic:]; topic > math.MaxInt8 {
+		r.Topic, r.Properties = text[:topic], text[topic:]
+		if topic > math.MaxInt8 {
 			r.Magic = commitlog.MagicV2
 		}
 		if i > 0 && len(body)+r.EncodedSize() > limit {

@@ -39,7 +39,8 @@ func (x *call) sent(s core.Sent, err error) (*remoting.Command, error) {
 	}
 	fields := make(remoting.Fields, 0, 6)
 	fields = append(fields, remoting.String("msgId", s.IDs), remoting.Int("queueId", int64(s.QueueID)), remoting.Int("queueOffset", s.QueueOffset))
-	if o := x.core.Settings(); x.core.Dialect().NamesCluster {
+	o := x.core.Settings()
+	if x.core.Dialect().NamesCluster {
 		fields = append(fields, remoting.String(core.PropertyRegion, o.Region), remoting.Bool(core.PropertyTrace, !o.NoTrace))
 	}
 	first, _, _ := strings.Cut(s.IDs, ",")

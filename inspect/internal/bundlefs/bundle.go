@@ -53,7 +53,8 @@ func (a *bundle) findRoot(isRoot func(fs.FS) bool) (fs.FS, error) {
 		var roots, withLog []string
 		for _, e := range level {
 			if sub, err := fs.Sub(a, e.name); e.dir && err == nil && isRoot(sub) {
-				if roots = append(roots, e.name); a.entries[path.Join(e.name, layout.CommitLog)] != nil {
+				roots = append(roots, e.name)
+				if a.entries[path.Join(e.name, layout.CommitLog)] != nil {
 					withLog = append(withLog, e.name)
 				}
 			}

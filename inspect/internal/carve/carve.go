@@ -130,7 +130,8 @@ func (c *carver) searchWindow(pos int64, b []byte) (next int64, err error) {
 		if k < 0 {
 			return next, nil
 		}
-		if at += k; at+3 >= len(b) || at < posMagic && pos > 0 {
+		at += k
+		if at+3 >= len(b) || at < posMagic && pos > 0 {
 			continue // a neighbouring window covers this position
 		}
 		if last := b[at+3]; at < posMagic || last != byte(commitlog.MagicV1&0xFF) && last != byte(commitlog.MagicV2&0xFF) {
@@ -145,7 +146,8 @@ func (c *carver) searchWindow(pos int64, b []byte) (next int64, err error) {
 			return next, err
 		}
 		if end > 0 {
-			if next = end; end-pos >= int64(len(b)) {
+			next = end
+			if end-pos >= int64(len(b)) {
 				return next, nil
 			}
 			at = max(at, int(end-pos)+posMagic-1)
@@ -183,7 +185,8 @@ func (c *carver) tryRecord(start int64) (end int64, err error) {
 	if r.CheckBody() != nil || ok && stored != computed {
 		c.budget -= size
 		c.s.Damaged++
-		if found.Damaged = read.DamagedCRC; !c.o.Damaged {
+		found.Damaged = read.DamagedCRC
+		if !c.o.Damaged {
 			return 0, nil
 		}
 	} else {

@@ -34,7 +34,8 @@ func (c *checker) checkArchives(ctx context.Context, spans map[names.Queue]queue
 	c.stats.Compacted, c.stats.Tiered = compacted.Records, uploaded.Records
 	for _, res := range []audit.Result{compacted, uploaded} {
 		for n, archived := range res.Spans {
-			if key := (names.Queue{Topic: n.Topic, ID: n.QueueID}); spans != nil {
+			key := (names.Queue{Topic: n.Topic, ID: n.QueueID})
+			if spans != nil {
 				s := spans[key]
 				s.first, s.end = min(s.first, archived.First), max(s.end, archived.End)
 				spans[key] = s

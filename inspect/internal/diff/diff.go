@@ -238,7 +238,8 @@ func (d *differ) items(ctx context.Context, s structure, suspect func(*item) boo
 	found := make(map[finding.Kind]int)
 	emit := func(k finding.Kind, i *item, text string) {
 		d.out.Findings++
-		if found[k]++; found[k] <= d.o.Max {
+		found[k]++
+		if found[k] <= d.o.Max {
 			d.report(finding.Finding{
 				Kind: k, Severity: finding.Warning, File: i.file, Offset: i.offset,
 				Text: fmt.Sprintf("%s: %s", itemName(s.name, i), text),

@@ -158,7 +158,8 @@ func (f *File) compare(left, right map[string]string) {
 		if cmp.Or(left[p], "{}") == cmp.Or(right[p], "{}") || strings.HasPrefix(p, "dataVersion.") {
 			continue
 		}
-		if f.Count++; len(f.Values) < maxValueDiffs {
+		f.Count++
+		if len(f.Values) < maxValueDiffs {
 			f.Values = append(f.Values, Value{p, left[p], right[p]})
 		}
 	}
@@ -225,7 +226,8 @@ func (d *differ) values(ctx context.Context) error {
 		}
 	}
 	out := File{File: catalog.BaseFile}
-	if out.compare(sides[0], sides[1]); out.Count > 0 {
+	out.compare(sides[0], sides[1])
+	if out.Count > 0 {
 		d.addFile(finding.Finding{Kind: ConfigDiffers, Severity: finding.Warning, File: out.File, Text: out.text()}, out)
 	}
 	return nil

@@ -167,7 +167,8 @@ func (x *explainer) tieredIndex(local bool) error {
 		x.number("queue id", 4, nil)
 		x.number("position", 8, nil)
 		x.number("record size", 4, nil)
-		if x.number("seconds since the file's begin", 4, nil); local {
+		x.number("seconds since the file's begin", 4, nil)
+		if local {
 			x.number("item before it in the chain", 4, nil)
 		}
 	}

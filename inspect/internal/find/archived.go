@@ -130,7 +130,8 @@ func Anywhere(ctx context.Context, d *read.Dir, f Filter, o Options, report func
 			}
 		}
 		for r, err := range WithArchived(ctx, d, unlessFound, ArchiveOptions{Filter: f}, report) {
-			if found = found || err == nil; (r.Archive == "" || Match(d, &f, &r)) && !yield(r, err) {
+			found = found || err == nil
+			if (r.Archive == "" || Match(d, &f, &r)) && !yield(r, err) {
 				return
 			}
 		}

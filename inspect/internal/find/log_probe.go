@@ -50,7 +50,8 @@ func newLogProbe(ctx context.Context, d *read.Dir) *logProbe {
 		if _, seen := p.firstOffsets[name]; !seen {
 			p.firstOffsets[name] = r.QueueOffset
 		}
-		if n++; n == maxFirstRecords {
+		n++
+		if n == maxFirstRecords {
 			p.firstOffsets = nil
 		}
 		return n < maxFirstRecords

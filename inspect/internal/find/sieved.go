@@ -94,7 +94,8 @@ func (s *search) siftPlace(ctx context.Context) error {
 		}
 		return nil
 	})
-	if f := s.filter; err == nil && len(matches) > 1 {
+	f := s.filter
+	if err == nil && len(matches) > 1 {
 		queues := s.dir.Source()
 		defer queues.Close()
 		if r, _ := queues.Record(f.Topic, *f.Queue, f.FromQueueOffset); r != nil { // otherwise all are shown

@@ -38,7 +38,8 @@ func (s *Summary) Add(f Finding) {
 	r := f.remedy()
 	key := problemKey{f.Kind, r.Action, r.Task}
 	p := s.problems[key]
-	if p.Count++; p.Count == 1 || f.Severity.rank() > p.Severity.rank() {
+	p.Count++
+	if p.Count == 1 || f.Severity.rank() > p.Severity.rank() {
 		p.Kind, p.Severity, p.Means, p.remedy = f.Kind, f.Severity, r.Reason, r
 	}
 	s.problems[key] = p

@@ -219,10 +219,12 @@ func (f *BatchFinder) walk(at int64, yield func(r *commitlog.Record, skipped boo
 			if err := l.Err(); err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 				return skipped, fmt.Errorf("%s: %w", l.Segment.File, err)
 			}
-			if at = l.Segment.End(); l.Ending() == commitlog.EndBlank || l.Ending() == commitlog.EndOfSegment {
+			at = l.Segment.End()
+			if l.Ending() == commitlog.EndBlank || l.Ending() == commitlog.EndOfSegment {
 				break
 			}
-			if lost = true; !l.SkipToRecord() {
+			lost = true
+			if !l.SkipToRecord() {
 				break
 			}
 		}
@@ -245,7 +247,8 @@ func (d *Dir) EachServed(ctx context.Context, from int64, visit func(*LogRecord)
 		if err == nil {
 			batch, err = batches.OfWalk(r)
 		}
-		if failed = err; err != nil || batch.State == BatchUnfinished {
+		failed = err
+		if err != nil || batch.State == BatchUnfinished {
 			return false
 		}
 		if r.Damaged == "" {

@@ -33,7 +33,8 @@ func (h *HitReader) ReadFirst(offsets []int64, report func(finding.Finding)) (Lo
 		return LogRecord{}, false, err
 	}
 	l.f.ExpectAscending()
-	if b := h.recordBytes(l, offsets); l.dledger == nil || off < l.end {
+	b := h.recordBytes(l, offsets)
+	if l.dledger == nil || off < l.end {
 		stored, computed, hasCRC := commitlog.PropertyCRC(b)
 		if s := commitlog.NewBytesScanner(l.Segment.File, off, b); s.Next() && (!hasCRC || stored == computed) {
 			h.lastSize = int64(len(b))
@@ -72,7 +73,8 @@ func (h *HitReader) bytes(l *LogFile, offsets []int64, n int64) []byte {
 	want := int(min(last-off+max(n, h.lastSize+hitSlack), l.Segment.End()-off))
 	h.buf = slices.Grow(h.buf[:0], want)[:want]
 	got, _ := l.f.ReadAt(h.buf, off-l.Segment.Start) // after a short read, the caller reads again and reports the error
-	if h.at, h.buf = off, h.buf[:got]; int64(got) < n {
+	h.at, h.buf = off, h.buf[:got]
+	if int64(got) < n {
 		return nil
 	}
 	return h.buf[:n]

@@ -110,7 +110,8 @@ func (l *LogFile) SkipToRecord() bool {
 	case known && data-commitlog.BlankSize > l.Pos():
 		// The first bytes of a record may be zeros that lie in the hole.
 		at := l.Segment.Start + data - commitlog.BlankSize
-		if l.SeekTo(at); l.Next() || errors.Is(l.Err(), commitlog.ErrCRC) {
+		l.SeekTo(at)
+		if l.Next() || errors.Is(l.Err(), commitlog.ErrCRC) {
 			l.SeekTo(at)
 			return true
 		}

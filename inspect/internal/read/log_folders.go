@@ -98,7 +98,8 @@ func (d *Dir) findDLedger() (*DLedger, error) {
 			if err != nil {
 				return nil, err
 			}
-			if members = append(members, name); len(segs) > 0 {
+			members = append(members, name)
+			if len(segs) > 0 {
 				withData = append(withData, name)
 			}
 		}

@@ -44,7 +44,8 @@ func (d *Dir) shorteningTask(s derive.Segment, size int64) string {
 		return ""
 	}
 	first := "stop the broker and copy " + s.File + " to a place outside the store; then "
-	if l.SeekTo(s.Start + size); l.Next() || l.SkipToRecord() {
+	l.SeekTo(s.Start + size)
+	if l.Next() || l.SkipToRecord() {
 		return fmt.Sprintf("%ssplit it into files of %d bytes, because it holds later segments too; name each by its offset, the second %s, "+
 			"and overwrite no other segment", first, size, mappedfile.SegmentName(s.Start+size))
 	}

@@ -20,7 +20,8 @@ func (d *Dir) WalkStrictly(ctx context.Context, from int64, zeros *derive.ZeroRu
 func (l *LogFile) checkZeros(rules *derive.ZeroRules) (finding.Finding, bool) {
 	s := commitlog.NewScanner(l.Segment.File, l.Segment.Start, l.f, l.Segment.Length)
 	s.CheckTorn = true
-	if s.SeekTo(l.Offset()); rules.Next(s) || !errors.Is(s.Err(), commitlog.ErrTorn) {
+	s.SeekTo(l.Offset())
+	if rules.Next(s) || !errors.Is(s.Err(), commitlog.ErrTorn) {
 		return finding.Finding{}, false
 	}
 	f, torn := finding.OfCorruption(s.Err(), finding.Zeros)

@@ -78,7 +78,8 @@ func (d *Dir) batchPlaceOf(ctx context.Context, topic string, queueID int32, que
 		if p.first == p.end {
 			p.first = from
 		}
-		if p.end = max(p.end, to); from <= queueOffset && queueOffset < to {
+		p.end = max(p.end, to)
+		if from <= queueOffset && queueOffset < to {
 			p.unit = new(u)
 		}
 		return true

@@ -24,7 +24,8 @@ func (r *rocksQueues) keepLight(folders []storefs.Entry) *rocksQueues {
 		return end > q.end
 	})
 	unflushed := !r.dir.Clean() && !slices.ContainsFunc(folders, func(e storefs.Entry) bool { return names.IsLight(e.Name) })
-	if r.onlyLight = true; !ahead && !unflushed {
+	r.onlyLight = true
+	if !ahead && !unflushed {
 		return nil
 	}
 	return r

@@ -60,7 +60,8 @@ func (w *logWalk) sift(ctx context.Context, d *Dir, yield func(*LogRecord, error
 	}
 	if d.needed == nil && w.limits == (LogRange{}) { // many callers want only the first record
 		if first, ok := d.FirstRecord(); ok {
-			if from = first.PhysicalOffset + int64(first.Size); !yield(&first, nil) {
+			from = first.PhysicalOffset + int64(first.Size)
+			if !yield(&first, nil) {
 				return
 			}
 		}

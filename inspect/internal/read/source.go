@@ -61,7 +61,8 @@ func (s *Source) Prepare(ctx context.Context) error {
 	}
 	s.prepared = true
 	segs, err := s.dir.LogSegments(finding.Ignore)
-	if s.err = err; len(segs) == 0 {
+	s.err = err
+	if len(segs) == 0 {
 		return err
 	}
 	s.start = segs[0].Start
@@ -211,7 +212,8 @@ func (s *Source) recordAt(physical int64) (_ *commitlog.Record, err error) {
 	case physical < s.start:
 		return nil, nil
 	default:
-		if s.Log.Refresh(); physical < s.Log.Start() || s.isPastEnd(physical) {
+		s.Log.Refresh()
+		if physical < s.Log.Start() || s.isPastEnd(physical) {
 			return nil, nil
 		}
 		cause = commitlog.ErrMagic
@@ -226,7 +228,8 @@ func (s *Source) recordAt(physical int64) (_ *commitlog.Record, err error) {
 // isPastEnd reports whether the log ends at or before a physical offset. A cut by RocketMQ leaves units that point there.
 func (s *Source) isPastEnd(physical int64) bool {
 	if s.dataEnd == 0 {
-		if s.dataEnd = s.ScanEnd; s.tail == nil && len(s.Log.segs) > 0 {
+		s.dataEnd = s.ScanEnd
+		if s.tail == nil && len(s.Log.segs) > 0 {
 			s.dataEnd, _ = s.dir.DataEnd(context.Background(), s.Log.segs) // only a context ends it
 		}
 	}
@@ -257,7 +260,8 @@ func (s *Source) queue(topic string, id int32) *sourceQueue {
 	name.Topic = strings.Clone(topic)   // a caller may borrow it from a record
 	s.siftTopic(name.Topic)
 	q = &sourceQueue{name: name, scanned: s.tail.queue(name)}
-	if s.queues[name] = q; !s.logOnly {
+	s.queues[name] = q
+	if !s.logOnly {
 		q.err = s.open(q)
 		s.err = cmp.Or(s.err, q.err)
 	}
@@ -281,7 +285,8 @@ func (s *Source) open(q *sourceQueue) (err error) {
 	for _, seg := range q.units.Segments {
 		room += seg.Length / consumequeue.UnitSize
 	}
-	if q.end = min(q.end, q.first+room+derive.MaxHole); err == nil && s.tail != nil {
+	q.end = min(q.end, q.first+room+derive.MaxHole)
+	if err == nil && s.tail != nil {
 		err = s.dropLostUnits(q)
 	}
 	if err == nil && s.start > 0 {

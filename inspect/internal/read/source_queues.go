@@ -48,7 +48,8 @@ func (s *Source) NextOffset(topic string, id int32) int64 {
 
 // ScannedIDs returns the ids of those queues of a topic that the scan has found. A crash may have taken their files.
 func (s *Source) ScannedIDs(topic string) []int32 {
-	if s.siftTopic(topic); s.tail == nil {
+	s.siftTopic(topic)
+	if s.tail == nil {
 		return nil
 	}
 	return slices.Collect(maps.Keys(s.tail.queues[topic]))

@@ -117,11 +117,13 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 		d = d.Narrow(&sieve.Query{Topic: t.remembers})
 	}
 	d.WalkStrictly(ctx, t.from, zeros, report, func(r *LogRecord, err error) bool {
-		if failed = err; err != nil || lost || t.to > 0 && r.PhysicalOffset >= t.to {
+		failed = err
+		if err != nil || lost || t.to > 0 && r.PhysicalOffset >= t.to {
 			return false
 		}
 		if !begun {
-			if begun, failed = true, t.joinBatch(r); failed != nil || t.end < t.from {
+			begun, failed = true, t.joinBatch(r)
+			if failed != nil || t.end < t.from {
 				return false
 			}
 		}
@@ -199,7 +201,8 @@ func (t *tailScan) add(r *LogRecord) {
 	if r.SysFlag.Queued() && derive.InRange(r.QueueOffset) && (!t.onlyThose || t.remembers(r.Topic)) && !t.isDeleted(r) {
 		t.held = append(t.held, heldRecord{t.queueOf(r), scannedPlace{r.QueueOffset, r.PhysicalOffset}, r.Damaged != ""})
 	}
-	if t.heldEnd = r.PhysicalOffset + int64(r.Size); r.Damaged == "" && t.batch.State != batchlog.Unfinished {
+	t.heldEnd = r.PhysicalOffset + int64(r.Size)
+	if r.Damaged == "" && t.batch.State != batchlog.Unfinished {
 		t.keepHeld()
 	}
 }
@@ -235,7 +238,8 @@ func (t *tailScan) keepHeld() {
 		case h.queueOffset < q.end, !derive.HoleFits(h.queueOffset-q.end, q.last, h.physical):
 			continue
 		}
-		if q.end, q.last = h.queueOffset+1, h.physical; q.remembered {
+		q.end, q.last = h.queueOffset+1, h.physical
+		if q.remembered {
 			q.places = append(q.places, h.scannedPlace)
 		}
 	}

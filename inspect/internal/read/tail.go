@@ -45,7 +45,8 @@ func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(finding.Findi
 				yield(LogRecord{}, err)
 				return
 			}
-			if t.next = 0; len(segs) > 0 {
+			t.next = 0
+			if len(segs) > 0 {
 				if t.next, err = d.DataEnd(ctx, segs); err != nil {
 					return // ctx has ended
 				}
@@ -157,7 +158,8 @@ func (t *tailer) readSegment(ctx context.Context, l *LogFile) (more bool, err er
 		if err := l.Err(); err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 			return false, err
 		}
-		if t.waited++; t.waited < t.o.Patience || !t.skipDamage(l) {
+		t.waited++
+		if t.waited < t.o.Patience || !t.skipDamage(l) {
 			return false, nil
 		}
 	}

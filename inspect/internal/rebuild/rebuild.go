@@ -154,7 +154,8 @@ func (b *builder) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if b.log.SegmentSize = size; len(segs) > 0 {
+	b.log.SegmentSize = size
+	if len(segs) > 0 {
 		b.log.Start = segs[0].Start
 	}
 	p := b.progress
@@ -164,7 +165,8 @@ func (b *builder) resume(ctx context.Context) error {
 	for _, f := range p.Findings {
 		deliver(f)
 	}
-	if b.findings, b.savedAt = p.Findings, p.Log.Next; b.savedAt > p.Options.From {
+	b.findings, b.savedAt = p.Findings, p.Log.Next
+	if b.savedAt > p.Options.From {
 		b.made.ResumedAt = b.savedAt
 	}
 	return nil
@@ -258,7 +260,8 @@ func (b *builder) run(ctx context.Context) error {
 		if err == nil {
 			batch, err = batches.OfWalk(r)
 		}
-		if readErr = err; err != nil {
+		readErr = err
+		if err != nil {
 			return false
 		}
 		if batch.State == read.BatchUnfinished {

@@ -138,7 +138,8 @@ func (s *counter) countDeadLetters(ctx context.Context, v *backlog.View) error {
 	for _, l := range v.Jobs.Lanes {
 		if l.Redriven > 0 && counts[l.Name] > 0 {
 			n, err := v.Redriven(ctx, l.Key)
-			if counts[l.Name] -= n; err != nil {
+			counts[l.Name] -= n
+			if err != nil {
 				return err
 			}
 		}

@@ -106,7 +106,8 @@ func (s *counter) countBatchKeys(batch *read.LogRecord, matching []read.LogRecor
 		total += weight(&m)
 	}
 	for _, m := range matching {
-		if part := weight(&m); m.InBatch {
+		part := weight(&m)
+		if m.InBatch {
 			m.Size = int32(int64(batch.Size) * part / total)
 			m.Body = m.Body[:min(len(m.Body), int(m.Size))] // the batch may be compressed
 		}

@@ -159,7 +159,8 @@ func (s *counter) countLog(ctx context.Context) error {
 		if r.Archive == "" {
 			use.End, done = r.PhysicalOffset+int64(r.Size), done+int64(r.Size)
 		}
-		if n++; n%4096 == 0 && s.o.Progress != nil {
+		n++
+		if n%4096 == 0 && s.o.Progress != nil {
 			s.o.Progress(done, use.Bytes)
 		}
 		if r.Damaged != "" {
@@ -192,14 +193,16 @@ func (s *counter) countLog(ctx context.Context) error {
 func (s *counter) countRecord(r *read.LogRecord) {
 	_, removed := s.removals.RemovalOf(&r.Record)
 	if r.Archive == "" {
-		if s.out.Log.Records += int64(r.Size); removed {
+		s.out.Log.Records += int64(r.Size)
+		if removed {
 			s.out.Log.Removed += int64(r.Size)
 		}
 	}
 	if !s.rank(r) {
 		return
 	}
-	if s.out.Records++; r.Archive != "" {
+	s.out.Records++
+	if r.Archive != "" {
 		s.out.Archived.Records++
 		s.out.Archived.Bytes += int64(r.Size)
 	}
@@ -261,7 +264,8 @@ func (s *counter) countTopic(r *read.LogRecord, removed bool) {
 	t.add(r)
 	q := t.queues[r.QueueID]
 	if q == nil {
-		if s.queues++; s.queues > maxShares {
+		s.queues++
+		if s.queues > maxShares {
 			return
 		}
 		q = &queueShare{Share: Share{Name: t.Name + "/" + strconv.Itoa(int(r.QueueID))}}
@@ -276,7 +280,8 @@ func (s *counter) countTopic(r *read.LogRecord, removed bool) {
 		if r.SysFlag.Has(message.FlagInnerBatch) {
 			n = int64(read.BatchUnitOf(r, 0).BatchSize)
 		}
-		if q.count += n; removed {
+		q.count += n
+		if removed {
 			q.floor = r.QueueOffset + n
 		}
 		q.first, q.end = min(q.first, r.QueueOffset), max(q.end, r.QueueOffset+n)
@@ -353,7 +358,8 @@ func (s *counter) countIndex(ctx context.Context) error {
 					break
 				}
 				slot := index.Slot(e.KeyHash, x.Shape.Slots)
-				if chains[slot]++; chains[slot] == 1 {
+				chains[slot]++
+				if chains[slot] == 1 {
 					use.UsedSlots++
 				}
 				use.LongestChain = max(use.LongestChain, chains[slot])

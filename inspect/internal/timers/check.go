@@ -52,7 +52,8 @@ func Check(ctx context.Context, d *read.Dir, report func(finding.Finding)) error
 		if (t.checkpoint.Own || t.checkpoint.Carried) && t.checkpoint.LogEnd == 0 && !d.Exists(timerlog.WheelFile) {
 			return nil // the checkpoint sends RocketMQ to the queue
 		}
-		if err := c.checkFiles(ctx); !c.replaced() {
+		err := c.checkFiles(ctx)
+		if !c.replaced() {
 			return err
 		}
 		return ctx.Err()
@@ -173,7 +174,8 @@ func (c *checker) linkUnit(at int64, u timerlog.Unit) {
 		file, offset := c.place(at)
 		c.report(finding.BadTimerFile, c.severityAt(tick), file, offset, "the unit's previous position is %d, expected %d", u.Previous, s.Last)
 	}
-	if s.Last, s.Count = at, s.Count+1; u.Magic&timerlog.MagicDelete != 0 {
+	s.Last, s.Count = at, s.Count+1
+	if u.Magic&timerlog.MagicDelete != 0 {
 		s.Count -= 2
 	}
 	c.slots[timerlog.SlotNumber(tick)] = s
@@ -273,7 +275,8 @@ func (c *checker) checkWaiting(ctx context.Context) error {
 			return err
 		}
 		if t, _ := timerindex.Parse(r); t.Out > r.StoreTimestamp { // RocketMQ may deliver the others without a unit
-			if n++; n == 1 {
+			n++
+			if n == 1 {
 				first = r.PhysicalOffset
 			}
 		}

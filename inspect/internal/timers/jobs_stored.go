@@ -43,7 +43,8 @@ func addStored(ctx context.Context, d *read.Dir, offsetsFile string, to *pops.Da
 			to.Add(s, true)
 		}
 	}
-	if to.Pulled = pullOffsets(d, offsetsFile); !d.Clean() {
+	to.Pulled = pullOffsets(d, offsetsFile)
+	if !d.Clean() {
 		last, _, _ := d.RecordAt(d.LastGoodRecord(ctx), finding.Ignore) // without it, finished jobs may repeat
 		to.Unsaved = max(1, cmp.Or(last.StoreTimestamp, 1<<62)-saveLag)
 	}

@@ -82,7 +82,8 @@ func carry(s timerlog.State, p timerindex.Progress) timerlog.State {
 	s.Carried, s.Now, s.Earliest, s.First, s.End = true, p.ReadTime, p.ReadTime, min(s.First, end), end
 	s.Waiting = func(yield func(timerlog.Timer, error) bool) {
 		for t, err := range all {
-			if t.Out = max(t.Out, p.ReadTime); err == nil && t.QueueOffset >= end || !yield(t, err) {
+			t.Out = max(t.Out, p.ReadTime)
+			if err == nil && t.QueueOffset >= end || !yield(t, err) {
 				return
 			}
 		}

@@ -93,7 +93,8 @@ func (t *state) adopt(ctx context.Context) error {
 			})
 		},
 	})
-	if _, end := t.Bounds(names.TimerTopic, 0); t.progress.Enqueued == 0 && t.index.Waiting(timerindex.Any).Len() < before {
+	_, end := t.Bounds(names.TimerTopic, 0)
+	if t.progress.Enqueued == 0 && t.index.Waiting(timerindex.Any).Len() < before {
 		t.progress, t.inferred = timerindex.Progress{ReadTime: readTime, Enqueued: end}, true
 	}
 	if t.index.WaitsDespite(t.progress) { // the read time stops at the first timer without a copy, so nothing is lost

@@ -108,7 +108,8 @@ func (w *Walk[U]) units(ctx context.Context, f *storefs.File, seg derive.Segment
 		if err != nil {
 			return at.Offset, err
 		}
-		if n++; n%4096 == 0 && ctx.Err() != nil {
+		n++
+		if n%4096 == 0 && ctx.Err() != nil {
 			return at.Offset, ctx.Err()
 		}
 		w.endGapAt(at.Index)

@@ -88,7 +88,8 @@ func (w *tracer) followCopies(ctx context.Context, target *read.LogRecord) error
 			w.tellDeadLetter(r, group)
 			dead[group] = true
 		default:
-			if w.tellRetry(r, group, dead[group]); !isTarget {
+			w.tellRetry(r, group, dead[group])
+			if !isTarget {
 				w.tellPops(r, group)
 			}
 			delete(dead, group)

@@ -152,7 +152,8 @@ func (w *tracer) findOp(ctx context.Context, h *read.LogRecord) (*read.LogRecord
 		if err != nil {
 			return nil, err
 		}
-		if queued = true; u.IsFiller() {
+		queued = true
+		if u.IsFiller() {
 			continue
 		}
 		r, ok, err := l.Read(u.PhysicalOffset, finding.Ignore)

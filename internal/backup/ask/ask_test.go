@@ -38,7 +38,8 @@ func (o *orders) segment(start, size int64) []byte {
 			PhysicalOffset: start + int64(len(log)), BornTimestamp: now - random.Int64N(9), StoreTimestamp: now, Body: orderBody(random, o.count, now),
 			Properties: fmt.Appendf(nil, "KEYS\x01order-%d\x02TAGS\x01new\x02UNIQ_KEY\x01C0A80107AB12CD34EF56%08X%04X", o.count, uint32(now), uint16(o.count)),
 		}
-		if o.next[queue]++; o.noise {
+		o.next[queue]++
+		if o.noise {
 			_, _ = source.Read(r.Body)
 		}
 		r.BodyCRC = message.CRC(r.Body)

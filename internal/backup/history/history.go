@@ -131,7 +131,8 @@ func (h *History) passes(ctx context.Context, at place) (bool, error) {
 // EndAt returns the physical offset of the first record that is later than a time in ms, or else the end of the history.
 func (h *History) EndAt(ctx context.Context, time int64) (end int64, _ error) {
 	for _, p := range h.Packs {
-		if end = p.To; p.Time <= time {
+		end = p.To
+		if p.Time <= time {
 			continue
 		} else if p.Oldest > time {
 			return p.From, nil

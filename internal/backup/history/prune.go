@@ -76,7 +76,8 @@ func (p *pruner) plan(ctx context.Context, id string) ([]Object, error) {
 		if stays, err := p.planHistory(ctx, h, h == chosen || h == all[0] || id == ""); err != nil {
 			return nil, err
 		} else if stays {
-			if live = append(live, h); h != chosen {
+			live = append(live, h)
+			if h != chosen {
 				p.others = append(p.others, h.ID)
 			}
 		}

@@ -126,7 +126,8 @@ func (l *Listing) fetch(ctx context.Context, o Object) ([]byte, error) {
 	if o.Size > o.MaxSize() {
 		return nil, &mappedfile.CorruptError{File: o.String(), Err: fmt.Errorf("it has %d bytes, expected at most %d", o.Size, o.MaxSize())}
 	}
-	if l.fetched += o.Size; l.fetched >= maxDead {
+	l.fetched += o.Size
+	if l.fetched >= maxDead {
 		debug.FreeOSMemory() // the next object may not fit where the last one was
 		l.fetched = 0
 	}

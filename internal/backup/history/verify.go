@@ -95,7 +95,8 @@ func (v *verifier) readAll(ctx context.Context) error {
 		if err := v.note(err); err != nil {
 			return err
 		}
-		if v.Objects, v.Bytes = v.Objects+1, v.Bytes+o.Size; v.progress != nil {
+		v.Objects, v.Bytes = v.Objects+1, v.Bytes+o.Size
+		if v.progress != nil {
 			v.progress(v.Bytes, v.total)
 		}
 	}
@@ -228,7 +229,8 @@ func (v *verifier) compare(ctx context.Context, all []*History, store mappedfile
 		v.problemf("the store has none of the backup's segments, so nothing was compared")
 	}
 	const advice = "another copy of the store has uploaded last; stop that, and start this store's upload again"
-	if start := v.starts[Newest(v.States)]; best != all[0] {
+	start := v.starts[Newest(v.States)]
+	if best != all[0] {
 		v.problemf("the store has history %s, but a restore takes %s: %s", best.ID, all[0].ID, advice)
 	} else if start >= v.segmentSize && v.hasRecordAt(store, start-v.segmentSize) {
 		v.problemf("a restore starts at offset %d, but the store has earlier records: %s", start, advice)

@@ -60,7 +60,8 @@ func (r *restorer) detachNote() error {
 	} else if err != nil {
 		return err
 	}
-	if note.Log = nil; r.stateTime == 0 {
+	note.Log = nil
+	if r.stateTime == 0 {
 		note.Clean = nil
 	} else if note.Clean != nil { // all that was uploaded was durable, so recovery must not take damage for a power cut
 		note.Clean.Dispatched, r.Store.Recovery.DelayLevels = max(r.end, r.state.LogEnd), note.DelayLevels

@@ -30,7 +30,8 @@ func (r *restorer) clear() error {
 func (r *restorer) removeIn(dir string, unwanted func(name string) bool) error {
 	entries, err := r.to.ReadDir(dir)
 	for _, e := range entries {
-		switch name := path.Join(dir, e.Name()); {
+		name := path.Join(dir, e.Name())
+		switch {
 		case err != nil || !unwanted(e.Name()):
 		case e.IsDir():
 			err = safefile.RemoveAll(r.to, name)

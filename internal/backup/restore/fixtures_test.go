@@ -35,7 +35,8 @@ func TestEveryFixtureComesBack(t *testing.T) {
 		t.Run(strings.TrimPrefix(name, "../"), func(t *testing.T) {
 			from, to := golden.Unpack(t, name), newPath(t)
 			logs, err := filepath.Glob(filepath.Join(from, "commitlog*"))
-			if require.NoError(t, err); len(logs) < 2 {
+			require.NoError(t, err)
+			if len(logs) < 2 {
 				logs = nil
 			}
 			b := backup.New(buckettest.New(), &backup.Options{LogDirs: logs})
@@ -57,7 +58,8 @@ func TestEveryFixtureComesBack(t *testing.T) {
 			}
 			require.Empty(t, errorsIn(t, to))
 			got, failure := served(t, to, nil)
-			if require.NoError(t, failure); err == nil && !torn {
+			require.NoError(t, failure)
+			if err == nil && !torn {
 				require.Equal(t, want, got)
 			}
 		})
@@ -103,7 +105,8 @@ func served(t *testing.T, dir string, logs []string) (facts []string, _ error) {
 	}
 	add := func(values ...any) { facts = append(facts, fmt.Sprintln(values...)) }
 	for q, err := range s.Queues(t.Context()) {
-		if require.NoError(t, err); q.Max > 0 {
+		require.NoError(t, err)
+		if q.Max > 0 {
 			add(q.Topic, q.QueueID, "ends at", q.Max)
 		}
 		for r, err := range s.Messages(q.Topic, q.QueueID, q.Min) {

@@ -138,7 +138,8 @@ func errorsIn(t *testing.T, dir string) (found []string) {
 	d, err := inspect.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
-		if require.NoError(t, err); f.Severity == inspect.Error || f.Severity == inspect.Warning && strings.Contains(f.File, "timer") {
+		require.NoError(t, err)
+		if f.Severity == inspect.Error || f.Severity == inspect.Warning && strings.Contains(f.File, "timer") {
 			found = append(found, fmt.Sprint(f))
 		}
 	}
@@ -175,7 +176,9 @@ func (s *site) refuse(kind buckettest.Op, n int) {
 	s.bucket.SetHook(func(_ context.Context, op buckettest.Op, _ string) error {
 		if op != kind {
 			return nil
-		} else if n--; n >= 0 {
+		}
+		n--
+		if n >= 0 {
 			return nil
 		}
 		return buckettest.ErrRefused

@@ -106,7 +106,8 @@ func (p *plan) findEnd(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if p.end = p.To; p.To < last.To {
+	p.end = p.To
+	if p.To < last.To {
 		p.end = last.From
 		for r := range history.Records(last, log[:p.To-last.From]) {
 			if end := r.PhysicalOffset + int64(r.Size); end <= p.To {
@@ -123,7 +124,8 @@ func (p *plan) findEndByTime(ctx context.Context) (err error) {
 	}
 	early := false
 	for _, pack := range p.h.Between(p.end, math.MaxInt64) {
-		if early = pack.From >= p.end && pack.Oldest <= p.until; pack.From < p.end {
+		early = pack.From >= p.end && pack.Oldest <= p.until
+		if pack.From < p.end {
 			var log []byte
 			log, err = p.h.Read(ctx, pack)
 			for r := range history.Records(pack, log) {
@@ -149,14 +151,16 @@ func (p *plan) keepBatchWhole(ctx context.Context) error {
 		var batch batchlog.Span
 		var bytes, last int64
 		for r := range history.Records(pack, log[:min(int64(len(log)), p.end-pack.From)]) {
-			if bytes, last = bytes+int64(r.Size), r.StoreTimestamp; !batch.Add(r) {
+			bytes, last = bytes+int64(r.Size), r.StoreTimestamp
+			if !batch.Add(r) {
 				batch, _ = batchlog.Begin(r)
 			}
 		}
 		if storeTime = cmp.Or(storeTime, last); batch.State == batchlog.Unfinished && batch.StoreTime == storeTime && batch.Missing > later {
 			return cmp.Or(err, p.endBefore(ctx, batch.Start))
 		}
-		if later += bytes; err != nil || batch.State != batchlog.None || pack.Oldest < storeTime {
+		later += bytes
+		if err != nil || batch.State != batchlog.None || pack.Oldest < storeTime {
 			return err
 		}
 	}
@@ -223,7 +227,8 @@ func (p *plan) findState(ctx context.Context) error {
 	case err != nil:
 		return err
 	case s != nil && (s.LogStart < p.end || p.end == 0):
-		if p.state, p.stateTime = s, o.Time; o.To > p.end || o.Time > p.until {
+		p.state, p.stateTime = s, o.Time
+		if o.To > p.end || o.Time > p.until {
 			p.warnf("the first state is of %s, so settings and consumer offsets come from then; "+
 				"a topic or group that was deleted before that needs them again", history.TimeText(o.Time))
 		}
@@ -273,7 +278,8 @@ func settingsOnly(ctx context.Context, h *history.History) (*saved.State, error)
 
 // findStart starts the log where the store's log then started, or with the segment of Since.
 func (p *plan) findStart(context.Context) error {
-	if p.start = p.state.LogStart; !p.Since.IsZero() && p.end > 0 {
+	p.start = p.state.LogStart
+	if !p.Since.IsZero() && p.end > 0 {
 		since, packs := p.Since.UnixMilli(), p.h.Between(0, p.end)
 		if since >= p.run.Oldest {
 			packs = p.h.Between(p.run.From, p.end)

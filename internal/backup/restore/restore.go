@@ -95,7 +95,8 @@ func Into(ctx context.Context, l *history.Listing, to mappedfile.FS, at Point, o
 	if err := r.complete(ctx); err != nil {
 		return nil, err
 	}
-	if r.result.History, r.result.Warnings = h.ID, r.warnings; r.stateTime > 0 {
+	r.result.History, r.result.Warnings = h.ID, r.warnings
+	if r.stateTime > 0 {
 		r.result.StateTime = time.UnixMilli(r.stateTime)
 	}
 	return &r.result, newdir.Finish(to, ".", func() error { return nil })

@@ -98,7 +98,8 @@ func (d *decoder) file() File {
 		d.fail("a state cannot hold the file %q", f.Name)
 	}
 	parts := d.number("the number of parts", 0, f.Size)
-	if d.entries += 1 + parts; d.entries > maxEntries {
+	d.entries += 1 + parts
+	if d.entries > maxEntries {
 		d.fail("more than %d files and parts", maxEntries)
 	}
 	for end := int64(0); parts > 0 && d.err == nil; parts-- {
@@ -121,7 +122,8 @@ func validName(name string) bool {
 
 func (d *decoder) number(what string, least, most int64) int64 {
 	u, size := binary.Uvarint(d.b[d.at:])
-	if n := int64(u); size <= 0 {
+	n := int64(u)
+	if size <= 0 {
 		d.fail("%s is missing", what)
 	} else if n < least || n > most {
 		d.fail("%s is %d, want %d to %d", what, u, least, most)

@@ -152,7 +152,8 @@ var restless = regexp.MustCompile(`"dataVersion":\s*\{[^{}]*\}|"settled": \d+`)
 
 func (f *openFile) endPart() (err error) {
 	data := f.writer.buffer
-	if f.writer.buffer = data[:0]; len(data) == 0 {
+	f.writer.buffer = data[:0]
+	if len(data) == 0 {
 		return nil
 	}
 	p := Part{At: f.at, Length: int64(len(data))}

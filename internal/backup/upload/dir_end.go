@@ -111,7 +111,8 @@ func (w *walk) scan(seg snapshot.Segment, f *snapshot.File) error {
 			if w.running && endsWithZero(r) {
 				continue
 			}
-			if w.end = s.Offset() + int64(r.Size); !w.batch.Add(r) {
+			w.end = s.Offset() + int64(r.Size)
+			if !w.batch.Add(r) {
 				w.batch, _ = batchlog.Begin(r)
 			}
 		}

@@ -79,7 +79,8 @@ func (s *survey) findDamage(ctx context.Context) error {
 			}
 			return err
 		})
-		if at = spanOf(p.Name).to; err != nil || !same {
+		at = spanOf(p.Name).to
+		if err != nil || !same {
 			return err
 		}
 	}

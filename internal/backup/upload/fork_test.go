@@ -28,7 +28,8 @@ func TestRecordsThatRotAfterTheirUploadStayGoodInTheBucket(t *testing.T) {
 			r.flush(u)
 			r.put("T", 100)
 			good := r.log()
-			if r.overwrite(c.at, c.damage); c.restart {
+			r.overwrite(c.at, c.damage)
+			if c.restart {
 				u = r.beside(0)
 			}
 			r.flush(u)

@@ -176,7 +176,8 @@ func (r *rig) requireRestorable() {
 
 func queuesOf(t *testing.T, s *rocketstore.Store) (queues []rocketstore.QueueInfo) {
 	for q, err := range s.Queues(t.Context()) {
-		if require.NoError(t, err); q.Max > 0 {
+		require.NoError(t, err)
+		if q.Max > 0 {
 			queues = append(queues, q)
 		}
 	}

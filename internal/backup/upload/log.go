@@ -65,7 +65,8 @@ func (l *logCopy) uploadTo(ctx context.Context, end int64) error {
 	for i, seg := range segments {
 		if seg.Start > l.at.offset && (i == 0 || seg.Start <= end) {
 			l.reportGap(l.at.offset, seg.Start)
-			if l.startAt(place{offset: seg.Start}); i == 0 {
+			l.startAt(place{offset: seg.Start})
+			if i == 0 {
 				l.afterGap = seg.Start
 			}
 		}
@@ -131,7 +132,8 @@ func (l *logCopy) uploadPack(ctx context.Context, seg snapshot.Segment, f *snaps
 	}
 	l.noteEdge(l.at.offset, log[known:])
 	l.tails, l.unsure = append(l.tails[:kept], tail{name, level}), nil
-	if l.advance(next.to); kind == pack.Full {
+	l.advance(next.to)
+	if kind == pack.Full {
 		l.startAt(next.to)
 		l.needs.Store(from.offset)
 	}

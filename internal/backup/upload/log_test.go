@@ -40,7 +40,8 @@ func TestTwoWritersOfOneLogOnlyWasteBytes(t *testing.T) {
 		a, b := r.beside(5000), r.beside(5000)
 		for i := range 10 {
 			r.put("T", 13)
-			if r.flush(a); i%3 == 0 {
+			r.flush(a)
+			if i%3 == 0 {
 				r.flush(b)
 			}
 		}
@@ -128,7 +129,8 @@ func TestAnUploaderContinuesAfterAKillAtAnyRequest(t *testing.T) {
 			r.bucket = buckettest.New()
 			left := allowed
 			r.on(buckettest.Put, "", func(ctx context.Context) error {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					return refuse(ctx)
 				}
 				return nil
@@ -197,7 +199,8 @@ func TestACutStartsAHistoryAndKeepsTheOldOne(t *testing.T) {
 				r.flush(u)
 				old := r.log()
 				require.NoError(r, r.store.Truncate(r.Context(), at))
-				if r.put("T", 6); way == "restarted" {
+				r.put("T", 6)
+				if way == "restarted" {
 					u = r.beside(0)
 				}
 				r.flush(u)

@@ -44,13 +44,15 @@ func (m *meter) measure() func(*error) {
 		slow.Stop()
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		switch m.running = false; {
+		m.running = false
+		switch {
 		case errors.Is(*err, context.Canceled):
 			return
 		case *err != nil:
 			m.failures++
 		default:
-			if m.complete = began; m.failure != nil {
+			m.complete = began
+			if m.failure != nil {
 				m.logger.Info("the backup works again")
 			}
 		}
@@ -91,7 +93,8 @@ func (m *meter) status() offsite.Status {
 	s := m.counters()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s.Behind = max(0, m.end-s.Uploaded); m.running || m.failure != nil {
+	s.Behind = max(0, m.end-s.Uploaded)
+	if m.running || m.failure != nil {
 		s.Lag = time.Since(m.complete)
 	}
 	switch {

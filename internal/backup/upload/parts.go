@@ -45,7 +45,8 @@ func (p *parts) add(ctx context.Context, content []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if name.Time = p.time; p.byHash[name.Hash] == nil {
+	name.Time = p.time
+	if p.byHash[name.Hash] == nil {
 		p.byHash[name.Hash], p.waiting = &part{name.String(), object}, p.waiting+cap(object)
 	}
 	return p.byHash[name.Hash].name, ctx.Err()

@@ -226,7 +226,8 @@ func (s *survey) continuesQueues(ctx context.Context) (bool, error) {
 		}
 		for r := range history.Records(p, log) {
 			key := config.IdleKey(string(r.Topic), r.QueueID)
-			if doubt = doubt || r.SysFlag.Queued(); r.SysFlag.Queued() && max(next[key], noted[key]) > r.QueueOffset {
+			doubt = doubt || r.SysFlag.Queued()
+			if r.SysFlag.Queued() && max(next[key], noted[key]) > r.QueueOffset {
 				return true, nil
 			}
 		}
@@ -242,7 +243,8 @@ func (s *survey) findTails() error {
 		if p.Kind != pack.Tail || !reached[at.from] {
 			continue
 		}
-		if reached[at.to] = true; p.To == s.end && p.To-s.base.offset < s.opts.FullSize {
+		reached[at.to] = true
+		if p.To == s.end && p.To-s.base.offset < s.opts.FullSize {
 			p.From, p.Before = s.base.offset, s.base.sum
 			equal, err := s.equals(p)
 			if equal {

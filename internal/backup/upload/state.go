@@ -60,7 +60,8 @@ func resumeState(ctx context.Context, o *Options, l *history.Listing, at place) 
 	}
 	c.stored, c.rewound = object.String(), last.Rewound
 	c.parts.adopt(l.Files, last)
-	if c.last = last; spanOf(object.Name).to != at || object.KeyID != o.Keys.ID() || !c.isListed(l) {
+	c.last = last
+	if spanOf(object.Name).to != at || object.KeyID != o.Keys.ID() || !c.isListed(l) {
 		c.last = nil
 	}
 	return c, nil
@@ -110,7 +111,8 @@ func (c *stateCopy) copyFiles(ctx context.Context, view *snapshot.View, archives
 		files.KeepArchives()
 	}
 	o := view.Options
-	if o.LeftOut = c.warn; o.WithoutTiered != nil {
+	o.LeftOut = c.warn
+	if o.WithoutTiered != nil {
 		o.WithoutTiered = func(err error) {
 			c.noTiered = err
 			c.warn("tiered storage", err.Error())
@@ -129,7 +131,8 @@ func (c *stateCopy) warn(name, why string) {
 
 // addNote adds a note that claims nothing about queues, index or the places of the log.
 func addNote(files *saved.Writer, note config.Marker) error {
-	if note.Log = nil; note.Clean != nil {
+	note.Log = nil
+	if note.Clean != nil {
 		note.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Settled: note.Clean.Settled}
 	}
 	return addFile(files, layout.Note, func(fsys mappedfile.FS) error { return config.SaveMarker[mappedfile.File](fsys, &note) })
@@ -178,7 +181,8 @@ func addFile(files *saved.Writer, name string, save func(mappedfile.FS) error) e
 // store uploads the state that was read last, if its digest has changed or the log has grown. Only a state shows that the last
 // pack is missing.
 func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64) error {
-	if c.deleted.Limit(c.logStart, at.offset); c.deleted.Inferred() { // the evidence is in the queues
+	c.deleted.Limit(c.logStart, at.offset)
+	if c.deleted.Inferred() { // the evidence is in the queues
 		if err := addFile(c.files, layout.DeletedTopics, c.deleted.Save); err != nil {
 			return err
 		}

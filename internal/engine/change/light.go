@@ -133,7 +133,8 @@ func (n *Numbering) Assign() {
 	n.offsets = n.offsets[:0]
 	for _, u := range n.units {
 		next := ends.Assigned(u.queue)
-		if u.queue.SetNext(next + 1); u.claim {
+		u.queue.SetNext(next + 1)
+		if u.claim {
 			n.offsets = append(n.offsets, next)
 		}
 	}
@@ -160,7 +161,8 @@ func (n *Numbering) Write() error {
 		}
 		run.From, run.To = from, len(written)
 	}
-	if c.Records = written; c.Head == nil {
+	c.Records = written
+	if c.Head == nil {
 		return nil
 	}
 	return c.Head.WriteHead()

@@ -37,10 +37,12 @@ func Compare(l Log, s Span, peers []Peer) (*Comparison, error) {
 	var versions [][]byte
 	for inBlank := false; w.err == nil && w.at < s.End && (w.at < s.Until || inBlank); {
 		n, sound := min(chunkSize, s.End-w.at), func([]byte) bool { return true }
-		if w.damaged = false; !inBlank {
+		w.damaged = false
+		if !inBlank {
 			n, sound, inBlank = w.nextPiece()
 		}
-		if versions = w.front(versions[:0], n); w.err == nil {
+		versions = w.front(versions[:0], n)
+		if w.err == nil {
 			c.add(w.at, versions, sound)
 			c.trackHoles(w.at, n, w.damaged && !sound(vote(versions)), w.storeTime)
 			w.advance(int(n))

@@ -162,7 +162,8 @@ func TestAHalfWrittenPatchNeverLooksSound(t *testing.T) {
 	for limit := range 2 * len(b) {
 		own, left := make([]byte, len(b)), limit
 		_, _ = logOn(t, memfs.New(), own).Apply([]mend.Patch{{Bytes: b}}, func(part []byte, at int64) error {
-			if left -= copy(own[at:], part[:min(left, len(part))]); left == 0 {
+			left -= copy(own[at:], part[:min(left, len(part))])
+			if left == 0 {
 				return io.ErrShortWrite
 			}
 			return nil

@@ -48,7 +48,8 @@ func (s *Scrubber) Step(store *Store, end, budget int64) (done bool, err error) 
 		var next int64
 		next, err = s.check(store, Span{p.Offset, min(p.Offset+budget, p.Segment.End), p.Segment.End})
 		budget -= max(0, next-p.Offset)
-		switch p.Offset = next; {
+		p.Offset = next
+		switch {
 		case errors.Is(err, mappedfile.ErrClosed):
 			s.at = began
 			return false, nil

@@ -99,9 +99,11 @@ func (w *window) advance(n int) {
 func (w *window) recordSize() (size int64) {
 	for i := range w.copies {
 		scan := w.copies[(i+1)%len(w.copies)].scan
-		if scan.SeekTo(w.at); scan.Next() {
+		scan.SeekTo(w.at)
+		if scan.Next() {
 			r := scan.Record()
-			if size, w.storeTime = int64(r.Size), r.StoreTimestamp; !derive.StandsForLoss(r) {
+			size, w.storeTime = int64(r.Size), r.StoreTimestamp
+			if !derive.StandsForLoss(r) {
 				break
 			}
 		}

@@ -69,7 +69,8 @@ func (rd *Reader) ReadAhead(q *consumequeue.Queue, at, cold int64, tags []int64)
 		most = firstRanges
 	}
 	s := p.fill(q, at, tags, most)
-	if s.cold = cold; rd.crowds.join(s, func(offset int64) bool { return p.log.Cold(offset, 1) }) {
+	s.cold = cold
+	if rd.crowds.join(s, func(offset int64) bool { return p.log.Cold(offset, 1) }) {
 		p.ranges = p.ranges[:min(len(p.ranges), tightRanges)]
 	}
 	rd.aheadEnd.Store(max(rd.aheadEnd.Load(), s.to))

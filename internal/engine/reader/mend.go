@@ -84,7 +84,8 @@ func (m *mender) yieldSound(at int64, yield func(*commitlog.Record, error) bool)
 		if err != nil {
 			return err
 		}
-		if at = r.PhysicalOffset + int64(r.Size); !yield(r, nil) {
+		at = r.PhysicalOffset + int64(r.Size)
+		if !yield(r, nil) {
 			return nil
 		}
 	}
@@ -164,7 +165,8 @@ func (m *mender) mendUnits(q *consumequeue.Queue, at int64) (pending error) {
 			break
 		}
 	}
-	if _, logEnd := m.log.Bounds(); to >= dispatched { // units become visible before dispatch reports them
+	_, logEnd := m.log.Bounds()
+	if to >= dispatched { // units become visible before dispatch reports them
 		to = logEnd
 	}
 	w, l := unitWalk{mender: m, only: q, appends: at >= end}, m.files()

@@ -20,7 +20,8 @@ func (rd *Reader) refuseOverlap(r *commitlog.Record, raw []byte) error {
 		magic := binary.BigEndian.Uint32(raw[at+magicAt:])
 		if (magic == commitlog.MagicV1 || magic == commitlog.MagicV2) && int64(binary.BigEndian.Uint64(raw[at+offsetAt:])) == r.PhysicalOffset+int64(at) {
 			_, v, err := rd.log.Read(r.PhysicalOffset + int64(at))
-			if v.Release(); !errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, commitlog.ErrCRC) { // else those bytes fit by chance
+			v.Release()
+			if !errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, commitlog.ErrCRC) { // else those bytes fit by chance
 				return ErrNotFound
 			}
 		}

@@ -63,13 +63,15 @@ scan:
 		n, _ = q.Read(at, units[:]) // the read of that unit reports a failure
 		for _, u := range units[:n] {
 			if u.Valid() && !u.IsFiller() && (tags == nil || slices.Contains(tags, u.TagsCode)) {
-				if ranges.Add(u.PhysicalOffset, u.Size); ranges.Count >= most || ranges.Bytes >= aheadBytes {
+				ranges.Add(u.PhysicalOffset, u.Size)
+				if ranges.Count >= most || ranges.Bytes >= aheadBytes {
 					break scan
 				}
 			}
 		}
 	}
-	if ranges.Flush(); ranges.Count == 0 {
+	ranges.Flush()
+	if ranges.Count == 0 {
 		return spot{}
 	}
 	from, to := p.ranges[0].Offset, p.ranges[ranges.Count-1].Offset

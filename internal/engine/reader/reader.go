@@ -204,7 +204,8 @@ func (rd *Reader) CloneOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit)
 	if u.Valid() && !rd.Cold(placeOf(u)) {
 		lent, v, err := rd.log.Read(u.PhysicalOffset)
 		own, whole := CloneLent(&lent)
-		if v.Release(); err == nil && whole && rd.CheckUnit(q, at, u, &own) == nil && !rd.Doubts(q, at, &own) {
+		v.Release()
+		if err == nil && whole && rd.CheckUnit(q, at, u, &own) == nil && !rd.Doubts(q, at, &own) {
 			return own, nil
 		}
 	}

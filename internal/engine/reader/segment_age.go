@@ -90,7 +90,8 @@ func addRecords(scan *commitlog.Scanner, s *ages.Summary) {
 		if scan.Err() == nil && scan.Ending() != commitlog.EndZeros {
 			return
 		}
-		if s.AddUnreadable(); !scan.Resume() {
+		s.AddUnreadable()
+		if !scan.Resume() {
 			return
 		}
 	}

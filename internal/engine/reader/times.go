@@ -20,7 +20,8 @@ func (rd *Reader) Times(q *consumequeue.Queue, c ages.Clock) ages.Series {
 				return to, 0, err
 			}
 			time, err := rd.storeTime(u)
-			switch from = at + 1; {
+			from = at + 1
+			switch {
 			case err == nil:
 				return at, rd.TimeOf(c, u.PhysicalOffset, time), nil
 			case errors.Is(err, mappedfile.ErrOutOfRange): // retention raises the queue's minimum later
@@ -108,7 +109,8 @@ func (l logTimes) first(from, to int64) (at, time int64, err error) {
 		starts := b[:min(int64(len(b)), to-from+magicAt+int64(len(magic))-1)]
 		for i := 0; i+magicAt < len(starts); i++ {
 			n := bytes.Index(starts[i+magicAt:], magic)
-			if i += n; n < 0 {
+			i += n
+			if n < 0 {
 				break
 			}
 			if t, ok := l.queued(from+int64(i), b[i:]); ok {

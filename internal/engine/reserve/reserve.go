@@ -181,7 +181,8 @@ func (r *Reserve) Refusal() error {
 func (r *Reserve) Refused(err error) error {
 	if r != nil && errors.Is(err, syscall.ENOSPC) {
 		known := r.Err() != nil
-		if r.refusal.Store(&refusal{err, r.log.Written()}); !known { // in this order, so that retention sees it
+		r.refusal.Store(&refusal{err, r.log.Written()})
+		if !known { // in this order, so that retention sees it
 			r.signal()
 		}
 	}
@@ -205,7 +206,8 @@ func (r *Reserve) Retry(u Use, err error, f func() error) error {
 		return err
 	}
 	r.mu.Lock()
-	if r.users++; r.users == 1 {
+	r.users++
+	if r.users == 1 {
 		r.unused = make(chan struct{})
 	}
 	r.log.SetScarce(true)
@@ -218,10 +220,12 @@ func (r *Reserve) Retry(u Use, err error, f func() error) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.users--; r.users > 0 {
+	r.users--
+	if r.users > 0 {
 		return err
 	}
-	if close(r.unused); r.wanted {
+	close(r.unused)
+	if r.wanted {
 		r.refill()
 	} else {
 		r.log.SetScarce(false)

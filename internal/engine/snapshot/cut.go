@@ -74,7 +74,8 @@ func (s *copier) cutUnits(name string, used int64) (err error) {
 			if inLog && u.IsFiller() && u.End() != last.End() {
 				continue
 			}
-			if gap = here + int64(size); inLog {
+			gap = here + int64(size)
+			if inLog {
 				last = u
 			} else if !zero {
 				if _, err := f.WriteAt(make([]byte, gap-from), from); err != nil {

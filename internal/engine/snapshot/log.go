@@ -225,7 +225,8 @@ func dataLength(f *File, from, size int64) int64 {
 	for at < size {
 		n, err := f.Reader.ReadAt(page[:min(4096, size-at)], at)
 		used := strings.TrimRight(string(page[:n]), "\x00")
-		if at += int64(len(used)); len(used) < n || err != nil {
+		at += int64(len(used))
+		if len(used) < n || err != nil {
 			break
 		}
 	}

@@ -75,7 +75,8 @@ func (w *Queues) Add(n int, place func(i int) Place) *Sleeper {
 	defer w.mu.Unlock()
 	for i := range s.entries {
 		e := &s.entries[i]
-		if e.next, *e.link = *e.link, e; e.next != nil {
+		e.next, *e.link = *e.link, e
+		if e.next != nil {
 			e.next.link = &e.next
 		}
 	}
@@ -154,7 +155,8 @@ func (s *Sleeper) Remove() {
 	s.queues.mu.Lock()
 	for i := range s.entries {
 		e := &s.entries[i]
-		if *e.link = e.next; e.next != nil {
+		*e.link = e.next
+		if e.next != nil {
 			e.next.link = e.link
 		}
 		e.link, e.next = nil, nil

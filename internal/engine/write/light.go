@@ -26,7 +26,8 @@ func (w *Writer) appendLight(ctx context.Context, c *change.Change) error {
 	if err := c.Light.Write(); err != nil {
 		return err
 	}
-	if c.Light.AdvanceWithRuns(turn); c.Whole {
+	c.Light.AdvanceWithRuns(turn)
+	if c.Whole {
 		return w.appendWhole(ctx, c, turn)
 	}
 	return w.appendRuns(ctx, c, false)

@@ -43,7 +43,8 @@ type setLimits struct {
 // Set moves the limits and releases the waiting puts.
 func (w *SizeWatch) Set(l Limits) {
 	old := w.limits.Swap(&setLimits{l, make(chan struct{})})
-	if w.from.Store(min(l.Wake, l.Stall, l.Stop)); old != nil {
+	w.from.Store(min(l.Wake, l.Stall, l.Stop))
+	if old != nil {
 		close(old.moved)
 	}
 }

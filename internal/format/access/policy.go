@@ -141,7 +141,8 @@ func (e *Entry) Parse() (p Policy, err error) {
 		}
 		p.Sources = append(p.Sources, source)
 	}
-	if p.Deny, p.Default = strings.EqualFold(e.Decision, "Deny"), e.Default; !p.Deny && !strings.EqualFold(e.Decision, "Allow") {
+	p.Deny, p.Default = strings.EqualFold(e.Decision, "Deny"), e.Default
+	if !p.Deny && !strings.EqualFold(e.Decision, "Allow") {
 		return p, fmt.Errorf("decision %.80q: want Allow or Deny", e.Decision)
 	}
 	return p, nil

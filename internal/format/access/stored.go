@@ -22,7 +22,8 @@ var errForm = errors.New("its stored form is unknown")
 // decodeStrictly refuses unknown fields, because one could limit a right.
 func decodeStrictly(value []byte, to any) error {
 	d := json.NewDecoder(bytes.NewReader(value))
-	if d.DisallowUnknownFields(); !json.Valid(value) || d.Decode(to) != nil {
+	d.DisallowUnknownFields()
+	if !json.Valid(value) || d.Decode(to) != nil {
 		return errForm
 	}
 	return nil

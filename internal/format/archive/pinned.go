@@ -109,13 +109,15 @@ func list(fsys mappedfile.FS, n compactlog.Name) (*PinnedQueue, error) {
 		var described []fs.DirEntry
 		for _, e := range entries {
 			info, err := e.Info()
-			switch name := path.Join(dirs[0], e.Name()); {
+			name := path.Join(dirs[0], e.Name())
+			switch {
 			case err != nil:
 				return nil, err
 			case e.IsDir():
 				dirs = append(dirs, name)
 			case e.Type().IsRegular() || e.Type() == fs.ModeSymlink:
-				if q.infos[name] = info; name == path.Join(roots[0], PlanFile) {
+				q.infos[name] = info
+				if name == path.Join(roots[0], PlanFile) {
 					dirs = append(dirs, path.Join(roots[2], "new/round"))
 				}
 			}

@@ -53,7 +53,8 @@ func DecodeOutcomes(list []Outcome, b []byte) error {
 			return errOutcomes
 		}
 		offset := int64(binary.BigEndian.Uint64(b))
-		if b = b[8:]; offset >= 0 {
+		b = b[8:]
+		if offset >= 0 {
 			list[i] = Outcome{QueueOffset: offset}
 			continue
 		}

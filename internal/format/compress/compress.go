@@ -82,7 +82,8 @@ func (u *Unpacker) Unpack(out *bytes.Buffer, kind string, b []byte, limit int) e
 	}
 	u.limited = io.LimitedReader{R: plain, N: int64(limit) + 1}
 	out.Reset()
-	if _, err = out.ReadFrom(&u.limited); out.Len() > limit {
+	_, err = out.ReadFrom(&u.limited)
+	if out.Len() > limit {
 		return LimitError(limit)
 	}
 	return err

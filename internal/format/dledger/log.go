@@ -58,7 +58,8 @@ func Open(fsys mappedfile.FS, dir, data string) (*Log, error) {
 				return l, entries.close()
 			}
 		}
-		if l.last = h; h.Index == l.CommittedIndex {
+		l.last = h
+		if h.Index == l.CommittedIndex {
 			l.CommittedEnd = h.End()
 		}
 	}

@@ -36,7 +36,8 @@ func TestLogEndsWhereDLedgerEndsItWithOrWithoutIndex(t *testing.T) {
 func segment(terms ...int) []byte {
 	b := make([]byte, 1024)
 	for i, term := range terms {
-		if h := b[i*dledger.HeaderSize:]; term >= 0 {
+		h := b[i*dledger.HeaderSize:]
+		if term >= 0 {
 			h[3], h[7], h[15], h[23] = 1, dledger.HeaderSize, byte(i), byte(term)
 			binary.BigEndian.PutUint64(h[24:], uint64(i*dledger.HeaderSize))
 		}

@@ -59,7 +59,8 @@ func (r *run) at(position int64) *Reader {
 		return r.reader
 	}
 	f, err := r.fsys.OpenFile(name, os.O_RDONLY, 0)
-	if r.err = err; err == nil {
+	r.err = err
+	if err == nil {
 		var size int64
 		size, r.err = f.Size()
 		r.file, r.reader = f, NewReader(f, start, size)
@@ -114,7 +115,8 @@ func (r *run) search(from int64, previous Header) (Header, bool) {
 			if step == 0 {
 				step = len(b) - 3
 			}
-			if zeros += step; bytes.Count(b[:step], []byte{0}) < step {
+			zeros += step
+			if bytes.Count(b[:step], []byte{0}) < step {
 				zeros = 0
 			}
 			at += int64(step)

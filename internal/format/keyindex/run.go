@@ -168,11 +168,13 @@ type writer struct {
 
 func (w *writer) add(e entry) {
 	older := w.begun && e.Hash == w.last
-	if w.last, w.begun = e.Hash, true; older || e.value&1 != 0 && e.value>>1 < w.keepFrom {
+	w.last, w.begun = e.Hash, true
+	if older || e.value&1 != 0 && e.value>>1 < w.keepFrom {
 		return
 	}
 	w.page = binary.BigEndian.AppendUint64(e.appendTo(w.page), uint64(e.value))
-	if w.Keys++; w.Keys%pageEntries == 0 {
+	w.Keys++
+	if w.Keys%pageEntries == 0 {
 		w.endPage()
 	}
 }

@@ -91,7 +91,8 @@ func (d *Directory) Rows() iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
 		var r Row
 		for f := (fields{b: d.rows}); len(f.b) > 0; {
-			if f.nextRow(&r, d.blocks); !yield(&r) {
+			f.nextRow(&r, d.blocks)
+			if !yield(&r) {
 				return
 			}
 		}

@@ -38,7 +38,8 @@ func TestBombsAndHugeCountsAllocateLittle(t *testing.T) {
 		var before, after runtime.MemStats
 		var z Decoder
 		var err error
-		if runtime.ReadMemStats(&before); n.IsPack() {
+		runtime.ReadMemStats(&before)
+		if n.IsPack() {
 			_, _, err = z.Decode(n, object)
 		} else {
 			_, err = z.Keys.Open(n, object)

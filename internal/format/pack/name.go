@@ -90,7 +90,8 @@ func (n Name) String() string {
 	if n.IsPack() {
 		s += strconv.FormatInt(n.DirSize, 10) + "-"
 	}
-	if s += hex.EncodeToString(n.Hash[:]); n.Kind == File {
+	s += hex.EncodeToString(n.Hash[:])
+	if n.Kind == File {
 		s += "-" + strconv.FormatInt(n.Time, 10)
 	}
 	if n.KeyID != "" {

@@ -62,7 +62,8 @@ type builder struct {
 }
 
 func (b *builder) reset(k *Keys) {
-	if b.key, b.out, b.parts = nil, b.out[:0], b.parts[:0]; k != nil {
+	b.key, b.out, b.parts = nil, b.out[:0], b.parts[:0]
+	if k != nil {
 		b.key = k.last
 	}
 }

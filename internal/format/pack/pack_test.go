@@ -176,11 +176,13 @@ func TestEachChangedByteIsFound(t *testing.T) {
 			require.ErrorIs(t, err, mappedfile.ErrCorrupt)
 			require.ErrorContains(t, err, d.Name.String())
 			for no, p := range d.parts { // a read of a range has no hash
-				if _, err = z.payload(d, no, object[p.at:][:p.size]); i >= p.at+frameHead && i < p.at+p.size {
+				_, err = z.payload(d, no, object[p.at:][:p.size])
+				if i >= p.at+frameHead && i < p.at+p.size {
 					require.ErrorIs(t, err, mappedfile.ErrCorrupt)
 				}
 			}
-			if _, err = k.OpenDirectory(d.Name, object[d.size:]); i >= d.size+frameHead {
+			_, err = k.OpenDirectory(d.Name, object[d.size:])
+			if i >= d.size+frameHead {
 				require.Error(t, err)
 			}
 			object[i] ^= 4

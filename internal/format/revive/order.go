@@ -113,7 +113,8 @@ func (o Order) appendTo(b []byte) []byte {
 	var distances []int64
 	first, deadlines, counts := o.Messages[0], fastjson.OpenObject(nil), fastjson.OpenObject(nil)
 	for i, m := range o.Messages {
-		if distances = append(distances, m.Offset-first.Offset); m.Acked {
+		distances = append(distances, m.Offset-first.Offset)
+		if m.Acked {
 			acked |= 1 << i
 		}
 		at := strconv.FormatInt(m.Offset, 10)

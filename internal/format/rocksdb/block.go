@@ -80,7 +80,8 @@ func newBlock(b []byte) (*block, error) {
 	if restarts&hasHashIndex != 0 {
 		end -= 2 + int64(binary.LittleEndian.Uint16(b[end-2:]))
 	}
-	if end -= 4 * int64(restarts&^hasHashIndex); end < 0 {
+	end -= 4 * int64(restarts&^hasHashIndex)
+	if end < 0 {
 		return nil, errTruncated
 	}
 	return &block{decoder: *newDecoder(b[:end])}, nil

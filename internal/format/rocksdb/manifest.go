@@ -48,7 +48,8 @@ func (db *DB) readManifest(name string) error {
 	empty := true
 	err = readRecords(name, b, func(record []byte) error {
 		e, err := decodeEdit(record)
-		if group = append(group, e); err != nil || e.remaining > 0 {
+		group = append(group, e)
+		if err != nil || e.remaining > 0 {
 			return err
 		}
 		for _, e := range group {

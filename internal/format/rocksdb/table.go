@@ -107,7 +107,8 @@ func (t *table) readIndexBlock(f mappedfile.File, at handle, properties map[stri
 		if hasTrailers {
 			key, _, _ = b.splitKey(key)
 		}
-		if room -= len(key); room < 0 {
+		room -= len(key)
+		if room < 0 {
 			b.Fail(errTruncated)
 		}
 		blocks = append(blocks, indexedBlock{bytes.Clone(key), h})

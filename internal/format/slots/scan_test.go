@@ -59,7 +59,8 @@ func (f format[E]) file(n int64) (entries []E, content []byte) {
 
 func (f format[E]) collect(r io.ReaderAt, size int) (entries []E, last error) {
 	for e, err := range f.scan("dir/file", int64(firstSlot*f.size), r, int64(size)) {
-		if last = err; err == nil {
+		last = err
+		if err == nil {
 			entries = append(entries, e)
 		}
 	}

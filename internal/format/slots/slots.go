@@ -50,7 +50,8 @@ func (f *Files) FindEnd(thorough bool) (int64, error) {
 				n++
 			}
 		})
-		if end = s.Start/f.Size + n; err != nil || n < f.SegmentSize/f.Size {
+		end = s.Start/f.Size + n
+		if err != nil || n < f.SegmentSize/f.Size {
 			return end, err
 		}
 	}

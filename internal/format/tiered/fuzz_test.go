@@ -22,7 +22,8 @@ func scanAll(t *testing.T, f files) {
 		require.LessOrEqual(t, at, end)
 		require.NoError(t, q.Scan(at, end, 0, func(e *tiered.Entry) bool {
 			require.Greater(t, e.Next, at)
-			if at = e.Next; e.Err == nil {
+			at = e.Next
+			if e.Err == nil {
 				require.NoError(t, e.Record.CheckBody())
 				require.Equal(t, n.Topic, string(e.Record.Topic))
 			}

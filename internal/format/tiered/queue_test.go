@@ -160,7 +160,8 @@ func countLost(t *testing.T, q *tiered.Queue, step int64, check func(*tiered.Ent
 	for at, end := q.Bounds(); at < end; {
 		require.NoError(t, q.Scan(at, at+step, 0, func(e *tiered.Entry) bool {
 			require.Equal(t, at, e.QueueOffset)
-			if at = e.Next; e.Err == nil {
+			at = e.Next
+			if e.Err == nil {
 				check(e)
 			} else {
 				require.ErrorIs(t, e.Err, mappedfile.ErrCorrupt)

@@ -175,7 +175,8 @@ func (c *cursor) describeLoss(at, next int64, u consumequeue.Unit) {
 func (c *cursor) corrupt(position int64, err error) *mappedfile.CorruptError {
 	files, start := c.q.records, position
 	if i := fileAt(files, position); i >= 0 {
-		if start = files[i].Start; position >= files[i].End() {
+		start = files[i].Start
+		if position >= files[i].End() {
 			start = files[i].End()
 		}
 	}

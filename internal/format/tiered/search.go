@@ -107,7 +107,8 @@ func (d *Dir) Search(topic, key string, visit func(*Entry) bool) error {
 		if err != nil {
 			return err
 		}
-		if first, end := q.Bounds(); indexed {
+		first, end := q.Bounds()
+		if indexed {
 			err = q.visitAt(positions[n.QueueID], match)
 		} else {
 			err = q.Scan(first, end, 0, match)
@@ -152,7 +153,8 @@ func (q *Queue) visitAt(positions []int64, visit func(*Entry) bool) error {
 	from, end := q.Bounds()
 	for _, position := range positions {
 		if e := &c.entry; c.readAt(position) && from <= e.Record.QueueOffset && e.Record.QueueOffset < end && c.load(e.Record.QueueOffset) {
-			if from = e.Next; !visit(e) {
+			from = e.Next
+			if !visit(e) {
 				break
 			}
 		}

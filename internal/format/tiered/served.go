@@ -26,7 +26,8 @@ func (q *served) compare() (string, error) {
 	first, end := q.local.Bounds()
 	c, last := q.uploads.cursor(), min(end, q.uploads.end)-1
 	defer c.release()
-	if q.ahead = end < q.uploads.end; last >= max(first, q.uploads.first) {
+	q.ahead = end < q.uploads.end
+	if last >= max(first, q.uploads.first) {
 		u, _ := q.local.Peek(last) // reads report damage
 		q.ahead = q.ahead || u.IsFiller()
 		if h, err := q.storage.store.Log.Peek(u.PhysicalOffset); err == nil && !u.IsFiller() && h.QueueOffset == last {
@@ -64,7 +65,8 @@ func (q *served) bounds() (first, end int64) {
 // span returns the part of bounds that the commit log does not serve.
 func (q *served) span() (first, end int64) {
 	first, end = q.bounds()
-	if local, _ := q.local.Bounds(); !q.ahead {
+	local, _ := q.local.Bounds()
+	if !q.ahead {
 		end = min(end, local)
 	}
 	return first, end
@@ -105,7 +107,8 @@ func (q *served) Read(from, to int64, b *archive.Batch) (next int64, err error) 
 	c.ahead = int64(min(max(b.Room(), minAhead), maxAhead))
 	for e := &c.entry; next < to && b.Room() > 0; next = e.Next {
 		found := c.load(next)
-		if err = c.err; found && e.Err != nil {
+		err = c.err
+		if found && e.Err != nil {
 			err = e.Err
 		} else if found && b.Wants(e.TagsCode) {
 			err = b.Add(next, e.Raw)

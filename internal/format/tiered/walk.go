@@ -28,7 +28,8 @@ func (c *cursor) walk(m mark, visit func(r *commitlog.Record, inOrder bool) bool
 	files, r := c.q.records, &c.entry.Record
 	for _, f := range files[max(0, fileAt(files, m.position)):] {
 		for at := max(m.position, f.Start); at < f.End() && c.err == nil; {
-			if c.ahead = min(2*c.ahead, maxWindow); !c.readAt(at) {
+			c.ahead = min(2*c.ahead, maxWindow)
+			if !c.readAt(at) {
 				at = c.nextMagic(at+1, f.End())
 				continue
 			}
@@ -36,7 +37,8 @@ func (c *cursor) walk(m mark, visit func(r *commitlog.Record, inOrder bool) bool
 			if r.QueueOffset == m.offset && at/markEvery != (at+int64(r.Size))/markEvery {
 				c.q.addMark(mark{m.offset, at})
 			}
-			if at += int64(r.Size); inOrder {
+			at += int64(r.Size)
+			if inOrder {
 				m = mark{max(m.offset, offsetAfter(r)), at}
 			}
 			if !visit(r, inOrder) {
@@ -62,7 +64,8 @@ func (c *cursor) readByWalk(at int64) (next int64, found bool) {
 	next = c.q.end
 	beyond := 0
 	c.walk(c.markBefore(at), func(r *commitlog.Record, _ bool) bool {
-		if found = covers(r, at); r.QueueOffset > at {
+		found = covers(r, at)
+		if r.QueueOffset > at {
 			next, beyond = min(next, r.QueueOffset), beyond+1
 		}
 		return !found && beyond < 2 // the queue offset of one record may be damaged

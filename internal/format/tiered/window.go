@@ -38,7 +38,8 @@ func (w *window) read(position, n, ahead int64) ([]byte, error) {
 	size := int(max(n, min(ahead, maxWindow, w.files[i].End()-position)))
 	w.start, w.bytes = position, slices.Grow(w.bytes[:0], size)[:size]
 	got, err := w.open.ReadAt(w.bytes, position-w.files[i].Start)
-	switch w.bytes = w.bytes[:got]; {
+	w.bytes = w.bytes[:got]
+	switch {
 	case int64(got) >= n:
 		return w.bytes[:n], nil
 	case errors.Is(err, io.EOF):
@@ -65,7 +66,8 @@ func (w *window) close() {
 	if w.open != nil {
 		_ = w.open.Close() // nothing was written
 	}
-	if w.open, w.bytes = nil, w.bytes[:0]; cap(w.bytes) > 2*maxWindow {
+	w.open, w.bytes = nil, w.bytes[:0]
+	if cap(w.bytes) > 2*maxWindow {
 		w.bytes = nil
 	}
 }

@@ -54,7 +54,8 @@ func (l *Service) settle(d *Draft) {
 	defer l.mu.Unlock()
 	_, stored := d.Stored()
 	for _, k := range d.keys {
-		if delete(l.claimed, k); stored {
+		delete(l.claimed, k)
+		if stored {
 			l.ids.add(k, d.last().PhysicalOffset, d.last().StoreTimestamp)
 		}
 	}

@@ -80,14 +80,16 @@ func (d *Draft) ShowOffsets(ctx context.Context, failed bool) {
 	if !failed {
 		_ = store.Reader().Unstage(trailer.PhysicalOffset) // after a failure the log refuses the next put
 	}
-	if progress.ApplyTrailer(trailer.QueueOffset, trailer.QueueOffset+1, d.Offsets); !failed && !shown() {
+	progress.ApplyTrailer(trailer.QueueOffset, trailer.QueueOffset+1, d.Offsets)
+	if !failed && !shown() {
 		_ = store.WaitReadable(ctx)
 	}
 	if shown() {
 		return
 	}
 	_, _ = d.service.applyUpTo(d.End())
-	if next := progress.NextTrailer(); !shown() { // the log cannot be read that far
+	next := progress.NextTrailer()
+	if !shown() { // the log cannot be read that far
 		progress.ApplyTrailer(next, next, d.Offsets)
 	}
 }

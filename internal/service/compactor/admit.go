@@ -95,7 +95,8 @@ func (a *admission) checkWaiting(r *commitlog.Record, kind, remedy string) error
 		return nil
 	}
 	m, limit := r.Message(), a.Sizes().MaxRecord()
-	if m.Topic = string(topic); change.CheckCompactable(m, growth, limit) == nil {
+	m.Topic = string(topic)
+	if change.CheckCompactable(m, growth, limit) == nil {
 		return nil
 	}
 	return fmt.Errorf("%s for topic %s, at physical offset %d: want a key and at most %d bytes in each message; %s, or use a new topic",
@@ -126,7 +127,8 @@ func (a *admission) checkTransaction(physical int64) error {
 // checkQueued is checkWaiting for a queue offset. It reports whether retention has deleted the record. A damaged one passes.
 func (a *admission) checkQueued(ctx context.Context, q names.Queue, at int64, kind, remedy string) (gone bool, _ error) {
 	r, err := a.source.Record(q.Topic, q.ID, at)
-	if a.checked[q] = at + 1; r != nil && !a.store.Removed(r) {
+	a.checked[q] = at + 1
+	if r != nil && !a.store.Removed(r) {
 		err = a.checkWaiting(r, kind, remedy)
 	} else if reader.IsLost(err) {
 		return false, ctx.Err()
@@ -143,12 +145,14 @@ func (a *admission) checkTimers(ctx context.Context) error {
 			waiting = x.Waiting(timerindex.Messages)
 			return nil
 		})
-		if again = false; err != nil {
+		again = false
+		if err != nil {
 			return err
 		}
 		for at := range waiting.Within(a.checked[q], math.MaxInt64) {
 			gone, err := a.checkQueued(ctx, q, at, "a timer waits", "cancel it")
-			if again = again || gone; err != nil {
+			again = again || gone
+			if err != nil {
 				return err
 			}
 		}

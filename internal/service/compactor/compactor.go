@@ -210,11 +210,13 @@ func (s *Service) repeat(ctx context.Context, every time.Duration, step func(con
 		case <-timer.C:
 		}
 		err := step(ctx)
-		if timer.Reset(every); err == nil {
+		timer.Reset(every)
+		if err == nil {
 			last = ""
 			continue
 		}
-		if timer.Reset(max(every, 10*tickEvery)); err.Error() != last && ctx.Err() == nil {
+		timer.Reset(max(every, 10*tickEvery))
+		if err.Error() != last && ctx.Err() == nil {
 			last = err.Error()
 			s.opts.Logger.Error(failure, "err", err)
 		}

@@ -80,7 +80,8 @@ func (q *queue) copy(ctx context.Context, from, to int64) (err error) {
 		case compactlog.Key(&e.Record) == nil:
 			keyless++
 		default:
-			if last, err = e.QueueOffset+1, q.log.Append(e.Raw, e.TagsCode); err != nil {
+			last, err = e.QueueOffset+1, q.log.Append(e.Raw, e.TagsCode)
+			if err != nil {
 				err = fmt.Errorf("copy queue offset %d: %w", e.QueueOffset, err)
 			}
 		}

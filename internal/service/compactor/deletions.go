@@ -176,7 +176,8 @@ func (q *queue) noteDeletions(t *tally) {
 	default:
 		list = append(list, latest)
 	}
-	if d.sightings, d.bytes = list, t.bytes; t.step > 0 {
+	d.sightings, d.bytes = list, t.bytes
+	if t.step > 0 {
 		d.bytes = min(t.bytes, tallySteps*t.step)
 	}
 	if slices.Equal(list, d.saved) {

@@ -107,7 +107,8 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 	var total int64 // without the queues that cannot pay for a round, or the others would get one for each message
 	for _, q := range s.compacted() {
 		e := q.estimate()
-		if q.pace.hurried = e.garbage > 0 && (hurried || q.pace.hurried); e.pays() {
+		q.pace.hurried = e.garbage > 0 && (hurried || q.pace.hurried)
+		if e.pays() {
 			total += e.garbage
 		}
 		queues = append(queues, e)
@@ -118,8 +119,11 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 		due, pause := e.pace.hurried || exceeded && e.pays() && total > s.maxGarbage.Load()/2, e.pace.failures
 		if !e.pays() {
 			pause = max(pause, hurryEvery)
-		} else if total -= e.garbage; !exceeded {
-			pause = max(pause, tickEvery)
+		} else {
+			total -= e.garbage
+			if !exceeded {
+				pause = max(pause, tickEvery)
+			}
 		}
 		if due && time.Since(e.pace.last) < pause {
 			waits = true

@@ -34,7 +34,8 @@ func (w *watched) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.
 		w.opened.Add(1)
 	}
 	if strings.HasSuffix(name, "keys/new-0") && perm != 0 {
-		if w.rounds.Add(1); w.full.Load() {
+		w.rounds.Add(1)
+		if w.full.Load() {
 			return nil, syscall.ENOSPC
 		}
 	}

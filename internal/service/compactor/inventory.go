@@ -41,7 +41,8 @@ func (q *queue) holdingBelow(at int64) holding {
 		if i == 0 {
 			h.First = f.First
 		}
-		if h.End = min(at, f.End); f.First < at {
+		h.End = min(at, f.End)
+		if f.First < at {
 			h.Files++
 		}
 	}
@@ -77,7 +78,8 @@ func (s *Service) takeInventory(ctx context.Context, logStart int64) error {
 		return nil
 	}
 	return s.copying.Do(ctx, func() error {
-		if s.saveBeginnings(); s.opts.Member == nil || s.closed.Load() || s.incomplete.Load() {
+		s.saveBeginnings()
+		if s.opts.Member == nil || s.closed.Load() || s.incomplete.Load() {
 			return nil
 		}
 		var list []listedHolding

@@ -143,7 +143,8 @@ func (q *queue) find(h keyindex.Hash) (int64, error) {
 func (q *queue) trackRecent(ctx context.Context) error {
 	recent := &q.recent
 	if recent.offsets == nil {
-		if recent.offsets = map[keyindex.Hash]int64{}; !recent.ignores {
+		recent.offsets = map[keyindex.Hash]int64{}
+		if !recent.ignores {
 			recent.end = q.index.End()
 		}
 	}

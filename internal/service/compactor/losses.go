@@ -33,7 +33,8 @@ func (s *Service) saveBeginnings() {
 	for _, q := range s.compacted() {
 		h := beginning{Covered: q.log.Covered()} // first, so that it explains a round that ends now
 		h.Floor, h.Removal = s.opts.Removals.ArchiveFloor(q.source())
-		if h.First, _ = q.log.Bounds(); q.copied() > 0 {
+		h.First, _ = q.log.Bounds()
+		if q.copied() > 0 {
 			beginnings[q.name.String()] = h
 		}
 	}
@@ -41,7 +42,8 @@ func (s *Service) saveBeginnings() {
 	if bytes.Equal(text, s.beginnings) || len(beginnings) == 0 && s.beginnings == nil {
 		return
 	}
-	if s.beginnings = text; len(beginnings) == 0 || safefile.Replace(s.opts.FS, beginningsFile, text, 0o640) != nil {
+	s.beginnings = text
+	if len(beginnings) == 0 || safefile.Replace(s.opts.FS, beginningsFile, text, 0o640) != nil {
 		_ = safefile.Remove(s.opts.FS, beginningsFile) // an old one can cause a needless warning
 	}
 }

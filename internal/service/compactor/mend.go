@@ -176,10 +176,12 @@ func (m *Mending) Receive(from io.Reader) error {
 		if _, wanted := m.left[at]; !wanted || r.queue.Name != m.q.name {
 			return nil
 		}
-		if delete(absent, at); record.CheckBody() != nil {
+		delete(absent, at)
+		if record.CheckBody() != nil {
 			return nil
 		}
-		if m.left[at] = true; m.q.log.Mend(raw) == nil { // else the file is gone, or the unit is damaged too
+		m.left[at] = true
+		if m.q.log.Mend(raw) == nil { // else the file is gone, or the unit is damaged too
 			delete(m.left, at)
 			m.Mended++
 		}
@@ -232,7 +234,8 @@ func (s *Service) Check(from Part, budget int64) (next Part, err error) {
 			from.From, budget = q.mended(e).QueueOffset+1, budget-int64(e.Size)
 			return budget > 0
 		})))
-		if _ = q.checkWhole(); budget <= 0 { // Broken reports it
+		_ = q.checkWhole()
+		if budget <= 0 { // Broken reports it
 			return from, err
 		}
 	}

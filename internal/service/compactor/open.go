@@ -50,7 +50,8 @@ func (s *Service) Open(unclean, foreign bool) (notices []compactlog.Notice, err 
 		if err = errors.Join(err, q.log.Rest()); err != nil {
 			return nil, q.wrap(err)
 		}
-		if s.use(); text != "" {
+		s.use()
+		if text != "" {
 			notices = append(notices, compactlog.Notice{File: path.Join(compactlog.LogRoot, name.String()), Text: text})
 		}
 	}
@@ -100,7 +101,8 @@ func (q *queue) open(unclean bool) (string, error) {
 	}
 	if !q.Has(q.name.Topic) && q.opts.Member == nil { // the files of a member may be ahead of its policy
 		q.orphan = q.source() == nil
-		if q.unchecked.Store(true); q.copied() <= q.floor() {
+		q.unchecked.Store(true)
+		if q.copied() <= q.floor() {
 			return "", nil
 		}
 		return "not served, because the topic is deleted or no longer has " + compactlog.PolicyAttribute +
@@ -123,7 +125,8 @@ func (q *queue) takeOver() (err error) {
 	} else {
 		text, err = q.reconcile(true)
 	}
-	if q.unchecked.Store(err != nil); text != "" {
+	q.unchecked.Store(err != nil)
+	if text != "" {
 		q.opts.Logger.Warn(text, "queue", q.name)
 	}
 	return err
@@ -154,11 +157,15 @@ func (q *queue) reconcile(unclean bool) (string, error) {
 		gapped := f.End > c.dense && f.End-f.First > int64(f.Records)
 		if unclean && i >= len(files)-2 || gapped || len(q.log.Notices()) > 0 {
 			c.compare(f.End, 0)
-		} else if c.compare(f.End, 1); c.goesOn() {
-			sampled := c.good
-			c.good = max(c.good, f.End-1)
-			if c.compare(f.End, 1); c.differs {
-				c.good = sampled
+		} else {
+			c.compare(f.End, 1)
+			if c.goesOn() {
+				sampled := c.good
+				c.good = max(c.good, f.End-1)
+				c.compare(f.End, 1)
+				if c.differs {
+					c.good = sampled
+				}
 			}
 		}
 	}
@@ -191,7 +198,8 @@ func (c *comparison) compare(to int64, ahead int) {
 		return
 	}
 	err := c.log.Scan(c.good, to, ahead, func(e *compactlog.Entry) bool {
-		if c.check(e); c.goesOn() {
+		c.check(e)
+		if c.goesOn() {
 			c.good = e.QueueOffset + 1
 		}
 		return c.goesOn() && ahead == 0

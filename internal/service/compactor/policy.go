@@ -40,7 +40,8 @@ func (s *Service) Follow(table *config.Topics) error {
 }
 
 func (s *Service) setTopics(topics []string) {
-	if s.store.Encoder().Compacted.Set(topics, s.Sizes().MaxRecord()); len(topics) > 0 {
+	s.store.Encoder().Compacted.Set(topics, s.Sizes().MaxRecord())
+	if len(topics) > 0 {
 		s.use()
 	}
 }

@@ -112,7 +112,8 @@ func (q *queue) StoreTime(from, to int64) (at, time int64, err error) {
 func (q *queue) Read(from, to int64, b *archive.Batch) (next int64, err error) {
 	next = from
 	scanErr := q.scan(from, to, b.Room(), func(e *compactlog.Entry) bool {
-		if next, err = e.QueueOffset, e.Err; err == nil && b.Wants(e.TagsCode) {
+		next, err = e.QueueOffset, e.Err
+		if err == nil && b.Wants(e.TagsCode) {
 			err = b.Add(next, e.Raw)
 		}
 		if err == nil {
@@ -155,12 +156,16 @@ func (q *queue) scan(from, to int64, ahead int, visit visitor) (err error) {
 				return step(e)
 			})
 			failure = cmp.Or(failure, q.checkWhole())
-		} else if failure = q.readLogged(at, step); from == at && at >= q.copied() { // else retention has just deleted it
-			first, end := q.logged()
-			if from = max(at+1, first); at < q.copied() {
-				from = at
-			} else if at >= end {
-				from = to
+		} else {
+			failure = q.readLogged(at, step)
+			if from == at && at >= q.copied() { // else retention has just deleted it
+				first, end := q.logged()
+				from = max(at+1, first)
+				if at < q.copied() {
+					from = at
+				} else if at >= end {
+					from = to
+				}
 			}
 		}
 		err = cmp.Or(err, failure)
@@ -204,7 +209,8 @@ func (q *queue) readLogged(at int64, visit visitor) error {
 	if err == nil && !u.IsFiller() {
 		e.Record, v, err = rd.RecordOf(source, at, &u)
 	}
-	switch e.Err = err; {
+	e.Err = err
+	switch {
 	case u.IsFiller(), errors.Is(err, mappedfile.ErrOutOfRange):
 		return nil
 	case err != nil && !errors.Is(err, mappedfile.ErrCorrupt):

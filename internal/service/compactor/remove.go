@@ -55,7 +55,8 @@ func (q *queue) remove(ctx context.Context, floor int64, exact bool) error {
 		return err
 	}
 	err := q.copying.Do(ctx, func() error {
-		if q.saveBeginnings(); floor >= q.copied() {
+		q.saveBeginnings()
+		if floor >= q.copied() {
 			return q.removeAll(ctx)
 		}
 		err := q.log.Remove(floor)

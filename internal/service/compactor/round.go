@@ -121,7 +121,8 @@ func (q *queue) rewrite(ctx context.Context, run *keyindex.Run, unread int64) er
 		}
 		if e.QueueOffset == run.To-1 && dropped >= 0 {
 			q.loops.mu.Lock()
-			if unlock = q.loops.mu.Unlock; q.loops.slowest() <= dropped {
+			unlock = q.loops.mu.Unlock
+			if q.loops.slowest() <= dropped {
 				return false, errNewLoop
 			}
 		}

@@ -218,7 +218,8 @@ func Receive(fsys mappedfile.FS, from io.Reader) error {
 		if err := endQueue(); err != nil {
 			return err
 		}
-		if covered = r.queue.Covered; dir == nil {
+		covered = r.queue.Covered
+		if dir == nil {
 			dir, err = compactlog.Open(fsys, compactlog.Options{Sizes: r.queue.Sizes})
 		}
 		if err == nil {

@@ -57,7 +57,8 @@ func TestPostponedMessagesOutlastAPartlyStoredPass(t *testing.T) {
 			store := servicetest.New(t)
 			s := newService(store)
 			for _, body := range []string{"late 1", "early 1", "late 2", "late 3", "early 2"} {
-				if store.Parts.Derive.Levels[0] = time.Second; body[0] == 'l' {
+				store.Parts.Derive.Levels[0] = time.Second
+				if body[0] == 'l' {
 					store.Parts.Derive.Levels[0] = time.Minute
 				}
 				schedule(t, store, body)

@@ -236,7 +236,8 @@ func (l *level) apply(ctx context.Context, q *consumequeue.Queue, stored progres
 	case !l.isStored(stored): // the change took effect after all
 		l.resume()
 	case n < len(l.sources):
-		if l.rewind(l.sources[n], before); n > 0 { // the stored messages must not be delivered again
+		l.rewind(l.sources[n], before)
+		if n > 0 { // the stored messages must not be delivered again
 			c.Reset()
 			c.Delay = l.progress(q)
 			err = errors.Join(err, l.store.Apply(ctx, c))
@@ -293,7 +294,8 @@ func (l *level) stage(ctx context.Context, q *consumequeue.Queue, at int64, u co
 	if !removed && l.opts.Ended != nil {
 		removed, err = l.opts.Ended(ctx, &r)
 	}
-	if v.Release(); removed || err != nil {
+	v.Release()
+	if removed || err != nil {
 		return err
 	}
 	topic, id, ok := derive.RealQueue(m.Properties)

@@ -26,7 +26,8 @@ func (s *Service) withReset(ctx context.Context, l pops.GroupLane, f func(target
 		if current {
 			f(target, pending && r.pulls[l] == nil)
 		}
-		if r.mu.Unlock(); current {
+		r.mu.Unlock()
+		if current {
 			return nil
 		}
 	}

@@ -67,10 +67,12 @@ func (s *Service) fill(ctx context.Context, survey *jobs.Survey, d Depth, to *St
 	}
 	spans, unlisted := s.Spans(to.Key)
 	work, err := list(ctx, to.Key)
-	if to.Sum, err = v.Sum(to.Key, spans, work), cmp.Or(err, unlisted); err != nil || d == JobsOnly {
+	to.Sum, err = v.Sum(to.Key, spans, work), cmp.Or(err, unlisted)
+	if err != nil || d == JobsOnly {
 		return err
 	}
-	if to.Oldest = s.oldest(ctx, to); d == WithRetries {
+	to.Oldest = s.oldest(ctx, to)
+	if d == WithRetries {
 		return nil
 	}
 	letters, err := v.DeadLetters(ctx, to.Key)
@@ -142,7 +144,8 @@ func (s *Service) Redriven(ctx context.Context) (map[string]int64, error) {
 				return err
 			}
 			n, err := v.Redriven(ctx, k)
-			if counts[k.Name] += n; err != nil {
+			counts[k.Name] += n
+			if err != nil {
 				return err
 			}
 		}

@@ -341,7 +341,8 @@ func (e *Engine) Open() iter.Seq2[transaction.Open, error] {
 		}
 		listed := map[string]bool{}
 		for _, h := range foreign {
-			if listed[h.Key] = h.Key[0] != 0; !yield(asOpen(&h.Half), nil) {
+			listed[h.Key] = h.Key[0] != 0
+			if !yield(asOpen(&h.Half), nil) {
 				return
 			}
 		}

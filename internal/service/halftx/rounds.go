@@ -148,7 +148,8 @@ func (r *rounds) walk(ctx context.Context, run *transaction.CheckRun) {
 			r.WarnOnce(h.Key, "transaction not checked; continuing with the others, will retry", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
 			continue
 		}
-		if run.Err = err; run.Young || run.Limited || err != nil {
+		run.Err = err
+		if run.Young || run.Limited || err != nil {
 			run.Walked = h.Number - start
 			if !run.Young {
 				r.from = h.Number
@@ -199,7 +200,8 @@ func (r *rounds) chooseVerdict(h *halves.Half, now int64) verdict {
 
 // groupOf returns the producer group of a half message, or "" if the message is unreadable.
 func (r *rounds) groupOf(h *halves.Half) string {
-	if _, group, _ := strings.Cut(h.Key, "\x00"); h.Key[0] != 0 {
+	_, group, _ := strings.Cut(h.Key, "\x00")
+	if h.Key[0] != 0 {
 		return group
 	}
 	rec, v, err := r.store.Reader().Read(h.PhysicalOffset)

@@ -98,7 +98,8 @@ func (e *Engine) move(ctx context.Context, h *halves.ForeignHalf) error {
 		return err
 	}
 	copied, op, err := halves.Move(&r)
-	if v.Release(); err == nil && !h.Settled {
+	v.Release()
+	if err == nil && !h.Settled {
 		err = e.takeover.track(e.append(ctx, copied, false))
 	}
 	if err != nil {

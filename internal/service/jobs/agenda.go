@@ -43,7 +43,8 @@ func (a *agenda) rest(g *group, deadline int64) {
 	if g.stirred.Load() {
 		return
 	}
-	if delete(a.active, g); deadline != never {
+	delete(a.active, g)
+	if deadline != never {
 		a.resting[g], a.earliest = deadline, min(a.earliest, deadline)
 	}
 }

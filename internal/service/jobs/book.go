@@ -115,7 +115,8 @@ func (s *Service) dropBook(cause error) {
 			g.awaitReads()
 		}
 		s.agenda.reset()
-		if s.detached = true; !b.isEmpty() {
+		s.detached = true
+		if !b.isEmpty() {
 			signal(s.nudged)
 		}
 	}
@@ -166,7 +167,8 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	s.orders.Outdate()
 	s.outdated = false
 	err = s.mend(ctx, b, found)
-	if s.unmended.Store(err != nil); errors.Is(err, syscall.ENOSPC) { // workers must be able to make room
+	s.unmended.Store(err != nil)
+	if errors.Is(err, syscall.ENOSPC) { // workers must be able to make room
 		s.complain(err)
 		return found, nil
 	}

@@ -32,7 +32,8 @@ func (g *group) readBulk(list []Delivery) (n int) {
 	b.places = b.places[:0]
 	for i, size := 0, 0; i < len(list) && list[i].unread != nil && size < maxShared; i++ {
 		u := &list[i].unit
-		if size += int(u.Size); i == 0 || size <= maxShared {
+		size += int(u.Size)
+		if i == 0 || size <= maxShared {
 			b.places = append(b.places, commitlog.Place{Offset: u.PhysicalOffset, Size: u.Size})
 		}
 	}

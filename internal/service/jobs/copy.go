@@ -88,7 +88,8 @@ func (g *group) readJob(j *job, to *Stored) error {
 
 // learn notes what a job's record says about it.
 func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
-	if j.physical, j.size = u.PhysicalOffset, u.Size; j.lane.From != pops.FromTopic {
+	j.physical, j.size = u.PhysicalOffset, u.Size
+	if j.lane.From != pops.FromTopic {
 		j.earlier, j.origin = max(0, m.ReconsumeTimes), m.QueueID
 	}
 }

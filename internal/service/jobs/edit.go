@@ -250,7 +250,8 @@ func (e *edit) commit(ctx context.Context) error {
 		return err
 	}
 	e.list()
-	if e.draft.MayUse(cmp.Or(e.g.moving, max(e.use, reserve.Owed))); e.g.fence.Load() > 0 {
+	e.draft.MayUse(cmp.Or(e.g.moving, max(e.use, reserve.Owed)))
+	if e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
 	}
 	e.g.mu.Unlock()

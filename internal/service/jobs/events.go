@@ -82,7 +82,8 @@ func (all *audiences) leave(q *Queue) {
 	defer all.mu.Unlock()
 	for _, topic := range q.topics() {
 		if a := all.byTopic[topic]; a != nil {
-			if delete(a.members, q); len(a.members) == 0 {
+			delete(a.members, q)
+			if len(a.members) == 0 {
 				delete(all.byTopic, topic)
 			}
 		}

@@ -192,7 +192,8 @@ func (g *group) newJob(l *lane, offset int64) *job {
 
 func (g *group) schedule(j *job, deadline int64) {
 	g.touch()
-	if j.deadline = deadline; j.index < 0 {
+	j.deadline = deadline
+	if j.index < 0 {
 		heap.Push(&g.timeline, j)
 	} else {
 		heap.Fix(&g.timeline, j.index)
@@ -202,7 +203,8 @@ func (g *group) schedule(j *job, deadline int64) {
 // unschedule also ends the job's receipt.
 func (g *group) unschedule(j *job) {
 	g.touch()
-	if j.lease++; j.index >= 0 {
+	j.lease++
+	if j.index >= 0 {
 		heap.Remove(&g.timeline, j.index)
 	}
 }
@@ -216,7 +218,8 @@ func (g *group) release(j *job) {
 
 func (g *group) remove(j *job) {
 	g.unschedule(j)
-	if j.finished = true; j.lane.jobs[j.offset] == j {
+	j.finished = true
+	if j.lane.jobs[j.offset] == j {
 		delete(j.lane.jobs, j.offset)
 	}
 	for _, at := range j.former {

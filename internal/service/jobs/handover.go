@@ -33,7 +33,8 @@ func (s *Service) takeOver(ctx context.Context, g *group) error {
 	if ends == g.takenOver || !s.hasRetryTopic(g.Key) {
 		return nil
 	}
-	if g.stir(); s.surveying.Held() || s.queueOf(pulled) != nil {
+	g.stir()
+	if s.surveying.Held() || s.queueOf(pulled) != nil {
 		return nil
 	}
 	if at, ok := s.pulled.Load(g.Name); ok && (time.Since(at.(time.Time)) < pullGrace || !s.pulled.CompareAndDelete(g.Name, at)) {

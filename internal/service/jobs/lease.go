@@ -159,13 +159,15 @@ func (l Lease) ack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		overtakes := g.overtakes(j)
 		if !j.marked && len(j.points) == 0 && !overtakes {
-			if g.remove(j); len(g.spares) < maxSpares {
+			g.remove(j)
+			if len(g.spares) < maxSpares {
 				g.spares = append(g.spares, j)
 			}
 			return nil
 		}
 		e := g.newEdit()
-		if e.finish(j); overtakes {
+		e.finish(j)
+		if overtakes {
 			e.then(func() { j.lane.overtakers = append(j.lane.overtakers, j) })
 		}
 		err := e.commit(ctx)

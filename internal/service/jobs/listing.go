@@ -82,7 +82,8 @@ func (g *group) list(l Listing) {
 	} else {
 		err = g.enter(l)
 	}
-	if g.mu.Lock(); err == nil {
+	g.mu.Lock()
+	if err == nil {
 		g.listed = want
 	} else {
 		g.stir()
@@ -94,7 +95,8 @@ func (g *group) list(l Listing) {
 // later call could undo a deletion. It may release mu meanwhile.
 func (g *group) updateListing() {
 	l := g.listing()
-	if want := (listed{Listing: l}); l.Urgent || g.lister.Load() != nil {
+	want := (listed{Listing: l})
+	if l.Urgent || g.lister.Load() != nil {
 		g.list(l)
 	} else if want != g.listed {
 		g.listed = want

@@ -45,7 +45,8 @@ func (s *Service) mend(ctx context.Context, b *book, found *scan) error {
 		if err != nil {
 			return fmt.Errorf("recover the jobs of the lost record of topic %s at queue offset %d: %w", h.Topic, h.From, err)
 		}
-		if found.Mended = b.mended; !mended {
+		found.Mended = b.mended
+		if !mended {
 			waiting = append(waiting, h)
 		}
 	}
@@ -101,7 +102,8 @@ func (s *Service) mendHole(ctx context.Context, b *book, h pops.Hole) (bool, err
 	src := s.source()
 	loss, err := pops.Trace(ctx, src, h)
 	first, end := src.Bounds(h.Topic, h.ID)
-	if src.Release(); err != nil {
+	src.Release()
+	if err != nil {
 		return false, err
 	}
 	// Beside a broken batch, a gap at either end needs its mark. Otherwise a later opening would take the jobs that have ended since for lost.
@@ -212,7 +214,8 @@ func (g *group) rewind(ctx context.Context, l *lane, back pops.Rewind) error {
 	}
 	e := g.newEdit()
 	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkOwed, Lane: l.LaneKey, Offset: back.End})
-	if e.then(func() { l.owed = max(l.owed, back.End) }); saved <= back.Offset {
+	e.then(func() { l.owed = max(l.owed, back.End) })
+	if saved <= back.Offset {
 		return e.commit(ctx)
 	}
 	e.setOffset(l, pops.MarkPassed, back.Offset)

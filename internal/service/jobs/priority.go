@@ -48,7 +48,8 @@ func FactorOf(g *config.Group) int32 {
 // ListedPriority returns the priority that the tables give to a group. With anyType, the topic need not have PriorityType.
 func (s *Service) ListedPriority(topic, group string, anyType bool) Priority {
 	found, err := s.setup.Get()
-	if s.complain(err); !anyType && found.types[topic] != PriorityType {
+	s.complain(err)
+	if !anyType && found.types[topic] != PriorityType {
 		return Priority{}
 	}
 	factors, err := s.factors.Get()

@@ -107,7 +107,8 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		for _, l := range failed {
 			l.Undo() // the next round reads the message again, and reports the failure
 		}
-		if g.Gate.Return(g.Name, granted-len(r.got)); len(r.got) > 0 {
+		g.Gate.Return(g.Name, granted-len(r.got))
+		if len(r.got) > 0 {
 			q.wake() // there may be more
 			return r.got, nil
 		}
@@ -157,14 +158,18 @@ func (r *round) run(ctx context.Context, q *Queue) error {
 		return nil
 	}
 	if r.AttemptID != "" && r.ordered() {
-		if r.repeat(); len(r.got) > 0 {
+		r.repeat()
+		if len(r.got) > 0 {
 			return nil
 		}
 	}
 	if r.lot < r.Priority.Factor && !r.ordered() {
 		r.collectByPriority()
-	} else if r.collect(); !r.full() && r.discover() {
+	} else {
 		r.collect()
+		if !r.full() && r.discover() {
+			r.collect()
+		}
 	}
 	if len(r.got) > 0 {
 		r.lot = nextLot(r.lot)
@@ -206,7 +211,8 @@ func (r *round) collect() {
 	retriesFirst := r.ordered() && r.hasRetries()
 	for n := len(r.lanes); n > 0 && !r.full(); n-- {
 		l := r.lanes[r.cursor]
-		if r.cursor++; r.cursor == len(r.lanes) {
+		r.cursor++
+		if r.cursor == len(r.lanes) {
 			r.cursor = 0
 		}
 		if retriesFirst && l.From == pops.FromTopic || !r.reads(l) || r.Runs && r.ordered() && !r.beginRun(l) {
@@ -218,7 +224,8 @@ func (r *round) collect() {
 }
 
 func (r *round) takeFrom(l *lane) {
-	if r.takeReady(l); l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory
+	r.takeReady(l)
+	if l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory
 		r.takeNew(l)
 	}
 }
@@ -351,7 +358,8 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 
 // handOut starts the next attempt of a job, or makes an exhausted job due.
 func (r *round) handOut(j *job, d *Delivery, count bool) {
-	if j.since, j.issued, j.renewal = r.now, r.now, nil; r.exhausted(j) && !j.unfit {
+	j.since, j.issued, j.renewal = r.now, r.now, nil
+	if r.exhausted(j) && !j.unfit {
 		r.schedule(j, r.now)
 		r.skips, r.again = r.skips+1, true
 		return
@@ -394,7 +402,8 @@ func (r *round) announce(ctx context.Context) {
 		return
 	}
 	e := g.newEdit()
-	if e.marks = limits; len(limits) > 0 {
+	e.marks = limits
+	if len(limits) > 0 {
 		g.pauses++ // other receivers rely on the limits
 		defer g.resume()
 	}

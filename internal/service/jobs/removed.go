@@ -82,7 +82,8 @@ func whilePaused(ctx context.Context, groups []*group, remove func() error) erro
 		before := g.Removals.DeletedAt(g.Topic)
 		g.mu.Unlock()
 		err := whilePaused(ctx, groups[1:], remove)
-		if g.mu.Lock(); g.Removals.DeletedAt(g.Topic) != before {
+		g.mu.Lock()
+		if g.Removals.DeletedAt(g.Topic) != before {
 			g.startOver()
 		}
 		return err
@@ -99,7 +100,8 @@ func (g *group) startOver() {
 		g.seek(l, g.storedOffset(l))
 		clear(l.done)
 	}
-	if g.unclean, g.announcedAt, g.outdated = false, -1, true; g.queue != nil {
+	g.unclean, g.announcedAt, g.outdated = false, -1, true
+	if g.queue != nil {
 		g.queue.resets.Clear()
 	}
 }
@@ -108,7 +110,8 @@ func (g *group) startOver() {
 // acknowledgement.
 func (g *group) abandon(j *job) {
 	j.removed = g.isRemoved(j)
-	if g.remove(j); len(j.points) > 0 {
+	g.remove(j)
+	if len(j.points) > 0 {
 		j.physical, j.finished = -1, false
 		g.schedule(j, 0)
 	}

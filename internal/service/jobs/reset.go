@@ -27,7 +27,8 @@ func (s *Service) Reset(ctx context.Context, k pops.Key, r *backlog.Reset, store
 			targets[m.ID] = m.To
 		}
 		j.edit(k).recordFinishedRetries()
-		if j.edit(k).then(stored); s.queueOf(k) != nil {
+		j.edit(k).then(stored)
+		if s.queueOf(k) != nil {
 			err = s.checkOffsetsInLog(k.Topic, targets)
 		}
 		for ended = 0; ended < len(work) && err == nil; ended++ {
@@ -93,7 +94,8 @@ func (e *edit) moveLane(m backlog.Move) {
 		case m.Skips || at >= m.To:
 			e.drop(j)
 		default:
-			if kept = append(kept, j); g.staysInPlace(j) {
+			kept = append(kept, j)
+			if g.staysInPlace(j) {
 				saved = min(saved, at)
 			}
 		}

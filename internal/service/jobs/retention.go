@@ -67,13 +67,15 @@ func debtOf(groups map[pops.Key]*group) (all, fixed debt) {
 					continue
 				}
 				u := consumequeue.Unit{PhysicalOffset: j.physical, Size: j.size}
-				if all.jobs = append(all.jobs, u); !g.canMove(j, now) {
+				all.jobs = append(all.jobs, u)
+				if !g.canMove(j, now) {
 					fixed.jobs = append(fixed.jobs, u)
 				}
 			}
 			if l.owesUnread() {
 				c := g.unreadCopies(l)
-				if all.retries = append(all.retries, c); g.ordered() || l.From == pops.FromTopic {
+				all.retries = append(all.retries, c)
+				if g.ordered() || l.From == pops.FromTopic {
 					fixed.retries = append(fixed.retries, c)
 				}
 			}
@@ -99,7 +101,8 @@ func (g *group) unreadCopies(l *lane) unreadCopies {
 	if g.queue == nil {
 		c.from = g.storedOffset(l)
 	}
-	if c.from = max(c.from, l.Ended, g.Removals.Floor(c.queue)); g.forgotten() {
+	c.from = max(c.from, l.Ended, g.Removals.Floor(c.queue))
+	if g.forgotten() {
 		c.queue = nil
 	}
 	for at := range l.jobs {
@@ -156,7 +159,8 @@ func (d debt) count(from, to int64, owed *service.Owed) error {
 // In the background they move on only after deletion has used the last move. Something else may keep the oldest segment, and
 // each run would then add another copy to the log.
 func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func()) {
-	if s.fence.Store(d.Before); d.MayMove && !s.Hold {
+	s.fence.Store(d.Before)
+	if d.MayMove && !s.Hold {
 		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, d) }))
 	}
 	s.dropFinished(ctx)
@@ -185,7 +189,8 @@ func (s *Service) stopsAtFence(physical int64) bool {
 }
 
 func (s *Service) unfence() {
-	if s.fence.Store(0); !s.fenced.Swap(false) {
+	s.fence.Store(0)
+	if !s.fenced.Swap(false) {
 		return
 	}
 	for _, q := range s.queues.Range {
@@ -279,7 +284,8 @@ func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 	}
 	now, reach := g.store.Now(), map[*lane]int64{}
 	for _, l := range g.lanes {
-		if reach[l] = g.reach(l, before); l.From == pops.FromTopic || !l.IsRead() || g.ordered() {
+		reach[l] = g.reach(l, before)
+		if l.From == pops.FromTopic || !l.IsRead() || g.ordered() {
 			continue
 		}
 		unread := g.unreadCopies(l)
@@ -320,7 +326,8 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 	copies := map[*job]*job{}
 	err := g.editEach(ctx, jobs, func(e *edit, j *job) {
 		var read Stored
-		if n := len(e.jobs); g.readJob(j, &read) == nil && e.addRetryCopy(j, &read, pops.ParkingQueue, max(0, j.attempt()-1)) == nil {
+		n := len(e.jobs)
+		if g.readJob(j, &read) == nil && e.addRetryCopy(j, &read, pops.ParkingQueue, max(0, j.attempt()-1)) == nil {
 			e.claim(j, func() {
 				results, _ := e.draft.Stored()
 				c := *j

@@ -51,7 +51,8 @@ func (s *Service) mergeRetries(ctx context.Context, g *group) error {
 	if !g.unmerged {
 		return nil
 	}
-	if g.stir(); s.surveying.Held() {
+	g.stir()
+	if s.surveying.Held() {
 		return nil
 	}
 	err := s.jointly(ctx, []pops.Key{g.Key}, reserve.Owed, func(j *joint) error {

@@ -34,7 +34,8 @@ func (s *Service) withCopies(ctx context.Context, f func(source) error) error {
 	return s.surveying.Do(ctx, func() error {
 		src := s.source()
 		defer src.Release()
-		if start, _ := s.store.Reader().Bounds(); s.restored.Swap(false) {
+		start, _ := s.store.Reader().Bounds()
+		if s.restored.Swap(false) {
 			s.copies = backlog.Copies{}
 		} else if start != s.surveyedFrom {
 			s.copies.Forget(src)
@@ -83,7 +84,8 @@ func (v *Survey) View(ctx context.Context, k pops.Key) (*backlog.View, error) {
 			continue
 		}
 		err := g.exclusively(ctx, func() error {
-			if g.describe(view.Jobs); part == k {
+			g.describe(view.Jobs)
+			if part == k {
 				_, view.End = g.store.Reader().Bounds()
 			}
 			return nil

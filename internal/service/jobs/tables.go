@@ -148,7 +148,8 @@ func (g *group) updateOrders(orders revive.Orders) bool {
 			queues[id] = o
 		}
 	}
-	if orders[key] = queues; len(queues) == 0 {
+	orders[key] = queues
+	if len(queues) == 0 {
 		delete(orders, key)
 	}
 	return true

@@ -112,7 +112,8 @@ func (u *upkeep) takeTick() bool {
 func (u *upkeep) pause(b *book) time.Duration {
 	active, deadline := u.agenda.next()
 	unfinished := u.failed || u.unsaved || u.hasUnentered() || u.mayWrite() && !b.isEmpty() && (u.outdated || u.unswept.Load() || u.unmended.Load())
-	switch u.slept = !active && !unfinished; {
+	u.slept = !active && !unfinished
+	switch {
 	case active, deadline != never && (unfinished || !u.RealClock):
 		return pollEvery
 	case deadline != never:
@@ -141,7 +142,8 @@ func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
 			return cmp.Or(g.flush(ctx, false), g.renew(ctx))
 		}), u.takeOver(ctx, g))
 	}
-	if u.complain(err); err != nil {
+	u.complain(err)
+	if err != nil {
 		g.stir()
 	} else if quiet {
 		u.agenda.rest(g, g.firstDeadline())
@@ -378,7 +380,8 @@ func (g *group) validMarks() (marks []pops.Mark) {
 			marks = append(marks, pops.Mark{Kind: pops.MarkOwed, Lane: l.LaneKey, Offset: l.owed})
 		}
 		marks = append(marks, l.Marks(g.source(), g.Lane(l.From, l.ID))...)
-		if first, _ := g.store.Reader().QueueBounds(l.topic, l.ID); g.Key == g.Scheduled() { // no offset passes these
+		first, _ := g.store.Reader().QueueBounds(l.topic, l.ID)
+		if g.Key == g.Scheduled() { // no offset passes these
 			l.dropDoneBefore(first)
 		}
 		for _, at := range slices.Sorted(maps.Keys(l.done)) {

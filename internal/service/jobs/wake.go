@@ -14,7 +14,8 @@ func (q *Queue) watch(term context.Context, topic string, id int32) {
 		_, end := store.Visible(store.Reader().Queue(topic, id))
 		q.wake()
 		store.WaitQueue(ctx, topic, id, end)
-		if asleep := q.asleep.Listen(); q.sleepers.Load() == 0 {
+		asleep := q.asleep.Listen()
+		if q.sleepers.Load() == 0 {
 			select {
 			case <-asleep:
 			case <-ctx.Done():

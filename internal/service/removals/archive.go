@@ -38,7 +38,8 @@ func (k *Service) EndsWithDeletion(q *consumequeue.Queue, end int64) bool {
 
 // served is bounds with the archive of the queue.
 func (k *Service) served(q *consumequeue.Queue) (first, end int64) {
-	if first, end = k.bounds(q); k.opts.Widen == nil {
+	first, end = k.bounds(q)
+	if k.opts.Widen == nil {
 		return first, end
 	}
 	return k.opts.Widen(q, first, end)

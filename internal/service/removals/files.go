@@ -24,7 +24,8 @@ func (k *Service) load() (*catalog.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k.cached = table.Last; !cached && !k.opts.ReadOnly { // a cache of cut records would pass for valid once retention has passed it
+	k.cached = table.Last
+	if !cached && !k.opts.ReadOnly { // a cache of cut records would pass for valid once retention has passed it
 		err = k.removeCache()
 	}
 	if k.unsaved && table.Last.At < start {

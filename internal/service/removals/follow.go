@@ -28,7 +28,8 @@ type readUnit func(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commi
 // Open reads the files and the log after recovery. It returns a text for each kind of loss that it has found.
 func (k *Service) Open() (warnings []string, err error) {
 	_, end := k.store.Reader().Bounds()
-	if k.upTo = k.store.Reader().Dispatched(); k.opts.ReadOnly {
+	k.upTo = k.store.Reader().Dispatched()
+	if k.opts.ReadOnly {
 		k.upTo = end // the queues also serve what follows damage
 	}
 	missed, err := k.reload()
@@ -83,7 +84,8 @@ func (k *Service) reload() (missed int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if first, _ := k.store.Reader().QueueBounds(names.CatalogTopic, 0); table.Last.Next > 0 {
+	first, _ := k.store.Reader().QueueBounds(names.CatalogTopic, 0)
+	if table.Last.Next > 0 {
 		missed = max(0, first-table.Last.Next)
 	}
 	p, err := k.advance(table, k.upTo, k.store.Reader().ReadUnit)
@@ -229,7 +231,8 @@ func (k *Service) raiseFloors(entries []catalog.Entry) (err error) {
 		k.floors[q], err = max(k.floors[q], floor), cmp.Or(err, failure, k.raiseArchiveFloor(q, e))
 	}
 	for _, e := range entries {
-		switch rd := k.store.Reader(); e.Kind {
+		rd := k.store.Reader()
+		switch e.Kind {
 		case catalog.Trim:
 			if q := rd.Queue(e.Name, e.QueueID); q != nil {
 				raise(q, &e)
@@ -277,7 +280,8 @@ func (k *Service) Restart(q *consumequeue.Queue) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.archived, q)
-	if delete(k.floors, q); q == k.queue() {
+	delete(k.floors, q)
+	if q == k.queue() {
 		k.next = 0
 	}
 }

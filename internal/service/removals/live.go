@@ -135,7 +135,8 @@ func (k *Service) TrimAged(ctx context.Context, ageOf func(topic string) time.Du
 			if failure == nil && before > first {
 				before, failure = k.opts.OffsetAt(q, young, first, min(end, limit(q)))
 			}
-			if err = cmp.Or(err, failure); failure == nil && before > first {
+			err = cmp.Or(err, failure)
+			if failure == nil && before > first {
 				trims = append(trims, catalog.Entry{Kind: catalog.Trim, Name: topic, QueueID: q.ID(), Before: before})
 			}
 		}

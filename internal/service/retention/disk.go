@@ -90,7 +90,8 @@ func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	known := r.ages
 	r.ages = reader.NewSegmentAges(log, r.files.Queues) // it may still grow, so its age must not be remembered
 	due := run.due(log.Queue().Segments()[0], log.SegmentSize())
-	if r.ages = known; due == service.NotDue || due != service.Aged && end-start < log.SegmentSize() {
+	r.ages = known
+	if due == service.NotDue || due != service.Aged && end-start < log.SegmentSize() {
 		return nil
 	}
 	return r.store.LeaveSegment(ctx, start)

@@ -14,7 +14,8 @@ import (
 // SetIdle changes an entry of Idle; 0 removes it. The caller holds the turn.
 func (r *Retainer) SetIdle(key string, next int64) {
 	r.idleUnsaved = true
-	if r.Idle[key] = next; next == 0 {
+	r.Idle[key] = next
+	if next == 0 {
 		delete(r.Idle, key)
 	}
 }

@@ -170,7 +170,8 @@ func (r *Retainer) Run(ctx context.Context) {
 		case <-r.Size.Exceeded:
 			err = r.shrink(ctx)
 		case <-filled:
-			if err = r.relieve(ctx); r.isFull() { // a move that has failed would signal it again at once
+			err = r.relieve(ctx)
+			if r.isFull() { // a move that has failed would signal it again at once
 				filled, retry = nil, time.After(min(r.Rules().Every, time.Second))
 			}
 		case <-retry:
@@ -247,7 +248,8 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 		return max(due, service.Forced.When(o.Force && due != service.NotDue))
 	}
 	r.measure(true)
-	if r.keepUnconsumed(run); o.DryRun {
+	r.keepUnconsumed(run)
+	if o.DryRun {
 		r.addDead(run)
 		err := r.preview(ctx, run, &run.Result)
 		return run.Result, err
@@ -255,7 +257,8 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	err := r.store.TrimAged(ctx)
 	r.addDead(run)
 	err = cmp.Or(r.expire(ctx, run), err)
-	if r.applyRefuseRatio(); r.Rules().MaxDisk > 0 {
+	r.applyRefuseRatio()
+	if r.Rules().MaxDisk > 0 {
 		r.ArmSizeWatch(true)
 	}
 	return run.Result, err
@@ -266,7 +269,8 @@ func (r *Retainer) ExpireAgreed(ctx context.Context, before int64) error {
 	r.Lock()
 	defer r.Unlock()
 	run := r.newRound(func(f mappedfile.SegmentInfo, _ int64) service.Urgency { return service.TooBig.When(f.Start < before) })
-	if run.agreed = true; r.watchesSize() || r.Rules().MaxDisk > 0 {
+	run.agreed = true
+	if r.watchesSize() || r.Rules().MaxDisk > 0 {
 		run.files = 0 // a follower must keep up with its leader
 	}
 	return r.expire(ctx, run)

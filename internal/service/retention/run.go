@@ -100,7 +100,8 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 	var debts *debts
 	var dueEnd int64
 	limit := run.files - len(run.Files)
-	if run.tight = 0; len(files) > 0 && r.isFull() {
+	run.tight = 0
+	if len(files) > 0 && r.isFull() {
 		run.tight = files[0].Start + r.files.Log.SegmentSize()
 	}
 	for n, f := range files[:max(0, len(files)-1)] {
@@ -117,7 +118,8 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 			run.rolls = !run.frugal && (run.asked || due == service.Forced || due == service.Dead && r.lacksRoom() || r.mayRoll(f))
 			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
 			defer endRun()
-			if debts = all; err != nil {
+			debts = all
+			if err != nil {
 				return err
 			}
 		}
@@ -178,7 +180,8 @@ func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, d service.Deletion, owed service.Owed) (err error) {
 		switch {
 		case !later:
-			if err = r.syncDerived(ctx); run.unconsumed != nil {
+			err = r.syncDerived(ctx)
+			if run.unconsumed != nil {
 				run.unconsumed() // while the messages are there
 			}
 		case r.Rules().Interval == 0 && r.tooLong() || r.overBudget():
@@ -191,7 +194,8 @@ func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 		}
 		d.Later, later = later, true
 		names, err := r.drop(ctx, d)
-		if r.recordDeleted(run, names, f.Length); len(names) > 0 {
+		r.recordDeleted(run, names, f.Length)
+		if len(names) > 0 {
 			run.Dropped.Add(owed)
 		} else if err == nil {
 			err = errStopDeleting // the log ends there

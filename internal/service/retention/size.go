@@ -82,7 +82,8 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	}
 	// Only dispatched segments can be deleted. A stalled dispatch must not prevent making room.
 	last := r.lastSegment()
-	if _ = r.engine.Dispatch.WaitAllowed(ctx, last); ctx.Err() != nil {
+	_ = r.engine.Dispatch.WaitAllowed(ctx, last)
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	r.Lock()
@@ -123,7 +124,8 @@ func (r *Retainer) lastSegment() int64 {
 func (r *Retainer) awaitTidying(ctx context.Context) {
 	const step, longest = 10 * time.Millisecond, 5 * time.Second
 	for waited := time.Duration(0); waited < longest && r.store.IsTidying(); waited += step {
-		if r.store.Tidy(); r.pause(ctx, step) != nil {
+		r.store.Tidy()
+		if r.pause(ctx, step) != nil {
 			return
 		}
 	}

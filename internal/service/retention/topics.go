@@ -26,7 +26,8 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 	run := &expiry{files: r.Rules().FilesPerRound, pause: r.Rules().Interval, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }}
 	var err error
 	if !r.addDead(run) {
-		if err = r.moveLeftovers(ctx); !r.addSpent(run) {
+		err = r.moveLeftovers(ctx)
+		if !r.addSpent(run) {
 			return err
 		}
 	}

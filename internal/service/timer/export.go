@@ -78,7 +78,8 @@ func (s *Service) export(ctx context.Context) error {
 		mark.period, mark.set = s.store.Now()/exportLasts, true
 		if mark != s.exported && !s.needsForeignFiles() {
 			// Timers without a done list wait again if damage takes the deletion of their topic, so the old cache stays.
-			if state, cached = s.state(ctx), len(s.dropped) == 0; cached {
+			state, cached = s.state(ctx), len(s.dropped) == 0
+			if cached {
 				cacheErr = s.writeCache()
 			}
 		}

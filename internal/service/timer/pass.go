@@ -50,7 +50,8 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 		return err
 	}
 	p.draft.Hurry()
-	if p.draft.MayUse(reserve.Owed); p.moving {
+	p.draft.MayUse(reserve.Owed)
+	if p.moving {
 		p.draft.MayUse(reserve.Freeing)
 	}
 	err := p.draft.Commit(ctx)

@@ -19,7 +19,8 @@ func (s *Service) Debt(service.Deletion) (service.Debt, error) {
 	var waiting timerindex.Set
 	delivered := int64(0) // ms
 	err := s.updateSwept(context.Background(), func() error {
-		if waiting = s.index.Waiting(timerindex.Any); s.lacksProgress() {
+		waiting = s.index.Waiting(timerindex.Any)
+		if s.lacksProgress() {
 			delivered = s.store.Now()
 		}
 		return nil

@@ -39,7 +39,8 @@ func WishOf(p message.Properties, now int64) (Wish, error) {
 			continue
 		}
 		due, err := strconv.ParseInt(text, 10, 64)
-		switch delay := min(max(due, 0), MaxDelay+1); {
+		delay := min(max(due, 0), MaxDelay+1)
+		switch {
 		case err != nil:
 			return Wish{}, &commitlog.LimitError{What: "property " + name, Text: fmt.Sprintf("%.40q is not a number", text)}
 		case name == message.PropertyTimerDeliverMillis:

@@ -71,7 +71,8 @@ func Debt(rd *reader.Reader, offsets []int64) service.Debt {
 				continue
 			}
 			_, v, err := rd.Read(at)
-			if v.Release(); err == nil || errors.Is(err, reader.ErrNotMended) {
+			v.Release()
+			if err == nil || errors.Is(err, reader.ErrNotMended) {
 				n.Transactions++
 			} else if !reader.IsGone(err) {
 				return err

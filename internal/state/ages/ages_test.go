@@ -197,7 +197,8 @@ func TestPartsAreLeftOutOnlyIfNoClockWasWrong(t *testing.T) {
 func TestAnErrorEndsASearch(t *testing.T) {
 	for good := range 20 {
 		_, err := ages.Since(500, now).First(func(from, _ int64) (int64, int64, error) {
-			if good--; good == -1 {
+			good--
+			if good == -1 {
 				return 0, 0, io.ErrUnexpectedEOF
 			}
 			return from, from, nil

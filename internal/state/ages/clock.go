@@ -55,7 +55,8 @@ func (c Clock) Believed(s Series, end int64) Series {
 			if err != nil {
 				return to, 0, err
 			}
-			if since, next = at, (point{found, time}); found == end {
+			since, next = at, (point{found, time})
+			if found == end {
 				next.time = c.now
 			}
 		}

@@ -16,7 +16,8 @@ func Younger(age, now int64) Search { return Search{At(now), now - age + 1, thor
 // because then the clock may be the one that is wrong. So do times before 1980: they cannot end a search too early.
 func Since(time, now int64) Search {
 	c := At(now)
-	if c.from = math.MinInt64; time > c.to {
+	c.from = math.MinInt64
+	if time > c.to {
 		c.to = math.MaxInt64
 	}
 	return Search{c, time, quick}

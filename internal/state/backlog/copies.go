@@ -98,7 +98,8 @@ func ownerOf(r *commitlog.Record, q windowKey) (k pops.Key, ok bool) {
 	topic, group := q.Topic, q.group
 	if topic == names.ScheduleTopic {
 		place, ok := pops.ScheduledRetry(r)
-		if group = place.Name; !ok {
+		group = place.Name
+		if !ok {
 			return k, false
 		}
 	} else if strings.HasPrefix(topic, names.RetryPrefix) && (pops.IsParked(r) || !origin.IsFor(group, topic, message.Properties(r.Properties))) {

@@ -61,12 +61,14 @@ func (v *View) Sum(k pops.Key, spans []Span, work []Work) (s Sum) {
 		s.Queues, s.Unread = append(s.Queues, q), s.Unread+q.Unread
 	}
 	for _, w := range work {
-		if s.add(w.Stage); w.IsCopy() {
+		s.add(w.Stage)
+		if w.IsCopy() {
 			s.OldestCopy = min(cmp.Or(s.OldestCopy, w.Original.StoreTime), w.Original.StoreTime)
 		}
 		if i, found := slices.BinarySearchFunc(spans, w.Original.QueueID, func(q Span, id int32) int { return cmp.Compare(q.ID, id) }); found {
 			q := &s.Queues[i]
-			if q.add(w.Stage); w.Original.Offset >= q.First {
+			q.add(w.Stage)
+			if w.Original.Offset >= q.First {
 				q.Unfinished = min(q.Unfinished, w.Original.Offset)
 			}
 		} else if len(spans) > 0 {

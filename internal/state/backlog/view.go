@@ -110,7 +110,8 @@ func (v *View) workOf(l *pops.Lane, j *pops.Job) (Work, error) {
 		return w, nil
 	}
 	r, err := state.Intact(v, l.StoredTopic(), l.ID, j.Offset)
-	if w.Original = (Original{-1, -1, j.Since}); r != nil {
+	w.Original = (Original{-1, -1, j.Since})
+	if r != nil {
 		w.Original = OriginalOf(r)
 	}
 	return w, err

@@ -41,7 +41,8 @@ func (g *Gate) HideUpTo(offset int64) { g.lastHead.Store(offset - 1) }
 
 // Cut forgets the records from a physical offset on.
 func (g *Gate) Cut(offset int64) {
-	if g.awaited = (Span{}); g.current.End > offset {
+	g.awaited = (Span{})
+	if g.current.End > offset {
 		g.current = Span{}
 	}
 	g.lastHead.Store(min(offset-1, g.lastHead.Load()))
@@ -89,7 +90,8 @@ func (g *Gate) Pass(offset int64) error {
 		}
 	}
 	before := g.current
-	if g.current = g.admitted; g.OnPass != nil {
+	g.current = g.admitted
+	if g.OnPass != nil {
 		if err := g.OnPass(g.Settled(offset)); err != nil {
 			g.current = before
 			return err
@@ -121,7 +123,8 @@ func (g *Gate) Bounds(q *consumequeue.Queue) (first, end int64) {
 		return 0, 0
 	}
 	horizon := g.Horizon()
-	if first, end = q.Bounds(); g.lastHead.Load() < horizon {
+	first, end = q.Bounds()
+	if g.lastHead.Load() < horizon {
 		return first, end
 	}
 	return g.BoundsAt(q, g.Horizon()) // the old horizon could hide a plain message that a reader has seen
@@ -129,7 +132,8 @@ func (g *Gate) Bounds(q *consumequeue.Queue) (first, end int64) {
 
 // BoundsAt is Bounds for a reader who compares several queues at one horizon.
 func (g *Gate) BoundsAt(q *consumequeue.Queue, horizon int64) (first, end int64) {
-	if first, end = q.Bounds(); g.lastHead.Load() < horizon || q.MaxPhysical() <= horizon {
+	first, end = q.Bounds()
+	if g.lastHead.Load() < horizon || q.MaxPhysical() <= horizon {
 		return first, end
 	}
 	if hidden, err := q.MinFor(horizon); err == nil { // else the read reports the error

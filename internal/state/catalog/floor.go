@@ -46,7 +46,8 @@ func (f *ArchiveFloor) Raise(q Queue, e Entry, logStart int64) error {
 	if _, end := q.Bounds(); e.Kind == Trim && (before == end || before > e.Before) {
 		before = e.Before
 	}
-	if f.Last = max(f.Last, e.At); before > f.Before {
+	f.Last = max(f.Last, e.At)
+	if before > f.Before {
 		f.Before, f.By = before, e
 	}
 	return nil

@@ -64,7 +64,8 @@ func (t *Table) add(e Entry) {
 		t.trims[names.Queue{Topic: e.Name, ID: e.QueueID}] = e
 	case DeleteTopic:
 		t.deleted[e.Name] = e.At
-		if delete(t.described, e.Name); e.Value != "" {
+		delete(t.described, e.Name)
+		if e.Value != "" {
 			t.described[e.Name] = e.Value
 		}
 	case SetValue:
@@ -134,7 +135,8 @@ func (t *Table) RemovalOf(r *commitlog.Record) (Entry, bool) {
 	topic, origin := r.Topic, r.PhysicalOffset
 	if string(topic) == names.ScheduleTopic || string(topic) == names.TimerTopic {
 		timer, _ := timerindex.Parse(r)
-		if topic = timer.Topic; timer.Origin >= 0 && string(r.Topic) == names.TimerTopic {
+		topic = timer.Topic
+		if timer.Origin >= 0 && string(r.Topic) == names.TimerTopic {
 			origin = timer.Origin
 		}
 	}

@@ -63,7 +63,8 @@ func (p Policy) Equal(other Policy) bool {
 
 // After returns the policy for the text of the group's next table, and reports whether it has new topics. Those begin at logStart.
 func (p Policy) After(text []byte, logStart int64) (next Policy, grown bool, _ error) {
-	if next.Sizes = p.Sizes; !bytes.Contains(text, []byte(compactlog.PolicyCompaction)) { // the table may be large
+	next.Sizes = p.Sizes
+	if !bytes.Contains(text, []byte(compactlog.PolicyCompaction)) { // the table may be large
 		return next, false, nil
 	}
 	var table config.Topics
@@ -73,7 +74,8 @@ func (p Policy) After(text []byte, logStart int64) (next Policy, grown bool, _ e
 	next.Topics = map[string]int64{}
 	for _, name := range In(&table) {
 		from, known := p.Topics[name]
-		if next.Topics[name] = from; !known {
+		next.Topics[name] = from
+		if !known {
 			next.Topics[name], grown = logStart, true
 		}
 	}

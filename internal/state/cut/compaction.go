@@ -42,7 +42,8 @@ func (p *Plan) planDeletions(context.Context) error {
 				continue
 			}
 			a, err := p.archiveOf(compactlog.Name{Topic: e.Name, QueueID: e.QueueID}, 0, 0, func(int64) int64 { return 0 })
-			if p.addGone(a.Gone); err != nil {
+			p.addGone(a.Gone)
+			if err != nil {
 				return err
 			}
 		}

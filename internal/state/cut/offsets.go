@@ -75,7 +75,8 @@ func (p *Plan) restarts(kept []batchlog.Offset) (all []batchlog.Offset) {
 		}
 	}
 	for _, at := range p.pops.Passed() {
-		if readable[at]--; readable[at] < 0 && !hasBatch[at.GroupLane] {
+		readable[at]--
+		if readable[at] < 0 && !hasBatch[at.GroupLane] {
 			all = append(all, batchlog.Offset{Topic: at.StoredTopic(), Group: at.Name, QueueID: at.ID})
 		}
 	}

@@ -65,7 +65,8 @@ func New(ctx context.Context, req Request) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.unreadable += damaged; damaged > 0 {
+	p.unreadable += damaged
+	if damaged > 0 {
 		p.addCachedRemovals()
 	}
 	if p.Queues == nil {
@@ -132,7 +133,8 @@ func (p *Plan) planDelays(ctx context.Context) (err error) {
 
 func (p *Plan) planTransactions(context.Context) (err error) {
 	var copies int
-	if p.half, copies, err = p.halves.Lowest(p.Queues, p.At); p.unreadable > 0 {
+	p.half, copies, err = p.halves.Lowest(p.Queues, p.At)
+	if p.unreadable > 0 {
 		p.half = 0 // the damaged part may end any transaction
 	}
 	if p.commits > 0 {

@@ -69,7 +69,8 @@ func (s *scannedQueues) add(r *commitlog.Record) {
 	if r.QueueOffset < q.end && !stays { // left over from a cut by RocketMQ
 		return
 	}
-	if q.end = r.QueueOffset + 1; stays {
+	q.end = r.QueueOffset + 1
+	if stays {
 		q.kept = q.end
 	}
 	if names.ReadByStore(string(r.Topic)) {

@@ -143,7 +143,8 @@ func CatchUp(src state.Source, walk state.Walk, from, to int64, tables *progress
 		if err := c.takeForFinished(src, &l); err != nil {
 			return changed, err
 		}
-		if first, _ := l.bounds(src); len(l.Except) == 0 {
+		first, _ := l.bounds(src)
+		if len(l.Except) == 0 {
 			l.Next = max(l.Next, first)
 		}
 		if err := c.takeForWaiting(src, &l, func(at int64) { l.finish(at); found = true }); err != nil {

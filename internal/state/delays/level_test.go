@@ -26,7 +26,8 @@ func TestALevelIsASetOfWaitingOffsets(t *testing.T) {
 		}
 		first := int64(-1)
 		for at := range int64(size + 1) {
-			if require.Equal(t, !finished[at], l.Waits(at), "%d in %v", at, l); first < 0 && !finished[at] {
+			require.Equal(t, !finished[at], l.Waits(at), "%d in %v", at, l)
+			if first < 0 && !finished[at] {
 				first = at
 			}
 		}

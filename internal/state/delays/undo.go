@@ -42,7 +42,8 @@ func (u *Undo) Add(r *commitlog.Record) {
 	if u.copies == nil {
 		u.copies = map[int]*copies{}
 	}
-	if collect(u.copies, r); string(r.Topic) == names.ScheduleTopic {
+	collect(u.copies, r)
+	if string(r.Topic) == names.ScheduleTopic {
 		u.originals = append(u.originals, original{int(r.QueueID) + 1, r.QueueOffset, r.PhysicalOffset, identityOf(r)})
 	}
 }
@@ -111,7 +112,8 @@ func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
 				room -= least
 			}
 		}
-		if stays = stays || !owed; owed {
+		stays = stays || !owed
+		if owed {
 			l.reopen(at)
 		}
 	}

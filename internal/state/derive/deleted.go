@@ -181,7 +181,8 @@ func (d *Deletions) Limit(start, end int64) (changed bool) {
 	for topic, queues := range d.file.Queues {
 		for id, b := range queues {
 			expired := fit(&b)
-			if queues[id] = b; expired {
+			queues[id] = b
+			if expired {
 				delete(queues, id)
 			}
 		}

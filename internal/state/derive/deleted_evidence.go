@@ -63,7 +63,8 @@ func (t *takeover) keepQueued(fsys mappedfile.FS) (found, readable bool) {
 			return false, false
 		}
 		for _, e := range entries {
-			if found = true; !t.Kept[e.Name()] && mayHaveFiles(fsys, path.Join(root, e.Name())) {
+			found = true
+			if !t.Kept[e.Name()] && mayHaveFiles(fsys, path.Join(root, e.Name())) {
 				t.Kept[e.Name()] = true
 			}
 		}

@@ -151,7 +151,8 @@ func TestDerivingDoesNotAllocate(t *testing.T) {
 		if u, k := deriver.Keys(&r); len(u) != 1 || len(k) != 3 {
 			t.Error("wrong keys")
 		}
-		if deriver.Derive(&r, &x); !x.Queued || len(x.Unique) != 1 || len(x.Keys) != 3 {
+		deriver.Derive(&r, &x)
+		if !x.Queued || len(x.Unique) != 1 || len(x.Keys) != 3 {
 			t.Error("wrong keys")
 		}
 	}))

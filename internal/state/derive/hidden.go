@@ -25,7 +25,8 @@ func (h *Hidden) Add(r *commitlog.Record, lastTime int64) bool {
 	if ages.Earlier(r.StoreTimestamp, lastTime) {
 		return false
 	}
-	if h.Records++; !r.SysFlag.Queued() {
+	h.Records++
+	if !r.SysFlag.Queued() {
 		return true
 	}
 	k := names.Queue{Topic: string(r.Topic), ID: r.QueueID}

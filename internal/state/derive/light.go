@@ -83,7 +83,8 @@ func appendLightQueues(b, list []byte, r *commitlog.Record) (_ []byte, n int) {
 		if !names.ValidLight(text(name)) || IsOwn(r, text(name), 0) || listed(b[start:], name) {
 			continue
 		}
-		if n++; n > 1 {
+		n++
+		if n > 1 {
 			b = append(b, ',')
 		}
 		b = append(b, name...)

@@ -24,7 +24,8 @@ func (s Size) EndsBeforeLog(fsys mappedfile.FS) bool {
 	}
 	last := make([]byte, unit) // each kind begins with the physical offset and the size of its record
 	_, err = f.ReadAt(last, s.Bytes-unit)
-	if _ = f.Close(); err != nil || mappedfile.AllZero(last) {
+	_ = f.Close()
+	if err != nil || mappedfile.AllZero(last) {
 		return false
 	}
 	from := int64(binary.BigEndian.Uint64(last)) + int64(binary.BigEndian.Uint32(last[8:]))

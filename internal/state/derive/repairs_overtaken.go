@@ -103,7 +103,8 @@ func ReadPadded(fsys mappedfile.FS, name string, b []byte, off int64) error {
 		return err
 	}
 	n, err := f.ReadAt(b, off)
-	if clear(b[n:]); errors.Is(err, io.EOF) {
+	clear(b[n:])
+	if errors.Is(err, io.EOF) {
 		err = nil
 	}
 	return errors.Join(err, f.Close())

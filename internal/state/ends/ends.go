@@ -124,7 +124,8 @@ func (e *Evidence) Raise(table *consumequeue.Table, mayHaveLost bool) (moved []*
 // Set makes a queue continue at next, or after its last unit if that is later. Nobody may put meanwhile.
 func Set(q *consumequeue.Queue, next int64) {
 	_, end := q.Bounds()
-	if q.SetNext(max(end, next)); next <= end {
+	q.SetNext(max(end, next))
+	if next <= end {
 		next = 0 // a later cut may shorten the queue
 	}
 	q.Reserve(next)

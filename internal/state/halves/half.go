@@ -82,7 +82,8 @@ func (h *Half) describe(topic string, properties message.Properties, bodyCRC uin
 			}
 		}
 	}
-	if h.GroupHash = message.HashString(group); unique != "" {
+	h.GroupHash = message.HashString(group)
+	if unique != "" {
 		sum := strconv.AppendUint(make([]byte, 0, sumLength+1), 1<<32|uint64(bodyCRC), 16)[1:]
 		h.Key = string(sum) + topic + "\x02" + unique + "\x00" + group
 	} else {

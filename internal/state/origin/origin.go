@@ -133,7 +133,8 @@ func (s signs) follow(list []Pair, at Pair) []Pair {
 	before := len(list)
 	rest.owner, rest.splits = "", s.splits+1
 	for pair := range Splits(at.Topic) {
-		switch next := (Pair{cmp.Or(at.Group, pair.Group), pair.Topic}); {
+		next := (Pair{cmp.Or(at.Group, pair.Group), pair.Topic})
+		switch {
 		case !s.mayBePopped(pair):
 		case s.splits < maxSplits:
 			list = rest.follow(list, next)
@@ -145,7 +146,8 @@ func (s signs) follow(list []Pair, at Pair) []Pair {
 		return list
 	}
 	_, group, _ := strings.Cut(at.Topic[1:], "%")
-	if at.Group = cmp.Or(at.Group, group); s.first == "" {
+	at.Group = cmp.Or(at.Group, group)
+	if s.first == "" {
 		return append(list, at)
 	}
 	rest.first = ""

@@ -112,7 +112,8 @@ func (s *search) brokenBatches() (all []brokenBatch, _ error) {
 	}
 	for last := int64(0); at < end && err == nil; at++ { // last is where the previous batch ends
 		head, failure := state.Intact(s.log, headQueue.Topic, headQueue.ID, at)
-		if err = cmp.Or(failure, s.ctx.Err()); head == nil {
+		err = cmp.Or(failure, s.ctx.Err())
+		if head == nil {
 			if len(all) == 0 || all[len(all)-1].to != math.MaxInt64 {
 				all = append(all, brokenBatch{from: last, to: math.MaxInt64})
 			}
@@ -128,7 +129,8 @@ func (s *search) brokenBatches() (all []brokenBatch, _ error) {
 			break
 		}
 		b, broken, failure := s.follow(&span)
-		if last, err = span.End, cmp.Or(err, failure); broken {
+		last, err = span.End, cmp.Or(err, failure)
+		if broken {
 			all = append(all, b)
 		}
 	}

@@ -122,7 +122,8 @@ func (s *search) withoutCopy(b brokenBatch, k Key, places []Place) (missing []Pl
 	alike := map[likeness][]Place{}
 	for _, p := range places {
 		r, failure := state.Intact(s.log, p.StoredTopic(), p.ID, p.Offset)
-		if err = errors.Join(err, failure); r != nil {
+		err = errors.Join(err, failure)
+		if r != nil {
 			alike[likenessOf(r)] = append(alike[likenessOf(r)], p)
 		}
 	}
@@ -351,7 +352,8 @@ func (s *search) passedAfter(b brokenBatch) (map[GroupLane]*passedLane, error) {
 	err := s.each(journalQueue, b.from, func(_ int64, r *commitlog.Record) bool {
 		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
 		for _, m := range marks {
-			if lane := (GroupLane{k, m.Lane}); m.Kind == MarkPassed && r.PhysicalOffset > s.log.DeletedAt(k.Topic) {
+			lane := (GroupLane{k, m.Lane})
+			if m.Kind == MarkPassed && r.PhysicalOffset > s.log.DeletedAt(k.Topic) {
 				lanes[lane], targets[Place{lane, m.Offset}] = &passedLane{settled: map[int64]bool{}}, true
 			}
 		}

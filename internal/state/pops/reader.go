@@ -106,7 +106,8 @@ func (r *Reader) add(record *commitlog.Record, q names.Queue, at int64) {
 	if err == nil {
 		return
 	}
-	if err = fmt.Errorf("topic %s, queue offset %d, physical offset %d: %w", q.Topic, at, record.PhysicalOffset, err); tag == revive.TagAck || tag == revive.TagBatchAck {
+	err = fmt.Errorf("topic %s, queue offset %d, physical offset %d: %w", q.Topic, at, record.PhysicalOffset, err)
+	if tag == revive.TagAck || tag == revive.TagBatchAck {
 		r.state.Unreadable = append(r.state.Unreadable, err)
 	} else {
 		r.lose(q, at, err)
@@ -177,12 +178,14 @@ func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64
 	if string(stored.Topic) == names.TimerTopic {
 		p.timers, at = append(p.timers, at), notQueued
 	}
-	if p.first = min(p.first, at); !decoded.CheckPoint {
+	p.first = min(p.first, at)
+	if !decoded.CheckPoint {
 		p.acked = append(p.acked, decoded.Offsets...)
 		return nil
 	}
 	p.point, p.tries, p.failed, p.last = &Point{decoded.Pop, decoded.Invisible, decoded.Broker, place}, decoded.Tries, decoded.Failed, at
-	if p.open = append(p.open, decoded.Offsets...); stored.PhysicalOffset >= r.newest {
+	p.open = append(p.open, decoded.Offsets...)
+	if stored.PhysicalOffset >= r.newest {
 		r.newest, r.state.Newest = stored.PhysicalOffset, p.point
 	}
 	return nil
@@ -212,7 +215,8 @@ func (r *Reader) addMark(l *Lane, m Mark, physical int64) {
 			l.job(m.Offset).hold(m)
 		}
 	case MarkDone:
-		if delete(l.Jobs, m.Offset); m.Offset >= l.Next && r.precedes(l, m.Offset, physical) {
+		delete(l.Jobs, m.Offset)
+		if m.Offset >= l.Next && r.precedes(l, m.Offset, physical) {
 			l.Done[m.Offset] = true
 		}
 	case MarkPassed:
@@ -256,7 +260,8 @@ func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
 	s := &r.state
 	r.addPoints()
 	orders, err := LoadOrders(fsys)
-	if r.addOrders(orders); err != nil {
+	r.addOrders(orders)
+	if err != nil {
 		s.Unreadable = append(s.Unreadable, err)
 	}
 	s.Holes = slices.DeleteFunc(s.Holes, s.IsMended)
@@ -316,7 +321,8 @@ func (r *Reader) locate(l *Lane) error {
 	for _, at := range slices.Sorted(maps.Keys(l.Jobs)) {
 		j := l.Jobs[at]
 		u, err := r.src.Unit(topic, l.ID, at)
-		if j.Physical, j.Size = max(0, u.PhysicalOffset), u.Size; errors.Is(err, mappedfile.ErrOutOfRange) {
+		j.Physical, j.Size = max(0, u.PhysicalOffset), u.Size
+		if errors.Is(err, mappedfile.ErrOutOfRange) {
 			j.Physical, j.Size = -1, 0
 		} else if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 			return err

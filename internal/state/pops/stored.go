@@ -52,7 +52,8 @@ func (d *Database) Add(s revive.Stored, deleted bool) {
 		return
 	}
 	if j := l.job(s.Offset); !j.Stored || s.Time >= j.Since {
-		if j.Since, j.Deadline, j.Tries, j.Recorded, j.Stored = s.Time, s.Deadline, 1, true, true; s.Suspended {
+		j.Since, j.Deadline, j.Tries, j.Recorded, j.Stored = s.Time, s.Deadline, 1, true, true
+		if s.Suspended {
 			j.Tries = 0
 		}
 		delete(l.Done, s.Offset)

@@ -285,7 +285,8 @@ func (p *Tables) Forget(match func(topic, group string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for key, offsets := range p.offsets.Table.All() {
-		if topic, group := config.SplitKey(key); gone[key] {
+		topic, group := config.SplitKey(key)
+		if gone[key] {
 			for id, offset := range offsets.All() {
 				p.forgotten = append(p.forgotten, Offset{topic, group, id, offset})
 			}

@@ -50,7 +50,8 @@ func (p *Tables) ApplyTrailer(from, to int64, offsets []batchlog.Offset) {
 // The offset before a batch cannot show that alone, because the store's own program may have moved it after the last save.
 // So the store signs the file. Earlier releases, whose notes lack Settled, did not.
 func (p *Tables) Replay(stop *config.CleanStop, apply func() error) error {
-	if p.KeepSignature(); stop != nil && stop.Settled != nil && !p.offsets.Signed() && p.offsets.Table.Len() > 0 {
+	p.KeepSignature()
+	if stop != nil && stop.Settled != nil && !p.offsets.Signed() && p.offsets.Table.Len() > 0 {
 		p.newer = map[batchlog.Offset]bool{}
 		defer func() { p.newer = nil }()
 	}
@@ -116,7 +117,8 @@ func (p *Tables) apply(o batchlog.Offset) {
 	p.OnChange(o.Topic, o.Group)
 	key := o.Topic + "@" + o.Group
 	if queues, ok := p.offsets.Table.Get(key); ok {
-		if queues.Delete(o.QueueID); queues.Len() == 0 {
+		queues.Delete(o.QueueID)
+		if queues.Len() == 0 {
 			p.offsets.Table.Delete(key)
 		}
 	}

@@ -102,7 +102,8 @@ func (x *Index) readTimer(at int64, r *commitlog.Record) {
 	if t.Recall {
 		return
 	}
-	if x.add(at, &t); t.Origin >= 0 {
+	x.add(at, &t)
+	if t.Origin >= 0 {
 		x.addRolled(at, t.Origin)
 	}
 }

@@ -52,7 +52,8 @@ func (x *Index) add(at int64, t *Timer) {
 		x.addBlock(b)
 	}
 	b.count++
-	if b.waiting.set(at % blockSize); t.IsRevive() {
+	b.waiting.set(at % blockSize)
+	if t.IsRevive() {
 		b.revive.set(at % blockSize)
 	}
 	x.push(b, newEntry(at, t))
@@ -84,7 +85,8 @@ func (x *Index) End(at int64) {
 	b := x.blocks[at/blockSize]
 	b.waiting.clear(at % blockSize)
 	b.revive.clear(at % blockSize)
-	if b.count--; b.count == 0 {
+	b.count--
+	if b.count == 0 {
 		delete(x.blocks, at/blockSize)
 		heap.Remove(&x.agenda, b.rank)
 		return

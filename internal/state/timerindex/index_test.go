@@ -62,13 +62,15 @@ func TestIndexAgreesWithAMapAcrossCachesAndReplays(t *testing.T) {
 		for range 500 {
 			due := now + random.Int64N(1+random.Int64N(9000))
 			at := l.timer(due)
-			if model[at] = due; random.IntN(3) == 0 {
+			model[at] = due
+			if random.IntN(3) == 0 {
 				at -= random.Int64N(2000)
 				l.note(DoneList{Done: []int64{at}})
 				delete(model, at)
 			}
 		}
-		switch l.read(t, x); random.IntN(5) {
+		l.read(t, x)
+		switch random.IntN(5) {
 		case 0:
 			x = l.read(t, New())
 		case 1:

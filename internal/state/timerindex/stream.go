@@ -57,7 +57,8 @@ func (s *Stream) Add(id int64, r *commitlog.Record, waits bool) {
 	default:
 		same = append(same, streamTimer{id, t.FirstRecord(r), t.body})
 	}
-	if s.open[name] = same; len(same) == 0 {
+	s.open[name] = same
+	if len(same) == 0 {
 		delete(s.open, name)
 	}
 }

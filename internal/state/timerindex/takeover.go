@@ -61,7 +61,8 @@ func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure
 	}
 	// A delivery leaves a record, so the progress counts only up to the log's last second. The checkpoint may be damaged, or the
 	// log may have lost its end.
-	if adopted = t.Progress; !t.Copy {
+	adopted = t.Progress
+	if !t.Copy {
 		adopted.ReadTime = min(adopted.ReadTime, OutOf(last+1))
 	}
 	if !x.Adopt(adopted) {

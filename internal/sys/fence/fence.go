@@ -78,7 +78,8 @@ func (f *Fence) Enter() {
 func (f *Fence) Leave() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.guards--; f.guards == 0 {
+	f.guards--
+	if f.guards == 0 {
 		f.setOpen(false)
 	}
 }

@@ -12,7 +12,8 @@ func TestRetryDoesNotWaitForAFakeClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, calls := time.Now(), 0
 		require.NoError(t, Retry(func() error {
-			if calls++; calls < 3 {
+			calls++
+			if calls < 3 {
 				return Err
 			}
 			return nil

@@ -27,7 +27,8 @@ func (l Histogram) Percentile(share float64) time.Duration {
 	all := l.Count()
 	rest := min(int64(share*float64(all)), all-1)
 	for i, n := range l {
-		if rest -= n; rest < 0 && all > 0 {
+		rest -= n
+		if rest < 0 && all > 0 {
 			return l.Bound(i)
 		}
 	}

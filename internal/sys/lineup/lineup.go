@@ -117,7 +117,8 @@ func (t *Ticket) Release() {
 	l := t.line
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.remove(t); t.wait && !t.blocked {
+	l.remove(t)
+	if t.wait && !t.blocked {
 		<-t.turn
 	}
 	l.free = append(l.free, t)

@@ -57,7 +57,8 @@ func (m *Map) request(p pages, stream bool) {
 	if p.from == p.to {
 		return
 	}
-	if m.window.add(extent{m, p, stream}); !stream {
+	m.window.add(extent{m, p, stream})
+	if !stream {
 		willNeed(m.slice(p))
 	}
 }
@@ -76,7 +77,8 @@ func (m *Map) Load(off, n, end int) (waited bool) {
 			m.Announce(at, min(maxAhead, max(off+n-at, min(2*m.runBefore(page), end-at))), end)
 		}
 		w := m.known(i)
-		if mask &^= uint32(w); mask == 0 {
+		mask &^= uint32(w)
+		if mask == 0 {
 			continue
 		}
 		// The announced pages next to these come in the same call. The kernel reads ahead only for reads without gaps.

@@ -115,7 +115,8 @@ func (m *Map) Missing(off, n int) bool {
 // missing returns the pages of a mask that are neither cached nor announced. If it must ask, it asks for the others too.
 func (m *Map) missing(i int, mask, others uint32) uint32 {
 	w := m.known(i)
-	if mask &^= uint32(w) | uint32(w>>wordPages); mask != 0 {
+	mask &^= uint32(w) | uint32(w>>wordPages)
+	if mask != 0 {
 		mask &^= m.ask(i, mask|others)
 	}
 	return mask

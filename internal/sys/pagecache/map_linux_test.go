@@ -34,7 +34,8 @@ func coldFile(tb testing.TB, size int, w *Window) (*Map, *os.File) {
 	_, err = f.ReadAt([]byte{0}, 0)
 	require.NoError(tb, err)
 	read := inCache(m, 0, size)
-	if dontNeed(b, f.Fd(), 0); read == 0 || inCache(m, 0, size) > 0 {
+	dontNeed(b, f.Fd(), 0)
+	if read == 0 || inCache(m, 0, size) > 0 {
 		tb.Skip("the directory for temporary files does not use the page cache as a disk does")
 	}
 	return m, f
@@ -59,7 +60,8 @@ func (a *attempt) FailNow() {}
 func patiently(t *testing.T, checks func(require.TestingT)) {
 	for range 4 {
 		var a attempt
-		if checks(&a); !a.failed {
+		checks(&a)
+		if !a.failed {
 			return
 		}
 	}

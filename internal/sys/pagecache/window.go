@@ -44,7 +44,8 @@ func (w *Window) add(e extent) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.validFor -= e.bytes(); w.validFor < 0 {
+	w.validFor -= e.bytes()
+	if w.validFor < 0 {
 		w.last = w.memory()
 		w.validFor = w.limit() / 4
 	}

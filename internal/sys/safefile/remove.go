@@ -26,7 +26,8 @@ func Remove(fsys Remover, name string) error {
 func RemoveAll(fsys Remover, dir string) error {
 	entries, err := fsys.ReadDir(dir)
 	for _, e := range entries {
-		if name := path.Join(dir, e.Name()); e.IsDir() {
+		name := path.Join(dir, e.Name())
+		if e.IsDir() {
 			err = cmp.Or(err, RemoveAll(fsys, name))
 		} else {
 			err = cmp.Or(err, fsys.Remove(name))

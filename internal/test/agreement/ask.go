@@ -109,7 +109,8 @@ func (x *trial) askTx() {
 	d := x.dir()
 	var open []string
 	add := func(tx inspect.Transaction, err error) bool {
-		if check(err); tx.Open() && tx.MsgID != "" { // tx warns of a record whose message was deleted by force
+		check(err)
+		if tx.Open() && tx.MsgID != "" { // tx warns of a record whose message was deleted by force
 			r, _, err := d.RecordAt(tx.CommitOffset, report)
 			check(err)
 			open = append(open, labelOf(&r.Record))

@@ -57,7 +57,8 @@ func (x *trial) damage(fsys mappedfile.FS, at int64) {
 	within := at % x.Options.SegmentSize
 	f := must(fsys.OpenFile(path.Join(recovery.CommitLogDir, mappedfile.SegmentName(at-within)), os.O_RDWR, 0))
 	b, place := make([]byte, x.Options.SegmentSize-within), int64(lastByteOfCRC)
-	if must(f.ReadAt(b, within)); len(must(commitlog.Decode(b)).Body) == 0 { // nobody checks its CRC
+	must(f.ReadAt(b, within))
+	if len(must(commitlog.Decode(b)).Body) == 0 { // nobody checks its CRC
 		place = lastByteOfMagic
 	}
 	must(f.WriteAt([]byte{b[place] ^ 1}, within+place))

@@ -62,7 +62,8 @@ func (x *trial) outlivesLog(files fs.FS) bool {
 
 func (x *trial) hasRecordOf(d *inspect.Dir, q names.Queue) bool {
 	for r, err := range d.Log(x.ctx, inspect.LogRange{}, report) {
-		if check(err); r.SysFlag.Queued() && string(r.Topic) == q.Topic && r.QueueID == q.ID {
+		check(err)
+		if r.SysFlag.Queued() && string(r.Topic) == q.Topic && r.QueueID == q.ID {
 			return true
 		}
 	}

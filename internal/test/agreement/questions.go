@@ -71,7 +71,8 @@ func (x *trial) consume(h *home) {
 	o := x.held(h)
 	c.visit(o, reading, writing)
 	for f, err := range must(inspect.Open(h.files())).Check(x.ctx, inspect.CheckOptions{}) {
-		if check(err); f.Severity == inspect.Error {
+		check(err)
+		if f.Severity == inspect.Error {
 			x.facts["wrong files"] = f.String()
 		}
 	}
@@ -165,12 +166,14 @@ func (c *consumer) messages(q names.Queue) (list []string) {
 		last[string(compactlog.Key(&r))] = r.QueueOffset
 	}
 	for _, r := range records {
-		if key := string(compactlog.Key(&r)); compacted {
+		key := string(compactlog.Key(&r))
+		if compacted {
 			if last[key] != r.QueueOffset {
 				continue
 			}
 			found, ok, err := c.store.Last(c.ctx, q.Topic, q.ID, key)
-			if check(err); ok != (len(r.Body) > 0) || ok && found.QueueOffset != r.QueueOffset {
+			check(err)
+			if ok != (len(r.Body) > 0) || ok && found.QueueOffset != r.QueueOffset {
 				c.facts["wrong Last "+q.String()] = key
 			}
 			if len(r.Body) == 0 {
@@ -215,7 +218,8 @@ func (c *consumer) listUnread() {
 func (c *consumer) readGroups() {
 	for _, crew := range c.Crews {
 		s := must(c.store.ConsumerGroup(crew.Group).Status(c.ctx, crew.Topic))
-		if c.facts.setCount("dead "+crew.Group, s.DeadLetters); s.Paused || s.Rate > 0 {
+		c.facts.setCount("dead "+crew.Group, s.DeadLetters)
+		if s.Paused || s.Rate > 0 {
 			c.facts["rules "+crew.Group] = fmt.Sprintf("paused %t, rate %g", s.Paused, s.Rate)
 		}
 	}

@@ -251,7 +251,8 @@ func (p *player) askProducers([]string) {
 	producer := &silentProducer{}
 	check(p.store.Close(p.ctx))
 	p.open(rocketstore.Checks{Checker: producer, Every: every, MinAge: time.Second})
-	if time.Sleep(every + settling); producer.asked.Load() == 0 {
+	time.Sleep(every + settling)
+	if producer.asked.Load() == 0 {
 		failf("no producer was asked")
 	}
 	check(p.store.Close(p.ctx))

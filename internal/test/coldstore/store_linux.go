@@ -41,7 +41,8 @@ func Fill(ctx context.Context, s *rocketstore.Store, n int) error {
 				of = every
 			}
 		}
-		if m.Topic, m.QueueID, m.Properties = Rest, int32(next[0]%RestQueues), ""; of > 0 {
+		m.Topic, m.QueueID, m.Properties = Rest, int32(next[0]%RestQueues), ""
+		if of > 0 {
 			m.Topic, m.QueueID = Topic(of), 0
 			m.Properties = message.Properties("KEYS\x01" + m.Topic + "\x02TAGS\x01" + m.Topic + "\x02")
 		}
@@ -78,7 +79,8 @@ func Read(ctx context.Context, s *rocketstore.Store, topic, way string) (n int64
 			n++
 		}
 		res.Release()
-		if req.Offset = res.Next; err != nil || res.Next >= res.Max {
+		req.Offset = res.Next
+		if err != nil || res.Next >= res.Max {
 			return n, err
 		}
 	}
@@ -95,7 +97,8 @@ func ReadRest(ctx context.Context, s *rocketstore.Store, queues int) (n int64, _
 				err = check(&res.Records[i], next[id]*RestQueues+int64(id))
 				n, next[id] = n+1, next[id]+1
 			}
-			if res.Release(); err != nil {
+			res.Release()
+			if err != nil {
 				return n, err
 			}
 		}

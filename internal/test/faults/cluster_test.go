@@ -221,7 +221,8 @@ func (c *cluster) stop(m *member, signal syscall.Signal) {
 	if p == nil {
 		return
 	}
-	if expected := p.mayExit.Swap(true); closed(p.done) {
+	expected := p.mayExit.Swap(true)
+	if closed(p.done) {
 		if !expected {
 			c.failf("%v stopped by itself: %s", m, m.lastLine())
 		}

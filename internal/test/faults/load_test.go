@@ -152,7 +152,8 @@ func (l *load) send(topic string) {
 	}
 	var r producer.Result
 	var err error
-	switch m := next(); topic {
+	m := next()
+	switch topic {
 	case "Plain":
 		r, err = l.producer.Send(ctx, m)
 	case "Batch":

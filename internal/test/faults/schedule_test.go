@@ -59,12 +59,14 @@ func TestAGroupKeepsItsPromisesUnderFaults(t *testing.T) {
 	if base.uses("intrude") {
 		base.intruder = buildRelease(t, firstRelease)
 	}
-	if base.first = base.current; base.uses("upgrade") {
+	base.first = base.current
+	if base.uses("upgrade") {
 		base.first = base.old
 	}
 	for i := range *count {
 		p := base
-		if p.seed = *firstSeed + i; p.steps == nil {
+		p.seed = *firstSeed + i
+		if p.steps == nil {
 			p.steps, p.retention = randomSteps(p.seed), p.retention || p.seed%3 == 0
 		}
 		p.retention = p.retention || strings.Contains(strings.Join(p.steps, ","), ":compacted") // the aged store has that topic
@@ -94,7 +96,8 @@ func randomSteps(seed uint64) (steps []string) {
 	draw := func(c class) string {
 		families := map[string][]string{}
 		for _, name := range slices.Sorted(maps.Keys(all)) {
-			if family, _, _ := strings.Cut(name, ":"); all[name].class == c {
+			family, _, _ := strings.Cut(name, ":")
+			if all[name].class == c {
 				families[family] = append(families[family], name)
 			}
 		}

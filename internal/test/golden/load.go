@@ -82,7 +82,8 @@ func split(b []byte) (map[string]json.RawMessage, error) {
 		case c == '"':
 			quoted = true
 		case c == '{' || c == '[':
-			if depth++; depth == 1 {
+			depth++
+			if depth == 1 {
 				start = i + 1
 			}
 		case depth == 1 && c == ':' && key == "":

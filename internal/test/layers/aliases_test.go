@@ -39,13 +39,15 @@ func TestAliasesShowTheirFields(t *testing.T) {
 		if s.imports[c.pkg] == nil {
 			s.imports[c.pkg] = map[string]string{}
 		}
-		if s.imports[c.pkg][path.Base(target)] = target; isInternal(c.pkg) {
+		s.imports[c.pkg][path.Base(target)] = target
+		if isInternal(c.pkg) {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(root, c.file))
 		require.NoError(t, err)
 		for _, m := range aliasDecl.FindAllStringSubmatch(string(text), -1) {
-			if of := (typeName{target, m[4]}); m[3] == path.Base(target) {
+			of := (typeName{target, m[4]})
+			if m[3] == path.Base(target) {
 				files[c.file], s.aliases[of] = string(text), append(s.aliases[of], typeName{c.pkg, m[2]})
 			}
 		}

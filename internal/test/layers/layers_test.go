@@ -72,7 +72,8 @@ func TestImportsPointDownwardsOnly(t *testing.T) {
 func TestPackagesDoNotBringAlongWhatTheirUsersNeverAskedFor(t *testing.T) {
 	imports := map[string][]string{}
 	for _, c := range readImports(t) {
-		if target, _ := inModule(c.path); !c.test {
+		target, _ := inModule(c.path)
+		if !c.test {
 			imports[c.pkg] = append(imports[c.pkg], target)
 		}
 	}
@@ -88,7 +89,8 @@ func TestPackagesDoNotBringAlongWhatTheirUsersNeverAskedFor(t *testing.T) {
 		reached := []string{pkg}
 		for i := 0; i < len(reached); i++ {
 			for _, next := range imports[reached[i]] {
-				if require.False(t, within(next, unwanted), "%s reaches %s through %s", pkg, next, reached[i]); !slices.Contains(reached, next) {
+				require.False(t, within(next, unwanted), "%s reaches %s through %s", pkg, next, reached[i])
+				if !slices.Contains(reached, next) {
 					reached = append(reached, next)
 				}
 			}
@@ -138,7 +140,8 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 		{"storectl/a.go", module + "/interop", "no layer"},
 		{"internal/loose/a.go", "fmt", "no layer"},
 	} {
-		if err := check(imported{path.Dir(tt.file), tt.file, tt.path, strings.HasSuffix(tt.file, "_test.go")}); tt.want == "" {
+		err := check(imported{path.Dir(tt.file), tt.file, tt.path, strings.HasSuffix(tt.file, "_test.go")})
+		if tt.want == "" {
 			require.NoError(t, err, tt)
 		} else {
 			require.ErrorContains(t, err, tt.want, tt)

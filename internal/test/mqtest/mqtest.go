@@ -181,7 +181,8 @@ func (s *Names) Set(topic string, queues int32, namesAndAddrs ...string) {
 func (s *Names) SetRoute(topic string, t *route.Topic) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.topics[topic] = t; len(t.Brokers) == 0 {
+	s.topics[topic] = t
+	if len(t.Brokers) == 0 {
 		delete(s.topics, topic)
 	}
 }

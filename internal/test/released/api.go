@@ -80,7 +80,8 @@ func publicDirs(root string) (dirs []string, err error) {
 		if err != nil || !d.IsDir() {
 			return err
 		}
-		if base := d.Name(); name != root {
+		base := d.Name()
+		if name != root {
 			_, err := os.Stat(filepath.Join(name, "go.mod"))
 			if err == nil || base == "internal" || base == "testdata" || base[0] == '.' || base[0] == '_' {
 				return filepath.SkipDir

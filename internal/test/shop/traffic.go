@@ -126,8 +126,10 @@ func (c *Client) Require(served map[string][]string) {
 		for began := time.Now(); slices.ContainsFunc(want, isMissing) && time.Since(began) < patience; time.Sleep(10 * time.Millisecond) {
 			got = c.act(action, got)
 		}
-		if got = c.act(action, got); strings.HasSuffix(action, ", sorted") {
-			if slices.Sort(got); c.Repeats {
+		got = c.act(action, got)
+		if strings.HasSuffix(action, ", sorted") {
+			slices.Sort(got)
+			if c.Repeats {
 				got = slices.Compact(got)
 			}
 		}

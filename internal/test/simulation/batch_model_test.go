@@ -161,7 +161,8 @@ func (w *world) remembers(m *model, ids []string) (must, may bool) {
 	for _, b := range m.batches {
 		window := w.window()
 		age := w.now() - b.last().StoreTimestamp
-		if young = young || len(b.ids) > 0 && age < window.Milliseconds(); !shares(b) {
+		young = young || len(b.ids) > 0 && age < window.Milliseconds()
+		if !shares(b) {
 			continue
 		}
 		may = may || young || !believed(b.last(), w.now())

@@ -82,7 +82,8 @@ func (w *world) answeredBatch(b *batch, results []rocketstore.PutResult, err err
 	if !w.ok("Batch.Commit", err) && results == nil && w.group == nil && w.disk.state().death == alive {
 		return // nothing is stored
 	}
-	if w.model.pending = append(w.model.pending, b); err != nil {
+	w.model.pending = append(w.model.pending, b)
+	if err != nil {
 		return
 	}
 	if len(results) != len(b.messages) {
@@ -100,7 +101,8 @@ func (w *world) waitsForBatch(b *batch) bool {
 
 // checkNote checks that the offsets, ids and values of an acknowledged batch are as safe as a put.
 func (w *world) checkNote(b *batch) {
-	switch w.settle(); {
+	w.settle()
+	switch {
 	case !b.hasNote() && b.values == nil:
 	case b.records == nil && (w.waitsForBatch(b) || w.opts.Write != mappedfile.Staged):
 		fail("the log lacks the acknowledged %v", b)
@@ -115,7 +117,8 @@ func (w *world) commitBatch() {
 	for range pick(w, 0, 0, 1, 1, 2) {
 		b.ids = append(b.ids, pick(w, batchIDs...))
 	}
-	if q := w.drawQueue(); w.oneIn(3) {
+	q := w.drawQueue()
+	if w.oneIn(3) {
 		b.ifEnd = &place{q, max(0, w.model.nextOffset(q)+pick[int64](w, 0, 0, 0, 0, -1, 1))}
 	}
 	results, err := w.commitIfNew(w.store, w.model, b)
@@ -127,7 +130,8 @@ func (w *world) commitBatch() {
 		}
 		seen[key] = true
 	}
-	if w.answeredBatch(b, results, err); err == nil {
+	w.answeredBatch(b, results, err)
+	if err == nil {
 		w.checkNote(b)
 	}
 	if b.ifEnd != nil {
@@ -152,7 +156,8 @@ func (w *world) commitIfNew(s *rocketstore.Store, m *model, b *batch) ([]rockets
 func (w *world) checkIDs(s *rocketstore.Store, m *model) {
 	for _, id := range batchIDs {
 		_, err := w.commitIfNew(s, m, &batch{ids: []string{id}, ifEnd: &place{queue{"Absent", 0}, 1}})
-		if w.catchUp(); !errors.Is(err, rocketstore.ErrDuplicate) && !errors.Is(err, rocketstore.ErrConflict) && w.ok("IfNew", err) {
+		w.catchUp()
+		if !errors.Is(err, rocketstore.ErrDuplicate) && !errors.Is(err, rocketstore.ErrConflict) && w.ok("IfNew", err) {
 			fail("IfEnd finds a message in a queue that does not exist")
 		}
 	}
@@ -162,7 +167,8 @@ func (w *world) checkIDs(s *rocketstore.Store, m *model) {
 func (w *world) checkEnd(b *batch, results []rocketstore.PutResult, err error) {
 	end := *b.ifEnd
 	if conflict, ok := errors.AsType[*rocketstore.ConflictError](err); ok {
-		if end.offset = conflict.Next; end == *b.ifEnd {
+		end.offset = conflict.Next
+		if end == *b.ifEnd {
 			fail("IfEnd fails although it holds: %v", err)
 		}
 	} else if err != nil {
@@ -174,7 +180,8 @@ func (w *world) checkEnd(b *batch, results []rocketstore.PutResult, err error) {
 		m := w.drawMessageTo(plain, end.queue)
 		m.tight, m.waited = true, w.waits(m)
 		res, err := w.store.Put(w.ctx, m.Message)
-		if w.answered(m, res, err); err != nil {
+		w.answered(m, res, err)
+		if err != nil {
 			return
 		}
 		results, i = []rocketstore.PutResult{res}, 0
@@ -189,7 +196,8 @@ func (w *world) checkEnd(b *batch, results []rocketstore.PutResult, err error) {
 // After a jump of the clock, a commit wakes the timers although no time passes.
 func (w *world) storedAfter(b *batch, at place) bool {
 	from := b.logEnd
-	if w.observe(); b.records != nil {
+	w.observe()
+	if b.records != nil {
 		from = b.last().PhysicalOffset
 	}
 	return slices.ContainsFunc(w.model.log, func(r *record) bool {
@@ -219,10 +227,12 @@ func (w *world) raceBatches() {
 		writers.Go(func() { res, putErr = w.store.Put(w.ctx, other.Message) })
 		answers = append(answers, func() {
 			w.answered(other, res, putErr)
-			if w.answeredBatch(b, results, err); err != nil {
+			w.answeredBatch(b, results, err)
+			if err != nil {
 				return
 			}
-			if winners = append(winners, b); byEnd {
+			winners = append(winners, b)
+			if byEnd {
 				w.checkEnd(b, results, nil)
 			}
 		})
@@ -238,7 +248,8 @@ func (w *world) raceBatches() {
 
 // limitBatch moves the dispatch limit through a batch. Readers must get nothing of it until the limit is at its end.
 func (w *world) limitBatch() {
-	if w.sync(); w.group != nil || !w.healthy() || !w.ok("LimitDispatch", w.store.LimitDispatch(w.model.end)) {
+	w.sync()
+	if w.group != nil || !w.healthy() || !w.ok("LimitDispatch", w.store.LimitDispatch(w.model.end)) {
 		return
 	}
 	defer func() { w.ok("LimitDispatch", w.store.LimitDispatch(rocketstore.NoDispatchLimit)) }()
@@ -262,7 +273,8 @@ func (w *world) readWhole(s *rocketstore.Store, m *model) {
 		r.queue(q, all[q])
 	}
 	r.values()
-	if r.keys(); w.healthy() {
+	r.keys()
+	if w.healthy() {
 		m.checkBatchOffsets(s)
 	}
 }

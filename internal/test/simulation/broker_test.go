@@ -17,13 +17,15 @@ func (w *world) waitDurable() {
 	if w.oneIn(2) {
 		b := w.drawBatch()
 		results, err := w.commit(w.store, b)
-		if w.answeredBatch(b, results, err); err == nil && len(results) > 0 {
+		w.answeredBatch(b, results, err)
+		if err == nil && len(results) > 0 {
 			w.waitFor(results[0].PhysicalOffset)
 		}
 	} else {
 		m := w.drawMessage(plain)
 		res, err := w.store.PutLoose(w.ctx, m.Message)
-		if w.answered(m, res, err); err == nil {
+		w.answered(m, res, err)
+		if err == nil {
 			w.waitFor(res.PhysicalOffset)
 		}
 	}
@@ -138,7 +140,8 @@ func (r reading) oneByOne(q queue) iter.Seq2[record, error] {
 
 // countMessages compares the running store's bounds and sizes with its log.
 func (w *world) countMessages() {
-	if w.sync(); w.healthy() {
+	w.sync()
+	if w.healthy() {
 		w.checkBounds(w.store, w.model)
 	}
 }

@@ -98,7 +98,8 @@ func (w *world) flush() bool {
 	b := &w.offsite
 	b.fault.Store(nil)
 	w.sleep(2 * time.Second) // the last retry ends
-	if w.sync(); !w.healthy() || w.group != nil && w.group.stop == nil {
+	w.sync()
+	if !w.healthy() || w.group != nil && w.group.stop == nil {
 		return false
 	}
 	start, end := w.model.start, w.model.end

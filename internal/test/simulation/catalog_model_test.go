@@ -94,7 +94,8 @@ func (m *model) acceptEntries(r *record, b *batch) {
 		}
 		asked := slices.Contains(m.asked, plain) || e.Kind == catalog.DeleteTopic && strings.HasPrefix(e.Name, names.RetryPrefix) &&
 			slices.Contains(m.asked, entry{Kind: e.Kind, Name: retriedTopic(e.Name)})
-		if e.At = r.PhysicalOffset; e.Kind == catalog.SetValue || e.Kind == catalog.DeleteValue {
+		e.At = r.PhysicalOffset
+		if e.Kind == catalog.SetValue || e.Kind == catalog.DeleteValue {
 			if old := m.lastValues()[e.Name]; b.values == nil && old.Kind != unknownValue && (old.Kind != e.Kind || old.Value != e.Value) {
 				fail("the store has rolled %q at %d, but the last change is %q at %d", e, e.At, old, old.At)
 			}

@@ -73,7 +73,8 @@ func (w *world) removeMessages(e entry, call func() error) (done bool) {
 	m.asked = append(m.asked, e)
 	e.At = m.written() - 1
 	err := call()
-	if w.catchUp(); !w.ok("a removal", err) {
+	w.catchUp()
+	if !w.ok("a removal", err) {
 		return false
 	}
 	w.observe()
@@ -89,7 +90,8 @@ func (w *world) removeMessages(e entry, call func() error) (done bool) {
 		m.syncedRecord(m.removals[i].At)
 	}
 	m.keyed = m.keyed.without(func(u update) bool { return removes(e, u.record) && !m.hides(u.record) }) // they must be gone already
-	if w.settle(); w.oneIn(3) {
+	w.settle()
+	if w.oneIn(3) {
 		w.readWhole(w.store, m)
 	}
 	return true
@@ -224,7 +226,8 @@ func (w *world) setValues() {
 	if got, ok, failed := w.store.Value(w.ctx, e.Name); err == nil && w.ok("Value", failed) && w.healthy() && !isValue(e, got, ok) {
 		fail("right after the commit of %q it has %d bytes, found %t", e, len(got), ok)
 	}
-	if w.answeredBatch(b, results, err); err == nil {
+	w.answeredBatch(b, results, err)
+	if err == nil {
 		w.checkNote(b)
 	}
 }
@@ -232,7 +235,8 @@ func (w *world) setValues() {
 // rollValues makes retention meet values, and sometimes a fault too.
 func (w *world) rollValues() {
 	w.setValues()
-	if w.flood(); w.oneIn(2) {
+	w.flood()
+	if w.oneIn(2) {
 		w.arm(pick(w, alive, killed, powerCut))
 	} else if w.oneIn(3) { // between the base file and the segment
 		f := fault{ops: []crashfs.Op{crashfs.OpRemove}, folder: "commitlog", skip: w.rng.IntN(2), err: syscall.EIO, death: pick(w, alive, killed, powerCut)}

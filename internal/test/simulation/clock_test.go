@@ -70,7 +70,8 @@ func (w *world) writeWrongTimes() {
 	w.setClockWrong()
 	pick(w, w.putBurst, w.flood, w.flood, w.commitBatch)()
 	w.settle()
-	if w.correctClock(); w.oneIn(2) {
+	w.correctClock()
+	if w.oneIn(2) {
 		w.putBurst()
 	}
 	w.expireWith(rocketstore.ExpireOptions{OlderThan: time.Minute})
@@ -82,7 +83,8 @@ func (w *world) outliveWrongTimes() {
 	m := w.drawMessageTo(plain, queues[0])
 	m.waited = w.waits(m)
 	res, err := w.store.Put(w.ctx, m.Message)
-	if w.answered(m, res, err); err != nil {
+	w.answered(m, res, err)
+	if err != nil {
 		return
 	}
 	w.sync()

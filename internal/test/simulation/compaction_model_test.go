@@ -200,7 +200,8 @@ func (c *compaction) compacted(end int64) {
 func valuesOf(records []*record) map[string]*record {
 	values := map[string]*record{}
 	for _, r := range records {
-		if values[keyOf(r)] = r; len(r.Body) == 0 {
+		values[keyOf(r)] = r
+		if len(r.Body) == 0 {
 			delete(values, keyOf(r))
 		}
 	}

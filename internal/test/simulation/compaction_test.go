@@ -66,7 +66,8 @@ func (w *world) changePolicy(on bool, call func() bool) {
 	c := &w.model.keyed
 	c.unsure = c.unsure || c.on != on
 	done := call()
-	if w.observe(); done {
+	w.observe()
+	if done {
 		c.on, c.unsure = on, false
 	}
 }
@@ -138,14 +139,16 @@ func (w *world) putKeyless() {
 	m := w.newMessage(plain, pick(w, keyedQueues...))
 	m.tight = w.model.keyed.on
 	res, err := w.store.PutLoose(w.ctx, m.Message)
-	if w.answered(m, res, err); err != nil {
+	w.answered(m, res, err)
+	if err != nil {
 		return
 	}
 	w.setCompacted()
 	if w.model.keyed.on && res.PhysicalOffset >= w.model.start && w.healthy() {
 		fail("a compacted topic has #%d, which has no key", m.Flag)
 	}
-	if w.sync(); w.healthy() {
+	w.sync()
+	if w.healthy() {
 		w.trim(queue{m.Topic, m.QueueID}, res.QueueOffset+1)
 	}
 }
@@ -155,7 +158,8 @@ func (w *world) compact() {
 	c.rounds = c.rounds || c.on
 	w.say("Compact")
 	err := w.store.Compact(w.ctx, keyedTopic)
-	if w.observe(); (c.on || !errors.Is(err, compactor.ErrNotCompacted)) && w.ok("Compact", err) && w.healthy() { // a failed put may be held back
+	w.observe()
+	if (c.on || !errors.Is(err, compactor.ErrNotCompacted)) && w.ok("Compact", err) && w.healthy() { // a failed put may be held back
 		c.compacted(end)
 	}
 	w.readKeyed()
@@ -185,11 +189,13 @@ func (w *world) cutUpdates() {
 		w.holds = false
 	}
 	w.updateKeys()
-	if pick(w, w.compact, w.checkpoint, w.trimAny)(); w.oneIn(4) {
+	pick(w, w.compact, w.checkpoint, w.trimAny)()
+	if w.oneIn(4) {
 		w.armCompaction()
 	}
 	w.settle()
-	if w.truncate(); w.store != nil {
+	w.truncate()
+	if w.store != nil {
 		w.readKeyed()
 	}
 }
@@ -211,7 +217,8 @@ func (w *world) damageCopy() {
 		}
 		return true
 	}))
-	if check(l.Close()); len(copies) == 0 {
+	check(l.Close())
+	if len(copies) == 0 {
 		return
 	}
 	e := pick(w, copies...)
@@ -226,7 +233,8 @@ func (w *world) damageCopy() {
 
 // overtakeReader runs a round inside a loop over a queue. The loop must still end with the present values.
 func (w *world) overtakeReader() {
-	if w.sync(); !w.model.keyed.on {
+	w.sync()
+	if !w.model.keyed.on {
 		return
 	}
 	q, pause := keyedQueues[0], 1+w.rng.IntN(4)
@@ -255,9 +263,11 @@ func (w *world) loseCompactionFile() {
 			names = append(names, name)
 		}
 	}
-	if slices.Sort(names); w.model.clean && len(names) > 0 {
+	slices.Sort(names)
+	if w.model.clean && len(names) > 0 {
 		name := pick(w, names...)
-		if w.remove(name); name == compactlog.PositionFile { // the gaps of a round may be filled again
+		w.remove(name)
+		if name == compactlog.PositionFile { // the gaps of a round may be filled again
 			w.model.keyed.copyAgain(0, 1)
 		}
 	}

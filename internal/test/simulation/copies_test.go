@@ -49,23 +49,27 @@ func (w *world) second(what string, o rocketstore.Options, m *model, fill func(*
 	if fill != nil {
 		fill(s)
 	}
-	if m.keyed.follow(isCompacted(s)); m.keyed.on && !o.ReadOnly && w.oneIn(2) {
+	m.keyed.follow(isCompacted(s))
+	if m.keyed.on && !o.ReadOnly && w.oneIn(2) {
 		check(s.Compact(w.ctx, keyedTopic))
 		m.keyed.compacted(m.end)
 	}
-	if w.read(s, m); !o.ReadOnly {
+	w.read(s, m)
+	if !o.ReadOnly {
 		w.checkIDs(s, m)
 	}
 	w.checkTimerStats(s, m)
 	w.checkBounds(s, m)
-	if check(s.Close(w.ctx)); !o.ReadOnly {
+	check(s.Close(w.ctx))
+	if !o.ReadOnly {
 		w.promote(what, o, m)
 	}
 }
 
 // openReadOnly reads the directory of the running store.
 func (w *world) openReadOnly() {
-	if w.sync(); w.healthy() {
+	w.sync()
+	if w.healthy() {
 		m := w.model.view(w.model.end)
 		w.second("the read-only store", rocketstore.Options{FS: &disk{power: w.disk.power, boot: w.disk.boot}, ReadOnly: true, NoIndex: w.shape.NoIndex}, m, nil)
 	}
@@ -101,7 +105,8 @@ func (w *world) feedReplica() {
 		for piece := range slices.Chunk(log, 1+w.rng.IntN(5000)) {
 			w.feed(s, at, piece)
 			// The replica cannot know yet that a batch is broken further on.
-			if at += int64(len(piece)); !w.model.skipped && w.rng.IntN(len(log)) < 3*len(piece) {
+			at += int64(len(piece))
+			if !w.model.skipped && w.rng.IntN(len(log)) < 3*len(piece) {
 				w.catchUp()
 				w.say("fed up to %d", at)
 				w.readWhole(s, m.view(at))
@@ -148,7 +153,8 @@ func (b *backup) Mkdir(name string) error { return b.MkdirAll(name, 0o750) }
 
 func (w *world) snapshot() {
 	w.examineBackup()
-	if w.sync(); !w.healthy() || len(w.model.live()) == 0 {
+	w.sync()
+	if !w.healthy() || len(w.model.live()) == 0 {
 		return
 	}
 	b := &backup{memfs.New(), w.disk, map[string]mappedfile.File{}, map[string][]byte{}, w.model.view(w.model.end)}
@@ -183,7 +189,8 @@ func (w *world) snapshotRunning(b *backup) {
 // examineBackup checks that the last snapshot still holds what the store held then.
 func (w *world) examineBackup() {
 	b := w.backup
-	if w.backup = nil; b == nil {
+	w.backup = nil
+	if b == nil {
 		return
 	}
 	w.say("the snapshot is opened")
@@ -200,7 +207,8 @@ func (w *world) examineBackup() {
 
 // limitDispatch hides a put from readers for a while.
 func (w *world) limitDispatch() {
-	if w.put(w.drawMessage(plain)); w.group != nil {
+	w.put(w.drawMessage(plain))
+	if w.group != nil {
 		return
 	}
 	w.sync()

@@ -61,7 +61,8 @@ func (w *world) truncate() {
 		w.say("refused: %v", err) // or retention came first
 		return
 	}
-	if m.undo(at, nil); !w.ok("Truncate", err) {
+	m.undo(at, nil)
+	if !w.ok("Truncate", err) {
 		m.keyed.unsure = m.keyed.unsure || m.undeletes(at)
 		m.interruptCut(at, uncut)
 		m.undoAcks(at)
@@ -169,7 +170,8 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 	if m.aloneShowsLoss(damaged, at) {
 		gone = append(gone, "delayed messages, transactions or timers") // the plan could not know
 	}
-	if m.undo(at, gone); batchlog.IsTrailer(damaged) { // only the trailer knew the offsets before its batch
+	m.undo(at, gone)
+	if batchlog.IsTrailer(damaged) { // only the trailer knew the offsets before its batch
 		m.doubtOffsets(damaged)
 		m.allowSetBack(at)
 	}
@@ -229,7 +231,8 @@ func (m *model) undo(at int64, gone []string) {
 	m.troubles++
 	m.offsets.undo(m.log, at)
 	for _, r := range m.lost {
-		if m.doubtOffsets(r); batchlog.IsTrailer(r) {
+		m.doubtOffsets(r)
+		if batchlog.IsTrailer(r) {
 			m.allowSetBack(at)
 		}
 	}

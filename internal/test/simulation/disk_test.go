@@ -94,7 +94,8 @@ func (d *disk) strike(op crashfs.Op, name string) error {
 		f.skip--
 		return nil
 	}
-	if f.times--; f.times <= 0 {
+	f.times--
+	if f.times <= 0 {
 		d.fault = nil
 	}
 	if d.death = f.death; d.death != alive {
@@ -329,7 +330,8 @@ func copyFiles(fsys mappedfile.FS) fstest.MapFS {
 	files := fstest.MapFS{}
 	for dirs := []string{"."}; len(dirs) > 0; dirs = dirs[1:] {
 		for _, e := range must(fsys.ReadDir(dirs[0])) {
-			if name := path.Join(dirs[0], e.Name()); e.IsDir() {
+			name := path.Join(dirs[0], e.Name())
+			if e.IsDir() {
 				files[name], dirs = &fstest.MapFile{Mode: fs.ModeDir}, append(dirs, name)
 			} else {
 				files[name] = &fstest.MapFile{Data: readFile(fsys, name)}

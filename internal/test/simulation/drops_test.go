@@ -69,7 +69,8 @@ func (w *world) dropQueue() {
 			w.disk.locked(func() { w.disk.room.size += m.end - m.start })
 			w.leave(1<<40, false)
 		}
-		if w.settle(); !w.healthy() || w.oneIn(2) {
+		w.settle()
+		if !w.healthy() || w.oneIn(2) {
 			w.stop(pick(w, alive, killed, powerCut))
 			w.whole = false // a member drops queues only while it joins
 			w.open()
@@ -86,7 +87,8 @@ func (w *world) dropQueue() {
 
 // undelete takes the last drop back. That must be refused if later messages have taken their queue offsets.
 func (w *world) undelete() {
-	if w.sync(); !w.healthy() || w.group != nil {
+	w.sync()
+	if !w.healthy() || w.group != nil {
 		return
 	}
 	defer w.open()
@@ -103,7 +105,8 @@ func (w *world) undelete() {
 		}
 		return
 	}
-	if w.say("%v is undeleted", droppedQueue); w.oneIn(2) {
+	w.say("%v is undeleted", droppedQueue)
+	if w.oneIn(2) {
 		w.arm(pick(w, alive, killed, powerCut))
 	}
 	first := len(gone) - 1 // the log shows an earlier drop only where the queue offsets go back; a crash may have left a gap instead

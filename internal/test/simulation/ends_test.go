@@ -78,7 +78,8 @@ func (m *model) checkQueueOffset(r *record) {
 
 // checkEnds checks that all ways to ask for the end of a queue agree.
 func (w *world) checkEnds() {
-	if w.sync(); !w.healthy() || w.group != nil && w.group.stop == nil {
+	w.sync()
+	if !w.healthy() || w.group != nil && w.group.stop == nil {
 		return
 	}
 	for _, q := range distinctQueues {
@@ -110,7 +111,8 @@ func (w *world) checkEnds() {
 
 // readTooFar sets the group's offset past the end of a queue, as an operator may. The next opening continues the queue there.
 func (w *world) readTooFar() {
-	if w.sync(); w.group != nil || !w.opts.HoldDelayed || w.opts.Checks.Checker != nil || !w.unharmed() {
+	w.sync()
+	if w.group != nil || !w.opts.HoldDelayed || w.opts.Checks.Checker != nil || !w.unharmed() {
 		return // a delivery could take an offset that the group has passed
 	}
 	q := w.drawQueue()

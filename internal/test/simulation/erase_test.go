@@ -82,7 +82,8 @@ func (m *model) blank(number int32, keepKey bool) {
 		}
 		stored, computed, signed := commitlog.PropertyCRC(r.AppendTo(nil))
 		r.Body, r.Properties = bytes.Repeat([]byte("*"), len(r.Body)), []byte(blankProperties(message.Properties(r.Properties), keepKey))
-		if r.BodyCRC = message.CRC(r.Body); signed && stored == computed {
+		r.BodyCRC = message.CRC(r.Body)
+		if signed && stored == computed {
 			*r = must(commitlog.Decode(commitlog.AppendPropertyCRC(r.AppendTo(nil)[:int(r.Size)-commitlog.PropertyCRCSize])))
 		}
 	}

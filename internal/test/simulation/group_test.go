@@ -39,7 +39,8 @@ func (g *group) lead() {
 		return
 	}
 	w := g.world
-	if w.settle(); !w.healthy() {
+	w.settle()
+	if !w.healthy() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.halt()
@@ -217,7 +218,8 @@ func (w *world) damageMember() {
 	if g == nil {
 		return
 	}
-	if w.sync(); !w.healthy() || w.faulty || len(w.model.live()) == 0 {
+	w.sync()
+	if !w.healthy() || w.faulty || len(w.model.live()) == 0 {
 		return
 	}
 	r, l := pick(w, w.model.live()...), g.files.Log
@@ -238,13 +240,15 @@ func (w *world) damageMember() {
 	}
 	g.away.Store(false)
 	pick(w, func() {}, w.expire, w.wait, func() { g.resign(); g.lead() }, func() { w.arm(pick(w, alive, killed, powerCut)) })()
-	if w.settle(); w.disk.state().death == alive {
+	w.settle()
+	if w.disk.state().death == alive {
 		w.read(w.store, w.model) // a filter may pass over the damage
 		if _, err := w.store.RawAt(r.PhysicalOffset); r.PhysicalOffset >= w.model.start && (!w.model.hides(r) || !errors.Is(err, rocketstore.ErrNotFound)) {
 			w.ok("RawAt", err)
 		}
 	}
-	if w.settle(); !w.healthy() || w.faulty {
+	w.settle()
+	if !w.healthy() || w.faulty {
 		w.stop(killed)
 		w.open()
 	}

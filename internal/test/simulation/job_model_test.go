@@ -190,7 +190,8 @@ func (j *job) secure(end int64) {
 // forget ends a group's receipts, and the facts that the log up to an offset does not hold.
 func (c *crew) forget(end int64) {
 	for _, h := range c.held {
-		if h.ended = !c.pops; c.pops { // the log may know the receipt
+		h.ended = !c.pops
+		if c.pops { // the log may know the receipt
 			h.unsure, h.until = true, math.MaxInt64
 		}
 	}
@@ -247,7 +248,8 @@ func (m *model) repeatJobs() {
 // from a skipped check point. So finished jobs may repeat.
 func (m *model) mendJobsAgain(start int64) {
 	expired := slices.ContainsFunc(m.log, func(r *record) bool { return isTimer(r) && m.openedAt <= r.PhysicalOffset && r.PhysicalOffset < start })
-	if m.openedAt = start; expired && m.jobsLostAt >= start {
+	m.openedAt = start
+	if expired && m.jobsLostAt >= start {
 		m.repeatJobs()
 	}
 }

@@ -45,7 +45,8 @@ func (w *world) closeQueue() {
 	}
 	w.say("%s closes", c.name)
 	closed := w.ok("Queue.Close", c.queue.Close(w.stopping))
-	if w.settle(); closed && w.healthy() {
+	w.settle()
+	if closed && w.healthy() {
 		for _, j := range c.jobs {
 			j.secure(w.model.end)
 		}
@@ -85,7 +86,8 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		time.Sleep(time.Millisecond) // receipts differ by their time
 	}
 	lifted := w.liftLimits(c)
-	if w.settle(); !lifted || !w.healthy() {
+	w.settle()
+	if !lifted || !w.healthy() {
 		return nil
 	}
 	began, end, patience := w.now(), w.model.end, 120*time.Millisecond
@@ -101,7 +103,8 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		j.mayBeReserved = j.mayBeReserved || !w.healthy() || w.faulty && j.PhysicalOffset < w.model.start // a fault may leave its unit
 	}
 	if ctx.Err() != nil && err != nil {
-		if w.settle(); due != nil && w.unharmed() {
+		w.settle()
+		if due != nil && w.unharmed() {
 			if j := w.dueJob(c, began, end); j != nil {
 				fail("%s does not get the job #%d at %d after %d handouts", c.name, j.Flag, j.PhysicalOffset, j.handouts)
 			}
@@ -118,7 +121,8 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 		m := handed.Message
 		j := w.model.jobFor(c, m.Flag, m.Body, m.Properties)
 		w.say("%s gets #%d, attempt %d", c.name, m.Flag, handed.Attempt)
-		if j.handouts++; !j.erratic() {
+		j.handouts++
+		if !j.erratic() {
 			if w.model.isRemoved(c, j, end) {
 				fail("%s gets the removed job #%d", c.name, j.Flag)
 			}
@@ -176,7 +180,8 @@ func (w *world) dueJob(c *crew, now, before int64) *job {
 	blocked := map[int32]bool{}
 	for _, j := range c.jobs {
 		if c.Ordered && (j.erratic() || !j.finished()) && j.dueAt() > now {
-			if blocked[j.QueueID] = true; j.erratic() || w.model.deletes || len(w.model.removals) > 0 {
+			blocked[j.QueueID] = true
+			if j.erratic() || w.model.deletes || len(w.model.removals) > 0 {
 				return nil // a job that retention has moved blocks all queues
 			}
 		}
@@ -226,7 +231,8 @@ func (w *world) settleAny() {
 func (w *world) settleJob(c *crew, h *receipt) {
 	way := pick(w, "Ack", "Ack", "AckIn", "AckIn", "Retry", "Retry", "Extend", "Reject")
 	if c.pops {
-		if way = pick(w, "Ack", "Ack", "Extend", "Extend", "Reject"); !w.openQueue(c) {
+		way = pick(w, "Ack", "Ack", "Extend", "Extend", "Reject")
+		if !w.openQueue(c) {
 			return
 		}
 		if !h.unsure && w.oneIn(8) {
@@ -274,25 +280,32 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	}
 	j.mayBeAcked, j.mayBeRejected = j.mayBeAcked || way == "Ack", j.mayBeRejected || way == "Reject"
 	if way == "Retry" || way == "Extend" {
-		if j.deadline, j.current = now+d.Milliseconds(), inMemory; h.undone {
+		j.deadline, j.current = now+d.Milliseconds(), inMemory
+		if h.undone {
 			j.current = 0
 		}
 		j.latest, h.until = max(j.latest, w.now()+d.Milliseconds()), w.now()+d.Milliseconds()
 	}
-	if w.catchUp(); !w.ok(way, err) {
+	w.catchUp()
+	if !w.ok(way, err) {
 		j.dropped = j.dropped || overtakes && way == "Ack"
 		j.current, h.unsure, h.until = 0, true, j.latest
 		return
 	}
-	if h.ended = way != "Extend"; way == "Ack" {
+	h.ended = way != "Extend"
+	if way == "Ack" {
 		w.observe()
-		if j.acked, j.overtook = inMemory, overtakes; overtakes {
+		j.acked, j.overtook = inMemory, overtakes
+		if overtakes {
 			j.acked, j.dropped = 0, true
 		}
-	} else if w.settle(); w.unharmed() {
-		j.secure(w.model.end)
-		if (way == "Reject" || way == "AckIn") && j.owed() {
-			fail("the job #%d is open after %s", j.Flag, way)
+	} else {
+		w.settle()
+		if w.unharmed() {
+			j.secure(w.model.end)
+			if (way == "Reject" || way == "AckIn") && j.owed() {
+				fail("the job #%d is open after %s", j.Flag, way)
+			}
 		}
 	}
 }
@@ -300,7 +313,8 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 // ackIn finishes a job in a batch, which its condition may refuse.
 func (w *world) ackIn(h *receipt) error {
 	b, result := w.drawBatch(), w.newMessage(plain, queue{rareTopic, 2})
-	if result.batch, b.messages, b.job = b, append(b.messages, result), h.lease; w.oneIn(4) {
+	result.batch, b.messages, b.job = b, append(b.messages, result), h.lease
+	if w.oneIn(4) {
 		b.ids = []string{pick(w, batchIDs...)}
 	}
 	results, err := w.commit(w.store, b)

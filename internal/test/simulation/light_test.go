@@ -31,7 +31,8 @@ func (w *world) addLightQueues(m *sent) {
 	if chosen == nil {
 		return
 	}
-	if check(m.SetLightQueues(chosen...)); m.Flag%5 == 0 {
+	check(m.SetLightQueues(chosen...))
+	if m.Flag%5 == 0 {
 		m.set(message.PropertyMultiQueueOffset, "0,1")
 	}
 }
@@ -91,7 +92,8 @@ func (r reading) light() {
 		}
 		r.expect("a light queue", q, func(yield func(record, error) bool) {
 			for rec, err := range records {
-				if rec.Topic, rec.QueueID = []byte(q.topic), 0; !yield(rec, err) {
+				rec.Topic, rec.QueueID = []byte(q.topic), 0
+				if !yield(rec, err) {
 					return
 				}
 			}
@@ -101,7 +103,8 @@ func (r reading) light() {
 
 func (w *world) trimLight() {
 	q := pick(w, lightQueues...)
-	if w.sync(); !w.healthy() || len(w.model.inLight(q)) == 0 {
+	w.sync()
+	if !w.healthy() || len(w.model.inLight(q)) == 0 {
 		return
 	}
 	w.trim(q, pick(w, w.model.inLight(q)...).QueueOffset+1)

@@ -183,7 +183,8 @@ func (m *model) deleted(start int64) {
 			fail("the live #%d at %d was deleted without a rule", r.Flag, at)
 		}
 		forced := m.segmentAt(at).forced
-		if m.dropJobs(r, forced); forced && m.sent[r.Flag] != nil && m.sent[r.Flag].kind != timed {
+		m.dropJobs(r, forced)
+		if forced && m.sent[r.Flag] != nil && m.sent[r.Flag].kind != timed {
 			m.sent[r.Flag].excused = true
 		}
 	}
@@ -210,7 +211,8 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 		fail("acknowledged messages are lost: the log ends at %d, but had to reach %d; %v", end, last, report.Warnings)
 	}
 	m.cut(end)
-	if m.observe(fsys, start, end); m.partial {
+	m.observe(fsys, start, end)
+	if m.partial {
 		fail("opening has kept the unfinished batch at %d", m.end)
 	}
 	m.pending, m.asked, m.drops.undelete = nil, nil, false

@@ -213,13 +213,15 @@ func (w *world) consume() {
 			}
 			continue
 		}
-		if left--; !w.ok("Cursor.Messages", err) || left < 0 || len(want) == 0 {
+		left--
+		if !w.ok("Cursor.Messages", err) || left < 0 || len(want) == 0 {
 			break
 		}
 		if !sameMessage(&r, want[0]) {
 			fail("the cursor at %d of %v yields #%d, want #%d", from, q, r.Flag, want[0].Flag)
 		}
-		if want = want[1:]; w.ok("Commit", c.Commit(r)) {
+		want = want[1:]
+		if w.ok("Commit", c.Commit(r)) {
 			w.model.offsets.set(q, r.QueueOffset+1)
 		}
 	}

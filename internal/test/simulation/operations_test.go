@@ -227,7 +227,8 @@ func (w *world) flood() {
 		m := w.drawMessage(plain)
 		m.Body, m.tight, m.waited = make([]byte, w.shape.SegmentSize/3), true, w.waits(m)
 		res, err := w.store.Put(w.ctx, m.Message)
-		if w.answered(m, res, err); !errors.Is(err, rocketstore.ErrDiskFull) || w.opts.Retention.MaxBytes == 0 {
+		w.answered(m, res, err)
+		if !errors.Is(err, rocketstore.ErrDiskFull) || w.opts.Retention.MaxBytes == 0 {
 			pause = 300 * time.Millisecond
 		}
 	}
@@ -243,7 +244,8 @@ func (w *world) transact() {
 	m := w.drawMessage(prepared)
 	m.waited = w.waits(m)
 	res, err := w.store.Put(w.ctx, m.Message)
-	if w.answered(m, res, err); err == nil {
+	w.answered(m, res, err)
+	if err == nil {
 		w.end(&record{Flag: m.Flag, PhysicalOffset: res.PhysicalOffset, QueueOffset: res.QueueOffset})
 	}
 }
@@ -266,7 +268,8 @@ func (w *world) end(r *record) {
 	if !known && (errors.Is(err, rocketstore.ErrAlreadyEnded) || errors.Is(err, rocketstore.ErrNoPrepared)) {
 		return
 	}
-	if w.catchUp(); !w.ok("EndTransaction", err) {
+	w.catchUp()
+	if !w.ok("EndTransaction", err) {
 		return
 	}
 	if e.Commit && res.PhysicalOffset >= w.model.end && known {
@@ -294,13 +297,15 @@ func (w *world) sync() {
 	w.model.synced(end)
 	w.ok("WaitAppended", w.store.WaitAppended(w.ctx, end))
 	w.ok("WaitDispatched", w.store.WaitDispatched(w.ctx, end))
-	if w.settle(); w.model.end < end {
+	w.settle()
+	if w.model.end < end {
 		fail("after Sync the log ends at %d, before an acknowledged record at %d", w.model.end, end-1)
 	}
 }
 
 func (w *world) checkpoint() {
-	if end := w.model.written(); w.ok("Checkpoint", w.store.Checkpoint(w.ctx)) {
+	end := w.model.written()
+	if w.ok("Checkpoint", w.store.Checkpoint(w.ctx)) {
 		w.model.synced(end)
 		w.model.offsets.saved()
 	}
@@ -329,7 +334,8 @@ func (w *world) expireWith(o rocketstore.ExpireOptions) {
 		w.ok("Expire", err)
 		w.observe()
 	})
-	if w.expiring = (rocketstore.ExpireOptions{}); !o.DryRun {
+	w.expiring = (rocketstore.ExpireOptions{})
+	if !o.DryRun {
 		w.checkTrimmedByAge(end, now)
 		w.checkExpiredByAge(o, done, end, now)
 	}
@@ -342,7 +348,8 @@ func (w *world) sleep(d time.Duration) {
 	if d > w.opts.FlushEvery && w.healthy() && !w.faulty {
 		w.model.synced(end)
 	}
-	if w.checkPunctual(d); d >= time.Second {
+	w.checkPunctual(d)
+	if d >= time.Second {
 		w.secureJobs()
 	}
 }

@@ -11,7 +11,8 @@ import (
 func (w *world) checkPending(d *inspect.Dir) {
 	listed, jobs := map[*sent]int{}, 0
 	for it, err := range pending.List(w.ctx, d, pending.Query{}, func(inspect.Finding) {}) {
-		if check(err); isTimer(&it.Record.Record) { // one for the topic of a group has another kind
+		check(err)
+		if isTimer(&it.Record.Record) { // one for the topic of a group has another kind
 			listed[w.model.sent[it.Record.Flag]]++
 		} else if it.Kind == pending.Unacknowledged {
 			jobs++
@@ -19,7 +20,8 @@ func (w *world) checkPending(d *inspect.Dir) {
 	}
 	store := must(rocketstore.Open("", &rocketstore.Options{FS: w.disk.power, ReadOnly: true}))
 	open, popped := store.Stats().Jobs, len(must(d.Waiting(w.ctx)).Popped)
-	if check(store.Close(w.ctx)); jobs != popped || int64(jobs) != open {
+	check(store.Close(w.ctx))
+	if jobs != popped || int64(jobs) != open {
 		fail("pending lists %d jobs, convert counts %d, and the store %d", jobs, popped, open)
 	}
 	for _, t := range w.model.timers() {

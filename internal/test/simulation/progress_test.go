@@ -47,7 +47,8 @@ func (w *world) putLarge(k kind) error {
 	}
 	m.Body, m.forged, m.tight, m.waited = make([]byte, size), false, true, w.waits(m)
 	res, err := w.store.Put(w.ctx, m.Message)
-	if w.answered(m, res, err); errors.Is(err, rocketstore.ErrMessageIllegal) {
+	w.answered(m, res, err)
+	if errors.Is(err, rocketstore.ErrMessageIllegal) {
 		return nil
 	}
 	return err
@@ -72,7 +73,8 @@ func (w *world) fillUp(k kind) {
 		if err = w.putLarge(plain); health != nil || !errors.Is(err, rocketstore.ErrDiskFull) {
 			return
 		}
-		if w.sleep(3 * time.Second); w.model.start != start || !w.healthy() {
+		w.sleep(3 * time.Second)
+		if w.model.start != start || !w.healthy() {
 			return
 		}
 	}
@@ -141,7 +143,8 @@ func (w *world) checkProgress() {
 		if why == "" {
 			return
 		}
-		if w.say("no progress yet: %s", why); w.model.start > start && start < end {
+		w.say("no progress yet: %s", why)
+		if w.model.start > start && start < end {
 			idle = 0
 		}
 		if idle == 5 && shrinks { // at the pace of FilesPerRound
@@ -285,7 +288,8 @@ func (m *model) owedBytes() (n int64) {
 
 // makeRoomForDebts waits until the store has delivered what the end of a history has made due.
 func (w *world) makeRoomForDebts() {
-	if w.checkProgress(); w.disk.room.small() {
+	w.checkProgress()
+	if w.disk.room.small() {
 		w.disk.locked(func() { w.disk.room.size = 0 }) // the last checks know no shortage
 	}
 }

@@ -74,7 +74,8 @@ func (w *world) read(s *rocketstore.Store, m *model) {
 	r.keys()
 	r.log()
 	r.values()
-	if r.transactions(); w.healthy() {
+	r.transactions()
+	if w.healthy() {
 		m.checkBatchOffsets(s)
 	}
 }
@@ -159,7 +160,8 @@ func (r reading) get(q queue, filter func(int64) bool) iter.Seq2[record, error] 
 			for _, rec := range res.Records {
 				yield(rec.Clone(), nil)
 			}
-			if res.Release(); res.Next <= req.Offset {
+			res.Release()
+			if res.Next <= req.Offset {
 				return
 			}
 			req.Offset = res.Next
@@ -174,7 +176,8 @@ func (r reading) tail(q queue) iter.Seq2[record, error] {
 	ctx, cancel := context.WithCancel(r.ctx)
 	go func() {
 		for rec, err := range r.store.Tail(ctx, q.topic, q.id, rocketstore.FromOldest) {
-			if failure = err; err != nil {
+			failure = err
+			if err != nil {
 				return
 			}
 			got = append(got, rec)

@@ -30,7 +30,8 @@ func (w *world) checkFiles() {
 	d := must(inspect.Open(copyFiles(w.disk.power)))
 	w.checkPending(d)
 	for f, err := range d.Check(w.ctx, inspect.CheckOptions{}) {
-		if check(err); f.Severity == inspect.Error {
+		check(err)
+		if f.Severity == inspect.Error {
 			fail("check finds "+string(f.Kind)+": %v", f)
 		}
 	}
@@ -59,7 +60,8 @@ func (w *world) damageAndRepair() {
 		return
 	}
 	r := pick(w, live[1:len(live)-1]...)
-	if w.damage(r); catalog.Is(r) {
+	w.damage(r)
+	if catalog.Is(r) {
 		w.remove(catalog.CacheFile) // with it, the lost entries would last for an unknown time
 	}
 	m.troubles, w.whole, w.offsite.edited = m.troubles+1, false, true
@@ -167,12 +169,14 @@ func (w *world) attempt(name string, run func(*repair.Repair) (*repair.Journal, 
 			if again && errors.Is(err, repair.ErrNothing) {
 				err = nil
 			}
-			if err = errors.Join(err, fix.Close()); j != nil && !again {
+			err = errors.Join(err, fix.Close())
+			if j != nil && !again {
 				number = j.Number
 			}
 		}
 		done := w.ok("repair "+name, err) && w.healthy()
-		if w.revive(); done {
+		w.revive()
+		if done {
 			return number
 		}
 		number = 0

@@ -109,7 +109,8 @@ func (d *disk) grow(name string, call func() error) error {
 		defer r.files.Limit(0)
 	}
 	err := call()
-	if r.peak = max(r.peak, r.files.Used()); !errors.Is(err, syscall.ENOSPC) {
+	r.peak = max(r.peak, r.files.Used())
+	if !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
 	level := noPuts
@@ -136,7 +137,8 @@ func (d *disk) grow(name string, call func() error) error {
 // limit does not count.
 func (r *room) unshare(replace func()) {
 	before := r.files.Used()
-	if replace(); r.size > 0 {
+	replace()
+	if r.size > 0 {
 		r.size += max(0, r.files.Used()-before)
 	}
 }
@@ -182,7 +184,8 @@ func (r *room) segmentBlocks() map[string]int64 {
 
 // fit makes the disk large enough for its files, with a reserve of some bytes.
 func (r *room) fit(reserve int64) {
-	if need := r.files.Used() + max(0, reserve-r.reserveLeft()); r.size > 0 {
+	need := r.files.Used() + max(0, reserve-r.reserveLeft())
+	if r.size > 0 {
 		r.size = max(r.size, need)
 		r.other = min(r.other, r.size-need)
 	}
@@ -209,7 +212,8 @@ func (w *world) beginLife() {
 // useTools says whether the next calls come from a tool. The first one that finds the disk full fails, and then gets room.
 func (d *disk) useTools(on bool) {
 	d.locked(func() {
-		if d.room.tool = on; !on {
+		d.room.tool = on
+		if !on {
 			d.room.endLoan()
 		}
 	})
@@ -220,7 +224,8 @@ func (w *world) beginStep() {
 	w.disk.locked(func() {
 		r := w.disk.room
 		r.inStep, r.starved = plenty, 0
-		if r.endLoan(); r.greedy {
+		r.endLoan()
+		if r.greedy {
 			r.other = max(0, r.size-r.files.Used())
 		}
 	})

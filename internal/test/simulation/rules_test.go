@@ -17,7 +17,8 @@ func (w *world) changeRetention() {
 	if !w.oneIn(4) {
 		r = w.drawRetention()
 	}
-	if w.drawMaxDisk(&r); w.group != nil { // a member keeps its Usage, which tells the model of the ratios
+	w.drawMaxDisk(&r)
+	if w.group != nil { // a member keeps its Usage, which tells the model of the ratios
 		old := w.store.Retention()
 		r.DiskRatio, r.ForceRatio, r.RefuseRatio, r.Usage = old.DiskRatio, old.ForceRatio, old.RefuseRatio, old.Usage
 	}

@@ -120,7 +120,8 @@ func run(t *testing.T, seed uint64, steps []step, log io.Writer) (trace []string
 			w.abandon()
 			trace, comparisons = w.trace, w.comparisons
 		}()
-		if w.open(); w.usesKeys && !w.oneIn(4) {
+		w.open()
+		if w.usesKeys && !w.oneIn(4) {
 			w.setCompacted()
 		}
 		for _, s := range steps {

@@ -43,7 +43,8 @@ func (m *model) acceptSteering(records []*record) {
 		if s == nil || slices.ContainsFunc(records, catalog.Is) || !slices.ContainsFunc(records, func(r *record) bool { return s.shows(c, r) }) {
 			continue
 		}
-		if c.asked, s.end = nil, endOf(records[len(records)-1]); s.kind == popstate.MarkRedriven {
+		c.asked, s.end = nil, endOf(records[len(records)-1])
+		if s.kind == popstate.MarkRedriven {
 			m.redrive(c, s, records)
 		} else {
 			m.move(c, s)

@@ -43,13 +43,15 @@ func (w *world) steer(c *crew, what string, s steering, call func() error) bool 
 	w.say("%s: %s %v", c.name, what, s.targets)
 	s.sure, c.asked = w.unharmed(), &s
 	err := call()
-	if w.observe(); !w.ok(what, err) {
+	w.observe()
+	if !w.ok(what, err) {
 		for _, h := range c.held {
 			h.unsure = true
 		}
 		return false
 	}
-	if c.asked = nil; w.group == nil {
+	c.asked = nil
+	if w.group == nil {
 		w.model.synced(s.end)
 	}
 	return true
@@ -73,7 +75,8 @@ func (w *world) resetGroup() {
 		at = time.UnixMilli(min(pick(w, all...).StoreTimestamp, w.now()))
 		for _, j := range all {
 			to, err := w.store.OffsetAt(w.ctx, jobTopic, j.QueueID, at.UnixMilli())
-			if s.targets[j.QueueID] = to; err != nil || at.UnixMilli() <= 0 {
+			s.targets[j.QueueID] = to
+			if err != nil || at.UnixMilli() <= 0 {
 				return
 			}
 		}
@@ -109,7 +112,8 @@ func (w *world) deleteGroup() {
 	}
 	queue := c.queue
 	deleted := w.steer(c, "Delete", steering{kind: popstate.MarkFollowed}, func() error { return g.Delete(w.ctx) })
-	if c.queue = nil; queue != nil {
+	c.queue = nil
+	if queue != nil {
 		w.ok("Queue.Close", queue.Close(w.ctx))
 		w.observe()
 		c.forget(w.model.end)
@@ -126,7 +130,8 @@ func (w *world) deleteGroup() {
 
 // outlast lets something happen that a pause and a rate must outlast.
 func (w *world) outlast() {
-	if w.settle(); !w.healthy() || w.oneIn(2) {
+	w.settle()
+	if !w.healthy() || w.oneIn(2) {
 		w.stop(pick(w, alive, killed, powerCut))
 		w.open()
 		return
@@ -137,10 +142,12 @@ func (w *world) outlast() {
 
 func (w *world) pauseGroup() {
 	c := pick(w, w.model.crews...)
-	if c.limited = true; !w.ok("Pause", w.store.ConsumerGroup(c.name).Pause(w.ctx)) {
+	c.limited = true
+	if !w.ok("Pause", w.store.ConsumerGroup(c.name).Pause(w.ctx)) {
 		return
 	}
-	if w.outlast(); !w.openQueue(c) {
+	w.outlast()
+	if !w.openQueue(c) {
 		return
 	}
 	if status, err := w.store.ConsumerGroup(c.name).Status(w.ctx, jobTopic); w.ok("Status", err) && !status.Paused && w.healthy() {
@@ -159,22 +166,26 @@ func (w *world) slowGroup() {
 	if !w.liftLimits(c) {
 		return
 	}
-	if c.limited = true; !w.ok("SetRate", w.store.ConsumerGroup(c.name).SetRate(w.ctx, rate)) {
+	c.limited = true
+	if !w.ok("SetRate", w.store.ConsumerGroup(c.name).SetRate(w.ctx, rate)) {
 		return
 	}
-	if w.outlast(); !w.openQueue(c) {
+	w.outlast()
+	if !w.openQueue(c) {
 		return
 	}
 	c.limited = false
 	began, got := time.Now(), len(w.receive(c, 10))+len(w.receive(c, 10))
-	if c.limited = true; float64(got) > 1+rate*(time.Since(began).Seconds()+0.1) {
+	c.limited = true
+	if float64(got) > 1+rate*(time.Since(began).Seconds()+0.1) {
 		fail("%s gets %d jobs in %v", c.name, got, time.Since(began))
 	}
 }
 
 // liftLimits reports whether a group is sure to have neither a pause nor a rate.
 func (w *world) liftLimits(c *crew) bool {
-	if g := w.store.ConsumerGroup(c.name); c.limited {
+	g := w.store.ConsumerGroup(c.name)
+	if c.limited {
 		c.limited = !w.ok("Resume", g.Resume(w.ctx)) || !w.ok("SetRate", g.SetRate(w.ctx, 0))
 	}
 	return !c.limited
@@ -188,7 +199,8 @@ func (w *world) checkStatus() {
 	}
 	end := w.model.end
 	got, err := g.Status(w.ctx, jobTopic)
-	if w.observe(); !w.ok("Status", err) || !w.unharmed() || w.model.end != end || w.model.skipped || w.inDeletion() {
+	w.observe()
+	if !w.ok("Status", err) || !w.unharmed() || w.model.end != end || w.model.skipped || w.inDeletion() {
 		return
 	}
 	var least, most int64
@@ -218,10 +230,12 @@ func (w *world) checkStatus() {
 func (w *world) release(c *crew, h *receipt) {
 	w.settle()
 	j, err := h.state, h.lease.(*workqueue.Job).Release(w.stopping)
-	if w.say("%s: Release #%d: %v", c.name, j.Flag, err); errors.Is(err, workqueue.ErrExpired) {
+	w.say("%s: Release #%d: %v", c.name, j.Flag, err)
+	if errors.Is(err, workqueue.ErrExpired) {
 		return
 	}
-	if w.catchUp(); w.ok("Release", err) {
+	w.catchUp()
+	if w.ok("Release", err) {
 		j.attempt, j.deadline, j.current, h.ended = j.attempt-1, w.now(), inMemory, true
 	} else {
 		j.current, h.unsure = 0, true

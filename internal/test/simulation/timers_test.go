@@ -78,12 +78,14 @@ func (w *world) cancel(m *sent, at int64) {
 	m.ended = true
 	err := w.store.CancelTimer(w.ctx, at)
 	w.say("cancel #%d at %d: %v", m.Flag, at, err)
-	if w.catchUp(); !errors.Is(err, rocketstore.ErrNotFound) && !w.ok("CancelTimer", err) {
+	w.catchUp()
+	if !errors.Is(err, rocketstore.ErrNotFound) && !w.ok("CancelTimer", err) {
 		return
 	}
 	w.settle()
 	t := w.model.timerOf(m)
-	switch m.ended = unsure; {
+	m.ended = unsure
+	switch {
 	case m.excused:
 	case t == nil || t.end == nil:
 		fail("%v still waits after CancelTimer has returned %v", m, err)
@@ -109,7 +111,8 @@ func (w *world) recallAny() {
 	}
 	t := pick(w, list...)
 	m := w.newMessage(recall, queue{t.Topic, 0})
-	if m.target, m.due = t.sent, t.due; w.oneIn(6) {
+	m.target, m.due = t.sent, t.due
+	if w.oneIn(6) {
 		m.target, m.due = nil, t.due+1000
 	}
 	key := message.Lookup(t.newest().Properties, message.PropertyUniqueKey)
@@ -124,7 +127,8 @@ func (w *world) recallAny() {
 // rollTimers makes retention meet a timer, and sometimes a fault too.
 func (w *world) rollTimers() {
 	w.putTimer()
-	if w.flood(); w.oneIn(2) {
+	w.flood()
+	if w.oneIn(2) {
 		w.arm(pick(w, alive, killed, powerCut))
 	}
 	w.expire()
@@ -157,7 +161,8 @@ func (w *world) checkPunctual(idle time.Duration) {
 
 // countTimers compares the running store's figures with its log.
 func (w *world) countTimers() {
-	if w.sync(); w.healthy() {
+	w.sync()
+	if w.healthy() {
 		w.checkTimerStats(w.store, w.model)
 	}
 }
@@ -217,7 +222,8 @@ func (w *world) promote(what string, o rocketstore.Options, m *model) {
 		want = append(want, t.Flag)
 	}
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		fail(what+" delivers the timers %v, want %v", got, want)
 	}
 }

@@ -181,7 +181,8 @@ func (w *world) settle() {
 
 // observe checks the records that have appeared. No time passes meanwhile.
 func (w *world) observe() {
-	if w.catchUp(); w.store != nil {
+	w.catchUp()
+	if w.store != nil {
 		start, end := w.store.Bounds()
 		from := w.model.start
 		w.model.observe(w.disk.power, start, end)
@@ -219,7 +220,8 @@ func (w *world) stop(how death) {
 	w.settle()
 	w.disk.die(how)
 	if w.store != nil && w.disk.state().death == alive {
-		if w.group.resign(); w.group == nil {
+		w.group.resign()
+		if w.group == nil {
 			w.founding = w.store.State().Next
 		}
 		if w.ok("Close", w.store.Close(w.stopping)) {
@@ -230,7 +232,8 @@ func (w *world) stop(how death) {
 		}
 	}
 	w.abandon()
-	if w.settle(); w.model.clean {
+	w.settle()
+	if w.model.clean {
 		w.secureJobs()
 	}
 	for _, c := range w.model.crews {
@@ -281,7 +284,8 @@ func (w *world) open() {
 		}
 		w.checkNoteKept()
 		var plan *recovery.Decision
-		if o := w.opts; w.oneIn(4) {
+		o := w.opts
+		if w.oneIn(4) {
 			o.FS = w.disk
 			if d, _, err := rocketstore.Plan(w.ctx, "", &o); w.ok("Plan", err) && w.healthy() {
 				plan = d
@@ -289,7 +293,8 @@ func (w *world) open() {
 		}
 		before := w.lookFirst()
 		w.model.clean = false
-		if w.beginLife(); w.ok("Open", w.openStore()) {
+		w.beginLife()
+		if w.ok("Open", w.openStore()) {
 			w.disk.useTools(false)
 			r := w.store.Report()
 			w.say("opened: log %d to %d, %d warnings", r.LogStart, r.LogEnd, len(r.Warnings))

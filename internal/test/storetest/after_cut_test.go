@@ -46,7 +46,8 @@ func (w *workshop) files(pattern string) []string {
 // errors returns the errors that a check finds.
 func (w *workshop) errors() (found []inspect.Finding) {
 	for f, err := range w.inspect().Check(w.Context(), inspect.CheckOptions{}) {
-		if require.NoError(w, err); f.Severity == inspect.Error {
+		require.NoError(w, err)
+		if f.Severity == inspect.Error {
 			found = append(found, f)
 		}
 	}
@@ -57,7 +58,8 @@ func TestToolsCreateCompactionFilesOfTheProgramsSizes(t *testing.T) {
 	cutAll := func(w *workshop, noted bool) {
 		at := w.putKey("cut").PhysicalOffset
 		require.NoError(w, w.Compact(w.Context(), "T"))
-		if w.stop(); !noted {
+		w.stop()
+		if !noted {
 			require.NoError(w, os.Remove(filepath.Join(w.dir, config.MarkerFile)))
 		}
 		w.cut(at)
@@ -149,7 +151,8 @@ func TestRocketMQMayContinueALogThatARepairHasCut(t *testing.T) {
 				first := w.put(m)
 				w.put(m)
 				w.put(m)
-				if require.NoError(w, w.Checkpoint(w.Context())); c.killed {
+				require.NoError(w, w.Checkpoint(w.Context()))
+				if c.killed {
 					w.kill()
 				} else {
 					w.stop()
@@ -241,7 +244,8 @@ func TestACutOfAllMessagesOfAQueueLeavesNoFileOfZeros(t *testing.T) {
 		for way, cut := range ways {
 			t.Run(name+"/"+way, func(t *testing.T) {
 				inWorkshop(t, func(w *workshop) {
-					if w.put(&message.Message{Topic: "Other"}); c.expired {
+					w.put(&message.Message{Topic: "Other"})
+					if c.expired {
 						w.expire()
 					}
 					require.NoError(w, inside.Of(w.Store).ContinueQueues(w.Context(), map[string]map[int32]int64{"T": {0: c.first}}, nil))

@@ -31,7 +31,8 @@ func TestPutsGetsAndTransactionsAllocateNothing(t *testing.T) {
 	}
 	none := func(what string, f func()) {
 		t.Helper()
-		if got := allocsOf(f); !invariant.Enabled {
+		got := allocsOf(f)
+		if !invariant.Enabled {
 			require.Zero(t, got, what)
 		}
 	}

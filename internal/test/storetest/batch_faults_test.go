@@ -43,7 +43,8 @@ func commitSteps(t *testing.T, s *rocketstore.Store, n int) (next int, stored bo
 		b.SetOffset("In", "mover", 0, int64(n+1))
 		b.IfNew(strconv.Itoa(n))
 		results, err := b.Commit(t.Context())
-		if synctest.Wait(); err != nil {
+		synctest.Wait()
+		if err != nil {
 			return n, results != nil, err
 		}
 	}
@@ -106,7 +107,8 @@ func (r *stepRun) examineImages(t *testing.T, images int) {
 		least = r.acknowledged
 	}
 	for seed := range uint64(images) {
-		if o.FS = snapshot.Image(seed); seed > 1 {
+		o.FS = snapshot.Image(seed)
+		if seed > 1 {
 			o.FS = snapshot.Image(seed + uint64(images*r.disk.Steps()))
 		}
 		finishSteps(t, open(t, "", &o), least, r.acknowledged+1)
@@ -172,11 +174,15 @@ func TestBatchesAreAllOrNoneWhenTheDiskFailsAtEveryStep(t *testing.T) {
 				if r.stored {
 					most++
 				}
-				if fail(r.disk, nil); cause == syscall.EIO { // only a new Open mends that
+				fail(r.disk, nil)
+				if cause == syscall.EIO { // only a new Open mends that
 					_ = r.store.Abandon() // it may repeat the error
 					r.store = open(t, "", &r.opts)
-				} else if least = most; r.stored {
-					require.NoError(t, r.store.Sync())
+				} else {
+					least = most
+					if r.stored {
+						require.NoError(t, r.store.Sync())
+					}
 				}
 				time.Sleep(200 * time.Millisecond) // dispatch tries again
 				finishSteps(t, r.store, least, most)
@@ -236,7 +242,8 @@ func TestSkipAtTheEndOfASegmentKeepsTheRestOfTheLastBatch(t *testing.T) {
 		var want []string
 		b := s.NewBatch()
 		for i := range 5 {
-			if b.Put(msg("T", 0, stepBody(i, 3000), "", "")); i != lost {
+			b.Put(msg("T", 0, stepBody(i, 3000), "", ""))
+			if i != lost {
 				want = append(want, stepBody(i, 3000))
 			}
 		}

@@ -36,7 +36,8 @@ func moveMessages(s *rocketstore.Store, upTo int64, done func(int64) error) erro
 			for _, topic := range moveTargets {
 				b.Put(&message.Message{Topic: topic, Body: r.Body})
 			}
-			if at++; at == end {
+			at++
+			if at == end {
 				break
 			}
 		}

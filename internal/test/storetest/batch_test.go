@@ -343,7 +343,8 @@ func TestTruncateTakesABatchBackWhole(t *testing.T) {
 	for _, limited := range []bool{false, true} {
 		s := newBatcher(t)
 		require.NoError(t, s.try(s.step(1, 5)))
-		if _, end := s.Bounds(); limited {
+		_, end := s.Bounds()
+		if limited {
 			require.NoError(t, s.LimitDispatch(end+10_000))
 		}
 		results, err := s.step(2, 100).Commit(t.Context())

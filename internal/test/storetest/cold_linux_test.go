@@ -152,7 +152,8 @@ func TestColdReadsMeetDamageRetentionAndACut(t *testing.T) {
 		readers.Go(func() {
 			for open := true; open; {
 				for r, err := range s.Messages(coldstore.Topic(of), 0, 0) {
-					if open = !errors.Is(err, rocketstore.ErrClosed); err == nil && binary.BigEndian.Uint64(r.Body) != uint64(r.QueueOffset) {
+					open = !errors.Is(err, rocketstore.ErrClosed)
+					if err == nil && binary.BigEndian.Uint64(r.Body) != uint64(r.QueueOffset) {
 						t.Errorf("wrong body at offset %d", r.QueueOffset)
 					}
 				}

@@ -111,7 +111,8 @@ func BenchmarkCompacted(b *testing.B) {
 		b.ReportAllocs()
 		for req := (rocketstore.GetRequest{Topic: "Prices"}); b.Loop(); {
 			res, err := s.Get(ctx, req)
-			if req.Offset = res.Next % res.Max; err != nil {
+			req.Offset = res.Next % res.Max
+			if err != nil {
 				b.Fatal(err)
 			}
 			res.Release()
@@ -120,7 +121,8 @@ func BenchmarkCompacted(b *testing.B) {
 	b.Run("Messages", func(b *testing.B) {
 		for n := 0; n < b.N; {
 			for _, err := range s.Messages("Prices", 0, 0) {
-				if n++; err != nil || n == b.N {
+				n++
+				if err != nil || n == b.N {
 					require.NoError(b, err)
 					break
 				}

@@ -355,7 +355,8 @@ func TestTheSizesOfUnlistedCompactionFilesAreNotGuessed(t *testing.T) {
 	listings := 0
 	disk := faultfs.On(p.disk, faultfs.ReadDir, func(c faultfs.Call) error {
 		if c.Name == compactlog.UnitRoot+"/Prices/0" {
-			if listings++; listings == 2 { // the first listing finds the queue
+			listings++
+			if listings == 2 { // the first listing finds the queue
 				return syscall.EMFILE
 			}
 		}

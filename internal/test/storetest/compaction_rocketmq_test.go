@@ -74,7 +74,8 @@ func (r *rocketMQ) start() {
 		r.refusal, r.broken = "", "it loads the queue only later, and fails then"
 	case r.refusal == "" && isCompacted:
 		copies = r.replay(copies)
-		if r.served = map[string]string{}; topic.ReadQueues <= 1 {
+		r.served = map[string]string{}
+		if topic.ReadQueues <= 1 {
 			return // it refuses the pulls
 		}
 		for _, c := range copies {
@@ -98,7 +99,8 @@ func (r *rocketMQ) load(logs, units []string) (copies []commitlog.Record) {
 				break
 			}
 			record, err := commitlog.Decode(log[u.Position-start:])
-			if copies = append(copies, record); err != nil || record.QueueOffset != u.QueueOffset {
+			copies = append(copies, record)
+			if err != nil || record.QueueOffset != u.QueueOffset {
 				r.broken = "a unit leads to other bytes"
 			}
 		}
@@ -110,7 +112,8 @@ func (r *rocketMQ) load(logs, units []string) (copies []commitlog.Record) {
 		logs = slices.DeleteFunc(logs, func(name string) bool { return name > units[len(units)-1] })
 	}
 	if !slices.Equal(logs, units) {
-		if r.refusal = refusesOldest; len(logs) != len(units)+1 || !slices.Equal(logs[1:], units) {
+		r.refusal = refusesOldest
+		if len(logs) != len(units)+1 || !slices.Equal(logs[1:], units) {
 			r.refusal = fmt.Sprintf("the log files %v do not match the queue files %v", logs, units)
 		}
 	}
@@ -177,7 +180,8 @@ func newEveryKill(t *testing.T) *everyKill {
 func (k *everyKill) judge(files mappedfile.FS, step string) {
 	r := &rocketMQ{fsys: files}
 	r.start()
-	if k.states++; r.refusal != "" {
+	k.states++
+	if r.refusal != "" {
 		k.refusals[r.refusal] = true
 		return
 	}
@@ -185,7 +189,8 @@ func (k *everyKill) judge(files mappedfile.FS, step string) {
 	for n := k.acked; n <= len(k.sent) && !right; n++ {
 		want, got := map[string]string{}, maps.Clone(r.served)
 		for i, m := range k.sent[:n] {
-			if want[m[0]] = m[1]; i < k.removed && got[m[0]] == "" {
+			want[m[0]] = m[1]
+			if i < k.removed && got[m[0]] == "" {
 				want[m[0]] = ""
 			}
 		}

@@ -209,7 +209,8 @@ func TestRemovalsFromACompactedTopicOutliveTheirRecords(t *testing.T) {
 func TestACutBringsEarlierValuesBackOrIsRefused(t *testing.T) {
 	p, ctx := newPrices(t), t.Context()
 	for _, expired := range []bool{false, true} {
-		if p.update(30); expired {
+		p.update(30)
+		if expired {
 			p.expireAll()
 		}
 		for _, step := range []func(){p.kill, p.compact} {
@@ -218,7 +219,8 @@ func TestACutBringsEarlierValuesBackOrIsRefused(t *testing.T) {
 			p.update(20)
 			step()
 			compacted := p.check()[0] > 0
-			if err := p.Truncate(ctx, end); expired && compacted {
+			err := p.Truncate(ctx, end)
+			if expired && compacted {
 				require.ErrorContains(t, err, "those that it dropped have expired")
 			} else {
 				require.NoError(t, err)
@@ -319,7 +321,8 @@ func TestALoopThatARoundOvertakesSeesAWholeState(t *testing.T) {
 	p.set("moved", "1")
 	for r, err := range p.Messages("Prices", 0, 0) {
 		require.NoError(t, err)
-		if got[string(compactlog.Key(&r))] = string(r.Body); r.QueueOffset == 0 {
+		got[string(compactlog.Key(&r))] = string(r.Body)
+		if r.QueueOffset == 0 {
 			p.set("deleted", "")
 			p.set("moved", "2")
 			p.compact()
@@ -335,7 +338,8 @@ func TestALoopForgetsWhatItHasReadAheadOfATrimOrACut(t *testing.T) {
 		last = p.set("k", value)
 	}
 	for r, err := range p.Tail(ctx, "Prices", 0, 0) {
-		if got += string(r.Body); err != nil {
+		got += string(r.Body)
+		if err != nil {
 			require.ErrorContains(t, err, "before the start")
 		} else if got == "a" {
 			require.NoError(t, p.Trim(ctx, "Prices", 0, 2))

@@ -195,7 +195,8 @@ func (h *history) checkLostAndFound(o *rocketstore.Options, before map[string]st
 		if b := before["commitlog/"+segment]; int64(len(b)) < at || !strings.HasPrefix(b[at:], raw) {
 			continue
 		}
-		if h.tally.aside++; !strings.Contains(aside.String(), raw) {
+		h.tally.aside++
+		if !strings.Contains(aside.String(), raw) {
 			return fmt.Errorf("the record at %d was whole on the disk, and is neither in the log nor in lost+found", r.PhysicalOffset)
 		}
 	}

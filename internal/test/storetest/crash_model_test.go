@@ -120,7 +120,8 @@ func (m *model) givenOut() map[queueKey]int64 {
 	}
 	waiting := int64(0)
 	for _, w := range m.doing {
-		if given[queueKey{w.topic, w.queue}]++; w.topic == recovery.ScheduleTopic {
+		given[queueKey{w.topic, w.queue}]++
+		if w.topic == recovery.ScheduleTopic {
 			waiting++
 		}
 	}

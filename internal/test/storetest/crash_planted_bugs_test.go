@@ -98,7 +98,8 @@ func TestCrashImagesCatchPlantedBugs(t *testing.T) {
 				var happened atomic.Bool
 				_, _, err := historyOf(t, seed, cutsPerSeed*max(1, bug.more), func(h *history) {
 					h.harm = append(h.harm, func(c *call) {
-						if bug.harm(c); c.skip {
+						bug.harm(c)
+						if c.skip {
 							happened.Store(true)
 						}
 					})
@@ -110,7 +111,8 @@ func TestCrashImagesCatchPlantedBugs(t *testing.T) {
 					planted++
 				}
 				if err != nil {
-					if caught++; first == nil {
+					caught++
+					if first == nil {
 						first = err
 					}
 				}

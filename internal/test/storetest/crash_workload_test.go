@@ -130,7 +130,8 @@ func (h *history) life(end int) error {
 	err := h.work((8 + h.rng.IntN(40)) * max(1, h.long))
 	if err == nil && end == endKill {
 		h.trace("kill")
-		if h.alive = h.model.all(); h.opts.Write == mappedfile.Staged {
+		h.alive = h.model.all()
+		if h.opts.Write == mappedfile.Staged {
 			h.alive = h.model.durable
 		}
 		return h.store.Abandon()
@@ -345,7 +346,8 @@ func (h *history) putWith(m *message.Message, waits bool) error {
 const mostDelayed = 8
 
 func (h *history) putDelayed() error {
-	if h.waiting++; h.waiting > mostDelayed {
+	h.waiting++
+	if h.waiting > mostDelayed {
 		return h.put(h.message())
 	}
 	m := h.message()

@@ -62,7 +62,8 @@ func TestAnExpiredQueueThatIsLostContinuesAfterItsGroups(t *testing.T) {
 			for _, stop := range []string{"closed", "killed"} {
 				t.Run(name+", "+length+", "+stop, func(t *testing.T) {
 					dir := golden.TempDir(t)
-					if s := withExpiredQueue(t, dir, next); stop == "killed" {
+					s := withExpiredQueue(t, dir, next)
+					if stop == "killed" {
 						require.NoError(t, s.Abandon())
 					} else {
 						require.NoError(t, s.Close(t.Context()))
@@ -97,7 +98,8 @@ func TestGroupsMissNothingAfterTheLogAndTheQueuesAreLost(t *testing.T) {
 	}{{"closed", 5, false, true}, {"killed", 5, true, true}, {"long", unitsPerFile + 70_000, false, true}, {"without the note", 5, false, false}} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := golden.TempDir(t)
-			if s := withExpiredQueue(t, dir, c.next); c.killed {
+			s := withExpiredQueue(t, dir, c.next)
+			if c.killed {
 				require.NoError(t, s.Abandon())
 			} else {
 				require.NoError(t, s.Close(t.Context()))

@@ -59,7 +59,8 @@ func TestAResultEndsWhereRetentionOvertakesIt(t *testing.T) {
 	putSome(t, s, 0, 400)
 	asked := 0
 	requests := []rocketstore.GetRequest{{Topic: "A", Max: 400, Filter: func(int64) bool {
-		if asked++; asked == 100 {
+		asked++
+		if asked == 100 {
 			_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 8192})
 			require.NoError(t, err)
 		}

@@ -44,7 +44,8 @@ func TestRoundsWithoutAProducerAreNotChecks(t *testing.T) {
 					require.NoError(t, s.Close(t.Context()))
 					s = checked(t, fsys, "", c)
 				}
-				if _, end := s.Bounds(); canAsk {
+				_, end := s.Bounds()
+				if canAsk {
 					require.Equal(t, before, end)
 				}
 				n.take()

@@ -270,7 +270,8 @@ func TestForceTakesOnlyWhatCannotMove(t *testing.T) {
 		done := d.expire(rocketstore.ExpireOptions{Force: true})
 		require.Equal(d, c.counted, done.Dropped)
 		require.GreaterOrEqual(d, d.start(), int64(5*depotSegment))
-		if d.restart(); c.counted == (rocketstore.Owed{}) {
+		d.restart()
+		if c.counted == (rocketstore.Owed{}) {
 			c.settle(d)
 		}
 	})
@@ -279,12 +280,14 @@ func TestForceTakesOnlyWhatCannotMove(t *testing.T) {
 func TestNoServiceKeepsAFullDiskFull(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		forEachDebtor(t, noRules, func(d *depot, c debtor) {
-			if d.fillDisk(); restart {
+			d.fillDisk()
+			if restart {
 				d.restart()
 				d.fillDisk()
 			}
 			require.ErrorIs(d, d.Err(), rocketstore.ErrDiskFull)
-			if d.expire(rocketstore.ExpireOptions{}); c.counted != (rocketstore.Owed{}) {
+			d.expire(rocketstore.ExpireOptions{})
+			if c.counted != (rocketstore.Owed{}) {
 				require.ErrorContains(d, d.Err(), "still owes")
 			} else {
 				require.NoError(d, d.tryPut())

@@ -109,7 +109,8 @@ func (v *victim) finishJobs(t *testing.T, queues int32, results int) *rocketstor
 	for began := time.Now(); ; {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		jobs, err := q.Receive(ctx, 32)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 			if results <= 0 && s.Stats().Jobs == 0 || time.Since(began) > 2*time.Minute {
 				return s

@@ -291,7 +291,8 @@ func (b *books) audit(t *testing.T, s *rocketstore.Store) {
 	}
 	keys := 0
 	for _, e := range b.puts {
-		if keys++; keys > 20 {
+		keys++
+		if keys > 20 {
 			break
 		}
 		require.Contains(t, physicals(t, s, "key"+strings.TrimRight(strings.TrimSuffix(e.Body, "second"), ".")), e.Physical)

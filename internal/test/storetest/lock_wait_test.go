@@ -136,7 +136,8 @@ func TestWhatWasReadBeforeTheLockIsReadAgain(t *testing.T) {
 			}
 			checks := 0
 			d, err := w.Lock(t.Context(), func(mappedfile.FS) error {
-				if checks++; checks == 1 {
+				checks++
+				if checks == 1 {
 					putAndClose(t, open(t, w.Dir, o))
 				}
 				return nil

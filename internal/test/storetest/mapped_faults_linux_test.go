@@ -140,7 +140,8 @@ func useEveryFeature(t *testing.T, dir string, engine rocketstore.Engine, check 
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	s, err := rocketstore.Open(dir, fencedOptions(engine))
-	if check(err); err != nil {
+	check(err)
+	if err != nil {
 		return nil
 	}
 	defer func() { check(s.Abandon()) }()
@@ -149,7 +150,8 @@ func useEveryFeature(t *testing.T, dir string, engine rocketstore.Engine, check 
 		require.NoError(t, err)
 		body := fmt.Sprint(time.Now(), properties, strings.Repeat("x", 500))
 		res, err := s.Put(ctx, &message.Message{Topic: topic, Body: []byte(body), Properties: p})
-		if check(err); err == nil && (topic == "Plain" || topic == "Later") {
+		check(err)
+		if err == nil && (topic == "Plain" || topic == "Later") {
 			stored = append(stored, body)
 		}
 		synctest.Wait() // no guard of the background hides the next touch
@@ -164,7 +166,8 @@ func useEveryFeature(t *testing.T, dir string, engine rocketstore.Engine, check 
 	check(s.CancelTimer(ctx, put("Cancelled", "TIMER_DELAY_SEC", "9").PhysicalOffset))
 	for i := range 3 {
 		put("Prices")
-		if half := put("Paid", message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, "P"); i > 0 {
+		half := put("Paid", message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, "P")
+		if i > 0 {
 			_, err := s.EndTransaction(ctx, rocketstore.TransactionEnd{ProducerGroup: "P", PreparedOffset: half.PhysicalOffset, Number: half.QueueOffset, Commit: i == 1})
 			check(err)
 		}

@@ -30,7 +30,8 @@ func TestMaxDiskLimitsAllFiles(t *testing.T) {
 			for i := range 12_000 {
 				key := strconv.Itoa(i % 50)
 				d.put(msg([]string{"Prices", "A", "B", "C"}[i%4], 0, strconv.Itoa(i), "tag", key))
-				if most = max(most, d.disk.Used()); i%100 == 0 {
+				most = max(most, d.disk.Used())
+				if i%100 == 0 {
 					time.Sleep(100 * time.Millisecond)
 				}
 			}

@@ -238,7 +238,8 @@ func TestReaderGoesOnWhenTheRestOfARecordArrives(t *testing.T) {
 	read := 0
 	for _, err := range replica.Records(0) {
 		require.NoError(t, err)
-		if read++; read == 1 {
+		read++
+		if read == 1 {
 			require.NoError(t, replica.AppendRaw(t.Context(), int64(cut), raw[cut:]))
 		}
 	}

@@ -98,7 +98,8 @@ func TestTimersOf55ArriveOnce(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			store, change, _ := strings.Cut(name, " ")
 			dir := golden.UnpackNewest(t, store)
-			if file := filepath.Join(dir, "config", "timercheck"); change != "" {
+			file := filepath.Join(dir, "config", "timercheck")
+			if change != "" {
 				b, err := os.ReadFile(file)
 				require.NoError(t, err)
 				if change == "restarted" { // the wheel takes the database's queue offset at a start

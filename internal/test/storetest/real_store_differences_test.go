@@ -65,10 +65,12 @@ func differences(t *testing.T, name string) (rows []string) {
 		found := 0
 		for r, err := range s.Query(t.Context(), rocketstore.QueryRequest{Topic: q.Topic, Key: q.Key}) {
 			require.NoError(t, err)
-			if found++; found > 32 { // the same query as RocketMQ received
+			found++
+			if found > 32 { // the same query as RocketMQ received
 				break
 			}
-			if asked++; !slices.Contains(q.PhysicalOffsets, r.PhysicalOffset) {
+			asked++
+			if !slices.Contains(q.PhysicalOffsets, r.PhysicalOffset) {
 				missed++
 			}
 		}

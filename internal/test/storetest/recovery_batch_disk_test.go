@@ -123,7 +123,8 @@ func (h *handLog) writeStart(r handRecord, n int) {
 	if r.after < r.PhysicalOffset {
 		h.patch(r.after, commitlog.AppendBlank(nil, int(r.PhysicalOffset-r.after)))
 	}
-	if r.BodyCRC = message.CRC(r.Body); n > 0 {
+	r.BodyCRC = message.CRC(r.Body)
+	if n > 0 {
 		h.patch(r.PhysicalOffset, r.AppendTo(nil)[:n])
 	}
 }
@@ -151,12 +152,14 @@ func (h *handLog) serve(head handRecord, by string) {
 	note, masked := h.files()[config.MarkerFile], head
 	masked.Body = make([]byte, batchlog.HeadSize)
 	h.write(masked)
-	if s := h.open(); by == byOlderClosed || by == byRocketMQClosed {
+	s := h.open()
+	if by == byOlderClosed || by == byRocketMQClosed {
 		require.NoError(h.t, s.Close(h.t.Context()))
 	} else {
 		require.NoError(h.t, s.Abandon())
 	}
-	if h.write(head); by == byRocketMQClosed || by == byRocketMQKilled {
+	h.write(head)
+	if by == byRocketMQClosed || by == byRocketMQKilled {
 		require.NoError(h.t, h.fs.WriteFile(config.MarkerFile, []byte(note)))
 	}
 }
@@ -192,7 +195,8 @@ func (h *handLog) shown(s *rocketstore.Store, topics string) (n [3]int) {
 	}
 	start, _ := s.Bounds()
 	for r, err := range s.Records(start) {
-		if require.NoError(h.t, err); strings.Contains(topics, string(r.Topic)) {
+		require.NoError(h.t, err)
+		if strings.Contains(topics, string(r.Topic)) {
 			n[2]++
 		}
 	}

@@ -53,7 +53,8 @@ func TestRecoveryCutsABatchWhereverItEnds(t *testing.T) {
 						h := newHandLog(t, dialect, plain)
 						h.o.Recovery.ReplayMemory = int64(-(whole % 2))
 						batch := h.layBatch(threeSegments)
-						if h.write(batch[:whole]...); torn >= 0 {
+						h.write(batch[:whole]...)
+						if torn >= 0 {
 							h.writeStart(batch[whole], torn)
 						}
 						s := h.requireCut(batch[0])
@@ -97,7 +98,8 @@ func TestRecoveryCutsABatchThatBeginsASegment(t *testing.T) {
 		require.EqualValues(t, handSegment, batch[0].PhysicalOffset)
 		h.write(last, batch[0], batch[1])
 		end := batch[0].PhysicalOffset
-		if h.serve(batch[0], byOlderClosed); expired {
+		h.serve(batch[0], byOlderClosed)
+		if expired {
 			require.NoError(t, h.fs.Remove("commitlog/"+mappedfile.SegmentName(0)))
 			h.plain, last, end = 0, batch[0], batch[0].end() // a filler replaces the head
 		}

@@ -394,7 +394,8 @@ func TestWhatIsNoLongerInTheLogLeavesNoUnitAndNoKey(t *testing.T) {
 						}
 					}
 					require.NoError(t, s.Abandon())
-					if now := golden.Snapshot(t, dir); i > 0 {
+					now := golden.Snapshot(t, dir)
+					if i > 0 {
 						for name, f := range now {
 							require.Equal(t, first[name].Hash, f.Hash, name)
 						}

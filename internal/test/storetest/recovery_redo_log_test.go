@@ -46,7 +46,8 @@ func longAfter(t *testing.T, transactions int) (fsys *memfs.FS, put []rocketstor
 	for i := range 60 {
 		r, err := s.Put(t.Context(), msg("T", 0, strings.Repeat("x", 500), "tag", "key"))
 		require.NoError(t, err)
-		if plain = r; i == 0 {
+		plain = r
+		if i == 0 {
 			require.NoError(t, s.WaitDispatched(t.Context(), r.PhysicalOffset+1))
 		}
 	}

@@ -144,7 +144,8 @@ func TestStartOfTheWalk(t *testing.T) {
 				if segment == 3 {
 					require.NoError(t, s.Checkpoint(t.Context()))
 				}
-				if now += 100_000; segment == 1 {
+				now += 100_000
+				if segment == 1 {
 					now -= tt.back
 				}
 			}

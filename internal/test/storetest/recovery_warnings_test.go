@@ -320,7 +320,8 @@ func TestEachWarning(t *testing.T) {
 			} else {
 				require.EqualError(t, openErr, err.Error())
 			}
-			if err = openErr; tt.refused {
+			err = openErr
+			if tt.refused {
 				var refused *recovery.RefusedError
 				require.ErrorAs(t, err, &refused)
 				require.Equal(t, tt.kind, refused.Kind)

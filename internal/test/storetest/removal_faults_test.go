@@ -110,7 +110,8 @@ func TestFullDiskKeepsTheOnlyCopyOfAValue(t *testing.T) {
 			disk := crashfs.New(memfs.New())
 			s := newBatcher(t, func(o *rocketstore.Options) { o.FS, o.CheckpointEvery = disk, time.Hour })
 			s.set("a", "1")
-			if s.fill("T", 0, 30); way == "cached" {
+			s.fill("T", 0, 30)
+			if way == "cached" {
 				require.NoError(t, s.Checkpoint(t.Context()))
 			}
 			disk.Fail(crashfs.OpCreate, catalog.BaseFile+".tmp", syscall.ENOSPC)

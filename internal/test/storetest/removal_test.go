@@ -83,7 +83,8 @@ func (s *batcher) requireServes(topic string, first, end int64) {
 	require.NoError(t, err)
 	require.Equal(t, first, at)
 	for r, err := range s.Query(ctx, rocketstore.QueryRequest{Topic: topic, Key: "key"}) {
-		if require.NoError(t, err); r.QueueID == 0 {
+		require.NoError(t, err)
+		if r.QueueID == 0 {
 			end--
 			require.Equal(t, end, r.QueueOffset)
 		}
@@ -402,7 +403,8 @@ func BenchmarkGetAfterTrim(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				res, err := s.Get(ctx, rocketstore.GetRequest{Topic: "T", Offset: 1})
-				if res.Release(); err != nil || res.Next != 33 {
+				res.Release()
+				if err != nil || res.Next != 33 {
 					b.Fatal(res, err)
 				}
 			}

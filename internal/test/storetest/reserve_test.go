@@ -81,7 +81,8 @@ func TestAnIndexFileLargerThanTheReserveDoesNotStopARemoval(t *testing.T) {
 			d.fill(6)
 			d.disk.Limit(d.disk.Used())
 			d.put(msg("T", 0, "the first with a key", "tag", "key"))
-			if d.fillDisk(); restart {
+			d.fillDisk()
+			if restart {
 				d.restart()
 			}
 			require.NoError(d, d.Trim(d.Context(), "Busy", 0, 64))
@@ -196,7 +197,8 @@ func TestADelayedMessageArrivesOnceIfAFullDiskPostponesTheReplay(t *testing.T) {
 			m := &message.Message{Topic: "T", Body: []byte("once")}
 			m.SetDelayLevel(1)
 			d.put(m)
-			if time.Sleep(2 * time.Second); saved {
+			time.Sleep(2 * time.Second)
+			if saved {
 				require.NoError(d, d.SaveConsumerOffsets())
 			}
 			require.NoError(d, d.Abandon())

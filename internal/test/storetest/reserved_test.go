@@ -37,7 +37,8 @@ func TestAForwardWaitsOnlyForANewDelay(t *testing.T) {
 	} {
 		withAlarms(t, func(t *testing.T, s alarms) {
 			s.put(with(msg("U", 3, "x", "a", "k"), "TIMER_DELAY_SEC", "3600"))
-			if s.after(time.Minute); c.without == "" {
+			s.after(time.Minute)
+			if c.without == "" {
 				s.expireAll()
 			}
 			s.after(2 * time.Hour)

@@ -176,7 +176,8 @@ func TestKilledStoreDeliversEachTimerOnceWhileRetentionRollsThem(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, strconv.FormatInt(arrived, 10), string(r.Body))
 			require.Greater(t, r.StoreTimestamp, drainEpoch+arrived, "it is early")
-			if arrived++; message.Lookup(r.Properties, "TIMER_ROLL_TIMES") != nil {
+			arrived++
+			if message.Lookup(r.Properties, "TIMER_ROLL_TIMES") != nil {
 				rolled++
 			}
 		}

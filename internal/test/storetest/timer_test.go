@@ -274,7 +274,8 @@ func TestTakeoverDeliversEachTimerOfRocketMQOnce(t *testing.T) {
 		for _, checkpoint := range []string{"kept", "lost", "far ahead"} {
 			synctest.Test(t, func(t *testing.T) {
 				dir := golden.UnpackMode(t, name)
-				switch file := filepath.Join(dir, "config", "timercheck"); checkpoint {
+				file := filepath.Join(dir, "config", "timercheck")
+				switch checkpoint {
 				case "lost":
 					require.NoError(t, os.Remove(file))
 				case "far ahead":

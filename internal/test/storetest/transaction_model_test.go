@@ -41,7 +41,8 @@ func foldLog(s *rocketstore.Store) (open []string, delivered map[string]int, err
 		if err != nil {
 			return nil, nil, err
 		}
-		switch body := string(r.Body); {
+		body := string(r.Body)
+		switch {
 		case string(r.Topic) == rocketstore.HalfTopicName:
 			if older, ok := byNumber[key(body)]; ok {
 				delete(prepared, older)

@@ -144,7 +144,8 @@ func TestAnIDFromTheFutureLastsForOneWindow(t *testing.T) {
 		s := newBatcher(t, func(o *rocketstore.Options) { o.Retention.MaxBytes = 2 * o.SegmentSize })
 		s.skewed(yearMs, func() { require.NoError(t, s.try(s.step(1, 1))) })
 		s.fill("T", 0, 40)
-		if s.clock.Add(9 * 60_000); restarts {
+		s.clock.Add(9 * 60_000)
+		if restarts {
 			s.kill()
 		}
 		require.ErrorIs(t, s.try(s.step(1, 1)), rocketstore.ErrDuplicate)

@@ -41,7 +41,8 @@ func (r *Reader) Err() error { return r.err }
 
 // End returns [Reader.Err]. If anything but white space follows, that is an error.
 func (r *Reader) End() error {
-	if r.peek(); r.err == nil && r.pos < len(r.s) {
+	r.peek()
+	if r.err == nil && r.pos < len(r.s) {
 		r.Fail(ErrTrailingText)
 	}
 	return r.err
@@ -135,8 +136,10 @@ func (r *Reader) Object(member func(key string)) {
 			return
 		}
 		r.peek()
-		if at := r.pos; r.err == nil {
-			if member(key); r.pos == at {
+		at := r.pos
+		if r.err == nil {
+			member(key)
+			if r.pos == at {
 				r.Skip()
 			}
 		}
@@ -165,8 +168,10 @@ func (r *Reader) Array(element func()) {
 			return
 		}
 		r.peek()
-		if at := r.pos; r.err == nil {
-			if element(); r.pos == at {
+		at := r.pos
+		if r.err == nil {
+			element()
+			if r.pos == at {
 				r.Skip()
 			}
 		}
@@ -192,7 +197,8 @@ func (r *Reader) Null() bool {
 	if r.peek() != 'n' || r.err != nil {
 		return false
 	}
-	if at := r.pos; r.Word() != "null" {
+	at := r.pos
+	if r.Word() != "null" {
 		r.pos = at
 		r.fail("unknown word")
 		return false
@@ -282,7 +288,8 @@ func (r *Reader) Raw() string {
 
 // Word reads a word or a number without quotes.
 func (r *Reader) Word() string {
-	if r.peek(); r.err != nil {
+	r.peek()
+	if r.err != nil {
 		return ""
 	}
 	at := r.pos

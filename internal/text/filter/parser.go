@@ -37,7 +37,8 @@ func (p *parser) equality() *node {
 		case p.accept("<>"):
 			n = p.apply(opNot, p.equal(n, p.relation()))
 		case p.accept("IS"):
-			if n = p.apply(opEqual, n, &node{}); p.accept("NOT") {
+			n = p.apply(opEqual, n, &node{})
+			if p.accept("NOT") {
 				n = p.apply(opNot, n)
 			}
 			p.expect("NULL")

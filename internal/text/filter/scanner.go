@@ -103,7 +103,8 @@ func (s *scanner) scanString(rest string) {
 			continue
 		}
 		i++
-		if length = i; !strings.HasPrefix(rest[i:], "'") {
+		length = i
+		if !strings.HasPrefix(rest[i:], "'") {
 			break
 		}
 	}
@@ -133,7 +134,8 @@ func (s *scanner) scanNumber(rest string) {
 	if startsWithAny(rest[n:], ".") {
 		n += 1 + countDigits(rest[n+1:])
 	}
-	switch n += exponentLength(rest[n:], "eE"); {
+	n += exponentLength(rest[n:], "eE")
+	switch {
 	case n > whole:
 		s.emit(floatToken, n)
 	case rest[0] == '0': // 03 and 0L are two tokens each

@@ -79,7 +79,8 @@ func (v value) negate() value {
 
 // convert reads a text as a boolean or a number.
 func convert(s string, to kind) (v value, ok bool) {
-	switch v.kind = to; to {
+	v.kind = to
+	switch to {
 	case integer32:
 		v.bits, ok = parseInteger(s, 32)
 	case integer64:

@@ -50,7 +50,8 @@ func Parse(text string) ([]Pair, error) {
 		for more := continues(line) && !endsTypedPath(line); more; more = continues(line) && !endsTypedPath("="+line) {
 			joined.WriteString(line[:len(line)-1])
 			line = ""
-			if i++; i < len(lines) {
+			i++
+			if i < len(lines) {
 				line = strings.TrimLeft(lines[i], blanks)
 			}
 		}

@@ -211,7 +211,8 @@ func Port[O any](name string, field func(*O) *int) Setting[O] {
 		if err != nil || n < 0 || n > 65535 {
 			return errors.New("allowed: 0 (any) to 65535")
 		}
-		if *field(o) = n; n == 0 {
+		*field(o) = n
+		if n == 0 {
 			*field(o) = -1
 		}
 		return nil

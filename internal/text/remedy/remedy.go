@@ -69,7 +69,8 @@ func (r Remedy) TextFor(s Store) string {
 	}
 	if r.Action.Recovers() && s.GuessSizes != nil {
 		sizes := maps.Collect(maps.All(s.GuessSizes()))
-		if maps.Copy(sizes, s.Sizes); len(sizes) > len(s.Sizes) {
+		maps.Copy(sizes, s.Sizes)
+		if len(sizes) > len(s.Sizes) {
 			s.Sizes = sizes
 			r.Task += " (the size is a guess: use the broker's if you know it)"
 		}

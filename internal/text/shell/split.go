@@ -20,7 +20,8 @@ func (k Kind) Read(text, ends string) (words []string, n int) {
 			if strings.IndexByte(ends, text[n]) >= 0 {
 				break
 			}
-			if part, size = text[n:n+1], 1; part == " " {
+			part, size = text[n:n+1], 1
+			if part == " " {
 				n, begins = n+1, true
 				continue
 			}

@@ -26,7 +26,8 @@ type lookahead struct {
 func (m *Merge) interleave(ctx context.Context) {
 	heads := btree.NewG(16, func(a, b *lookahead) bool { return cmp.Or(cmp.Compare(a.time, b.time), a.Compare(b.Name)) < 0 })
 	push := func(h *lookahead) {
-		if h.time = h.later; len(h.entries) > 0 {
+		h.time = h.later
+		if len(h.entries) > 0 {
 			h.time = h.entries[0].StoreTimestamp
 		} else if h.from == unknown {
 			return

@@ -95,7 +95,8 @@ func (m *Merge) addLane(q *Queue) *lane {
 			next = unknown
 		}
 	}
-	if l.next = max(next, m.FromQueueOffset, 0); m.ToQueueOffset > 0 {
+	l.next = max(next, m.FromQueueOffset, 0)
+	if m.ToQueueOffset > 0 {
 		l.limit = m.ToQueueOffset
 	}
 	if m.To > 0 {

@@ -237,7 +237,8 @@ func TestRangesAndProgressSplitTheList(t *testing.T) {
 		for range 21 {
 			for r, err := range s.walk(o) {
 				require.NoError(t, err)
-				if r.Record = r.Clone(); r.Archive == "" {
+				r.Record = r.Clone()
+				if r.Archive == "" {
 					o.Range.From = r.PhysicalOffset + int64(r.Size)
 				}
 				if got = append(got, r); len(got)%7 == 0 {
@@ -335,7 +336,8 @@ func BenchmarkMerge(b *testing.B) {
 	n := 0
 	for b.Loop() {
 		for _, err := range s.walk(inspect.ArchiveOptions{}) {
-			if n++; err != nil {
+			n++
+			if err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -57,7 +57,8 @@ func (q *Queue) Open(report func(error)) error {
 			report(&mappedfile.CorruptError{File: file, Err: errors.New(text)})
 		}
 	}
-	if q.opened = true; q.compaction != nil {
+	q.opened = true
+	if q.compaction != nil {
 		if q.log, logErr = q.compaction.Open(q.Name); logErr == nil {
 			for _, n := range q.log.Notices() {
 				notice(n.File, n.Text, n.Loss)
@@ -169,12 +170,14 @@ func (q *Queue) Scan(from, to int64, visit func(*Entry) bool) error {
 	if q.uploaded != nil {
 		first, _ := q.uploaded.Bounds()
 		err := q.uploaded.Scan(max(first, from), to, 0, func(t *tiered.Entry) bool {
-			if compacted(t.QueueOffset); t.Err != nil {
+			compacted(t.QueueOffset)
+			if t.Err != nil {
 				compacted(t.QueueOffset + 1)
 			}
 			if more && (from <= t.QueueOffset || from < t.Next) {
 				e.set(Tiered, t.File, t.Position, max(from, t.QueueOffset), &t.Record, t.Err)
-				if more = visit(&e); e.decoded() {
+				more = visit(&e)
+				if e.decoded() {
 					from = t.Next
 				}
 			}

@@ -107,7 +107,8 @@ func (s store) inspect() *inspect.Dir {
 func (s store) faults() (kinds []string) {
 	for f, err := range s.inspect().Check(s.Context(), inspect.CheckOptions{}) {
 		require.NoError(s, err)
-		if _, todo := f.Advice(); f.Severity != inspect.Info {
+		_, todo := f.Advice()
+		if f.Severity != inspect.Info {
 			s.Log(f)
 			require.NotEmpty(s, todo)
 			kinds = append(kinds, string(f.Kind))
@@ -317,7 +318,8 @@ func harmAndRepair(t *testing.T, ofTiered bool, file uint8, offset uint16, patch
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(unpacked[name])), func(n string) bool { return !strings.HasPrefix(n, prefix) })
 	victim := names[int(file)%len(names)]
 	at := int(offset) % len(unpacked[name][victim].Data)
-	if s.edit(victim, func(b []byte) []byte { copy(b[at:], patch); return b }); len(patch) == 0 {
+	s.edit(victim, func(b []byte) []byte { copy(b[at:], patch); return b })
+	if len(patch) == 0 {
 		s.cut(victim, int64(at))
 	}
 	t.Log(victim, at, patch)

@@ -119,7 +119,8 @@ func TestEraseBringsNoOlderValueBack(t *testing.T) {
 	s.with(func(opened *rocketstore.Store) {
 		for i, body := range []string{"****", "secret"} {
 			_, err := opened.Put(t.Context(), keyed("AmberPrices", 0, "pin", body))
-			if require.NoError(t, err); i == 0 {
+			require.NoError(t, err)
+			if i == 0 {
 				require.NoError(t, opened.Compact(t.Context(), "AmberPrices"))
 			}
 		}
@@ -146,7 +147,8 @@ func TestEveryFileIsExplained(t *testing.T) {
 	for _, s := range []store{ours, unpack(t, golden.Tiered)} {
 		d := s.inspect()
 		require.NoError(t, fs.WalkDir(d.FS(), ".", func(name string, e fs.DirEntry, err error) error {
-			if info, _ := e.Info(); !e.IsDir() && (strings.HasPrefix(name, "tiered") || strings.HasPrefix(name, compactlog.Root)) {
+			info, _ := e.Info()
+			if !e.IsDir() && (strings.HasPrefix(name, "tiered") || strings.HasPrefix(name, compactlog.Root)) {
 				for _, at := range []int64{0, 30, info.Size() - 40, info.Size() - 1} {
 					x, err := d.Explain(name, at)
 					require.NoError(t, err)

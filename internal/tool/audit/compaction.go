@@ -41,13 +41,15 @@ func Compaction(ctx context.Context, s Store, report func(Finding)) (res Result,
 			}
 			q, err = c.check(ctx, n)
 		}
-		if failure = errors.Join(failure, err); ctx.Err() != nil {
+		failure = errors.Join(failure, err)
+		if ctx.Err() != nil {
 			break
 		}
 		for _, f := range q.findings {
 			report(f)
 		}
-		if res.Records += q.records; q.span.End > 0 {
+		res.Records += q.records
+		if q.span.End > 0 {
 			res.Spans[n] = Span{0, q.span.End} // a read at any offset below finds every key
 		}
 	}

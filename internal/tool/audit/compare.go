@@ -32,7 +32,8 @@ func merge(ctx context.Context, l *compactlog.Log, q Queue, visit func(at int64,
 	}
 	err := l.Scan(0, math.MaxInt64, 0, func(e *compactlog.Entry) bool {
 		var original *commitlog.Record
-		if catchUp(e.QueueOffset); next == e.QueueOffset && next < q.End {
+		catchUp(e.QueueOffset)
+		if next == e.QueueOffset && next < q.End {
 			original, next = q.At(next), next+1
 		}
 		visit(e.QueueOffset, e, original)
@@ -67,7 +68,8 @@ type comparison struct {
 func (c *comparison) visit(at int64, e *compactlog.Entry, original *commitlog.Record) {
 	r := original
 	if e != nil {
-		if c.checkEntry(e, original); r == nil && e.Err == nil {
+		c.checkEntry(e, original)
+		if r == nil && e.Err == nil {
 			r = &e.Record
 		}
 	}
@@ -78,7 +80,8 @@ func (c *comparison) visit(at int64, e *compactlog.Entry, original *commitlog.Re
 		c.blind = c.next
 	}
 	key := compactlog.Key(r)
-	if c.next = at + 1; key == nil || int64(r.Size) > c.sizes.MaxRecord() {
+	c.next = at + 1
+	if key == nil || int64(r.Size) > c.sizes.MaxRecord() {
 		return
 	}
 	hash := xxhash.Sum64(key)
@@ -94,7 +97,8 @@ func (c *comparison) visit(at int64, e *compactlog.Entry, original *commitlog.Re
 }
 
 func (c *comparison) checkEntry(e *compactlog.Entry, original *commitlog.Record) {
-	if c.records++; e.Err == nil || original == nil {
+	c.records++
+	if e.Err == nil || original == nil {
 		c.torn = 0
 	}
 	if e.Err == nil && original != nil && !c.matched && !c.former {

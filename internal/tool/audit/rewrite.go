@@ -144,7 +144,8 @@ func (w *rewriter) salvage(e *compactlog.Entry) *commitlog.Record {
 		limit = next.QueueOffset
 		return false
 	}))
-	if r.QueueID = w.name.QueueID; r.QueueOffset < w.end || r.QueueOffset >= limit {
+	r.QueueID = w.name.QueueID
+	if r.QueueOffset < w.end || r.QueueOffset >= limit {
 		r.QueueOffset = e.QueueOffset
 	}
 	return &r
@@ -157,7 +158,8 @@ func (w *rewriter) keep(r *commitlog.Record) {
 	if w.isLosing() {
 		w.lost[len(w.lost)-1].NextReadable = r.QueueOffset
 	}
-	if w.end = r.QueueOffset + 1; w.out != nil {
+	w.end = r.QueueOffset + 1
+	if w.out != nil {
 		w.buf = r.AppendTo(w.buf[:0])
 		w.err = w.out.Append(w.buf, tagsCode(r))
 	}

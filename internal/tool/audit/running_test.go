@@ -71,7 +71,8 @@ func (s store) requireWindow(steps int64) {
 			for r, err := range opened.Messages("T", int32(id), 0) {
 				require.NoError(s, err)
 				n, _ := strconv.ParseInt(string(compactlog.Key(&r)), 10, 64)
-				if keys[n], steps = true, max(steps, n+1); len(r.Body) == 0 {
+				keys[n], steps = true, max(steps, n+1)
+				if len(r.Body) == 0 {
 					delete(keys, n)
 				}
 			}
@@ -92,7 +93,8 @@ type interrupted struct {
 
 func (f *interrupted) Open(name string) (fs.File, error) {
 	if strings.HasPrefix(name, compactlog.Root+"/") {
-		if f.left--; f.left == -1 {
+		f.left--
+		if f.left == -1 {
 			f.call()
 		}
 	}
@@ -140,7 +142,8 @@ func TestSnapshotsBesideRounds(t *testing.T) {
 			steps, backup := w.steps.Load(), w.sibling()
 			require.NoError(t, w.opened.Snapshot(t.Context(), backup.dir))
 			w.requireNoAlarm(backup.inspect())
-			if backup.requireWindow(steps); *soak > 0 && o.FS == nil {
+			backup.requireWindow(steps)
+			if *soak > 0 && o.FS == nil {
 				w.requireNoAlarm(w.inspect())
 			}
 			backup.remove(".")

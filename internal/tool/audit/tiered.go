@@ -30,7 +30,8 @@ const (
 func Tiered(ctx context.Context, s Store, o tiered.Options, report func(Finding)) (res Result, failure error) {
 	t := &tieredCheck{store: s, options: o}
 	defer func() { _ = t.dir.Close() }() // only read
-	if failure = t.confirm(report, t.checkWhole); t.dir == nil {
+	failure = t.confirm(report, t.checkWhole)
+	if t.dir == nil {
 		return res, failure
 	}
 	res.Spans = map[Name]Span{}
@@ -39,7 +40,8 @@ func Tiered(ctx context.Context, s Store, o tiered.Options, report func(Finding)
 		if ctx.Err() != nil {
 			return res, ctx.Err()
 		}
-		if res.Records += t.records; t.span.First < t.span.End {
+		res.Records += t.records
+		if t.span.First < t.span.End {
 			res.Spans[Name(n)] = t.span
 		}
 	}
@@ -59,7 +61,8 @@ type tieredCheck struct {
 // confirm checks a part. Beside a broker, which uploads and deletes files, it looks again before it reports a fault.
 func (t *tieredCheck) confirm(report func(Finding), part func() error) (err error) {
 	for look := range looks {
-		if t.findings, t.records, t.span, err = nil, 0, (Span{}), nil; look > 0 || t.dir == nil {
+		t.findings, t.records, t.span, err = nil, 0, (Span{}), nil
+		if look > 0 || t.dir == nil {
 			_ = t.dir.Close() // only read
 			t.dir, err = tiered.Open(t.store.FS(), t.options)
 		}

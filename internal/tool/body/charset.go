@@ -85,7 +85,8 @@ func looksLikeGBK(b []byte) bool {
 	balance := 0
 	for i := 0; i < len(b); i++ {
 		if lead := b[i]; lead >= utf8.RuneSelf {
-			if i++; i < len(b) && lead >= 0xa1 && lead <= 0xf7 && b[i] >= 0xa1 {
+			i++
+			if i < len(b) && lead >= 0xa1 && lead <= 0xf7 && b[i] >= 0xa1 {
 				balance++
 			} else {
 				balance--

@@ -63,7 +63,8 @@ func findMessage(files *protoregistry.Files, name string) (protoreflect.MessageD
 	for file := range files.RangeFiles {
 		for i := 0; i < file.Messages().Len() && file.Package() != "google.protobuf"; i++ {
 			m := file.Messages().Get(i)
-			if names = append(names, string(m.FullName())); name == "" || name == string(m.Name()) {
+			names = append(names, string(m.FullName()))
+			if name == "" || name == string(m.Name()) {
 				fitting = append(fitting, m)
 			}
 		}
@@ -71,7 +72,8 @@ func findMessage(files *protoregistry.Files, name string) (protoreflect.MessageD
 	if len(fitting) == 1 {
 		return fitting[0], nil
 	}
-	if slices.Sort(names); len(names) > 20 {
+	slices.Sort(names)
+	if len(names) > 20 {
 		names = append(names[:20], "and more")
 	}
 	return nil, fmt.Errorf("--proto-type %q must name one of its message types: %s", name, strings.Join(names, ", "))

@@ -59,7 +59,8 @@ func (p *Plan) listTiered(context.Context) (err error) {
 		if f.info, err = os.Lstat(f.name); err != nil {
 			return err
 		}
-		switch _, f.raw = tiered.ParsePath(t.Path); {
+		_, f.raw = tiered.ParsePath(t.Path)
+		switch {
 		case areaOf(t.Path) != inTiered || t.Size == 0:
 		case !f.info.Mode().IsRegular():
 			p.cannotReach(f.name, "a symbolic link, which is not followed")

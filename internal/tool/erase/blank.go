@@ -51,13 +51,15 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 		err = p.blankItems(in, body, items, keep)
 	} else {
 		blankProperties(r.Properties, keep, p.keepsKey(r))
-		if r.SysFlag &^= compressionBits | message.FlagNeedUnwrap; old.rec.CheckBody() == nil {
+		r.SysFlag &^= compressionBits | message.FlagNeedUnwrap
+		if old.rec.CheckBody() == nil {
 			keep = ""
 		}
 		fill(r.Body, keep)
 		blankUnparsed(old, in)
 	}
-	if crc := message.CRC(r.Body); old.rec.CheckBody() == nil {
+	crc := message.CRC(r.Body)
+	if old.rec.CheckBody() == nil {
 		r.BodyCRC = crc
 	} else {
 		r.BodyCRC = crc ^ 1
@@ -149,7 +151,8 @@ func (p *Plan) blankItems(in *piece, body []byte, items []item, keep string) err
 	}
 	for _, m := range chosen {
 		fill(m.Body, "")
-		if blankProperties(m.Properties, "", false); binary.BigEndian.Uint32(m.raw[posItemCRC:]) != 0 {
+		blankProperties(m.Properties, "", false)
+		if binary.BigEndian.Uint32(m.raw[posItemCRC:]) != 0 {
 			binary.BigEndian.PutUint32(m.raw[posItemCRC:], message.CRC(m.Body))
 		}
 	}
@@ -186,7 +189,8 @@ func repack(r *record, body []byte) error {
 		if packed.Len() > len(r.Body) {
 			continue
 		}
-		if fill(r.Body[copy(r.Body, packed.Bytes()):], ""); r.SysFlag.Compression() != "zlib" {
+		fill(r.Body[copy(r.Body, packed.Bytes()):], "")
+		if r.SysFlag.Compression() != "zlib" {
 			r.SysFlag = r.SysFlag&^compressionBits | message.FlagCompressed | message.FlagZLIB
 		}
 		return nil

@@ -18,7 +18,8 @@ import (
 func (p *Plan) choose(ctx context.Context) error {
 	var doubtful selection
 	err := p.walk(ctx, func(f *file, in *piece) {
-		if p.hasScraps = p.hasScraps || in.condition == scrap && f.raw; in.condition == scrap || isBookkeeping(&in.rec) || p.opts.Match == nil {
+		p.hasScraps = p.hasScraps || in.condition == scrap && f.raw
+		if in.condition == scrap || isBookkeeping(&in.rec) || p.opts.Match == nil {
 			return
 		}
 		if t := parseTrace(in); t != nil {

@@ -35,7 +35,8 @@ func fillStore(t *testing.T, dir string, o rocketstore.Options) {
 	require.NoError(t, err)
 	for i, name := range []string{"alice", "carol", "david", "alice", "frank"} {
 		m := &message.Message{Topic: "Orders", Body: []byte(strings.Repeat(name, 900))}
-		if m.Properties = message.Properties(fmt.Sprintf("KEYS\x01%s all\x02UNIQ_KEY\x01%X\x02", name, name)); i == 3 {
+		m.Properties = message.Properties(fmt.Sprintf("KEYS\x01%s all\x02UNIQ_KEY\x01%X\x02", name, name))
+		if i == 3 {
 			m.Topic = "%DLQ%g"
 		}
 		_, err := s.Put(t.Context(), m)

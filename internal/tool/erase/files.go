@@ -143,7 +143,8 @@ func (p *Plan) walk(ctx context.Context, visit func(*file, *piece)) error {
 		p.progress(p.files, i)
 		err := p.view(f, func(c contents) error {
 			for in := range c.pieces() {
-				if visit(f, in); ctx.Err() != nil {
+				visit(f, in)
+				if ctx.Err() != nil {
 					break
 				}
 			}
@@ -163,7 +164,8 @@ func (p *Plan) progress(files []*file, n int) {
 	}
 	var done, total int64
 	for i, f := range files {
-		if total += f.info.Size(); i < n {
+		total += f.info.Size()
+		if i < n {
 			done = total
 		}
 	}

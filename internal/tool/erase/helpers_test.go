@@ -67,7 +67,8 @@ func filesOf(t *testing.T, fsys mappedfile.FS) fstest.MapFS {
 		entries, err := fsys.ReadDir(dirs[0])
 		require.NoError(t, err)
 		for _, e := range entries {
-			if name := path.Join(dirs[0], e.Name()); e.IsDir() {
+			name := path.Join(dirs[0], e.Name())
+			if e.IsDir() {
 				dirs = append(dirs, name)
 			} else if name != "timerwheel" {
 				files[name] = &fstest.MapFile{Data: []byte(golden.ReadFile(t, fsys, name))}
@@ -146,7 +147,8 @@ func later(r record) record {
 }
 
 func flagged(r record, flags message.SysFlag) record {
-	if r.SysFlag |= flags; flags.Has(message.FlagCompressed) {
+	r.SysFlag |= flags
+	if flags.Has(message.FlagCompressed) {
 		var b bytes.Buffer
 		w, _ := zlib.NewWriterLevel(&b, zlib.HuffmanOnly)
 		_, _ = w.Write(r.Body)

@@ -52,7 +52,8 @@ type ids struct {
 // idsOf returns the ids of the message m in the record r.
 func idsOf(r, m *record) ids {
 	x := ids{Place: uint64(r.PhysicalOffset) + 1}
-	if x.read(m.Properties); m != r {
+	x.read(m.Properties)
+	if m != r {
 		x.read(r.Properties)
 	}
 	return x
@@ -62,7 +63,8 @@ func (x *ids) read(properties []byte) {
 	for name, value := range pairs(properties) {
 		switch string(name) {
 		case message.PropertyUniqueKey:
-			if id := xxhash.Sum64(value); x.Own == 0 {
+			id := xxhash.Sum64(value)
+			if x.Own == 0 {
 				x.Own = id
 			} else if id != x.Own {
 				x.Batch = id

@@ -106,7 +106,8 @@ func (s *entrySearch) search(x *indexFile, b []byte) {
 			if ofID || !k.live && x.area != inLost || e.KeyHash != k.from && e.KeyHash != message.AbsHash(k.from) {
 				continue
 			}
-			if x.hashes[n] = message.AbsHash(k.to); s.oldLine && k.to != math.MinInt32 {
+			x.hashes[n] = message.AbsHash(k.to)
+			if s.oldLine && k.to != math.MinInt32 {
 				x.hashes[n] = k.to
 			}
 		}

@@ -70,7 +70,8 @@ func (c contents) pieces() iter.Seq[*piece] {
 				p.size = commitlog.BlankSize
 				continue
 			}
-			if c.cut(at, &p); !mappedfile.AllZero(p.raw[:min(p.size, 2*commitlog.BlankSize)]) && !yield(&p) {
+			c.cut(at, &p)
+			if !mappedfile.AllZero(p.raw[:min(p.size, 2*commitlog.BlankSize)]) && !yield(&p) {
 				return
 			}
 		}
@@ -144,7 +145,8 @@ func (c contents) cutRemains(at int) span {
 	}
 	end := at + 1
 	for zeros := 0; end < len(c.b) && zeros < mappedfile.PageSize && !c.hasMagic(end) && !commitlog.IsBlank(c.b[end:]); end++ {
-		if zeros++; c.b[end] != 0 {
+		zeros++
+		if c.b[end] != 0 {
 			zeros = 0
 		}
 	}

@@ -195,7 +195,8 @@ func (p *Plan) holdsChosen(in *piece) (found bool) {
 			}
 			return
 		}
-		if found = true; p.hasScraps {
+		found = true
+		if p.hasScraps {
 			p.clues.learn(m)
 		}
 		// A copy with another born time or id has copies and traces of its own.
@@ -295,7 +296,8 @@ func (p *Plan) planChange(f *file, old *piece) {
 		p.trackKeys(f, old, fresh)
 		p.trackErased(old, fresh)
 	}
-	if p.trackLeftovers(f, fresh); p.keepsKey(&old.rec) {
+	p.trackLeftovers(f, fresh)
+	if p.keepsKey(&old.rec) {
 		p.cannotReach(f.name, "a key stays, because other messages of the compacted topic depend on it: select by the key to erase them all")
 	}
 }

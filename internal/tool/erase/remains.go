@@ -117,7 +117,8 @@ func hasWord(b, text []byte) bool {
 		if i < 0 {
 			return false
 		}
-		if at += i; isWord(b, at, at+len(text)) {
+		at += i
+		if isWord(b, at, at+len(text)) {
 			return true
 		}
 	}
@@ -135,8 +136,11 @@ func (p *Plan) chooseRemains(in *piece) bool {
 	chosen := slices.ContainsFunc(p.termIndex.candidates(in.raw), func(i int) bool { return !p.terms[i].shared && in.mentions(p.terms[i].text) })
 	if in.condition == scrap {
 		chosen = chosen || p.clues.foundIn(in.raw)
-	} else if id := p.identify(in, &in.rec); !chosen && len(in.rec.Body) > 0 && isTorn(&in.rec) {
-		chosen = slices.ContainsFunc(p.chosen.byHandle[^uint64(id.Born)], func(m *identity) bool { return m.BodyCRC == id.BodyCRC })
+	} else {
+		id := p.identify(in, &in.rec)
+		if !chosen && len(in.rec.Body) > 0 && isTorn(&in.rec) {
+			chosen = slices.ContainsFunc(p.chosen.byHandle[^uint64(id.Born)], func(m *identity) bool { return m.BodyCRC == id.BodyCRC })
+		}
 	}
 	if chosen {
 		p.journal.Pieces[p.hash(in.raw)] = true

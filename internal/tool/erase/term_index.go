@@ -28,7 +28,8 @@ func newTermIndex(terms []term) *termIndex {
 			if text == "" {
 				continue
 			}
-			if x.byText[text] = append(x.byText[text], i); !slices.Contains(x.lengths[text[0]], len(text)) {
+			x.byText[text] = append(x.byText[text], i)
+			if !slices.Contains(x.lengths[text[0]], len(text)) {
 				x.lengths[text[0]] = append(x.lengths[text[0]], len(text))
 			}
 		}

@@ -53,7 +53,8 @@ func UTF16Order(b []byte) (order unicode.Endianness, ok bool) {
 			zeros[i%2]++
 		}
 	}
-	if order = unicode.LittleEndian; zeros[0] > zeros[1] {
+	order = unicode.LittleEndian
+	if zeros[0] > zeros[1] {
 		order = unicode.BigEndian
 	}
 	return order, max(zeros[0], zeros[1]) > len(b)/4

@@ -41,7 +41,8 @@ func read(in io.Reader, from int64, yield func(Line, error) bool) error {
 	var held []Line
 	var n, empty int64
 	for lines.Scan() && lines.Err() == nil { // after an error, the last line may be incomplete
-		if n++; n < from {
+		n++
+		if n < from {
 			continue
 		}
 		blank := len(bytes.Trim(lines.Bytes(), " \t\r")) == 0

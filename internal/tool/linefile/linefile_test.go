@@ -69,7 +69,8 @@ func FuzzRead(f *testing.F) {
 		_ = linefile.CheckForm(strings.NewReader(text), int64(len(text))) // must not panic
 		n := int64(0)
 		for l, err := range linefile.Read(strings.NewReader(text), 1) {
-			if n++; err == nil {
+			n++
+			if err == nil {
 				require.Equal(t, n, l.Number)
 				require.NotEmpty(t, l.Text)
 			}

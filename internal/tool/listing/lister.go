@@ -161,7 +161,8 @@ func (l *Lister) Body(r *inspect.LogRecord) []byte {
 func (l *Lister) decode(r commitlog.Record) []byte {
 	decoded, err := l.Bodies.Decode(&r)
 	if err != nil {
-		if l.undecoded++; l.undecoded == 1 {
+		l.undecoded++
+		if l.undecoded == 1 {
 			l.firstUndecoded = fmt.Errorf("first at offset %s: %w", transfer.PlaceOf(&r), err)
 		}
 	}

@@ -113,7 +113,8 @@ func (l *Lister) Row(r *inspect.LogRecord, batch inspect.Batch) Row {
 		Batch: batch, Trailer: decodeTrailer(r), Catalog: names.ShowAll(catalog.Describe(&r.Record)), HeaderFields: HeadersOf(message.Properties(r.Properties)),
 	}
 	row.Columns = l.columnValues(r)
-	if row.Archive = r.Archive; r.Archive != "" {
+	row.Archive = r.Archive
+	if r.Archive != "" {
 		row.FileOffset = new(r.FileOffset)
 	}
 	if l.Removals != nil {
@@ -123,7 +124,8 @@ func (l *Lister) Row(r *inspect.LogRecord, batch inspect.Batch) Row {
 	}
 	if l.BodyForm != "" {
 		body := string(l.Body(r))
-		if row.Body = &body; !utf8.ValidString(body) {
+		row.Body = &body
+		if !utf8.ValidString(body) {
 			row.BodyBase64 = []byte(body)
 		}
 	}

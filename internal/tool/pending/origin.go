@@ -52,7 +52,8 @@ func (t *Tables) Origin(r *inspect.LogRecord) Item {
 	if group, ok := strings.CutPrefix(it.Topic, names.DeadLetterPrefix); ok {
 		it.Kind, it.Group = Dead, group
 	} else if name, ok := strings.CutPrefix(it.Topic, names.RetryPrefix); ok {
-		if it.Kind, it.Group = Retry, t.owners().Owner(it.Topic, &r.Record); it.Group != name {
+		it.Kind, it.Group = Retry, t.owners().Owner(it.Topic, &r.Record)
+		if it.Group != name {
 			first = it.Topic
 		}
 	} else {

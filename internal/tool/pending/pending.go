@@ -179,7 +179,8 @@ func (l *lister) emit(it Item, r *inspect.LogRecord) error {
 	if l.isRemoved(&it, r) {
 		return nil
 	}
-	if l.view = *r; !NamesTopic(&q.Filter, r.Topic) {
+	l.view = *r
+	if !NamesTopic(&q.Filter, r.Topic) {
 		l.view.Topic, l.view.QueueID = []byte(it.Topic), it.QueueID
 	}
 	if it.Kind == Transaction {

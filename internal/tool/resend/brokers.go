@@ -64,7 +64,8 @@ func (b *Brokers) Send(ctx context.Context, m *message.Message) error {
 
 // send takes a group's first retry to a broker of the original topic. The retry topic has no route until that broker creates it.
 func (b *Brokers) send(ctx context.Context, m *message.Message) (producer.Result, error) {
-	if c := b.Producer.Client(); isRetry(m.Topic) {
+	c := b.Producer.Client()
+	if isRetry(m.Topic) {
 		lookUp, cancel := context.WithTimeout(ctx, b.Timeout)
 		defer cancel()
 		if _, err := c.Route(lookUp, m.Topic, nil); errors.Is(err, producer.ErrNoRoute) {

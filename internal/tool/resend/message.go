@@ -60,7 +60,8 @@ func (r *run) renew(ctx context.Context, it *pending.Item) (m *message.Message, 
 	if m.Body, err = inspect.PlainBody(&from.Record); err != nil {
 		return nil, err
 	}
-	if m.QueueID = r.firstQueue(it); m.Topic != it.Topic || r.ToGroup != "" {
+	m.QueueID = r.firstQueue(it)
+	if m.Topic != it.Topic || r.ToGroup != "" {
 		m.Properties = m.Properties.Delete(message.PropertyMultiDispatch).Delete(message.PropertyLiteTopic)
 	}
 	if m.Property(message.PropertyUniqueKey) == "" && !from.InBatch && from.Archive == "" { // lets consumers recognize a repeat

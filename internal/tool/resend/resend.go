@@ -107,7 +107,8 @@ func Run(ctx context.Context, d *inspect.Dir, j Job, c Cursor) (Totals, error) {
 		return r.Totals, err
 	}
 	r.Filter.Since, r.Filter.Until = r.cursor.Since, r.cursor.Until
-	if r.Range.From = max(r.Range.From, r.cursor.At); r.Range.To <= 0 || r.Range.To > r.cursor.Last {
+	r.Range.From = max(r.Range.From, r.cursor.At)
+	if r.Range.To <= 0 || r.Range.To > r.cursor.Last {
 		r.Range.To = r.cursor.Last + 1
 	}
 	send := r.sendSelection
@@ -115,7 +116,8 @@ func Run(ctx context.Context, d *inspect.Dir, j Job, c Cursor) (Totals, error) {
 		send = r.sendDead
 	}
 	err := send(ctx)
-	if r.cursor.Complete = err == nil; errors.Is(err, errLimit) {
+	r.cursor.Complete = err == nil
+	if errors.Is(err, errLimit) {
 		err = nil
 	}
 	return r.Totals, errors.Join(err, r.Save(r.cursor))
@@ -219,7 +221,8 @@ func (r *run) archiveOptions() inspect.ArchiveOptions {
 	progress := inspect.ArchiveProgress{}
 	maps.Copy(progress, r.cursor.Archived)
 	o := inspect.ArchiveOptions{Filter: r.Filter, Range: r.Range, Progress: progress}
-	if r.cursor.Archived = progress; r.cursor.NextInQueue == 0 { // nothing of the log is handled yet
+	r.cursor.Archived = progress
+	if r.cursor.NextInQueue == 0 { // nothing of the log is handled yet
 		o.Range.From = r.from
 	}
 	return o
@@ -257,12 +260,14 @@ func (r *run) sendOne(ctx context.Context, it *pending.Item) error {
 		return ctx.Err()
 	} else {
 		r.Failed++
-		if err = fmt.Errorf("%s: %w", archived.Describe(&from.Record), err); r.Skip == nil {
+		err = fmt.Errorf("%s: %w", archived.Describe(&from.Record), err)
+		if r.Skip == nil {
 			return err
 		}
 		r.Skip(err)
 	}
-	if r.cursor.Archived.Pass(from); from.Archive == "" {
+	r.cursor.Archived.Pass(from)
+	if from.Archive == "" {
 		r.cursor.At, r.cursor.NextInQueue = from.PhysicalOffset, from.QueueOffset+1
 	}
 	if (r.Sent+r.Failed)%saveEvery == 0 {

@@ -110,7 +110,8 @@ func TestAResumedRunSendsEachMessageOnceAndNotItsOwnOutput(t *testing.T) {
 	j := resend.Job{Filter: inspect.Filter{Topic: "T", Since: 1}}
 	for calls := 0; !c.Complete; j.Filter.Since = math.MaxInt64 { // the first call's time counts
 		_, err := run(t, dir, j, &c, func(ctx context.Context, m *message.Message) error {
-			if calls++; calls%300 == 1 {
+			calls++
+			if calls%300 == 1 {
 				return io.ErrClosedPipe
 			}
 			got = append(got, string(m.Body))

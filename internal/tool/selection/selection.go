@@ -162,7 +162,8 @@ func (s *Selection) addTags() error {
 			return &Error{"tag", fmt.Errorf(`%q names no tag: write a tag, "A || B", or "*" for all`, expression)}
 		}
 	}
-	if slices.Sort(tags); !slices.ContainsFunc(s.Tags, filter.AllTags) {
+	slices.Sort(tags)
+	if !slices.ContainsFunc(s.Tags, filter.AllTags) {
 		requireOne(s, "tag", slices.Compact(tags), func(tag string) inspect.Filter { return inspect.Filter{Tag: tag} })
 	}
 	return nil

@@ -122,7 +122,8 @@ func (b *rocketMQ) reset(ctx context.Context, row *Row) error {
 		}
 		row.Moves = append(row.Moves, Move{q.ID, q.FirstUnfinished, to})
 	}
-	if row.Backlog = nil; b.DryRun {
+	row.Backlog = nil
+	if b.DryRun {
 		return nil
 	}
 	resp, err := b.ask(ctx, remoting.InvokeResetOffset, topic, remoting.String("group", b.Group), remoting.Int("timestamp", b.Time),

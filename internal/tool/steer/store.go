@@ -84,8 +84,11 @@ func inTopics(ctx context.Context, owner *groups.Service, r *Request, topics []s
 		row := Row{Group: s.Name, Topic: s.Topic}
 		if r.Verb != Redrive {
 			row.Backlog = backlogOf(s)
-		} else if row.Redriven = &s.DeadLetters; !r.DryRun {
-			*row.Redriven, err = owner.Redrive(ctx, s.Key)
+		} else {
+			row.Redriven = &s.DeadLetters
+			if !r.DryRun {
+				*row.Redriven, err = owner.Redrive(ctx, s.Key)
+			}
 		}
 		rows = append(rows, row)
 	}

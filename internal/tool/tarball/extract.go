@@ -26,14 +26,16 @@ func Extract(ctx context.Context, fsys fs.FS, dir string, limit int64) error {
 		if err != nil {
 			return fmt.Errorf("member %q: %w", name, err)
 		}
-		if local = filepath.Join(dir, local); e.IsDir() {
+		local = filepath.Join(dir, local)
+		if e.IsDir() {
 			return os.MkdirAll(local, 0o700)
 		}
 		info, err := e.Info()
 		if err != nil {
 			return err
 		}
-		if limit -= info.Size(); limit < 0 || info.Size() < 0 {
+		limit -= info.Size()
+		if limit < 0 || info.Size() < 0 {
 			return fmt.Errorf("%w, from its member %q on", ErrLimit, name)
 		}
 		from, err := fsys.Open(name)
@@ -61,7 +63,8 @@ type metered struct {
 }
 
 func (m metered) WriteAt(p []byte, at int64) (int, error) {
-	if *m.free -= int64(len(p)); *m.free < 0 {
+	*m.free -= int64(len(p))
+	if *m.free < 0 {
 		return 0, noRoom()
 	}
 	return m.to.WriteAt(p, at)

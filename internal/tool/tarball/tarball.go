@@ -104,7 +104,8 @@ func rewrite(ctx context.Context, s *Spool, packed io.Reader, limit int64) error
 		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir && h.Typeflag != tar.TypeLink:
 			continue
 		}
-		if headers += len(h.Name) + partCost*(1+strings.Count(h.Name, "/")); headers > maxHeaders {
+		headers += len(h.Name) + partCost*(1+strings.Count(h.Name, "/"))
+		if headers > maxHeaders {
 			return errMembers
 		}
 		err = out.WriteHeader(&tar.Header{Typeflag: h.Typeflag, Name: h.Name, Linkname: h.Linkname, Size: h.Size, ModTime: h.ModTime, Format: tar.FormatGNU})
@@ -126,7 +127,8 @@ type bounded struct {
 
 func (b *bounded) Read(p []byte) (int, error) {
 	n, err := b.from.Read(p)
-	if b.left -= int64(n); b.left < 0 {
+	b.left -= int64(n)
+	if b.left < 0 {
 		return 0, ErrLimit
 	}
 	return n, cmp.Or(b.stopped(), err)

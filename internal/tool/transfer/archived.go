@@ -81,7 +81,8 @@ func (m *archiveMerge) upTo(next *Record) bool {
 			m.yield(nil, fmt.Errorf("read the temporary file: %w", err))
 			return false
 		}
-		if m.record.before = math.MaxInt64; next != nil {
+		m.record.before = math.MaxInt64
+		if next != nil {
 			m.record.before = next.PhysicalOffset
 		}
 		if repeated || next != nil && sameMessage(&m.record, next) {
@@ -107,7 +108,8 @@ func (m *archiveMerge) pop(q *archivedQueue) (repeated bool, err error) {
 		repeated = sameMessage(&m.record, &m.other)
 	}
 	q.last = *top
-	if top.from += headerSize + int64(len(m.b)); top.from == top.to {
+	top.from += headerSize + int64(len(m.b))
+	if top.from == top.to {
 		heap.Pop(q)
 	} else {
 		m.otherBytes, err = m.readAt(top.from, m.otherBytes, &m.other)

@@ -267,7 +267,8 @@ func (b *builder) linkTransaction(r *Record) {
 			b.Prepared--
 		}
 		b.prepared[r.PreparedTransactionOffset] = preparedPlace{at: p.at, number: p.number}
-		if r.PreparedTransactionOffset = p.at; kind == message.FlagRollback {
+		r.PreparedTransactionOffset = p.at
+		if kind == message.FlagRollback {
 			r.QueueOffset = p.number
 		}
 	}

@@ -36,7 +36,8 @@ func (b *builder) assignQueueOffset(ctx context.Context, r *Record) error {
 	}
 	// A gap among check points would look like lost jobs. Only the state refers to their offsets.
 	checkPoints := strings.HasPrefix(key.Topic, names.RevivePrefix) && !b.state.present()
-	if b.trackTopic(r); renumbers(key.Topic) || end.shifted || checkPoints {
+	b.trackTopic(r)
+	if renumbers(key.Topic) || end.shifted || checkPoints {
 		r.QueueOffset = end.offset // no consumer knows the old one
 	}
 	if r.QueueOffset != end.offset || r.moved && b.hidden[key.Topic] {
@@ -204,7 +205,8 @@ func (b *builder) fillCompactionLogs(ctx context.Context, records *Spool) error 
 		if !b.precedesLog(r) {
 			continue
 		}
-		if b.Records++; compactlog.Key(&r.Record) == nil {
+		b.Records++
+		if compactlog.Key(&r.Record) == nil {
 			b.Keyless++
 			continue
 		}

@@ -51,7 +51,8 @@ func (s *Spool) applyRemovals(ctx context.Context, removals *catalog.Table) erro
 			return err
 		}
 		if !r.isRemovedBy(removals) {
-			if s.trackFirst(r); !r.moved && !r.Archived() {
+			s.trackFirst(r)
+			if !r.moved && !r.Archived() {
 				noteHidden(removals.RemovalOf, &r.Record, s.hidden)
 			}
 		} else if r.keepsOffset() {
@@ -59,7 +60,8 @@ func (s *Spool) applyRemovals(ctx context.Context, removals *catalog.Table) erro
 		}
 	}
 	for _, e := range removals.Removals() {
-		if key := (names.Queue{Topic: e.Name, ID: e.QueueID}); e.Kind == catalog.Trim && derive.InRange(e.Before) {
+		key := (names.Queue{Topic: e.Name, ID: e.QueueID})
+		if e.Kind == catalog.Trim && derive.InRange(e.Before) {
 			ends[key] = max(ends[key], e.Before)
 		}
 	}

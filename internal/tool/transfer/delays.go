@@ -22,7 +22,8 @@ func (s *Spool) findDelivered(ctx context.Context) error {
 	r := commitlog.Record{Topic: []byte(names.ScheduleTopic)}
 	for id, places := range src.levels {
 		for at, p := range places {
-			if r.QueueID, r.QueueOffset = id, int64(at); !p.marked && finished(&r) {
+			r.QueueID, r.QueueOffset = id, int64(at)
+			if !p.marked && finished(&r) {
 				delivered[p.number] = true
 			}
 		}

@@ -176,7 +176,8 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 	if next, _ := s.offsets.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue); r.QueueOffset >= next { // committed since begin
 		progress.Of(&s.offsets, nil).ApplyTrailer(next, r.QueueOffset+1, trailer.Offsets)
 	}
-	if trailer.Offsets = nil; len(trailer.IDs) == 0 {
+	trailer.Offsets = nil
+	if len(trailer.IDs) == 0 {
 		return nil
 	}
 	return s.w.writeBytes(&r.Record, inspect.WithPlainBody(&r.Record, trailer.AppendTo(nil)), Marks{})
@@ -287,7 +288,8 @@ func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.
 	}
 	twinned := s.topicsWithTwins()
 	for u, err := range s.dir.Queues(ctx, inspect.QueueFilter{}, s.report) {
-		switch q := (names.Queue{Topic: u.Topic, ID: u.QueueID}); {
+		q := (names.Queue{Topic: u.Topic, ID: u.QueueID})
+		switch {
 		case err != nil:
 			return nil, err
 		case u.PhysicalOffset >= logEnd && logEnd > 0:

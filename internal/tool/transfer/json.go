@@ -39,7 +39,8 @@ func (j *jsonReader) next() (Record, error) {
 		if err != nil {
 			return r, fmt.Errorf("line %d: %w", j.line, err)
 		}
-		if j.line += bytes.Count(object, []byte("\n")); !isState {
+		j.line += bytes.Count(object, []byte("\n"))
+		if !isState {
 			return r, nil
 		}
 	}

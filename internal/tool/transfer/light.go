@@ -32,7 +32,8 @@ func (b *builder) assignLightOffsets(ctx context.Context, r *Record) (err error)
 	derive.LightClaims(&r.Record, func(queue []byte, offset int64) {
 		claim := claimOf(r, queue, offset)
 		key := queueOf(&claim)
-		if claim.PhysicalOffset = b.End; err != nil || consumequeue.CheckName(key.Topic, key.ID) != nil {
+		claim.PhysicalOffset = b.End
+		if err != nil || consumequeue.CheckName(key.Topic, key.ID) != nil {
 			return
 		}
 		end := b.endOf(key, b.End)
@@ -42,7 +43,8 @@ func (b *builder) assignLightOffsets(ctx context.Context, r *Record) (err error)
 		if offset != end.offset {
 			err = b.keepOrRenumber(ctx, &claim, end)
 		}
-		if end.offset = claim.QueueOffset + 1; claim.QueueOffset != offset {
+		end.offset = claim.QueueOffset + 1
+		if claim.QueueOffset != offset {
 			if moved == nil {
 				moved = map[string]int64{}
 			}

@@ -136,7 +136,8 @@ func parseLine(object []byte) (Record, error) {
 		return r, err
 	}
 	field := "timer"
-	if r.timer = l.Timer; string(r.Topic) == names.ScheduleTopic {
+	r.timer = l.Timer
+	if string(r.Topic) == names.ScheduleTopic {
 		field, r.timer = "delay", l.Delay
 	}
 	if !slices.Contains([]TimerState{"", TimerWaiting, TimerFinished}, r.timer) {

@@ -38,11 +38,13 @@ func unpack(r *Record) []Record {
 		if r.hasCRC {
 			b, err = commitlog.ReservePropertyCRC(b, 0)
 		}
-		if list[i] = *r; err == nil {
+		list[i] = *r
+		if err == nil {
 			list[i].Record, err = commitlog.Decode(b)
 		}
 	}
-	if whole.stillPacked = true; err != nil {
+	whole.stillPacked = true
+	if err != nil {
 		return []Record{whole}
 	}
 	return list

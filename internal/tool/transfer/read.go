@@ -47,7 +47,8 @@ func readWithState(in io.Reader, state func(object []byte) error) iter.Seq2[*Rec
 			if r, err = next(); err != nil {
 				break
 			}
-			if r.Number = n; !yield(&r, nil) {
+			r.Number = n
+			if !yield(&r, nil) {
 				return
 			}
 		}

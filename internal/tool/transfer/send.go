@@ -131,7 +131,8 @@ func (s *Sender) prepare(n int64, r *Record) (o *outgoing, err error) {
 	o = &outgoing{number: n, name: fmt.Sprintf("record %d (%s)", r.Number+1, archived.Describe(&r.Record))}
 	why := ""
 	if o.msg, o.queue, why = MessageOf(r, s.Delayed); why != "" {
-		if s.skipped[why]++; string(r.Topic) == names.ScheduleTopic && r.timer != TimerFinished {
+		s.skipped[why]++
+		if string(r.Topic) == names.ScheduleTopic && r.timer != TimerFinished {
 			s.waiting++
 		}
 		return nil, nil

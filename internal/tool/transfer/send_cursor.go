@@ -66,7 +66,8 @@ func (c *SendCursor) MatchSorted(records *Spool) error {
 			return err
 		}
 		last = r.AppendTo(last[:0])
-		if n++; n == c.Sorted && Fingerprint(last) != c.Last {
+		n++
+		if n == c.Sorted && Fingerprint(last) != c.Last {
 			return errOtherCursor
 		}
 	}

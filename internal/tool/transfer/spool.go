@@ -151,7 +151,8 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 		default:
 			s.runs[len(s.runs)-1].to = to
 		}
-		if end, physical, queueOffset = to, r.PhysicalOffset, r.QueueOffset; !r.Archived() && r.keepsOffset() {
+		end, physical, queueOffset = to, r.PhysicalOffset, r.QueueOffset
+		if !r.Archived() && r.keepsOffset() {
 			logged[queueOf(r)] = loggedPlace{queueOffset, physical + 1}
 		}
 		if r.compacted && !s.compacted[string(r.Topic)] {
@@ -244,10 +245,12 @@ func (s *Spool) ofLog() iter.Seq2[*Record, error] {
 			// A run's keys are updated only here, when its next record has been read. Another run may then come first.
 			from := top.from
 			top.order, top.storeTime = r.PhysicalOffset, r.StoreTimestamp
-			if heap.Fix(runs, 0); top.from != from {
+			heap.Fix(runs, 0)
+			if top.from != from {
 				continue
 			}
-			if top.from += headerSize + int64(len(b)); top.from == top.to {
+			top.from += headerSize + int64(len(b))
+			if top.from == top.to {
 				heap.Pop(runs)
 			}
 			switch {
@@ -275,7 +278,8 @@ func (s *Spool) readAt(offset int64, b []byte, r *Record) ([]byte, error) {
 	}
 	r.inFile = offset
 	r.Number, r.moved = int64(binary.BigEndian.Uint64(head[:])), head[headerSize-1]&flagMoved != 0
-	if r.timer = TimerWaiting; head[headerSize-1]&flagFinished != 0 || s.finishedTimers[r.Number] || s.delivered[r.Number] {
+	r.timer = TimerWaiting
+	if head[headerSize-1]&flagFinished != 0 || s.finishedTimers[r.Number] || s.delivered[r.Number] {
 		r.timer = TimerFinished
 	}
 	_, _, r.hasCRC = commitlog.PropertyCRC(b)

@@ -280,7 +280,8 @@ func TestBatchRecordsOf5xBecomeOrdinaryMessages(t *testing.T) {
 		require.NoError(t, err)
 		for _, m := range d.Messages(&inspect.Filter{}, &r) {
 			q := names.Queue{Topic: string(m.Topic), ID: m.QueueID}
-			if want[q] = append(want[q], fmt.Sprintf("%d %q %q", m.QueueOffset, m.Body, m.Properties)); m.InBatch {
+			want[q] = append(want[q], fmt.Sprintf("%d %q %q", m.QueueOffset, m.Body, m.Properties))
+			if m.InBatch {
 				unpacked++
 			}
 		}

@@ -39,7 +39,8 @@ func OpenTransactions(ctx context.Context, s *rocketstore.Store) ([]int64, error
 		if err != nil {
 			return nil, err
 		}
-		if n++; n%4096 == 0 && ctx.Err() != nil {
+		n++
+		if n%4096 == 0 && ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		switch r.SysFlag.Transaction() {

@@ -27,7 +27,8 @@ func (w *Writer) Write(r *inspect.LogRecord, marks Marks) error {
 		return nil
 	}
 	b := r.AppendTo(nil)
-	if marks.Archive = r.Archive; r.Archive != "" {
+	marks.Archive = r.Archive
+	if r.Archive != "" {
 		if _, _, signed := commitlog.PropertyCRC(b); signed { // it covers the physical offset
 			b = commitlog.AppendPropertyCRC(b[:len(b)-commitlog.PropertyCRCSize])
 		}

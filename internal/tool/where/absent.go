@@ -109,7 +109,8 @@ func (c *compiler) track(n *ast.MemberNode, of, key term, k kind, eval func(*usa
 	t := term{kind: k, eval: func() value { return eval(u) }, direct: key.constant && (of.direct || of.field != "")}
 	if key.constant && (key.kind == text || key.kind == number && of.field == "body") {
 		u = &usage{path: n.String(), name: string(c.spell(key.eval()).b), siblings: map[string]bool{}}
-		if c.usages = append(c.usages, u); t.direct {
+		c.usages = append(c.usages, u)
+		if t.direct {
 			u.probe = t.eval
 		}
 	}
@@ -123,7 +124,8 @@ func (e *Expr) trackedMember(u *usage, op string, of, key value) value {
 		return v
 	}
 	u.found = v.known() || of.kind == object && e.lookUp(of.b, e.spell(key).b) != nil
-	if u.misses++; !u.found && of.kind == object && u.misses <= maxSampled {
+	u.misses++
+	if !u.found && of.kind == object && u.misses <= maxSampled {
 		e.members(of.b, func(name, _ []byte) { u.addSibling(name) })
 	}
 	return v
@@ -135,7 +137,8 @@ func (e *Expr) trackedProperty(u *usage) value {
 	if u.found = u.found || v.known(); u.found {
 		return v
 	}
-	if u.misses++; u.misses <= maxSampled {
+	u.misses++
+	if u.misses <= maxSampled {
 		for pair := range bytes.SplitSeq(e.record.Properties, []byte{2}) {
 			name, _, _ := bytes.Cut(pair, []byte{1})
 			u.addSibling(name)

@@ -163,7 +163,8 @@ func (e *Expr) decode() {
 }
 
 func (e *Expr) body() value {
-	if e.decode(); e.decoded.JSON {
+	e.decode()
+	if e.decoded.JSON {
 		return e.jsonValue(bytes.TrimSpace(e.decoded.Text))
 	}
 	return e.bodyText()
@@ -171,7 +172,8 @@ func (e *Expr) body() value {
 
 // bodyText returns the body for searching. Where the format is unknown or only guessed, that is its bytes.
 func (e *Expr) bodyText() value {
-	switch e.decode(); {
+	e.decode()
+	switch {
 	case e.decodeErr != nil:
 		return e.fail(problem{reason: undecoded, err: e.decodeErr})
 	case e.decoded.Kind == body.Binary || e.decoded.Kind == body.Wire:

@@ -161,7 +161,8 @@ func growth(name string, args []any) int {
 	s, _ := args[0].(string)
 	part, _ := args[1].(string)
 	var count, each int
-	switch items, _ := args[0].([]any); {
+	items, _ := args[0].([]any)
+	switch {
 	case name == "join":
 		count, each = len(items), len(part)
 	case name == "replace" && len(args) > 2:
@@ -189,7 +190,8 @@ func (e *Expr) toGo(v value) (_ any, ok bool) {
 	if v.kind == failed || !e.spend(len(v.b)) {
 		return nil, false
 	}
-	switch ok = true; v.kind {
+	ok = true
+	switch v.kind {
 	case boolean:
 		return v.is(true), true
 	case number:

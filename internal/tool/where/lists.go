@@ -77,7 +77,8 @@ func (l *loop) run(yield func(value) bool) value {
 	}
 	l.index = -1
 	l.elements(v, func(item value) bool {
-		if l.current, l.index = item, l.index+1; !l.spend(len(item.b)) {
+		l.current, l.index = item, l.index+1
+		if !l.spend(len(item.b)) {
 			v = value{kind: failed}
 			return false
 		}

@@ -95,7 +95,8 @@ func parseNumber(b []byte) (value, bool) {
 	whole := true
 	for _, c := range digits {
 		if !isDigit(c) {
-			if whole = false; c != '.' && c != 'e' && c != 'E' && c != '+' && c != '-' {
+			whole = false
+			if c != '.' && c != 'e' && c != 'E' && c != '+' && c != '-' {
 				return value{}, false
 			}
 		}
@@ -232,7 +233,8 @@ func (e *Expr) item(v value, index int64) (found value) {
 		index += e.length(v)
 	}
 	e.elements(v, func(item value) bool {
-		if index--; index == -1 {
+		index--
+		if index == -1 {
 			found = item
 		}
 		return index >= 0

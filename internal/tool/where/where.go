@@ -103,8 +103,10 @@ func (e *Expr) Match(r *commitlog.Record) bool {
 	v := e.root.eval()
 	if !v.known() && e.problem.reason != fieldMissing && (r.PhysicalOffset >= e.CountFrom || r.PhysicalOffset < 0) && !isBookkeeping(r) {
 		t := &e.skipped[e.problem.reason]
-		if t.count++; t.count == 1 {
-			if t.place, t.first = fmt.Sprint("offset ", r.PhysicalOffset), e.problem; r.PhysicalOffset < 0 {
+		t.count++
+		if t.count == 1 {
+			t.place, t.first = fmt.Sprint("offset ", r.PhysicalOffset), e.problem
+			if r.PhysicalOffset < 0 {
 				t.place = fmt.Sprintf("%s/%d/%d", r.Topic, r.QueueID, r.QueueOffset)
 			}
 		}

@@ -52,7 +52,8 @@ func (c *counts) add(r *commitlog.Record) {
 	size := &t.sizes[bits.Len(uint(length))]
 	size.messages++
 	size.bytes += int64(length)
-	if q := t.queue(r.QueueID); r.SysFlag.Queued() {
+	q := t.queue(r.QueueID)
+	if r.SysFlag.Queued() {
 		q.first, q.end = min(q.first, r.QueueOffset), max(q.end, r.QueueOffset+1)
 	}
 }
@@ -139,7 +140,8 @@ type arrivals struct {
 
 func (a *arrivals) add(storeTime int64) {
 	at := float64(storeTime)
-	if a.messages++; a.messages == 1 {
+	a.messages++
+	if a.messages == 1 {
 		a.first, a.last = at, at
 	}
 	gap := max(at-a.last, 0)

@@ -146,7 +146,8 @@ func (p *parser) setTopic(name, field, value string) error {
 		}
 		p.Topics = append(p.Topics, Topic{Name: name})
 	}
-	switch t := &p.Topics[i]; field {
+	t := &p.Topics[i]
+	switch field {
 	case "share":
 		return setShare(&t.Share, value)
 	case "queues":
@@ -212,7 +213,8 @@ func (p *parser) check() error {
 		if err := p.require("topic."+t.Name, "share", "queues", "bodies"); err != nil {
 			return err
 		}
-		if queues += t.Queues; queues > maxQueues {
+		queues += t.Queues
+		if queues > maxQueues {
 			return fmt.Errorf("line %d: expected at most %d queues in all topics, found %d", p.lines["topic."+t.Name+".queues"], maxQueues, queues)
 		}
 	}

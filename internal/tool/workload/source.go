@@ -51,7 +51,8 @@ func (p *Profile) Source(seed uint64) *Source {
 func (s *Source) Next() *message.Message {
 	i := s.pick(s.topics)
 	t := &s.profile.Topics[i]
-	if s.queues[i]++; s.queues[i] == t.Queues {
+	s.queues[i]++
+	if s.queues[i] == t.Queues {
 		s.queues[i] = 0
 	}
 	m := &s.message
@@ -64,7 +65,8 @@ func (s *Source) Next() *message.Message {
 
 // Gap returns the time from one put to the next at a mean rate in messages a second. It is 0 inside a burst.
 func (s *Source) Gap(rate float64) time.Duration {
-	if s.inBurst++; s.inBurst < s.profile.Burst {
+	s.inBurst++
+	if s.inBurst < s.profile.Burst {
 		return 0
 	}
 	gap := time.Duration(float64(s.inBurst) / rate * float64(time.Second))

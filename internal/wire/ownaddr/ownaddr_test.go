@@ -92,7 +92,8 @@ func TestAMemberWaitsForItsNameAndThenLeadsWithoutIt(t *testing.T) {
 			}
 			dns := newFakeDNS(t, tt.first)
 			o := options(t, func() { dns.ip.Store("127.0.0.1") })
-			if o.BindAddress = tt.bind; tt.findsSelf {
+			o.BindAddress = tt.bind
+			if tt.findsSelf {
 				o.Self = ""
 			}
 			m, err := broker.StartMember(t.Context(), o)

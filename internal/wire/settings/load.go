@@ -182,10 +182,12 @@ func (t Table) logHarmless(pairs []properties.Pair, log *slog.Logger) {
 		if e.Kind != Harmless {
 			continue
 		}
-		if count++; e.isDefault(p.Value) {
+		count++
+		if e.isDefault(p.Value) {
 			continue
 		}
-		if changed = append(changed, p.Name); e.Advice != "" {
+		changed = append(changed, p.Name)
+		if e.Advice != "" {
 			notes, level = append(notes, p.Name, e.Advice), slog.LevelWarn
 		}
 	}
@@ -204,7 +206,8 @@ func (t Table) logUnknown(pairs []properties.Pair, log *slog.Logger) {
 		if t[p.Name].Kind != Unknown {
 			continue
 		}
-		if count++; count <= maxWarnings {
+		count++
+		if count <= maxWarnings {
 			log.Warn("unknown property ignored", "name", p.Name, "nearest", t.Nearest(p.Name))
 		}
 	}

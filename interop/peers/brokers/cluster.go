@@ -83,7 +83,8 @@ func (c *cluster) stop(err error) error {
 	for _, s := range c.servers {
 		_ = errors.Join(s.Process.Kill(), s.Wait()) // the error says that it was killed
 	}
-	if said, _ := os.ReadFile(c.log.Name()); err != nil {
+	said, _ := os.ReadFile(c.log.Name())
+	if err != nil {
 		err = fmt.Errorf("%w\n%s", err, said[max(0, len(said)-2000):])
 	}
 	return errors.Join(err, c.log.Close(), os.RemoveAll(c.dir))

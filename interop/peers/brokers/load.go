@@ -101,7 +101,8 @@ func (p *plan) flood(c client, body []byte, length time.Duration) (n int, err er
 		c.begin(context.Background(), p.key(), body, done)
 	}
 	for range min(n, inFlight) {
-		if last := <-outcomes; err == nil {
+		last := <-outcomes
+		if err == nil {
 			err = last
 		}
 	}

@@ -107,7 +107,8 @@ func (s *stream) read(ctx context.Context, n int, each func(body []byte)) error 
 		if m, err = messages.Next(); err != nil {
 			return err
 		}
-		if each(m.Data()); left%ackEvery == 0 {
+		each(m.Data())
+		if left%ackEvery == 0 {
 			err = m.Ack()
 		}
 	}

@@ -83,7 +83,8 @@ func (o *ours) read(ctx context.Context, n int, each func(body []byte)) error {
 	c, err := consumer.Start(ctx, &consumer.Options{
 		Group: o.topic, NameServers: o.names, Topics: map[string]string{o.topic: "*"}, From: consumer.FromFirst,
 		Listener: func(_ context.Context, b *consumer.Batch) error {
-			if each(b.Messages[0].Body); count.Add(1) == int64(n) {
+			each(b.Messages[0].Body)
+			if count.Add(1) == int64(n) {
 				close(all)
 			}
 			return nil

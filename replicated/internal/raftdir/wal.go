@@ -166,7 +166,8 @@ func (m *walMeta) Load(dir string) (types.PersistentState, error) {
 	}
 	next := *tail
 	next.ID, next.BaseIndex, next.MinIndex = s.NextSegmentID, last+1, last+1
-	if tail.SealTime, tail.MaxIndex = time.Now(), last; last < tail.MinIndex {
+	tail.SealTime, tail.MaxIndex = time.Now(), last
+	if last < tail.MinIndex {
 		s.Segments = s.Segments[:len(s.Segments)-1] // raft-wal deletes the file
 	}
 	s.Segments, s.NextSegmentID = append(s.Segments, next), s.NextSegmentID+1

@@ -71,7 +71,8 @@ func (w *Watch) Sample() (r Report) {
 		} else {
 			k.wait = -now.Grace
 		}
-		if k.last = now; k.wait > r.Wait {
+		k.last = now
+		if k.wait > r.Wait {
 			r.Name, r.Wait = k.name, k.wait
 		}
 	}

@@ -29,7 +29,8 @@ func (s *Server) handleDownloads(list string, heads []string, write func(context
 	for suffix, kind := range map[string]string{".jsonl": "application/x-ndjson", ".csv": "text/csv; charset=utf-8"} {
 		s.mux.HandleFunc("GET /"+list+suffix, func(w http.ResponseWriter, r *http.Request) {
 			f := s.readForm(r)
-			if f.refuseIgnored(r.URL.Query()); f.Wrong != "" {
+			f.refuseIgnored(r.URL.Query())
+			if f.Wrong != "" {
 				s.answer(w, r, errorView(badRequest{f.Mistake}))
 				return
 			}
@@ -47,7 +48,8 @@ func (s *Server) handleDownloads(list string, heads []string, write func(context
 				lines:  json.NewEncoder(out), batches: s.dir.BatchFinder(), fail: fail,
 			}
 			defer d.batches.Close()
-			if d.lines.SetEscapeHTML(false); suffix == ".csv" {
+			d.lines.SetEscapeHTML(false)
+			if suffix == ".csv" {
 				d.sheet, _ = listing.NewSheet(out, slices.Concat(heads, f.Columns.Names())...) // Flush repeats the error
 			}
 			if cmp.Or(write(ctx, f, d), context.Cause(ctx), out.Flush()) != nil {

@@ -32,7 +32,8 @@ func liveHeap() uint64 {
 }
 
 func (s *scale) Write(b []byte) (int, error) {
-	if s.lines += bytes.Count(b, []byte("\n")); s.lines >= s.weighed*3/2 {
+	s.lines += bytes.Count(b, []byte("\n"))
+	if s.lines >= s.weighed*3/2 {
 		s.weighed, s.peak = s.lines, max(s.peak, liveHeap())
 	}
 	return len(b), nil

@@ -62,8 +62,11 @@ func parseForm(path string, given url.Values, bodies *body.Decoder, now time.Tim
 	f.Q, f.Order, f.Kind = f.values.Get("q"), f.values.Get("order"), f.values.Get("kind")
 	if text, ok := plainText(f.Q); !ok {
 		spec.Where = f.Q
-	} else if spec.Text = text; text == "" && f.Q != "" {
-		f.check("search", errors.New("the text between the quotes is empty"))
+	} else {
+		spec.Text = text
+		if text == "" && f.Q != "" {
+			f.check("search", errors.New("the text between the quotes is empty"))
+		}
 	}
 	for _, in := range fields {
 		for _, text := range f.keep(in.Name, given[in.Name]) {
@@ -146,7 +149,8 @@ func (f *form) show(fields []field) {
 			f.Fields = append(f.Fields, in)
 		}
 		for i, text := range f.values[in.Name] {
-			if in.Value, in.Rare = text, false; in.Name == "topic" || in.Name == "group" {
+			in.Value, in.Rare = text, false
+			if in.Name == "topic" || in.Name == "group" {
 				in.Value = names.Show(text)
 			}
 			f.Fields = append(f.Fields, in)

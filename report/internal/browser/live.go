@@ -64,11 +64,13 @@ func (l *feed) run(ctx context.Context, d *inspect.Dir) (err error) {
 		sleep.For(ctx, livePoll)
 		return ctx.Err()
 	}}
-	if q.OldestFirst, q.Filter = true, l.form.chosen.Bounded(); q.After != nil {
+	q.OldestFirst, q.Filter = true, l.form.chosen.Bounded()
+	if q.After != nil {
 		o.From = max(0, q.After.PhysicalOffset)
 	}
 	walker{d, &q.Filter, l.report}.walk(ctx, d.Tail(ctx, o, l.report), func(at Place, m *inspect.LogRecord) bool {
-		switch l.endSecond(); {
+		l.endSecond()
+		switch {
 		case !q.isAhead(at):
 		case l.shown == liveRate:
 			l.leftOut++
@@ -128,7 +130,8 @@ func (l *feed) endSecond() {
 // report shows damage at once, because the page has no end.
 func (l *feed) report(f inspect.Finding) {
 	known := len(l.out.damage.Findings)
-	if l.out.damage.add(f); len(l.out.damage.Findings) > known {
+	l.out.damage.add(f)
+	if len(l.out.damage.Findings) > known {
 		l.note(fmt.Sprintf("This page may lack messages. %s, offset %d: %s: %s", f.File, f.Offset, f.Kind, names.ShowAll(f.Text)), "")
 	}
 }

@@ -41,7 +41,8 @@ func (s *Server) messages(r *http.Request) (*View, error) {
 
 // prepare completes the query of a valid form. It decides whether the search box holds a key, an id or text.
 func (s *Server) prepare(ctx context.Context, f *form, report func(inspect.Finding)) (err error) {
-	if f.query.use(f.chosen); !f.Has("text") {
+	f.query.use(f.chosen)
+	if !f.Has("text") {
 		if f.chosen, err = f.query.lookUp(ctx, s.dir, f.chosen.Spec).Compile(s.bodies); err != nil {
 			return err
 		}
@@ -172,7 +173,8 @@ func newChart(r *Result, f *form) *chart {
 		if n > 0 {
 			b.Y -= max(3, int(100*n/c.Peak))
 		}
-		if b.Unread = r.Partial && from < r.CountedTo; f.Order == "oldest" {
+		b.Unread = r.Partial && from < r.CountedTo
+		if f.Order == "oldest" {
 			b.Unread = r.Partial && from+h.Width > r.CountedTo
 		}
 		c.Bars = append(c.Bars, b)

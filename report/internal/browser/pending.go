@@ -36,7 +36,8 @@ func (s *Server) pending(r *http.Request) (*View, error) {
 		if err := s.writePending(ctx, out, p); err != nil {
 			return err
 		}
-		if p.Warnings = s.warnings(f); p.Counts[""] == 0 && f.Narrows() {
+		p.Warnings = s.warnings(f)
+		if p.Counts[""] == 0 && f.Narrows() {
 			p.Reasons = f.chosen.Explain(ctx, s.dir)
 		}
 		out.Write("endpending", p)

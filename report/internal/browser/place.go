@@ -45,7 +45,8 @@ func ParsePlace(text string) (Place, error) {
 
 // String returns the form for addresses.
 func (p Place) String() string {
-	switch a := p.Archived; {
+	a := p.Archived
+	switch {
 	case p.inArchive():
 		return fmt.Sprintf("%d_%d_%d_%d_%s", a.Stored, a.QueueID, a.QueueOffset, p.Item, a.Topic)
 	case p.Item == 0:
@@ -59,7 +60,8 @@ func (p Place) inArchive() bool { return p.PhysicalOffset < 0 }
 // moveTo sets p to the place of a record. It allocates only for another archived topic.
 func (p *Place) moveTo(r *inspect.LogRecord) {
 	topic := p.Archived.Topic
-	if *p = (Place{PhysicalOffset: r.PhysicalOffset}); r.Archive == "" {
+	*p = (Place{PhysicalOffset: r.PhysicalOffset})
+	if r.Archive == "" {
 		return
 	}
 	if topic != string(r.Topic) {
@@ -102,7 +104,8 @@ func (p Place) read(ctx context.Context, d *inspect.Dir) (*inspect.LogRecord, er
 
 func (p Place) readRecord(ctx context.Context, d *inspect.Dir) (*inspect.LogRecord, error) {
 	var walk records
-	if a := p.Archived; p.inArchive() {
+	a := p.Archived
+	if p.inArchive() {
 		f := inspect.Filter{Topic: a.Topic, Queue: &a.QueueID, FromQueueOffset: a.QueueOffset, ToQueueOffset: a.QueueOffset + 1}
 		walk = d.WithArchived(ctx, func(func(inspect.LogRecord, error) bool) {}, inspect.ArchiveOptions{Filter: f}, ignore)
 	} else if rec, ok, err := d.RecordAt(p.PhysicalOffset, ignore); ok || err != nil {

@@ -109,7 +109,8 @@ func (w walker) walk(ctx context.Context, from records, visit func(Place, *inspe
 	var at Place
 	var err error
 	for r, err = range from {
-		switch at.moveTo(&r); {
+		at.moveTo(&r)
+		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:

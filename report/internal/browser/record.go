@@ -78,7 +78,8 @@ func (s *Server) record(r *http.Request) (*View, error) {
 	}
 	p.addBody(&rec.Record, s.bodies)
 	place := strconv.FormatInt(at.PhysicalOffset, 10)
-	if a := at.Archived; at.inArchive() {
+	a := at.Archived
+	if at.inArchive() {
 		place = fmt.Sprintf("%s/%d/%d", names.Show(a.Topic), a.QueueID, a.QueueOffset)
 	}
 	v := &View{Title: "Record at " + place, template: "record", content: p, Doing: "Following the message"}

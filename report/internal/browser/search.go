@@ -111,7 +111,8 @@ func (s *run[T]) scan(ctx context.Context) error {
 		}
 		p := spans[0]
 		done := s.progress.Done + p.bytes
-		if s.read(ctx, p.LogRange); ctx.Err() != nil {
+		s.read(ctx, p.LogRange)
+		if ctx.Err() != nil {
 			break
 		}
 		if !s.OldestFirst && s.out.Rows < s.Rows {

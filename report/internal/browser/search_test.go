@@ -39,7 +39,8 @@ func allPages(t *testing.T, d *inspect.Dir, q Query) (rows []Place, first *Resul
 	for {
 		r, err := Search(t.Context(), d, q, collect(&rows))
 		require.NoError(t, err)
-		if first, q.After = cmp.Or(first, r), r.Next; r.Next == nil {
+		first, q.After = cmp.Or(first, r), r.Next
+		if r.Next == nil {
 			return rows, first
 		}
 	}
@@ -145,7 +146,8 @@ func TestAStoppedSearchEndsAtOnceAndContinuesWithoutLoss(t *testing.T) {
 		stopped, sink, seen := q, collect(&got), 0
 		sink.Progress = func(p Progress) { q.After = p.Resume }
 		stopped.Match = func(r *commitlog.Record) bool {
-			if seen++; seen == 1100 {
+			seen++
+			if seen == 1100 {
 				stop()
 			}
 			return q.Match(r)

@@ -58,7 +58,8 @@ func FuzzReadableJSONKeepsItsMeaning(f *testing.F) {
 	f.Add(`{"\u00e9":"\ud83d\ude00 \ud83d \\u00e9 \u0022 \u005c \n \/ \u202e"}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		var want, got any
-		if readable := readableJSON(text); json.Unmarshal([]byte(text), &want) == nil {
+		readable := readableJSON(text)
+		if json.Unmarshal([]byte(text), &want) == nil {
 			require.NoError(t, json.Unmarshal([]byte(readable), &got))
 			require.Equal(t, want, got)
 		}

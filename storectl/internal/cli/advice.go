@@ -18,7 +18,8 @@ func (a *App) Store() remedy.Store {
 	set := a.Verb.Flags()
 	s := remedy.Store{NameOption: a.nameOption, Sizes: map[string]int64{}}
 	s.LogDirs, _ = set.GetStringSlice("commitlog") // not every verb has these flags
-	if s.Dir, _ = set.GetString("store"); slices.Contains(strings.Fields(a.Verb.Use), "DIR") {
+	s.Dir, _ = set.GetString("store")
+	if slices.Contains(strings.Fields(a.Verb.Use), "DIR") {
 		s.Dir = set.Arg(0)
 	}
 	if info, err := os.Stat(s.Dir); err == nil {

@@ -99,7 +99,8 @@ func (q *outputQueue) makeRoom() {
 func (q *outputQueue) nextBatch() (batch [][]byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if batch, q.waiting, q.size = q.waiting, nil, 0; batch == nil {
+	batch, q.waiting, q.size = q.waiting, nil, 0
+	if batch == nil {
 		close(q.drained)
 		q.drained = nil
 	}

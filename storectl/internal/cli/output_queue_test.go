@@ -20,7 +20,8 @@ type reader struct {
 }
 
 func (r *reader) Write(b []byte) (int, error) {
-	if <-r.awake; r.err != nil {
+	<-r.awake
+	if r.err != nil {
 		return 0, r.err
 	}
 	return r.got.Write(b)

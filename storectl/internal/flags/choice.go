@@ -95,7 +95,8 @@ func (c *Choice) Conclude(ctx context.Context, a *cli.App, d *inspect.Dir, found
 	if ctx.Err() != nil || a.Status() == cli.StatusTrouble { // the search is not complete
 		return
 	}
-	if a.Remarks(elsewhere); found || elsewhere != nil {
+	a.Remarks(elsewhere)
+	if found || elsewhere != nil {
 		a.Remarks(c.Chosen.Slips(ctx, d))
 	} else {
 		a.Remarks(c.Chosen.Explain(ctx, d))

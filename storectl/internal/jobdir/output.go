@@ -71,7 +71,8 @@ func (o *Output) Mark() (Mark, error) {
 	if err := cmp.Or(err, o.to.Sync()); err != nil {
 		return Mark{}, err
 	}
-	if o.mark = info.Size(); o.Behind() {
+	o.mark = info.Size()
+	if o.Behind() {
 		o.mark = o.at
 	}
 	return o.markAt(o.mark)
@@ -93,7 +94,8 @@ func (o *Output) Write(p []byte) (same int, err error) {
 		for same < len(o.buf) && p[same] == o.buf[same] {
 			same++
 		}
-		if o.at += int64(same); same < len(o.buf) {
+		o.at += int64(same)
+		if same < len(o.buf) {
 			err = o.cut()
 		}
 		if err != nil || same == len(p) {

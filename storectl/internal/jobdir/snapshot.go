@@ -74,7 +74,8 @@ func (s *snapshotDir) Copied(name, version string) error {
 		return err
 	}
 	s.journal.pending = append(s.journal.pending, c)
-	if s.Unsaved += snapshotFileCost; s.Unsaved < snapshotSaveEvery {
+	s.Unsaved += snapshotFileCost
+	if s.Unsaved < snapshotSaveEvery {
 		return nil
 	}
 	return s.save()

@@ -81,7 +81,8 @@ func fingerprint(chosen *selection.Selection) string {
 }
 
 func (s *Selection) moveTo(p logPosition) {
-	if s.archived = (inspect.ArchiveProgress{}); p.Next > 0 {
+	s.archived = (inspect.ArchiveProgress{})
+	if p.Next > 0 {
 		s.Range.From = max(s.Range.From, p.Next)
 	}
 	maps.Copy(s.archived, p.Archived)
@@ -142,7 +143,8 @@ func (s *Selection) noteProgress(a *cli.App, next int64) error {
 		t.muted = false
 		a.Out.Reset(t)
 	}
-	if t.records++; s.Limit > 0 || t.bytes < noteBytes && (t.records%clockEvery != 0 || time.Since(t.notedAt) < noteInterval) {
+	t.records++
+	if s.Limit > 0 || t.bytes < noteBytes && (t.records%clockEvery != 0 || time.Since(t.notedAt) < noteInterval) {
 		return nil
 	}
 	t.bytes, t.notedAt = 0, time.Now()

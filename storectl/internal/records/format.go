@@ -61,7 +61,8 @@ func (p *Printer) begin(format string, d *flags.Decoding, columns []cli.Column, 
 	if err := p.chooseColumns(d); err != nil {
 		return err
 	}
-	if p.makeTable(columns); format == "csv" {
+	p.makeTable(columns)
+	if format == "csv" {
 		p.sheet, err = listing.NewSheet(p.app.Out, append(heads, p.Columns.Names()...)...)
 	}
 	return err

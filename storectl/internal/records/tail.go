@@ -76,7 +76,8 @@ func (s *Selection) findLast(ctx context.Context, d *inspect.Dir, n int64) (last
 			if err != nil {
 				return lastMatches{}, err
 			}
-			if end = max(end, r.PhysicalOffset+int64(r.Size)); s.isBeyond(&r) || !s.selects(d, &r) {
+			end = max(end, r.PhysicalOffset+int64(r.Size))
+			if s.isBeyond(&r) || !s.selects(d, &r) {
 				continue
 			}
 			matches, surplus = append(matches, match{r.PhysicalOffset, s.rows()}), surplus+s.rows()
@@ -167,14 +168,16 @@ func (s *Selection) printTail(ctx context.Context, a *cli.App, d *inspect.Dir, o
 			}
 			s.trimToLimit(n)
 			err = s.Print(&r, BatchOf(a, batches, &r))
-			if n += s.rows(); err == nil {
+			n += s.rows()
+			if err == nil {
 				err = a.Out.Flush()
 			}
 		} else {
 			held.Add(ctx, &r)
 		}
 		if err == nil {
-			if moved = true; r.Archive == "" {
+			moved = true
+			if r.Archive == "" {
 				next = r.PhysicalOffset + int64(r.Size)
 			}
 			if len(s.archived) > 0 || r.Archive != "" {

@@ -55,7 +55,8 @@ func withArchive(a *cli.App, name string, f func(fs.FS) error) (err error) {
 	if tarball.IsCompressed(file) {
 		bar := a.Progress()
 		spool, failed := tarball.Unpack(a.Verb.Context(), watched{plain, bar}, unpackLimit(a))
-		if bar.Clear(); failed != nil {
+		bar.Clear()
+		if failed != nil {
 			return unpackError(a, name, failed)
 		}
 		defer func() { err = errors.Join(err, spool.Close()) }()

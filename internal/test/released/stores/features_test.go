@@ -218,7 +218,8 @@ func pulled(t *testing.T, s *rocketstore.Store, topic string) (all []string) {
 		for i, r := range got.Records {
 			all = append(all, fmt.Sprintf("%d %s", got.Offsets[i], r.Body))
 		}
-		if got.Release(); got.Next <= at {
+		got.Release()
+		if got.Next <= at {
 			return all
 		}
 		at = got.Next

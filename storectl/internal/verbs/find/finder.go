@@ -146,13 +146,15 @@ func (f *finder) search(ctx context.Context, a *cli.App, d *inspect.Dir, keep fu
 						continue
 					}
 					empty = false
-					if at := (place{r.File, r.PhysicalOffset, r.QueueOffset}); err == nil && len(lookups) > 1 {
+					at := (place{r.File, r.PhysicalOffset, r.QueueOffset})
+					if err == nil && len(lookups) > 1 {
 						if seen[at] {
 							continue
 						}
 						seen[at] = true
 					}
-					if keys.strike(&r); !yield(r, err) {
+					keys.strike(&r)
+					if !yield(r, err) {
 						return
 					}
 				}
@@ -217,7 +219,8 @@ func (f *finder) each(ctx context.Context, a *cli.App, d *inspect.Dir, limit int
 		} else if err != nil {
 			return err
 		}
-		if n++; n == limit {
+		n++
+		if n == limit {
 			break
 		}
 	}
@@ -261,7 +264,8 @@ func (f *finder) eachStory(ctx context.Context, a *cli.App, d *inspect.Dir, limi
 			_, _, held := pending.Destination(r)
 			isCopy := held || names.OfGroup(r.Topic) || !r.SysFlag.Queued()
 			wasCopy, told := onlyCopies[id]
-			if onlyCopies[id] = isCopy && (wasCopy || !told); told && (isCopy || wasCopy) {
+			onlyCopies[id] = isCopy && (wasCopy || !told)
+			if told && (isCopy || wasCopy) {
 				return transfer.ErrLeftOut
 			}
 		}

@@ -76,7 +76,8 @@ func printPending(ctx context.Context, a *cli.App, p *records.PendingPrinter, s 
 		if err == nil {
 			err = p.PrintItem(&it)
 		}
-		if n++; err != nil || n == s.Limit {
+		n++
+		if err != nil || n == s.Limit {
 			return err
 		}
 	}

@@ -46,7 +46,8 @@ counts messages. --topic names the topic of the traces, so choose a topic with -
 				begin = time.Now().Add(-since).UnixMilli()
 			}
 			if len(args) == 2 || chosen.Given() != nil {
-				if chosen.Spec.Since = begin; !cmd.Flags().Changed("limit") {
+				chosen.Spec.Since = begin
+				if !cmd.Flags().Changed("limit") {
 					limit = 0
 				}
 				return traceStore(a, &r, &chosen, args, topic, int64(limit))

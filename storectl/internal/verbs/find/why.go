@@ -93,7 +93,8 @@ func requestFor(r *inspect.LogRecord, q inspect.WhyRequest, topics []string) ins
 	if q.ID != "" || q.Topic != "" {
 		return q
 	}
-	if q.Topic, q.QueueID, q.QueueOffset = string(r.Topic), r.QueueID, r.QueueOffset; !r.InBatch {
+	q.Topic, q.QueueID, q.QueueOffset = string(r.Topic), r.QueueID, r.QueueOffset
+	if !r.InBatch {
 		q.ID = r.ID()
 	}
 	derive.LightClaims(&r.Record, func(queue []byte, offset int64) {

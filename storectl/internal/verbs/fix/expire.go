@@ -112,7 +112,8 @@ func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.
 		return done, err
 	}
 	unread, consumer := int64(0), ""
-	if parts := inside.Of(s); s.Retention().KeepUnconsumed {
+	parts := inside.Of(s)
+	if s.Retention().KeepUnconsumed {
 		unread, consumer = parts.Removals.FirstUnconsumed()
 	}
 	if done, err = s.Expire(ctx, o); consumer != "" && unread < done.LogStart {

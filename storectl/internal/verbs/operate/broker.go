@@ -180,7 +180,8 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 	if cmd.Flags().Changed("port") {
 		o.Port = cmp.Or(f.port, -1)
 	}
-	if f.grpc.apply(o); o.GRPC == nil && (o.GRPCBindAddress+o.GRPCEndpoint != "" || o.GRPCAutoTopics) {
+	f.grpc.apply(o)
+	if o.GRPC == nil && (o.GRPCBindAddress+o.GRPCEndpoint != "" || o.GRPCAutoTopics) {
 		log.Warn("the gRPC settings have no effect: open the port with --grpc or grpcServerPort")
 	}
 	return o, nil

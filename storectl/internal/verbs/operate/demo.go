@@ -120,7 +120,8 @@ func (d *demo) read(ctx context.Context, s *rocketstore.Store, last rocketstore.
 		if err != nil {
 			return err
 		}
-		if n++; n == 1 {
+		n++
+		if n == 1 {
 			d.say("queue Orders/1 from offset 18 on begins with %q", r.Body)
 		}
 	}

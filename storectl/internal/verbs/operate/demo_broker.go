@@ -54,7 +54,8 @@ func (d *demo) exchange(ctx context.Context, namesrvAddr string) error {
 			continue
 		}
 		d.say("consumed %q: queue %d, offset %d", m.Body, m.QueueID, m.QueueOffset)
-		if n++; n == sends {
+		n++
+		if n == sends {
 			enough() // the loop must continue once more to acknowledge this message
 		}
 	}

@@ -118,7 +118,8 @@ func verifyBackup(a *cli.App, b *backup.Backup, o backup.VerifyOptions) error {
 	bar := a.Progress()
 	o.Progress = bar.Update
 	v, err := b.Verify(a.Verb.Context(), &o)
-	if bar.Clear(); errors.Is(err, fs.ErrNotExist) { // all objects are missing
+	bar.Clear()
+	if errors.Is(err, fs.ErrNotExist) { // all objects are missing
 		a.Missing(err)
 		return nil
 	} else if err != nil {

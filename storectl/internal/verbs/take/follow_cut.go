@@ -70,7 +70,8 @@ func CutCopyBack(ctx context.Context, a *cli.App, dir, file string, at int64) er
 			return fmt.Errorf("the copy is not cut back, because it would lose %s\nthe tail is in %s; begin a new copy from `storectl snapshot` of the master",
 				strings.Join(j.Gone, "; and "), file)
 		}
-		if r.DryRun = false; err == nil {
+		r.DryRun = false
+		if err == nil {
 			_, err = r.Cut(ctx, at)
 		}
 		if err == nil {

@@ -228,7 +228,8 @@ func (r *resending) save(c resend.Cursor) error {
 func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j resend.Job) error {
 	s, c := &r.selection, r.cursor.Cursor
 	j.DeadOf, j.Filter, j.Range, j.Limit, j.InPlace = r.groups, s.Filter, s.Range, s.Limit, r.inPlace
-	if j.ToGroup, j.ToTopic, j.Report = r.toGroup, r.toTopic, a.Finding; r.brokers.keepGoing {
+	j.ToGroup, j.ToTopic, j.Report = r.toGroup, r.toTopic, a.Finding
+	if r.brokers.keepGoing {
 		j.Skip = a.Missing
 	}
 	if c.Complete {

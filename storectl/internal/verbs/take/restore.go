@@ -45,7 +45,8 @@ func restoreVerb(a *cli.App) *cobra.Command {
 		at.Since, at.Until = timeOf(times.Since), timeOf(times.Until)
 		bar := a.Progress()
 		r, err := b.Restore(cmd.Context(), cmd.Flags().Arg(1), at, &backup.RestoreOptions{Progress: bar.UpdatePhase})
-		if bar.Clear(); err != nil {
+		bar.Clear()
+		if err != nil {
 			return err
 		}
 		return printRestored(a, r, cmd.Flags().Arg(1))
