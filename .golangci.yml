@@ -9,7 +9,6 @@ linters:
     - errorlint
     - exptostd
     - fatcontext
-    - funlen
     - gochecknoinits
     - godot
     - misspell
@@ -41,9 +40,6 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
-    funlen:
-      lines: 70
-      statements: -1
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -61,8 +57,6 @@ linters:
       - path: ^internal/test/(storetest|simulation)/ # deprecated methods must keep working
         linters: [staticcheck]
         text: 'SA1019: .*\.(PutNow|DiskUse) is deprecated'
-      - path: _test\.go$
-        linters: [funlen]
       - path: _test\.go$|^internal/test/golden/
         linters: [errcheck]
         source: 'defer .*\.Close\(\)'
