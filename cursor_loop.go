@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/service/gate"
 	"github.com/rocketstore/rocketstore/internal/service/groups"
+	"github.com/rocketstore/rocketstore/internal/service/throttle"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -155,7 +155,7 @@ func (c Cursor) awaitTurn(ctx context.Context, patient bool) (waited bool, _ err
 			return waited, ErrClosed
 		case err != nil, granted > 0:
 			return waited, err
-		case delay == gate.Paused && !patient:
+		case delay == throttle.Paused && !patient:
 			return waited, errPaused
 		}
 		select {

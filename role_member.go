@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
@@ -52,7 +52,7 @@ func (r *memberRole) propose(ctx context.Context, c *change.Change) error {
 	return nil
 }
 
-// orderedReplicator passes the turn in ctx on as soon as the order of a change is fixed; see package lineup.
+// orderedReplicator passes the turn in ctx on as soon as the order of a change is fixed; see package sequencer.
 type orderedReplicator interface {
 	AppendInOrder(ctx context.Context, c *Change) error
 }
@@ -118,7 +118,7 @@ func (r *memberRole) resume(*opener) error { return nil }
 
 func (r *memberRole) start(ctx context.Context) {
 	s := r.store
-	if group, ok := r.replicator.(mend.BrokerGroup); ok {
+	if group, ok := r.replicator.(peerrepair.BrokerGroup); ok {
 		s.reader.MendFrom(reader.Mending{BrokerGroup: group, RunJob: s.dispatch.RunJob, Deleting: s.retention.Held, Logger: s.opts.Logger})
 	}
 	s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/service/lasting"
+	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/replica"
@@ -169,7 +169,7 @@ func (b *Broker) feed(conn net.Conn) {
 		Acknowledged: func(offset int64) { all.locked(func() { f.Acknowledged = offset }) },
 	})
 	all.locked(func() { all.list = slices.DeleteFunc(all.list, func(other *Follower) bool { return other == f }) })
-	if b.ctx.Err() == nil && !errors.Is(err, lasting.ErrSent) {
+	if b.ctx.Err() == nil && !errors.Is(err, statesync.ErrSent) {
 		b.opts.Logger.Warn("follower disconnected", "peer", f.Addr, "err", err)
 	}
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/broker/internal/remote"
-	"github.com/rocketstore/rocketstore/internal/wire/errand"
-	"github.com/rocketstore/rocketstore/internal/wire/forward"
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -62,10 +61,10 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	if len(opts.NameServers) > 0 {
 		findable = m.reach.Answering
 	}
-	link := &forward.Link{Serves: func() bool { return m.Broker() != nil }, Adopt: m.adopt, Plain: opts.TLS == TLS{} || opts.TLS.Mode == "disabled"}
+	link := &peerrpc.Link{Serves: func() bool { return m.Broker() != nil }, Adopt: m.adopt, Plain: opts.TLS == TLS{} || opts.TLS.Mode == "disabled"}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
-	linked := forward.With(errand.With(opts.forOpening(ctx), &m.opts.memberParts.link.Desk), link)
+	linked := peerrpc.WithLink(peerrpc.WithEndpoint(opts.forOpening(ctx), &m.opts.memberParts.link.Desk), link)
 	m.brokerGroup, err = replicated.Start(linked, &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,

@@ -21,8 +21,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 )
 
@@ -273,7 +273,7 @@ func (o *Options) filled() (d Options, errs []error) {
 	d.Store.ConsumerOffsetsFile = cmp.Or(d.Store.ConsumerOffsetsFile, config.ConsumerOffsetsFile)
 	d.Logger = badnews.Or(d.Logger)
 	d.Store.Logger = cmp.Or(d.Store.Logger, d.Logger)
-	d.Logger = excerpt.Logger(d.Logger)
+	d.Logger = words.ShortLogger(d.Logger)
 	if err := d.fillAccess(); err != nil {
 		errs = append(errs, err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/wire/recall"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -82,7 +82,7 @@ func TestRefusedTimedSendsAndRecallsStoreNothing(t *testing.T) {
 	}
 	now := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // of a bubble
 	undo := func(topic, inHandle, broker string, ahead int64, key string) *remoting.Command {
-		h := recall.Handle{Topic: inHandle, Broker: broker, Time: now + ahead, Key: key}
+		h := convention.RecallHandle{Topic: inHandle, Broker: broker, Time: now + ahead, Key: key}
 		return requestToRecall(topic, h.String())
 	}
 	const readOnly, recalls = "brokerPermission=4\nallowRecallWhenBrokerNotWriteable=false", "TIMER_DEL_UNIQKEY\x01"

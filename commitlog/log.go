@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -290,7 +290,7 @@ func (l *Log) Wait(ctx context.Context, upTo int64) error {
 	if l.opts.Sync != SyncGroup {
 		return nil
 	}
-	lineup.Pass(ctx) // the caller's records have their place, so its next ones can share the sync
+	sequencer.Pass(ctx) // the caller's records have their place, so its next ones can share the sync
 	err := l.shared.Wait(ctx, upTo, l.opts.SyncTimeout)
 	if err != nil && l.gathers { // the record must be stored even if its caller gives up
 		if err := l.writes.Wait(context.WithoutCancel(ctx), upTo, writePatience); err != nil && !errors.Is(err, ErrSyncTimeout) {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/wire/share"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 )
 
 // Strategy computes one member's share of a topic's queues. All members of a group must use the same strategy, so that
@@ -42,7 +42,7 @@ func (Average) Allocate(_, self string, queues []Queue, clients []string) []Queu
 	if k < 0 {
 		return nil
 	}
-	return share.Average(queues, k, len(clients))
+	return convention.AllocateAverage(queues, k, len(clients))
 }
 
 // Circle assigns queues round-robin. Java: AllocateMessageQueueAveragelyByCircle.
@@ -57,7 +57,7 @@ func (Circle) Allocate(_, self string, queues []Queue, clients []string) []Queue
 	if k < 0 {
 		return nil
 	}
-	return share.Circle(queues, k, len(clients))
+	return convention.AllocateCircle(queues, k, len(clients))
 }
 
 // Fixed assigns the listed queues, regardless of other members. Java: AllocateMessageQueueByConfig.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -31,7 +31,7 @@ func (c *Consumer) retryHere(p *queueState, number int64, m *message.Received, e
 	pause := retryPause(p.setAside(number, time.Now()))
 	m.ReconsumeTimes++
 	c.work.Go(func() {
-		if sleep.For(p.ctx, pause) {
+		if wait.For(p.ctx, pause) {
 			c.submit(p, number, []*message.Received{m})
 		}
 	})
@@ -63,7 +63,7 @@ func (c *Consumer) deadLetterUnreadable(p *queueState, epoch int64, bad badMessa
 // retryDeadLetter repeats send in the background for a message that was set aside, and then marks the message done.
 func (c *Consumer) retryDeadLetter(p *queueState, number int64, m *message.Received, send func() error) {
 	p.work.Go(func() {
-		for times := 1; sleep.For(p.ctx, retryPause(times)) && !p.isDone(number); times++ {
+		for times := 1; wait.For(p.ctx, retryPause(times)) && !p.isDone(number); times++ {
 			err := send()
 			switch {
 			case err == nil:

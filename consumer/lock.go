@@ -9,7 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 )
 
@@ -123,7 +123,7 @@ func (c *Consumer) storeAndUnlock(ctx context.Context, p *queueState) error {
 	until := time.Now().Add(electionWait)
 	mayRetry := func() bool {
 		pause := client.RetryPause(c.net, electionWait)
-		return pause < time.Until(until) && sleep.For(ctx, pause)
+		return pause < time.Until(until) && wait.For(ctx, pause)
 	}
 	unstored := c.storeLast(ctx, p)
 	for unstored != nil && mayRetry() {

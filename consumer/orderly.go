@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/client"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -27,7 +27,7 @@ func (c *Consumer) consumeInOrder(p *queueState) {
 		}
 		rest := c.consumeFirst(p, number, list)
 		<-c.orderly
-		sleep.For(p.ctx, rest)
+		wait.For(p.ctx, rest)
 	}
 }
 

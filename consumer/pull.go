@@ -11,7 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -65,11 +65,11 @@ func (c *Consumer) pullLoop(p *queueState) {
 		}
 		if c.locksQueues() && !p.isLocked() {
 			if !c.relock(p) {
-				sleep.For(p.ctx, client.RetryPause(c.net, lockRetry))
+				wait.For(p.ctx, client.RetryPause(c.net, lockRetry))
 			}
 			continue
 		}
-		sleep.For(p.ctx, max(c.pullOnce(p), c.opts.PullInterval))
+		wait.For(p.ctx, max(c.pullOnce(p), c.opts.PullInterval))
 		if c.growsPulls() {
 			p.awaitHalf(c.limits)
 		}

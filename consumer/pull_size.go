@@ -43,7 +43,7 @@ func (p *queueState) awaitHalf(l limits) {
 		p.mu.Unlock()
 		return
 	}
-	drained := wait(&p.drained)
+	drained := nextWake(&p.drained)
 	p.mu.Unlock()
 	waitFor(p.ctx, drained, pullFull)
 }

@@ -153,7 +153,7 @@ func (p *queueState) empty(epoch int64) (<-chan struct{}, bool) {
 	if p.count == 0 || epoch != p.epoch {
 		return nil, true
 	}
-	return wait(&p.room), false
+	return nextWake(&p.room), false
 }
 
 // pause stops or resumes pulling.
@@ -183,8 +183,8 @@ func wake(c *chan struct{}) {
 	}
 }
 
-// wait returns a channel that the next wake closes. The caller holds mu.
-func wait(c *chan struct{}) <-chan struct{} {
+// nextWake returns a channel that the next wake closes. The caller holds mu.
+func nextWake(c *chan struct{}) <-chan struct{} {
 	if *c == nil {
 		*c = make(chan struct{})
 	}
@@ -293,7 +293,7 @@ func (p *queueState) full(l limits) (<-chan struct{}, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.paused || p.count > l.count || p.bytes > l.bytes || l.span > 0 && p.span() > l.span {
-		return wait(&p.room), true
+		return nextWake(&p.room), true
 	}
 	return nil, false
 }
@@ -329,7 +329,7 @@ func (p *queueState) peek(n int) (number int64, list []*message.Received, arrive
 		list = append(list, p.entries[i].m)
 	}
 	if len(list) == 0 {
-		return 0, nil, wait(&p.arrived)
+		return 0, nil, nextWake(&p.arrived)
 	}
 	return p.base + int64(p.front), list, nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 )
 
 // ErrNoStore means that a directory contains none of a store's files.
@@ -41,7 +41,7 @@ type Dir struct {
 type viewHook = snapshot.Hook
 
 // sieveHook lets storectl say which records it needs from a backup.
-type sieveHook = sieve.Hook[Filter, *Dir]
+type sieveHook = pushdown.Hook[Filter, *Dir]
 
 // auditHook gives package repair the audit.Store of a Dir.
 type auditHook = audit.Hook

@@ -8,8 +8,8 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
-	"github.com/rocketstore/rocketstore/internal/sys/uncached"
 )
 
 // rewriteChunk is how many bytes Rewrite writes at once.
@@ -64,12 +64,12 @@ func checkStored(f File, b []byte, off int64, refusal error) error {
 	return nil
 }
 
-// readUncached is [uncached.Read], unless the file has a way of its own.
+// readUncached is [fileinfo.ReadUncached], unless the file has a way of its own.
 func readUncached(f File, b []byte, off int64) bool {
 	if own, ok := f.(interface{ ReadUncached([]byte, int64) bool }); ok {
 		return own.ReadUncached(b, off)
 	}
-	return uncached.Read(f, b, off)
+	return fileinfo.ReadUncached(f, b, off)
 }
 
 // writeAround writes b at off, without the pages of zeros that may be holes.

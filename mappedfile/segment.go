@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/bell"
 	"github.com/rocketstore/rocketstore/internal/sys/invariant"
 	"github.com/rocketstore/rocketstore/internal/sys/pagecache"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 )
 
@@ -26,7 +26,7 @@ type segment struct {
 	h        atomic.Pointer[handle]
 	handles  atomic.Int32 // live handles, including those kept only by views
 	openMu   sync.Mutex   // held to create a handle, or to prevent that
-	unmapped bell.Bell    // rings when a handle ends; see whenUnpinned
+	unmapped wait.Bell    // rings when a handle ends; see whenUnpinned
 	gone     error        // guarded by openMu; the error for new handles after retire
 
 	whole    bool     // blocks of the whole file are reserved; guarded by Queue.mu

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
@@ -253,7 +253,7 @@ func (s *Server) getMemberGroup(_ *remoting.Conn, req *remoting.Command) (*remot
 	}
 	d := s.tables.broker(cluster, name)
 	if d == nil {
-		d = &route.BrokerData{Cluster: excerpt.Value(cluster), BrokerName: excerpt.Value(name)}
+		d = &route.BrokerData{Cluster: words.ShortValue(cluster), BrokerName: words.ShortValue(name)}
 	}
 	resp := req.Reply(remoting.Success)
 	resp.Body = route.AppendMemberGroup(nil, d, formOf(req))

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // Options configure a [Server]. The zero value, and nil, mean the defaults below: everything in memory.
@@ -124,7 +124,7 @@ func (o *Options) withDefaults() (Options, error) {
 	d.MaxConns = cmp.Or(d.MaxConns, 10_000)
 	d.MaxFrame = cmp.Or(d.MaxFrame, remoting.MaxFrame)
 	d.MaxInflated = cmp.Or(d.MaxInflated, 64<<20)
-	d.Logger = excerpt.Logger(cmp.Or(d.Logger, slog.New(slog.DiscardHandler)))
+	d.Logger = words.ShortLogger(cmp.Or(d.Logger, slog.New(slog.DiscardHandler)))
 	if d.Now == nil {
 		d.Now = time.Now
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -253,7 +253,7 @@ func (c *Copy) followMaster(ctx context.Context, writer *tableWriter, reopen ope
 		if c.Logger != nil {
 			c.Logger.Warn("no connection to the master; retrying", "err", err)
 		}
-		sleep.For(ctx, retry)
+		wait.For(ctx, retry)
 		c.tracker.countReconnect()
 	}
 }

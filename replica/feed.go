@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // FeedOptions configure [Feed]. The zero value and nil are valid.
@@ -150,7 +150,7 @@ func (f *feeder) awaitGrowth(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatEvery)
 	defer cancel()
 	if err := f.store.WaitAppended(ctx, f.sent.Load()+1); err != nil {
-		sleep.For(ctx, time.Second) // the store is stalled, closed or read-only
+		wait.For(ctx, time.Second) // the store is stalled, closed or read-only
 	}
 }
 

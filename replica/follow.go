@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // FollowOptions configure [Follow]. The zero value and nil are valid.
@@ -150,7 +150,7 @@ func (f *follower) sendReports(ctx context.Context) error {
 	var b [reportSize]byte
 	for report := f.request; ; {
 		if _, err := f.conn.Write(binary.BigEndian.AppendUint64(b[:0], uint64(report))); err != nil {
-			sleep.For(ctx, time.Second) // the frames that are still unread may explain the break
+			wait.For(ctx, time.Second) // the frames that are still unread may explain the break
 			return err
 		}
 		select {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/service/lasting"
+	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // RocketMQ's protocol carries only the commit log. A copy that begins late fetches the catalog and the compaction logs of a
@@ -52,11 +52,11 @@ func (f *feeder) sendLasting(ctx context.Context, request int64) (err error) {
 	}
 	parts := inside.Of(f.store)
 	if request == requestCatalog {
-		err = lasting.SendCatalog(ctx, parts, f.conn, logStart)
+		err = statesync.SendCatalog(ctx, parts, f.conn, logStart)
 	} else {
 		err = parts.Compactor.Share(ctx, f.conn, logStart)
 	}
-	return cmp.Or(err, lasting.ErrSent)
+	return cmp.Or(err, statesync.ErrSent)
 }
 
 // fetchLasting gets what a late copy lacks, if that is due. It reports whether compaction logs are staged.
@@ -86,8 +86,8 @@ func (l *link) fetchLasting(ctx context.Context) (staged bool, err error) {
 func (l *link) fetch(ctx context.Context, name string, request int64, adopt func(io.Reader) error) (done bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	source := lasting.Source{Addr: l.master.addr, Open: func() (io.ReadCloser, error) { return l.request(ctx, request) }}
-	f := lasting.Fetch{Name: name, Wanted: func() bool { return !done }, Sources: func() []lasting.Source { return []lasting.Source{source} }}
+	source := statesync.Source{Addr: l.master.addr, Open: func() (io.ReadCloser, error) { return l.request(ctx, request) }}
+	f := statesync.Fetch{Name: name, Wanted: func() bool { return !done }, Sources: func() []statesync.Source { return []statesync.Source{source} }}
 	f.Adopt = func(from io.Reader) error {
 		err := adopt(from)
 		done = err == nil
@@ -101,7 +101,7 @@ func (l *link) fetch(ctx context.Context, name string, request int64, adopt func
 		}
 	}
 	err = f.Run(ctx)
-	for n := 1; n < lastAttempts && l.UntilCaughtUp && !done && !l.olderMaster && err == nil && sleep.For(ctx, lastPause); n++ {
+	for n := 1; n < lastAttempts && l.UntilCaughtUp && !done && !l.olderMaster && err == nil && wait.For(ctx, lastPause); n++ {
 		err = f.Run(ctx)
 	}
 	return done, err
@@ -126,7 +126,7 @@ func (l *link) request(ctx context.Context, request int64) (io.ReadCloser, error
 
 // adoptCatalog takes only the values from before the copy's log. A cut of that log must take the later ones back.
 func (l *link) adoptCatalog(from io.Reader) error {
-	table, err := lasting.ReadCatalog(from)
+	table, err := statesync.ReadCatalog(from)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // errFollower means that a member of a replicated broker answered, but does not lead.
@@ -48,7 +48,7 @@ func (c *Copy) awaitMaster(ctx context.Context, m *master) (remoting.Fields, err
 	if g := &c.brokerGroup; g.given != c.Master {
 		g.given, g.name, g.peers = c.Master, "", nil
 	}
-	for began := time.Now(); ; sleep.For(ctx, minRetry) {
+	for began := time.Now(); ; wait.For(ctx, minRetry) {
 		settings, err := c.findMaster(ctx, m)
 		if !errors.Is(err, errFollower) || ctx.Err() != nil || time.Since(began) > silenceLimit {
 			return settings, err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // errCaughtUp ends the link of a copy with UntilCaughtUp.
@@ -114,7 +114,7 @@ func (l *link) trackSynced(offset int64) {
 // watchMaster polls the bounds of the master's log. A Java master sends only heartbeats once it has deleted the next segment.
 func (l *link) watchMaster(ctx context.Context) error {
 	for {
-		sleep.For(ctx, time.Second)
+		wait.For(ctx, time.Second)
 		state, err := l.master.state(ctx)
 		if err != nil {
 			return err
@@ -166,7 +166,7 @@ func (l *link) copyTables(ctx context.Context) error {
 		if l.UntilCaughtUp {
 			return errCaughtUp
 		}
-		sleep.For(ctx, cmp.Or(l.TablesEvery, 5*time.Second))
+		wait.For(ctx, cmp.Or(l.TablesEvery, 5*time.Second))
 	}
 }
 

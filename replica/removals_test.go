@@ -14,7 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/replica"
@@ -98,7 +98,7 @@ func stalledCopy(t *testing.T, master *rocketstore.Store) (confirm func(offset i
 	go func() { _ = replica.Feed(t.Context(), master, far, nil) }() // it always fails in the end
 	go func() { _, _ = io.Copy(io.Discard, near) }()
 	go func() {
-		for err := error(nil); err == nil; sleep.For(t.Context(), time.Second) {
+		for err := error(nil); err == nil; wait.For(t.Context(), time.Second) {
 			_, err = near.Write(binary.BigEndian.AppendUint64(nil, uint64(confirmed.Load())))
 		}
 	}()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
@@ -32,7 +32,7 @@ func (m *Member) regainVote() {
 	var goal raftdir.Position
 	for goal.Index == 0 || m.files.Last().Before(goal) {
 		m.holdElections(m.votesAlone(raft.Configuration{Servers: m.servers()}))
-		if !sleep.For(m.ctx, m.pollEvery()) {
+		if !wait.For(m.ctx, m.pollEvery()) {
 			return
 		}
 		if goal.Index == 0 || m.Status().Leader == "" {

@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/service/lasting"
+	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -93,7 +93,7 @@ func (m *Member) completeCatalog() error {
 }
 
 func (m *Member) receiveCatalog(from io.Reader) error {
-	table, err := lasting.ReadCatalog(from)
+	table, err := statesync.ReadCatalog(from)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (m *Member) serveCatalog(conn net.Conn, logStart int64) {
 	if _, end := store.Bounds(); end < logStart || m.wantsCatalog() {
 		return
 	}
-	if err := lasting.SendCatalog(m.ctx, inside.Of(store), compareConn{conn, callTimeout}, logStart); err != nil {
+	if err := statesync.SendCatalog(m.ctx, inside.Of(store), compareConn{conn, callTimeout}, logStart); err != nil {
 		m.opts.Logger.Warn("the catalog was not sent to another member", "err", err)
 	}
 }

@@ -8,14 +8,14 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 func checksum(b []byte) uint32 { return extendChecksum(0, b) }
 
-func extendChecksum(sum uint32, b []byte) uint32 { return mend.ExtendSum(sum, b) }
+func extendChecksum(sum uint32, b []byte) uint32 { return peerrepair.ExtendSum(sum, b) }
 
 // segmentSums holds a running checksum for each segment, by its physical offset. Unlike a record's CRC it covers all bytes.
 type segmentSums map[int64]uint32

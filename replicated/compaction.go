@@ -13,8 +13,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/service/lasting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/service/statesync"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -99,7 +99,7 @@ func (m *Member) serveCompaction(conn net.Conn, req request) {
 // scrubCompaction looks for damage in the compaction logs, at the pace of scrub.
 func (m *Member) scrubCompaction() {
 	var at compactor.Part
-	for rest := scrubAfter * m.opts.ElectionTimeout; sleep.For(m.ctx, rest); {
+	for rest := scrubAfter * m.opts.ElectionTimeout; wait.For(m.ctx, rest); {
 		var err error
 		if at, err = m.compaction().Check(at, scrubRate); err != nil && !errors.Is(err, mappedfile.ErrClosed) {
 			m.opts.Logger.Warn("a compaction log is not checked; the next pass tries again", "err", err)
@@ -133,15 +133,15 @@ func (m *Member) mendCompaction() {
 			}
 			m.signalDamage() // more may be left
 		}
-		sleep.For(m.ctx, pause)
+		wait.For(m.ctx, pause)
 	}
 }
 
 // mendPart asks each member once, and reports whether the part is sound again.
 func (m *Member) mendPart(service *compactor.Service, part compactor.Part) bool {
 	p, mending := m.findCopies(m.current().Peers, m.current().Start), service.Mend(part)
-	fetch := lasting.Fetch{Name: "damaged records", Wanted: mending.Wants, Adopt: mending.Receive, Failed: func(err error) { p.unheard = err }}
-	fetch.Sources = func() (list []lasting.Source) {
+	fetch := statesync.Fetch{Name: "damaged records", Wanted: mending.Wants, Adopt: mending.Receive, Failed: func(err error) { p.unheard = err }}
+	fetch.Sources = func() (list []statesync.Source) {
 		for _, s := range p.sources {
 			list = append(list, m.source(&s, request{Verb: verbCompaction, LogStart: m.current().Start, Part: &part}))
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 )
 
@@ -123,7 +123,7 @@ func (c *Client) callLeader(ctx context.Context, via []string, req request) erro
 		} else if ctx.Err() == nil {
 			last = err
 		}
-		if !sleep.For(ctx, retryLeader) {
+		if !wait.For(ctx, retryLeader) {
 			return fmt.Errorf("%w: %w", ctx.Err(), last)
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// verbCompare starts the protocol of package mend. It needs only the files, so a member answers it while it starts.
+// verbCompare starts the protocol of package peerrepair. It needs only the files, so a member answers it while it starts.
 const verbCompare = "compare"
 
 var errUnheard = errors.New("a member that may have a sound copy is absent; start it, or remove it from the group")
@@ -76,7 +76,7 @@ func (p *copies) expired(offset int64) bool {
 }
 
 // isFinal reports whether a comparison has seen all that the group has of a segment that it still keeps.
-func (p *copies) isFinal(c *mend.Comparison, seg mend.Segment) bool {
+func (p *copies) isFinal(c *peerrepair.Comparison, seg peerrepair.Segment) bool {
 	unexplained := c.Lacking
 	for _, s := range p.sources {
 		if s.Role != Starting && s.LogEnd <= seg.Start { // it has not got that far
@@ -87,7 +87,7 @@ func (p *copies) isFinal(c *mend.Comparison, seg mend.Segment) bool {
 }
 
 // ask calls use for one source after another, the longest log first, and reports whether a call has succeeded.
-func (p *copies) ask(use func(mend.Peer) error) bool {
+func (p *copies) ask(use func(peerrepair.Peer) error) bool {
 	slices.SortFunc(p.sources, func(a, b Status) int { return cmp.Compare(b.LogEnd, a.LogEnd) })
 	return slices.ContainsFunc(p.sources, func(source Status) bool {
 		conn, peer, err := p.open(&source)
@@ -102,9 +102,9 @@ func (p *copies) ask(use func(mend.Peer) error) bool {
 	})
 }
 
-// compare is mend.Compare with all sources. The result's Unheard matches errUnheard.
-func (p *copies) compare(l mend.Log, s mend.Span) (*mend.Comparison, error) {
-	var peers []mend.Peer
+// compare is peerrepair.Compare with all sources. The result's Unheard matches errUnheard.
+func (p *copies) compare(l peerrepair.Log, s peerrepair.Span) (*peerrepair.Comparison, error) {
+	var peers []peerrepair.Peer
 	unheard := p.unheard
 	for _, source := range p.sources {
 		conn, peer, err := p.open(&source)
@@ -115,9 +115,9 @@ func (p *copies) compare(l mend.Log, s mend.Span) (*mend.Comparison, error) {
 		defer func() { _ = conn.Close() }() // only questions were sent
 		peers = append(peers, peer)
 	}
-	c, err := &mend.Comparison{Next: s.End}, error(nil)
+	c, err := &peerrepair.Comparison{Next: s.End}, error(nil)
 	if len(peers) > 0 || unheard == nil {
-		c, err = mend.Compare(l, s, peers)
+		c, err = peerrepair.Compare(l, s, peers)
 	}
 	if unheard = cmp.Or(c.Unheard, unheard); unheard != nil {
 		c.Unheard = fmt.Errorf("%w: %w", errUnheard, unheard)
@@ -126,7 +126,7 @@ func (p *copies) compare(l mend.Log, s mend.Span) (*mend.Comparison, error) {
 }
 
 // open connects to a source. Older releases refuse verbCompare, but send their log.
-func (p *copies) open(source *Status) (net.Conn, mend.Peer, error) {
+func (p *copies) open(source *Status) (net.Conn, peerrepair.Peer, error) {
 	conn, resp, err := connect(p.ctx, p.from, source.Addr, request{Verb: verbCompare, ID: source.ID})
 	older := err != nil && resp.Final
 	if older {
@@ -137,9 +137,9 @@ func (p *copies) open(source *Status) (net.Conn, mend.Peer, error) {
 	}
 	conn = (compareConn{p.own(conn), callTimeout})
 	if older {
-		return conn, mend.AskFeed(conn, source.LogEnd), nil
+		return conn, peerrepair.AskFeed(conn, source.LogEnd), nil
 	}
-	return conn, mend.Ask(conn), nil
+	return conn, peerrepair.Ask(conn), nil
 }
 
 // checkCompare returns an error unless the caller means this member.
@@ -156,7 +156,7 @@ func (m *Member) checkCompare(req request) error {
 func (m *Member) serveCompare(conn net.Conn) {
 	size := m.Status().Layout.SegmentSize
 	_ = m.withFiles(func(fsys mappedfile.FS) error { // the caller may be waiting for a third member, so wait longer
-		return mend.Serve(mend.Log{FS: fsys, SegmentSize: size, Uncached: true}, compareConn{conn, 6 * callTimeout})
+		return peerrepair.Serve(peerrepair.Log{FS: fsys, SegmentSize: size, Uncached: true}, compareConn{conn, 6 * callTimeout})
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/replica"
@@ -101,7 +101,7 @@ func (c *logCopy) awaitSource() (Status, error) {
 			c.turn++
 			return sources[slices.Sorted(maps.Keys(sources))[c.turn%len(sources)]], nil
 		}
-		if !sleep.For(c.ctx, c.pollEvery()) {
+		if !wait.For(c.ctx, c.pollEvery()) {
 			return Status{}, context.Cause(c.ctx)
 		}
 	}
@@ -124,7 +124,7 @@ func (c *logCopy) passDamage(source *Status) error {
 	if start == at {
 		at = source.LogStart
 	}
-	err := c.withClosedLog(func(l mend.Log) error {
+	err := c.withClosedLog(func(l peerrepair.Log) error {
 		for before := int64(-1); at < c.target.End && before != c.mending.count.Load(); {
 			seg := c.target.segment(l, at)
 			before = c.mending.count.Load()
@@ -165,7 +165,7 @@ func (c *logCopy) mendWrong() bool {
 }
 
 // isBest reports whether no copy can improve a segment with a wrong checksum: all members have the same bytes, or these came from them.
-func (c *logCopy) isBest(p *copies, l mend.Log, seg mend.Segment) bool {
+func (c *logCopy) isBest(p *copies, l peerrepair.Log, seg peerrepair.Segment) bool {
 	found, err := p.compare(l, seg.Span())
 	return err == nil && p.isFinal(found, seg) && (!found.Disputed() || seg.Start >= c.ownEnd)
 }
@@ -264,10 +264,10 @@ func (c *logCopy) handleBreak(addr string, err error) error {
 		if c.damagedAt != end {
 			c.damagedAt, c.failures = end, 1
 		}
-		sleep.For(c.ctx, c.opts.ElectionTimeout)
+		wait.For(c.ctx, c.opts.ElectionTimeout)
 	default:
 		c.opts.Logger.Warn("log not copied; will retry", "peer", addr, "err", err)
-		sleep.For(c.ctx, c.pollEvery())
+		wait.For(c.ctx, c.pollEvery())
 	}
 	return nil
 }

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/wire/errand"
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 )
 
-// verbErrand is followed by a request and an answer of package errand. The request's ID is that of the group.
+// verbErrand is followed by a request and an answer of package peerrpc. The request's ID is that of the group.
 const verbErrand = "errand"
 
 // maxErrand limits both, in bytes. It has room for the largest file of access rules.
@@ -25,7 +25,7 @@ func (m *Member) groupID() string {
 }
 
 func (m *Member) checkErrand(req request) error {
-	if errand.From(m.ctx) == nil {
+	if peerrpc.EndpointOf(m.ctx) == nil {
 		return unknownRequest(req.Verb)
 	}
 	if req.ID == "" || req.ID != m.groupID() {
@@ -39,14 +39,14 @@ func (m *Member) serveErrand(conn net.Conn, protected bool) {
 		return
 	}
 	if request, err := readErrand(conn); err == nil {
-		_ = writeErrand(conn, errand.From(m.ctx).Answer(request, protected)) // the other side reports a break
+		_ = writeErrand(conn, peerrpc.EndpointOf(m.ctx).Answer(request, protected)) // the other side reports a break
 	}
 }
 
 func (m *Member) askErrand(ctx context.Context, addr string, text []byte) ([]byte, error) {
 	conn, resp, err := connect(ctx, m.from, addr, request{Verb: verbErrand, ID: m.groupID()})
 	if resp.Error == unknownRequest(verbErrand).Error() {
-		return nil, errand.ErrUnknown
+		return nil, peerrpc.ErrUnknown
 	} else if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -38,14 +38,14 @@ func (m *Member) enterGroup() error {
 		}
 		waiting, err := m.obstacleToFounding(answers)
 		if err != nil {
-			sleep.For(m.ctx, 3*m.pollEvery()) // so that the other members see the conflict too
+			wait.For(m.ctx, 3*m.pollEvery()) // so that the other members see the conflict too
 			return err
 		}
 		m.setWaiting(waiting)
 		if waiting == "" {
 			return m.found()
 		}
-		if !sleep.For(m.ctx, m.pollEvery()) {
+		if !wait.For(m.ctx, m.pollEvery()) {
 			return context.Cause(m.ctx)
 		}
 	}

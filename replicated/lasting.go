@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/internal/service/lasting"
+	"github.com/rocketstore/rocketstore/internal/service/statesync"
 )
 
 // wantedState describes state that outlives the log. A member that lacks it copies it from another member.
@@ -23,14 +23,14 @@ type wantedState struct {
 func (m *Member) copyLasting(target *state, w *wantedState) error {
 	m.setWaiting(w.waiting)
 	done := false
-	fetch := lasting.Fetch{Name: w.name, Failed: m.warnOnce, Pause: m.opts.ElectionTimeout}
+	fetch := statesync.Fetch{Name: w.name, Failed: m.warnOnce, Pause: m.opts.ElectionTimeout}
 	fetch.Wanted = func() bool { return !done && exists(filepath.Join(m.opts.Dir, w.file)) }
 	fetch.Adopt = func(from io.Reader) error {
 		err := w.adopt(from)
 		done = err == nil
 		return err
 	}
-	fetch.Sources = func() (list []lasting.Source) {
+	fetch.Sources = func() (list []statesync.Source) {
 		start, _ := m.Store().Bounds()
 		for _, s := range m.sources(target, start) {
 			source := m.source(&s, request{Verb: w.verb, LogStart: start})
@@ -48,9 +48,9 @@ func (m *Member) copyLasting(target *state, w *wantedState) error {
 }
 
 // source returns the source that sends a request to a member.
-func (m *Member) source(s *Status, req request) lasting.Source {
+func (m *Member) source(s *Status, req request) statesync.Source {
 	req.ID = s.ID
-	return lasting.Source{Addr: s.Addr, Open: func() (io.ReadCloser, error) {
+	return statesync.Source{Addr: s.Addr, Open: func() (io.ReadCloser, error) {
 		conn, _, err := connect(m.ctx, m.from, s.Addr, req)
 		if err != nil {
 			return nil, err

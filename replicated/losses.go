@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -17,7 +17,7 @@ import (
 
 // watchLosses asks for replaceLost when that is due. It also keeps the member from leading meanwhile.
 func (m *Member) watchLosses() {
-	for sleep.For(m.ctx, m.opts.ElectionTimeout) {
+	for wait.For(m.ctx, m.opts.ElectionTimeout) {
 		if !m.mending.reopens.Load() && m.hasLoss() {
 			m.mending.reopens.Store(true)
 		}
@@ -56,7 +56,7 @@ func (m *Member) hasLoss() bool {
 		return p.hasSegment(gone)
 	}
 	leader, ok := m.leaderAmong(p.sources) // an entry that this member has yet to apply may delete the segment
-	if !ok || !sleep.For(m.ctx, m.patience()/3) || m.current().Index < leader.Applied {
+	if !ok || !wait.For(m.ctx, m.patience()/3) || m.current().Index < leader.Applied {
 		return false
 	}
 	return m.current().Start <= start && p.hasSegment(start)
@@ -105,7 +105,7 @@ func (m *Member) yieldForSegment() bool {
 		return false // beginTerm reports it
 	} else {
 		m.warnOnce(fmt.Errorf("commitlog/%s is missing: %w", mappedfile.SegmentName(start), errUnheard))
-		sleep.For(m.ctx, m.opts.ElectionTimeout)
+		wait.For(m.ctx, m.opts.ElectionTimeout)
 	}
 	m.passLead()
 	return true
@@ -138,7 +138,7 @@ func (m *Member) replaceLost() (err error) {
 // replaceSegments fetches the missing segments, the newest first, so that a failure adds no gap.
 func (m *Member) replaceSegments() error {
 	m.setWaiting("copies of the segments that it has lost")
-	err := m.withClosedLog(func(l mend.Log) error {
+	err := m.withClosedLog(func(l peerrepair.Log) error {
 		for at := l.StartOf(m.state.End - 1); at >= l.StartOf(m.state.Start); at -= l.SegmentSize {
 			if !isMissing(l, at) {
 				continue

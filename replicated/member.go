@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
-	"github.com/rocketstore/rocketstore/internal/wire/errand"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
@@ -101,7 +101,7 @@ func newMember(ctx context.Context, opts Options) *Member {
 	m.mending.damaged = make(chan struct{}, 1)
 	m.ctx, m.stop = context.WithCancelCause(ctx)
 	m.guard.lenient, m.guard.enforce = context.WithCancel(context.Background())
-	if desk := errand.From(ctx); desk != nil {
+	if desk := peerrpc.EndpointOf(ctx); desk != nil {
 		desk.Ask = m.askErrand
 	}
 	return m
@@ -187,7 +187,7 @@ func (m *Member) run() error {
 	m.tasks.Go(m.watchLosses)
 	m.tasks.Go(m.watchRemoval)
 	m.tasks.Go(m.finishSwitching)
-	for !m.leaving.Load() && sleep.For(m.ctx, m.tick()) {
+	for !m.leaving.Load() && wait.For(m.ctx, m.tick()) {
 		if m.mending.reopens.Load() {
 			if err := m.replaceLost(); err != nil {
 				return err

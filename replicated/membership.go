@@ -9,13 +9,13 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // watchMembers asks all members for their status until ctx ends, and acts on the answers.
 func (t *Term) watchMembers(ctx context.Context) {
 	m := t.member
-	for caughtUp := m.current().Index; ctx.Err() == nil; sleep.For(ctx, m.pollEvery()) {
+	for caughtUp := m.current().Index; ctx.Err() == nil; wait.For(ctx, m.pollEvery()) {
 		t.poll(ctx)
 		t.changing.Lock()
 		err := errors.Join(t.reconcile(caughtUp), t.recordKinds())

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // The pace of the background pass.
@@ -25,7 +25,7 @@ const (
 // mending is a member's state for the repair of damage.
 type mending struct {
 	online  bool // the member runs, so it can ask its peers
-	store   atomic.Pointer[mend.Store]
+	store   atomic.Pointer[peerrepair.Store]
 	damaged chan struct{} // signals damage in a compaction log
 	count   atomic.Int64
 	reads   sync.Map   // by physical offset, the func() error that readers wait for
@@ -35,7 +35,7 @@ type mending struct {
 }
 
 // Attach implements mend.Group.
-func (r replicator) Attach(s *mend.Store) { r.member.mending.store.Store(s) }
+func (r replicator) Attach(s *peerrepair.Store) { r.member.mending.store.Store(s) }
 
 // MendedUnits implements mend.Group.
 func (r replicator) MendedUnits(n int) { r.member.mending.count.Add(int64(n)) }
@@ -59,7 +59,7 @@ func (m *Member) mendRecord(offset int64) error {
 		return errors.New("this member has not caught up with its group")
 	}
 	peers := m.findCopies(m.current().Peers, offset+1)
-	record := mend.Span{From: offset, Until: offset + 1, End: seg.End}
+	record := peerrepair.Span{From: offset, Until: offset + 1, End: seg.End}
 	probe := func() (disputed bool, err error) {
 		c, err := peers.compare(store.Log, record)
 		if err != nil {
@@ -80,10 +80,10 @@ func (m *Member) mendRecord(offset int64) error {
 }
 
 // agreedBefore returns the segment that holds the last byte before a physical offset, if that byte is agreed and stored.
-func (m *Member) agreedBefore(offset int64) (mend.Segment, bool) {
+func (m *Member) agreedBefore(offset int64) (peerrepair.Segment, bool) {
 	store := m.mending.store.Load()
 	if store == nil {
-		return mend.Segment{}, false
+		return peerrepair.Segment{}, false
 	}
 	start, _ := store.Segments.Bounds()
 	m.mu.Lock()
@@ -91,15 +91,15 @@ func (m *Member) agreedBefore(offset int64) (mend.Segment, bool) {
 	return m.state.segment(store.Log, offset-1), start < offset && offset <= m.state.End
 }
 
-func (s *state) segment(l mend.Log, offset int64) mend.Segment {
+func (s *state) segment(l peerrepair.Log, offset int64) peerrepair.Segment {
 	start := l.StartOf(offset)
 	sum, ok := s.Sums[start]
-	return mend.Segment{Start: start, End: min(start+l.SegmentSize, s.End), Sum: sum, HasSum: ok}
+	return peerrepair.Segment{Start: start, End: min(start+l.SegmentSize, s.End), Sum: sum, HasSum: ok}
 }
 
 // mend compares a span with the other copies and applies the patches. A segment with a sum is compared whole, and exact
 // reports that it now has that sum. If no choice of versions gives the sum, nothing is written until all members answer.
-func (p *copies) mend(l mend.Log, seg mend.Segment, s mend.Span, apply func([]mend.Patch) ([]string, error)) (next int64, exact bool, err error) {
+func (p *copies) mend(l peerrepair.Log, seg peerrepair.Segment, s peerrepair.Span, apply func([]peerrepair.Patch) ([]string, error)) (next int64, exact bool, err error) {
 	c, err := p.compare(l, s)
 	if err != nil {
 		return 0, false, err
@@ -133,9 +133,9 @@ func (p *copies) mend(l mend.Log, seg mend.Segment, s mend.Span, apply func([]me
 
 // scrub looks for damage in the background.
 func (m *Member) scrub() {
-	var store *mend.Store
-	s := mend.Scrubber{File: layout.Scrub, Before: m.agreedBefore}
-	s.Mend = func(l mend.Log, seg mend.Segment, span mend.Span) (int64, error) {
+	var store *peerrepair.Store
+	s := peerrepair.Scrubber{File: layout.Scrub, Before: m.agreedBefore}
+	s.Mend = func(l peerrepair.Log, seg peerrepair.Segment, span peerrepair.Span) (int64, error) {
 		next, _, err := m.findCopies(m.current().Peers, seg.End).mend(l, seg, span, store.Apply)
 		switch {
 		case m.ctx.Err() != nil:
@@ -145,7 +145,7 @@ func (m *Member) scrub() {
 		}
 		return 0, fmt.Errorf("%s: %w", l.FileOf(seg.Start), err)
 	}
-	for rest, begins := scrubAfter*m.opts.ElectionTimeout, true; sleep.For(m.ctx, rest); {
+	for rest, begins := scrubAfter*m.opts.ElectionTimeout, true; wait.For(m.ctx, rest); {
 		store, rest = m.mending.store.Load(), time.Second
 		end := m.current().End
 		if _, stored := store.Segments.Bounds(); end == 0 || end > stored { // empty, or cut for a copy

@@ -10,9 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -52,7 +52,7 @@ func (m *Member) mendClosed(fsys mappedfile.FS) (err error) {
 		return err
 	}
 	defer m.setWaiting("")
-	l := mend.Log{FS: fsys, SegmentSize: m.identity.Layout.SegmentSize}
+	l := peerrepair.Log{FS: fsys, SegmentSize: m.identity.Layout.SegmentSize}
 	first, last := int64(math.MaxInt64), int64(0)
 	err = m.forSegments(func(_ mappedfile.FS, name string) error {
 		start, _ := mappedfile.ParseSegmentName(path.Base(name))
@@ -67,7 +67,7 @@ func (m *Member) mendClosed(fsys mappedfile.FS) (err error) {
 
 // mendOrFetch mends a segment, or fetches a missing one. A missing segment after the snapshot becomes zeros: recovery cuts the
 // log there, and raft's log has the rest.
-func (m *Member) mendOrFetch(l mend.Log, seg mend.Segment, peers []string) error {
+func (m *Member) mendOrFetch(l peerrepair.Log, seg peerrepair.Segment, peers []string) error {
 	switch missing := isMissing(l, seg.Start); {
 	case seg.End <= seg.Start && missing:
 		return m.createSegment(l, seg.Start)
@@ -90,17 +90,17 @@ func (m *Member) mendOrFetch(l mend.Log, seg mend.Segment, peers []string) error
 	}
 }
 
-func (m *Member) noteFetched(l mend.Log, start int64) {
+func (m *Member) noteFetched(l peerrepair.Log, start int64) {
 	m.opts.Logger.Warn("a lost segment was fetched from another member", "file", l.FileOf(start))
 	m.mending.count.Add(1)
 }
 
-func isMissing(l mend.Log, offset int64) bool {
+func isMissing(l peerrepair.Log, offset int64) bool {
 	_, err := l.ReadAt(nil, offset)
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-func (m *Member) createSegment(l mend.Log, start int64) error {
+func (m *Member) createSegment(l peerrepair.Log, start int64) error {
 	name := l.FileOf(start)
 	return errors.Join(l.FS.MkdirAll(recovery.CommitLogDir, dirPerm), safefile.Replace(l.FS, name, nil, filePerm), m.extendSegment(l.FS, name))
 }
@@ -109,9 +109,9 @@ var errNotFetched = errors.New("no member has sent the segment")
 
 // fetchSegment copies a segment of the closed log from a physical offset on, and then mends it. If the error is errNotFetched,
 // it also matches errUnheard as long as waiting may help.
-func (m *Member) fetchSegment(l mend.Log, seg mend.Segment, from int64, peers []string) (err error) {
+func (m *Member) fetchSegment(l peerrepair.Log, seg peerrepair.Segment, from int64, peers []string) (err error) {
 	p, missing := m.findCopies(peers, 0), isMissing(l, from)
-	fetched := p.hasSegment(seg.Start) && p.ask(func(peer mend.Peer) (peerErr error) {
+	fetched := p.hasSegment(seg.Start) && p.ask(func(peer peerrepair.Peer) (peerErr error) {
 		if missing {
 			err = m.createSegment(l, seg.Start)
 		}
@@ -134,20 +134,20 @@ func (m *Member) fetchSegment(l mend.Log, seg mend.Segment, from int64, peers []
 
 // hasSegment reports whether a source has the file of a segment.
 func (p *copies) hasSegment(start int64) bool {
-	return p.ask(func(peer mend.Peer) error {
+	return p.ask(func(peer peerrepair.Peer) error {
 		_, err := peer(start, []byte{0})
 		return err
 	})
 }
 
 // awaitCopy pauses between two attempts at a segment, and reports whether the member still runs.
-func (m *Member) awaitCopy(l mend.Log, seg mend.Segment) bool {
+func (m *Member) awaitCopy(l peerrepair.Log, seg peerrepair.Segment) bool {
 	m.setWaiting("a member with a sound copy of " + l.FileOf(seg.Start) + "; start each absent member, or remove it")
-	return sleep.For(m.ctx, m.opts.ElectionTimeout)
+	return wait.For(m.ctx, m.opts.ElectionTimeout)
 }
 
 // mendClosedSegment waits for absent members only if the segment is known to be wrong.
-func (m *Member) mendClosedSegment(l mend.Log, seg mend.Segment, peers []string) error {
+func (m *Member) mendClosedSegment(l peerrepair.Log, seg peerrepair.Segment, peers []string) error {
 	if seg.HasSum {
 		if sum, err := l.Sum(0, seg.Start, seg.End); err != nil || sum == seg.Sum {
 			return err
@@ -164,7 +164,7 @@ func (m *Member) mendClosedSegment(l mend.Log, seg mend.Segment, peers []string)
 		}
 		p := m.findCopies(peers, 0)
 		p.fills = true
-		_, _, err = p.mend(l, seg, seg.Span(), func(patches []mend.Patch) ([]string, error) { return l.Apply(patches, l.WriteClosed) })
+		_, _, err = p.mend(l, seg, seg.Span(), func(patches []peerrepair.Patch) ([]string, error) { return l.Apply(patches, l.WriteClosed) })
 		if !errors.Is(err, errUnheard) {
 			return err
 		} else if p.expired(seg.Start) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -272,7 +272,7 @@ func TestBackgroundPassBringsNoDeletedTopicBack(t *testing.T) {
 	defer func() { require.NoError(t, machine.Store().Abandon()) }()
 	_, end := machine.Store().Bounds()
 	files := m.mending.store.Load()
-	_, err = files.CheckUnits(files.Log, mend.Segment{End: end}.Span())
+	_, err = files.CheckUnits(files.Log, peerrepair.Segment{End: end}.Span())
 	require.NoError(t, err)
 	require.Zero(t, m.mending.count.Load())
 	g.requireAcked(machine.Store())
@@ -328,7 +328,7 @@ func TestLogVerbOfOlderReleasesIsASource(t *testing.T) {
 		conn, _, err := connect(t.Context(), m.from, source.Addr, request{Verb: verbLog, ID: source.ID})
 		require.NoError(t, err)
 		defer conn.Close()
-		peer := mend.AskFeed(conn, source.LogEnd)
+		peer := peerrepair.AskFeed(conn, source.LogEnd)
 		for ; at < source.LogEnd+30_000; at += 30_000 {
 			want, err := readLog(m.Store(), at, min(at+30_000, source.LogEnd))
 			require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 )
 
 const (
@@ -36,7 +36,7 @@ func (r replicator) Append(c *rocketstore.Change) error {
 	return r.AppendInOrder(context.Background(), c)
 }
 
-// AppendInOrder is Append for a caller whose ctx may hold a turn of package lineup. The end of ctx has no effect.
+// AppendInOrder is Append for a caller whose ctx may hold a turn of package sequencer. The end of ctx has no effect.
 func (r replicator) AppendInOrder(ctx context.Context, c *rocketstore.Change) error {
 	if c.Delay == nil {
 		return r.propose(ctx, c, nil)
@@ -152,7 +152,7 @@ func (p *proposer) proposeInOrder(ctx context.Context, c *rocketstore.Change, e 
 	w.change, w.edit = c, e
 	select {
 	case p.waiting <- w:
-		lineup.Pass(ctx)
+		sequencer.Pass(ctx)
 	case <-p.ended:
 	}
 	select {

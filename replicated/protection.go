@@ -16,7 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -116,7 +116,7 @@ func (m *Member) warnIfExposed(own *net.TCPAddr) {
 // finishSwitching turns the protection on once all members have credentials.
 func (m *Member) finishSwitching() {
 	var warned time.Time
-	for ; m.guard.state() == ProtectionSwitching && m.ctx.Err() == nil; sleep.For(m.ctx, m.pollEvery()) {
+	for ; m.guard.state() == ProtectionSwitching && m.ctx.Err() == nil; wait.For(m.ctx, m.pollEvery()) {
 		if lacking := m.findUnprotected(); len(lacking) > 0 {
 			if time.Since(warned) > repeatAfter {
 				warned = time.Now()

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // Problem returns why the member is not ready, or "". A ready member serves, or keeps up with a leader and could replace it.
@@ -102,7 +102,7 @@ func (l *leaderTrail) add(s *Status, now time.Time, window time.Duration) *targe
 // watchLag asks the leader how far it is. Raft tells a follower that only together with the entries that are late.
 func (m *Member) watchLag() {
 	var trail leaderTrail
-	for pause := m.tick(); sleep.For(m.ctx, pause); {
+	for pause := m.tick(); wait.For(m.ctx, pause); {
 		pause = m.tick()
 		leader, _ := m.raft.Load().LeaderWithID()
 		if addr := hostPort(leader); addr != "" {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
-	"github.com/rocketstore/rocketstore/internal/wire/forward"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 )
 
 // verbRelay is followed by the bytes of a client's connection. The request's Addr is the client's address.
@@ -53,26 +53,26 @@ func (m *Member) Relay(ctx context.Context, client net.Conn) error {
 // watchLeader calls end once a member no longer leads, or ctx ends.
 func (m *Member) watchLeader(ctx context.Context, leader string, end func()) {
 	for same := true; same; {
-		same = sleep.For(ctx, relayCheckEvery) && m.leaderAddr() == leader
+		same = wait.For(ctx, relayCheckEvery) && m.leaderAddr() == leader
 	}
 	end()
 }
 
 // offerForwarding completes the link that the caller of Start may have passed.
 func (m *Member) offerForwarding() {
-	if link := forward.LinkOf(m.ctx); link != nil {
+	if link := peerrpc.LinkOf(m.ctx); link != nil {
 		link.Dial = m.dialLeader
 	}
 }
 
-// dialLeader implements Dial of [forward.Link]. The leader may be this member.
+// dialLeader implements Dial of [peerrpc.Link]. The leader may be this member.
 func (m *Member) dialLeader(ctx context.Context, client string) (net.Conn, error) {
 	leader := m.leaderAddr()
 	if leader == "" {
 		return nil, errors.New("the group has no leader")
 	}
 	conn, resp, err := connect(ctx, m.from, leader, request{Verb: verbForward, Addr: client})
-	if resp.Error == errNoForwarding.Error() && forward.LinkOf(m.ctx).Plain {
+	if resp.Error == errNoForwarding.Error() && peerrpc.LinkOf(m.ctx).Plain {
 		conn, err = m.dialClientPort(ctx, leader)
 	}
 	if err != nil {
@@ -118,7 +118,7 @@ func (m *Member) leaderAddr() string {
 }
 
 func (m *Member) checkRelay(req request) error {
-	switch link := forward.LinkOf(m.ctx); {
+	switch link := peerrpc.LinkOf(m.ctx); {
 	case req.Verb == verbForward && link == nil:
 		return errNoForwarding
 	case req.Verb == verbRelay && m.opts.Relayed == nil:
@@ -134,7 +134,7 @@ func (m *Member) checkRelay(req request) error {
 func (m *Member) adopt(conn net.Conn, req request) {
 	client, _ := netip.ParseAddrPort(req.Addr)
 	if req.Verb == verbForward {
-		forward.LinkOf(m.ctx).Adopt(relayedConn{conn, client})
+		peerrpc.LinkOf(m.ctx).Adopt(relayedConn{conn, client})
 	} else {
 		m.opts.Relayed(relayedConn{conn, client})
 	}

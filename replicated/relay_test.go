@@ -8,18 +8,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
-	"github.com/rocketstore/rocketstore/internal/wire/forward"
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 )
 
 // A member without a link answers as older releases do.
 func TestAnOlderLeaderGetsForwardedSendsOnItsClientPort(t *testing.T) {
 	longtest.Only(t)
-	g, link := newGroup(t), &forward.Link{Serves: func() bool { return false }}
+	g, link := newGroup(t), &peerrpc.Link{Serves: func() bool { return false }}
 	clients, err := net.Listen("tcp", g.opts[0].Self)
 	require.NoError(t, err)
 	defer clients.Close()
 	g.start(0, 1)
-	g.members[2], err = Start(forward.With(t.Context(), link), g.opts[2])
+	g.members[2], err = Start(peerrpc.WithLink(t.Context(), link), g.opts[2])
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = g.members[2].Close(t.Context()) })
 	g.awaitVoters(0, 1, 2)

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/ownaddr"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 	"github.com/rocketstore/rocketstore/replica"
@@ -40,7 +40,7 @@ func (m *Member) accept(l net.Listener) {
 			return
 		case err != nil:
 			m.opts.Logger.Warn("cannot accept a connection of the group", "err", err)
-			sleep.For(m.ctx, time.Second)
+			wait.For(m.ctx, time.Second)
 		default:
 			m.tasks.Go(func() { m.serve(m.own(conn)) })
 		}

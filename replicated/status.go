@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore/internal/wire/errand"
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 )
 
@@ -123,7 +123,7 @@ func (m *Member) Status() Status {
 	if peers == nil {
 		peers = m.opts.Peers
 	}
-	if desk := errand.From(m.ctx); desk != nil {
+	if desk := peerrpc.EndpointOf(m.ctx); desk != nil {
 		s.Differs = desk.Differs()
 	}
 	m.describeHealth(&s)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
@@ -135,12 +135,12 @@ func (m *Member) dropStore() error {
 }
 
 // withClosedLog calls f after dropStore. The caller opens the store again.
-func (m *Member) withClosedLog(f func(mend.Log) error) error {
+func (m *Member) withClosedLog(f func(peerrepair.Log) error) error {
 	if err := m.dropStore(); err != nil {
 		return err
 	}
 	return m.withFiles(func(fsys mappedfile.FS) error {
-		return f(mend.Log{FS: fsys, SegmentSize: m.identity.Layout.SegmentSize})
+		return f(peerrepair.Log{FS: fsys, SegmentSize: m.identity.Layout.SegmentSize})
 	})
 }
 

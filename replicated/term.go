@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // offsetsEvery is the interval at which the leader replicates consumer offsets.
@@ -72,7 +72,7 @@ func (m *Member) lead(number uint64) error {
 	tasks.Go(func() {
 		defer endServing()
 		for m.leads(number) && !m.leaving.Load() && ctx.Err() == nil {
-			sleep.For(ctx, m.tick())
+			wait.For(ctx, m.tick())
 		}
 		if m.leaving.Load() && m.leads(number) {
 			t.poll(ctx) // while clients are still served, because a silent member takes seconds
@@ -152,7 +152,7 @@ func (t *Term) serve(ctx, term context.Context) error {
 	defer unwatch()
 	tasks.Go(func() { t.machine.Lead(working) })
 	tasks.Go(func() {
-		for sleep.For(working, offsetsEvery) {
+		for wait.For(working, offsetsEvery) {
 			_ = t.replicateOffsets() // a failure ends the term
 		}
 	})
@@ -189,7 +189,7 @@ func (t *Term) awaitVoters(ctx context.Context) bool {
 			return true
 		}
 		m.setWaiting("the other members to join")
-		if !sleep.For(ctx, m.tick()) {
+		if !wait.For(ctx, m.tick()) {
 			return false
 		}
 	}

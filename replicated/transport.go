@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // raftAddr is a member's address as raft knows it: ID@HOST:PORT.
@@ -115,7 +115,7 @@ func (t transport) appendPart(id raft.ServerID, target raft.ServerAddress, req *
 	m := t.member
 	for {
 		err := t.NetworkTransport.AppendEntries(id, target, req, resp)
-		if err == nil || req.PrevLogEntry == 0 || !sleep.For(m.ctx, m.tick()) || !m.leads(req.Term) ||
+		if err == nil || req.PrevLogEntry == 0 || !wait.For(m.ctx, m.tick()) || !m.leads(req.Term) ||
 			!slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id }) {
 			return err
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // snapshotEvery is the longest time between two snapshots of a changing state, in election timeouts.
@@ -15,7 +15,7 @@ const snapshotEvery = 20
 
 // takeSnapshots keeps raft's log short: two to four of its files, or less when little is written.
 func (m *Member) takeSnapshots() {
-	for last := time.Now(); sleep.For(m.ctx, m.tick()); {
+	for last := time.Now(); wait.For(m.ctx, m.tick()); {
 		if m.appliedBytes.Load() < m.identity.Layout.raftSegmentSize() && time.Since(last) < snapshotEvery*m.opts.ElectionTimeout {
 			continue
 		}
@@ -53,7 +53,7 @@ func (m *Member) compact() error {
 // updateFiles writes the agreed tables and carries out the agreed deletions. Both are too slow for the path of a put.
 // It also stops a member that cannot write its queues, which as the leader would refuse puts for the whole group.
 func (m *Member) updateFiles() {
-	for sleep.For(m.ctx, m.pollEvery()) {
+	for wait.For(m.ctx, m.pollEvery()) {
 		machine, agreed := m.machine.Load(), m.current().Start
 		start, end := machine.Store().Bounds()
 		err := machine.Store().WaitDispatched(m.ctx, end)
@@ -75,7 +75,7 @@ func (m *Member) updateFiles() {
 // watchRemoval asks the other members whether this one is still listed, as long as no leader calls it. Raft tells a
 // removed member nothing.
 func (m *Member) watchRemoval() {
-	for sleep.For(m.ctx, m.opts.ElectionTimeout) {
+	for wait.For(m.ctx, m.opts.ElectionTimeout) {
 		own := m.current()
 		if leader, _ := m.raft.Load().LeaderWithID(); leader != "" || own.Index == 0 { // at 0 it has yet to join
 			m.removed.Store(false)

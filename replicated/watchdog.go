@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/replicated/internal/stall"
@@ -75,7 +75,7 @@ func (m *Member) watchDisk() {
 		_, dispatched := m.machine.Load().Progress()
 		return m.readBacklog(dispatched, 0)
 	})
-	for sleep.For(m.ctx, m.sampleEvery()) {
+	for wait.For(m.ctx, m.sampleEvery()) {
 		before, now := m.diskReport(), w.Sample()
 		h.report.Store(&now)
 		switch was, is := before.Wait >= m.patience(), now.Wait >= m.patience(); {
@@ -99,7 +99,7 @@ func (m *Member) readBacklog(done int64, pause time.Duration) stall.Reading {
 // probeDisk uses the disks regularly, so that an idle member notices a hang too. It ignores errors, which real writes report.
 func (m *Member) probeDisk() {
 	err := m.withFiles(func(fsys mappedfile.FS) error {
-		for sleep.For(m.ctx, m.patience()/3) {
+		for wait.For(m.ctx, m.patience()/3) {
 			m.beginWork(&m.health.probe, workProbe)
 			_ = errors.Join(writeProbe(fsys), fsys.SyncDir(recovery.CommitLogDir))
 			m.health.probe.End()

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // A hung disk blocks raft's main loop, but not its heartbeats. Such a leader cannot hand over, and nobody replaces it.
@@ -19,7 +19,7 @@ var errStuck = errors.New("this member's disk hangs")
 func (m *Member) yieldWhileStuck() {
 	h, r := &m.health, m.raft.Load()
 	limit := tolerance{least: m.patience()}
-	for sleep.For(m.ctx, m.sampleEvery()) {
+	for wait.For(m.ctx, m.sampleEvery()) {
 		wait := m.diskReport().Wait
 		yield := limit.exceeded(wait, time.Now()) && m.othersCanLead(wait) && m.diskReport().Wait >= wait
 		h.yielding.Store(yield)
@@ -132,7 +132,7 @@ func (t yieldingTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 // common outage, and its end, at different moments. So the difference has to last.
 func (t *Term) yieldWhileHidden(ctx context.Context) {
 	m := t.member
-	for lasted := time.Duration(0); m.opts.Findable != nil && sleep.For(ctx, m.sampleEvery()); {
+	for lasted := time.Duration(0); m.opts.Findable != nil && wait.For(ctx, m.sampleEvery()); {
 		lasted += m.sampleEvery()
 		if m.opts.Findable() || t.findableVoter() == "" {
 			lasted = 0

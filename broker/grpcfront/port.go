@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/messaging"
 	"github.com/rocketstore/rocketstore/broker/internal/plug"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
 )
@@ -81,7 +81,7 @@ func (p *port) accept() {
 			p.admit(c, p.opts.Relay != nil)
 		} else if p.ctx.Err() == nil {
 			p.opts.Logger.Warn("cannot accept a gRPC connection", "err", err)
-			sleep.For(p.ctx, time.Second)
+			wait.For(p.ctx, time.Second)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (p *port) deliver(c *counted, mayRelay bool) error {
 		return net.ErrClosed // health probes are not worth a line
 	}
 	err = errNoBroker
-	for end := time.Now().Add(brokerWait); time.Now().Before(end) && p.ctx.Err() == nil; sleep.For(p.ctx, retryEvery) {
+	for end := time.Now().Add(brokerWait); time.Now().Before(end) && p.ctx.Err() == nil; wait.For(p.ctx, retryEvery) {
 		if s := p.server.Load(); s != nil {
 			_ = c.SetDeadline(deadline)
 			if conn, err = greet(p.ctx, conn, encrypted, &p.opts); err != nil {

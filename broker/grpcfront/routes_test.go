@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
-	"github.com/rocketstore/rocketstore/internal/wire/recall"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 )
@@ -125,7 +125,7 @@ func TestRecallReachesItsBrokerWithOnlyTheClientsRights(t *testing.T) {
 	require.Equal(t, pb.Code_OK, c.as("the-sender").recall(handle))
 	_, after := b.Store().Bounds()
 	require.Greater(t, after, before)
-	require.Equal(t, pb.Code_BAD_REQUEST, c.recall(recall.Handle{Topic: "T", Broker: "gone", Key: "k"}.String()))
+	require.Equal(t, pb.Code_BAD_REQUEST, c.recall(convention.RecallHandle{Topic: "T", Broker: "gone", Key: "k"}.String()))
 }
 
 func TestRoutesCreateTopicsOnlyUpToTheLimit(t *testing.T) {

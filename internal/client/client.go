@@ -12,7 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
-	"github.com/rocketstore/rocketstore/internal/wire/uniqueid"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -41,7 +41,7 @@ type Client struct {
 	id    string
 	rpc   *remoting.Client
 	names *nameServers
-	ids   *uniqueid.Generator
+	ids   *convention.IDGenerator
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -71,7 +71,7 @@ func New(o *Options) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{
-		opts: opts, id: opts.id(), ids: uniqueid.New(opts.IP), beat: make(chan struct{}, 1),
+		opts: opts, id: opts.id(), ids: convention.NewIDGenerator(opts.IP), beat: make(chan struct{}, 1),
 		refreshNow: make(chan struct{}, 1),
 		producers:  map[string]Producer{}, consumers: map[string]Consumer{}, versions: map[string]int32{},
 		handshakes: map[string]chan struct{}{}, followers: map[string]bool{}, keepIDs: map[string]bool{},

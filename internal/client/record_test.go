@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/client"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
-	"github.com/rocketstore/rocketstore/internal/wire/uniqueid"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -154,7 +154,7 @@ func FuzzDecompress(f *testing.F) {
 
 func TestUniqueIDsNeverRepeat(t *testing.T) {
 	each := longtest.Size(1_000_000, 10_000_000) / 16
-	ids := uniqueid.New(netip.MustParseAddr("127.0.0.1"))
+	ids := convention.NewIDGenerator(netip.MustParseAddr("127.0.0.1"))
 	first := ids.Next()
 	require.Regexp(t, `^7F000001[0-9A-F]{24}$`, first)
 	var all sync.WaitGroup
@@ -185,7 +185,7 @@ func tail(id string) (n uint64) {
 
 func TestUniqueIDsDifferAcrossMonths(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ids := uniqueid.New(netip.MustParseAddr("fe80::1"))
+		ids := convention.NewIDGenerator(netip.MustParseAddr("fe80::1"))
 		seen := map[string]bool{}
 		begin := time.Now()
 		for _, at := range []time.Time{begin, begin.AddDate(0, 1, 0), begin.AddDate(0, 2, 0)} {

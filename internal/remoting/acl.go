@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // Names of the ext fields for a signature.
@@ -78,7 +78,7 @@ func Verify(c *Command, secretOf func(accessKey string) (secretKey string, ok bo
 	}
 	secretKey, ok := secretOf(accessKey)
 	if !ok {
-		return fmt.Errorf("%w: no account for access key %q", ErrSignature, excerpt.Value(accessKey))
+		return fmt.Errorf("%w: no account for access key %q", ErrSignature, words.ShortValue(accessKey))
 	}
 	sent, err := base64.StdEncoding.DecodeString(c.Fields.Get(FieldSignature))
 	if err != nil || !hmac.Equal(sent, digest(c, secretKey, fieldUniqueKeyQuery)) && !hmac.Equal(sent, digest(c, secretKey, "")) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // Codec is the form of a header, the fifth byte of a frame.
@@ -47,12 +47,12 @@ type Command struct {
 	Codec Codec
 
 	frame  []byte // the memory of a large received frame; see [Conn.Recycle]
-	ticket *lineup.Ticket
+	ticket *sequencer.Ticket
 }
 
 // Ticket returns the place of a request among those of its connection, or nil; see [ServerOptions].Order. It is valid until
 // the handler returns. The first request of a burst has the ticket for all.
-func (c *Command) Ticket() *lineup.Ticket { return c.ticket }
+func (c *Command) Ticket() *sequencer.Ticket { return c.ticket }
 
 // NewRequest returns a request with language JAVA (which every peer can decode), a JSON header and [Version].
 func NewRequest(code int32, fields ...Field) *Command {
@@ -70,7 +70,7 @@ func (c *Command) Reply(code int32, fields ...Field) *Command {
 // Refuse returns a response to c with an error code and its text. A very long text is cut.
 func (c *Command) Refuse(code int32, format string, args ...any) *Command {
 	r := c.Reply(code)
-	r.Remark = excerpt.Sprintf(format, args...)
+	r.Remark = words.ShortSprintf(format, args...)
 	return r
 }
 
@@ -198,7 +198,7 @@ func (r *FieldReader) OptBool(name string) bool { return r.fields.Get(name) == "
 func (r *FieldReader) number(name, v string, bits int) int64 {
 	n, err := strconv.ParseInt(v, 10, bits)
 	if err != nil {
-		r.fail(name, "is not a number: "+strconv.Quote(excerpt.Value(v)))
+		r.fail(name, "is not a number: "+strconv.Quote(words.ShortValue(v)))
 	}
 	return n
 }

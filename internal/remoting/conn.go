@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 )
 
 // Handler answers a request. It may be called from many goroutines. ctx ends when the connection closes. The result is sent
@@ -48,7 +48,7 @@ type Conn struct {
 	handlers   sync.WaitGroup
 	slots      chan struct{} // one token for each request being handled
 	refusals   refusals
-	line       lineup.Line
+	line       sequencer.Line
 
 	takesBinary, takesSpread atomic.Bool // set by noteExtensions
 
@@ -69,7 +69,7 @@ type connOptions struct {
 	handler      Handler
 	sequential   bool                     // requests are handled one after the other, in order
 	place        func(req *Command) Place // nil: each on its own goroutine
-	order        func(req *Command) lineup.Keys
+	order        func(req *Command) sequencer.Keys
 	bursts       Bursts
 	screen       func(*Conn, *Command)
 	maxFrame     int

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"runtime/debug"
 
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 )
 
 // readLoop reads frames until the connection ends, and returns the reason.
@@ -191,7 +191,7 @@ func (c *Conn) lineUp(requests ...*Command) {
 	if c.opts.order == nil {
 		return
 	}
-	var keys lineup.Keys
+	var keys sequencer.Keys
 	for _, req := range requests {
 		keys |= c.opts.order(req)
 	}

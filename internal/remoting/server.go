@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
 )
 
@@ -25,7 +25,7 @@ type ServerOptions struct {
 	// Place chooses where a request is handled. Nil: each on its own goroutine.
 	Place func(req *Command) Place
 	// Order returns the keys of a request's [Command.Ticket], or 0 if it needs none. It may be nil.
-	Order func(req *Command) lineup.Keys
+	Order func(req *Command) sequencer.Keys
 	// Bursts handles requests that arrive together in one call. It needs Place.
 	Bursts Bursts
 	// Screen, if set, makes each connection a stranger until [Conn.SignIn], and sees a stranger's requests before the handler.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
 )
 
@@ -63,7 +63,7 @@ func (s *stranger) awaitTurn(ctx context.Context, length int64) {
 			s.turn = length
 			return
 		}
-		sleep.For(ctx, turnPoll)
+		wait.For(ctx, turnPoll)
 		if now := s.all.served.Load(); now != served {
 			served, since = now, time.Now()
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/tool/steer"
+	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 )
 
 // Groups are the operations on the settings of consumer groups.
@@ -80,13 +80,13 @@ func (c *Groups) forget(name string) error {
 }
 
 // Steer carries out a verb of "storectl group". After a reset, the front passes the new offsets on to the members.
-func (c *Groups) Steer(ctx context.Context, who *Caller, r *steer.Request) (rows []steer.Row, members []clients.Member, err error) {
-	may := c.observerOf(Subject{Topics: []string{r.Topic}, Groups: []string{r.Group}, Cluster: r.Verb == steer.List})
+func (c *Groups) Steer(ctx context.Context, who *Caller, r *groupadmin.Request) (rows []groupadmin.Row, members []clients.Member, err error) {
+	may := c.observerOf(Subject{Topics: []string{r.Topic}, Groups: []string{r.Group}, Cluster: r.Verb == groupadmin.List})
 	switch {
 	case !r.Writes():
-	case r.Verb == steer.Delete:
+	case r.Verb == groupadmin.Delete:
 		may = managerOf(access.Group, access.Delete, r.Group)
-	case r.Verb == steer.Reset || r.Verb == steer.Redrive:
+	case r.Verb == groupadmin.Reset || r.Verb == groupadmin.Redrive:
 		may = managerOfProgress(r.Topic, r.Group)
 	default:
 		may = managerOf(access.Group, access.Update, r.Group)
@@ -94,14 +94,14 @@ func (c *Groups) Steer(ctx context.Context, who *Caller, r *steer.Request) (rows
 	if err := c.admit(ctx, who, may); err != nil {
 		return nil, nil, err
 	}
-	if rows, err = steer.Run(ctx, c.owner, r); err != nil || len(rows) == 0 || !r.Writes() {
+	if rows, err = groupadmin.Run(ctx, c.owner, r); err != nil || len(rows) == 0 || !r.Writes() {
 		return rows, nil, popRefusal(err)
 	}
 	c.audit(who, "group changed", "verb", r.Verb, "group", r.Group, "topic", r.Topic, "time", r.Time, "rate", r.Rate)
 	switch r.Verb {
-	case steer.Delete:
+	case groupadmin.Delete:
 		err = c.forget(r.Group)
-	case steer.Reset:
+	case groupadmin.Reset:
 		members = c.noteReset(r.Group, PositionsOf(&rows[0]))
 	}
 	return rows, members, err

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/wire/share"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 )
 
 // SetMode sets whether a group pulls or pops a topic. It concerns the consumers that ask the broker for their queues.
@@ -71,9 +71,9 @@ func (c *Members) Assign(ctx context.Context, who *Caller, a *AssignmentRequest)
 }
 
 func (c *Members) shareOf(a *AssignmentRequest, mode config.RequestMode, queues []meta.BrokerQueue) (own []meta.BrokerQueue, err error) {
-	divide := share.Average[meta.BrokerQueue]
+	divide := convention.AllocateAverage[meta.BrokerQueue]
 	if a.Strategy == "AVG_BY_CIRCLE" {
-		divide = share.Circle
+		divide = convention.AllocateCircle
 	} else if a.Strategy != "AVG" {
 		return nil, fmt.Errorf("strategy %.80q is not supported: want AVG or AVG_BY_CIRCLE, or clientRebalance=true", a.Strategy)
 	}

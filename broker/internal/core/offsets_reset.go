@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/tool/steer"
+	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 )
 
 // ResetRequest moves a group to another place in a topic.
@@ -37,7 +37,7 @@ type Position struct {
 }
 
 // PositionsOf returns the targets in the row of a reset.
-func PositionsOf(row *steer.Row) (list []Position) {
+func PositionsOf(row *groupadmin.Row) (list []Position) {
 	for _, m := range row.Moves {
 		list = append(list, Position{names.Queue{Topic: row.Topic, ID: m.ID}, m.To})
 	}
@@ -90,7 +90,7 @@ func (c *Offsets) targets(ctx context.Context, k pops.Key, r *ResetRequest) (*ba
 	case r.Queue >= max(t.ReadQueues, t.WriteQueues):
 		return nil, fmt.Errorf("topic %s has no queue %d", r.Topic, r.Queue)
 	}
-	targets, err := c.owner.Targets(ctx, k, steer.TimeOf(r.Time))
+	targets, err := c.owner.Targets(ctx, k, groupadmin.TimeOf(r.Time))
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
@@ -55,7 +55,7 @@ type SendRequest struct {
 	MixedByDefault    bool // a topic without a type takes all types, not only NORMAL
 
 	// Ticket makes the send wait until earlier ones have their place in the log. It may be nil.
-	Ticket *lineup.Ticket
+	Ticket *sequencer.Ticket
 
 	writeQueues, readQueues int32 // of the topic; set by place
 	ranked                  bool  // the topic has priorities; set by place

@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -54,7 +54,7 @@ func (b *Burst) Add(ctx context.Context, who *Caller, s *SendRequest) error {
 }
 
 // Store stores the added sends in their order, passes the result of each to done, and empties the burst.
-func (b *Burst) Store(ticket *lineup.Ticket, done func(i int, sent Sent, err error)) {
+func (b *Burst) Store(ticket *sequencer.Ticket, done func(i int, sent Sent, err error)) {
 	c, began := b.sends, time.Now()
 	b.put(ticket, began)
 	took, next := time.Since(began), 0
@@ -82,7 +82,7 @@ func (b *Burst) Store(ticket *lineup.Ticket, done func(i int, sent Sent, err err
 }
 
 // put checks the sends, and stores those that pass.
-func (b *Burst) put(ticket *lineup.Ticket, now time.Time) {
+func (b *Burst) put(ticket *sequencer.Ticket, now time.Time) {
 	c, o := b.sends, b.sends.settings()
 	if err := c.admission.Begin(now, o.MaxSends, o.Stalled); err != nil {
 		for i := range b.requests {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/dialect"
-	"github.com/rocketstore/rocketstore/internal/wire/uniqueid"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -20,13 +20,13 @@ const (
 type stamp struct {
 	dialect         *dialect.Dialect
 	cluster, region string
-	ids             *uniqueid.Generator
+	ids             *convention.IDGenerator
 	// What a message with a unique key gets, or "" if that cannot be encoded.
 	traced, untraced message.Properties
 }
 
 func newStamp(o *Settings, d *dialect.Dialect, ip netip.Addr) *stamp {
-	s := &stamp{dialect: d, cluster: o.Cluster, region: o.Region, ids: uniqueid.New(ip)}
+	s := &stamp{dialect: d, cluster: o.Cluster, region: o.Region, ids: convention.NewIDGenerator(ip)}
 	s.traced, s.untraced = s.encode(true), s.encode(false)
 	return s
 }

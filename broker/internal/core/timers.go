@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
-	"github.com/rocketstore/rocketstore/internal/wire/recall"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -92,7 +92,7 @@ func (c *Sends) recallHandle(topic string, res *rocketstore.PutResult) (handle s
 			return err
 		}
 		if t, ok := timerindex.Parse(&r); ok {
-			h := recall.Handle{Topic: topic, Broker: c.settings().Name, Time: t.Out + 1, Key: string(t.Key)}
+			h := convention.RecallHandle{Topic: topic, Broker: c.settings().Name, Time: t.Out + 1, Key: string(t.Key)}
 			handle = h.String()
 		}
 		return nil
@@ -114,11 +114,11 @@ func (c *Sends) Recall(ctx context.Context, who *Caller, topic, handle string) (
 }
 
 // checkRecall returns the handle of a valid request. The order of the checks is RocketMQ's.
-func (c *Sends) checkRecall(topic, text string) (recall.Handle, error) {
+func (c *Sends) checkRecall(topic, text string) (convention.RecallHandle, error) {
 	if err := c.checkRecallsAllowed(); err != nil {
-		return recall.Handle{}, err
+		return convention.RecallHandle{}, err
 	}
-	h, err := recall.Parse(text)
+	h, err := convention.ParseRecallHandle(text)
 	switch now := c.now(); {
 	case c.moved.Load():
 		err = errMoved
@@ -141,7 +141,7 @@ func (c *Sends) checkRecall(topic, text string) (recall.Handle, error) {
 }
 
 // storeRecall stores RocketMQ's recall record.
-func (c *Sends) storeRecall(ctx context.Context, who *Caller, h recall.Handle) error {
+func (c *Sends) storeRecall(ctx context.Context, who *Caller, h convention.RecallHandle) error {
 	p, err := message.NewProperties(message.PropertyTags, timerindex.TagRecall, timerindex.PropertyRecall, h.Topic+"+"+h.Key,
 		message.PropertyUniqueKey, h.Key, message.PropertyTimerDeliverMillis, strconv.FormatInt(h.Time, 10))
 	if err != nil {

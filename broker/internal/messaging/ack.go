@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // consumerCall returns a call that names a group and a topic.
@@ -31,7 +31,7 @@ func (s *Service) AckMessage(ctx context.Context, req *pb.AckMessageRequest) (*p
 		if err == nil {
 			receipts = append(receipts, r)
 		}
-		entries[i] = &pb.AckMessageResultEntry{MessageId: excerpt.Value(e.MessageId), ReceiptHandle: excerpt.Value(e.ReceiptHandle), Status: statusOf(err)}
+		entries[i] = &pb.AckMessageResultEntry{MessageId: words.ShortValue(e.MessageId), ReceiptHandle: words.ShortValue(e.ReceiptHandle), Status: statusOf(err)}
 	}
 	var each []error
 	if result := s.serve(ctx, x, func() (err error) {
@@ -60,7 +60,7 @@ func (s *Service) ChangeInvisibleDuration(ctx context.Context, req *pb.ChangeInv
 		err = refuse(pb.Code_NOT_IMPLEMENTED, "suspending a message is not supported: every delivery counts as an attempt")
 	}
 	x.invalid = cmp.Or(x.invalid, checkInvisible(invisible, 0), err)
-	resp := &pb.ChangeInvisibleDurationResponse{ReceiptHandle: excerpt.Value(req.ReceiptHandle)} // clients adopt it even after a refusal
+	resp := &pb.ChangeInvisibleDurationResponse{ReceiptHandle: words.ShortValue(req.ReceiptHandle)} // clients adopt it even after a refusal
 	resp.Status = s.serve(ctx, x, func() (err error) {
 		r, err = s.core.Pops.Change(ctx, &x.who, x.group, x.topic, r, invisible)
 		return err

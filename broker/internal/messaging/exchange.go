@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // exchange is one gRPC call, from its first frame until its last is written. It is also the call's context.
@@ -37,7 +37,7 @@ func exchangeOf(ctx context.Context) *exchange { return ctx.Value(exchangeKey{})
 
 // beginExchange runs on a connection's reading goroutine, right after the headers of a call.
 func beginExchange(ctx context.Context, info *tap.Info) (context.Context, error) {
-	if name := excerpt.Value(info.FullMethodName); name != info.FullMethodName { // gRPC would repeat all of it
+	if name := words.ShortValue(info.FullMethodName); name != info.FullMethodName { // gRPC would repeat all of it
 		return ctx, status.Errorf(codes.Unimplemented, "unknown method %s", name)
 	}
 	const eachHeader = 64

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	table "github.com/rocketstore/rocketstore/internal/text/reserved"
-	"github.com/rocketstore/rocketstore/internal/wire/recall"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 )
 
 var isolationSeeds = flag.Int("isolation.seeds", 3, "number of histories in TestNoAccountReachesTheMessagesOfAnother")
@@ -115,7 +115,7 @@ func (h *tenancy) intrude() {
 	}...)
 	held := newMessage(topic, h.last.MessageId)
 	held.SystemProperties.ReceiptHandle = new(formatReceipt(h.receipt, u.service.scopeOf(&call{group: group, topic: topic})))
-	timer, _ := recall.Parse(h.last.RecallHandle)
+	timer, _ := convention.ParseRecallHandle(h.last.RecallHandle)
 	timer.Topic = oneOf(h, topic, timer.Topic)
 	send := func() { u.trySend(slices.Repeat([]*pb.Message{m}, oneOf(h, 1, 1, 2))...) }
 	receive := func() {

@@ -20,7 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/wire/recall"
+	"github.com/rocketstore/rocketstore/internal/wire/convention"
 )
 
 // headerPassedOn marks a recall that comes through another broker, and holds its digest. It only takes rights away.
@@ -38,7 +38,7 @@ func (s *Service) recallAtOwner(ctx context.Context, x *call, req *pb.RecallMess
 	if p.isNarrowed() && p.passedOn != digestOf(req) {
 		return "", refusal.Denied.Errorf("the signature belongs to another recall")
 	}
-	h, err := recall.Parse(req.GetRecallHandle())
+	h, err := convention.ParseRecallHandle(req.GetRecallHandle())
 	if err != nil || h.Broker == s.core.Settings().Name || s.opts.Routing.Sites == nil || p.passedOn != "" {
 		return s.core.Sends.Recall(ctx, &x.who, x.topic, req.GetRecallHandle())
 	}

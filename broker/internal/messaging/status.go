@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // statusOK is shared by all responses, so it must not be changed.
@@ -57,7 +57,7 @@ func (e *statusError) Error() string { return e.text }
 
 // refuse returns an error that the client gets with the given code.
 func refuse(code pb.Code, format string, args ...any) error {
-	return &statusError{outcome{code, remoting.InvalidParameter}, excerpt.Sprintf(format, args...)}
+	return &statusError{outcome{code, remoting.InvalidParameter}, words.ShortSprintf(format, args...)}
 }
 
 // codesOf returns the codes for an error, which may be nil.
@@ -79,7 +79,7 @@ func statusOf(err error) *pb.Status {
 	if err == nil {
 		return statusOK
 	}
-	return &pb.Status{Code: codesOf(err).status, Message: validText(excerpt.Text(err.Error()))}
+	return &pb.Status{Code: codesOf(err).status, Message: validText(words.ShortText(err.Error()))}
 }
 
 // validText replaces invalid UTF-8, which protobuf refuses to encode.

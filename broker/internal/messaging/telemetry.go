@@ -11,7 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // telemetry is one open stream. A writer goroutine keeps a client that does not read from blocking the broker.
@@ -93,7 +93,7 @@ func (t *telemetry) attach(c *client, end context.CancelCauseFunc) (detach func(
 	stop := context.AfterFunc(c.alive, func() {
 		why := context.Cause(c.alive)
 		if errors.Is(why, errTerminated) {
-			sleep.For(t.stream.Context(), shutdownTime)
+			wait.For(t.stream.Context(), shutdownTime)
 		}
 		end(why)
 	})

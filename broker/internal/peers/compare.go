@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // Run exchanges rules with the other members and notes the differences, until ctx ends.
 func (l *Link) Run(ctx context.Context) {
 	var last string
-	for pause := time.Second / 20; sleep.For(ctx, pause); pause = min(2*pause, time.Second) {
+	for pause := time.Second / 20; wait.For(ctx, pause); pause = min(2*pause, time.Second) {
 		found := l.compare(ctx)
 		lasts := found == last || found == "" // a change may be on its way
 		last = found

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
-	"github.com/rocketstore/rocketstore/internal/wire/errand"
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -38,7 +38,7 @@ type Options struct {
 // Link is one member's side of these exchanges.
 type Link struct {
 	// Desk is for the start of the member.
-	Desk errand.Desk
+	Desk peerrpc.Endpoint
 
 	opts    Options
 	differs atomic.Pointer[string]

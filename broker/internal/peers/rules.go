@@ -12,8 +12,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
-	"github.com/rocketstore/rocketstore/internal/wire/errand"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -110,7 +110,7 @@ func othersNeeded(s *replicated.Status) (n int) {
 // CatchUp gives a new leader every change of the rules that has succeeded. It fails only when ctx ends.
 func (l *Link) CatchUp(ctx context.Context) error {
 	for !l.meetsMajority(ctx) {
-		if !sleep.For(ctx, time.Second/10) {
+		if !wait.For(ctx, time.Second/10) {
 			return ctx.Err()
 		}
 	}
@@ -124,7 +124,7 @@ func (l *Link) meetsMajority(ctx context.Context) bool {
 		return true
 	}
 	for r := range callOthers(ctx, &s, backgroundTime, l.exchange) {
-		if r.Voter && (r.err == nil || errors.Is(r.err, errand.ErrUnknown)) {
+		if r.Voter && (r.err == nil || errors.Is(r.err, peerrpc.ErrUnknown)) {
 			needed--
 			if needed == 0 {
 				return true

@@ -5,7 +5,7 @@ package refusal
 import (
 	"errors"
 
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // Kind is the reason for a refusal.
@@ -48,7 +48,7 @@ func (r *refusal) Error() string { return r.text }
 
 // Errorf returns a refusal of this kind.
 func (k Kind) Errorf(format string, args ...any) error {
-	return &refusal{k, excerpt.Sprintf(format, args...)}
+	return &refusal{k, words.ShortSprintf(format, args...)}
 }
 
 // KindOf returns the kind of an error, which may be nil.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // reachEvery is the longest pause between two attempts to reach a name server, and the time for an answer that takes no work.
@@ -68,6 +68,6 @@ func (r *Reach) watch(ctx context.Context, client *remoting.Client, addr string)
 		cancel()
 		r.answering.Add(answers - counted)
 		counted = answers
-		sleep.For(ctx, retryFirst-time.Since(began))
+		wait.For(ctx, retryFirst-time.Since(began))
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
-	"github.com/rocketstore/rocketstore/internal/text/excerpt"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
 
@@ -115,27 +115,27 @@ func (n *Registrar) keepRegistered(s *nameServer) {
 	pause := retryFirst
 	var warned time.Time
 	for first := true; ; first = false {
-		wait := n.opts.Every
-		least := min(retryFirst, wait)
+		interval := n.opts.Every
+		least := min(retryFirst, interval)
 		began := time.Now()
 		err := n.register(n.ctx, s, nil)
 		if first {
 			close(s.tried)
 		}
 		if err != nil && n.ctx.Err() == nil {
-			if time.Since(warned) >= wait {
+			if time.Since(warned) >= interval {
 				n.opts.Logger.Warn("registration failed", "namesrv", s.addr, "err", err)
 				warned = time.Now()
 			}
 			if unreachable(err, time.Since(began)) {
 				pause = min(pause, reachEvery)
 			}
-			wait = min(pause, wait)
-			least, pause = wait, 2*wait
+			interval = min(pause, interval)
+			least, pause = interval, 2*interval
 		} else {
 			pause, warned = retryFirst, time.Time{}
 		}
-		if !sleep.For(n.ctx, least) || !sleep.Until(n.ctx, s.kick, wait-least) {
+		if !wait.For(n.ctx, least) || !wait.Until(n.ctx, s.kick, interval-least) {
 			return
 		}
 	}
@@ -271,7 +271,7 @@ func (n *Registrar) Problem() string {
 		if err == nil {
 			return ""
 		}
-		reasons = append(reasons, excerpt.Sprintf("cannot register with the name server %s: %v", s.addr, err))
+		reasons = append(reasons, words.ShortSprintf("cannot register with the name server %s: %v", s.addr, err))
 	}
 	return strings.Join(reasons, "; ")
 }

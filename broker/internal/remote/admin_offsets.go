@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
-	"github.com/rocketstore/rocketstore/internal/tool/steer"
+	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 )
 
 // resetOffsets moves a group, and sends the new offsets to its members and to the caller.
@@ -30,7 +30,7 @@ func resetOffsets(ctx context.Context, x *call) (*remoting.Command, error) {
 
 // steerGroup serves "storectl group".
 func steerGroup(ctx context.Context, x *call) (*remoting.Command, error) {
-	var r steer.Request
+	var r groupadmin.Request
 	x.invalid = json.Unmarshal(x.req.Body, &r)
 	rows, members, err := x.core.Groups.Steer(ctx, &x.who, &r)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 const (
@@ -73,7 +73,7 @@ func (f *Forwarder) forward(ctx context.Context, client string, req *remoting.Co
 	e := &transit{req: *req, done: make(chan struct{})}
 	turn := req.Ticket().Await()
 	f.enqueue(client, e)
-	lineup.Pass(turn)
+	sequencer.Pass(turn)
 	select {
 	case <-e.done:
 		return e.resp
@@ -103,7 +103,7 @@ func (f *Forwarder) run(client string, l *lane) {
 	for list := f.next(client, l); len(list) > 0; list = f.next(client, l) {
 		deadline := time.Now().Add(electionWait)
 		left, err := f.attempt(client, list)
-		for len(left) > 0 && !leaderless && time.Now().Before(deadline) && sleep.For(f.ctx, forwardPause) {
+		for len(left) > 0 && !leaderless && time.Now().Before(deadline) && wait.For(f.ctx, forwardPause) {
 			left, err = f.attempt(client, left)
 		}
 		if len(left) > 0 && !leaderless {

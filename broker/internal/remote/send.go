@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -24,10 +24,10 @@ func send(ctx context.Context, x *call) (*remoting.Command, error) {
 }
 
 // orderOf keeps a connection's sends to one topic in order. The queue may be unknown yet.
-func orderOf(req *remoting.Command) lineup.Keys {
+func orderOf(req *remoting.Command) sequencer.Keys {
 	switch req.Code {
 	case remoting.SendMessage, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.SendSpreadBatch:
-		return lineup.KeyOf(req.Fields.Get(sendTopic.nameIn(req.Code)))
+		return sequencer.KeyOf(req.Fields.Get(sendTopic.nameIn(req.Code)))
 	}
 	return 0
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -17,32 +17,32 @@ func Narrow(d *read.Dir, f *Filter) *read.Dir { return d.Narrow(new(f.query(f.na
 const maxSievedKeys = 1024
 
 // query returns a query that allows each match of f. If light is true, queue ids and offsets may be those of a light queue.
-func (f *Filter) query(light bool) sieve.Query {
-	q := sieve.Query{Since: f.Since, Until: f.Until, Key: f.Key}
+func (f *Filter) query(light bool) pushdown.Query {
+	q := pushdown.Query{Since: f.Since, Until: f.Until, Key: f.Key}
 	if !light {
 		q.Queue, q.FromQueueOffset, q.ToQueueOffset = f.Queue, f.FromQueueOffset, f.ToQueueOffset
 	}
 	if names.IsLight(f.Topic) {
-		q.OneOf = append(q.OneOf, []sieve.Query{{Topic: sieve.Named(f.Topic)}, {Key: f.Topic}})
+		q.OneOf = append(q.OneOf, []pushdown.Query{{Topic: pushdown.Named(f.Topic)}, {Key: f.Topic}})
 	} else if f.Topic != "" {
-		q.Topic = sieve.Named(f.Topic)
+		q.Topic = pushdown.Named(f.Topic)
 	}
 	if f.ID != "" {
-		either := []sieve.Query{{Key: f.ID}}
+		either := []pushdown.Query{{Key: f.ID}}
 		if _, at, err := message.ParseOffsetID(f.ID); err == nil {
-			either = append(either, sieve.Query{At: &at})
+			either = append(either, pushdown.Query{At: &at})
 		}
 		q.OneOf = append(q.OneOf, either)
 	}
 	if n := len(f.AnyKey); n > 0 && n <= maxSievedKeys {
-		keys := make([]sieve.Query, 0, n)
+		keys := make([]pushdown.Query, 0, n)
 		for key := range f.AnyKey {
-			keys = append(keys, sieve.Query{Key: key})
+			keys = append(keys, pushdown.Query{Key: key})
 		}
 		q.OneOf = append(q.OneOf, keys)
 	}
 	for _, filters := range f.OneOf {
-		list := make([]sieve.Query, len(filters))
+		list := make([]pushdown.Query, len(filters))
 		for i := range filters {
 			list[i] = filters[i].query(light)
 		}

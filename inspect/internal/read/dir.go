@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -38,7 +38,7 @@ type Dir struct {
 	logFolders []string
 	// sieved is nil unless the store is a backup. Its walks then fetch what needed allows, or all if that is nil.
 	sieved *sievedLog
-	needed *sieve.Query
+	needed *pushdown.Query
 }
 
 // Open returns a Dir for fsys, whose root must be the store directory. It fails with [ErrNoStore] or a read error. A

@@ -11,19 +11,19 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // sievedLog is the log of a backup.
 type sievedLog struct {
-	sieve.Log
+	pushdown.Log
 	segs []derive.Segment
 }
 
 // findSieve sets d.sieved if the file system can pick out records.
 func (d *Dir) findSieve() error {
-	log, ok := d.FS.(sieve.Log)
+	log, ok := d.FS.(pushdown.Log)
 	if !ok {
 		return nil
 	}
@@ -32,11 +32,11 @@ func (d *Dir) findSieve() error {
 	return err
 }
 
-// Sieved reports whether the log is a [sieve.Log].
+// Sieved reports whether the log is a [pushdown.Log].
 func (d *Dir) Sieved() bool { return d.sieved != nil }
 
 // Narrow returns a copy of d whose walks may leave out the records that q does not allow.
-func (d *Dir) Narrow(q *sieve.Query) *Dir {
+func (d *Dir) Narrow(q *pushdown.Query) *Dir {
 	other := *d
 	other.needed = q
 	return &other
@@ -70,7 +70,7 @@ func (w *logWalk) sift(ctx context.Context, d *Dir, yield func(*LogRecord, error
 		more = yield(r, err) && (err == nil || errors.Is(err, mappedfile.ErrCorrupt))
 		return more
 	}
-	for p, err := range d.sieved.Pieces(ctx, cmp.Or(d.needed, &sieve.Query{}), from, to) {
+	for p, err := range d.sieved.Pieces(ctx, cmp.Or(d.needed, &pushdown.Query{}), from, to) {
 		switch {
 		case err != nil:
 			w.yield(nil, err)
@@ -131,7 +131,7 @@ func (s *Source) siftTopic(topic string) {
 		return
 	}
 	if _, done := s.tail.queues[topic]; !done {
-		t := &tailScan{from: s.start, remembers: sieve.Named(topic), onlyThose: true}
+		t := &tailScan{from: s.start, remembers: pushdown.Named(topic), onlyThose: true}
 		s.err = cmp.Or(s.err, t.run(context.Background(), s.dir))
 		s.tail.queues[topic] = t.queues[topic]
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -114,7 +114,7 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 		lost = lost || stop != nil && f.From >= max(t.from, stop.Dispatched) && hasUnwrittenSector(&log, f)
 	}
 	if t.onlyThose {
-		d = d.Narrow(&sieve.Query{Topic: t.remembers})
+		d = d.Narrow(&pushdown.Query{Topic: t.remembers})
 	}
 	d.WalkStrictly(ctx, t.from, zeros, report, func(r *LogRecord, err error) bool {
 		failed = err

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -74,7 +74,7 @@ func (d *Dir) Tail(ctx context.Context, o TailOptions, report func(finding.Findi
 }
 
 func defaultWait(ctx context.Context) error {
-	sleep.For(ctx, 200*time.Millisecond)
+	wait.For(ctx, 200*time.Millisecond)
 	return ctx.Err()
 }
 

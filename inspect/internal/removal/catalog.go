@@ -19,7 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 )
 
 // Catalog holds the trims, deleted topics and values of a store at the time of reading. The records and units of removed messages
@@ -52,7 +52,7 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 	r := &catalogReader{Catalog: c, report: report}
 	err := cmp.Or(r.loadFiles(), c.source.Prepare(ctx))
 	if d.Sieved() || !r.followQueue(ctx) && used {
-		d = d.Narrow(&sieve.Query{Topic: sieve.Named(names.CatalogTopic)})
+		d = d.Narrow(&pushdown.Query{Topic: pushdown.Named(names.CatalogTopic)})
 		err = cmp.Or(err, d.EachServed(ctx, max(0, c.Last.At), func(record *read.LogRecord) {
 			if end := c.source.ScanEnd; end == 0 || record.PhysicalOffset < end {
 				r.apply(record)

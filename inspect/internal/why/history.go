@@ -13,9 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
-	"github.com/rocketstore/rocketstore/internal/state/story"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -23,8 +23,8 @@ import (
 // history is what the groups have done with the message.
 type history struct {
 	jobs *pops.State
-	pops map[position][]story.Pop
-	cut  []string // see story.Search
+	pops map[position][]consumption.Pop
+	cut  []string // see consumption.Search
 }
 
 // position is the place of a record in a queue.
@@ -37,8 +37,8 @@ func positionOf(r *read.LogRecord) position {
 	return position{names.Queue{Topic: string(r.Topic), ID: r.QueueID}, r.QueueOffset}
 }
 
-func (w *tracer) owners() story.Tables {
-	return story.Tables{Offsets: &w.Offsets, Topics: &w.Topics, Groups: &w.Groups}
+func (w *tracer) owners() consumption.Tables {
+	return consumption.Tables{Offsets: &w.Offsets, Topics: &w.Topics, Groups: &w.Groups}
 }
 
 // readHistory fills w.history once, and completes w.copies. It reports the files that it cannot read.
@@ -50,7 +50,7 @@ func (w *tracer) readHistory(ctx context.Context, r *read.LogRecord) error {
 		for _, e := range v.Jobs.UnreadableFiles() {
 			w.report(finding.Finding{Kind: finding.Unreadable, Severity: finding.Error, File: e.File, Text: "its open jobs are unknown: " + e.Err.Error()})
 		}
-		search := &story.Search{Source: v.Source}
+		search := &consumption.Search{Source: v.Source}
 		if err := cmp.Or(w.findUnnamedCopies(ctx, search, r), w.findResent(ctx)); err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func (w *tracer) readHistory(ctx context.Context, r *read.LogRecord) error {
 			records[i] = &places[i].Record
 		}
 		found, err := search.Pops(ctx, records)
-		w.history = &history{v.Jobs, map[position][]story.Pop{}, search.Cut}
+		w.history = &history{v.Jobs, map[position][]consumption.Pop{}, search.Cut}
 		for i := range found {
 			w.history.pops[positionOf(&places[i])] = found[i]
 		}
@@ -73,7 +73,7 @@ func uniqueKey(r *read.LogRecord) string {
 }
 
 // findUnnamedCopies adds the retries and dead letters of a message without a unique key, which the index lacks.
-func (w *tracer) findUnnamedCopies(ctx context.Context, search *story.Search, r *read.LogRecord) error {
+func (w *tracer) findUnnamedCopies(ctx context.Context, search *consumption.Search, r *read.LogRecord) error {
 	if uniqueKey(r) != "" {
 		return nil
 	}
@@ -121,7 +121,7 @@ const maxPops = 8
 
 // tellPops adds the steps for a group's pops of a record.
 func (w *tracer) tellPops(r *read.LogRecord, group string) {
-	list := slices.DeleteFunc(slices.Clone(w.history.pops[positionOf(r)]), func(p story.Pop) bool { return p.Group != group })
+	list := slices.DeleteFunc(slices.Clone(w.history.pops[positionOf(r)]), func(p consumption.Pop) bool { return p.Group != group })
 	for i, p := range list {
 		text := fmt.Sprintf("group %s popped %s/%d/%d at %s", group, r.Topic, r.QueueID, r.QueueOffset, finding.Time(p.Time))
 		if i > 0 {
@@ -134,7 +134,7 @@ func (w *tracer) tellPops(r *read.LogRecord, group string) {
 			w.stepAtOffset(p.Physical, "pop", text)
 		}
 	}
-	if standing, _ := w.standingOf(r, group); len(list) == 0 || standing == story.Popped || w.hasFailed(r, group) {
+	if standing, _ := w.standingOf(r, group); len(list) == 0 || standing == consumption.Popped || w.hasFailed(r, group) {
 		return
 	}
 	if last := list[len(list)-1]; last.Ended > 0 {
@@ -148,6 +148,6 @@ func (w *tracer) stepAtOffset(physical int64, what, text string) {
 	}
 }
 
-func (w *tracer) standingOf(r *read.LogRecord, group string) (story.Standing, *pops.Job) {
-	return story.StandingOf(&r.Record, group, &w.Offsets, w.history.jobs)
+func (w *tracer) standingOf(r *read.LogRecord, group string) (consumption.Standing, *pops.Job) {
+	return consumption.StandingOf(&r.Record, group, &w.Offsets, w.history.jobs)
 }

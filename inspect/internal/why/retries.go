@@ -9,8 +9,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
-	"github.com/rocketstore/rocketstore/internal/state/story"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 )
@@ -50,7 +50,7 @@ func (w *tracer) isTopicCopyFor(r *read.LogRecord, group string) bool {
 // hasFailed reports whether a retry or a dead letter has taken the place of a record.
 func (w *tracer) hasFailed(r *read.LogRecord, group string) bool {
 	next := w.nextFor(r, group)
-	return next != nil && (isDeadLetter(next) || story.CauseOf(&next.Record, group, false) != story.SentAgain)
+	return next != nil && (isDeadLetter(next) || consumption.CauseOf(&next.Record, group, false) != consumption.SentAgain)
 }
 
 // beginning returns the record with which the story of the target r begins. For a dead letter that was sent to its topic again,
@@ -97,7 +97,7 @@ func (w *tracer) followCopies(ctx context.Context, target *read.LogRecord) error
 	}
 	if cut := w.history.cut; len(cut) > 0 {
 		return w.step("search", StepNote, "", 0, "read only %d later records in each queue of %s: past pops or retries may be missing",
-			story.MaxSearched, strings.Join(cut, ", "))
+			consumption.MaxSearched, strings.Join(cut, ", "))
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (w *tracer) followCopies(ctx context.Context, target *read.LogRecord) error
 func (w *tracer) tellDeadLetter(r *read.LogRecord, group string) {
 	where, next := archived.Describe(&r.Record), w.nextFor(r, group)
 	switch standing, _ := w.standingOf(r, group); {
-	case standing == story.Redriven:
+	case standing == consumption.Redriven:
 		_ = w.stepAt(r, "retry", StepOK, "group %s gave up on it, and it was redriven: %s", group, where)
 	case next != nil:
 		_ = w.stepAt(r, "retry", StepOK, "group %s gave up on it: %s, after %d attempts; a later copy follows", group, where, r.ReconsumeTimes)
@@ -135,14 +135,14 @@ func (w *tracer) tellScheduled(ctx context.Context, r *read.LogRecord, group str
 
 func (w *tracer) tellRetry(r *read.LogRecord, group string, afterDeath bool) {
 	what, cause := "retry", ""
-	switch story.CauseOf(&r.Record, group, afterDeath) {
-	case story.SentBack:
+	switch consumption.CauseOf(&r.Record, group, afterDeath) {
+	case consumption.SentBack:
 		cause = fmt.Sprintf("group %s sent it back (%d times)", group, r.ReconsumeTimes)
-	case story.Unacknowledged:
+	case consumption.Unacknowledged:
 		cause = fmt.Sprintf("group %s did not acknowledge it (%d times)", group, r.ReconsumeTimes)
-	case story.Moved:
+	case consumption.Moved:
 		cause = "retention moved the open job of group " + group
-	case story.SentAgain:
+	case consumption.SentAgain:
 		what, cause = "sent again", fmt.Sprintf("to group %s at %s", group, finding.Time(r.StoreTimestamp))
 	}
 	state, outcome := w.outcomeOf(r, group)
@@ -175,9 +175,9 @@ func (w *tracer) tellTopicCopy(r, target *read.LogRecord, dead map[string]bool) 
 // outcomeOf describes what a group has done with a copy.
 func (w *tracer) outcomeOf(r *read.LogRecord, group string) (StepState, string) {
 	switch standing, job := w.standingOf(r, group); {
-	case standing == story.Finished && w.hasFailed(r, group):
+	case standing == consumption.Finished && w.hasFailed(r, group):
 		return StepOK, "and the group has read it again"
-	case standing == story.Finished:
+	case standing == consumption.Finished:
 		return StepOK, "and the group has consumed it"
 	case w.removals.DescribeRemoval(&r.Record) != "":
 		return StepBroken, "but that copy was " + w.removals.DescribeRemoval(&r.Record)

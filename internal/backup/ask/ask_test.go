@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/ask"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -97,7 +97,7 @@ func open(tb testing.TB, b *buckettest.Bucket) *inspect.Dir {
 // matches returns the number and the bytes of the records that match, and the last error.
 func matches(tb testing.TB, d *inspect.Dir, f inspect.Filter) (n, size int, failed error) {
 	tb.Helper()
-	for r, err := range sieve.Narrow(d, f).Log(tb.Context(), inspect.LogRange{}, func(f inspect.Finding) { tb.Error(f) }) {
+	for r, err := range pushdown.Narrow(d, f).Log(tb.Context(), inspect.LogRange{}, func(f inspect.Finding) { tb.Error(f) }) {
 		if err != nil {
 			failed = err
 		} else if d.Match(&f, &r) {

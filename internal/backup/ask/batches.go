@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -20,7 +20,7 @@ type heads struct {
 	known bool
 }
 
-// BatchOf implements [sieve.Log]. A regular pack has no broken batch, so a head alone describes a batch that ends in its pack.
+// BatchOf implements [pushdown.Log]. A regular pack has no broken batch, so a head alone describes a batch that ends in its pack.
 func (l *Log) BatchOf(offset, storeTime int64) (_ batchlog.Span, known bool, err error) {
 	h := &l.heads
 	if offset < h.pack.From || offset >= h.pack.To {
@@ -46,7 +46,7 @@ func (l *Log) BatchOf(offset, storeTime int64) (_ batchlog.Span, known bool, err
 // readHeads also reads earlier packs whose times overlap. All records of a batch have one store time.
 func (l *Log) readHeads(p history.Pack) (heads, error) {
 	h := heads{pack: p, known: true}
-	q := &sieve.Query{Topic: sieve.Named(names.BatchTopic), Queue: new(int32(batchlog.HeadQueue)), Since: p.Oldest, Until: p.Time}
+	q := &pushdown.Query{Topic: pushdown.Named(names.BatchTopic), Queue: new(int32(batchlog.HeadQueue)), Since: p.Oldest, Until: p.Time}
 	for piece, err := range l.Pieces(l.ctx, q, p.From-batchlog.MaxSpan, p.To) {
 		if e, ok := errors.AsType[*history.ObjectError](err); ok && e.Name != p.Name && errors.Is(err, mappedfile.ErrCorrupt) {
 			piece.Gap = true // its heads are lost
@@ -68,7 +68,7 @@ func (l *Log) finish(s *batchlog.Span) error {
 		s.State, s.End, s.Found, s.Missing = batchlog.Whole, s.End+s.Missing, s.Records, 0
 		return nil
 	}
-	for piece, err := range l.Pieces(l.ctx, &sieve.Query{Since: s.StoreTime, Until: s.StoreTime}, s.End, math.MaxInt64) {
+	for piece, err := range l.Pieces(l.ctx, &pushdown.Query{Since: s.StoreTime, Until: s.StoreTime}, s.End, math.MaxInt64) {
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 )
 
 // Limits of a request and of the cache, in bytes.
@@ -33,7 +33,7 @@ type byteRange struct {
 
 // collect fills found with the blocks of a pack that may have records for q. known is false if the pack must be read whole: it
 // is irregular, or an uploader has merged it into another since the listing.
-func (f *fetcher) collect(ctx context.Context, p history.Pack, q *sieve.Query, found *records) (known bool, err error) {
+func (f *fetcher) collect(ctx context.Context, p history.Pack, q *pushdown.Query, found *records) (known bool, err error) {
 	d, err := f.directory(ctx, p)
 	if err == nil && !d.Irregular {
 		if err = f.readBlocks(ctx, d, q, found); err == nil {
@@ -58,7 +58,7 @@ func (f *fetcher) directory(ctx context.Context, p history.Pack) (_ *pack.Direct
 }
 
 // readBlocks makes one request for each run of neighbouring blocks.
-func (f *fetcher) readBlocks(ctx context.Context, d *pack.Directory, q *sieve.Query, found *records) error {
+func (f *fetcher) readBlocks(ctx context.Context, d *pack.Directory, q *pushdown.Query, found *records) error {
 	blocks, err := f.choose(ctx, d, q)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (f *fetcher) readBlocks(ctx context.Context, d *pack.Directory, q *sieve.Qu
 }
 
 // choose returns the blocks for q, in order. It fetches a key page only if a row passes the other conditions.
-func (f *fetcher) choose(ctx context.Context, d *pack.Directory, q *sieve.Query) (blocks []int, err error) {
+func (f *fetcher) choose(ctx context.Context, d *pack.Directory, q *pushdown.Query) (blocks []int, err error) {
 	byTerm := map[pack.Term][]int{}
 	has := func(t pack.Term, block int) bool {
 		at, n, paged := d.PageRange(t)
@@ -100,7 +100,7 @@ func (f *fetcher) choose(ctx context.Context, d *pack.Directory, q *sieve.Query)
 		}
 		return !paged || slices.Contains(byTerm[t], block)
 	}
-	listed := func(q *sieve.Query, block int) bool {
+	listed := func(q *pushdown.Query, block int) bool {
 		return (q.At == nil || d.Name.From <= *q.At && *q.At < d.Name.To && has(pack.OffsetTerm(*q.At), block)) &&
 			(q.Key == "" || has(pack.KeyTerm(q.Key), block))
 	}

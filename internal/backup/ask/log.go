@@ -10,11 +10,11 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Log shows a whole history as a store directory for inspect.Open, and implements [sieve.Log]. It is not safe for concurrent use.
+// Log shows a whole history as a store directory for inspect.Open, and implements [pushdown.Log]. It is not safe for concurrent use.
 type Log struct {
 	fs.FS
 
@@ -24,7 +24,7 @@ type Log struct {
 	heads heads
 }
 
-var _ sieve.Log = (*Log)(nil)
+var _ pushdown.Log = (*Log)(nil)
 
 // Open fetches the newest state of a history. The log can be read until ctx ends.
 func Open(ctx context.Context, h *history.History) (*Log, error) {
@@ -35,16 +35,16 @@ func Open(ctx context.Context, h *history.History) (*Log, error) {
 	return &Log{FS: files, ctx: ctx, fetcher: fetcher{history: h}}, nil
 }
 
-// Bounds implements [sieve.Log].
+// Bounds implements [pushdown.Log].
 func (l *Log) Bounds() (start, end int64) {
 	s := history.SpanOf(l.history.Packs)
 	return s.From, s.To
 }
 
-// Pieces implements [sieve.Log]. It goes on after a damaged pack. It ends after a failed request, so that no cursor passes
+// Pieces implements [pushdown.Log]. It goes on after a damaged pack. It ends after a failed request, so that no cursor passes
 // records that a later run can read.
-func (l *Log) Pieces(ctx context.Context, q *sieve.Query, from, to int64) iter.Seq2[sieve.Piece, error] {
-	return func(yield func(sieve.Piece, error) bool) {
+func (l *Log) Pieces(ctx context.Context, q *pushdown.Query, from, to int64) iter.Seq2[pushdown.Piece, error] {
+	return func(yield func(pushdown.Piece, error) bool) {
 		var found records
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -53,17 +53,17 @@ func (l *Log) Pieces(ctx context.Context, q *sieve.Query, from, to int64) iter.S
 		for i, p := range packs {
 			if before := packs[max(i-1, 0)]; max(before.To, from) < min(p.From, to) &&
 				mayHold(q, history.Span{From: before.To, To: p.From, Oldest: min(before.Time, p.Oldest), Time: max(before.Time, p.Oldest)}) &&
-				!yield(sieve.Piece{From: before.To, To: p.From, Gap: true}, nil) {
+				!yield(pushdown.Piece{From: before.To, To: p.From, Gap: true}, nil) {
 				return
 			}
-			part := sieve.Piece{From: max(p.From, from), To: min(p.To, to)}
+			part := pushdown.Piece{From: max(p.From, from), To: min(p.To, to)}
 			if part.From >= part.To || !mayHold(q, history.SpanOf(packs[i:i+1])) {
 				continue
 			}
 			known, err := l.collect(ctx, p, q, &found)
 			switch {
 			case err != nil:
-				if !yield(sieve.Piece{}, err) || !errors.Is(err, mappedfile.ErrCorrupt) {
+				if !yield(pushdown.Piece{}, err) || !errors.Is(err, mappedfile.ErrCorrupt) {
 					return
 				}
 			case !known:
@@ -72,7 +72,7 @@ func (l *Log) Pieces(ctx context.Context, q *sieve.Query, from, to int64) iter.S
 				}
 			default:
 				for r := range found.between(part.From, part.To) {
-					if allows(q, new(rowOf(r)), nil) && !yield(sieve.Piece{Record: r}, nil) {
+					if allows(q, new(rowOf(r)), nil) && !yield(pushdown.Piece{Record: r}, nil) {
 						return
 					}
 				}
@@ -81,12 +81,12 @@ func (l *Log) Pieces(ctx context.Context, q *sieve.Query, from, to int64) iter.S
 	}
 }
 
-// RecordAt implements [sieve.Log].
+// RecordAt implements [pushdown.Log].
 func (l *Log) RecordAt(offset int64) (r *commitlog.Record, known bool, err error) {
 	p, ok := l.history.PackAt(offset)
 	if r = l.near.at(offset); r != nil || !ok {
 		return r, true, nil
 	}
-	known, err = l.collect(l.ctx, p, &sieve.Query{At: &offset}, &l.near)
+	known, err = l.collect(l.ctx, p, &pushdown.Query{At: &offset}, &l.near)
 	return l.near.at(offset), known, err
 }

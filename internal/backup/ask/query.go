@@ -4,11 +4,11 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 )
 
 // passes reports whether a test accepts q, and a query in each of its lists.
-func passes(q *sieve.Query, test func(*sieve.Query) bool) bool {
+func passes(q *pushdown.Query, test func(*pushdown.Query) bool) bool {
 	ok := test(q)
 	for i := 0; ok && i < len(q.OneOf); i++ {
 		ok = false
@@ -20,19 +20,19 @@ func passes(q *sieve.Query, test func(*sieve.Query) bool) bool {
 }
 
 // mayHold reports whether a range of the log may have a record for q.
-func mayHold(q *sieve.Query, s history.Span) bool {
-	return passes(q, func(q *sieve.Query) bool {
+func mayHold(q *pushdown.Query, s history.Span) bool {
+	return passes(q, func(q *pushdown.Query) bool {
 		return overlaps(q, s.Oldest, s.Time) && (q.At == nil || s.From <= *q.At && *q.At < s.To)
 	})
 }
 
-func overlaps(q *sieve.Query, oldest, newest int64) bool {
+func overlaps(q *pushdown.Query, oldest, newest int64) bool {
 	return (q.Since <= 0 || newest >= q.Since) && (q.Until <= 0 || oldest <= q.Until)
 }
 
 // allows reports whether a row may have a record for q. listed, unless it is nil, judges Key and At.
-func allows(q *sieve.Query, r *pack.Row, listed func(q *sieve.Query, block int) bool) bool {
-	return passes(q, func(q *sieve.Query) bool {
+func allows(q *pushdown.Query, r *pack.Row, listed func(q *pushdown.Query, block int) bool) bool {
+	return passes(q, func(q *pushdown.Query) bool {
 		return (q.Queue == nil || *q.Queue == r.QueueID) && (q.Topic == nil || q.Topic(r.Topic)) && overlaps(q, r.Oldest, r.Time) &&
 			(q.FromQueueOffset <= 0 || r.Last >= q.FromQueueOffset) && (q.ToQueueOffset <= 0 || r.First < q.ToQueueOffset) &&
 			(listed == nil || listed(q, r.Block))

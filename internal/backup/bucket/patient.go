@@ -8,7 +8,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // Attempts is how often [Patient] sends a request before it returns the error.
@@ -94,7 +94,7 @@ func repeat(ctx context.Context, what string, size int64, request func(ctx conte
 		if attempt == Attempts {
 			return fmt.Errorf("%w (tried %d times)", err, Attempts)
 		}
-		if !sleep.For(ctx, pause) {
+		if !wait.For(ctx, pause) {
 			return ctx.Err()
 		}
 	}

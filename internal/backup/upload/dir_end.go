@@ -12,8 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // writeTime is how long a broker gets to finish a record that looks whole. Its properties have no checksum.
@@ -41,7 +41,7 @@ func (d *Dir) End(ctx context.Context, from int64) (int64, error) {
 	if err != nil || w.end == from {
 		return from, err
 	}
-	if w.running && !sleep.For(ctx, writeTime) {
+	if w.running && !wait.For(ctx, writeTime) {
 		return from, ctx.Err()
 	}
 	for _, seg := range segments {

@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 const (
@@ -142,7 +142,7 @@ func (u *Uploader) repeat(ctx context.Context, ends func(error) bool) error {
 			u.logger.Error("the backup fails", "err", err)
 		}
 		failed = err != nil
-		if !sleep.For(ctx, u.opts.Interval-time.Since(began)) || ctx.Err() != nil {
+		if !wait.For(ctx, u.opts.Interval-time.Since(began)) || ctx.Err() != nil {
 			return nil
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -201,7 +201,7 @@ func (p *Puts) End() { p.n.Add(-1) }
 func (c *Compacted) AwaitPuts(ctx context.Context) error {
 	for range c.puts { // new puts use the other counter, so this one reaches 0 even under load
 		for old := &c.puts[(c.phase.Add(1)+1)%2]; old.n.Load() > 0 && ctx.Err() == nil; {
-			sleep.For(ctx, time.Millisecond)
+			wait.For(ctx, time.Millisecond)
 		}
 	}
 	return ctx.Err()

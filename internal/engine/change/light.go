@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -88,7 +88,7 @@ type lightUnit struct {
 }
 
 // Find looks up or creates the light queues of a change, and returns their keys.
-func (n *Numbering) Find(c *Change) (keys lineup.Keys, err error) {
+func (n *Numbering) Find(c *Change) (keys sequencer.Keys, err error) {
 	n.change, n.units, n.claims = c, n.units[:0], n.claims[:0]
 	for i := range c.Runs {
 		for rest := c.Records[c.Runs[i].From:c.Runs[i].To]; len(rest) > 0; {
@@ -103,7 +103,7 @@ func (n *Numbering) Find(c *Change) (keys lineup.Keys, err error) {
 		}
 	}
 	for _, u := range n.units {
-		keys |= lineup.KeyOf(u.queue.Topic())
+		keys |= sequencer.KeyOf(u.queue.Topic())
 	}
 	return keys, nil
 }
@@ -173,7 +173,7 @@ func RecordSize(records []byte) int { return int(binary.BigEndian.Uint32(records
 
 // AdvanceWithRuns makes a lone log use up the offsets of each run when it stores that run. Unless the change is Whole, the last
 // run also passes the turn on, because the log then waits for the disk.
-func (n *Numbering) AdvanceWithRuns(turn *lineup.Ticket) {
+func (n *Numbering) AdvanceWithRuns(turn *sequencer.Ticket) {
 	c, units := n.change, n.units
 	n.runs = slices.Grow(n.runs[:0], len(c.Runs))[:len(c.Runs)]
 	for i := range c.Runs {
@@ -195,7 +195,7 @@ func (n *Numbering) AdvanceWithRuns(turn *lineup.Ticket) {
 type lightRun struct {
 	commitlog.Sequence
 	units []lightUnit
-	turn  *lineup.Ticket // may be nil
+	turn  *sequencer.Ticket // may be nil
 }
 
 // Advance implements [commitlog.Sequence]. The log stores or takes back a whole run at a time.

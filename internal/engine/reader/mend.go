@@ -11,7 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -21,7 +21,7 @@ import (
 // Mending is what a [Reader] needs for repairs.
 type Mending struct {
 	// BrokerGroup has the other copies of the log.
-	BrokerGroup mend.BrokerGroup
+	BrokerGroup peerrepair.BrokerGroup
 	// RunJob runs a job in the goroutine that may change queues.
 	RunJob func(ctx context.Context, job func() error) error
 	// Deleting reports whether retention is at work.
@@ -39,7 +39,7 @@ type mender struct {
 func (rd *Reader) MendFrom(with Mending) {
 	m := &mender{rd, with}
 	rd.mender = m
-	m.BrokerGroup.Attach(&mend.Store{Log: m.files(), Segments: m.log.Queue(), CheckUnits: func(l mend.Log, s mend.Span) (int64, error) {
+	m.BrokerGroup.Attach(&peerrepair.Store{Log: m.files(), Segments: m.log.Queue(), CheckUnits: func(l peerrepair.Log, s peerrepair.Span) (int64, error) {
 		w := unitWalk{mender: m}
 		next, err := l.Walk(s, w.visit, func(int64) bool { return false })
 		return next, errors.Join(err, w.write())
@@ -54,7 +54,9 @@ func (rd *Reader) Doubts(q *consumequeue.Queue, at int64, r *commitlog.Record) b
 	return rd.Mends() && (r.QueueOffset != at || r.QueueID != q.ID()) && !strings.HasPrefix(q.Topic(), names.LightQueuePrefix)
 }
 
-func (m *mender) files() mend.Log { return mend.Log{FS: m.fsys, SegmentSize: m.log.SegmentSize()} }
+func (m *mender) files() peerrepair.Log {
+	return peerrepair.Log{FS: m.fsys, SegmentSize: m.log.SegmentSize()}
+}
 
 func isDamage(err error) bool {
 	return errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, mappedfile.ErrFault)
@@ -172,7 +174,7 @@ func (m *mender) mendUnits(q *consumequeue.Queue, at int64) (pending error) {
 	w, l := unitWalk{mender: m, only: q, appends: at >= end}, m.files()
 	for ; from < to; from = l.StartOf(from) + l.SegmentSize {
 		until := min(to, l.StartOf(from)+l.SegmentSize)
-		_, err := l.Walk(mend.Span{From: from, Until: until, End: until}, w.visit, func(offset int64) bool {
+		_, err := l.Walk(peerrepair.Span{From: from, Until: until, End: until}, w.visit, func(offset int64) bool {
 			if pending == nil {
 				pending = m.mendRecord(offset)
 			}

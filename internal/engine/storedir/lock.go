@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -66,7 +66,7 @@ func (w Waiter) whileLocked(ctx context.Context, try func() error) error {
 		case first:
 			w.Logger.Info("waiting for another writer to close the store", "atMost", w.Wait, "err", err)
 		}
-		if !sleep.For(ctx, min(left, tryEvery)) {
+		if !wait.For(ctx, min(left, tryEvery)) {
 			return fmt.Errorf("%w; the wait has ended after %v: %w", err, time.Since(began).Round(time.Millisecond), ctx.Err())
 		}
 	}

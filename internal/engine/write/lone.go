@@ -7,7 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 )
 
 func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
@@ -58,7 +58,7 @@ func (w *Writer) appendRuns(ctx context.Context, c *change.Change, prepareEach b
 }
 
 // appendWhole stores a prepared change. It passes the turn on, which may be nil, before it waits for the disk.
-func (w *Writer) appendWhole(ctx context.Context, c *change.Change, turn *lineup.Ticket) (err error) {
+func (w *Writer) appendWhole(ctx context.Context, c *change.Change, turn *sequencer.Ticket) (err error) {
 	switch {
 	case int64(len(c.Records)) <= w.Encoder.MaxRun:
 		err = w.appendAll(c)

@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
-	"github.com/rocketstore/rocketstore/internal/sys/lineup"
+	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -45,7 +45,7 @@ type Writer struct {
 
 	feed       feed
 	locks      change.QueueLocks // of a member
-	lightTurns lineup.Line
+	lightTurns sequencer.Line
 	unmapped   atomic.Pointer[failedMapping]
 }
 

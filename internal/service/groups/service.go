@@ -1,7 +1,7 @@
 // Package groups owns the consumer groups of an open store: their status, and every change that an operator makes to one.
 // rocketstore.ConsumerGroup is its public face. The broker and storectl call it too.
 //
-// A pause and a rate are in config/subscriptionGroup.json, and package gate applies them. A reset, a redrive and a deletion are
+// A pause and a rate are in config/subscriptionGroup.json, and package throttle applies them. A reset, a redrive and a deletion are
 // atomic batches, which package jobs writes. Package backlog has the rules for what is unfinished.
 package groups
 
@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
-	"github.com/rocketstore/rocketstore/internal/service/gate"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/service/throttle"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/lazy"
@@ -46,7 +46,7 @@ type Store interface {
 
 // Service is safe for concurrent use.
 type Service struct {
-	Gate *gate.Gate
+	Gate *throttle.Throttle
 	// Jobs must be set before the first use.
 	Jobs *jobs.Service
 
@@ -61,7 +61,7 @@ type Service struct {
 // New returns the service of a store. editing is the lock of the tables in config/.
 func New(store Store, editing service.Turn, logger *slog.Logger) *Service {
 	s := &Service{store: store, logger: logger, editing: editing}
-	s.Gate, s.shapes.Load = gate.New(s.loadRules), s.loadShapes
+	s.Gate, s.shapes.Load = throttle.New(s.loadRules), s.loadShapes
 	s.readers.cursors, s.readers.pulls = map[pops.GroupLane]*cursor{}, map[pops.GroupLane]*followed{}
 	s.readers.changed.L = &s.readers.mu
 	return s

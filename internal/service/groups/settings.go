@@ -9,7 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/service/gate"
+	"github.com/rocketstore/rocketstore/internal/service/throttle"
 )
 
 // Keeper holds the table of groups in memory, as a broker does. It saves each change with Store.SaveTable.
@@ -36,10 +36,10 @@ func (s *Service) SetPaused(ctx context.Context, group string, paused bool) erro
 
 // SetRate limits the messages that a group gets each second.
 func (s *Service) SetRate(ctx context.Context, group string, perSecond float64) error {
-	if err := gate.CheckRate(perSecond); err != nil {
+	if err := throttle.CheckRate(perSecond); err != nil {
 		return err
 	}
-	return s.editGroup(ctx, group, perSecond > 0, func(g *config.Group) { gate.SetRate(g, perSecond) })
+	return s.editGroup(ctx, group, perSecond > 0, func(g *config.Group) { throttle.SetRate(g, perSecond) })
 }
 
 func (s *Service) editGroup(ctx context.Context, group string, create bool, edit func(*config.Group)) error {
@@ -105,7 +105,7 @@ func (s *Service) readTable(read func(*config.SubscriptionGroups)) error {
 }
 
 // loadRules returns the rules that hold now.
-func (s *Service) loadRules() (map[string]gate.Rules, error) {
+func (s *Service) loadRules() (map[string]throttle.Rules, error) {
 	if !s.store.Serves() {
 		return nil, nil
 	}
@@ -113,15 +113,15 @@ func (s *Service) loadRules() (map[string]gate.Rules, error) {
 }
 
 // AllRules returns the rules of the groups that have any.
-func (s *Service) AllRules() (map[string]gate.Rules, error) {
-	all := map[string]gate.Rules{}
+func (s *Service) AllRules() (map[string]throttle.Rules, error) {
+	all := map[string]throttle.Rules{}
 	return all, s.readTable(func(t *config.SubscriptionGroups) {
 		for name, g := range t.Table.All() {
-			r, err := gate.RulesOf(g)
+			r, err := throttle.RulesOf(g)
 			if err != nil {
 				s.logger.Error("a rate is ignored", "file", layout.Groups, "err", err)
 			}
-			if r != (gate.Rules{}) {
+			if r != (throttle.Rules{}) {
 				all[name] = r
 			}
 		}
@@ -129,7 +129,7 @@ func (s *Service) AllRules() (map[string]gate.Rules, error) {
 }
 
 // Rules returns the pause and the rate of a group.
-func (s *Service) Rules(group string) (gate.Rules, error) {
+func (s *Service) Rules(group string) (throttle.Rules, error) {
 	if s.store.Serves() {
 		return s.Gate.Rules(group)
 	}

@@ -14,8 +14,8 @@ import (
 	"unicode"
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
-	"github.com/rocketstore/rocketstore/internal/sys/bell"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -45,9 +45,9 @@ type Queue struct {
 	close    context.CancelCauseFunc
 	group    atomic.Pointer[group]
 	woken    chan struct{} // capacity 1; each woken receiver wakes the next
-	wokenAll bell.Bell     // for the picky receivers
+	wokenAll wait.Bell     // for the picky receivers
 	sleepers atomic.Int32
-	asleep   bell.Bell // rings when a receiver begins to sleep
+	asleep   wait.Bell // rings when a receiver begins to sleep
 
 	resets    sync.Map // pops.LaneKey to the offset that was set from outside
 	hasResets atomic.Bool

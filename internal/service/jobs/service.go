@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
-	"github.com/rocketstore/rocketstore/internal/service/gate"
+	"github.com/rocketstore/rocketstore/internal/service/throttle"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -60,7 +60,7 @@ type Options struct {
 	FS       mappedfile.FS
 	Reserve  *reserve.Reserve // may be nil
 	Removals Removals
-	Gate     *gate.Gate
+	Gate     *throttle.Throttle
 	// Hold forbids writes for groups that are not open.
 	Hold bool
 	// RealClock reports that the store's clock is that of the system, which rarely jumps.

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -44,7 +44,7 @@ func (s *Service) Lead(ctx context.Context) {
 			s.opts.Logger.Info("delivery of timed messages resumed")
 		}
 		if failing = err != nil; failing {
-			sleep.For(ctx, lookEvery)
+			wait.For(ctx, lookEvery)
 		} else {
 			d.wait(ctx)
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/timerlog"
 )
 
@@ -33,7 +33,7 @@ type exportMark struct {
 
 // exportChanges exports the state after changes, until ctx ends.
 func (s *Service) exportChanges(ctx context.Context) {
-	for pause, failing := exportEvery, false; sleep.For(ctx, pause); {
+	for pause, failing := exportEvery, false; wait.For(ctx, pause); {
 		err := s.updateSwept(ctx, func() error { return s.listEnded(ctx) })
 		began := time.Now()
 		if err == nil {

@@ -1,5 +1,3 @@
-// Package fileinfo builds the descriptions and listings of files for views of a store that the operating system does not
-// describe: files in memory or in an archive, and a folder that is spread over several directories.
 package fileinfo
 
 import (

@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/rocketstore/rocketstore/internal/sys/bell"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // Gate counts the files that some readers have open, so that a writer can have them closed. The zero value is open.
@@ -14,7 +14,7 @@ type Gate struct {
 	mu      sync.Mutex
 	files   int
 	refusal error // nil while the gate is open
-	closed  bell.Bell
+	closed  wait.Bell
 }
 
 // Admit calls open unless the gate is shut. Closing the result closes the file. A nil gate admits all.

@@ -128,7 +128,7 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 		{"storectl/internal/verbs/find/a.go", module + "/storectl/internal/verbs/look", "stay apart"},
 		{"storectl/a.go", module + "/internal/remoting", "protocol"},
 		{"broker/internal/core/a.go", module + "/internal/remoting", "protocol"},
-		{"examples/eventlog/a.go", module + "/internal/sys/sleep", "public"},
+		{"examples/eventlog/a.go", module + "/internal/sys/wait", "public"},
 		{"recovery/a.go", "golang.org/x/sys/unix", "library"},
 		{"mappedfile/internal/osfs/a.go", "golang.org/x/sys/unix", ""},
 		{"mappedfile/internal/osfs/a.go", "golang.org/x/system", "library"},

@@ -13,7 +13,7 @@ import (
 	continuous "github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -139,7 +139,7 @@ func (w *world) restore() {
 	state := slices.MaxFunc(l.States, func(a, b history.Object) int { return cmp.Compare(a.Time, b.Time) })
 	b.restored = &restoredPoint{state: state, start: m.start}
 	for at, size := m.start, w.shape.SegmentSize; at < m.end; at += size {
-		b.restored.log = append(b.restored.log, readPrefix(w.disk.power, mend.Log{SegmentSize: size}.FileOf(at), min(size, m.end-at))...)
+		b.restored.log = append(b.restored.log, readPrefix(w.disk.power, peerrepair.Log{SegmentSize: size}.FileOf(at), min(size, m.end-at))...)
 	}
 	w.doneReading()
 	h := w.historyWith(l, b.restored)

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -24,9 +24,9 @@ type group struct {
 	world   *world
 	machine *rocketstore.StateMachine
 	stop    func() // ends the term, or nil
-	files   *mend.Store
-	sound   atomic.Pointer[mend.Patch] // a peer's copy of the damaged segment, or nil
-	away    atomic.Bool                // that peer does not answer
+	files   *peerrepair.Store
+	sound   atomic.Pointer[peerrepair.Patch] // a peer's copy of the damaged segment, or nil
+	away    atomic.Bool                      // that peer does not answer
 	mending sync.Mutex
 
 	mu   sync.Mutex
@@ -162,9 +162,9 @@ func (g *group) SaveTable(t config.Table) error {
 	return config.SaveChanges[mappedfile.File](g.world.disk, t)
 }
 
-func (g *group) Expire(int64) error   { return nil }
-func (g *group) Attach(s *mend.Store) { g.files = s }
-func (g *group) MendedUnits(int)      {}
+func (g *group) Expire(int64) error         { return nil }
+func (g *group) Attach(s *peerrepair.Store) { g.files = s }
+func (g *group) MendedUnits(int)            {}
 
 func (g *group) Mend(int64) error {
 	if g.away.Load() {
@@ -183,14 +183,14 @@ func (g *group) Mend(int64) error {
 }
 
 // compare returns the patches for the damaged segment, unless it is deleted.
-func (g *group) compare(l mend.Log) ([]mend.Patch, error) {
+func (g *group) compare(l peerrepair.Log) ([]peerrepair.Patch, error) {
 	sound := g.sound.Load()
 	peer := func(at int64, own []byte) ([]byte, error) { return sound.Bytes[at-sound.At:][:len(own)], nil }
-	c, err := mend.Compare(l, mend.Segment{Start: sound.At, End: sound.At + int64(len(sound.Bytes))}.Span(), []mend.Peer{peer})
+	c, err := peerrepair.Compare(l, peerrepair.Segment{Start: sound.At, End: sound.At + int64(len(sound.Bytes))}.Span(), []peerrepair.Peer{peer})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
-	case err == nil && !c.Match(mend.ExtendSum(0, sound.Bytes)):
+	case err == nil && !c.Match(peerrepair.ExtendSum(0, sound.Bytes)):
 		return nil, errors.New("no versions give the segment its checksum")
 	}
 	return c.Patches(), err
@@ -199,7 +199,7 @@ func (g *group) compare(l mend.Log) ([]mend.Patch, error) {
 // mendClosed completes what a crash has interrupted, as a member does before it opens its store.
 func (g *group) mendClosed() {
 	if g != nil && g.sound.Load() != nil {
-		l := mend.Log{FS: g.world.disk.power, SegmentSize: g.world.shape.SegmentSize}
+		l := peerrepair.Log{FS: g.world.disk.power, SegmentSize: g.world.shape.SegmentSize}
 		must(l.Apply(must(g.compare(l)), l.WriteClosed))
 		// After a failed sync, a patch may be only in the cache. A member's background pass reads the disk and writes it again.
 		if name := l.FileOf(g.sound.Load().At); !g.world.disk.Linked(name) {
@@ -227,7 +227,7 @@ func (w *world) damageMember() {
 	if w.disk.Linked(name) || w.model.durableEnd < w.model.end {
 		return
 	}
-	g.sound.Store(&mend.Patch{At: start, Bytes: readPrefix(w.disk.power, name, w.model.end-start)})
+	g.sound.Store(&peerrepair.Patch{At: start, Bytes: readPrefix(w.disk.power, name, w.model.end-start)})
 	w.say("damage to #%d at %d in %s", r.Flag, r.PhysicalOffset, r.Topic)
 	f := must(w.disk.power.OpenFile(name, os.O_RDWR, 0))
 	must(f.WriteAt(make([]byte, pick(w, 4, 8, r.Size)), r.PhysicalOffset-start))

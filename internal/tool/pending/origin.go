@@ -7,7 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/state/story"
+	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -83,8 +83,8 @@ func poppedTopic(retryTopic, group string) string {
 	return ""
 }
 
-func (t *Tables) owners() story.Tables {
-	return story.Tables{Offsets: &t.Offsets, Topics: &t.Topics, Groups: &t.Groups}
+func (t *Tables) owners() consumption.Tables {
+	return consumption.Tables{Offsets: &t.Offsets, Topics: &t.Topics, Groups: &t.Groups}
 }
 
 // Lacks reports whether a broker has written the table of topics, and a topic is not in it.

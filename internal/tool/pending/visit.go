@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/state/story"
+	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -28,7 +28,7 @@ func (l *lister) visit(r *inspect.LogRecord) error {
 		}
 	case names.OfGroup(r.Topic):
 		it := l.Origin(r)
-		if s, _ := story.StandingOf(&r.Record, it.Group, &l.Offsets, l.jobs); s == story.Dead || s == story.Unread {
+		if s, _ := consumption.StandingOf(&r.Record, it.Group, &l.Offsets, l.jobs); s == consumption.Dead || s == consumption.Unread {
 			if err := l.emitTimed(it.Kind, r.StoreTimestamp, r); err != nil {
 				return err
 			}

@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
-	"github.com/rocketstore/rocketstore/internal/state/story"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -71,7 +71,7 @@ func (r *run) findPopping(ctx context.Context) (map[pops.Key]bool, error) {
 		found[l.Key] = found[l.Key] || len(l.Jobs) > 0 || l.Popped > 0
 	}
 	err = pending.Walk(ctx, r.dir, inspect.LogRange{}, ignore, func(stored *inspect.LogRecord) error {
-		if k, ok := story.ShowsPop(&stored.Record); ok {
+		if k, ok := consumption.ShowsPop(&stored.Record); ok {
 			found[k] = true
 		}
 		return nil

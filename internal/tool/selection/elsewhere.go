@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 )
 
 // Held counts the messages that a selection misses only because they wait in one of the broker's own topics.
@@ -95,7 +95,7 @@ func (s *Selection) Elsewhere(ctx context.Context, d *inspect.Dir) []string {
 	needed.OneOf = append(needed.OneOf, holders)
 	var r inspect.LogRecord // declared here, so that it is allocated once
 	var err error
-	for r, err = range sieve.Narrow(d, needed).Log(ctx, s.Range, ignore) {
+	for r, err = range pushdown.Narrow(d, needed).Log(ctx, s.Range, ignore) {
 		if err != nil { // the search itself reports it
 			break
 		}

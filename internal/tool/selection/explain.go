@@ -8,7 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/text/spelling"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 )
 
@@ -108,7 +108,7 @@ func (s *Selection) explainFields(complete bool) (why []string) {
 
 // nearest returns a clause with the known name that is most like name, or "".
 func nearest(name string, known nameSet) string {
-	if best, _ := spelling.Nearest(name, maps.Keys(known)); best != "" {
+	if best, _ := words.Nearest(name, maps.Keys(known)); best != "" {
 		return fmt.Sprintf("; the nearest name is %q", best)
 	}
 	return ""

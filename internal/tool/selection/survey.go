@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -41,7 +41,7 @@ func ignore(inspect.Finding) {}
 
 // IsBackup reports whether each read of d is a download.
 func IsBackup(d *inspect.Dir) bool {
-	_, ok := d.FS().(sieve.Log)
+	_, ok := d.FS().(pushdown.Log)
 	return ok
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -71,7 +71,7 @@ func (x *Exporter) Close() { x.archives.Close() }
 // Begin writes what precedes the first record.
 func (x *Exporter) Begin(ctx context.Context) error {
 	// A store may change. So its deliveries are read before its log, which then has each of them.
-	if _, isBackup := x.dir.FS().(sieve.Log); !isBackup && (len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, names.ScheduleTopic)) {
+	if _, isBackup := x.dir.FS().(pushdown.Log); !isBackup && (len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, names.ScheduleTopic)) {
 		x.readDelays(ctx)
 	}
 	if x.removals.Last.Next <= 0 {

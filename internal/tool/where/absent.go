@@ -8,7 +8,7 @@ import (
 	"github.com/expr-lang/expr/ast"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/text/spelling"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // The limits of the search for the name that was meant.
@@ -50,7 +50,7 @@ func (e *Expr) AbsentFields() (list []AbsentField) {
 	}
 	for _, u := range e.usages {
 		if u.misses > 0 && !done[u.path] {
-			nearest, similar := spelling.Nearest(u.name, maps.Keys(u.siblings))
+			nearest, similar := words.Nearest(u.name, maps.Keys(u.siblings))
 			list, done[u.path] = append(list, AbsentField{u.path, nearest, similar, e.nilTests[u.path]}), true
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
 // ErrNotYet marks the errors that a change in DNS may cure.
@@ -31,7 +31,7 @@ func Await(ctx context.Context, log *slog.Logger, try func() error) error {
 			logged = time.Now()
 			log.Warn("the member is waiting", "for", "its own DNS name", "err", err)
 		}
-		if !sleep.For(ctx, retryEvery) {
+		if !wait.For(ctx, retryEvery) {
 			return fmt.Errorf("%w while the member waited for its own DNS name: %w", ctx.Err(), err)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/text/properties"
-	"github.com/rocketstore/rocketstore/internal/text/spelling"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 //go:embed table.txt
@@ -123,6 +123,6 @@ func Change[O any](t Table, o *O, supported []properties.Setting[O], text string
 
 // Nearest returns the known name that needs the fewest edits to become name.
 func (t Table) Nearest(name string) (nearest string) {
-	nearest, _ = spelling.Nearest(name, maps.Keys(t))
+	nearest, _ = words.Nearest(name, maps.Keys(t))
 	return nearest
 }

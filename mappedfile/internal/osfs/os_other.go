@@ -9,7 +9,7 @@ import (
 
 	"github.com/edsrzf/mmap-go"
 
-	"github.com/rocketstore/rocketstore/internal/sys/fdpath"
+	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 )
 
@@ -17,7 +17,7 @@ import (
 func syncFile(f *os.File) error {
 	err := f.Sync()
 	if runtime.GOOS == "windows" && errors.Is(err, os.ErrPermission) {
-		if writable, openErr := os.OpenFile(fdpath.Of(f), os.O_RDWR, 0); openErr == nil {
+		if writable, openErr := os.OpenFile(fileinfo.PathOf(f), os.O_RDWR, 0); openErr == nil {
 			err = errors.Join(writable.Sync(), writable.Close())
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore/internal/engine/mend"
+	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 )
 
 // headerSum returns the checksum that an entry carries in raft's field Extensions. It covers what the checksum of a
@@ -20,7 +20,7 @@ func (d *Dir) headerSum(l *raft.Log) []byte {
 		data = data[:min(len(data), d.opts.Commands.HeaderSize)]
 	}
 	b := append(binary.BigEndian.AppendUint64(make([]byte, 0, 9), l.Term), byte(l.Type))
-	return binary.BigEndian.AppendUint32(b[:0], mend.ExtendSum(checksum(b), data))
+	return binary.BigEndian.AppendUint32(b[:0], peerrepair.ExtendSum(checksum(b), data))
 }
 
 // checkLog returns an error unless l is the intact entry with an index.
@@ -125,7 +125,7 @@ func (d *Dir) votes() (term uint64, sum uint32, err error) {
 		if err != nil {
 			return 0, 0, err
 		}
-		sum = mend.ExtendSum(sum, value)
+		sum = peerrepair.ExtendSum(sum, value)
 	}
 	term, err = d.GetUint64([]byte(keyTerm))
 	return term, sum, err
@@ -153,4 +153,4 @@ func (d *Dir) skipForgottenVote() error {
 }
 
 // checksum returns the CRC-32C of b.
-func checksum(b []byte) uint32 { return mend.ExtendSum(0, b) }
+func checksum(b []byte) uint32 { return peerrepair.ExtendSum(0, b) }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/report/internal/page"
 )
@@ -61,7 +61,7 @@ func (l *feed) run(ctx context.Context, d *inspect.Dir) (err error) {
 		l.out.flush()
 		l.rows.batches.Close() // retention may delete its segment
 		l.rows.batches = d.BatchFinder()
-		sleep.For(ctx, livePoll)
+		wait.For(ctx, livePoll)
 		return ctx.Err()
 	}}
 	q.OldestFirst, q.Filter = true, l.form.chosen.Bounded()

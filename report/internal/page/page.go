@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/text/plural"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 // Style is the style sheet of all pages.
@@ -120,5 +120,5 @@ func Count(n int64) string {
 // counted formats an integer of any size with its noun.
 func counted(number any, noun string) string {
 	n := reflect.ValueOf(number).Int()
-	return Count(n) + " " + plural.Noun(n, noun)
+	return Count(n) + " " + words.Plural(n, noun)
 }

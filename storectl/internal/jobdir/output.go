@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/sys/fdpath"
+	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
@@ -41,7 +41,7 @@ type Output struct {
 
 // OpenOutput returns nil unless to is a regular file that can be read back. The caller closes the result, and to.
 func OpenOutput(to *os.File, c Cursor) *Output {
-	from, err := os.Open(fdpath.Of(to))
+	from, err := os.Open(fileinfo.PathOf(to))
 	if err != nil {
 		return nil
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -70,7 +70,7 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 	batches := d.BatchFinder()
 	defer batches.Close()
 	var batch inspect.Batch
-	needed := sieve.Narrow(d, s.needed())
+	needed := pushdown.Narrow(d, s.needed())
 	records := func(yield func(inspect.LogRecord, error) bool) {
 		for limits := s.Range; ; limits = (inspect.LogRange{From: next, To: batch.End}) {
 			for r, err := range needed.Log(ctx, limits, a.Finding) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/sys/sleep"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -148,7 +148,7 @@ func (s *Selection) printTail(ctx context.Context, a *cli.App, d *inspect.Dir, o
 	if o.Wait == nil {
 		o.Wait = func(ctx context.Context) error {
 			err := save()
-			sleep.For(ctx, tailInterval)
+			wait.For(ctx, tailInterval)
 			return errors.Join(err, ctx.Err())
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
+	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
-	"github.com/rocketstore/rocketstore/internal/tool/sieve"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -103,7 +103,7 @@ func (f *finder) lookups(ctx context.Context, a *cli.App, d *inspect.Dir) (all [
 		fields.Since = f.time
 		add("", d.WithArchived(ctx, d.FromTime(ctx, f.time, fields, a.Finding), inspect.ArchiveOptions{Filter: fields, ByTime: true}, a.Finding))
 	default:
-		log := sieve.Narrow(d, fields).Log(ctx, f.Chosen.Range, a.Finding)
+		log := pushdown.Narrow(d, fields).Log(ctx, f.Chosen.Range, a.Finding)
 		add("", d.WithArchived(ctx, log, inspect.ArchiveOptions{Filter: fields, Range: f.Chosen.Range}, a.Finding))
 	}
 	return all

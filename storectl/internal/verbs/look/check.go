@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/text/plural"
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -148,7 +148,7 @@ func printSummary(a *cli.App, s *inspect.CheckStats, list []inspect.Problem, at 
 	}
 	n := s.Findings
 	say("verdict", "%s: %s, %s, %s", verdict(a, s, list),
-		plural.Of(n[inspect.Error], "error"), plural.Of(n[inspect.Warning], "warning"), plural.Of(n[inspect.Info], "info"))
+		words.Count(n[inspect.Error], "error"), words.Count(n[inspect.Warning], "warning"), words.Count(n[inspect.Info], "info"))
 	return nil
 }
 

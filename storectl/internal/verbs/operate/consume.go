@@ -43,7 +43,7 @@ type consuming struct {
 	hidden   int // by --where
 	rows     *cli.Table
 	printer  *records.Printer // decodes bodies, and prints the formats csv and body
-	recent   throttle
+	recent   repeatLimit
 
 	mu      sync.Mutex      // guards printed
 	printed map[place]int64 // by queue, the offset after the last printed message

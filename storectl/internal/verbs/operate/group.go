@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rocketstore/rocketstore/internal/client"
-	"github.com/rocketstore/rocketstore/internal/service/gate"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
-	"github.com/rocketstore/rocketstore/internal/tool/steer"
+	"github.com/rocketstore/rocketstore/internal/service/throttle"
+	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -37,23 +37,23 @@ func groupVerb(a *cli.App) *cobra.Command {
 		},
 	}
 	for _, v := range []struct{ verb, usage, short, more string }{
-		{steer.List, "", "List the groups with their topics, pauses and rates", ""},
-		{steer.Status, " --group G [--topic T]", "Count the unread, in-flight, retrying and dead messages", "--json adds the first unfinished offset of each queue."},
+		{groupadmin.List, "", "List the groups with their topics, pauses and rates", ""},
+		{groupadmin.Status, " --group G [--topic T]", "Count the unread, in-flight, retrying and dead messages", "--json adds the first unfinished offset of each queue."},
 		{
-			steer.Reset, " --group G --topic T --to start|end|TIME [--dry-run]", "Replay or skip messages",
+			groupadmin.Reset, " --group G --topic T --to start|end|TIME [--dry-run]", "Replay or skip messages",
 			"The jobs and retries of those messages end. A rewind keeps the unfinished work before its target.",
 		},
-		{steer.Pause, " --group G", "Stop handing out messages", "Consumers can still finish what they have."},
-		{steer.Resume, " --group G", "End a pause", ""},
-		{steer.Rate, " --group G --per-second N", "Limit the messages per second", "The limit holds for all consumers together, on each broker. 0 removes it."},
-		{steer.Redrive, " --group G [--topic T] [--dry-run]", "Give the dead letters back to their group", "Each returns once, and no other group gets it."},
+		{groupadmin.Pause, " --group G", "Stop handing out messages", "Consumers can still finish what they have."},
+		{groupadmin.Resume, " --group G", "End a pause", ""},
+		{groupadmin.Rate, " --group G --per-second N", "Limit the messages per second", "The limit holds for all consumers together, on each broker. 0 removes it."},
+		{groupadmin.Redrive, " --group G [--topic T] [--dry-run]", "Give the dead letters back to their group", "Each returns once, and no other group gets it."},
 		{
-			steer.Delete, " --group G [--dry-run]", "Delete the offsets, jobs, retries and settings",
+			groupadmin.Delete, " --group G [--dry-run]", "Delete the offsets, jobs, retries and settings",
 			"It prints what the group had left to do. Dead letters stay. Stop the consumers first, or they begin a new group.",
 		},
 	} {
 		verb := &cobra.Command{Use: v.verb + " [DIR]" + v.usage, Short: v.short, Long: v.short + ".\n" + v.more, Args: cobra.MaximumNArgs(1)}
-		s := &steering{app: a, request: steer.Request{Verb: v.verb}}
+		s := &steering{app: a, request: groupadmin.Request{Verb: v.verb}}
 		s.addTo(verb)
 		cmd.AddCommand(verb)
 	}
@@ -63,7 +63,7 @@ func groupVerb(a *cli.App) *cobra.Command {
 // steering holds the flags of one verb of group.
 type steering struct {
 	app        *cli.App
-	request    steer.Request
+	request    groupadmin.Request
 	to, broker string
 	timeout    time.Duration
 	network    flags.Network
@@ -91,7 +91,7 @@ func (s *steering) addTo(cmd *cobra.Command) {
 }
 
 func (s *steering) run(cmd *cobra.Command, args []string) (err error) {
-	var rows []steer.Row
+	var rows []groupadmin.Row
 	switch err = s.prepare(cmd); {
 	case err != nil:
 		return err
@@ -104,10 +104,10 @@ func (s *steering) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	if s.request.DryRun && len(rows) > 0 {
 		s.app.Remark("dry run: nothing was changed")
-	} else if s.request.Verb == steer.Delete && len(rows) > 0 && err == nil {
+	} else if s.request.Verb == groupadmin.Delete && len(rows) > 0 && err == nil {
 		s.app.Remark("the group is deleted; a consumer that still runs creates it again, without pause and rate")
 	}
-	return cmp.Or(printGroups(s.app, &s.request, rows), err, steer.CheckFound(&s.request, rows))
+	return cmp.Or(printGroups(s.app, &s.request, rows), err, groupadmin.CheckFound(&s.request, rows))
 }
 
 // prepare checks the flags, and completes the request.
@@ -121,7 +121,7 @@ func (s *steering) prepare(cmd *cobra.Command) error {
 	switch s.to {
 	case "", "start":
 	case "end":
-		s.request.Time = steer.End
+		s.request.Time = groupadmin.End
 	default:
 		at, err := where.ParseTime(s.to, time.Now())
 		if err != nil {
@@ -129,10 +129,10 @@ func (s *steering) prepare(cmd *cobra.Command) error {
 		}
 		s.request.Time = max(0, at.UnixMilli())
 	}
-	return gate.CheckRate(s.request.Rate)
+	return throttle.CheckRate(s.request.Rate)
 }
 
-func (s *steering) onStore(ctx context.Context, dir string) ([]steer.Row, error) {
+func (s *steering) onStore(ctx context.Context, dir string) ([]groupadmin.Row, error) {
 	if err := s.store.RequireStore(dir); err != nil {
 		return nil, err
 	}
@@ -142,11 +142,11 @@ func (s *steering) onStore(ctx context.Context, dir string) ([]steer.Row, error)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := steer.Run(ctx, inside.Of(store).Groups, &s.request)
+	rows, err := groupadmin.Run(ctx, inside.Of(store).Groups, &s.request)
 	return rows, errors.Join(err, store.Close(context.WithoutCancel(ctx)))
 }
 
-func (s *steering) onBrokers(ctx context.Context) ([]steer.Row, error) {
+func (s *steering) onBrokers(ctx context.Context) ([]groupadmin.Row, error) {
 	c, err := client.New(new(s.network.ClientOptions()))
 	if err != nil {
 		return nil, err
@@ -154,5 +154,5 @@ func (s *steering) onBrokers(ctx context.Context) ([]steer.Row, error) {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	return steer.Send(ctx, c, s.broker, &s.request, s.app.Remark)
+	return groupadmin.Send(ctx, c, s.broker, &s.request, s.app.Remark)
 }

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/internal/tool/steer"
+	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // printGroups prints the result of a verb of group.
-func printGroups(a *cli.App, r *steer.Request, rows []steer.Row) error {
+func printGroups(a *cli.App, r *groupadmin.Request, rows []groupadmin.Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -31,34 +31,34 @@ func printGroups(a *cli.App, r *steer.Request, rows []steer.Row) error {
 }
 
 // groupColumns returns the columns after the group's name, and their cells.
-func groupColumns(verb string) ([]cli.Column, func(*steer.Row) []any) {
+func groupColumns(verb string) ([]cli.Column, func(*groupadmin.Row) []any) {
 	topic, state := cli.Left("TOPIC", 24), cli.Left("STATE", 16)
 	switch verb {
-	case steer.Status, steer.Delete:
+	case groupadmin.Status, groupadmin.Delete:
 		columns := []cli.Column{
 			topic, cli.Right("UNREAD", 9), cli.Right("IN FLIGHT", 9), cli.Right("RETRYING", 9), cli.Right("DEAD", 7), cli.Left("OLDEST", 24),
 		}
-		if verb == steer.Delete {
+		if verb == groupadmin.Delete {
 			return columns, backlogCells
 		}
-		return append(columns, state), func(r *steer.Row) []any { return append(backlogCells(r), stateCell(r)) }
-	case steer.Reset:
+		return append(columns, state), func(r *groupadmin.Row) []any { return append(backlogCells(r), stateCell(r)) }
+	case groupadmin.Reset:
 		return []cli.Column{topic, cli.Right("REPLAYED", 9), cli.Right("SKIPPED", 9), cli.Right("JOBS AND RETRIES ENDED", 22)}, resetCells
-	case steer.Redrive:
-		return []cli.Column{topic, cli.Right("REDRIVEN", 9)}, func(r *steer.Row) []any { return []any{r.Topic, countCell(r.Redriven)} }
+	case groupadmin.Redrive:
+		return []cli.Column{topic, cli.Right("REDRIVEN", 9)}, func(r *groupadmin.Row) []any { return []any{r.Topic, countCell(r.Redriven)} }
 	}
-	return []cli.Column{state, cli.Left("TOPICS", 24)}, func(r *steer.Row) []any { return []any{stateCell(r), strings.Join(r.Topics, " ")} }
+	return []cli.Column{state, cli.Left("TOPICS", 24)}, func(r *groupadmin.Row) []any { return []any{stateCell(r), strings.Join(r.Topics, " ")} }
 }
 
-func backlogCells(r *steer.Row) []any {
-	b, oldest := cmp.Or(r.Backlog, new(steer.Backlog)), "-"
+func backlogCells(r *groupadmin.Row) []any {
+	b, oldest := cmp.Or(r.Backlog, new(groupadmin.Backlog)), "-"
 	if b.Oldest > 0 {
 		oldest = cli.Clock(b.Oldest)
 	}
 	return []any{cmp.Or(r.Topic, "-"), b.Unread, countCell(b.InFlight), countCell(b.Retrying), countCell(b.DeadLetters), oldest}
 }
 
-func resetCells(r *steer.Row) []any {
+func resetCells(r *groupadmin.Row) []any {
 	var replayed, skipped int64
 	for _, m := range r.Moves {
 		replayed, skipped = replayed+max(0, m.From-m.To), skipped+max(0, m.To-m.From)
@@ -66,7 +66,7 @@ func resetCells(r *steer.Row) []any {
 	return []any{r.Topic, replayed, skipped, countCell(r.Ended)}
 }
 
-func stateCell(r *steer.Row) string {
+func stateCell(r *groupadmin.Row) string {
 	state := "active"
 	if r.Paused {
 		state = "paused"

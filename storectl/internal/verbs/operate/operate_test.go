@@ -19,7 +19,7 @@ func TestTheCollectorIsLeftToWhoSetIt(t *testing.T) {
 }
 
 func TestWhatIsSaidAgainIsSaidAtGrowingIntervals(t *testing.T) {
-	var q throttle
+	var q repeatLimit
 	now := time.UnixMilli(0)
 	var times []int
 	for second := range 600 {

@@ -1,0 +1,72 @@
+package consumption
+
+import (
+	"strings"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Standing is the present state of one record for one group.
+type Standing int
+
+// The standings.
+const (
+	Unread   Standing = iota
+	Popped            // an open job
+	Finished          // the group's offset or a mark has passed it
+	Dead
+	Redriven // a dead letter that was given back
+)
+
+// StandingOf returns the standing of a record of a topic, a retry topic or a dead-letter topic. The job is nil unless it is popped.
+func StandingOf(r *commitlog.Record, group string, offsets *config.ConsumerOffsets, jobs *pops.State) (Standing, *pops.Job) {
+	topic := string(r.Topic)
+	if owner, dead := strings.CutPrefix(topic, names.DeadLetterPrefix); dead && owner == group {
+		if k, _ := pops.KeyOf(property(r, message.PropertyRetryTopic), group); r.QueueID == 0 && r.QueueOffset < jobs.Redriven(k) {
+			return Redriven, nil
+		}
+		return Dead, nil
+	}
+	next, _ := offsets.At(topic, group, r.QueueID)
+	switch job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset); {
+	case job != nil:
+		return Popped, job
+	case done, r.QueueOffset < next, pops.IsParked(r):
+		return Finished, nil
+	}
+	return Unread, nil
+}
+
+// Cause says why a record is in a retry topic.
+type Cause int
+
+// The causes.
+const (
+	SentBack       Cause = iota // by a pull consumer
+	Unacknowledged              // after a pop
+	Moved                       // by retention, as an open job
+	SentAgain                   // by a resend or a redrive
+)
+
+// CauseOf returns the cause of a record in a group's retry topic. afterDeath says that the group's previous copy is a dead letter.
+func CauseOf(r *commitlog.Record, group string, afterDeath bool) Cause {
+	_, popped := names.CutPopRetry(string(r.Topic), group)
+	switch {
+	case pops.IsParked(r):
+		return Moved
+	case r.ReconsumeTimes == 0 && (afterDeath || property(r, reserved.FirstPop) == ""):
+		return SentAgain
+	case popped:
+		return Unacknowledged
+	}
+	return SentBack
+}
+
+func property(r *commitlog.Record, name string) string {
+	return string(message.Lookup(r.Properties, name))
+}

@@ -1,0 +1,93 @@
+package groupadmin
+
+import (
+	"strings"
+
+	"github.com/rocketstore/rocketstore/internal/text/fastjson"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// settings is a group as RocketMQ has described it.
+type settings struct {
+	paused bool
+	others [][2]string // the names and the JSON of the members that go back unchanged
+}
+
+// decodeGroups reads a table of groups. It drops the attributes, because an update must name only their changes.
+func decodeGroups(body []byte) (map[string]settings, error) {
+	all, r := map[string]settings{}, fastjson.NewReader(string(body))
+	r.Object(func(key string) {
+		if key != "subscriptionGroupTable" {
+			return
+		}
+		r.Object(func(name string) {
+			var g settings
+			r.Object(func(member string) {
+				if member == "consumeEnable" {
+					g.paused = !r.Bool()
+				} else if member != "attributes" {
+					g.others = append(g.others, [2]string{member, r.Raw()})
+				}
+			})
+			all[name] = g
+		})
+	})
+	return all, r.End()
+}
+
+func (g *settings) encode() []byte {
+	o := fastjson.OpenObject(nil)
+	o.Bool("consumeEnable", !g.paused)
+	for _, m := range g.others {
+		o.B = append(o.Key(m[0]), m[1]...)
+	}
+	return o.Close()
+}
+
+// decodeOffsets reads a table whose keys are queues. A value is a group's progress, or just its offset.
+func decodeOffsets(body []byte) (map[names.Queue]Queue, error) {
+	all, r := map[names.Queue]Queue{}, fastjson.NewReader(string(body))
+	r.Object(func(key string) {
+		if key != "offsetTable" {
+			return
+		}
+		r.Object(func(key string) {
+			name, err := decodeQueue(key)
+			if err != nil {
+				r.Fail(err)
+			}
+			all[name] = readProgress(r, name.ID)
+		})
+	})
+	return all, r.End()
+}
+
+func decodeQueue(text string) (q names.Queue, _ error) {
+	r := fastjson.NewReader(text)
+	r.Object(func(key string) {
+		switch key {
+		case "topic":
+			q.Topic = r.Text()
+		case "queueId":
+			q.ID = r.Int32()
+		}
+	})
+	return q, r.End()
+}
+
+func readProgress(r *fastjson.Reader, id int32) Queue {
+	q := Queue{ID: id}
+	if rest, _ := r.Peek(); !strings.HasPrefix(rest, "{") {
+		q.FirstUnfinished = r.Int64()
+		return q
+	}
+	r.Object(func(key string) {
+		switch key {
+		case "brokerOffset":
+			q.End = r.Int64()
+		case "consumerOffset":
+			q.FirstUnfinished = r.Int64()
+		}
+	})
+	return q
+}
