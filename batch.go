@@ -271,7 +271,7 @@ func (b *Batch) admit(ctx context.Context, d *batches.Draft) error {
 	adds := b.puts+len(d.IDs) > 0 || slices.ContainsFunc(b.values, func(e catalog.Entry) bool { return e.Kind == catalog.SetValue })
 	if !adds {
 		check = (*Store).checkWritable
-		d.MayUse(reserve.Owed)
+		d.MayUse(reserve.Completing)
 	}
 	if err := check(s); err != nil {
 		return err

@@ -49,8 +49,8 @@ type checkpointer struct {
 	suspended int
 	resumed   atomic.Int64 // counts the ends of suspensions
 
-	note     sync.Mutex     // held while the note is written; taken after mu
-	owed     *config.Marker // see writeNote; usually nil
+	markerMu sync.Mutex     // held while the note is written; taken after mu
+	unsaved  *config.Marker // see writeMarker; usually nil
 	latest   *config.Marker // the last note that was written, or tried
 	behind   bool           // the file lacks latest
 	startsBy int64          // physical offset before which retention may have deleted the log
@@ -71,10 +71,10 @@ func (c *checkpointer) suspend() (resume func(), err error) {
 
 // writeFile reports whether it has written the file, which it does after a change, or if the note is stale. resumed is that
 // field's value when the checkpoint began.
-func (c *checkpointer) writeFile(next recovery.Checkpoint, resumed int64, staleNote bool) (written bool, _ error) {
+func (c *checkpointer) writeFile(next recovery.Checkpoint, resumed int64, staleMarker bool) (written bool, _ error) {
 	c.file.Lock()
 	defer c.file.Unlock()
-	if next == c.last && !c.blank && !staleNote || c.suspended > 0 || c.resumed.Load() != resumed {
+	if next == c.last && !c.blank && !staleMarker || c.suspended > 0 || c.resumed.Load() != resumed {
 		return false, nil
 	}
 	if err := c.store.saveState(func() error { return recovery.WriteCheckpoint(c.store.fsys, next, filePerm) }); err != nil {
@@ -120,7 +120,7 @@ func (c *checkpointer) write(ctx context.Context) error {
 	}
 	s.removals.Checkpoint(s.syncLog)
 	// The copies stay, and make no room. So they must not take what deletion needs.
-	if err := s.reserve.Do(reserve.Owed, func() error { return s.compactor.Checkpoint(ctx) }); err != nil {
+	if err := s.reserve.Do(reserve.Completing, func() error { return s.compactor.Checkpoint(ctx) }); err != nil {
 		return err
 	}
 	next := c.last
@@ -164,7 +164,7 @@ func (s *Store) settledUpTo(offset int64) int64 {
 
 // recordCleanStop makes everything durable and records that in the store's note.
 func (s *Store) recordCleanStop(ctx context.Context) error {
-	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress(), s.saveState(s.retention.ForgetIdle)); err != nil {
+	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress(), s.saveState(s.retention.ForgetEnds)); err != nil {
 		return err
 	}
 	mark, err := derive.IndexMark(s.index) // the checkpoint has synced it
@@ -177,7 +177,7 @@ func (s *Store) recordCleanStop(ctx context.Context) error {
 		LogEnd: end, LastRecord: s.lastRecord(), Dispatched: end, RedoEnd: s.redoEnd(), Index: mark,
 		Fingerprint: recovery.Fingerprint(s.queues, s.index, s.tx),
 	})
-	return cmp.Or(err, s.saveOwedNote())
+	return cmp.Or(err, s.saveUnsavedMarker())
 }
 
 // lastRecord returns the physical offset of the log's last record, or -1.
@@ -210,9 +210,9 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 	}
 	s.checkpoints.units = h.Units
 	m.Clean = derive.StopOf(s.fsys, h, recovery.GapsFingerprint(s.log), s.checkpoints.settled)
-	s.checkpoints.note.Lock()
-	defer s.checkpoints.note.Unlock()
-	return s.writeNote(m)
+	s.checkpoints.markerMu.Lock()
+	defer s.checkpoints.markerMu.Unlock()
+	return s.writeMarker(m)
 }
 
 // formatVersion returns the version that a reader of the store must know.
@@ -226,10 +226,10 @@ func (s *Store) formatVersion() int {
 	return 0
 }
 
-// writeNote saves the note. On a full disk it overwrites the file in place. If that fails too, the old note stays, because the
+// writeMarker saves the note. On a full disk it overwrites the file in place. If that fails too, the old note stays, because the
 // other files do not always show the dialect. If the old note claims too much of the log, m is owed: no record is appended until
 // it is saved. The caller holds checkpointer.note.
-func (s *Store) writeNote(m *config.Marker) error {
+func (s *Store) writeMarker(m *config.Marker) error {
 	s.checkpoints.latest, s.checkpoints.behind = m, true
 	m.KeepUnconsumed = s.retention.Rules().KeepUnconsumed
 	s.boundLogStart(m)
@@ -239,48 +239,48 @@ func (s *Store) writeNote(m *config.Marker) error {
 			err = second
 		}
 		if err != nil && len(s.log.Queue().Segments()) > 0 {
-			s.keepOldNote(m, err)
+			s.keepOldMarker(m, err)
 			return nil
 		}
 	}
 	if err == nil {
-		s.checkpoints.owed, s.checkpoints.behind = nil, false
+		s.checkpoints.unsaved, s.checkpoints.behind = nil, false
 		s.writer.Overdue.Store(nil)
 	}
 	return err
 }
 
-// rewriteNote saves the last note again, with the present rules.
-func (s *Store) rewriteNote() error {
+// rewriteMarker saves the last note again, with the present rules.
+func (s *Store) rewriteMarker() error {
 	c := s.checkpoints
-	c.note.Lock()
-	defer c.note.Unlock()
-	return s.writeNote(c.latest)
+	c.markerMu.Lock()
+	defer c.markerMu.Unlock()
+	return s.writeMarker(c.latest)
 }
 
-// keepOldNote goes on without saving m.
-func (s *Store) keepOldNote(m *config.Marker, cause error) {
+// keepOldMarker goes on without saving m.
+func (s *Store) keepOldMarker(m *config.Marker, cause error) {
 	c := s.checkpoints
-	if c.owed == nil {
+	if c.unsaved == nil {
 		s.opts.Logger.Warn("the disk is full; the store's note is not saved", "file", config.MarkerFile, "err", cause)
 	}
 	old, err := config.LoadMarker[mappedfile.File](s.fsys)
 	harmless := errors.Is(err, fs.ErrNotExist) || err == nil && (old.Clean == nil || old.Clean.Dispatched <= m.Clean.Dispatched)
-	if !harmless || c.owed != nil {
-		c.owed = m
-		s.writer.Overdue.Store(new(s.saveOwedNote))
+	if !harmless || c.unsaved != nil {
+		c.unsaved = m
+		s.writer.Overdue.Store(new(s.saveUnsavedMarker))
 	}
 }
 
-// saveOwedNote returns an error while the note in the file claims too much of the log.
-func (s *Store) saveOwedNote() error {
+// saveUnsavedMarker returns an error while the note in the file claims too much of the log.
+func (s *Store) saveUnsavedMarker() error {
 	c := s.checkpoints
-	c.note.Lock()
-	defer c.note.Unlock()
-	if c.owed == nil {
+	c.markerMu.Lock()
+	defer c.markerMu.Unlock()
+	if c.unsaved == nil {
 		return nil
 	}
-	if err := s.writeNote(c.owed); err != nil || c.owed == nil {
+	if err := s.writeMarker(c.unsaved); err != nil || c.unsaved == nil {
 		return err
 	}
 	return fmt.Errorf("%s is out of date, and must be saved first; make room: %w", config.MarkerFile, ErrDiskFull)

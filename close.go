@@ -152,7 +152,7 @@ func (s *Store) stopBackground() {
 	if s.stop != nil {
 		s.stop()
 	}
-	s.groups.Gate.Announce() // paused cursors end
+	s.groups.Throttle.Announce() // paused cursors end
 	s.background.Wait()
 	_ = s.retention.Do(context.Background(), func() error { return nil }) // a running Expire ends at its next step
 	s.dispatch.Close()

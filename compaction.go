@@ -109,7 +109,7 @@ func (s *Store) createCompactor() {
 	s.compactor = compactor.New(serviceStore{s.writer, s}, compactor.Options{
 		FS: s.fsys, Sizes: s.shape.compaction, Every: s.opts.Compaction.Every, Garbage: s.retention.Rules().Garbage(),
 		ReadOnly: s.opts.ReadOnly, Removals: s.removals,
-		Bounds: s.dispatch.Gate.Bounds, Sync: s.syncLog, RunJob: s.dispatch.RunJob, EditTopics: s.editTopics, SharedTables: s.role.sharesTables(),
+		Bounds: s.dispatch.Visibility.Bounds, Sync: s.syncLog, RunJob: s.dispatch.RunJob, EditTopics: s.editTopics, SharedTables: s.role.sharesTables(),
 		KeepDeletions: s.opts.Compaction.KeepDeletions, Member: s.role.membership(), Reserve: s.reserve, Logger: s.opts.Logger,
 		Others: compactor.Others{CheckNoJobs: s.jobs.CheckUnused, Transactions: s.openTransactions, WithTimers: s.timers.WithIndex, WaitWritten: s.waitWritten},
 	})

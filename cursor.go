@@ -133,7 +133,7 @@ func (c Cursor) Commit(r commitlog.Record) error {
 		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
 			r.Topic, r.QueueID, c.queue.Topic, c.queue.ID)
 	}
-	c.store.groups.Raise(c.lane(), r.QueueOffset+1)
+	c.store.groups.Raise(c.queueKey(), r.QueueOffset+1)
 	return c.store.checkOpenForWriting() // a concurrent Close may have saved the offsets already
 }
 
@@ -143,9 +143,9 @@ func (c Cursor) Lag(ctx context.Context) (int64, error) {
 	if _, err := c.store.queueInfo(ctx, c.queue); err != nil {
 		return 0, err
 	}
-	return c.store.groups.Lag(ctx, c.lane().Key, c.queue.ID)
+	return c.store.groups.Lag(ctx, c.queueKey().Key, c.queue.ID)
 }
 
-func (c Cursor) lane() pops.GroupLane {
-	return pops.Key{Topic: c.queue.Topic, Name: c.group}.Lane(pops.FromTopic, c.queue.ID)
+func (c Cursor) queueKey() pops.GroupQueueKey {
+	return pops.Key{Topic: c.queue.Topic, Name: c.group}.Queue(pops.FromTopic, c.queue.ID)
 }

@@ -137,6 +137,6 @@ func (p *cursorPoll) awaitResume(ctx context.Context) error {
 	if _, err := c.awaitTurn(ctx, true); err != nil {
 		return err
 	}
-	p.store.groups.Gate.Return(c.group, 1)
+	p.store.groups.Throttle.Return(c.group, 1)
 	return nil
 }

@@ -81,6 +81,6 @@ func (s *Store) Expire(ctx context.Context, o ExpireOptions) (Expired, error) {
 	return done, err
 }
 
-func owedOf(n service.Owed) Owed {
+func owedOf(n service.Counts) Owed {
 	return Owed{Delayed: n.Delayed, Transactions: n.Transactions, IDs: n.IDs, Jobs: n.Jobs}
 }

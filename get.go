@@ -157,7 +157,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	res := GetResult{Next: req.Offset}
 	first, end := s.stored(q)
 	if req.Offset < first {
-		if err := s.reader.MendMin(q); err != nil {
+		if err := s.reader.RepairMin(q); err != nil {
 			res.Min, res.Max = s.withGap(q, first, end)
 			return res, err
 		}
@@ -229,7 +229,7 @@ func (s *Store) misses(q QueueInfo, at int64) bool {
 // inLog returns the bounds of a queue without its archive, without removed messages, and without a batch that is only partly
 // dispatched. The queue may be nil.
 func (s *Store) inLog(q *consumequeue.Queue) (first, end int64) {
-	first, end = s.dispatch.Gate.Bounds(q)
+	first, end = s.dispatch.Visibility.Bounds(q)
 	return max(first, min(end, s.removals.Floor(q))), end
 }
 
@@ -290,8 +290,8 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 	for i := range units {
 		at := res.Next
 		if !c.wants(i) {
-			if s.reader.Mends() && !units[i].Valid() { // the filter has seen a damaged tags code
-				return false, s.mendFiltered(q, res)
+			if s.reader.CanRepair() && !units[i].Valid() { // the filter has seen a damaged tags code
+				return false, s.repairFiltered(q, res)
 			}
 			res.Next++
 			continue
@@ -324,8 +324,8 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 	return true, nil
 }
 
-// mendFiltered mends the invalid unit at res.Next, so that the next Get can filter it. It passes over a lost message.
-func (s *Store) mendFiltered(q *consumequeue.Queue, res *GetResult) error {
+// repairFiltered mends the invalid unit at res.Next, so that the next Get can filter it. It passes over a lost message.
+func (s *Store) repairFiltered(q *consumequeue.Queue, res *GetResult) error {
 	if len(res.Offsets) > 0 {
 		return nil // the next Get starts here
 	}

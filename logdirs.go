@@ -84,13 +84,13 @@ type logStartHolder struct {
 func (h logStartHolder) Outlive(d service.Deletion, drop func() error) error {
 	s, c := h.store, h.store.checkpoints
 	save := func() error {
-		c.note.Lock()
-		defer c.note.Unlock()
+		c.markerMu.Lock()
+		defer c.markerMu.Unlock()
 		if c.latest == nil || c.latest.Log == nil || c.startsBy >= d.Before && !c.behind {
 			return nil
 		}
 		c.startsBy = max(c.startsBy, d.Before)
-		return s.writeNote(c.latest)
+		return s.writeMarker(c.latest)
 	}
 	_ = save() // the second call tries again
 	err := drop()

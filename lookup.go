@@ -107,7 +107,7 @@ func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 // showsRecord reports whether neither a record nor the batch that it begins waits for more bytes or for its sync.
 func (s *Store) showsRecord(r *commitlog.Record) bool {
 	end := r.PhysicalOffset + 1
-	if span, ok := batchlog.Begin(r); ok && r.PhysicalOffset >= s.dispatch.Gate.Horizon() {
+	if span, ok := batchlog.Begin(r); ok && r.PhysicalOffset >= s.dispatch.Visibility.Horizon() {
 		if err := span.Follow(s.log); span.State == batchlog.Unfinished && !errors.Is(err, ErrCorrupt) {
 			return false
 		}

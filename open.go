@@ -73,7 +73,7 @@ func (s *opener) openDir(ctx context.Context) (*storedir.Dir, error) {
 // openInAttempts opens the store, and tries again after the failures that have a way out. The caller holds the lock throughout,
 // so no waiting writer gets between two attempts.
 func openInAttempts(ctx context.Context, next func(*attempt) *opener) (*Store, error) {
-	try := attempt{obeysNote: inside.ObeysNote(ctx)}
+	try := attempt{obeysMarker: inside.ObeysMarker(ctx)}
 	first := next(&try)
 	s, err := first.openStore(ctx)
 	if try.collected {
@@ -96,7 +96,7 @@ type attempt struct {
 	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
 	useReserve      bool // give up the reserve before recovery
 	collected       bool // see collectOldFailures
-	obeysNote       bool // see inside.ObeyNote
+	obeysMarker     bool // see inside.ObeyMarker
 }
 
 func newOpener(dir string, opts Options, newRole func(*Store) role, try *attempt) *opener {
@@ -160,7 +160,7 @@ type opener struct {
 	warnings     []recovery.Warning // from loading config/
 	lastStop     *config.CleanStop  // from the note, or nil
 	noCheckpoint bool               // the file is missing, damaged or blank
-	idle         config.IdleQueues  // as loaded
+	ends         config.IdleQueues  // as loaded
 	mayHaveLost  bool               // see trackLosses
 	lostLog      int64              // where the log ended, if all of it is gone
 	*attempt
@@ -295,7 +295,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	if s.replayPostponed() {
 		s.writer.Recount()
 		if s.queues.Lookup(names.BatchTopic, batchlog.HeadQueue) != nil {
-			s.dispatch.Gate.HideUpTo(report.LogEnd)
+			s.dispatch.Visibility.HideUpTo(report.LogEnd)
 		}
 	} else {
 		s.delays.LowerProgress()
@@ -343,7 +343,7 @@ func (s *opener) saveLoweredProgress() error {
 	if !s.progress.Unsaved() {
 		return nil
 	}
-	return s.saveOrOweProgress()
+	return s.saveOrPostponeProgress()
 }
 
 // resumedMark returns the mark of the last index file for the store's note. After a trusted clean stop it reuses the

@@ -36,7 +36,7 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 		return nil, err
 	}
 	s.queues, err = consumequeue.OpenTable(s.fsys, recovery.QueueDir, &consumequeue.Options{
-		MaxHole: derive.MaxHole, SegmentSize: s.shape.queueSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
+		MaxHole: derive.MaxFillerRun, SegmentSize: s.shape.queueSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
 	})
 	if err == nil {
 		err = s.queues.Load()
@@ -57,8 +57,8 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 			return nil, err
 		}
 	}
-	s.deriver = &derive.Deriver{Dialect: s.dialect, Next: s.idle.ByTopic(), ReadTo: derive.ReadOffsets(s.progress.OffsetsFile())}
-	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.hint, SizeUnsure: s.shape.unsure, Progress: s.progress}
+	s.deriver = &derive.Deriver{Dialect: s.dialect, Next: s.ends.ByTopic(), ReadTo: derive.ReadOffsets(s.progress.OffsetsFile())}
+	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.positions, SizeUnsure: s.shape.unsure, Progress: s.progress}
 	if err := s.learnLevels(p); err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (s *opener) loadConfig() error {
 	if s.tiered, err = tiered.Load(s.fsys, s.opts.TieredDir); err != nil {
 		return err
 	}
-	return s.loadIdle()
+	return s.loadEnds()
 }
 
 // attachTiered adds the queues of tiered storage, before removals are applied to them.

@@ -15,9 +15,9 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// loadIdle reads the next offsets of the queues whose files do not show them.
-func (s *opener) loadIdle() error {
-	idle, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
+// loadEnds reads the next offsets of the queues whose files do not show them.
+func (s *opener) loadEnds() error {
+	ends, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
 	if err != nil {
 		return err
 	}
@@ -26,14 +26,14 @@ func (s *opener) loadIdle() error {
 			Kind: recovery.KindIdleQueues, File: config.IdleQueuesFile, Text: damaged.Error() + "; queues without files restart at 0",
 		})
 	}
-	s.idle = idle
+	s.ends = ends
 	return nil
 }
 
 // raiseEnds makes the queues continue after all offsets that were given out, in memory. It reports whether one has moved.
 // Archives and the offsets of batches count once the services exist.
 func (s *opener) raiseEnds() bool {
-	known := ends.New(s.idle)
+	known := ends.New(s.ends)
 	known.AddLogStart(max(s.report.LogStart, s.lostLog))
 	for topic, queues := range s.deriver.Next { // recovery has added the lost messages
 		for id, next := range queues {
@@ -54,7 +54,7 @@ func (s *opener) raiseEnds() bool {
 	moved := known.Raise(s.queues, s.mayHaveLost)
 	for _, q := range moved {
 		s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
-		if _, end := q.Bounds(); s.shape.hint == nil && !s.report.Unclean && known.Given(q.Topic(), q.ID()) <= end {
+		if _, end := q.Bounds(); s.shape.positions == nil && !s.report.Unclean && known.Given(q.Topic(), q.ID()) <= end {
 			s.inherited[q] = true
 		}
 	}
@@ -65,7 +65,7 @@ func (s *opener) raiseEnds() bool {
 func (s *opener) trackLosses() {
 	_, end := s.log.Bounds()
 	s.mayHaveLost = s.opts.Recovery.StartAnew || end > 0 && (s.report.Unclean || len(s.report.Warnings) > 0)
-	if h := s.shape.hint; h != nil && end == 0 { // the store only looks new
+	if h := s.shape.positions; h != nil && end == 0 { // the store only looks new
 		s.lostLog = max(h.LogEnd, h.Dispatched)
 	}
 }
@@ -80,14 +80,14 @@ func (s *opener) restartDeleted() {
 		}
 	}
 	var rules *derive.Deletions
-	if s.shape.hint == nil { // the records may lie before the walk
+	if s.shape.positions == nil { // the records may lie before the walk
 		rules, _ = derive.LoadDeletions(s.fsys) // recovery has reported damage
 	}
 	if rules == nil && len(reported) == 0 {
 		return
 	}
 	for _, p := range s.progress.List() {
-		if _, end := bounds(s.queues.Lookup(p.Topic, p.QueueID)); p.Offset <= 0 || end > 0 || s.idle[config.IdleKey(p.Topic, p.QueueID)] > 0 {
+		if _, end := bounds(s.queues.Lookup(p.Topic, p.QueueID)); p.Offset <= 0 || end > 0 || s.ends[config.IdleKey(p.Topic, p.QueueID)] > 0 {
 			continue
 		}
 		if reported[path.Join(recovery.QueueDir, p.Topic)] || rules.Has(&commitlog.Record{Topic: []byte(p.Topic), QueueID: p.QueueID}) {
@@ -101,7 +101,7 @@ func (s *opener) restartDeleted() {
 // back from its group, so only the saved ends count there. Like resumeEnds, it runs before and after the services are created.
 func (s *opener) adoptEnds() (err error) {
 	if errors.Is(s.role.checkDir(s.fsys), ErrMember) {
-		ends.New(s.idle).Raise(s.queues, false)
+		ends.New(s.ends).Raise(s.queues, false)
 	} else {
 		s.raiseEnds()
 	}
@@ -123,13 +123,13 @@ func (s *opener) resumeEnds() error {
 	if moved := s.raiseEnds(); !moved && !first {
 		return nil
 	}
-	for key, next := range s.idle {
+	for key, next := range s.ends {
 		topic, id, ok := config.SplitIdleKey(key)
 		q := s.queues.Lookup(topic, id)
 		if !ok || q == nil || !first {
 			continue
 		}
-		s.retention.Idle[key] = next
+		s.retention.Ends[key] = next
 		if len(q.Segments()) == 0 {
 			assigned := ends.Assigned(q)
 			if err := q.Resume(next); err != nil {
@@ -138,23 +138,23 @@ func (s *opener) resumeEnds() error {
 			ends.Set(q, assigned)
 		}
 	}
-	s.noteLostEnds()
+	s.recordLostEnds()
 	if s.endsPostponed = s.replayPostponed(); !s.endsPostponed {
 		return s.writeEnds()
 	}
 	s.showGaps() // a queue that looks short may only wait for its units, so Close writes the other ends
-	if err := s.saveIdleQueues(); !errors.Is(err, syscall.ENOSPC) {
+	if err := s.saveEnds(); !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
 	return nil // a full disk must still open; the next sweep of retention tries again
 }
 
-// noteLostEnds notes where the queues continue whose last messages recovery has reported as lost.
-func (s *opener) noteLostEnds() {
+// recordLostEnds notes where the queues continue whose last messages recovery has reported as lost.
+func (s *opener) recordLostEnds() {
 	for _, l := range s.report.Lost {
 		q, key := s.queues.Lookup(l.Topic, l.QueueID), config.IdleKey(l.Topic, l.QueueID)
-		if _, end := bounds(q); end <= l.To && l.To < ends.Assigned(q) && l.To >= s.retention.Idle[key] {
-			s.retention.SetIdle(key, l.To+1)
+		if _, end := bounds(q); end <= l.To && l.To < ends.Assigned(q) && l.To >= s.retention.Ends[key] {
+			s.retention.SetEnd(key, l.To+1)
 		}
 	}
 }
@@ -182,11 +182,11 @@ func (s *Store) saveGaps() error {
 		if _, written := s.log.Bounds(); written < s.log.SegmentSize() {
 			s.writer.LeaveFirst.Store(true)
 		}
-		if key := config.IdleKey(q.Topic(), q.ID()); next > s.retention.Idle[key] {
-			s.retention.SetIdle(key, next)
+		if key := config.IdleKey(q.Topic(), q.ID()); next > s.retention.Ends[key] {
+			s.retention.SetEnd(key, next)
 		}
 	}
-	return s.saveIdleQueues()
+	return s.saveEnds()
 }
 
 // showGaps lets readers see where each queue continues. Nobody may put meanwhile.
@@ -220,16 +220,16 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		if tail.From < max(end, tail.End) || empties {
 			tails[q] = tail
 		}
-		unnoted := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Idle[config.IdleKey(q.Topic(), q.ID())] < tail.End
+		unnoted := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Ends[config.IdleKey(q.Topic(), q.ID())] < tail.End
 		if tail.End < end || empties && end > 0 || unnoted { // a copy or a later opening may drop the fillers
 			cuts = true
-			s.retention.SetIdle(config.IdleKey(q.Topic(), q.ID()), q.NextOffset())
+			s.retention.SetEnd(config.IdleKey(q.Topic(), q.ID()), q.NextOffset())
 			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
 		}
 	}
 	var err error
 	if cuts {
-		err = s.saveIdleQueues()
+		err = s.saveEnds()
 	}
 	for q := range s.queues.All() {
 		if tail, ok := tails[q]; ok && err == nil {
@@ -242,7 +242,7 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 	return s.queues.Sync(0)
 }
 
-// saveIdleQueues saves where the queues continue whose files do not show that.
-func (s *Store) saveIdleQueues() error {
-	return s.saveState(s.retention.SaveIdle)
+// saveEnds saves where the queues continue whose files do not show that.
+func (s *Store) saveEnds() error {
+	return s.saveState(s.retention.SaveEnds)
 }

@@ -127,10 +127,10 @@ func (s *Store) saveOffsets() error {
 	return s.saveState(func() error { return s.progress.Save(s.fsys, s.log) })
 }
 
-// saveOrOweProgress is saveOffsets that leaves the save to the next put if even the reserve has no room.
-func (s *Store) saveOrOweProgress() error {
+// saveOrPostponeProgress is saveOffsets that leaves the save to the next put if even the reserve has no room.
+func (s *Store) saveOrPostponeProgress() error {
 	if err := s.saveOffsets(); !errors.Is(err, ErrDiskFull) {
 		return err
 	}
-	return s.progress.SaveOrOwe(s.fsys, s.log)
+	return s.progress.SaveOrPostpone(s.fsys, s.log)
 }

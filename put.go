@@ -153,7 +153,7 @@ func (s *Store) putDeletion(ctx context.Context, m *message.Message, wait bool, 
 	if err := c.Add(s.encoder.WithoutTransaction(m), s.queues.Lookup(m.Topic, m.QueueID)); err != nil {
 		return err
 	}
-	c.Wait, c.Reserve = wait, reserve.Owed
+	c.Wait, c.Reserve = wait, reserve.Completing
 	err := s.writer.Apply(ctx, c)
 	*res = PutResult(c.Result(0))
 	return err

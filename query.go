@@ -72,10 +72,10 @@ func (s *Store) query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 		if req.End == 0 {
 			req.End = math.MaxInt64
 		}
-		given, seen, horizon := 0, make(map[int64]bool), s.dispatch.Gate.Horizon()
+		given, seen, horizon := 0, make(map[int64]bool), s.dispatch.Visibility.Horizon()
 		spans, places := s.compactedSpans(req.Topic), map[[2]int64]bool{}
 		for at, err := range s.indexHits(&req) {
-			if err == nil && (seen[at] || s.dispatch.Gate.Hides(horizon, at)) {
+			if err == nil && (seen[at] || s.dispatch.Visibility.Hides(horizon, at)) {
 				continue
 			}
 			seen[at] = true

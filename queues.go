@@ -43,9 +43,9 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 		if err := s.waitReadable(ctx); err != nil && (!yield(QueueInfo{}, err) || !errors.Is(err, ErrDiskFull)) {
 			return
 		}
-		horizon := s.dispatch.Gate.Horizon()
+		horizon := s.dispatch.Visibility.Horizon()
 		for q := range s.queues.All() {
-			first, end := s.dispatch.Gate.BoundsAt(q, horizon)
+			first, end := s.dispatch.Visibility.BoundsAt(q, horizon)
 			if first, end = s.widen(q, max(first, min(end, s.removals.Floor(q))), end); first == end && s.removals.IsDeleted(q) {
 				continue
 			}

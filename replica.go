@@ -112,13 +112,13 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 		}
 		err := s.saveOffsets()
 		if err == nil {
-			if key := config.IdleKey(topic, queueID); r.Idle[key] > 0 {
-				r.SetIdle(key, 0)
+			if key := config.IdleKey(topic, queueID); r.Ends[key] > 0 {
+				r.SetEnd(key, 0)
 			}
-			err = s.saveIdleQueues()
+			err = s.saveEnds()
 		}
 		if err == nil {
-			err = cmp.Or(s.noteDropped(q), s.compactor.Drop(q))
+			err = cmp.Or(s.recordDropped(q), s.compactor.Drop(q))
 		}
 		if err != nil {
 			return err
@@ -144,7 +144,7 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 	return s.dispatch.RunJob(ctx, func() error {
 		log := s.deriver.Shape()
 		for topic, queues := range next {
-			filler, _ := derive.Gap{Topic: topic}.Filler(log)
+			filler, _ := derive.FillerRun{Topic: topic}.Filler(log)
 			for id, at := range queues {
 				q := s.queues.Lookup(topic, id)
 				if q == nil {
@@ -230,8 +230,8 @@ func (s *Store) LastRecord(ctx context.Context) (offset int64, err error) {
 	return offset, err
 }
 
-// noteDropped keeps a later recovery or rebuild from queueing the records of a dropped queue again.
-func (s *Store) noteDropped(q *consumequeue.Queue) error {
+// recordDropped keeps a later recovery or rebuild from queueing the records of a dropped queue again.
+func (s *Store) recordDropped(q *consumequeue.Queue) error {
 	for first, end := q.Bounds(); end > first; end-- {
 		u, err := q.Peek(end - 1)
 		if err == nil && u.IsFiller() || errors.Is(err, ErrCorrupt) {

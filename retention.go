@@ -118,7 +118,7 @@ func (s *Store) SetRetention(ctx context.Context, r Retention) error {
 			if err := s.jobs.SubscribeAll(ctx); err != nil {
 				return err
 			}
-			if err := s.rewriteNote(); err != nil {
+			if err := s.rewriteMarker(); err != nil {
 				return err
 			}
 		}

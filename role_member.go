@@ -119,7 +119,7 @@ func (r *memberRole) resume(*opener) error { return nil }
 func (r *memberRole) start(ctx context.Context) {
 	s := r.store
 	if group, ok := r.replicator.(peerrepair.BrokerGroup); ok {
-		s.reader.MendFrom(reader.Mending{BrokerGroup: group, RunJob: s.dispatch.RunJob, Deleting: s.retention.Held, Logger: s.opts.Logger})
+		s.reader.RepairFrom(reader.Repairs{BrokerGroup: group, RunJob: s.dispatch.RunJob, Deleting: s.retention.Held, Logger: s.opts.Logger})
 	}
 	s.background.Go(func() { s.progress.SaveChanges(ctx, s.saveProgress, s.opts.Logger) })
 	s.background.Go(func() {

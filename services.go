@@ -34,7 +34,7 @@ func (s *opener) createServices() error {
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.opts.ReadOnly, Widen: s.widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
 		Reserve: s.reserve, Refusal: s.checkWritable, Hold: func() bool { return s.opts.HoldDelayed || s.writer.IsCopy() && s.writer.Uncounted() },
 	})
-	s.dispatch.Gate.OnTrailer, s.dispatch.Gate.OnPass = s.batches.CatchUp, s.removals.CatchUp
+	s.dispatch.Visibility.OnTrailer, s.dispatch.Visibility.OnPass = s.batches.CatchUp, s.removals.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{
 		FS: s.fsys, Batches: s.batches, Hold: s.opts.HoldDelayed, Refusal: s.checkWritable, Copies: s.writer.IsCopy,
@@ -72,12 +72,12 @@ func (s *opener) createServices() error {
 	if err != nil {
 		return err
 	}
-	notices, err := s.compactor.Open(s.report.Unclean, s.shape.hint == nil)
+	notices, err := s.compactor.Open(s.report.Unclean, s.shape.positions == nil)
 	for _, n := range notices {
 		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindCompaction, File: n.File, Text: n.Text})
 	}
 	if err == nil && !s.opts.ReadOnly && s.report.Unclean && s.replayPostponed() {
-		err = s.compactor.MendUndispatched(s.dispatch.Live.Offset(), s.report.LogEnd)
+		err = s.compactor.RepairUndispatched(s.dispatch.Live.Offset(), s.report.LogEnd)
 	}
 	return err
 }
@@ -95,8 +95,8 @@ func (s serviceStore) Progress() *progress.Tables { return s.store.progress }
 func (s serviceStore) SaveProgress() error        { return s.store.saveProgress() }
 func (s serviceStore) Now() int64                 { return s.store.now() }
 
-func (s serviceStore) SaveOrOweProgress() error {
-	return s.store.saveOrOweProgress()
+func (s serviceStore) SaveOrPostponeProgress() error {
+	return s.store.saveOrPostponeProgress()
 }
 
 func (s serviceStore) Removed(r *commitlog.Record) bool { return s.store.removals.Hides(r) }

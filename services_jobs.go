@@ -22,7 +22,7 @@ func (s *Store) createJobs() {
 	s.groups = groups.New(groupsStore{serviceStore{s.writer, s}, jobsTables{s}}, s.topicTable, s.opts.Logger)
 	s.jobs = jobs.New(jobsStore{serviceStore{s.writer, s}}, s.batches, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: jobsTables{s},
-		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Gate: s.groups.Gate, RealClock: s.opts.Now == nil, IsCopy: s.writer.IsCopy,
+		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Throttle: s.groups.Throttle, RealClock: s.opts.Now == nil, IsCopy: s.writer.IsCopy,
 		Advancing: s.advancing,
 	})
 	s.dispatch.Tails.OnGrowth, s.progress.OnChange, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackOffset, s.jobs.TrackRemoval

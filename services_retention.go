@@ -71,7 +71,7 @@ func (r retainedStore) TrimAged(ctx context.Context) error {
 		return err
 	}
 	unread := sync.OnceValue(s.removals.Unconsumed)
-	owed, err := s.jobs.FirstOwed(ctx)
+	owed, err := s.jobs.FirstPending(ctx)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ type shape struct {
 	compaction                compactlog.Sizes // as chosen, or zeros; existing files outrank them
 	delayLevels               string           // messageDelayLevel, or "" if unknown
 	recordCRC                 bool             // records end with a CRC property
-	hint                      *recovery.Hint   // from the note, or nil
+	positions                 *recovery.Hint   // from the note, or nil
 	unsure                    bool             // the segment size rests on a single file
 }
 
@@ -52,17 +52,17 @@ func (s *opener) identify() error {
 	if err != nil {
 		return err
 	}
-	note, err := derive.LoadNote(s.fsys)
+	marker, err := derive.LoadMarker(s.fsys)
 	if errors.Is(err, fs.ErrNotExist) {
-		note = &config.Marker{}
+		marker = &config.Marker{}
 	} else if err != nil {
 		return err
 	}
-	if note.FormatVersion > compactor.FormatVersion {
+	if marker.FormatVersion > compactor.FormatVersion {
 		return fmt.Errorf("%s: the store has format version %d, but this release knows only those up to %d; use a newer release",
-			config.MarkerFile, note.FormatVersion, compactor.FormatVersion)
+			config.MarkerFile, marker.FormatVersion, compactor.FormatVersion)
 	}
-	if err := s.chooseDialect(id, note); err != nil {
+	if err := s.chooseDialect(id, marker); err != nil {
 		return err
 	}
 	if id.Empty { // a store without messages may change its sizes
@@ -70,32 +70,32 @@ func (s *opener) identify() error {
 			return err
 		}
 		o := &s.opts
-		note.SegmentSize, note.QueueSegmentSize = cmp.Or(o.SegmentSize, note.SegmentSize), cmp.Or((o.QueueSegmentSize+19)/20*20, note.QueueSegmentSize)
-		note.StateSegmentSize, note.RedoSegmentSize = cmp.Or(o.StateSegmentSize, note.StateSegmentSize), cmp.Or(o.RedoSegmentSize, note.RedoSegmentSize)
-		note.IndexSlots, note.IndexEntries = cmp.Or(o.IndexSlots, note.IndexSlots), cmp.Or(o.IndexEntries, note.IndexEntries)
+		marker.SegmentSize, marker.QueueSegmentSize = cmp.Or(o.SegmentSize, marker.SegmentSize), cmp.Or((o.QueueSegmentSize+19)/20*20, marker.QueueSegmentSize)
+		marker.StateSegmentSize, marker.RedoSegmentSize = cmp.Or(o.StateSegmentSize, marker.StateSegmentSize), cmp.Or(o.RedoSegmentSize, marker.RedoSegmentSize)
+		marker.IndexSlots, marker.IndexEntries = cmp.Or(o.IndexSlots, marker.IndexSlots), cmp.Or(o.IndexEntries, marker.IndexEntries)
 	}
-	if err := s.chooseSizes(id, note); err != nil {
+	if err := s.chooseSizes(id, marker); err != nil {
 		return err
 	}
-	if err := s.chooseIndex(id, note); err != nil {
+	if err := s.chooseIndex(id, marker); err != nil {
 		return err
 	}
-	s.shape.delayLevels, s.shape.recordCRC = note.DelayLevels, note.RecordCRC
-	s.shape.compaction = compactlog.Sizes{Log: note.CompactionLogSize, Units: note.CompactionQueueSize}
+	s.shape.delayLevels, s.shape.recordCRC = marker.DelayLevels, marker.RecordCRC
+	s.shape.compaction = compactlog.Sizes{Log: marker.CompactionLogSize, Units: marker.CompactionQueueSize}
 	if err := s.checkFit(); err != nil {
 		return err
 	}
-	s.opts.Retention.KeepUnconsumed = s.opts.Retention.KeepUnconsumed || s.obeysNote && note.KeepUnconsumed
-	s.lastStop, s.shape.hint = note.Clean, derive.HintOf(s.fsys, note.Clean)
-	if s.shape.hint != nil && s.ignoreIndexMark {
-		s.shape.hint.Index = nil
+	s.opts.Retention.KeepUnconsumed = s.opts.Retention.KeepUnconsumed || s.obeysMarker && marker.KeepUnconsumed
+	s.lastStop, s.shape.positions = marker.Clean, derive.PositionsOf(s.fsys, marker.Clean)
+	if s.shape.positions != nil && s.ignoreIndexMark {
+		s.shape.positions.Index = nil
 	}
 	return nil
 }
 
-func (s *opener) chooseDialect(id *derive.Identity, note *config.Marker) error {
-	name := cmp.Or(s.opts.Dialect, note.Dialect, "4.9")
-	if err := derive.CheckLine(id, note, s.opts.Dialect); err != nil {
+func (s *opener) chooseDialect(id *derive.Identity, marker *config.Marker) error {
+	name := cmp.Or(s.opts.Dialect, marker.Dialect, "4.9")
+	if err := derive.CheckLine(id, marker, s.opts.Dialect); err != nil {
 		return err
 	}
 	if !id.Empty && s.opts.Dialect == "" {
@@ -109,13 +109,13 @@ func (s *opener) chooseDialect(id *derive.Identity, note *config.Marker) error {
 		return err
 	}
 	s.dialect = d
-	return s.chooseEngine(id, note)
+	return s.chooseEngine(id, marker)
 }
 
 // chooseEngine selects the transaction engine. An existing store keeps its engine.
-func (s *opener) chooseEngine(id *derive.Identity, note *config.Marker) error {
+func (s *opener) chooseEngine(id *derive.Identity, marker *config.Marker) error {
 	shown := HalfTopic
-	stateTable, known := derive.ShownEngine(id, note)
+	stateTable, known := derive.ShownEngine(id, marker)
 	if s.dialect.HasStateTable || stateTable {
 		shown = StateTable
 	}
@@ -134,13 +134,13 @@ type fileKind struct {
 }
 
 // chooseSizes determines the size of each kind of segment.
-func (s *opener) chooseSizes(id *derive.Identity, note *config.Marker) (err error) {
+func (s *opener) chooseSizes(id *derive.Identity, marker *config.Marker) (err error) {
 	o := &s.opts
 	logSize, logCut := id.CommitLog, false
-	if logSize.Alone && note.SegmentSize == 0 && logSize.Bytes != defaultSegment {
+	if logSize.Alone && marker.SegmentSize == 0 && logSize.Bytes != defaultSegment {
 		logSize, logCut = s.examineOnlySegment(logSize)
 	}
-	s.shape.unsure = logSize.Alone && note.SegmentSize == 0 && o.SegmentSize == 0
+	s.shape.unsure = logSize.Alone && marker.SegmentSize == 0 && o.SegmentSize == 0
 	choose := func(k fileKind, asked int64, shown derive.Size, noted int64, cut bool) (size int64) {
 		if err == nil {
 			size, err = s.chooseSize(k, asked, shown, noted, cut)
@@ -154,13 +154,13 @@ func (s *opener) chooseSizes(id *derive.Identity, note *config.Marker) (err erro
 		}
 		return choose(k, asked, shown, noted, cut)
 	}
-	s.shape.segment = choose(fileKind{"SegmentSize", defaultSegment, commitlog.MinSegmentSize, 1}, o.SegmentSize, logSize, note.SegmentSize, logCut)
+	s.shape.segment = choose(fileKind{"SegmentSize", defaultSegment, commitlog.MinSegmentSize, 1}, o.SegmentSize, logSize, marker.SegmentSize, logCut)
 	s.shape.queueSegment = derived(fileKind{"QueueSegmentSize", defaultQueueSegment, consumequeue.UnitSize, consumequeue.UnitSize},
-		(o.QueueSegmentSize+19)/20*20, id.Queue, note.QueueSegmentSize)
+		(o.QueueSegmentSize+19)/20*20, id.Queue, marker.QueueSegmentSize)
 	s.shape.stateSegment = derived(fileKind{"StateSegmentSize", txstate.DefaultSegmentSize, txstate.RecordSize, txstate.RecordSize},
-		o.StateSegmentSize, id.StateTable, note.StateSegmentSize)
+		o.StateSegmentSize, id.StateTable, marker.StateSegmentSize)
 	s.shape.redoSegment = derived(fileKind{"RedoSegmentSize", redolog.DefaultSegmentSize, redolog.UnitSize, redolog.UnitSize},
-		o.RedoSegmentSize, id.Redo, note.RedoSegmentSize)
+		o.RedoSegmentSize, id.Redo, marker.RedoSegmentSize)
 	return err
 }
 
@@ -230,10 +230,10 @@ func contradiction(file string, option remedy.Option, has, asked int64) error {
 		"%v %d asked for, but the store was made with %d and keeps that size; leave the option out, or set it to %[3]d", option, asked, has)}
 }
 
-func (s *opener) chooseIndex(id *derive.Identity, note *config.Marker) error {
+func (s *opener) chooseIndex(id *derive.Identity, marker *config.Marker) error {
 	asked := index.Shape{Slots: s.opts.IndexSlots, Entries: s.opts.IndexEntries}
 	shown := index.Shape{Slots: id.IndexSlots, Entries: id.IndexEntries}
-	noted := index.Shape{Slots: note.IndexSlots, Entries: note.IndexEntries}
+	noted := index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
 	if err := s.checkIndex(asked, shown, noted, id.IndexFile); err != nil {
 		return err
 	}
@@ -340,9 +340,9 @@ func (s *opener) learnLevels(p *recovery.Parts) error {
 	if err != nil {
 		return err
 	}
-	from := derive.LevelSources{Asked: s.opts.Recovery.DelayLevels, Noted: s.shape.delayLevels, Default: s.opts.DelayLevels, Shown: shown}
-	if s.shape.hint != nil {
-		from.NotedFrom = s.shape.hint.Dispatched
+	from := derive.LevelSources{Asked: s.opts.Recovery.DelayLevels, Saved: s.shape.delayLevels, Default: s.opts.DelayLevels, Shown: shown}
+	if s.shape.positions != nil {
+		from.SavedFrom = s.shape.positions.Dispatched
 	}
 	return s.deriver.LearnLevels(from)
 }

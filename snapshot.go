@@ -61,9 +61,9 @@ func (s *Store) snapshotSource() *snapshot.OpenStore {
 		from.Options.WithoutTiered = func(err error) { s.opts.Logger.Warn("the snapshot lacks tiered storage, like the store", "err", err) }
 	}
 	if inuse.Pins(s.fsys) {
-		from.Gate = &s.cuts.copies
+		from.OpenFiles = &s.cuts.copies
 	}
-	if s.opts.FS != nil || from.Gate != nil {
+	if s.opts.FS != nil || from.OpenFiles != nil {
 		from.Options.WithoutRounds = s.compactor.Hold
 	}
 	if s.logDir != nil {
@@ -82,7 +82,7 @@ func (s *Store) createBackup() {
 }
 
 func (s *Store) recordBackup() error {
-	return s.reserve.Do(reserve.Owed, func() error { return offsite.Record(s.fsys, s.backup.URL()) })
+	return s.reserve.Do(reserve.Completing, func() error { return offsite.Record(s.fsys, s.backup.URL()) })
 }
 
 // uploadedStore is a store as its uploader sees it.
@@ -93,17 +93,17 @@ func (u uploadedStore) Leads() bool { return u.store.role.leads() }
 
 func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, config.Marker, error) {
 	s := u.store
-	s.checkpoints.note.Lock()
-	note := *s.checkpoints.latest
-	s.checkpoints.note.Unlock()
+	s.checkpoints.markerMu.Lock()
+	marker := *s.checkpoints.latest
+	s.checkpoints.markerMu.Unlock()
 	s.cuts.RLock()
-	note.FormatVersion = s.formatVersion()
+	marker.FormatVersion = s.formatVersion()
 	s.cuts.RUnlock()
 	if !s.closed.Load() && s.progress.Unsaved() {
 		_ = s.saveProgress() // older offsets will do, and a failing disk needs its backup most
 	}
 	from := s.snapshotSource()
-	return &snapshot.View{Source: from, Options: from.Options, Expired: u.expired}, note, cmp.Or(ctx.Err(), s.recordBackup())
+	return &snapshot.View{Source: from, Options: from.Options, Expired: u.expired}, marker, cmp.Or(ctx.Err(), s.recordBackup())
 }
 
 func (u uploadedStore) End(ctx context.Context, _ int64) (end int64, err error) {

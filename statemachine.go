@@ -139,7 +139,7 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	for _, d := range state.Delays {
 		m.SetDelay(d)
 	}
-	short := s.reader.MendBounds(state.Next, s.retention.EndsIdle)
+	short := s.reader.RepairBounds(state.Next, s.retention.HasSavedEnd)
 	if err := s.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}
@@ -178,12 +178,12 @@ func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int6
 					return err
 				}
 				key := config.IdleKey(topic, id)
-				if _, end := q.Bounds(); r.Idle[key] != at && (at > end || len(q.Segments()) == 0) {
-					r.SetIdle(key, at)
+				if _, end := q.Bounds(); r.Ends[key] != at && (at > end || len(q.Segments()) == 0) {
+					r.SetEnd(key, at)
 				}
 			}
 		}
-		return s.saveIdleQueues()
+		return s.saveEnds()
 	})
 }
 

@@ -63,7 +63,7 @@ type queueEnds map[names.Queue]int64
 type cutHistory struct {
 	sync.RWMutex
 	list   []queueEnds
-	copies inuse.Gate // of snapshots and backups, where their open files cannot be cut
+	copies inuse.OpenFiles // of snapshots and backups, where their open files cannot be cut
 }
 
 func (h *cutHistory) all() []queueEnds {
@@ -238,15 +238,15 @@ func (c *truncation) findQueueEnds() error {
 	return nil
 }
 
-// noteEnds saves where the shortened queues continue, if their units will not show that. Until the log is cut, it lowers no note.
-func (c *truncation) noteEnds(isCut bool) error {
-	idle := c.retention.Idle
+// saveShortenedEnds saves where the shortened queues continue, if their units will not show that. Until the log is cut, it lowers no note.
+func (c *truncation) saveShortenedEnds(isCut bool) error {
+	ends := c.retention.Ends
 	for q, next := range c.firstCut {
-		if key := config.IdleKey(q.Topic, q.ID); next > max(c.ends[q], idle[key]) || isCut && next < idle[key] {
-			c.retention.SetIdle(key, next)
+		if key := config.IdleKey(q.Topic, q.ID); next > max(c.ends[q], ends[key]) || isCut && next < ends[key] {
+			c.retention.SetEnd(key, next)
 		}
 	}
-	return c.saveIdleQueues()
+	return c.saveEnds()
 }
 
 // firstUnitFrom returns the queue offset of the first message at or after a physical offset, if the queue has one.
@@ -265,7 +265,7 @@ func (c *truncation) cutFiles(ctx context.Context) error {
 	if err := c.withdrawCheckpoint(); err != nil { // first, so that an opening finds the work again that the next steps take back
 		return err
 	}
-	if err := c.noteEnds(false); err != nil {
+	if err := c.saveShortenedEnds(false); err != nil {
 		return err
 	}
 	if err := c.takeBack(); err != nil {
@@ -288,7 +288,7 @@ func (c *truncation) cutFiles(ctx context.Context) error {
 	if err := c.log.TruncateLive(c.offset, c.lastTime); err != nil {
 		return err
 	}
-	if err := c.noteEnds(true); err != nil {
+	if err := c.saveShortenedEnds(true); err != nil {
 		return err
 	}
 	start, _ := c.log.Bounds()
@@ -322,7 +322,7 @@ func (c *truncation) withdrawCheckpoint() error {
 	if err := c.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: min(c.offset, c.dispatch.Live.Offset())}); err != nil {
 		return err
 	}
-	return c.saveOwedNote()
+	return c.saveUnsavedMarker()
 }
 
 // resetSequences makes the next put take its queue offset or transaction number from the shortened files.

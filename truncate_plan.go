@@ -66,7 +66,7 @@ func (c *truncation) nextOf(q names.Queue) int64 {
 	if next, ok := c.firstCut[q]; ok {
 		return next
 	}
-	return c.retention.Idle[config.IdleKey(q.Topic, q.ID)]
+	return c.retention.Ends[config.IdleKey(q.Topic, q.ID)]
 }
 
 // truncatedQueues implements [cut.Queues] for an open store.

@@ -68,7 +68,7 @@ func (s *Store) hasAllPuts(q *consumequeue.Queue) bool {
 		return true
 	}
 	next := q.NextOffset()
-	_, end := s.dispatch.Gate.Bounds(q)
+	_, end := s.dispatch.Visibility.Bounds(q)
 	return next <= ends.Of(q, end)
 }
 

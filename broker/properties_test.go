@@ -87,11 +87,11 @@ func TestOnlyTheSettingChangesTheRecordedKeepUnconsumedUnderStorectl(t *testing.
 		o := base
 		_, err := o.SetProperties(step.text)
 		require.NoError(t, err)
-		b, err := broker.New(inside.ObeyNote(t.Context(), true), &o)
+		b, err := broker.New(inside.ObeyMarker(t.Context(), true), &o)
 		require.NoError(t, err)
 		require.NoError(t, b.Shutdown(t.Context()))
-		note, err := config.LoadMarker[mappedfile.File](o.Store.FS)
+		marker, err := config.LoadMarker[mappedfile.File](o.Store.FS)
 		require.NoError(t, err)
-		require.Equal(t, step.want, note.KeepUnconsumed, step.text)
+		require.Equal(t, step.want, marker.KeepUnconsumed, step.text)
 	}
 }

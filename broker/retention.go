@@ -85,7 +85,7 @@ func keepUnconsumedSetting() setting {
 
 // forOpening returns the context for opening the store. With keepUnconsumed, the broker decides the rule as any program does.
 func (o *Options) forOpening(ctx context.Context) context.Context {
-	return inside.ObeyNote(ctx, inside.ObeysNote(ctx) && !o.keepNamed)
+	return inside.ObeyMarker(ctx, inside.ObeysMarker(ctx) && !o.keepNamed)
 }
 
 // diskSettings holds the settings that adjust the disk ratios. Unlike the store, RocketMQ accepts ratios in any order.

@@ -12,7 +12,7 @@ import (
 )
 
 // MarkerFile holds the [Marker]. RocketMQ ignores it.
-const MarkerFile = layout.Note
+const MarkerFile = layout.Marker
 
 // Marker records a store's dialect and file sizes, which RocketMQ's own files do not state. It is written when a store is
 // opened for writing.

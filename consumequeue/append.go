@@ -150,8 +150,8 @@ func (q *Queue) fillTo(index int64, filler Unit) error {
 	if err := q.fill(end, index, filler); err != nil {
 		return q.fail(index, err)
 	}
-	q.holes.Add(hole)
-	q.table.holes.Add(hole)
+	q.filled.Add(hole)
+	q.table.filled.Add(hole)
 	return nil
 }
 

@@ -41,7 +41,7 @@ type Queue struct {
 	untidy atomic.Bool
 	grown  atomic.Bool // the queue is in the table's list of grown queues
 
-	holes     atomic.Int64 // units filled because their queue offsets were skipped
+	filled    atomic.Int64 // units filled because their queue offsets were skipped
 	dirty     atomic.Bool  // the queue is in the table's list of queues to sync
 	files     bool         // there is a segment; only the appending goroutine uses this field
 	short     bool         // the last segment must be repaired first; only the appending goroutine uses this field
@@ -74,7 +74,7 @@ func (q *Queue) Removed() bool { return q.removed.Load() }
 func (q *Queue) Segments() []mappedfile.SegmentInfo { return q.segs.Segments() }
 
 // HolesFilled returns how many units were filled since the queue was opened, because queue offsets were skipped.
-func (q *Queue) HolesFilled() int64 { return q.holes.Load() }
+func (q *Queue) HolesFilled() int64 { return q.filled.Load() }
 
 // NextOffset returns the queue offset for the next message. It is ahead of the queue's end, because a message is written to
 // the log before it is queued. This package only stores the value for the code that assigns offsets; it starts at 0. The

@@ -54,10 +54,10 @@ type Table struct {
 	dirty   []*Queue // queues written since their last sync; guarded by dirtyMu
 	spare   []*Queue // guarded by syncMu
 
-	grown grownQueues
-	holes atomic.Int64
-	added atomic.Int64
-	steps atomic.Int64 // see Activity
+	grown  grownQueues
+	filled atomic.Int64
+	added  atomic.Int64
+	steps  atomic.Int64 // see Activity
 }
 
 // Stats are counters of a [Table].
@@ -281,7 +281,7 @@ func (t *Table) Notices() []mappedfile.Notice {
 func (t *Table) Stats() Stats {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return Stats{Queues: t.order.Len(), HolesFilled: t.holes.Load()}
+	return Stats{Queues: t.order.Len(), HolesFilled: t.filled.Load()}
 }
 
 // Lookup returns a queue, or nil if there is none. It does not allocate.

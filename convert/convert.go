@@ -130,7 +130,7 @@ type conversion struct {
 	rules            *dialect.Dialect // of the result
 	layout           inspect.Layout
 	sizes            inspect.Sizes
-	note             config.Marker // of the source; zero if it has none
+	marker           config.Marker // of the source; zero if it has none
 	logStart, logEnd int64         // of the source's segments
 	keepBefore       int64         // records from this physical offset on are dropped: uncommitted entries, or an unfinished batch
 	queues           map[names.Queue]*sourceQueue
@@ -153,7 +153,7 @@ func (c *conversion) write(ctx context.Context) error {
 
 // prove reads the result back, and lists how it differs from the source.
 func (c *conversion) prove(ctx context.Context) error {
-	return runSteps(ctx, c.reportUnread, c.compare, c.compareCatalogs, c.compareOwed)
+	return runSteps(ctx, c.reportUnread, c.compare, c.compareCatalogs, c.comparePending)
 }
 
 func (c *conversion) targetIs5() bool { return c.report.Dialect == "5.3" }

@@ -35,27 +35,27 @@ func (c *conversion) queueEnd(topic string, id int32) int64 {
 	return q.newEnd
 }
 
-// isOwed reports whether a job still has a message, in the log or in an archive.
-func (c *conversion) isOwed(l *pops.Lane, j *pops.Job) bool {
-	return !j.Removed && j.Offset < c.queueEnd(l.StoredTopic(), l.ID)
+// isPending reports whether a job still has a message, in the log or in an archive.
+func (c *conversion) isPending(gq *pops.GroupQueue, j *pops.Job) bool {
+	return !j.Removed && j.Offset < c.queueEnd(gq.StoredTopic(), gq.ID)
 }
 
 // passPopped moves the offsets past the messages that kvStore shows as received.
 func (c *conversion) passPopped(jobs *pops.State, offsets *config.ConsumerOffsets) {
-	for _, l := range jobs.Lanes {
-		if to := min(l.Popped, c.queueEnd(l.StoredTopic(), l.ID)); to > max(0, l.Saved) {
-			offsets.Set(l.StoredTopic(), l.Name, l.ID, to)
+	for _, gq := range jobs.Queues {
+		if to := min(gq.Popped, c.queueEnd(gq.StoredTopic(), gq.ID)); to > max(0, gq.Saved) {
+			offsets.Set(gq.StoredTopic(), gq.Name, gq.ID, to)
 		}
 	}
 }
 
 // checkPoints returns one check point for each job of kvStore, by deadline.
 func (c *conversion) checkPoints() (all []revive.Record) {
-	for _, l := range c.jobs.Lanes {
-		for _, j := range l.Jobs {
-			if j.Stored && c.isOwed(l, j) {
+	for _, gq := range c.jobs.Queues {
+		for _, j := range gq.Jobs {
+			if j.Stored && c.isPending(gq, j) {
 				all = append(all, revive.Record{
-					Pop:        revive.Pop{Topic: l.StoredTopic(), Group: l.Name, QueueID: l.ID, StartOffset: j.Offset, Time: j.Since},
+					Pop:        revive.Pop{Topic: gq.StoredTopic(), Group: gq.Name, QueueID: gq.ID, StartOffset: j.Offset, Time: j.Since},
 					CheckPoint: true, Offsets: []int64{j.Offset}, Invisible: j.Deadline - j.Since, Tries: j.Tries, Suspended: j.Tries == 0,
 				})
 			}

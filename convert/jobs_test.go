@@ -129,6 +129,6 @@ func TestWhichMessagesKVStoreShowsAsReceived(t *testing.T) {
 		jobs, err := pops.Of(t.Context(), open(t, source), pops.InQueues)
 		require.NoError(t, err)
 		require.Empty(t, jobs.Unreadable)
-		require.Equal(t, tt.want, jobs.Lanes[pops.LaneOf("Jobs", "workers", 0)].Popped, name)
+		require.Equal(t, tt.want, jobs.Queues[pops.QueueKeyOf("Jobs", "workers", 0)].Popped, name)
 	}
 }

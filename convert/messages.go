@@ -42,7 +42,7 @@ func (c *conversion) writeMessages(ctx context.Context) (err error) {
 		return err
 	}
 	queues, err := consumequeue.OpenTable(c.target, recovery.QueueDir, &consumequeue.Options{
-		SegmentSize: cmp.Or(c.opts.QueueSegmentSize, c.sizes.Queue), MaxHole: derive.MaxHole, Budget: mappedfile.FitBudget(maxMappedQueues, nil),
+		SegmentSize: cmp.Or(c.opts.QueueSegmentSize, c.sizes.Queue), MaxHole: derive.MaxFillerRun, Budget: mappedfile.FitBudget(maxMappedQueues, nil),
 	})
 	if err != nil {
 		return err

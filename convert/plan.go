@@ -67,7 +67,7 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 	if c.sizes, _ = c.source.Sizes(); len(segments) == 0 || c.sizes.CommitLog == 0 { // other sizes have defaults
 		return errors.New("the commit log has no segments; if it is in other directories, name them with --commitlog")
 	}
-	c.readNote()
+	c.readMarker()
 	c.logStart, c.logEnd = segments[0].Start, segments[len(segments)-1].End()
 	if err := c.planUncommitted(); err != nil {
 		return err
@@ -89,19 +89,19 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 	return nil
 }
 
-// readNote loads the source's note. It has the sizes of files that are missing or cut short.
-func (c *conversion) readNote() {
+// readMarker loads the source's note. It has the sizes of files that are missing or cut short.
+func (c *conversion) readMarker() {
 	fsys := mappedfile.IOFS(c.source.FS())
-	note, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
 	if err != nil {
 		return
 	}
-	c.note = *note
+	c.marker = *marker
 	if id, err := derive.Identify(fsys); err == nil { // the surveys report unreadable files
-		c.note = derive.Sized(id, c.note)
+		c.marker = derive.Sized(id, c.marker)
 	}
-	c.sizes.Queue = cmp.Or(c.note.QueueSegmentSize, c.sizes.Queue)
-	c.sizes.IndexSlots, c.sizes.IndexEntries = cmp.Or(c.note.IndexSlots, c.sizes.IndexSlots), cmp.Or(c.note.IndexEntries, c.sizes.IndexEntries)
+	c.sizes.Queue = cmp.Or(c.marker.QueueSegmentSize, c.sizes.Queue)
+	c.sizes.IndexSlots, c.sizes.IndexEntries = cmp.Or(c.marker.IndexSlots, c.sizes.IndexSlots), cmp.Or(c.marker.IndexEntries, c.sizes.IndexEntries)
 }
 
 func (c *conversion) planUncommitted() error {

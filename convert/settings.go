@@ -46,16 +46,16 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 	}
 	marker := &config.Marker{
 		Dialect: c.rules.Name, Since55: c.rules.IndexesTags, SegmentSize: c.sizes.CommitLog, QueueSegmentSize: c.sizes.Queue,
-		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: cmp.Or(c.opts.DelayLevels, c.note.DelayLevels), Clean: &c.clean,
-		FormatVersion: c.note.FormatVersion, KeepUnconsumed: c.note.KeepUnconsumed, RecordCRC: c.note.RecordCRC,
-		CompactionLogSize: c.note.CompactionLogSize, CompactionQueueSize: c.note.CompactionQueueSize,
+		IndexSlots: c.sizes.IndexSlots, IndexEntries: c.sizes.IndexEntries, DelayLevels: cmp.Or(c.opts.DelayLevels, c.marker.DelayLevels), Clean: &c.clean,
+		FormatVersion: c.marker.FormatVersion, KeepUnconsumed: c.marker.KeepUnconsumed, RecordCRC: c.marker.RecordCRC,
+		CompactionLogSize: c.marker.CompactionLogSize, CompactionQueueSize: c.marker.CompactionQueueSize,
 	}
 	return config.SaveMarker[mappedfile.File](c.target, marker)
 }
 
 func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) error {
 	switch f := layout.Of(name); {
-	case f.Name == layout.Note, f.Name == layout.DeletedTopics, f.Name == layout.TimerCache, f.Name == layout.TimerSource, f.Is(layout.Transient):
+	case f.Name == layout.Marker, f.Name == layout.DeletedTopics, f.Name == layout.TimerCache, f.Name == layout.TimerSource, f.Is(layout.Transient):
 	case f.Name == layout.TimerCheckpoint && (c.hasTimers() || !c.targetIs5()):
 	case f.Is(layout.Cache) && (f.Is(layout.Offsets) && c.report.Moved || f.Since > c.rules.Name):
 	case c.uses(name):
@@ -138,7 +138,7 @@ func (c *conversion) addDeliveries(ctx context.Context) error {
 	if _, err := c.source.ApplyDeliveries(ctx, &delays); err != nil {
 		c.lostf("the last deliveries of delayed messages, which may arrive a second time: %v", err)
 	}
-	unsettled := progress.Opening{Stop: c.note.Clean}.Unsettled(0, 1) != progress.All
+	unsettled := progress.Opening{Stop: c.marker.Clean}.Unsettled(0, 1) != progress.All
 	if !c.source.Clean() || unsettled || delays.Delivered.Len() > 0 {
 		c.clean.Settled = new(int64(0))
 	}

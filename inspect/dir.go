@@ -34,14 +34,14 @@ type Dir struct {
 	auditHook
 	jobsHook
 	viewHook
-	sieveHook
+	pushdownHook
 }
 
 // viewHook gives a continuous backup the files of a Dir.
 type viewHook = snapshot.Hook
 
-// sieveHook lets storectl say which records it needs from a backup.
-type sieveHook = pushdown.Hook[Filter, *Dir]
+// pushdownHook lets storectl say which records it needs from a backup.
+type pushdownHook = pushdown.Hook[Filter, *Dir]
 
 // auditHook gives package repair the audit.Store of a Dir.
 type auditHook = audit.Hook
@@ -62,7 +62,7 @@ func Open(fsys fs.FS) (*Dir, error) {
 	d.jobsHook = func(ctx context.Context, where pops.Where) (*pops.State, error) {
 		return timers.Jobs(ctx, d.configured(), where)
 	}
-	d.sieveHook = func(f Filter) *Dir {
+	d.pushdownHook = func(f Filter) *Dir {
 		narrow := *d
 		narrow.opened = find.Narrow(d.opened, &f)
 		return &narrow

@@ -142,7 +142,7 @@ func TestARebuildResumesOnlyOnTheSameRecords(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &state{newTree(), inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}, Sizes: inspect.Sizes{Queue: 200}}, memfs.New()}
-			s.MapFS[layout.Note] = &fstest.MapFile{Data: []byte(`{"dialect":"4.9"}`)} // or the log is searched for the line
+			s.MapFS[layout.Marker] = &fstest.MapFile{Data: []byte(`{"dialect":"4.9"}`)} // or the log is searched for the line
 			for n := range int64(5) {
 				fill(s.tree, n, 3)
 			}

@@ -29,7 +29,7 @@ func TestStoresOf55AreTakenOverAndHandedBack(t *testing.T) {
 					return
 				}
 				r := &run55{replicaPair: newReplicaPair(t, wire55()), Run: golden.LoadNewest(t, name), light: strings.HasPrefix(name, "lite"), signal: signal}
-				r.Served, r.users = shop.Owed(r.Run), r.Served[shop.Users]
+				r.Served, r.users = shop.Pending(r.Run), r.Served[shop.Users]
 				dir := golden.UnpackNewest(t, name)
 				if signal == syscall.SIGKILL {
 					dir = r.makeKilledStore()

@@ -153,7 +153,7 @@ func (q *Queue) put(b []byte, off int64, direct bool) error {
 	if q.opts.Mode == Staged {
 		return q.stageBytes(s, b, off, direct)
 	}
-	q.bg.prepareGap(s, off, off+int64(len(b)))
+	q.bg.prepareSkipped(s, off, off+int64(len(b)))
 	return q.writeAtEnd(s, b, off, min(q.opts.HeadLast, len(b)))
 }
 

@@ -33,8 +33,8 @@ type background struct {
 	zeroing bool
 	held    bool // zeroing is paused
 
-	gaps     gaps
-	zeroTime time.Duration // guarded by mu: the longest that zeroing a piece took lately
+	unprepared unprepared
+	zeroTime   time.Duration // guarded by mu: the longest that zeroing a piece took lately
 
 	helpedUpTo atomic.Int64 // until the appends get there, a caller of Queue.Populate prepares the pages
 	unmapped   atomic.Int64 // where unmapBehind continues
@@ -47,7 +47,7 @@ func newBackground(q *Queue) *background {
 	}
 	g := &background{q: q, want: -1, wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
 	g.idle.L = &g.mu
-	g.gaps.publish()
+	g.unprepared.publish()
 	return g
 }
 

@@ -197,7 +197,7 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	g.zeroing = true
 	// A write of zeros would lock the file against the appends' own. A young queue accepts that, because it has many gaps.
 	if n == hugePage || q.opts.Mode == Mapped && q.isYoung() {
-		g.gaps.add(max(end, g.readied.Load()), from)
+		g.unprepared.add(max(end, g.readied.Load()), from)
 	}
 	g.advanceReadied(from)
 	g.mu.Unlock()

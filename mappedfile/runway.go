@@ -15,7 +15,7 @@ func (q *Queue) startRunway(off int64) {
 	}
 	s, part := q.find(off-1), q.bg.populatePart()
 	if h := s.h.Load(); h != nil && !h.shared && part > 0 && h.tryAcquire() {
-		q.runway = runway{h, min(s.start+s.blocksEnd.Load(), q.lookAt, q.bg.readied.Load(), q.bg.gaps.next(), off-off%part+part)}
+		q.runway = runway{h, min(s.start+s.blocksEnd.Load(), q.lookAt, q.bg.readied.Load(), q.bg.unprepared.next(), off-off%part+part)}
 	}
 }
 

@@ -26,8 +26,8 @@ func Adopt(p *Parts, d *Decision) error {
 	if d.Refused != nil {
 		return p.Queues.InMemory(a.adoptRefused)
 	}
-	if d.owed != nil {
-		if _, err := d.owed.Apply(); err != nil {
+	if d.cutPlan != nil {
+		if _, err := d.cutPlan.Apply(); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (a *adopter) adopt() error {
 	if err := a.replayUnits(min(a.undispatched(), a.d.lacksUnits), end); err != nil {
 		return err
 	}
-	if err := errors.Join(a.mendGaps(), a.keepEnds(), a.adoptStates()); err != nil {
+	if err := errors.Join(a.fillGaps(), a.keepEnds(), a.adoptStates()); err != nil {
 		return err
 	}
 	a.adoptIndex(a.d.indexKeep, a.d.indexProof, a.d.indexFrom)

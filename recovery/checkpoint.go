@@ -167,7 +167,7 @@ func MarkClosed(fsys mappedfile.FS) error {
 //	Saved       time.Time   // modification time of the note; zero if unknown
 //	SameBoot    bool        // the system has not restarted since, so there was no power cut
 //	Index       *index.Mark // the durable part of the last index file, or nil
-type Hint = derive.Hint
+type Hint = derive.Positions
 
 // Fingerprint hashes the first units of the queue files and the ends of queues, index and transactions. Equal
 // fingerprints mean that nothing was added or removed. It is stored in the note and is not part of RocketMQ's

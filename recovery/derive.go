@@ -14,7 +14,7 @@ const (
 	// LightQueuePrefix starts the names of light queues, which always have queue id 0.
 	LightQueuePrefix = names.LightQueuePrefix
 	// MaxHole is the largest accepted number of missing queue offsets.
-	MaxHole = derive.MaxHole
+	MaxHole = derive.MaxFillerRun
 )
 
 // Deriver computes the queue units (Units) and index keys (Keys) of a record, or both in one pass (Derive).

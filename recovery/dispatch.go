@@ -108,7 +108,7 @@ func (d *Dispatcher) CatchUp(ctx context.Context) error {
 		if n = d.dropPastLimit(n); err != nil || n == 0 {
 			return err
 		}
-		if n, err = d.dropAtGate(n); n == 0 {
+		if n, err = d.dropInvisible(n); n == 0 {
 			return err
 		}
 		d.batch = batch{d.records[:n], d.derived[:n]}
@@ -148,7 +148,7 @@ func (d *Dispatcher) apply() error {
 			}
 		}
 	}
-	return d.passGate()
+	return d.publishVisible()
 }
 
 func sinkError(s Sink, r *commitlog.Record, err error) error {

@@ -25,7 +25,7 @@ func (s *queueSink) putAtEnd(q *consumequeue.Queue, p Placement) error {
 func (s *queueSink) putBeforeFirst(q *consumequeue.Queue, p Placement) error {
 	first, end := q.Bounds()
 	at := p.Unit.PhysicalOffset
-	if end > first+1 || at < q.MaxPhysical() || !derive.HoleFits(first-p.QueueOffset, at, max(at, s.derive.Shape().End)) {
+	if end > first+1 || at < q.MaxPhysical() || !derive.FillerRunFits(first-p.QueueOffset, at, max(at, s.derive.Shape().End)) {
 		return s.putAtEnd(q, p)
 	}
 	only, err := q.Get(first)

@@ -35,7 +35,7 @@ func (d *Dispatcher) dropPastLimit(n int) int {
 	return n
 }
 
-// gate decides which records are dispatched together; see batchlog.Gate.
+// gate decides which records are dispatched together; see batchlog.Visibility.
 type gate interface {
 	Admit(records []commitlog.Record, limit int64) (int, error)
 	Pass(offset int64) error
@@ -44,8 +44,8 @@ type gate interface {
 // SetGate makes CatchUp dispatch only as many records as g.Admit allows, and call g.Pass when all sinks have them.
 func (d *Dispatcher) SetGate(g gate) { d.gate = g }
 
-// dropAtGate is dropPastLimit for the gate. An error concerns the first record that is dropped.
-func (d *Dispatcher) dropAtGate(n int) (admitted int, err error) {
+// dropInvisible is dropPastLimit for the gate. An error concerns the first record that is dropped.
+func (d *Dispatcher) dropInvisible(n int) (admitted int, err error) {
 	if d.gate == nil {
 		return n, nil
 	}
@@ -59,7 +59,7 @@ func (d *Dispatcher) dropAtGate(n int) (admitted int, err error) {
 	return admitted, err
 }
 
-func (d *Dispatcher) passGate() error {
+func (d *Dispatcher) publishVisible() error {
 	if d.gate == nil {
 		return nil
 	}

@@ -126,7 +126,7 @@ type queuePlan struct {
 	rebuild   bool    // the queue is removed and rebuilt
 	walkedEnd int64   // after the last unit that the replay writes or confirms
 	keepEnd   int64   // a rebuilt queue must not end before this offset
-	voids     []int64 // units that become fillers because the log has no record for them
+	dangling  []int64 // units that become fillers because the log has no record for them
 }
 
 // Decision describes what recovery will do.
@@ -159,8 +159,8 @@ type Decision struct {
 	batch         *unfinishedBatch             // ends the log and is cut, or nil
 	keep          Beyond                       // the cut bytes that go to lost+found
 	keepIfRoom    bool                         // a full disk opens without that copy
-	holes         []hole                       // skipped damage
-	owed          *cut.Plan                    // nil unless the saved progress may rest on records that go
+	damaged       []damagedRange               // skipped damage
+	cutPlan       *cut.Plan                    // nil unless the saved progress may rest on records that go
 	staleCatalog  bool                         // the cache of the catalog does
 	cutsArchives  bool                         // the compaction logs are cut too
 	caches        []*segmentCache              // digests for the replay
@@ -194,11 +194,11 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 	if err == nil {
 		err = pl.claimFolders()
 	}
-	if err == nil && pl.d.folderless == nil && pl.touched && pl.contradictsNote() {
-		return pl.believeNote(ctx)
+	if err == nil && pl.d.folderless == nil && pl.touched && pl.contradictsMarker() {
+		return pl.believeMarker(ctx)
 	}
 	if err == nil {
-		err = pl.planOwed(ctx)
+		err = pl.planCutOfState(ctx)
 	}
 	if err == nil && pl.opts.Foresee && !replay {
 		err = pl.predictWarnings(ctx)
@@ -329,7 +329,7 @@ func (p *planner) walkEnough(ctx context.Context) error {
 
 // trackWalk copies the results of the walk into the decision.
 func (p *planner) trackWalk() {
-	p.d.holes, p.d.caches = p.w.holes, p.w.caches
+	p.d.damaged, p.d.caches = p.w.damaged, p.w.caches
 	p.d.Records, p.d.Bytes, p.d.Gaps = p.w.records, p.w.bytes, p.w.gaps
 	p.d.LogEnd, p.d.lastTime, p.d.LastRecord, p.d.replayFrom = p.w.end, p.w.lastTime, p.w.last, p.d.Start
 }
@@ -396,7 +396,7 @@ func (p *planner) checkEnd() error {
 			})
 		}
 	}
-	for _, h := range w.holes {
+	for _, h := range w.damaged {
 		p.d.warn(Warning{
 			Kind: KindSkipped, File: h.why.File, Offset: h.why.Offset, From: h.from, To: h.to,
 			Text: fmt.Sprintf("%v; %d bytes are skipped as requested and kept in %s", h.why.Err, h.to-h.from, derive.KeepDir(p.FS)),

@@ -101,8 +101,8 @@ func (p *planner) findUnfinished() (*unfinishedBatch, error) {
 	if h, err := p.Log.Peek(head); err == nil && w.last < 0 { // the first record of the walk is torn
 		lastTime = h.StoreTimestamp
 	}
-	if i := slices.IndexFunc(w.holes, func(h hole) bool { return h.from > head }); i >= 0 {
-		end = w.holes[i].from
+	if i := slices.IndexFunc(w.damaged, func(h damagedRange) bool { return h.from > head }); i >= 0 {
+		end = w.damaged[i].from
 	}
 	b, err := p.unfinishedAt(head, end, lastTime)
 	if b == nil {
@@ -143,7 +143,7 @@ func (p *planner) walkAroundBatch(ctx context.Context) (*walk, error) {
 			return nil, err
 		}
 		if kept := p.w; kept.end == b.Start {
-			whole.holes, whole.hidden, whole.zeroed = kept.holes, kept.hidden, kept.zeroed
+			whole.damaged, whole.hidden, whole.zeroed = kept.damaged, kept.hidden, kept.zeroed
 			p.w = whole
 			return kept, nil
 		}

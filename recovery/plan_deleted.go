@@ -87,7 +87,7 @@ func (p *planner) loadDeleted() error {
 // reviseDeleted adapts the rules to the result of a walk, and reports whether the walk must be repeated.
 func (p *planner) reviseDeleted() (again bool) {
 	d := &p.d.deleted
-	again = d.rules.AfterRocketMQ() && len(p.d.recreated) > 0 && p.noteRecreated()
+	again = d.rules.AfterRocketMQ() && len(p.d.recreated) > 0 && p.recordRecreated()
 	if again || d.undone != nil {
 		d.rules = d.undeleted()
 		return again
@@ -106,9 +106,9 @@ func (p *planner) reviseDeleted() (again bool) {
 	return d.undone != nil
 }
 
-// noteRecreated adds rules for the earlier records of topics that were created again, and reports whether any is new. The
+// recordRecreated adds rules for the earlier records of topics that were created again, and reports whether any is new. The
 // log alone would not prove them, once their queues are lost.
-func (p *planner) noteRecreated() (added bool) {
+func (p *planner) recordRecreated() (added bool) {
 	topics := map[string]derive.Recreation{}
 	for k := range p.d.recreated {
 		topics[k.Topic] = derive.Recreation{}

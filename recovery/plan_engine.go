@@ -35,7 +35,7 @@ func (p *planner) openPrepared() map[int64]bool {
 		return open
 	}
 	from := p.w.prepared[0]
-	for _, h := range append(slices.Clone(p.d.holes), hole{from: p.d.LogEnd, to: p.d.LogEnd}) {
+	for _, h := range append(slices.Clone(p.d.damaged), damagedRange{from: p.d.LogEnd, to: p.d.LogEnd}) {
 		reader := p.Log.NewReader(from)
 		for reader.Offset() < h.from {
 			r, err := reader.Next()

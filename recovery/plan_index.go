@@ -217,7 +217,7 @@ func (p *planner) firstKeyed(from, to int64) int64 {
 // record with keys that no file covers.
 func (p *planner) indexCut() int64 {
 	end := p.w.end
-	for _, h := range p.w.holes {
+	for _, h := range p.w.damaged {
 		end = min(end, h.from)
 	}
 	for _, unindexed := range []int64{p.w.unindexed, p.unindexed} {

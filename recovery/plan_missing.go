@@ -322,7 +322,7 @@ func (p *planner) findLost() error {
 			p.gapsWithUnits++
 		}
 	}
-	for _, h := range p.d.holes {
+	for _, h := range p.d.damaged {
 		for _, q := range p.d.queues {
 			if err := p.findLostIn(q, Gap{h.from, h.to}); err != nil {
 				return err

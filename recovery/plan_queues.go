@@ -41,7 +41,7 @@ func (p *planner) planQueues() error {
 		if err := p.planMissingFiles(&pl, found); err != nil {
 			return err
 		}
-		if err := p.planVoids(&pl); err != nil {
+		if err := p.planDanglingUnits(&pl); err != nil {
 			return err
 		}
 		pl.cut = pl.end < found || p.Unclean && !q.EndsCleanlyAt(pl.end) || q.Untidy() || p.short[q.Dir()]
@@ -134,7 +134,7 @@ func (p *planner) planMissingFiles(pl *queuePlan, found int64) error {
 	if err != nil {
 		return err
 	}
-	from, to := p.holeBetweenFiles(q)
+	from, to := p.gapBetweenFiles(q)
 	switch {
 	case gone:
 		pl.rebuild = true
@@ -162,7 +162,7 @@ func (p *planner) skipLostUnits(q *consumequeue.Queue, end, found int64) int64 {
 		return end
 	}
 	gaps, last := p.gaps(), int64(0)
-	for _, h := range p.d.holes {
+	for _, h := range p.d.damaged {
 		gaps = append(gaps, Gap{h.from, h.to})
 	}
 	if u, err := q.Get(end - 1); err == nil && u.Valid() && !u.IsFiller() {
@@ -194,12 +194,12 @@ func (p *planner) headGone(q *consumequeue.Queue, sp *span, found int64) (gone, 
 		return err == nil, false, err
 	}
 	u, err := q.Get(first)
-	return err == nil && u.Valid() && u != consumequeue.Filler() && derive.HoleFits(first-sp.first, sp.firstPhysical, u.PhysicalOffset), true, err
+	return err == nil && u.Valid() && u != consumequeue.Filler() && derive.FillerRunFits(first-sp.first, sp.firstPhysical, u.PhysicalOffset), true, err
 }
 
-// holeBetweenFiles returns the queue offsets of the first gap between queue files whose records may still exist, or
+// gapBetweenFiles returns the queue offsets of the first gap between queue files whose records may still exist, or
 // -1, -1.
-func (p *planner) holeBetweenFiles(q *consumequeue.Queue) (from, to int64) {
+func (p *planner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 	files := q.Segments()
 	for i := 1; i < len(files); i++ {
 		from, to = (files[i-1].Start+p.Queues.SegmentSize())/consumequeue.UnitSize, files[i].Start/consumequeue.UnitSize
@@ -213,41 +213,41 @@ func (p *planner) holeBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 	return -1, -1
 }
 
-// planVoids finds the units in the middle of a queue whose records were overwritten.
-func (p *planner) planVoids(pl *queuePlan) error {
+// planDanglingUnits finds the units in the middle of a queue whose records were overwritten.
+func (p *planner) planDanglingUnits(pl *queuePlan) error {
 	q := pl.queue
 	sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]
 	if sp == nil || pl.rebuild {
 		return nil
 	}
 	first, _ := q.Bounds()
-	pl.voids = p.voidsBefore(q, min(sp.first, pl.end))
+	pl.dangling = p.danglingBefore(q, min(sp.first, pl.end))
 	for _, run := range sp.missing {
 		for at := max(run[0], first); at < min(run[1], pl.end); at++ {
 			u, err := q.Get(at)
 			if err != nil {
 				return err
 			}
-			if p.isVoid(u) || p.mayBeTornFiller(at, u) {
-				pl.voids = append(pl.voids, at)
+			if p.isDangling(u) || p.mayBeTornFiller(at, u) {
+				pl.dangling = append(pl.dangling, at)
 			}
 		}
 	}
-	if len(pl.voids) > 0 {
-		p.d.warn(Warning{Kind: KindHole, File: q.Dir(), Offset: pl.voids[0] * consumequeue.UnitSize, Text: voidUnits(pl.voids,
+	if len(pl.dangling) > 0 {
+		p.d.warn(Warning{Kind: KindHole, File: q.Dir(), Offset: pl.dangling[0] * consumequeue.UnitSize, Text: formatUnits(pl.dangling,
 			"points to no record and the log has none with its queue offset; it becomes a filler",
 			"point to no record and the log has none with their queue offsets; they become fillers")})
 	}
 	return nil
 }
 
-// voidsBefore returns the void units between a queue offset and the last message before it. An interrupted skip of a
+// danglingBefore returns the void units between a queue offset and the last message before it. An interrupted skip of a
 // queue's first records leaves them, and so does a power cut that takes fillers.
-func (p *planner) voidsBefore(q *consumequeue.Queue, end int64) []int64 {
-	var voids, doubtful []int64 // doubtful: from the first invalid unit back, because its record may precede the walk
+func (p *planner) danglingBefore(q *consumequeue.Queue, end int64) []int64 {
+	var dangling, doubtful []int64 // doubtful: from the first invalid unit back, because its record may precede the walk
 	for !p.confirmed[unitPlace{q, end - 1}] {
 		at, u, err := beforeFillers(q, end)
-		void := u.Valid() && u.PhysicalOffset >= p.d.Start && (p.isVoid(u) || p.mayBeTornFiller(at, u))
+		void := u.Valid() && u.PhysicalOffset >= p.d.Start && (p.isDangling(u) || p.mayBeTornFiller(at, u))
 		taken := !u.Valid() && p.Unclean
 		if err != nil || !void && !taken {
 			end = at + 1
@@ -257,14 +257,14 @@ func (p *planner) voidsBefore(q *consumequeue.Queue, end int64) []int64 {
 		if taken || doubtful != nil {
 			doubtful = append(doubtful, at)
 		} else {
-			voids = append(voids, at)
+			dangling = append(dangling, at)
 		}
 	}
 	if doubtful != nil && p.d.Start <= p.endOf(q, end) {
-		voids = append(voids, doubtful...)
+		dangling = append(dangling, doubtful...)
 	}
-	slices.Reverse(voids)
-	return voids
+	slices.Reverse(dangling)
+	return dangling
 }
 
 // beforeFillers returns the last unit before end that is not a filler, and its queue offset. It fails if the files have none.
@@ -288,9 +288,9 @@ func (p *planner) mayBeTornFiller(at int64, u consumequeue.Unit) bool {
 	return u.Size < commitlog.MinRecordSize || err == nil && r.QueueOffset != at
 }
 
-// isVoid reports whether a unit points into the log but not at a message. A unit whose record claims another queue or
+// isDangling reports whether a unit points into the log but not at a message. A unit whose record claims another queue or
 // offset stays, because no checksum covers those fields.
-func (p *Parts) isVoid(u consumequeue.Unit) bool {
+func (p *Parts) isDangling(u consumequeue.Unit) bool {
 	if !u.Valid() {
 		return true
 	}
@@ -338,7 +338,7 @@ func (p *planner) compareUnit(q *consumequeue.Queue, at int64, u consumequeue.Un
 	if !u.Valid() || p.w != nil && u.PhysicalOffset >= p.w.end {
 		return unitWrong
 	}
-	if slices.ContainsFunc(p.d.holes, func(h hole) bool { return h.from <= u.PhysicalOffset && u.End() <= h.to }) {
+	if slices.ContainsFunc(p.d.damaged, func(h damagedRange) bool { return h.from <= u.PhysicalOffset && u.End() <= h.to }) {
 		return unitGone
 	}
 	if p.confirmed[unitPlace{q, at}] {

@@ -37,7 +37,7 @@ func (p *planner) trusted() bool {
 	if p.closedInBatch(r.StoreTimestamp) {
 		return false
 	}
-	p.touched = p.newerThanNote()
+	p.touched = p.newerThanMarker()
 	return !p.touched
 }
 
@@ -212,7 +212,7 @@ func (p *planner) queueNeeds(q *consumequeue.Queue) (int64, string) {
 	if err != nil {
 		return p.d.LogStart, fmt.Sprintf("the end of queue %v cannot be read", k)
 	}
-	if hole, _ := p.holeBetweenFiles(q); hole >= 0 {
+	if hole, _ := p.gapBetweenFiles(q); hole >= 0 {
 		return p.lackFrom(q, hole), fmt.Sprintf("files of queue %v are missing", k)
 	}
 	if p.foreignUnits(q, found) {

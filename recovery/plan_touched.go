@@ -11,9 +11,9 @@ import (
 // fileTimeSlack allows for archives and file systems that round times.
 const fileTimeSlack = time.Second
 
-// newerThanNote reports whether a queue or transaction file was modified after the store's note. Log and index need no
+// newerThanMarker reports whether a queue or transaction file was modified after the store's note. Log and index need no
 // such test, because each read checks the record that it finds.
-func (p *planner) newerThanNote() bool {
+func (p *planner) newerThanMarker() bool {
 	if p.Hint.Saved.IsZero() {
 		return false
 	}
@@ -26,9 +26,9 @@ func (p *planner) newerThanNote() bool {
 	return p.Tx != nil && slices.ContainsFunc(append(p.Tx.States.Segments(), p.Tx.Redo.Segments()...), newer)
 }
 
-// contradictsNote reports whether the decision refuses the store, or queues the messages of a deleted topic again. File
+// contradictsMarker reports whether the decision refuses the store, or queues the messages of a deleted topic again. File
 // times alone justify neither, because copying a store changes them too.
-func (p *planner) contradictsNote() bool {
+func (p *planner) contradictsMarker() bool {
 	for k, walked := range p.w.queues {
 		q := p.Queues.Lookup(k.Topic, k.ID)
 		if q == nil {
@@ -41,8 +41,8 @@ func (p *planner) contradictsNote() bool {
 	return p.d.Refused != nil
 }
 
-// believeNote plans again without regard to file times. A refusal becomes a warning.
-func (p *planner) believeNote(ctx context.Context) (*Decision, error) {
+// believeMarker plans again without regard to file times. A refusal becomes a warning.
+func (p *planner) believeMarker(ctx context.Context) (*Decision, error) {
 	parts, hint := *p.Parts, *p.Hint
 	parts.Hint, hint.Saved = &hint, time.Time{}
 	d, err := Plan(ctx, &parts, &p.opts)

@@ -52,12 +52,12 @@ func (p *planner) planTransactions() error {
 // warnOfLostPrepared reports the open transactions whose messages lie in damage that is skipped or cut. No queue lists them.
 func (p *planner) warnOfLostPrepared() {
 	cut := slices.ContainsFunc(p.d.Warnings, func(w Warning) bool { return w.Kind == KindCut })
-	if !cut && len(p.d.holes) == 0 {
+	if !cut && len(p.d.damaged) == 0 {
 		return
 	}
 	first, _ := p.Tx.States.Bounds()
 	for e, err := range p.Tx.States.Records(first) {
-		if err == nil && e.State == txstate.Prepared && (cut && e.CommitOffset >= p.w.end || p.d.inHole(e.CommitOffset)) {
+		if err == nil && e.State == txstate.Prepared && (cut && e.CommitOffset >= p.w.end || p.d.inDamage(e.CommitOffset)) {
 			p.d.warn(Warning{
 				Kind: KindLost, File: txstate.Dir, Offset: e.Number * txstate.RecordSize, From: e.CommitOffset, To: e.CommitOffset + int64(e.Size),
 				Text: fmt.Sprintf("the prepared message at %d, whose transaction was open", e.CommitOffset),

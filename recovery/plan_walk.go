@@ -39,14 +39,14 @@ const maxMissing = 1 << 16
 
 // extend adds the records with queue offsets from to last. The first of them is at firstPhysical.
 func (sp *span) extend(from, last, firstPhysical int64) {
-	if from > sp.last+1 && len(sp.missing) < maxMissing && derive.HoleFits(from-sp.last-1, sp.lastPhysical, firstPhysical) {
+	if from > sp.last+1 && len(sp.missing) < maxMissing && derive.FillerRunFits(from-sp.last-1, sp.lastPhysical, firstPhysical) {
 		sp.missing = append(sp.missing, [2]int64{sp.last + 1, from})
 	}
 	sp.last = max(sp.last, last)
 }
 
-// hole is a range of damage that [Skip] skips.
-type hole struct {
+// damagedRange is a range of damage that [Skip] skips.
+type damagedRange struct {
 	from, to int64 // physical offsets, within one segment
 	why      *mappedfile.CorruptError
 }
@@ -80,7 +80,7 @@ type walk struct {
 	unindexed int64 // physical offset of the first record with keys that lies between two index files, -1 none
 	end       int64 // where the log ends
 	gaps      []Gap
-	holes     []hole
+	damaged   []damagedRange
 	hidden    []*hiddenRecords // records after blanks
 	zeroed    []int64          // records that zeros has accepted
 	redo      *redoCheck       // nil: no redo log
@@ -109,7 +109,7 @@ func (w *walk) run(ctx context.Context, start int64) error {
 		if err := w.scanPastEnd(ctx, segments); err != nil {
 			return err
 		}
-		next, ok := w.skipHole(segments[0])
+		next, ok := w.skipDamage(segments[0])
 		if !ok {
 			return nil
 		}
@@ -221,15 +221,15 @@ func (w *walk) merge(p *segmentScan) {
 	}
 }
 
-// skipHole records the damage up to the next good record or the end of the segment, and returns where the walk
+// skipDamage records the damage up to the next good record or the end of the segment, and returns where the walk
 // continues. It returns false if the damage is not to be skipped.
-func (w *walk) skipHole(s mappedfile.SegmentInfo) (int64, bool) {
+func (w *walk) skipDamage(s mappedfile.SegmentInfo) (int64, bool) {
 	if !w.skip || w.beyond.Records == 0 || !w.canSkip() {
 		return 0, false
 	}
 	to := min(w.beyond.First, s.Start+w.log.SegmentSize())
 	why := w.stop.(*mappedfile.CorruptError) //nolint:errorlint // the walk creates it unwrapped
-	w.holes = append(w.holes, hole{w.end, to, why})
+	w.damaged = append(w.damaged, damagedRange{w.end, to, why})
 	next := w.beyond.First
 	w.beyond, w.stop = Beyond{}, nil
 	return next, true

@@ -194,8 +194,8 @@ func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
 		}
 	}
 	for _, q := range d.queues {
-		if len(q.voids) > 0 {
-			add(q.queue.Dir(), "%s", voidUnits(q.voids, "becomes a filler", "become fillers"))
+		if len(q.dangling) > 0 {
+			add(q.queue.Dir(), "%s", formatUnits(q.dangling, "becomes a filler", "become fillers"))
 		}
 		switch _, found := q.queue.Bounds(); {
 		case d.dropDerived:
@@ -296,7 +296,7 @@ func (d *Decision) logChanges(p *Parts, add func(file, format string, args ...an
 	default:
 		add(aside, "created to keep the bytes that are cut")
 	}
-	for _, h := range d.holes {
+	for _, h := range d.damaged {
 		add(h.why.File, "%d bytes from byte %d on are overwritten with filler records", h.to-h.from, h.from%p.Log.SegmentSize())
 		add(aside, "created to keep these bytes")
 	}
@@ -332,7 +332,7 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 		return nil
 	}
 	from := d.replayFrom
-	for _, h := range append(slices.Clone(d.holes), hole{from: d.LogEnd, to: d.LogEnd}) {
+	for _, h := range append(slices.Clone(d.damaged), damagedRange{from: d.LogEnd, to: d.LogEnd}) {
 		reader := p.Log.NewReader(from)
 		for reader.Offset() < h.from {
 			r, err := reader.Next()
@@ -348,7 +348,7 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 		reader.Close()
 		from = h.to
 	}
-	if len(d.holes) > 0 {
+	if len(d.damaged) > 0 {
 		add(layout.Skipped, "updated")
 		for _, l := range slices.Concat(d.Lost, d.lostOwn) {
 			add(path.Join(QueueDir, names.Queue{Topic: l.Topic, ID: l.QueueID}.String()), "%s skipped",
@@ -401,8 +401,8 @@ func rangeWithVerb(thing string, from, to int64, one, many string) string {
 	return rangeText(thing, from, to) + " " + many
 }
 
-// voidUnits formats a nonempty ascending list of units, followed by the singular or plural verb.
-func voidUnits(units []int64, one, many string) string {
+// formatUnits formats a nonempty ascending list of units, followed by the singular or plural verb.
+func formatUnits(units []int64, one, many string) string {
 	first, last := units[0], units[len(units)-1]
 	if n := int64(len(units)); n <= last-first { // not consecutive
 		return fmt.Sprintf("%d units from %d to %d %s", n, first, last, many)

@@ -132,7 +132,7 @@ func (r *runner) cut() error {
 	if err := r.cutIndex(); err != nil { // first, because a filled hole no longer shows that entries point into it
 		return err
 	}
-	if err := r.fillHoles(); err != nil {
+	if err := r.fillDamage(); err != nil {
 		return err
 	}
 	if r.d.dropDerived {
@@ -237,7 +237,7 @@ func (r *runner) saveCutBytes() error {
 	if r.d.keep.End > r.d.LogEnd {
 		runs = append(runs, Gap{r.d.LogEnd, r.d.keep.End})
 	}
-	for _, h := range r.d.holes {
+	for _, h := range r.d.damaged {
 		runs = append(runs, Gap{h.from, h.to})
 	}
 	if len(runs) == 0 {
@@ -328,16 +328,16 @@ func union(f mappedfile.File, b []byte, at int64) (both []byte, same bool, err e
 // fillerBody is the longest body of a filler record in bytes. Every RocketMQ version accepts records of this size.
 const fillerBody = 64 << 10
 
-// fillHoles overwrites skipped damage with filler records, or with a blank if the damage reaches the end of its
+// fillDamage overwrites skipped damage with filler records, or with a blank if the damage reaches the end of its
 // segment.
-func (r *runner) fillHoles() error {
-	if len(r.d.holes) == 0 {
+func (r *runner) fillDamage() error {
+	if len(r.d.damaged) == 0 {
 		return nil
 	}
 	if err := derive.SaveSkipSign(r.FS, r.d.LogEnd); err != nil {
 		return err
 	}
-	for _, h := range r.d.holes {
+	for _, h := range r.d.damaged {
 		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()
 		b := Fillers(h.from, h.to, r.d.lastTime)
 		if h.to == segmentEnd {

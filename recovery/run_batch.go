@@ -29,7 +29,7 @@ func (r *runner) cutBatch() error {
 
 // saveIfRoom is saveCutBytes, but a full disk opens without the copy of an unfinished batch or a damaged last record.
 func (r *runner) saveIfRoom() error {
-	if !r.d.keepIfRoom || len(r.d.holes) > 0 {
+	if !r.d.keepIfRoom || len(r.d.damaged) > 0 {
 		return r.saveCutBytes()
 	}
 	dir := path.Join(derive.KeepDir(r.FS), CommitLogDir)

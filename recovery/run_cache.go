@@ -130,7 +130,7 @@ const parallelDigests = 8192
 func (r *runner) replayCached(ctx context.Context, live *Dispatcher, queues *queueSink) error {
 	all := r.d.caches
 	r.d.caches = nil
-	if len(r.d.holes) > 0 { // filler records were added after the walk
+	if len(r.d.damaged) > 0 { // filler records were added after the walk
 		return nil
 	}
 	digests := 0

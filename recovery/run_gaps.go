@@ -22,7 +22,7 @@ func (r *runner) trackSkipped(l Lost) {
 	known := func(k Lost) bool {
 		return k.Topic == l.Topic && k.QueueID == l.QueueID && k.From <= l.To && l.From <= k.To
 	}
-	if len(r.d.holes) > 0 && !slices.ContainsFunc(r.d.Lost, known) {
+	if len(r.d.damaged) > 0 && !slices.ContainsFunc(r.d.Lost, known) {
 		r.d.Lost = append(r.d.Lost, l)
 	}
 }
@@ -30,7 +30,7 @@ func (r *runner) trackSkipped(l Lost) {
 // saveLostEnds notes where the queues continue whose last messages are lost. Only their units show that, and the next steps
 // cut those or make them look stale. A member gets the messages after the end of its log back from its group.
 func (r *runner) saveLostEnds() error {
-	skips := len(r.d.holes) > 0
+	skips := len(r.d.damaged) > 0
 	if !skips && len(r.d.lacking) == 0 && !r.d.dropDerived {
 		return nil
 	}
@@ -85,19 +85,19 @@ func (r *runner) trackChanged(q *consumequeue.Queue, at int64) {
 	r.changed[q] = [2]int64{min(span[0], at), max(span[1], at)}
 }
 
-// mendGaps turns two kinds of units into fillers: those of skipped records, and those that planVoids found and the replay
+// fillGaps turns two kinds of units into fillers: those of skipped records, and those that planDanglingUnits found and the replay
 // has not repaired. It also renews the fillers next to changed units.
-func (r *runner) mendGaps() error {
-	voids := make(map[*consumequeue.Queue][]int64)
+func (r *runner) fillGaps() error {
+	dangling := make(map[*consumequeue.Queue][]int64)
 	for _, pl := range r.d.queues {
-		if n := len(pl.voids); n > 0 {
-			voids[pl.queue] = pl.voids
-			r.trackChanged(pl.queue, pl.voids[0])
-			r.trackChanged(pl.queue, pl.voids[n-1])
+		if n := len(pl.dangling); n > 0 {
+			dangling[pl.queue] = pl.dangling
+			r.trackChanged(pl.queue, pl.dangling[0])
+			r.trackChanged(pl.queue, pl.dangling[n-1])
 		}
 	}
 	for _, l := range r.d.Lost {
-		if q := r.Queues.Lookup(l.Topic, l.QueueID); q != nil && len(r.d.holes) > 0 {
+		if q := r.Queues.Lookup(l.Topic, l.QueueID); q != nil && len(r.d.damaged) > 0 {
 			r.trackChanged(q, l.From)
 			r.trackChanged(q, l.To)
 		}
@@ -108,8 +108,8 @@ func (r *runner) mendGaps() error {
 			continue
 		}
 		err := r.Derive.MendGaps(q, span[0], span[1], func(at int64, u consumequeue.Unit) bool {
-			_, planned := slices.BinarySearch(voids[q], at)
-			return u.Valid() && r.d.inHole(u.PhysicalOffset) || planned && (r.isVoid(u) || r.isUnmarkedFiller(q, at, u))
+			_, planned := slices.BinarySearch(dangling[q], at)
+			return u.Valid() && r.d.inDamage(u.PhysicalOffset) || planned && (r.isDangling(u) || r.isUnmarkedFiller(q, at, u))
 		})
 		if err != nil {
 			return err
@@ -131,8 +131,8 @@ func (r *runner) isUnmarkedFiller(q *consumequeue.Queue, at int64, u consumequeu
 	return err == nil && !own.IsFiller() && own.PhysicalOffset == u.PhysicalOffset
 }
 
-func (d *Decision) inHole(offset int64) bool {
-	return slices.ContainsFunc(d.holes, func(h hole) bool { return h.from <= offset && offset < h.to })
+func (d *Decision) inDamage(offset int64) bool {
+	return slices.ContainsFunc(d.damaged, func(h damagedRange) bool { return h.from <= offset && offset < h.to })
 }
 
 // keepEnds extends rebuilt queues to their former ends, so that the offsets of lost records are not reused.

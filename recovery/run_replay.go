@@ -34,7 +34,7 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 		return live, r.postpone(ctx, live)
 	}
 	if err == nil {
-		err = errors.Join(r.mendGaps(), r.keepEnds())
+		err = errors.Join(r.fillGaps(), r.keepEnds())
 	}
 	r.d.Dispatched = live.Count()
 	live.count = 0
@@ -78,8 +78,8 @@ func (r *runner) followReplay() func(at int64) {
 
 // onlyReplays reports whether the replay is all that queues and index need.
 func (r *runner) onlyReplays() bool {
-	needsMore := func(pl queuePlan) bool { return pl.keepEnd > 0 || len(pl.voids) > 0 }
-	return len(r.d.holes) == 0 && !slices.ContainsFunc(r.d.queues, needsMore)
+	needsMore := func(pl queuePlan) bool { return pl.keepEnd > 0 || len(pl.dangling) > 0 }
+	return len(r.d.damaged) == 0 && !slices.ContainsFunc(r.d.queues, needsMore)
 }
 
 // postpone leaves the replay to the live dispatch because the disk is full. The store opens, so that old messages

@@ -22,7 +22,7 @@ type Session struct {
 
 	mu      sync.Mutex
 	live    *Dispatcher // nil after Close
-	note    *config.Marker
+	marker  *config.Marker
 	counter ends.Counter
 }
 
@@ -35,19 +35,19 @@ func Start(ctx context.Context, p *Parts, o *Options) (*Session, error) {
 	if p.FS == nil || p.Log == nil || p.Queues == nil || p.Derive == nil || p.Tx != nil && (p.Tx.States == nil || p.Tx.Redo == nil) {
 		return nil, errors.New("the parts need FS, Log, Queues and Derive, and a Tx needs both States and Redo")
 	}
-	note, err := p.loadNote()
+	marker, err := p.loadMarker()
 	if err != nil {
 		return nil, err
 	}
 	levels := p.Derive.Levels
-	warnings, err := p.loadStop(note, o.withDefaults().DelayLevels)
+	warnings, err := p.loadStop(marker, o.withDefaults().DelayLevels)
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{parts: p, note: note}
+	s := &Session{parts: p, marker: marker}
 	if s.report, s.live, err = Run(ctx, p, o); err == nil {
 		s.report.Warnings = append(s.report.Warnings, warnings...)
-		p.Derive.Levels, note.DelayLevels = levels, levels.String() // the replay has used those of the stored messages
+		p.Derive.Levels, marker.DelayLevels = levels, levels.String() // the replay has used those of the stored messages
 		err = s.begin(ctx)
 	}
 	if err != nil {
@@ -69,7 +69,7 @@ func (s *Session) begin(ctx context.Context) error {
 	if err := p.resumeEnds(); err != nil {
 		return err
 	}
-	if s.note.RecordCRC {
+	if s.marker.RecordCRC {
 		p.Log.CheckPropertyCRC()
 	}
 	if p.Index != nil && s.report.Trusted {
@@ -131,7 +131,7 @@ func (s *Session) Close(ctx context.Context) error {
 // checkpoint syncs the files, and only then writes the checkpoint and the note that vouch for them.
 func (s *Session) checkpoint(ctx context.Context, last bool) error {
 	p, c := s.parts, &s.parts.Checkpoint
-	h, err := s.hint(last)
+	h, err := s.positions(last)
 	if err != nil {
 		return err
 	}
@@ -151,18 +151,18 @@ func (s *Session) checkpoint(ctx context.Context, last bool) error {
 		return err
 	}
 	var settled *int64 // a later Store goes on where the last one stopped
-	if old := s.note.Clean; old != nil && old.Settled != nil {
+	if old := s.marker.Clean; old != nil && old.Settled != nil {
 		settled = new(min(*old.Settled, h.Dispatched))
 	}
 	if last {
 		h.Fingerprint = Fingerprint(p.Queues, p.Index, p.Tx)
 	}
-	s.note.Clean = derive.StopOf(p.FS, h, GapsFingerprint(p.Log), settled)
-	return config.SaveMarker[mappedfile.File](p.FS, s.note)
+	s.marker.Clean = derive.StopOf(p.FS, h, GapsFingerprint(p.Log), settled)
+	return config.SaveMarker[mappedfile.File](p.FS, s.marker)
 }
 
-// hint returns how far dispatch has come. last is true at a clean stop.
-func (s *Session) hint(last bool) (h *Hint, err error) {
+// positions returns how far dispatch has come. last is true at a clean stop.
+func (s *Session) positions(last bool) (h *Hint, err error) {
 	p := s.parts
 	h = &Hint{LogEnd: -1, LastRecord: -1, Dispatched: s.live.Offset()}
 	if last {

@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// loadNote checks that a session can continue the directory with these parts. It returns the note that describes them.
-func (p *Parts) loadNote() (*config.Marker, error) {
+// loadMarker checks that a session can continue the directory with these parts. It returns the note that describes them.
+func (p *Parts) loadMarker() (*config.Marker, error) {
 	if err := CheckPlaces(p.FS, config.MarkerFile, config.IdleQueuesFile); err != nil {
 		return nil, err
 	}
@@ -24,95 +24,95 @@ func (p *Parts) loadNote() (*config.Marker, error) {
 	if err != nil {
 		return nil, err
 	}
-	note, err := derive.LoadNote(p.FS)
+	marker, err := derive.LoadMarker(p.FS)
 	if errors.Is(err, fs.ErrNotExist) {
-		note, err = &config.Marker{}, nil
+		marker, err = &config.Marker{}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	return note, cmp.Or(CheckWritable(id), p.matchDialect(id, note), p.matchSizes(id, note), p.Queues.Load(), p.checkNeedsNoStore(note))
+	return marker, cmp.Or(CheckWritable(id), p.matchDialect(id, marker), p.matchSizes(id, marker), p.Queues.Load(), p.checkNeedsNoStore(marker))
 }
 
 // checkNeedsNoStore refuses a directory whose meaning depends on more than the parts.
-func (p *Parts) checkNeedsNoStore(note *config.Marker) error {
+func (p *Parts) checkNeedsNoStore(marker *config.Marker) error {
 	member, err := safefile.Exists(p.FS, layout.MemberIdentity)
 	switch {
 	case member:
 		return fmt.Errorf("%s: the store is a member of a group; open it with package replicated", layout.MemberIdentity)
-	case note.Log != nil:
+	case marker.Log != nil:
 		return fmt.Errorf("%s: the log lies in other directories; use rocketstore.Open", config.MarkerFile)
-	case note.FormatVersion > 0 || p.Queues.Lookup(names.CatalogTopic, 0) != nil:
+	case marker.FormatVersion > 0 || p.Queues.Lookup(names.CatalogTopic, 0) != nil:
 		return fmt.Errorf("%s: the store has removals, values, compacted topics or a newer format; use rocketstore.Open", config.MarkerFile)
 	}
 	return err
 }
 
 // matchDialect compares the dialect and the kind of transactions with the directory's, and puts them into the note.
-func (p *Parts) matchDialect(id *Identity, note *config.Marker) error {
+func (p *Parts) matchDialect(id *Identity, marker *config.Marker) error {
 	d := p.Derive.Dialect
-	if err := derive.CheckLine(id, note, d.Name); err != nil {
+	if err := derive.CheckLine(id, marker, d.Name); err != nil {
 		return err
 	}
-	switch stateTable, known := derive.ShownEngine(id, note); {
+	switch stateTable, known := derive.ShownEngine(id, marker); {
 	case p.Tx == nil && (stateTable || d.HasStateTable):
 		return errors.New("the store keeps transactions in a state table; set Parts.Tx")
 	case p.Tx != nil && known && !stateTable:
 		return errors.New("the store keeps transactions as half messages; leave Parts.Tx nil")
 	case p.Tx != nil:
-		note.TransactionEngine = derive.StateTableEngine
+		marker.TransactionEngine = derive.StateTableEngine
 	}
 	if shown, err := derive.DialectOf(id, d.Name); err == nil && shown.IndexesTags && !d.IndexesTags {
 		return errors.New("the store is one of RocketMQ 5.5; set IndexesTags and KeepsDispatched in the dialect")
 	}
-	note.Dialect, note.Since55 = d.Name, d.IndexesTags
+	marker.Dialect, marker.Since55 = d.Name, d.IndexesTags
 	return nil
 }
 
 // matchSizes compares the file sizes with the directory's, and puts them into the note. Otherwise recovery would take a smaller
 // file for one that was cut short, and extend it.
-func (p *Parts) matchSizes(id *Identity, note *config.Marker) (err error) {
+func (p *Parts) matchSizes(id *Identity, marker *config.Marker) (err error) {
 	match := func(dir, option string, asked, shown int64) int64 {
 		if shown != 0 && shown != asked {
 			err = errors.Join(err, fmt.Errorf("%s: opened with %s %d, but the store has %d; use that value", dir, option, asked, shown))
 		}
 		return asked
 	}
-	note.SegmentSize = match(CommitLogDir, "SegmentSize", p.Log.SegmentSize(), id.CommitLog.Or(note.SegmentSize))
-	note.QueueSegmentSize = match(QueueDir, "SegmentSize", p.Queues.SegmentSize(), id.Queue.Or(note.QueueSegmentSize))
+	marker.SegmentSize = match(CommitLogDir, "SegmentSize", p.Log.SegmentSize(), id.CommitLog.Or(marker.SegmentSize))
+	marker.QueueSegmentSize = match(QueueDir, "SegmentSize", p.Queues.SegmentSize(), id.Queue.Or(marker.QueueSegmentSize))
 	if p.Tx != nil {
-		note.StateSegmentSize = match(StateTableDir, "SegmentSize", p.Tx.States.SegmentSize(), id.StateTable.Or(note.StateSegmentSize))
-		note.RedoSegmentSize = match(RedoLogDir, "SegmentSize", p.Tx.Redo.SegmentSize(), id.Redo.Or(note.RedoSegmentSize))
+		marker.StateSegmentSize = match(StateTableDir, "SegmentSize", p.Tx.States.SegmentSize(), id.StateTable.Or(marker.StateSegmentSize))
+		marker.RedoSegmentSize = match(RedoLogDir, "SegmentSize", p.Tx.Redo.SegmentSize(), id.Redo.Or(marker.RedoSegmentSize))
 	}
 	if p.Index != nil {
 		shape := p.Index.Shape()
-		match(IndexDir, "Slots", int64(shape.Slots), int64(cmp.Or(id.IndexSlots, note.IndexSlots)))
-		match(IndexDir, "Entries", int64(shape.Entries), int64(cmp.Or(id.IndexEntries, note.IndexEntries)))
-		note.IndexSlots, note.IndexEntries = shape.Slots, shape.Entries
+		match(IndexDir, "Slots", int64(shape.Slots), int64(cmp.Or(id.IndexSlots, marker.IndexSlots)))
+		match(IndexDir, "Entries", int64(shape.Entries), int64(cmp.Or(id.IndexEntries, marker.IndexEntries)))
+		marker.IndexSlots, marker.IndexEntries = shape.Slots, shape.Entries
 	}
 	return err
 }
 
 // loadStop reads what the last writer has left for recovery. levels is Options.DelayLevels.
-func (p *Parts) loadStop(note *config.Marker, levels string) (warnings []Warning, err error) {
-	p.Hint = derive.HintOf(p.FS, note.Clean)
+func (p *Parts) loadStop(marker *config.Marker, levels string) (warnings []Warning, err error) {
+	p.Hint = derive.PositionsOf(p.FS, marker.Clean)
 	if p.Checkpoint, p.Damaged, err = ReadCheckpoint(p.FS); err != nil {
 		return nil, err
 	}
 	if p.Unclean, err = Aborted(p.FS); err != nil {
 		return nil, err
 	}
-	idle, damaged, err := config.LoadIdleQueues[mappedfile.File](p.FS)
+	ends, damaged, err := config.LoadIdleQueues[mappedfile.File](p.FS)
 	if err != nil {
 		return nil, err
 	}
-	p.Derive.Next = idle.ByTopic()
+	p.Derive.Next = ends.ByTopic()
 	if damaged != nil {
 		warnings = []Warning{{Kind: KindIdleQueues, File: config.IdleQueuesFile, Text: damaged.Error() + "; queues without files restart at 0"}}
 	}
-	from := derive.LevelSources{Asked: levels, Noted: note.DelayLevels, Default: p.Derive.Levels.String()}
+	from := derive.LevelSources{Asked: levels, Saved: marker.DelayLevels, Default: p.Derive.Levels.String()}
 	if p.Hint != nil {
-		from.NotedFrom = p.Hint.Dispatched
+		from.SavedFrom = p.Hint.Dispatched
 	}
 	if from.Shown, err = p.Derive.StoredDelays(p.FS, p.Log, p.Queues); err != nil {
 		return nil, err

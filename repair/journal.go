@@ -195,7 +195,7 @@ func (s *Step) check() error {
 func (j *Journal) save(fsys mappedfile.FS, state State) error {
 	if state != j.State && (state == Begun || state == Undoing) && !slices.ContainsFunc(j.Steps, func(s Step) bool { return s.File == config.MarkerFile }) {
 		var err error
-		if j.Note, err = derive.NoteSum(fsys); err != nil {
+		if j.Note, err = derive.MarkerSum(fsys); err != nil {
 			return err
 		}
 	}

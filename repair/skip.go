@@ -37,17 +37,17 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	holes, err := p.padSegments(ctx, segs, size)
+	damaged, err := p.padSegments(ctx, segs, size)
 	if err != nil {
 		return nil, err
 	}
-	blanked := slices.Clone(holes)
+	blanked := slices.Clone(damaged)
 	for _, f := range damage {
 		i := slices.IndexFunc(segs, func(s inspect.Segment) bool { return s.File == f.File })
 		switch {
 		case i < 0 || f.To <= f.From || f.To >= segs[len(segs)-1].End(): // the end of the log
 			continue
-		case inHoles(holes, f.From): // the lost end of a short segment
+		case inDamage(damaged, f.From): // the lost end of a short segment
 			continue
 		case f.To >= segs[i].End():
 			p.blank(segs[i], f)
@@ -58,9 +58,9 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		default:
 			p.fill(segs[i], f, times[f.From])
 		}
-		holes = append(holes, f)
+		damaged = append(damaged, f)
 	}
-	if err := p.skipUnits(ctx, holes); err != nil {
+	if err := p.skipUnits(ctx, damaged); err != nil {
 		return nil, err
 	}
 	if len(blanked) > 0 { // no filler record explains the index entries that point past a blank
@@ -72,7 +72,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if slices.ContainsFunc(p.lost, func(l Lost) bool { return l.Topic == names.OpTopic }) {
 		p.moveAside(recovery.CheckpointFile, "the next opening then finds the commits that have lost their op messages")
 	}
-	if len(holes) > 0 {
+	if len(damaged) > 0 {
 		p.replace(layout.Skipped, derive.SkipSign(segs[len(segs)-1].End()), "the store must look for the jobs of skipped records")
 		p.dropTimerCache()
 		p.markUnclean()
@@ -88,26 +88,26 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 }
 
 // skipUnits removes the units that point into holes.
-func (p *plan) skipUnits(ctx context.Context, holes []inspect.Finding) error {
-	if len(holes) == 0 {
+func (p *plan) skipUnits(ctx context.Context, damaged []inspect.Finding) error {
+	if len(damaged) == 0 {
 		return nil
 	}
-	if err := p.dropTimerUnits(ctx, func(_ string, _, physical int64) bool { return inHoles(holes, physical) }); err != nil {
+	if err := p.dropTimerUnits(ctx, func(_ string, _, physical int64) bool { return inDamage(damaged, physical) }); err != nil {
 		return err
 	}
 	return p.removeUnits(ctx, loss{
-		logEnd: holes[0].To, keepsOffsets: true, why: "the records are skipped",
-		covers: func(physical int64) bool { return inHoles(holes, physical) },
+		logEnd: damaged[0].To, keepsOffsets: true, why: "the records are skipped",
+		covers: func(physical int64) bool { return inDamage(damaged, physical) },
 	})
 }
 
-// inHoles reports whether a physical offset lies in one of the holes.
-func inHoles(holes []inspect.Finding, offset int64) bool {
-	return slices.ContainsFunc(holes, func(f inspect.Finding) bool { return f.From <= offset && offset < f.To })
+// inDamage reports whether a physical offset lies in one of the holes.
+func inDamage(damaged []inspect.Finding, offset int64) bool {
+	return slices.ContainsFunc(damaged, func(f inspect.Finding) bool { return f.From <= offset && offset < f.To })
 }
 
 // padSegments pads the short segments before the last one and ends each with a blank. It returns the lost ranges.
-func (p *plan) padSegments(ctx context.Context, segs []inspect.Segment, size int64) (holes []inspect.Finding, err error) {
+func (p *plan) padSegments(ctx context.Context, segs []inspect.Segment, size int64) (damaged []inspect.Finding, err error) {
 	for i, s := range segs {
 		if s.Length >= size || i == len(segs)-1 {
 			continue
@@ -119,9 +119,9 @@ func (p *plan) padSegments(ctx context.Context, segs []inspect.Segment, size int
 		p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: size, Why: "padded to the segment size"})
 		s.Length = size
 		p.blank(s, hole)
-		holes = append(holes, hole)
+		damaged = append(damaged, hole)
 	}
-	return holes, nil
+	return damaged, nil
 }
 
 // goodEnd returns the physical offset after the last good record of a segment, or the start of the segment.

@@ -125,7 +125,7 @@ func (e *queueEditor) add(u inspect.QueueUnit) {
 	lost := u.Unit != consumequeue.Filler() && e.loss.covers(u.PhysicalOffset)
 	if !lost && !u.IsFiller() {
 		if e.stale && u.Batch == nil { // a batch queue has no fillers
-			filler, _ := derive.Gap{Topic: u.Topic, Before: e.before, After: u.Unit}.Filler(e.log)
+			filler, _ := derive.FillerRun{Topic: u.Topic, Before: e.before, After: u.Unit}.Filler(e.log)
 			e.fill(u.Index, filler)
 		}
 		from, _ := offsetsOf(u)
@@ -222,7 +222,7 @@ func (e *queueEditor) keepTail(end int64) {
 	if !names.ReadByStore(topic) {
 		given = max(next, min(end, readTo))
 	}
-	tail := derive.Gap{Topic: topic, Before: e.before}.Tail(e.gap[0].index, given, readTo, e.log)
+	tail := derive.FillerRun{Topic: topic, Before: e.before}.Tail(e.gap[0].index, given, readTo, e.log)
 	e.fill(tail.End, tail.Filler)
 	if len(e.gap) == 0 {
 		return

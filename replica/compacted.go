@@ -41,7 +41,7 @@ func (c *Copy) adoptCompaction(o *rocketstore.Compaction, settings remoting.Fiel
 	return nil
 }
 
-// markPartial runs before an empty copy begins in the middle of a log. See fetchLasting.
+// markPartial runs before an empty copy begins in the middle of a log. See fetchState.
 func (l *link) markPartial(ctx context.Context) error {
 	var table config.Topics
 	if err := l.master.fetch(ctx, remoting.GetAllTopicConfig, &table, &table.Header); err != nil || len(compacted.In(&table)) == 0 && !l.master.ours {

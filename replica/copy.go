@@ -173,7 +173,7 @@ func (c *Copy) prepareStore(ctx context.Context, m *master) (opener, error) {
 		if err := c.adoptCompaction(&o.Compaction, settings); err != nil {
 			return nil, err
 		}
-		s, err := rocketstore.OpenContext(inside.ObeyNote(ctx, keeps == ""), c.Dir, &o)
+		s, err := rocketstore.OpenContext(inside.ObeyMarker(ctx, keeps == ""), c.Dir, &o)
 		if wrong, ok := errors.AsType[*remedy.ContradictionError](err); ok && wrong.Option == "SegmentSize" { // the caller cannot change it
 			return nil, &remedy.ContradictionError{Option: wrong.Option, File: wrong.File, Err: fmt.Errorf(
 				"the master has segments of %d bytes, but this copy was made with another size; copy into an empty directory", o.SegmentSize)}

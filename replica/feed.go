@@ -81,7 +81,7 @@ func (f *feeder) readReports(ctx context.Context) error {
 		}
 		switch offset := int64(binary.BigEndian.Uint64(b[:])); {
 		case first && (offset == requestCatalog || offset == requestCompaction):
-			return f.sendLasting(ctx, offset)
+			return f.sendState(ctx, offset)
 		case first:
 			if err := f.startAt(offset); err != nil {
 				return err

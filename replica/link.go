@@ -157,7 +157,7 @@ func (l *link) copyTables(ctx context.Context) error {
 		if staged { // the log and the tables have now caught up with those files
 			return errStaged
 		}
-		if staged, err = l.fetchLasting(ctx); err != nil {
+		if staged, err = l.fetchState(ctx); err != nil {
 			return err
 		} else if staged {
 			continue

@@ -82,7 +82,7 @@ type tableWriter struct {
 	warned      bool                // see warnPartial
 	hasEnds     bool                // see copyEnds
 	ahead       map[groupQueue]bool // the offsets that the copy has kept after the master lost them
-	fetchedAt   time.Time           // when fetchLasting last failed
+	fetchedAt   time.Time           // when fetchState last failed
 	fetchedFor  int64               // start of the log at its last attempt
 }
 

@@ -61,7 +61,7 @@ func wantCatalog(fsys mappedfile.FS) error {
 
 // dropDamagedCatalog removes an unreadable catalog.BaseFile of a closed store, if other members can replace it.
 func (m *Member) dropDamagedCatalog(fsys mappedfile.FS) error {
-	if _, err := catalog.Read(fsys, catalog.BaseFile); !m.mending.online || !errors.Is(err, mappedfile.ErrCorrupt) {
+	if _, err := catalog.Read(fsys, catalog.BaseFile); !m.peerRepairs.online || !errors.Is(err, mappedfile.ErrCorrupt) {
 		return nil
 	}
 	if err := wantCatalog(fsys); err != nil {
@@ -80,7 +80,7 @@ func (m *Member) copyCatalog(target *state) error {
 	if start, _ := m.Store().Bounds(); !used && start <= target.End { // the log will have every record
 		return m.completeCatalog()
 	}
-	return m.copyLasting(target, &wantedState{
+	return m.syncState(target, &wantedState{
 		name: "catalog", verb: verbCatalog, file: catalogWanted, complete: m.completeCatalog, adopt: m.receiveCatalog,
 		waiting: "a member with the group's values and deleted topics; if none is left, remove " + catalogWanted + " to go on with those in the log",
 		// That member would have stopped at such a record.

@@ -32,14 +32,14 @@ func (s *state) usesCompaction() bool {
 
 // copyCompaction waits for another member's compaction logs, if this member needs them. It may replace the store.
 func (m *Member) copyCompaction(target *state) error {
-	if !m.mending.online || !m.compaction().Wants() {
+	if !m.peerRepairs.online || !m.compaction().Wants() {
 		return nil
 	}
 	if start, _ := m.Store().Bounds(); !target.usesCompaction() && start <= target.Start {
 		return m.compaction().Complete()
 	}
 	m.setCopying(target)
-	return m.copyLasting(target, &wantedState{
+	return m.syncState(target, &wantedState{
 		name: "compacted topics", verb: verbCompaction, file: compactor.WantedFile, adopt: m.receiveCompaction,
 		waiting: "a sound copy of the compacted topics; if no member has one, remove " + compactor.WantedFile +
 			" to go on with keys that may be missing or out of date",
@@ -55,9 +55,9 @@ func (m *Member) receiveCompaction(from io.Reader) error {
 	if changes, err := m.compaction().Stage(from); err != nil || !changes {
 		return err
 	}
-	m.mending.writing.Lock() // a later patch meets the closed store
+	m.peerRepairs.writing.Lock() // a later patch meets the closed store
 	err := m.Store().Close(m.ctx)
-	m.mending.writing.Unlock()
+	m.peerRepairs.writing.Unlock()
 	if err = cmp.Or(err, context.Cause(m.ctx)); err != nil {
 		return err
 	}
@@ -113,22 +113,22 @@ func (m *Member) scrubCompaction() {
 
 func (m *Member) signalDamage() {
 	select {
-	case m.mending.damaged <- struct{}{}:
+	case m.peerRepairs.damaged <- struct{}{}:
 	default:
 	}
 }
 
-// mendCompaction asks the other members for the damaged records of the compaction logs.
-func (m *Member) mendCompaction() {
+// repairCompaction asks the other members for the damaged records of the compaction logs.
+func (m *Member) repairCompaction() {
 	for {
 		select {
 		case <-m.ctx.Done():
 			return
-		case <-m.mending.damaged:
+		case <-m.peerRepairs.damaged:
 		}
 		service, pause := m.compaction(), m.tick()
 		for _, part := range service.Damaged() {
-			if !m.mendPart(service, part) {
+			if !m.repairPart(service, part) {
 				pause = m.opts.ElectionTimeout
 			}
 			m.signalDamage() // more may be left
@@ -137,10 +137,10 @@ func (m *Member) mendCompaction() {
 	}
 }
 
-// mendPart asks each member once, and reports whether the part is sound again.
-func (m *Member) mendPart(service *compactor.Service, part compactor.Part) bool {
-	p, mending := m.findCopies(m.current().Peers, m.current().Start), service.Mend(part)
-	fetch := statesync.Fetch{Name: "damaged records", Wanted: mending.Wants, Adopt: mending.Receive, Failed: func(err error) { p.unheard = err }}
+// repairPart asks each member once, and reports whether the part is sound again.
+func (m *Member) repairPart(service *compactor.Service, part compactor.Part) bool {
+	p, peerRepairs := m.findCopies(m.current().Peers, m.current().Start), service.Repair(part)
+	fetch := statesync.Fetch{Name: "damaged records", Wanted: peerRepairs.Wants, Adopt: peerRepairs.Receive, Failed: func(err error) { p.unheard = err }}
 	fetch.Sources = func() (list []statesync.Source) {
 		for _, s := range p.sources {
 			list = append(list, m.source(&s, request{Verb: verbCompaction, LogStart: m.current().Start, Part: &part}))
@@ -148,15 +148,15 @@ func (m *Member) mendPart(service *compactor.Service, part compactor.Part) bool 
 		return list
 	}
 	err := fetch.Run(m.ctx)
-	if err = cmp.Or(err, p.unheard); err != nil && mending.Wants() {
+	if err = cmp.Or(err, p.unheard); err != nil && peerRepairs.Wants() {
 		m.warnOnce(fmt.Errorf("mend compacted queue %s: %w", part.Name, err))
 	}
-	mending.Finish(err == nil)
-	if mending.Mended > 0 {
-		m.opts.Logger.Warn("damage in a compaction log mended from other members; check this disk", "queue", part.Name, "messages", mending.Mended)
-		m.mending.count.Add(int64(mending.Mended))
+	peerRepairs.Finish(err == nil)
+	if peerRepairs.Repaired > 0 {
+		m.opts.Logger.Warn("damage in a compaction log mended from other members; check this disk", "queue", part.Name, "messages", peerRepairs.Repaired)
+		m.peerRepairs.count.Add(int64(peerRepairs.Repaired))
 	}
-	return !mending.Wants()
+	return !peerRepairs.Wants()
 }
 
 // mayExpire reports whether compaction allows the deletion of segments. Wanted files must reach up to the log. And a store that was

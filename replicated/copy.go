@@ -24,13 +24,13 @@ const maxRepairs = 5
 // logCopy brings a store up to a snapshot. Any member can be the source, because stores hold only agreed bytes.
 type logCopy struct {
 	*Member
-	target  *state
-	ownEnd  int64 // end of the bytes that were not copied
-	checked int64 // the checksums are right before this offset, or are trusted
-	wrong   int64 // the segment to copy again, or -1
-	repairs map[int64]int
-	mended  map[int64]bool // segments that mendWrong has tried
-	turn    int            // selects the source
+	target   *state
+	ownEnd   int64 // end of the bytes that were not copied
+	checked  int64 // the checksums are right before this offset, or are trusted
+	wrong    int64 // the segment to copy again, or -1
+	repairs  map[int64]int
+	repaired map[int64]bool // segments that repairWrong has tried
+	turn     int            // selects the source
 
 	damagedAt int64 // physical offset at which a source last sent damage, or -1
 	failures  int   // attempts that have ended there
@@ -38,7 +38,7 @@ type logCopy struct {
 
 // copyLog checks the newest part of the store's log against a snapshot, and copies what is missing or wrong.
 func (m *Member) copyLog(s *state) error {
-	c := &logCopy{Member: m, target: s, wrong: -1, damagedAt: -1, repairs: map[int64]int{}, mended: map[int64]bool{}}
+	c := &logCopy{Member: m, target: s, wrong: -1, damagedAt: -1, repairs: map[int64]int{}, repaired: map[int64]bool{}}
 	_, c.ownEnd = m.Store().Bounds()
 	c.checked = max(0, min(c.ownEnd, s.End)-1)
 	if m.state.Index > 0 {
@@ -48,7 +48,7 @@ func (m *Member) copyLog(s *state) error {
 		if err := c.check(); err != nil || c.complete() {
 			return err
 		}
-		if c.wrong >= 0 && c.mendWrong() {
+		if c.wrong >= 0 && c.repairWrong() {
 			if err := c.rebuild(); err != nil {
 				return err
 			}
@@ -125,9 +125,9 @@ func (c *logCopy) passDamage(source *Status) error {
 		at = source.LogStart
 	}
 	err := c.withClosedLog(func(l peerrepair.Log) error {
-		for before := int64(-1); at < c.target.End && before != c.mending.count.Load(); {
+		for before := int64(-1); at < c.target.End && before != c.peerRepairs.count.Load(); {
 			seg := c.target.segment(l, at)
-			before = c.mending.count.Load()
+			before = c.peerRepairs.count.Load()
 			if err := c.fetchSegment(l, seg, at, c.target.Peers); err != nil {
 				return err
 			}
@@ -141,19 +141,19 @@ func (c *logCopy) passDamage(source *Status) error {
 	return c.cutStore(at)
 }
 
-// mendWrong reports whether it has mended the wrong segment in place. That works even if no member has all of it sound.
-func (c *logCopy) mendWrong() bool {
-	store := c.mending.store.Load()
+// repairWrong reports whether it has mended the wrong segment in place. That works even if no member has all of it sound.
+func (c *logCopy) repairWrong() bool {
+	store := c.peerRepairs.store.Load()
 	seg := c.target.segment(store.Log, c.wrong)
-	if _, end := c.Store().Bounds(); !seg.HasSum || end < seg.End || c.mended[c.wrong] {
+	if _, end := c.Store().Bounds(); !seg.HasSum || end < seg.End || c.repaired[c.wrong] {
 		return false
 	}
-	c.mended[c.wrong] = true
+	c.repaired[c.wrong] = true
 	for {
 		last := len(c.sources()) > 0 && c.repairs[c.wrong] < maxRepairs // another copy may help too
 		p := c.findCopies(c.target.Peers, 0)
 		p.fills = true
-		_, exact, err := p.mend(store.Log, seg, seg.Span(), store.Apply)
+		_, exact, err := p.repair(store.Log, seg, seg.Span(), store.Apply)
 		if !exact && err == nil && c.isBest(p, store.Log, seg) {
 			c.checked = seg.End
 			return true
@@ -170,7 +170,7 @@ func (c *logCopy) isBest(p *copies, l peerrepair.Log, seg peerrepair.Segment) bo
 	return err == nil && p.isFinal(found, seg) && (!found.Disputed() || seg.Start >= c.ownEnd)
 }
 
-// rebuild builds the queues again after mendWrong. It ends the log where the last checksum does.
+// rebuild builds the queues again after repairWrong. It ends the log where the last checksum does.
 func (c *logCopy) rebuild() error {
 	if err := c.compaction().Retract(c.wrong); err != nil {
 		return err
@@ -193,7 +193,7 @@ func (c *logCopy) cutWrong() error {
 		return err
 	}
 	c.ownEnd, c.checked, c.wrong = min(c.ownEnd, at), min(c.checked, at), -1
-	delete(c.mended, at)
+	delete(c.repaired, at)
 	c.repairs[at]++
 	if c.repairs[at] > maxRepairs {
 		return fmt.Errorf("%w: no member has a sound copy of commitlog/%s; start a member that has one, or wait until it has expired",

@@ -120,7 +120,7 @@ func (m *Member) found() (err error) {
 		}
 		return nil
 	})
-	store, err := rocketstore.OpenContext(inside.ObeyNote(m.ctx, true), m.opts.Dir, &o)
+	store, err := rocketstore.OpenContext(inside.ObeyMarker(m.ctx, true), m.opts.Dir, &o)
 	if err != nil {
 		return err
 	}

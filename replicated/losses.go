@@ -18,10 +18,10 @@ import (
 // watchLosses asks for replaceLost when that is due. It also keeps the member from leading meanwhile.
 func (m *Member) watchLosses() {
 	for wait.For(m.ctx, m.opts.ElectionTimeout) {
-		if !m.mending.reopens.Load() && m.hasLoss() {
-			m.mending.reopens.Store(true)
+		if !m.peerRepairs.reopens.Load() && m.hasLoss() {
+			m.peerRepairs.reopens.Store(true)
 		}
-		if m.mending.reopens.Load() {
+		if m.peerRepairs.reopens.Load() {
 			m.passLead()
 		}
 	}
@@ -75,7 +75,7 @@ func (p *copies) canSpare() bool {
 
 // deletedSegment returns the start of a segment whose file has vanished from the open store.
 func (m *Member) deletedSegment() (int64, bool) {
-	if store := m.mending.store.Load(); store != nil {
+	if store := m.peerRepairs.store.Load(); store != nil {
 		if start := store.Missing.Load(); start != nil {
 			return *start, *start >= m.current().Start
 		}
@@ -100,7 +100,7 @@ func (m *Member) yieldForSegment() bool {
 	}
 	p := m.findCopies(m.current().Peers, 0)
 	if p.hasSegment(start) {
-		m.mending.reopens.Store(true)
+		m.peerRepairs.reopens.Store(true)
 	} else if p.unheard == nil {
 		return false // beginTerm reports it
 	} else {
@@ -115,11 +115,11 @@ func (m *Member) yieldForSegment() bool {
 func (m *Member) replaceLost() (err error) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	defer m.mending.reopens.Store(false)
+	defer m.peerRepairs.reopens.Store(false)
 	m.setCopying(m.state)
 	if m.compaction().Broken() {
 		m.opts.Logger.Error("compaction files are missing or damaged; they come from another member")
-		m.mending.count.Add(1)
+		m.peerRepairs.count.Add(1)
 		err = m.compaction().Want()
 	}
 	_, deleted := m.deletedSegment()
@@ -146,7 +146,7 @@ func (m *Member) replaceSegments() error {
 			if err := m.fetchSegment(l, m.state.segment(l, at), at, m.state.Peers); err != nil {
 				return err
 			}
-			m.noteFetched(l, at)
+			m.recordFetched(l, at)
 		}
 		return nil
 	})

@@ -50,8 +50,8 @@ type Member struct {
 
 	applying sync.Mutex // held by fsm, and by replaceLost, which acts for it
 
-	health  health
-	mending mending
+	health      health
+	peerRepairs peerRepairs
 
 	warned sync.Map // texts that warnOnce has logged
 
@@ -98,11 +98,11 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 
 func newMember(ctx context.Context, opts Options) *Member {
 	m := &Member{opts: opts, state: newState(), incoming: make(chan net.Conn), done: make(chan struct{})}
-	m.mending.damaged = make(chan struct{}, 1)
+	m.peerRepairs.damaged = make(chan struct{}, 1)
 	m.ctx, m.stop = context.WithCancelCause(ctx)
 	m.guard.lenient, m.guard.enforce = context.WithCancel(context.Background())
-	if desk := peerrpc.EndpointOf(ctx); desk != nil {
-		desk.Ask = m.askErrand
+	if endpoint := peerrpc.EndpointOf(ctx); endpoint != nil {
+		endpoint.Ask = m.callPeer
 	}
 	return m
 }
@@ -164,7 +164,7 @@ func (m *Member) run() error {
 			return err
 		}
 	}
-	m.mending.online = true
+	m.peerRepairs.online = true
 	if err := m.openStore(); err != nil { // first, because its lock also guards raft's files
 		return err
 	}
@@ -183,12 +183,12 @@ func (m *Member) run() error {
 	m.tasks.Go(m.updateFiles)
 	m.tasks.Go(m.scrub)
 	m.tasks.Go(m.scrubCompaction)
-	m.tasks.Go(m.mendCompaction)
+	m.tasks.Go(m.repairCompaction)
 	m.tasks.Go(m.watchLosses)
 	m.tasks.Go(m.watchRemoval)
 	m.tasks.Go(m.finishSwitching)
 	for !m.leaving.Load() && wait.For(m.ctx, m.tick()) {
-		if m.mending.reopens.Load() {
+		if m.peerRepairs.reopens.Load() {
 			if err := m.replaceLost(); err != nil {
 				return err
 			}

@@ -37,7 +37,7 @@ func (r replicator) LoadTable(table config.Table) error {
 func (r replicator) Membership() *compactor.Membership {
 	m, own := new(compactor.Membership), r.member.opts.Store.Compaction
 	m.Sizes, _ = compactlog.SizesFor(own.SegmentSize, own.QueueSegmentSize) // loadPolicy has checked them
-	if r.member.mending.online {
+	if r.member.peerRepairs.online {
 		m.Damaged = r.member.signalDamage
 	}
 	if saved := r.member.policy.Load(); saved != nil {

@@ -62,7 +62,7 @@ func (m *Member) describeHealth(s *Status) {
 		}
 	}
 	if start, ok := m.deletedSegment(); ok {
-		s.Waiting = "a copy of " + m.mending.store.Load().Log.FileOf(start) + ", which was deleted"
+		s.Waiting = "a copy of " + m.peerRepairs.store.Load().Log.FileOf(start) + ", which was deleted"
 	}
 	if m.opts.Findable != nil {
 		s.Findable = m.opts.Findable()

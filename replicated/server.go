@@ -64,8 +64,8 @@ func (m *Member) serve(raw net.Conn) {
 			return
 		case <-m.ctx.Done():
 		}
-	case verbErrand:
-		m.serveErrand(conn, protected)
+	case verbCall:
+		m.serveCall(conn, protected)
 	case verbRelay, verbForward:
 		m.adopt(conn, req)
 		return
@@ -139,8 +139,8 @@ func (m *Member) handle(req request) (Status, error) {
 		return Status{}, m.checkCompare(req)
 	case verbRelay, verbForward:
 		return Status{}, m.checkRelay(req)
-	case verbErrand:
-		return Status{}, m.checkErrand(req)
+	case verbCall:
+		return Status{}, m.checkCall(req)
 	case verbVerify:
 		if t := m.term.Load(); t != nil {
 			return Status{}, t.Verify()

@@ -104,7 +104,7 @@ func (m *Member) Status() Status {
 			s.DiskUsed, s.DiskTotal, s.Short = u.Used, u.Total, m.isShort(u, &s.Layout)
 		}
 	}
-	s.Mended = m.mending.count.Load()
+	s.Mended = m.peerRepairs.count.Load()
 	s.HasData = m.hasData || s.LogEnd > 0
 	if r := m.raft.Load(); r != nil {
 		leader, _ := r.LeaderWithID()
@@ -123,8 +123,8 @@ func (m *Member) Status() Status {
 	if peers == nil {
 		peers = m.opts.Peers
 	}
-	if desk := peerrpc.EndpointOf(m.ctx); desk != nil {
-		s.Differs = desk.Differs()
+	if endpoint := peerrpc.EndpointOf(m.ctx); endpoint != nil {
+		s.Differs = endpoint.Differs()
 	}
 	m.describeHealth(&s)
 	m.describePeers(&s, peers)

@@ -35,7 +35,7 @@ func (m *Member) openStore() error {
 	}
 	o.Retention.Usage, o.Recovery.OnDamage = m.fullestDisk, recovery.Refuse
 	machine, err := rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
-	if m.isDamage(err, o) || err == nil && m.needsMending(machine.Store()) {
+	if m.isDamage(err, o) || err == nil && m.needsRepair(machine.Store()) {
 		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", cmp.Or(err, rocketstore.ErrCorrupt))
 		if err == nil {
 			_ = machine.Store().Abandon() // what it wrote is removed next
@@ -43,7 +43,7 @@ func (m *Member) openStore() error {
 		if err := errors.Join(m.removeDerived(), m.removeDamagedTables(), m.withFiles(m.dropDamagedCatalog), m.forSegments(m.extendSegment)); err != nil {
 			return err
 		}
-		if err := m.withFiles(m.mendClosed); err != nil {
+		if err := m.withFiles(m.repairClosed); err != nil {
 			return err
 		}
 		o.Recovery.OnDamage, o.Recovery.StartAnew = recovery.CutAndKeep, true
@@ -89,7 +89,7 @@ func (m *Member) removeDerived() error {
 
 // cutDamage is cutStore that first keeps the bytes up to the physical offset end in lost+found.
 func (m *Member) cutDamage(at, end int64) error {
-	l := m.mending.store.Load().Log
+	l := m.peerRepairs.store.Load().Log
 	keep, size := derive.KeepDir(l.FS), l.SegmentSize
 	m.opts.Logger.Error("the log differs from the group's; cutting it, the rest comes from the group", "offset", at, "keptIn", keep)
 	for from := at; from < end; from += size - from%size {
@@ -129,8 +129,8 @@ func (m *Member) cutStore(at int64) error {
 
 // dropStore closes the store before its log changes, and removes what derives from the log.
 func (m *Member) dropStore() error {
-	m.mending.writing.Lock() // a later patch meets the closed store
-	defer m.mending.writing.Unlock()
+	m.peerRepairs.writing.Lock() // a later patch meets the closed store
+	defer m.peerRepairs.writing.Unlock()
 	return errors.Join(m.Store().Abandon(), m.removeDerived())
 }
 

@@ -113,7 +113,7 @@ func TestStoreAndToolsAgreeOnTopicsThatRocketMQDeleted(t *testing.T) {
 				require.NotContains(t, mustWork(t, "pending", dir), "Left")
 				imported, _ := importText(t, mustWork(t, "export", dir))
 				requireServes(t, imported, afterDeletions)
-				if !exists(filepath.Join(dir, layout.Note)) {
+				if !exists(filepath.Join(dir, layout.Marker)) {
 					plan := mustWork(t, "plan", dir)
 					require.Contains(t, plan, "--undelete Gone")
 					require.Contains(t, plan, layout.DeletedTopics)
@@ -169,7 +169,7 @@ func TestADeletionByRocketMQLastsThroughACrashOfTheFirstOpening(t *testing.T) {
 		op   crashfs.Op
 		name string
 	}{
-		{crashfs.OpSync, layout.DeletedTopics + "*"}, {crashfs.OpCreate, layout.Abort}, {crashfs.OpSync, layout.Checkpoint}, {crashfs.OpCreate, layout.Note + "*"},
+		{crashfs.OpSync, layout.DeletedTopics + "*"}, {crashfs.OpCreate, layout.Abort}, {crashfs.OpSync, layout.Checkpoint}, {crashfs.OpCreate, layout.Marker + "*"},
 	} {
 		memory := memfs.New()
 		require.NoError(t, fs.WalkDir(files, ".", func(name string, e fs.DirEntry, err error) error {
@@ -201,7 +201,7 @@ func TestADeletedTopicBeforeTheWalkStaysDeleted(t *testing.T) {
 		putBody(t, s, names.BenchmarkTopic, strings.Repeat("x", 100_000))
 	}
 	require.NoError(t, errors.Join(s.Close(t.Context()), os.WriteFile(filepath.Join(dir, layout.Topics), table, 0o600)))
-	removeIn(t, dir, layout.Note, layout.DeletedTopics, layout.IdleQueues)
+	removeIn(t, dir, layout.Marker, layout.DeletedTopics, layout.Ends)
 	_, deleted := servedAfterOpening(t, dir, rocketstore.Options{Recovery: recovery.Options{VerifyBytes: 1}})
 	require.Empty(t, deleted, "the walk has not met them")
 	removeIn(t, dir, layout.Queues+"/Kept")

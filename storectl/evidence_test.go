@@ -177,7 +177,7 @@ func TestTransactionsOfTheOtherEngineAreReported(t *testing.T) {
 	}
 
 	dir = golden.Unpack(t, "rocketmq-4.9.7/clean")
-	require.NoError(t, os.WriteFile(filepath.Join(dir, layout.Note), []byte(`{"dialect":"4.9","transactionEngine":"stateTable"}`), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, layout.Marker), []byte(`{"dialect":"4.9","transactionEngine":"stateTable"}`), 0o600))
 	require.Regexp(t, `\d+ half messages may be open`, mustWork(t, "plan", dir))
 }
 

@@ -58,10 +58,10 @@ func (s *tinyStore) kill(durable int64) *planted.Harm {
 	h.Write("abort", "")
 	h.Write("checkpoint", string(make([]byte, 4096)))
 	fsys := ostest.OpenDir(s.t, s.dir, nil)
-	note, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
 	require.NoError(s.t, err)
-	note.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Dispatched: durable}
-	require.NoError(s.t, config.SaveMarker[mappedfile.File](fsys, note))
+	marker.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Dispatched: durable}
+	require.NoError(s.t, config.SaveMarker[mappedfile.File](fsys, marker))
 	return h
 }
 

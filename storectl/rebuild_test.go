@@ -21,10 +21,10 @@ import (
 func noteOf(t *testing.T, dir string) config.Marker {
 	t.Helper()
 	fsys := ostest.OpenDir(t, dir, &mappedfile.DirOptions{ReadOnly: true})
-	note, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
 	require.NoError(t, err)
-	note.Clean = nil
-	return *note
+	marker.Clean = nil
+	return *marker
 }
 
 // If a store has no files of some kind, only its note records their size.

@@ -81,7 +81,7 @@ that file.`,
 		}
 		root.AddCommand(g.verbs...)
 	}
-	verb, err := root.ExecuteContextC(inside.ObeyNote(ctx, true))
+	verb, err := root.ExecuteContextC(inside.ObeyMarker(ctx, true))
 	if err != nil && verb == root {
 		err = suggestVerb(err)
 	}

@@ -169,7 +169,7 @@ func (c *Conn) matchResponse(resp *Command) {
 	c.mu.Lock()
 	p := c.pending[resp.Opaque]
 	if p != nil && p.code == Heartbeat {
-		c.noteExtensions(resp)
+		c.recordExtensions(resp)
 	}
 	early := p != nil && !p.ready
 	if early {

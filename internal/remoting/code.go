@@ -123,8 +123,8 @@ const (
 	PollingInfo         int32 = 200055
 	BatchAckMessage     int32 = 200151
 
-	// SteerGroup is our own request for "storectl group"; see package groupadmin.
-	SteerGroup int32 = 29001
+	// AdministerGroup is our own request for "storectl group"; see package groupadmin.
+	AdministerGroup int32 = 29001
 	// SendSpreadBatch is our own SendBatchMessage for many queues of a topic; see FieldTakesSpread and package batchbody.
 	SendSpreadBatch int32 = 29002
 )

@@ -50,7 +50,7 @@ type Conn struct {
 	refusals   refusals
 	line       sequencer.Line
 
-	takesBinary, takesSpread atomic.Bool // set by noteExtensions
+	takesBinary, takesSpread atomic.Bool // set by recordExtensions
 
 	once sync.Once // guards err
 	err  error     // why the connection was closed; readable after ctx has ended

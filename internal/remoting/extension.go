@@ -14,8 +14,8 @@ const (
 // ErrUnannounced means that a request was not sent, because the peer has not announced it on this connection.
 var ErrUnannounced = errors.New("the broker has not announced this request")
 
-// noteExtensions reads the response to a heartbeat.
-func (c *Conn) noteExtensions(resp *Command) {
+// recordExtensions reads the response to a heartbeat.
+func (c *Conn) recordExtensions(resp *Command) {
 	c.takesBinary.Store(resp.Fields.Get(FieldTakesBinary) != "")
 	c.takesSpread.Store(resp.Fields.Get(FieldTakesSpread) != "")
 }

@@ -15,9 +15,9 @@ type Holder interface {
 	// BeginRun announces a run that wants to get as far as d.Before. The holder may move what is best moved together. It takes on
 	// no new debt in that range until end is called. A dry run does not call it.
 	BeginRun(ctx context.Context, d Deletion) (end func())
-	// Debt returns what the holder still needs of the dispatched log. It changes nothing. In a dry run it leaves out what
+	// Pending returns what the holder still needs of the dispatched log. It changes nothing. In a dry run it leaves out what
 	// BeginRun would have moved.
-	Debt(d Deletion) (Debt, error)
+	Pending(d Deletion) (Pending, error)
 	// Keeps returns why the log before d.Before must stay, if that cannot be counted. A [Wait] is no failure.
 	Keeps(d Deletion) error
 	// Move writes what the debt counts as Movable or Values again at the end of the log. It may be called again after a failure.
@@ -43,13 +43,13 @@ type Deletion struct {
 	OverMaxDisk bool // for Keeps: if the segment stays, MaxDisk refuses puts
 }
 
-// UseToPay returns how much of the reserve a change may take that pays the debt at a physical offset. Debts in the oldest segment
+// ReserveUse returns how much of the reserve a change may take that pays the debt at a physical offset. Debts in the oldest segment
 // have a share of their own. Otherwise later ones could spend everything, and that segment would stay for ever.
-func UseToPay(s Store, physical int64) reserve.Use {
+func ReserveUse(s Store, physical int64) reserve.Use {
 	if start, _ := s.Reader().Bounds(); physical < start+s.Reader().SegmentSize() {
 		return reserve.Freeing
 	}
-	return reserve.Owed
+	return reserve.Completing
 }
 
 // Urgency is what the rules say about a segment. What is owed keeps it, unless it is Forced.
@@ -77,12 +77,12 @@ type Wait string
 
 func (w Wait) Error() string { return "old segments stay for " + string(w) }
 
-// Debt is what a holder owed at one moment. It adds the owed messages between two physical offsets to n. Whatever the
+// Pending is what a holder owed at one moment. It adds the owed messages between two physical offsets to n. Whatever the
 // holder settled before that moment is in the log, but may not be durable yet.
-type Debt func(from, to int64, n *Owed) error
+type Pending func(from, to int64, n *Counts) error
 
-// Owed counts what keeps a part of the log from deletion. The root package's Owed explains the first four fields.
-type Owed struct {
+// Counts counts what keeps a part of the log from deletion. The root package's Owed explains the first four fields.
+type Counts struct {
 	Delayed      int64
 	Transactions int64
 	IDs          int64
@@ -92,7 +92,7 @@ type Owed struct {
 }
 
 // Add adds another count.
-func (o *Owed) Add(more Owed) {
+func (o *Counts) Add(more Counts) {
 	o.Delayed += more.Delayed
 	o.Transactions += more.Transactions
 	o.IDs += more.IDs
@@ -102,7 +102,7 @@ func (o *Owed) Add(more Owed) {
 }
 
 // Fixed returns what is left after Move.
-func (o Owed) Fixed() Owed {
+func (o Counts) Fixed() Counts {
 	o.Delayed, o.Movable, o.Values = o.Delayed-o.Movable, 0, 0
 	return o
 }
@@ -113,9 +113,9 @@ type NeedsNothing struct{}
 // BeginRun does nothing.
 func (NeedsNothing) BeginRun(context.Context, Deletion) (end func()) { return func() {} }
 
-// Debt is empty.
-func (NeedsNothing) Debt(Deletion) (Debt, error) {
-	return func(int64, int64, *Owed) error { return nil }, nil
+// Pending is empty.
+func (NeedsNothing) Pending(Deletion) (Pending, error) {
+	return func(int64, int64, *Counts) error { return nil }, nil
 }
 
 // Keeps returns nil.

@@ -17,8 +17,8 @@ type LateReview struct {
 // reviewed is a range of physical offsets.
 type reviewed struct{ from, end int64 }
 
-// Note precedes a review from a physical offset on.
-func (l *LateReview) Note(s Store, from int64) {
+// Begin precedes a review from a physical offset on.
+func (l *LateReview) Begin(s Store, from int64) {
 	if _, end := s.Reader().Bounds(); s.Reader().Dispatched() < end {
 		l.due.Store(&reviewed{min(from, l.Settled()), end})
 	}

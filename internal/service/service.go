@@ -40,8 +40,8 @@ type Store interface {
 	Progress() *progress.Tables
 	// SaveProgress calls Save on all services and makes the progress durable.
 	SaveProgress() error
-	// SaveOrOweProgress makes the progress durable as it is. On a full disk it leaves that to the next put instead of failing.
-	SaveOrOweProgress() error
+	// SaveOrPostponeProgress makes the progress durable as it is. On a full disk it leaves that to the next put instead of failing.
+	SaveOrPostponeProgress() error
 
 	// Now returns the store's time in ms.
 	Now() int64

@@ -35,7 +35,7 @@ func (c *Admin) Configure(ctx context.Context, who *Caller, properties string) (
 		return "", err
 	}
 	was := c.current.Swap(changed)
-	c.owner.Gate.Announce()
+	c.owner.Throttle.Announce()
 	c.audit(who, "configuration changed", "properties", strings.TrimSpace(properties))
 	if c.peers != nil && applied != "" {
 		warning = c.peers.PassSettings(context.WithoutCancel(ctx), applied)
@@ -113,7 +113,7 @@ func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warnin
 		if err := c.acl.Edit(func(r *acl.Rules) error { return r.ChangeAs(who.account, e.Change) }); err != nil {
 			return err
 		}
-		c.owner.Gate.Announce()
+		c.owner.Throttle.Announce()
 		c.audit(who, "access rules changed", "entry", e.Entry)
 		return nil
 	}

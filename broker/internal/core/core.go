@@ -173,7 +173,7 @@ func (c *state) settings() *Settings { return c.current.Load() }
 func (c *Core) Settings() *Settings { return c.settings() }
 
 // Changed returns a channel that the next change of a topic, a group or the settings closes.
-func (c *Core) Changed() <-chan struct{} { return c.owner.Gate.Changed() }
+func (c *Core) Changed() <-chan struct{} { return c.owner.Throttle.Changed() }
 
 // Dialect returns the store's dialect.
 func (c *Core) Dialect() *dialect.Dialect { return c.dialect }

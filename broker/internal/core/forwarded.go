@@ -81,26 +81,26 @@ func (c *state) recheck(s clients.Session, accessKey, topic, group string) (*acl
 	return a, nil
 }
 
-// sieve judges the records that a consumer reads from a derived topic.
-type sieve struct {
+// originFilter judges the records that a consumer reads from a derived topic.
+type originFilter struct {
 	*state
 	account      *acl.Account
 	topic, group string
 	shared       bool // the topic holds the retries of the group, and perhaps ended ones or those of others
 }
 
-// sieveFor returns nil if the consumer gets every record of a topic.
-func (c *state) sieveFor(a *acl.Account, topic, group string) *sieve {
+// originFilterFor returns nil if the consumer gets every record of a topic.
+func (c *state) originFilterFor(a *acl.Account, topic, group string) *originFilter {
 	name, retries := strings.CutPrefix(topic, names.RetryPrefix)
 	shared := retries && name == group
 	if !shared && (a == nil || !origin.Derived(topic)) {
 		return nil
 	}
-	return &sieve{c, a, topic, group, shared}
+	return &originFilter{c, a, topic, group, shared}
 }
 
 // judge reports whether a record is meant for the group. If so, the error tells that this consumer may not read it.
-func (s *sieve) judge(ctx context.Context, r *commitlog.Record) (meant bool, err error) {
+func (s *originFilter) judge(ctx context.Context, r *commitlog.Record) (meant bool, err error) {
 	if s == nil {
 		return true, nil
 	}
@@ -109,7 +109,7 @@ func (s *sieve) judge(ctx context.Context, r *commitlog.Record) (meant bool, err
 		return false, nil
 	}
 	if s.shared {
-		place := pops.Place{GroupLane: laneOf(s.group, names.Queue{Topic: s.topic, ID: r.QueueID}), Offset: r.QueueOffset}
+		place := pops.Place{GroupQueueKey: queueKeyOf(s.group, names.Queue{Topic: s.topic, ID: r.QueueID}), Offset: r.QueueOffset}
 		if ended, _ := s.owner.Jobs.HasEnded(ctx, place); ended { // in doubt it comes again
 			return false, nil
 		}
@@ -119,7 +119,7 @@ func (s *sieve) judge(ctx context.Context, r *commitlog.Record) (meant bool, err
 
 // cut ends a result before the first record that the consumer does not get. If the result starts with the retries of other
 // groups, it loses its records, and Next skips those. If it starts with a forbidden record, cut refuses the consumer.
-func (s *sieve) cut(ctx context.Context, res rocketstore.GetResult) (rocketstore.GetResult, error) {
+func (s *originFilter) cut(ctx context.Context, res rocketstore.GetResult) (rocketstore.GetResult, error) {
 	if s == nil || len(res.Records) == 0 {
 		return res, nil
 	}
@@ -138,7 +138,7 @@ func (s *sieve) cut(ctx context.Context, res rocketstore.GetResult) (rocketstore
 	return res, nil
 }
 
-func (s *sieve) refuse(offset int64, why error) error {
+func (s *originFilter) refuse(offset int64, why error) error {
 	return s.deny(fmt.Errorf("%w, the origin of offset %d in %s: grant that right, or let an administrator move the group past it", why, offset, s.topic))
 }
 
@@ -153,7 +153,7 @@ func (c *state) checkMove(ctx context.Context, who *Caller, group string, q name
 		return to, nil
 	}
 	first, end, err := c.bounds(ctx, q.Topic, q.ID)
-	s := c.sieveFor(who.account, q.Topic, group)
+	s := c.originFilterFor(who.account, q.Topic, group)
 	for from, to = max(from, first), min(to, end); from < to && err == nil; {
 		from, err = s.pass(ctx, q.ID, from, to)
 	}
@@ -161,7 +161,7 @@ func (c *state) checkMove(ctx context.Context, who *Caller, group string, q name
 }
 
 // pass checks the first records between two queue offsets, and returns the offset after them.
-func (s *sieve) pass(ctx context.Context, id int32, from, to int64) (next int64, err error) {
+func (s *originFilter) pass(ctx context.Context, id int32, from, to int64) (next int64, err error) {
 	res, err := s.get(ctx, rocketstore.GetRequest{Topic: s.topic, QueueID: id, Offset: from, Max: int(min(to-from, MaxPop))})
 	defer res.Release()
 	if err != nil && !errors.Is(err, rocketstore.ErrCorrupt) {

@@ -79,8 +79,8 @@ func (c *Groups) forget(name string) error {
 	return err
 }
 
-// Steer carries out a verb of "storectl group". After a reset, the front passes the new offsets on to the members.
-func (c *Groups) Steer(ctx context.Context, who *Caller, r *groupadmin.Request) (rows []groupadmin.Row, members []clients.Member, err error) {
+// Administer carries out a verb of "storectl group". After a reset, the front passes the new offsets on to the members.
+func (c *Groups) Administer(ctx context.Context, who *Caller, r *groupadmin.Request) (rows []groupadmin.Row, members []clients.Member, err error) {
 	may := c.observerOf(Subject{Topics: []string{r.Topic}, Groups: []string{r.Group}, Cluster: r.Verb == groupadmin.List})
 	switch {
 	case !r.Writes():
@@ -102,7 +102,7 @@ func (c *Groups) Steer(ctx context.Context, who *Caller, r *groupadmin.Request) 
 	case groupadmin.Delete:
 		err = c.forget(r.Group)
 	case groupadmin.Reset:
-		members = c.noteReset(r.Group, PositionsOf(&rows[0]))
+		members = c.recordReset(r.Group, PositionsOf(&rows[0]))
 	}
 	return rows, members, err
 }

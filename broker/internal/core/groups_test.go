@@ -128,7 +128,7 @@ func TestEveryChangeReachesEveryKindOfWaiting(t *testing.T) {
 		"slowed": func(p *popper) error {
 			err := p.store.ConsumerGroup("G").SetRate(p.Context(), 0.001)
 			synctest.Wait()
-			_, _, failure := p.owner.Gate.Take("G", 1)
+			_, _, failure := p.owner.Throttle.Take("G", 1)
 			return errors.Join(err, failure)
 		},
 	}

@@ -106,7 +106,7 @@ func (c *state) commit(ctx context.Context, who *Caller, group string, q names.Q
 	if err != nil {
 		return err
 	}
-	stored, err := c.owner.Commit(ctx, laneOf(group, q), offset)
+	stored, err := c.owner.Commit(ctx, queueKeyOf(group, q), offset)
 	if !stored && err == nil {
 		c.log.Debug("commit dropped, because the group was reset", "group", group, "topic", q.Topic, "queue", q.ID, "offset", offset)
 	}

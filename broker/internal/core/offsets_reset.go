@@ -69,11 +69,11 @@ func (c *Offsets) Reset(ctx context.Context, who *Caller, r *ResetRequest) (list
 	} else {
 		c.audit(who, "offsets reset", "group", r.Group, "topic", r.Topic, "time", r.Time, "force", r.Force)
 	}
-	return list, c.noteReset(r.Group, list), nil
+	return list, c.recordReset(r.Group, list), nil
 }
 
-// noteReset corrects the counters of a group, and returns its members.
-func (c *state) noteReset(group string, list []Position) []clients.Member {
+// recordReset corrects the counters of a group, and returns its members.
+func (c *state) recordReset(group string, list []Position) []clients.Member {
 	for _, p := range list {
 		c.traffic.SetPullOffset(p.Topic, group, p.ID, p.Offset)
 	}
@@ -118,7 +118,7 @@ func (c *Offsets) checkOnline(ctx context.Context, r *ResetRequest, targets *bac
 		return nil
 	}
 	for _, m := range targets.Moves {
-		c.owner.Settle(ctx, laneOf(r.Group, names.Queue{Topic: r.Topic, ID: m.ID}))
+		c.owner.Settle(ctx, queueKeyOf(r.Group, names.Queue{Topic: r.Topic, ID: m.ID}))
 	}
 	return refusal.Offline.Errorf("Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", r.Group, r.Topic, r.Time)
 }

@@ -74,7 +74,7 @@ func (c *Pops) admitReceipts(ctx context.Context, who *Caller, group, topic stri
 		if r.Source != 0 {
 			stored = jobs.RetryTopic(topic, group)
 		}
-		if _, err := c.sieveFor(who.account, stored, group).pass(ctx, r.QueueID, r.Offset, r.Offset+1); err != nil {
+		if _, err := c.originFilterFor(who.account, stored, group).pass(ctx, r.QueueID, r.Offset, r.Offset+1); err != nil {
 			return err
 		}
 	}

@@ -99,7 +99,7 @@ func (p *Pull) read(ctx context.Context, account *acl.Account, buffer []byte) (p
 		return Pulled{}, err
 	}
 	err = mappedfile.Guard(recovery.CommitLogDir, func() (err error) {
-		pulled, err = p.deliver(ctx, c.sieveFor(account, get.Topic, p.group), &res, buffer[:0])
+		pulled, err = p.deliver(ctx, c.originFilterFor(account, get.Topic, p.group), &res, buffer[:0])
 		return cmp.Or(p.fault, err)
 	})
 	return pulled, cmp.Or(c.closedMeanwhile(ctx), err)
@@ -178,7 +178,7 @@ func (c *Reads) skipDamage(ctx context.Context, get rocketstore.GetRequest, next
 }
 
 // deliver passes on and counts the records that the consumer may read and that fit into one answer.
-func (p *Pull) deliver(ctx context.Context, s *sieve, all *rocketstore.GetResult, buffer []byte) (Pulled, error) {
+func (p *Pull) deliver(ctx context.Context, s *originFilter, all *rocketstore.GetResult, buffer []byte) (Pulled, error) {
 	res, err := s.cut(ctx, *all)
 	if err != nil {
 		return Pulled{}, err
@@ -201,9 +201,9 @@ func (p *Pull) deliver(ctx context.Context, s *sieve, all *rocketstore.GetResult
 func (p *Pull) countPulled(n, size int, next int64) {
 	c, topic := p.reads, p.wish.Topic
 	p.granted -= n
-	c.owner.Served(p.lane(), p.asked, next)
+	c.owner.Served(p.queueKey(), p.asked, next)
 	if strings.HasPrefix(topic, names.RetryPrefix) {
-		c.owner.Jobs.NotePulledRetries(p.group)
+		c.owner.Jobs.RecordPulledRetries(p.group)
 	}
 	c.traffic.CountPulled(topic, p.group, n, size)
 	c.traffic.SetPullOffset(topic, p.group, p.wish.QueueID, next)

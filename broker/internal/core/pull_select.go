@@ -57,7 +57,7 @@ func (p *Pull) refill(ctx context.Context, res *rocketstore.GetResult, offset in
 }
 
 // copySelected fills an answer with selected records, and returns their number. It stops before a record that s holds back.
-func (p *Pull) copySelected(ctx context.Context, s *sieve, res *rocketstore.GetResult, pulled *Pulled) (n int) {
+func (p *Pull) copySelected(ctx context.Context, s *originFilter, res *rocketstore.GetResult, pulled *Pulled) (n int) {
 	o, cached := p.reads.settings(), p.reads.cachedFrom(p.wish.Topic)
 	pulled.Next = p.search(ctx, res, func(i int) (added, more bool) {
 		r, size := &res.Records[i], len(pulled.Records)+len(res.Raw(i))

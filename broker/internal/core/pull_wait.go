@@ -39,7 +39,7 @@ func (p *Pull) Wait(ctx context.Context) bool {
 	for {
 		var again <-chan time.Time
 		if p.due {
-			granted, delay, err := p.reads.owner.Gate.Take(p.group, p.count)
+			granted, delay, err := p.reads.owner.Throttle.Take(p.group, p.count)
 			p.granted = granted
 			if granted > 0 || err != nil {
 				return true
@@ -67,7 +67,7 @@ func (p *Pull) Wait(ctx context.Context) bool {
 // check applies the present rights and settings. It returns where the consumer must read, which a reset may have changed.
 func (p *Pull) check(ctx context.Context) (_ *acl.Account, to int64, _ error) {
 	c := p.reads
-	p.changed = c.owner.Gate.Changed()
+	p.changed = c.owner.Throttle.Changed()
 	account, err := c.recheck(p.session, p.accessKey, p.wish.Topic, p.group)
 	if err != nil || c.follows() { // a follower holds a pull only for a moment
 		return account, p.asked, err
@@ -75,7 +75,7 @@ func (p *Pull) check(ctx context.Context) (_ *acl.Account, to int64, _ error) {
 	if _, err := c.checkReadable(p.group, p.Queue()); err != nil {
 		return nil, 0, err
 	}
-	to, err = c.owner.Redirect(ctx, p.lane(), p.asked)
+	to, err = c.owner.Redirect(ctx, p.queueKey(), p.asked)
 	return account, to, err
 }
 
@@ -83,12 +83,12 @@ func (p *Pull) check(ctx context.Context) (_ *acl.Account, to int64, _ error) {
 func (p *Pull) Read(ctx context.Context, buffer []byte) (Pulled, error) {
 	owner := p.reads.owner
 	defer func() {
-		owner.Gate.Return(p.group, p.granted)
+		owner.Throttle.Return(p.group, p.granted)
 		p.granted = 0
 	}()
 	account, to, err := p.check(ctx)
 	if err == nil && p.granted == 0 {
-		p.granted, _, err = owner.Gate.Take(p.group, p.count)
+		p.granted, _, err = owner.Throttle.Take(p.group, p.count)
 	}
 	switch {
 	case err != nil:
@@ -103,7 +103,7 @@ func (p *Pull) Read(ctx context.Context, buffer []byte) (Pulled, error) {
 	pulled, err := p.read(ctx, account, buffer)
 	p.due = false
 	if err == nil && pulled.Status != Found {
-		owner.Served(p.lane(), p.asked, pulled.Next)
+		owner.Served(p.queueKey(), p.asked, pulled.Next)
 	}
 	return pulled, err
 }
@@ -113,8 +113,8 @@ func (p *Pull) withoutRecords(ctx context.Context, s PullStatus, reason string, 
 	return Pulled{Status: s, Reason: reason, Next: next, Min: first, Max: end}, err
 }
 
-func (p *Pull) lane() pops.GroupLane { return laneOf(p.group, p.Queue()) }
+func (p *Pull) queueKey() pops.GroupQueueKey { return queueKeyOf(p.group, p.Queue()) }
 
-func laneOf(group string, q names.Queue) pops.GroupLane {
-	return pops.Key{Topic: q.Topic, Name: group}.Lane(pops.FromTopic, q.ID)
+func queueKeyOf(group string, q names.Queue) pops.GroupQueueKey {
+	return pops.Key{Topic: q.Topic, Name: group}.Queue(pops.FromTopic, q.ID)
 }

@@ -28,11 +28,11 @@ func resetOffsets(ctx context.Context, x *call) (*remoting.Command, error) {
 	return x.body(announceReset(x, &r, positions, members))
 }
 
-// steerGroup serves "storectl group".
-func steerGroup(ctx context.Context, x *call) (*remoting.Command, error) {
+// administerGroup serves "storectl group".
+func administerGroup(ctx context.Context, x *call) (*remoting.Command, error) {
 	var r groupadmin.Request
 	x.invalid = json.Unmarshal(x.req.Body, &r)
-	rows, members, err := x.core.Groups.Steer(ctx, &x.who, &r)
+	rows, members, err := x.core.Groups.Administer(ctx, &x.who, &r)
 	if err != nil {
 		return nil, err
 	}

@@ -94,7 +94,7 @@ var routes = map[int32]routing{
 
 	// The progress of groups.
 	remoting.InvokeResetOffset:      {handle: resetOffsets},
-	remoting.SteerGroup:             {handle: steerGroup},
+	remoting.AdministerGroup:        {handle: administerGroup},
 	remoting.CloneGroupOffset:       {handle: cloneOffsets},
 	remoting.QueryCorrectionOffset:  {handle: correctionOffsets},
 	remoting.QueryTopicsByConsumer:  {handle: topicsOfGroup},

@@ -53,7 +53,7 @@ type auditedStore struct {
 	units   unitfile.Reader
 	raw     []byte
 	record  commitlog.Record
-	idle    func() config.IdleQueues
+	ends    func() config.IdleQueues
 	catalog func() *removal.Catalog
 	end     func(audit.Name) int64 // also of a batch queue
 }
@@ -61,7 +61,7 @@ type auditedStore struct {
 // AuditStore returns the store as package audit reads it. The caller closes the result.
 func AuditStore(ctx context.Context, d *read.Dir) audit.Store {
 	s := &auditedStore{dir: d, clean: d.Clean(), log: d.RecordReader()}
-	s.idle = sync.OnceValue(d.IdleQueues)
+	s.ends = sync.OnceValue(d.Ends)
 	s.end = func(n audit.Name) int64 {
 		end, _ := d.QueueEnd(ctx, n.Topic, n.QueueID)
 		return end
@@ -100,7 +100,7 @@ func (s *auditedStore) Queue(n audit.Name) (q audit.Queue) {
 	s.log.Refresh()
 	s.units, q.First, q.End, _ = s.dir.OpenQueue(n.Topic, n.QueueID)
 	if q.First == q.End {
-		q.End = max(s.end(n), s.idle()[config.IdleKey(n.Topic, n.QueueID)])
+		q.End = max(s.end(n), s.ends()[config.IdleKey(n.Topic, n.QueueID)])
 		q.First = q.End
 	} else if first, err := s.units.Search(q.First, q.End, s.log.Start()); err == nil {
 		q.First = first

@@ -346,7 +346,7 @@ func (c *checker) isLeftover(f finding.Finding) bool {
 	switch f.Kind {
 	case finding.BadMagic, finding.BadSize, finding.BadPlace, finding.BadCRC, finding.Zeros:
 		return c.stats.Clean && c.queuedEnd > 0 && c.queuedEnd == c.queues.unitEnd && f.From >= c.goodEnd && c.indexedUpTo() <= f.From &&
-			c.dir.NotedEnd() <= f.From // a dropped queue has left no units
+			c.dir.MarkerEnd() <= f.From // a dropped queue has left no units
 	}
 	return false
 }

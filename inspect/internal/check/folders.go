@@ -17,8 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// noteDestination notes the topic of a record that waits in a topic of the store. Its own may have no folder yet.
-func (c *queueChecker) noteDestination(r *read.LogRecord) {
+// recordDestination notes the topic of a record that waits in a topic of the store. Its own may have no folder yet.
+func (c *queueChecker) recordDestination(r *read.LogRecord) {
 	if names.IsHolding(r.Topic) {
 		topic := message.Lookup(r.Properties, message.PropertyRealTopic)
 		if c.byTopic[string(topic)] == nil && !c.awaited[string(topic)] && len(c.awaited) < finding.MaxKept {
@@ -32,7 +32,7 @@ func (c *queueChecker) reportFolderless() map[string]bool {
 	fsys := c.dir.Stored().Mapped()
 	kept, _ := compacted.Topics(fsys) // the check of the tables reports an error
 	topics := slices.AppendSeq(slices.Clone(kept), maps.Keys(c.absent))
-	topics = slices.AppendSeq(topics, maps.Keys(c.dir.IdleQueues().ByTopic()))
+	topics = slices.AppendSeq(topics, maps.Keys(c.dir.Ends().ByTopic()))
 	if len(topics)+len(c.awaited) == 0 {
 		return nil
 	}

@@ -27,7 +27,7 @@ func (c *queueChecker) scan(ctx context.Context) error {
 			return err
 		}
 		if root == derive.QueueDir {
-			checkQueueSize(queues, size, c.dir.Note().QueueSegmentSize, c.out.report)
+			checkQueueSize(queues, size, c.dir.Marker().QueueSegmentSize, c.out.report)
 		}
 		for _, files := range queues {
 			q := c.add(files, root == derive.BatchQueueDir)

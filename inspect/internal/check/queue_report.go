@@ -45,7 +45,7 @@ func (c *queueChecker) spans() map[names.Queue]queueSpan {
 			spans[names.Queue{Topic: topic, ID: id}] = queueSpan{end: a.to}
 		}
 	}
-	noted := c.dir.IdleQueues()
+	noted := c.dir.Ends()
 	for topic, ids := range noted.ByTopic() {
 		for id, next := range ids {
 			key := names.Queue{Topic: topic, ID: id}

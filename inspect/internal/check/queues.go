@@ -29,7 +29,7 @@ type queueChecker struct {
 	byTopic  map[string]map[int32]*checkedQueue
 	absent   map[string]map[int32]*absence // queues that have records but no files
 	unread   map[string]bool               // topics whose folders cannot be listed
-	awaited  map[string]bool               // see noteDestination
+	awaited  map[string]bool               // see recordDestination
 	merged   map[string]bool               // by folders.Fold; see inMergedLog
 	notRead  bool                          // no queue can be read
 	anyBatch bool                          // the store has a batch queue
@@ -99,7 +99,7 @@ func newQueueChecker(d *read.Dir, out *reporter, log *checkedLog, deriver *deriv
 // record compares the units of a record and returns the keys that belong in the index.
 func (c *queueChecker) record(r *read.LogRecord) (unique, keys []byte, err error) {
 	c.current = r
-	c.noteDestination(r)
+	c.recordDestination(r)
 	x := &c.derived
 	c.deriver.Derive(&r.Record, x)
 	switch {

@@ -66,7 +66,7 @@ func InLog(ctx context.Context, d *read.Dir, f Filter, o Options, report func(fi
 	return func(yield func(read.LogRecord, error) bool) {
 		newSearch(d, &f, o, report, yield).run(func(s *search) error {
 			err := s.byOffset()
-			if err == nil && !s.found && d.Sieved() {
+			if err == nil && !s.found && d.HasPushdown() {
 				return s.siftKey(ctx)
 			}
 			if err == nil && !s.found {

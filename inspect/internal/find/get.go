@@ -32,7 +32,7 @@ func ByPlace(ctx context.Context, d *read.Dir, topic string, queueID int32, queu
 		}
 		f := Filter{Topic: topic, Queue: &queueID, FromQueueOffset: queueOffset, ToQueueOffset: queueOffset + 1}
 		newSearch(d, &f, o, report, yield).run(func(s *search) error {
-			if d.Sieved() {
+			if d.HasPushdown() {
 				return s.siftPlace(ctx)
 			}
 			u, ok, err := d.UnitCovering(ctx, topic, queueID, queueOffset)
@@ -84,7 +84,7 @@ func FromTime(ctx context.Context, d *read.Dir, ms int64, f Filter, report func(
 
 // segmentBefore returns a physical offset from which a walk meets all records of a time in ms.
 func segmentBefore(d *read.Dir, ms int64, report func(finding.Finding)) (int64, error) {
-	if d.Sieved() {
+	if d.HasPushdown() {
 		return 0, nil
 	}
 	segs, _, err := d.Segments(report)

@@ -12,26 +12,26 @@ import (
 // brokerConf returns the sizes under the names of RocketMQ's settings. The store's note supplies those that no file shows yet,
 // because RocketMQ would otherwise create files of its default sizes.
 func (s *survey) brokerConf() map[string]int64 {
-	sizes, note, fileSize := s.id.Sizes, s.dir.Note(), "mappedFileSize"
+	sizes, marker, fileSize := s.id.Sizes, s.dir.Marker(), "mappedFileSize"
 	if s.id.Dialect == dialect.V31().Name {
 		fileSize = "mapedFileSize"
 	}
-	shape, noted := index.Shape{Slots: sizes.IndexSlots, Entries: sizes.IndexEntries}, index.Shape{Slots: note.IndexSlots, Entries: note.IndexEntries}
+	shape, noted := index.Shape{Slots: sizes.IndexSlots, Entries: sizes.IndexEntries}, index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
 	if s.id.Index.Entries == 0 && (s.id.Index.Files == 0 || noted.Size()*int64(s.id.Index.Files) == s.id.Index.Bytes) { // only keys show a shape
 		shape = noted
 	}
-	compaction := s.compactionSizes(compactlog.Sizes{Log: note.CompactionLogSize, Units: note.CompactionQueueSize})
+	compaction := s.compactionSizes(compactlog.Sizes{Log: marker.CompactionLogSize, Units: marker.CompactionQueueSize})
 	conf := map[string]int64{
-		fileSize + "CommitLog":            cmp.Or(sizes.CommitLog, note.SegmentSize),
-		fileSize + "ConsumeQueue":         cmp.Or(sizes.Queue, note.QueueSegmentSize),
+		fileSize + "CommitLog":            cmp.Or(sizes.CommitLog, marker.SegmentSize),
+		fileSize + "ConsumeQueue":         cmp.Or(sizes.Queue, marker.QueueSegmentSize),
 		"mappedFileSizeConsumeQueueExt":   sizes.Extension,
 		"mapperFileSizeBatchConsumeQueue": sizes.BatchQueue,
 		"maxHashSlotNum":                  int64(shape.Slots),
 		"maxIndexNum":                     int64(shape.Entries),
 		"compactionMappedFileSize":        compaction.Log - compaction.Units, // RocketMQ rounds an exact multiple up
 		"compactionCqMappedFileSize":      compaction.Units,
-		"tranStateTableMapedFileSize":     cmp.Or(sizes.StateTable, note.StateSegmentSize),
-		"tranRedoLogMapedFileSize":        cmp.Or(sizes.RedoLog, note.RedoSegmentSize),
+		"tranStateTableMapedFileSize":     cmp.Or(sizes.StateTable, marker.StateSegmentSize),
+		"tranRedoLogMapedFileSize":        cmp.Or(sizes.RedoLog, marker.RedoSegmentSize),
 	}
 	maps.DeleteFunc(conf, func(_ string, size int64) bool { return size <= 0 })
 	return conf

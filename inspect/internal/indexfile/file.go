@@ -71,7 +71,7 @@ func All(ctx context.Context, t storefs.Tree, report func(finding.Finding)) iter
 func Shape(t storefs.Tree) index.Shape {
 	s, known, err := index.InferDir(t.Mapped(), derive.IndexDir)
 	if !known || err != nil {
-		n := t.Note()
+		n := t.Marker()
 		return index.Shape{Slots: n.IndexSlots, Entries: n.IndexEntries}
 	}
 	return s

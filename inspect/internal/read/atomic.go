@@ -72,7 +72,7 @@ func (f *BatchFinder) Of(r *LogRecord) (Batch, error) {
 	if r.Archive != "" {
 		return Batch{}, nil
 	}
-	if b, done, err := f.log.dir.sieved.batchOf(r); done {
+	if b, done, err := f.log.dir.pushdown.batchOf(r); done {
 		return b, err
 	}
 	if f.looksBack && r.PhysicalOffset != f.next && !f.holds(r) && !batchlog.IsHead(&r.Record) {
@@ -85,7 +85,7 @@ func (f *BatchFinder) Of(r *LogRecord) (Batch, error) {
 
 // OfWalk is Of for a caller that leaves out no record after its first.
 func (f *BatchFinder) OfWalk(r *LogRecord) (Batch, error) {
-	if f.next < 0 || r.Archive != "" || f.log.dir.Sieved() {
+	if f.next < 0 || r.Archive != "" || f.log.dir.HasPushdown() {
 		return f.Of(r)
 	}
 	return f.ofNext(r)
@@ -189,7 +189,7 @@ func (f *BatchFinder) read(head int64) (b Batch, storeTime int64, err error) {
 
 // mayBeLost reports whether a power cut may have caused damage at a physical offset. It loses any page after the last checkpoint.
 func (f *BatchFinder) mayBeLost(at int64) bool {
-	stop := f.log.dir.Note().Clean
+	stop := f.log.dir.Marker().Clean
 	return !f.log.dir.Clean() && stop != nil && at >= stop.Dispatched
 }
 

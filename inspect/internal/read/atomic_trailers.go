@@ -26,7 +26,7 @@ func (d *Dir) ApplyBatchOffsets(ctx context.Context, offsets *config.ConsumerOff
 		return err
 	}
 	tables := progress.Of(offsets, nil)
-	return tables.Replay(d.Note().Clean, func() error {
+	return tables.Replay(d.Marker().Clean, func() error {
 		d.WalkLog(ctx, LogRange{From: from}, finding.Ignore, func(r *LogRecord, failed error) bool {
 			if err = failed; err != nil || r.Damaged != "" || !batchlog.IsTrailer(&r.Record) || r.QueueOffset < next {
 				return err == nil
@@ -61,7 +61,7 @@ func (d *Dir) unsavedTrailersFrom(next int64) (from int64, ok bool, err error) {
 	if d.Clean() || !d.Exists(config.MarkerFile) {
 		return 0, false, nil
 	}
-	if stop := d.Note().Clean; stop != nil { // the trailer may have no unit yet
+	if stop := d.Marker().Clean; stop != nil { // the trailer may have no unit yet
 		return stop.Dispatched, stop.LogEnd < 0, nil
 	}
 	return 0, true, nil

@@ -33,10 +33,10 @@ func (d *Dir) KeepDelays(deriver *derive.Deriver, levels string, report func(fin
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return w.close, err
 	}
-	note := d.Note()
-	from := derive.LevelSources{Asked: levels, Noted: note.DelayLevels}
-	if note.Clean != nil {
-		from.NotedFrom = note.Clean.Dispatched
+	marker := d.Marker()
+	from := derive.LevelSources{Asked: levels, Saved: marker.DelayLevels}
+	if marker.Clean != nil {
+		from.SavedFrom = marker.Clean.Dispatched
 	}
 	for _, q := range files {
 		segs, err := d.ListSegments(path.Join(derive.ExtensionDir, q.Topic, strconv.Itoa(int(q.QueueID))), finding.Ignore)

@@ -15,7 +15,7 @@ import (
 // Unsettled returns the physical offset from which the next opening reviews the log for deliveries and commits, or progress.All.
 func (d *Dir) Unsettled(ctx context.Context) (int64, error) {
 	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
-	next := progress.Opening{Stop: d.Note().Clean, Unclean: !d.Clean(), NoCheckpoint: checkpoint == recovery.Checkpoint{}}
+	next := progress.Opening{Stop: d.Marker().Clean, Unclean: !d.Clean(), NoCheckpoint: checkpoint == recovery.Checkpoint{}}
 	if next.Unsettled(0, 1) == progress.All {
 		return progress.All, nil
 	}

@@ -36,9 +36,9 @@ type Dir struct {
 	openDLedger func() (*DLedger, error)
 	// logFolders are the folders beside commitlog that hold segments of the log.
 	logFolders []string
-	// sieved is nil unless the store is a backup. Its walks then fetch what needed allows, or all if that is nil.
-	sieved *sievedLog
-	needed *pushdown.Query
+	// pushdown is nil unless the store is a backup. Its walks then fetch what needed allows, or all if that is nil.
+	pushdown *pushdownLog
+	needed   *pushdown.Query
 }
 
 // Open returns a Dir for fsys, whose root must be the store directory. It fails with [ErrNoStore] or a read error. A
@@ -57,7 +57,7 @@ func Open(fsys fs.FS) (*Dir, error) {
 	}
 	d.line, d.keepsStates = sync.OnceValues(d.findLine), sync.OnceValue(d.findKeepsStates)
 	d.openDLedger, d.logFolders = sync.OnceValues(d.findDLedger), d.findLogFolders(entries)
-	if err := d.findSieve(); err != nil {
+	if err := d.findPushdown(); err != nil {
 		return nil, err
 	}
 	d.FS = newPlainView(d.WithFS(fsys))

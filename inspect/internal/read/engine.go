@@ -15,7 +15,7 @@ func (d *Dir) HasStateTable() bool { return d.Exists(derive.TransactionDir) || d
 // findKeepsStates looks for evidence of a state table whose folder is missing. It ignores read errors.
 func (d *Dir) findKeepsStates() bool {
 	id, _ := d.LineBestEffort()
-	stateTable, _ := derive.ShownEngine(id, d.Note())
+	stateTable, _ := derive.ShownEngine(id, d.Marker())
 	return stateTable || id.Line == dialect.V31().Name
 }
 

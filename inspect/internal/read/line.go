@@ -17,10 +17,10 @@ func (d *Dir) Line() (*recovery.Identity, error) { return d.line() }
 
 // findLine detects which line wrote the store. Like opening, it uses a sample of the files and the store's note.
 func (d *Dir) findLine() (*recovery.Identity, error) {
-	note := d.Note()
-	_, unknown := dialect.Parse(note.Dialect)
-	if d.Sieved() && unknown == nil { // the uploader has examined the files
-		return &recovery.Identity{Line: note.Dialect, Why: "the backup says so", Certain: true}, nil
+	marker := d.Marker()
+	_, unknown := dialect.Parse(marker.Dialect)
+	if d.HasPushdown() && unknown == nil { // the uploader has examined the files
+		return &recovery.Identity{Line: marker.Dialect, Why: "the backup says so", Certain: true}, nil
 	}
 	_, usesRocksDB := d.FS.(*plainView)
 	d = d.Stored()
@@ -34,7 +34,7 @@ func (d *Dir) findLine() (*recovery.Identity, error) {
 		id.Line, id.Why, id.Certain = dialect.V53().Name, "queues or settings are in RocksDB", true
 	}
 	if unknown == nil {
-		id.Weigh(note.Dialect, note.TransactionEngine == derive.StateTableEngine)
+		id.Weigh(marker.Dialect, marker.TransactionEngine == derive.StateTableEngine)
 	}
 	return id, nil
 }

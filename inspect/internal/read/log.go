@@ -71,7 +71,7 @@ func (d *Dir) WalkSegment(ctx context.Context, seg derive.Segment, limits LogRan
 }
 
 func (w *logWalk) run(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) logEnd {
-	if d.sieved != nil {
+	if d.pushdown != nil {
 		w.sift(ctx, d, yield)
 		return logEnd{}
 	}

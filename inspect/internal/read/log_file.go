@@ -198,7 +198,7 @@ func (l *LogFile) Torn() (commitlog.Record, bool) {
 // RecordAt returns the record that starts at a physical offset, or false if there is none. It reports a record that
 // fails its CRC and returns it with Damaged set.
 func (d *Dir) RecordAt(off int64, report func(finding.Finding)) (LogRecord, bool, error) {
-	if r, ok, done, err := d.sieved.recordAt(off); done {
+	if r, ok, done, err := d.pushdown.recordAt(off); done {
 		return r, ok, err
 	}
 	segs, err := d.LogSegments(finding.Ignore)

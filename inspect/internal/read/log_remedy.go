@@ -17,11 +17,11 @@ import (
 // SegmentRemedy returns the remedy for a segment that only has the wrong name or is too long. Otherwise it returns the zero value.
 func (d *Dir) SegmentRemedy(f finding.Finding, segs []derive.Segment) remedy.Remedy {
 	if start, ok := derive.RenamedSegment(f.File); ok && !slices.ContainsFunc(segs, func(s derive.Segment) bool { return s.Start == start }) {
-		return remedy.Remedy{Reason: "it is named after a segment that the log lacks", Action: remedy.MendSegment, Task: remedy.RenameSegment}
+		return remedy.Remedy{Reason: "it is named after a segment that the log lacks", Action: remedy.RepairSegment, Task: remedy.RenameSegment}
 	}
 	if i := slices.IndexFunc(segs, func(s derive.Segment) bool { return s.File == f.File }); i >= 0 {
 		if task := d.shorteningTask(segs[i], d.logSize(segs)); task != "" {
-			return remedy.Remedy{Reason: "the file is longer than a segment, so no broker starts", Action: remedy.MendSegment, Task: task}
+			return remedy.Remedy{Reason: "the file is longer than a segment, so no broker starts", Action: remedy.RepairSegment, Task: task}
 		}
 	}
 	return remedy.Remedy{}
@@ -65,7 +65,7 @@ func (d *Dir) MisnamedSegments(segs []derive.Segment) map[string]remedy.Remedy {
 		l.close()
 		if misplaced && start >= 0 && start%s.Length == 0 && !slices.ContainsFunc(segs, func(o derive.Segment) bool { return o.Start == start }) {
 			remedies[s.File] = remedy.Remedy{
-				Reason: "by its records, a file of the log has the wrong name", Action: remedy.MendSegment,
+				Reason: "by its records, a file of the log has the wrong name", Action: remedy.RepairSegment,
 				Task: "stop the broker and rename " + path.Base(s.File) + " to " + mappedfile.SegmentName(start) + ", in its folder",
 			}
 		}

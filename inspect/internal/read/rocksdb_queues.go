@@ -158,7 +158,7 @@ func (r *rocksQueues) withUnflushed(d *Dir) (*viewNode, error) {
 			q = rocksQueue{names.Queue{Topic: string(p.Topic), ID: p.QueueID}, r, p.QueueOffset, p.QueueOffset, nil}
 		}
 		hole := p.QueueOffset - q.end - int64(len(q.later)/consumequeue.UnitSize)
-		if q.isValid() && derive.InRange(p.QueueOffset) && hole >= 0 && derive.HoleFits(hole, r.dispatched, p.Unit.PhysicalOffset) {
+		if q.isValid() && derive.InRange(p.QueueOffset) && hole >= 0 && derive.FillerRunFits(hole, r.dispatched, p.Unit.PhysicalOffset) {
 			for range hole {
 				q.later = consumequeue.Filler().AppendTo(q.later)
 			}

@@ -36,7 +36,7 @@ type Source struct {
 	tail     *tailScan // nil without a scan
 	start    int64     // of the log
 	dataEnd  int64     // see isPastEnd; 0 until it is needed
-	idle     map[string]map[int32]int64
+	ends     map[string]map[int32]int64
 	record   LogRecord
 	err      error // the first failure to scan the log or to open a queue
 }
@@ -66,9 +66,9 @@ func (s *Source) Prepare(ctx context.Context) error {
 		return err
 	}
 	s.start = segs[0].Start
-	if s.dir.Sieved() { // see siftTopic
+	if s.dir.HasPushdown() { // see siftTopic
 		s.tail = &tailScan{from: s.start, queues: map[string]map[int32]*scannedQueue{}}
-		_, s.ScanEnd = s.dir.sieved.Bounds()
+		_, s.ScanEnd = s.dir.pushdown.Bounds()
 		return nil
 	}
 	from, unsure := s.dir.unqueuedFrom(&s.Log, segs)
@@ -110,7 +110,7 @@ func (s *Source) lacksEarlierUnits() bool {
 			if q.first == 0 {
 				continue
 			}
-			if u, _, err := s.dir.UnitAt(topic, id, q.first-1); err == nil && !u.Valid() && s.idleAt(topic, id) != q.first {
+			if u, _, err := s.dir.UnitAt(topic, id, q.first-1); err == nil && !u.Valid() && s.savedEnd(topic, id) != q.first {
 				return true
 			}
 		}
@@ -118,12 +118,12 @@ func (s *Source) lacksEarlierUnits() bool {
 	return false
 }
 
-// idleAt returns the next offset that the store has noted for a queue without units, or 0.
-func (s *Source) idleAt(topic string, id int32) int64 {
-	if s.idle == nil {
-		s.idle = s.dir.IdleQueues().ByTopic()
+// savedEnd returns the next offset that the store has noted for a queue without units, or 0.
+func (s *Source) savedEnd(topic string, id int32) int64 {
+	if s.ends == nil {
+		s.ends = s.dir.Ends().ByTopic()
 	}
-	return s.idle[topic][id]
+	return s.ends[topic][id]
 }
 
 // Bounds implements state.Source. A queue that cannot be opened is empty, and [Source.Err] reports why.
@@ -271,7 +271,7 @@ func (s *Source) queue(topic string, id int32) *sourceQueue {
 	case t != nil:
 		q.first, q.end = min(q.first, t.first), max(q.end, t.end)
 	case q.end == 0 && !s.logOnly:
-		q.first = s.idleAt(topic, id)
+		q.first = s.savedEnd(topic, id)
 		q.end = q.first
 	}
 	return q
@@ -285,7 +285,7 @@ func (s *Source) open(q *sourceQueue) (err error) {
 	for _, seg := range q.units.Segments {
 		room += seg.Length / consumequeue.UnitSize
 	}
-	q.end = min(q.end, q.first+room+derive.MaxHole)
+	q.end = min(q.end, q.first+room+derive.MaxFillerRun)
 	if err == nil && s.tail != nil {
 		err = s.dropLostUnits(q)
 	}

@@ -27,7 +27,7 @@ func (d *Dir) unqueuedFrom(log *RecordReader, segs []derive.Segment) (int64, boo
 		return 0, false
 	}
 	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
-	if stop := d.Note().Clean; stop != nil && stop.LogEnd < 0 && checkpoint.Physic > 0 {
+	if stop := d.Marker().Clean; stop != nil && stop.LogEnd < 0 && checkpoint.Physic > 0 {
 		at := max(stop.Dispatched, segs[0].Start)
 		// A log that was cut since then has zeros before that place.
 		if n, listed := storefs.SegmentOf(segs, at-1); listed && at == segs[n].End() || !mappedfile.AllZero(log.Bytes(nil, at-commitlog.BlankSize, commitlog.BlankSize)) {
@@ -57,7 +57,7 @@ func (d *Dir) Rules() *dialect.Dialect {
 func (d *Dir) ZeroRules(rules *dialect.Dialect, segmentSize int64) *derive.ZeroRules {
 	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
 	stop := derive.Stop{DurableTime: checkpoint.Physic}     // without SameBoot: the store may be opened after a restart
-	if noted := d.Note().Clean; noted != nil {
+	if noted := d.Marker().Clean; noted != nil {
 		stop.Ours, stop.DurableOffset = noted.LogEnd < 0, noted.Dispatched
 	}
 	return new(derive.NewZeroRules(rules, segmentSize, stop))
@@ -133,8 +133,8 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 	if (zeros == nil || t.to > 0) && t.batch.State != batchlog.Unfinished { // only a crash tears a record
 		t.keepHeld()
 	}
-	if d.Sieved() { // the walk has left out records
-		_, t.end = d.sieved.Bounds()
+	if d.HasPushdown() { // the walk has left out records
+		_, t.end = d.pushdown.Bounds()
 	}
 	for _, queues := range t.queues {
 		for id, q := range queues {
@@ -148,21 +148,21 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 
 // afterCrash returns the store's last checkpoint, if it has one of ours, and the rules for torn records. Both are nil after a clean stop.
 func (t *tailScan) afterCrash() (*config.CleanStop, *derive.ZeroRules, error) {
-	if t.dir.Clean() || t.dir.Sieved() {
+	if t.dir.Clean() || t.dir.HasPushdown() {
 		return nil, nil, nil
 	}
 	_, size, err := t.dir.Segments(finding.Ignore)
 	if size <= 0 {
 		return nil, nil, err
 	}
-	return t.dir.Note().Clean, t.dir.ZeroRules(t.dir.Rules(), size), nil
+	return t.dir.Marker().Clean, t.dir.ZeroRules(t.dir.Rules(), size), nil
 }
 
 // endsAtStart reports whether nothing was written where the scan begins. A walk would read the whole segment to learn that.
 func (t *tailScan) endsAtStart(log *RecordReader) bool {
 	b := log.Bytes(nil, t.from, commitlog.BlankSize)
 	r, _ := log.At(t.from) // a writer may have come meanwhile
-	return t.from == t.dir.Note().Clean.Dispatched && len(b) > 0 && mappedfile.AllZero(b) && r == nil
+	return t.from == t.dir.Marker().Clean.Dispatched && len(b) > 0 && mappedfile.AllZero(b) && r == nil
 }
 
 // joinBatch ends the log at the head of an unfinished batch that begins before the scan, and holds its first record.
@@ -233,9 +233,9 @@ func (t *tailScan) keepHeld() {
 		switch {
 		case h.damaged && h.queueOffset != q.end && (q.end > 0 || !t.hasUnit(q, h.scannedPlace)): // any of its fields may be wrong
 			continue
-		case q.end == 0, h.queueOffset == 0 && (t.dir.Sieved() || t.hasUnit(q, h.scannedPlace)): // RocketMQ starts a deleted topic again at 0
+		case q.end == 0, h.queueOffset == 0 && (t.dir.HasPushdown() || t.hasUnit(q, h.scannedPlace)): // RocketMQ starts a deleted topic again at 0
 			q.first, q.places = h.queueOffset, nil
-		case h.queueOffset < q.end, !derive.HoleFits(h.queueOffset-q.end, q.last, h.physical):
+		case h.queueOffset < q.end, !derive.FillerRunFits(h.queueOffset-q.end, q.last, h.physical):
 			continue
 		}
 		q.end, q.last = h.queueOffset+1, h.physical

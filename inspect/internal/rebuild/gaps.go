@@ -39,7 +39,7 @@ func (b *builder) keepEnds(ctx context.Context) error {
 	_ = b.dir.LoadTable(&offsets, finding.Ignore)
 	_ = b.dir.ApplyBatchOffsets(ctx, &offsets)
 	b.deriver.ReadTo, b.log.End = derive.ReadOffsets(&offsets), b.progress.Log.Next
-	noted := b.dir.IdleQueues()
+	noted := b.dir.Ends()
 	sources, _, _ := b.dir.QueueTree(derive.QueueDir, read.QueueFilter{Topic: part.Topic, Queue: part.Queue}, finding.Ignore)
 	for _, source := range sources {
 		if err := ctx.Err(); err != nil {
@@ -84,7 +84,7 @@ func (b *builder) keepEnd(source read.QueueFiles, noted int64) error {
 	} else if len(source.Segments) > 0 {
 		end = source.Segments[0].Start / consumequeue.UnitSize
 	}
-	limit := derive.KeptEnd(source.Topic, end, end+derive.MaxHole, b.deriver.ReadTo[source.Topic][source.QueueID])
+	limit := derive.KeptEnd(source.Topic, end, end+derive.MaxFillerRun, b.deriver.ReadTo[source.Topic][source.QueueID])
 	units := b.dir.UnitReader(source.Segments)
 	defer units.Close()
 	former := end

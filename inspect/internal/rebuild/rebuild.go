@@ -207,7 +207,7 @@ func (b *builder) open(context.Context) error {
 	}
 	if o.Queues {
 		b.queues, err = consumequeue.OpenTable(to, derive.QueueDir, &consumequeue.Options{
-			MaxHole: derive.MaxHole, SegmentSize: sizes.Queue, Budget: mappedfile.FitBudget(maxMapped, nil),
+			MaxHole: derive.MaxFillerRun, SegmentSize: sizes.Queue, Budget: mappedfile.FitBudget(maxMapped, nil),
 		})
 		if err != nil {
 			return err
@@ -239,7 +239,7 @@ func warningSink(report func(finding.Finding)) func(recovery.Warning) {
 
 // targetSizes fills the zero fields of asked with the sizes that opening the store for writing would use.
 func targetSizes(d *read.Dir, id *derive.Identity, asked read.Sizes) read.Sizes {
-	n := derive.Sized(id, *d.Note())
+	n := derive.Sized(id, *d.Marker())
 	return read.Sizes{
 		Queue:        cmp.Or(asked.Queue, n.QueueSegmentSize),
 		StateTable:   cmp.Or(asked.StateTable, n.StateSegmentSize),

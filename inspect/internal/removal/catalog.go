@@ -32,7 +32,7 @@ type Catalog struct {
 
 	dir      *read.Dir
 	source   *read.Source               // its files are closed between calls
-	idle     map[string]map[int32]int64 // the next offsets of queues without units
+	ends     map[string]map[int32]int64 // the next offsets of queues without units
 	floors   map[string]map[int32]int64
 	archived map[archived.Name]catalog.ArchiveFloor
 }
@@ -42,16 +42,16 @@ type Catalog struct {
 func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding)) (*Catalog, error) {
 	c := &Catalog{Table: catalog.NewTable(), dir: d, source: d.Source(), floors: map[string]map[int32]int64{}}
 	defer c.source.Close()
-	note := d.Note()
-	used := note.FormatVersion >= catalog.FormatVersion ||
+	marker := d.Marker()
+	used := marker.FormatVersion >= catalog.FormatVersion ||
 		slices.ContainsFunc([]string{path.Join(derive.QueueDir, names.CatalogTopic), catalog.BaseFile, catalog.CacheFile}, d.Stored().Exists)
-	wasRunning := !d.Clean() && d.Exists(config.MarkerFile) && (note.Clean == nil || note.Clean.LogEnd < 0)
-	if !used && (!wasRunning && d.Stored().Exists(derive.QueueDir) || d.Sieved() && d.Exists(config.MarkerFile)) {
+	wasRunning := !d.Clean() && d.Exists(config.MarkerFile) && (marker.Clean == nil || marker.Clean.LogEnd < 0)
+	if !used && (!wasRunning && d.Stored().Exists(derive.QueueDir) || d.HasPushdown() && d.Exists(config.MarkerFile)) {
 		return c, nil
 	}
 	r := &catalogReader{Catalog: c, report: report}
 	err := cmp.Or(r.loadFiles(), c.source.Prepare(ctx))
-	if d.Sieved() || !r.followQueue(ctx) && used {
+	if d.HasPushdown() || !r.followQueue(ctx) && used {
 		d = d.Narrow(&pushdown.Query{Topic: pushdown.Named(names.CatalogTopic)})
 		err = cmp.Or(err, d.EachServed(ctx, max(0, c.Last.At), func(record *read.LogRecord) {
 			if end := c.source.ScanEnd; end == 0 || record.PhysicalOffset < end {
@@ -76,7 +76,7 @@ func (c *catalogReader) loadFiles() error {
 	if len(segs) > 0 {
 		c.LogStart = segs[0].Start
 	}
-	c.idle = c.dir.IdleQueues().ByTopic()
+	c.ends = c.dir.Ends().ByTopic()
 	table, _, err := catalog.Load(c.dir.Mapped(), c.LogStart, func(physical int64) (catalog.Record, error) {
 		r, err := c.source.Log.At(physical)
 		if r == nil {
@@ -137,7 +137,7 @@ func (c *Catalog) Floors(topic string) map[int32]int64 {
 		return floors
 	}
 	floors = map[int32]int64{}
-	maps.Copy(floors, c.idle[topic])
+	maps.Copy(floors, c.ends[topic])
 	queues, _, _ := c.dir.QueueTree(derive.QueueDir, read.QueueFilter{Topic: topic}, finding.Ignore)
 	ids := c.source.ScannedIDs(topic)
 	for _, q := range queues {

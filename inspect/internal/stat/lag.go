@@ -26,7 +26,7 @@ func (s *counter) computeLags(ctx context.Context) error {
 	if err := s.handleError(ctx, derive.CommitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets)); err != nil {
 		return err
 	}
-	s.ends = ends.New(s.dir.IdleQueues())
+	s.ends = ends.New(s.dir.Ends())
 	s.ends.AddOffsets(offsets)
 	s.ends.AddLogStart(s.out.Log.Start)
 	for key, table := range offsets.Table.All() {
@@ -93,8 +93,8 @@ func afterOffset(l *GroupLag, q backlog.Span) int64 { return max(0, q.End-max(l.
 // countWork counts the open jobs, and adds the jobs and retries to the lags.
 func (s *counter) countWork(ctx context.Context) error {
 	return s.handleError(ctx, derive.QueueDir, timers.WithBacklog(ctx, s.dir, s.out.At, func(v *backlog.View) (err error) {
-		for l := range v.Jobs.Open() {
-			if find.AllowsTopic(&s.o.Filter, l.Topic) {
+		for gq := range v.Jobs.Open() {
+			if find.AllowsTopic(&s.o.Filter, gq.Topic) {
 				s.out.Jobs++
 			}
 		}
@@ -135,10 +135,10 @@ func (s *counter) countDeadLetters(ctx context.Context, v *backlog.View) error {
 			s.out.DeadLetters = counts
 		}
 	}
-	for _, l := range v.Jobs.Lanes {
-		if l.Redriven > 0 && counts[l.Name] > 0 {
-			n, err := v.Redriven(ctx, l.Key)
-			counts[l.Name] -= n
+	for _, gq := range v.Jobs.Queues {
+		if gq.Redriven > 0 && counts[gq.Name] > 0 {
+			n, err := v.Redriven(ctx, gq.Key)
+			counts[gq.Name] -= n
 			if err != nil {
 				return err
 			}

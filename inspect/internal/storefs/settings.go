@@ -50,10 +50,10 @@ func (t Tree) LoadTable(table config.Table, report func(finding.Finding)) error 
 // MaxConfig limits how many bytes of a config file are searched.
 const MaxConfig = 64 << 20
 
-// IdleQueues returns the noted next offsets of the queues without units. It ignores damage, which a check reports.
-func (t Tree) IdleQueues() config.IdleQueues {
-	idle, _, _ := config.LoadIdleQueues[mappedfile.File](t.Mapped())
-	return idle
+// Ends returns the noted next offsets of the queues without units. It ignores damage, which a check reports.
+func (t Tree) Ends() config.IdleQueues {
+	ends, _, _ := config.LoadIdleQueues[mappedfile.File](t.Mapped())
+	return ends
 }
 
 // ReadConfig returns the content of a config file of at most MaxConfig bytes.
@@ -66,11 +66,11 @@ func (t Tree) ReadConfig(name string) ([]byte, error) {
 	return safefile.ReadAll(name, io.NewSectionReader(f, 0, f.Size), f.Size, MaxConfig)
 }
 
-// Note returns rocketstore's own note about the store, or an empty note if it cannot be read.
-func (t Tree) Note() *config.Marker {
-	note, err := derive.LoadNote(t.Mapped())
+// Marker returns rocketstore's own note about the store, or an empty note if it cannot be read.
+func (t Tree) Marker() *config.Marker {
+	marker, err := derive.LoadMarker(t.Mapped())
 	if err != nil {
 		return &config.Marker{}
 	}
-	return note
+	return marker
 }

@@ -53,14 +53,14 @@ func addStored(ctx context.Context, d *read.Dir, offsetsFile string, to *pops.Da
 }
 
 // pullOffsets reads the member that 5.5 adds to the file of offsets. It returns nil if there is none.
-func pullOffsets(d *read.Dir, file string) func(pops.GroupLane) int64 {
+func pullOffsets(d *read.Dir, file string) func(pops.GroupQueueKey) int64 {
 	const member = "pullOffsetTable"
 	text, _ := d.ReadPrefix(file, storefs.MaxConfig) // loading the offsets reports errors
 	values, _ := config.Values(file, text)
 	for name := range values {
 		if strings.HasPrefix(name, member) {
-			return func(l pops.GroupLane) int64 {
-				at, _ := strconv.ParseInt(values[fmt.Sprintf("%s.%s@%s.%d", member, l.StoredTopic(), l.Name, l.ID)], 10, 64)
+			return func(key pops.GroupQueueKey) int64 {
+				at, _ := strconv.ParseInt(values[fmt.Sprintf("%s.%s@%s.%d", member, key.StoredTopic(), key.Name, key.ID)], 10, 64)
 				return at
 			}
 		}

@@ -18,7 +18,7 @@ func (t *state) traceLosses(ctx context.Context, src *jobSource, jobs *pops.Stat
 	if err != nil {
 		return err
 	}
-	for _, h := range slices.DeleteFunc(slices.Concat(jobs.Holes, pops.LostEdges(src, true), hidden), jobs.IsMended) {
+	for _, h := range slices.DeleteFunc(slices.Concat(jobs.Lost, pops.LostEdges(src, true), hidden), jobs.IsRestored) {
 		loss, err := pops.Trace(ctx, src, h)
 		if err != nil {
 			return err

@@ -39,8 +39,8 @@ func ReadWaiting(ctx context.Context, d *read.Dir) (*Waiting, error) {
 		if err != nil {
 			return err
 		}
-		for l, j := range jobs.Open() {
-			w.Popped[PoppedMessage{l.Name, l.StoredTopic(), l.ID, j.Offset}] = j.Deadline
+		for gq, j := range jobs.Open() {
+			w.Popped[PoppedMessage{gq.Name, gq.StoredTopic(), gq.ID, j.Offset}] = j.Deadline
 		}
 		for _, file := range jobs.UnreadableFiles() {
 			err = errors.Join(err, file)

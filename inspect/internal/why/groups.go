@@ -93,9 +93,9 @@ func (w *tracer) readersOf(topic string) (groups []string) {
 			groups = append(groups, group)
 		}
 	}
-	for _, l := range w.history.jobs.Lanes { // a group can have a job before it has an offset
-		if l.StoredTopic() == topic && len(l.Jobs)+len(l.Done) > 0 {
-			groups = append(groups, l.Name)
+	for _, gq := range w.history.jobs.Queues { // a group can have a job before it has an offset
+		if gq.StoredTopic() == topic && len(gq.Jobs)+len(gq.Done) > 0 {
+			groups = append(groups, gq.Name)
 		}
 	}
 	slices.Sort(groups)

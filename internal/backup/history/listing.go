@@ -55,11 +55,11 @@ func List(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, erro
 		if err != nil {
 			return nil, fmt.Errorf("list the backup: %w", err)
 		}
-		holes := l.holes()
-		if len(holes) == 0 || slices.Equal(holes, before) || n == maxListings {
+		breaks := l.breaks()
+		if len(breaks) == 0 || slices.Equal(breaks, before) || n == maxListings {
 			return l, nil
 		}
-		before = holes
+		before = breaks
 	}
 }
 
@@ -103,8 +103,8 @@ func newestTime(objects []Object) (ms int64) {
 	return ms
 }
 
-// holes returns the offsets at which the packs seem to break off.
-func (l *Listing) holes() (at []int64) {
+// breaks returns the offsets at which the packs seem to break off.
+func (l *Listing) breaks() (at []int64) {
 	var from int64 // the log is needed up to here
 	if n := len(l.States); n > 0 {
 		from = l.States[n-1].To

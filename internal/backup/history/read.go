@@ -72,7 +72,7 @@ func (l *Listing) Read(ctx context.Context, p Pack) ([]byte, error) {
 	}
 	log := l.log[p.From-l.last.From : p.To-l.last.From]
 	if _, known := l.sums[inside{p.Hash, p.To}]; !known {
-		l.noteSums(p, log)
+		l.recordSums(p, log)
 	}
 	return log, nil
 }
@@ -138,8 +138,8 @@ func (l *Listing) fetch(ctx context.Context, o Object) ([]byte, error) {
 	return object, err
 }
 
-// noteSums keeps the sums that later questions may need, so that they do not fetch the pack again.
-func (l *Listing) noteSums(p Pack, log []byte) {
+// recordSums keeps the sums that later questions may need, so that they do not fetch the pack again.
+func (l *Listing) recordSums(p Pack, log []byte) {
 	if l.sums == nil {
 		l.sums = map[inside]pack.Sum{}
 	}

@@ -92,7 +92,7 @@ func (v *verifier) readAll(ctx context.Context) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			v.gone++
 		}
-		if err := v.note(err); err != nil {
+		if err := v.recordLoss(err); err != nil {
 			return err
 		}
 		v.Objects, v.Bytes = v.Objects+1, v.Bytes+o.Size
@@ -103,8 +103,8 @@ func (v *verifier) readAll(ctx context.Context) error {
 	return nil
 }
 
-// note records a lost object as a problem, and returns any other error.
-func (v *verifier) note(err error) error {
+// recordLoss records a lost object as a problem, and returns any other error.
+func (v *verifier) recordLoss(err error) error {
 	if _, lost := Lost(err); !lost {
 		return err
 	}
@@ -137,7 +137,7 @@ func (v *verifier) readFiles(ctx context.Context, o Object, s *saved.State) erro
 			continue
 		}
 		v.named[name] = true
-		if _, err := v.Fetch(ctx)(name); err != nil && v.note(fmt.Errorf("%w; %s needs it", err, o)) != nil {
+		if _, err := v.Fetch(ctx)(name); err != nil && v.recordLoss(fmt.Errorf("%w; %s needs it", err, o)) != nil {
 			return err
 		}
 	}

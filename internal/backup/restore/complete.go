@@ -24,7 +24,7 @@ const replayMemory = 32 << 20
 
 // complete turns the fetched files into a store that was stopped cleanly.
 func (r *restorer) complete(ctx context.Context) error {
-	if err := r.detachNote(); err != nil {
+	if err := r.detachMarker(); err != nil {
 		return err
 	}
 	if r.state.LogEnd > r.end {
@@ -52,31 +52,31 @@ func (r *restorer) complete(ctx context.Context) error {
 	return cmp.Or(r.addLaterTopics(ctx), r.completeTimers(ctx, mayWait))
 }
 
-// detachNote removes from the store's note what is true only of the original. Directories of the log would lead outside.
-func (r *restorer) detachNote() error {
-	note, err := config.LoadMarker[mappedfile.File](r.to)
+// detachMarker removes from the store's note what is true only of the original. Directories of the log would lead outside.
+func (r *restorer) detachMarker() error {
+	marker, err := config.LoadMarker[mappedfile.File](r.to)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	note.Log = nil
+	marker.Log = nil
 	if r.stateTime == 0 {
-		note.Clean = nil
-	} else if note.Clean != nil { // all that was uploaded was durable, so recovery must not take damage for a power cut
-		note.Clean.Dispatched, r.Store.Recovery.DelayLevels = max(r.end, r.state.LogEnd), note.DelayLevels
+		marker.Clean = nil
+	} else if marker.Clean != nil { // all that was uploaded was durable, so recovery must not take damage for a power cut
+		marker.Clean.Dispatched, r.Store.Recovery.DelayLevels = max(r.end, r.state.LogEnd), marker.DelayLevels
 	}
-	if note.Dialect == "3.1" { // without this folder, the files would pass for those of a later line
+	if marker.Dialect == "3.1" { // without this folder, the files would pass for those of a later line
 		err = r.to.MkdirAll(layout.StateTable, dirPerm)
 	}
-	return cmp.Or(err, config.SaveMarker[mappedfile.File](r.to, note))
+	return cmp.Or(err, config.SaveMarker[mappedfile.File](r.to, marker))
 }
 
 // withStore opens the store so that it appends nothing.
 func (r *restorer) withStore(ctx context.Context, use func(*rocketstore.Store) error) error {
 	o := r.Store
 	o.FS, o.HoldDelayed, o.Recovery.Progress, o.Recovery.ReplayMemory = r.to, true, r.Progress, replayMemory
-	s, err := rocketstore.OpenContext(inside.ObeyNote(ctx, true), "", &o)
+	s, err := rocketstore.OpenContext(inside.ObeyMarker(ctx, true), "", &o)
 	if err != nil {
 		return err
 	}

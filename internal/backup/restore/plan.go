@@ -270,7 +270,7 @@ func settingsOnly(ctx context.Context, h *history.History) (*saved.State, error)
 	s, err := h.State(ctx, h.States[len(h.States)-1])
 	if err == nil && s.SegmentSize == bare.SegmentSize {
 		bare.Files = slices.DeleteFunc(s.Files, func(f saved.File) bool {
-			return !slices.Contains([]string{layout.Note, layout.Topics, layout.Groups, layout.AccessRules}, f.Name)
+			return !slices.Contains([]string{layout.Marker, layout.Topics, layout.Groups, layout.AccessRules}, f.Name)
 		})
 	}
 	return bare, err

@@ -71,19 +71,19 @@ func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ config.Marker, err 
 	if err != nil {
 		return nil, config.Marker{}, err
 	}
-	note, err := derive.LoadNote(d.view.FS())
+	marker, err := derive.LoadMarker(d.view.FS())
 	if errors.Is(err, fs.ErrNotExist) {
-		note, err = new(config.Marker), nil
+		marker, err = new(config.Marker), nil
 	}
 	if began := time.Now(); err == nil && !began.Before(d.rested) {
-		if err = d.identify(*note); err == nil && time.Since(began) > time.Second {
+		if err = d.identify(*marker); err == nil && time.Since(began) > time.Second {
 			d.rested = began.Add(20 * time.Since(began))
 		}
 	}
 	if err != nil {
 		return nil, config.Marker{}, err
 	}
-	d.shown.FormatVersion, d.shown.Clean = note.FormatVersion, note.Clean
+	d.shown.FormatVersion, d.shown.Clean = marker.FormatVersion, marker.Clean
 	return d.view, d.shown, nil
 }
 

@@ -130,7 +130,7 @@ func (l *logCopy) uploadPack(ctx context.Context, seg snapshot.Segment, f *snaps
 	for _, t := range l.tails[kept:] {
 		replaced = append(replaced, t.Name)
 	}
-	l.noteEdge(l.at.offset, log[known:])
+	l.recordEdge(l.at.offset, log[known:])
 	l.tails, l.unsure = append(l.tails[:kept], tail{name, level}), nil
 	l.advance(next.to)
 	if kind == pack.Full {
@@ -223,8 +223,8 @@ func (l *logCopy) read(seg snapshot.Segment, f *snapshot.File, from, to int64) (
 // maxEdge limits the bytes that each round reads again.
 const maxEdge = 8 << 20
 
-// noteEdge remembers the last record of some uploaded bytes, and reports whether they have one.
-func (l *logCopy) noteEdge(from int64, log []byte) bool {
+// recordEdge remembers the last record of some uploaded bytes, and reports whether they have one.
+func (l *logCopy) recordEdge(from int64, log []byte) bool {
 	last := int64(-1)
 	for r := range history.Records(history.Pack{Name: pack.Name{From: from}}, log) {
 		last = r.PhysicalOffset

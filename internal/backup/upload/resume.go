@@ -92,7 +92,7 @@ func (s *survey) equals(p history.Pack) (bool, error) {
 		return false, nil
 	}
 	log, err := s.readSpan(spanOf(p.Name))
-	return err == nil && spanOf(p.Name).holds(log) && s.noteEdge(p.From, log), err
+	return err == nil && spanOf(p.Name).holds(log) && s.recordEdge(p.From, log), err
 }
 
 // findBase starts after the last full pack that equals the log, or else at the start of the log.

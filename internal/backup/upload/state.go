@@ -79,7 +79,7 @@ func (c *stateCopy) isListed(l *history.Listing) bool {
 
 // read reads the state. The archives are large, and the log has all that they gain. So it reads them, and the ends of expired
 // queues, only when the log has lost a segment or the topics have changed.
-func (c *stateCopy) read(ctx context.Context, view *snapshot.View, note config.Marker) error {
+func (c *stateCopy) read(ctx context.Context, view *snapshot.View, marker config.Marker) error {
 	c.parts.time = max(time.Now().UnixMilli(), c.lastName.Time+1) // states are ordered by their times
 	files, start, err := c.copyFiles(ctx, view, false)
 	c.member, _ = safefile.Exists(view.FS(), layout.MemberIdentity)
@@ -90,7 +90,7 @@ func (c *stateCopy) read(ctx context.Context, view *snapshot.View, note config.M
 		}
 	}
 	if err == nil {
-		err = cmp.Or(addNote(files, note), addWheelShape(files, view.FS()), addEnds(files, view.FS(), expired))
+		err = cmp.Or(addMarker(files, marker), addWheelShape(files, view.FS()), addEnds(files, view.FS(), expired))
 	}
 	if err != nil {
 		return fmt.Errorf("read the state: %w", err)
@@ -129,13 +129,13 @@ func (c *stateCopy) warn(name, why string) {
 	}
 }
 
-// addNote adds a note that claims nothing about queues, index or the places of the log.
-func addNote(files *saved.Writer, note config.Marker) error {
-	note.Log = nil
-	if note.Clean != nil {
-		note.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Settled: note.Clean.Settled}
+// addMarker adds a note that claims nothing about queues, index or the places of the log.
+func addMarker(files *saved.Writer, marker config.Marker) error {
+	marker.Log = nil
+	if marker.Clean != nil {
+		marker.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Settled: marker.Clean.Settled}
 	}
-	return addFile(files, layout.Note, func(fsys mappedfile.FS) error { return config.SaveMarker[mappedfile.File](fsys, &note) })
+	return addFile(files, layout.Marker, func(fsys mappedfile.FS) error { return config.SaveMarker[mappedfile.File](fsys, &marker) })
 }
 
 // addWheelShape notes in RocketMQ's timer checkpoint how its wheel is built, so that a restore can build one that fits.
@@ -162,7 +162,7 @@ func addEnds(files *saved.Writer, store mappedfile.FS, expired config.IdleQueues
 	for key, next := range expired {
 		noted[key] = max(noted[key], next)
 	}
-	return addFile(files, layout.IdleQueues, func(fsys mappedfile.FS) error { return config.SaveIdleQueues[mappedfile.File](fsys, noted) })
+	return addFile(files, layout.Ends, func(fsys mappedfile.FS) error { return config.SaveIdleQueues[mappedfile.File](fsys, noted) })
 }
 
 // addFile adds the file of config/ that save writes, if any.

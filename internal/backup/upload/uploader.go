@@ -210,22 +210,22 @@ func (u *Uploader) run(ctx context.Context) error {
 
 func (u *Uploader) round(ctx context.Context) error {
 	cuts := u.store.Cuts()
-	view, note, err := u.store.Look(ctx)
+	view, marker, err := u.store.Look(ctx)
 	if err != nil {
 		return err
 	}
 	if u.stale.Swap(false) || u.log == nil {
 		u.log = nil
-		if err := u.resume(ctx, view, note.SegmentSize, cuts); err != nil {
+		if err := u.resume(ctx, view, marker.SegmentSize, cuts); err != nil {
 			return err
 		}
 	}
 	log, from := u.log, u.log.at.offset
-	log.source, log.segmentSize = view, note.SegmentSize
+	log.source, log.segmentSize = view, marker.SegmentSize
 	if err := log.checkUnchanged(); err != nil {
 		return err
 	}
-	stateErr := u.state.read(ctx, view, note) // the log goes up even without a state
+	stateErr := u.state.read(ctx, view, marker) // the log goes up even without a state
 	end, err := u.store.End(ctx, from)
 	if err != nil {
 		return err
@@ -237,7 +237,7 @@ func (u *Uploader) round(ctx context.Context) error {
 	if u.state.logStart < log.afterGap {
 		return errOvertaken
 	}
-	if err := u.state.store(ctx, log.at, note.SegmentSize); err != nil || end == from || time.Since(u.listed) < auditEvery {
+	if err := u.state.store(ctx, log.at, marker.SegmentSize); err != nil || end == from || time.Since(u.listed) < auditEvery {
 		return err
 	}
 	return u.audit(ctx)

@@ -30,15 +30,15 @@ const (
 
 // Dispatcher follows the commit log and fills queues, index and state table. Only its goroutine changes those files.
 type Dispatcher struct {
-	log     *commitlog.Log
-	Live    *recovery.Dispatcher // nil when read-only
-	Gate    *batchlog.Gate
-	Reserve *reserve.Reserve // set before Run
-	logger  *slog.Logger
-	jobs    chan func()           // run by the goroutine between two records
-	done    chan struct{}         // closed when the goroutine has ended, or if there is none
-	failure atomic.Pointer[error] // why dispatch is stalled; puts are refused meanwhile
-	tornEnd atomic.Int64          // a log end or limit inside a record or batch; all earlier records are dispatched
+	log        *commitlog.Log
+	Live       *recovery.Dispatcher // nil when read-only
+	Visibility *batchlog.Visibility
+	Reserve    *reserve.Reserve // set before Run
+	logger     *slog.Logger
+	jobs       chan func()           // run by the goroutine between two records
+	done       chan struct{}         // closed when the goroutine has ended, or if there is none
+	failure    atomic.Pointer[error] // why dispatch is stalled; puts are refused meanwhile
+	tornEnd    atomic.Int64          // a log end or limit inside a record or batch; all earlier records are dispatched
 
 	idleJobs chan func()   // run by the goroutine when it has caught up, so they may move it back
 	nudged   chan struct{} // capacity 1
@@ -58,8 +58,8 @@ func New(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slo
 	d := &Dispatcher{log: p.Log, Live: live, logger: logger, jobs: make(chan func()), done: make(chan struct{})}
 	d.idleJobs, d.nudged = make(chan func()), make(chan struct{}, 1)
 	d.changed.L, d.pace = &d.mu, newPacer(p.Log.Queue().Populate)
-	d.Gate = batchlog.NewGate(p.Log, offset)
-	d.Tails = watch.New(p.Queues, d.Gate, d.done)
+	d.Visibility = batchlog.NewVisibility(p.Log, offset)
+	d.Tails = watch.New(p.Queues, d.Visibility, d.done)
 	d.Offset.Store(offset)
 	if live == nil {
 		close(d.done)
@@ -70,10 +70,10 @@ func New(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slo
 // Connect connects the replay loop of recovery to the waiting readers and to queued, which may be nil.
 func (d *Dispatcher) Connect(queued func(derive.Placement)) {
 	d.Live.TrustOwn()
-	d.Live.SetGate(d.Gate)
+	d.Live.SetGate(d.Visibility)
 	d.Live.OnProgress(func(int64) {
 		d.Records.Store(d.Live.Count())
-		d.Offset.Store(d.Gate.Settled(d.Live.Offset()))
+		d.Offset.Store(d.Visibility.Settled(d.Live.Offset()))
 		d.wake()
 		d.serveJobs()
 	})
@@ -99,7 +99,7 @@ func (d *Dispatcher) Run(ctx context.Context) {
 		_, end := d.log.Bounds()
 		err := d.Reserve.Do(reserve.State, func() error { return d.Live.CatchUp(ctx) })
 		d.Records.Store(d.Live.Count())
-		d.Offset.Store(d.Gate.Settled(d.Live.Offset()))
+		d.Offset.Store(d.Visibility.Settled(d.Live.Offset()))
 		if end = min(end, d.Live.LastLimit()); err == nil && end > d.Live.Offset() {
 			d.tornEnd.Store(end)
 		}
@@ -326,8 +326,8 @@ func (d *Dispatcher) Rewind(ctx context.Context, offset, last, lastTime int64) e
 	if err := d.Live.Rewind(ctx, d.log, offset, last, lastTime); err != nil {
 		return err
 	}
-	d.Gate.Cut(offset)
-	d.Offset.Store(d.Gate.Settled(d.Live.Offset()))
+	d.Visibility.Cut(offset)
+	d.Offset.Store(d.Visibility.Settled(d.Live.Offset()))
 	d.tornEnd.Store(0)
 	return nil
 }

@@ -21,11 +21,11 @@ import (
 // nil for the store's own folder.
 func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	log := &mappedfile.Folder{Name: recovery.CommitLogDir, Dirs: directories(writable), ReadOnly: directories(readOnly)}
-	note, err := loadNote(dir)
+	marker, err := loadMarker(dir)
 	if err != nil {
 		return nil, err
 	}
-	own, noted := ownLog(dir), note.Log
+	own, noted := ownLog(dir), marker.Log
 	if len(log.Dirs)+len(log.ReadOnly) == 0 && noted != nil {
 		if noted.Store == resolved(dir) {
 			log.Dirs, log.ReadOnly = noted.Dirs, noted.ReadOnly
@@ -39,15 +39,15 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	}
 	log.Dirs = slices.DeleteFunc(log.Dirs, func(d string) bool { return slices.Contains(log.ReadOnly, d) })
 	if noted != nil && noted.Store != resolved(dir) {
-		note = &config.Marker{}
-	} else if noted != nil && anotherHasRun(dir, note) { // it may have deleted segments
+		marker = &config.Marker{}
+	} else if noted != nil && anotherHasRun(dir, marker) { // it may have deleted segments
 		noted.Start, noted.StartsBy = nil, nil
 	}
 	if len(log.ReadOnly) > 0 || !slices.Equal(log.Dirs, []string{own}) {
-		return log, checkLog(log, note, own)
+		return log, checkLog(log, marker, own)
 	}
 	if info, err := os.Lstat(own); err != nil || info.Mode()&fs.ModeSymlink == 0 {
-		return nil, checkLog(log, note, own)
+		return nil, checkLog(log, marker, own)
 	}
 	target, err := os.Readlink(own)
 	if err != nil {
@@ -58,7 +58,7 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	} else if !info.IsDir() {
 		return nil, wrongLog("is a symbolic link to %s, which is not a folder", target)
 	}
-	return log, checkLog(log, note, own)
+	return log, checkLog(log, marker, own)
 }
 
 // Places describes a result of Find for the store's note. It returns nil if the log is in the store's own folder, even if
@@ -110,8 +110,8 @@ func directories(names []string) []string {
 	return all
 }
 
-// loadNote returns the store's note, or an empty note if there is none.
-func loadNote(dir string) (_ *config.Marker, err error) {
+// loadMarker returns the store's note, or an empty note if there is none.
+func loadMarker(dir string) (_ *config.Marker, err error) {
 	fsys, err := mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: true})
 	if errors.Is(err, fs.ErrNotExist) {
 		return &config.Marker{}, nil
@@ -120,11 +120,11 @@ func loadNote(dir string) (_ *config.Marker, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, fsys.(io.Closer).Close()) }()
-	note, err := derive.LoadNote(fsys)
+	marker, err := derive.LoadMarker(fsys)
 	if err != nil {
 		return &config.Marker{}, nil //nolint:nilerr // opening reads the note again and reports the error
 	}
-	return note, nil
+	return marker, nil
 }
 
 // wrongLog returns the error for a log that is missing or incomplete.
@@ -139,10 +139,10 @@ func wrongDirs(format string, args ...any) error {
 
 // checkLog fails if a log directory is missing or part of the log is elsewhere. Continuing would start an empty log,
 // or leave gaps.
-func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
+func checkLog(log *mappedfile.Folder, marker *config.Marker, own string) error {
 	known := []string{own}
-	if note.Log != nil {
-		known = append(known, slices.Concat(note.Log.Dirs, note.Log.ReadOnly)...)
+	if marker.Log != nil {
+		known = append(known, slices.Concat(marker.Log.Dirs, marker.Log.ReadOnly)...)
 	}
 	chosen := slices.Concat(log.Dirs, log.ReadOnly)
 	var starts []int64
@@ -167,7 +167,7 @@ func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
 		}
 	}
 	if len(starts) > 0 && empty != "" {
-		if lack := lacksAnEnd(note, slices.Min(starts), end); lack != "" {
+		if lack := lacksAnEnd(marker, slices.Min(starts), end); lack != "" {
 			return wrongLog("%s, and its directory %s is empty: mount its disk, or name only the other directories (%v)", lack, empty, remedy.LogDirs)
 		}
 	}
@@ -176,9 +176,9 @@ func checkLog(log *mappedfile.Folder, note *config.Marker, own string) error {
 
 // anotherHasRun reports whether RocketMQ has used the store since the note was saved. It rewrites the checkpoint long before it
 // deletes a segment, whereas we save the note after the checkpoint. Our earlier releases replace the note.
-func anotherHasRun(dir string, note *config.Marker) bool {
+func anotherHasRun(dir string, marker *config.Marker) bool {
 	stat := func(name string) (fs.FileInfo, error) { return os.Stat(filepath.Join(dir, filepath.FromSlash(name))) }
-	if _, err := stat(recovery.AbortFile); err != nil && note.Clean != nil && note.Clean.LogEnd < 0 { // we did not stop it
+	if _, err := stat(recovery.AbortFile); err != nil && marker.Clean != nil && marker.Clean.LogEnd < 0 { // we did not stop it
 		return true
 	}
 	checkpoint, err := stat(derive.CheckpointFile)
@@ -188,16 +188,16 @@ func anotherHasRun(dir string, note *config.Marker) bool {
 
 // lacksAnEnd describes how the segments fall short of the log in the note, or returns "". The start in the note of an earlier
 // release counts only after a clean stop, because retention may have run since a checkpoint.
-func lacksAnEnd(note *config.Marker, start, end int64) string {
+func lacksAnEnd(marker *config.Marker, start, end int64) string {
 	switch {
-	case note.Clean == nil:
-	case end < note.Clean.Dispatched:
-		return fmt.Sprintf("the segments end at %d, but the log reached %d", end, note.Clean.Dispatched)
-	case note.Log == nil:
-	case note.Log.StartsBy != nil && start > *note.Log.StartsBy:
-		return fmt.Sprintf("the segments start at %d, but the log started at %d", start, *note.Log.StartsBy)
-	case note.Clean.LogEnd >= 0 && note.Log.Start != nil && start > *note.Log.Start:
-		return fmt.Sprintf("the segments start at %d, but the log started at %d", start, *note.Log.Start)
+	case marker.Clean == nil:
+	case end < marker.Clean.Dispatched:
+		return fmt.Sprintf("the segments end at %d, but the log reached %d", end, marker.Clean.Dispatched)
+	case marker.Log == nil:
+	case marker.Log.StartsBy != nil && start > *marker.Log.StartsBy:
+		return fmt.Sprintf("the segments start at %d, but the log started at %d", start, *marker.Log.StartsBy)
+	case marker.Clean.LogEnd >= 0 && marker.Log.Start != nil && start > *marker.Log.Start:
+		return fmt.Sprintf("the segments start at %d, but the log started at %d", start, *marker.Log.Start)
 	}
 	return ""
 }

@@ -20,7 +20,7 @@ type Comparison struct {
 
 	sum      uint32 // with the first choice of each dispute
 	disputes []dispute
-	holes    []hole
+	damaged  []damagedRange
 }
 
 // dispute is a record, or a part of a blank, whose copies differ.
@@ -44,7 +44,7 @@ func Compare(l Log, s Span, peers []Peer) (*Comparison, error) {
 		versions = w.front(versions[:0], n)
 		if w.err == nil {
 			c.add(w.at, versions, sound)
-			c.trackHoles(w.at, n, w.damaged && !sound(vote(versions)), w.storeTime)
+			c.trackDamage(w.at, n, w.damaged && !sound(vote(versions)), w.storeTime)
 			w.advance(int(n))
 		}
 	}

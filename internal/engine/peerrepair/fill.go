@@ -8,33 +8,33 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// hole is a part of a segment of which no copy is sound.
-type hole struct {
+// damagedRange is a part of a segment of which no copy is sound.
+type damagedRange struct {
 	from, to  int64 // physical offsets
 	storeTime int64 // of the record before it, or else of the one after it
 }
 
-// trackHoles notes a piece of n bytes. storeTime belongs to the last sound record.
-func (c *Comparison) trackHoles(at, n int64, lost bool, storeTime int64) {
-	last := len(c.holes) - 1
-	switch adjoins := last >= 0 && c.holes[last].to == at; {
+// trackDamage notes a piece of n bytes. storeTime belongs to the last sound record.
+func (c *Comparison) trackDamage(at, n int64, lost bool, storeTime int64) {
+	last := len(c.damaged) - 1
+	switch adjoins := last >= 0 && c.damaged[last].to == at; {
 	case adjoins && lost:
-		c.holes[last].to += n
+		c.damaged[last].to += n
 	case adjoins:
-		c.holes[last].storeTime = cmp.Or(c.holes[last].storeTime, storeTime)
+		c.damaged[last].storeTime = cmp.Or(c.damaged[last].storeTime, storeTime)
 	case lost:
-		c.holes = append(c.holes, hole{at, at + n, storeTime})
+		c.damaged = append(c.damaged, damagedRange{at, at + n, storeTime})
 	}
 }
 
-// FillHoles adds patches that put filler records in the place of the damage that all copies have. It returns those patches.
+// FillDamage adds patches that put filler records in the place of the damage that all copies have. It returns those patches.
 // The comparison must cover the whole segment.
 //
 // The last filler is chosen so that the segment has its agreed checksum again. So the group need not agree on anything: each
 // other member finds a sound version that fits the checksum, and takes it. That works without a leader, and with older releases.
-func (c *Comparison) FillHoles(l Log, seg Segment) (filled []Patch, _ error) {
+func (c *Comparison) FillDamage(l Log, seg Segment) (filled []Patch, _ error) {
 	var last Patch
-	for _, h := range c.holes {
+	for _, h := range c.damaged {
 		own, b := make([]byte, h.to-h.from), h.filling(seg.Start+l.SegmentSize)
 		if b == nil {
 			continue
@@ -58,7 +58,7 @@ func (c *Comparison) FillHoles(l Log, seg Segment) (filled []Patch, _ error) {
 }
 
 // filling returns the bytes that replace the hole, or nil if nothing fits.
-func (h hole) filling(segmentEnd int64) (b []byte) {
+func (h damagedRange) filling(segmentEnd int64) (b []byte) {
 	to := min(h.to, segmentEnd-commitlog.BlankSize)
 	if to-h.from >= commitlog.MinRecordSize {
 		b = recovery.Fillers(h.from, to, h.storeTime)

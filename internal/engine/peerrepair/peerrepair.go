@@ -14,11 +14,11 @@ import (
 type BrokerGroup interface {
 	// Attach receives each store that is opened for the group.
 	Attach(s *Store)
-	// Mend replaces the record at a physical offset if another member has a better copy. It also returns nil if all
+	// Repair replaces the record at a physical offset if another member has a better copy. It also returns nil if all
 	// members have answered and none has one.
-	Mend(offset int64) error
-	// MendedUnits receives the number of units that the store has written again.
-	MendedUnits(n int)
+	Repair(offset int64) error
+	// RepairedUnits receives the number of units that the store has written again.
+	RepairedUnits(n int)
 }
 
 // Store is the access to an open store that mending needs.

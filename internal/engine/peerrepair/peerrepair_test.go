@@ -47,8 +47,8 @@ func peerWith(b []byte) peerrepair.Peer {
 	return func(at int64, own []byte) ([]byte, error) { return b[at:][:len(own)], nil }
 }
 
-// mended returns own after a comparison. With agreed, its checksum must be reached.
-func mended(t testing.TB, agreed, own []byte, peers ...peerrepair.Peer) []byte {
+// repaired returns own after a comparison. With agreed, its checksum must be reached.
+func repaired(t testing.TB, agreed, own []byte, peers ...peerrepair.Peer) []byte {
 	l := logOn(t, memfs.New(), own)
 	c, err := peerrepair.Compare(l, peerrepair.Segment{End: l.SegmentSize}.Span(), peers)
 	require.NoError(t, err)
@@ -64,10 +64,10 @@ func TestEachByteIsMended(t *testing.T) {
 	b, size := segment(3, 5)
 	for at := range b {
 		own, far := flipped(b, at), peerWith(flipped(b, (at+size+20)%len(b)))
-		require.Equal(t, b, mended(t, b, own, far), "one peer with other damage, at %d", at)
-		require.Equal(t, b, mended(t, b, own, peerWith(own), far), "a wrong majority, at %d", at)
-		require.Equal(t, b, mended(t, nil, own, peerWith(flipped(b, (at+1)%len(b))), peerWith(flipped(b, (at+2)%len(b)))), "no sum, at %d", at)
-		require.Equal(t, b, mended(t, nil, b, peerWith(own)), "a tie changes nothing, at %d", at)
+		require.Equal(t, b, repaired(t, b, own, far), "one peer with other damage, at %d", at)
+		require.Equal(t, b, repaired(t, b, own, peerWith(own), far), "a wrong majority, at %d", at)
+		require.Equal(t, b, repaired(t, nil, own, peerWith(flipped(b, (at+1)%len(b))), peerWith(flipped(b, (at+2)%len(b)))), "no sum, at %d", at)
+		require.Equal(t, b, repaired(t, nil, b, peerWith(own)), "a tie changes nothing, at %d", at)
 	}
 }
 
@@ -75,8 +75,8 @@ func TestMajorityOfZerosDoesNotWin(t *testing.T) {
 	b, size := segment(3, 5)
 	zeroed := bytes.Clone(b)
 	clear(zeroed[size-2:])
-	require.Equal(t, b, mended(t, nil, b, peerWith(zeroed), peerWith(zeroed)))
-	require.Equal(t, b, mended(t, nil, zeroed, peerWith(zeroed), peerWith(b)))
+	require.Equal(t, b, repaired(t, nil, b, peerWith(zeroed), peerWith(zeroed)))
+	require.Equal(t, b, repaired(t, nil, zeroed, peerWith(zeroed), peerWith(b)))
 }
 
 func TestLongRecordsAreMendedFromAFileOverAConnection(t *testing.T) {
@@ -94,7 +94,7 @@ func TestLongRecordsAreMendedFromAFileOverAConnection(t *testing.T) {
 		}
 		return own, nil
 	}
-	got := mended(t, b, flipped(b, size+1, 3*size+200_000), broken, peerrepair.Ask(near))
+	got := repaired(t, b, flipped(b, size+1, 3*size+200_000), broken, peerrepair.Ask(near))
 	require.Equal(t, peerrepair.ExtendSum(0, b), peerrepair.ExtendSum(0, got))
 }
 
@@ -123,7 +123,7 @@ func TestPassEndsDespiteARestartAfterEachStep(t *testing.T) {
 		for done := false; !done; steps++ {
 			s := peerrepair.Scrubber{
 				File: "position", Before: func(at int64) (peerrepair.Segment, bool) { return seg, at > 0 },
-				Mend: func(peerrepair.Log, peerrepair.Segment, peerrepair.Span) (int64, error) { mends++; return seg.End, nil },
+				Repair: func(peerrepair.Log, peerrepair.Segment, peerrepair.Span) (int64, error) { mends++; return seg.End, nil },
 			}
 			var err error
 			done, err = s.Step(store, seg.End, int64(size))
@@ -152,8 +152,8 @@ func FuzzPeer(f *testing.F) {
 		require.Error(t, peerrepair.Serve(logOn(t, memfs.New(), b), conn()))
 		own := bytes.Clone(b)
 		copy(own, in)
-		mended(t, nil, own, peerrepair.Ask(conn()), peerrepair.AskFeed(conn(), int64(len(b))))
-		require.Equal(t, b, mended(t, b, own, peerWith(b), peerWith(b)))
+		repaired(t, nil, own, peerrepair.Ask(conn()), peerrepair.AskFeed(conn(), int64(len(b))))
+		require.Equal(t, b, repaired(t, b, own, peerWith(b), peerWith(b)))
 	})
 }
 
@@ -185,7 +185,7 @@ func TestFillersReplaceDamageThatAllHaveAndKeepTheChecksum(t *testing.T) {
 			l := logOn(t, memfs.New(), damaged)
 			c, err := peerrepair.Compare(l, seg.Span(), []peerrepair.Peer{peerWith(damaged)})
 			require.NoError(t, err)
-			_, err = c.FillHoles(l, seg)
+			_, err = c.FillDamage(l, seg)
 			require.NoError(t, err)
 			filled := bytes.Clone(damaged)
 			for _, p := range c.Patches() {
@@ -200,8 +200,8 @@ func TestFillersReplaceDamageThatAllHaveAndKeepTheChecksum(t *testing.T) {
 				messages += bytes.Count(r.Body, []byte("x")) / body
 			}
 			require.GreaterOrEqual(t, messages, 2, "at %d", at)
-			require.Equal(t, filled, mended(t, b, damaged, peerWith(damaged), peerWith(filled)), "the others follow, at %d", at)
-			require.Equal(t, b[size:2*size], mended(t, nil, b, peerWith(filled), peerWith(filled))[size:2*size], "a message outranks fillers, at %d", at)
+			require.Equal(t, filled, repaired(t, b, damaged, peerWith(damaged), peerWith(filled)), "the others follow, at %d", at)
+			require.Equal(t, b[size:2*size], repaired(t, nil, b, peerWith(filled), peerWith(filled))[size:2*size], "a message outranks fillers, at %d", at)
 		}
 	}
 }

@@ -18,8 +18,8 @@ type Scrubber struct {
 	File string
 	// Before returns the agreed segment that holds the last byte before a physical offset, or false if it is deleted.
 	Before func(offset int64) (Segment, bool)
-	// Mend compares a span of a segment with the peers, mends it, and returns where the next record starts.
-	Mend func(l Log, seg Segment, s Span) (next int64, err error)
+	// Repair compares a span of a segment with the peers, mends it, and returns where the next record starts.
+	Repair func(l Log, seg Segment, s Span) (next int64, err error)
 
 	loaded bool
 	at     position
@@ -87,11 +87,11 @@ func (s *Scrubber) check(store *Store, span Span) (next int64, err error) {
 	case p.Units:
 		return store.CheckUnits(l, span)
 	case !p.Segment.HasSum:
-		return s.Mend(l, p.Segment, span)
+		return s.Repair(l, p.Segment, span)
 	}
 	if p.Sum, err = l.Sum(p.Sum, span.From, span.Until); err == nil && span.Until == span.End && p.Sum != p.Segment.Sum {
 		if seg, ok := s.Before(span.End); ok { // the checksum from File is not trusted for a write
-			_, err = s.Mend(l, seg, seg.Span())
+			_, err = s.Repair(l, seg, seg.Span())
 		}
 	}
 	return span.Until, err

@@ -1,5 +1,5 @@
 // Package reader reads the records of an open store, by physical offset or through a queue, and checks that unit and
-// record belong together. After [Reader.MendFrom] it also repairs the damage that it meets.
+// record belong together. After [Reader.RepairFrom] it also repairs the damage that it meets.
 package reader
 
 import (
@@ -47,7 +47,7 @@ type Reader struct {
 	queues     *consumequeue.Table
 	deriver    *derive.Deriver
 	dispatched *atomic.Int64
-	mender     *mender // nil without other copies
+	repairer   *repairer // nil without other copies
 	crowds     crowds
 	aheadEnd   atomic.Int64 // about the last physical offset that was read ahead
 
@@ -103,10 +103,10 @@ func (rd *Reader) ReadAsIs(offset int64) (commitlog.Record, mappedfile.View, err
 // Read is commitlog.Log.ReadCopy that mends a damaged record.
 func (rd *Reader) Read(offset int64) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.log.ReadCopy(offset)
-	if err == nil || rd.mender == nil || !isDamage(err) {
+	if err == nil || rd.repairer == nil || !isDamage(err) {
 		return r, v, err
 	}
-	pending := rd.mender.mendRecord(offset)
+	pending := rd.repairer.repairRecord(offset)
 	if r, v, err = rd.log.ReadCopy(offset); isDamage(err) {
 		err = cmp.Or(pending, err)
 	}
@@ -117,11 +117,11 @@ func (rd *Reader) Read(offset int64) (commitlog.Record, mappedfile.View, error) 
 // It may be the caller who is wrong, so the record is returned even if it stays unexpected.
 func (rd *Reader) ReadExpected(offset int64, expected func(commitlog.Record) bool) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.Read(offset)
-	if err != nil || rd.mender == nil || expected(r) {
+	if err != nil || rd.repairer == nil || expected(r) {
 		return r, v, err
 	}
 	v.Release()
-	_ = rd.mender.mendRecord(offset)
+	_ = rd.repairer.repairRecord(offset)
 	return rd.Read(offset)
 }
 
@@ -157,12 +157,12 @@ func (rd *Reader) Unstage(offset int64) error {
 
 // Records is commitlog.Log.Records that mends damaged records.
 func (rd *Reader) Records(from int64) iter.Seq2[*commitlog.Record, error] {
-	if rd.mender == nil {
+	if rd.repairer == nil {
 		return rd.log.Records(from)
 	}
 	return func(yield func(*commitlog.Record, error) bool) {
-		for at, tried, pending := from, int64(-1), error(nil); ; tried, pending = at, rd.mender.mendRecord(at) {
-			err := rd.mender.yieldSound(at, yield)
+		for at, tried, pending := from, int64(-1), error(nil); ; tried, pending = at, rd.repairer.repairRecord(at) {
+			err := rd.repairer.yieldSound(at, yield)
 			if damage, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
 				start, _ := mappedfile.ParseSegmentName(path.Base(damage.File))
 				if at = start + damage.Offset; at != tried {
@@ -181,7 +181,7 @@ func (rd *Reader) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 // RecordOf reads the record that a unit points to. With other copies it first mends the record or the unit, and updates u.
 func (rd *Reader) RecordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.ReadUnit(q, at, u)
-	m := rd.mender
+	m := rd.repairer
 	if m == nil || err == nil && !m.Doubts(q, at, &r) {
 		return r, v, err
 	}
@@ -189,7 +189,7 @@ func (rd *Reader) RecordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 		return r, v, err
 	}
 	v.Release()
-	pending := m.mendMessage(q, at)
+	pending := m.repairMessage(q, at)
 	now, sound := m.soundUnit(q, at)
 	if sound {
 		*u = now

@@ -41,7 +41,7 @@ func (rd *Reader) Times(q *consumequeue.Queue, c ages.Clock) ages.Series {
 // storeTime returns the store time of the record that a unit points to, in ms.
 func (rd *Reader) storeTime(u consumequeue.Unit) (int64, error) {
 	h, err := rd.log.Peek(u.PhysicalOffset)
-	if rd.mender != nil && isDamage(err) {
+	if rd.repairer != nil && isDamage(err) {
 		r, v, err := rd.Read(u.PhysicalOffset)
 		v.Release()
 		return r.StoreTimestamp, err

@@ -27,7 +27,7 @@ type Use uint8
 // The uses.
 const (
 	None       Use = iota
-	Owed           // deliveries, acknowledgements and ends of transactions: half
+	Completing     // deliveries, acknowledgements and ends of transactions: half
 	Freeing        // the same for a record of the oldest segment, and what retention moves: three quarters
 	Removal        // trims and deletions of topics: seven eighths
 	Unblocking     // the same for a compacted topic, whose copies can hold back all other deletions: all but one piece
@@ -144,7 +144,7 @@ func (r *Reserve) Allow(u Use) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.wanted && r.users == 0 && !r.makeWhole() && u == Owed && r.leftFor(u) < 0 {
+	if r.wanted && r.users == 0 && !r.makeWhole() && u == Completing && r.leftFor(u) < 0 {
 		return errSpent
 	}
 	return nil

@@ -25,8 +25,8 @@ type OpenStore struct {
 	Home      Home // zero if Files is not a directory of the operating system
 	CommitLog *commitlog.Log
 	Index     index.Shape
-	Options   Options     // for compaction and tiered storage
-	Gate      *inuse.Gate // counts the files of Open; may be nil
+	Options   Options          // for compaction and tiered storage
+	OpenFiles *inuse.OpenFiles // counts the files of Open; may be nil
 }
 
 // CopyTo makes a snapshot in a new directory, which appears when it is complete and durable. check can refuse it just before.
@@ -54,12 +54,12 @@ func (s *OpenStore) CopyTo(ctx context.Context, dir string, check func() error) 
 // forgetLogDirs removes the log's directories from the note of a backup. Without a segment of its own, the backup would
 // pass for a store that was moved without its log.
 func forgetLogDirs(fsys mappedfile.FS) error {
-	note, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
 	if err != nil {
 		return err
 	}
-	note.Log = nil
-	return config.SaveMarker[mappedfile.File](fsys, note)
+	marker.Log = nil
+	return config.SaveMarker[mappedfile.File](fsys, marker)
 }
 
 // checkTarget returns the absolute path of a new directory outside the store.
@@ -107,7 +107,7 @@ func (s *OpenStore) describe(name string, e fs.DirEntry) (fs.FileInfo, error) {
 // Open implements [Source].
 func (s *OpenStore) Open(name string) (*File, error) {
 	var f mappedfile.File
-	closer, err := s.Gate.Admit(func() (_ io.Closer, err error) { f, err = s.Files.OpenFile(name, os.O_RDONLY, 0); return f, err })
+	closer, err := s.OpenFiles.Admit(func() (_ io.Closer, err error) { f, err = s.Files.OpenFile(name, os.O_RDONLY, 0); return f, err })
 	if err != nil {
 		return nil, err
 	}

@@ -25,10 +25,10 @@ type Queues struct {
 	// OnGrowth, if set before dispatch runs, receives each queue that has grown. It must not wait.
 	OnGrowth func(topic string, id int32)
 
-	table   *consumequeue.Table
-	gate    *batchlog.Gate
-	stopped <-chan struct{}
-	seed    maphash.Seed
+	table      *consumequeue.Table
+	visibility *batchlog.Visibility
+	stopped    <-chan struct{}
+	seed       maphash.Seed
 	// spares holds *Sleeper; see BenchmarkPoll in package bench. Stores cannot share them: a channel stays in its synctest bubble.
 	spares *sync.Pool
 
@@ -47,16 +47,16 @@ type entry struct {
 }
 
 // New returns a watch over a table. Nobody sleeps once stopped is closed.
-func New(table *consumequeue.Table, gate *batchlog.Gate, stopped <-chan struct{}) *Queues {
+func New(table *consumequeue.Table, visibility *batchlog.Visibility, stopped <-chan struct{}) *Queues {
 	spares := &sync.Pool{New: func() any { return &Sleeper{wake: make(chan struct{}, 1)} }}
-	return &Queues{table: table, gate: gate, stopped: stopped, seed: maphash.MakeSeed(), spares: spares}
+	return &Queues{table: table, visibility: visibility, stopped: stopped, seed: maphash.MakeSeed(), spares: spares}
 }
 
 // Wait blocks until the queue may hold the offset, ctx ends or the store stops. The caller checks which.
 func (w *Queues) Wait(ctx context.Context, p Place) {
 	s := w.Add(1, func(int) Place { return p })
 	defer s.Remove()
-	if _, end := w.gate.Bounds(w.table.Lookup(p.Topic, p.QueueID)); end <= p.Offset {
+	if _, end := w.visibility.Bounds(w.table.Lookup(p.Topic, p.QueueID)); end <= p.Offset {
 		s.Sleep(ctx)
 	}
 }
@@ -90,7 +90,7 @@ func (w *Queues) chain(topic string, id int32) **entry {
 // Notify wakes the readers of queues that have grown. Dispatch calls it after each batch of records.
 func (w *Queues) Notify() {
 	w.table.VisitGrown(func(q *consumequeue.Queue) (again bool) {
-		_, end := w.gate.Bounds(q)
+		_, end := w.visibility.Bounds(q)
 		w.mu.Lock()
 		for e := *w.chain(q.Topic(), q.ID()); e != nil; e = e.next {
 			if e.Offset < end && e.QueueID == q.ID() && e.Topic == q.Topic() {

@@ -79,8 +79,8 @@ const (
 
 // Our own files in Config.
 const (
-	Note          = Config + "/rocketstore.json"
-	IdleQueues    = Config + "/rocketstoreQueues.json"
+	Marker        = Config + "/rocketstore.json"
+	Ends          = Config + "/rocketstoreQueues.json"
 	QueueLocks    = Config + "/rocketstoreLocks.json"
 	Catalog       = Config + "/rocketstoreCatalog"
 	CatalogCache  = Catalog + ".cache"

@@ -70,8 +70,8 @@ var table = []File{
 	{Name: RulesDatabase, Since: v5, Traits: Folder},
 
 	{Name: Reserve, Owner: Ours, Traits: Transient},
-	{Name: Note, Owner: Ours, Traits: Offsets, Limit: 1 << 20},
-	{Name: IdleQueues, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
+	{Name: Marker, Owner: Ours, Traits: Offsets, Limit: 1 << 20},
+	{Name: Ends, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
 	{Name: QueueLocks, Owner: Ours, Traits: Unsent, Limit: MaxSettings},
 	{Name: Catalog, Owner: Ours, Traits: Outlives | Offsets, Limit: 1 << 30, What: "values and deleted topics from expired segments"},
 	{Name: CatalogCache, Owner: Ours, Traits: Cache | Offsets, Limit: 1 << 30, What: "cache of the trims, deleted topics and values"},

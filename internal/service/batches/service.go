@@ -70,11 +70,11 @@ func (l *Service) Restore() error {
 	return l.CatchUp()
 }
 
-// Debt counts the ids that are within the window. Without a window in the options, that of their writer applies, so that a
+// Pending counts the ids that are within the window. Without a window in the options, that of their writer applies, so that a
 // tool does not delete what the store's program still needs.
-func (l *Service) Debt(service.Deletion) (service.Debt, error) {
+func (l *Service) Pending(service.Deletion) (service.Pending, error) {
 	q, now := l.trailers(), l.store.Now()
-	return func(from, to int64, n *service.Owed) error {
+	return func(from, to int64, n *service.Counts) error {
 		if q == nil {
 			return nil
 		}
@@ -120,7 +120,7 @@ func (l *Service) Secure(_ context.Context, d service.Deletion) error {
 	if d.Later || l.store.Progress().NextTrailer() == 0 {
 		return nil
 	}
-	return l.store.SaveOrOweProgress()
+	return l.store.SaveOrPostponeProgress()
 }
 
 // Outlive saves the offsets for which a full disk had no room before.
@@ -128,7 +128,7 @@ func (l *Service) Outlive(_ service.Deletion, drop func() error) error {
 	if err := drop(); err != nil || !l.store.Progress().Overdue() {
 		return err
 	}
-	return l.store.SaveOrOweProgress()
+	return l.store.SaveOrPostponeProgress()
 }
 
 // trailers returns the queue of the trailers, or nil.

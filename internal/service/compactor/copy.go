@@ -120,7 +120,7 @@ func (s *Service) Checkpoint(ctx context.Context) error {
 		if never || errors.Is(err, reader.ErrNotMended) { // retention reports it, and the store must still close
 			err = nil
 		}
-		_ = s.opts.Reserve.Do(reserve.Owed, q.log.SaveUnits) // the records are safe without those files
+		_ = s.opts.Reserve.Do(reserve.Completing, q.log.SaveUnits) // the records are safe without those files
 		return errors.Join(err, q.sync())
 	})
 	if err != nil {

@@ -158,8 +158,8 @@ func (t *tally) keptFrom() int64 {
 	return t.from
 }
 
-// noteDeletions follows a round.
-func (q *queue) noteDeletions(t *tally) {
+// recordDeletions follows a round.
+func (q *queue) recordDeletions(t *tally) {
 	d, from := &q.deletions, t.keptFrom()
 	if unread, group := q.slowestGroup(); from > t.from && unread < from {
 		q.opts.Logger.Error("deletions dropped early to stay within the limits; the group should read the queue again from offset 0",

@@ -71,13 +71,13 @@ func (q *queue) estimate() estimate {
 	return estimate{q, all - served + max(newBytes, replaced), live}
 }
 
-func (e estimate) pays() bool { return fairShare*e.garbage >= e.live }
+func (e estimate) worthARound() bool { return fairShare*e.garbage >= e.live }
 
 // HasGarbage reports whether a round would pay for some queue.
 func (s *Service) HasGarbage() bool {
 	return slices.ContainsFunc(s.compacted(), func(q *queue) bool {
 		e := q.estimate()
-		return e.garbage > s.maxGarbage.Load() && e.pays()
+		return e.garbage > s.maxGarbage.Load() && e.worthARound()
 	})
 }
 
@@ -108,7 +108,7 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 	for _, q := range s.compacted() {
 		e := q.estimate()
 		q.pace.hurried = e.garbage > 0 && (hurried || q.pace.hurried)
-		if e.pays() {
+		if e.worthARound() {
 			total += e.garbage
 		}
 		queues = append(queues, e)
@@ -116,8 +116,8 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 	slices.SortStableFunc(queues, func(a, b estimate) int { return cmp.Compare(b.garbage, a.garbage) })
 	exceeded := s.maxGarbage.Load() > 0 && total > s.maxGarbage.Load()
 	for _, e := range queues {
-		due, pause := e.pace.hurried || exceeded && e.pays() && total > s.maxGarbage.Load()/2, e.pace.failures
-		if !e.pays() {
+		due, pause := e.pace.hurried || exceeded && e.worthARound() && total > s.maxGarbage.Load()/2, e.pace.failures
+		if !e.worthARound() {
 			pause = max(pause, hurryEvery)
 		} else {
 			total -= e.garbage

@@ -150,7 +150,7 @@ func (q *queue) scan(from, to int64, ahead int, visit visitor) (err error) {
 		var failure error
 		if at := from; at < q.copied() {
 			failure = q.log.Scan(at, math.MaxInt64, ahead, func(e *compactlog.Entry) bool {
-				if err = q.awaitsMending(q.mended(e), from, to); err != nil {
+				if err = q.awaitsRepair(q.repaired(e), from, to); err != nil {
 					return false
 				}
 				return step(e)
@@ -173,8 +173,8 @@ func (q *queue) scan(from, to int64, ahead int, visit visitor) (err error) {
 	return err
 }
 
-// mended replaces a damaged copy, if the commit log still has the message.
-func (q *queue) mended(e *compactlog.Entry) *compactlog.Entry {
+// repaired replaces a damaged copy, if the commit log still has the message.
+func (q *queue) repaired(e *compactlog.Entry) *compactlog.Entry {
 	if e.Err == nil {
 		return e
 	}
@@ -188,7 +188,7 @@ func (q *queue) mended(e *compactlog.Entry) *compactlog.Entry {
 		return false
 	})
 	if e.Err != nil {
-		q.noteDamage(e.QueueOffset)
+		q.recordDamage(e.QueueOffset)
 	}
 	return e
 }

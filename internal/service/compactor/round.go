@@ -99,7 +99,7 @@ func (q *queue) round(ctx context.Context, files []compactlog.File, keepFrom int
 	if err != nil {
 		return err
 	}
-	q.noteDeletions(kept)
+	q.recordDeletions(kept)
 	return q.changeIndex(ctx, func() error { return q.index.Add(run) })
 }
 
@@ -152,7 +152,7 @@ func (q *queue) sortKeys(ctx context.Context, b *keyindex.Builder, from, to int6
 		return nil, nil, err
 	}
 	scanErr := q.log.Scan(from, to, 0, func(e *compactlog.Entry) bool {
-		h := hashOf(q.mended(e))
+		h := hashOf(q.repaired(e))
 		if h == unknownKey && damage == nil {
 			damage = e.Err
 		}

@@ -97,7 +97,7 @@ func (q *queue) sharePart(ctx context.Context, out *frameWriter, p Part) error {
 	}
 	first, end := q.logged()
 	copied := q.copied()
-	scanErr := q.log.Scan(p.From, min(p.To, copied), 0, func(e *compactlog.Entry) bool { return send(q.mended(e)) })
+	scanErr := q.log.Scan(p.From, min(p.To, copied), 0, func(e *compactlog.Entry) bool { return send(q.repaired(e)) })
 	for at := max(p.From, copied, first); at < min(p.To, end) && cmp.Or(err, scanErr) == nil; at++ {
 		scanErr = q.readLogged(at, func(e *compactlog.Entry) bool { return compactlog.Key(&e.Record) == nil || send(e) })
 	}

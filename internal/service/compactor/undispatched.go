@@ -8,9 +8,9 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 )
 
-// MendUndispatched mends the torn copies of the records between two physical offsets. Call it after [Service.Open] if a full
+// RepairUndispatched mends the torn copies of the records between two physical offsets. Call it after [Service.Open] if a full
 // disk has postponed their replay. Open cannot compare these copies, because no unit leads to their originals.
-func (s *Service) MendUndispatched(from, to int64) (failure error) {
+func (s *Service) RepairUndispatched(from, to int64) (failure error) {
 	if len(s.queues) == 0 || s.unreadable != nil {
 		return nil
 	}
@@ -19,14 +19,14 @@ func (s *Service) MendUndispatched(from, to int64) (failure error) {
 		q := s.queues[compactlog.Name{Topic: string(r.Topic), QueueID: r.QueueID}]
 		if failure == nil && q != nil && r.SysFlag.Queued() && r.QueueOffset < q.copied() {
 			raw = r.AppendTo(raw[:0])
-			failure = q.wrap(errors.Join(q.mendIfTorn(r.QueueOffset, raw), q.log.Rest()))
+			failure = q.wrap(errors.Join(q.repairIfTorn(r.QueueOffset, raw), q.log.Rest()))
 		}
 	})
 	return errors.Join(err, failure)
 }
 
-// mendIfTorn compares the copy at a queue offset with its original. If a torn one cannot be mended, the copies end before it.
-func (q *queue) mendIfTorn(at int64, original []byte) error {
+// repairIfTorn compares the copy at a queue offset with its original. If a torn one cannot be mended, the copies end before it.
+func (q *queue) repairIfTorn(at int64, original []byte) error {
 	torn := false
 	err := q.log.Scan(at, at+1, 1, func(e *compactlog.Entry) bool {
 		torn = isTorn(e.Raw, original)

@@ -207,7 +207,7 @@ func (s *Service) LowerProgress() {
 
 // Review finishes the messages whose deliveries the progress lacks.
 func (s *Service) Review(ctx context.Context, from int64) error {
-	s.late.Note(s.store, from)
+	s.late.Begin(s.store, from)
 	return s.review(ctx, from)
 }
 
@@ -240,10 +240,10 @@ func (s *Service) review(ctx context.Context, from int64) error {
 // Settled returns the physical offset before which the saved progress has all deliveries.
 func (s *Service) Settled() int64 { return min(s.late.Settled(), s.store.Progress().Settled()) }
 
-// Debt counts the messages that still wait.
-func (s *Service) Debt(service.Deletion) (service.Debt, error) {
+// Pending counts the messages that still wait.
+func (s *Service) Pending(service.Deletion) (service.Pending, error) {
 	levels := s.resumeLevels()
-	return func(from, to int64, n *service.Owed) error {
+	return func(from, to int64, n *service.Counts) error {
 		for _, l := range levels {
 			if err := l.countWaiting(from, to, n); err != nil {
 				return err

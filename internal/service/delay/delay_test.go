@@ -43,7 +43,7 @@ func TestAPartlyStoredPassRepeatsAndLosesNothing(t *testing.T) {
 			schedule(t, store, "a", "b", "c")
 			store.Room = room
 			lead(t, s, time.Minute)
-			require.EqualValues(t, 3-room, servicetest.Owed(t, s).Delayed)
+			require.EqualValues(t, 3-room, servicetest.Pending(t, s).Delayed)
 			store.Room = 10
 			lead(t, s, time.Minute)
 			require.Equal(t, []string{"a", "b", "c"}, store.Bodies(t, "T"))

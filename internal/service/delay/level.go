@@ -157,8 +157,8 @@ func (l *level) deliverRun(ctx context.Context, q *consumequeue.Queue, run waiti
 			return at, 0, nil
 		}
 		u, err := q.Get(at)
-		if rd := l.store.Reader(); rd.Mends() && err == nil && !u.IsFiller() && l.timeUntilDue(q, u) <= 0 {
-			u, err = rd.MendDelayed(q, at, u)
+		if rd := l.store.Reader(); rd.CanRepair() && err == nil && !u.IsFiller() && l.timeUntilDue(q, u) <= 0 {
+			u, err = rd.RepairDelayed(q, at, u)
 		}
 		switch {
 		case err != nil:
@@ -169,7 +169,7 @@ func (l *level) deliverRun(ctx context.Context, q *consumequeue.Queue, run waiti
 			if rest := l.timeUntilDue(q, u); rest > 0 {
 				return at, rest, nil
 			}
-			use := service.UseToPay(l.store, u.PhysicalOffset)
+			use := service.ReserveUse(l.store, u.PhysicalOffset)
 			if l.full && len(l.sources) > 0 && use != l.staged.Reserve { // a change has one share of the reserve
 				return at, 0, nil
 			}

@@ -62,8 +62,8 @@ func (s *Service) Reset(ctx context.Context, k pops.Key, r *backlog.Reset) (ende
 		return 0, err
 	}
 	k = pops.Key{Topic: strings.Clone(k.Topic), Name: strings.Clone(k.Name)}
-	moved := func(l pops.GroupLane) bool {
-		return l.Key == k && (!r.Partial || slices.ContainsFunc(r.Moves, func(m backlog.Move) bool { return m.ID == l.ID }))
+	moved := func(key pops.GroupQueueKey) bool {
+		return key.Key == k && (!r.Partial || slices.ContainsFunc(r.Moves, func(m backlog.Move) bool { return m.ID == key.ID }))
 	}
 	err := s.move(ctx, moved, ErrMoved, func(stored func()) (err error) {
 		ended, err = s.Jobs.Reset(ctx, k, r, stored)
@@ -78,7 +78,7 @@ func (s *Service) Delete(ctx context.Context, group string) error {
 		return err
 	}
 	group = strings.Clone(group)
-	moved := func(l pops.GroupLane) bool { return l.Name == group }
+	moved := func(key pops.GroupQueueKey) bool { return key.Name == group }
 	if err := s.move(ctx, moved, jobs.ErrDeleted, func(stored func()) error { return s.Jobs.DeleteGroup(ctx, group, stored) }); err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (s *Service) Delete(ctx context.Context, group string) error {
 }
 
 // move writes a change of some offsets while no consumer commits there, and then interrupts those consumers.
-func (s *Service) move(ctx context.Context, moved func(pops.GroupLane) bool, cause error, write func(stored func()) error) error {
+func (s *Service) move(ctx context.Context, moved func(pops.GroupQueueKey) bool, cause error, write func(stored func()) error) error {
 	return s.store.Durably(ctx, func() error {
 		end, err := s.readers.beginMove(ctx, moved, s.store.Progress())
 		if err != nil {
@@ -104,7 +104,7 @@ func (s *Service) move(ctx context.Context, moved func(pops.GroupLane) bool, cau
 		stored := false
 		err = write(func() { stored = true })
 		end(stored || err == nil, cause) // a group without a commit has nothing to store, but may have loops
-		s.Gate.Announce()
+		s.Throttle.Announce()
 		return err
 	})
 }

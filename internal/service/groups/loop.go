@@ -14,20 +14,20 @@ var ErrMoved = errors.New("the consumer group was reset")
 // Loop is one reading of a queue from its group's offset on.
 type Loop struct {
 	service *Service
-	lane    pops.GroupLane
+	key     pops.GroupQueueKey
 	cursor  *cursor
 	cancel  context.CancelCauseFunc
 }
 
 // BeginLoop returns a loop. A move calls cancel with ErrMoved or jobs.ErrDeleted. Read the group's offset afterwards.
-func (s *Service) BeginLoop(l pops.GroupLane, cancel context.CancelCauseFunc) *Loop {
+func (s *Service) BeginLoop(key pops.GroupQueueKey, cancel context.CancelCauseFunc) *Loop {
 	r := &s.readers
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.cursors[l] == nil {
-		r.cursors[l] = new(cursor)
+	if r.cursors[key] == nil {
+		r.cursors[key] = new(cursor)
 	}
-	loop := &Loop{service: s, lane: l, cursor: r.cursors[l], cancel: cancel}
+	loop := &Loop{service: s, key: key, cursor: r.cursors[key], cancel: cancel}
 	loop.cursor.loops = append(loop.cursor.loops, loop)
 	return loop
 }
@@ -35,7 +35,7 @@ func (s *Service) BeginLoop(l pops.GroupLane, cancel context.CancelCauseFunc) *L
 // Yield notes that a record goes to the consumer, unless ctx has ended. It first waits for a move in progress.
 // ctx must end with the loop's cancel.
 func (l *Loop) Yield(ctx context.Context, queueOffset int64) bool {
-	if l.service.readers.awaitMoves(ctx, l.lane) != nil {
+	if l.service.readers.awaitMoves(ctx, l.key) != nil {
 		return false
 	}
 	c := l.cursor
@@ -54,5 +54,5 @@ func (l *Loop) End() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.loops = slices.DeleteFunc(c.loops, func(other *Loop) bool { return other == l })
-	l.service.dropIfIdle(l.lane, c)
+	l.service.dropIfIdle(l.key, c)
 }

@@ -14,17 +14,17 @@ type followed struct {
 }
 
 // withReset calls f with readers.mu held. pending reports a reset to target that no pull consumer has followed.
-func (s *Service) withReset(ctx context.Context, l pops.GroupLane, f func(target int64, pending bool)) error {
+func (s *Service) withReset(ctx context.Context, key pops.GroupQueueKey, f func(target int64, pending bool)) error {
 	for r := &s.readers; ; {
 		moves := r.moves.Load()
-		target, pending, err := s.Jobs.Unfollowed(ctx, l)
+		target, pending, err := s.Jobs.Unfollowed(ctx, key)
 		if err != nil {
 			return err
 		}
 		r.mu.Lock()
 		current := moves == r.moves.Load()
 		if current {
-			f(target, pending && r.pulls[l] == nil)
+			f(target, pending && r.pulls[key] == nil)
 		}
 		r.mu.Unlock()
 		if current {
@@ -34,10 +34,10 @@ func (s *Service) withReset(ctx context.Context, l pops.GroupLane, f func(target
 }
 
 // Redirect returns where a pull from a queue offset must continue. That is another offset until a pull has followed a reset.
-func (s *Service) Redirect(ctx context.Context, l pops.GroupLane, from int64) (to int64, _ error) {
+func (s *Service) Redirect(ctx context.Context, key pops.GroupQueueKey, from int64) (to int64, _ error) {
 	to, follows := from, false
-	err := s.withReset(ctx, l, func(target int64, pending bool) {
-		switch f := s.readers.pulls[l]; {
+	err := s.withReset(ctx, key, func(target int64, pending bool) {
+		switch f := s.readers.pulls[key]; {
 		case pending:
 			to, follows = target, from == target
 		case f != nil && (from < f.target || from > f.served):
@@ -45,49 +45,49 @@ func (s *Service) Redirect(ctx context.Context, l pops.GroupLane, from int64) (t
 		}
 	})
 	if follows {
-		s.follow(ctx, l, &followed{target: to, served: to})
+		s.follow(ctx, key, &followed{target: to, served: to})
 	}
 	return to, err
 }
 
 // Settle lets the next commit count, whatever the last reset was. An old tool resets a group in that way.
-func (s *Service) Settle(ctx context.Context, l pops.GroupLane) {
-	at, _ := s.store.Progress().Offset(l.Topic, l.Name, l.ID)
-	s.follow(ctx, l, &followed{target: at, settled: true})
+func (s *Service) Settle(ctx context.Context, key pops.GroupQueueKey) {
+	at, _ := s.store.Progress().Offset(key.Topic, key.Name, key.ID)
+	s.follow(ctx, key, &followed{target: at, settled: true})
 }
 
-func (s *Service) follow(ctx context.Context, l pops.GroupLane, f *followed) {
-	l.Topic, l.Name = strings.Clone(l.Topic), strings.Clone(l.Name)
+func (s *Service) follow(ctx context.Context, key pops.GroupQueueKey, f *followed) {
+	key.Topic, key.Name = strings.Clone(key.Topic), strings.Clone(key.Name)
 	first := false
-	_ = s.withReset(ctx, l, func(target int64, pending bool) { // after an error the reset stays pending
-		if first = pending && target == f.target; first || f.settled && s.readers.pulls[l] != nil {
-			s.readers.pulls[l] = f
+	_ = s.withReset(ctx, key, func(target int64, pending bool) { // after an error the reset stays pending
+		if first = pending && target == f.target; first || f.settled && s.readers.pulls[key] != nil {
+			s.readers.pulls[key] = f
 		}
 	})
 	if first {
-		s.Jobs.Follow(ctx, l, f.target)
+		s.Jobs.Follow(ctx, key, f.target)
 	}
 }
 
 // Served notes that a pull has led its consumer from one queue offset to another.
-func (s *Service) Served(l pops.GroupLane, from, next int64) {
+func (s *Service) Served(key pops.GroupQueueKey, from, next int64) {
 	s.readers.mu.Lock()
 	defer s.readers.mu.Unlock()
-	if f := s.readers.pulls[l]; f != nil && f.target <= from && from <= f.served {
+	if f := s.readers.pulls[key]; f != nil && f.target <= from && from <= f.served {
 		f.served = max(f.served, next)
 	}
 }
 
 // Commit stores a pull consumer's offset, and reports false instead if that is a position from before a reset.
-func (s *Service) Commit(ctx context.Context, l pops.GroupLane, offset int64) (stored bool, _ error) {
-	err := s.withReset(ctx, l, func(_ int64, pending bool) {
-		f := s.readers.pulls[l]
+func (s *Service) Commit(ctx context.Context, key pops.GroupQueueKey, offset int64) (stored bool, _ error) {
+	err := s.withReset(ctx, key, func(_ int64, pending bool) {
+		f := s.readers.pulls[key]
 		if f != nil && f.target < offset && offset <= f.served {
 			f.settled = true
 		}
-		if stored = !pending && !s.readers.isMoving(l) && (f == nil || f.settled); stored {
-			s.store.Progress().SetOffset(l.Topic, l.Name, l.ID, offset)
-			s.Jobs.TrackReset(l.Topic, l.Name, l.ID, offset)
+		if stored = !pending && !s.readers.isMoving(key) && (f == nil || f.settled); stored {
+			s.store.Progress().SetOffset(key.Topic, key.Name, key.ID, offset)
+			s.Jobs.TrackReset(key.Topic, key.Name, key.ID, offset)
 		}
 	})
 	return stored, err

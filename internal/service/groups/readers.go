@@ -25,12 +25,12 @@ import (
 // Loops wait for the move too. It shows the new offset before it ends, and a loop that read from there could not commit.
 type readers struct {
 	mu      sync.Mutex
-	changed sync.Cond                    // on mu: a move or a batch has ended
-	moving  []*func(pops.GroupLane) bool // the moves in progress
-	running atomic.Int64                 // len(moving), for loops, which read it without mu
-	moves   atomic.Int64                 // counts those that have ended
-	cursors map[pops.GroupLane]*cursor
-	pulls   map[pops.GroupLane]*followed
+	changed sync.Cond                        // on mu: a move or a batch has ended
+	moving  []*func(pops.GroupQueueKey) bool // the moves in progress
+	running atomic.Int64                     // len(moving), for loops, which read it without mu
+	moves   atomic.Int64                     // counts those that have ended
+	cursors map[pops.GroupQueueKey]*cursor
+	pulls   map[pops.GroupQueueKey]*followed
 }
 
 // cursor describes the readers of one queue. It exists while they have a loop or may still commit. readers.mu guards it.
@@ -92,7 +92,7 @@ func (c *cursor) interrupt(committed int64, cause error) {
 }
 
 // beginMove makes commits in some lanes void, until end is called. After an error nothing has begun.
-func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupLane) bool, offsets *progress.Tables) (end func(stored bool, cause error), _ error) {
+func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupQueueKey) bool, offsets *progress.Tables) (end func(stored bool, cause error), _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.moving = append(r.moving, &moved)
@@ -103,10 +103,10 @@ func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupLane) bool
 			return nil, err
 		}
 	}
-	committed := map[pops.GroupLane]int64{}
-	for l := range r.cursors {
-		if moved(l) {
-			committed[l], _ = offsets.Offset(l.Topic, l.Name, l.ID)
+	committed := map[pops.GroupQueueKey]int64{}
+	for key := range r.cursors {
+		if moved(key) {
+			committed[key], _ = offsets.Offset(key.Topic, key.Name, key.ID)
 		}
 	}
 	return func(stored bool, cause error) {
@@ -116,31 +116,31 @@ func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupLane) bool
 		if !stored {
 			return
 		}
-		maps.DeleteFunc(r.pulls, func(l pops.GroupLane, _ *followed) bool { return moved(l) })
-		for l, c := range r.cursors {
-			if moved(l) {
-				c.interrupt(committed[l], cause)
+		maps.DeleteFunc(r.pulls, func(key pops.GroupQueueKey, _ *followed) bool { return moved(key) })
+		for key, c := range r.cursors {
+			if moved(key) {
+				c.interrupt(committed[key], cause)
 			}
 		}
 	}, nil
 }
 
 // endMove needs mu.
-func (r *readers) endMove(moved *func(pops.GroupLane) bool) {
+func (r *readers) endMove(moved *func(pops.GroupQueueKey) bool) {
 	r.moves.Add(1)
-	r.moving = slices.DeleteFunc(r.moving, func(f *func(pops.GroupLane) bool) bool { return f == moved })
+	r.moving = slices.DeleteFunc(r.moving, func(f *func(pops.GroupQueueKey) bool) bool { return f == moved })
 	r.running.Add(-1)
 	r.changed.Broadcast()
 }
 
 // awaitMoves waits until no move of a lane is in progress.
-func (r *readers) awaitMoves(ctx context.Context, l pops.GroupLane) error {
+func (r *readers) awaitMoves(ctx context.Context, key pops.GroupQueueKey) error {
 	if r.running.Load() == 0 {
 		return nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.isMoving(l) {
+	for r.isMoving(key) {
 		if err := service.Await(ctx, &r.changed); err != nil {
 			return err
 		}
@@ -149,9 +149,9 @@ func (r *readers) awaitMoves(ctx context.Context, l pops.GroupLane) error {
 }
 
 // hasBatches needs mu.
-func (r *readers) hasBatches(in func(pops.GroupLane) bool) bool {
-	for l, c := range r.cursors {
-		if c.batches > 0 && in(l) {
+func (r *readers) hasBatches(in func(pops.GroupQueueKey) bool) bool {
+	for key, c := range r.cursors {
+		if c.batches > 0 && in(key) {
 			return true
 		}
 	}
@@ -159,32 +159,32 @@ func (r *readers) hasBatches(in func(pops.GroupLane) bool) bool {
 }
 
 // isMoving needs mu.
-func (r *readers) isMoving(l pops.GroupLane) bool {
-	return slices.ContainsFunc(r.moving, func(moved *func(pops.GroupLane) bool) bool { return (*moved)(l) })
+func (r *readers) isMoving(key pops.GroupQueueKey) bool {
+	return slices.ContainsFunc(r.moving, func(moved *func(pops.GroupQueueKey) bool) bool { return (*moved)(key) })
 }
 
 // dropIfIdle forgets a cursor without loops and without outstanding commits. It needs readers.mu.
-func (s *Service) dropIfIdle(l pops.GroupLane, c *cursor) {
-	if len(c.loops) > 0 || c.batches > 0 || !c.stale.isEmpty() || s.readers.isMoving(l) {
+func (s *Service) dropIfIdle(key pops.GroupQueueKey, c *cursor) {
+	if len(c.loops) > 0 || c.batches > 0 || !c.stale.isEmpty() || s.readers.isMoving(key) {
 		return
 	}
-	if committed, _ := s.store.Progress().Offset(l.Topic, l.Name, l.ID); committed >= c.sinceMove().last {
-		delete(s.readers.cursors, l)
+	if committed, _ := s.store.Progress().Offset(key.Topic, key.Name, key.ID); committed >= c.sinceMove().last {
+		delete(s.readers.cursors, key)
 	}
 }
 
 // Raise is a cursor's commit. It ignores one that is stale.
-func (s *Service) Raise(l pops.GroupLane, offset int64) {
+func (s *Service) Raise(key pops.GroupQueueKey, offset int64) {
 	r := &s.readers
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.cursors[l]
-	if r.isMoving(l) || !c.accept(offset) {
+	c := r.cursors[key]
+	if r.isMoving(key) || !c.accept(offset) {
 		return
 	}
-	s.store.Progress().RaiseOffset(l.Topic, l.Name, l.ID, offset)
+	s.store.Progress().RaiseOffset(key.Topic, key.Name, key.ID, offset)
 	if c != nil {
-		s.dropIfIdle(l, c)
+		s.dropIfIdle(key, c)
 	}
 }
 
@@ -195,12 +195,12 @@ type Admission struct {
 }
 
 type held struct {
-	lane   pops.GroupLane
+	key    pops.GroupQueueKey
 	cursor *cursor
 }
 
-func laneOf(o batchlog.Offset) pops.GroupLane {
-	return pops.Key{Topic: o.Topic, Name: o.Group}.Lane(pops.FromTopic, o.QueueID)
+func queueKeyOf(o batchlog.Offset) pops.GroupQueueKey {
+	return pops.Key{Topic: o.Topic, Name: o.Group}.Queue(pops.FromTopic, o.QueueID)
 }
 
 // AdmitOffsets removes the stale offsets of a batch, in place. Call [Service.EndAdmission] once the groups have the others, or the
@@ -211,7 +211,7 @@ func (s *Service) AdmitOffsets(ctx context.Context, offsets []batchlog.Offset) (
 	r := &s.readers
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	mustWait := func(o batchlog.Offset) bool { return r.isMoving(laneOf(o)) && r.cursors[laneOf(o)] != nil }
+	mustWait := func(o batchlog.Offset) bool { return r.isMoving(queueKeyOf(o)) && r.cursors[queueKeyOf(o)] != nil }
 	for slices.ContainsFunc(offsets, mustWait) {
 		if err := service.Await(ctx, &r.changed); err != nil {
 			return offsets, a, err
@@ -219,14 +219,14 @@ func (s *Service) AdmitOffsets(ctx context.Context, offsets []batchlog.Offset) (
 	}
 	fresh = offsets[:0]
 	for _, o := range offsets {
-		c := r.cursors[laneOf(o)]
+		c := r.cursors[queueKeyOf(o)]
 		if !c.accept(o.Offset) {
-			fresh = slices.DeleteFunc(fresh, func(earlier batchlog.Offset) bool { return laneOf(earlier) == laneOf(o) }) // the last one counts
+			fresh = slices.DeleteFunc(fresh, func(earlier batchlog.Offset) bool { return queueKeyOf(earlier) == queueKeyOf(o) }) // the last one counts
 			continue
 		}
 		fresh = append(fresh, o)
 		if c != nil {
-			a.hold(held{laneOf(o), c})
+			a.hold(held{queueKeyOf(o), c})
 		}
 	}
 	return fresh, a, nil
@@ -251,7 +251,7 @@ func (s *Service) EndAdmission(a Admission) {
 	defer r.mu.Unlock()
 	release := func(h held) {
 		h.cursor.batches--
-		s.dropIfIdle(h.lane, h.cursor)
+		s.dropIfIdle(h.key, h.cursor)
 	}
 	release(a.first)
 	for _, h := range a.more {

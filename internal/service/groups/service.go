@@ -46,7 +46,7 @@ type Store interface {
 
 // Service is safe for concurrent use.
 type Service struct {
-	Gate *throttle.Throttle
+	Throttle *throttle.Throttle
 	// Jobs must be set before the first use.
 	Jobs *jobs.Service
 
@@ -61,8 +61,8 @@ type Service struct {
 // New returns the service of a store. editing is the lock of the tables in config/.
 func New(store Store, editing service.Turn, logger *slog.Logger) *Service {
 	s := &Service{store: store, logger: logger, editing: editing}
-	s.Gate, s.shapes.Load = throttle.New(s.loadRules), s.loadShapes
-	s.readers.cursors, s.readers.pulls = map[pops.GroupLane]*cursor{}, map[pops.GroupLane]*followed{}
+	s.Throttle, s.shapes.Load = throttle.New(s.loadRules), s.loadShapes
+	s.readers.cursors, s.readers.pulls = map[pops.GroupQueueKey]*cursor{}, map[pops.GroupQueueKey]*followed{}
 	s.readers.changed.L = &s.readers.mu
 	return s
 }
@@ -73,7 +73,7 @@ func (s *Service) Restart() {
 	clear(s.readers.pulls)
 	s.readers.mu.Unlock()
 	s.shapes.Outdate()
-	s.Gate.Reload()
+	s.Throttle.Reload()
 }
 
 // Reload takes in a change of a file in config/, and wakes the waiting consumers.
@@ -81,11 +81,11 @@ func (s *Service) Reload(file string) {
 	switch file {
 	case layout.Groups:
 		s.Jobs.ReloadGroups()
-		s.Gate.Reload()
+		s.Throttle.Reload()
 	case layout.Topics:
 		s.Jobs.ReloadTables()
 		s.shapes.Outdate()
-		s.Gate.Announce()
+		s.Throttle.Announce()
 	}
 }
 

@@ -22,10 +22,10 @@ type Keeper interface {
 // KeepWith makes the service use a keeper instead of the file, until undo is called.
 func (s *Service) KeepWith(k Keeper) (undo func()) {
 	s.keeper.Store(&k)
-	s.Gate.Reload()
+	s.Throttle.Reload()
 	return func() {
 		s.keeper.CompareAndSwap(&k, nil)
-		s.Gate.Reload()
+		s.Throttle.Reload()
 	}
 }
 
@@ -131,7 +131,7 @@ func (s *Service) AllRules() (map[string]throttle.Rules, error) {
 // Rules returns the pause and the rate of a group.
 func (s *Service) Rules(group string) (throttle.Rules, error) {
 	if s.store.Serves() {
-		return s.Gate.Rules(group)
+		return s.Throttle.Rules(group)
 	}
 	all, err := s.AllRules()
 	return all[group], err

@@ -314,7 +314,7 @@ func (e *Engine) applyWithOp(ctx context.Context, c *change.Change, number, phys
 	if err := c.Add(&op, queue); err != nil {
 		return err
 	}
-	c.Reserve = service.UseToPay(e.store, physical)
+	c.Reserve = service.ReserveUse(e.store, physical)
 	err = e.store.Apply(ctx, c)
 	if res := c.Result(len(c.Runs) - 1); res.Size > 0 {
 		e.set.op(res, number)

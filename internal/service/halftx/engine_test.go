@@ -31,13 +31,13 @@ func TestARepeatedCommitStoresOnlyWhatIsMissing(t *testing.T) {
 		store.Room = room
 		_, err := e.End(t.Context(), commit)
 		require.ErrorIs(t, err, syscall.ENOSPC)
-		require.EqualValues(t, 1-room, servicetest.Owed(t, e).Transactions, "a stored commit has ended the transaction")
+		require.EqualValues(t, 1-room, servicetest.Pending(t, e).Transactions, "a stored commit has ended the transaction")
 		store.Room = 10
 		_, err = e.End(t.Context(), commit)
 		require.NoError(t, err)
 		require.Equal(t, []string{"paid"}, store.Bodies(t, "T"))
 		require.Equal(t, []string{"0"}, store.Bodies(t, names.OpTopic))
-		require.Zero(t, servicetest.Owed(t, e))
+		require.Zero(t, servicetest.Pending(t, e))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 // Review finds the outcomes that lack their op messages, from a physical offset on.
 func (e *Engine) Review(ctx context.Context, from int64) error {
-	e.lateReview.Note(e.store, from)
+	e.lateReview.Begin(e.store, from)
 	return e.review(ctx, from)
 }
 

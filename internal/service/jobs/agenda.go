@@ -40,7 +40,7 @@ func (a *agenda) add(g *group) (first bool) {
 func (a *agenda) rest(g *group, deadline int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if g.stirred.Load() {
+	if g.recentlyActive.Load() {
 		return
 	}
 	delete(a.active, g)
@@ -89,24 +89,24 @@ func (a *agenda) next() (active bool, deadline int64) {
 	return len(a.active) > 0, a.earliest
 }
 
-// stir keeps the group active for two more ticks. It needs no lock, and does nothing for a group outside a book.
-func (g *group) stir() {
-	if g.term != nil && !g.stirred.Load() && !g.stirred.Swap(true) && g.agenda.add(g) {
+// keepActive keeps the group active for two more ticks. It needs no lock, and does nothing for a group outside a book.
+func (g *group) keepActive() {
+	if g.term != nil && !g.recentlyActive.Load() && !g.recentlyActive.Swap(true) && g.agenda.add(g) {
 		signal(g.nudged)
 	}
 }
 
-// touch is stir after a change of the group's memory. The caller holds mu.
-func (g *group) touch() {
+// markChanged is stir after a change of the group's memory. The caller holds mu.
+func (g *group) markChanged() {
 	g.asRead = false
-	g.stir()
+	g.keepActive()
 }
 
-// alert is stir after a change in the store that should not wait for a tick. The group may be nil.
-func (g *group) alert() {
+// wakeNow is stir after a change in the store that should not wait for a tick. The group may be nil.
+func (g *group) wakeNow() {
 	if g != nil {
-		g.alerted.Store(true)
-		g.stir()
+		g.woken.Store(true)
+		g.keepActive()
 	}
 }
 

@@ -75,12 +75,12 @@ func (g *group) readJob(j *job, to *Stored) error {
 	if j.physical < 0 {
 		return mappedfile.ErrOutOfRange
 	}
-	q := g.store.Reader().Queue(j.lane.topic, j.lane.ID)
+	q := g.store.Reader().Queue(j.gq.topic, j.gq.ID)
 	u, err := unitAt(q, j.offset)
 	if err != nil {
 		return err
 	}
-	if err = g.readUnit(j.lane.From, q, j.offset, &u, to); err == nil {
+	if err = g.readUnit(j.gq.From, q, j.offset, &u, to); err == nil {
 		j.learn(&u, &to.Message)
 	}
 	return err
@@ -89,7 +89,7 @@ func (g *group) readJob(j *job, to *Stored) error {
 // learn notes what a job's record says about it.
 func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
 	j.physical, j.size = u.PhysicalOffset, u.Size
-	if j.lane.From != pops.FromTopic {
+	if j.gq.From != pops.FromTopic {
 		j.earlier, j.origin = max(0, m.ReconsumeTimes), m.QueueID
 	}
 }
@@ -98,13 +98,13 @@ func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
 var ErrSkipped = errors.New("skips the job")
 
 // reportLoss reports a message that the group passes over because it is damaged or deleted.
-func (g *group) reportLoss(l *lane, at int64, err error) {
+func (g *group) reportLoss(gq *groupQueue, at int64, err error) {
 	if errors.Is(err, errForeign) || errors.Is(err, errRemoved) {
 		return
 	}
-	g.logger.Error("a job is skipped, because its message is damaged or deleted", "topic", l.topic, "group", g.Name, "queue", l.ID, "offset", at, "err", err)
+	g.logger.Error("a job is skipped, because its message is damaged or deleted", "topic", gq.topic, "group", g.Name, "queue", gq.ID, "offset", at, "err", err)
 	if errors.Is(err, mappedfile.ErrCorrupt) {
-		g.damage = fmt.Errorf("group %s %w at topic %s, queue %d, offset %d: %w", g.Name, ErrSkipped, l.topic, l.ID, at, err)
+		g.damage = fmt.Errorf("group %s %w at topic %s, queue %d, offset %d: %w", g.Name, ErrSkipped, gq.topic, gq.ID, at, err)
 		g.queue.wake()
 	}
 }
@@ -167,7 +167,7 @@ func (e *edit) move(j *job, reject bool) error {
 	var read Stored
 	g := e.g
 	err := g.readJob(j, &read)
-	if j.lost = g.isLostCopy(j.lane, j.offset, err); j.lost && !reject {
+	if j.lost = g.isLostCopy(j.gq, j.offset, err); j.lost && !reject {
 		if replaced, err := e.replaceCopy(j, err); err != nil {
 			return err
 		} else if replaced {
@@ -179,7 +179,7 @@ func (e *edit) move(j *job, reject bool) error {
 	case reader.IsGone(err):
 		e.finish(j)
 		if j.size > 0 || len(j.points) > 0 || !j.lost || errors.Is(err, mappedfile.ErrCorrupt) { // a filler may be the gap of a cut
-			e.then(func() { g.reportLoss(j.lane, j.offset, err) })
+			e.then(func() { g.reportLoss(j.gq, j.offset, err) })
 		}
 		return nil
 	case err != nil:

@@ -31,7 +31,7 @@ func (s *Service) DeleteGroup(ctx context.Context, name string, stored func()) e
 // keysOf returns the keys under which a group may have work. The caller holds the turn.
 func (s *Service) keysOf(name string) []pops.Key {
 	keys := []pops.Key{pops.Key{Name: name}.Pulled(), pops.Key{Name: name}.Scheduled()}
-	for k := range s.book.Load().all() {
+	for k := range s.table.Load().all() {
 		if k.Name == name {
 			keys = append(keys, k)
 		}
@@ -51,10 +51,10 @@ func (j *joint) deleteGroup(ctx context.Context, name string, stored func()) err
 		return err
 	}
 	for _, w := range scheduled {
-		j.edit(w.Key).g.lane(w.LaneKey)
+		j.edit(w.Key).g.groupQueue(w.QueueKey)
 	}
 	for _, id := range j.view.QueueIDs(all.Pulled().Topic) {
-		j.edit(all.Pulled()).g.lane(pops.LaneKey{From: pops.FromTopic, ID: id})
+		j.edit(all.Pulled()).g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: id})
 	}
 	for _, g := range j.groups {
 		j.edit(g.Key).dissolve(j.view)
@@ -78,17 +78,17 @@ func (e *edit) dissolve(v *backlog.View) {
 	for _, j := range g.selectJobs(func(j *job) bool { return len(j.points) == 0 }) {
 		e.drop(j)
 	}
-	for _, l := range g.lanes {
-		e.then(func() { g.forgetMarks(l, -1) })
-		_, end := v.Bounds(l.topic, l.ID)
-		if l.From != pops.FromTopic && end == 0 || !l.IsRead() {
+	for _, gq := range g.groupQueues {
+		e.then(func() { g.forgetMarks(gq, -1) })
+		_, end := v.Bounds(gq.topic, gq.ID)
+		if gq.From != pops.FromTopic && end == 0 || !gq.IsRead() {
 			continue
 		}
-		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkReset, Lane: l.LaneKey})
-		if l.From != pops.FromTopic || g.Key == g.Pulled() || g.Key == g.Scheduled() {
-			e.steer(l, pops.Mark{Kind: pops.MarkEnded, Offset: end})
+		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkReset, Queue: gq.QueueKey})
+		if gq.From != pops.FromTopic || g.Key == g.Pulled() || g.Key == g.Scheduled() {
+			e.addReset(gq, pops.Mark{Kind: pops.MarkEnded, Offset: end})
 		} else {
-			e.steer(l, pops.Mark{Kind: pops.MarkFollowed, Since: g.store.Now()})
+			e.addReset(gq, pops.Mark{Kind: pops.MarkFollowed, Since: g.store.Now()})
 		}
 	}
 	if g.unclean || g.announcedAt >= 0 || g.queue != nil {

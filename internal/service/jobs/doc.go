@@ -12,7 +12,7 @@
 // A job whose time is over moves to the group's retry topic as a copy. It is handed out again in place if its group is
 // ordered, if its process has died, or if the copy cannot be stored.
 //
-// Damage to a check point or a retry copy lets its jobs come again; see mend.go.
+// Damage to a check point or a retry copy lets its jobs come again; see lost_jobs.go.
 //
 // A worker in this process holds a Lease. The broker gives its consumers a Receipt, and finds the lease again from that.
 //

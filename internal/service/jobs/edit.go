@@ -25,7 +25,7 @@ type edit struct {
 	revives                []reviveRecord
 	bytes                  int         // of the copies
 	records, retries, dead bool        // what it adds; see Listing
-	use                    reserve.Use // of the reserve, if it is more than reserve.Owed
+	use                    reserve.Use // of the reserve, if it is more than reserve.Completing
 	issued                 int64       // ms: the time of a new receipt, which its check point needs too
 	effects                []func()    // change the memory once the edit is stored
 }
@@ -67,19 +67,19 @@ func (e *edit) finish(j *job) {
 
 // leave makes sure that the job's present record does not come again.
 func (e *edit) leave(j *job) {
-	e.use = max(e.use, service.UseToPay(e.g.store, j.physical))
-	if e.g.ordered() && j.lane.From != pops.FromTopic { // the jobs in the oldest segment wait for this one
+	e.use = max(e.use, service.ReserveUse(e.g.store, j.physical))
+	if e.g.ordered() && j.gq.From != pops.FromTopic { // the jobs in the oldest segment wait for this one
 		e.use = reserve.Freeing
 	}
 	e.ackPoints(j)
-	if l, at := j.lane, j.offset; l.IsRead() && at >= l.saved && j.physical >= 0 {
-		e.markDone(l, at)
+	if gq, at := j.gq, j.offset; gq.IsRead() && at >= gq.saved && j.physical >= 0 {
+		e.markDone(gq, at)
 	}
 }
 
-func (e *edit) markDone(l *lane, at int64) {
-	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
-	e.then(func() { l.done[at] = true })
+func (e *edit) markDone(gq *groupQueue, at int64) {
+	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Queue: gq.QueueKey, Offset: at})
+	e.then(func() { gq.done[at] = true })
 }
 
 func (e *edit) ackPoints(j *job) {
@@ -123,14 +123,14 @@ func (e *edit) recordAs(j *job, tries int32, failed bool, deadline int64) {
 
 // addPoint enters a job into the edit's last check point if it fits there, or else into a new one.
 func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
-	l := j.lane
-	pop := revive.Pop{Topic: l.topic, Group: e.g.Name, QueueID: l.ID, StartOffset: j.offset, Time: max(j.since, l.minPop, e.issued)}
+	gq := j.gq
+	pop := revive.Pop{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, StartOffset: j.offset, Time: max(j.since, gq.minPop, e.issued)}
 	for _, old := range j.points {
 		pop.Time = max(pop.Time, old.Time+1)
 	}
 	if n := len(e.revives); n > 0 {
 		r, p := &e.revives[n-1].Record, e.revives[n-1].Point
-		same := r.CheckPoint && r.Topic == l.topic && r.QueueID == l.ID && r.Time == pop.Time && r.Time+r.Invisible == deadline && r.Failed == j.failed
+		same := r.CheckPoint && r.Topic == gq.topic && r.QueueID == gq.ID && r.Time == pop.Time && r.Time+r.Invisible == deadline && r.Failed == j.failed
 		if distance := j.offset - r.StartOffset; same && r.Tries == j.tries && len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32 {
 			r.Offsets = append(r.Offsets, j.offset)
 			return p
@@ -140,7 +140,7 @@ func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	// Queue 0 is the only revive queue that every broker reads.
 	p := &pops.Point{Pop: pop, Invisible: deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
 	e.g.newest.Store(p)
-	l.maxPop, e.records = max(l.maxPop, pop.Time), true
+	gq.maxPop, e.records = max(gq.maxPop, pop.Time), true
 	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries, Failed: j.failed})
 	return p
 }
@@ -164,19 +164,19 @@ func (e *edit) countAttempt(j *job) {
 }
 
 // setOffset moves the group's offset in a lane.
-func (e *edit) setOffset(l *lane, kind pops.MarkKind, offset int64) {
-	if l.From != pops.FromTopic { // a retry copy keeps its segment until the offset has passed it
-		q := e.g.store.Reader().Queue(l.topic, l.ID)
+func (e *edit) setOffset(gq *groupQueue, kind pops.MarkKind, offset int64) {
+	if gq.From != pops.FromTopic { // a retry copy keeps its segment until the offset has passed it
+		q := e.g.store.Reader().Queue(gq.topic, gq.ID)
 		first, _ := e.g.store.Visible(q)
-		if u, err := unitAt(q, max(first, l.saved)); err == nil && offset > max(first, l.saved) {
-			e.use = max(e.use, service.UseToPay(e.g.store, u.PhysicalOffset))
+		if u, err := unitAt(q, max(first, gq.saved)); err == nil && offset > max(first, gq.saved) {
+			e.use = max(e.use, service.ReserveUse(e.g.store, u.PhysicalOffset))
 		}
 	}
-	e.draft.Offsets = append(e.draft.Offsets, batchlog.Offset{Topic: l.topic, Group: e.g.Name, QueueID: l.ID, Offset: offset})
-	e.marks = append(e.marks, pops.Mark{Kind: kind, Lane: l.LaneKey, Offset: offset})
+	e.draft.Offsets = append(e.draft.Offsets, batchlog.Offset{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, Offset: offset})
+	e.marks = append(e.marks, pops.Mark{Kind: kind, Queue: gq.QueueKey, Offset: offset})
 	e.then(func() {
-		l.saved = offset
-		l.dropDoneBefore(offset)
+		gq.saved = offset
+		gq.dropDoneBefore(offset)
 	})
 }
 
@@ -184,8 +184,8 @@ func (e *edit) setOffset(l *lane, kind pops.MarkKind, offset int64) {
 // retention would take its retries.
 func (e *edit) addFirstOffset() {
 	if g := e.g; g.queue != nil && len(e.jobs) > 0 {
-		if l := e.jobs[0].lane; l.saved < 0 && l.IsRead() && e.jobs[0].physical >= 0 && !g.hasOffsets() {
-			e.setOffset(l, pops.MarkPassed, 0)
+		if gq := e.jobs[0].gq; gq.saved < 0 && gq.IsRead() && e.jobs[0].physical >= 0 && !g.hasOffsets() {
+			e.setOffset(gq, pops.MarkPassed, 0)
 		}
 	}
 }
@@ -221,7 +221,7 @@ func (e *edit) addTimer(r *revive.Record, to names.Queue) error {
 func (e *edit) end() {
 	_, stored := e.draft.Stored()
 	if stored || len(e.jobs) > 0 {
-		e.g.touch()
+		e.g.markChanged()
 	}
 	if stored {
 		e.g.written = max(e.g.written, e.draft.End())
@@ -250,7 +250,7 @@ func (e *edit) commit(ctx context.Context) error {
 		return err
 	}
 	e.list()
-	e.draft.MayUse(cmp.Or(e.g.moving, max(e.use, reserve.Owed)))
+	e.draft.MayUse(cmp.Or(e.g.moving, max(e.use, reserve.Completing)))
 	if e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
 	}

@@ -16,31 +16,31 @@ func (s *Service) TrackGrowth(topic string, id int32) {
 		signal(s.nudged)
 	}
 	if s.opened.Load() > 0 {
-		s.audiences.alert(topic, id)
+		s.audiences.wakeNow(topic, id)
 	}
 }
 
 // TrackOffset notes that an offset of a group was set or removed.
 func (s *Service) TrackOffset(topic, name string) {
-	if b := s.book.Load(); b != nil {
+	if t := s.table.Load(); t != nil {
 		k, _ := pops.KeyOf(topic, name)
-		b.group(k).alert()
+		t.group(k).wakeNow()
 	}
 }
 
 // TrackRemoval notes that messages of a topic were removed.
 func (s *Service) TrackRemoval(topic string) {
 	s.audiences.forgetQueues(topic)
-	if b := s.book.Load(); b != nil {
-		b.alertReaders(topic)
+	if t := s.table.Load(); t != nil {
+		t.wakeReaders(topic)
 	}
 }
 
-// alertAll makes the upkeep visit each group.
-func (s *Service) alertAll() {
-	if b := s.book.Load(); b != nil {
-		for _, g := range b.all() {
-			g.alert()
+// wakeAll makes the upkeep visit each group.
+func (s *Service) wakeAll() {
+	if t := s.table.Load(); t != nil {
+		for _, g := range t.all() {
+			g.wakeNow()
 		}
 	}
 }
@@ -56,12 +56,12 @@ type audience struct {
 	known   map[int32]bool // the queues of which all members have learned
 }
 
-// laneTopics returns the topics in which a group has lanes.
-func laneTopics(k pops.Key) []string {
+// queueTopics returns the topics in which a group has lanes.
+func queueTopics(k pops.Key) []string {
 	return []string{k.Topic, k.TopicOf(pops.FromRetry), k.TopicOf(pops.FromRetryV2)}
 }
 
-func (q *Queue) topics() []string { return append(laneTopics(q.key), q.key.Pulled().Topic) }
+func (q *Queue) topics() []string { return append(queueTopics(q.key), q.key.Pulled().Topic) }
 
 func (all *audiences) join(q *Queue) {
 	all.mu.Lock()
@@ -90,13 +90,13 @@ func (all *audiences) leave(q *Queue) {
 	}
 }
 
-func (all *audiences) alert(topic string, id int32) {
+func (all *audiences) wakeNow(topic string, id int32) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if a := all.byTopic[topic]; a != nil && !a.known[id] {
 		a.known[id] = !strings.HasPrefix(topic, names.RetryPrefix)
 		for q := range a.members {
-			q.group.Load().alert()
+			q.group.Load().wakeNow()
 			q.wake() // a receiver finds a new queue sooner than the upkeep
 		}
 	}

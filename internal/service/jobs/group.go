@@ -13,10 +13,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// lane is one queue as one group reads it. All offsets are queue offsets.
-type lane struct {
-	pops.LaneKey
-	pops.Steering
+// groupQueue is one queue as one group reads it. All offsets are queue offsets.
+type groupQueue struct {
+	pops.QueueKey
+	pops.Resets
 	topic string
 	next  int64          // the first message that was not looked at
 	saved int64          // the group's offset in the store's table, or -1
@@ -26,21 +26,21 @@ type lane struct {
 
 	overtakers []*job // of the last run
 
-	limit   int64 // a mark covers unrecorded jobs before it
-	suspect int64 // a dead process may have worked on the messages before it
-	owed    int64 // retention keeps the unread messages before it; see pops.MarkOwed
-	trimmed int64 // no job is left before it
-	watched bool
-	apart   bool // it has retries that must move to queue 0; see separate.go
-	rewound bool // the offset was set back while the group was closed
+	limit         int64 // a mark covers unrecorded jobs before it
+	suspect       int64 // a dead process may have worked on the messages before it
+	pendingBefore int64 // retention keeps the unread messages before it; see pops.MarkPending
+	trimmed       int64 // no job is left before it
+	watched       bool
+	apart         bool // it has retries that must move to queue 0; see separate.go
+	rewound       bool // the offset was set back while the group was closed
 
 	minPop, maxPop int64 // ms: the least time for a new check point, which keeps it apart from old ones, and the greatest so far
 }
 
 // floor returns how far the group's offset may go.
-func (l *lane) floor() int64 {
-	floor := l.next
-	for at, j := range l.jobs {
+func (gq *groupQueue) floor() int64 {
+	floor := gq.next
+	for at, j := range gq.jobs {
 		if len(j.points) == 0 {
 			floor = min(floor, at)
 		}
@@ -48,13 +48,13 @@ func (l *lane) floor() int64 {
 	return floor
 }
 
-func (l *lane) dropDoneBefore(offset int64) {
-	maps.DeleteFunc(l.done, func(at int64, _ bool) bool { return at < offset })
+func (gq *groupQueue) dropDoneBefore(offset int64) {
+	maps.DeleteFunc(gq.done, func(at int64, _ bool) bool { return at < offset })
 }
 
 // job is a message that was handed out and is not finished.
 type job struct {
-	lane             *lane
+	gq               *groupQueue
 	offset, physical int64 // physical is -1 if the message is gone
 	since, deadline  int64 // ms
 	issued           int64 // ms: the time in its Receipt; 0 if the job was read from the log, -1 if it has none
@@ -86,9 +86,9 @@ func (j *job) attempt() int { return int(j.earlier) + int(j.tries) }
 
 // appendHeld appends the marks of a job that keeps its place.
 func (j *job) appendHeld(marks []pops.Mark, deadline int64) []pops.Mark {
-	marks = append(marks, pops.Mark{Kind: pops.MarkHeld, Lane: j.lane.LaneKey, Offset: j.offset, Tries: j.tries, Since: j.since, Deadline: deadline})
+	marks = append(marks, pops.Mark{Kind: pops.MarkHeld, Queue: j.gq.QueueKey, Offset: j.offset, Tries: j.tries, Since: j.since, Deadline: deadline})
 	if j.failed {
-		marks = append(marks, pops.Mark{Kind: pops.MarkFailed, Lane: j.lane.LaneKey, Offset: j.offset})
+		marks = append(marks, pops.Mark{Kind: pops.MarkFailed, Queue: j.gq.QueueKey, Offset: j.offset})
 	}
 	return marks
 }
@@ -97,23 +97,23 @@ func (j *job) appendHeld(marks []pops.Mark, deadline int64) []pops.Mark {
 type group struct {
 	pops.Key
 	*Service
-	term    context.Context // of its book
-	reading sync.RWMutex    // held for reading while a round reads the log without mu
-	stirred atomic.Bool     // it has changed since the last tick
-	alerted atomic.Bool     // the store has changed since the last poll
+	term           context.Context // of its book
+	reading        sync.RWMutex    // held for reading while a round reads the log without mu
+	recentlyActive atomic.Bool     // it has changed since the last tick
+	woken          atomic.Bool     // the store has changed since the last poll
 
-	mu       sync.Mutex
-	queue    *Queue // nil unless the group is open
-	lanes    []*lane
-	byKey    map[pops.LaneKey]*lane
-	parked   map[position]*job // by the places that receipts may still name
-	cursor   int               // index of the lane that is read next
-	ranked   []*lane           // the lanes by falling id; see collectByPriority
-	known    int64             // QueuesAdded at the last such round
-	lot      int32             // decides whether the next answer goes by priority
-	timeline timeline
-	spares   []*job // acknowledged jobs, to be used again
-	damage   error  // for the next Receive
+	mu          sync.Mutex
+	queue       *Queue // nil unless the group is open
+	groupQueues []*groupQueue
+	byKey       map[pops.QueueKey]*groupQueue
+	parked      map[position]*job // by the places that receipts may still name
+	cursor      int               // index of the lane that is read next
+	ranked      []*groupQueue     // the lanes by falling id; see collectByPriority
+	known       int64             // QueuesAdded at the last such round
+	lot         int32             // decides whether the next answer goes by priority
+	timeline    timeline
+	spares      []*job // acknowledged jobs, to be used again
+	damage      error  // for the next Receive
 
 	asRead      bool  // it is unchanged since it was read from the log
 	unlogged    bool  // an offset has moved without a batch
@@ -132,45 +132,45 @@ type group struct {
 }
 
 func (s *Service) newGroup(k pops.Key) *group {
-	g := &group{Key: k, Service: s, byKey: map[pops.LaneKey]*lane{}, parked: map[position]*job{}, announcedAt: -1}
-	g.lane(pops.LaneKey{From: pops.FromRetry})
-	g.lane(pops.LaneKey{From: pops.FromRetryV2})
+	g := &group{Key: k, Service: s, byKey: map[pops.QueueKey]*groupQueue{}, parked: map[position]*job{}, announcedAt: -1}
+	g.groupQueue(pops.QueueKey{From: pops.FromRetry})
+	g.groupQueue(pops.QueueKey{From: pops.FromRetryV2})
 	g.findSeparateRetries()
 	return g
 }
 
-// lane returns a lane, which it adds if needed.
-func (g *group) lane(k pops.LaneKey) *lane {
-	l := g.byKey[k]
-	if l == nil {
-		l = &lane{LaneKey: k, topic: g.TopicOf(k.From), jobs: map[int64]*job{}, done: map[int64]bool{}}
-		g.seek(l, g.storedOffset(l))
-		g.byKey[k], g.lanes = l, append(g.lanes, l)
+// groupQueue returns a lane, which it adds if needed.
+func (g *group) groupQueue(k pops.QueueKey) *groupQueue {
+	gq := g.byKey[k]
+	if gq == nil {
+		gq = &groupQueue{QueueKey: k, topic: g.TopicOf(k.From), jobs: map[int64]*job{}, done: map[int64]bool{}}
+		g.seek(gq, g.storedOffset(gq))
+		g.byKey[k], g.groupQueues = gq, append(g.groupQueues, gq)
 	}
-	return l
+	return gq
 }
 
 // storedOffset returns the group's offset in the store's table, or -1.
-func (g *group) storedOffset(l *lane) int64 {
-	if at, ok := g.store.Progress().Offset(l.topic, g.Name, l.ID); ok && at >= 0 {
+func (g *group) storedOffset(gq *groupQueue) int64 {
+	if at, ok := g.store.Progress().Offset(gq.topic, g.Name, gq.ID); ok && at >= 0 {
 		return at
 	}
 	return -1
 }
 
 // seek makes a lane continue at a stored offset, or at the end of a queue that is shorter.
-func (g *group) seek(l *lane, saved int64) {
-	g.touch()
-	l.saved, l.next = saved, max(l.Ended, pops.Resume(g.source(), l.topic, l.ID, saved))
-	l.limit, l.suspect = l.next+window, l.next+window
+func (g *group) seek(gq *groupQueue, saved int64) {
+	g.markChanged()
+	gq.saved, gq.next = saved, max(gq.Ended, pops.Resume(g.source(), gq.topic, gq.ID, saved))
+	gq.limit, gq.suspect = gq.next+window, gq.next+window
 }
 
 // job returns the job at a queue offset, which it adds if needed. A new job is neither scheduled nor ready.
-func (l *lane) job(offset int64) *job {
-	j := l.jobs[offset]
+func (gq *groupQueue) job(offset int64) *job {
+	j := gq.jobs[offset]
 	if j == nil {
-		j = &job{lane: l, offset: offset, index: -1}
-		l.jobs[offset] = j
+		j = &job{gq: gq, offset: offset, index: -1}
+		gq.jobs[offset] = j
 	}
 	return j
 }
@@ -179,19 +179,19 @@ func (l *lane) job(offset int64) *job {
 const maxSpares = 1024
 
 // newJob is lane.job for an offset without a job. It saves an allocation.
-func (g *group) newJob(l *lane, offset int64) *job {
+func (g *group) newJob(gq *groupQueue, offset int64) *job {
 	last := len(g.spares) - 1
 	if last < 0 {
-		return l.job(offset)
+		return gq.job(offset)
 	}
 	j := g.spares[last]
-	*j = job{lane: l, offset: offset, index: -1, lease: j.lease}
-	g.spares, l.jobs[offset] = g.spares[:last], j
+	*j = job{gq: gq, offset: offset, index: -1, lease: j.lease}
+	g.spares, gq.jobs[offset] = g.spares[:last], j
 	return j
 }
 
 func (g *group) schedule(j *job, deadline int64) {
-	g.touch()
+	g.markChanged()
 	j.deadline = deadline
 	if j.index < 0 {
 		heap.Push(&g.timeline, j)
@@ -202,7 +202,7 @@ func (g *group) schedule(j *job, deadline int64) {
 
 // unschedule also ends the job's receipt.
 func (g *group) unschedule(j *job) {
-	g.touch()
+	g.markChanged()
 	j.lease++
 	if j.index >= 0 {
 		heap.Remove(&g.timeline, j.index)
@@ -212,15 +212,15 @@ func (g *group) unschedule(j *job) {
 // release lets a job be handed out again in place.
 func (g *group) release(j *job) {
 	g.unschedule(j)
-	j.lane.ready = append(j.lane.ready, j)
+	j.gq.ready = append(j.gq.ready, j)
 	g.queue.wake()
 }
 
 func (g *group) remove(j *job) {
 	g.unschedule(j)
 	j.finished = true
-	if j.lane.jobs[j.offset] == j {
-		delete(j.lane.jobs, j.offset)
+	if j.gq.jobs[j.offset] == j {
+		delete(j.gq.jobs, j.offset)
 	}
 	for _, at := range j.former {
 		delete(g.parked, at)
@@ -240,7 +240,7 @@ func (g *group) hasOffsets() bool {
 }
 
 func (g *group) hasJobs() bool {
-	return slices.ContainsFunc(g.lanes, func(l *lane) bool { return len(l.jobs) > 0 })
+	return slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return len(gq.jobs) > 0 })
 }
 
 // works reports whether the group has used jobs. Cursors and pull consumers have a group too, once they are reset.
@@ -255,9 +255,9 @@ func (g *group) staysInPlace(j *job) bool {
 
 // selectJobs returns the matching jobs, by lane and offset.
 func (g *group) selectJobs(match func(*job) bool) (found []*job) {
-	for _, l := range g.lanes {
+	for _, gq := range g.groupQueues {
 		from := len(found)
-		for _, j := range l.jobs {
+		for _, j := range gq.jobs {
 			if match(j) {
 				found = append(found, j)
 			}

@@ -16,8 +16,8 @@ import (
 // pullGrace is how long a pull consumer has to commit the retries that it has received. Java commits every five seconds.
 const pullGrace = 8 * time.Second
 
-// NotePulledRetries keeps the open queues of a group from taking over retries that a pull consumer has just received.
-func (s *Service) NotePulledRetries(group string) {
+// RecordPulledRetries keeps the open queues of a group from taking over retries that a pull consumer has just received.
+func (s *Service) RecordPulledRetries(group string) {
 	if s.opened.Load() > 0 {
 		s.pulled.Store(strings.Clone(group), time.Now())
 	}
@@ -33,14 +33,14 @@ func (s *Service) takeOver(ctx context.Context, g *group) error {
 	if ends == g.takenOver || !s.hasRetryTopic(g.Key) {
 		return nil
 	}
-	g.stir()
+	g.keepActive()
 	if s.surveying.Held() || s.queueOf(pulled) != nil {
 		return nil
 	}
 	if at, ok := s.pulled.Load(g.Name); ok && (time.Since(at.(time.Time)) < pullGrace || !s.pulled.CompareAndDelete(g.Name, at)) {
 		return nil
 	}
-	err := s.jointly(ctx, []pops.Key{g.Key, pulled}, reserve.Owed, func(j *joint) error {
+	err := s.jointly(ctx, []pops.Key{g.Key, pulled}, reserve.Completing, func(j *joint) error {
 		work, err := j.view.SentBack(ctx, g.Key)
 		if err != nil {
 			return err
@@ -56,12 +56,12 @@ func (s *Service) takeOver(ctx context.Context, g *group) error {
 
 // Left returns those of the wanted groups that have jobs or unread retries of jobs.
 func (s *Service) Left(wanted func(pops.Key) bool) []pops.Key {
-	b := s.book.Load()
-	if b == nil {
+	t := s.table.Load()
+	if t == nil {
 		return nil
 	}
 	groups := map[pops.Key]*group{}
-	for k, g := range b.all() {
+	for k, g := range t.all() {
 		if wanted(k) {
 			groups[k] = g
 		}
@@ -70,9 +70,9 @@ func (s *Service) Left(wanted func(pops.Key) bool) []pops.Key {
 }
 
 func (g *group) hasUnreadCopies() bool {
-	for _, l := range g.lanes {
-		if l.From != pops.FromTopic && l.IsRead() {
-			if first, end := g.store.Visible(g.store.Reader().Queue(l.topic, l.ID)); max(first, l.next) < end {
+	for _, gq := range g.groupQueues {
+		if gq.From != pops.FromTopic && gq.IsRead() {
+			if first, end := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID)); max(first, gq.next) < end {
 				return true
 			}
 		}
@@ -87,7 +87,7 @@ func (s *Service) HandOver(ctx context.Context, k pops.Key) {
 			return nil
 		}
 		defer s.passEnded(ctx, s.groupsFor([]pops.Key{k})[0].Key, pops.FromRetry, pops.FromRetryV2)
-		return s.jointly(ctx, []pops.Key{k}, reserve.Owed, func(j *joint) error {
+		return s.jointly(ctx, []pops.Key{k}, reserve.Completing, func(j *joint) error {
 			work, err := j.view.Copied(ctx, k)
 			if err != nil {
 				return err

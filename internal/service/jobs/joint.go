@@ -30,7 +30,7 @@ func (s *Service) asLeader(ctx context.Context, f func() error) error {
 	defer signal(s.nudged)
 	for {
 		err := s.turn.Do(ctx, func() (err error) {
-			if b := s.book.Load(); b == nil || b.term.Err() != nil || s.open.Err() != nil {
+			if t := s.table.Load(); t == nil || t.term.Err() != nil || s.open.Err() != nil {
 				_, err = s.refresh(ctx)
 			}
 			if err == nil {
@@ -53,12 +53,12 @@ func (s *Service) asLeader(ctx context.Context, f func() error) error {
 // groupsFor returns some groups in the order in which batches claim them, and adds the missing ones to the book.
 // The caller holds the turn.
 func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
-	b := s.book.Load()
+	t := s.table.Load()
 	for _, k := range slices.Compact(slices.SortedFunc(slices.Values(keys), compareKeys)) {
-		if b.group(k) == nil {
-			b.add(s.newGroup(k))
+		if t.group(k) == nil {
+			t.add(s.newGroup(k))
 		}
-		groups = append(groups, b.group(k))
+		groups = append(groups, t.group(k))
 	}
 	return groups
 }
@@ -120,7 +120,7 @@ func (j *joint) edit(k pops.Key) *edit {
 			return e
 		}
 	}
-	e := j.book.Load().group(k).editIn(j.draft)
+	e := j.table.Load().group(k).editIn(j.draft)
 	j.edits = append(j.edits, e)
 	return e
 }
@@ -159,7 +159,7 @@ func (j *joint) commit(ctx context.Context) (err error) {
 		e.list()
 		e.g.mu.Unlock()
 	}
-	if err := cmp.Or(err, ctx.Err(), context.Cause(j.book.Load().term), j.draft.SplitOffsets()); err != nil {
+	if err := cmp.Or(err, ctx.Err(), context.Cause(j.table.Load().term), j.draft.SplitOffsets()); err != nil {
 		return err
 	}
 	j.draft.MayUse(j.use)
@@ -180,29 +180,29 @@ func (j *joint) end() {
 // endCopy ends a retry, whether it is a job or unread.
 func (j *joint) endCopy(p pops.Place) {
 	e := j.edit(p.Key)
-	if l := e.g.lane(p.LaneKey); l.jobs[p.Offset] != nil {
-		e.finish(l.jobs[p.Offset])
+	if gq := e.g.groupQueue(p.QueueKey); gq.jobs[p.Offset] != nil {
+		e.finish(gq.jobs[p.Offset])
 	} else {
-		e.markDone(l, p.Offset)
+		e.markDone(gq, p.Offset)
 	}
 }
 
 // passEnded moves a group's offsets past the ended records at the front of some lanes, because RocketMQ reads no marks.
 // A failure is only logged. The caller holds the turn.
 func (s *Service) passEnded(ctx context.Context, k pops.Key, from ...pops.From) {
-	g := s.book.Load().group(k)
+	g := s.table.Load().group(k)
 	s.complain(g.exclusively(ctx, func() error {
 		e := g.newEdit()
-		for _, l := range g.lanes {
-			first, _ := g.store.Visible(g.store.Reader().Queue(l.topic, l.ID))
-			next := max(first, l.next)
-			if !slices.Contains(from, l.From) || !l.done[next] || g.storedOffset(l) != l.saved {
+		for _, gq := range g.groupQueues {
+			first, _ := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID))
+			next := max(first, gq.next)
+			if !slices.Contains(from, gq.From) || !gq.done[next] || g.storedOffset(gq) != gq.saved {
 				continue
 			}
-			for l.next = next; l.done[l.next]; {
-				l.next++
+			for gq.next = next; gq.done[gq.next]; {
+				gq.next++
 			}
-			e.setOffset(l, pops.MarkPassed, l.floor())
+			e.setOffset(gq, pops.MarkPassed, gq.floor())
 		}
 		return e.commit(ctx)
 	}))

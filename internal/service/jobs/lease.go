@@ -168,7 +168,7 @@ func (l Lease) ack(ctx context.Context) error {
 		e := g.newEdit()
 		e.finish(j)
 		if overtakes {
-			e.then(func() { j.lane.overtakers = append(j.lane.overtakers, j) })
+			e.then(func() { j.gq.overtakers = append(j.gq.overtakers, j) })
 		}
 		err := e.commit(ctx)
 		j.refused = !overtakes && errors.Is(err, syscall.ENOSPC)
@@ -204,8 +204,8 @@ func (l Lease) giveBack(ctx context.Context) error {
 			return nil
 		}
 		e := g.newEdit()
-		if j.lane.IsRead() && (g.unclean || j.marked) { // a mark may have counted this attempt, and the higher count holds
-			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkHeld, Lane: j.lane.LaneKey, Offset: j.offset, Tries: j.tries - 1, Since: j.since})
+		if j.gq.IsRead() && (g.unclean || j.marked) { // a mark may have counted this attempt, and the higher count holds
+			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkHeld, Queue: j.gq.QueueKey, Offset: j.offset, Tries: j.tries - 1, Since: j.since})
 		}
 		e.recordAs(j, j.tries-1, false, min(j.since, g.store.Now()))
 		e.then(func() { g.handBack(j) })

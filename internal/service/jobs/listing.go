@@ -36,10 +36,10 @@ type TableFiles interface {
 func (s *Service) ListWith(l Lister) (undo func()) {
 	s.lister.Store(&l)
 	s.brokered.Store(true)
-	s.alertAll()
+	s.wakeAll()
 	return func() {
 		s.lister.CompareAndSwap(&l, nil)
-		s.alertAll()
+		s.wakeAll()
 	}
 }
 
@@ -86,7 +86,7 @@ func (g *group) list(l Listing) {
 	if err == nil {
 		g.listed = want
 	} else {
-		g.stir()
+		g.keepActive()
 	}
 	g.complain(err)
 }
@@ -106,13 +106,13 @@ func (g *group) updateListing() {
 
 // listClosed tells a new lister about the copies of closed groups. Overdue jobs become retries as soon as the store opens, which
 // is before a broker can call ListWith.
-func (u *upkeep) listClosed(ctx context.Context, b *book) {
+func (u *upkeep) listClosed(ctx context.Context, t *groupTable) {
 	lister := u.lister.Load()
 	if lister == nil || lister == u.informed {
 		return
 	}
 	u.informed = lister
-	for _, g := range b.all() {
+	for _, g := range t.all() {
 		u.complain(g.exclusively(ctx, func() error {
 			if l := g.listing(); !l.Open && (l.Retries || l.Dead) {
 				l.Urgent = true

@@ -9,7 +9,7 @@ import (
 
 // repeat hands out the jobs of the request's attempt id again. Their earlier leases end, so nobody can undo them.
 func (r *round) repeat() {
-	for _, j := range r.selectJobs(func(j *job) bool { return j.attemptID == r.AttemptID && j.index >= 0 && r.reads(j.lane) }) {
+	for _, j := range r.selectJobs(func(j *job) bool { return j.attemptID == r.AttemptID && j.index >= 0 && r.reads(j.gq) }) {
 		if d := r.next(); (len(r.got) == 0 || j.since == r.got[0].since) && r.readJob(j, &d.Stored) == nil && r.check(&d.Stored) == nil {
 			j.lease++
 			r.deliver(j, d)
@@ -18,20 +18,20 @@ func (r *round) repeat() {
 }
 
 func (g *group) hasRetries() bool {
-	return slices.ContainsFunc(g.lanes, func(l *lane) bool {
-		if l.From == pops.FromTopic || !l.watched {
+	return slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool {
+		if gq.From == pops.FromTopic || !gq.watched {
 			return false
 		}
-		_, end := g.store.Reader().QueueBounds(l.topic, l.ID)
-		return l.next < end || len(l.jobs) > 0
+		_, end := g.store.Reader().QueueBounds(gq.topic, gq.ID)
+		return gq.next < end || len(gq.jobs) > 0
 	})
 }
 
 // blocked reports whether an ordered lane waits for a job. The jobs of the run that the round is collecting do not count.
-func (r *round) blocked(l *lane) bool {
+func (r *round) blocked(gq *groupQueue) bool {
 	if r.ordered() {
-		for at, j := range l.jobs {
-			if inRun := r.Runs && j.waits(r.now); at < l.next && len(j.points) == 0 && !inRun {
+		for at, j := range gq.jobs {
+			if inRun := r.Runs && j.waits(r.now); at < gq.next && len(j.points) == 0 && !inRun {
 				return true
 			}
 		}
@@ -40,35 +40,35 @@ func (r *round) blocked(l *lane) bool {
 }
 
 // beginRun reports whether all jobs of a lane's last run are finished or due, and puts the due ones in order.
-func (g *group) beginRun(l *lane) bool {
-	for _, j := range l.jobs {
+func (g *group) beginRun(gq *groupQueue) bool {
+	for _, j := range gq.jobs {
 		if len(j.points) == 0 && (j.index >= 0 || j.busy) {
 			return false
 		}
 	}
-	g.reviveOvertakers(l)
-	slices.SortFunc(l.ready, func(a, b *job) int { return cmp.Compare(a.offset, b.offset) })
+	g.reviveOvertakers(gq)
+	slices.SortFunc(gq.ready, func(a, b *job) int { return cmp.Compare(a.offset, b.offset) })
 	return true
 }
 
 // reviveOvertakers lets the acknowledged jobs of a run come again after an earlier one that has failed. As in RocketMQ, a worker's
 // last attempts are then in order. The log has them as finished, so a restart spares them.
-func (g *group) reviveOvertakers(l *lane) {
-	for _, old := range l.overtakers {
-		if at := old.offset; g.breaksOrder(old) && l.done[at] && !g.exhausted(old) {
-			delete(l.done, at)
-			j := l.job(at)
+func (g *group) reviveOvertakers(gq *groupQueue) {
+	for _, old := range gq.overtakers {
+		if at := old.offset; g.breaksOrder(old) && gq.done[at] && !g.exhausted(old) {
+			delete(gq.done, at)
+			j := gq.job(at)
 			j.physical, j.size, j.tries, j.since, j.deadline, j.issued = old.physical, old.size, old.tries, old.since, old.since, -1
 			j.origin = old.origin
 			g.release(j)
 		}
 	}
-	l.overtakers = nil
+	gq.overtakers = nil
 }
 
 // breaksOrder is overtakes among the jobs from one queue. A retry queue has copies from all queues of the topic.
 func (g *group) breaksOrder(j *job) bool {
-	for at, other := range j.lane.jobs {
+	for at, other := range j.gq.jobs {
 		if at < j.offset && len(other.points) == 0 && other.origin == j.origin {
 			return g.overtakes(j)
 		}
@@ -79,7 +79,7 @@ func (g *group) breaksOrder(j *job) bool {
 // overtakes reports whether an earlier job of an ordered run is open. The group's offset then cannot pass this one.
 func (g *group) overtakes(j *job) bool {
 	if g.ordered() && len(j.points) == 0 {
-		for at, other := range j.lane.jobs {
+		for at, other := range j.gq.jobs {
 			if at < j.offset && len(other.points) == 0 {
 				return true
 			}
@@ -90,27 +90,27 @@ func (g *group) overtakes(j *job) bool {
 
 // recordEarlier records the jobs of a run that are before j. Otherwise, after a crash, retention could move j ahead of them.
 func (e *edit) recordEarlier(j *job) {
-	for _, earlier := range e.g.selectJobs(func(o *job) bool { return o.lane == j.lane && o.offset < j.offset && !o.recorded && !o.busy }) {
+	for _, earlier := range e.g.selectJobs(func(o *job) bool { return o.gq == j.gq && o.offset < j.offset && !o.recorded && !o.busy }) {
 		e.record(earlier, earlier.deadline)
 	}
 }
 
 // reach returns the physical offset before which retention moves the messages of a lane, if it deletes the log before another.
 // Copies of ordered jobs move all together, or the first ones would come last.
-func (g *group) reach(l *lane, before int64) int64 {
-	if l.From == pops.FromTopic || !l.IsRead() || g.queue != nil {
+func (g *group) reach(gq *groupQueue, before int64) int64 {
+	if gq.From == pops.FromTopic || !gq.IsRead() || g.queue != nil {
 		return before
 	}
-	q := g.store.Reader().Queue(l.topic, l.ID)
+	q := g.store.Reader().Queue(gq.topic, gq.ID)
 	first, end := g.store.Visible(q)
-	first = max(first, l.floor())
+	first = max(first, gq.floor())
 	for at := first; at < end; at++ {
 		var read Stored
 		u, err := unitAt(q, at)
 		if err == nil && u.PhysicalOffset < before {
 			continue
 		}
-		if at == first || err != nil || g.readUnit(l.From, q, at, &u, &read) != nil || !read.inOrder {
+		if at == first || err != nil || g.readUnit(gq.From, q, at, &u, &read) != nil || !read.inOrder {
 			break
 		}
 		before = u.PhysicalOffset + 1

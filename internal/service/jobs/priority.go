@@ -82,21 +82,21 @@ func (r *round) collectByPriority() {
 		r.known = n
 		r.discover()
 	}
-	if len(r.ranked) != len(r.lanes) {
-		r.ranked = slices.Clone(r.lanes)
-		slices.SortStableFunc(r.ranked, func(a, b *lane) int { return cmp.Compare(b.ID, a.ID) })
+	if len(r.ranked) != len(r.groupQueues) {
+		r.ranked = slices.Clone(r.groupQueues)
+		slices.SortStableFunc(r.ranked, func(a, b *groupQueue) int { return cmp.Compare(b.ID, a.ID) })
 	}
 	first := r.lot < r.Priority.RetriesFirst
 	for _, retries := range [...]bool{first, !first} {
-		for i, l := range r.ranked {
+		for i, gq := range r.ranked {
 			if r.Priority.ZeroFirst {
-				l = r.ranked[len(r.ranked)-1-i]
+				gq = r.ranked[len(r.ranked)-1-i]
 			}
 			if r.full() {
 				return
 			}
-			if retries == (l.From != pops.FromTopic) && r.reads(l) {
-				r.takeFrom(l)
+			if retries == (gq.From != pops.FromTopic) && r.reads(gq) {
+				r.takeFrom(gq)
 			}
 		}
 	}

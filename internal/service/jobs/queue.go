@@ -49,7 +49,7 @@ type Queue struct {
 	sleepers atomic.Int32
 	asleep   wait.Bell // rings when a receiver begins to sleep
 
-	resets    sync.Map // pops.LaneKey to the offset that was set from outside
+	resets    sync.Map // pops.QueueKey to the offset that was set from outside
 	hasResets atomic.Bool
 	changed   atomic.Bool // see TakeChanged
 }
@@ -57,7 +57,7 @@ type Queue struct {
 // Open opens a group.
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q := &Queue{service: s, key: pops.Key{Topic: topic, Name: name}, config: c, woken: make(chan struct{}, 1)}
-	q.read = laneTopics(q.key)
+	q.read = queueTopics(q.key)
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
 		if err := cmp.Or(s.store.Refusal(), s.Check(topic, name, c)); err != nil {
@@ -106,7 +106,7 @@ func (q *Queue) Deleted() bool {
 // TakeChanged reports whether the group may have changed since the last call.
 func (q *Queue) TakeChanged() bool {
 	g := q.group.Load()
-	return q.changed.Swap(false) || g == nil || g.stirred.Load()
+	return q.changed.Swap(false) || g == nil || g.recentlyActive.Load()
 }
 
 // Load returns the number of the group's jobs whose time runs, and of the messages and retries that a request has yet to look at.
@@ -117,10 +117,10 @@ func (q *Queue) Load(r *Request) (jobs int, unread int64) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, l := range g.lanes {
-		if l.watched && r.reads(l) {
-			first, end := g.store.Reader().QueueBounds(l.topic, l.ID)
-			unread += max(0, end-max(first, l.next))
+	for _, gq := range g.groupQueues {
+		if gq.watched && r.reads(gq) {
+			first, end := g.store.Reader().QueueBounds(gq.topic, gq.ID)
+			unread += max(0, end-max(first, gq.next))
 		}
 	}
 	return len(g.timeline), unread
@@ -133,7 +133,7 @@ func RetryTopic(topic, group string) string {
 
 // checkInLog refuses a group that would skip messages, because jobs are read from the commit log.
 func (s *Service) checkInLog(k pops.Key) error {
-	for _, topic := range laneTopics(k) {
+	for _, topic := range queueTopics(k) {
 		if err := s.checkOffsetsInLog(topic, s.store.Progress().GroupOffsets(topic, k.Name)); err != nil {
 			return err
 		}
@@ -235,21 +235,21 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	s.audiences.join(q)
 	g.mu.Lock()
 	g.queue, g.damage, g.worked = q, s.untraced, true
-	g.touch()
+	g.markChanged()
 	g.dropTrimmed()
 	for id := range s.store.Progress().GroupOffsets(g.Topic, g.Name) {
-		g.lane(pops.LaneKey{From: pops.FromTopic, ID: max(0, id)})
+		g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: max(0, id)})
 	}
-	for _, l := range g.lanes {
-		if l.rewound || l.next < l.saved {
-			q.trackReset(l.LaneKey, l.next)
+	for _, gq := range g.groupQueues {
+		if gq.rewound || gq.next < gq.saved {
+			q.trackReset(gq.QueueKey, gq.next)
 		}
 	}
 	g.discover()
 	g.updateListing()
 	g.mu.Unlock()
 	q.group.Store(g)
-	g.alert()
+	g.wakeNow()
 	return nil
 }
 
@@ -295,12 +295,12 @@ func (s *Service) AwaitLead(ctx context.Context) error {
 func (g *group) discover() (found bool) {
 	rd := g.store.Reader()
 	for q := range rd.Queues(g.Topic) {
-		g.lane(pops.LaneKey{From: pops.FromTopic, ID: q.ID()})
+		g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: q.ID()})
 	}
-	for _, l := range g.lanes {
-		if !l.watched && l.IsRead() && rd.Queue(l.topic, l.ID) != nil {
-			l.watched, found = true, true
-			go g.queue.watch(g.term, l.topic, l.ID)
+	for _, gq := range g.groupQueues {
+		if !gq.watched && gq.IsRead() && rd.Queue(gq.topic, gq.ID) != nil {
+			gq.watched, found = true, true
+			go g.queue.watch(g.term, gq.topic, gq.ID)
 		}
 	}
 	return found
@@ -348,7 +348,7 @@ func (g *group) detach(ctx context.Context) error {
 	g.outdated = g.outdated || g.Removals.DeletedAt(g.Topic) > 0
 	return g.exclusively(ctx, func() error {
 		defer func() { g.queue = nil }()
-		g.touch()
+		g.markChanged()
 		g.updateListing()
 		if err := g.flush(ctx, true); err != nil {
 			return fmt.Errorf("work queue %s: %w", g.Key, err)
@@ -383,14 +383,14 @@ func (s *Service) TrackReset(topic, name string, id int32, offset int64) {
 	}
 	k, from := pops.KeyOf(topic, name)
 	if q := s.queueOf(k); q != nil && id >= 0 {
-		q.trackReset(pops.LaneKey{From: from, ID: id}, offset)
+		q.trackReset(pops.QueueKey{From: from, ID: id}, offset)
 	}
 }
 
-func (q *Queue) trackReset(k pops.LaneKey, offset int64) {
+func (q *Queue) trackReset(k pops.QueueKey, offset int64) {
 	q.resets.Store(k, offset)
 	q.hasResets.Store(true)
-	q.group.Load().alert()
+	q.group.Load().wakeNow()
 	q.wake()
 }
 

@@ -38,7 +38,7 @@ func (d *Delivery) Size() int32 { return d.unit.Size }
 
 // position is the place of a message in a group's lanes.
 type position struct {
-	pops.LaneKey
+	pops.QueueKey
 	offset int64
 }
 
@@ -50,18 +50,18 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 	}
 	g.lockSoon()
 	defer g.mu.Unlock()
-	at := position{pops.LaneKey{From: pops.From(r.Source), ID: r.QueueID}, r.Offset}
-	l, j := g.byKey[at.LaneKey], g.parked[at]
-	if l != nil && l.jobs[r.Offset] != nil {
-		j = l.jobs[r.Offset]
+	at := position{pops.QueueKey{From: pops.From(r.Source), ID: r.QueueID}, r.Offset}
+	gq, j := g.byKey[at.QueueKey], g.parked[at]
+	if gq != nil && gq.jobs[r.Offset] != nil {
+		j = gq.jobs[r.Offset]
 	}
 	if j != nil && j.index >= 0 && g.answersTo(j, r.Time) {
 		return Lease{q, g, j, r.Offset, j.lease, r.QueueID}, nil
 	}
 	switch first, end := g.store.Reader().QueueBounds(g.TopicOf(at.From), r.QueueID); {
-	case l == nil || r.Offset < first || r.Offset >= end:
+	case gq == nil || r.Offset < first || r.Offset >= end:
 		err = ErrNoMessage
-	case j == nil && (r.Offset < l.next || l.done[r.Offset]) && g.store.Now()-r.Time < r.Invisible:
+	case j == nil && (r.Offset < gq.next || gq.done[r.Offset]) && g.store.Now()-r.Time < r.Invisible:
 		err = ErrSettled
 	default:
 		err = errors.New("its invisible time is over, or a newer receipt has replaced it")
@@ -93,7 +93,7 @@ func (g *group) answersTo(j *job, time int64) bool {
 func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err error) {
 	err = l.settle(ctx, func(g *group, j *job) error {
 		now, e := g.store.Now(), g.newEdit()
-		r = Receipt{int8(j.lane.From), g.ordered(), j.lane.ID, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
+		r = Receipt{int8(j.gq.From), g.ordered(), j.gq.ID, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
 		if g.staysInPlace(j) {
 			r.Time, r.Invisible = j.since, now+millis(d)-j.since
 			e.recordEarlier(j)

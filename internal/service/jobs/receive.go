@@ -46,8 +46,8 @@ type Request struct {
 	Picky bool
 }
 
-func (r *Request) reads(l *lane) bool {
-	return l.From != pops.FromTopic || r.EndQueue == 0 || r.FirstQueue <= l.ID && l.ID < r.EndQueue
+func (r *Request) reads(gq *groupQueue) bool {
+	return gq.From != pops.FromTopic || r.EndQueue == 0 || r.FirstQueue <= gq.ID && gq.ID < r.EndQueue
 }
 
 func (r *Request) check(s *Stored) error {
@@ -76,14 +76,14 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		if req.Max > 1 || req.NoWait || req.Priority.Factor > 0 {
 			_ = g.store.WaitTopics(ctx, q.read) // what is in the queues stays readable
 		}
-		changed := g.Gate.Changed()
+		changed := g.Throttle.Changed()
 		if req.Admit != nil {
 			if err := req.Admit(); err != nil {
 				q.wake() // this request may have taken the signal for a new message
 				return nil, err
 			}
 		}
-		granted, delay, err := g.Gate.Take(g.Name, req.Max)
+		granted, delay, err := g.Throttle.Take(g.Name, req.Max)
 		if granted == 0 {
 			if err != nil || req.NoWait {
 				q.wake()
@@ -95,11 +95,11 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		r, woken := round{group: g, Request: *req, got: room[:0]}, q.alarm(req)
 		r.Max = granted
 		g.lockSoon()
-		if !g.stirred.Load() { // it may have had no tick for long
+		if !g.recentlyActive.Load() { // it may have had no tick for long
 			g.forgetDeletedLimit()
 		}
 		err = r.run(ctx, q)
-		g.stir()
+		g.keepActive()
 		g.reading.RLock()
 		g.mu.Unlock()
 		failed := r.readMessages()
@@ -107,7 +107,7 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		for _, l := range failed {
 			l.Undo() // the next round reads the message again, and reports the failure
 		}
-		g.Gate.Return(g.Name, granted-len(r.got))
+		g.Throttle.Return(g.Name, granted-len(r.got))
 		if len(r.got) > 0 {
 			q.wake() // there may be more
 			return r.got, nil
@@ -209,51 +209,51 @@ func (r *round) full() bool {
 // collect reads the lanes in turn. An ordered group first finishes its retry copies, which are older than the rest.
 func (r *round) collect() {
 	retriesFirst := r.ordered() && r.hasRetries()
-	for n := len(r.lanes); n > 0 && !r.full(); n-- {
-		l := r.lanes[r.cursor]
+	for n := len(r.groupQueues); n > 0 && !r.full(); n-- {
+		gq := r.groupQueues[r.cursor]
 		r.cursor++
-		if r.cursor == len(r.lanes) {
+		if r.cursor == len(r.groupQueues) {
 			r.cursor = 0
 		}
-		if retriesFirst && l.From == pops.FromTopic || !r.reads(l) || r.Runs && r.ordered() && !r.beginRun(l) {
+		if retriesFirst && gq.From == pops.FromTopic || !r.reads(gq) || r.Runs && r.ordered() && !r.beginRun(gq) {
 			continue
 		}
-		r.takeFrom(l)
+		r.takeFrom(gq)
 	}
 	r.again = r.again || retriesFirst && !r.hasRetries()
 }
 
-func (r *round) takeFrom(l *lane) {
-	r.takeReady(l)
-	if l.watched && (r.failure == nil || len(l.ready) == 0) { // an unreadable queue must not fill the memory
-		r.takeNew(l)
+func (r *round) takeFrom(gq *groupQueue) {
+	r.takeReady(gq)
+	if gq.watched && (r.failure == nil || len(gq.ready) == 0) { // an unreadable queue must not fill the memory
+		r.takeNew(gq)
 	}
 }
 
 // takeReady hands out the jobs that come again in place.
-func (r *round) takeReady(l *lane) {
-	for i := 0; i < len(l.ready) && !r.full(); {
-		j := l.ready[i]
-		if !j.finished && j.index < 0 && j.lane == l && !r.takeAgain(j) {
+func (r *round) takeReady(gq *groupQueue) {
+	for i := 0; i < len(gq.ready) && !r.full(); {
+		j := gq.ready[i]
+		if !j.finished && j.index < 0 && j.gq == gq && !r.takeAgain(j) {
 			if r.Runs && r.staysInPlace(j) {
 				return
 			}
 			i++
 		} else if i == 0 {
-			l.ready = l.ready[1:]
+			gq.ready = gq.ready[1:]
 		} else {
-			l.ready = slices.Delete(l.ready, i, i+1)
+			gq.ready = slices.Delete(gq.ready, i, i+1)
 		}
 	}
 }
 
 // takeAgain reports whether a ready job has left that state.
 func (r *round) takeAgain(j *job) bool {
-	if j.busy || r.staysInPlace(j) && j.offset >= j.lane.next {
+	if j.busy || r.staysInPlace(j) && j.offset >= j.gq.next {
 		return false
 	}
 	if j.alone && len(r.got) > 0 { // the next round starts with it, or it would starve and hold the group's offset back
-		r.Max, r.cursor = len(r.got), slices.Index(r.lanes, j.lane)
+		r.Max, r.cursor = len(r.got), slices.Index(r.groupQueues, j.gq)
 		return false
 	}
 	d := r.next()
@@ -262,12 +262,12 @@ func (r *round) takeAgain(j *job) bool {
 		err = r.check(&d.Stored)
 	}
 	switch {
-	case r.isLostCopy(j.lane, j.offset, err):
+	case r.isLostCopy(j.gq, j.offset, err):
 		r.replaceSoon(j)
 	case reader.IsGone(err) && len(j.points) > 0:
 		r.schedule(j, r.now+retryPause) // its check point needs an acknowledgement
 	case reader.IsGone(err):
-		r.reportLoss(j.lane, j.offset, err)
+		r.reportLoss(j.gq, j.offset, err)
 		r.remove(j)
 	case err != nil:
 		r.failure = err
@@ -279,34 +279,34 @@ func (r *round) takeAgain(j *job) bool {
 }
 
 // takeNew hands out the messages from l.next on.
-func (r *round) takeNew(l *lane) {
-	q := r.store.Reader().Queue(l.topic, l.ID)
+func (r *round) takeNew(gq *groupQueue) {
+	q := r.store.Reader().Queue(gq.topic, gq.ID)
 	first, end := r.store.Visible(q)
-	if l.next < first {
-		if err := r.store.Reader().MendMin(q); err != nil {
+	if gq.next < first {
+		if err := r.store.Reader().RepairMin(q); err != nil {
 			r.failure = err
 			return
 		}
 		first, end = r.store.Visible(q)
-		r.again = r.again || l.next < first // an ordered job before first may be ready
+		r.again = r.again || gq.next < first // an ordered job before first may be ready
 	}
 	lostAt := int64(-2) // one search covers a run of lost copies
-	for l.next = max(l.next, first); l.next < end && !r.full() && !r.blocked(l); l.next++ {
-		if l.done[l.next] || l.jobs[l.next] != nil {
+	for gq.next = max(gq.next, first); gq.next < end && !r.full() && !r.blocked(gq); gq.next++ {
+		if gq.done[gq.next] || gq.jobs[gq.next] != nil {
 			r.again = true // an ordered job may be ready
 			continue
 		}
-		switch err := r.takeNext(l, q); {
+		switch err := r.takeNext(gq, q); {
 		case err == nil:
 		case errors.Is(err, errFenced):
 			return
-		case r.isLostCopy(l, l.next, err):
-			if lostAt != l.next-1 {
-				r.replaceSoon(r.lostJob(l, l.next))
+		case r.isLostCopy(gq, gq.next, err):
+			if lostAt != gq.next-1 {
+				r.replaceSoon(r.lostJob(gq, gq.next))
 			}
-			lostAt = l.next
+			lostAt = gq.next
 		case errors.Is(err, mappedfile.ErrCorrupt):
-			r.reportLoss(l, l.next, err)
+			r.reportLoss(gq, gq.next, err)
 		case reader.IsGone(err):
 			r.skips++
 		default:
@@ -324,9 +324,9 @@ func (r *round) replaceSoon(j *job) {
 
 var errFenced = errors.New("retention may be deleting the message")
 
-func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
-	fresh := l.From == pops.FromTopic
-	u, err := unitAt(q, l.next)
+func (r *round) takeNext(gq *groupQueue, q *consumequeue.Queue) error {
+	fresh := gq.From == pops.FromTopic
+	u, err := unitAt(q, gq.next)
 	switch {
 	case err != nil:
 		return err
@@ -338,10 +338,10 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 	}
 	d := r.next()
 	d.unit = u
-	count := r.unclean && (!fresh || l.next < l.suspect && u.PhysicalOffset < r.started.Load())
+	count := r.unclean && (!fresh || gq.next < gq.suspect && u.PhysicalOffset < r.started.Load())
 	if fresh && r.Match == nil && !count && !r.Runs && u.Valid() {
 		d.unread = q
-	} else if err := r.readUnit(l.From, q, l.next, &d.unit, &d.Stored); err != nil {
+	} else if err := r.readUnit(gq.From, q, gq.next, &d.unit, &d.Stored); err != nil {
 		return err
 	} else if err := r.check(&d.Stored); err != nil {
 		return err
@@ -350,7 +350,7 @@ func (r *round) takeNext(l *lane, q *consumequeue.Queue) error {
 		r.skips++
 		return nil
 	}
-	j := r.newJob(l, l.next)
+	j := r.newJob(gq, gq.next)
 	j.learn(&d.unit, &d.Message)
 	r.handOut(j, d, count)
 	return nil
@@ -377,8 +377,8 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 }
 
 func (r *round) deliver(j *job, d *Delivery) {
-	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.lane.ID}
-	d.source, d.since, d.deadline = j.lane.From, j.since, j.deadline
+	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.gq.ID}
+	d.source, d.since, d.deadline = j.gq.From, j.since, j.deadline
 	d.unit.PhysicalOffset, d.unit.Size = j.physical, j.size
 	if r.Holder != nil && r.renewal == nil {
 		r.renewal = &renewal{r.Holder, millis(r.Invisible)}
@@ -393,9 +393,9 @@ func (r *round) announce(ctx context.Context) {
 	g := r.group
 	var limits []pops.Mark
 	for i := range r.got {
-		if l := r.got[i].job.lane; l.next > l.limit || g.announcedAt < 0 {
-			l.limit, g.announcedAt = l.next+window, g.store.Reader().Dispatched()
-			limits = append(limits, pops.Mark{Kind: pops.MarkLimit, Lane: l.LaneKey, Offset: l.limit})
+		if gq := r.got[i].job.gq; gq.next > gq.limit || g.announcedAt < 0 {
+			gq.limit, g.announcedAt = gq.next+window, g.store.Reader().Dispatched()
+			limits = append(limits, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: gq.limit})
 		}
 	}
 	if len(limits)+len(r.counted) == 0 {

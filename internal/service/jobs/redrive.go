@@ -28,11 +28,11 @@ func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, err error) 
 					return fmt.Errorf("the dead letter at offset %d of %s: %w", letters[added].At, k.DeadLetters(), err)
 				}
 			}
-			retries := e.g.lane(pops.LaneKey{From: pops.FromRetry})
+			retries := e.g.groupQueue(pops.QueueKey{From: pops.FromRetry})
 			if e.retries && !e.g.hasOffsets() { // or retention would take the group for forgotten
 				e.setOffset(retries, pops.MarkPassed, retries.floor())
 			}
-			e.steer(retries, pops.Mark{Kind: pops.MarkRedriven, Offset: letters[added-1].At + 1})
+			e.addReset(retries, pops.Mark{Kind: pops.MarkRedriven, Offset: letters[added-1].At + 1})
 			e.then(func() { n += int64(added) })
 			letters, err = letters[added:], j.commit(ctx)
 		}
@@ -56,7 +56,7 @@ func (j *joint) redriveLetter(e *edit, c backlog.Copy) error {
 		return e.addPulledCopy(read, 0)
 	}
 	err = e.addRetryCopy(&job{since: g.store.Now()}, read, 0, 0)
-	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.book.Load().all()) { // it has no room for more properties
+	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.table.Load().all()) { // it has no room for more properties
 		err = e.addCopy(*m, g.TopicOf(pops.FromRetry), 0, 0)
 	}
 	if errors.Is(err, commitlog.ErrMessageIllegal) {

@@ -24,7 +24,7 @@ type Removals interface {
 
 // isRemoved reports whether the message of a job is removed. A retry copy goes with the group's topic.
 func (g *group) isRemoved(j *job) bool {
-	return j.offset < g.Removals.Floor(g.store.Reader().Queue(j.lane.topic, j.lane.ID)) || j.physical > 0 && j.physical < g.Removals.DeletedAt(g.Topic)
+	return j.offset < g.Removals.Floor(g.store.Reader().Queue(j.gq.topic, j.gq.ID)) || j.physical > 0 && j.physical < g.Removals.DeletedAt(g.Topic)
 }
 
 // DeleteTopic calls remove while the groups of a topic stand still, and then ends their jobs. remove receives the topic and
@@ -95,10 +95,10 @@ func (g *group) startOver() {
 	for _, j := range g.selectJobs(func(*job) bool { return true }) {
 		g.abandon(j)
 	}
-	for _, l := range g.lanes {
-		l.Steering = pops.Steering{Redriven: l.Redriven}
-		g.seek(l, g.storedOffset(l))
-		clear(l.done)
+	for _, gq := range g.groupQueues {
+		gq.Resets = pops.Resets{Redriven: gq.Redriven}
+		g.seek(gq, g.storedOffset(gq))
+		clear(gq.done)
 	}
 	g.unclean, g.announcedAt, g.outdated = false, -1, true
 	if g.queue != nil {
@@ -118,22 +118,22 @@ func (g *group) abandon(j *job) {
 }
 
 // isDeleted reports whether a lane has had no message since its topic was deleted.
-func (g *group) isDeleted(l *lane) bool {
-	q := g.store.Reader().Queue(l.topic, l.ID)
+func (g *group) isDeleted(gq *groupQueue) bool {
+	q := g.store.Reader().Queue(gq.topic, gq.ID)
 	return q != nil && g.Removals.IsDeleted(q)
 }
 
 // dropTrimmed ends the jobs below the floors that have risen. Their receipts expire, and an ordered lane goes on.
 func (g *group) dropTrimmed() {
-	for _, l := range g.lanes {
-		floor := g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID))
-		if floor <= l.trimmed {
+	for _, gq := range g.groupQueues {
+		floor := g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID))
+		if floor <= gq.trimmed {
 			continue
 		}
-		l.trimmed = floor
-		for at, j := range l.jobs {
+		gq.trimmed = floor
+		for at, j := range gq.jobs {
 			if at < floor && j.busy {
-				l.trimmed = 0 // look again
+				gq.trimmed = 0 // look again
 			} else if at < floor {
 				g.abandon(j)
 			}

@@ -28,7 +28,7 @@ func (g *group) renew(ctx context.Context) error {
 			j.renewal = nil
 		}
 		if j.renewal != nil {
-			g.stir() // its holder may leave at any time
+			g.keepActive() // its holder may leave at any time
 		}
 		return j.renewal != nil && (j.renewal.holder.Err() != nil || j.deadline-now < j.renewal.invisible/3)
 	})

@@ -23,7 +23,7 @@ func (s *Service) Reset(ctx context.Context, k pops.Key, r *backlog.Reset, store
 		}
 		targets := map[int32]int64{}
 		for _, m := range r.Moves {
-			j.edit(k).moveLane(m)
+			j.edit(k).moveQueue(m)
 			targets[m.ID] = m.To
 		}
 		j.edit(k).recordFinishedRetries()
@@ -55,18 +55,18 @@ func (j *joint) endWork(w *backlog.Work) {
 		return
 	}
 	e := j.edit(w.Key)
-	if open := e.g.lane(w.LaneKey).jobs[w.Offset]; open != nil && len(open.points) > 0 {
+	if open := e.g.groupQueue(w.QueueKey).jobs[w.Offset]; open != nil && len(open.points) > 0 {
 		e.drop(open)
 	}
 }
 
 // recordFinishedRetries keeps a crash from bringing back the retries that were acknowledged only in memory.
 func (e *edit) recordFinishedRetries() {
-	for _, l := range e.g.lanes {
-		first, _ := e.g.store.Visible(e.g.store.Reader().Queue(l.topic, l.ID))
-		for at := max(first, l.saved); l.From != pops.FromTopic && at < l.next; at++ {
-			if l.jobs[at] == nil && !l.done[at] {
-				e.markDone(l, at)
+	for _, gq := range e.g.groupQueues {
+		first, _ := e.g.store.Visible(e.g.store.Reader().Queue(gq.topic, gq.ID))
+		for at := max(first, gq.saved); gq.From != pops.FromTopic && at < gq.next; at++ {
+			if gq.jobs[at] == nil && !gq.done[at] {
+				e.markDone(gq, at)
 			}
 		}
 	}
@@ -78,18 +78,18 @@ func (e *edit) drop(j *job) {
 	e.claim(j, func() { e.g.remove(j) })
 }
 
-// moveLane continues a lane at the target of a reset, and handles its jobs without a check point. The group's offset stays at the
+// moveQueue continues a lane at the target of a reset, and handles its jobs without a check point. The group's offset stays at the
 // first of them that keeps its place.
-func (e *edit) moveLane(m backlog.Move) {
+func (e *edit) moveQueue(m backlog.Move) {
 	g := e.g
-	l, next := g.lane(pops.LaneKey{From: pops.FromTopic, ID: m.ID}), m.To
+	gq, next := g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: m.ID}), m.To
 	if !m.Skips {
-		next = min(m.To, max(l.next, m.First))
+		next = min(m.To, max(gq.next, m.First))
 	}
 	var kept []*job
 	saved := next
-	for _, at := range slices.Sorted(maps.Keys(l.jobs)) {
-		switch j := l.jobs[at]; {
+	for _, at := range slices.Sorted(maps.Keys(gq.jobs)) {
+		switch j := gq.jobs[at]; {
 		case len(j.points) > 0:
 		case m.Skips || at >= m.To:
 			e.drop(j)
@@ -100,12 +100,12 @@ func (e *edit) moveLane(m backlog.Move) {
 			}
 		}
 	}
-	e.restart(l, saved)
-	e.steer(l, pops.Mark{Kind: pops.MarkMoved, Offset: saved, Since: g.store.Now()})
-	e.then(func() { l.next = max(l.next, min(next, m.End)) })
+	e.restart(gq, saved)
+	e.addReset(gq, pops.Mark{Kind: pops.MarkMoved, Offset: saved, Since: g.store.Now()})
+	e.then(func() { gq.next = max(gq.next, min(next, m.End)) })
 	for at := saved; at < m.To; at++ {
-		if l.jobs[at] == nil && (at < next || l.done[at]) {
-			e.markDone(l, at)
+		if gq.jobs[at] == nil && (at < next || gq.done[at]) {
+			e.markDone(gq, at)
 		}
 	}
 	for _, j := range kept {
@@ -114,26 +114,26 @@ func (e *edit) moveLane(m backlog.Move) {
 }
 
 // restart sets the group's offset in a lane, and ends the marks of its jobs.
-func (e *edit) restart(l *lane, offset int64) {
-	e.setOffset(l, pops.MarkReset, offset)
-	e.then(func() { e.g.forgetMarks(l, offset) })
+func (e *edit) restart(gq *groupQueue, offset int64) {
+	e.setOffset(gq, pops.MarkReset, offset)
+	e.then(func() { e.g.forgetMarks(gq, offset) })
 }
 
 // forgetMarks does to the memory what pops.MarkReset does to the log.
-func (g *group) forgetMarks(l *lane, saved int64) {
-	g.seek(l, saved)
-	l.minPop, l.owed, l.rewound, l.overtakers = l.maxPop+1, 0, false, nil
-	clear(l.done)
+func (g *group) forgetMarks(gq *groupQueue, saved int64) {
+	g.seek(gq, saved)
+	gq.minPop, gq.pendingBefore, gq.rewound, gq.overtakers = gq.maxPop+1, 0, false, nil
+	clear(gq.done)
 	g.queue.wake()
 }
 
-// steer adds a mark that changes the lane's pops.Steering.
-func (e *edit) steer(l *lane, m pops.Mark) {
-	m.Lane = l.LaneKey
+// addReset adds a mark that changes the lane's pops.Resets.
+func (e *edit) addReset(gq *groupQueue, m pops.Mark) {
+	m.Queue = gq.QueueKey
 	e.marks = append(e.marks, m)
 	e.then(func() {
-		l.Apply(m)
-		l.next = max(l.next, l.Ended)
+		gq.Apply(m)
+		gq.next = max(gq.next, gq.Ended)
 	})
 }
 
@@ -145,13 +145,13 @@ func (s *Service) saveForRocketMQ(keys ...pops.Key) {
 }
 
 // Follow notes that a pull consumer has followed a reset to a queue offset.
-func (s *Service) Follow(ctx context.Context, l pops.GroupLane, target int64) {
+func (s *Service) Follow(ctx context.Context, key pops.GroupQueueKey, target int64) {
 	s.complain(s.asLeader(ctx, func() error {
-		g := s.groupsFor([]pops.Key{l.Key})[0]
+		g := s.groupsFor([]pops.Key{key.Key})[0]
 		return g.exclusively(ctx, func() error {
 			e := g.newEdit()
-			if lane := g.lane(l.LaneKey); lane.Target == target {
-				e.steer(lane, pops.Mark{Kind: pops.MarkFollowed})
+			if gq := g.groupQueue(key.QueueKey); gq.Target == target {
+				e.addReset(gq, pops.Mark{Kind: pops.MarkFollowed})
 			}
 			return e.commit(ctx)
 		})
@@ -161,10 +161,10 @@ func (s *Service) Follow(ctx context.Context, l pops.GroupLane, target int64) {
 // startAtEnd gives a new group its offsets. Even a topic without queues gets one, so that the group is new only once.
 // The caller holds the turn.
 func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
-	err := s.jointly(ctx, []pops.Key{k}, reserve.Owed, func(j *joint) error {
+	err := s.jointly(ctx, []pops.Key{k}, reserve.Completing, func(j *joint) error {
 		if g := j.groups[0]; g.queue == nil && !g.unclean && s.store.Progress().GroupOffsets(k.Topic, k.Name) == nil {
 			for _, id := range slices.Compact(append([]int32{0}, j.view.QueueIDs(k.Topic)...)) {
-				j.edit(k).restart(g.lane(pops.LaneKey{From: pops.FromTopic, ID: id}), s.store.NextOffset(k.Topic, id))
+				j.edit(k).restart(g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: id}), s.store.NextOffset(k.Topic, id))
 			}
 		}
 		return nil

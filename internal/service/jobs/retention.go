@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// debt is what the groups owed at one moment. Check points and marks follow their messages in the log, so they stay too.
-type debt struct {
+// pending is what the groups owed at one moment. Check points and marks follow their messages in the log, so they stay too.
+type pending struct {
 	jobs    []consumequeue.Unit
 	retries []unreadCopies
 }
@@ -27,27 +27,27 @@ type unreadCopies struct {
 	except   map[int64]bool
 }
 
-// debtors is groups for retention. It also returns the messages that wait for a hole to be mended.
-func (s *Service) debtors(ctx context.Context) (map[pops.Key]*group, []pops.Place, error) {
-	b := s.book.Load()
-	if b != nil && !s.unmended.Load() {
-		return b.all(), nil, nil
+// groupsForRetention is groups for retention. It also returns the messages that wait for a hole to be mended.
+func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*group, []pops.Place, error) {
+	t := s.table.Load()
+	if t != nil && !s.unmended.Load() {
+		return t.all(), nil, nil
 	}
 	found, err := s.scan(ctx, true)
 	if err != nil {
 		return nil, nil, err
 	}
 	risked, err := s.atRisk(ctx, found)
-	if b != nil {
-		return b.all(), risked, err
+	if t != nil {
+		return t.all(), risked, err
 	}
 	return found.groups, risked, err
 }
 
-// debt returns the whole debt, and the part of it that cannot move.
-func (s *Service) debt(ctx context.Context) (all, fixed debt, _ error) {
-	groups, risked, err := s.debtors(ctx)
-	all, fixed = debtOf(groups)
+// pendingJobs returns the whole debt, and the part of it that cannot move.
+func (s *Service) pendingJobs(ctx context.Context) (all, fixed pending, _ error) {
+	groups, risked, err := s.groupsForRetention(ctx)
+	all, fixed = pendingOf(groups)
 	for _, p := range risked {
 		if u, err := s.source().Unit(p.StoredTopic(), p.ID, p.Offset); err == nil {
 			all.jobs, fixed.jobs = append(all.jobs, u), append(fixed.jobs, u)
@@ -56,13 +56,13 @@ func (s *Service) debt(ctx context.Context) (all, fixed debt, _ error) {
 	return all, fixed, err
 }
 
-// debtOf returns the whole debt, and the part of it that cannot move.
-func debtOf(groups map[pops.Key]*group) (all, fixed debt) {
+// pendingOf returns the whole debt, and the part of it that cannot move.
+func pendingOf(groups map[pops.Key]*group) (all, fixed pending) {
 	for _, g := range groups {
 		now := g.store.Now()
 		g.mu.Lock()
-		for _, l := range g.lanes {
-			for _, j := range l.jobs {
+		for _, gq := range g.groupQueues {
+			for _, j := range gq.jobs {
 				if g.isRemoved(j) {
 					continue
 				}
@@ -72,10 +72,10 @@ func debtOf(groups map[pops.Key]*group) (all, fixed debt) {
 					fixed.jobs = append(fixed.jobs, u)
 				}
 			}
-			if l.owesUnread() {
-				c := g.unreadCopies(l)
+			if gq.keepsUnread() {
+				c := g.unreadCopies(gq)
 				all.retries = append(all.retries, c)
-				if g.ordered() || l.From == pops.FromTopic {
+				if g.ordered() || gq.From == pops.FromTopic {
 					fixed.retries = append(fixed.retries, c)
 				}
 			}
@@ -85,27 +85,27 @@ func debtOf(groups map[pops.Key]*group) (all, fixed debt) {
 	return all, fixed
 }
 
-// owesUnread reports whether retention keeps messages of the lane that are not jobs.
-func (l *lane) owesUnread() bool {
-	if l.From == pops.FromTopic {
-		return l.next < l.owed
+// keepsUnread reports whether retention keeps messages of the lane that are not jobs.
+func (gq *groupQueue) keepsUnread() bool {
+	if gq.From == pops.FromTopic {
+		return gq.next < gq.pendingBefore
 	}
-	return l.IsRead() || l.apart
+	return gq.IsRead() || gq.apart
 }
 
-func (g *group) unreadCopies(l *lane) unreadCopies {
-	c := unreadCopies{g.store.Reader().Queue(l.topic, l.ID), l.next, math.MaxInt64, maps.Clone(l.done)}
-	if l.From == pops.FromTopic {
-		c.to = l.owed
+func (g *group) unreadCopies(gq *groupQueue) unreadCopies {
+	c := unreadCopies{g.store.Reader().Queue(gq.topic, gq.ID), gq.next, math.MaxInt64, maps.Clone(gq.done)}
+	if gq.From == pops.FromTopic {
+		c.to = gq.pendingBefore
 	}
 	if g.queue == nil {
-		c.from = g.storedOffset(l)
+		c.from = g.storedOffset(gq)
 	}
-	c.from = max(c.from, l.Ended, g.Removals.Floor(c.queue))
+	c.from = max(c.from, gq.Ended, g.Removals.Floor(c.queue))
 	if g.forgotten() {
 		c.queue = nil
 	}
-	for at := range l.jobs {
+	for at := range gq.jobs {
 		c.except[at] = true
 	}
 	return c
@@ -122,7 +122,7 @@ func (c unreadCopies) each(from, to int64, visit func(at int64, u consumequeue.U
 }
 
 // within returns the number and the size of the owed messages between two physical offsets.
-func (d debt) within(from, to int64) (n, bytes int64, err error) {
+func (d pending) within(from, to int64) (n, bytes int64, err error) {
 	add := func(_ int64, u consumequeue.Unit) { n, bytes = n+1, bytes+int64(u.Size) }
 	for _, u := range d.jobs {
 		if from <= u.PhysicalOffset && u.PhysicalOffset < to {
@@ -135,19 +135,19 @@ func (d debt) within(from, to int64) (n, bytes int64, err error) {
 	return n, bytes, err
 }
 
-// Debt counts the jobs and the retry copies that wait for a worker.
-func (s *Service) Debt(d service.Deletion) (service.Debt, error) {
+// Pending counts the jobs and the retry copies that wait for a worker.
+func (s *Service) Pending(d service.Deletion) (service.Pending, error) {
 	if err := pops.CheckTakeover(s.FS); err != nil && d.Urgency != service.Forced { // any message may be a job
 		return nil, err
 	}
-	all, fixed, err := s.debt(context.Background())
-	if d.Dry && !s.Hold && s.rollPays(all, d.Before) {
+	all, fixed, err := s.pendingJobs(context.Background())
+	if d.Dry && !s.Hold && s.rollIsWorthIt(all, d.Before) {
 		return fixed.count, err
 	}
 	return all.count, err
 }
 
-func (d debt) count(from, to int64, owed *service.Owed) error {
+func (d pending) count(from, to int64, owed *service.Counts) error {
 	n, _, err := d.within(from, to)
 	owed.Jobs += n
 	return err
@@ -169,7 +169,7 @@ func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func())
 
 // dropFinished keeps retention from rolling the check points of finished jobs.
 func (s *Service) dropFinished(ctx context.Context) {
-	if b := s.book.Load(); s.Hold || b == nil || b.isEmpty() {
+	if t := s.table.Load(); s.Hold || t == nil || t.isEmpty() {
 		return
 	}
 	found, err := s.scan(ctx, false)
@@ -198,7 +198,7 @@ func (s *Service) unfence() {
 	}
 }
 
-func (s *Service) rollPays(d debt, before int64) bool {
+func (s *Service) rollIsWorthIt(d pending, before int64) bool {
 	start, _ := s.store.Reader().Bounds()
 	n, bytes, err := d.within(start, before)
 	return err == nil && n > 0 && bytes+n*rollCost <= (before-start)/2
@@ -210,8 +210,8 @@ func (g *group) canMove(j *job, now int64) bool {
 	if !g.staysInPlace(j) || g.queue != nil {
 		return !g.staysInPlace(j)
 	}
-	for at, earlier := range j.lane.jobs {
-		if (at <= j.offset || j.lane.From != pops.FromTopic) && g.staysInPlace(earlier) && earlier.waits(now) {
+	for at, earlier := range j.gq.jobs {
+		if (at <= j.offset || j.gq.From != pops.FromTopic) && g.staysInPlace(earlier) && earlier.waits(now) {
 			return false
 		}
 	}
@@ -231,18 +231,18 @@ const firstRollCost = 48 << 10
 
 func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	before, insist := d.Before, d.Asked || d.Urgency == service.Forced
-	if s.book.Load() == nil {
+	if s.table.Load() == nil {
 		if _, err := s.refresh(ctx); err != nil {
 			return err
 		}
 	}
 	_ = s.store.WaitReadable(ctx) // for the newest copies; those that are missed keep their segment
-	groups := s.book.Load().all()
+	groups := s.table.Load().all()
 	for _, g := range groups {
 		s.complain(g.exclusively(ctx, func() error { return g.finishRefused(ctx, cmp.Or(d.Tight, before)) }))
 	}
-	all, _ := debtOf(groups)
-	if !s.rollPays(all, before) {
+	all, _ := pendingOf(groups)
+	if !s.rollIsWorthIt(all, before) {
 		return nil
 	}
 	if start, _ := s.store.Reader().Bounds(); start < s.vacated && !insist {
@@ -257,7 +257,7 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 			return nil
 		}
 	}
-	use := reserve.Owed // a move of many segments must leave the share of the oldest one
+	use := reserve.Completing // a move of many segments must leave the share of the oldest one
 	if d.Tight > 0 || d.Urgency == service.Forced {
 		use = reserve.Freeing
 	}
@@ -282,20 +282,20 @@ func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 	if err := g.followResets(ctx); err != nil {
 		return err
 	}
-	now, reach := g.store.Now(), map[*lane]int64{}
-	for _, l := range g.lanes {
-		reach[l] = g.reach(l, before)
-		if l.From == pops.FromTopic || !l.IsRead() || g.ordered() {
+	now, reach := g.store.Now(), map[*groupQueue]int64{}
+	for _, gq := range g.groupQueues {
+		reach[gq] = g.reach(gq, before)
+		if gq.From == pops.FromTopic || !gq.IsRead() || g.ordered() {
 			continue
 		}
-		unread := g.unreadCopies(l)
+		unread := g.unreadCopies(gq)
 		take := func(at int64, u consumequeue.Unit) {
-			j := l.job(at)
-			j.physical, j.size, j.since, j.deadline, l.next = u.PhysicalOffset, u.Size, now, now, at+1
+			j := gq.job(at)
+			j.physical, j.size, j.since, j.deadline, gq.next = u.PhysicalOffset, u.Size, now, now, at+1
 			g.release(j)
 		}
-		err := unread.each(0, reach[l], func(at int64, u consumequeue.Unit) {
-			gap := max(l.next, unread.from)
+		err := unread.each(0, reach[gq], func(at int64, u consumequeue.Unit) {
+			gap := max(gq.next, unread.from)
 			for unread.except[gap] {
 				gap++
 			}
@@ -308,10 +308,10 @@ func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 			return err
 		}
 	}
-	due := g.selectJobs(func(j *job) bool { return j.physical < reach[j.lane] && !j.waits(now) && g.canMove(j, now) })
+	due := g.selectJobs(func(j *job) bool { return j.physical < reach[j.gq] && !j.waits(now) && g.canMove(j, now) })
 	err := g.editEach(ctx, due, func(e *edit, j *job) {
-		if j.physical < reach[j.lane] && e.move(j, false) != nil && j.marked { // a job that stays keeps its segment
-			reach[j.lane] = 0 // none may overtake it
+		if j.physical < reach[j.gq] && e.move(j, false) != nil && j.marked { // a job that stays keeps its segment
+			reach[j.gq] = 0 // none may overtake it
 		}
 	})
 	if err == nil {
@@ -331,7 +331,7 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 			e.claim(j, func() {
 				results, _ := e.draft.Stored()
 				c := *j
-				c.lane, c.offset, c.physical = g.lane(pops.LaneKey{From: pops.FromRetry, ID: pops.ParkingQueue}), results[n].QueueOffset, results[n].PhysicalOffset
+				c.gq, c.offset, c.physical = g.groupQueue(pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue}), results[n].QueueOffset, results[n].PhysicalOffset
 				c.earlier, c.tries, copies[j] = int32(max(0, j.attempt()-1)), int32(min(1, j.attempt())), &c
 			})
 		}
@@ -344,36 +344,36 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 			c.points, c.marked, c.recorded = []*pops.Point{e.addPoint(c, j.deadline)}, false, true
 			e.leave(j)
 			e.claim(j, func() {
-				delete(j.lane.jobs, j.offset)
-				c.former = append(c.former, position{j.lane.LaneKey, j.offset})
+				delete(j.gq.jobs, j.offset)
+				c.former = append(c.former, position{j.gq.QueueKey, j.offset})
 				g.parked[c.former[len(c.former)-1]] = j
 				c.index = j.index
-				*j, c.lane.jobs[c.offset] = *c, j
+				*j, c.gq.jobs[c.offset] = *c, j
 			})
 		}
 	})
 }
 
-// FirstOwed returns the queue offset of the first job or unread retry copy, for each queue that has one.
-func (s *Service) FirstOwed(ctx context.Context) (map[*consumequeue.Queue]int64, error) {
+// FirstPending returns the queue offset of the first job or unread retry copy, for each queue that has one.
+func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int64, error) {
 	first := map[*consumequeue.Queue]int64{}
 	lower := func(q *consumequeue.Queue, at int64) {
 		if known, ok := first[q]; !ok || at < known {
 			first[q] = at
 		}
 	}
-	groups, risked, err := s.debtors(ctx)
+	groups, risked, err := s.groupsForRetention(ctx)
 	for _, p := range risked {
 		lower(s.store.Reader().Queue(p.StoredTopic(), p.ID), p.Offset)
 	}
 	for _, g := range groups {
 		g.mu.Lock()
-		for _, l := range g.lanes {
-			for at := range l.jobs {
-				lower(s.store.Reader().Queue(l.topic, l.ID), at)
+		for _, gq := range g.groupQueues {
+			for at := range gq.jobs {
+				lower(s.store.Reader().Queue(gq.topic, gq.ID), at)
 			}
-			if l.owesUnread() {
-				c := g.unreadCopies(l)
+			if gq.keepsUnread() {
+				c := g.unreadCopies(gq)
 				lower(c.queue, c.from)
 			}
 		}
@@ -411,9 +411,9 @@ func (s *Service) SubscribeAll(ctx context.Context) error {
 func (g *group) acceptFirstOffset() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, l := range g.lanes {
-		if l.saved < 0 && g.storedOffset(l) == 0 {
-			l.saved = 0
+	for _, gq := range g.groupQueues {
+		if gq.saved < 0 && g.storedOffset(gq) == 0 {
+			gq.saved = 0
 		}
 	}
 }

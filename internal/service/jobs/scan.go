@@ -31,10 +31,10 @@ func (s *Service) scan(ctx context.Context, evenStalled bool) (*scan, error) {
 		}
 	}
 	c := &scan{s, state, map[pops.Key]*group{}}
-	for _, l := range slices.SortedFunc(maps.Values(state.Lanes), func(a, b *pops.Lane) int {
+	for _, gq := range slices.SortedFunc(maps.Values(state.Queues), func(a, b *pops.GroupQueue) int {
 		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.ID, b.ID))
 	}) {
-		c.group(l.Key).adopt(l)
+		c.group(gq.Key).adopt(gq)
 	}
 	c.addRetryTopics()
 	return c, nil
@@ -79,22 +79,22 @@ func (c *scan) group(k pops.Key) *group {
 }
 
 // adopt takes over a lane as the log has it, and schedules its jobs.
-func (g *group) adopt(from *pops.Lane) {
-	l := g.lane(from.LaneKey)
-	l.Steering = from.Steering
-	g.seek(l, from.Saved)
-	l.done, l.owed, l.suspect, l.rewound = from.Done, from.Owed, max(l.suspect, from.Limit), from.Rewound
+func (g *group) adopt(from *pops.GroupQueue) {
+	gq := g.groupQueue(from.QueueKey)
+	gq.Resets = from.Resets
+	g.seek(gq, from.Saved)
+	gq.done, gq.pendingBefore, gq.suspect, gq.rewound = from.Done, from.PendingBefore, max(gq.suspect, from.Limit), from.Rewound
 	if from.LastPop > 0 {
-		l.minPop, l.maxPop = from.LastPop+1, from.LastPop
+		gq.minPop, gq.maxPop = from.LastPop+1, from.LastPop
 	}
 	for _, at := range slices.Sorted(maps.Keys(from.Jobs)) {
-		found, j := from.Jobs[at], l.job(at)
+		found, j := from.Jobs[at], gq.job(at)
 		j.physical, j.size, j.since, j.deadline, j.tries = max(0, found.Physical), found.Size, found.Since, found.Deadline, found.Tries
 		j.points, j.attemptID, j.failed = found.Points, found.AttemptID, found.Failed
 		j.marked, j.recorded, j.alone, j.adopted = found.Marked, found.Recorded, !found.Recorded, found.Adopted
 		switch {
-		case found.Physical < 0 && !found.Removed && l.From != pops.FromTopic && at < pops.Resume(g.source(), l.topic, l.ID, at+1):
-			g.schedule(g.lostJob(l, at), 0) // a repair has skipped the copy
+		case found.Physical < 0 && !found.Removed && gq.From != pops.FromTopic && at < pops.Resume(g.source(), gq.topic, gq.ID, at+1):
+			g.schedule(g.lostJob(gq, at), 0) // a repair has skipped the copy
 		case found.Physical < 0, found.Removed:
 			g.abandon(j)
 		case j.recorded:

@@ -14,7 +14,7 @@ import (
 
 // hasAnyRetryQueue is hasRetryQueue for all queue ids. It is too slow for a request.
 func (s *Service) hasAnyRetryQueue(k pops.Key) bool {
-	for _, topic := range laneTopics(k)[1:] {
+	for _, topic := range queueTopics(k)[1:] {
 		for range s.store.Reader().Queues(topic) {
 			return true
 		}
@@ -26,7 +26,7 @@ func (s *Service) hasAnyRetryQueue(k pops.Key) bool {
 func (g *group) findSeparateRetries() {
 	for _, from := range [...]pops.From{pops.FromRetry, pops.FromRetryV2} {
 		for q := range g.store.Reader().Queues(g.TopicOf(from)) {
-			k := pops.LaneKey{From: from, ID: q.ID()}
+			k := pops.QueueKey{From: from, ID: q.ID()}
 			if k.IsRead() {
 				continue
 			}
@@ -40,7 +40,7 @@ func (g *group) findSeparateRetries() {
 				known = err == nil && !g.IsParking(q) && g.readUnit(from, q, at, &u, new(Stored)) == nil
 			}
 			if known {
-				g.lane(k).apart, g.unmerged = true, true
+				g.groupQueue(k).apart, g.unmerged = true, true
 			}
 		}
 	}
@@ -51,11 +51,11 @@ func (s *Service) mergeRetries(ctx context.Context, g *group) error {
 	if !g.unmerged {
 		return nil
 	}
-	g.stir()
+	g.keepActive()
 	if s.surveying.Held() {
 		return nil
 	}
-	err := s.jointly(ctx, []pops.Key{g.Key}, reserve.Owed, func(j *joint) error {
+	err := s.jointly(ctx, []pops.Key{g.Key}, reserve.Completing, func(j *joint) error {
 		work, err := j.view.Copied(ctx, g.Key)
 		if err != nil {
 			return err
@@ -69,8 +69,8 @@ func (s *Service) mergeRetries(ctx context.Context, g *group) error {
 	s.passEnded(ctx, g.Key, pops.FromRetry, pops.FromRetryV2)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, l := range g.lanes {
-		l.apart = false
+	for _, gq := range g.groupQueues {
+		gq.apart = false
 	}
 	g.unmerged = false
 	return nil

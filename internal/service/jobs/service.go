@@ -60,7 +60,7 @@ type Options struct {
 	FS       mappedfile.FS
 	Reserve  *reserve.Reserve // may be nil
 	Removals Removals
-	Gate     *throttle.Throttle
+	Throttle *throttle.Throttle
 	// Hold forbids writes for groups that are not open.
 	Hold bool
 	// RealClock reports that the store's clock is that of the system, which rarely jumps.
@@ -118,7 +118,7 @@ type Service struct {
 	// turn is held for all work that concerns more than one job, and to change the fields below.
 	turn     service.Turn
 	leading  context.Context // nil between two terms
-	book     atomic.Pointer[book]
+	table    atomic.Pointer[groupTable]
 	queues   sync.Map // pops.Key to *Queue
 	opened   atomic.Int32
 	unsaved  bool
@@ -162,7 +162,7 @@ func (s *Service) Lead(ctx context.Context) {
 	defer func() {
 		s.turn <- struct{}{}
 		s.leading = nil
-		s.dropBook(errNotLeading)
+		s.dropTable(errNotLeading)
 		s.unentered.Clear()
 		<-s.turn
 	}()
@@ -187,7 +187,7 @@ func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error)
 		return err
 	}
 	return s.turn.Do(ctx, func() error {
-		s.dropBook(errTruncated)
+		s.dropTable(errTruncated)
 		defer func() { s.cutAt = time.Now() }()
 		return s.surveying.Do(ctx, func() error { return cut(ctx) })
 	})
@@ -222,9 +222,9 @@ func (s *Service) Close(ctx context.Context) error {
 	unrecorded := s.CloseAllQueues(ctx)
 	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
-		defer s.dropBook(mappedfile.ErrClosed)
+		defer s.dropTable(mappedfile.ErrClosed)
 		s.complain(errors.Join(s.unlistLeftovers(ctx), s.EnterGroups(), s.saveOffsets()))
-		if pops.Journal(s.source()).To == 0 || s.Hold && s.book.Load() == nil {
+		if pops.Journal(s.source()).To == 0 || s.Hold && s.table.Load() == nil {
 			return nil
 		}
 		groups, err := s.groups(ctx)
@@ -249,8 +249,8 @@ func (s *Service) Stop() { s.stop(mappedfile.ErrClosed) }
 
 // groups returns the groups of the book. Without a book, it reads them from the log for this call.
 func (s *Service) groups(ctx context.Context) (map[pops.Key]*group, error) {
-	if b := s.book.Load(); b != nil {
-		return b.all(), nil
+	if t := s.table.Load(); t != nil {
+		return t.all(), nil
 	}
 	found, err := s.scan(ctx, true)
 	if err != nil {
@@ -268,8 +268,8 @@ func (s *Service) Stats() (n int64, age time.Duration) {
 	start, _ := s.store.Reader().Bounds()
 	for _, g := range groups {
 		g.mu.Lock()
-		for _, l := range g.lanes {
-			for _, j := range l.jobs {
+		for _, gq := range g.groupQueues {
+			for _, j := range gq.jobs {
 				if g.isOpen(j, start) {
 					n, oldest = n+1, min(oldest, j.since)
 				}

@@ -50,8 +50,8 @@ func (v *Survey) Working() []pops.Key { return keysWhere(v.groups, (*group).isWo
 
 // Workers is [Survey.Working] for the names in one topic, without the forgotten groups. It does not read the log.
 func (s *Service) Workers(topic string) (groups []string) {
-	if b := s.book.Load(); b != nil {
-		for _, k := range keysWhere(b.all(), func(g *group) bool { return g.Topic == topic && g.isWorking() && !g.forgotten() }) {
+	if t := s.table.Load(); t != nil {
+		for _, k := range keysWhere(t.all(), func(g *group) bool { return g.Topic == topic && g.isWorking() && !g.forgotten() }) {
 			groups = append(groups, k.Name)
 		}
 	}
@@ -104,34 +104,34 @@ func (v *Survey) View(ctx context.Context, k pops.Key) (*backlog.View, error) {
 func partsOf(k pops.Key) []pops.Key { return []pops.Key{k, k.Pulled(), k.Scheduled()} }
 
 func (s source) newView() *backlog.View {
-	return &backlog.View{Source: s, Jobs: &pops.State{Lanes: map[pops.GroupLane]*pops.Lane{}}, Copies: &s.copies, Now: s.store.Now()}
+	return &backlog.View{Source: s, Jobs: &pops.State{Queues: map[pops.GroupQueueKey]*pops.GroupQueue{}}, Copies: &s.copies, Now: s.store.Now()}
 }
 
 // describe adds copies of the group's lanes to a state. The caller holds mu.
 func (g *group) describe(to *pops.State) {
 	start, _ := g.store.Reader().Bounds()
-	for _, l := range g.lanes {
-		out := &pops.Lane{
-			GroupLane: g.Lane(l.From, l.ID), Next: l.next, Jobs: make(map[int64]*pops.Job, len(l.jobs)), Done: maps.Clone(l.done), Steering: l.Steering,
+	for _, gq := range g.groupQueues {
+		out := &pops.GroupQueue{
+			GroupQueueKey: g.Queue(gq.From, gq.ID), Next: gq.next, Jobs: make(map[int64]*pops.Job, len(gq.jobs)), Done: maps.Clone(gq.done), Resets: gq.Resets,
 		}
-		if stored := g.storedOffset(l); stored != l.saved {
-			out.Next = max(stored, l.Ended)
+		if stored := g.storedOffset(gq); stored != gq.saved {
+			out.Next = max(stored, gq.Ended)
 		}
-		for at, j := range l.jobs {
+		for at, j := range gq.jobs {
 			if g.isOpen(j, start) {
 				out.Jobs[at] = &pops.Job{
 					Offset: at, Since: j.since, Deadline: j.deadline, Tries: j.tries, Recorded: j.index >= 0, Failed: j.failed, Marked: g.staysInPlace(j),
 				}
 			}
 		}
-		to.Lanes[out.GroupLane] = out
+		to.Queues[out.GroupQueueKey] = out
 	}
 }
 
 // MayKnow reports false if a group is sure to have neither jobs, nor their retries, nor marks.
 func (s *Service) MayKnow(k pops.Key) bool {
-	b := s.book.Load()
-	return b == nil || b.group(k) != nil || s.hasRetryQueue(k)
+	t := s.table.Load()
+	return t == nil || t.group(k) != nil || s.hasRetryQueue(k)
 }
 
 func (s *Service) hasRetryQueue(k pops.Key) bool {
@@ -141,18 +141,18 @@ func (s *Service) hasRetryQueue(k pops.Key) bool {
 
 // HasEnded reports whether a mark has ended a retry of a pull consumer.
 func (s *Service) HasEnded(ctx context.Context, p pops.Place) (bool, error) {
-	steering, done, err := s.marksAt(ctx, p)
-	return done || p.Offset < steering.Ended, err
+	queueResets, done, err := s.marksAt(ctx, p)
+	return done || p.Offset < queueResets.Ended, err
 }
 
 // Unfollowed returns the target of a reset that no pull consumer has followed, and from which the group has not moved since.
-func (s *Service) Unfollowed(ctx context.Context, l pops.GroupLane) (target int64, ok bool, _ error) {
-	steering, _, err := s.marksAt(ctx, pops.Place{GroupLane: l})
-	if !steering.Unfollowed {
+func (s *Service) Unfollowed(ctx context.Context, key pops.GroupQueueKey) (target int64, ok bool, _ error) {
+	queueResets, _, err := s.marksAt(ctx, pops.Place{GroupQueueKey: key})
+	if !queueResets.Unfollowed {
 		return 0, false, err
 	}
-	at, ok := s.store.Progress().Offset(l.Topic, l.Name, l.ID)
-	return at, ok && at == steering.Target, nil
+	at, ok := s.store.Progress().Offset(key.Topic, key.Name, key.ID)
+	return at, ok && at == queueResets.Target, nil
 }
 
 // readMarks holds what some records of marks say.
@@ -162,36 +162,36 @@ type readMarks struct {
 }
 
 // marksAt returns what the marks say about a place. It waits for no other service, because those call it.
-func (s *Service) marksAt(ctx context.Context, p pops.Place) (_ pops.Steering, done bool, _ error) {
-	b := s.book.Load()
-	if b == nil {
+func (s *Service) marksAt(ctx context.Context, p pops.Place) (_ pops.Resets, done bool, _ error) {
+	t := s.table.Load()
+	if t == nil {
 		return s.readMarksAt(ctx, p)
 	}
-	if g := b.group(p.Key); g != nil {
+	if g := t.group(p.Key); g != nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if l := g.byKey[p.LaneKey]; l != nil {
-			return l.Steering, l.done[p.Offset], nil
+		if gq := g.byKey[p.QueueKey]; gq != nil {
+			return gq.Resets, gq.done[p.Offset], nil
 		}
 	}
-	return pops.Steering{}, false, nil
+	return pops.Resets{}, false, nil
 }
 
 // readMarksAt is marksAt for a store without a book.
-func (s *Service) readMarksAt(ctx context.Context, p pops.Place) (_ pops.Steering, done bool, _ error) {
+func (s *Service) readMarksAt(ctx context.Context, p pops.Place) (_ pops.Resets, done bool, _ error) {
 	src := s.source()
 	defer src.Release()
 	read := s.marks.Load()
 	if journal := pops.Journal(src); read == nil || read.Range != journal {
 		state, err := pops.ReadMarks(ctx, src)
 		if err != nil {
-			return pops.Steering{}, false, err
+			return pops.Resets{}, false, err
 		}
 		read = &readMarks{journal, state}
 		s.marks.Store(read)
 	}
-	if l := read.Lanes[p.GroupLane]; l != nil {
-		return l.Steering, l.Done[p.Offset], nil
+	if gq := read.Queues[p.GroupQueueKey]; gq != nil {
+		return gq.Resets, gq.Done[p.Offset], nil
 	}
-	return pops.Steering{}, false, nil
+	return pops.Resets{}, false, nil
 }

@@ -129,13 +129,13 @@ func (g *group) updateOrders(orders revive.Orders) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	queues := map[int32]revive.Order{}
-	for _, l := range g.lanes {
-		if j := l.jobs[l.saved]; j != nil && j.marked && l.From == pops.FromTopic {
+	for _, gq := range g.groupQueues {
+		if j := gq.jobs[gq.saved]; j != nil && j.marked && gq.From == pops.FromTopic {
 			id := j.attemptID
 			if id == "" && !j.adopted {
 				id = pops.OwnAttempt
 			}
-			queues[l.ID] = revive.Order{Time: j.since, AttemptID: id, Messages: []revive.Ordered{{Offset: j.offset, Deadline: j.deadline, Tries: j.tries}}}
+			queues[gq.ID] = revive.Order{Time: j.since, AttemptID: id, Messages: []revive.Ordered{{Offset: j.offset, Deadline: j.deadline, Tries: j.tries}}}
 		}
 	}
 	key := g.String()
@@ -143,8 +143,8 @@ func (g *group) updateOrders(orders revive.Orders) bool {
 		return false
 	}
 	for id, o := range orders[key] { // a pop of RocketMQ stays until the group has passed it
-		l, n := g.byKey[pops.LaneKey{From: pops.FromTopic, ID: id}], len(o.Messages)
-		if l != nil && n > 1 && o.Time > l.ResetAt && o.Messages[0].Offset <= l.saved && l.saved <= o.Messages[n-1].Offset {
+		gq, n := g.byKey[pops.QueueKey{From: pops.FromTopic, ID: id}], len(o.Messages)
+		if gq != nil && n > 1 && o.Time > gq.ResetAt && o.Messages[0].Offset <= gq.saved && gq.saved <= o.Messages[n-1].Offset {
 			queues[id] = o
 		}
 	}

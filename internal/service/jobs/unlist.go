@@ -44,8 +44,8 @@ func (u *upkeep) retryUnlisting(ctx context.Context) time.Duration {
 func (s *Service) unlistLeftovers(ctx context.Context) error {
 	for ; len(s.leftover) > 0; s.leftover = s.leftover[1:] {
 		var all map[pops.Key]*group
-		if b := s.book.Load(); b != nil {
-			all = b.all()
+		if t := s.table.Load(); t != nil {
+			all = t.all()
 		}
 		groups := groupsOf(s.leftover[0], all)
 		err := whilePaused(ctx, groups, func() error { return s.unlist(s.leftover[0], all) })
@@ -68,7 +68,7 @@ func (s *Service) unlist(topic string, all map[pops.Key]*group) error {
 		g.mu.Lock()
 		g.listed.Queues = -1 // the next listing differs
 		g.mu.Unlock()
-		g.stir()
+		g.keepActive()
 	}
 	defer s.ReloadTables()
 	header := config.Header{Line: s.store.Encoder().Dialect.Name}

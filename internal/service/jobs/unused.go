@@ -39,18 +39,18 @@ func (g *group) unfinished() (n int64) {
 	defer g.mu.Unlock()
 	rd := g.store.Reader()
 	start, _ := rd.Bounds()
-	for _, l := range g.lanes {
-		for _, j := range l.jobs {
+	for _, gq := range g.groupQueues {
+		for _, j := range gq.jobs {
 			if g.isOpen(j, start) {
 				n++
 			}
 		}
-		if l.From == pops.FromTopic || l.ID == pops.ParkingQueue {
+		if gq.From == pops.FromTopic || gq.ID == pops.ParkingQueue {
 			continue
 		}
-		first, end := rd.QueueBounds(l.topic, l.ID)
-		for at := max(first, l.next, g.Removals.Floor(rd.Queue(l.topic, l.ID))); at < end; at++ {
-			if l.jobs[at] == nil && !l.done[at] {
+		first, end := rd.QueueBounds(gq.topic, gq.ID)
+		for at := max(first, gq.next, g.Removals.Floor(rd.Queue(gq.topic, gq.ID))); at < end; at++ {
+			if gq.jobs[at] == nil && !gq.done[at] {
 				n++
 			}
 		}

@@ -27,14 +27,14 @@ const (
 // upkeep is the service's own work during one term.
 type upkeep struct {
 	*Service
-	informed            *Lister // see listClosed
-	nextTick, nextSweep time.Time
-	nextAttempt         time.Time // to attach the open queues, after a failure
-	nextUnlisting       time.Time
-	nextMend, nextEntry time.Time
-	restated            int64 // records that the last compaction wrote
-	slept               bool  // no tick was needed after the last step
-	failed              bool  // the last tick has left work undone
+	informed               *Lister // see listClosed
+	nextTick, nextSweep    time.Time
+	nextAttempt            time.Time // to attach the open queues, after a failure
+	nextUnlisting          time.Time
+	nextRestore, nextEntry time.Time
+	restated               int64 // records that the last compaction wrote
+	slept                  bool  // no tick was needed after the last step
+	failed                 bool  // the last tick has left work undone
 }
 
 // step does what is due, and returns the time until the next step, or 0 for none. The caller holds the turn.
@@ -50,22 +50,22 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		u.complain(err)
 		return tickEvery
 	}
-	b := u.book.Load()
-	if b == nil && !u.Hold || u.unmended.Load() && u.mayWrite() && !time.Now().Before(u.nextMend) {
-		u.nextMend = time.Now().Add(sweepEvery)
+	t := u.table.Load()
+	if t == nil && !u.Hold || u.unmended.Load() && u.mayWrite() && !time.Now().Before(u.nextRestore) {
+		u.nextRestore = time.Now().Add(sweepEvery)
 		if _, err := u.refresh(ctx); err != nil {
 			u.complain(err)
 			return sweepEvery
 		}
-		b = u.book.Load()
+		t = u.table.Load()
 	}
-	if b == nil {
+	if t == nil {
 		return 0
 	}
-	u.listClosed(ctx, b)
+	u.listClosed(ctx, t)
 	tick := u.takeTick()
 	for _, g := range u.agenda.due(u.store.Now) {
-		if b.group(g.Key) == g {
+		if t.group(g.Key) == g {
 			u.visit(ctx, g, tick)
 		} else {
 			u.agenda.remove(g)
@@ -74,13 +74,13 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	if tick {
 		u.enterGroups()
 		err := u.saveOffsets()
-		if u.mayWrite() && !b.isEmpty() {
-			err = cmp.Or(err, u.compact(ctx, b), u.sweep(ctx))
+		if u.mayWrite() && !t.isEmpty() {
+			err = cmp.Or(err, u.compact(ctx, t), u.sweep(ctx))
 		}
 		u.failed = err != nil
 		u.complain(err)
 	}
-	return u.pause(b)
+	return u.pause(t)
 }
 
 // enterGroups spends at most a tenth of the time on the tables, however large they are.
@@ -109,9 +109,9 @@ func (u *upkeep) takeTick() bool {
 }
 
 // pause returns the time until the next step, or 0 if only an event can bring work.
-func (u *upkeep) pause(b *book) time.Duration {
+func (u *upkeep) pause(t *groupTable) time.Duration {
 	active, deadline := u.agenda.next()
-	unfinished := u.failed || u.unsaved || u.hasUnentered() || u.mayWrite() && !b.isEmpty() && (u.outdated || u.unswept.Load() || u.unmended.Load())
+	unfinished := u.failed || u.unsaved || u.hasUnentered() || u.mayWrite() && !t.isEmpty() && (u.outdated || u.unswept.Load() || u.unmended.Load())
 	u.slept = !active && !unfinished
 	switch {
 	case active, deadline != never && (unfinished || !u.RealClock):
@@ -126,13 +126,13 @@ func (u *upkeep) pause(b *book) time.Duration {
 
 // visit does what is due for an active group, and lets it rest after a tick without a change.
 func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
-	quiet := tick && !g.stirred.Swap(false)
+	quiet := tick && !g.recentlyActive.Swap(false)
 	if g.queue == nil && u.Hold {
 		u.agenda.rest(g, never)
 		return
 	}
 	err := u.mergeRetries(ctx, g)
-	if alerted := g.alerted.Swap(false); tick || g.queue != nil && (alerted || g.firstDeadline() <= u.store.Now()) {
+	if woken := g.woken.Swap(false); tick || g.queue != nil && (woken || g.firstDeadline() <= u.store.Now()) {
 		err = cmp.Or(err, g.poll(ctx))
 	}
 	if g.queue != nil && tick {
@@ -144,7 +144,7 @@ func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
 	}
 	u.complain(err)
 	if err != nil {
-		g.stir()
+		g.keepActive()
 	} else if quiet {
 		u.agenda.rest(g, g.firstDeadline())
 	}
@@ -196,9 +196,9 @@ func (g *group) forgetDeletedLimit() {
 func (g *group) publish(ctx context.Context, closing bool) (err error) {
 	closing = closing && (g.announcedAt >= 0 || g.unclean)
 	e := g.newEdit()
-	for _, l := range g.lanes {
-		if floor, ok := g.advance(l); ok && (floor != l.saved || closing) { // the members of a group learn the offsets of a batch at once
-			e.setOffset(l, pops.MarkPassed, floor)
+	for _, gq := range g.groupQueues {
+		if floor, ok := g.advance(gq); ok && (floor != gq.saved || closing) { // the members of a group learn the offsets of a batch at once
+			e.setOffset(gq, pops.MarkPassed, floor)
 			g.unsaved = true
 		}
 		if len(e.marks) == pops.MarksPerRecord {
@@ -214,15 +214,15 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 
 // advance returns how far the group's offset in a lane may go, and moves it there unless that needs a batch. It reports false
 // if the offset is not the group's to move.
-func (g *group) advance(l *lane) (floor int64, ok bool) {
-	floor = l.floor()
-	if !l.IsRead() || !l.watched && floor <= max(0, l.saved) || g.storedOffset(l) != l.saved || l.saved < 0 && (g.isDeleted(l) || g.forgotten()) {
+func (g *group) advance(gq *groupQueue) (floor int64, ok bool) {
+	floor = gq.floor()
+	if !gq.IsRead() || !gq.watched && floor <= max(0, gq.saved) || g.storedOffset(gq) != gq.saved || gq.saved < 0 && (g.isDeleted(gq) || g.forgotten()) {
 		return floor, false
 	}
-	trimmed := max(0, l.saved) < g.Removals.Floor(g.store.Reader().Queue(l.topic, l.ID)) // a cut may take the removal back
-	if floor > l.saved && !trimmed && !l.restsOnRecords(floor) {                         // without a mark, a lower offset would look like a reset
-		g.store.Progress().SetOffset(l.topic, g.Name, l.ID, floor)
-		l.saved, g.unsaved, g.unlogged = floor, true, true
+	trimmed := max(0, gq.saved) < g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID)) // a cut may take the removal back
+	if floor > gq.saved && !trimmed && !gq.restsOnRecords(floor) {                          // without a mark, a lower offset would look like a reset
+		g.store.Progress().SetOffset(gq.topic, g.Name, gq.ID, floor)
+		gq.saved, g.unsaved, g.unlogged = floor, true, true
 	}
 	return floor, true
 }
@@ -230,26 +230,26 @@ func (g *group) advance(l *lane) (floor int64, ok bool) {
 // advanceAll moves the offsets that need no batch, before the memory of an open group ends.
 func (g *group) advanceAll() error {
 	if g.queue != nil && !g.queue.hasResets.Load() {
-		for _, l := range g.lanes {
-			g.advance(l)
+		for _, gq := range g.groupQueues {
+			g.advance(gq)
 		}
 	}
 	return nil
 }
 
 // restsOnRecords reports whether the group's offset passes a mark or a check point on its way to floor.
-func (l *lane) restsOnRecords(floor int64) bool {
-	for at := range l.done {
+func (gq *groupQueue) restsOnRecords(floor int64) bool {
+	for at := range gq.done {
 		if at < floor {
 			return true
 		}
 	}
-	for at := range l.jobs {
-		if l.saved <= at && at < floor {
+	for at := range gq.jobs {
+		if gq.saved <= at && at < floor {
 			return true
 		}
 	}
-	return max(0, l.saved) < l.Ended
+	return max(0, gq.saved) < gq.Ended
 }
 
 // followResets obeys the offsets that were set from outside. The caller has the group exclusively, or it is closed.
@@ -258,15 +258,15 @@ func (g *group) followResets(ctx context.Context) error {
 	if q != nil {
 		q.hasResets.Store(false)
 		for k := range q.resets.Range {
-			g.lane(k.(pops.LaneKey))
+			g.groupQueue(k.(pops.QueueKey))
 		}
 	}
-	for _, l := range g.lanes {
-		to := g.storedOffset(l)
+	for _, gq := range g.groupQueues {
+		to := g.storedOffset(gq)
 		if q == nil {
-			if to != l.saved {
-				g.seek(l, to) // a pull consumer may have the group now; the jobs with check points stay owed
-				for _, j := range l.jobs {
+			if to != gq.saved {
+				g.seek(gq, to) // a pull consumer may have the group now; the jobs with check points stay owed
+				for _, j := range gq.jobs {
 					if g.isPassed(j) {
 						g.remove(j)
 					}
@@ -274,16 +274,16 @@ func (g *group) followResets(ctx context.Context) error {
 			}
 			continue
 		}
-		asked, ok := q.resets.Load(l.LaneKey)
+		asked, ok := q.resets.Load(gq.QueueKey)
 		if ok {
 			to = asked.(int64)
 		}
-		if l.IsRead() && (ok || to != l.saved) {
-			if err := g.reset(ctx, l, max(0, to)); err != nil {
+		if gq.IsRead() && (ok || to != gq.saved) {
+			if err := g.reset(ctx, gq, max(0, to)); err != nil {
 				q.hasResets.Store(true)
 				return err
 			}
-			q.resets.CompareAndDelete(l.LaneKey, asked)
+			q.resets.CompareAndDelete(gq.QueueKey, asked)
 		}
 	}
 	return nil
@@ -291,18 +291,18 @@ func (g *group) followResets(ctx context.Context) error {
 
 // isPassed reports whether the offset of a closed group was set past a job that only a mark holds.
 func (g *group) isPassed(j *job) bool {
-	return g.queue == nil && len(j.points) == 0 && j.offset < g.storedOffset(j.lane)
+	return g.queue == nil && len(j.points) == 0 && j.offset < g.storedOffset(j.gq)
 }
 
 // reset continues a lane at a queue offset. Only the jobs before both the old and the new offset stay. The offset is stored
 // first, so that a crash loses no job.
-func (g *group) reset(ctx context.Context, l *lane, to int64) error {
-	e, from := g.newEdit(), min(l.saved, to)
-	e.restart(l, to)
+func (g *group) reset(ctx context.Context, gq *groupQueue, to int64) error {
+	e, from := g.newEdit(), min(gq.saved, to)
+	e.restart(gq, to)
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
-	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.lane == l && (j.offset >= from || len(j.points) == 0) }), func(e *edit, j *job) {
+	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.gq == gq && (j.offset >= from || len(j.points) == 0) }), func(e *edit, j *job) {
 		if len(j.points) == 0 {
 			g.remove(j)
 		} else {
@@ -350,17 +350,17 @@ func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset)
 }
 
 // compact writes the valid marks again, so that the next reading of the log can skip all earlier ones.
-func (u *upkeep) compact(ctx context.Context, b *book) error {
+func (u *upkeep) compact(ctx context.Context, t *groupTable) error {
 	journal := pops.Journal(u.source())
 	if journal.To-journal.From < maxJournal+2*u.restated {
 		return nil
 	}
 	u.restated = 0
-	mended := u.validMends(b)
-	for _, g := range b.all() {
+	restored := u.validRestores(t)
+	for _, g := range t.all() {
 		err := g.exclusively(ctx, func() error {
 			e := g.newEdit()
-			e.marks, mended = append(g.validMarks(), mended...), nil
+			e.marks, restored = append(g.validMarks(), restored...), nil
 			u.restated += int64(len(e.marks)/pops.MarksPerRecord + 1)
 			return e.commit(ctx)
 		})
@@ -372,20 +372,20 @@ func (u *upkeep) compact(ctx context.Context, b *book) error {
 }
 
 func (g *group) validMarks() (marks []pops.Mark) {
-	for _, l := range g.lanes {
+	for _, gq := range g.groupQueues {
 		if g.unclean || g.announcedAt >= 0 {
-			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Lane: l.LaneKey, Offset: max(l.limit, l.suspect)})
+			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: max(gq.limit, gq.suspect)})
 		}
-		if l.owed > max(0, l.saved) {
-			marks = append(marks, pops.Mark{Kind: pops.MarkOwed, Lane: l.LaneKey, Offset: l.owed})
+		if gq.pendingBefore > max(0, gq.saved) {
+			marks = append(marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: gq.pendingBefore})
 		}
-		marks = append(marks, l.Marks(g.source(), g.Lane(l.From, l.ID))...)
-		first, _ := g.store.Reader().QueueBounds(l.topic, l.ID)
+		marks = append(marks, gq.Marks(g.source(), g.Queue(gq.From, gq.ID))...)
+		first, _ := g.store.Reader().QueueBounds(gq.topic, gq.ID)
 		if g.Key == g.Scheduled() { // no offset passes these
-			l.dropDoneBefore(first)
+			gq.dropDoneBefore(first)
 		}
-		for _, at := range slices.Sorted(maps.Keys(l.done)) {
-			marks = append(marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
+		for _, at := range slices.Sorted(maps.Keys(gq.done)) {
+			marks = append(marks, pops.Mark{Kind: pops.MarkDone, Queue: gq.QueueKey, Offset: at})
 		}
 	}
 	for _, j := range g.selectJobs(func(j *job) bool { return j.marked }) {

@@ -101,9 +101,9 @@ func (k *Service) valuesBefore(physical int64) (old []catalog.Entry) {
 	return old
 }
 
-// Debt counts the values. Removals are no debt, because they concern only earlier records.
-func (k *Service) Debt(service.Deletion) (service.Debt, error) {
-	return func(_, to int64, n *service.Owed) error {
+// Pending counts the values. Removals are no debt, because they concern only earlier records.
+func (k *Service) Pending(service.Deletion) (service.Pending, error) {
+	return func(_, to int64, n *service.Counts) error {
 		if !k.opts.Hold() {
 			n.Values += int64(len(k.valuesBefore(to)))
 		}

@@ -34,7 +34,7 @@ func (r *Retainer) trimDerived(ctx context.Context, run *expiry) error {
 			return err
 		}
 		for _, q := range batch {
-			_ = r.engine.Reader.MendMin(q) // a reader tries again, and gets the error
+			_ = r.engine.Reader.RepairMin(q) // a reader tries again, and gets the error
 		}
 	}
 	type step struct {
@@ -88,9 +88,9 @@ func (r *Retainer) preview(ctx context.Context, run *expiry, out *Result) error 
 		}
 	}
 	out.LogStart, _ = r.files.Log.Bounds()
-	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, _ service.Deletion, owed service.Owed) error {
+	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, _ service.Deletion, counts service.Counts) error {
 		out.LogStart = f.Start + r.files.Log.SegmentSize()
-		out.Dropped.Add(owed)
+		out.Dropped.Add(counts)
 		add([]mappedfile.SegmentInfo{f})
 		return nil
 	})

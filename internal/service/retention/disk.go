@@ -108,13 +108,13 @@ func (r *Retainer) leaveDeadSegment(ctx context.Context) error {
 
 // obstacle is what has kept a due segment: a debt, or else a failure.
 type obstacle struct {
-	service.Owed
+	service.Counts
 	err error
 }
 
-// noteBlocked remembers what has ended a run, for Explain.
-func (r *Retainer) noteBlocked(run *expiry, err error) {
-	if run.Kept != (service.Owed{}) || errors.Is(err, syscall.ENOSPC) {
+// recordBlocked remembers what has ended a run, for Explain.
+func (r *Retainer) recordBlocked(run *expiry, err error) {
+	if run.Kept != (service.Counts{}) || errors.Is(err, syscall.ENOSPC) {
 		r.blocked.Store(&obstacle{run.Kept, err})
 	} else if len(run.Files) > 0 {
 		r.blocked.Store(nil)
@@ -134,7 +134,7 @@ func (r *Retainer) Explain(err error) error {
 	if owed == nil {
 		return fmt.Errorf("%w; no segment is due for deletion: free some space, trim or delete topics, or keep less", err)
 	}
-	if owed.Owed == (service.Owed{}) {
+	if owed.Counts == (service.Counts{}) {
 		return fmt.Errorf("%w; the oldest segment cannot be deleted (%w): free some space, or trim the topic that it names", err, owed.err)
 	}
 	var parts []string

@@ -94,9 +94,9 @@ type Engine struct {
 type Retainer struct {
 	// Turn is held during a run. It guards Idle, and the fields from trimmedTo on.
 	service.Turn
-	// Idle holds the next offsets of queues whose files do not show them.
-	Idle        config.IdleQueues
-	idleUnsaved bool
+	// Ends holds the next offsets of queues whose files do not show them.
+	Ends        config.IdleQueues
+	endsUnsaved bool
 	// Size lets puts start a deletion.
 	Size write.SizeWatch
 	// Readers is the holder of those who read the log from outside.
@@ -132,7 +132,7 @@ type Retainer struct {
 // New returns the retainer of a store that is being opened. Only Turn, Idle and Size work before [Retainer.Attach].
 func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 	r := &Retainer{
-		Turn: service.NewTurn(), Idle: config.IdleQueues{}, store: store, files: f, changed: make(chan struct{}, 1), logger: logger,
+		Turn: service.NewTurn(), Ends: config.IdleQueues{}, store: store, files: f, changed: make(chan struct{}, 1), logger: logger,
 		trimmedTo: -1, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
 	}
 	r.rules.Store(rules)

@@ -21,7 +21,7 @@ type Result struct {
 	Queues        []string
 	Bytes         int64
 	Messages      int64
-	Kept, Dropped service.Owed
+	Kept, Dropped service.Counts
 	KeptFor       string
 }
 
@@ -90,14 +90,14 @@ func (r *Retainer) finish(ctx context.Context) error {
 
 // dueFiles yields the log segments to delete, oldest first, each with the owed messages that are lost with it. It yields
 // only dispatched segments, and never the one that is being written.
-func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedfile.SegmentInfo, service.Deletion, service.Owed) error) error {
+func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedfile.SegmentInfo, service.Deletion, service.Counts) error) error {
 	_, end := r.files.Log.Bounds()
 	files := slices.DeleteFunc(r.files.Log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
 	total := int64(0)
 	for _, f := range files {
 		total += f.Length
 	}
-	var debts *debts
+	var allPending *allPending
 	var dueEnd int64
 	limit := run.files - len(run.Files)
 	run.tight = 0
@@ -113,38 +113,38 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		if stays, err := r.keeps(run, run.deletion(end, due), total); stays {
 			return err
 		}
-		if debts == nil {
+		if allPending == nil {
 			dueEnd = r.dueEnd(run, files, total)
 			run.rolls = !run.frugal && (run.asked || due == service.Forced || due == service.Dead && r.lacksRoom() || r.mayRoll(f))
 			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
 			defer endRun()
-			debts = all
+			allPending = all
 			if err != nil {
 				return err
 			}
 		}
-		if end > min(debts.upTo, dueEnd) {
+		if end > min(allPending.upTo, dueEnd) {
 			break
 		}
 		d := run.deletion(end, due)
-		owed, err := r.settle(ctx, run, debts, f, d)
+		counts, err := r.settle(ctx, run, allPending, f, d)
 		switch {
 		case errors.Is(err, syscall.ENOSPC):
-			run.Kept = owed
+			run.Kept = counts
 			return err
 		case err != nil:
 			return err
-		case run.Kept == service.Owed{} && (owed == service.Owed{} || due == service.Forced):
-			if err := yield(f, d, owed); err != nil {
+		case run.Kept == service.Counts{} && (counts == service.Counts{} || due == service.Forced):
+			if err := yield(f, d, counts); err != nil {
 				return err
 			}
 		case due == service.Dead && !run.asked && run.tight == 0:
 			return nil
 		case !run.asked:
-			run.Kept = owed
+			run.Kept = counts
 			return nil
 		default:
-			run.Kept.Add(owed)
+			run.Kept.Add(counts)
 		}
 		total -= f.Length
 	}
@@ -156,10 +156,10 @@ var errStopDeleting = errors.New("no more segments can be deleted")
 
 // deleteLog deletes the due segments. On a full disk each deletion may make the room to move what keeps the next segment.
 func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
-	defer r.logOwed(run)
+	defer r.logPending(run)
 	defer r.logUnconsumed(run)
 	defer r.pauseRolling(run)
-	defer func() { r.noteBlocked(run, failure) }()
+	defer func() { r.recordBlocked(run, failure) }()
 	if err := r.leaveOnlySegment(ctx, run); err != nil {
 		return err
 	}
@@ -167,17 +167,17 @@ func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 	for {
 		before := len(run.Files)
 		err := r.deleteDue(ctx, run)
-		if start, _ := r.files.Log.Bounds(); err != nil || run.tight == 0 || run.Kept == (service.Owed{}) || len(run.Files) == before || start >= end {
+		if start, _ := r.files.Log.Bounds(); err != nil || run.tight == 0 || run.Kept == (service.Counts{}) || len(run.Files) == before || start >= end {
 			return err
 		}
-		run.Kept = service.Owed{}
+		run.Kept = service.Counts{}
 	}
 }
 
 // deleteDue deletes segments one by one, as far as one look at the debts allows.
 func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 	later := false
-	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, d service.Deletion, owed service.Owed) (err error) {
+	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, d service.Deletion, counts service.Counts) (err error) {
 		switch {
 		case !later:
 			err = r.syncDerived(ctx)
@@ -196,7 +196,7 @@ func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 		names, err := r.drop(ctx, d)
 		r.recordDeleted(run, names, f.Length)
 		if len(names) > 0 {
-			run.Dropped.Add(owed)
+			run.Dropped.Add(counts)
 		} else if err == nil {
 			err = errStopDeleting // the log ends there
 		}
@@ -208,9 +208,9 @@ func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 	return err
 }
 
-// logOwed reports the owed messages that a run has deleted. It reports those that it has kept only once, until deletion
+// logPending reports the owed messages that a run has deleted. It reports those that it has kept only once, until deletion
 // gets past them.
-func (r *Retainer) logOwed(run *expiry) {
+func (r *Retainer) logPending(run *expiry) {
 	log := r.logger
 	if run.Dropped.IDs > 0 {
 		log.Warn("ids of batches deleted by force; after a restart they count as new", "ids", run.Dropped.IDs)
@@ -219,7 +219,7 @@ func (r *Retainer) logOwed(run *expiry) {
 		log.Error("owed messages deleted by force; they will never be delivered",
 			"delayed", run.Dropped.Delayed, "transactions", run.Dropped.Transactions, "jobs", run.Dropped.Jobs)
 	}
-	switch kept := run.Kept != (service.Owed{}); {
+	switch kept := run.Kept != (service.Counts{}); {
 	case kept && !r.yielding:
 		start, _ := r.files.Log.Bounds()
 		log.Warn("retention keeps old segments, even above MaxBytes, because delayed messages, open transactions, jobs, values or ids of batches wait in them",

@@ -105,7 +105,7 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	if futile && len(r.Size.Exceeded) > 0 {
 		<-r.Size.Exceeded // only this goroutine receives
 	}
-	unhindered := err == nil && run.Kept == service.Owed{} && !futile
+	unhindered := err == nil && run.Kept == service.Counts{} && !futile
 	works := unhindered && len(run.Files) > 0
 	if !works && r.overBudget() && !r.lacksRoom() {
 		r.awaitTidying(ctx)

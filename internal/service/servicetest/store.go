@@ -79,8 +79,8 @@ func (s *Store) Progress() *progress.Tables { return s.progress }
 // SaveProgress syncs the log and saves the offsets.
 func (s *Store) SaveProgress() error { return s.progress.Save(s.Parts.FS, s.Parts.Log) }
 
-// SaveOrOweProgress is SaveProgress.
-func (s *Store) SaveOrOweProgress() error { return s.SaveProgress() }
+// SaveOrPostponeProgress is SaveProgress.
+func (s *Store) SaveOrPostponeProgress() error { return s.SaveProgress() }
 
 // WaitDispatched never has to wait.
 func (s *Store) WaitDispatched(context.Context, int64) error { return nil }
@@ -158,10 +158,10 @@ func (s *Store) Bodies(t *testing.T, topic string) (bodies []string) {
 	return bodies
 }
 
-// Owed returns a service's debt in the whole log.
-func Owed(t *testing.T, s service.Service) (n service.Owed) {
+// Pending returns a service's debt in the whole log.
+func Pending(t *testing.T, s service.Service) (n service.Counts) {
 	t.Helper()
-	debt, err := s.Debt(service.Deletion{})
+	debt, err := s.Pending(service.Deletion{})
 	require.NoError(t, err)
 	require.NoError(t, debt(0, math.MaxInt64, &n))
 	return n

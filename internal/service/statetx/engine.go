@@ -144,7 +144,7 @@ func (e *Engine) appendEnd(ctx context.Context, t transaction.End, r *commitlog.
 	if err := c.AddCopy(&end, seq); err != nil {
 		return change.Result{}, err
 	}
-	c.Reserve = service.UseToPay(e.store, t.PreparedOffset)
+	c.Reserve = service.ReserveUse(e.store, t.PreparedOffset)
 	err := e.store.Apply(ctx, c)
 	return c.Result(0), err
 }
@@ -192,8 +192,8 @@ func (e *Engine) Restore() error {
 	return nil
 }
 
-// Debt counts the open transactions.
-func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
+// Pending counts the open transactions.
+func (e *Engine) Pending(service.Deletion) (service.Pending, error) {
 	var offsets []int64
 	for t, err := range e.Open() {
 		if err == nil {
@@ -202,5 +202,5 @@ func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
 			return nil, err
 		}
 	}
-	return transaction.Debt(e.store.Reader(), offsets), nil
+	return transaction.Pending(e.store.Reader(), offsets), nil
 }

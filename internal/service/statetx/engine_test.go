@@ -33,7 +33,7 @@ func TestAFailedEndLeavesTheTransactionOpen(t *testing.T) {
 	store.Room = 0
 	_, err := e.End(t.Context(), commit)
 	require.ErrorIs(t, err, syscall.ENOSPC)
-	require.EqualValues(t, 1, servicetest.Owed(t, e).Transactions)
+	require.EqualValues(t, 1, servicetest.Pending(t, e).Transactions)
 	store.Room = 1
 	_, err = e.End(t.Context(), commit)
 	require.NoError(t, err)

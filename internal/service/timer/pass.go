@@ -50,7 +50,7 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 		return err
 	}
 	p.draft.Hurry()
-	p.draft.MayUse(reserve.Owed)
+	p.draft.MayUse(reserve.Completing)
 	if p.moving {
 		p.draft.MayUse(reserve.Freeing)
 	}

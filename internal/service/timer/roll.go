@@ -11,10 +11,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Debt counts the waiting timers. Unless the service holds them, they count as movable too; see [Service.Move].
-func (s *Service) Debt(service.Deletion) (service.Debt, error) {
+// Pending counts the waiting timers. Unless the service holds them, they count as movable too; see [Service.Move].
+func (s *Service) Pending(service.Deletion) (service.Pending, error) {
 	if s.unused() {
-		return func(int64, int64, *service.Owed) error { return nil }, nil
+		return func(int64, int64, *service.Counts) error { return nil }, nil
 	}
 	var waiting timerindex.Set
 	delivered := int64(0) // ms
@@ -25,14 +25,14 @@ func (s *Service) Debt(service.Deletion) (service.Debt, error) {
 		}
 		return nil
 	})
-	return func(from, to int64, n *service.Owed) error {
+	return func(from, to int64, n *service.Counts) error {
 		timers, err := s.within(waiting, from, to)
 		src := s.store.Reader().Source()
 		defer src.Release()
 		for at := range timers {
 			if !s.opts.Hold {
 				n.Movable++
-			} else if !isOwed(src, at, delivered) {
+			} else if !isPending(src, at, delivered) {
 				continue
 			}
 			n.Delayed++
@@ -41,8 +41,8 @@ func (s *Service) Debt(service.Deletion) (service.Debt, error) {
 	}, err
 }
 
-// isOwed reports whether a timer can still be read, and is due after a time.
-func isOwed(src *reader.Source, at, after int64) bool {
+// isPending reports whether a timer can still be read, and is due after a time.
+func isPending(src *reader.Source, at, after int64) bool {
 	r, err := src.Record(names.TimerTopic, 0, at)
 	if r == nil {
 		return err != nil && !reader.IsLost(err)

@@ -63,9 +63,9 @@ type Open struct {
 	Checks         int
 }
 
-// Debt returns the debt of the open transactions at some physical offsets. A deleted or damaged record is not owed.
-func Debt(rd *reader.Reader, offsets []int64) service.Debt {
-	return func(from, to int64, n *service.Owed) error {
+// Pending returns the debt of the open transactions at some physical offsets. A deleted or damaged record is not owed.
+func Pending(rd *reader.Reader, offsets []int64) service.Pending {
+	return func(from, to int64, n *service.Counts) error {
 		for _, at := range offsets {
 			if at < from || at >= to {
 				continue

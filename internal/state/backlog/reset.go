@@ -63,9 +63,9 @@ func (v *View) Plan(ctx context.Context, k pops.Key, r *Reset) (ended []Work, _ 
 
 // isBlocked reports whether an ordered job stands between the group and its target, unless the last reset has kept that job.
 func (v *View) isBlocked(k pops.Key, m *Move) bool {
-	l := v.lane(k.Lane(pops.FromTopic, m.ID))
-	for at, j := range l.Jobs {
-		if at < m.To && j.Marked && j.Since > l.ResetAt {
+	gq := v.groupQueue(k.Queue(pops.FromTopic, m.ID))
+	for at, j := range gq.Jobs {
+		if at < m.To && j.Marked && j.Since > gq.ResetAt {
 			return true
 		}
 	}
@@ -74,12 +74,12 @@ func (v *View) isBlocked(k pops.Key, m *Move) bool {
 
 // position returns Move.From, and whether the group has a place in the queue.
 func (v *View) position(k pops.Key, span Span) (from int64, begun bool) {
-	l := v.lane(k.Lane(pops.FromTopic, span.ID))
-	from = l.Next
-	for at := range l.Jobs {
+	gq := v.groupQueue(k.Queue(pops.FromTopic, span.ID))
+	from = gq.Next
+	for at := range gq.Jobs {
 		from = max(from, at+1)
 	}
-	for at := range l.Done {
+	for at := range gq.Done {
 		from = max(from, at+1)
 	}
 	_, begun = v.Offset(k.Topic, k.Name, span.ID)

@@ -79,20 +79,20 @@ func (v *View) Sum(k pops.Key, spans []Span, work []Work) (s Sum) {
 }
 
 func (v *View) unread(k pops.Key, span Span) Queue {
-	l := v.lane(k.Lane(pops.FromTopic, span.ID))
-	next := min(max(l.Next, span.First), span.End)
+	gq := v.groupQueue(k.Queue(pops.FromTopic, span.ID))
+	next := min(max(gq.Next, span.First), span.End)
 	q := Queue{Span: span, Counts: Counts{Unread: span.End - next}, Unfinished: next}
-	for at := range l.Done {
-		if next <= at && at < span.End && l.Jobs[at] == nil {
+	for at := range gq.Done {
+		if next <= at && at < span.End && gq.Jobs[at] == nil {
 			q.Unread--
 		}
 	}
-	for at := range l.Jobs {
+	for at := range gq.Jobs {
 		if next <= at && at < span.End {
 			q.Unread--
 		}
 	}
-	for q.Unfinished < span.End && l.Done[q.Unfinished] {
+	for q.Unfinished < span.End && gq.Done[q.Unfinished] {
 		q.Unfinished++
 	}
 	return q

@@ -62,13 +62,13 @@ type Work struct {
 // IsCopy reports whether the present record is a retry.
 func (w *Work) IsCopy() bool { return w.From != pops.FromTopic || w.Stage >= Copied }
 
-// lane returns a lane, even if no record about jobs names it.
-func (v *View) lane(k pops.GroupLane) *pops.Lane {
-	if l := v.Jobs.Lanes[k]; l != nil {
-		return l
+// groupQueue returns a lane, even if no record about jobs names it.
+func (v *View) groupQueue(k pops.GroupQueueKey) *pops.GroupQueue {
+	if gq := v.Jobs.Queues[k]; gq != nil {
+		return gq
 	}
 	at, _ := v.Offset(k.StoredTopic(), k.Name, k.ID)
-	return &pops.Lane{GroupLane: k, Next: max(0, at)}
+	return &pops.GroupQueue{GroupQueueKey: k, Next: max(0, at)}
 }
 
 // Unfinished returns all that a group has received from a topic and not finished.
@@ -83,10 +83,10 @@ func (v *View) Unfinished(ctx context.Context, k pops.Key) ([]Work, error) {
 func (v *View) OpenJobs(ctx context.Context, k pops.Key) (all []Work, _ error) {
 	for _, from := range []pops.From{pops.FromTopic, pops.FromRetry, pops.FromRetryV2} {
 		for _, id := range v.QueueIDs(k.TopicOf(from)) {
-			l := v.lane(k.Lane(from, id))
-			for _, at := range slices.Sorted(maps.Keys(l.Jobs)) {
-				if j := l.Jobs[at]; !j.Removed && !j.Gone {
-					w, err := v.workOf(l, j)
+			gq := v.groupQueue(k.Queue(from, id))
+			for _, at := range slices.Sorted(maps.Keys(gq.Jobs)) {
+				if j := gq.Jobs[at]; !j.Removed && !j.Gone {
+					w, err := v.workOf(gq, j)
 					if err := cmp.Or(err, ctx.Err()); err != nil {
 						return nil, err
 					}
@@ -99,17 +99,17 @@ func (v *View) OpenJobs(ctx context.Context, k pops.Key) (all []Work, _ error) {
 	return append(all, copied...), err
 }
 
-func (v *View) workOf(l *pops.Lane, j *pops.Job) (Work, error) {
-	w := Work{pops.Place{GroupLane: l.GroupLane, Offset: j.Offset}, Failed, Original{l.ID, j.Offset, 0}}
-	if j.Tries == 0 && l.From == pops.FromTopic {
+func (v *View) workOf(gq *pops.GroupQueue, j *pops.Job) (Work, error) {
+	w := Work{pops.Place{GroupQueueKey: gq.GroupQueueKey, Offset: j.Offset}, Failed, Original{gq.ID, j.Offset, 0}}
+	if j.Tries == 0 && gq.From == pops.FromTopic {
 		w.Stage = Released
 	} else if j.Recorded && !j.Failed && j.Deadline > v.Now {
 		w.Stage = InFlight
 	}
-	if l.From == pops.FromTopic {
+	if gq.From == pops.FromTopic {
 		return w, nil
 	}
-	r, err := state.Intact(v, l.StoredTopic(), l.ID, j.Offset)
+	r, err := state.Intact(v, gq.StoredTopic(), gq.ID, j.Offset)
 	w.Original = (Original{-1, -1, j.Since})
 	if r != nil {
 		w.Original = OriginalOf(r)
@@ -122,14 +122,14 @@ func (v *View) Copied(ctx context.Context, k pops.Key) (all []Work, _ error) {
 	deleted := v.DeletedAt(k.Topic)
 	for _, from := range []pops.From{pops.FromRetry, pops.FromRetryV2} {
 		for _, id := range v.QueueIDs(k.TopicOf(from)) { // several with RocketMQ's useSeparateRetryQueue
-			l := v.lane(k.Lane(from, id))
-			copies, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: l.StoredTopic(), ID: id}, k.Name}, l.Next)
+			gq := v.groupQueue(k.Queue(from, id))
+			copies, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: gq.StoredTopic(), ID: id}, k.Name}, gq.Next)
 			if err != nil {
 				return nil, err
 			}
 			for _, c := range copies[k] {
 				if c.Physical >= deleted && (v.End == 0 || c.Physical < v.End) {
-					all = appendUnread(all, l, c, Copied)
+					all = appendUnread(all, gq, c, Copied)
 				}
 			}
 		}
@@ -150,11 +150,11 @@ func (v *View) Scheduled(ctx context.Context, k pops.Key) (all []Work, _ error) 
 		if k.Topic == "" {
 			owners = slices.DeleteFunc(slices.Collect(maps.Keys(copies)), func(o pops.Key) bool { return o.Name != k.Name })
 		}
-		l := v.lane(k.Scheduled().Lane(pops.FromTopic, id))
+		gq := v.groupQueue(k.Scheduled().Queue(pops.FromTopic, id))
 		for _, owner := range owners {
 			for _, c := range copies[owner] {
 				if level.Waits(c.At) && c.Physical >= deleted {
-					all = appendUnread(all, l, c, Scheduled)
+					all = appendUnread(all, gq, c, Scheduled)
 				}
 			}
 		}
@@ -166,22 +166,22 @@ func (v *View) Scheduled(ctx context.Context, k pops.Key) (all []Work, _ error) 
 func (v *View) SentBack(ctx context.Context, k pops.Key) (all []Work, _ error) {
 	pulled := k.Pulled()
 	for _, id := range v.QueueIDs(pulled.Topic) {
-		l := v.lane(pulled.Lane(pops.FromTopic, id))
-		copies, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: pulled.Topic, ID: id}, k.Name}, l.Next)
+		gq := v.groupQueue(pulled.Queue(pops.FromTopic, id))
+		copies, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: pulled.Topic, ID: id}, k.Name}, gq.Next)
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range copies[k] {
-			all = appendUnread(all, l, c, SentBack)
+			all = appendUnread(all, gq, c, SentBack)
 		}
 	}
 	return all, nil
 }
 
 // appendUnread adds a copy, unless it is a job or has ended.
-func appendUnread(all []Work, l *pops.Lane, c Copy, s Stage) []Work {
-	if l.Jobs[c.At] != nil || l.IsDone(c.At) {
+func appendUnread(all []Work, gq *pops.GroupQueue, c Copy, s Stage) []Work {
+	if gq.Jobs[c.At] != nil || gq.IsDone(c.At) {
 		return all
 	}
-	return append(all, Work{pops.Place{GroupLane: l.GroupLane, Offset: c.At}, s, c.Original})
+	return append(all, Work{pops.Place{GroupQueueKey: gq.GroupQueueKey, Offset: c.At}, s, c.Original})
 }

@@ -65,18 +65,18 @@ func (p *Plan) planUnreadableTrailers() error {
 
 // restarts returns the offset 0 for each group that a lost trailer is known to have moved, and that has no batch to go back to.
 func (p *Plan) restarts(kept []batchlog.Offset) (all []batchlog.Offset) {
-	hasBatch, readable := map[pops.GroupLane]bool{}, map[pops.Place]int{}
+	hasBatch, readable := map[pops.GroupQueueKey]bool{}, map[pops.Place]int{}
 	for _, o := range kept {
-		hasBatch[pops.LaneOf(o.Topic, o.Group, o.QueueID)] = o.Offset >= 0
+		hasBatch[pops.QueueKeyOf(o.Topic, o.Group, o.QueueID)] = o.Offset >= 0
 	}
 	for _, t := range p.trailers {
 		for _, o := range t.offsets {
-			readable[pops.Place{GroupLane: pops.LaneOf(o.Topic, o.Group, o.QueueID), Offset: o.Offset}]++
+			readable[pops.Place{GroupQueueKey: pops.QueueKeyOf(o.Topic, o.Group, o.QueueID), Offset: o.Offset}]++
 		}
 	}
 	for _, at := range p.pops.Passed() {
 		readable[at]--
-		if readable[at] < 0 && !hasBatch[at.GroupLane] {
+		if readable[at] < 0 && !hasBatch[at.GroupQueueKey] {
 			all = append(all, batchlog.Offset{Topic: at.StoredTopic(), Group: at.Name, QueueID: at.ID})
 		}
 	}

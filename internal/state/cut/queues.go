@@ -175,13 +175,13 @@ func (s *scannedQueues) FirstCut(name names.Queue) int64 {
 	case ok && u.afterGap:
 		return max(end, u.at)
 	case !ok && !readable:
-		return max(end, s.notedEnd(name))
+		return max(end, s.savedEnd(name))
 	}
 	return end
 }
 
-// notedEnd returns the queue offset after the gap at the end of a queue, or 0. A note that cannot be read adds nothing.
-func (s *scannedQueues) notedEnd(name names.Queue) int64 {
+// savedEnd returns the queue offset after the gap at the end of a queue, or 0. A note that cannot be read adds nothing.
+func (s *scannedQueues) savedEnd(name names.Queue) int64 {
 	noted, _, _ := config.LoadIdleQueues[mappedfile.File](s.log.FS)
 	return noted[config.IdleKey(name.Topic, name.ID)]
 }

@@ -78,8 +78,8 @@ func mayHaveFiles(fsys mappedfile.FS, dir string) bool {
 	return err != nil || len(entries) > 0
 }
 
-// noteSlack allows for archives and file systems that round the time of the store's note.
-const noteSlack = 2 * time.Second
+// markerSlack allows for archives and file systems that round the time of the store's note.
+const markerSlack = 2 * time.Second
 
 // wasRocketMQLast reports whether RocketMQ has written to the store after this module, or instead of it. changedAfter reports
 // whether the table of topics states a later change.
@@ -88,23 +88,23 @@ func wasRocketMQLast(fsys mappedfile.FS, aborted bool, changedAfter func(time.Ti
 	if err != nil {
 		return false
 	}
-	info := infoOf(entries, path.Base(layout.Note))
+	info := infoOf(entries, path.Base(layout.Marker))
 	if info == nil {
 		return true
 	}
-	note, err := config.LoadMarker[mappedfile.File](fsys)
-	if err != nil || note.Clean == nil {
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	if err != nil || marker.Clean == nil {
 		return false
 	}
-	end := note.Clean.LogEnd
+	end := marker.Clean.LogEnd
 	if end < 0 && aborted { // the crash may be ours
 		return false
 	}
-	if end >= 0 && note.SegmentSize > 0 && hasRecordAt(fsys, end, note.SegmentSize) {
+	if end >= 0 && marker.SegmentSize > 0 && hasRecordAt(fsys, end, marker.SegmentSize) {
 		return true
 	}
 	// Our broker's last change precedes its last note. The time of the file spares most openings the table.
-	stopped, table := info.ModTime().Add(noteSlack), infoOf(entries, path.Base(layout.Topics))
+	stopped, table := info.ModTime().Add(markerSlack), infoOf(entries, path.Base(layout.Topics))
 	return !info.ModTime().IsZero() && table != nil && table.ModTime().After(stopped) && changedAfter(stopped)
 }
 

@@ -20,14 +20,14 @@ func (l LogShape) segmentOf(physical int64) int64 {
 	return physical - physical%l.SegmentSize
 }
 
-// Gap is a run of queue offsets without a message. RocketMQ has no unit for that, and each of these rules limits what can
+// FillerRun is a run of queue offsets without a message. RocketMQ has no unit for that, and each of these rules limits what can
 // stand there:
 //
 //   - After a unit that it cannot read, a pull passes over the units that point into the same segment.
 //   - Retention and the search for a queue's minimum expect physical offsets that never fall.
 //   - After a start, dispatch continues where the last unit of any queue ends.
 //   - A client drops the rest of a pull after bytes that are not a record. The broker's own readers drop only those bytes.
-type Gap struct {
+type FillerRun struct {
 	Topic string
 	// Before and After are the units of the messages around the gap. The zero unit means that there is none.
 	Before, After consumequeue.Unit
@@ -40,7 +40,7 @@ func deliversWhatItReads(topic string) bool {
 
 // Filler returns the unit for every offset of the gap. It returns false if there is no harmless one. That happens only at
 // the end of a queue, which must then be cut.
-func (g Gap) Filler(log LogShape) (consumequeue.Unit, bool) {
+func (g FillerRun) Filler(log LogShape) (consumequeue.Unit, bool) {
 	if !g.After.Valid() {
 		return g.lastFiller(log)
 	}
@@ -58,7 +58,7 @@ func (g Gap) Filler(log LogShape) (consumequeue.Unit, bool) {
 }
 
 // lastFiller is Filler for the end of a queue. The unit ends where a record does.
-func (g Gap) lastFiller(log LogShape) (consumequeue.Unit, bool) {
+func (g FillerRun) lastFiller(log LogShape) (consumequeue.Unit, bool) {
 	switch {
 	case g.Before.Valid() && deliversWhatItReads(g.Topic):
 		return consumequeue.FillerAt(g.Before.End()-1, 1), true
@@ -74,7 +74,7 @@ func (g Gap) lastFiller(log LogShape) (consumequeue.Unit, bool) {
 
 // Harm returns what goes wrong in RocketMQ because of a filler in the gap, or "" if nothing does. It does not cover
 // retention, whose effect depends on the filler's queue offset.
-func (g Gap) Harm(u consumequeue.Unit, log LogShape) string {
+func (g FillerRun) Harm(u consumequeue.Unit, log LogShape) string {
 	segment := log.segmentOf(u.PhysicalOffset)
 	readable := u.End() <= log.End && log.segmentOf(u.End()-1) == segment
 	same := func(v consumequeue.Unit) bool { return u.PhysicalOffset == v.PhysicalOffset && u.Size == v.Size }
@@ -115,7 +115,7 @@ func (d *Deriver) AppendUnit(q *consumequeue.Queue, at int64, u consumequeue.Uni
 	if err != nil {
 		return err
 	}
-	filler, _ := Gap{q.Topic(), before, u}.Filler(d.Shape())
+	filler, _ := FillerRun{q.Topic(), before, u}.Filler(d.Shape())
 	return q.AppendAfterGap(at, filler, u)
 }
 
@@ -154,11 +154,11 @@ type Tail struct {
 // TailOf returns how a queue should end whose units are those before end. Its offsets before next were given out.
 func (d *Deriver) TailOf(q *consumequeue.Queue, end, next int64) (Tail, error) {
 	from, before, err := lastMessage(q, end)
-	return Gap{Topic: q.Topic(), Before: before}.Tail(from, next, d.ReadTo[q.Topic()][q.ID()], d.Shape()), err
+	return FillerRun{Topic: q.Topic(), Before: before}.Tail(from, next, d.ReadTo[q.Topic()][q.ID()], d.Shape()), err
 }
 
 // Tail returns how a queue should end with this gap, which begins at the queue offset from. next and readTo are as for [KeptEnd].
-func (g Gap) Tail(from, next, readTo int64, log LogShape) Tail {
+func (g FillerRun) Tail(from, next, readTo int64, log LogShape) Tail {
 	filler, ok := g.Filler(log)
 	if !ok {
 		return Tail{From: from, End: from, Filler: filler}
@@ -229,7 +229,7 @@ func (t Tail) replaceFiles(q *consumequeue.Queue, log LogShape) error {
 func (d *Deriver) KeepEnd(q *consumequeue.Queue, former int64) error {
 	_, end := q.Bounds()
 	t, err := d.TailOf(q, end, former)
-	if err != nil || t.End <= end || t.End-end > MaxHole && len(q.Segments()) > 0 {
+	if err != nil || t.End <= end || t.End-end > MaxFillerRun && len(q.Segments()) > 0 {
 		return err
 	}
 	return t.Write(q, d.Shape())
@@ -247,7 +247,7 @@ func (d *Deriver) MendGaps(q *consumequeue.Queue, from, to int64, lost func(at i
 				continue
 			}
 		}
-		filler, _ := Gap{q.Topic(), before, u}.Filler(d.Shape())
+		filler, _ := FillerRun{q.Topic(), before, u}.Filler(d.Shape())
 		for ; err == nil && start < at; start++ {
 			if have, failed := q.Get(start); failed != nil || have != filler {
 				err = q.Set(start, filler)

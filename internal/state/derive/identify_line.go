@@ -61,9 +61,9 @@ func (id *Identity) findLine(fsys mappedfile.FS, top map[string]bool) error {
 	if err := e.addFiles(fsys, id, top); err != nil {
 		return err
 	}
-	note, err := config.LoadMarker[mappedfile.File](fsys)
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
 	noted := err == nil // loading the note again reports an error
-	e.since55 = top[layout.MessageDatabase] || noted && note.Since55
+	e.since55 = top[layout.MessageDatabase] || noted && marker.Since55
 	if !e.table && e.files.line == "" || !noted && e.broker.line != line53 {
 		if err := e.sampleLog(fsys); err != nil {
 			return err
@@ -219,9 +219,9 @@ func AllowsLine(id *Identity, line string) bool {
 
 // ShownEngine reports whether a store keeps its transactions in a state table, apart from what its dialect demands. known is
 // false if the store leaves the choice open.
-func ShownEngine(id *Identity, note *config.Marker) (stateTable, known bool) {
-	if note.TransactionEngine != "" {
-		return note.TransactionEngine == StateTableEngine, true
+func ShownEngine(id *Identity, marker *config.Marker) (stateTable, known bool) {
+	if marker.TransactionEngine != "" {
+		return marker.TransactionEngine == StateTableEngine, true
 	}
 	return id.seen.engine, id.seen.engine || id.seen.halves
 }

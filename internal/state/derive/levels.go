@@ -100,9 +100,9 @@ type ShownDelay struct {
 type LevelSources struct {
 	// Asked is the messageDelayLevel that the caller insists on, or "". A unit that contradicts it is an error.
 	Asked string
-	// Noted is the messageDelayLevel in the store's note, or "". It applies to records at or after NotedFrom.
-	Noted     string
-	NotedFrom int64 // physical offset
+	// Saved is the messageDelayLevel in the store's note, or "". It applies to records at or after SavedFrom.
+	Saved     string
+	SavedFrom int64 // physical offset
 	// Default is the messageDelayLevel to fall back on. If it is "", the dialect's default is used and counts as a
 	// guess.
 	Default string
@@ -113,10 +113,10 @@ type LevelSources struct {
 // LearnLevels sets Levels to the levels of the stored messages. It returns a [*remedy.ContradictionError] if a unit
 // contradicts from.Asked.
 func (d *Deriver) LearnLevels(from LevelSources) error {
-	if _, err := ParseDelayLevels(from.Noted); err != nil {
-		from.Noted = "" // ignore an unreadable note
+	if _, err := ParseDelayLevels(from.Saved); err != nil {
+		from.Saved = "" // ignore an unreadable note
 	}
-	known := cmp.Or(from.Asked, from.Noted, from.Default)
+	known := cmp.Or(from.Asked, from.Saved, from.Default)
 	levels, err := ParseDelayLevels(cmp.Or(known, d.Dialect.DelayLevels))
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func (d *Deriver) LearnLevels(from LevelSources) error {
 			}
 			continue
 		}
-		if from.Noted != "" && s.PhysicalOffset < from.NotedFrom {
+		if from.Saved != "" && s.PhysicalOffset < from.SavedFrom {
 			continue // the note is newer than this unit
 		}
 		for len(levels) < s.Level {

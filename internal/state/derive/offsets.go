@@ -8,11 +8,11 @@ import (
 // No checksum covers the queue offset of a record. An offset far past the end of its queue would fill the disk with
 // fillers, so it is accepted only if the log has room for the records in between.
 const (
-	// MaxHole is the largest accepted number of missing queue offsets.
-	MaxHole        = 1 << 24
+	// MaxFillerRun is the largest accepted number of missing queue offsets.
+	MaxFillerRun   = 1 << 24
 	maxQueueOffset = 1 << 48
-	// smallHole is the number of offsets that may be missing even if the log lost no bytes.
-	smallHole = 1 << 10
+	// smallFillerRun is the number of offsets that may be missing even if the log lost no bytes.
+	smallFillerRun = 1 << 10
 )
 
 // NextOffsets holds, by topic and queue id, an offset below which a queue's next message must not lie.
@@ -50,14 +50,14 @@ func (d *Deriver) Believes(p Placement, end, last int64) bool {
 	case p.QueueOffset <= end || p.QueueOffset <= d.Next[string(p.Topic)][p.QueueID]:
 		return true
 	}
-	return HoleFits(p.QueueOffset-end, last, p.Unit.PhysicalOffset)
+	return FillerRunFits(p.QueueOffset-end, last, p.Unit.PhysicalOffset)
 }
 
-// HoleFits reports whether hole queue offsets can be missing between a record that ends at last and one that
+// FillerRunFits reports whether hole queue offsets can be missing between a record that ends at last and one that
 // starts at next. The log must have room for that many records, and the two must be in order.
-func HoleFits(hole, last, next int64) bool {
+func FillerRunFits(missing, last, next int64) bool {
 	if next < last {
 		return false
 	}
-	return hole <= min(MaxHole, smallHole+(next-max(last, 0))/commitlog.MinRecordSize)
+	return missing <= min(MaxFillerRun, smallFillerRun+(next-max(last, 0))/commitlog.MinRecordSize)
 }

@@ -76,8 +76,8 @@ func UnfinishedRepairs(fsys mappedfile.FS) (dirs []string) {
 
 // journalHead holds the members of a journal that come before its steps, which can take megabytes.
 type journalHead struct {
-	state, note string
-	logEnd      *int64
+	state, marker string
+	logEnd        *int64
 }
 
 // readJournalHead returns the members that it can read.
@@ -90,7 +90,7 @@ func readJournalHead(fsys mappedfile.FS, dir string) (h journalHead) {
 		case "state":
 			value = &h.state
 		case "note":
-			value = &h.note
+			value = &h.marker
 		case "logEnd":
 			value = &h.logEnd
 		}
@@ -99,24 +99,24 @@ func readJournalHead(fsys mappedfile.FS, dir string) (h journalHead) {
 	return h
 }
 
-// LoadNote is [config.LoadMarker] for a reader of the log. A repair that cuts the log leaves the note as it is, and so does RocketMQ.
-// So until the store writes its next note, LoadNote drops what the note claims past such a cut.
-func LoadNote(fsys mappedfile.FS) (*config.Marker, error) {
-	note, err := config.LoadMarker[mappedfile.File](fsys)
-	if err != nil || note.Clean == nil {
-		return note, err
+// LoadMarker is [config.LoadMarker] for a reader of the log. A repair that cuts the log leaves the note as it is, and so does RocketMQ.
+// So until the store writes its next note, LoadMarker drops what the note claims past such a cut.
+func LoadMarker(fsys mappedfile.FS) (*config.Marker, error) {
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	if err != nil || marker.Clean == nil {
+		return marker, err
 	}
 	dirs, _ := JournalDirs(fsys) // without its journal, a cut looks like a lost end
 	for _, dir := range dirs {
 		h := readJournalHead(fsys, dir)
-		if h.logEnd == nil || h.state == "undone" || *h.logEnd < 0 || *h.logEnd >= note.Clean.Dispatched {
+		if h.logEnd == nil || h.state == "undone" || *h.logEnd < 0 || *h.logEnd >= marker.Clean.Dispatched {
 			continue
 		}
-		if sum, err := NoteSum(fsys); err == nil && sum == h.note {
-			note.Clean = stopBefore(*note.Clean, *h.logEnd)
+		if sum, err := MarkerSum(fsys); err == nil && sum == h.marker {
+			marker.Clean = stopBefore(*marker.Clean, *h.logEnd)
 		}
 	}
-	return note, nil
+	return marker, nil
 }
 
 // stopBefore returns what is still true of a stop after the log was cut at a physical offset.

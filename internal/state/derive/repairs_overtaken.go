@@ -25,8 +25,8 @@ type patch struct {
 	Offset, Length         int64
 }
 
-// NoteSum returns a hash of the store's note, which each release rewrites when it opens the store for writing.
-func NoteSum(fsys mappedfile.FS) (string, error) {
+// MarkerSum returns a hash of the store's note, which each release rewrites when it opens the store for writing.
+func MarkerSum(fsys mappedfile.FS) (string, error) {
 	b, err := safefile.Read(fsys, config.MarkerFile, MaxJournal)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
@@ -54,7 +54,7 @@ func Overtaken(fsys mappedfile.FS, dir string) (sign string, _ error) {
 	if err := json.Unmarshal(text, &journal); err != nil {
 		return "", &mappedfile.CorruptError{File: path.Join(dir, JournalFile), Err: err}
 	}
-	if now, err := NoteSum(fsys); err != nil || journal.Note != "" && now != journal.Note {
+	if now, err := MarkerSum(fsys); err != nil || journal.Note != "" && now != journal.Note {
 		return opened, err
 	}
 	for i, s := range journal.Steps {

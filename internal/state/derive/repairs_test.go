@@ -13,16 +13,16 @@ import (
 
 func FuzzAJournalOnlyLowersTheNote(f *testing.F) {
 	files := fstest.MapFS{config.MarkerFile: {Data: []byte(`{"clean":{"logEnd":900,"lastRecord":800,"dispatched":900}}`)}}
-	sum, err := derive.NoteSum(mappedfile.IOFS(files))
+	sum, err := derive.MarkerSum(mappedfile.IOFS(files))
 	require.NoError(f, err)
 	for _, end := range []string{"100", "1000", "-1", "null", `"x"`} {
 		f.Add([]byte(`{"number":1,"kind":"cut","state":"done","note":"` + sum + `","logEnd":` + end + `,"steps":[{"op":`))
 	}
 	f.Fuzz(func(t *testing.T, journal []byte) {
 		files["lost+found/repair.1/journal.json"] = &fstest.MapFile{Data: journal}
-		note, err := derive.LoadNote(mappedfile.IOFS(files))
+		marker, err := derive.LoadMarker(mappedfile.IOFS(files))
 		require.NoError(t, err)
-		stop := note.Clean
+		stop := marker.Clean
 		require.True(t, 0 <= stop.LogEnd && stop.LogEnd <= 900 && stop.Dispatched == stop.LogEnd && stop.LastRecord < stop.LogEnd, "%+v", stop)
 	})
 }

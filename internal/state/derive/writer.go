@@ -11,11 +11,11 @@ import (
 )
 
 // CheckLine lets the note correct id, and returns an error if the store cannot have the requested dialect. "" requests none.
-func CheckLine(id *Identity, note *config.Marker, requested string) error {
+func CheckLine(id *Identity, marker *config.Marker, requested string) error {
 	if id.Empty {
 		return nil
 	}
-	id.Weigh(note.Dialect, note.TransactionEngine == StateTableEngine)
+	id.Weigh(marker.Dialect, marker.TransactionEngine == StateTableEngine)
 	if requested != "" && !AllowsLine(id, requested) {
 		return remedy.WrongOptions(remedy.Errorf("%v %s requested, but the directory was written by %s: %s; leave the option out, or set it to %[3]s",
 			remedy.Option("Dialect"), requested, id.Line, id.Why))

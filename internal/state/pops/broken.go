@@ -34,7 +34,7 @@ type brokenBatch struct {
 type search struct {
 	ctx context.Context //nolint:containedctx // the search lives for one call
 	log Log
-	Hole
+	LostRecords
 }
 
 var (

@@ -66,34 +66,34 @@ func (k Key) Pulled() Key { return Key{names.RetryPrefix + k.Name, k.Name} }
 // Scheduled returns the key for marks about those retries while they wait in the delay levels.
 func (k Key) Scheduled() Key { return Key{names.ScheduleTopic, k.Name} }
 
-// Lane returns one of the group's lanes.
-func (k Key) Lane(from From, id int32) GroupLane { return GroupLane{k, LaneKey{from, id}} }
+// Queue returns one of the group's lanes.
+func (k Key) Queue(from From, id int32) GroupQueueKey { return GroupQueueKey{k, QueueKey{from, id}} }
 
-// LaneKey names one of the queues that a group reads.
-type LaneKey struct {
+// QueueKey names one of the queues that a group reads.
+type QueueKey struct {
 	From From
 	ID   int32
 }
 
 // IsRead reports whether the group has an offset in the lane.
-func (l LaneKey) IsRead() bool { return l.From == FromTopic || l.ID == 0 }
+func (l QueueKey) IsRead() bool { return l.From == FromTopic || l.ID == 0 }
 
-// GroupLane names a lane among those of all groups.
-type GroupLane struct {
+// GroupQueueKey names a lane among those of all groups.
+type GroupQueueKey struct {
 	Key
-	LaneKey
+	QueueKey
 }
 
-// LaneOf returns the lane in which a group reads a stored queue.
-func LaneOf(topic, group string, id int32) GroupLane {
+// QueueKeyOf returns the lane in which a group reads a stored queue.
+func QueueKeyOf(topic, group string, id int32) GroupQueueKey {
 	k, from := KeyOf(topic, group)
-	return GroupLane{k, LaneKey{from, id}}
+	return GroupQueueKey{k, QueueKey{from, id}}
 }
 
 // StoredTopic returns the topic that holds the lane's records.
-func (l GroupLane) StoredTopic() string { return l.TopicOf(l.From) }
+func (key GroupQueueKey) StoredTopic() string { return key.TopicOf(key.From) }
 
 // Compare orders lanes by topic, group, source and queue id.
-func (l GroupLane) Compare(o GroupLane) int {
-	return cmp.Or(cmp.Compare(l.Topic, o.Topic), cmp.Compare(l.Name, o.Name), cmp.Compare(l.From, o.From), cmp.Compare(l.ID, o.ID))
+func (key GroupQueueKey) Compare(o GroupQueueKey) int {
+	return cmp.Or(cmp.Compare(key.Topic, o.Topic), cmp.Compare(key.Name, o.Name), cmp.Compare(key.From, o.From), cmp.Compare(key.ID, o.ID))
 }

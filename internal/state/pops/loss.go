@@ -20,7 +20,7 @@ import (
 
 // Place is a message as one group reads it.
 type Place struct {
-	GroupLane
+	GroupQueueKey
 	Offset int64
 }
 
@@ -32,7 +32,7 @@ type Loss struct {
 	// Jobs lists the messages that come again singly.
 	Jobs []Place
 	// Back holds the offsets that go back. It is nil if the hole cannot have had a check point.
-	Back map[GroupLane]Rewind
+	Back map[GroupQueueKey]Rewind
 	// Untraced is true if RocketMQ may have written a check point there. Nothing then tells which jobs it had.
 	Untraced bool
 }
@@ -52,7 +52,7 @@ func (r Rewind) Finished(saved int64, isOpen func(at int64) bool) []int64 {
 }
 
 // Trace finds out what a hole in the timer queue or in a revive queue has taken.
-func Trace(ctx context.Context, log Log, h Hole) (loss Loss, _ error) {
+func Trace(ctx context.Context, log Log, h LostRecords) (loss Loss, _ error) {
 	s := &search{ctx, log, h}
 	batches, err := s.brokenBatches()
 	if err != nil || len(batches) == 0 && !s.mayBeForeignPoint() {
@@ -61,7 +61,7 @@ func Trace(ctx context.Context, log Log, h Hole) (loss Loss, _ error) {
 	if ended, err := s.timersEnded(); ended || err != nil {
 		return loss, err
 	}
-	loss.Back, loss.Untraced = map[GroupLane]Rewind{}, len(batches) == 0
+	loss.Back, loss.Untraced = map[GroupQueueKey]Rewind{}, len(batches) == 0
 	for _, b := range batches {
 		listed, err := s.listedTimers(b)
 		switch {
@@ -80,12 +80,12 @@ func Trace(ctx context.Context, log Log, h Hole) (loss Loss, _ error) {
 
 // Originals returns the messages of which a lost record of a group's retry topic may have been the copy.
 func Originals(ctx context.Context, log Log, lost Place, cause error) (all []Place, err error) {
-	s := &search{ctx, log, Hole{Range{names.Queue{Topic: lost.StoredTopic(), ID: lost.ID}, lost.Offset, lost.Offset + 1}, cause}}
+	s := &search{ctx, log, LostRecords{Range{names.Queue{Topic: lost.StoredTopic(), ID: lost.ID}, lost.Offset, lost.Offset + 1}, cause}}
 	if !lost.IsRead() { // a parked copy comes alone, and its first check point ends the original
 		found := false
 		err := s.eachRevive(0, func(at int64, r *revive.Record) bool {
-			if found = r.CheckPoint && laneOfPop(r.Pop) == lost.GroupLane && slices.Contains(r.Offsets, lost.Offset); found {
-				s.Hole = Hole{Range{timerQueue, at, at + 1}, errFound}
+			if found = r.CheckPoint && queueKeyOfPop(r.Pop) == lost.GroupQueueKey && slices.Contains(r.Offsets, lost.Offset); found {
+				s.LostRecords = LostRecords{Range{timerQueue, at, at + 1}, errFound}
 			}
 			return !found
 		})
@@ -142,7 +142,7 @@ func (s *search) withoutCopy(b brokenBatch, k Key, places []Place) (missing []Pl
 // errFound makes a search treat an intact record as its hole.
 var errFound = errors.New("the record that is looked for")
 
-func laneOfPop(p revive.Pop) GroupLane { return LaneOf(p.Topic, p.Group, p.QueueID) }
+func queueKeyOfPop(p revive.Pop) GroupQueueKey { return QueueKeyOf(p.Topic, p.Group, p.QueueID) }
 
 func decodeRevive(stored *commitlog.Record) (revive.Record, bool) {
 	if _, ok := revivePlace(stored); !ok {
@@ -245,7 +245,7 @@ func (s *search) tracePass(b brokenBatch, listed []int64, loss *Loss) error {
 	}
 	for id, offsets := range missing {
 		for _, at := range offsets {
-			loss.Jobs = append(loss.Jobs, Place{laneOfPop(id), at})
+			loss.Jobs = append(loss.Jobs, Place{queueKeyOfPop(id), at})
 		}
 	}
 	sortPlaces(loss.Jobs)
@@ -259,14 +259,14 @@ func (s *search) endedIn(b brokenBatch) (map[Place]int64, error) {
 		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
 		for _, m := range marks {
 			if m.Kind == MarkDone {
-				ended[Place{GroupLane{k, m.Lane}, m.Offset}] = 0
+				ended[Place{GroupQueueKey{k, m.Queue}, m.Offset}] = 0
 			}
 		}
 	})
 	return ended, errors.Join(err, s.eachIn(b, timerQueue, func(stored *commitlog.Record) {
 		if r, ok := decodeRevive(stored); ok && !r.CheckPoint {
 			for _, at := range r.Offsets {
-				ended[Place{laneOfPop(r.Pop), at}] = r.Time
+				ended[Place{queueKeyOfPop(r.Pop), at}] = r.Time
 			}
 		}
 	}))
@@ -281,7 +281,7 @@ func (s *search) traceReplaced(b brokenBatch, loss *Loss) error {
 	named := map[Place]bool{}
 	err = s.eachRevive(b.from, func(_ int64, r *revive.Record) bool {
 		for _, at := range r.Offsets {
-			p := Place{laneOfPop(r.Pop), at}
+			p := Place{queueKeyOfPop(r.Pop), at}
 			if time, ok := ended[p]; ok && r.Time > time { // a later record accounts for it
 				delete(ended, p)
 			}
@@ -300,9 +300,9 @@ func (s *search) traceReplaced(b brokenBatch, loss *Loss) error {
 		}
 	}
 	for k := range parked {
-		lane := GroupLane{k, LaneKey{FromRetry, ParkingQueue}}
-		err = errors.Join(err, s.each(names.Queue{Topic: lane.StoredTopic(), ID: lane.ID}, 0, func(at int64, r *commitlog.Record) bool {
-			if p := (Place{lane, at}); r.PhysicalOffset < b.from && IsParked(r) && !named[p] {
+		key := GroupQueueKey{k, QueueKey{FromRetry, ParkingQueue}}
+		err = errors.Join(err, s.each(names.Queue{Topic: key.StoredTopic(), ID: key.ID}, 0, func(at int64, r *commitlog.Record) bool {
+			if p := (Place{key, at}); r.PhysicalOffset < b.from && IsParked(r) && !named[p] {
 				loss.Jobs = append(loss.Jobs, p)
 			}
 			return r.PhysicalOffset < b.from
@@ -312,8 +312,8 @@ func (s *search) traceReplaced(b brokenBatch, loss *Loss) error {
 	return err
 }
 
-// passedLane is what a group has done in a lane after a batch.
-type passedLane struct {
+// passedQueue is what a group has done in a lane after a batch.
+type passedQueue struct {
 	steps   []batchlog.Offset // the moves of its offset that rested on records
 	since   int64             // physical offset of the first message of the steps
 	settled map[int64]bool
@@ -321,15 +321,15 @@ type passedLane struct {
 
 // tracePassed finds the jobs that had no record before the lost one. Their group's offset has passed them in a later batch.
 func (s *search) tracePassed(b brokenBatch, loss *Loss) error {
-	lanes, err := s.passedAfter(b)
-	if len(lanes) == 0 || err != nil {
+	queues, err := s.passedAfter(b)
+	if len(queues) == 0 || err != nil {
 		return err
 	}
-	if err := s.findSettled(lanes); err != nil {
+	if err := s.findSettled(queues); err != nil {
 		return err
 	}
-	for k, l := range lanes {
-		from, to, err := s.unsettled(k, l, b)
+	for k, gq := range queues {
+		from, to, err := s.unsettled(k, gq, b)
 		if err != nil {
 			return err
 		}
@@ -339,22 +339,22 @@ func (s *search) tracePassed(b brokenBatch, loss *Loss) error {
 		if old, known := loss.Back[k]; known {
 			from, to = min(from, old.Offset), max(to, old.End)
 		}
-		maps.DeleteFunc(l.settled, func(at int64, _ bool) bool { return at < from })
-		loss.Back[k] = Rewind{from, to, slices.Sorted(maps.Keys(l.settled))}
+		maps.DeleteFunc(gq.settled, func(at int64, _ bool) bool { return at < from })
+		loss.Back[k] = Rewind{from, to, slices.Sorted(maps.Keys(gq.settled))}
 	}
 	return nil
 }
 
 // passedAfter returns the lanes whose offsets a work queue has moved in batches after b.
-func (s *search) passedAfter(b brokenBatch) (map[GroupLane]*passedLane, error) {
-	lanes := map[GroupLane]*passedLane{}
+func (s *search) passedAfter(b brokenBatch) (map[GroupQueueKey]*passedQueue, error) {
+	queues := map[GroupQueueKey]*passedQueue{}
 	targets := map[Place]bool{} // of the marks whose trailer is not found yet
 	err := s.each(journalQueue, b.from, func(_ int64, r *commitlog.Record) bool {
 		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
 		for _, m := range marks {
-			lane := (GroupLane{k, m.Lane})
+			key := (GroupQueueKey{k, m.Queue})
 			if m.Kind == MarkPassed && r.PhysicalOffset > s.log.DeletedAt(k.Topic) {
-				lanes[lane], targets[Place{lane, m.Offset}] = &passedLane{settled: map[int64]bool{}}, true
+				queues[key], targets[Place{key, m.Offset}] = &passedQueue{settled: map[int64]bool{}}, true
 			}
 		}
 		return true
@@ -362,36 +362,36 @@ func (s *search) passedAfter(b brokenBatch) (map[GroupLane]*passedLane, error) {
 	err = errors.Join(err, s.each(trailerQueue, b.from, func(_ int64, r *commitlog.Record) bool {
 		trailer, _ := batchlog.DecodeTrailer(r.Body) // the service of batches reports it
 		for _, o := range trailer.Offsets {
-			if lane := LaneOf(o.Topic, o.Group, o.QueueID); lanes[lane] != nil {
-				lanes[lane].steps = append(lanes[lane].steps, o)
-				delete(targets, Place{lane, o.Offset})
+			if key := QueueKeyOf(o.Topic, o.Group, o.QueueID); queues[key] != nil {
+				queues[key].steps = append(queues[key].steps, o)
+				delete(targets, Place{key, o.Offset})
 			}
 		}
 		return true
 	}))
 	for p := range targets { // the trailer is lost too
-		lanes[p.GroupLane].steps = append(lanes[p.GroupLane].steps, batchlog.Offset{Offset: p.Offset})
+		queues[p.GroupQueueKey].steps = append(queues[p.GroupQueueKey].steps, batchlog.Offset{Offset: p.Offset})
 	}
-	return lanes, err
+	return queues, err
 }
 
 // findSettled notes the messages of some lanes that a check point, an acknowledgement or a mark names.
-func (s *search) findSettled(lanes map[GroupLane]*passedLane) error {
+func (s *search) findSettled(queues map[GroupQueueKey]*passedQueue) error {
 	from := int64(math.MaxInt64)
-	for k, l := range lanes {
-		slices.SortFunc(l.steps, func(a, b batchlog.Offset) int { return cmp.Compare(a.Before, b.Before) })
+	for k, gq := range queues {
+		slices.SortFunc(gq.steps, func(a, b batchlog.Offset) int { return cmp.Compare(a.Before, b.Before) })
 		first, end := s.log.Bounds(k.StoredTopic(), k.ID)
-		_, u, err := nextUnit(s.log, Range{names.Queue{Topic: k.StoredTopic(), ID: k.ID}, max(first, l.steps[0].Before), end})
+		_, u, err := nextUnit(s.log, Range{names.Queue{Topic: k.StoredTopic(), ID: k.ID}, max(first, gq.steps[0].Before), end})
 		if err != nil {
 			return err
 		}
-		l.since, from = u.PhysicalOffset, min(from, u.PhysicalOffset)
+		gq.since, from = u.PhysicalOffset, min(from, u.PhysicalOffset)
 	}
 	err := s.each(timerQueue, from, func(_ int64, stored *commitlog.Record) bool {
 		if r, ok := decodeRevive(stored); ok {
-			if l := lanes[laneOfPop(r.Pop)]; l != nil && stored.PhysicalOffset > l.since {
+			if gq := queues[queueKeyOfPop(r.Pop)]; gq != nil && stored.PhysicalOffset > gq.since {
 				for _, at := range r.Offsets {
-					l.settled[at] = true
+					gq.settled[at] = true
 				}
 			}
 		}
@@ -400,12 +400,12 @@ func (s *search) findSettled(lanes map[GroupLane]*passedLane) error {
 	return errors.Join(err, s.each(journalQueue, from, func(_ int64, r *commitlog.Record) bool {
 		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
 		for _, m := range marks {
-			switch l := lanes[GroupLane{k, m.Lane}]; {
-			case l == nil || r.PhysicalOffset < l.since:
+			switch gq := queues[GroupQueueKey{k, m.Queue}]; {
+			case gq == nil || r.PhysicalOffset < gq.since:
 			case m.Kind == MarkDone:
-				l.settled[m.Offset] = true
+				gq.settled[m.Offset] = true
 			case m.Kind == MarkReset:
-				clear(l.settled)
+				clear(gq.settled)
 			}
 		}
 		return true
@@ -413,14 +413,14 @@ func (s *search) findSettled(lanes map[GroupLane]*passedLane) error {
 }
 
 // unsettled returns the range of the messages before b that a step has passed, and that no intact record accounts for.
-func (s *search) unsettled(k GroupLane, l *passedLane, b brokenBatch) (from, to int64, err error) {
+func (s *search) unsettled(k GroupQueueKey, gq *passedQueue, b brokenBatch) (from, to int64, err error) {
 	q := names.Queue{Topic: k.StoredTopic(), ID: k.ID}
 	first, _ := s.log.Bounds(q.Topic, q.ID)
 	end, err := Seek(s.log, q, b.from)
 	from = end
-	for _, step := range l.steps {
+	for _, step := range gq.steps {
 		for at := max(first, step.Before); at < min(end, step.Offset); at++ {
-			if !l.settled[at] && !s.isGap(k, at) {
+			if !gq.settled[at] && !s.isGap(k, at) {
 				from, to = min(from, at), max(to, at+1)
 			}
 		}
@@ -429,7 +429,7 @@ func (s *search) unsettled(k GroupLane, l *passedLane, b brokenBatch) (from, to 
 }
 
 // isGap reports whether a queue offset has no message that could come again. A lost retry copy can, from its original.
-func (s *search) isGap(k GroupLane, at int64) bool {
+func (s *search) isGap(k GroupQueueKey, at int64) bool {
 	if k.From != FromTopic {
 		return false
 	}
@@ -438,6 +438,6 @@ func (s *search) isGap(k GroupLane, at int64) bool {
 }
 
 func sortPlaces(all []Place) []Place {
-	slices.SortFunc(all, func(a, b Place) int { return cmp.Or(a.Compare(b.GroupLane), cmp.Compare(a.Offset, b.Offset)) })
+	slices.SortFunc(all, func(a, b Place) int { return cmp.Or(a.Compare(b.GroupQueueKey), cmp.Compare(a.Offset, b.Offset)) })
 	return all
 }

@@ -31,7 +31,7 @@ func (oneUnit) Unit(string, int32, int64) (consumequeue.Unit, error) {
 func TestARecordThatWasDispatchedLateIsNoLoss(t *testing.T) {
 	log := oneUnit{topic: "rmq_sys_REVIVE_LOG_DefaultCluster"}
 	for _, damage := range []error{nil, commitlog.ErrCRC} {
-		loss, err := Trace(t.Context(), log, Hole{Range{names.Queue{Topic: log.topic}, 0, 1}, damage})
+		loss, err := Trace(t.Context(), log, LostRecords{Range{names.Queue{Topic: log.topic}, 0, 1}, damage})
 		require.NoError(t, err)
 		require.Equal(t, damage != nil, loss.Untraced)
 	}

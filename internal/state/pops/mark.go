@@ -20,8 +20,8 @@ const (
 	MarkDone                         // the job is finished, although the group's offset has not passed it
 	MarkPassed                       // the group's offset has reached Offset, which ends the marks before it
 	MarkReset                        // the group's offset was set from outside, which ends the marks of the lane's jobs
-	MarkMended                       // the jobs of a lost record are owed again, in all groups; see [Hole.Mark]
-	MarkOwed                         // the unread messages before Offset may be the jobs of a lost check point
+	MarkRestored                     // the jobs of a lost record are owed again, in all groups; see [LostRecords.Mark]
+	MarkPending                      // the unread messages before Offset may be the jobs of a lost check point
 	MarkFailed                       // the held job waits for its retry
 	MarkEnded                        // the retries before Offset belong to a deleted group
 	MarkRedriven                     // the topic's dead letters before Offset were redriven
@@ -33,7 +33,7 @@ const (
 // is seven signed varints: kind, from, queue id, offset, tries, since, deadline. Unknown kinds are skipped.
 type Mark struct {
 	Kind            MarkKind
-	Lane            LaneKey
+	Queue           QueueKey
 	Offset          int64
 	Tries           int32
 	Since, Deadline int64 // ms
@@ -48,7 +48,7 @@ var errMarks = errors.New("not a list of work queue marks")
 func AppendMarks(b []byte, k Key, marks []Mark) []byte {
 	b = append(append(b, k.String()...), '\n')
 	for _, m := range marks {
-		for _, n := range [...]int64{int64(m.Kind), int64(m.Lane.From), int64(m.Lane.ID), m.Offset, int64(m.Tries), m.Since, m.Deadline} {
+		for _, n := range [...]int64{int64(m.Kind), int64(m.Queue.From), int64(m.Queue.ID), m.Offset, int64(m.Tries), m.Since, m.Deadline} {
 			b = binary.AppendVarint(b, n)
 		}
 	}
@@ -65,7 +65,7 @@ func DecodeMarks(body []byte) (k Key, marks []Mark, err error) {
 	number := func() int64 { return r.Varint(math.MinInt64, math.MaxInt64) }
 	for r.More() {
 		marks = append(marks, Mark{
-			Kind: MarkKind(number()), Lane: LaneKey{From(r.Varint(0, int64(FromRetryV2))), int32(r.Varint(0, math.MaxInt32))},
+			Kind: MarkKind(number()), Queue: QueueKey{From(r.Varint(0, int64(FromRetryV2))), int32(r.Varint(0, math.MaxInt32))},
 			Offset: r.Varint(0, math.MaxInt64), Tries: int32(r.Varint(0, math.MaxInt32)), Since: number(), Deadline: number(),
 		})
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 func TestMarksKeepTheirLayout(t *testing.T) {
-	body := AppendMarks(nil, Key{"T", "G"}, []Mark{{MarkHeld, LaneKey{FromRetry, 2}, 4, 5, 6, 7}})
+	body := AppendMarks(nil, Key{"T", "G"}, []Mark{{MarkHeld, QueueKey{FromRetry, 2}, 4, 5, 6, 7}})
 	require.Equal(t, "T@G\n\x06\x02\x04\x08\x0a\x0c\x0e", string(body))
 }
 

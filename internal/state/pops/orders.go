@@ -70,14 +70,14 @@ func (r *Reader) addOrders(orders revive.Orders) {
 			if o.AttemptID == OwnAttempt {
 				continue
 			}
-			l := r.lane(GroupLane{Key{topic, name}, LaneKey{FromTopic, id}})
+			gq := r.groupQueue(GroupQueueKey{Key{topic, name}, QueueKey{FromTopic, id}})
 			for _, m := range o.Messages {
-				switch j := l.Jobs[m.Offset]; {
-				case l.ResetAt > 0 && o.Time <= l.ResetAt, l.Next < o.Messages[0].Offset, m.Offset < l.Next, l.Done[m.Offset], j != nil && j.Tries >= m.Tries:
+				switch j := gq.Jobs[m.Offset]; {
+				case gq.ResetAt > 0 && o.Time <= gq.ResetAt, gq.Next < o.Messages[0].Offset, m.Offset < gq.Next, gq.Done[m.Offset], j != nil && j.Tries >= m.Tries:
 				case m.Acked:
-					l.Done[m.Offset] = true
+					gq.Done[m.Offset] = true
 				default:
-					j = l.job(m.Offset)
+					j = gq.job(m.Offset)
 					j.hold(Mark{Tries: max(0, m.Tries), Since: o.Time, Deadline: m.Deadline})
 					j.AttemptID, j.Adopted = o.AttemptID, true
 				}

@@ -26,8 +26,8 @@ type Reader struct {
 	src    Source
 	newest int64 // physical offset of state.Newest
 
-	lostMarks map[Key]int64       // queue offset of the last record of marks that was lost while a group was open
-	resets    map[GroupLane]int64 // physical offset of the last MarkReset
+	lostMarks map[Key]int64           // queue offset of the last record of marks that was lost while a group was open
+	resets    map[GroupQueueKey]int64 // physical offset of the last MarkReset
 }
 
 // pop joins a check point with its acknowledgements.
@@ -46,8 +46,8 @@ var timerQueue = names.Queue{Topic: names.TimerTopic}
 
 // NewReader returns a reader that has read nothing.
 func NewReader(src Source) *Reader {
-	empty := State{Lanes: map[GroupLane]*Lane{}, Unclean: map[Key]bool{}, Worked: map[Key]bool{}, pops: map[revive.Pop]*pop{}}
-	return &Reader{src: src, state: empty, lostMarks: map[Key]int64{}, resets: map[GroupLane]int64{}}
+	empty := State{Queues: map[GroupQueueKey]*GroupQueue{}, Unclean: map[Key]bool{}, Worked: map[Key]bool{}, pops: map[revive.Pop]*pop{}}
+	return &Reader{src: src, state: empty, lostMarks: map[Key]int64{}, resets: map[GroupQueueKey]int64{}}
 }
 
 // AddTimers reads the check points and acknowledgements that wait in the timer.
@@ -134,35 +134,35 @@ func (r *Reader) lose(q names.Queue, at int64, err error) {
 		r.state.Unreadable = append(r.state.Unreadable, err)
 	}
 	if q.Topic == names.JobsTopic { // it may have been a reset, after which finished jobs come again
-		for _, l := range r.state.Lanes {
-			clear(l.Done)
+		for _, gq := range r.state.Queues {
+			clear(gq.Done)
 		}
 		for k := range r.state.Unclean {
 			r.lostMarks[k] = at
 		}
 	} else if u, missing := r.src.Unit(q.Topic, q.ID, at); missing != nil || err != nil && !isAck(u) {
-		r.state.Holes = addHole(r.state.Holes, q, at, err)
+		r.state.Lost = addLost(r.state.Lost, q, at, err)
 	}
 }
 
-func (r *Reader) lane(k GroupLane) *Lane {
-	l := r.state.Lanes[k]
-	if l == nil {
-		l = &Lane{GroupLane: k, Saved: -1, Jobs: map[int64]*Job{}, Done: map[int64]bool{}}
+func (r *Reader) groupQueue(k GroupQueueKey) *GroupQueue {
+	gq := r.state.Queues[k]
+	if gq == nil {
+		gq = &GroupQueue{GroupQueueKey: k, Saved: -1, Jobs: map[int64]*Job{}, Done: map[int64]bool{}}
 		topic := k.StoredTopic()
 		if at, ok := r.src.Offset(topic, k.Name, k.ID); ok {
-			l.Saved = max(-1, at)
+			gq.Saved = max(-1, at)
 		}
-		l.Next, r.state.Lanes[k] = Resume(r.src, topic, k.ID, l.Saved), l
+		gq.Next, r.state.Queues[k] = Resume(r.src, topic, k.ID, gq.Saved), gq
 	}
-	return l
+	return gq
 }
 
-func (l *Lane) job(at int64) *Job {
-	if l.Jobs[at] == nil {
-		l.Jobs[at] = &Job{Offset: at}
+func (gq *GroupQueue) job(at int64) *Job {
+	if gq.Jobs[at] == nil {
+		gq.Jobs[at] = &Job{Offset: at}
 	}
-	return l.Jobs[at]
+	return gq.Jobs[at]
 }
 
 func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64) error {
@@ -195,58 +195,58 @@ func (r *Reader) addMarks(body []byte, physical int64) error {
 	k, marks, err := DecodeMarks(body)
 	deleted := physical < r.src.DeletedAt(k.Topic)
 	for _, m := range marks {
-		if m.Kind == MarkMended {
-			r.state.Mended = append(r.state.Mended, m)
+		if m.Kind == MarkRestored {
+			r.state.Restored = append(r.state.Restored, m)
 		} else if !deleted || m.Kind == MarkRedriven { // dead letters outlive their topic
-			r.addMark(r.lane(GroupLane{k, m.Lane}), m, physical)
+			r.addMark(r.groupQueue(GroupQueueKey{k, m.Queue}), m, physical)
 		}
 	}
 	return err
 }
 
-func (r *Reader) addMark(l *Lane, m Mark, physical int64) {
+func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 	switch m.Kind {
 	case MarkLimit:
-		r.state.Unclean[l.Key], r.state.Worked[l.Key], l.Limit = true, true, max(l.Limit, m.Offset)
+		r.state.Unclean[gq.Key], r.state.Worked[gq.Key], gq.Limit = true, true, max(gq.Limit, m.Offset)
 	case MarkClosed:
-		delete(r.state.Unclean, l.Key)
+		delete(r.state.Unclean, gq.Key)
 	case MarkHeld:
-		if m.Offset >= l.Next {
-			l.job(m.Offset).hold(m)
+		if m.Offset >= gq.Next {
+			gq.job(m.Offset).hold(m)
 		}
 	case MarkDone:
-		delete(l.Jobs, m.Offset)
-		if m.Offset >= l.Next && r.precedes(l, m.Offset, physical) {
-			l.Done[m.Offset] = true
+		delete(gq.Jobs, m.Offset)
+		if m.Offset >= gq.Next && r.precedes(gq, m.Offset, physical) {
+			gq.Done[m.Offset] = true
 		}
 	case MarkPassed:
-		l.Rewound = l.Saved < m.Offset
-		maps.DeleteFunc(l.Done, func(at int64, _ bool) bool { return at < m.Offset })
-		maps.DeleteFunc(l.Jobs, func(at int64, _ *Job) bool { return at < m.Offset })
+		gq.Rewound = gq.Saved < m.Offset
+		maps.DeleteFunc(gq.Done, func(at int64, _ bool) bool { return at < m.Offset })
+		maps.DeleteFunc(gq.Jobs, func(at int64, _ *Job) bool { return at < m.Offset })
 	case MarkReset:
-		l.Rewound, l.Owed, r.resets[l.GroupLane] = max(0, l.Saved) < m.Offset, 0, physical
-		clear(l.Done)
-		clear(l.Jobs)
-	case MarkOwed:
-		l.Owed = max(l.Owed, m.Offset)
+		gq.Rewound, gq.PendingBefore, r.resets[gq.GroupQueueKey] = max(0, gq.Saved) < m.Offset, 0, physical
+		clear(gq.Done)
+		clear(gq.Jobs)
+	case MarkPending:
+		gq.PendingBefore = max(gq.PendingBefore, m.Offset)
 	case MarkFailed:
-		if j := l.Jobs[m.Offset]; j != nil {
+		if j := gq.Jobs[m.Offset]; j != nil {
 			j.Failed = true
 		}
 	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed:
-		r.addSteering(l, m, physical)
-	case MarkMended: // it belongs to no lane
+		r.addReset(gq, m, physical)
+	case MarkRestored: // it belongs to no lane
 	}
 }
 
 // precedes reports whether the message at a queue offset may lie before a physical offset. A repair can make a queue use the
 // offsets of deleted messages again, and their marks must not hide the new ones.
-func (r *Reader) precedes(l *Lane, at, physical int64) bool {
-	topic := l.StoredTopic()
-	if u, err := r.src.Unit(topic, l.ID, at); err == nil {
+func (r *Reader) precedes(gq *GroupQueue, at, physical int64) bool {
+	topic := gq.StoredTopic()
+	if u, err := r.src.Unit(topic, gq.ID, at); err == nil {
 		return u.PhysicalOffset < physical
 	}
-	_, end := r.src.Bounds(topic, l.ID)
+	_, end := r.src.Bounds(topic, gq.ID)
 	return at < end
 }
 
@@ -264,19 +264,19 @@ func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
 	if err != nil {
 		s.Unreadable = append(s.Unreadable, err)
 	}
-	s.Holes = slices.DeleteFunc(s.Holes, s.IsMended)
-	for _, l := range s.Lanes {
-		if err := cmp.Or(r.locate(l), r.oweUnread(l)); err != nil {
+	s.Lost = slices.DeleteFunc(s.Lost, s.IsRestored)
+	for _, gq := range s.Queues {
+		if err := cmp.Or(r.locate(gq), r.keepUnread(gq)); err != nil {
 			return nil, err
 		}
 	}
 	return s, nil
 }
 
-// oweUnread makes retention keep the unread messages before a lost record of marks. It may have said that they are jobs.
-func (r *Reader) oweUnread(l *Lane) error {
-	lost, ok := r.lostMarks[l.Key]
-	if !ok || l.From != FromTopic {
+// keepUnread makes retention keep the unread messages before a lost record of marks. It may have said that they are jobs.
+func (r *Reader) keepUnread(gq *GroupQueue) error {
+	lost, ok := r.lostMarks[gq.Key]
+	if !ok || gq.From != FromTopic {
 		return nil
 	}
 	later := Range{journalQueue, lost + 1, Journal(r.src).To}
@@ -284,23 +284,23 @@ func (r *Reader) oweUnread(l *Lane) error {
 	if at == later.To {
 		next.PhysicalOffset = math.MaxInt64
 	}
-	if err != nil || r.resets[l.GroupLane] >= next.PhysicalOffset {
+	if err != nil || r.resets[gq.GroupQueueKey] >= next.PhysicalOffset {
 		return err
 	}
-	end, err := Seek(r.src, names.Queue{Topic: l.Topic, ID: l.ID}, next.PhysicalOffset)
-	l.Owed = max(l.Owed, end)
+	end, err := Seek(r.src, names.Queue{Topic: gq.Topic, ID: gq.ID}, next.PhysicalOffset)
+	gq.PendingBefore = max(gq.PendingBefore, end)
 	return err
 }
 
 // addPoints makes jobs of the messages that have a check point and no acknowledgement.
 func (r *Reader) addPoints() {
 	for id, p := range r.state.pops {
-		l := r.lane(LaneOf(id.Topic, id.Group, id.QueueID))
-		l.LastPop = max(l.LastPop, id.Time)
+		gq := r.groupQueue(QueueKeyOf(id.Topic, id.Group, id.QueueID))
+		gq.LastPop = max(gq.LastPop, id.Time)
 		slices.Sort(p.open)
 		p.open = slices.DeleteFunc(slices.Compact(p.open), func(at int64) bool { return slices.Contains(p.acked, at) })
 		for _, at := range p.open {
-			j := l.job(at)
+			j := gq.job(at)
 			if len(j.Points) == 0 || id.Time > j.Since {
 				j.Since, j.Deadline, j.Failed = id.Time, id.Time+p.point.Invisible, p.failed
 			}
@@ -311,16 +311,16 @@ func (r *Reader) addPoints() {
 }
 
 // locate finds the records of a lane's jobs. A retry copy goes with the group's topic.
-func (r *Reader) locate(l *Lane) error {
-	if len(l.Jobs) == 0 {
+func (r *Reader) locate(gq *GroupQueue) error {
+	if len(gq.Jobs) == 0 {
 		return nil
 	}
-	topic := l.StoredTopic()
-	first, _ := r.src.Bounds(topic, l.ID)
-	floor, deletedAt := r.src.Floor(topic, l.ID), r.src.DeletedAt(l.Topic)
-	for _, at := range slices.Sorted(maps.Keys(l.Jobs)) {
-		j := l.Jobs[at]
-		u, err := r.src.Unit(topic, l.ID, at)
+	topic := gq.StoredTopic()
+	first, _ := r.src.Bounds(topic, gq.ID)
+	floor, deletedAt := r.src.Floor(topic, gq.ID), r.src.DeletedAt(gq.Topic)
+	for _, at := range slices.Sorted(maps.Keys(gq.Jobs)) {
+		j := gq.Jobs[at]
+		u, err := r.src.Unit(topic, gq.ID, at)
 		j.Physical, j.Size = max(0, u.PhysicalOffset), u.Size
 		if errors.Is(err, mappedfile.ErrOutOfRange) {
 			j.Physical, j.Size = -1, 0

@@ -14,19 +14,19 @@ import (
 
 // State is what the log and the offsets say about the jobs of all groups.
 type State struct {
-	Lanes map[GroupLane]*Lane
+	Queues map[GroupQueueKey]*GroupQueue
 	// Unclean holds the groups that may have unrecorded jobs.
 	Unclean map[Key]bool
 	// Worked holds the groups whose marks show that they have been open.
 	Worked map[Key]bool
 	// Newest is the last check point that was stored, or nil.
 	Newest *Point
-	// Holes lists the unreadable records that may have been check points, except the mended ones.
-	Holes []Hole
+	// Lost lists the unreadable records that may have been check points, except the mended ones.
+	Lost []LostRecords
 	// Losses says what all unmended holes have taken; see [WithLosses].
 	Losses []Loss
-	// Mended holds the marks of the kind MarkMended.
-	Mended []Mark
+	// Restored holds the marks of the kind MarkRestored.
+	Restored []Mark
 	// Unreadable lists all records that could not be used, and the file of ordered pops if it is damaged.
 	Unreadable []error
 
@@ -34,19 +34,19 @@ type State struct {
 	ranges []Range // of the revive queues
 }
 
-// Lane is one queue as one group reads it. All offsets are queue offsets.
-type Lane struct {
-	GroupLane
-	Steering
-	Saved   int64          // the group's offset, or -1
-	Next    int64          // where the group goes on; it is below Saved in a queue that has become shorter
-	Jobs    map[int64]*Job // some may be at or after Next
-	Done    map[int64]bool // the finished jobs from Next on
-	Limit   int64          // a dead process may have worked on the messages before it
-	Owed    int64          // the unread messages before it may be the jobs of a lost check point or mark
-	LastPop int64          // ms: the latest time of a check point or an acknowledgement
-	Popped  int64          // kvStore shows that the group has received the messages before it, although its offset is lower; or 0
-	Rewound bool           // the offset was set back while the group was closed
+// GroupQueue is one queue as one group reads it. All offsets are queue offsets.
+type GroupQueue struct {
+	GroupQueueKey
+	Resets
+	Saved         int64          // the group's offset, or -1
+	Next          int64          // where the group goes on; it is below Saved in a queue that has become shorter
+	Jobs          map[int64]*Job // some may be at or after Next
+	Done          map[int64]bool // the finished jobs from Next on
+	Limit         int64          // a dead process may have worked on the messages before it
+	PendingBefore int64          // the unread messages before it may be the jobs of a lost check point or mark
+	LastPop       int64          // ms: the latest time of a check point or an acknowledgement
+	Popped        int64          // kvStore shows that the group has received the messages before it, although its offset is lower; or 0
+	Rewound       bool           // the offset was set back while the group was closed
 }
 
 // Job is a message that was handed out and is not finished.
@@ -76,11 +76,11 @@ type Point struct {
 }
 
 // Open yields the jobs that will come again, in no order.
-func (s *State) Open() iter.Seq2[*Lane, *Job] {
-	return func(yield func(*Lane, *Job) bool) {
-		for _, l := range s.Lanes {
-			for _, j := range l.Jobs {
-				if !j.Removed && !j.Gone && !yield(l, j) {
+func (s *State) Open() iter.Seq2[*GroupQueue, *Job] {
+	return func(yield func(*GroupQueue, *Job) bool) {
+		for _, gq := range s.Queues {
+			for _, j := range gq.Jobs {
+				if !j.Removed && !j.Gone && !yield(gq, j) {
 					return
 				}
 			}
@@ -90,8 +90,8 @@ func (s *State) Open() iter.Seq2[*Lane, *Job] {
 
 // At returns what is known about a stored message for one group: its job, or whether it is finished ahead of the group's offset.
 func (s *State) At(topic, group string, id int32, at int64) (j *Job, done bool) {
-	if l := s.Lanes[LaneOf(topic, group, id)]; l != nil {
-		return l.Jobs[at], l.IsDone(at)
+	if gq := s.Queues[QueueKeyOf(topic, group, id)]; gq != nil {
+		return gq.Jobs[at], gq.IsDone(at)
 	}
 	return nil, false
 }
@@ -114,7 +114,7 @@ func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {
 	pops := slices.SortedFunc(maps.Values(s.pops), func(a, b *pop) int { return cmp.Compare(b.last, a.last) })
 	for _, r := range s.ranges {
 		next := r.To
-		for _, h := range s.Holes {
+		for _, h := range s.Lost {
 			if h.Queue == r.Queue {
 				next = min(next, h.From)
 			}

@@ -25,58 +25,60 @@ func CheckTakeover(fsys mappedfile.FS) error {
 // also outlast a reset of the offset, so they count only for the last pop, and for the pops just before a crash.
 type Database struct {
 	// Pulled returns the saved end of a lane's last pop, or 0. It is nil if the store does not save those.
-	Pulled func(GroupLane) int64
+	Pulled func(GroupQueueKey) int64
 	// Unsaved is the time, in ms, from which a crash may have kept pops out of the saved offsets. It is 0 after a clean stop.
 	Unsaved int64
 
 	reader *Reader
-	ahead  map[*Lane]deadlines
+	ahead  map[*GroupQueue]deadlines
 }
 
 // deadlines holds the deadlines of a lane's keys by queue offset, from the group's offset on.
 type deadlines map[int64][]int64
 
 // Database starts the reading of kvStore.
-func (r *Reader) Database() *Database { return &Database{reader: r, ahead: map[*Lane]deadlines{}} }
+func (r *Reader) Database() *Database {
+	return &Database{reader: r, ahead: map[*GroupQueue]deadlines{}}
+}
 
 // Add takes in a key.
 func (d *Database) Add(s revive.Stored, deleted bool) {
-	l := d.reader.lane(LaneOf(s.Topic, s.Group, s.QueueID))
-	if s.Offset >= l.Saved {
-		if d.ahead[l] == nil {
-			d.ahead[l] = deadlines{}
+	gq := d.reader.groupQueue(QueueKeyOf(s.Topic, s.Group, s.QueueID))
+	if s.Offset >= gq.Saved {
+		if d.ahead[gq] == nil {
+			d.ahead[gq] = deadlines{}
 		}
-		d.ahead[l][s.Offset] = append(d.ahead[l][s.Offset], s.Deadline)
+		d.ahead[gq][s.Offset] = append(d.ahead[gq][s.Offset], s.Deadline)
 	}
 	if deleted {
 		return
 	}
-	if j := l.job(s.Offset); !j.Stored || s.Time >= j.Since {
+	if j := gq.job(s.Offset); !j.Stored || s.Time >= j.Since {
 		j.Since, j.Deadline, j.Tries, j.Recorded, j.Stored = s.Time, s.Deadline, 1, true, true
 		if s.Suspended {
 			j.Tries = 0
 		}
-		delete(l.Done, s.Offset)
+		delete(gq.Done, s.Offset)
 	}
 }
 
 // Finish notes the finished messages that the offsets have not passed. Call it only if all keys were read.
 func (d *Database) Finish() {
-	for l, keys := range d.ahead {
-		from, to := l.Saved, d.savedEnd(l, keys)
+	for gq, keys := range d.ahead {
+		from, to := gq.Saved, d.savedEnd(gq, keys)
 		if from < 0 { // a crash has taken the first offset of a new group
-			from, _ = d.reader.src.Bounds(l.StoredTopic(), l.ID)
+			from, _ = d.reader.src.Bounds(gq.StoredTopic(), gq.ID)
 			to = from
 		}
 		for d.isUnsaved(keys[to]) {
 			to++
 		}
 		if to > from {
-			l.Popped = to
+			gq.Popped = to
 		}
 		for at := from; at < to; at++ {
-			if l.Jobs[at] == nil {
-				l.Done[at] = true
+			if gq.Jobs[at] == nil {
+				gq.Done[at] = true
 			}
 		}
 	}
@@ -90,18 +92,18 @@ func (d *Database) isUnsaved(deadlines []int64) bool {
 const maxSkipped = 1 << 16
 
 // savedEnd returns the end of the pop that starts at the group's offset. It returns that offset if the group was set back.
-func (d *Database) savedEnd(l *Lane, keys deadlines) int64 {
-	end := l.Saved
+func (d *Database) savedEnd(gq *GroupQueue, keys deadlines) int64 {
+	end := gq.Saved
 	if d.Pulled == nil {
-		for slices.ContainsFunc(keys[end], func(ms int64) bool { return slices.Contains(keys[l.Saved], ms) }) {
+		for slices.ContainsFunc(keys[end], func(ms int64) bool { return slices.Contains(keys[gq.Saved], ms) }) {
 			end++
 		}
 		if keys[end] != nil && !d.isUnsaved(keys[end]) {
-			return l.Saved
+			return gq.Saved
 		}
 		return end
 	}
-	pulled, skipped := d.Pulled(l.GroupLane), int64(maxSkipped)
+	pulled, skipped := d.Pulled(gq.GroupQueueKey), int64(maxSkipped)
 	if d.Unsaved > 0 { // with enablePopBufferMerge, a crash loses the keys of open jobs
 		skipped = 0
 	}

@@ -17,9 +17,9 @@ import (
 // RocketMQ writes none, and damage can take one. The zero value is ready to use.
 type Undo struct {
 	earliest map[Place]cutPop
-	lowest   map[GroupLane]int64 // the offsets to which the groups go back
-	passed   []Place             // the offsets that work queues and resets have set
-	revived  bool                // RocketMQ has made a retry copy
+	lowest   map[GroupQueueKey]int64 // the offsets to which the groups go back
+	passed   []Place                 // the offsets that work queues and resets have set
+	revived  bool                    // RocketMQ has made a retry copy
 }
 
 // cutPop is the earliest pop of a message among the cut records.
@@ -39,10 +39,10 @@ func (u *Undo) Add(r *commitlog.Record) {
 		k, marks, _ := DecodeMarks(r.Body) // an invalid body has no marks
 		for _, m := range marks {
 			if m.Kind == MarkDone {
-				u.lower(GroupLane{k, m.Lane}, m.Offset)
+				u.lower(GroupQueueKey{k, m.Queue}, m.Offset)
 			}
 			if (m.Kind == MarkPassed || m.Kind == MarkReset) && m.Offset > 0 {
-				u.passed = append(u.passed, Place{GroupLane{k, m.Lane}, m.Offset})
+				u.passed = append(u.passed, Place{GroupQueueKey{k, m.Queue}, m.Offset})
 			}
 		}
 	case bytes.HasPrefix(r.Topic, []byte(names.RetryPrefix)):
@@ -62,19 +62,19 @@ func (u *Undo) addRevive(stored *commitlog.Record) {
 		u.earliest = map[Place]cutPop{}
 	}
 	for _, at := range r.Offsets {
-		p := Place{laneOfPop(r.Pop), at}
+		p := Place{queueKeyOfPop(r.Pop), at}
 		if old, known := u.earliest[p]; !known || r.Time < old.time || r.Time == old.time && r.CheckPoint {
 			u.earliest[p] = cutPop{r.Time, r.CheckPoint}
 		}
 	}
 }
 
-func (u *Undo) lower(l GroupLane, at int64) {
+func (u *Undo) lower(key GroupQueueKey, at int64) {
 	if u.lowest == nil {
-		u.lowest = map[GroupLane]int64{}
+		u.lowest = map[GroupQueueKey]int64{}
 	}
-	if old, known := u.lowest[l]; !known || at < old {
-		u.lowest[l] = at
+	if old, known := u.lowest[key]; !known || at < old {
+		u.lowest[key] = at
 	}
 }
 
@@ -85,11 +85,11 @@ func (u *Undo) lower(l GroupLane, at int64) {
 func (u *Undo) Apply(offsets *progress.Tables) {
 	for p, first := range u.earliest {
 		if first.begun && p.Offset >= 0 {
-			u.lower(p.GroupLane, p.Offset)
+			u.lower(p.GroupQueueKey, p.Offset)
 		}
 	}
 	for _, o := range offsets.List() {
-		if to, ok := u.lowest[LaneOf(o.Topic, o.Group, o.QueueID)]; ok && o.Offset > to {
+		if to, ok := u.lowest[QueueKeyOf(o.Topic, o.Group, o.QueueID)]; ok && o.Offset > to {
 			offsets.SetOffset(o.Topic, o.Group, o.QueueID, to)
 		} else if u.revived && o.Group == revive.Group && strings.HasPrefix(o.Topic, names.RevivePrefix) {
 			offsets.SetOffset(o.Topic, o.Group, o.QueueID, -1) // it names the last finished record

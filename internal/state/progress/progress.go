@@ -44,7 +44,7 @@ type Tables struct {
 
 	saveMu  sync.Mutex    // held while the files are written
 	unsaved atomic.Bool   // a group's offset has changed since the last save
-	overdue atomic.Bool   // the files must be saved before the next put; see SaveOrOwe
+	overdue atomic.Bool   // the files must be saved before the next put; see SaveOrPostpone
 	signed  atomic.Bool   // the file of offsets has a signature; see SignNext
 	changed chan struct{} // signalled when unsaved becomes true
 
@@ -130,8 +130,8 @@ func (p *Tables) SaveChanges(ctx context.Context, save func() error, logger *slo
 // Unsaved reports whether a save was asked for since the last one.
 func (p *Tables) Unsaved() bool { return p.unsaved.Load() }
 
-// SaveOrOwe is Save for a caller that must go on when the disk is full. The files must then be saved before the next put.
-func (p *Tables) SaveOrOwe(fsys mappedfile.FS, log *commitlog.Log) error {
+// SaveOrPostpone is Save for a caller that must go on when the disk is full. The files must then be saved before the next put.
+func (p *Tables) SaveOrPostpone(fsys mappedfile.FS, log *commitlog.Log) error {
 	if err := p.Save(fsys, log); !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
@@ -139,7 +139,7 @@ func (p *Tables) SaveOrOwe(fsys mappedfile.FS, log *commitlog.Log) error {
 	return nil
 }
 
-// Overdue reports whether SaveOrOwe has left a save undone.
+// Overdue reports whether SaveOrPostpone has left a save undone.
 func (p *Tables) Overdue() bool { return p.overdue.Load() }
 
 // MarkUnsaved asks for a save.

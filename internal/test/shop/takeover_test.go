@@ -43,7 +43,7 @@ func TestOurBrokerServesWhat55Served(t *testing.T) {
 			}, time.Minute, 10*time.Millisecond, "RocketMQ would not serve the overdue jobs")
 			client := shop.Dial(t, b.Addr())
 			client.SendNew(light)
-			client.Require(shop.Owed(golden.LoadNewest(t, name)))
+			client.Require(shop.Pending(golden.LoadNewest(t, name)))
 		})
 	}
 }

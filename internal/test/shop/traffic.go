@@ -155,8 +155,8 @@ func (c *Client) act(action string, before []string) []string {
 	return nil
 }
 
-// Owed returns what a store owes after SendNew: what the real broker served, without the jobs that it repeats, and a query by tag.
-func Owed(run golden.Run) map[string][]string {
+// Pending returns what a store owes after SendNew: what the real broker served, without the jobs that it repeats, and a query by tag.
+func Pending(run golden.Run) map[string][]string {
 	owed := maps.Clone(run.Served)
 	owed[jobs] = slices.DeleteFunc(slices.Compact(slices.Clone(owed[jobs])), func(key string) bool { return key == "job0" || key == "job2" })
 	owed["query Urgent by tag new-p3-tag"] = []string{"new-p3"}

@@ -99,8 +99,8 @@ func (w *world) waitsForBatch(b *batch) bool {
 	return w.opts.Sync == rocketstore.SyncGroup && (b.hasNote() || b.values != nil) || slices.ContainsFunc(b.messages, w.waits)
 }
 
-// checkNote checks that the offsets, ids and values of an acknowledged batch are as safe as a put.
-func (w *world) checkNote(b *batch) {
+// checkMarker checks that the offsets, ids and values of an acknowledged batch are as safe as a put.
+func (w *world) checkMarker(b *batch) {
 	w.settle()
 	switch {
 	case !b.hasNote() && b.values == nil:
@@ -132,7 +132,7 @@ func (w *world) commitBatch() {
 	}
 	w.answeredBatch(b, results, err)
 	if err == nil {
-		w.checkNote(b)
+		w.checkMarker(b)
 	}
 	if b.ifEnd != nil {
 		w.checkEnd(b, results, err)

@@ -228,7 +228,7 @@ func (w *world) setValues() {
 	}
 	w.answeredBatch(b, results, err)
 	if err == nil {
-		w.checkNote(b)
+		w.checkMarker(b)
 	}
 }
 

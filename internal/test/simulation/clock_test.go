@@ -101,8 +101,8 @@ func believed(r *record, now int64) bool {
 	return r.StoreTimestamp <= now+time.Minute.Milliseconds() && (r.StoreTimestamp >= neverSet || now < neverSet)
 }
 
-// noteLogEnd remembers that the records after the present end of the log are younger than now.
-func (w *world) noteLogEnd() {
+// recordLogEnd remembers that the records after the present end of the log are younger than now.
+func (w *world) recordLogEnd() {
 	end := w.model.end
 	for at := range w.model.acks { // they may still be in the write buffer
 		end = max(end, at+1)

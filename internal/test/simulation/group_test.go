@@ -164,9 +164,9 @@ func (g *group) SaveTable(t config.Table) error {
 
 func (g *group) Expire(int64) error         { return nil }
 func (g *group) Attach(s *peerrepair.Store) { g.files = s }
-func (g *group) MendedUnits(int)            {}
+func (g *group) RepairedUnits(int)          {}
 
-func (g *group) Mend(int64) error {
+func (g *group) Repair(int64) error {
 	if g.away.Load() {
 		return errors.New("the peer does not answer")
 	}
@@ -196,8 +196,8 @@ func (g *group) compare(l peerrepair.Log) ([]peerrepair.Patch, error) {
 	return c.Patches(), err
 }
 
-// mendClosed completes what a crash has interrupted, as a member does before it opens its store.
-func (g *group) mendClosed() {
+// repairClosed completes what a crash has interrupted, as a member does before it opens its store.
+func (g *group) repairClosed() {
 	if g != nil && g.sound.Load() != nil {
 		l := peerrepair.Log{FS: g.world.disk.power, SegmentSize: g.world.shape.SegmentSize}
 		must(l.Apply(must(g.compare(l)), l.WriteClosed))

@@ -244,9 +244,9 @@ func (m *model) repeatJobs() {
 	})
 }
 
-// mendJobsAgain follows an opening. Beside a broken batch, the store cannot tell the timers that have expired since the last one
+// restoreJobsAgain follows an opening. Beside a broken batch, the store cannot tell the timers that have expired since the last one
 // from a skipped check point. So finished jobs may repeat.
-func (m *model) mendJobsAgain(start int64) {
+func (m *model) restoreJobsAgain(start int64) {
 	expired := slices.ContainsFunc(m.log, func(r *record) bool { return isTimer(r) && m.openedAt <= r.PhysicalOffset && r.PhysicalOffset < start })
 	m.openedAt = start
 	if expired && m.jobsLostAt >= start {

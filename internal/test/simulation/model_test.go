@@ -220,7 +220,7 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 		c.asked = nil
 	}
 	m.keyed.startAt(start)
-	m.mendJobsAgain(start)
+	m.restoreJobsAgain(start)
 	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
 	m.synced(end)
 	m.checkPaid(start)

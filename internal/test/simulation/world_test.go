@@ -187,7 +187,7 @@ func (w *world) observe() {
 		from := w.model.start
 		w.model.observe(w.disk.power, start, end)
 		w.checkAgesOfDeleted(from)
-		w.noteLogEnd()
+		w.recordLogEnd()
 		w.model.keyed.follow(isCompacted(w.store))
 	}
 }
@@ -272,7 +272,7 @@ func (w *world) revive() {
 	w.disk.harm = harm{}
 	w.disk.useTools(true)
 	w.checkNames(".")
-	w.group.mendClosed()
+	w.group.repairClosed()
 }
 
 // open opens the store with new options. Faults may make that fail, but nothing that a crash leaves does.
@@ -282,7 +282,7 @@ func (w *world) open() {
 		for _, b := range slices.Concat(w.model.batches, w.model.pending) {
 			b.window = min(b.window, w.window())
 		}
-		w.checkNoteKept()
+		w.checkMarkerKept()
 		var plan *recovery.Decision
 		o := w.opts
 		if w.oneIn(4) {
@@ -325,8 +325,8 @@ func (w *world) open() {
 	}
 }
 
-// checkNoteKept checks that no fault has cost the store its note. The other files do not always show the dialect.
-func (w *world) checkNoteKept() {
+// checkMarkerKept checks that no fault has cost the store its note. The other files do not always show the dialect.
+func (w *world) checkMarkerKept() {
 	if _, err := config.LoadMarker[mappedfile.File](w.disk.power); err != nil && len(w.model.log) > 0 {
 		fail("the store has lost its note: %v", err)
 	}

@@ -123,8 +123,8 @@ func (d *depot) withJobs(use func(q *workqueue.Queue, receive func() []*workqueu
 	require.NoError(d, q.Close(d.Context()))
 }
 
-// debtor is one way in which a service needs the oldest segment.
-type debtor struct {
+// holder is one way in which a service needs the oldest segment.
+type holder struct {
 	name    string
 	dialect string
 	owe     func(d *depot)
@@ -133,8 +133,8 @@ type debtor struct {
 	settle func(d *depot)
 }
 
-// debtors has an entry for each service. A new one gets the tests below by adding one.
-func debtors() []debtor {
+// holders has an entry for each service. A new one gets the tests below by adding one.
+func holders() []holder {
 	waiting := func(set func(*message.Message)) func(*depot) {
 		return func(d *depot) {
 			m := &message.Message{Topic: "T", Body: []byte("owed")}
@@ -160,7 +160,7 @@ func debtors() []debtor {
 		}
 		arrives(d)
 	}
-	return []debtor{
+	return []holder{
 		{name: "delay", owe: waiting(func(m *message.Message) { m.SetDelayLevel(2) }), counted: rocketstore.Owed{Delayed: 1}, settle: delayed},
 		{name: "timer", owe: waiting(func(m *message.Message) { m.SetDeliverAt(time.Now().Add(3 * time.Minute)) }), settle: delayed},
 		{name: "half message", owe: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
@@ -230,8 +230,8 @@ func oweKey(d *depot) {
 	d.put(msg("T", 0, "owed", "tag", "key"))
 }
 
-func forEachDebtor(t *testing.T, configure func(*rocketstore.Options), run func(d *depot, c debtor)) {
-	for _, c := range debtors() {
+func forEachHolder(t *testing.T, configure func(*rocketstore.Options), run func(d *depot, c holder)) {
+	for _, c := range holders() {
 		t.Run(c.name, func(t *testing.T) {
 			inDepot(t, func(o *rocketstore.Options) { o.Dialect = c.dialect; configure(o) }, func(d *depot) {
 				c.owe(d)
@@ -245,7 +245,7 @@ func forEachDebtor(t *testing.T, configure func(*rocketstore.Options), run func(
 func noRules(*rocketstore.Options) {}
 
 func TestEachServiceKeepsOrMovesWhatItOwes(t *testing.T) {
-	forEachDebtor(t, noRules, func(d *depot, c debtor) {
+	forEachHolder(t, noRules, func(d *depot, c holder) {
 		_, end := d.Bounds()
 		foreseen := d.expire(rocketstore.ExpireOptions{DryRun: true})
 		_, after := d.Bounds()
@@ -266,7 +266,7 @@ func TestEachServiceKeepsOrMovesWhatItOwes(t *testing.T) {
 }
 
 func TestForceTakesOnlyWhatCannotMove(t *testing.T) {
-	forEachDebtor(t, noRules, func(d *depot, c debtor) {
+	forEachHolder(t, noRules, func(d *depot, c holder) {
 		done := d.expire(rocketstore.ExpireOptions{Force: true})
 		require.Equal(d, c.counted, done.Dropped)
 		require.GreaterOrEqual(d, d.start(), int64(5*depotSegment))
@@ -279,7 +279,7 @@ func TestForceTakesOnlyWhatCannotMove(t *testing.T) {
 
 func TestNoServiceKeepsAFullDiskFull(t *testing.T) {
 	for _, restart := range []bool{false, true} {
-		forEachDebtor(t, noRules, func(d *depot, c debtor) {
+		forEachHolder(t, noRules, func(d *depot, c holder) {
 			d.fillDisk()
 			if restart {
 				d.restart()
@@ -301,7 +301,7 @@ func TestNoServiceKeepsAFullDiskFull(t *testing.T) {
 }
 
 func TestNoServiceOutlastsRefuseRatio(t *testing.T) {
-	forEachDebtor(t, noRules, func(d *depot, c debtor) {
+	forEachHolder(t, noRules, func(d *depot, c holder) {
 		d.opts.Retention = rocketstore.Retention{RefuseRatio: 0.9, Usage: fullUntilDeletion(d)}
 		d.restart()
 		synctest.Wait()

@@ -49,7 +49,7 @@ func TestMaxDiskLimitsAllFiles(t *testing.T) {
 func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsOwed(t *testing.T) {
 	const limit = 2 << 20
 	inDepot(t, limitedTo(limit, ""), func(d *depot) {
-		debtors()[0].owe(d)
+		holders()[0].owe(d)
 		err := d.tryPut()
 		for err == nil {
 			err = d.tryPut()
@@ -62,7 +62,7 @@ func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsOwed(t *testing.T) {
 
 		d.restart()
 		require.ErrorIs(d, d.tryPut(), rocketstore.ErrDiskFull)
-		debtors()[0].settle(d)
+		holders()[0].settle(d)
 		time.Sleep(5 * time.Second)
 		require.NoError(d, d.Err())
 		require.NoError(d, d.tryPut())

@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// ageNote makes the store's note older than its other files, whatever the resolution of file times.
-func ageNote(t *testing.T, dir string) {
+// ageMarker makes the store's note older than its other files, whatever the resolution of file times.
+func ageMarker(t *testing.T, dir string) {
 	t.Helper()
 	require.NoError(t, os.Chtimes(filepath.Join(dir, config.MarkerFile), time.Time{}, time.Now().Add(-time.Hour)))
 }
@@ -26,7 +26,7 @@ func TestAQueueWrittenAfterTheCleanStopIsComparedWithTheLog(t *testing.T) {
 	file, harm := "consumequeue/A/0/"+mappedfile.SegmentName(400), planted.New(t, dir)
 	want := harm.Read(file)
 	harm.Swap(file, 5*consumequeue.UnitSize, 6*consumequeue.UnitSize, consumequeue.UnitSize) // no edge shows it
-	ageNote(t, dir)
+	ageMarker(t, dir)
 
 	s := open(t, dir, nil)
 	require.Contains(t, s.Report().Reason, "a queue file is newer")
@@ -39,7 +39,7 @@ func TestFileTimesAloneNeverMakeAnOpeningFail(t *testing.T) {
 	dir, _ := manyFiles(t, true)
 	file := "commitlog/" + mappedfile.SegmentName(4096)
 	planted.New(t, dir).Xor(file, 90) // in the first body
-	ageNote(t, dir)
+	ageMarker(t, dir)
 
 	warnings := open(t, dir, nil).Report().Warnings
 	require.Len(t, warnings, 1)

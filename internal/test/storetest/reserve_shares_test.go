@@ -34,7 +34,7 @@ func (d *depot) putDelayed(topic string, n, level int) {
 }
 
 func TestLaterDeliveriesLeaveRoomForTheOldestSegment(t *testing.T) {
-	forEachDebtor(t, noRules, func(d *depot, c debtor) {
+	forEachHolder(t, noRules, func(d *depot, c holder) {
 		d.putTimers("Later", 60, 4000, time.Second)
 		d.putDelayed("Later", 60, 1) // its level is served first
 		d.fillDisk()
@@ -84,7 +84,7 @@ func TestAFullDiskMovesManyTimersOutOfAnEmptiedSegment(t *testing.T) {
 
 func TestHealthNamesADebtInAnEmptiedSegment(t *testing.T) {
 	inDepot(t, noRules, func(d *depot) {
-		debtors()[0].owe(d)
+		holders()[0].owe(d)
 		d.fill(3)
 		d.fillDisk()
 		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))

@@ -146,7 +146,7 @@ func TestHealthNamesWhatExceedsTheReserve(t *testing.T) {
 
 func TestHealthNamesADebtThatCannotMove(t *testing.T) {
 	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge = time.Second }, func(d *depot) {
-		debtors()[0].owe(d)
+		holders()[0].owe(d)
 		d.fill(3)
 		d.fillDisk()
 		time.Sleep(5 * time.Second)

@@ -67,7 +67,7 @@ func TestKeepUnconsumedKnowsTheOpenWorkQueuesAndReachesTheNote(t *testing.T) {
 	s.clock.Add(dayMs)
 	require.NoError(t, s.SetRetention(t.Context(), rocketstore.Retention{MaxAge: time.Hour, KeepUnconsumed: true}))
 	require.Equal(t, "T@idle", s.expireByRules().KeptFor)
-	note, err := config.LoadMarker[mappedfile.File](s.disk)
+	marker, err := config.LoadMarker[mappedfile.File](s.disk)
 	require.NoError(t, err)
-	require.True(t, note.KeepUnconsumed)
+	require.True(t, marker.KeepUnconsumed)
 }

@@ -11,9 +11,9 @@ type Action int
 // The actions, in the order in which to take them. Recovery refuses much of what needs work by hand, and the other files are
 // derived from the log.
 const (
-	FinishRepair Action = iota - 4
-	MoveStore           // do Remedy.Task, because no repair works on this file system
-	MendSegment         // do Remedy.Task, which loses nothing
+	FinishRepair  Action = iota - 4
+	MoveStore            // do Remedy.Task, because no repair works on this file system
+	RepairSegment        // do Remedy.Task, which loses nothing
 	BringLogBack
 	ByHand // do Remedy.Task
 	Copy
@@ -44,7 +44,7 @@ func (a Action) Recovers() bool { return CopyOrSkip <= a && a <= CutTail || a ==
 func (a Action) WaitsFor(earlier Action) bool {
 	switch {
 	case a <= Copy:
-		return a == Copy && earlier == MendSegment
+		return a == Copy && earlier == RepairSegment
 	case earlier < ByHand:
 		return true
 	case earlier == RebuildFirst:
@@ -57,7 +57,7 @@ func (a Action) WaitsFor(earlier Action) bool {
 type Remedy struct {
 	Reason string // what the finding means for the users of the store
 	Action Action
-	Task   string // for ByHand, MoveStore and MendSegment; for another action, a condition that follows its text
+	Task   string // for ByHand, MoveStore and RepairSegment; for another action, a condition that follows its text
 	// File and Offset are the arguments of Explain.
 	File, Offset string
 }

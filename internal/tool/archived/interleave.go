@@ -15,7 +15,7 @@ const (
 
 // lookahead holds the next expired messages of a queue.
 type lookahead struct {
-	*lane
+	*mergedQueue
 	entries []Entry
 	time    int64 // store time of the next message, which entries may lack
 	from    int64 // queue offset of the first match that is not in entries, or unknown
@@ -34,22 +34,22 @@ func (m *Merge) interleave(ctx context.Context) {
 		}
 		heads.ReplaceOrInsert(h)
 	}
-	for _, l := range m.lanes {
+	for _, l := range m.queues {
 		if m.Since > 0 {
 			l.next = max(l.next, l.offsetAt(m.Since))
 			l.rest()
 		}
-		h := &lookahead{lane: l, from: l.next}
+		h := &lookahead{mergedQueue: l, from: l.next}
 		m.readAhead(ctx, h, 0)
 		push(h)
 	}
 	for heads.Len() > 0 && !m.stopped {
 		h, _ := heads.DeleteMin()
 		if len(h.entries) == 0 {
-			m.readAhead(ctx, h, 1+min(aheadOfOne, aheadOfAll/len(m.lanes)))
+			m.readAhead(ctx, h, 1+min(aheadOfOne, aheadOfAll/len(m.queues)))
 		}
 		if len(h.entries) > 0 && !m.stopped {
-			m.offer(h.lane, &h.entries[0])
+			m.offer(h.mergedQueue, &h.entries[0])
 			h.entries[0], h.entries = Entry{}, h.entries[1:]
 		}
 		push(h)
@@ -60,7 +60,7 @@ func (m *Merge) interleave(ctx context.Context) {
 func (m *Merge) readAhead(ctx context.Context, h *lookahead, room int) {
 	from := h.from
 	h.from = unknown
-	m.scanExpired(ctx, h.lane, from, func(e *Entry) bool {
+	m.scanExpired(ctx, h.mergedQueue, from, func(e *Entry) bool {
 		switch {
 		case !e.decoded():
 			m.Report(e.Err)

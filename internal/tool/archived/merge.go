@@ -46,13 +46,13 @@ type Merge struct {
 	// Report receives the damage of archives, as a *mappedfile.CorruptError.
 	Report func(error)
 
-	lanes   []*lane
-	byTopic map[string]map[int32]*lane
+	queues  []*mergedQueue
+	byTopic map[string]map[int32]*mergedQueue
 	stopped bool
 }
 
-// lane is the state of one queue.
-type lane struct {
+// mergedQueue is the state of one queue.
+type mergedQueue struct {
 	*Queue
 	next  int64 // the first queue offset that is not dealt with, or unknown
 	limit int64 // the first that is not asked for
@@ -64,7 +64,7 @@ const unknown = math.MaxInt64
 
 // Begin yields the messages that are older than the log.
 func (m *Merge) Begin(ctx context.Context) bool {
-	m.byTopic = map[string]map[int32]*lane{}
+	m.byTopic = map[string]map[int32]*mergedQueue{}
 	for _, q := range m.Queues {
 		if !m.check(ctx, nil) {
 			return false
@@ -72,7 +72,7 @@ func (m *Merge) Begin(ctx context.Context) bool {
 		if err := q.Open(m.Report); !m.check(ctx, err) {
 			return false
 		}
-		l := m.addLane(q)
+		l := m.addQueue(q)
 		if m.ByTime {
 			continue
 		}
@@ -86,8 +86,8 @@ func (m *Merge) Begin(ctx context.Context) bool {
 	return !m.stopped
 }
 
-func (m *Merge) addLane(q *Queue) *lane {
-	l := &lane{Queue: q, limit: math.MaxInt64}
+func (m *Merge) addQueue(q *Queue) *mergedQueue {
+	l := &mergedQueue{Queue: q, limit: math.MaxInt64}
 	l.end = q.End()
 	next, known := m.Progress[q.String()]
 	if !known && m.From > 0 {
@@ -107,14 +107,14 @@ func (m *Merge) addLane(q *Queue) *lane {
 		}
 	}
 	if m.byTopic[q.Topic] == nil {
-		m.byTopic[q.Topic] = map[int32]*lane{}
+		m.byTopic[q.Topic] = map[int32]*mergedQueue{}
 	}
-	m.byTopic[q.Topic][q.QueueID], m.lanes = l, append(m.lanes, l)
+	m.byTopic[q.Topic][q.QueueID], m.queues = l, append(m.queues, l)
 	return l
 }
 
 // scanExpired visits the messages from a queue offset on, up to the first that the log may have.
-func (m *Merge) scanExpired(ctx context.Context, l *lane, from int64, visit func(*Entry) bool) {
+func (m *Merge) scanExpired(ctx context.Context, l *mergedQueue, from int64, visit func(*Entry) bool) {
 	m.scan(ctx, l, from, l.limit, func(e *Entry) bool {
 		u, queued := m.Log.Unit(l.Name, e.QueueOffset)
 		switch {
@@ -132,7 +132,7 @@ func (m *Merge) scanExpired(ctx context.Context, l *lane, from int64, visit func
 }
 
 // precedesLog confirms a unit that points before the log. One damaged unit must not make a message appear twice.
-func (m *Merge) precedesLog(l *lane, e *Entry) bool {
+func (m *Merge) precedesLog(l *mergedQueue, e *Entry) bool {
 	if !e.decoded() || m.Log.Predates(&e.Record) {
 		return true
 	}
@@ -142,24 +142,26 @@ func (m *Merge) precedesLog(l *lane, e *Entry) bool {
 
 // copyInLog returns the log's intact copy of an archived message, if a unit leads to it. RocketMQ begins a topic that is made
 // again at offset 0, so the place alone does not decide.
-func (m *Merge) copyInLog(l *lane, e *Entry) *Entry {
+func (m *Merge) copyInLog(l *mergedQueue, e *Entry) *Entry {
 	u, ok := m.Log.Unit(l.Name, e.QueueOffset)
 	if !ok {
 		return nil
 	}
 	c := m.Log.Record(u.PhysicalOffset)
-	if c == nil || m.laneOf(&c.Record) != l || c.QueueOffset != e.QueueOffset || e.decoded() && c.StoreTimestamp != e.StoreTimestamp {
+	if c == nil || m.queueOf(&c.Record) != l || c.QueueOffset != e.QueueOffset || e.decoded() && c.StoreTimestamp != e.StoreTimestamp {
 		return nil
 	}
 	return c
 }
 
-func (m *Merge) laneOf(r *commitlog.Record) *lane { return m.byTopic[string(r.Topic)][r.QueueID] }
+func (m *Merge) queueOf(r *commitlog.Record) *mergedQueue {
+	return m.byTopic[string(r.Topic)][r.QueueID]
+}
 
 // Meet yields the messages that a record's queue has before it, and then calls pass for the record itself. If the record is damaged
 // and an archive has an intact copy, Meet yields that instead.
 func (m *Merge) Meet(ctx context.Context, r *commitlog.Record, damaged bool, pass func() bool) bool {
-	l, at := m.laneOf(r), r.QueueOffset
+	l, at := m.queueOf(r), r.QueueOffset
 	if l == nil || !r.SysFlag.Queued() || at < 0 || at >= unknown-1 {
 		return pass()
 	}
@@ -186,7 +188,7 @@ func (m *Merge) Meet(ctx context.Context, r *commitlog.Record, damaged bool, pas
 	return true
 }
 
-func (m *Merge) findCopy(ctx context.Context, l *lane, at, storeTime int64) (archived, intact bool) {
+func (m *Merge) findCopy(ctx context.Context, l *mergedQueue, at, storeTime int64) (archived, intact bool) {
 	m.scan(ctx, l, at, at+1, func(e *Entry) bool {
 		archived = e.StoreTimestamp == storeTime
 		intact = archived && e.Err == nil
@@ -197,7 +199,7 @@ func (m *Merge) findCopy(ctx context.Context, l *lane, at, storeTime int64) (arc
 
 // fill yields the messages below a queue offset, while the walk stands at a physical offset. It returns false at a message that
 // the walk has yet to meet: no CRC covers a record's queue offset, so a jump may be damage.
-func (m *Merge) fill(ctx context.Context, l *lane, to, physical int64) (inOrder bool) {
+func (m *Merge) fill(ctx context.Context, l *mergedQueue, to, physical int64) (inOrder bool) {
 	inOrder = true
 	m.scan(ctx, l, l.next, to, func(e *Entry) bool {
 		if e.decoded() && !m.Match(&e.Record) {
@@ -221,7 +223,7 @@ func (m *Merge) fill(ctx context.Context, l *lane, to, physical int64) (inOrder 
 
 // End yields the messages that the log has lost at its end.
 func (m *Merge) End(ctx context.Context) bool {
-	for _, l := range m.lanes {
+	for _, l := range m.queues {
 		m.fill(ctx, l, l.end, math.MaxInt64)
 		l.Close()
 	}
@@ -233,19 +235,19 @@ func (m *Merge) Close() {
 	for _, q := range m.Queues {
 		q.Close()
 	}
-	for _, l := range m.lanes {
+	for _, l := range m.queues {
 		m.save(l)
 	}
 }
 
-func (m *Merge) save(l *lane) {
+func (m *Merge) save(l *mergedQueue) {
 	if m.Progress != nil && l.next != unknown {
 		m.Progress[l.String()] = max(m.Progress[l.String()], l.next)
 	}
 }
 
 // offer yields a message if it matches.
-func (m *Merge) offer(l *lane, e *Entry) bool {
+func (m *Merge) offer(l *mergedQueue, e *Entry) bool {
 	if e.Err != nil {
 		m.Report(e.Err)
 	}
@@ -255,7 +257,7 @@ func (m *Merge) offer(l *lane, e *Entry) bool {
 	return !m.stopped
 }
 
-func (m *Merge) scan(ctx context.Context, l *lane, from, to int64, visit func(*Entry) bool) {
+func (m *Merge) scan(ctx context.Context, l *mergedQueue, from, to int64, visit func(*Entry) bool) {
 	if to = min(to, l.limit); from >= to || m.stopped {
 		return
 	}

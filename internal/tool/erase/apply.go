@@ -64,15 +64,15 @@ func (p *Plan) syncFolders() error {
 
 // dropIndexMark removes the checksum of the last index file from the store's note.
 func (p *Plan) dropIndexMark() error {
-	note, err := config.LoadMarker[mappedfile.File](p.fsys)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && (len(p.indexes) == 0 || note.Clean == nil || note.Clean.Index == nil) {
+	marker, err := config.LoadMarker[mappedfile.File](p.fsys)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && (len(p.indexes) == 0 || marker.Clean == nil || marker.Clean.Index == nil) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	note.Clean.Index = nil
-	return config.SaveMarker[mappedfile.File](p.fsys, note)
+	marker.Clean.Index = nil
+	return config.SaveMarker[mappedfile.File](p.fsys, marker)
 }
 
 // patch writes the blanked pieces of a file whose old content is b.

@@ -58,9 +58,9 @@ func (p *Plan) planIndex(ctx context.Context) error {
 	if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 		return err
 	}
-	note, err := config.LoadMarker[mappedfile.File](p.fsys)
+	marker, err := config.LoadMarker[mappedfile.File](p.fsys)
 	if err == nil && usual.Slots == 0 {
-		usual = index.Shape{Slots: note.IndexSlots, Entries: note.IndexEntries}
+		usual = index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -62,7 +62,7 @@ func sendTo(ctx context.Context, c *client.Client, addr string, r *Request, rema
 	if addr == "" {
 		return nil, errors.New("it has no master; repeat the command when it has one")
 	}
-	req := remoting.NewRequest(remoting.SteerGroup)
+	req := remoting.NewRequest(remoting.AdministerGroup)
 	if req.Body, err = json.Marshal(r); err != nil {
 		return nil, err
 	}

@@ -50,10 +50,10 @@ func (l *lister) collectPops(ctx context.Context) {
 		}
 	}
 	l.jobs = jobs
-	for _, lane := range jobs.Lanes {
-		for at, j := range lane.Jobs {
-			if !j.Removed && l.query.wantsGroup(lane.Name) {
-				l.addPop(lane.Name, lane.StoredTopic(), position{lane.ID, at}, j.Deadline)
+	for _, gq := range jobs.Queues {
+		for at, j := range gq.Jobs {
+			if !j.Removed && l.query.wantsGroup(gq.Name) {
+				l.addPop(gq.Name, gq.StoredTopic(), position{gq.ID, at}, j.Deadline)
 			}
 		}
 	}

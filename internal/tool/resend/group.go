@@ -67,8 +67,8 @@ func (r *run) findPopping(ctx context.Context) (map[pops.Key]bool, error) {
 		return nil, err
 	}
 	found := maps.Clone(jobs.Worked)
-	for _, l := range jobs.Lanes {
-		found[l.Key] = found[l.Key] || len(l.Jobs) > 0 || l.Popped > 0
+	for _, gq := range jobs.Queues {
+		found[gq.Key] = found[gq.Key] || len(gq.Jobs) > 0 || gq.Popped > 0
 	}
 	err = pending.Walk(ctx, r.dir, inspect.LogRange{}, ignore, func(stored *inspect.LogRecord) error {
 		if k, ok := consumption.ShowsPop(&stored.Record); ok {

@@ -90,7 +90,7 @@ func (s *Selection) survey(ctx context.Context, d *inspect.Dir, budget int64) *s
 			v.matched[i] = v.matched[i] || d.Match(&one, &r)
 		}
 		if s.Expr != nil {
-			s.Expr.NoteFields(&r.Record)
+			s.Expr.RecordFields(&r.Record)
 		}
 	}
 	return v

@@ -77,9 +77,9 @@ func (b *builder) keepOrRenumber(ctx context.Context, r *Record, end *queueEnd) 
 	follows := r.keepsOffset() && gap > 0
 	_, hasOps := b.first[names.Queue{Topic: names.OpTopic}]
 	switch {
-	case follows && derive.HoleFits(gap, end.physical, r.PhysicalOffset):
+	case follows && derive.FillerRunFits(gap, end.physical, r.PhysicalOffset):
 		return nil
-	case follows && gap <= derive.MaxHole && (b.state.refersTo(key) || b.hidden[key.Topic]): // the store accepts a gap that it was told of
+	case follows && gap <= derive.MaxFillerRun && (b.state.refersTo(key) || b.hidden[key.Topic]): // the store accepts a gap that it was told of
 		return b.continueQueues(ctx, derive.NextOffsets{key.Topic: {key.ID: r.QueueOffset}})
 	case b.state.refersTo(key):
 		return fmt.Errorf(`this message needs a new offset in queue %v, but the state refers to the old offsets: `+
@@ -149,9 +149,9 @@ func (b *builder) laterEnds(removedTo map[names.Queue]int64) derive.NextOffsets 
 // checkEnds refuses a gap after the last message of a queue that the next put could not fill.
 func (b *builder) checkEnds(next derive.NextOffsets) error {
 	for key, end := range b.queues {
-		if at := next[key.Topic][key.ID]; at-end.offset > derive.MaxHole {
+		if at := next[key.Topic][key.ID]; at-end.offset > derive.MaxFillerRun {
 			return fmt.Errorf("queue %v continues at %d, more than %d offsets after its last message at %d: remove that queue's messages "+
-				"from the input, or the line that gives its end", key, at, derive.MaxHole, end.offset-1)
+				"from the input, or the line that gives its end", key, at, derive.MaxFillerRun, end.offset-1)
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ func (b *builder) findLargeGaps(ctx context.Context, records *Spool) error {
 		key := queueOf(r)
 		if at, ok := next[key]; r.QueueOffset < at {
 			unordered[key] = true
-		} else if ok && !derive.HoleFits(r.QueueOffset-at, 0, 0) {
+		} else if ok && !derive.FillerRunFits(r.QueueOffset-at, 0, 0) {
 			b.logFrom[key] = r.QueueOffset
 		}
 		next[key] = r.QueueOffset + 1

@@ -53,7 +53,7 @@ func (s *Spool) applyRemovals(ctx context.Context, removals *catalog.Table) erro
 		if !r.isRemovedBy(removals) {
 			s.trackFirst(r)
 			if !r.moved && !r.Archived() {
-				noteHidden(removals.RemovalOf, &r.Record, s.hidden)
+				recordHidden(removals.RemovalOf, &r.Record, s.hidden)
 			}
 		} else if r.keepsOffset() {
 			ends[queueOf(r)] = r.QueueOffset + 1

@@ -129,11 +129,11 @@ func (s *stateExporter) begin(ctx context.Context) error {
 	}
 	release()
 	line := StateLine{State: stateBegin, Dialect: deriver.Dialect.Name, DelayLevels: deriver.Levels.String(), File: s.dir.OffsetsFile()}
-	note, err := config.LoadMarker[mappedfile.File](s.fsys)
-	if err == nil && !deriver.Dialect.HasStateTable && note.TransactionEngine == rocketstore.StateTable.String() {
-		line.Transactions = note.TransactionEngine
+	marker, err := config.LoadMarker[mappedfile.File](s.fsys)
+	if err == nil && !deriver.Dialect.HasStateTable && marker.TransactionEngine == rocketstore.StateTable.String() {
+		line.Transactions = marker.TransactionEngine
 	}
-	line.KeepUnconsumed = err == nil && note.KeepUnconsumed
+	line.KeepUnconsumed = err == nil && marker.KeepUnconsumed
 	return s.w.State(line)
 }
 
@@ -274,14 +274,14 @@ func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.
 			ends[q] = max(ends[q], end)
 		}
 	}
-	idle, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
+	savedEnds, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
 	if err != nil {
 		return nil, err
 	}
 	if damaged != nil {
 		s.w.Warn(fmt.Errorf("queues without files restart at 0: %w", damaged))
 	}
-	for topic, queues := range idle.ByTopic() {
+	for topic, queues := range savedEnds.ByTopic() {
 		for id, end := range queues {
 			raise(names.Queue{Topic: topic, ID: id}, end)
 		}

@@ -114,7 +114,7 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 		return x.leaveOut(&r.Record)
 	}
 	if x.removals.Last.Next > 0 {
-		noteHidden(x.removals.RemovalOf, &r.Record, x.hidden)
+		recordHidden(x.removals.RemovalOf, &r.Record, x.hidden)
 		x.commits.follow(&r.Record)
 	}
 	marks := Marks{Compacted: x.archives.IsCompacted(string(r.Topic))}

@@ -89,12 +89,12 @@ func (f *finisher) askForReview(fsys mappedfile.FS) error {
 	if !f.hasHalves {
 		return nil
 	}
-	note, err := config.LoadMarker[mappedfile.File](fsys)
-	if err != nil || note.Clean == nil {
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	if err != nil || marker.Clean == nil {
 		return err
 	}
-	note.Clean.Settled = new(int64(0))
-	return config.SaveMarker[mappedfile.File](fsys, note)
+	marker.Clean.Settled = new(int64(0))
+	return config.SaveMarker[mappedfile.File](fsys, marker)
 }
 
 // clampCheckpoint limits the checkpoint's times to the latest store time. Imported records were stored in the past, and

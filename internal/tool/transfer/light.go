@@ -101,8 +101,8 @@ func IsGone(find removalFinder, r *commitlog.Record, topics []string) bool {
 	return gone
 }
 
-// noteHidden adds the topics and light queues from which a record is removed.
-func noteHidden(find removalFinder, r *commitlog.Record, hidden map[string]bool) {
+// recordHidden adds the topics and light queues from which a record is removed.
+func recordHidden(find removalFinder, r *commitlog.Record, hidden map[string]bool) {
 	if _, removed := find(r); removed {
 		hidden[string(r.Topic)] = true
 	}

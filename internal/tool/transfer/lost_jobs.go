@@ -30,16 +30,16 @@ func (s *stateExporter) rewindLostJobs(ctx context.Context, logEnd int64) error 
 		return ctx.Err()
 	}
 	isLost := func(p pops.Place) bool {
-		l := jobs.Lanes[p.GroupLane]
-		return l != nil && l.Jobs[p.Offset] == nil && (!l.IsRead() || p.Offset < l.Saved || l.Done[p.Offset])
+		gq := jobs.Queues[p.GroupQueueKey]
+		return gq != nil && gq.Jobs[p.Offset] == nil && (!gq.IsRead() || p.Offset < gq.Saved || gq.Done[p.Offset])
 	}
 	if slices.ContainsFunc(jobs.Losses, func(l pops.Loss) bool { return l.Untraced || slices.ContainsFunc(l.Jobs, isLost) }) {
 		s.w.Warn(errUntraced)
 	}
 	s.lastMarks.PhysicalOffset, s.lastMarks.StoreTimestamp = logEnd, s.lastTime
 	for _, loss := range jobs.Losses {
-		for _, k := range slices.SortedFunc(maps.Keys(loss.Back), pops.GroupLane.Compare) {
-			if err := s.rewind(cmp.Or(jobs.Lanes[k], &pops.Lane{GroupLane: k}), loss.Back[k]); err != nil {
+		for _, k := range slices.SortedFunc(maps.Keys(loss.Back), pops.GroupQueueKey.Compare) {
+			if err := s.rewind(cmp.Or(jobs.Queues[k], &pops.GroupQueue{GroupQueueKey: k}), loss.Back[k]); err != nil {
 				return err
 			}
 		}
@@ -48,21 +48,21 @@ func (s *stateExporter) rewindLostJobs(ctx context.Context, logEnd int64) error 
 }
 
 // rewind sets an offset back, with the marks that keep the other jobs from coming again.
-func (s *stateExporter) rewind(l *pops.Lane, back pops.Rewind) error {
+func (s *stateExporter) rewind(gq *pops.GroupQueue, back pops.Rewind) error {
 	var marks []pops.Mark
 	add := func(kind pops.MarkKind, at int64) {
-		marks = append(marks, pops.Mark{Kind: kind, Lane: l.LaneKey, Offset: at})
+		marks = append(marks, pops.Mark{Kind: kind, Queue: gq.QueueKey, Offset: at})
 	}
-	saved, _ := s.offsets.At(l.StoredTopic(), l.Name, l.ID)
-	for _, at := range back.Finished(saved, func(at int64) bool { return l.Jobs[at] != nil }) {
+	saved, _ := s.offsets.At(gq.StoredTopic(), gq.Name, gq.ID)
+	for _, at := range back.Finished(saved, func(at int64) bool { return gq.Jobs[at] != nil }) {
 		add(pops.MarkDone, at)
 	}
-	add(pops.MarkOwed, back.End)
+	add(pops.MarkPending, back.End)
 	if back.Offset < saved {
 		add(pops.MarkPassed, back.Offset)
-		s.offsets.Set(l.StoredTopic(), l.Name, l.ID, back.Offset)
+		s.offsets.Set(gq.StoredTopic(), gq.Name, gq.ID, back.Offset)
 	}
-	return s.writeMarks(l.Key, marks)
+	return s.writeMarks(gq.Key, marks)
 }
 
 // writeMarks adds records after the end of the log.

@@ -42,7 +42,7 @@ func (f AbsentField) String() string {
 	return fmt.Sprintf("no message has the field %s; the nearest name is %q", f.Path, f.Nearest)
 }
 
-// AbsentFields lists the fields that [Expr.Match] and [Expr.NoteFields] have looked for and never found.
+// AbsentFields lists the fields that [Expr.Match] and [Expr.RecordFields] have looked for and never found.
 func (e *Expr) AbsentFields() (list []AbsentField) {
 	done := map[string]bool{}
 	for _, u := range e.usages {
@@ -57,8 +57,8 @@ func (e *Expr) AbsentFields() (list []AbsentField) {
 	return list
 }
 
-// NoteFields looks for the fields that no message has had so far. Match skips those on which its result does not depend.
-func (e *Expr) NoteFields(r *commitlog.Record) {
+// RecordFields looks for the fields that no message has had so far. Match skips those on which its result does not depend.
+func (e *Expr) RecordFields(r *commitlog.Record) {
 	e.reset(r)
 	for _, u := range e.usages {
 		if !u.found && u.probe != nil {
@@ -67,8 +67,8 @@ func (e *Expr) NoteFields(r *commitlog.Record) {
 	}
 }
 
-// noteNilTest records the fields whose absence can make n true.
-func (e *Expr) noteNilTest(n *ast.BinaryNode) {
+// recordNilTest records the fields whose absence can make n true.
+func (e *Expr) recordNilTest(n *ast.BinaryNode) {
 	_, leftNil := n.Left.(*ast.NilNode)
 	_, rightNil := n.Right.(*ast.NilNode)
 	_, rightField := n.Right.(*ast.MemberNode)
@@ -81,8 +81,8 @@ func (e *Expr) noteNilTest(n *ast.BinaryNode) {
 	}
 }
 
-// noteNotIn records the field of a negated "NAME" in body, or in properties.
-func (c *compiler) noteNotIn(negated ast.Node) {
+// recordNotIn records the field of a negated "NAME" in body, or in properties.
+func (c *compiler) recordNotIn(negated ast.Node) {
 	n, ok := negated.(*ast.BinaryNode)
 	if !ok || n.Operator != "in" {
 		return

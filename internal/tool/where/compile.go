@@ -148,7 +148,7 @@ func (c *compiler) translate(node ast.Node) term {
 	case *ast.UnaryNode:
 		return c.unary(n)
 	case *ast.BinaryNode:
-		c.noteNilTest(n)
+		c.recordNilTest(n)
 		return c.binary(n)
 	case *ast.ConditionalNode:
 		return c.choice(n)

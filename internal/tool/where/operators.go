@@ -12,7 +12,7 @@ import (
 
 func (c *compiler) unary(n *ast.UnaryNode) term {
 	if n.Operator == "not" || n.Operator == "!" {
-		c.noteNotIn(n.Node)
+		c.recordNotIn(n.Node)
 		return negated(c.condition(n.Node))
 	}
 	if digits, ok := n.Node.(*ast.FloatNode); ok && n.Operator == "-" {

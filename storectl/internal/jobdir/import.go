@@ -116,7 +116,7 @@ func (t *Import) Publish() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(newdir.In(t.Result(), t.noteFinalPlace), safefile.WriteFile(t.File(movingFile), nil, 0o640)); err != nil {
+	if err := errors.Join(newdir.In(t.Result(), t.recordFinalPlace), safefile.WriteFile(t.File(movingFile), nil, 0o640)); err != nil {
 		return err
 	}
 	if err := moveEntries(entries, t.Result(), t.dir); err != nil {
@@ -130,16 +130,16 @@ func (t *Import) Publish() error {
 	})
 }
 
-// noteFinalPlace writes the target's path into the store's note. A store that has moved forgets its log directories.
-func (t *Import) noteFinalPlace(fsys mappedfile.FS) error {
-	note, err := config.LoadMarker[mappedfile.File](fsys)
-	if err != nil || note.Log == nil {
+// recordFinalPlace writes the target's path into the store's note. A store that has moved forgets its log directories.
+func (t *Import) recordFinalPlace(fsys mappedfile.FS) error {
+	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	if err != nil || marker.Log == nil {
 		return err
 	}
-	if note.Log.Store, err = filepath.EvalSymlinks(absolutePath(t.dir)); err != nil {
+	if marker.Log.Store, err = filepath.EvalSymlinks(absolutePath(t.dir)); err != nil {
 		return err
 	}
-	return config.SaveMarker[mappedfile.File](fsys, note)
+	return config.SaveMarker[mappedfile.File](fsys, marker)
 }
 
 // moveEntries moves entries of one folder to another. It replaces nothing, and the caller syncs both folders.

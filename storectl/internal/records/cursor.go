@@ -16,9 +16,9 @@ import (
 
 // A run notes its progress after this much output or time. It looks at the clock once for clockEvery records.
 const (
-	noteBytes    = 32 << 20
-	noteInterval = 10 * time.Second
-	clockEvery   = 1024
+	progressBytes    = 32 << 20
+	progressInterval = 10 * time.Second
+	clockEvery       = 1024
 )
 
 // logPosition is a place in the log and the archives.
@@ -45,8 +45,8 @@ type unfinishedRun struct {
 type trackedOutput struct {
 	*jobdir.Output
 	muted          bool // the file already has what precedes the first record
-	bytes, records int  // since notedAt
-	notedAt        time.Time
+	bytes, records int  // since savedAt
+	savedAt        time.Time
 }
 
 func (t *trackedOutput) Write(p []byte) (int, error) {
@@ -128,13 +128,13 @@ func (s *Selection) track(a *cli.App, out *jobdir.Output, format string) error {
 		return err
 	}
 	hasHeading := format == "csv" && mark.Size > 0 && (s.saved.Next > 0 || len(s.saved.Archived) > 0)
-	s.output = &trackedOutput{Output: out, muted: reached != nil || hasHeading, notedAt: time.Now()}
+	s.output = &trackedOutput{Output: out, muted: reached != nil || hasHeading, savedAt: time.Now()}
 	a.Out.Reset(s.output)
 	return s.Cursor.Save(logCursor{s.saved.logPosition, &unfinishedRun{mark, reached}, s.filters})
 }
 
-// noteProgress runs before each record. With --limit it notes nothing, so that the repeated run ends at the same record.
-func (s *Selection) noteProgress(a *cli.App, next int64) error {
+// saveProgress runs before each record. With --limit it notes nothing, so that the repeated run ends at the same record.
+func (s *Selection) saveProgress(a *cli.App, next int64) error {
 	t := s.output
 	if t == nil {
 		return nil
@@ -144,10 +144,10 @@ func (s *Selection) noteProgress(a *cli.App, next int64) error {
 		a.Out.Reset(t)
 	}
 	t.records++
-	if s.Limit > 0 || t.bytes < noteBytes && (t.records%clockEvery != 0 || time.Since(t.notedAt) < noteInterval) {
+	if s.Limit > 0 || t.bytes < progressBytes && (t.records%clockEvery != 0 || time.Since(t.savedAt) < progressInterval) {
 		return nil
 	}
-	t.bytes, t.notedAt = 0, time.Now()
+	t.bytes, t.savedAt = 0, time.Now()
 	return s.saveCursor(a, next, false)
 }
 

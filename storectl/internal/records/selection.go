@@ -93,7 +93,7 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 			a.Trouble(err)
 			continue
 		}
-		if failed = s.noteProgress(a, next); failed != nil {
+		if failed = s.saveProgress(a, next); failed != nil {
 			break
 		}
 		batch = BatchOf(a, batches, &r)

@@ -61,14 +61,14 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 	for _, name := range golden.Releases() {
 		t.Run(name, func(t *testing.T) {
 			dir, o := golden.Unpack(t, name), &rocketstore.Options{HoldDelayed: true}
-			noteFile := filepath.Join(dir, config.MarkerFile)
-			noteAfterClose := func(s *rocketstore.Store) string {
+			markerFile := filepath.Join(dir, config.MarkerFile)
+			markerAfterClose := func(s *rocketstore.Store) string {
 				require.NoError(t, s.Close(t.Context()))
-				note, err := os.ReadFile(noteFile)
+				note, err := os.ReadFile(markerFile)
 				require.NoError(t, err)
 				return string(note)
 			}
-			require.NotContains(t, noteAfterClose(open(t, dir, o)), "formatVersion")
+			require.NotContains(t, markerAfterClose(open(t, dir, o)), "formatVersion")
 
 			s := open(t, dir, o)
 			want, _ := s.Queue(ordersTopic, 0)
@@ -78,11 +78,11 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 			s = open(t, dir, o)
 			got, _ := s.Queue(ordersTopic, 0)
 			require.Equal(t, want, got)
-			note := noteAfterClose(s)
+			note := markerAfterClose(s)
 			require.Contains(t, note, `"formatVersion": 6`)
 			requireHealthy(t, dir)
 
-			require.NoError(t, os.WriteFile(noteFile, []byte(strings.Replace(note, `Version": 6`, `Version": 99`, 1)), 0o600))
+			require.NoError(t, os.WriteFile(markerFile, []byte(strings.Replace(note, `Version": 6`, `Version": 99`, 1)), 0o600))
 			_, err := rocketstore.Open(dir, o)
 			require.ErrorContains(t, err, "format version 99")
 		})

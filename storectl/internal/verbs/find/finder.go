@@ -252,9 +252,9 @@ func (f *finder) conclude(ctx context.Context, a *cli.App, d *inspect.Dir, found
 	}
 }
 
-// eachStory visits one record of each chosen message, for a verb that follows a message through its copies by itself.
+// eachMessage visits one record of each chosen message, for a verb that follows a message through its copies by itself.
 // It prints a heading before each.
-func (f *finder) eachStory(ctx context.Context, a *cli.App, d *inspect.Dir, limit int64, tell func(*inspect.LogRecord) error) error {
+func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *inspect.Dir, limit int64, tell func(*inspect.LogRecord) error) error {
 	onlyCopies := map[string]bool{} // by unique key; the messages of a batch may share one
 	return f.each(ctx, a, d, limit, func(r *inspect.LogRecord) bool {
 		topic, _, _ := pending.Destination(r)

@@ -160,7 +160,7 @@ func traceStore(a *cli.App, r *stores.Reading, chosen *finder, args []string, to
 			stores.WarnOfUnread(a, d, "", nil)
 			return printEvents(ctx, a, d, args[1], topic)
 		}
-		return chosen.eachStory(ctx, a, d, limit, func(m *inspect.LogRecord) error {
+		return chosen.eachMessage(ctx, a, d, limit, func(m *inspect.LogRecord) error {
 			id := m.ID()
 			if m.InBatch || id == "" {
 				id = cmp.Or(uniqueKey(m), id)

@@ -57,7 +57,7 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 					return answerGroups(ctx, a, d, q, groups)
 				}
 				chosen.maxScan = q.MaxScan
-				return chosen.eachStory(ctx, a, d, limit, func(m *inspect.LogRecord) error {
+				return chosen.eachMessage(ctx, a, d, limit, func(m *inspect.LogRecord) error {
 					return answerGroups(ctx, a, d, requestFor(m, q, chosen.Topics), groups)
 				})
 			})

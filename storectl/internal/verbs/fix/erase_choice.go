@@ -48,7 +48,7 @@ func (e *erasing) options(dir string, d *inspect.Dir) erase.Options {
 	}
 	o := erase.Options{Dir: dir, Match: matcher(s), Probe: matcher(probe), Terms: erase.Terms(s.Where, texts...), Bodies: e.Decoding.Decoder}
 	if s.Expr != nil {
-		o.See, o.Unjudged = s.Expr.NoteFields, func() int64 { return s.Expr.Skipped() + probe.Expr.Skipped() }
+		o.See, o.Unjudged = s.Expr.RecordFields, func() int64 { return s.Expr.Skipped() + probe.Expr.Skipped() }
 	}
 	if s.Filter.Where == nil { // as in cat, conditions on the content see only the messages inside a batch
 		o.IDs = map[string]bool{}

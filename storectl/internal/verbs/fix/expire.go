@@ -28,20 +28,20 @@ type expired struct {
 	Messages int64        `json:"messages"`         // queue offsets that are no longer readable
 	Files    []expiredRow `json:"files"`            // in order of deletion
 	Queues   []string     `json:"queues"`           // queue folders that are removed entirely
-	Kept     owedRow      `json:"kept,omitzero"`    // in segments that are due, but stay
-	Dropped  owedRow      `json:"dropped,omitzero"` // deleted by --force
+	Kept     pendingRow   `json:"kept,omitzero"`    // in segments that are due, but stay
+	Dropped  pendingRow   `json:"dropped,omitzero"` // deleted by --force
 	KeptFor  string       `json:"keptFor,omitzero"` // the topic@group that has yet to consume a segment that is old enough
 }
 
-// owedRow counts messages that no consumer could read yet, and the remembered ids of batches.
-type owedRow struct {
+// pendingRow counts messages that no consumer could read yet, and the remembered ids of batches.
+type pendingRow struct {
 	Delayed      int64 `json:"delayed"`
 	Transactions int64 `json:"transactions"`
 	IDs          int64 `json:"ids,omitempty"`
 	Jobs         int64 `json:"jobs,omitempty"`
 }
 
-func (o owedRow) String() string {
+func (o pendingRow) String() string {
 	return fmt.Sprintf("%d waiting delayed messages and %d open transactions", o.Delayed, o.Transactions)
 }
 
@@ -153,7 +153,7 @@ func warnOfStaleCounts(ctx context.Context, a *cli.App, dir string, opts *rocket
 }
 
 func printExpired(a *cli.App, done rocketstore.Expired, dryRun bool) error {
-	row := expired{dryRun, done.LogStart, done.Bytes, done.Messages, []expiredRow{}, append([]string{}, done.Queues...), owedRow(done.Kept), owedRow(done.Dropped), done.KeptFor}
+	row := expired{dryRun, done.LogStart, done.Bytes, done.Messages, []expiredRow{}, append([]string{}, done.Queues...), pendingRow(done.Kept), pendingRow(done.Dropped), done.KeptFor}
 	for _, f := range done.Files {
 		row.Files = append(row.Files, expiredRow{f.Name, f.Bytes})
 	}

@@ -53,15 +53,15 @@ func groupVerb(a *cli.App) *cobra.Command {
 		},
 	} {
 		verb := &cobra.Command{Use: v.verb + " [DIR]" + v.usage, Short: v.short, Long: v.short + ".\n" + v.more, Args: cobra.MaximumNArgs(1)}
-		s := &steering{app: a, request: groupadmin.Request{Verb: v.verb}}
+		s := &groupFlags{app: a, request: groupadmin.Request{Verb: v.verb}}
 		s.addTo(verb)
 		cmd.AddCommand(verb)
 	}
 	return cmd
 }
 
-// steering holds the flags of one verb of group.
-type steering struct {
+// groupFlags holds the flags of one verb of group.
+type groupFlags struct {
 	app        *cli.App
 	request    groupadmin.Request
 	to, broker string
@@ -71,7 +71,7 @@ type steering struct {
 }
 
 // addTo gives a verb the flags that its usage names, and those that all have.
-func (s *steering) addTo(cmd *cobra.Command) {
+func (s *groupFlags) addTo(cmd *cobra.Command) {
 	r, own := &s.request, new(pflag.FlagSet)
 	own.StringVarP(&r.Group, "group", "g", "", "the consumer group")
 	own.StringVarP(&r.Topic, "topic", "t", "", "the topic")
@@ -90,7 +90,7 @@ func (s *steering) addTo(cmd *cobra.Command) {
 	cmd.RunE = s.run
 }
 
-func (s *steering) run(cmd *cobra.Command, args []string) (err error) {
+func (s *groupFlags) run(cmd *cobra.Command, args []string) (err error) {
 	var rows []groupadmin.Row
 	switch err = s.prepare(cmd); {
 	case err != nil:
@@ -111,7 +111,7 @@ func (s *steering) run(cmd *cobra.Command, args []string) (err error) {
 }
 
 // prepare checks the flags, and completes the request.
-func (s *steering) prepare(cmd *cobra.Command) error {
+func (s *groupFlags) prepare(cmd *cobra.Command) error {
 	for word := range strings.FieldsSeq(cmd.Use) {
 		name, required := strings.CutPrefix(word, "--")
 		if f := cmd.Flag(strings.Trim(name, "[-]")); f != nil && (required && !f.Changed || f.Changed && f.Value.String() == "") {
@@ -132,7 +132,7 @@ func (s *steering) prepare(cmd *cobra.Command) error {
 	return throttle.CheckRate(s.request.Rate)
 }
 
-func (s *steering) onStore(ctx context.Context, dir string) ([]groupadmin.Row, error) {
+func (s *groupFlags) onStore(ctx context.Context, dir string) ([]groupadmin.Row, error) {
 	if err := s.store.RequireStore(dir); err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (s *steering) onStore(ctx context.Context, dir string) ([]groupadmin.Row, e
 	return rows, errors.Join(err, store.Close(context.WithoutCancel(ctx)))
 }
 
-func (s *steering) onBrokers(ctx context.Context) ([]groupadmin.Row, error) {
+func (s *groupFlags) onBrokers(ctx context.Context) ([]groupadmin.Row, error) {
 	c, err := client.New(new(s.network.ClientOptions()))
 	if err != nil {
 		return nil, err

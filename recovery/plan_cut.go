@@ -64,8 +64,8 @@ func (p *planner) reach() (end int64) {
 	return max(end, p.d.readable)
 }
 
-// planOwed finds out what goes with the records that are cut or skipped, and says so.
-func (p *planner) planOwed(ctx context.Context) (err error) {
+// planCutOfState finds out what goes with the records that are cut or skipped, and says so.
+func (p *planner) planCutOfState(ctx context.Context) (err error) {
 	d, at := p.d, p.d.LogEnd
 	if d.Refused != nil || d.Trusted || d.dropDerived {
 		return nil
@@ -79,11 +79,11 @@ func (p *planner) planOwed(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if end <= at && len(d.holes) == 0 {
+	if end <= at && len(d.damaged) == 0 {
 		return nil
 	}
 	lost := cut.Loss{Log: log, End: max(end, at), Covers: func(physical int64) bool {
-		return physical >= at || slices.ContainsFunc(d.holes, func(h hole) bool { return h.from <= physical && physical < h.to })
+		return physical >= at || slices.ContainsFunc(d.damaged, func(h damagedRange) bool { return h.from <= physical && physical < h.to })
 	}}
 	if q := p.Queues.Lookup(names.CatalogTopic, 0); q != nil {
 		for n, next := q.Bounds(); n < max(next, d.lacking[q].To+1); n++ {
@@ -109,13 +109,13 @@ func (p *planner) planCut(ctx context.Context, req cut.Request) (err error) {
 			}
 		}
 	}
-	if p.d.owed, err = cut.New(ctx, req); err != nil {
+	if p.d.cutPlan, err = cut.New(ctx, req); err != nil {
 		return err
 	}
 	if p.d.cutsArchives = p.cutsByChoice(); p.d.cutsArchives { // after an accident, a compaction log may have the only copies
-		err = p.d.owed.Archives(true, func(cut.Archive, *compactlog.Log) error { return nil })
+		err = p.d.cutPlan.Archives(true, func(cut.Archive, *compactlog.Log) error { return nil })
 	}
-	for _, text := range p.d.owed.Gone {
+	for _, text := range p.d.cutPlan.Gone {
 		p.d.warn(Warning{Kind: KindGone, File: CommitLogDir, From: req.At, To: req.End, Text: "the cut loses " + text})
 	}
 	return err
@@ -126,7 +126,7 @@ func (r *runner) takeBack() error {
 	if err := r.dropCaches(); err != nil {
 		return err
 	}
-	owed := r.d.owed
+	owed := r.d.cutPlan
 	if owed == nil {
 		return nil
 	}
@@ -162,7 +162,7 @@ func (r *runner) takeBack() error {
 
 // dropCaches removes the caches that may rest on records which are cut or skipped.
 func (r *runner) dropCaches() error {
-	if r.d.owed == nil && len(r.d.holes) == 0 {
+	if r.d.cutPlan == nil && len(r.d.damaged) == 0 {
 		return nil
 	}
 	err := safefile.Remove(r.FS, timerindex.CacheFile)

@@ -17,9 +17,9 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// withoutRoomForNote returns a store of dialect 5.3, which its files do not show. While full is set, its note cannot even be
+// withoutRoomForMarker returns a store of dialect 5.3, which its files do not show. While full is set, its note cannot even be
 // overwritten, as on a copy-on-write disk.
-func withoutRoomForNote(t *testing.T) (_ *batcher, full *atomic.Bool) {
+func withoutRoomForMarker(t *testing.T) (_ *batcher, full *atomic.Bool) {
 	full = new(atomic.Bool)
 	s := newBatcher(t, func(o *rocketstore.Options) {
 		o.Dialect, o.FS = "5.3", faultfs.On(o.FS, faultfs.Write, func(c faultfs.Call) error {
@@ -34,7 +34,7 @@ func withoutRoomForNote(t *testing.T) (_ *batcher, full *atomic.Bool) {
 }
 
 func TestTruncateOnAFullDiskKeepsTheNote(t *testing.T) {
-	s, full := withoutRoomForNote(t)
+	s, full := withoutRoomForMarker(t)
 	stored := s.fill("T", 0, 3)
 	require.NoError(t, s.Sync())
 	s.offline(func() {})
@@ -47,7 +47,7 @@ func TestTruncateOnAFullDiskKeepsTheNote(t *testing.T) {
 }
 
 func TestPutsWaitForANoteThatClaimsTooMuch(t *testing.T) {
-	s, full := withoutRoomForNote(t)
+	s, full := withoutRoomForMarker(t)
 	damaged := s.fill("T", 0, 3)[1]
 	require.NoError(t, s.Close(t.Context()))
 	f, err := s.disk.OpenFile(path.Join(recovery.CommitLogDir, mappedfile.SegmentName(0)), os.O_RDWR, 0)
@@ -71,7 +71,7 @@ func TestPutsWaitForANoteThatClaimsTooMuch(t *testing.T) {
 
 	full.Store(false)
 	s.fill("T", 0, 1)
-	note, err := config.LoadMarker[mappedfile.File](s.disk)
+	marker, err := config.LoadMarker[mappedfile.File](s.disk)
 	require.NoError(t, err)
-	require.Equal(t, damaged.PhysicalOffset, note.Clean.Dispatched)
+	require.Equal(t, damaged.PhysicalOffset, marker.Clean.Dispatched)
 }

@@ -19,8 +19,8 @@ type wantedState struct {
 	adopt    func(io.Reader) error
 }
 
-// copyLasting asks the other members until the state is no longer wanted.
-func (m *Member) copyLasting(target *state, w *wantedState) error {
+// syncState asks the other members until the state is no longer wanted.
+func (m *Member) syncState(target *state, w *wantedState) error {
 	m.setWaiting(w.waiting)
 	done := false
 	fetch := statesync.Fetch{Name: w.name, Failed: m.warnOnce, Pause: m.opts.ElectionTimeout}

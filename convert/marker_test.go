@@ -22,10 +22,10 @@ func TestChoicesThatOnlyTheNoteShowsAreKept(t *testing.T) {
 		s, err := rocketstore.Open(dir, nil)
 		require.NoError(t, err)
 		require.NoError(t, s.Close(t.Context()))
-		note, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(os.DirFS(dir)))
+		marker, err := config.LoadMarker[mappedfile.File](mappedfile.IOFS(os.DirFS(dir)))
 		require.NoError(t, err)
-		note.Clean = nil
-		return note
+		marker.Clean = nil
+		return marker
 	}
 	for name, change := range map[string]func(dir string) error{
 		"whole":          func(string) error { return nil },

@@ -38,8 +38,8 @@ var (
 	errOlderMaster = errors.New("the master runs an older release")
 )
 
-// sendLasting answers such a request.
-func (f *feeder) sendLasting(ctx context.Context, request int64) (err error) {
+// sendState answers such a request.
+func (f *feeder) sendState(ctx context.Context, request int64) (err error) {
 	if err := binary.Write(f.conn, binary.BigEndian, request); err != nil {
 		return err
 	}
@@ -59,8 +59,8 @@ func (f *feeder) sendLasting(ctx context.Context, request int64) (err error) {
 	return cmp.Or(err, statesync.ErrSent)
 }
 
-// fetchLasting gets what a late copy lacks, if that is due. It reports whether compaction logs are staged.
-func (l *link) fetchLasting(ctx context.Context) (staged bool, err error) {
+// fetchState gets what a late copy lacks, if that is due. It reports whether compaction logs are staged.
+func (l *link) fetchState(ctx context.Context) (staged bool, err error) {
 	service, w := inside.Of(l.store).Compactor, l.tables
 	if !l.master.ours || time.Since(w.fetchedAt) < fetchEvery || l.olderMaster || !service.IsPartial() {
 		return false, nil

@@ -29,8 +29,8 @@ func (e *Engine) current() (*Engine, error) {
 	return e, e.refresh()
 }
 
-// Debt counts the open transactions, including those whose units are damaged.
-func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
+// Pending counts the open transactions, including those whose units are damaged.
+func (e *Engine) Pending(service.Deletion) (service.Pending, error) {
 	saved := e.stored(names.HalfTopic)
 	foreign, err := e.listForeign(context.Background(), (*halves.Foreign).Open)
 	if err == nil {
@@ -49,8 +49,8 @@ func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
 		}
 	}
 	slices.Sort(offsets)
-	readable, strays := transaction.Debt(e.store.Reader(), offsets), e.strayDebt()
-	return func(from, to int64, n *service.Owed) error {
+	readable, strays := transaction.Pending(e.store.Reader(), offsets), e.pendingStrays()
+	return func(from, to int64, n *service.Counts) error {
 		if err := readable(from, to, n); err != nil {
 			return err
 		}
@@ -58,15 +58,15 @@ func (e *Engine) Debt(service.Deletion) (service.Debt, error) {
 	}, nil
 }
 
-// strayDebt counts the unreadable half messages that the log has intact, unless an op message or a copy has ended them.
-func (e *Engine) strayDebt() service.Debt {
+// pendingStrays counts the unreadable half messages that the log has intact, unless an op message or a copy has ended them.
+func (e *Engine) pendingStrays() service.Pending {
 	unreadable, queue := e.set.unreadableNumbers(), e.store.Reader().Queue(names.HalfTopic, 0)
 	withStrays := sync.OnceValues(func() (*halfSet, error) {
 		other := e.fromProgress(slog.New(slog.DiscardHandler)) // e has reported the damage
 		other.readsStrays = true
 		return other.set, other.refresh()
 	})
-	return func(from, to int64, n *service.Owed) error {
+	return func(from, to int64, n *service.Counts) error {
 		for _, number := range unreadable {
 			stray, found, err := e.strays.Find(queue, number)
 			if err != nil {

@@ -170,12 +170,12 @@ func TestMessageIsSkippedOnlyIfNoMemberHasIt(t *testing.T) {
 	g.cutRaftLog()
 	require.NoError(t, g.members[2].Close(t.Context()))
 	for _, m := range g.members[:2] {
-		m.mending.writing.Lock() // no background pass mends the first copy from the second
+		m.peerRepairs.writing.Lock() // no background pass mends the first copy from the second
 	}
 	g.flipLog(at+inBody, 0, 1)
 	g.flipLog(lost+inBody, 0, 1, 2)
 	for _, m := range g.members[:2] {
-		m.mending.writing.Unlock()
+		m.peerRepairs.writing.Unlock()
 	}
 	get := func(n int64) (int64, error) {
 		res, err := g.members[0].Store().Get(t.Context(), rocketstore.GetRequest{Topic: "T", Offset: n, Max: 1})
@@ -271,10 +271,10 @@ func TestBackgroundPassBringsNoDeletedTopicBack(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, machine.Store().Abandon()) }()
 	_, end := machine.Store().Bounds()
-	files := m.mending.store.Load()
+	files := m.peerRepairs.store.Load()
 	_, err = files.CheckUnits(files.Log, peerrepair.Segment{End: end}.Span())
 	require.NoError(t, err)
-	require.Zero(t, m.mending.count.Load())
+	require.Zero(t, m.peerRepairs.count.Load())
 	g.requireAcked(machine.Store())
 }
 

@@ -11,73 +11,73 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// book holds all groups.
-type book struct {
+// groupTable holds all groups.
+type groupTable struct {
 	term context.Context
 	end  context.CancelCauseFunc
 
 	mu      sync.RWMutex
 	byKey   map[pops.Key]*group
-	byTopic map[string][]*group // see laneTopics
+	byTopic map[string][]*group // see queueTopics
 	lent    bool                // somebody may be reading byKey without the lock
 
 	// The turn guards these.
-	mended   []pops.Mark
+	restored []pops.Mark
 	searched bool // the holes that only a search finds are mended
 	opening  bool // a group is about to be opened
 	prepared bool // a group was opened in this term
 }
 
 // group returns a group, or nil.
-func (b *book) group(k pops.Key) *group {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	return b.byKey[k]
+func (t *groupTable) group(k pops.Key) *group {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.byKey[k]
 }
 
-func (b *book) isEmpty() bool {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	return len(b.byKey) == 0
+func (t *groupTable) isEmpty() bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return len(t.byKey) == 0
 }
 
 // all returns the present groups in a map that never changes.
-func (b *book) all() map[pops.Key]*group {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.lent = true
-	return b.byKey
+func (t *groupTable) all() map[pops.Key]*group {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lent = true
+	return t.byKey
 }
 
 // add enters a group that the book lacks. The caller holds the turn.
-func (b *book) add(g *group) {
+func (t *groupTable) add(g *group) {
 	if g.term == nil {
-		g.term, g.asRead = b.term, true
+		g.term, g.asRead = t.term, true
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.lent {
-		b.byKey, b.lent = maps.Clone(b.byKey), false
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.lent {
+		t.byKey, t.lent = maps.Clone(t.byKey), false
 	}
-	b.byKey[g.Key] = g
-	for _, topic := range laneTopics(g.Key) {
-		b.byTopic[topic] = append(b.byTopic[topic], g)
+	t.byKey[g.Key] = g
+	for _, topic := range queueTopics(g.Key) {
+		t.byTopic[topic] = append(t.byTopic[topic], g)
 	}
 }
 
-// alertReaders alerts the groups that have lanes in a topic.
-func (b *book) alertReaders(topic string) {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	for _, g := range b.byTopic[topic] {
-		g.alert()
+// wakeReaders alerts the groups that have lanes in a topic.
+func (t *groupTable) wakeReaders(topic string) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, g := range t.byTopic[topic] {
+		g.wakeNow()
 	}
 }
 
 // groupToOpen returns a closed group as the log has it now. It reads the log only if the book may differ from that.
 // The caller holds the turn.
 func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
-	if b := s.book.Load(); b != nil && b.prepared && b.searched && s.leads() && !s.outdated && !s.unmended.Load() && !s.IsCopy() {
+	if t := s.table.Load(); t != nil && t.prepared && t.searched && s.leads() && !s.outdated && !s.unmended.Load() && !s.IsCopy() {
 		if g := s.groupsFor([]pops.Key{k})[0]; g.isAsRead() {
 			return g, s.store.WaitReadable(ctx)
 		}
@@ -90,7 +90,7 @@ func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
 		s.unsaved = true
 		s.complain(s.saveOffsets())
 	}
-	s.book.Load().prepared = true
+	s.table.Load().prepared = true
 	return found.groups[k], nil
 }
 
@@ -98,7 +98,7 @@ func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
 func (g *group) isAsRead() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.asRead && !slices.ContainsFunc(g.lanes, func(l *lane) bool { return g.storedOffset(l) != l.saved })
+	return g.asRead && !slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return g.storedOffset(gq) != gq.saved })
 }
 
 // leads reports whether the service may have a book. The caller holds the turn.
@@ -106,17 +106,17 @@ func (s *Service) leads() bool {
 	return s.leading != nil && s.leading.Err() == nil && s.open.Err() == nil
 }
 
-// dropBook ends all receipts, and waits for the reads and writes that rest on the book. The caller holds the turn.
-func (s *Service) dropBook(cause error) {
-	if b := s.book.Swap(nil); b != nil {
-		b.end(cause)
-		for _, g := range b.all() {
+// dropTable ends all receipts, and waits for the reads and writes that rest on the book. The caller holds the turn.
+func (s *Service) dropTable(cause error) {
+	if t := s.table.Swap(nil); t != nil {
+		t.end(cause)
+		for _, g := range t.all() {
 			_ = g.exclusively(context.Background(), g.advanceAll) // it cannot fail
 			g.awaitReads()
 		}
 		s.agenda.reset()
 		s.detached = true
-		if !b.isEmpty() {
+		if !t.isEmpty() {
 			signal(s.nudged)
 		}
 	}
@@ -137,16 +137,16 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	for _, k := range add {
 		found.group(k)
 	}
-	b := &book{byKey: map[pops.Key]*group{}, byTopic: map[string][]*group{}, mended: found.Mended, opening: len(add) > 0}
-	old := s.book.Load()
+	t := &groupTable{byKey: map[pops.Key]*group{}, byTopic: map[string][]*group{}, restored: found.Restored, opening: len(add) > 0}
+	old := s.table.Load()
 	if old == nil {
-		old = new(book)
+		old = new(groupTable)
 		old.term, old.end = context.WithCancelCause(context.Background())
 		context.AfterFunc(s.leading, func() { old.end(errNotLeading) })
 		s.ReloadTables()
 		s.unswept.Store(true)
 	}
-	b.term, b.end, b.searched, b.prepared = old.term, old.end, old.searched, old.prepared
+	t.term, t.end, t.searched, t.prepared = old.term, old.end, old.searched, old.prepared
 	for k, g := range old.all() {
 		if g.queue != nil {
 			found.groups[k] = g
@@ -155,18 +155,18 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 		}
 	}
 	for _, g := range found.groups {
-		b.add(g)
+		t.add(g)
 	}
-	s.book.Store(b)
+	s.table.Store(t)
 	for _, g := range found.groups {
 		if g.queue == nil {
-			g.alert()
+			g.wakeNow()
 		}
 	}
 	s.newest.Store(found.Newest)
 	s.orders.Outdate()
 	s.outdated = false
-	err = s.mend(ctx, b, found)
+	err = s.restoreLostJobs(ctx, t, found)
 	s.unmended.Store(err != nil)
 	if errors.Is(err, syscall.ENOSPC) { // workers must be able to make room
 		s.complain(err)
@@ -177,11 +177,11 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 
 // awaitOwnRecords fails if the queues lack a record of a closed group. Reading that group from the log would lose jobs.
 func (s *Service) awaitOwnRecords(ctx context.Context) error {
-	b, written := s.book.Load(), int64(0)
-	if b == nil {
+	t, written := s.table.Load(), int64(0)
+	if t == nil {
 		return nil
 	}
-	for _, g := range b.all() {
+	for _, g := range t.all() {
 		if g.queue == nil {
 			written = max(written, g.written)
 		}

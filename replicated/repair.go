@@ -22,8 +22,8 @@ const (
 	scrubRest  = 40      // election timeouts between two passes
 )
 
-// mending is a member's state for the repair of damage.
-type mending struct {
+// peerRepairs is a member's state for the repair of damage.
+type peerRepairs struct {
 	online  bool // the member runs, so it can ask its peers
 	store   atomic.Pointer[peerrepair.Store]
 	damaged chan struct{} // signals damage in a compaction log
@@ -34,26 +34,26 @@ type mending struct {
 	reopens atomic.Bool // see watchLosses
 }
 
-// Attach implements mend.Group.
-func (r replicator) Attach(s *peerrepair.Store) { r.member.mending.store.Store(s) }
+// Attach implements peerrepair.BrokerGroup.
+func (r replicator) Attach(s *peerrepair.Store) { r.member.peerRepairs.store.Store(s) }
 
-// MendedUnits implements mend.Group.
-func (r replicator) MendedUnits(n int) { r.member.mending.count.Add(int64(n)) }
+// RepairedUnits implements peerrepair.BrokerGroup.
+func (r replicator) RepairedUnits(n int) { r.member.peerRepairs.count.Add(int64(n)) }
 
-// Mend implements mend.Group. Readers of one record share an attempt.
-func (r replicator) Mend(offset int64) error {
+// Repair implements peerrepair.BrokerGroup. Readers of one record share an attempt.
+func (r replicator) Repair(offset int64) error {
 	m := r.member
-	attempt, _ := m.mending.reads.LoadOrStore(offset, sync.OnceValue(func() error {
-		defer m.mending.reads.Delete(offset)
-		return m.mendRecord(offset)
+	attempt, _ := m.peerRepairs.reads.LoadOrStore(offset, sync.OnceValue(func() error {
+		defer m.peerRepairs.reads.Delete(offset)
+		return m.repairRecord(offset)
 	}))
 	return attempt.(func() error)()
 }
 
-// mendRecord compares one record first, because a client may have made the offset up. Only the whole segment can be
+// repairRecord compares one record first, because a client may have made the offset up. Only the whole segment can be
 // checked against the agreed sum.
-func (m *Member) mendRecord(offset int64) error {
-	store := m.mending.store.Load()
+func (m *Member) repairRecord(offset int64) error {
+	store := m.peerRepairs.store.Load()
 	seg, ok := m.agreedBefore(offset + 1)
 	if store == nil || !ok {
 		return errors.New("this member has not caught up with its group")
@@ -70,18 +70,18 @@ func (m *Member) mendRecord(offset int64) error {
 	if disputed, err := probe(); !disputed {
 		return err
 	}
-	m.mending.whole.Lock()
-	defer m.mending.whole.Unlock()
+	m.peerRepairs.whole.Lock()
+	defer m.peerRepairs.whole.Unlock()
 	if disputed, err := probe(); !disputed { // another reader was faster
 		return err
 	}
-	_, _, err := peers.mend(store.Log, seg, seg.Span(), store.Apply)
+	_, _, err := peers.repair(store.Log, seg, seg.Span(), store.Apply)
 	return err
 }
 
 // agreedBefore returns the segment that holds the last byte before a physical offset, if that byte is agreed and stored.
 func (m *Member) agreedBefore(offset int64) (peerrepair.Segment, bool) {
-	store := m.mending.store.Load()
+	store := m.peerRepairs.store.Load()
 	if store == nil {
 		return peerrepair.Segment{}, false
 	}
@@ -97,9 +97,9 @@ func (s *state) segment(l peerrepair.Log, offset int64) peerrepair.Segment {
 	return peerrepair.Segment{Start: start, End: min(start+l.SegmentSize, s.End), Sum: sum, HasSum: ok}
 }
 
-// mend compares a span with the other copies and applies the patches. A segment with a sum is compared whole, and exact
+// repair compares a span with the other copies and applies the patches. A segment with a sum is compared whole, and exact
 // reports that it now has that sum. If no choice of versions gives the sum, nothing is written until all members answer.
-func (p *copies) mend(l peerrepair.Log, seg peerrepair.Segment, s peerrepair.Span, apply func([]peerrepair.Patch) ([]string, error)) (next int64, exact bool, err error) {
+func (p *copies) repair(l peerrepair.Log, seg peerrepair.Segment, s peerrepair.Span, apply func([]peerrepair.Patch) ([]string, error)) (next int64, exact bool, err error) {
 	c, err := p.compare(l, s)
 	if err != nil {
 		return 0, false, err
@@ -112,7 +112,7 @@ func (p *copies) mend(l peerrepair.Log, seg peerrepair.Segment, s peerrepair.Spa
 		p.opts.Logger.Error("a segment has damage of which no member has a sound copy", "file", l.FileOf(seg.Start))
 	}
 	if p.fills && !exact && p.isFinal(c, seg) {
-		filled, err := c.FillHoles(l, seg)
+		filled, err := c.FillDamage(l, seg)
 		if err != nil {
 			return 0, false, err
 		}
@@ -121,13 +121,13 @@ func (p *copies) mend(l peerrepair.Log, seg peerrepair.Segment, s peerrepair.Spa
 		}
 		exact = seg.HasSum && c.Match(seg.Sum)
 	}
-	p.mending.writing.Lock()
-	defer p.mending.writing.Unlock()
+	p.peerRepairs.writing.Lock()
+	defer p.peerRepairs.writing.Unlock()
 	kept, err := apply(c.Patches())
 	for _, name := range kept {
 		p.opts.Logger.Warn("damage in the log mended from other members; check this disk", "file", l.FileOf(seg.Start), "keptIn", name)
 	}
-	p.mending.count.Add(int64(len(kept)))
+	p.peerRepairs.count.Add(int64(len(kept)))
 	return c.Next, exact && err == nil, cmp.Or(err, c.Unheard)
 }
 
@@ -135,8 +135,8 @@ func (p *copies) mend(l peerrepair.Log, seg peerrepair.Segment, s peerrepair.Spa
 func (m *Member) scrub() {
 	var store *peerrepair.Store
 	s := peerrepair.Scrubber{File: layout.Scrub, Before: m.agreedBefore}
-	s.Mend = func(l peerrepair.Log, seg peerrepair.Segment, span peerrepair.Span) (int64, error) {
-		next, _, err := m.findCopies(m.current().Peers, seg.End).mend(l, seg, span, store.Apply)
+	s.Repair = func(l peerrepair.Log, seg peerrepair.Segment, span peerrepair.Span) (int64, error) {
+		next, _, err := m.findCopies(m.current().Peers, seg.End).repair(l, seg, span, store.Apply)
 		switch {
 		case m.ctx.Err() != nil:
 			return 0, rocketstore.ErrClosed
@@ -146,7 +146,7 @@ func (m *Member) scrub() {
 		return 0, fmt.Errorf("%s: %w", l.FileOf(seg.Start), err)
 	}
 	for rest, begins := scrubAfter*m.opts.ElectionTimeout, true; wait.For(m.ctx, rest); {
-		store, rest = m.mending.store.Load(), time.Second
+		store, rest = m.peerRepairs.store.Load(), time.Second
 		end := m.current().End
 		if _, stored := store.Segments.Bounds(); end == 0 || end > stored { // empty, or cut for a copy
 			continue

@@ -14,30 +14,30 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Hole is a damaged record, or a run of records that a repair or a recovery has skipped.
-type Hole struct {
+// LostRecords is a damaged record, or a run of records that a repair or a recovery has skipped.
+type LostRecords struct {
 	Range
 	Err error // the damage; nil for skipped records
 }
 
 // Mark returns the mark which says that a hole is mended. Its Tries are the hash of the topic, and Since is the end of the hole.
 // logEnd goes into its Deadline: once the log starts there, the mark is not needed.
-func (h Hole) Mark(logEnd int64) Mark {
+func (h LostRecords) Mark(logEnd int64) Mark {
 	topic := message.HashMore(0, []byte(h.Topic)) & math.MaxInt32
-	return Mark{Kind: MarkMended, Lane: LaneKey{ID: h.ID}, Offset: h.From, Tries: topic, Since: h.To, Deadline: logEnd}
+	return Mark{Kind: MarkRestored, Queue: QueueKey{ID: h.ID}, Offset: h.From, Tries: topic, Since: h.To, Deadline: logEnd}
 }
 
-// IsMended reports whether a hole has its mark.
-func (s *State) IsMended(h Hole) bool {
-	return slices.ContainsFunc(s.Mended, func(m Mark) bool { return m == h.Mark(m.Deadline) })
+// IsRestored reports whether a hole has its mark.
+func (s *State) IsRestored(h LostRecords) bool {
+	return slices.ContainsFunc(s.Restored, func(m Mark) bool { return m == h.Mark(m.Deadline) })
 }
 
-func addHole(holes []Hole, q names.Queue, at int64, err error) []Hole {
-	if n := len(holes) - 1; n >= 0 && err == nil && holes[n].Err == nil && holes[n].Queue == q && holes[n].To == at {
-		holes[n].To++
-		return holes
+func addLost(lost []LostRecords, q names.Queue, at int64, err error) []LostRecords {
+	if n := len(lost) - 1; n >= 0 && err == nil && lost[n].Err == nil && lost[n].Queue == q && lost[n].To == at {
+		lost[n].To++
+		return lost
 	}
-	return append(holes, Hole{Range{q, at, at + 1}, err})
+	return append(lost, LostRecords{Range{q, at, at + 1}, err})
 }
 
 func hasTag(u consumequeue.Unit, tag string) bool {
@@ -51,7 +51,7 @@ func isAck(u consumequeue.Unit) bool {
 // LostEdges returns the records that may be skipped at the ends of the timer queue and of the revive queues, where no filler
 // stands for them. Retention or a slow dispatch look the same, so [Trace] has the last word. With heads it includes the
 // records before the start of each queue.
-func LostEdges(src Source, heads bool) (holes []Hole) {
+func LostEdges(src Source, heads bool) (lost []LostRecords) {
 	for _, q := range append(src.ReviveQueues(), timerQueue) {
 		next, from := src.NextOffset(q.Topic, q.ID), int64(0)
 		first, end := src.Bounds(q.Topic, q.ID)
@@ -59,34 +59,34 @@ func LostEdges(src Source, heads bool) (holes []Hole) {
 			from = max(0, last+1)
 		}
 		if heads && from < first {
-			holes = append(holes, Hole{Range: Range{q, from, first}})
+			lost = append(lost, LostRecords{Range: Range{q, from, first}})
 		}
 		if end < next {
-			holes = append(holes, Hole{Range: Range{q, end, next}})
+			lost = append(lost, LostRecords{Range: Range{q, end, next}})
 		}
 	}
-	return holes
+	return lost
 }
 
 // LostTimers returns the holes of the timer queue that a [Reader] does not meet, because the index never knew them as check
 // points. It reads all units of the queue.
-func LostTimers(ctx context.Context, src Source, index *timerindex.Index) (holes []Hole, _ error) {
+func LostTimers(ctx context.Context, src Source, index *timerindex.Index) (lost []LostRecords, _ error) {
 	for at, end := src.Bounds(names.TimerTopic, 0); at < end && ctx.Err() == nil; at++ {
 		u, err := src.Unit(names.TimerTopic, 0, at)
 		if errors.Is(err, mappedfile.ErrOutOfRange) {
-			holes = addHole(holes, timerQueue, at, nil)
+			lost = addLost(lost, timerQueue, at, nil)
 			continue
 		}
 		if err == nil && (!u.Valid() || hasTag(u, revive.TagCheckPoint)) && index.Waits(at) {
 			_, err = src.Record(names.TimerTopic, 0, at)
 		}
 		if errors.Is(err, mappedfile.ErrCorrupt) {
-			holes = addHole(holes, timerQueue, at, err)
+			lost = addLost(lost, timerQueue, at, err)
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	return holes, ctx.Err()
+	return lost, ctx.Err()
 }
 
 // LostCopies returns the originals of the unfinished retry copies that a repair has skipped. A work queue copies them again
@@ -94,16 +94,16 @@ func LostTimers(ctx context.Context, src Source, index *timerindex.Index) (holes
 func (s *State) LostCopies(ctx context.Context, log Log) (originals []Place, _ error) {
 	var lost []Place
 	groups := map[Key]bool{}
-	for k, l := range s.Lanes {
+	for k, gq := range s.Queues {
 		groups[k.Key] = true
-		for at, j := range l.Jobs {
+		for at, j := range gq.Jobs {
 			if k.From != FromTopic && j.Gone && !j.Removed {
 				lost = append(lost, Place{k, at})
 			}
 		}
 	}
 	for k := range groups {
-		lost = append(lost, s.unreadGaps(log, GroupLane{k, LaneKey{From: FromRetry}})...)
+		lost = append(lost, s.unreadGaps(log, GroupQueueKey{k, QueueKey{From: FromRetry}})...)
 	}
 	for _, p := range lost {
 		found, err := Originals(ctx, log, p, nil)
@@ -116,12 +116,12 @@ func (s *State) LostCopies(ctx context.Context, log Log) (originals []Place, _ e
 }
 
 // unreadGaps returns the first place of each gap that a group has not passed.
-func (s *State) unreadGaps(src Source, k GroupLane) (gaps []Place) {
-	topic, l, inGap := k.StoredTopic(), s.Lanes[k], false
+func (s *State) unreadGaps(src Source, k GroupQueueKey) (gaps []Place) {
+	topic, gq, inGap := k.StoredTopic(), s.Queues[k], false
 	saved, _ := src.Offset(topic, k.Name, k.ID)
 	for at, end := max(0, saved, src.Floor(topic, k.ID)), src.NextOffset(topic, k.ID); at < end; at++ {
 		_, err := src.Unit(topic, k.ID, at)
-		missing := errors.Is(err, mappedfile.ErrOutOfRange) && (l == nil || !l.IsDone(at))
+		missing := errors.Is(err, mappedfile.ErrOutOfRange) && (gq == nil || !gq.IsDone(at))
 		if missing && !inGap {
 			gaps = append(gaps, Place{k, at})
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Mending is what a [Reader] needs for repairs.
-type Mending struct {
+// Repairs is what a [Reader] needs for repairs.
+type Repairs struct {
 	// BrokerGroup has the other copies of the log.
 	BrokerGroup peerrepair.BrokerGroup
 	// RunJob runs a job in the goroutine that may change queues.
@@ -29,32 +29,32 @@ type Mending struct {
 	Logger   *slog.Logger
 }
 
-// mender repairs what a reader finds damaged. Records come from the other copies, and units from the log.
-type mender struct {
+// repairer repairs what a reader finds damaged. Records come from the other copies, and units from the log.
+type repairer struct {
 	*Reader
-	Mending
+	Repairs
 }
 
-// MendFrom turns repairs on, and gives the group its access to the store. Call it before the first read.
-func (rd *Reader) MendFrom(with Mending) {
-	m := &mender{rd, with}
-	rd.mender = m
+// RepairFrom turns repairs on, and gives the group its access to the store. Call it before the first read.
+func (rd *Reader) RepairFrom(with Repairs) {
+	m := &repairer{rd, with}
+	rd.repairer = m
 	m.BrokerGroup.Attach(&peerrepair.Store{Log: m.files(), Segments: m.log.Queue(), CheckUnits: func(l peerrepair.Log, s peerrepair.Span) (int64, error) {
-		w := unitWalk{mender: m}
+		w := unitWalk{repairer: m}
 		next, err := l.Walk(s, w.visit, func(int64) bool { return false })
 		return next, errors.Join(err, w.write())
 	}})
 }
 
-// Mends reports whether reads repair damage.
-func (rd *Reader) Mends() bool { return rd.mender != nil }
+// CanRepair reports whether reads repair damage.
+func (rd *Reader) CanRepair() bool { return rd.repairer != nil }
 
 // Doubts reports whether a record that has passed CheckUnit names another place. A reader that cannot mend accepts that.
 func (rd *Reader) Doubts(q *consumequeue.Queue, at int64, r *commitlog.Record) bool {
-	return rd.Mends() && (r.QueueOffset != at || r.QueueID != q.ID()) && !strings.HasPrefix(q.Topic(), names.LightQueuePrefix)
+	return rd.CanRepair() && (r.QueueOffset != at || r.QueueID != q.ID()) && !strings.HasPrefix(q.Topic(), names.LightQueuePrefix)
 }
 
-func (m *mender) files() peerrepair.Log {
+func (m *repairer) files() peerrepair.Log {
 	return peerrepair.Log{FS: m.fsys, SegmentSize: m.log.SegmentSize()}
 }
 
@@ -62,25 +62,25 @@ func isDamage(err error) bool {
 	return errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, mappedfile.ErrFault)
 }
 
-// notMended keeps only the text of its cause, so that no caller takes it for a deleted or lost message.
-func notMended(where string, cause error) error {
+// notRepaired keeps only the text of its cause, so that no caller takes it for a deleted or lost message.
+func notRepaired(where string, cause error) error {
 	if cause == nil || errors.Is(cause, ErrNotMended) {
 		return cause
 	}
 	return fmt.Errorf("%s: %w: %s", where, ErrNotMended, cause.Error())
 }
 
-// mendRecord asks the group for the record at a physical offset. Even after nil, the record may still be damaged.
-func (m *mender) mendRecord(offset int64) error {
+// repairRecord asks the group for the record at a physical offset. Even after nil, the record may still be damaged.
+func (m *repairer) repairRecord(offset int64) error {
 	if start, end := m.log.Bounds(); offset < start || offset >= end {
 		return nil
 	}
 	l := m.files()
-	return notMended(fmt.Sprintf("%s: offset %d", l.FileOf(offset), offset%l.SegmentSize), m.BrokerGroup.Mend(offset))
+	return notRepaired(fmt.Sprintf("%s: offset %d", l.FileOf(offset), offset%l.SegmentSize), m.BrokerGroup.Repair(offset))
 }
 
 // yieldSound yields the records from a physical offset on, and returns the first error.
-func (m *mender) yieldSound(at int64, yield func(*commitlog.Record, error) bool) error {
+func (m *repairer) yieldSound(at int64, yield func(*commitlog.Record, error) bool) error {
 	dispatched, l := m.Dispatched(), m.files()
 	for r, err := range m.log.Records(at) {
 		if err != nil {
@@ -99,7 +99,7 @@ func (m *mender) yieldSound(at int64, yield func(*commitlog.Record, error) bool)
 }
 
 // isDeleted reports whether retention, rather than damage, explains a unit that points before the log.
-func (m *mender) isDeleted(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
+func (m *repairer) isDeleted(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
 	start, _ := m.log.Bounds()
 	if first, _ := q.Bounds(); at < first {
 		return true
@@ -118,7 +118,7 @@ func (m *mender) isDeleted(q *consumequeue.Queue, at int64, u consumequeue.Unit)
 }
 
 // soundUnit returns a unit, and reports whether it points to a sound record that belongs there.
-func (m *mender) soundUnit(q *consumequeue.Queue, at int64) (consumequeue.Unit, bool) {
+func (m *repairer) soundUnit(q *consumequeue.Queue, at int64) (consumequeue.Unit, bool) {
 	u, err := q.Get(at)
 	if err != nil || u.IsFiller() {
 		return u, false
@@ -128,29 +128,29 @@ func (m *mender) soundUnit(q *consumequeue.Queue, at int64) (consumequeue.Unit, 
 	return u, err == nil && !m.Doubts(q, at, &r)
 }
 
-// mendMessage mends the record or the unit of a queue offset. It cannot always tell which of them is damaged.
-func (m *mender) mendMessage(q *consumequeue.Queue, at int64) (pending error) {
+// repairMessage mends the record or the unit of a queue offset. It cannot always tell which of them is damaged.
+func (m *repairer) repairMessage(q *consumequeue.Queue, at int64) (pending error) {
 	u, sound := m.soundUnit(q, at)
 	if !sound && u.Valid() {
-		pending = m.mendRecord(u.PhysicalOffset)
+		pending = m.repairRecord(u.PhysicalOffset)
 		_, sound = m.soundUnit(q, at)
 	}
 	h, err := m.log.Peek(u.PhysicalOffset)
 	if right := err == nil && h.Size == u.Size && h.QueueOffset == at && h.QueueID == q.ID(); sound || right && m.isDamaged(u.PhysicalOffset) {
 		return pending
 	}
-	return cmp.Or(m.mendUnits(q, at), pending)
+	return cmp.Or(m.repairUnits(q, at), pending)
 }
 
-func (m *mender) isDamaged(offset int64) bool {
+func (m *repairer) isDamaged(offset int64) bool {
 	_, v, err := m.log.ReadCopy(offset)
 	v.Release()
 	return isDamage(err)
 }
 
-// mendUnits derives the units around a queue offset again, from the log between the nearest sound ones. At the end of
+// repairUnits derives the units around a queue offset again, from the log between the nearest sound ones. At the end of
 // the queue it appends those that are missing.
-func (m *mender) mendUnits(q *consumequeue.Queue, at int64) (pending error) {
+func (m *repairer) repairUnits(q *consumequeue.Queue, at int64) (pending error) {
 	first, end := q.Bounds()
 	from, _ := m.log.Bounds()
 	dispatched := m.Dispatched()
@@ -171,12 +171,12 @@ func (m *mender) mendUnits(q *consumequeue.Queue, at int64) (pending error) {
 	if to >= dispatched { // units become visible before dispatch reports them
 		to = logEnd
 	}
-	w, l := unitWalk{mender: m, only: q, appends: at >= end}, m.files()
+	w, l := unitWalk{repairer: m, only: q, appends: at >= end}, m.files()
 	for ; from < to; from = l.StartOf(from) + l.SegmentSize {
 		until := min(to, l.StartOf(from)+l.SegmentSize)
 		_, err := l.Walk(peerrepair.Span{From: from, Until: until, End: until}, w.visit, func(offset int64) bool {
 			if pending == nil {
-				pending = m.mendRecord(offset)
+				pending = m.repairRecord(offset)
 			}
 			return pending == nil
 		})
@@ -184,15 +184,15 @@ func (m *mender) mendUnits(q *consumequeue.Queue, at int64) (pending error) {
 			err = nil
 		}
 		if err = errors.Join(err, w.write()); err != nil {
-			return notMended(fmt.Sprintf("%s: unit %d", q.Dir(), at), err)
+			return notRepaired(fmt.Sprintf("%s: unit %d", q.Dir(), at), err)
 		}
 	}
 	return pending
 }
 
-// MendMin lowers the minimum of a queue if a damaged unit has misled the search for it. The queue may be nil.
-func (rd *Reader) MendMin(q *consumequeue.Queue) error {
-	m := rd.mender
+// RepairMin lowers the minimum of a queue if a damaged unit has misled the search for it. The queue may be nil.
+func (rd *Reader) RepairMin(q *consumequeue.Queue) error {
+	m := rd.repairer
 	if m == nil || q == nil {
 		return nil
 	}
@@ -208,22 +208,22 @@ func (rd *Reader) MendMin(q *consumequeue.Queue) error {
 	if before, err := q.Peek(first - 2); u.Valid() && (err != nil || before.IsFiller() || before.PhysicalOffset < start) {
 		return nil
 	}
-	return m.mendUnits(q, first-1)
+	return m.repairUnits(q, first-1)
 }
 
-// MendBounds finds damage that has made queues shorter. next holds the group's next queue offsets.
-// endsIdle reports whether a queue is known to continue at an offset that its files do not show.
+// RepairBounds finds damage that has made queues shorter. next holds the group's next queue offsets.
+// hasSavedEnd reports whether a queue is known to continue at an offset that its files do not show.
 // It returns the queues that may still lack units.
-func (rd *Reader) MendBounds(next map[string]map[int32]int64, endsIdle func(q *consumequeue.Queue, next int64) bool) (short []*consumequeue.Queue) {
-	m := rd.mender
+func (rd *Reader) RepairBounds(next map[string]map[int32]int64, hasSavedEnd func(q *consumequeue.Queue, next int64) bool) (short []*consumequeue.Queue) {
+	m := rd.repairer
 	if m == nil {
 		return nil
 	}
 	for q := range m.queues.All() {
-		err := m.MendMin(q)
+		err := m.RepairMin(q)
 		want := next[q.Topic()][q.ID()]
-		if _, end := q.Bounds(); end < want && len(q.Segments()) > 0 && !endsIdle(q, want) {
-			err = errors.Join(err, m.mendUnits(q, end))
+		if _, end := q.Bounds(); end < want && len(q.Segments()) > 0 && !hasSavedEnd(q, want) {
+			err = errors.Join(err, m.repairUnits(q, end))
 		}
 		if err != nil {
 			m.Logger.Error("a queue lacks units", "topic", q.Topic(), "queue", q.ID(), "err", err)
@@ -233,10 +233,10 @@ func (rd *Reader) MendBounds(next map[string]map[int32]int64, endsIdle func(q *c
 	return short
 }
 
-// MendDelayed mends a delayed message that looks due, and returns its unit. Damage may have changed its delivery time or
+// RepairDelayed mends a delayed message that looks due, and returns its unit. Damage may have changed its delivery time or
 // its destination, which no CRC covers.
-func (rd *Reader) MendDelayed(q *consumequeue.Queue, at int64, u consumequeue.Unit) (consumequeue.Unit, error) {
-	m := rd.mender
+func (rd *Reader) RepairDelayed(q *consumequeue.Queue, at int64, u consumequeue.Unit) (consumequeue.Unit, error) {
+	m := rd.repairer
 	if m == nil {
 		return u, nil
 	}
@@ -249,25 +249,25 @@ func (rd *Reader) MendDelayed(q *consumequeue.Queue, at int64, u consumequeue.Un
 	m.deriver.Derive(&r, &x)
 	v.Release()
 	if !routed {
-		return u, m.mendRecord(u.PhysicalOffset)
+		return u, m.repairRecord(u.PhysicalOffset)
 	}
 	if m.sameUnit(q, u, x.Unit) {
 		return u, nil
 	}
-	_ = m.mendRecord(u.PhysicalOffset) // without peers, the record counts
-	if err := m.mendUnits(q, at); err != nil {
+	_ = m.repairRecord(u.PhysicalOffset) // without peers, the record counts
+	if err := m.repairUnits(q, at); err != nil {
 		return u, err
 	}
 	return q.Get(at)
 }
 
-func (m *mender) sameUnit(q *consumequeue.Queue, have, want consumequeue.Unit) bool {
+func (m *repairer) sameUnit(q *consumequeue.Queue, have, want consumequeue.Unit) bool {
 	return have == want || m.deriver.SameUnit(have, want, q, &derive.Extensions{FS: m.fsys})
 }
 
 // unitWalk compares the queues with records of the log.
 type unitWalk struct {
-	*mender
+	*repairer
 	only    *consumequeue.Queue // nil: all queues
 	appends bool                // even an empty queue gets the units after its end
 	deleted *derive.Deletions   // nil until a unit differs
@@ -323,7 +323,7 @@ func (w *unitWalk) write() error {
 			return err
 		}
 		w.Logger.Warn("damaged units mended from the log", "topic", q.Topic(), "queue", q.ID(), "from", list[0].QueueOffset, "units", len(list))
-		w.BrokerGroup.MendedUnits(len(list))
+		w.BrokerGroup.RepairedUnits(len(list))
 	}
 	for ; len(w.filled) > 0; w.filled = w.filled[1:] {
 		for q := range w.queues.All() {
@@ -336,7 +336,7 @@ func (w *unitWalk) write() error {
 }
 
 // dropUnits leaves a gap for the messages that filler records have replaced, between two physical offsets.
-func (m *mender) dropUnits(q *consumequeue.Queue, from, to int64) error {
+func (m *repairer) dropUnits(q *consumequeue.Queue, from, to int64) error {
 	lost := func(_ int64, u consumequeue.Unit) bool { return from <= u.PhysicalOffset && u.End() <= to }
 	return EachUnitWithin(q, from, to, func(at int64, u consumequeue.Unit) error {
 		if !lost(at, u) {
@@ -348,7 +348,7 @@ func (m *mender) dropUnits(q *consumequeue.Queue, from, to int64) error {
 }
 
 // setUnits runs in the dispatch goroutine.
-func (m *mender) setUnits(q *consumequeue.Queue, list []derive.Placement) error {
+func (m *repairer) setUnits(q *consumequeue.Queue, list []derive.Placement) error {
 	for _, p := range list {
 		set := q.Set
 		if _, end := q.Bounds(); p.QueueOffset == end {

@@ -17,14 +17,14 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// needsMending reports whether a store that has just opened lacks messages, or has built queues from a segment with a
+// needsRepair reports whether a store that has just opened lacks messages, or has built queues from a segment with a
 // wrong checksum. A damaged topic or queue offset would hide that message. copyLog checks the snapshot's last segment.
-func (m *Member) needsMending(s *rocketstore.Store) bool {
+func (m *Member) needsRepair(s *rocketstore.Store) bool {
 	r := s.Report()
 	switch {
-	case len(r.Lost) > 0, m.mending.online && len(r.Gaps) > 0:
+	case len(r.Lost) > 0, m.peerRepairs.online && len(r.Gaps) > 0:
 		return true
-	case !m.mending.online || r.Dispatched == 0:
+	case !m.peerRepairs.online || r.Dispatched == 0:
 		return false
 	}
 	agreed, err := m.savedState()
@@ -36,10 +36,10 @@ func (m *Member) needsMending(s *rocketstore.Store) bool {
 	return wrong >= 0
 }
 
-// mendClosed mends the log of a closed store, as far as the last snapshot covers it. If each member cut its log at
+// repairClosed mends the log of a closed store, as far as the last snapshot covers it. If each member cut its log at
 // its own damage instead, none would have the rest.
-func (m *Member) mendClosed(fsys mappedfile.FS) (err error) {
-	if !m.mending.online {
+func (m *Member) repairClosed(fsys mappedfile.FS) (err error) {
+	if !m.peerRepairs.online {
 		return nil
 	}
 	lock, err := fsys.Lock(recovery.LockFile)
@@ -60,26 +60,26 @@ func (m *Member) mendClosed(fsys mappedfile.FS) (err error) {
 		return nil
 	})
 	for at := max(first, l.StartOf(agreed.Start)); at <= last && err == nil; at += l.SegmentSize {
-		err = cmp.Or(m.mendOrFetch(l, agreed.segment(l, at), agreed.Peers), m.ctx.Err())
+		err = cmp.Or(m.repairOrFetch(l, agreed.segment(l, at), agreed.Peers), m.ctx.Err())
 	}
 	return err
 }
 
-// mendOrFetch mends a segment, or fetches a missing one. A missing segment after the snapshot becomes zeros: recovery cuts the
+// repairOrFetch mends a segment, or fetches a missing one. A missing segment after the snapshot becomes zeros: recovery cuts the
 // log there, and raft's log has the rest.
-func (m *Member) mendOrFetch(l peerrepair.Log, seg peerrepair.Segment, peers []string) error {
+func (m *Member) repairOrFetch(l peerrepair.Log, seg peerrepair.Segment, peers []string) error {
 	switch missing := isMissing(l, seg.Start); {
 	case seg.End <= seg.Start && missing:
 		return m.createSegment(l, seg.Start)
 	case seg.End <= seg.Start:
 		return nil
 	case !missing:
-		return m.mendClosedSegment(l, seg, peers)
+		return m.repairClosedSegment(l, seg, peers)
 	}
 	for {
 		err := m.fetchSegment(l, seg, seg.Start, peers)
 		if err == nil {
-			m.noteFetched(l, seg.Start)
+			m.recordFetched(l, seg.Start)
 		}
 		if !errors.Is(err, errNotFetched) {
 			return err
@@ -90,9 +90,9 @@ func (m *Member) mendOrFetch(l peerrepair.Log, seg peerrepair.Segment, peers []s
 	}
 }
 
-func (m *Member) noteFetched(l peerrepair.Log, start int64) {
+func (m *Member) recordFetched(l peerrepair.Log, start int64) {
 	m.opts.Logger.Warn("a lost segment was fetched from another member", "file", l.FileOf(start))
-	m.mending.count.Add(1)
+	m.peerRepairs.count.Add(1)
 }
 
 func isMissing(l peerrepair.Log, offset int64) bool {
@@ -121,7 +121,7 @@ func (m *Member) fetchSegment(l peerrepair.Log, seg peerrepair.Segment, from int
 		return peerErr
 	})
 	if fetched && err == nil {
-		return m.mendClosedSegment(l, seg, peers)
+		return m.repairClosedSegment(l, seg, peers)
 	}
 	if missing && !isMissing(l, from) {
 		err = errors.Join(err, safefile.Remove(l.FS, l.FileOf(from)))
@@ -146,8 +146,8 @@ func (m *Member) awaitCopy(l peerrepair.Log, seg peerrepair.Segment) bool {
 	return wait.For(m.ctx, m.opts.ElectionTimeout)
 }
 
-// mendClosedSegment waits for absent members only if the segment is known to be wrong.
-func (m *Member) mendClosedSegment(l peerrepair.Log, seg peerrepair.Segment, peers []string) error {
+// repairClosedSegment waits for absent members only if the segment is known to be wrong.
+func (m *Member) repairClosedSegment(l peerrepair.Log, seg peerrepair.Segment, peers []string) error {
 	if seg.HasSum {
 		if sum, err := l.Sum(0, seg.Start, seg.End); err != nil || sum == seg.Sum {
 			return err
@@ -164,7 +164,7 @@ func (m *Member) mendClosedSegment(l peerrepair.Log, seg peerrepair.Segment, pee
 		}
 		p := m.findCopies(peers, 0)
 		p.fills = true
-		_, _, err = p.mend(l, seg, seg.Span(), func(patches []peerrepair.Patch) ([]string, error) { return l.Apply(patches, l.WriteClosed) })
+		_, _, err = p.repair(l, seg, seg.Span(), func(patches []peerrepair.Patch) ([]string, error) { return l.Apply(patches, l.WriteClosed) })
 		if !errors.Is(err, errUnheard) {
 			return err
 		} else if p.expired(seg.Start) {

@@ -7,11 +7,11 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 )
 
-// Gate keeps readers from seeing a part of a batch. It stops dispatch at a head until the rest is in the log, and hides
+// Visibility keeps readers from seeing a part of a batch. It stops dispatch at a head until the rest is in the log, and hides
 // the batch's units until all of them are written. Readers never wait for it, so a stalled dispatch does not block them.
 //
 // Any goroutine may call Horizon, Hides, Bounds and BoundsAt. The other methods belong to dispatch.
-type Gate struct {
+type Visibility struct {
 	// OnTrailer, if not nil, is called when trailers have entered their queue, before readers see their batches.
 	OnTrailer func() error
 	// OnPass, if not nil, is called before readers see the whole batches up to a physical offset.
@@ -27,9 +27,9 @@ type Gate struct {
 	hasTrailer bool // a trailer is among the admitted records
 }
 
-// NewGate returns a gate for a dispatch that starts at a physical offset.
-func NewGate(log *commitlog.Log, offset int64) *Gate {
-	g := &Gate{log: log}
+// NewVisibility returns a gate for a dispatch that starts at a physical offset.
+func NewVisibility(log *commitlog.Log, offset int64) *Visibility {
+	g := &Visibility{log: log}
 	g.lastHead.Store(-1)
 	g.horizon.Store(offset)
 	return g
@@ -37,10 +37,10 @@ func NewGate(log *commitlog.Log, offset int64) *Gate {
 
 // HideUpTo hides the units before a physical offset until dispatch passes them. A replay that was postponed finds some
 // units of a batch in their queues already.
-func (g *Gate) HideUpTo(offset int64) { g.lastHead.Store(offset - 1) }
+func (g *Visibility) HideUpTo(offset int64) { g.lastHead.Store(offset - 1) }
 
 // Cut forgets the records from a physical offset on.
-func (g *Gate) Cut(offset int64) {
+func (g *Visibility) Cut(offset int64) {
 	g.awaited = (Span{})
 	if g.current.End > offset {
 		g.current = Span{}
@@ -50,7 +50,7 @@ func (g *Gate) Cut(offset int64) {
 }
 
 // Admit returns how many of the next records may be dispatched. A batch must end by the physical offset limit.
-func (g *Gate) Admit(records []commitlog.Record, limit int64) (int, error) {
+func (g *Visibility) Admit(records []commitlog.Record, limit int64) (int, error) {
 	g.admitted, g.hasTrailer = g.current, false
 	for i := range records {
 		r := &records[i]
@@ -69,7 +69,7 @@ func (g *Gate) Admit(records []commitlog.Record, limit int64) (int, error) {
 }
 
 // measure finds the end of the batch that begins with a head. It need not read a batch whose room the log has filled.
-func (g *Gate) measure(head *commitlog.Record) (Span, error) {
+func (g *Visibility) measure(head *commitlog.Record) (Span, error) {
 	span, _ := Begin(head)
 	size := g.log.SegmentSize()
 	if _, end := g.log.Bounds(); span.End+span.Missing <= min(end, span.Start-span.Start%size+size-commitlog.BlankSize) {
@@ -83,7 +83,7 @@ func (g *Gate) measure(head *commitlog.Record) (Span, error) {
 }
 
 // Pass shows readers the admitted records, which end at a physical offset, except the beginning of a batch.
-func (g *Gate) Pass(offset int64) error {
+func (g *Visibility) Pass(offset int64) error {
 	if g.hasTrailer && g.OnTrailer != nil {
 		if err := g.OnTrailer(); err != nil {
 			return err
@@ -102,7 +102,7 @@ func (g *Gate) Pass(offset int64) error {
 }
 
 // Settled returns the physical offset that dispatch has reached, or the start of the batch if that is inside one.
-func (g *Gate) Settled(offset int64) int64 {
+func (g *Visibility) Settled(offset int64) int64 {
 	if offset < g.current.End {
 		return min(offset, g.current.Start)
 	}
@@ -110,15 +110,15 @@ func (g *Gate) Settled(offset int64) int64 {
 }
 
 // Horizon returns a physical offset before which all batches are dispatched whole.
-func (g *Gate) Horizon() int64 { return g.horizon.Load() }
+func (g *Visibility) Horizon() int64 { return g.horizon.Load() }
 
 // Hides reports whether a reader who began at a horizon must leave out the record at a physical offset.
-func (g *Gate) Hides(horizon, offset int64) bool {
+func (g *Visibility) Hides(horizon, offset int64) bool {
 	return offset >= horizon && g.lastHead.Load() >= horizon
 }
 
 // Bounds returns the bounds of a queue as readers may see them. The queue may be nil.
-func (g *Gate) Bounds(q *consumequeue.Queue) (first, end int64) {
+func (g *Visibility) Bounds(q *consumequeue.Queue) (first, end int64) {
 	if q == nil {
 		return 0, 0
 	}
@@ -131,7 +131,7 @@ func (g *Gate) Bounds(q *consumequeue.Queue) (first, end int64) {
 }
 
 // BoundsAt is Bounds for a reader who compares several queues at one horizon.
-func (g *Gate) BoundsAt(q *consumequeue.Queue, horizon int64) (first, end int64) {
+func (g *Visibility) BoundsAt(q *consumequeue.Queue, horizon int64) (first, end int64) {
 	first, end = q.Bounds()
 	if g.lastHead.Load() < horizon || q.MaxPhysical() <= horizon {
 		return first, end

@@ -11,7 +11,7 @@ import (
 
 // countWaiting adds the waiting messages between two physical offsets to n. Damaged units can mislead a search, so only readable
 // messages bound the count.
-func (l *level) countWaiting(from, to int64, n *service.Owed) error {
+func (l *level) countWaiting(from, to int64, n *service.Counts) error {
 	q := l.queue()
 	if q == nil {
 		return nil
@@ -39,7 +39,7 @@ func (l *level) countWaiting(from, to int64, n *service.Owed) error {
 			return err
 		case p.physical >= to && p.sure:
 			return nil
-		case p.owed && from <= p.physical && p.physical < to:
+		case p.pending && from <= p.physical && p.physical < to:
 			n.Delayed++
 		}
 	}
@@ -49,7 +49,7 @@ func (l *level) countWaiting(from, to int64, n *service.Owed) error {
 // place says where a waiting message keeps the log.
 type place struct {
 	physical int64
-	owed     bool // it is neither gone nor removed
+	pending  bool // it is neither gone nor removed
 	sure     bool // its unit leads to it
 }
 
@@ -60,7 +60,7 @@ func (l *level) placeOf(q *consumequeue.Queue, at, from, to int64) (place, error
 	case u.IsFiller():
 		return place{}, nil
 	case within && at >= l.next && u.PhysicalOffset >= l.store.LastDeletion():
-		return place{physical: u.PhysicalOffset, owed: true}, nil
+		return place{physical: u.PhysicalOffset, pending: true}, nil
 	case err == nil:
 		r, v, failure := l.store.Reader().RecordOf(q, at, &u)
 		defer v.Release()
@@ -69,14 +69,14 @@ func (l *level) placeOf(q *consumequeue.Queue, at, from, to int64) (place, error
 		}
 	}
 	if errors.Is(err, reader.ErrNotMended) {
-		return place{physical: u.PhysicalOffset, owed: true}, nil
+		return place{physical: u.PhysicalOffset, pending: true}, nil
 	} else if !reader.IsGone(err) {
 		return place{}, err
 	}
 	stray, found, err := l.strays.Find(q, at)
 	p := place{physical: stray.Holds}
 	if found {
-		_, err = l.strays.Read(stray, func(r *commitlog.Record) { p.owed = !l.store.Removed(r) })
+		_, err = l.strays.Read(stray, func(r *commitlog.Record) { p.pending = !l.store.Removed(r) })
 	}
 	return p, err
 }

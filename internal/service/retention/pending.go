@@ -11,10 +11,10 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// debts is what all holders owed at one moment.
-type debts struct {
-	upTo int64          // physical offset; later records are not covered
-	list []service.Debt // in the order of the holders
+// allPending is what all holders owed at one moment.
+type allPending struct {
+	upTo int64             // physical offset; later records are not covered
+	list []service.Pending // in the order of the holders
 }
 
 // deletion describes a run to the holders.
@@ -24,7 +24,7 @@ func (run *expiry) deletion(before int64, due service.Urgency) service.Deletion 
 
 // beginRun announces a run to the holders, and returns what they owe then. The leader has already settled that for a deletion
 // that the group agreed on. Call end even after an error.
-func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion) (_ *debts, end func(), _ error) {
+func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion) (_ *allPending, end func(), _ error) {
 	var ends []func()
 	end = func() {
 		for _, f := range ends {
@@ -33,7 +33,7 @@ func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion
 	}
 	holders := r.engine.Holders
 	if d.Agreed {
-		return &debts{upTo: r.engine.Dispatch.Offset.Load()}, end, nil
+		return &allPending{upTo: r.engine.Dispatch.Offset.Load()}, end, nil
 	}
 	if d.Tight > 0 {
 		d.Room = r.engine.Reserve.Room(reserve.Freeing)
@@ -45,12 +45,12 @@ func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion
 			}
 		})
 	}
-	all := &debts{upTo: r.engine.Dispatch.Offset.Load()}
+	all := &allPending{upTo: r.engine.Dispatch.Offset.Load()}
 	if r.engine.Dispatch.TornAfter(all.upTo) {
 		all.upTo-- // a restart cuts what follows, and must not leave the log empty
 	}
 	for _, h := range holders {
-		debt, err := h.Debt(d)
+		debt, err := h.Pending(d)
 		if err != nil {
 			return nil, end, err
 		}
@@ -82,23 +82,23 @@ func (r *Retainer) keeps(run *expiry, d service.Deletion, total int64) (stays bo
 const moveCost = 2 << 10
 
 // settle returns what keeps a due segment, or is lost with it. If all of that can move, it moves it first.
-func (r *Retainer) settle(ctx context.Context, run *expiry, all *debts, f mappedfile.SegmentInfo, d service.Deletion) (service.Owed, error) {
-	var owed service.Owed
-	shares := make([]service.Owed, len(all.list))
+func (r *Retainer) settle(ctx context.Context, run *expiry, all *allPending, f mappedfile.SegmentInfo, d service.Deletion) (service.Counts, error) {
+	var counts service.Counts
+	shares := make([]service.Counts, len(all.list))
 	for i, debt := range all.list {
 		if err := debt(f.Start, d.Before, &shares[i]); err != nil {
-			return owed, err
+			return counts, err
 		}
-		owed.Add(shares[i])
+		counts.Add(shares[i])
 	}
-	left, forced := owed.Fixed(), d.Urgency == service.Forced
-	switch none := (service.Owed{}); {
-	case d.Urgency == service.Dead && !r.lacksRoom() && owed.Movable*moveCost > f.Length: // they are live, and too many to copy without need
-		return owed, nil
+	left, forced := counts.Fixed(), d.Urgency == service.Forced
+	switch none := (service.Counts{}); {
+	case d.Urgency == service.Dead && !r.lacksRoom() && counts.Movable*moveCost > f.Length: // they are live, and too many to copy without need
+		return counts, nil
 	case d.Dry || run.Kept != none || left != none && !forced:
 		return left, nil
 	case !d.MayMove && !forced:
-		return owed, nil
+		return counts, nil
 	}
 	for i, share := range shares {
 		if share == share.Fixed() {
@@ -109,7 +109,7 @@ func (r *Retainer) settle(ctx context.Context, run *expiry, all *debts, f mapped
 		if forced && errors.Is(err, syscall.ENOSPC) {
 			left.Delayed += share.Movable
 		} else if err != nil {
-			return owed, err
+			return counts, err
 		}
 	}
 	return left, nil

@@ -11,8 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Steering is what resets, redrives and the deletion of its group have left in a lane. All offsets are queue offsets.
-type Steering struct {
+// Resets is what resets, redrives and the deletion of its group have left in a lane. All offsets are queue offsets.
+type Resets struct {
 	Ended      int64 // the retries before it belong to a deleted group
 	Redriven   int64 // in the first retry lane: the topic's dead letters before it were redriven
 	ResetAt    int64 // ms: RocketMQ's ordered pops up to then have ended
@@ -21,7 +21,7 @@ type Steering struct {
 }
 
 // Apply takes in a mark of one of the four kinds that concern it.
-func (s *Steering) Apply(m Mark) {
+func (s *Resets) Apply(m Mark) {
 	switch m.Kind { //nolint:exhaustive // the others concern jobs
 	case MarkEnded:
 		s.Ended = m.Offset
@@ -33,32 +33,32 @@ func (s *Steering) Apply(m Mark) {
 }
 
 // Marks returns the marks that restore what still matters of a lane's steering.
-func (s *Steering) Marks(src Source, l GroupLane) (marks []Mark) {
-	if first, end := src.Bounds(l.StoredTopic(), l.ID); first < min(s.Ended, end) {
-		marks = append(marks, Mark{Kind: MarkEnded, Lane: l.LaneKey, Offset: s.Ended})
+func (s *Resets) Marks(src Source, key GroupQueueKey) (marks []Mark) {
+	if first, end := src.Bounds(key.StoredTopic(), key.ID); first < min(s.Ended, end) {
+		marks = append(marks, Mark{Kind: MarkEnded, Queue: key.QueueKey, Offset: s.Ended})
 	}
-	if first, end := src.Bounds(l.DeadLetters(), 0); first < min(s.Redriven, end) {
-		marks = append(marks, Mark{Kind: MarkRedriven, Lane: l.LaneKey, Offset: s.Redriven})
+	if first, end := src.Bounds(key.DeadLetters(), 0); first < min(s.Redriven, end) {
+		marks = append(marks, Mark{Kind: MarkRedriven, Queue: key.QueueKey, Offset: s.Redriven})
 	}
-	if at, ok := src.Offset(l.Topic, l.Name, l.ID); s.Unfollowed && ok && at == s.Target {
-		marks = append(marks, Mark{Kind: MarkMoved, Lane: l.LaneKey, Offset: s.Target, Since: s.ResetAt})
+	if at, ok := src.Offset(key.Topic, key.Name, key.ID); s.Unfollowed && ok && at == s.Target {
+		marks = append(marks, Mark{Kind: MarkMoved, Queue: key.QueueKey, Offset: s.Target, Since: s.ResetAt})
 	}
 	return marks
 }
 
-// addSteering keeps a mark from hiding later records, in a queue that has become shorter or has begun again.
-func (r *Reader) addSteering(l *Lane, m Mark, physical int64) {
-	q := names.Queue{Topic: l.StoredTopic(), ID: l.ID}
+// addReset keeps a mark from hiding later records, in a queue that has become shorter or has begun again.
+func (r *Reader) addReset(gq *GroupQueue, m Mark, physical int64) {
+	q := names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}
 	if m.Kind == MarkRedriven {
-		q = names.Queue{Topic: l.DeadLetters()}
+		q = names.Queue{Topic: gq.DeadLetters()}
 	}
 	if m.Kind == MarkEnded || m.Kind == MarkRedriven {
 		if later, err := Seek(r.src, q, physical); err == nil {
 			m.Offset = min(m.Offset, later)
 		}
 	}
-	l.Apply(m)
-	l.Next = max(l.Next, l.Ended)
+	gq.Apply(m)
+	gq.Next = max(gq.Next, gq.Ended)
 }
 
 // ReadMarks returns what the marks alone say.
@@ -68,12 +68,12 @@ func ReadMarks(ctx context.Context, src Source) (*State, error) {
 }
 
 // IsDone reports whether a mark has ended the message at a queue offset.
-func (l *Lane) IsDone(at int64) bool { return l.Done[at] || at < l.Ended }
+func (gq *GroupQueue) IsDone(at int64) bool { return gq.Done[at] || at < gq.Ended }
 
 // Redriven returns the queue offset before which the dead letters of a group and topic were redriven.
 func (s *State) Redriven(k Key) int64 {
-	if l := s.Lanes[k.Lane(FromRetry, 0)]; l != nil {
-		return l.Redriven
+	if gq := s.Queues[k.Queue(FromRetry, 0)]; gq != nil {
+		return gq.Redriven
 	}
 	return 0
 }
@@ -85,11 +85,11 @@ func ScheduledRetry(r *commitlog.Record) (Place, bool) {
 	if !ok || !origin.IsFor(string(group), string(topic), message.Properties(r.Properties)) {
 		return Place{}, false
 	}
-	return Place{Key{Name: string(group)}.Scheduled().Lane(FromTopic, r.QueueID), r.QueueOffset}, true
+	return Place{Key{Name: string(group)}.Scheduled().Queue(FromTopic, r.QueueID), r.QueueOffset}, true
 }
 
 // HasEnded reports whether a record of a delay level is a retry that a reset or a deletion has ended.
 func (s *State) HasEnded(r *commitlog.Record) bool {
 	p, ok := ScheduledRetry(r)
-	return ok && s.Lanes[p.GroupLane] != nil && s.Lanes[p.GroupLane].IsDone(p.Offset)
+	return ok && s.Queues[p.GroupQueueKey] != nil && s.Queues[p.GroupQueueKey].IsDone(p.Offset)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Hint is what the store wrote into its note at the last clean stop or checkpoint.
-type Hint struct {
+// Positions is what the store wrote into its note at the last clean stop or checkpoint.
+type Positions struct {
 	LogEnd      int64       // where the log ended
 	LastRecord  int64       // physical offset of the last record, -1 none
 	Fingerprint uint64      // GapsFingerprint, xored with Fingerprint after a clean stop
@@ -22,14 +22,14 @@ type Hint struct {
 	Index       *index.Mark // the durable part of the last index file, or nil
 }
 
-// HintOf decodes the positions in a store's note. It returns nil for nil.
-func HintOf(fsys mappedfile.FS, stop *config.CleanStop) *Hint {
+// PositionsOf decodes the positions in a store's note. It returns nil for nil.
+func PositionsOf(fsys mappedfile.FS, stop *config.CleanStop) *Positions {
 	if stop == nil {
 		return nil
 	}
-	h := &Hint{
+	h := &Positions{
 		LogEnd: stop.LogEnd, LastRecord: stop.LastRecord, Fingerprint: stop.Fingerprint, Dispatched: stop.Dispatched, RedoEnd: stop.RedoEnd, Units: stop.Units,
-		SameBoot: stop.Boot != "" && stop.Boot == mappedfile.BootID(fsys), Saved: noteTime(fsys),
+		SameBoot: stop.Boot != "" && stop.Boot == mappedfile.BootID(fsys), Saved: markerTime(fsys),
 	}
 	if m := stop.Index; m != nil {
 		if head, err := index.DecodeHeader(m.Header); err == nil {
@@ -39,8 +39,8 @@ func HintOf(fsys mappedfile.FS, stop *config.CleanStop) *Hint {
 	return h
 }
 
-// noteTime returns the modification time of the store's note, or zero.
-func noteTime(fsys mappedfile.FS) time.Time {
+// markerTime returns the modification time of the store's note, or zero.
+func markerTime(fsys mappedfile.FS) time.Time {
 	entries, _ := fsys.ReadDir(path.Dir(config.MarkerFile)) // the note itself was readable, and is enough
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && e.Name() == path.Base(config.MarkerFile) {
@@ -51,7 +51,7 @@ func noteTime(fsys mappedfile.FS) time.Time {
 }
 
 // StopOf encodes a hint for the store's note. gaps is the fingerprint of the log's gaps, which h does not include yet.
-func StopOf(fsys mappedfile.FS, h *Hint, gaps uint64, settled *int64) *config.CleanStop {
+func StopOf(fsys mappedfile.FS, h *Positions, gaps uint64, settled *int64) *config.CleanStop {
 	stop := &config.CleanStop{
 		LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint ^ gaps, Dispatched: h.Dispatched, RedoEnd: h.RedoEnd, Units: h.Units,
 		Boot: mappedfile.BootID(fsys), Settled: settled,

@@ -32,12 +32,12 @@ type damage struct {
 	lost     bool           // more files have vanished since
 }
 
-// mendStep is how many damaged copies of a queue are looked for at a time.
-const mendStep = 1 << 16
+// repairStep is how many damaged copies of a queue are looked for at a time.
+const repairStep = 1 << 16
 
 func (s *Service) hasPeers() bool { return s.opts.Member != nil && s.opts.Member.Damaged != nil }
 
-func (q *queue) noteDamage(at int64) {
+func (q *queue) recordDamage(at int64) {
 	d := &q.damage
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -51,8 +51,8 @@ func (q *queue) noteDamage(at int64) {
 	q.opts.Member.Damaged()
 }
 
-// awaitsMending returns an error if a reader between two queue offsets must wait before it reaches a copy.
-func (q *queue) awaitsMending(e *compactlog.Entry, from, to int64) error {
+// awaitsRepair returns an error if a reader between two queue offsets must wait before it reaches a copy.
+func (q *queue) awaitsRepair(e *compactlog.Entry, from, to int64) error {
 	if e.QueueOffset > from { // the gap may be a lost file
 		if err := q.checkWhole(); err != nil {
 			return err
@@ -94,7 +94,7 @@ func (q *queue) acceptDamage() {
 // Broken reports whether the member has damage that only a copy of all compaction logs can mend. See [Service.Want].
 func (s *Service) Broken() bool { return s.broken.Load() }
 
-// Damaged returns the parts whose damaged copies wait for [Service.Mend].
+// Damaged returns the parts whose damaged copies wait for [Service.Repair].
 func (s *Service) Damaged() (parts []Part) {
 	for _, q := range s.all() {
 		waiting := q.waiting(Part{To: math.MaxInt64})
@@ -102,8 +102,8 @@ func (s *Service) Damaged() (parts []Part) {
 			continue
 		}
 		// One request should cover the neighbours too. A reader reports a failure.
-		_ = q.log.Scan(waiting[0], waiting[0]+mendStep, 0, func(e *compactlog.Entry) bool { return q.mended(e).Err != nil })
-		if waiting = q.waiting(Part{To: waiting[0] + mendStep}); len(waiting) > 0 {
+		_ = q.log.Scan(waiting[0], waiting[0]+repairStep, 0, func(e *compactlog.Entry) bool { return q.repaired(e).Err != nil })
+		if waiting = q.waiting(Part{To: waiting[0] + repairStep}); len(waiting) > 0 {
 			parts = append(parts, Part{q.name, waiting[0], waiting[len(waiting)-1] + 1})
 		}
 	}
@@ -139,18 +139,18 @@ func (s *Service) queueNamed(name compactlog.Name) *queue {
 	return s.queues[name]
 }
 
-// Mending is the repair of one part.
-type Mending struct {
-	// Mended counts the copies that are sound again.
-	Mended int
+// PartRepair is the repair of one part.
+type PartRepair struct {
+	// Repaired counts the copies that are sound again.
+	Repaired int
 
 	q    *queue
 	left map[int64]bool // by queue offset; true if another member's files would replace the copy
 }
 
-// Mend begins the repair of a result of [Service.Damaged].
-func (s *Service) Mend(p Part) *Mending {
-	m := &Mending{q: s.queueNamed(p.Name), left: map[int64]bool{}}
+// Repair begins the repair of a result of [Service.Damaged].
+func (s *Service) Repair(p Part) *PartRepair {
+	m := &PartRepair{q: s.queueNamed(p.Name), left: map[int64]bool{}}
 	if m.q != nil {
 		for _, at := range m.q.waiting(p) {
 			m.left[at] = false
@@ -160,10 +160,10 @@ func (s *Service) Mend(p Part) *Mending {
 }
 
 // Wants reports whether damaged copies are left.
-func (m *Mending) Wants() bool { return len(m.left) > 0 }
+func (m *PartRepair) Wants() bool { return len(m.left) > 0 }
 
 // Receive takes the sound records from what [Service.SharePart] has sent. Older releases send all their logs instead.
-func (m *Mending) Receive(from io.Reader) error {
+func (m *PartRepair) Receive(from io.Reader) error {
 	r, covered, absent := newReceiver(from), int64(0), maps.Clone(m.left)
 	r.onQueue = func() error {
 		if r.queue.Name == m.q.name {
@@ -183,7 +183,7 @@ func (m *Mending) Receive(from io.Reader) error {
 		m.left[at] = true
 		if m.q.log.Mend(raw) == nil { // else the file is gone, or the unit is damaged too
 			delete(m.left, at)
-			m.Mended++
+			m.Repaired++
 		}
 		return nil
 	}
@@ -198,8 +198,8 @@ func (m *Mending) Receive(from io.Reader) error {
 }
 
 // Finish decides about the copies that are still damaged. If all members have answered, readers may pass over those that none has.
-func (m *Mending) Finish(allAnswered bool) {
-	if m.Mended > 0 {
+func (m *PartRepair) Finish(allAnswered bool) {
+	if m.Repaired > 0 {
 		m.q.badIndex.Store(true) // it may lack their keys
 	}
 	if !m.Wants() {
@@ -231,7 +231,7 @@ func (s *Service) Check(from Part, budget int64) (next Part, err error) {
 			from = Part{Name: q.name}
 		}
 		err = cmp.Or(err, q.wrap(q.log.Scan(max(from.From, q.floor()), q.copied(), 0, func(e *compactlog.Entry) bool {
-			from.From, budget = q.mended(e).QueueOffset+1, budget-int64(e.Size)
+			from.From, budget = q.repaired(e).QueueOffset+1, budget-int64(e.Size)
 			return budget > 0
 		})))
 		_ = q.checkWhole()

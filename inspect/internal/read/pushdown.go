@@ -15,25 +15,25 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// sievedLog is the log of a backup.
-type sievedLog struct {
+// pushdownLog is the log of a backup.
+type pushdownLog struct {
 	pushdown.Log
 	segs []derive.Segment
 }
 
-// findSieve sets d.sieved if the file system can pick out records.
-func (d *Dir) findSieve() error {
+// findPushdown sets d.sieved if the file system can pick out records.
+func (d *Dir) findPushdown() error {
 	log, ok := d.FS.(pushdown.Log)
 	if !ok {
 		return nil
 	}
 	segs, err := d.LogSegments(finding.Ignore)
-	d.sieved = &sievedLog{log, segs}
+	d.pushdown = &pushdownLog{log, segs}
 	return err
 }
 
-// Sieved reports whether the log is a [pushdown.Log].
-func (d *Dir) Sieved() bool { return d.sieved != nil }
+// HasPushdown reports whether the log is a [pushdown.Log].
+func (d *Dir) HasPushdown() bool { return d.pushdown != nil }
 
 // Narrow returns a copy of d whose walks may leave out the records that q does not allow.
 func (d *Dir) Narrow(q *pushdown.Query) *Dir {
@@ -44,10 +44,10 @@ func (d *Dir) Narrow(q *pushdown.Query) *Dir {
 
 // FirstRecord returns the record at the start of a sieved log, for which a walk would fetch a whole pack.
 func (d *Dir) FirstRecord() (LogRecord, bool) {
-	if d.sieved == nil {
+	if d.pushdown == nil {
 		return LogRecord{}, false
 	}
-	start, _ := d.sieved.Bounds()
+	start, _ := d.pushdown.Bounds()
 	r, ok, _ := d.RecordAt(start, finding.Ignore) // a walk reports it
 	return r, ok && r.Damaged == ""
 }
@@ -70,12 +70,12 @@ func (w *logWalk) sift(ctx context.Context, d *Dir, yield func(*LogRecord, error
 		more = yield(r, err) && (err == nil || errors.Is(err, mappedfile.ErrCorrupt))
 		return more
 	}
-	for p, err := range d.sieved.Pieces(ctx, cmp.Or(d.needed, &pushdown.Query{}), from, to) {
+	for p, err := range d.pushdown.Pieces(ctx, cmp.Or(d.needed, &pushdown.Query{}), from, to) {
 		switch {
 		case err != nil:
 			w.yield(nil, err)
 		case p.Record != nil:
-			w.rec = LogRecord{File: d.sieved.segmentAt(p.Record.PhysicalOffset).File, Record: *p.Record}
+			w.rec = LogRecord{File: d.pushdown.segmentAt(p.Record.PhysicalOffset).File, Record: *p.Record}
 			w.endGapAt(p.Record.PhysicalOffset)
 			w.yield(&w.rec, nil)
 		case p.Gap:
@@ -86,7 +86,7 @@ func (w *logWalk) sift(ctx context.Context, d *Dir, yield func(*LogRecord, error
 			})
 		default:
 			w.limits = LogRange{p.From, p.To}
-			w.segment(ctx, d, d.sieved.segmentAt(p.From))
+			w.segment(ctx, d, d.pushdown.segmentAt(p.From))
 		}
 		if !more {
 			return
@@ -94,7 +94,7 @@ func (w *logWalk) sift(ctx context.Context, d *Dir, yield func(*LogRecord, error
 	}
 }
 
-func (l *sievedLog) segmentAt(off int64) derive.Segment {
+func (l *pushdownLog) segmentAt(off int64) derive.Segment {
 	if n, ok := storefs.SegmentOf(l.segs, off); ok {
 		return l.segs[n]
 	}
@@ -102,7 +102,7 @@ func (l *sievedLog) segmentAt(off int64) derive.Segment {
 }
 
 // recordAt is [Dir.RecordAt] if done is true. Otherwise the files must answer. l may be nil.
-func (l *sievedLog) recordAt(off int64) (_ LogRecord, ok, done bool, _ error) {
+func (l *pushdownLog) recordAt(off int64) (_ LogRecord, ok, done bool, _ error) {
 	if l == nil {
 		return LogRecord{}, false, false, nil
 	}
@@ -114,7 +114,7 @@ func (l *sievedLog) recordAt(off int64) (_ LogRecord, ok, done bool, _ error) {
 }
 
 // batchOf is [BatchFinder.Of] if done is true. l may be nil.
-func (l *sievedLog) batchOf(r *LogRecord) (b Batch, done bool, _ error) {
+func (l *pushdownLog) batchOf(r *LogRecord) (b Batch, done bool, _ error) {
 	if l == nil {
 		return b, false, nil
 	}
@@ -127,7 +127,7 @@ func (l *sievedLog) batchOf(r *LogRecord) (b Batch, done bool, _ error) {
 
 // siftTopic scans a sieved log for one topic, at its first use.
 func (s *Source) siftTopic(topic string) {
-	if s.dir.sieved == nil || s.logOnly || s.tail == nil {
+	if s.dir.pushdown == nil || s.logOnly || s.tail == nil {
 		return
 	}
 	if _, done := s.tail.queues[topic]; !done {

@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 )
 
-// gapPiece is how many bytes of a gap an append prepares at once. That costs a quarter of faulting them in one page at a
+// unpreparedPiece is how many bytes of a gap an append prepares at once. That costs a quarter of faulting them in one page at a
 // time, and stays below 100 µs even if a virtual machine has to fetch the memory from its host.
-const gapPiece = 32 << 10
+const unpreparedPiece = 32 << 10
 
-// gaps are the stretches that a helper has skipped and left to the appends, in order. Guarded by background.mu.
-type gaps struct {
+// unprepared are the stretches that a helper has skipped and left to the appends, in order. Guarded by background.mu.
+type unprepared struct {
 	list  []stretch
 	first atomic.Int64 // see next
 }
@@ -19,10 +19,10 @@ type gaps struct {
 type stretch struct{ from, to int64 }
 
 // next returns where the first gap starts, or the highest offset if there is none. It needs no lock.
-func (g *gaps) next() int64 { return g.first.Load() }
+func (g *unprepared) next() int64 { return g.first.Load() }
 
 // publish updates what next returns.
-func (g *gaps) publish() {
+func (g *unprepared) publish() {
 	at := int64(math.MaxInt64)
 	if len(g.list) > 0 {
 		at = g.list[0].from
@@ -30,7 +30,7 @@ func (g *gaps) publish() {
 	g.first.Store(at)
 }
 
-func (g *gaps) add(from, to int64) {
+func (g *unprepared) add(from, to int64) {
 	if from < to {
 		g.list = append(g.list, stretch{from, to})
 		g.publish()
@@ -38,7 +38,7 @@ func (g *gaps) add(from, to int64) {
 }
 
 // take removes everything before the end of want, and returns the last part of want that was in a gap.
-func (g *gaps) take(want stretch) (got stretch) {
+func (g *unprepared) take(want stretch) (got stretch) {
 	for len(g.list) > 0 && g.list[0].from < want.to {
 		head := &g.list[0]
 		got = stretch{max(head.from, want.from), min(head.to, want.to)}
@@ -50,14 +50,14 @@ func (g *gaps) take(want stretch) (got stretch) {
 	return got
 }
 
-// prepareGap prepares the pages for an append to [off, end) of s, if they are in a gap. The caller holds Queue.mu.
-func (g *background) prepareGap(s *segment, off, end int64) {
-	if g == nil || end <= g.gaps.next() {
+// prepareSkipped prepares the pages for an append to [off, end) of s, if they are in a gap. The caller holds Queue.mu.
+func (g *background) prepareSkipped(s *segment, off, end int64) {
+	if g == nil || end <= g.unprepared.next() {
 		return
 	}
-	end += -(end - s.start) & (gapPiece - 1)
+	end += -(end - s.start) & (unpreparedPiece - 1)
 	g.mu.Lock()
-	got := g.gaps.take(stretch{off, min(end, s.end())})
+	got := g.unprepared.take(stretch{off, min(end, s.end())})
 	g.mu.Unlock()
 	if got.from < got.to {
 		_ = g.makePages(s, got.from-s.start, got.to-got.from) // a failure only costs speed

@@ -9,8 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
-// Gate counts the files that some readers have open, so that a writer can have them closed. The zero value is open.
-type Gate struct {
+// OpenFiles counts the files that some readers have open, so that a writer can have them closed. The zero value is open.
+type OpenFiles struct {
 	mu      sync.Mutex
 	files   int
 	refusal error // nil while the gate is open
@@ -18,7 +18,7 @@ type Gate struct {
 }
 
 // Admit calls open unless the gate is shut. Closing the result closes the file. A nil gate admits all.
-func (g *Gate) Admit(open func() (io.Closer, error)) (io.Closer, error) {
+func (g *OpenFiles) Admit(open func() (io.Closer, error)) (io.Closer, error) {
 	if g == nil {
 		return open()
 	}
@@ -47,7 +47,7 @@ type closer func() error
 func (c closer) Close() error { return c() }
 
 // Shut makes Admit return refusal, and waits until all files are closed. Call Open afterwards, also after an error.
-func (g *Gate) Shut(ctx context.Context, refusal error) error {
+func (g *OpenFiles) Shut(ctx context.Context, refusal error) error {
 	for closed := g.closed.Listen(); g.set(refusal) > 0; closed = g.closed.Listen() {
 		select {
 		case <-closed:
@@ -59,9 +59,9 @@ func (g *Gate) Shut(ctx context.Context, refusal error) error {
 }
 
 // Open ends the refusal.
-func (g *Gate) Open() { g.set(nil) }
+func (g *OpenFiles) Open() { g.set(nil) }
 
-func (g *Gate) set(refusal error) (files int) {
+func (g *OpenFiles) set(refusal error) (files int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refusal = refusal

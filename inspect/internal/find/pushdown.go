@@ -13,8 +13,8 @@ import (
 // Narrow returns a Dir whose walks may leave out the records that do not match f.
 func Narrow(d *read.Dir, f *Filter) *read.Dir { return d.Narrow(new(f.query(f.namesLight()))) }
 
-// maxSievedKeys limits the keys of a query, which are tried one by one.
-const maxSievedKeys = 1024
+// maxPushdownKeys limits the keys of a query, which are tried one by one.
+const maxPushdownKeys = 1024
 
 // query returns a query that allows each match of f. If light is true, queue ids and offsets may be those of a light queue.
 func (f *Filter) query(light bool) pushdown.Query {
@@ -34,7 +34,7 @@ func (f *Filter) query(light bool) pushdown.Query {
 		}
 		q.OneOf = append(q.OneOf, either)
 	}
-	if n := len(f.AnyKey); n > 0 && n <= maxSievedKeys {
+	if n := len(f.AnyKey); n > 0 && n <= maxPushdownKeys {
 		keys := make([]pushdown.Query, 0, n)
 		for key := range f.AnyKey {
 			keys = append(keys, pushdown.Query{Key: key})

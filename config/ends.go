@@ -12,7 +12,7 @@ import (
 )
 
 // IdleQueuesFile holds the [IdleQueues]. RocketMQ ignores it.
-const IdleQueuesFile = layout.IdleQueues
+const IdleQueuesFile = layout.Ends
 
 // IdleQueues maps "topic@queueId" to the next offset of a queue whose files were all removed by retention.
 type IdleQueues map[string]int64

@@ -155,8 +155,8 @@ func TestARecordThatNobodyHasKeepsNoNewMemberOut(t *testing.T) {
 // harmTogether keeps the members from mending each other meanwhile.
 func (g *group) harmTogether(harm func()) {
 	for _, m := range g.members {
-		m.mending.writing.Lock()
-		defer m.mending.writing.Unlock()
+		m.peerRepairs.writing.Lock()
+		defer m.peerRepairs.writing.Unlock()
 	}
 	harm()
 }

@@ -18,18 +18,18 @@ import (
 
 // side is the source or the result, for a comparison of what they owe.
 type side struct {
-	dir    *inspect.Dir
-	tables *pending.Tables
-	jobs   *pops.State
-	before int64                 // the records from this physical offset on do not count
-	ends   map[names.Queue]int64 // queue offsets after the last units
-	owed   ledger
+	dir     *inspect.Dir
+	tables  *pending.Tables
+	jobs    *pops.State
+	before  int64                 // the records from this physical offset on do not count
+	ends    map[names.Queue]int64 // queue offsets after the last units
+	pending ledger
 }
 
-// compareOwed lists, for each group and topic, the messages that only one of the two stores would deliver.
-func (c *conversion) compareOwed(ctx context.Context) error {
-	source, err1 := c.owedBySource(ctx)
-	result, err2 := c.owedByResult(ctx)
+// comparePending lists, for each group and topic, the messages that only one of the two stores would deliver.
+func (c *conversion) comparePending(ctx context.Context) error {
+	source, err1 := c.pendingInSource(ctx)
+	result, err2 := c.pendingInResult(ctx)
 	if err := cmp.Or(err1, err2); err != nil {
 		c.lostf("what the source and the result owe could not be compared: %v", err)
 		return ctx.Err()
@@ -39,14 +39,14 @@ func (c *conversion) compareOwed(ctx context.Context) error {
 	if want, got := c.source.OffsetsFile(), &result.tables.Offsets; got.File() != want && got.Table.Len() > 0 {
 		c.lostf("the offsets of all groups, for RocketMQ: they are in %s, but it reads %s", got.File(), want)
 	}
-	for _, d := range source.owed.without(result.owed) {
+	for _, d := range source.pending.without(result.pending) {
 		c.lostf("%v that the result lacks: %d, the first at offset %d of %s", d.account, d.count, d.first, d.queue)
 	}
 	report := c.lostf
 	if c.opts.DropUncommitted && c.layout.Uncommitted > 0 { // the dropped records may have finished them
 		report = c.notef
 	}
-	for _, d := range result.owed.without(source.owed) {
+	for _, d := range result.pending.without(source.pending) {
 		report("%v that only the result has: %d, the first at offset %d of %s", d.account, d.count, d.first, d.queue)
 	}
 	return nil
@@ -60,16 +60,16 @@ func reportEntries[T any](c *conversion, what string, source, result *config.Map
 	}
 }
 
-// owedBySource takes the ends of the queues from the log, since those of a killed broker lag. compareQueues has checked the units.
-func (c *conversion) owedBySource(ctx context.Context) (*side, error) {
+// pendingInSource takes the ends of the queues from the log, since those of a killed broker lag. compareQueues has checked the units.
+func (c *conversion) pendingInSource(ctx context.Context) (*side, error) {
 	s := &side{dir: c.source, jobs: c.jobs, before: c.keepBefore, ends: map[names.Queue]int64{}}
 	for name, q := range c.queues {
 		s.ends[name] = q.newEnd
 	}
-	return s, c.readOwed(ctx, s)
+	return s, c.readPending(ctx, s)
 }
 
-func (c *conversion) owedByResult(ctx context.Context) (_ *side, err error) {
+func (c *conversion) pendingInResult(ctx context.Context) (_ *side, err error) {
 	s := &side{before: math.MaxInt64, ends: map[names.Queue]int64{}}
 	if s.dir, err = inspect.Open(os.DirFS(c.dir)); err != nil {
 		return nil, err
@@ -85,19 +85,19 @@ func (c *conversion) owedByResult(ctx context.Context) (_ *side, err error) {
 			s.ends[names.Queue{Topic: u.Topic, ID: u.QueueID}] = u.Index + 1
 		}
 	}
-	return s, c.readOwed(ctx, s)
+	return s, c.readPending(ctx, s)
 }
 
-func (c *conversion) readOwed(ctx context.Context, s *side) error {
-	s.owed, s.tables = ledger{}, pending.LoadTables(s.dir, ignore) // addWaiting reports unreadable tables
+func (c *conversion) readPending(ctx context.Context, s *side) error {
+	s.pending, s.tables = ledger{}, pending.LoadTables(s.dir, ignore) // addWaiting reports unreadable tables
 	if err := s.dir.ApplyBatchOffsets(ctx, &s.tables.Offsets); err != nil {
 		return err
 	}
-	for _, l := range s.jobs.Lanes {
-		queue := names.Queue{Topic: l.StoredTopic(), ID: l.ID}
-		for at, j := range l.Jobs {
-			if c.isOwed(l, j) {
-				s.owed.add(account{l.Name, l.Topic, fmt.Sprintf("open jobs (tries: %d)", j.Tries), queue}, at, at+1)
+	for _, gq := range s.jobs.Queues {
+		queue := names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}
+		for at, j := range gq.Jobs {
+			if c.isPending(gq, j) {
+				s.pending.add(account{gq.Name, gq.Topic, fmt.Sprintf("open jobs (tries: %d)", j.Tries), queue}, at, at+1)
 			}
 		}
 	}
@@ -117,16 +117,16 @@ func (c *conversion) readOwed(ctx context.Context, s *side) error {
 
 // addUnread adds a group's offset and the messages after it. The offset counts too, since a group without one starts elsewhere.
 func (s *side) addUnread(group string, queue names.Queue, next int64) {
-	s.owed.add(account{group, queue.Topic, "saved offsets", queue}, next, next+1)
+	s.pending.add(account{group, queue.Topic, "saved offsets", queue}, next, next+1)
 	var received []span
-	if l := s.jobs.Lanes[pops.LaneOf(queue.Topic, group, queue.ID)]; l != nil {
-		received = append(received, span{0, l.Ended})
-		for at := range l.Done {
+	if gq := s.jobs.Queues[pops.QueueKeyOf(queue.Topic, group, queue.ID)]; gq != nil {
+		received = append(received, span{0, gq.Ended})
+		for at := range gq.Done {
 			received = append(received, span{at, at + 1})
 		}
 	}
 	for _, unread := range subtract([]span{{max(0, next), s.ends[queue]}}, received) {
-		s.owed.add(account{group, queue.Topic, "unread messages", queue}, unread.from, unread.to)
+		s.pending.add(account{group, queue.Topic, "unread messages", queue}, unread.from, unread.to)
 	}
 }
 
@@ -146,7 +146,7 @@ func (c *conversion) addWaiting(ctx context.Context, s *side) error {
 			return err
 		}
 		queue, at := c.placeInSource(&it.Record.Record)
-		s.owed.add(account{it.Group, it.Topic, kinds[it.Kind], queue}, at, at+1)
+		s.pending.add(account{it.Group, it.Topic, kinds[it.Kind], queue}, at, at+1)
 	}
 	return nil
 }

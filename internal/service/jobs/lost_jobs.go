@@ -17,40 +17,40 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// mend lets the jobs of lost check points come again, and marks each hole afterwards. The caller holds the turn.
-func (s *Service) mend(ctx context.Context, b *book, found *scan) error {
-	if b.isEmpty() {
+// restoreLostJobs lets the jobs of lost check points come again, and marks each hole afterwards. The caller holds the turn.
+func (s *Service) restoreLostJobs(ctx context.Context, t *groupTable, found *scan) error {
+	if t.isEmpty() {
 		return nil
 	}
-	holes := slices.Clone(found.Holes)
-	if !b.searched {
-		hidden, err := s.hiddenHoles(ctx)
+	losses := slices.Clone(found.Lost)
+	if !t.searched {
+		hidden, err := s.hiddenLosses(ctx)
 		if err != nil {
 			return err
 		}
-		holes = append(holes, hidden...)
-		for _, k := range slices.SortedFunc(maps.Keys(b.all()), compareKeys) {
-			g := b.group(k)
+		losses = append(losses, hidden...)
+		for _, k := range slices.SortedFunc(maps.Keys(t.all()), compareKeys) {
+			g := t.group(k)
 			if err := g.exclusively(ctx, func() error { return g.replaceOuterCopies(ctx) }); err != nil {
 				return err
 			}
 		}
 	}
-	var waiting []pops.Hole
-	for _, h := range holes {
-		if found.IsMended(h) || slices.ContainsFunc(waiting, func(w pops.Hole) bool { return w.Range == h.Range }) {
+	var waiting []pops.LostRecords
+	for _, h := range losses {
+		if found.IsRestored(h) || slices.ContainsFunc(waiting, func(w pops.LostRecords) bool { return w.Range == h.Range }) {
 			continue
 		}
-		mended, err := s.mendHole(ctx, b, h)
+		restored, err := s.restoreJobsOf(ctx, t, h)
 		if err != nil {
 			return fmt.Errorf("recover the jobs of the lost record of topic %s at queue offset %d: %w", h.Topic, h.From, err)
 		}
-		found.Mended = b.mended
-		if !mended {
+		found.Restored = t.restored
+		if !restored {
 			waiting = append(waiting, h)
 		}
 	}
-	b.searched = len(waiting) == 0
+	t.searched = len(waiting) == 0
 	return nil
 }
 
@@ -59,36 +59,36 @@ func (s *Service) atRisk(ctx context.Context, found *scan) (all []pops.Place, _ 
 	if len(found.groups) == 0 {
 		return nil, nil
 	}
-	hidden, err := s.hiddenHoles(ctx)
+	hidden, err := s.hiddenLosses(ctx)
 	if err != nil {
 		return nil, err
 	}
 	src := s.source()
 	defer src.Release()
-	for _, h := range slices.DeleteFunc(append(hidden, found.Holes...), found.IsMended) {
+	for _, h := range slices.DeleteFunc(append(hidden, found.Lost...), found.IsRestored) {
 		loss, err := pops.Trace(ctx, src, h)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, loss.Jobs...)
 		for k, back := range loss.Back {
-			all = append(all, pops.Place{GroupLane: k, Offset: back.Offset})
+			all = append(all, pops.Place{GroupQueueKey: k, Offset: back.Offset})
 		}
 	}
 	return all, nil
 }
 
-// hiddenHoles returns the holes that a scan does not meet.
-func (s *Service) hiddenHoles(ctx context.Context) ([]pops.Hole, error) {
+// hiddenLosses returns the holes that a scan does not meet.
+func (s *Service) hiddenLosses(ctx context.Context) ([]pops.LostRecords, error) {
 	src := s.source()
 	defer src.Release()
-	holes := pops.LostEdges(src, s.mayLackHeads())
+	losses := pops.LostEdges(src, s.mayLackHeads())
 	err := s.store.WithTimers(ctx, func(index *timerindex.Index) error {
 		lost, err := pops.LostTimers(ctx, src, index)
-		holes = append(holes, lost...)
+		losses = append(losses, lost...)
 		return err
 	})
-	return holes, err
+	return losses, err
 }
 
 // mayLackHeads reports whether a queue may begin late because of skipped damage, and not only because of retention.
@@ -97,8 +97,8 @@ func (s *Service) mayLackHeads() bool {
 	return start == 0 || derive.MayHaveSkips(s.FS, start)
 }
 
-// mendHole returns false if the hole has to wait for a worker, to whom it can be reported.
-func (s *Service) mendHole(ctx context.Context, b *book, h pops.Hole) (bool, error) {
+// restoreJobsOf returns false if the hole has to wait for a worker, to whom it can be reported.
+func (s *Service) restoreJobsOf(ctx context.Context, t *groupTable, h pops.LostRecords) (bool, error) {
 	src := s.source()
 	loss, err := pops.Trace(ctx, src, h)
 	first, end := src.Bounds(h.Topic, h.ID)
@@ -113,22 +113,22 @@ func (s *Service) mendHole(ctx context.Context, b *book, h pops.Hole) (bool, err
 	}
 	if loss.Untraced {
 		s.untraced = untracedError(h)
-		if !b.opening && s.opened.Load() == 0 {
+		if !t.opening && s.opened.Load() == 0 {
 			return false, nil
 		}
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(b.all()), compareKeys) {
-		g := b.group(k)
+	for _, k := range slices.SortedFunc(maps.Keys(t.all()), compareKeys) {
+		g := t.group(k)
 		if err := g.exclusively(ctx, func() error { return g.recover(ctx, h, loss) }); err != nil {
 			return false, err
 		}
 	}
 	_, logEnd := s.store.Reader().Bounds()
-	g, m := b.group(slices.MinFunc(slices.Collect(maps.Keys(b.all())), compareKeys)), h.Mark(logEnd)
+	g, m := t.group(slices.MinFunc(slices.Collect(maps.Keys(t.all())), compareKeys)), h.Mark(logEnd)
 	return true, g.exclusively(ctx, func() error {
 		e := g.newEdit()
 		e.marks = append(e.marks, m)
-		e.then(func() { b.mended = append(b.mended, m) })
+		e.then(func() { t.restored = append(t.restored, m) })
 		return e.commit(ctx)
 	})
 }
@@ -137,13 +137,13 @@ func compareKeys(a, b pops.Key) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
 }
 
-func untracedError(h pops.Hole) error {
+func untracedError(h pops.LostRecords) error {
 	return fmt.Errorf("RocketMQ may have noted open jobs in the lost record of topic %s at queue offset %d: %w; "+
 		"set the group's offsets back to get them again", h.Topic, h.From, cmp.Or(h.Err, mappedfile.ErrCorrupt))
 }
 
 // recover carries out the group's part of a loss. The caller has the group exclusively.
-func (g *group) recover(ctx context.Context, h pops.Hole, loss pops.Loss) error {
+func (g *group) recover(ctx context.Context, h pops.LostRecords, loss pops.Loss) error {
 	if loss.Untraced && g.queue != nil {
 		g.damage = g.untraced
 		g.queue.wake()
@@ -163,7 +163,7 @@ func (g *group) recover(ctx context.Context, h pops.Hole, loss pops.Loss) error 
 	for k, back := range loss.Back {
 		if k.Key == g.Key {
 			g.logger.Warn("a check point is lost, so the group's offset goes back", "topic", k.StoredTopic(), "group", g.Name, "queue", k.ID, "offset", back.Offset, "err", h.Err)
-			if err := g.rewind(ctx, g.lane(k.LaneKey), back); err != nil {
+			if err := g.rewind(ctx, g.groupQueue(k.QueueKey), back); err != nil {
 				return err
 			}
 		}
@@ -174,22 +174,22 @@ func (g *group) recover(ctx context.Context, h pops.Hole, loss pops.Loss) error 
 // bringBack lets a message come again that the group counts as finished. It does nothing if the message is lost too.
 func (e *edit) bringBack(p pops.Place) error {
 	g := e.g
-	l := g.lane(p.LaneKey)
-	if l.jobs[p.Offset] != nil || l.IsRead() && p.Offset >= l.next && !l.done[p.Offset] {
+	gq := g.groupQueue(p.QueueKey)
+	if gq.jobs[p.Offset] != nil || gq.IsRead() && p.Offset >= gq.next && !gq.done[p.Offset] {
 		return nil
 	}
 	var read Stored
-	j := &job{lane: l, offset: p.Offset, since: g.store.Now(), tries: 1}
+	j := &job{gq: gq, offset: p.Offset, since: g.store.Now(), tries: 1}
 	err := g.readJob(j, &read)
 	if err == nil {
 		err = e.addRetryCopy(j, &read, 0, j.attempt())
 	}
 	switch {
-	case errors.Is(err, commitlog.ErrMessageIllegal) && l.IsRead(): // there is no room for a copy
-		e.setOffset(l, pops.MarkReset, min(p.Offset, max(0, l.saved)))
+	case errors.Is(err, commitlog.ErrMessageIllegal) && gq.IsRead(): // there is no room for a copy
+		e.setOffset(gq, pops.MarkReset, min(p.Offset, max(0, gq.saved)))
 		e.then(func() {
-			g.seek(l, l.saved)
-			clear(l.done)
+			g.seek(gq, gq.saved)
+			clear(gq.done)
 			g.queue.wake()
 		})
 	case !reader.IsGone(err):
@@ -200,48 +200,48 @@ func (e *edit) bringBack(p pops.Place) error {
 
 // rewind sets the group's offset in a lane back. Its open jobs stay as they are. The marks come first, so that a crash
 // repeats no settled job.
-func (g *group) rewind(ctx context.Context, l *lane, back pops.Rewind) error {
-	saved := g.storedOffset(l)
-	settled := back.Finished(saved, func(at int64) bool { return l.jobs[at] != nil })
+func (g *group) rewind(ctx context.Context, gq *groupQueue, back pops.Rewind) error {
+	saved := g.storedOffset(gq)
+	settled := back.Finished(saved, func(at int64) bool { return gq.jobs[at] != nil })
 	for part := range slices.Chunk(settled, maxEditJobs*pops.MarksPerRecord) {
 		e := g.newEdit()
 		for _, at := range part {
-			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Lane: l.LaneKey, Offset: at})
+			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Queue: gq.QueueKey, Offset: at})
 		}
 		if err := e.commit(ctx); err != nil {
 			return err
 		}
 	}
 	e := g.newEdit()
-	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkOwed, Lane: l.LaneKey, Offset: back.End})
-	e.then(func() { l.owed = max(l.owed, back.End) })
+	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: back.End})
+	e.then(func() { gq.pendingBefore = max(gq.pendingBefore, back.End) })
 	if saved <= back.Offset {
 		return e.commit(ctx)
 	}
-	e.setOffset(l, pops.MarkPassed, back.Offset)
+	e.setOffset(gq, pops.MarkPassed, back.Offset)
 	e.then(func() {
 		for _, at := range settled {
-			l.done[at] = true
+			gq.done[at] = true
 		}
-		g.seek(l, back.Offset)
-		l.minPop, l.rewound, g.unsaved = l.maxPop+1, false, true
+		g.seek(gq, back.Offset)
+		gq.minPop, gq.rewound, g.unsaved = gq.maxPop+1, false, true
 		g.queue.wake()
 	})
 	return e.commit(ctx)
 }
 
 // isLostCopy reports whether an error in reading a record of a retry topic means that damage has taken it.
-func (g *group) isLostCopy(l *lane, at int64, err error) bool {
-	if l.From == pops.FromTopic || !reader.IsGone(err) || errors.Is(err, errForeign) || errors.Is(err, errRemoved) {
+func (g *group) isLostCopy(gq *groupQueue, at int64, err error) bool {
+	if gq.From == pops.FromTopic || !reader.IsGone(err) || errors.Is(err, errForeign) || errors.Is(err, errRemoved) {
 		return false
 	}
-	first, _ := g.store.Visible(g.store.Reader().Queue(l.topic, l.ID))
+	first, _ := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID))
 	return at >= first || g.mayLackHeads()
 }
 
 // lostJob adds a job for a retry copy that damage has taken. It has no record, so it keeps no old segment.
-func (g *group) lostJob(l *lane, at int64) *job {
-	j := l.job(at)
+func (g *group) lostJob(gq *groupQueue, at int64) *job {
+	j := gq.job(at)
 	j.physical, j.since, j.lost = g.store.Reader().Dispatched(), g.store.Now(), true
 	return j
 }
@@ -249,37 +249,37 @@ func (g *group) lostJob(l *lane, at int64) *job {
 // replaceOuterCopies replaces the unread copies that a repair has skipped at the ends of a retry queue. They have no unit that
 // a worker could meet. The caller has the group exclusively.
 func (g *group) replaceOuterCopies(ctx context.Context) error {
-	l, src := g.lane(pops.LaneKey{From: pops.FromRetry}), g.source()
-	from, next := max(l.next, src.Floor(l.topic, l.ID)), src.NextOffset(l.topic, l.ID)
+	gq, src := g.groupQueue(pops.QueueKey{From: pops.FromRetry}), g.source()
+	from, next := max(gq.next, src.Floor(gq.topic, gq.ID)), src.NextOffset(gq.topic, gq.ID)
 	_, logEnd := g.store.Reader().Bounds()
 	if from >= next || g.forgotten() {
 		return nil
 	}
 	_ = g.store.WaitReadable(ctx) // Dispatched tells whether it has worked
 	dispatched := g.store.Reader().Dispatched() >= logEnd
-	first, end := src.Bounds(l.topic, l.ID)
+	first, end := src.Bounds(gq.topic, gq.ID)
 	var err error
 	if from < first && g.mayLackHeads() {
-		err = g.replaceRun(ctx, l, from, first)
+		err = g.replaceRun(ctx, gq, from, first)
 	}
 	if err == nil && dispatched {
-		err = g.replaceRun(ctx, l, max(from, end), next)
+		err = g.replaceRun(ctx, gq, max(from, end), next)
 	}
 	return err
 }
 
 // replaceRun replaces the lost copies between two queue offsets.
-func (g *group) replaceRun(ctx context.Context, l *lane, from, to int64) error {
-	if from >= to || l.done[from] {
+func (g *group) replaceRun(ctx context.Context, gq *groupQueue, from, to int64) error {
+	if from >= to || gq.done[from] {
 		return nil
 	}
 	e := g.newEdit()
-	replaced, err := e.replaceCopy(&job{lane: l, offset: from}, nil)
+	replaced, err := e.replaceCopy(&job{gq: gq, offset: from}, nil)
 	for at := from; replaced && err == nil && at < min(to, from+maxEditJobs); at++ {
-		if j := l.jobs[at]; j != nil {
+		if j := gq.jobs[at]; j != nil {
 			e.finish(j)
 		} else {
-			e.leave(&job{lane: l, offset: at})
+			e.leave(&job{gq: gq, offset: at})
 		}
 	}
 	return cmp.Or(e.commit(ctx), err)
@@ -293,7 +293,7 @@ func (e *edit) replaceCopy(j *job, cause error) (bool, error) {
 		cause = nil
 	}
 	src := g.source()
-	originals, err := pops.Originals(g.term, src, pops.Place{GroupLane: pops.GroupLane{Key: g.Key, LaneKey: j.lane.LaneKey}, Offset: j.offset}, cause)
+	originals, err := pops.Originals(g.term, src, pops.Place{GroupQueueKey: pops.GroupQueueKey{Key: g.Key, QueueKey: j.gq.QueueKey}, Offset: j.offset}, cause)
 	src.Release()
 	for _, p := range originals {
 		if err == nil {
@@ -303,12 +303,12 @@ func (e *edit) replaceCopy(j *job, cause error) (bool, error) {
 	if len(e.marks)+e.bytes == before {
 		return false, err
 	}
-	g.logger.Warn("a retry copy is lost, so it is made again", "topic", j.lane.topic, "group", g.Name, "offset", j.offset, "jobs", len(originals), "err", cause)
+	g.logger.Warn("a retry copy is lost, so it is made again", "topic", j.gq.topic, "group", g.Name, "offset", j.offset, "jobs", len(originals), "err", cause)
 	return true, err
 }
 
-// validMends returns the marks of the mended holes that the log may still have.
-func (s *Service) validMends(b *book) []pops.Mark {
+// validRestores returns the marks of the mended holes that the log may still have.
+func (s *Service) validRestores(t *groupTable) []pops.Mark {
 	start, _ := s.store.Reader().Bounds()
-	return slices.DeleteFunc(slices.Clone(b.mended), func(m pops.Mark) bool { return m.Deadline < start })
+	return slices.DeleteFunc(slices.Clone(t.restored), func(m pops.Mark) bool { return m.Deadline < start })
 }

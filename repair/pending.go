@@ -43,8 +43,8 @@ func (p *plan) takeBack(ctx context.Context, at int64) error {
 	if err != nil {
 		return err
 	}
-	if note, _ := derive.LoadNote(p.fsys); note != nil && note.Clean != nil { // the last records may be zeroed
-		end = max(end, note.Clean.Dispatched)
+	if marker, _ := derive.LoadMarker(p.fsys); marker != nil && marker.Clean != nil { // the last records may be zeroed
+		end = max(end, marker.Clean.Dispatched)
 	}
 	if end <= at {
 		return nil

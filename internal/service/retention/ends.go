@@ -11,56 +11,56 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// SetIdle changes an entry of Idle; 0 removes it. The caller holds the turn.
-func (r *Retainer) SetIdle(key string, next int64) {
-	r.idleUnsaved = true
-	r.Idle[key] = next
+// SetEnd changes an entry of Idle; 0 removes it. The caller holds the turn.
+func (r *Retainer) SetEnd(key string, next int64) {
+	r.endsUnsaved = true
+	r.Ends[key] = next
 	if next == 0 {
-		delete(r.Idle, key)
+		delete(r.Ends, key)
 	}
 }
 
-// SaveIdle makes the changes of SetIdle durable, also those whose save has failed before. The caller holds the turn.
-func (r *Retainer) SaveIdle() error {
-	if !r.idleUnsaved {
+// SaveEnds makes the changes of SetEnd durable, also those whose save has failed before. The caller holds the turn.
+func (r *Retainer) SaveEnds() error {
+	if !r.endsUnsaved {
 		return nil
 	}
-	err := config.SaveIdleQueues[mappedfile.File](r.files.FS, r.Idle)
-	r.idleUnsaved = err != nil
+	err := config.SaveIdleQueues[mappedfile.File](r.files.FS, r.Ends)
+	r.endsUnsaved = err != nil
 	return err
 }
 
-// ForgetIdle drops the saved offset of each queue whose synced files start at or after it. While earlier units
+// ForgetEnds drops the saved offset of each queue whose synced files start at or after it. While earlier units
 // exist, the saved offset explains the hole after them.
-func (r *Retainer) ForgetIdle() error {
+func (r *Retainer) ForgetEnds() error {
 	r.Lock()
 	defer r.Unlock()
 	for q := range r.files.Queues.All() {
 		key := config.IdleKey(q.Topic(), q.ID())
-		if first, end := q.Bounds(); len(q.Segments()) > 0 && end > first && first >= r.Idle[key] && r.Idle[key] > 0 {
-			r.SetIdle(key, 0)
+		if first, end := q.Bounds(); len(q.Segments()) > 0 && end > first && first >= r.Ends[key] && r.Ends[key] > 0 {
+			r.SetEnd(key, 0)
 		}
 	}
-	return r.SaveIdle()
+	return r.SaveEnds()
 }
 
-// isIdle reports whether all records of a queue are deleted, so that its files can be removed.
-func (r *Retainer) isIdle(q *consumequeue.Queue, start int64) bool {
+// isEmptied reports whether all records of a queue are deleted, so that its files can be removed.
+func (r *Retainer) isEmptied(q *consumequeue.Queue, start int64) bool {
 	end := q.MaxPhysical()
 	return end >= 0 && end <= start && len(q.Segments()) > 0 && !r.store.NeedsFiles(q)
 }
 
-// EndsIdle reports whether a queue is known to continue at an offset that its files do not show.
-func (r *Retainer) EndsIdle(q *consumequeue.Queue, next int64) bool {
+// HasSavedEnd reports whether a queue is known to continue at an offset that its files do not show.
+func (r *Retainer) HasSavedEnd(q *consumequeue.Queue, next int64) bool {
 	r.Lock()
 	defer r.Unlock()
 	first, end := q.Bounds()
-	return first == end && r.Idle[config.IdleKey(q.Topic(), q.ID())] == next
+	return first == end && r.Ends[config.IdleKey(q.Topic(), q.ID())] == next
 }
 
 // sweeps reports whether a run removes the files of a queue. Those of a deleted topic do not wait for the hourly sweep.
 func (r *Retainer) sweeps(run *expiry, q *consumequeue.Queue, start int64) bool {
-	return (run.sweep || !r.Rules().KeepQueues && r.store.IsDeleted(q)) && r.isIdle(q, start)
+	return (run.sweep || !r.Rules().KeepQueues && r.store.IsDeleted(q)) && r.isEmptied(q, start)
 }
 
 // tidy frees what is left of deleted topics, apart from a run: after an opening, or if their records went before the deletion.
@@ -102,30 +102,30 @@ func (r *Retainer) sweep(ctx context.Context, run *expiry) error {
 	if !run.sweep && !r.store.HasDeletedTopics() {
 		return nil
 	}
-	return errors.Join(r.removeIdle(ctx, run), r.shelve(ctx, run.LogStart))
+	return errors.Join(r.removeEmptied(ctx, run), r.shelve(ctx, run.LogStart))
 }
 
-// removeIdle removes the idle queues, after saving their next offsets.
-func (r *Retainer) removeIdle(ctx context.Context, run *expiry) error {
+// removeEmptied removes the idle queues, after saving their next offsets.
+func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 	var found []*consumequeue.Queue
 	for q := range r.files.Queues.All() {
 		if !r.sweeps(run, q, run.LogStart) {
 			continue
 		}
 		key := config.IdleKey(q.Topic(), q.ID())
-		if _, end := q.Bounds(); r.Idle[key] <= end { // else the queue continues after a hole
+		if _, end := q.Bounds(); r.Ends[key] <= end { // else the queue continues after a hole
 			found = append(found, q)
-			r.SetIdle(key, end)
+			r.SetEnd(key, end)
 		}
 	}
-	if err := r.SaveIdle(); err != nil || len(found) == 0 {
+	if err := r.SaveEnds(); err != nil || len(found) == 0 {
 		return err
 	}
 	for _, q := range found {
 		var files []mappedfile.SegmentInfo
 		err := r.engine.Dispatch.RunJob(ctx, func() error {
 			_, end := q.Bounds()
-			if !r.isIdle(q, run.LogStart) || r.Idle[config.IdleKey(q.Topic(), q.ID())] != end {
+			if !r.isEmptied(q, run.LogStart) || r.Ends[config.IdleKey(q.Topic(), q.ID())] != end {
 				return nil // there are messages again
 			}
 			files = q.Segments()
