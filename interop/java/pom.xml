@@ -31,13 +31,23 @@
     <build.root>${maven.multiModuleProjectDirectory}/target</build.root>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <maven.compiler.release>17</maven.compiler.release>
+    <!-- A folder beside the modules, whose sources a module compiles with its own: "apache" or "commands". -->
+    <shared.sources>none</shared.sources>
   </properties>
 
   <build>
     <directory>${build.root}/${project.artifactId}</directory>
     <pluginManagement>
       <plugins>
-        <plugin><groupId>org.apache.maven.plugins</groupId><artifactId>maven-compiler-plugin</artifactId><version>3.11.0</version></plugin>
+        <plugin>
+          <groupId>org.apache.maven.plugins</groupId><artifactId>maven-compiler-plugin</artifactId><version>3.11.0</version>
+          <configuration>
+            <compileSourceRoots>
+              <root>${project.build.sourceDirectory}</root>
+              <root>${project.basedir}/../${shared.sources}/src/main/java</root>
+            </compileSourceRoots>
+          </configuration>
+        </plugin>
         <plugin><groupId>org.apache.maven.plugins</groupId><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
         <plugin><groupId>org.apache.maven.plugins</groupId><artifactId>maven-jar-plugin</artifactId><version>3.3.0</version></plugin>
         <plugin><groupId>org.apache.maven.plugins</groupId><artifactId>maven-surefire-plugin</artifactId><version>3.1.2</version></plugin>

@@ -4,6 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <parent><groupId>rocketstore.interop</groupId><artifactId>parent</artifactId><version>1</version></parent>
   <artifactId>wire31</artifactId>
+  <properties><shared.sources>commands</shared.sources></properties>
   <dependencies>
     <dependency><groupId>com.alibaba.rocketmq</groupId><artifactId>rocketmq-broker</artifactId><version>3.1.4</version></dependency>
     <dependency><groupId>com.alibaba.rocketmq</groupId><artifactId>rocketmq-client</artifactId><version>3.1.4</version></dependency>

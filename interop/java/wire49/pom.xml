@@ -4,6 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <parent><groupId>rocketstore.interop</groupId><artifactId>parent</artifactId><version>1</version></parent>
   <artifactId>wire49</artifactId>
+  <properties><shared.sources>commands</shared.sources></properties>
   <dependencies>
     <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-broker</artifactId><version>4.9.7</version></dependency>
     <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-client</artifactId><version>4.9.7</version></dependency>

@@ -4,6 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <parent><groupId>rocketstore.interop</groupId><artifactId>parent</artifactId><version>1</version></parent>
   <artifactId>wire55</artifactId>
+  <properties><shared.sources>commands</shared.sources></properties>
   <build><sourceDirectory>../wire49/src/main/java</sourceDirectory></build>
   <dependencies>
     <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-broker</artifactId><version>5.5.0</version></dependency>

@@ -1,8 +1,5 @@
 package rocketstore.interop;
 
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
-import java.io.PrintStream;
 import java.lang.reflect.Method;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -29,7 +26,7 @@ import com.alibaba.rocketmq.common.message.MessageExt;
 import com.alibaba.rocketmq.common.message.MessageQueue;
 
 /**
- * Uses a broker in every way that the client of its line has. The commands and answers are lines as in WireDriver.
+ * Uses a broker in every way that the client of its line has. The commands and answers are lines as in Commands.
  *
  * producer NAMESRV GROUP               starts the producer that send uses
  * send KIND TOPIC PREFIX COUNT SIZE    sends messages whose bodies are PREFIX0, PREFIX1, … and dots up to SIZE bytes; KIND is
@@ -54,24 +51,7 @@ public final class BrokerDriver {
     }
 
     public static void main(String[] args) throws Exception {
-        PrintStream out = System.out;
-        System.setOut(System.err); // some clients print
-        BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        for (String line = in.readLine(); line != null; line = in.readLine()) {
-            String answer;
-            try {
-                for (String row : run(line.split(" "))) {
-                    out.println("| " + row);
-                }
-                answer = "ok";
-            } catch (Throwable e) {
-                e.printStackTrace();
-                answer = "error " + e.toString().replace('\n', ' ');
-            }
-            out.println(answer);
-            out.flush();
-        }
-        System.exit(0);
+        Commands.serve(BrokerDriver::run);
     }
 
     private static List<String> run(String[] w) throws Exception {

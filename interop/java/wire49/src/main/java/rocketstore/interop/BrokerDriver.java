@@ -1,8 +1,5 @@
 package rocketstore.interop;
 
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
-import java.io.PrintStream;
 import java.lang.reflect.Method;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -36,7 +33,7 @@ import org.apache.rocketmq.remoting.RPCHook;
 import org.apache.rocketmq.remoting.protocol.RemotingCommand;
 
 /**
- * Uses a broker in every way that the client of its line has. The commands and answers are lines as in WireDriver.
+ * Uses a broker in every way that the client of its line has. The commands and answers are lines as in Commands.
  *
  * key ACCESS SECRET [CODE]             signs all that starts after it, but requests of that code; "key" alone does not
  * producer NAMESRV GROUP               starts the producer that send uses
@@ -69,28 +66,7 @@ public final class BrokerDriver {
     }
 
     public static void main(String[] args) throws Exception {
-        PrintStream out = System.out;
-        System.setOut(System.err); // some clients print
-        BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        for (String line = in.readLine(); line != null; line = in.readLine()) {
-            String answer;
-            try {
-                for (String row : run(line.split(" "))) {
-                    out.println("| " + row);
-                }
-                answer = "ok";
-            } catch (Throwable e) {
-                e.printStackTrace();
-                StringBuilder text = new StringBuilder("error");
-                for (Throwable cause = e; cause != null; cause = cause.getCause()) {
-                    text.append(' ').append(cause.toString().replace('\n', ' '));
-                }
-                answer = text.toString();
-            }
-            out.println(answer);
-            out.flush();
-        }
-        System.exit(0);
+        Commands.serve(BrokerDriver::run);
     }
 
     private static List<String> run(String[] w) throws Exception {

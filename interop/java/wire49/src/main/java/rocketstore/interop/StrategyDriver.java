@@ -1,9 +1,5 @@
 package rocketstore.interop;
 
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
-import java.io.PrintStream;
-import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -18,7 +14,7 @@ import org.apache.rocketmq.client.consumer.rebalance.AllocateMessageQueueConsist
 import org.apache.rocketmq.common.message.MessageQueue;
 
 /**
- * Asks the client's strategies for shares. The commands and answers are lines as in WireDriver.
+ * Asks the client's strategies for shares. The commands and answers are lines as in Commands.
  *
  * allocate STRATEGY SELF CLIENTS QUEUES   CLIENTS are separated by commas, QUEUES are broker:id, separated by commas; both are sorted here as
  *                                         the client does it. Rows: the share, broker:id
@@ -28,24 +24,7 @@ public final class StrategyDriver {
     }
 
     public static void main(String[] args) throws Exception {
-        PrintStream out = System.out;
-        System.setOut(System.err); // some clients print
-        BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        for (String line = in.readLine(); line != null; line = in.readLine()) {
-            String answer;
-            try {
-                for (String row : allocate(line.split(" "))) {
-                    out.println("| " + row);
-                }
-                answer = "ok";
-            } catch (Throwable e) {
-                e.printStackTrace();
-                answer = "error " + e.toString().replace('\n', ' ');
-            }
-            out.println(answer);
-            out.flush();
-        }
-        System.exit(0);
+        Commands.serve(StrategyDriver::allocate);
     }
 
     private static List<String> allocate(String[] w) throws Exception {

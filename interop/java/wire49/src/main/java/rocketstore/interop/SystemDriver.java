@@ -1,8 +1,5 @@
 package rocketstore.interop;
 
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
-import java.io.PrintStream;
 import java.lang.reflect.Method;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -27,7 +24,7 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 
 /**
- * Retries, delays, transactions and queries with the client of its line. The commands and answers are lines as in WireDriver.
+ * Retries, delays, transactions and queries with the client of its line. The commands and answers are lines as in Commands.
  *
  * producer NAMESRV GROUP              starts the producer that delay and query use
  * delay TOPIC BODY LEVEL              sends one message. Row: its offset message id
@@ -53,24 +50,7 @@ public final class SystemDriver {
     }
 
     public static void main(String[] args) throws Exception {
-        PrintStream out = System.out;
-        System.setOut(System.err); // some clients print
-        BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        for (String line = in.readLine(); line != null; line = in.readLine()) {
-            String answer;
-            try {
-                for (String row : run(line.split(" "))) {
-                    out.println("| " + row);
-                }
-                answer = "ok";
-            } catch (Throwable e) {
-                e.printStackTrace();
-                answer = "error " + e.toString().replace('\n', ' ');
-            }
-            out.println(answer);
-            out.flush();
-        }
-        System.exit(0);
+        Commands.serve(SystemDriver::run);
     }
 
     private static List<String> run(String[] w) throws Exception {

@@ -1,8 +1,6 @@
 package rocketstore.interop;
 
-import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
-import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
@@ -23,8 +21,7 @@ import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.remoting.RPCHook;
 
 /**
- * Works with the real client of its line. One command per line of the standard input, its words split by spaces; the
- * answer is lines that begin with "| " and then one that is "ok" or "error" and a text.
+ * Works with the real client of its line. Commands describes the form of commands and answers.
  *
  * producer NAMESRV GROUP         starts the producer that send uses
  * send TOPIC PREFIX COUNT        sends COUNT messages with the bodies PREFIX0, PREFIX1, …
@@ -42,29 +39,7 @@ public final class WireDriver {
     }
 
     public static void main(String[] args) throws Exception {
-        PrintStream out = System.out;
-        System.setOut(System.err); // some clients print
-        BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-        for (String line = in.readLine(); line != null; line = in.readLine()) {
-            String answer;
-            try {
-                String text = run(line.split(" "));
-                for (String row : text.isEmpty() ? new String[0] : text.split("\n")) {
-                    out.println("| " + row);
-                }
-                answer = "ok";
-            } catch (Throwable e) {
-                e.printStackTrace();
-                StringBuilder text = new StringBuilder("error");
-                for (Throwable cause = e; cause != null; cause = cause.getCause()) {
-                    text.append(' ').append(cause.toString().replace('\n', ' '));
-                }
-                answer = text.toString();
-            }
-            out.println(answer);
-            out.flush();
-        }
-        System.exit(0);
+        Commands.serve(words -> Commands.rows(run(words)));
     }
 
     private static String run(String[] w) throws Exception {
