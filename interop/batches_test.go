@@ -66,7 +66,7 @@ func serveBatches(t *testing.T, l wireLine) {
 		}
 	}
 	require.ElementsMatch(t, want, bodiesOf(client.do(t, "pull", ns.addr, "all", torn.Out, "*")))
-	require.Empty(t, ns.brokers(t, names.BatchTopic), "no consumer finds heads and notes")
+	require.Empty(t, ns.brokers(t, names.BatchTopic), "no consumer finds heads and trailers")
 	client.do(t, "push", "p", ns.addr, torn.Group, torn.In, "*", "cluster", "first")
 	client.do(t, "push", "later", ns.addr, "later", "Later", "*", "cluster", "first")
 	for name, want := range map[string][]string{"p": {"in2", "in3", "in4", "in5"}, "later": {"now", "delayed"}} {

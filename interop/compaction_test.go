@@ -76,7 +76,7 @@ func (c *compacted) create() {
 	c.must(remoting.CreateTopic, twoQueues+" attributes=+cleanup.policy=COMPACTION")
 }
 
-// send sends changing keys, lasting keys and deletions. RocketMQ takes a deletion only in a batch.
+// send sends changing keys, constant keys and deletions. RocketMQ takes a deletion only in a batch.
 func (c *compacted) send(n int) {
 	for range n {
 		i := len(c.sent)

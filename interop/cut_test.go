@@ -16,7 +16,7 @@ import (
 )
 
 // The real broker is killed after its delivery, usually before it has saved its progress.
-func TestARealBrokerPaysWhatACutTookBack(t *testing.T) {
+func TestARealBrokerDeliversWhatACutTookBack(t *testing.T) {
 	inShifts(t, wireLines()[2], "cut", func(t *testing.T, s *shifts) {
 		storectl, at := tool(t), leaveFinishedWork(t, s.masterDir)
 		storectl("repair", s.masterDir, "cut", strconv.FormatInt(at, 10))

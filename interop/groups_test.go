@@ -33,7 +33,7 @@ func TestJavaConsumersFollowAResetAPauseAndARate(t *testing.T) {
 			require.Less(t, time.Since(began), 2*patience, "push, lite pull and gRPC have %s, want %d", counts(), n)
 		}
 	}
-	steer := func(args ...string) {
+	administer := func(args ...string) {
 		for _, group := range []string{"push", "lite", "grpc"} {
 			storectl(append(append([]string{"group"}, args...), "-n", b.names, "-g", group)...)
 		}
@@ -41,19 +41,19 @@ func TestJavaConsumersFollowAResetAPauseAndARate(t *testing.T) {
 	client.do(t, "send Orders 4")
 	await(4)
 
-	steer("pause")
+	administer("pause")
 	client.do(t, "send Orders 4")
 	time.Sleep(time.Second)
 	require.Equal(t, "4 4 4", counts())
-	steer("rate", "--per-second", "0.001")
-	steer("resume")
+	administer("rate", "--per-second", "0.001")
+	administer("resume")
 	await(5)
 	time.Sleep(time.Second)
 	require.Equal(t, "5 5 5", counts())
-	steer("rate", "--per-second", "20")
+	administer("rate", "--per-second", "20")
 	await(8)
 
-	steer("reset", "-t", "Orders", "--to", "start")
+	administer("reset", "-t", "Orders", "--to", "start")
 	await(16)
 }
 

@@ -104,7 +104,7 @@ func everything() bool { return os.Getenv("INTEROP") == "all" }
 // required reports whether a test that cannot run is a failure.
 func required() bool { return os.Getenv("INTEROP") == "required" || everything() }
 
-// provedVariable names the file in which all processes of a run note what was proved.
+// provedVariable names the file in which all processes of a run record what was proved.
 const provedVariable = "ROCKETSTORE_INTEROP_PROVED"
 
 // proved records the cells that a test has passed.

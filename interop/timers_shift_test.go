@@ -109,7 +109,7 @@ func (s *shifts) recall(sent remoting.Fields) {
 	s.must(remoting.RecallMessage, "producerGroup=PG topic="+timedTopic+" recallHandle="+sent.Get("recallHandle"))
 }
 
-// count notes a delivery, which must not be early.
+// count records a delivery, which must not be early.
 func (s *shifts) count(r *commitlog.Record) {
 	if due, err := strconv.ParseInt(r.Message().Property("TIMER_DELIVER_MS"), 10, 64); err == nil {
 		require.GreaterOrEqual(s.t, r.StoreTimestamp, due, "%s", r.Body)

@@ -117,7 +117,7 @@ func checkMarkup(t tab, address string) {
 	}
 }
 
-// slowDisk holds the reading of the shop's third segment until a request ends, and notes whether the search goes on.
+// slowDisk holds the reading of the shop's third segment until a request ends, and records whether the search goes on.
 type slowDisk struct {
 	fs.FS
 	request      *http.Request

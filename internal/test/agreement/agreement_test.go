@@ -37,7 +37,7 @@ func TestAllWaysAgree(t *testing.T) {
 }
 
 // An import goes by the names of messages, so it alone does not repeat the deliveries of this case.
-func TestWaysAgreeAboutDeliveriesThatAreOwedAgain(t *testing.T) {
+func TestWaysAgreeAboutDeliveriesThatArePendingAgain(t *testing.T) {
 	for _, dialect := range longtest.Size([]string{"5.3"}, []string{"3.1", "4.9", "5.3"}) {
 		t.Run(dialect, func(t *testing.T) {
 			play(t, "testdata/repeats/compacted-deliveries-cut.case", dialect, func(way, cost int) bool {

@@ -53,7 +53,7 @@ func (x *trial) addWaiting(found map[string][]string) {
 	x.facts.setSorted("transactions", found[pending.Transaction])
 }
 
-// askWhy follows each message of the log, and notes where it waits.
+// askWhy follows each message of the log, and records where it waits.
 func (x *trial) askWhy() {
 	d, waits := x.dir(), map[string]map[string]bool{}
 	for _, kind := range pending.Kinds() {

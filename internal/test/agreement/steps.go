@@ -311,7 +311,7 @@ func (p *player) skip(at int64) {
 	p.open(rocketstore.Checks{})
 }
 
-// takeBack cuts the log at a physical offset, whatever that loses. The clock goes back, so that what is owed again still waits.
+// takeBack cuts the log at a physical offset, whatever that loses. The clock goes back, so that what is pending again still waits.
 func (p *player) takeBack(at int64) {
 	check(p.store.Close(p.ctx))
 	r := must(repair.Open(p.fsys))

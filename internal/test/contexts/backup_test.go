@@ -103,7 +103,7 @@ func (s *shop) attachBackup() *vault {
 	s.opts.Backup = v.Backup
 	s.restart()
 	synctest.Wait()
-	s.put(note("T", "d"))
+	s.put(newMessage("T", "d"))
 	return v
 }
 

@@ -97,7 +97,7 @@ func (c *cluster) createTopic(topic string) {
 }
 
 func (c *cluster) put(topic, body string) {
-	_, err := c.broker.Store().Put(c.t.Context(), note(topic, body))
+	_, err := c.broker.Store().Put(c.t.Context(), newMessage(topic, body))
 	c.must(err)
 	synctest.Wait()
 }

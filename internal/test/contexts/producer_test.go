@@ -16,7 +16,7 @@ import (
 var producerRows = []row{
 	{"producer.Producer.Start", waits, inCluster(func(c *cluster) trial {
 		p := c.newProducer(producer.Options{})
-		return does(p.Start, func() bool { return errOf(p.Send(c.t.Context(), note("T", "d"))) == nil })
+		return does(p.Start, func() bool { return errOf(p.Send(c.t.Context(), newMessage("T", "d"))) == nil })
 	})},
 	{"producer.Producer.Send", refuses, sends(func(ctx context.Context, p *producer.Producer, m *message.Message) error {
 		return errOf(p.Send(ctx, m))
@@ -69,7 +69,7 @@ var producerRows = []row{
 				cancel()
 				return producer.Commit, nil
 			}
-			_, err := p.SendInTransactionBy(ctx, note("T", "d"), execute, nil)
+			_, err := p.SendInTransactionBy(ctx, newMessage("T", "d"), execute, nil)
 			if err != nil {
 				return err
 			}
@@ -79,7 +79,7 @@ var producerRows = []row{
 	{"producer.Producer.Request", refuses, inCluster(func(c *cluster) trial {
 		p := c.startProducer(producer.Options{})
 		c.answerRequests(p)
-		return does(func(ctx context.Context) error { return errOf(p.Request(ctx, note("Questions", "d"))) }, c.has("Questions", "d"))
+		return does(func(ctx context.Context) error { return errOf(p.Request(ctx, newMessage("Questions", "d"))) }, c.has("Questions", "d"))
 	})},
 	{"producer.Producer.Probe", refuses, inCluster(func(c *cluster) trial {
 		p := c.startProducer(producer.Options{})
@@ -91,13 +91,13 @@ var producerRows = []row{
 	{"producer.Producer.Shutdown after a oneway send", records, inCluster(func(c *cluster) trial {
 		p := c.startProducer(producer.Options{})
 		return does(func(ctx context.Context) error {
-			c.must(p.Oneway(c.t.Context(), note("T", "d")))
+			c.must(p.Oneway(c.t.Context(), newMessage("T", "d")))
 			return p.Shutdown(ctx)
 		}, func() bool { return c.isShutDown(p) && c.has("T", "a b c d")() })
 	})},
 	{"producer.Producer.Shutdown with a trace", records, inCluster(func(c *cluster) trial {
 		p := c.startProducer(producer.Options{Trace: true, Dispatcher: c.newDispatcher()})
-		res, err := p.Send(c.t.Context(), note("T", "d"))
+		res, err := p.Send(c.t.Context(), newMessage("T", "d"))
 		c.must(err)
 		return does(p.Shutdown, c.hasText(traceTopic, res.MessageID))
 	})},
@@ -108,7 +108,7 @@ var producerRows = []row{
 		p := c.newProducer(producer.Options{NameServers: []string{"other:9876"}})
 		c.must(p.Start(c.t.Context()))
 		outcome := make(chan error, 1)
-		c.must(p.Async(c.t.Context(), note("T", "d"), func(_ producer.Result, err error) { outcome <- err }))
+		c.must(p.Async(c.t.Context(), newMessage("T", "d"), func(_ producer.Result, err error) { outcome <- err }))
 		return does(p.Shutdown, func() bool { return c.isShutDown(p) && errors.Is(<-outcome, producer.ErrClosed) })
 	})},
 	{"producer.AsyncDispatcher.Start", waits, inCluster(func(c *cluster) trial {
@@ -141,7 +141,7 @@ func sends(send func(context.Context, *producer.Producer, *message.Message) erro
 	return inCluster(func(c *cluster) trial {
 		p := c.startProducer(producer.Options{Listener: committer{}})
 		stored := func() bool { return c.bodies("T") != "a b c" || c.bodies(rocketstore.HalfTopicName) != "" }
-		return does(func(ctx context.Context) error { return send(ctx, p, note("T", "d")) }, stored)
+		return does(func(ctx context.Context) error { return send(ctx, p, newMessage("T", "d")) }, stored)
 	})
 }
 
@@ -174,7 +174,7 @@ func (c *cluster) startProducer(o producer.Options) *producer.Producer {
 }
 
 func (c *cluster) isShutDown(p *producer.Producer) bool {
-	_, err := p.Send(c.t.Context(), note("T", "late"))
+	_, err := p.Send(c.t.Context(), newMessage("T", "late"))
 	return errors.Is(err, producer.ErrClosed) && !p.Client().Connected(brokerAddr)
 }
 

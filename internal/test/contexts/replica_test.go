@@ -44,7 +44,7 @@ var replicaRows = []row{
 		return does(func(ctx context.Context) error { return machine.Expire(ctx, segmentSize) }, s.has("T", ""))
 	})},
 	{"rocketstore.StateMachine.Lead", ends, inShop(func(s *shop) trial {
-		m := note("T", "d")
+		m := newMessage("T", "d")
 		m.SetDeliverAt(time.Now().Add(time.Second))
 		s.put(m)
 		machine, group := s.becomeMember()

@@ -75,7 +75,7 @@ var memberRows = []row{
 		o := g.brokerOptions()
 		m := g.startBroker(o)
 		store := m.Broker().Store()
-		require.NoError(g.t, errOf(store.Put(g.t.Context(), note("T", "a"))))
+		require.NoError(g.t, errOf(store.Put(g.t.Context(), newMessage("T", "a"))))
 		return does(func(ctx context.Context) error {
 			store.SetConsumerOffset("T", "g", 0, 1)
 			return m.Shutdown(ctx)
@@ -224,7 +224,7 @@ func (g *group) lists(addr string) bool {
 // takeJob puts two jobs, and receives the first. The queue stays open.
 func (g *group) takeJob(s *rocketstore.Store) *workqueue.Job {
 	for _, body := range []string{"a", "b"} {
-		require.NoError(g.t, errOf(s.Put(g.t.Context(), note("T", body))))
+		require.NoError(g.t, errOf(s.Put(g.t.Context(), newMessage("T", body))))
 	}
 	q, err := workqueue.Open(s, "T", "g", nil)
 	require.NoError(g.t, err)

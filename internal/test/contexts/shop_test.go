@@ -45,7 +45,7 @@ func inShop(prepare func(*shop) trial, changes ...func(*shop)) subject {
 		synctest.Test(t, func(t *testing.T) {
 			s := openShop(t, changes...)
 			for _, body := range []string{"a", "b", "c"} {
-				s.put(note("T", body))
+				s.put(newMessage("T", body))
 			}
 			tr := prepare(s)
 			synctest.Wait()
@@ -93,7 +93,7 @@ func (s *shop) restart() {
 	require.False(s.t, s.Report().Unclean)
 }
 
-func note(topic, body string) *message.Message {
+func newMessage(topic, body string) *message.Message {
 	return &message.Message{Topic: topic, Body: []byte(body), Properties: "KEYS\x01k\x02"}
 }
 
@@ -107,7 +107,7 @@ func (s *shop) put(m *message.Message) rocketstore.PutResult {
 // fillSegments makes the log three segments long.
 func (s *shop) fillSegments() {
 	for range 3 {
-		s.put(note("Filler", strings.Repeat("x", segmentSize*2/3)))
+		s.put(newMessage("Filler", strings.Repeat("x", segmentSize*2/3)))
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *shop) has(topic, want string) func() bool {
 
 // prepareTransaction puts the prepared message d into T.
 func (s *shop) prepareTransaction() rocketstore.PutResult {
-	m := note("T", "d")
+	m := newMessage("T", "d")
 	properties, err := message.NewProperties(message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, "p")
 	s.must(err)
 	m.Properties = properties

@@ -19,17 +19,17 @@ var writeRows = []row{
 		end := s.end()
 		s.syncs.Shut()
 		s.t.Cleanup(s.syncs.Open)
-		return does(func(ctx context.Context) error { return errOf(s.Put(ctx, note("T", "d"))) }, func() bool { return s.end() > end })
+		return does(func(ctx context.Context) error { return errOf(s.Put(ctx, newMessage("T", "d"))) }, func() bool { return s.end() > end })
 	}, syncEachPut, gateSyncs)},
 	{"rocketstore.Store.PutAgain", waits, inShop(putsWith((*rocketstore.Store).PutAgain))},
 	{"rocketstore.Store.PutLoose", waits, inShop(putsWith((*rocketstore.Store).PutLoose))},
 	{"rocketstore.Store.PutNow", waits, inShop(putsWith((*rocketstore.Store).PutNow))}, //nolint:staticcheck // it is still exported
 	{"rocketstore.Store.PutBatch", waits, inShop(func(s *shop) trial {
-		batch := []*message.Message{note("T", "d"), note("T", "e")}
+		batch := []*message.Message{newMessage("T", "d"), newMessage("T", "e")}
 		return does(func(ctx context.Context) error { return errOf(s.PutBatch(ctx, batch)) }, s.has("T", "a b c d e"))
 	})},
 	{"rocketstore.Store.CancelTimer", refuses, inShop(func(s *shop) trial {
-		m := note("T", "d")
+		m := newMessage("T", "d")
 		m.SetDeliverAt(time.Now().Add(time.Hour))
 		at := s.put(m).PhysicalOffset
 		end := s.end()
@@ -41,14 +41,14 @@ var writeRows = []row{
 		return does(func(ctx context.Context) error { return errOf(s.EndTransaction(ctx, end)) }, s.afterRestart(s.has("T", "a b c d")))
 	}, syncEachPut)},
 	{"rocketstore.Batch.Commit with messages", refuses, inShop(func(s *shop) trial {
-		return does(s.commit(func(b *rocketstore.Batch) { b.Put(note("T", "d")) }), s.has("T", "a b c d"))
+		return does(s.commit(func(b *rocketstore.Batch) { b.Put(newMessage("T", "d")) }), s.has("T", "a b c d"))
 	})},
 	{"rocketstore.Batch.Commit with a value", refuses, inShop(func(s *shop) trial {
 		return does(s.commit(func(b *rocketstore.Batch) { b.SetValue("k", []byte("v")) }), s.hasValue)
 	})},
 	{"rocketstore.Batch.Commit with SetOffset", records, inShop(func(s *shop) trial {
 		fill := func(b *rocketstore.Batch) {
-			b.Put(note("Results", "A"))
+			b.Put(newMessage("Results", "A"))
 			b.SetValue("k", []byte("v"))
 			b.SetOffset("T", "g", 0, 1)
 		}
@@ -58,7 +58,7 @@ var writeRows = []row{
 	{"rocketstore.Batch.Commit with AckIn", records, inShop(func(s *shop) trial {
 		_, job := s.takeJob()
 		fill := func(b *rocketstore.Batch) {
-			b.Put(note("Results", "A"))
+			b.Put(newMessage("Results", "A"))
 			job.AckIn(b)
 		}
 		return does(s.commit(fill), func() bool { return s.jobsAfterRestart(time.Minute, "b c")() && s.has("Results", "A")() })
@@ -75,7 +75,7 @@ var writeRows = []row{
 
 func putsWith(put func(*rocketstore.Store, context.Context, *message.Message) (rocketstore.PutResult, error)) func(*shop) trial {
 	return func(s *shop) trial {
-		return does(func(ctx context.Context) error { return errOf(put(s.Store, ctx, note("T", "d"))) }, s.has("T", "a b c d"))
+		return does(func(ctx context.Context) error { return errOf(put(s.Store, ctx, newMessage("T", "d"))) }, s.has("T", "a b c d"))
 	}
 }
 
@@ -128,7 +128,7 @@ var readRows = []row{
 		})
 	})},
 	{"rocketstore.Store.LastRecord", refuses, inShop(func(s *shop) trial {
-		last := s.put(note("T", "d"))
+		last := s.put(newMessage("T", "d"))
 		return reads(func(ctx context.Context) (bool, error) {
 			at, err := s.LastRecord(ctx)
 			return at == last.PhysicalOffset, err
@@ -288,7 +288,7 @@ var upkeepRows = []row{
 	})},
 	{"rocketstore.Store.Truncate", refuses, inShop(func(s *shop) trial {
 		end := s.end()
-		s.put(note("T", "d"))
+		s.put(newMessage("T", "d"))
 		return does(func(ctx context.Context) error { return s.Truncate(ctx, end) }, s.has("T", "a b c"))
 	}, holdDelayed)},
 }

@@ -1,7 +1,7 @@
 // Package day runs each loop of the manual and the examples through the events of an ordinary day. It holds only tests.
 //
 // A service opens a store, runs one program on it, and closes the store when its context ends, as the manual does. It takes an
-// operator's commands as lines of text, and reports each message that its handler sees. An event starts, steers and stops such
+// operator's commands as lines of text, and reports each message that its handler sees. An event starts, commands and stops such
 // services, and then says which messages the handler must have seen, and how often.
 //
 //	go test ./internal/test/day                # goroutines, a disk in memory and a simulated clock

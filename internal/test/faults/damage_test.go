@@ -112,7 +112,7 @@ func (s *scene) damageStopped(how, kind string) {
 	}
 }
 
-// replaceIfIndexIsDamaged follows the advice of `storectl check`, because a member does not mend its index.
+// replaceIfIndexIsDamaged follows the advice of `storectl check`, because a member does not repair its index.
 func (s *scene) replaceIfIndexIsDamaged(m *member) {
 	s.stop(m, syscall.SIGTERM)
 	if out, ok := s.storectl("check", m.dir); !ok && strings.Contains(out, ": index/") && strings.Contains(out, "empty directory") {

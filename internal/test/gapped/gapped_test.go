@@ -140,7 +140,7 @@ func TestWaitingMessagesNextToAGapAreDeliveredOnce(t *testing.T) {
 	}
 }
 
-// RocketMQ does not read our note of next offsets. A group would miss a new message that got an offset which it has read.
+// RocketMQ does not read our saved ends. A group would miss a new message that got an offset which it has read.
 func TestQueueKeepsTheOffsetsThatAGroupHasRead(t *testing.T) {
 	longtest.Only(t)
 	for name, s := range map[string]*gapped.Store{

@@ -19,7 +19,7 @@ type State struct {
 	Hash    string // SHA-256 of the content in hex; "" for a folder
 }
 
-// Snapshot notes every file and folder under dir by its path inside dir, with forward slashes; "." is dir itself. Two
+// Snapshot records every file and folder under dir by its path inside dir, with forward slashes; "." is dir itself. Two
 // equal snapshots prove that nothing was written in between, not even a file that was made and removed again.
 func Snapshot(tb testing.TB, dir string) map[string]State {
 	tb.Helper()

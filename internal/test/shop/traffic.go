@@ -155,11 +155,11 @@ func (c *Client) act(action string, before []string) []string {
 	return nil
 }
 
-// Pending returns what a store owes after SendNew: what the real broker served, without the jobs that it repeats, and a query by tag.
+// Pending returns what a store must deliver after SendNew: what the real broker served, without the jobs that it repeats, and a query by tag.
 func Pending(run golden.Run) map[string][]string {
-	owed := maps.Clone(run.Served)
-	owed[jobs] = slices.DeleteFunc(slices.Compact(slices.Clone(owed[jobs])), func(key string) bool { return key == "job0" || key == "job2" })
-	owed["query Urgent by tag new-p3-tag"] = []string{"new-p3"}
-	delete(owed, Users) // our broker lists them only to those who sign
-	return owed
+	pending := maps.Clone(run.Served)
+	pending[jobs] = slices.DeleteFunc(slices.Compact(slices.Clone(pending[jobs])), func(key string) bool { return key == "job0" || key == "job2" })
+	pending["query Urgent by tag new-p3-tag"] = []string{"new-p3"}
+	delete(pending, Users) // our broker lists them only to those who sign
+	return pending
 }

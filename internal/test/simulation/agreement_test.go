@@ -19,7 +19,7 @@ var allWays = flag.Bool("sim.allways", false, "end each history with a compariso
 type comparison struct {
 	subject agreement.Subject
 	ways    []agreement.Way
-	// lostJobs is set after a skip of a record about jobs. An export may then ask that the source mends them first.
+	// lostJobs is set after a skip of a record about jobs. An export may then ask that the source restores them first.
 	lostJobs bool
 }
 
@@ -83,7 +83,7 @@ func (w *world) keepForWays(cuts bool) {
 		switch {
 		case way.Name == "recovery" && needsRecord, // it destroys the record at the cut, so it knows less than the others
 			way.Name == "recovery" && w.model.lostMarksFrom(s.Cut),               // it keeps their gap, so finished jobs come once more
-			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneNote), // an import knows more: it goes by names
+			strings.HasPrefix(way.Name, "export") && w.model.hasLost(isDoneList), // an import knows more: it goes by names
 			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
 			way.Name == "export" && w.model.hasLost(w.model.isRollback),          // only a consumer offset may still know the end, and that is state
 			follows(&way) && w.model.hasLost(isKeyed),                            // the protocol carries only the commit log, where those bytes are gone

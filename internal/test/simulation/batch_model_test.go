@@ -34,8 +34,8 @@ type batch struct {
 	excused bool      // damage or force has taken its ids
 }
 
-func (b *batch) hasNote() bool { return len(b.offsets)+len(b.ids) > 0 }
-func (b *batch) last() *record { return b.records[len(b.records)-1] }
+func (b *batch) hasTrailer() bool { return len(b.offsets)+len(b.ids) > 0 }
+func (b *batch) last() *record    { return b.records[len(b.records)-1] }
 
 func (b *batch) String() string {
 	text := fmt.Sprintf("batch of %v, offsets %v, ids %q, end %v, %q", b.messages, b.offsets, b.ids, b.ifEnd, b.values)
@@ -51,13 +51,13 @@ func (b *batch) matches(records []*record) bool {
 	if b.job != nil {
 		records = slices.DeleteFunc(records, isJobRecord)
 	}
-	if b.hasNote() && len(records) > 0 {
+	if b.hasTrailer() && len(records) > 0 {
 		last := records[len(records)-1]
-		note, err := batchlog.DecodeTrailer(last.Body)
-		for i := range note.Offsets {
-			note.Offsets[i].Before = 0
+		trailer, err := batchlog.DecodeTrailer(last.Body)
+		for i := range trailer.Offsets {
+			trailer.Offsets[i].Before = 0
 		}
-		if !batchlog.IsTrailer(last) || err != nil || !slices.Equal(note.IDs, b.ids) || !slices.Equal(note.Offsets, b.offsets) {
+		if !batchlog.IsTrailer(last) || err != nil || !slices.Equal(trailer.IDs, b.ids) || !slices.Equal(trailer.Offsets, b.offsets) {
 			return false
 		}
 		records = records[:len(records)-1]
@@ -71,7 +71,7 @@ func (m *model) acceptBatch(records []*record) bool {
 	whole := len(records) > span.Records
 	records = records[:min(len(records), span.Records+1)]
 	for _, r := range records[1:] {
-		own := batchlog.IsTrailer(r) || isTimer(r) || isDoneNote(r) || isJobRecord(r) || catalog.Is(r)
+		own := batchlog.IsTrailer(r) || isTimer(r) || isDoneList(r) || isJobRecord(r) || catalog.Is(r)
 		if s := m.sent[r.Flag]; r.StoreTimestamp != span.StoreTime || !own && (s == nil || s.batch == nil && s.kind != timed) {
 			fail("the record at %d interrupts the batch at %d", r.PhysicalOffset, span.Start)
 		}
@@ -80,7 +80,7 @@ func (m *model) acceptBatch(records []*record) bool {
 		return false
 	}
 	i := slices.IndexFunc(m.pending, func(b *batch) bool { return b.matches(records[1:]) })
-	if isDoneNote(records[len(records)-1]) || i < 0 && onlyBeginsSegment(records) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
+	if isDoneList(records[len(records)-1]) || i < 0 && onlyBeginsSegment(records) || !slices.ContainsFunc(records[1:], func(r *record) bool { return !isJobRecord(r) }) {
 		i, m.pending = len(m.pending), append(m.pending, &batch{})
 	}
 	if b := catalogBatch(records[1:]); i < 0 && b != nil {
@@ -89,7 +89,7 @@ func (m *model) acceptBatch(records []*record) bool {
 	if i < 0 {
 		fail("the records %v are not a batch that the store has accepted", numbers(records))
 	}
-	m.acceptSteering(records)
+	m.acceptGroupChange(records)
 	for k, r := range records {
 		m.parts[r] = records[:k]
 	}
@@ -176,8 +176,8 @@ func (w *world) remembers(m *model, ids []string) (must, may bool) {
 	return must, may || slices.ContainsFunc(m.pending, shares)
 }
 
-// owesIDs reports whether ids may keep retention from deleting a segment.
-func (w *world) owesIDs() bool {
+// holdsIDs reports whether ids may keep retention from deleting a segment.
+func (w *world) holdsIDs() bool {
 	return slices.ContainsFunc(w.model.batches, func(b *batch) bool {
 		const longestRound = 10 * time.Second // retention notices the end of a window only in its next round
 		age := w.now() - b.last().StoreTimestamp

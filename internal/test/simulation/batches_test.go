@@ -96,14 +96,14 @@ func (w *world) answeredBatch(b *batch, results []rocketstore.PutResult, err err
 }
 
 func (w *world) waitsForBatch(b *batch) bool {
-	return w.opts.Sync == rocketstore.SyncGroup && (b.hasNote() || b.values != nil) || slices.ContainsFunc(b.messages, w.waits)
+	return w.opts.Sync == rocketstore.SyncGroup && (b.hasTrailer() || b.values != nil) || slices.ContainsFunc(b.messages, w.waits)
 }
 
 // checkMarker checks that the offsets, ids and values of an acknowledged batch are as safe as a put.
 func (w *world) checkMarker(b *batch) {
 	w.settle()
 	switch {
-	case !b.hasNote() && b.values == nil:
+	case !b.hasTrailer() && b.values == nil:
 	case b.records == nil && (w.waitsForBatch(b) || w.opts.Write != mappedfile.Staged):
 		fail("the log lacks the acknowledged %v", b)
 	case w.waitsForBatch(b):

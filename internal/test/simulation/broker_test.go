@@ -43,7 +43,7 @@ func (w *world) waitFor(at int64) {
 	}
 }
 
-// syncedRecord notes that the record at a physical offset is durable. Recovery must then keep its whole batch.
+// syncedRecord records that the record at a physical offset is durable. Recovery must then keep its whole batch.
 func (m *model) syncedRecord(at int64) {
 	i := slices.IndexFunc(m.log, func(r *record) bool { return r.PhysicalOffset == at })
 	if i < 0 {

@@ -151,7 +151,7 @@ func (m *model) checkAged(e entry, now int64) {
 	taken = slices.DeleteFunc(taken, func(r *record) bool { return m.segmentAt(r.PhysicalOffset).forced }) // force has come first
 	for _, c := range m.crews {
 		for _, r := range taken {
-			if j := c.jobs[r]; j != nil && j.taken != 0 && j.owed() && !m.hasRetryCopy(c, j, parkingQueue) &&
+			if j := c.jobs[r]; j != nil && j.taken != 0 && j.isPending() && !m.hasRetryCopy(c, j, parkingQueue) &&
 				(!j.repeats || m.hasPoint(r, e.At)) { // damage may have taken all that shows the job
 				fail("TopicAge trims the open job #%d of %s", r.Flag, c.name)
 			}

@@ -97,13 +97,13 @@ func (w *world) removeMessages(e entry, call func() error) (done bool) {
 	return true
 }
 
-// removeAll removes every message. The store must then delete the old segments by itself, unless it owes something.
+// removeAll removes every message. The store must then delete the old segments by itself, unless something is pending.
 func (w *world) removeAll() {
 	w.flood()
 	w.sync()
 	m := w.model
 	start, end := m.start, m.end
-	owesIDs := w.owesIDs()
+	holdsIDs := w.holdsIDs()
 	for _, q := range distinctQueues {
 		if w.oneIn(2) {
 			w.trim(q, m.nextOffset(q))
@@ -122,11 +122,11 @@ func (w *world) removeAll() {
 		return
 	}
 	next := m.start + w.shape.SegmentSize
-	// A debt that has ended meanwhile counts too, because the store looks again only in its next round.
+	// Pending work that has ended meanwhile counts too, because the store looks again only in its next round.
 	keeps := func(r *record) bool {
 		hasValue := slices.ContainsFunc(m.values, func(e entry) bool { return e.At == r.PhysicalOffset }) // rolls are paced
 		return r.PhysicalOffset >= start && r.PhysicalOffset < next &&
-			(isMessage(r) && !m.hides(r) || m.livesInLight(r) || waits(r) || isJobRecord(r) || hasValue || owesIDs && batchlog.IsTrailer(r))
+			(isMessage(r) && !m.hides(r) || m.livesInLight(r) || waits(r) || isJobRecord(r) || hasValue || holdsIDs && batchlog.IsTrailer(r))
 	}
 	if next < end && !slices.ContainsFunc(m.log, keeps) {
 		fail("the log still starts at %d, although that segment has nothing live", m.start)

@@ -15,7 +15,7 @@ type clockState struct {
 	moved   time.Time // of the last jump
 	seen    []sighting
 	witness int64   // physical offset of a record that is old by a clock that has not gone back since; usually 0
-	blotted *record // damage has made its time unreadable, until a peer mends it; usually nil
+	blotted *record // damage has made its time unreadable, until a peer repairs it; usually nil
 }
 
 // sighting says that the log ended at a physical offset, at a time of world.forward.

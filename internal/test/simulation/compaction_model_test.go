@@ -65,7 +65,7 @@ func (c *compaction) before(end int64) compaction {
 	return c.without(func(u update) bool { return u.PhysicalOffset >= end })
 }
 
-// expire notes that retention has deleted the log between two physical offsets.
+// expire records that retention has deleted the log between two physical offsets.
 func (c *compaction) expire(from, to int64) {
 	expired := func(u update) bool { return !u.orphan && u.PhysicalOffset >= from && u.PhysicalOffset < to }
 	for i, u := range c.updates {
@@ -74,7 +74,7 @@ func (c *compaction) expire(from, to int64) {
 	}
 }
 
-// startAt notes where an opening has found the log's start. A segment whose removal has failed is back.
+// startAt records where an opening has found the log's start. A segment whose removal has failed is back.
 func (c *compaction) startAt(start int64) {
 	for i, u := range c.updates {
 		if u.expired && u.PhysicalOffset >= start {
@@ -108,7 +108,7 @@ func (c *compaction) follow(on bool) {
 	c.on = on
 }
 
-// undoRemovals notes that the removals between two physical offsets go. Their copies may be gone already. Only a cut
+// undoRemovals records that the removals between two physical offsets go. Their copies may be gone already. Only a cut
 // promises to make those again, as far as the commit log has them. It returns the queues concerned.
 func (m *model) undoRemovals(from, to int64, cuts bool) (queues []int32) {
 	for i, u := range m.keyed.updates {
@@ -133,7 +133,7 @@ func (m *model) undoUpdates(at int64) {
 	m.keyed.copyAgain(queues...)
 }
 
-// giveUpBefore notes that the operator has accepted to lose the values that the updates from a physical offset on have replaced.
+// giveUpBefore records that the operator has accepted to lose the values that the updates from a physical offset on have replaced.
 func (c *compaction) giveUpBefore(at int64) {
 	c.gaveUp = true
 	for i, u := range c.updates {
@@ -143,7 +143,7 @@ func (c *compaction) giveUpBefore(at int64) {
 	}
 }
 
-// copyAgain notes that the store may copy some queues from the commit log again. Orphans then go to lost+found.
+// copyAgain records that the store may copy some queues from the commit log again. Orphans then go to lost+found.
 func (c *compaction) copyAgain(queues ...int32) {
 	for i, u := range c.updates {
 		if slices.Contains(queues, u.QueueID) {
@@ -152,7 +152,7 @@ func (c *compaction) copyAgain(queues ...int32) {
 	}
 }
 
-// loseOriginals notes that a repair takes the records between two physical offsets. Their copies stay.
+// loseOriginals records that a repair takes the records between two physical offsets. Their copies stay.
 func (m *model) loseOriginals(from, to int64) {
 	c := &m.keyed
 	defer c.copyAgain(m.undoRemovals(from, to, false)...)
@@ -185,7 +185,7 @@ func (m *model) updatesOf(q queue) []update {
 	}).updates
 }
 
-// compacted notes that a round has covered the messages before a physical offset.
+// compacted records that a round has covered the messages before a physical offset.
 func (c *compaction) compacted(end int64) {
 	c.rounds = true
 	for i, u := range c.updates {

@@ -87,7 +87,7 @@ func (w *world) feedReplica() {
 	o.FS, o.NoIndex = memfs.New(), w.shape.NoIndex
 	m := w.model.view(w.model.end)
 	m.batches = slices.DeleteFunc(m.batches, func(b *batch) bool { return !slices.Contains(m.live(), b.last()) })
-	for _, b := range m.batches { // a deletion lists only the offsets that the master had, and a lost note may have removed some
+	for _, b := range m.batches { // a deletion lists only the offsets that the master had, and a lost trailer may have removed some
 		if w.model.skipped && len(b.offsets) > 0 && b.offsets[0].Offset < 0 {
 			b.unsure = distinctQueues
 		}

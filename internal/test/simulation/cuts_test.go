@@ -87,10 +87,10 @@ func (w *world) truncate() {
 	}
 }
 
-// undoAcks notes that a failed Truncate may have set the groups back, although the log still has its records from an offset on.
+// undoAcks records that a failed Truncate may have set the groups back, although the log still has its records from an offset on.
 func (m *model) undoAcks(at int64) {
 	m.eachJob(func(j *job) {
-		if j.acked > fact(at) && j.acked != fact(j.steered) { // a reset holds until the log loses it
+		if j.acked > fact(at) && j.acked != fact(j.changedAt) { // a reset holds until the log loses it
 			j.acked, j.current = 0, 0
 		}
 	})
@@ -187,7 +187,7 @@ func (w *world) cutAtDamage(damaged *record, way func() (gone []string)) {
 // aloneShowsLoss reports whether only the content of a record may show that a cut loses something.
 func (m *model) aloneShowsLoss(r *record, at int64) bool {
 	s := m.sent[m.numberOf(r)]
-	return s != nil && m.isGone(s, at) || isDoneNote(r)
+	return s != nil && m.isGone(s, at) || isDoneList(r)
 }
 
 func says(gone []string, word string) bool {

@@ -46,7 +46,7 @@ type fault struct {
 type harm struct {
 	fired    []string // not yet in the trace
 	recent   bool     // a call has failed, and the store may not have recovered yet
-	lasting  bool     // a call has failed in a way that only a new Open mends
+	lasting  bool     // a call has failed in a way that only a new Open repairs
 	unsynced bool     // a write or a sync of the commit log has failed, or an open or a map that it may need
 	death    death
 }

@@ -3,7 +3,7 @@
 // A seed draws a history: the shape of a store, and a list of steps. A step is an operation of the public API, a stop
 // with new options, damage with its repair, a jump of the clock, or a fault that waits for a call of the file layer.
 // The store runs on a simulated disk and a simulated clock. A model says what the log must hold, what each reader must
-// get, and what the store still owes.
+// get, and what is still pending.
 //
 //	go test ./internal/test/simulation                                      # some seconds
 //	go test ./internal/test/simulation -timeout 0 -sim.for=1h -sim.from=1000

@@ -15,7 +15,7 @@ type drops struct {
 	at       []int64 // the physical offsets at which the queue has started again, in order
 	given    int64   // the highest queue offset that a dropped message has ended at
 	underWay bool    // DropQueue has failed, and will be called again
-	recent   bool    // the note may still count the dropped units
+	recent   bool    // the marker may still count the dropped units
 	undelete bool    // the next opening brings the messages back
 }
 

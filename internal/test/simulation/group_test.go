@@ -21,13 +21,13 @@ var errNotLeading = errors.New("the member does not lead")
 // group is a group of one member that agrees to every change at once. It has no log of its own, so it keeps only what
 // its store keeps. The methods for the simulation accept a nil group.
 type group struct {
-	world   *world
-	machine *rocketstore.StateMachine
-	stop    func() // ends the term, or nil
-	files   *peerrepair.Store
-	sound   atomic.Pointer[peerrepair.Patch] // a peer's copy of the damaged segment, or nil
-	away    atomic.Bool                      // that peer does not answer
-	mending sync.Mutex
+	world     *world
+	machine   *rocketstore.StateMachine
+	stop      func() // ends the term, or nil
+	files     *peerrepair.Store
+	sound     atomic.Pointer[peerrepair.Patch] // a peer's copy of the damaged segment, or nil
+	away      atomic.Bool                      // that peer does not answer
+	repairing sync.Mutex
 
 	mu   sync.Mutex
 	next map[string]map[int32]int64 // nil outside a term, and after a failure
@@ -173,8 +173,8 @@ func (g *group) Repair(int64) error {
 	if g.sound.Load() == nil {
 		return nil
 	}
-	g.mending.Lock()
-	defer g.mending.Unlock()
+	g.repairing.Lock()
+	defer g.repairing.Unlock()
 	patches, err := g.compare(g.files.Log)
 	if err == nil {
 		_, err = g.files.Apply(patches)

@@ -10,8 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// steering is a change of a group that an operator has asked for.
-type steering struct {
+// groupChange is a change of a group that an operator has asked for.
+type groupChange struct {
 	kind    popstate.MarkKind // that shows its batch
 	targets map[int32]int64   // of a reset, by queue id; empty for the start
 	toEnd   bool
@@ -29,15 +29,15 @@ func marksOf(r *record, c *crew, kind popstate.MarkKind) []popstate.Mark {
 }
 
 // shows reports whether a record belongs to the batch of a change.
-func (s *steering) shows(c *crew, r *record) bool {
+func (s *groupChange) shows(c *crew, r *record) bool {
 	if s.kind == popstate.MarkFollowed && batchlog.IsTrailer(r) { // a deletion may need no mark
 		return slices.ContainsFunc(must(batchlog.DecodeTrailer(r.Body)).Offsets, func(o batchlog.Offset) bool { return o.Group == c.name && o.Offset < 0 })
 	}
 	return len(marksOf(r, c, s.kind)) > 0 || s.kind == popstate.MarkFollowed && len(marksOf(r, c, popstate.MarkEnded)) > 0
 }
 
-// acceptSteering applies the change that a batch holds, if any. All of the change must be in that batch.
-func (m *model) acceptSteering(records []*record) {
+// acceptGroupChange applies the change that a batch holds, if any. All of the change must be in that batch.
+func (m *model) acceptGroupChange(records []*record) {
 	for _, c := range m.crews {
 		s := c.asked
 		if s == nil || slices.ContainsFunc(records, catalog.Is) || !slices.ContainsFunc(records, func(r *record) bool { return s.shows(c, r) }) {
@@ -55,7 +55,7 @@ func (m *model) acceptSteering(records []*record) {
 func (m *model) canReplay(j *job) bool { return j.PhysicalOffset >= m.start && !m.hides(j.record) }
 
 // move applies a reset or a deletion.
-func (m *model) move(c *crew, s *steering) {
+func (m *model) move(c *crew, s *groupChange) {
 	all, rewinds := m.jobsOf(c), map[int32]bool{}
 	for _, j := range all {
 		if j.QueueOffset >= s.targets[j.QueueID] && m.canReplay(j) && j.taken != 0 && !j.erratic() {
@@ -72,7 +72,7 @@ func (m *model) move(c *crew, s *steering) {
 		switch {
 		case replays:
 			unsure := !s.sure || m.segmentAt(j.PhysicalOffset).bytes != nil // if its deletion came first, its retry stays
-			*j = job{record: j.record, earlier: was, steered: j.steered, excused: j.excused, repeats: j.repeats || unsure && j.touched()}
+			*j = job{record: j.record, earlier: was, changedAt: j.changedAt, excused: j.excused, repeats: j.repeats || unsure && j.touched()}
 			j.replayed = s.end
 		case ends:
 			j.acked, j.mayBeReserved = fact(s.end), true
@@ -86,7 +86,7 @@ func (m *model) move(c *crew, s *steering) {
 }
 
 // redrive checks that each dead letter returns once.
-func (m *model) redrive(c *crew, s *steering, records []*record) {
+func (m *model) redrive(c *crew, s *groupChange, records []*record) {
 	letters := m.lettersOf(c)
 	for _, r := range slices.DeleteFunc(slices.Clone(records), func(r *record) bool { return !isJobCopy(r) }) {
 		j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
@@ -98,7 +98,7 @@ func (m *model) redrive(c *crew, s *steering, records []*record) {
 		twice := j.letter != letters[i] || c.Ordered || j.PhysicalOffset < m.deletedAt(jobTopic)
 		was := j.save(s.end)
 		*j = job{
-			record: j.record, earlier: was, steered: j.steered, excused: j.excused, repeats: j.repeats || twice,
+			record: j.record, earlier: was, changedAt: j.changedAt, excused: j.excused, repeats: j.repeats || twice,
 			handouts: max(1, j.handouts), taken: fact(s.end), current: fact(s.end), latest: j.latest,
 		}
 		letters = slices.Delete(letters, i, i+1)
@@ -121,13 +121,13 @@ func (m *model) lettersOf(c *crew) (letters []*record) {
 // save keeps the job's state for a cut that takes back the batch which ends at a physical offset.
 func (j *job) save(end int64) *job {
 	was := *j
-	j.earlier, j.steered = &was, end
+	j.earlier, j.changedAt = &was, end
 	return &was
 }
 
 // restore takes back the changes that the log up to an offset lacks. A group that has gone back may stay there, so its jobs may repeat.
 func (j *job) restore(end int64) {
-	for j.earlier != nil && j.steered > end {
+	for j.earlier != nil && j.changedAt > end {
 		now := *j
 		*j = *j.earlier
 		j.handouts, j.latest, j.current = j.handouts+now.handouts, max(j.latest, now.latest), 0

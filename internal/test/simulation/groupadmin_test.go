@@ -12,16 +12,16 @@ import (
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-// steers reports whether an operator changes the consumer groups of a history.
-func steers(seed uint64) bool { return seed%7 == 4 }
+// changesGroups reports whether an operator changes the consumer groups of a history.
+func changesGroups(seed uint64) bool { return seed%7 == 4 }
 
-func steeringOperations() []operation {
+func groupOperations() []operation {
 	return []operation{
 		{"work for an operator", 12, (*world).work},
 		{"reset a group", 6, (*world).resetGroup},
 		{"redrive", 5, (*world).redrive},
 		{"delete a group", 3, (*world).deleteGroup},
-		{"steer into a fault", 4, func(w *world) {
+		{"change a group into a fault", 4, func(w *world) {
 			w.arm(pick(w, alive, alive, killed, powerCut))
 			pick(w, w.resetGroup, w.redrive, w.deleteGroup, w.pauseGroup)()
 		}},
@@ -38,8 +38,8 @@ func (w *world) drawCrew() (c *crew, g rocketstore.ConsumerGroup, ok bool) {
 	return c, w.store.ConsumerGroup(c.name), c.jobs != nil && w.healthy()
 }
 
-// steer makes a change. The model applies it when its batch appears.
-func (w *world) steer(c *crew, what string, s steering, call func() error) bool {
+// changeGroup makes a change. The model applies it when its batch appears.
+func (w *world) changeGroup(c *crew, what string, s groupChange, call func() error) bool {
 	w.say("%s: %s %v", c.name, what, s.targets)
 	s.sure, c.asked = w.unharmed(), &s
 	err := call()
@@ -62,7 +62,7 @@ func (w *world) resetGroup() {
 	if !ok {
 		return
 	}
-	s, at := steering{kind: popstate.MarkMoved, targets: map[int32]int64{}}, time.Time{}
+	s, at := groupChange{kind: popstate.MarkMoved, targets: map[int32]int64{}}, time.Time{}
 	switch all := w.model.jobsOf(c); {
 	case w.oneIn(3):
 		s.toEnd, at = true, time.UnixMilli(w.now()).Add(day)
@@ -81,7 +81,7 @@ func (w *world) resetGroup() {
 			}
 		}
 	}
-	w.steer(c, "Reset", s, func() error { return g.Reset(w.ctx, jobTopic, at) })
+	w.changeGroup(c, "Reset", s, func() error { return g.Reset(w.ctx, jobTopic, at) })
 }
 
 func (w *world) redrive() {
@@ -94,7 +94,7 @@ func (w *world) redrive() {
 		return
 	}
 	var n int64
-	done := w.steer(c, "Redrive", steering{kind: popstate.MarkRedriven}, func() (err error) {
+	done := w.changeGroup(c, "Redrive", groupChange{kind: popstate.MarkRedriven}, func() (err error) {
 		n, err = g.Redrive(w.ctx, jobTopic)
 		return err
 	})
@@ -111,7 +111,7 @@ func (w *world) deleteGroup() {
 		return
 	}
 	queue := c.queue
-	deleted := w.steer(c, "Delete", steering{kind: popstate.MarkFollowed}, func() error { return g.Delete(w.ctx) })
+	deleted := w.changeGroup(c, "Delete", groupChange{kind: popstate.MarkFollowed}, func() error { return g.Delete(w.ctx) })
 	c.queue = nil
 	if queue != nil {
 		w.ok("Queue.Close", queue.Close(w.ctx))
@@ -123,7 +123,7 @@ func (w *world) deleteGroup() {
 	}
 	if deleted && !c.pops && w.unharmed() && w.oneIn(2) {
 		c.FromEnd = true
-		w.steer(c, "FromEnd", steering{kind: popstate.MarkReset, toEnd: true}, func() error { return c.open(w.store) })
+		w.changeGroup(c, "FromEnd", groupChange{kind: popstate.MarkReset, toEnd: true}, func() error { return c.open(w.store) })
 		c.FromEnd = false
 	}
 }
@@ -210,7 +210,7 @@ func (w *world) checkStatus() {
 		} else if !j.finished() {
 			most++
 		}
-		if !j.owed() {
+		if !j.isPending() {
 			continue
 		}
 		least++

@@ -30,9 +30,9 @@ type crew struct {
 	// receiving is set while the model has yet to learn of a handout. Retention may move the job before that.
 	receiving bool
 
-	releases bool      // its workers use Release
-	limited  bool      // it may have a pause or a rate
-	asked    *steering // whose batch has not appeared, or nil
+	releases bool         // its workers use Release
+	limited  bool         // it may have a pause or a rate
+	asked    *groupChange // whose batch has not appeared, or nil
 }
 
 func newCrews() []*crew {
@@ -65,15 +65,15 @@ type job struct {
 	source  *record  // from which its lost retry copy can be made again, or nil
 	letter  *record  // its dead letter, if the log still has that
 
-	earlier *job  // its state before the last change of its group, or nil
-	steered int64 // the physical offset after that change
+	earlier   *job  // its state before the last change of its group, or nil
+	changedAt int64 // the physical offset after that change
 
 	mayBeAcked, mayBeRejected bool
 	mayBeReserved             bool // by a Receive that could not read it
 	overtook                  bool // it was acknowledged before an earlier job of its run, so it may come again
 	dropped                   bool // it need not come again
 	hidden                    bool // it was removed before its first attempt
-	repeats                   bool // damage has taken a record about jobs, so it may come again at any time; it is still owed
+	repeats                   bool // damage has taken a record about jobs, so it may come again at any time; it is still pending
 	excused                   bool // its own record is lost, so nothing is promised
 }
 
@@ -92,8 +92,8 @@ func (j *job) finished() bool {
 	return j.acked != 0 || j.letter != nil || slices.ContainsFunc(j.results, func(b *batch) bool { return b.records != nil })
 }
 
-// owed reports whether a job must come again.
-func (j *job) owed() bool { return !j.finished() && !j.mayBeAcked && !j.mayBeGone() && !j.excused }
+// isPending reports whether a job must come again.
+func (j *job) isPending() bool { return !j.finished() && !j.mayBeAcked && !j.mayBeGone() && !j.excused }
 
 // mayBeGone reports whether retention or a removal may have taken a job.
 func (j *job) mayBeGone() bool { return j.dropped || j.hidden || j.removed != 0 }
@@ -182,7 +182,7 @@ func (m *model) acceptJobCopy(r *record) {
 	}
 }
 
-// secure notes that the log up to an offset holds all that the store knows about a job.
+// secure records that the log up to an offset holds all that the store knows about a job.
 func (j *job) secure(end int64) {
 	j.taken, j.current, j.acked = min(j.taken, fact(end)), min(j.current, fact(end)), min(j.acked, fact(end))
 }
@@ -223,7 +223,7 @@ func (m *model) eachJob(f func(*job)) {
 	}
 }
 
-// dropJobs notes which jobs may go with a deleted record. Without force, those are the ones that count as unread.
+// dropJobs records which jobs may go with a deleted record. Without force, those are the ones that count as unread.
 func (m *model) dropJobs(r *record, forced bool) {
 	m.eachJob(func(j *job) {
 		j.dropped = j.dropped || j.record == r && j.taken == 0 || j.source == r || forced && j.Flag == r.Flag
@@ -232,10 +232,10 @@ func (m *model) dropJobs(r *record, forced bool) {
 
 // holdsJobState reports whether a work queue has written a record, or the record ends one of its timers.
 func (m *model) holdsJobState(r *record) bool {
-	return isJobRecord(r) || isDoneNote(r) && slices.ContainsFunc(m.parts[r], isJobRecord)
+	return isJobRecord(r) || isDoneList(r) && slices.ContainsFunc(m.parts[r], isJobRecord)
 }
 
-// repeatJobs notes a lost record about jobs. It may have ended an attempt from before a reset, whose time then holds again.
+// repeatJobs records a lost record about jobs. It may have ended an attempt from before a reset, whose time then holds again.
 func (m *model) repeatJobs() {
 	m.eachJob(func(j *job) {
 		for state := j; state != nil; state = state.earlier {
@@ -254,7 +254,7 @@ func (m *model) restoreJobsAgain(start int64) {
 	}
 }
 
-// loseJobRecord notes that damage has taken a record for good. The store cannot tell the start of a batch from a check point.
+// loseJobRecord records that damage has taken a record for good. The store cannot tell the start of a batch from a check point.
 func (m *model) loseJobRecord(lost *record) {
 	if b := m.batchOf(lost); m.holdsJobState(lost) || b != nil && slices.Index(b.records, lost) < 2 {
 		m.jobsLostAt = max(m.jobsLostAt, lost.PhysicalOffset)
@@ -287,12 +287,12 @@ func (m *model) copiesOf(c *crew, j *job) (all []*record) {
 	return all
 }
 
-// undoJobs notes that a cut cannot bring back a job whose records are all deleted or cut. A parked copy counts only with its
+// undoJobs records that a cut cannot bring back a job whose records are all deleted or cut. A parked copy counts only with its
 // check point. The first half of a broken batch may repeat jobs.
 func (m *model) undoJobs(from int64) {
 	for _, c := range m.crews {
 		for _, j := range c.jobs {
-			j.repeats = j.repeats || j.steered > from // an interrupted cut may have set the group back
+			j.repeats = j.repeats || j.changedAt > from // an interrupted cut may have set the group back
 			for state := j; state != nil; state = state.earlier {
 				stays := func(r *record) bool {
 					return max(m.start, state.replayed) <= r.PhysicalOffset && r.PhysicalOffset < from && (r.QueueID != parkingQueue || m.hasPoint(r, from))

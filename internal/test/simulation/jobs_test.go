@@ -55,7 +55,7 @@ func (w *world) closeQueue() {
 	c.forget(w.model.end)
 }
 
-// secureJobs notes that a store without faults has written all that it knows about jobs.
+// secureJobs records that a store without faults has written all that it knows about jobs.
 func (w *world) secureJobs() {
 	if w.unharmed() {
 		w.model.eachJob(func(j *job) { j.secure(w.model.end) })
@@ -169,7 +169,7 @@ func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, n
 	for _, e := range w.model.jobsOf(c) {
 		staged := e.handouts >= c.MaxAttempts && !w.healthy() // its dead letter may not have reached the file
 		inRun := c.pops && slices.ContainsFunc(before, func(h *receipt) bool { return h.state == e })
-		if c.Ordered && !inRun && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.owed() && !e.repeats && !staged {
+		if c.Ordered && !inRun && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.isPending() && !e.repeats && !staged {
 			fail("the ordered job #%d overtakes #%d", j.Flag, e.Flag)
 		}
 	}
@@ -187,7 +187,7 @@ func (w *world) dueJob(c *crew, now, before int64) *job {
 		}
 	}
 	for _, j := range w.model.jobsOf(c) {
-		if j.owed() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[j.QueueID] {
+		if j.isPending() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[j.QueueID] {
 			return j
 		}
 	}
@@ -202,7 +202,7 @@ func (j *job) dueAt() int64 {
 	return j.latest
 }
 
-// passDeadlines notes the times that are over, before the clock jumps. The store may have acted on them.
+// passDeadlines records the times that are over, before the clock jumps. The store may have acted on them.
 func (w *world) passDeadlines() {
 	for _, c := range w.model.crews {
 		for _, h := range c.held {
@@ -303,7 +303,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		w.settle()
 		if w.unharmed() {
 			j.secure(w.model.end)
-			if (way == "Reject" || way == "AckIn") && j.owed() {
+			if (way == "Reject" || way == "AckIn") && j.isPending() {
 				fail("the job #%d is open after %s", j.Flag, way)
 			}
 		}
@@ -333,7 +333,7 @@ func (w *world) countJobs() {
 	w.sync()
 	var least, most int64
 	w.model.eachJob(func(j *job) {
-		if j.owed() && !j.repeats && j.current != 0 && j.deadline > w.now() {
+		if j.isPending() && !j.repeats && j.current != 0 && j.deadline > w.now() {
 			least++
 		}
 		if j.erratic() {
@@ -347,7 +347,7 @@ func (w *world) countJobs() {
 	}
 }
 
-// drainJobs acknowledges all that is left. Then no job may be owed.
+// drainJobs acknowledges all that is left. Then no job may be pending.
 func (w *world) drainJobs() {
 	for _, c := range w.model.crews {
 		for more := c.jobs != nil && w.openQueue(c); more; {
@@ -358,7 +358,7 @@ func (w *world) drainJobs() {
 			more = len(got) > 0
 		}
 		for _, j := range w.model.jobsOf(c) {
-			if j.owed() {
+			if j.isPending() {
 				fail("the job #%d of %s is lost", j.Flag, c.name)
 			}
 		}

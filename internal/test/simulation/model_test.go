@@ -40,7 +40,7 @@ type place struct {
 // removedSegment is a file of the log as it was when the store removed it.
 type removedSegment struct {
 	bytes  []byte
-	forced bool // the store was allowed to delete what it owed
+	forced bool // the store was allowed to delete pending messages
 	ruled  bool // a rule or a call may have selected it
 	rolls  bool // the store was able to write timers and values again
 
@@ -85,10 +85,10 @@ type model struct {
 
 	removed  map[int64]removedSegment
 	deletes  bool        // a rule or a call has allowed the store to delete segments
-	forcing  atomic.Bool // and also what it owes
+	forcing  atomic.Bool // and also pending messages
 	troubles int         // faults and unclean stops so far; each may skip queue offsets
 	clean    bool        // the store is closed
-	ending   bool        // the history is over, and the store must pay what it owes
+	ending   bool        // the history is over, and the store must finish what is pending
 	onDamage recovery.OnDamage
 }
 
@@ -106,12 +106,12 @@ func newModel(shape *rocketstore.Options) *model {
 
 func endOf(r *record) int64 { return r.PhysicalOffset + int64(r.Size) }
 
-// synced notes that the log is durable up to an offset.
+// synced records that the log is durable up to an offset.
 func (m *model) synced(end int64) {
 	m.durableEnd, m.keptEnd = max(m.durableEnd, end), max(m.keptEnd, end)
 }
 
-// scan returns the records between two offsets. The log must have no hole there.
+// scan returns the records between two offsets. The log must have no gap there.
 func (m *model) scan(fsys mappedfile.FS, from, to int64) (records []*record) {
 	for size := m.shape.SegmentSize; from < to; from += size - from%size {
 		start := from - from%size
@@ -198,7 +198,7 @@ func (m *model) deleted(start int64) {
 		t.excused = at < start && m.segmentAt(at).forced && !m.segmentAt(at).rolls
 	}
 	m.start = start
-	m.checkPaid(start)
+	m.checkFinished(start)
 }
 
 // segmentAt returns the removed segment that had a physical offset.
@@ -223,7 +223,7 @@ func (m *model) recovered(fsys mappedfile.FS, report *recovery.Report) {
 	m.restoreJobsAgain(start)
 	m.start, m.acks, m.onDamage = start, map[int64]ack{}, recovery.Refuse
 	m.synced(end)
-	m.checkPaid(start)
+	m.checkFinished(start)
 	if got, want := m.scan(fsys, start, end), m.live(); !slices.EqualFunc(got, want, sameRecord) {
 		fail("opening has changed the log: it has %v, and had %v", numbers(got), numbers(want))
 	}
@@ -326,7 +326,7 @@ func (m *model) accept(r *record) {
 		m.checkQueueOffset(claim)
 	}
 	if string(r.Topic) == names.OpTopic {
-		return // checkPaid judges what it ends
+		return // checkFinished judges what it ends
 	}
 	if string(r.Topic) == names.BatchTopic && m.batchOf(r) != nil {
 		return
@@ -341,8 +341,8 @@ func (m *model) accept(r *record) {
 		}
 		return
 	}
-	if r.Flag == 0 && m.inPass(r) { // the note, or the recall of a cancelled timer
-		if isDoneNote(r) {
+	if r.Flag == 0 && m.inPass(r) { // the done list, or the recall of a cancelled timer
+		if isDoneList(r) {
 			m.acceptDone(r)
 		}
 		return
@@ -426,35 +426,35 @@ func namesTransaction(r *record) bool {
 	return message.Lookup(r.Properties, message.PropertyUniqueKey) != nil || message.Lookup(r.Properties, message.PropertyPreparedQueueOffset) != nil
 }
 
-// checkPaid checks that the store owes nothing for the messages whose newest waiting record lies before an offset.
-func (m *model) checkPaid(before int64) {
+// checkFinished checks that nothing is pending for the messages whose newest waiting record lies before an offset.
+func (m *model) checkFinished(before int64) {
 	m.checkTimersKept(before)
-	owed, halves := map[int32]*record{}, map[string]int32{}
+	pending, halves := map[int32]*record{}, map[string]int32{}
 	for _, r := range m.log {
 		switch topic := string(r.Topic); {
 		case topic == names.OpTopic:
 			if number := halves[string(r.Body)]; !commits(number) && m.sent[number] != nil && m.sent[number].ended {
-				delete(owed, number)
+				delete(pending, number)
 			}
 		case !waits(r) || isTimer(r):
-			delete(owed, r.Flag)
+			delete(pending, r.Flag)
 		case topic == names.HalfTopic:
 			halves[strconv.FormatInt(r.QueueOffset, 10)] = r.Flag
-			if _, stillOwed := owed[r.Flag]; stillOwed || !m.wasPaid(r) {
-				owed[r.Flag] = r
+			if _, stillPending := pending[r.Flag]; stillPending || !m.wasFinished(r) {
+				pending[r.Flag] = r
 			}
 		default:
-			owed[r.Flag] = r
+			pending[r.Flag] = r
 		}
 	}
-	for _, number := range slices.Sorted(maps.Keys(owed)) {
-		if r := owed[number]; r.PhysicalOffset < before && !m.sent[number].excused && !m.hides(r) {
-			fail("a message that was owed is lost: %v waited at %d in %s", m.sent[number], r.PhysicalOffset, r.Topic)
+	for _, number := range slices.Sorted(maps.Keys(pending)) {
+		if r := pending[number]; r.PhysicalOffset < before && !m.sent[number].excused && !m.hides(r) {
+			fail("a message that was pending is lost: %v waited at %d in %s", m.sent[number], r.PhysicalOffset, r.Topic)
 		}
 	}
 }
 
-// wasPaid reports whether the message of a half record has arrived somewhere.
-func (m *model) wasPaid(half *record) bool {
+// wasFinished reports whether the message of a half record has arrived somewhere.
+func (m *model) wasFinished(half *record) bool {
 	return slices.ContainsFunc(m.log, func(r *record) bool { return r.Flag == half.Flag && !waits(r) && !isJobCopy(r) })
 }

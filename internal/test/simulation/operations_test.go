@@ -218,10 +218,10 @@ func (w *world) putTogether() {
 	}
 }
 
-// flood fills several segments at once. MaxBytes must hold unless something is owed.
+// flood fills several segments at once. MaxBytes must hold unless something is pending.
 func (w *world) flood() {
-	owed := slices.ContainsFunc(w.model.live(), waits) || w.owesIDs() // a delivery may start the deletion just before the check
-	w.model.eachJob(func(j *job) { owed = owed || j.touched() && (j.erratic() || !j.finished()) })
+	pending := slices.ContainsFunc(w.model.live(), waits) || w.holdsIDs() // a delivery may start the deletion just before the check
+	w.model.eachJob(func(j *job) { pending = pending || j.touched() && (j.erratic() || !j.finished()) })
 	pause := 1300 * time.Millisecond // if a full disk refuses all puts, the deletion waits for its next look
 	for range 4 + w.rng.IntN(12) {
 		m := w.drawMessage(plain)
@@ -234,8 +234,8 @@ func (w *world) flood() {
 	}
 	w.sleep(pause)
 	r, m := &w.opts.Retention, w.model
-	owes := owed || w.opts.Backup != nil || slices.ContainsFunc(m.live(), waits) || m.valueBytes() > w.shape.SegmentSize/3
-	if r.MaxBytes > 0 && r.FilesPerRound == 0 && !owes && w.healthy() && !w.faulty && !w.refusing && w.opts.MaxMessageSize == 0 && m.end-m.start > r.MaxBytes+2*w.shape.SegmentSize {
+	holdsSegments := pending || w.opts.Backup != nil || slices.ContainsFunc(m.live(), waits) || m.valueBytes() > w.shape.SegmentSize/3
+	if r.MaxBytes > 0 && r.FilesPerRound == 0 && !holdsSegments && w.healthy() && !w.faulty && !w.refusing && w.opts.MaxMessageSize == 0 && m.end-m.start > r.MaxBytes+2*w.shape.SegmentSize {
 		fail("the log has %d bytes, and MaxBytes is %d", m.end-m.start, r.MaxBytes)
 	}
 }

@@ -9,7 +9,7 @@ func (w *world) checkPriority(c *crew, j *job, before int64) {
 		return
 	}
 	for _, e := range w.model.jobsOf(c) {
-		if e.QueueID > j.QueueID && e.PhysicalOffset < before && !e.touched() && e.owed() && !e.erratic() {
+		if e.QueueID > j.QueueID && e.PhysicalOffset < before && !e.touched() && e.isPending() && !e.erratic() {
 			fail("the job #%d of %s overtakes #%d, which has a higher priority", j.Flag, c.name, e.Flag)
 		}
 	}

@@ -17,7 +17,7 @@ func roomOperations() []operation {
 	return []operation{
 		{"another program uses the disk", 8, (*world).shareDisk},
 		{"put until there is no room", 6, func(w *world) { w.fillUp(plain) }},
-		{"owe until there is no room", 2, func(w *world) { w.fillUp(pick(w, delayed, timed, prepared)) }},
+		{"leave work pending until there is no room", 2, func(w *world) { w.fillUp(pick(w, delayed, timed, prepared)) }},
 		{"make room on a full disk", 4, (*world).makeRoom},
 		{"consumers catch up", 3, (*world).checkProgress},
 	}
@@ -160,8 +160,8 @@ func (w *world) checkProgress() {
 			w.model.eachJob(func(j *job) { longest = max(longest, j.latest-w.now()) })
 			w.moveClock(longest + day.Milliseconds())
 		case 5:
-			w.followAdvice(why, max(w.debt, w.model.owedBytes()))
-			idle, w.debt = 0, 0
+			w.followAdvice(why, max(w.peakPending, w.model.pendingBytes()))
+			idle, w.peakPending = 0, 0
 		}
 	}
 }
@@ -234,26 +234,26 @@ func (w *world) whyStuck() string {
 	return ""
 }
 
-// owesTooMuch reports whether a store has owed more than its reserve can move, and says so.
-func (w *world) owesTooMuch(owed int64) bool {
-	if w.store == nil || owed < w.disk.space().reserve/2 {
+// hasTooMuchPending reports whether a store has had more pending than its reserve can move, and says so.
+func (w *world) hasTooMuchPending(pending int64) bool {
+	if w.store == nil || pending < w.disk.space().reserve/2 {
 		return false
 	}
 	health := w.store.Err()
-	filled := w.model.owedBytes() > (w.model.end-w.model.start)*2/3 // no deletion can help
+	filled := w.model.pendingBytes() > (w.model.end-w.model.start)*2/3 // no deletion can help
 	return health != nil && (filled || strings.Contains(health.Error(), "still owes"))
 }
 
 // followAdvice gives more room to such a store. Nothing else may be stuck.
-func (w *world) followAdvice(why string, owed int64) {
+func (w *world) followAdvice(why string, pending int64) {
 	r, health := w.disk.space(), w.store.Err()
-	if !w.owesTooMuch(owed) {
-		fail("the store is stuck: %s\nErr: %v\nit owes %d bytes, has the log from %d to %d, and %v", why, health, owed, w.model.start, w.model.end, w.usage())
+	if !w.hasTooMuchPending(pending) {
+		fail("the store is stuck: %s\nErr: %v\nit has %d bytes pending, has the log from %d to %d, and %v", why, health, pending, w.model.start, w.model.end, w.usage())
 	}
-	w.say("the store owes %d bytes, and gets more room", owed)
+	w.say("the store has %d bytes pending, and gets more room", pending)
 	w.disk.locked(func() {
 		r := w.disk.room
-		r.size, r.maxDisk = r.size+min(r.size, owed), r.maxDisk+min(r.maxDisk, owed)
+		r.size, r.maxDisk = r.size+min(r.size, pending), r.maxDisk+min(r.maxDisk, pending)
 	})
 	if r.maxDisk > 0 {
 		w.stop(alive)
@@ -265,29 +265,29 @@ func (w *world) followAdvice(why string, owed int64) {
 func (m *model) waitingDelays() []*record {
 	return slices.DeleteFunc(slices.Clone(m.live()), func(r *record) bool {
 		s := m.sent[r.Flag]
-		return s == nil || s.kind != delayed || s.excused || !waits(r) || m.hides(r) || m.wasPaid(r)
+		return s == nil || s.kind != delayed || s.excused || !waits(r) || m.hides(r) || m.wasFinished(r)
 	})
 }
 
-// owedBytes returns the size of the records that the store must still deliver or move.
-func (m *model) owedBytes() (n int64) {
-	owed := append(m.openTransactions(), m.waitingDelays()...)
+// pendingBytes returns the size of the records that the store must still deliver or move.
+func (m *model) pendingBytes() (n int64) {
+	pending := append(m.openTransactions(), m.waitingDelays()...)
 	for _, t := range m.waitingTimers() {
-		owed = append(owed, t.newest())
+		pending = append(pending, t.newest())
 	}
 	m.eachJob(func(j *job) {
-		if j.touched() && j.owed() {
-			owed = append(owed, j.record)
+		if j.touched() && j.isPending() {
+			pending = append(pending, j.record)
 		}
 	})
-	for _, r := range owed {
+	for _, r := range pending {
 		n += int64(r.Size)
 	}
 	return n
 }
 
-// makeRoomForDebts waits until the store has delivered what the end of a history has made due.
-func (w *world) makeRoomForDebts() {
+// makeRoomForPending waits until the store has delivered what the end of a history has made due.
+func (w *world) makeRoomForPending() {
 	w.checkProgress()
 	if w.disk.room.small() {
 		w.disk.locked(func() { w.disk.room.size = 0 }) // the last checks know no shortage

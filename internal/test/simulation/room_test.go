@@ -234,7 +234,7 @@ func (w *world) beginStep() {
 // mostStarved is how many calls fail without any reserve before the other program gives way.
 const mostStarved = 6
 
-// judgeShortage notes what a full disk excuses. A store that has the disk to itself must not get stuck without its reserve.
+// judgeShortage records what a full disk excuses. A store that has the disk to itself must not get stuck without its reserve.
 func (w *world) judgeShortage() {
 	r := w.disk.space()
 	if left := r.reserveLeft(); r.size > 0 && left != r.shown {
@@ -242,10 +242,10 @@ func (w *world) judgeShortage() {
 		w.disk.locked(func() { w.disk.room.shown = left })
 	}
 	if r.reserveLeft() >= r.reserve {
-		w.debt = 0
+		w.peakPending = 0
 	}
 	if r.small() {
-		w.debt = max(w.debt, w.model.owedBytes())
+		w.peakPending = max(w.peakPending, w.model.pendingBytes())
 	}
 	if r.inLife >= noPayments && !w.faulty {
 		w.say("half of the reserve is gone")
@@ -255,11 +255,11 @@ func (w *world) judgeShortage() {
 		return
 	}
 	if r.other == 0 && r.starved > 20*mostStarved {
-		if !w.owesTooMuch(w.debt) {
+		if !w.hasTooMuchPending(w.peakPending) {
 			fail("the store has filled its disk, and has no reserve left: %v", w.usage())
 		}
-		w.say("the store has owed %d bytes, and gets more room", w.debt)
-		w.disk.locked(func() { w.disk.room.size, w.disk.room.starved = r.size+min(r.size, w.debt), 0 })
+		w.say("the store has had %d bytes pending, and gets more room", w.peakPending)
+		w.disk.locked(func() { w.disk.room.size, w.disk.room.starved = r.size+min(r.size, w.peakPending), 0 })
 	}
 	if r.other == 0 && w.usage()[layout.LostAndFound] > 0 { // those files are the operator's
 		w.remove(layout.LostAndFound)
@@ -313,6 +313,6 @@ func onlyBeginsSegment(batch []*record) bool {
 	if len(batch) != 2 || !batchlog.IsTrailer(batch[1]) {
 		return false
 	}
-	note := must(batchlog.DecodeTrailer(batch[1].Body))
-	return len(note.Offsets)+len(note.IDs) == 0
+	trailer := must(batchlog.DecodeTrailer(batch[1].Body))
+	return len(trailer.Offsets)+len(trailer.IDs) == 0
 }

@@ -65,8 +65,8 @@ func drawHistory(seed uint64) []step {
 	if changesRules(seed) {
 		all = append(all, ruleOperations()...)
 	}
-	if steers(seed) {
-		all = append(all, steeringOperations()...)
+	if changesGroups(seed) {
+		all = append(all, groupOperations()...)
 	}
 	if usesLight(seed) {
 		all = append(all, lightOperations()...)
@@ -84,7 +84,7 @@ func drawHistory(seed uint64) []step {
 	for i := range steps {
 		steps[i] = step{i, pool[rng.IntN(len(pool))], rng.Uint64()}
 	}
-	if steers(seed) { // at the end, so that the seeds of TestHistoriesWithRareMeetings keep their histories
+	if changesGroups(seed) { // at the end, so that the seeds of TestHistoriesWithRareMeetings keep their histories
 		for range 3 {
 			steps = append(steps, step{len(steps), &operation{name: "change a group under its reader", run: (*world).overtake}, rng.Uint64()})
 		}
@@ -216,12 +216,12 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		3546:   "a finished timer in the first second of 1970",
 		5443:   "why, and a job of a paused group",
 		7375:   "a reset, an unrecorded Ack of a retry, and a power cut",
-		7892:   "an export with state, and a lost check point that is not mended yet",
+		7892:   "an export with state, and a lost check point that is not restored yet",
 		14539:  "an import, and a commit whose prepared message has expired",
 		30087:  "two compacted queues, and a disk that the copies of the first one fill",
 		36702:  "a reserve that cannot be made, and a look for room",
 		48777:  "a reserve that cannot be made at first, and puts that fill the disk at once",
-		42622:  "a backup whose only record is damaged, and a member that mends it",
+		42622:  "a backup whose only record is damaged, and a member that repairs it",
 		43724:  "a backup, and a member whose only record is damaged for a while",
 		7634:   "a member whose disk fails during a delivery, and then runs alone",
 		3082:   "a damaged record of the catalog, the deletion of an earlier segment, and a cut",
@@ -233,12 +233,12 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		502820: "why, and a delivered timer without its done list",
 		503237: "a full disk during a move of jobs from many segments",
 		510026: "why, and a job in a queue that the table of topics lacks",
-		520192: "a member that mends a record on a full disk",
+		520192: "a member that repairs a record on a full disk",
 		525607: "a full disk, and the retry copy of an ordered job",
 		530426: "convert, and a commit without its op message",
 		530537: "ordered jobs of two queues in one retry queue",
 		541047: "a cut that empties a queue, and a lost unit",
-		542477: "a member that mends a unit of a dropped queue",
+		542477: "a member that repairs a unit of a dropped queue",
 
 		1000402:  "Close, while the upkeep of jobs writes at MaxDisk",
 		1000662:  "a new segment that can be neither reserved nor removed, a clean stop, and a power cut",

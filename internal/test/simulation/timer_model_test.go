@@ -12,7 +12,7 @@ import (
 type timer struct {
 	*sent
 	records []*record // its first record, and the rolled copies
-	end     *record   // its delivery, its recall, the note of its cancellation or the deletion of its topic; nil while it waits
+	end     *record   // its delivery, its recall, the done list of its cancellation or the deletion of its topic; nil while it waits
 }
 
 func (t *timer) newest() *record { return t.records[len(t.records)-1] }
@@ -21,13 +21,13 @@ func (t *timer) newest() *record { return t.records[len(t.records)-1] }
 func (t *timer) latest() int64 { return max(t.due, t.records[0].StoreTimestamp+t.delay) }
 
 func isTimer(r *record) bool    { return string(r.Topic) == names.TimerTopic }
-func isDoneNote(r *record) bool { return string(r.Topic) == names.TimerDoneTopic }
+func isDoneList(r *record) bool { return string(r.Topic) == names.TimerDoneTopic }
 
-// doneBy returns the queue offsets in a note of finished timers.
+// doneBy returns the queue offsets in a done list.
 func doneBy(r *record) []int64 {
-	var note timerindex.DoneList
-	check(note.Decode(r.Body))
-	return note.Done
+	var list timerindex.DoneList
+	check(list.Decode(r.Body))
+	return list.Done
 }
 
 // timers returns all timed messages in the order of their puts.
@@ -40,7 +40,7 @@ func (m *model) timers() (list []*timer) {
 	}
 	for _, r := range m.log {
 		switch s := m.sent[r.Flag]; {
-		case isDoneNote(r):
+		case isDoneList(r):
 			for _, at := range doneBy(r) {
 				end(byOffset[at], r)
 			}
@@ -90,7 +90,7 @@ func (m *model) waitingTimers() []*timer {
 func (m *model) reviveLag(now int64) (lag int64) {
 	var done []int64
 	for _, r := range slices.Backward(m.live()) {
-		if isDoneNote(r) {
+		if isDoneList(r) {
 			done = append(done, doneBy(r)...)
 		} else if isTimer(r) && isJobRecord(r) && !slices.Contains(done, r.QueueOffset) {
 			t, _ := timerindex.Parse(r)
@@ -103,14 +103,14 @@ func (m *model) reviveLag(now int64) (lag int64) {
 // inPass reports whether a record belongs to a batch in which the store delivers, rolls or cancels timers.
 func (m *model) inPass(r *record) bool {
 	b := m.batchOf(r)
-	return b != nil && isDoneNote(b.last())
+	return b != nil && isDoneList(b.last())
 }
 
-// acceptDone checks that a note ends no timer that still has to arrive.
+// acceptDone checks that a done list ends no timer that still has to arrive.
 func (m *model) acceptDone(r *record) {
 	for _, t := range m.waitingTimers() {
 		if !t.ended && slices.Contains(doneBy(r), t.newest().QueueOffset) {
-			fail("the note at %d ends %v, which nobody has cancelled", r.PhysicalOffset, t)
+			fail("the done list at %d ends %v, which nobody has cancelled", r.PhysicalOffset, t)
 		}
 	}
 }
@@ -155,9 +155,9 @@ func (m *model) checkTimersKept(before int64) {
 	}
 }
 
-// loseTimerEnd excuses the timers that a lost note or recall has ended.
+// loseTimerEnd excuses the timers that a lost done list or recall has ended.
 func (m *model) loseTimerEnd(lost *record) {
-	named := func(r *record) bool { return isDoneNote(lost) && slices.Contains(doneBy(lost), r.QueueOffset) }
+	named := func(r *record) bool { return isDoneList(lost) && slices.Contains(doneBy(lost), r.QueueOffset) }
 	for _, t := range m.timers() {
 		t.undone = t.undone || slices.ContainsFunc(t.records, named)
 		t.excused = t.excused || t.end == lost || t.undone

@@ -96,10 +96,10 @@ func (w *world) cancel(m *sent, at int64) {
 	}
 }
 
-// cancelledSince reports whether a note from an offset on has ended a timer without its delivery.
+// cancelledSince reports whether a done list from an offset on has ended a timer without its delivery.
 func (m *model) cancelledSince(from int64, t *timer) bool {
 	return t.end.Flag != t.Flag && slices.ContainsFunc(m.log, func(r *record) bool {
-		return r.PhysicalOffset >= from && isDoneNote(r) && slices.Contains(doneBy(r), t.newest().QueueOffset)
+		return r.PhysicalOffset >= from && isDoneList(r) && slices.Contains(doneBy(r), t.newest().QueueOffset)
 	})
 }
 

@@ -23,7 +23,7 @@ import (
 
 // world is a store with its disk, its clock and its model. It lives in a synctest bubble.
 type world struct {
-	debt int64 // the most bytes that the store has owed since its reserve was whole
+	peakPending int64 // the most bytes that have been pending since its reserve was whole
 
 	ctx context.Context
 	// stopping is for the calls that record finished work. In one history of three it has ended, as after SIGTERM.
@@ -54,8 +54,8 @@ type world struct {
 	trace []string
 	log   io.Writer // receives the trace and the store's log, or nil
 
-	mu    sync.Mutex
-	notes []func() // what the store's goroutines have seen; settle runs them
+	mu           sync.Mutex
+	observations []func() // what the store's goroutines have seen; settle runs them
 }
 
 // life is the time from one Open to the next.
@@ -82,7 +82,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w.model.mayBeOld = w.mayBeOld
 	w.model.crews = pick(w, newCrews(), newCrews()[:1], newCrews()[:1], newCrews()[1:2], newCrews()[2:])
 	for _, c := range w.model.crews {
-		c.pops, c.releases, c.ranks = pops(seed), steers(seed), usesPriorities(seed) && !c.Ordered
+		c.pops, c.releases, c.ranks = pops(seed), changesGroups(seed), usesPriorities(seed) && !c.Ordered
 	}
 	space := w.drawRoom(isSmall(seed))
 	w.disk = &disk{power: crashfs.New(space.files), room: space, rules: systemOf(seed), boot: w.rng.IntN(2), links: map[string]bool{}}
@@ -117,7 +117,7 @@ func (w *world) say(format string, args ...any) {
 func (w *world) later(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.notes = append(w.notes, f)
+	w.observations = append(w.observations, f)
 }
 
 func (w *world) now() int64 { return time.Now().UnixMilli() + w.skew.Load() }
@@ -192,7 +192,7 @@ func (w *world) observe() {
 	}
 }
 
-// catchUp waits until the store's goroutines are idle, and runs their notes.
+// catchUp waits until the store's goroutines are idle, and runs their observations.
 func (w *world) catchUp() {
 	w.doneReading()
 	synctest.Wait()
@@ -206,11 +206,11 @@ func (w *world) catchUp() {
 		}
 	}
 	w.judgeShortage()
-	var notes []func()
+	var observations []func()
 	w.mu.Lock()
-	notes, w.notes = w.notes, nil
+	observations, w.observations = w.observations, nil
 	w.mu.Unlock()
-	for _, f := range notes {
+	for _, f := range observations {
 		f()
 	}
 }
@@ -325,10 +325,10 @@ func (w *world) open() {
 	}
 }
 
-// checkMarkerKept checks that no fault has cost the store its note. The other files do not always show the dialect.
+// checkMarkerKept checks that no fault has cost the store its marker. The other files do not always show the dialect.
 func (w *world) checkMarkerKept() {
 	if _, err := config.LoadMarker[mappedfile.File](w.disk.power); err != nil && len(w.model.log) > 0 {
-		fail("the store has lost its note: %v", err)
+		fail("the store has lost its marker: %v", err)
 	}
 }
 
@@ -346,7 +346,7 @@ func (w *world) openStore() (err error) {
 	return err
 }
 
-// finish checks that a store without further faults pays all that it owes.
+// finish checks that a store without further faults finishes all that is pending.
 func (w *world) finish() {
 	w.disk.locked(func() { w.disk.fault = nil })
 	w.used.Store(0)
@@ -360,14 +360,14 @@ func (w *world) finish() {
 	w.checkIDs(w.store, w.model)
 	w.skew.Add(afterAllTimers.Milliseconds())
 	time.Sleep(2 * time.Second)
-	w.makeRoomForDebts()
+	w.makeRoomForPending()
 	w.sync()
 	for _, r := range w.model.openTransactions() {
 		w.end(r)
 	}
 	w.sync()
 	w.read(w.store, w.model)
-	w.model.checkPaid(w.model.end)
+	w.model.checkFinished(w.model.end)
 	w.countTimers()
 	w.countMessages()
 	w.drainJobs()

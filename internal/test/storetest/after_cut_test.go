@@ -55,11 +55,11 @@ func (w *workshop) errors() (found []inspect.Finding) {
 }
 
 func TestToolsCreateCompactionFilesOfTheProgramsSizes(t *testing.T) {
-	cutAll := func(w *workshop, noted bool) {
+	cutAll := func(w *workshop, withMarker bool) {
 		at := w.putKey("cut").PhysicalOffset
 		require.NoError(w, w.Compact(w.Context(), "T"))
 		w.stop()
-		if !noted {
+		if !withMarker {
 			require.NoError(w, os.Remove(filepath.Join(w.dir, config.MarkerFile)))
 		}
 		w.cut(at)
@@ -117,7 +117,7 @@ func TestCompactionFilesOfTheDefaultSizesOpenWithAnySizes(t *testing.T) {
 	})
 }
 
-// runRocketMQ imitates a broker that appends a message to queue T/0 at the end of the first segment. It leaves the store's note alone.
+// runRocketMQ imitates a broker that appends a message to queue T/0 at the end of the first segment. It leaves the store's marker alone.
 func (w *workshop) runRocketMQ(at, queueOffset, now int64, crashes bool) {
 	patch := func(name string, b []byte, at int64) {
 		f, err := os.OpenFile(filepath.Join(w.dir, name, mappedfile.SegmentName(0)), os.O_RDWR, 0)

@@ -175,7 +175,7 @@ func TestBatchesAreAllOrNoneWhenTheDiskFailsAtEveryStep(t *testing.T) {
 					most++
 				}
 				fail(r.disk, nil)
-				if cause == syscall.EIO { // only a new Open mends that
+				if cause == syscall.EIO { // only a new Open repairs that
 					_ = r.store.Abandon() // it may repeat the error
 					r.store = open(t, "", &r.opts)
 				} else {

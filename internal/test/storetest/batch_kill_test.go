@@ -61,10 +61,10 @@ func (m *mover) run(s *rocketstore.Store, l *ledger) error {
 		if at%8 == 0 {
 			go func() { _ = s.Checkpoint(context.Background()) }() // the kill may come first anyway
 		}
-		return l.note(entry{What: "moved", Offset: at})
+		return l.record(entry{What: "moved", Offset: at})
 	})
 	for ; err == nil; time.Sleep(time.Millisecond) {
-		err = l.note(entry{What: "idle"})
+		err = l.record(entry{What: "idle"})
 	}
 	return err
 }

@@ -72,7 +72,7 @@ func (v *victim) compactForever(l *ledger) error {
 		if _, err := s.Put(ctx, msg("Prices", 0, value, "tag", key)); err != nil {
 			return err
 		}
-		return l.note(entry{What: "put", Offset: q.Max})
+		return l.record(entry{What: "put", Offset: q.Max})
 	})
 	go repeat(func() error {
 		time.Sleep(time.Millisecond)

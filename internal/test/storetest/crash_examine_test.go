@@ -354,7 +354,7 @@ func checkContinues(o *rocketstore.Options, m *model) (err error) {
 		return fmt.Errorf("after a clean stop: %w", err)
 	}
 	if !s.Report().Trusted {
-		return errors.New("after a clean stop: the note of it is not believed")
+		return errors.New("after a clean stop: the marker is not believed")
 	}
 	m.durable = m.all()
 	log, err := readLog(s, 0)

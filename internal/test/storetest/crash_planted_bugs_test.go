@@ -39,7 +39,7 @@ func shortSync(dir string) func(*call) {
 
 var unitCount = regexp.MustCompile(`"units": \d+`)
 
-// lowerUnitCount makes the store's note count one unit. With the true count, recovery rebuilds the units that were not synced.
+// lowerUnitCount makes the store's marker count one unit. With the true count, recovery rebuilds the units that were not synced.
 func lowerUnitCount(c *call) {
 	if c.op == crashfs.OpWrite && strings.HasPrefix(c.name, "config/") {
 		c.data = unitCount.ReplaceAll(c.data, []byte(`"units": 1`))

@@ -339,7 +339,7 @@ func TestTransactionFoldersAreDurable(t *testing.T) {
 
 // Progress is saved only after the log is durable that far. Otherwise a power cut could lose a delivered message for
 // good, or make a group skip new messages.
-func TestProgressIsNotNotedBeforeTheLogIsDurable(t *testing.T) {
+func TestProgressIsNotSavedBeforeTheLogIsDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := crashfs.New(memfs.New())
 		o := small()

@@ -22,7 +22,7 @@ import (
 // ownLevels is a messageDelayLevel whose level 3 is 24 h; by default it is 10 s.
 const ownLevels = "1s 5s 1d 30s"
 
-// withOwnLevels creates a store without a note, in which three messages wait for 24 h. It returns their delivery times.
+// withOwnLevels creates a store without a marker, in which three messages wait for 24 h. It returns their delivery times.
 func withOwnLevels(t *testing.T, line string, clean bool) (dir string, due []int64) {
 	t.Helper()
 	dir = golden.TempDir(t)
@@ -85,7 +85,7 @@ func TestOpeningKeepsTheDeliveryTimesOfOwnLevels(t *testing.T) {
 	}
 }
 
-// A missing unit gets its delivery time from the options, the store's note or other units of its level, in that order.
+// A missing unit gets its delivery time from the options, the store's marker or other units of its level, in that order.
 // The defaults come last, with a warning.
 func TestMissingUnitsGetTheLevelsThatTheStoreShows(t *testing.T) {
 	dropLast := func(t *testing.T, dir string) {
@@ -97,7 +97,7 @@ func TestMissingUnitsGetTheLevelsThatTheStoreShows(t *testing.T) {
 	dropAll := func(t *testing.T, dir string) {
 		require.NoError(t, os.RemoveAll(filepath.Dir(levelFile(dir))))
 	}
-	note := func(t *testing.T, dir string) {
+	saveLevels := func(t *testing.T, dir string) {
 		dueTimes(t, dir, rocketstore.Options{DelayLevels: ownLevels})
 		dropAll(t, dir)
 	}
@@ -110,7 +110,7 @@ func TestMissingUnitsGetTheLevelsThatTheStoreShows(t *testing.T) {
 		"other units":     {drop: dropLast},
 		"given":           {drop: dropAll, o: rocketstore.Options{Recovery: recovery.Options{DelayLevels: ownLevels}}},
 		"the broker's":    {drop: dropAll, o: rocketstore.Options{DelayLevels: ownLevels}},
-		"the note":        {drop: note},
+		"the marker":      {drop: saveLevels},
 		"nothing is left": {drop: dropAll, wrong: true, warned: true},
 	} {
 		for _, clean := range []bool{true, false} {

@@ -89,13 +89,13 @@ func TestAnExpiredQueueThatIsLostContinuesAfterItsGroups(t *testing.T) {
 	}
 }
 
-// A store that has lost its log and its queues looks new. Its note, or the option StartAnew, tells that the groups have read something.
+// A store that has lost its log and its queues looks new. Its marker, or the option StartAnew, tells that the groups have read something.
 func TestGroupsMissNothingAfterTheLogAndTheQueuesAreLost(t *testing.T) {
 	for _, c := range []struct {
 		name            string
 		next            int64
 		killed, hasNote bool
-	}{{"closed", 5, false, true}, {"killed", 5, true, true}, {"long", unitsPerFile + 70_000, false, true}, {"without the note", 5, false, false}} {
+	}{{"closed", 5, false, true}, {"killed", 5, true, true}, {"long", unitsPerFile + 70_000, false, true}, {"without the marker", 5, false, false}} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := golden.TempDir(t)
 			s := withExpiredQueue(t, dir, c.next)

@@ -205,7 +205,7 @@ func TestAMemberEndsAQueueWhereItsGroupDoes(t *testing.T) {
 }
 
 func TestOpeningRestoresZeroedUnitsAtTheEndOfAnIdleQueue(t *testing.T) {
-	for _, stop := range []string{"our kill", "our clean stop", "a kill without a note", "a clean stop without a note"} {
+	for _, stop := range []string{"our kill", "our clean stop", "a kill without a marker", "a clean stop without a marker"} {
 		t.Run(stop, func(t *testing.T) {
 			dir, records := filled(t, true)
 			if strings.Contains(stop, "kill") {

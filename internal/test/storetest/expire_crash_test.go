@@ -102,7 +102,7 @@ func TestPowerCutsWhileExpiringSeePlantedBugs(t *testing.T) {
 				c.Ignore(crashfs.OpSync, files)
 			}
 		},
-		"the note is not synced": func(c *crashfs.FS) { c.Ignore(crashfs.OpSyncDir, "config") },
+		"the marker is not synced": func(c *crashfs.FS) { c.Ignore(crashfs.OpSyncDir, "config") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, _, steps := cutWhileExpiring(t, "4.9", -1, plant)

@@ -438,7 +438,7 @@ func TestReadersAndExpirySideBySide(t *testing.T) {
 }
 
 // A damaged file of idle queues is named in a warning, and its queues restart at 0.
-func TestDamagedNoteOfIdleQueuesIsReported(t *testing.T) {
+func TestDamagedSavedEndsAreReported(t *testing.T) {
 	dir := golden.TempDir(t)
 	require.NoError(t, open(t, dir, small()).Close(t.Context()))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "config/rocketstoreQueues.json"), []byte("{"), 0o600))

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-// depot is a store in memory whose oldest segment holds a debt, on the clock of package synctest.
+// depot is a store in memory whose oldest segment holds pending work, on the clock of package synctest.
 type depot struct {
 	*testing.T
 	*rocketstore.Store
@@ -125,11 +125,11 @@ func (d *depot) withJobs(use func(q *workqueue.Queue, receive func() []*workqueu
 
 // holder is one way in which a service needs the oldest segment.
 type holder struct {
-	name    string
-	dialect string
-	owe     func(d *depot)
-	counted rocketstore.Owed // if it cannot move
-	// settle brings the debt to its end, three minutes at the latest after owe. It checks what a consumer gets.
+	name         string
+	dialect      string
+	leavePending func(d *depot)
+	counted      rocketstore.Owed // if it cannot move
+	// settle brings the pending work to its end, three minutes at the latest after leavePending. It checks what a consumer gets.
 	settle func(d *depot)
 }
 
@@ -137,12 +137,12 @@ type holder struct {
 func holders() []holder {
 	waiting := func(set func(*message.Message)) func(*depot) {
 		return func(d *depot) {
-			m := &message.Message{Topic: "T", Body: []byte("owed")}
+			m := &message.Message{Topic: "T", Body: []byte("pending")}
 			set(m)
 			d.put(m)
 		}
 	}
-	arrives := func(d *depot) { require.Equal(d, []string{"owed"}, d.arrived("T")) }
+	arrives := func(d *depot) { require.Equal(d, []string{"pending"}, d.arrived("T")) }
 	delayed := func(d *depot) {
 		awaitArrival(d)
 		arrives(d)
@@ -161,15 +161,15 @@ func holders() []holder {
 		arrives(d)
 	}
 	return []holder{
-		{name: "delay", owe: waiting(func(m *message.Message) { m.SetDelayLevel(2) }), counted: rocketstore.Owed{Delayed: 1}, settle: delayed},
-		{name: "timer", owe: waiting(func(m *message.Message) { m.SetDeliverAt(time.Now().Add(3 * time.Minute)) }), settle: delayed},
-		{name: "half message", owe: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
-		{name: "state table", dialect: "3.1", owe: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
-		{name: "id", owe: oweID, counted: rocketstore.Owed{IDs: 1}, settle: settleID},
-		{name: "offset", owe: oweOffset, settle: settleOffset},
-		{name: "job", owe: oweJob, settle: settleJob},
-		{name: "value", owe: oweValue, settle: settleValue},
-		{name: "compacted key", owe: oweKey, settle: arrives},
+		{name: "delay", leavePending: waiting(func(m *message.Message) { m.SetDelayLevel(2) }), counted: rocketstore.Owed{Delayed: 1}, settle: delayed},
+		{name: "timer", leavePending: waiting(func(m *message.Message) { m.SetDeliverAt(time.Now().Add(3 * time.Minute)) }), settle: delayed},
+		{name: "half message", leavePending: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
+		{name: "state table", dialect: "3.1", leavePending: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
+		{name: "id", leavePending: leaveID, counted: rocketstore.Owed{IDs: 1}, settle: settleID},
+		{name: "offset", leavePending: leaveOffset, settle: settleOffset},
+		{name: "job", leavePending: leaveJob, settle: settleJob},
+		{name: "value", leavePending: leaveValue, settle: settleValue},
+		{name: "compacted key", leavePending: leaveKey, settle: arrives},
 	}
 }
 
@@ -179,7 +179,7 @@ func awaitArrival(d *depot) {
 	}
 }
 
-func oweID(d *depot) { require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.IfNew("a") })) }
+func leaveID(d *depot) { require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.IfNew("a") })) }
 
 func settleID(d *depot) {
 	if d.Err() == nil {
@@ -188,15 +188,15 @@ func settleID(d *depot) {
 	time.Sleep(3 * time.Minute)
 }
 
-func oweOffset(d *depot) {
+func leaveOffset(d *depot) {
 	d.put(&message.Message{Topic: "T"})
 	require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.SetOffset("T", "g", 0, 1) }))
 }
 
 func settleOffset(d *depot) { require.Equal(d, map[int32]int64{0: 1}, d.GroupOffsets("T", "g")) }
 
-func oweJob(d *depot) {
-	d.put(&message.Message{Topic: "Jobs", Body: []byte("owed")})
+func leaveJob(d *depot) {
+	d.put(&message.Message{Topic: "Jobs", Body: []byte("pending")})
 	d.withJobs(func(_ *workqueue.Queue, receive func() []*workqueue.Job) {
 		require.NoError(d, receive()[0].Retry(d.Context(), 3*time.Minute))
 	})
@@ -211,30 +211,30 @@ func settleJob(d *depot) {
 				require.NoError(d, j.Ack(d.Context()))
 			}
 		}
-		require.Equal(d, []string{"owed"}, got)
+		require.Equal(d, []string{"pending"}, got)
 	})
 }
 
-func oweValue(d *depot) {
-	require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.SetValue("key", []byte("owed")) }))
+func leaveValue(d *depot) {
+	require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.SetValue("key", []byte("pending")) }))
 }
 
 func settleValue(d *depot) {
 	value, _, err := d.Value(d.Context(), "key")
 	require.NoError(d, err)
-	require.Equal(d, "owed", string(value))
+	require.Equal(d, "pending", string(value))
 }
 
-func oweKey(d *depot) {
+func leaveKey(d *depot) {
 	require.NoError(d, d.SetCompacted("T"))
-	d.put(msg("T", 0, "owed", "tag", "key"))
+	d.put(msg("T", 0, "pending", "tag", "key"))
 }
 
 func forEachHolder(t *testing.T, configure func(*rocketstore.Options), run func(d *depot, c holder)) {
 	for _, c := range holders() {
 		t.Run(c.name, func(t *testing.T) {
 			inDepot(t, func(o *rocketstore.Options) { o.Dialect = c.dialect; configure(o) }, func(d *depot) {
-				c.owe(d)
+				c.leavePending(d)
 				d.fill(6)
 				run(d, c)
 			})
@@ -244,7 +244,7 @@ func forEachHolder(t *testing.T, configure func(*rocketstore.Options), run func(
 
 func noRules(*rocketstore.Options) {}
 
-func TestEachServiceKeepsOrMovesWhatItOwes(t *testing.T) {
+func TestEachServiceKeepsOrMovesWhatIsPending(t *testing.T) {
 	forEachHolder(t, noRules, func(d *depot, c holder) {
 		_, end := d.Bounds()
 		foreseen := d.expire(rocketstore.ExpireOptions{DryRun: true})

@@ -58,7 +58,7 @@ func (w *workers) run(s *rocketstore.Store, l *ledger) error {
 
 func (w *workers) handle(s *rocketstore.Store, l *ledger, job *workqueue.Job) error {
 	ctx, body := context.Background(), string(job.Message.Body)
-	if err := l.note(entry{What: "job", Offset: int64(job.Attempt), Body: body}); err != nil {
+	if err := l.record(entry{What: "job", Offset: int64(job.Attempt), Body: body}); err != nil {
 		return err
 	}
 	switch n := rand.IntN(10); {

@@ -104,7 +104,7 @@ type ledger struct {
 	out io.Writer
 }
 
-func (l *ledger) note(e entry) error {
+func (l *ledger) record(e entry) error {
 	b, err := json.Marshal(e)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ const writers = 4
 
 func (v *victim) run(out io.Writer) error {
 	l := &ledger{out: out}
-	if err := l.note(entry{What: "open"}); err != nil {
+	if err := l.record(entry{What: "open"}); err != nil {
 		return err
 	}
 	if v.Compact {
@@ -168,7 +168,7 @@ func (v *victim) load(s *rocketstore.Store, l *ledger, w int32) error {
 		default:
 			var r rocketstore.PutResult
 			if r, err = s.Put(ctx, m); err == nil {
-				err = l.note(entry{"put", w, r.QueueOffset, r.PhysicalOffset, string(m.Body)})
+				err = l.record(entry{"put", w, r.QueueOffset, r.PhysicalOffset, string(m.Body)})
 			}
 		}
 		if err != nil {
@@ -183,7 +183,7 @@ func (v *victim) batch(ctx context.Context, s *rocketstore.Store, l *ledger, m *
 	results, err := s.PutBatch(ctx, []*message.Message{m, &second})
 	for i, r := range results {
 		if err == nil {
-			err = l.note(entry{"put", m.QueueID, r.QueueOffset, r.PhysicalOffset, string([][]byte{m.Body, second.Body}[i])})
+			err = l.record(entry{"put", m.QueueID, r.QueueOffset, r.PhysicalOffset, string([][]byte{m.Body, second.Body}[i])})
 		}
 	}
 	return err
@@ -194,18 +194,18 @@ func (v *victim) transaction(ctx context.Context, s *rocketstore.Store, l *ledge
 	m = with(m, message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, producerGroup)
 	r, err := s.Put(ctx, m)
 	if err == nil {
-		err = l.note(entry{"prepare", m.QueueID, r.QueueOffset, r.PhysicalOffset, ""})
+		err = l.record(entry{"prepare", m.QueueID, r.QueueOffset, r.PhysicalOffset, ""})
 	}
 	if err != nil || !end {
 		return err
 	}
-	if err := l.note(entry{"ending", m.QueueID, r.QueueOffset, r.PhysicalOffset, ""}); err != nil {
+	if err := l.record(entry{"ending", m.QueueID, r.QueueOffset, r.PhysicalOffset, ""}); err != nil {
 		return err
 	}
 	if _, err := s.EndTransaction(ctx, rocketstore.TransactionEnd{ProducerGroup: producerGroup, PreparedOffset: r.PhysicalOffset, Number: r.QueueOffset}); err != nil {
 		return err
 	}
-	return l.note(entry{"ended", m.QueueID, r.QueueOffset, r.PhysicalOffset, ""})
+	return l.record(entry{"ended", m.QueueID, r.QueueOffset, r.PhysicalOffset, ""})
 }
 
 // kill starts a victim, kills it after a number of ledger lines, and returns the lines.

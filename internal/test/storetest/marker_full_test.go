@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// withoutRoomForMarker returns a store of dialect 5.3, which its files do not show. While full is set, its note cannot even be
+// withoutRoomForMarker returns a store of dialect 5.3, which its files do not show. While full is set, its marker cannot even be
 // overwritten, as on a copy-on-write disk.
 func withoutRoomForMarker(t *testing.T) (_ *batcher, full *atomic.Bool) {
 	full = new(atomic.Bool)
@@ -33,7 +33,7 @@ func withoutRoomForMarker(t *testing.T) (_ *batcher, full *atomic.Bool) {
 	return s, full
 }
 
-func TestTruncateOnAFullDiskKeepsTheNote(t *testing.T) {
+func TestTruncateOnAFullDiskKeepsTheMarker(t *testing.T) {
 	s, full := withoutRoomForMarker(t)
 	stored := s.fill("T", 0, 3)
 	require.NoError(t, s.Sync())
@@ -46,7 +46,7 @@ func TestTruncateOnAFullDiskKeepsTheNote(t *testing.T) {
 	require.Len(t, bodies(t, s.Store, "T", 0), 3)
 }
 
-func TestPutsWaitForANoteThatClaimsTooMuch(t *testing.T) {
+func TestPutsWaitForAMarkerThatClaimsTooMuch(t *testing.T) {
 	s, full := withoutRoomForMarker(t)
 	damaged := s.fill("T", 0, 3)[1]
 	require.NoError(t, s.Close(t.Context()))

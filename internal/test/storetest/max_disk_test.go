@@ -46,10 +46,10 @@ func TestMaxDiskLimitsAllFiles(t *testing.T) {
 	}
 }
 
-func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsOwed(t *testing.T) {
+func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsPending(t *testing.T) {
 	const limit = 2 << 20
 	inDepot(t, limitedTo(limit, ""), func(d *depot) {
-		holders()[0].owe(d)
+		holders()[0].leavePending(d)
 		err := d.tryPut()
 		for err == nil {
 			err = d.tryPut()

@@ -37,7 +37,7 @@ func (noProducer) Check(context.Context, rocketstore.CheckRequest) error {
 func TestCheckWithoutAProducerLeavesOneOpenTransaction(t *testing.T) {
 	for _, mode := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Staged} {
 		synctest.Test(t, func(t *testing.T) {
-			o, _ := owing("4.9")
+			o, _ := smallStoreOptions("4.9")
 			o.Write, o.Checks = mode, rocketstore.Checks{Checker: noProducer{}}
 			s := open(t, "", o)
 			m := transactional(t, "paid")
@@ -53,7 +53,7 @@ func TestCheckWithoutAProducerLeavesOneOpenTransaction(t *testing.T) {
 
 func TestStagedTransactionEndsAtOnce(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
-		o, _ := owing(line)
+		o, _ := smallStoreOptions(line)
 		o.Write = mappedfile.Staged
 		s := open(t, "", o)
 		res, err := s.Put(t.Context(), transactional(t, "paid"))
@@ -74,9 +74,9 @@ func repaired(t *testing.T, fsys mappedfile.FS, run func(*repair.Repair) (*repai
 
 func TestOldProgressDoesNotHideMessagesAfterACut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("4.9")
+		o, _ := smallStoreOptions("4.9")
 		s := open(t, "", o)
-		owe := func(body string) rocketstore.PutResult {
+		leavePending := func(body string) rocketstore.PutResult {
 			_, err := s.Put(t.Context(), delayed(t, body, "1"))
 			require.NoError(t, err)
 			res, err := s.Put(t.Context(), transactional(t, body))
@@ -85,13 +85,13 @@ func TestOldProgressDoesNotHideMessagesAfterACut(t *testing.T) {
 		}
 		noise(t, s, 1)
 		_, end := s.Bounds()
-		commit(t, s, owe("cut"))
+		commit(t, s, leavePending("cut"))
 		pass(11 * time.Minute)
 		require.NoError(t, s.Close(t.Context()))
 		repaired(t, o.FS, func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(t.Context(), end) })
 
 		s = open(t, "", o)
-		owe("new")
+		leavePending("new")
 		require.NoError(t, s.Abandon())
 		s = open(t, "", o)
 		require.Len(t, openSet(t, s), 1)
@@ -249,7 +249,7 @@ func TestReaderGoesOnWhenTheRestOfARecordArrives(t *testing.T) {
 // The clock stands still here, so the times in the checkpoint file seem to cover every record.
 func TestKeysSurviveAKillAfterTheCheckpointsSegmentHasExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("3.1")
+		o, _ := smallStoreOptions("3.1")
 		o.Recovery.VerifyBytes = 1
 		s := open(t, "", o)
 		put := func(key string) {
@@ -299,7 +299,7 @@ func TestPowerCutThatTakesASectorWithTheFirstByteOfARecordOpens(t *testing.T) {
 }
 
 func TestPutAgainRefusesZerosThatLeaveNoRoomForTheirChecksum(t *testing.T) {
-	o, _ := owing("4.9")
+	o, _ := smallStoreOptions("4.9")
 	m := &message.Message{Topic: "T", Body: make([]byte, 7000), Properties: message.Properties("blob\x01" + zeros(1080))}
 	s := open(t, "", o)
 	_, err := s.PutAgain(t.Context(), m)
@@ -311,7 +311,7 @@ func TestPutAgainRefusesZerosThatLeaveNoRoomForTheirChecksum(t *testing.T) {
 
 func TestRecordInTheBodyOfATornRecordIsNotAMessage(t *testing.T) {
 	const bodyAt = 88
-	o, _ := owing("4.9")
+	o, _ := smallStoreOptions("4.9")
 	s := open(t, "", o)
 	first, err := s.Put(t.Context(), msg("T", 0, "kept", "tag", "key"))
 	require.NoError(t, err)
@@ -369,7 +369,7 @@ func TestInterruptedSkipOfTheMessageBeforeAGapIsFinished(t *testing.T) {
 	require.NoError(t, open(t, "", o).Abandon())
 
 	patchSegment(t, disk, at[0]+88, "X")
-	disk.Fail(crashfs.OpCreate, "index/*", syscall.EIO) // after the damage is overwritten, before the queue is mended
+	disk.Fail(crashfs.OpCreate, "index/*", syscall.EIO) // after the damage is overwritten, before the queue is repaired
 	_, err := rocketstore.Open("", o)
 	require.ErrorIs(t, err, syscall.EIO)
 	disk.Fail(crashfs.OpCreate, "index/*", nil)

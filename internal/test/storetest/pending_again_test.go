@@ -276,7 +276,7 @@ func TestBatchesFromBeforeACrashOverwriteNoNewerOffset(t *testing.T) {
 	}
 }
 
-func TestACutOwesAgainWhatItsDamagedRecordHasEnded(t *testing.T) {
+func TestACutReopensWhatItsDamagedRecordHasEnded(t *testing.T) {
 	for way, cut := range cutsAtDamage {
 		t.Run("a delivery/"+way, func(t *testing.T) {
 			inWorkshop(t, func(w *workshop) {

@@ -20,8 +20,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// oweThree fills a store and closes it. The second of its three delayed messages and transactions are in the second segment.
-func oweThree(t *testing.T, o *rocketstore.Options) (second []rocketstore.PutResult) {
+// leaveThreePending fills a store and closes it. The second of its three delayed messages and transactions are in the second segment.
+func leaveThreePending(t *testing.T, o *rocketstore.Options) (second []rocketstore.PutResult) {
 	t.Helper()
 	s := open(t, "", o)
 	for _, body := range []string{"a", "b", "c"} {
@@ -39,8 +39,8 @@ func oweThree(t *testing.T, o *rocketstore.Options) (second []rocketstore.PutRes
 	return second
 }
 
-// payWhatIsReadable commits the open transactions and waits for the delayed messages. It returns the number of commits.
-func payWhatIsReadable(t *testing.T, s *rocketstore.Store) (commits int) {
+// finishWhatIsReadable commits the open transactions and waits for the delayed messages. It returns the number of commits.
+func finishWhatIsReadable(t *testing.T, s *rocketstore.Store) (commits int) {
 	t.Helper()
 	for tx, err := range s.OpenTransactions(t.Context()) {
 		require.NoError(t, err)
@@ -65,7 +65,7 @@ func flipBit(t *testing.T, fsys mappedfile.FS, name string, at int64) {
 	require.NoError(t, err)
 }
 
-func TestOwedMessagesArriveOnceTheyAreReadableAgain(t *testing.T) {
+func TestPendingMessagesArriveOnceTheyAreReadableAgain(t *testing.T) {
 	segment := "commitlog/" + mappedfile.SegmentName(8192)
 	for name, toggle := range map[string]func(*testing.T, mappedfile.FS, []rocketstore.PutResult){
 		"damaged unit": func(t *testing.T, fsys mappedfile.FS, _ []rocketstore.PutResult) {
@@ -86,17 +86,17 @@ func TestOwedMessagesArriveOnceTheyAreReadableAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o, _ := owing("4.9")
-				second := oweThree(t, o)
+				o, _ := smallStoreOptions("4.9")
+				second := leaveThreePending(t, o)
 				toggle(t, o.FS, second)
 				s := open(t, "", o)
-				require.Equal(t, 2, payWhatIsReadable(t, s))
+				require.Equal(t, 2, finishWhatIsReadable(t, s))
 				require.Equal(t, []string{"a", "c"}, bodies(t, s, "Later", 0))
 				require.NoError(t, s.Close(t.Context()))
 
 				toggle(t, o.FS, second)
 				s = open(t, "", o)
-				require.Equal(t, 1, payWhatIsReadable(t, s))
+				require.Equal(t, 1, finishWhatIsReadable(t, s))
 				require.Equal(t, []string{"a", "c", "b"}, bodies(t, s, "Later", 0))
 				require.NoError(t, s.Close(t.Context()))
 			})
@@ -104,14 +104,14 @@ func TestOwedMessagesArriveOnceTheyAreReadableAgain(t *testing.T) {
 	}
 }
 
-func TestDamagedOwedMessagesDoNotStopRetention(t *testing.T) {
+func TestDamagedPendingMessagesDoNotStopRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("4.9")
-		for _, res := range oweThree(t, o) {
+		o, _ := smallStoreOptions("4.9")
+		for _, res := range leaveThreePending(t, o) {
 			flipBit(t, o.FS, "commitlog/"+mappedfile.SegmentName(8192), res.PhysicalOffset%8192+88)
 		}
 		s := open(t, "", o)
-		payWhatIsReadable(t, s)
+		finishWhatIsReadable(t, s)
 		gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 		require.NoError(t, err)
 		require.Zero(t, gone.Kept)
@@ -140,23 +140,23 @@ func replaceUnits(t *testing.T, fsys mappedfile.FS, at int64, harm func(*consume
 	}
 }
 
-func TestOwedMessagesWithDamagedUnitsKeepTheirSegment(t *testing.T) {
+func TestPendingMessagesWithDamagedUnitsKeepTheirSegment(t *testing.T) {
 	for name, harm := range map[string]func(*consumequeue.Unit){
 		"into its record":  func(u *consumequeue.Unit) { u.PhysicalOffset ^= 4 },
 		"an older segment": func(u *consumequeue.Unit) { u.PhysicalOffset ^= 8192 },
 		"past the log":     func(u *consumequeue.Unit) { u.PhysicalOffset ^= 1 << 40 },
 	} {
-		for _, paysFirst := range []bool{true, false} {
-			t.Run(fmt.Sprint(name, " ", paysFirst), func(t *testing.T) {
+		for _, finishesFirst := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, " ", finishesFirst), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					o, _ := owing("4.9")
-					second := oweThree(t, o)
+					o, _ := smallStoreOptions("4.9")
+					second := leaveThreePending(t, o)
 					replaceUnits(t, o.FS, 1, harm)
 					for round := range 2 {
 						s := open(t, "", o)
 						want := rocketstore.Owed{Delayed: 3, Transactions: 3}
-						if paysFirst || round > 0 {
-							payWhatIsReadable(t, s)
+						if finishesFirst || round > 0 {
+							finishWhatIsReadable(t, s)
 							want = rocketstore.Owed{Delayed: 1, Transactions: 1}
 						}
 						noise(t, s, 2)
@@ -170,7 +170,7 @@ func TestOwedMessagesWithDamagedUnitsKeepTheirSegment(t *testing.T) {
 
 					replaceUnits(t, o.FS, 1, harm)
 					s := open(t, "", o)
-					require.Equal(t, 1, payWhatIsReadable(t, s))
+					require.Equal(t, 1, finishWhatIsReadable(t, s))
 					require.Equal(t, []string{"a", "c", "b"}, bodies(t, s, "Later", 0))
 					require.NoError(t, s.Close(t.Context()))
 				})
@@ -180,13 +180,13 @@ func TestOwedMessagesWithDamagedUnitsKeepTheirSegment(t *testing.T) {
 }
 
 // The minimum of a queue passes an impossible unit as soon as the message before it has expired.
-func TestOwedMessagesWithImpossibleUnitsArriveAfterTheNextOpening(t *testing.T) {
+func TestPendingMessagesWithImpossibleUnitsArriveAfterTheNextOpening(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("4.9")
-		oweThree(t, o)
+		o, _ := smallStoreOptions("4.9")
+		leaveThreePending(t, o)
 		s := open(t, "", o)
 		replaceUnits(t, o.FS, 1, func(u *consumequeue.Unit) { u.Size = -1 })
-		require.Equal(t, 2, payWhatIsReadable(t, s))
+		require.Equal(t, 2, finishWhatIsReadable(t, s))
 		for range 2 {
 			gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 			require.NoError(t, err)
@@ -195,7 +195,7 @@ func TestOwedMessagesWithImpossibleUnitsArriveAfterTheNextOpening(t *testing.T) 
 		}
 		require.NoError(t, s.Close(t.Context()))
 		s = open(t, "", o)
-		require.Equal(t, 1, payWhatIsReadable(t, s))
+		require.Equal(t, 1, finishWhatIsReadable(t, s))
 		require.Equal(t, []string{"a", "c", "b"}, bodies(t, s, "Later", 0))
 		require.NoError(t, s.Close(t.Context()))
 	})
@@ -203,15 +203,15 @@ func TestOwedMessagesWithImpossibleUnitsArriveAfterTheNextOpening(t *testing.T) 
 
 func TestAnEndedTransactionWithADamagedUnitKeepsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("4.9")
-		second := oweThree(t, o)
+		o, _ := smallStoreOptions("4.9")
+		second := leaveThreePending(t, o)
 		s := open(t, "", o)
 		commit(t, s, second[1]) // the first transaction holds the progress
 		pass(11 * time.Minute)
 		require.NoError(t, s.Close(t.Context()))
 		replaceUnits(t, o.FS, 1, func(u *consumequeue.Unit) { u.PhysicalOffset ^= 4 })
 		s = open(t, "", o)
-		require.Equal(t, 2, payWhatIsReadable(t, s))
+		require.Equal(t, 2, finishWhatIsReadable(t, s))
 		noise(t, s, 2)
 		gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 		require.NoError(t, err)
@@ -267,8 +267,8 @@ func TestADirectoryThatAnotherProgramHasEmptiedIsNoMissingDisk(t *testing.T) {
 		"RocketMQ after our crash": {false, func(dir string) error { return os.Remove(filepath.Join(dir, "abort")) }},
 		"an earlier release": {false, func(dir string) error {
 			name := filepath.Join(dir, "config", "rocketstore.json")
-			note, err := os.ReadFile(name)
-			return errors.Join(err, os.WriteFile(name, bytes.Replace(note, []byte("startsBy"), []byte("unknown"), 1), 0o600))
+			marker, err := os.ReadFile(name)
+			return errors.Join(err, os.WriteFile(name, bytes.Replace(marker, []byte("startsBy"), []byte("unknown"), 1), 0o600))
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -283,7 +283,7 @@ func TestADirectoryThatAnotherProgramHasEmptiedIsNoMissingDisk(t *testing.T) {
 	}
 }
 
-func TestADeletionGoesOnIfTheStartOfTheLogCannotBeNoted(t *testing.T) {
+func TestADeletionGoesOnIfTheStartOfTheLogCannotBeSaved(t *testing.T) {
 	s, dir, _, o := twoDisks(t)
 	obstacle := filepath.Join(dir, "config", "rocketstore.json.tmp")
 	require.NoError(t, os.MkdirAll(filepath.Join(obstacle, "in the way"), 0o750))

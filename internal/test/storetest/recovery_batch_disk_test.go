@@ -90,13 +90,13 @@ func (h *handLog) lay(topic string, id int32, body []byte) handRecord {
 	return r
 }
 
-// layBatch lays out a head, a message for each letter of topics, and a note if a dot ends them.
+// layBatch lays out a head, a message for each letter of topics, and a trailer if a dot ends them.
 func (h *handLog) layBatch(topics string) []handRecord {
 	all, size := []handRecord{h.lay(names.BatchTopic, batchlog.HeadQueue, make([]byte, batchlog.HeadSize))}, 0
 	for _, topic := range topics {
 		if topic == '.' {
-			note := batchlog.Trailer{Offsets: []batchlog.Offset{{Topic: "A", Group: "mover", Offset: 1, Before: -1}}}
-			all = append(all, h.lay(names.BatchTopic, batchlog.TrailerQueue, note.AppendTo(nil)))
+			trailer := batchlog.Trailer{Offsets: []batchlog.Offset{{Topic: "A", Group: "mover", Offset: 1, Before: -1}}}
+			all = append(all, h.lay(names.BatchTopic, batchlog.TrailerQueue, trailer.AppendTo(nil)))
 		} else {
 			all = append(all, h.lay(string(topic), 0, []byte(strings.Repeat("b", 900))))
 		}
@@ -149,7 +149,7 @@ func (h *handLog) serve(head handRecord, by string) {
 	if by == byNobody {
 		return
 	}
-	note, masked := h.files()[config.MarkerFile], head
+	marker, masked := h.files()[config.MarkerFile], head
 	masked.Body = make([]byte, batchlog.HeadSize)
 	h.write(masked)
 	s := h.open()
@@ -160,7 +160,7 @@ func (h *handLog) serve(head handRecord, by string) {
 	}
 	h.write(head)
 	if by == byRocketMQClosed || by == byRocketMQKilled {
-		require.NoError(h.t, h.fs.WriteFile(config.MarkerFile, []byte(note)))
+		require.NoError(h.t, h.fs.WriteFile(config.MarkerFile, []byte(marker)))
 	}
 }
 

@@ -182,7 +182,7 @@ func TestRecoveryOfADamagedBatch(t *testing.T) {
 				for _, l := range s.Report().Lost {
 					lost += int(l.To - l.From + 1)
 				}
-				require.Equal(t, want, lost, "heads and notes are not messages")
+				require.Equal(t, want, lost, "heads and trailers are not messages")
 				require.Equal(t, want, h.kept())
 				require.NoError(t, s.Abandon())
 				require.Equal(t, [3]int{16 - want, 16 - want, 16 - want}, h.shown(h.open(), "AB"))
@@ -276,20 +276,20 @@ func TestReadOnlyStoreShowsPartlyDispatchedBatches(t *testing.T) {
 	} {
 		t.Run(c.queue, func(t *testing.T) {
 			h := newHandLog(t, "5.3", 2)
-			note := h.files()[config.MarkerFile]
+			marker := h.files()[config.MarkerFile]
 			for _, topics := range []string{"AB.", "ABA.", "BC", "DE"} {
 				h.write(h.layBatch(topics)...)
 			}
 			require.NoError(t, h.open().Abandon())
-			require.NoError(t, h.fs.WriteFile(config.MarkerFile, []byte(note)))
+			require.NoError(t, h.fs.WriteFile(config.MarkerFile, []byte(marker)))
 			overwrite(t, h.fs, "consumequeue/"+c.queue+"/"+mappedfile.SegmentName(0), c.from, make([]byte, 100))
-			s, notes := h.readOnly(), 0
+			s, trailers := h.readOnly(), 0
 			require.Equal(t, [3]int{11, 11, 11}, h.shown(s, "ABCDE"))
 			for _, err := range s.Messages(names.BatchTopic, batchlog.TrailerQueue, 0) {
 				require.NoError(t, err)
-				notes++
+				trailers++
 			}
-			require.Equal(t, 2, notes)
+			require.Equal(t, 2, trailers)
 			require.Equal(t, [3]int{11, 11, 11}, h.shown(h.open(), "ABCDE"))
 		})
 	}

@@ -194,7 +194,7 @@ func TestDamageOfTheLastRecordOfAQueueCanBeSkipped(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 }
 
-// A single file that is shorter than the noted size counts as cut short. Without a note, the error names the file and
+// A single file that is shorter than the saved size counts as cut short. Without a marker, the error names the file and
 // the expected length.
 func TestALoneShortFileDoesNotShowTheSize(t *testing.T) {
 	for name, file := range map[string]string{

@@ -69,7 +69,7 @@ func TestFilesOfOddLength(t *testing.T) {
 }
 
 // An index file of custom size without entries does not show its shape. It opens only if the options or the store's
-// note state the shape.
+// marker state the shape.
 func TestIndexWithoutEntriesShowsNoShape(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	files, err := filepath.Glob(filepath.Join(dir, "index", "*"))
@@ -106,8 +106,8 @@ func TestDamageOfTheFirstRecordIsNotAnEmptyLog(t *testing.T) {
 	}
 }
 
-// A note with impossible sizes is ignored.
-func TestAbsurdNoteIsNotTrusted(t *testing.T) {
+// A marker with impossible sizes is ignored.
+func TestAnAbsurdMarkerIsNotTrusted(t *testing.T) {
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, name := range []string{"consumequeue", "index"} {
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))

@@ -77,8 +77,8 @@ func TestErrorsNameTheStoreDirectory(t *testing.T) {
 	require.ErrorContains(t, err, filepath.Join(dir, "checkpoint"))
 }
 
-// If no file shows a size, the noted size is the default, and any other size is refused.
-func TestNotedSizesHoldWhereNoFileShowsThem(t *testing.T) {
+// If no file shows a size, the saved size is the default, and any other size is refused.
+func TestTheMarkersSizesHoldWhereNoFileShowsThem(t *testing.T) {
 	dir := golden.TempDir(t)
 	s := open(t, dir, small())
 	_, err := s.Put(t.Context(), msg("T", 0, "body", "", "key"))

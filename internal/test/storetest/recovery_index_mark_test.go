@@ -16,9 +16,9 @@ import (
 
 // After a kill, recovery keeps the index entries that match the hash from the last checkpoint, and rebuilds the rest.
 // Each key is found once.
-func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
+func TestAKilledStoreTakesItsIndexUpWhereOurMarkerProvesIt(t *testing.T) {
 	t.Parallel()
-	const slots, entries, noted, all = 50, 1000, 200, 260
+	const slots, entries, saved, all = 50, 1000, 200, 260
 	entry := func(n int64) int64 { return index.HeaderSize + slots*index.SlotSize + n*index.EntrySize }
 	for _, tt := range []struct {
 		name string
@@ -31,13 +31,13 @@ func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
 		}, true},
 		{"slots of entries that were lost", func(t *testing.T, file string) {
 			writeAt(t, file, index.HeaderSize+80, []byte{0, 0, 1, 3, 0, 0, 1, 2})
-			writeAt(t, file, entry(noted+10), make([]byte, 20*index.EntrySize))
+			writeAt(t, file, entry(saved+10), make([]byte, 20*index.EntrySize))
 		}, true},
-		{"an entry lost that came later", func(t *testing.T, file string) { writeAt(t, file, entry(noted+1), make([]byte, index.EntrySize)) }, true},
-		{"an entry lost", func(t *testing.T, file string) { writeAt(t, file, entry(noted/2), make([]byte, index.EntrySize)) }, false},
+		{"an entry lost that came later", func(t *testing.T, file string) { writeAt(t, file, entry(saved+1), make([]byte, index.EntrySize)) }, true},
+		{"an entry lost", func(t *testing.T, file string) { writeAt(t, file, entry(saved/2), make([]byte, index.EntrySize)) }, false},
 		{"a bit of an entry", func(t *testing.T, file string) { writeAt(t, file, entry(7)+3, []byte{0xFF}) }, false},
 		{"header of before", func(t *testing.T, file string) { writeAt(t, file, 36, []byte{0, 0, 0, 9}) }, false},
-		{"note of another file", func(t *testing.T, file string) { require.NoError(t, os.Rename(file, file[:len(file)-1]+"x")) }, false},
+		{"marker of another file", func(t *testing.T, file string) { require.NoError(t, os.Rename(file, file[:len(file)-1]+"x")) }, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := golden.TempDir(t)
@@ -48,7 +48,7 @@ func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
 				r, err := s.Put(t.Context(), msg("T", int32(i%3), fmt.Sprint("body ", i), "tag", fmt.Sprint("key-", i)))
 				require.NoError(t, err)
 				require.NoError(t, s.WaitDispatched(t.Context(), r.PhysicalOffset+1))
-				if i == noted-1 {
+				if i == saved-1 {
 					last = r.PhysicalOffset
 					require.NoError(t, s.Checkpoint(t.Context()))
 				}
@@ -91,7 +91,7 @@ func TestAKilledStoreTakesItsIndexUpWhereOurNoteProvesIt(t *testing.T) {
 	}
 }
 
-// The plan lists an index file whose slots are wrong, but not a file that matches the store's note.
+// The plan lists an index file whose slots are wrong, but not a file that matches the store's marker.
 func TestThePlanReportsAnIndexThatEndsAgainWhereItWas(t *testing.T) {
 	t.Parallel()
 	for _, harm := range []bool{false, true} {

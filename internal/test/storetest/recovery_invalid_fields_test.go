@@ -71,9 +71,9 @@ func TestGarbageAfterAQueueIsZeroed(t *testing.T) {
 			s := open(t, h.dir, &h.opts)
 			require.Len(t, bodies(t, s, "T", 0), 10)
 			require.NoError(t, s.Close(t.Context()))
-			mended, err := os.ReadFile(h.queue())
+			repaired, err := os.ReadFile(h.queue())
 			require.NoError(t, err)
-			require.Equal(t, whole, mended)
+			require.Equal(t, whole, repaired)
 		})
 	}
 }
@@ -154,9 +154,9 @@ func TestARecordOfTheStateTableThatCannotBeRightIsRebuilt(t *testing.T) {
 	s := open(t, h.dir, &h.opts)
 	require.Len(t, openSet(t, s), 2)
 	require.NoError(t, s.Close(t.Context()))
-	mended, err := os.ReadFile(file)
+	repaired, err := os.ReadFile(file)
 	require.NoError(t, err)
-	require.Equal(t, whole, mended)
+	require.Equal(t, whole, repaired)
 }
 
 // A commit or rollback that names no message makes no transaction, and a wild number does not fill the disk.
@@ -189,9 +189,9 @@ func TestAnIndexWithADamagedHeaderIsRebuilt(t *testing.T) {
 		writeAt(t, name, 0, bytes.Repeat([]byte{0xF7}, 40))
 		s := open(t, h.dir, &h.opts)
 		require.NoError(t, s.Close(t.Context()))
-		mended, err := os.ReadFile(name)
+		repaired, err := os.ReadFile(name)
 		require.NoError(t, err)
-		require.Equal(t, whole, mended, "clean %v", clean)
+		require.Equal(t, whole, repaired, "clean %v", clean)
 	}
 }
 

@@ -97,8 +97,8 @@ func TestAPartOfTheLogIsNotWrittenTo(t *testing.T) {
 		{"DLedger in the log", folder("commitlog/dledger-n0"), [2]string{recovery.KindDLedger, recovery.KindDLedger}, "DLedger"},
 	} {
 		for i, clean := range []bool{false, true} {
-			for _, noted := range []bool{true, false} {
-				t.Run(fmt.Sprint(tt.name, clean, noted), func(t *testing.T) {
+			for _, withMarker := range []bool{true, false} {
+				t.Run(fmt.Sprint(tt.name, clean, withMarker), func(t *testing.T) {
 					t.Parallel()
 					dir := golden.TempDir(t)
 					o := &rocketstore.Options{SegmentSize: size, QueueSegmentSize: 2000, IndexSlots: 50, IndexEntries: 100, HoldDelayed: true}
@@ -115,7 +115,7 @@ func TestAPartOfTheLogIsNotWrittenTo(t *testing.T) {
 						require.NoError(t, s.Abandon())
 					}
 					tt.harm(t, dir)
-					if !noted {
+					if !withMarker {
 						remove(t, filepath.Join(dir, "config"))
 					}
 					before := golden.Snapshot(t, dir)

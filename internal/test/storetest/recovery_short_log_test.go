@@ -59,17 +59,17 @@ func (c *cutShort) checkNext(t *testing.T, s *rocketstore.Store) {
 }
 
 // A log that is shorter than at its clean stop is refused, with a description of the loss. That works with or without
-// the store's note. On request the store continues.
+// the store's marker. On request the store continues.
 func TestALogCutShortAfterACleanStopNeedsAChoice(t *testing.T) {
 	longtest.Only(t)
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
-		for _, noted := range []bool{true, false} {
+		for _, withMarker := range []bool{true, false} {
 			for _, choice := range []recovery.OnDamage{recovery.CutAndKeep, recovery.Skip} {
-				t.Run(fmt.Sprint(dialect, noted, choice), func(t *testing.T) {
+				t.Run(fmt.Sprint(dialect, withMarker, choice), func(t *testing.T) {
 					t.Parallel()
 					c := newCutShort(t, dialect, true)
 					o := &rocketstore.Options{SegmentSize: 1 << 16}
-					if !noted {
+					if !withMarker {
 						remove(t, filepath.Join(c.dir, "config"))
 					}
 					before := golden.Snapshot(t, c.dir)
@@ -114,7 +114,7 @@ func TestALogCutShortAfterACleanStopNeedsAChoice(t *testing.T) {
 
 // A segment that lacks only trailing zeros opens normally.
 func TestALogFileWithoutItsZerosIsWhole(t *testing.T) {
-	for _, noted := range []bool{true, false} {
+	for _, withMarker := range []bool{true, false} {
 		c := newCutShort(t, "4.9", true)
 		s := open(t, c.dir, &rocketstore.Options{ReadOnly: true})
 		require.NoError(t, s.Close(t.Context()))
@@ -122,7 +122,7 @@ func TestALogFileWithoutItsZerosIsWhole(t *testing.T) {
 		s = open(t, c.dir, nil)
 		_, end := s.Bounds()
 		require.NoError(t, s.Close(t.Context()))
-		if !noted {
+		if !withMarker {
 			remove(t, filepath.Join(c.dir, "config"))
 		}
 		require.NoError(t, os.Truncate(c.last, end))

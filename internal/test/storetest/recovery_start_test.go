@@ -23,9 +23,9 @@ func TestStartOfTheWalk(t *testing.T) {
 	t.Parallel()
 	const size = 4096
 	type store struct {
-		dir  string
-		at   func(segment int) string // path of a file of the log
-		note string
+		dir    string
+		at     func(segment int) string // path of a file of the log
+		marker string
 	}
 	least := recovery.Options{VerifyBytes: 1}
 	for _, tt := range []struct {
@@ -42,12 +42,12 @@ func TestStartOfTheWalk(t *testing.T) {
 		{name: "a clean stop of our own", clean: true, start: -1, why: "clean stop of our own"},
 		{
 			name: "a clean stop of the original", clean: true, why: "the whole log is compared with queues and index",
-			harm: func(t *testing.T, s *store) { remove(t, s.note) },
+			harm: func(t *testing.T, s *store) { remove(t, s.marker) },
 		},
 		{
 			name: "a clean stop of the original, less compared", clean: true, options: recovery.Options{VerifyBytes: 2*size + 1}, start: 4,
 			why:  "the last 2 segments are compared with queues and index",
-			harm: func(t *testing.T, s *store) { remove(t, s.note) },
+			harm: func(t *testing.T, s *store) { remove(t, s.marker) },
 		},
 		{
 			name: "the last record is not as we left it", clean: true, options: recovery.Options{VerifyBytes: 1, OnDamage: recovery.CutAndKeep}, start: 5, why: "the last 1 segments are compared with queues and index",
@@ -62,7 +62,7 @@ func TestStartOfTheWalk(t *testing.T) {
 			name: "a queue is gone", clean: true, options: least, why: "queue T/0 is missing",
 			harm: func(t *testing.T, s *store) {
 				remove(t, filepath.Join(s.dir, "consumequeue"))
-				remove(t, s.note)
+				remove(t, s.marker)
 			},
 		},
 		{
@@ -70,14 +70,14 @@ func TestStartOfTheWalk(t *testing.T) {
 			harm: func(t *testing.T, s *store) {
 				name := filepath.Join(s.dir, "consumequeue/T/0", mappedfile.SegmentName(400))
 				writeAt(t, name, 6*20, make([]byte, 14*20)) // the last unit that stays is 25, of the fifth segment
-				remove(t, s.note)
+				remove(t, s.marker)
 			},
 		},
 		{
 			name: "the index is gone", clean: true, options: least, why: "there is no index",
 			harm: func(t *testing.T, s *store) {
 				remove(t, filepath.Join(s.dir, "index"))
-				remove(t, s.note)
+				remove(t, s.marker)
 			},
 		},
 		{
@@ -90,7 +90,7 @@ func TestStartOfTheWalk(t *testing.T) {
 			why: "last segment whose first record (1200000) is not newer than the checkpoint (1297000)",
 		},
 		{
-			name: "a kill, and a checkpoint that claims more than our note", options: least, noIndex: true, start: 3,
+			name: "a kill, and a checkpoint that claims more than our marker", options: least, noIndex: true, start: 3,
 			why: "segment up to which our last checkpoint was complete",
 			harm: func(t *testing.T, s *store) {
 				c := recovery.Checkpoint{Physic: 1_500_000, Logics: 1_500_000}
@@ -114,16 +114,16 @@ func TestStartOfTheWalk(t *testing.T) {
 			harm: func(t *testing.T, s *store) {
 				c := recovery.Checkpoint{Physic: 1 << 60, Logics: 1 << 60}
 				require.NoError(t, os.WriteFile(filepath.Join(s.dir, "checkpoint"), append(c.AppendTo(nil), make([]byte, 4056)...), 0o600))
-				remove(t, s.note)
+				remove(t, s.marker)
 			},
 		},
 		{
 			name: "a kill, and index files that nothing vouches for", options: least, why: "start of the index files that are rebuilt",
-			harm: func(t *testing.T, s *store) { remove(t, s.note) },
+			harm: func(t *testing.T, s *store) { remove(t, s.marker) },
 		},
 		{
 			name: "3.1, a clean stop", dialect: "3.1", clean: true, options: least, why: "state table and redo log are compared with the whole log",
-			harm: func(t *testing.T, s *store) { remove(t, s.note) },
+			harm: func(t *testing.T, s *store) { remove(t, s.marker) },
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestStartOfTheWalk(t *testing.T) {
 			} else {
 				require.NoError(t, s.Abandon())
 			}
-			st := &store{dir: dir, note: filepath.Join(dir, "config/rocketstore.json"), at: func(n int) string {
+			st := &store{dir: dir, marker: filepath.Join(dir, "config/rocketstore.json"), at: func(n int) string {
 				return filepath.Join(dir, "commitlog", mappedfile.SegmentName(int64(n*size)))
 			}}
 			if tt.harm != nil {

@@ -117,8 +117,8 @@ func TestDerivedFilesAreRebuilt(t *testing.T) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "checkpoint"), append(c.AppendTo(nil), make([]byte, 4056)...), 0o600))
 			require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue")))
 		}},
-		{name: "our note is gone", harm: func(t *testing.T, dir string) { _ = os.Remove(filepath.Join(dir, "config/rocketstore.json")) }},
-		{name: "our note is no JSON", harm: func(t *testing.T, dir string) {
+		{name: "our marker is gone", harm: func(t *testing.T, dir string) { _ = os.Remove(filepath.Join(dir, "config/rocketstore.json")) }},
+		{name: "our marker is no JSON", harm: func(t *testing.T, dir string) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "config/rocketstore.json"), []byte("{\x00"), 0o600))
 		}},
 	} {

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// ageMarker makes the store's note older than its other files, whatever the resolution of file times.
+// ageMarker makes the store's marker older than its other files, whatever the resolution of file times.
 func ageMarker(t *testing.T, dir string) {
 	t.Helper()
 	require.NoError(t, os.Chtimes(filepath.Join(dir, config.MarkerFile), time.Time{}, time.Now().Add(-time.Hour)))

@@ -272,7 +272,7 @@ func TestEachWarning(t *testing.T) {
 			},
 		},
 		{
-			name: "the note of queues without files is damaged", clean: true, kind: recovery.KindIdleQueues, file: config.IdleQueuesFile, left: 10,
+			name: "the saved ends are damaged", clean: true, kind: recovery.KindIdleQueues, file: config.IdleQueuesFile, left: 10,
 			harm: func(t *testing.T, h *harmed) {
 				require.NoError(t, os.WriteFile(h.path(config.IdleQueuesFile), []byte("{"), 0o600))
 			},

@@ -171,7 +171,7 @@ func TestDeleteTopicTakesMessagesKeysOffsetsAndTimers(t *testing.T) {
 		s.fill("T", 0, 5)
 		timer := s.put(s.timed("old", time.Hour))
 		s.put(with(msg("T", 3, "delayed", "", ""), "DELAY", "5"))
-		for i := range 500 { // more than one note holds
+		for i := range 500 { // more than one trailer holds
 			s.SetConsumerOffset("T", "group"+strconv.Itoa(i), 0, 2)
 		}
 		s.SetConsumerOffset("Other", "group", 0, 1)
@@ -256,7 +256,7 @@ func TestSegmentsWithoutALiveMessageGoOldestFirst(t *testing.T) {
 	})
 }
 
-func TestOwedMessagesKeepADeadSegment(t *testing.T) {
+func TestPendingMessagesKeepADeadSegment(t *testing.T) {
 	withAlarms(t, func(t *testing.T, s alarms) {
 		s.put(with(msg("T", 3, "delayed", "", ""), "DELAY", "18"))
 		s.fill("A", 0, 30)

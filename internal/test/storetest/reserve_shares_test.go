@@ -82,9 +82,9 @@ func TestAFullDiskMovesManyTimersOutOfAnEmptiedSegment(t *testing.T) {
 	})
 }
 
-func TestHealthNamesADebtInAnEmptiedSegment(t *testing.T) {
+func TestHealthNamesPendingWorkInAnEmptiedSegment(t *testing.T) {
 	inDepot(t, noRules, func(d *depot) {
-		holders()[0].owe(d)
+		holders()[0].leavePending(d)
 		d.fill(3)
 		d.fillDisk()
 		require.NoError(d, d.DeleteTopic(d.Context(), "Busy"))

@@ -17,7 +17,7 @@ import (
 
 func TestAFullDiskHealsWithoutACall(t *testing.T) {
 	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge = time.Second }, func(d *depot) {
-		m := &message.Message{Topic: "T", Body: []byte("owed")}
+		m := &message.Message{Topic: "T", Body: []byte("pending")}
 		m.SetDeliverAt(time.Now().Add(time.Minute))
 		d.put(m)
 		d.fill(6)
@@ -26,7 +26,7 @@ func TestAFullDiskHealsWithoutACall(t *testing.T) {
 		require.NoError(d, d.Err())
 		require.NoError(d, d.tryPut())
 		awaitArrival(d)
-		require.Equal(d, []string{"owed"}, d.arrived("T"))
+		require.Equal(d, []string{"pending"}, d.arrived("T"))
 	})
 }
 
@@ -144,9 +144,9 @@ func TestHealthNamesWhatExceedsTheReserve(t *testing.T) {
 	})
 }
 
-func TestHealthNamesADebtThatCannotMove(t *testing.T) {
+func TestHealthNamesPendingWorkThatCannotMove(t *testing.T) {
 	inDepot(t, func(o *rocketstore.Options) { o.Retention.MaxAge = time.Second }, func(d *depot) {
-		holders()[0].owe(d)
+		holders()[0].leavePending(d)
 		d.fill(3)
 		d.fillDisk()
 		time.Sleep(5 * time.Second)

@@ -59,7 +59,7 @@ func TestRefusedRulesOfRetentionChangeNothing(t *testing.T) {
 	require.Zero(t, s.Retention().MaxBytes)
 }
 
-func TestKeepUnconsumedKnowsTheOpenWorkQueuesAndReachesTheNote(t *testing.T) {
+func TestKeepUnconsumedKnowsTheOpenWorkQueuesAndReachesTheMarker(t *testing.T) {
 	s := newBatcher(t, func(o *rocketstore.Options) { o.HoldDelayed = false })
 	_, err := workqueue.Open(s.Store, "T", "idle", nil)
 	require.NoError(t, err)

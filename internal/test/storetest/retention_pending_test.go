@@ -17,8 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// owing returns the options of a small store in memory, and its log.
-func owing(line string) (*rocketstore.Options, *bytes.Buffer) {
+// smallStoreOptions returns the options of a small store in memory, and its log.
+func smallStoreOptions(line string) (*rocketstore.Options, *bytes.Buffer) {
 	o, said := small(), new(bytes.Buffer)
 	o.FS, o.Dialect, o.StateSegmentSize, o.RedoSegmentSize = memfs.New(), line, 240, 200
 	o.DelayLevels, o.Logger = "10m", slog.New(slog.NewTextHandler(said, nil))
@@ -39,7 +39,7 @@ func logLength(s *rocketstore.Store) int64 {
 	return end - start
 }
 
-func TestRetentionWaitsForWhatIsOwed(t *testing.T) {
+func TestRetentionWaitsForWhatIsPending(t *testing.T) {
 	for name, rules := range map[string]rocketstore.Retention{
 		"MaxBytes":  {MaxBytes: 2 * 8192},
 		"MaxAge":    {MaxAge: time.Second, Hours: rocketstore.EveryHour()},
@@ -48,7 +48,7 @@ func TestRetentionWaitsForWhatIsOwed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			eachEngine(t, func(t *testing.T, line string) {
 				synctest.Test(t, func(t *testing.T) {
-					o, said := owing(line)
+					o, said := smallStoreOptions(line)
 					o.Retention = rules
 					s := open(t, "", o)
 					noise(t, s, 2)
@@ -77,7 +77,7 @@ func TestRetentionWaitsForWhatIsOwed(t *testing.T) {
 
 func TestMaxBytesActsSoonAfterADelivery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("4.9")
+		o, _ := smallStoreOptions("4.9")
 		o.DelayLevels, o.Retention = "5s", rocketstore.Retention{MaxBytes: 2 * 8192}
 		s := open(t, "", o)
 		_, err := s.Put(t.Context(), delayed(t, "later", "1"))
@@ -91,7 +91,7 @@ func TestMaxBytesActsSoonAfterADelivery(t *testing.T) {
 
 func TestMaxBytesHoldsAfterATruncation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("4.9")
+		o, _ := smallStoreOptions("4.9")
 		o.HoldDelayed, o.Retention = true, rocketstore.Retention{MaxBytes: 2 * 8192}
 		s := open(t, "", o)
 		noise(t, s, 1)
@@ -107,16 +107,16 @@ func TestMaxBytesHoldsAfterATruncation(t *testing.T) {
 	})
 }
 
-func TestForceDeletesWhatIsOwedAndCountsIt(t *testing.T) {
+func TestForceDeletesWhatIsPendingAndCountsIt(t *testing.T) {
 	eachEngine(t, func(t *testing.T, line string) {
 		synctest.Test(t, func(t *testing.T) {
-			o, said := owing(line)
+			o, said := smallStoreOptions(line)
 			var used atomic.Int64
 			o.Retention = rocketstore.Retention{ForceRatio: 0.85, Usage: func() (mappedfile.Usage, error) {
 				return mappedfile.Usage{Used: used.Load(), Total: 10}, nil
 			}}
 			s := open(t, "", o)
-			owe := func() {
+			leavePending := func() {
 				for _, body := range []string{"a", "b", "c"} {
 					_, err := s.Put(t.Context(), delayed(t, body, "1"))
 					require.NoError(t, err)
@@ -129,7 +129,7 @@ func TestForceDeletesWhatIsOwedAndCountsIt(t *testing.T) {
 				}
 				noise(t, s, 1)
 			}
-			owe()
+			leavePending()
 			want := rocketstore.Owed{Delayed: 3, Transactions: 2}
 			for _, e := range []rocketstore.ExpireOptions{{DryRun: true}, {}, {DryRun: true, Force: true}, {Force: true}} {
 				e.MaxBytes = 1
@@ -141,7 +141,7 @@ func TestForceDeletesWhatIsOwedAndCountsIt(t *testing.T) {
 				}
 				require.Equal(t, []rocketstore.Owed{{}, want}, []rocketstore.Owed{done.Kept, done.Dropped})
 			}
-			owe()
+			leavePending()
 			used.Store(9)
 			pass(2 * time.Minute)
 			require.Equal(t, 2, strings.Count(said.String(), `never be delivered" delayed=3 transactions=2`), said.String())
@@ -163,7 +163,7 @@ func TestExpireKeepsTheTimersOfRocketMQ(t *testing.T) {
 // Checks copy a half message whose producer is away, so that retention can go on.
 func TestCarriedTransactionEndsByItsFirstOffset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("4.9")
+		o, _ := smallStoreOptions("4.9")
 		o.Retention.MaxBytes = 2 * 8192
 		o.Checks = rocketstore.Checks{Checker: newNotebook(), CanAsk: func(string) bool { return false }}
 		s := open(t, "", o)
@@ -182,7 +182,7 @@ func TestCarriedTransactionEndsByItsFirstOffset(t *testing.T) {
 // No time passes between these puts, so no round of retention helps.
 func TestMaxBytesHoldsAtAnyRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, _ := owing("4.9")
+		o, _ := smallStoreOptions("4.9")
 		o.Retention.MaxBytes = 4 * 8192
 		s := open(t, "", o)
 		for range 300 {

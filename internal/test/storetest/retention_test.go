@@ -170,7 +170,7 @@ func TestAgedFilesGoAtTheirHours(t *testing.T) {
 	}
 }
 
-// Deletion stops at the first file that is not due: there are no holes.
+// Deletion stops at the first file that is not due: there are no gaps.
 func TestDeletionStopsAtAFileThatIsNotDue(t *testing.T) {
 	age(t, 6, rocketstore.Retention{MaxAge: 24 * time.Hour, Hours: rocketstore.EveryHour()}, func(t *testing.T, a *aging) {
 		f, err := a.fsys.OpenFile("commitlog/"+mappedfile.SegmentName(2*segmentSize), os.O_RDWR, 0)

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// agreeingGroup applies every change at once, and notes what each held.
+// agreeingGroup applies every change at once, and records what each held.
 type agreeingGroup struct {
 	machine *rocketstore.StateMachine
 	next    map[string]int64
@@ -86,7 +86,7 @@ func TestStateMachineChangesOnlyThroughItsGroup(t *testing.T) {
 	})
 }
 
-func TestRestoredOffsetAfterAHoleOutlastsTheGroup(t *testing.T) {
+func TestRestoredOffsetAfterAGapOutlastsTheGroup(t *testing.T) {
 	opts := &rocketstore.Options{FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true}
 	putAlone := func() int64 {
 		s, err := rocketstore.Open("", opts)

@@ -139,7 +139,7 @@ func (d *drainer) run(s *rocketstore.Store, l *ledger) (err error) {
 		} else {
 			time.Sleep(time.Millisecond)
 		}
-		err = errors.Join(err, l.note(entry{What: "idle"}))
+		err = errors.Join(err, l.record(entry{What: "idle"}))
 	}
 	return err
 }
@@ -204,7 +204,7 @@ func TestKilledStoreDeliversEachTimerOnceWhileRetentionRollsThem(t *testing.T) {
 	collect()
 }
 
-func TestASecondCancelTimerDoesNotHideANoteThatIsNotWritten(t *testing.T) {
+func TestASecondCancelTimerDoesNotHideADoneListThatIsNotWritten(t *testing.T) {
 	disk := crashfs.New(memfs.New())
 	s := alarms{newBatcher(t, func(o *rocketstore.Options) { o.FS, o.Write = disk, mappedfile.Staged })}
 	defer func() { _ = s.Abandon() }() // the disk has failed

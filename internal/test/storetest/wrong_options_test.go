@@ -82,13 +82,13 @@ func TestAnOptionThatContradictsAHealthyStoreIsNoDamage(t *testing.T) {
 	}
 	for _, messages := range []int{2, 200} { // one file of each kind, and many
 		dir := storeOfEachFile(t, messages)
-		for _, noted := range []bool{true, false} {
-			if !noted {
+		for _, withMarker := range []bool{true, false} {
+			if !withMarker {
 				require.NoError(t, os.Remove(filepath.Join(dir, config.MarkerFile)))
 			}
 			before := golden.Snapshot(t, dir)
 			for _, c := range cases {
-				t.Run(fmt.Sprint(c.asked, "/", messages, "/", noted), func(t *testing.T) {
+				t.Run(fmt.Sprint(c.asked, "/", messages, "/", withMarker), func(t *testing.T) {
 					for _, err := range openEachWay(t, dir, c.o) {
 						requireWrongOptions(t, err, c.asked, c.has, "eave ")
 					}
@@ -99,7 +99,7 @@ func TestAnOptionThatContradictsAHealthyStoreIsNoDamage(t *testing.T) {
 	}
 }
 
-func TestAnOptionThatContradictsOnlyTheNoteIsNoDamage(t *testing.T) {
+func TestAnOptionThatContradictsOnlyTheMarkerIsNoDamage(t *testing.T) {
 	dir := storeOfEachFile(t, 2)
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, recovery.QueueDir)))
 	require.NoError(t, os.RemoveAll(filepath.Join(dir, recovery.IndexDir)))
@@ -146,18 +146,18 @@ func TestAFileOfAWrongLengthIsDamageUnderTheRightOptions(t *testing.T) {
 	for _, c := range []struct {
 		name, files string
 		messages    int
-		noted       bool
+		withMarker  bool
 		length      int64 // of the last of the files
 	}{
 		{"the only segment has grown", "commitlog/*", 2, true, 16384},
-		{"the only segment has grown, without a note", "commitlog/*", 2, false, 8193},
-		{"the only segment is cut, without a note", "commitlog/*", 2, false, 8100},
+		{"the only segment has grown, without a marker", "commitlog/*", 2, false, 8193},
+		{"the only segment is cut, without a marker", "commitlog/*", 2, false, 8100},
 		{"the first segment is cut", "commitlog/00000000000000000000", 200, true, 4096},
 		{"the first segment has grown", "commitlog/00000000000000000000", 200, false, 16384},
 		{"one queue has grown", "consumequeue/T/1/*", 2, true, 800},
 		{"the state table has grown", "transaction/statetable/*", 2, true, 480},
 		{"the only index file has grown", "index/*", 2, true, 1240},
-		{"the last index file has grown, without a note", "index/*", 200, false, 1240},
+		{"the last index file has grown, without a marker", "index/*", 200, false, 1240},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir, o := storeOfEachFile(t, c.messages), small()
@@ -171,7 +171,7 @@ func TestAFileOfAWrongLengthIsDamageUnderTheRightOptions(t *testing.T) {
 				files = files[:1]
 			}
 			require.NoError(t, os.Truncate(files[len(files)-1], c.length))
-			if !c.noted {
+			if !c.withMarker {
 				require.NoError(t, os.Remove(filepath.Join(dir, config.MarkerFile)))
 			}
 			_, err = rocketstore.Open(dir, o)

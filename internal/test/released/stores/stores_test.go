@@ -64,9 +64,9 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 			markerFile := filepath.Join(dir, config.MarkerFile)
 			markerAfterClose := func(s *rocketstore.Store) string {
 				require.NoError(t, s.Close(t.Context()))
-				note, err := os.ReadFile(markerFile)
+				marker, err := os.ReadFile(markerFile)
 				require.NoError(t, err)
-				return string(note)
+				return string(marker)
 			}
 			require.NotContains(t, markerAfterClose(open(t, dir, o)), "formatVersion")
 
@@ -78,11 +78,11 @@ func TestFirstRemovalRaisesTheFormatOfAnEarlierStore(t *testing.T) {
 			s = open(t, dir, o)
 			got, _ := s.Queue(ordersTopic, 0)
 			require.Equal(t, want, got)
-			note := markerAfterClose(s)
-			require.Contains(t, note, `"formatVersion": 6`)
+			marker := markerAfterClose(s)
+			require.Contains(t, marker, `"formatVersion": 6`)
 			requireHealthy(t, dir)
 
-			require.NoError(t, os.WriteFile(markerFile, []byte(strings.Replace(note, `Version": 6`, `Version": 99`, 1)), 0o600))
+			require.NoError(t, os.WriteFile(markerFile, []byte(strings.Replace(marker, `Version": 6`, `Version": 99`, 1)), 0o600))
 			_, err := rocketstore.Open(dir, o)
 			require.ErrorContains(t, err, "format version 99")
 		})
@@ -112,9 +112,9 @@ func TestATopicOfAnEarlierStoreBecomesCompacted(t *testing.T) {
 			require.NoError(t, err)
 			require.NotEmpty(t, done.Files)
 			require.NoError(t, s.Close(t.Context()))
-			note, err := os.ReadFile(filepath.Join(dir, config.MarkerFile))
+			marker, err := os.ReadFile(filepath.Join(dir, config.MarkerFile))
 			require.NoError(t, err)
-			require.Contains(t, string(note), `"formatVersion": 7`)
+			require.Contains(t, string(marker), `"formatVersion": 7`)
 			require.Equal(t, want, bodies(open(t, dir, o)))
 		})
 	}

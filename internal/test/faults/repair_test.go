@@ -120,7 +120,7 @@ func (s *scene) rotAll() {
 	fresh.program = s.current // before an upgrade, the others must take its fillers all the same
 	s.startEmpty(fresh)
 	s.awaitWhole()
-	s.logf("  %v has joined, and has mended %d places", fresh, s.status(fresh).Mended)
+	s.logf("  %v has joined, and has repaired %d places", fresh, s.status(fresh).Mended)
 	s.await("no member has the damage", func() bool {
 		return !slices.ContainsFunc(s.members(), func(m *member) bool {
 			return bytes.Contains(slices.Concat(slices.Collect(maps.Values(m.segments()))...), []byte("?oomed at"))
