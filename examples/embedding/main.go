@@ -39,20 +39,26 @@ func run(ctx context.Context, store *rocketstore.Store, backups string) error {
 		_, err := fmt.Printf("making %s\n", m.Body)
 		return err
 	}
-	return errors.Join(
-		publish(ctx, store, newMessage("orders.created", map[string][]byte{"TTL": {0, 1}}, "coffee"), newMessage("orders.created", nil, "tea")),
-		connect(ctx, store, "till-1", []byte("qos=1")),
-		listSessions(ctx, store),
-		deliverSome(ctx, store, 3, group, orders, clients),
-		work(ctx, q, cook),
-		work(ctx, q, cook),
-		transact(ctx, store, "paid", func() error { return nil }),
-		showNewest(ctx, store, "Payments"),
-		keepNewest(ctx, store, orders, 1),
-		store.DeleteTopic(ctx, clients),
-		health(store),
-		backUp(ctx, store, backups),
-	)
+	coffee, tea := newMessage("orders.created", map[string][]byte{"TTL": {0, 1}}, "coffee"), newMessage("orders.created", nil, "tea")
+	for _, step := range []func() error{
+		func() error { return publish(ctx, store, coffee, tea) },
+		func() error { return connect(ctx, store, "till-1", []byte("qos=1")) },
+		func() error { return listSessions(ctx, store) },
+		func() error { return deliverSome(ctx, store, 3, group, orders, clients) },
+		func() error { return work(ctx, q, cook) },
+		func() error { return work(ctx, q, cook) },
+		func() error { return transact(ctx, store, "paid", func() error { return nil }) },
+		func() error { return showNewest(ctx, store, "Payments") },
+		func() error { return keepNewest(ctx, store, orders, 1) },
+		func() error { return store.DeleteTopic(ctx, clients) },
+		func() error { return health(store) },
+		func() error { return backUp(ctx, store, backups) },
+	} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // deliverSome shows n messages, and then stops the loop as SIGTERM would.

@@ -146,8 +146,11 @@ func (e *engine) find(topic, key string) (*message.Message, error) {
 			return nil, err
 		}
 		m, err := e.messageAt(hit.PhysicalOffset)
-		if err != nil || m.Topic == topic && slices.Contains(m.Keys(), key) && m.SysFlag.Queued() {
-			return m, err
+		if err != nil {
+			return nil, err
+		}
+		if m.Topic == topic && slices.Contains(m.Keys(), key) && m.SysFlag.Queued() {
+			return m, nil
 		}
 	}
 	return nil, nil

@@ -53,7 +53,10 @@ func run(ctx context.Context, fsys mappedfile.FS, out io.Writer, sales int, kill
 		fmt.Fprintln(out, "recovered", report.Records, "records")
 	}
 	s := shop{e, out}
-	err = errors.Join(declare(fsys, "Orders", "Payments"), s.endPayments(ctx))
+	if err := declare(fsys, "Orders", "Payments"); err != nil {
+		return err
+	}
+	err = s.endPayments(ctx)
 	for i := 1; i <= sales && err == nil; i++ {
 		if err = s.beginSale(ctx); err == nil {
 			err = s.endPayments(ctx)
@@ -120,7 +123,10 @@ func (s shop) endPayments(ctx context.Context) error {
 
 func (s shop) dieInSale(ctx context.Context) error {
 	self, err := os.FindProcess(os.Getpid())
-	if err := errors.Join(err, s.beginSale(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.beginSale(ctx); err != nil {
 		return err
 	}
 	if err := self.Kill(); err != nil {

@@ -33,7 +33,7 @@ func (t Topic) Delete(ctx context.Context) error {
 	b := t.Store.NewBatch()
 	b.DeleteValue("topic/" + t.Name)
 	_, err := b.Commit(ctx)
-	return errors.Join(err, t.Store.DeleteTopic(ctx, message.EscapeName(t.Name)))
+	return errors.Join(err, t.Store.DeleteTopic(ctx, message.EscapeName(t.Name))) // neither deletion needs the other
 }
 
 func (t Topic) SendBatch(ctx context.Context, ms []*driver.Message) error {
