@@ -24,7 +24,7 @@ func load(v mappedfile.View, at int) {
 	loaded := v.Load(at, BlankSize, nil)
 	if b := v.Bytes(); len(b)-at >= BlankSize {
 		size := int(min(binary.BigEndian.Uint32(b[at:]), pagecache.MaxRecord))
-		if magic := binary.BigEndian.Uint32(b[at+posMagic:]); size > loaded && (magic == MagicV1 || magic == MagicV2) {
+		if magic := binary.BigEndian.Uint32(b[at+posMagic:]); size > loaded && isRecordMagic(magic) {
 			v.Load(at, size, nil)
 		}
 	}

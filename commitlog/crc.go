@@ -65,7 +65,8 @@ func endsProperties(record []byte, at int) bool {
 		return false
 	}
 	start := len(record) - len(r.Properties)
-	return at == start || at > start && record[at-1] == 0x02
+	followsSeparator := at > start && record[at-1] == 0x02
+	return at == start || followsSeparator
 }
 
 func parseReversed(digits []byte) uint32 {

@@ -44,7 +44,8 @@ func (l *Log) WaitDurable(ctx context.Context, offset int64) error {
 		return nil
 	}
 	err := l.shared.Wait(ctx, end, NoTimeout)
-	if l.trackDurable(end) || offset < l.whole.durable.Load() { // another sync may have covered it
+	covered := l.trackDurable(end)
+	if covered || offset < l.whole.durable.Load() { // another sync may have covered it
 		return nil
 	}
 	return err

@@ -77,12 +77,14 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{pinned: inuse.Pins(fsys), opts: opts, grown: make(chan struct{}, 1), gathers: opts.Sync == SyncGroup && opts.Write == mappedfile.Pwrite}
+	l := &Log{pinned: inuse.Pins(fsys), opts: opts, grown: make(chan struct{}, 1)}
+	l.gathers = opts.Sync == SyncGroup && opts.Write == mappedfile.Pwrite
 	if l.gathers {
 		opts.Write = mappedfile.Staged
 	}
 	q, err := mappedfile.Open(fsys, opts.Dir, &mappedfile.Options{
-		SegmentSize: opts.SegmentSize, ReadOnly: opts.ReadOnly, Reserve: opts.Reserve, Ahead: !opts.NoAhead, Populate: opts.Populate, ZeroAhead: opts.ZeroAhead,
+		SegmentSize: opts.SegmentSize, ReadOnly: opts.ReadOnly, Reserve: opts.Reserve,
+		Ahead: !opts.NoAhead, Populate: opts.Populate, ZeroAhead: opts.ZeroAhead,
 		Mode: opts.Write, Committed: l.signalCommit, Budget: opts.Budget, FileMode: opts.FileMode, DirMode: opts.DirMode, Logger: opts.Logger,
 		// Write size and magic last, because 3.1.4's recovery would accept a record whose end is missing.
 		HeadLast: BlankSize, Piece: firstPiece,

@@ -131,7 +131,10 @@ func (l *Log) verifyMany(places []Place, trust Trust, records []Record, views []
 		if next := i + pagesAhead; next < len(views) {
 			loaded |= first(views[next].Bytes())
 		}
-		for ; asked < len(views) && (asked <= i || ahead < fetchAhead); asked++ {
+		for ; asked < len(views); asked++ {
+			if farEnough := asked > i && ahead >= fetchAhead; farEnough {
+				break
+			}
 			ahead += fetch(views[asked].Bytes(), places[asked].Size, check)
 		}
 		if l.verify(&records[i], views[i].Bytes(), places[i].Offset, check) != nil {
@@ -236,7 +239,7 @@ func (l *Log) Peek(offset int64) (Header, error) {
 			return nil
 		}
 		magic := binary.BigEndian.Uint32(b[posMagic:])
-		bad = magic != MagicV1 && magic != MagicV2 || int64(binary.BigEndian.Uint64(b[posPhysicalOffset:])) != offset
+		bad = !isRecordMagic(magic) || int64(binary.BigEndian.Uint64(b[posPhysicalOffset:])) != offset
 		h.Size = int32(binary.BigEndian.Uint32(b))
 		h.QueueID = int32(binary.BigEndian.Uint32(b[12:]))
 		h.QueueOffset = int64(binary.BigEndian.Uint64(b[posQueueOffset:]))
@@ -409,7 +412,9 @@ func (r *Reader) fill() (bool, error) {
 	r.end = r.at + int64(len(b))
 	segment := r.at - r.at%r.log.opts.SegmentSize
 	r.scan.reset(v.File(), segment, r.at-segment, b)
-	r.scan.CheckCRC = !r.TrustCRC && !r.log.opts.TrustCRC && (!r.TrustOwn || r.log.foreign.Load())
+	trustsAll := r.TrustCRC || r.log.opts.TrustCRC
+	trustsAsOwn := r.TrustOwn && !r.log.foreign.Load()
+	r.scan.CheckCRC = !trustsAll && !trustsAsOwn
 	return true, nil
 }
 

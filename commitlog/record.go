@@ -286,3 +286,6 @@ func (r *Record) Header(name string) ([]byte, bool) {
 func (r *Record) Headers() iter.Seq2[string, []byte] {
 	return message.Properties(r.Properties).Headers()
 }
+
+// isRecordMagic reports whether a magic is that of a record of either version. That of a blank is not.
+func isRecordMagic(magic uint32) bool { return magic == MagicV1 || magic == MagicV2 }

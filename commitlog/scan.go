@@ -245,7 +245,7 @@ func (s *Scanner) findMagic(from, to int64) (int64, bool, error) {
 				break
 			}
 			i += k
-			if i+3 < len(b) && (b[i+3] == byte(MagicV1&0xFF) || b[i+3] == byte(MagicV2&0xFF)) {
+			if i+4 <= len(b) && isRecordMagic(binary.BigEndian.Uint32(b[i:])) {
 				return at + int64(i) - posMagic, true, nil
 			}
 		}
@@ -273,7 +273,7 @@ func (s *Scanner) record() ([]byte, error) {
 		return nil, err
 	}
 	size, magic := int64(int32(binary.BigEndian.Uint32(b))), binary.BigEndian.Uint32(b[posMagic:])
-	if size < MinRecordSize || size > left || magic != MagicV1 && magic != MagicV2 {
+	if size < MinRecordSize || size > left || !isRecordMagic(magic) {
 		return b, nil // Decode reports the error
 	}
 	if s.src != nil {

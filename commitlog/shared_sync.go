@@ -44,7 +44,8 @@ type waiter struct {
 
 func newSharedSync(device func() (int64, error)) *sharedSync {
 	g := &sharedSync{sync: device}
-	g.work, g.idle = g.run, sync.NewCond(&g.mu)
+	g.work = g.run
+	g.idle = sync.NewCond(&g.mu)
 	return g
 }
 
@@ -63,7 +64,8 @@ func (g *sharedSync) enter(upTo int64, timeout time.Duration) (w *waiter, first 
 	if g.next.IsZero() || deadline.Before(g.next) {
 		g.setAlarm(deadline, timeout)
 	}
-	first, g.busy = !g.busy, true
+	first = !g.busy
+	g.busy = true
 	return w, first
 }
 
@@ -133,8 +135,10 @@ func (g *sharedSync) Wait(ctx context.Context, upTo int64, timeout time.Duration
 
 // start begins to sync. If the caller may block and was alone last time, it does the first sync itself.
 func (g *sharedSync) start(mayBlock bool) {
-	if mayBlock && g.crowd <= 1 && !g.round() {
-		return
+	if mayBlock && g.crowd <= 1 {
+		if more := g.round(); !more {
+			return
+		}
 	}
 	go g.work()
 }
@@ -219,7 +223,8 @@ func (g *sharedSync) round() (more bool) {
 	clear(g.served)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.busy = len(g.waiting) > 0; !g.busy {
+	g.busy = len(g.waiting) > 0
+	if !g.busy {
 		g.idle.Broadcast()
 	}
 	return g.busy
@@ -229,7 +234,8 @@ func (g *sharedSync) round() (more bool) {
 func (g *sharedSync) split(durable int64, all bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.crowd, g.served = int64(len(g.waiting)), g.served[:0]
+	g.crowd = int64(len(g.waiting))
+	g.served = g.served[:0]
 	kept := g.waiting[:0]
 	for _, w := range g.waiting {
 		if all || w.upTo <= durable {

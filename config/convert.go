@@ -84,7 +84,12 @@ func (v *value) asText() (string, error) {
 }
 
 // absent reports whether a member is missing or null.
-func (v *value) absent() bool { return v == nil || v.kind == literal && v.text == "null" }
+func (v *value) absent() bool {
+	if v == nil {
+		return true
+	}
+	return v.kind == literal && v.text == "null"
+}
 
 // filterType returns the name of a filter type that was given in lower case or by its number.
 func filterType(s string) string {

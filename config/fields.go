@@ -36,8 +36,10 @@ func decodeFields(o *value, fields []field) error {
 }
 
 func decodeField(v *value, at any) (err error) {
-	if _, isString := at.(*string); !isString && v.kind == text && (v.text == "" || strings.EqualFold(v.text, "null")) {
-		return nil // fastjson keeps the default
+	if _, isString := at.(*string); !isString && v.kind == text {
+		if v.text == "" || strings.EqualFold(v.text, "null") {
+			return nil // fastjson keeps the default
+		}
 	}
 	switch at := at.(type) {
 	case *bool:
@@ -86,7 +88,10 @@ func (v *value) setFields(read value, line string, fields, defaults []field) {
 		to, known := encodeField(f.at), value{members: v.members[:loaded]}
 		if at := known.get(f.name); at != nil {
 			*at = to
-		} else if fresh && f.since <= line || !to.equal(new(encodeField(defaults[i].at))) {
+			continue
+		}
+		lineWritesIt := fresh && f.since <= line
+		if lineWritesIt || !to.equal(new(encodeField(defaults[i].at))) {
 			v.members = append(v.members, member{name: f.name, value: to})
 		}
 	}
@@ -119,7 +124,8 @@ func integer(n int64) value { return value{text: strconv.FormatInt(n, 10)} }
 
 // equal reports whether two values are deeply equal.
 func (v *value) equal(w *value) bool {
-	if v.kind != w.kind || v.text != w.text || len(v.items) != len(w.items) || len(v.members) != len(w.members) || !slices.Equal(v.offsets, w.offsets) {
+	sameShape := v.kind == w.kind && len(v.items) == len(w.items) && len(v.members) == len(w.members)
+	if !sameShape || v.text != w.text || !slices.Equal(v.offsets, w.offsets) {
 		return false
 	}
 	for i := range v.items {

@@ -25,7 +25,8 @@ func (c *ConsumerOffsets) Ignored() string { return c.ignored }
 func loadConsumerOffsets[F File](fsys FS[F], c *ConsumerOffsets) (*Notice, error) {
 	hasLMQ := existsOrBackup(fsys, LMQOffsetsFile)
 	hasBoth := hasLMQ && existsOrBackup(fsys, ConsumerOffsetsFile)
-	c.lmq = hasLMQ && (!hasBoth || c.Prefer != ConsumerOffsetsFile)
+	plainWins := hasBoth && c.Prefer == ConsumerOffsetsFile
+	c.lmq = hasLMQ && !plainWins
 	notice, err := loadWithBackup(fsys, c)
 	if err != nil {
 		return nil, err

@@ -95,8 +95,13 @@ func LoadMarker[F File](fsys FS[F]) (m *Marker, err error) {
 
 // validSizes reports whether a store can have these file sizes.
 func (m *Marker) validSizes() bool {
-	return m.SegmentSize >= 0 && m.IndexSlots >= 0 && m.IndexEntries >= 0 && m.QueueSegmentSize >= 0 && m.QueueSegmentSize%20 == 0 &&
-		m.StateSegmentSize >= 0 && m.StateSegmentSize%24 == 0 && m.RedoSegmentSize >= 0 && m.RedoSegmentSize%20 == 0
+	const unitSize, stateRecordSize = 20, 24
+	holdsWhole := func(fileSize, entrySize int64) bool { return fileSize >= 0 && fileSize%entrySize == 0 }
+	if m.SegmentSize < 0 || m.IndexSlots < 0 || m.IndexEntries < 0 {
+		return false
+	}
+	return holdsWhole(m.QueueSegmentSize, unitSize) && holdsWhole(m.StateSegmentSize, stateRecordSize) &&
+		holdsWhole(m.RedoSegmentSize, unitSize)
 }
 
 // SaveMarker writes [MarkerFile] atomically and durably.

@@ -31,10 +31,12 @@ func (p *RetryPolicy) UnmarshalJSON(data []byte) error {
 		} `json:"exponentialRetryPolicy,omitempty"`
 		Type string `json:"type"`
 	}{Type: customizedPolicy}
-	if json.Unmarshal(data, &policy) != nil || policy.Type != customizedPolicy && policy.Type != "EXPONENTIAL" {
+	err := json.Unmarshal(data, &policy)
+	knownType := policy.Type == customizedPolicy || policy.Type == "EXPONENTIAL"
+	if err != nil || !knownType {
 		return fmt.Errorf("invalid retry policy %.200s: want type CUSTOMIZED or EXPONENTIAL, and delays in whole milliseconds", data)
 	}
-	data, err := json.Marshal(policy)
+	data, err = json.Marshal(policy)
 	if err != nil {
 		return err
 	}

@@ -67,8 +67,10 @@ func update[F File](fsys FS[F], t Table, content []byte, last checksum, keepEdit
 	if sha256.Sum256(old) != last { // only a file that somebody else wrote needs parsing
 		previous := t.fresh()
 		err = decodeTable(old, previous)
-		if keepEdit && (err == nil || !looksTorn(old, err)) {
-			return nil
+		if keepEdit {
+			if torn := err != nil && looksTorn(old, err); !torn {
+				return nil
+			}
 		}
 		if err != nil {
 			copyName = fmt.Sprintf("%s%.4x", name+layout.Unreadable, sha256.Sum256(old))

@@ -40,7 +40,8 @@ func (d *DataVersion) decode(v *value) error {
 
 func (d *DataVersion) encode(line string) value {
 	timestamp := spelt
-	if d.read.get(spelt) == nil && (d.read.get(misspelt) != nil || line == line31) {
+	expectsMisspelt := d.read.get(misspelt) != nil || line == line31
+	if expectsMisspelt && d.read.get(spelt) == nil {
 		timestamp = misspelt
 	}
 	return encodeFields(d.read, line, d.fields(timestamp), new(DataVersion).fields(timestamp))

@@ -302,7 +302,8 @@ func (q *Queue) findEndThoroughly() (int64, error) {
 			n = int64(len(b) / UnitSize)
 			for ; good < n; good++ {
 				u := decode(b[good*UnitSize:])
-				if !u.Valid() || u.real() && u.PhysicalOffset < physical {
+				goesBack := u.real() && u.PhysicalOffset < physical
+				if !u.Valid() || goesBack {
 					break
 				}
 				if u.real() {

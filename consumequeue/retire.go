@@ -85,7 +85,9 @@ func (q *Queue) DeletableBefore(logMin int64) ([]mappedfile.SegmentInfo, error) 
 		if err != nil {
 			return nil, err
 		}
-		if first+s.Length/UnitSize > q.max.Load() || ok && u.PhysicalOffset >= logMin {
+		hasRoom := first+s.Length/UnitSize > q.max.Load()
+		pointsIntoLog := ok && u.PhysicalOffset >= logMin
+		if hasRoom || pointsIntoLog {
 			break
 		}
 	}

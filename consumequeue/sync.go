@@ -54,7 +54,10 @@ func (t *Table) Sync(leastPages int) error {
 		if first == nil {
 			first = err
 		}
-		if (err != nil || q.segs.Flushed() < q.segs.Written()) && !q.dirty.Swap(true) {
+		if synced := err == nil && q.segs.Flushed() >= q.segs.Written(); synced {
+			continue
+		}
+		if listed := q.dirty.Swap(true); !listed {
 			again = append(again, q)
 		}
 	}

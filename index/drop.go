@@ -24,7 +24,10 @@ func (x *Index) DropAfterTime(t int64) ([]string, error) { return x.DropTail(Syn
 // time t. [Index.DropAfterTime] keeps these files.
 func Synced(files []FileInfo, t int64) int {
 	for i, f := range files {
-		if f.Damaged != nil || f.Header.IndexCount < f.Entries || f.Header.EndTimestamp > t || i > 0 && files[i-1].Header.EndTimestamp == t {
+		full := f.Damaged == nil && f.Header.IndexCount >= f.Entries
+		// If the previous file ends at t, the checkpoint may mean that file, even if this one ends in the same millisecond.
+		previousEndsAtCheckpoint := i > 0 && files[i-1].Header.EndTimestamp == t
+		if !full || f.Header.EndTimestamp > t || previousEndsAtCheckpoint {
 			return i
 		}
 	}
@@ -162,7 +165,8 @@ func (x *Index) DeleteBefore(logMin int64) ([]string, error) {
 		return nil, err
 	}
 	var names []string
-	for x.expired != "" || len(x.files) > 1 && x.endsBefore(0, logMin) {
+	oldestIsDue := func() bool { return len(x.files) > 1 && x.endsBefore(0, logMin) }
+	for x.expired != "" || oldestIsDue() {
 		if x.expired == "" {
 			if err := x.files[0].close(); err != nil {
 				return names, x.fail(err)

@@ -111,10 +111,13 @@ func (f *file) full() bool { return f.header.IndexCount >= f.shape.Entries }
 
 // at returns n bytes of the file, in buf or in the mapping. The caller guards against faults.
 func (f *file) at(off int64, n int, buf []byte) ([]byte, error) {
-	if f.b != nil && f.reserved == 0 && !f.full() && off < f.shape.entryPos(0) && readFull(f.h, buf[:n], off) == nil { // on tmpfs, reading a mapped hole needs a block
-		return buf[:n], nil
-	}
 	if f.b != nil {
+		mayBeHole := f.reserved == 0 && !f.full() && off < f.shape.entryPos(0)
+		if mayBeHole { // on tmpfs, reading a mapped hole needs a block
+			if err := readFull(f.h, buf[:n], off); err == nil {
+				return buf[:n], nil
+			}
+		}
 		return f.b[off : off+int64(n)], nil
 	}
 	err := readFull(f.h, buf[:n], off)

@@ -198,7 +198,9 @@ func (p *prober) agrees(s Shape, number int32) bool {
 	if e.KeyHash == 0 || e.Check(number) != nil || e.PhysicalOffset < p.header.BeginOffset || e.PhysicalOffset > p.header.EndOffset {
 		return false
 	}
-	if number == 1 && e.PhysicalOffset != p.header.BeginOffset || number == n && e.PhysicalOffset != p.header.EndOffset {
+	wrongFirst := number == 1 && e.PhysicalOffset != p.header.BeginOffset
+	wrongLast := number == n && e.PhysicalOffset != p.header.EndOffset
+	if wrongFirst || wrongLast {
 		return false
 	}
 	if newest := p.slot(s, e.KeyHash); newest < number || newest > n {

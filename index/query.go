@@ -75,11 +75,17 @@ func (x *Index) Query(topic, key string, begin, end int64) iter.Seq2[Hit, error]
 				var err error
 				more, err = q.batch()
 				for _, h := range q.hits {
-					if (hidden == nil || !hidden(h.PhysicalOffset)) && !yield(h, nil) {
+					if hidden != nil && hidden(h.PhysicalOffset) {
+						continue
+					}
+					if !yield(h, nil) {
 						return
 					}
 				}
-				if err != nil && !yield(Hit{}, err) || errors.Is(err, mappedfile.ErrClosed) {
+				if err == nil {
+					continue
+				}
+				if !yield(Hit{}, err) || errors.Is(err, mappedfile.ErrClosed) {
 					return
 				}
 			}

@@ -66,7 +66,10 @@ const clockSlack = 3_600_000
 // excludes reports whether the times of the file are in order, and far from those between begin and end.
 func (h Header) excludes(begin, end int64) bool {
 	lo, hi := h.BeginTimestamp, h.EndTimestamp
-	return 0 < lo && lo <= hi && (lo > end && lo-end > clockSlack || begin > hi && begin-hi > clockSlack)
+	inOrder := 0 < lo && lo <= hi
+	farAfter := lo > end && lo-end > clockSlack
+	farBefore := begin > hi && begin-hi > clockSlack
+	return inOrder && (farAfter || farBefore)
 }
 
 // endsBefore reports whether an entry shows that the end time of the file is wrong.

@@ -170,7 +170,10 @@ func (d *Dump) EntryBatches(n int) iter.Seq2[[]Numbered, error] {
 			}
 			return true
 		})
-		if err != nil && (len(batch) == 0 || yield(batch, nil)) {
+		if err == nil {
+			return
+		}
+		if len(batch) == 0 || yield(batch, nil) {
 			yield(nil, err)
 		}
 	}

@@ -80,7 +80,9 @@ func (x *Index) syncJobs() (jobs []syncJob) {
 	defer x.mu.Unlock()
 	for _, f := range x.files {
 		job := syncJob{f, f.dirtyFrom, f.dirtyTo, f.dirty, f.full()}
-		if f.damaged == nil && (job.written || job.full && !f.durable) {
+		fullButNotDurable := job.full && !f.durable
+		needsSync := job.written || fullButNotDurable
+		if f.damaged == nil && needsSync {
 			f.dirty, f.dirtyFrom, f.dirtyTo = false, 0, 0
 			jobs = append(jobs, job)
 		}

@@ -42,7 +42,8 @@ type background struct {
 
 // newBackground returns nil if the options need no background work.
 func newBackground(q *Queue) *background {
-	if q.opts.ReadOnly || !q.opts.Ahead && q.opts.Mode != Staged {
+	hasWork := q.opts.Ahead || q.opts.Mode == Staged
+	if q.opts.ReadOnly || !hasWork {
 		return nil
 	}
 	g := &background{q: q, want: -1, wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
@@ -179,11 +180,7 @@ func (g *background) makeAhead() {
 	}
 	g.want, g.busy = -1, true
 	g.mu.Unlock()
-	var s *segment
-	err := g.q.syncNewSegments()                                                                // as in roll, earlier names must be durable first
-	if free, known := g.q.freeBytes(nil); err == nil && (!known || free >= g.q.FirstBlocks()) { // a failure would fill the disk for a moment
-		s, err = g.q.createSegment(start, true)
-	}
+	s, err := g.q.createIfRoom(start)
 	if err != nil {
 		g.q.opts.Logger.Warn("making a segment ahead", "file", g.q.pathOf(start), "err", err)
 	}
@@ -191,4 +188,15 @@ func (g *background) makeAhead() {
 	g.ready, g.busy = s, false
 	g.idle.Broadcast()
 	g.mu.Unlock()
+}
+
+// createIfRoom durably creates the segment at start. It returns nil if the disk is known to have no room for it.
+func (q *Queue) createIfRoom(start int64) (*segment, error) {
+	if err := q.syncNewSegments(); err != nil { // as in roll, earlier names must be durable first
+		return nil, err
+	}
+	if free, known := q.freeBytes(nil); known && free < q.FirstBlocks() {
+		return nil, nil // the attempt would fill the disk for a moment
+	}
+	return q.createSegment(start, true)
 }

@@ -14,7 +14,8 @@ func (s *segment) reserve(f File, pos int64, n int) error {
 	if s.q.opts.Reserve != ReserveGrowing {
 		return s.reserveSteps(f, pos, n)
 	}
-	end, appends := pos+int64(n), s.start+pos >= s.q.Written()
+	end := pos + int64(n)
+	appends := s.start+pos >= s.q.Written()
 	if appends && end <= s.blocksEnd.Load() {
 		return nil
 	}
@@ -55,9 +56,11 @@ func (s *segment) reserveSteps(f File, pos int64, n int) error {
 			steps = 1
 			err = s.allocate(f, i*step, min(step, size-i*step))
 		}
-		if errors.Is(err, syscall.ENOSPC) && s.start+pos+int64(n) <= s.q.Written() { // an overwrite usually has its blocks
+		overwrites := s.start+pos+int64(n) <= s.q.Written()
+		if overwrites && errors.Is(err, syscall.ENOSPC) { // an overwrite usually has its blocks
 			return s.reserveError(s.allocate(f, pos, int64(n)))
-		} else if err != nil {
+		}
+		if err != nil {
 			return s.reserveError(err)
 		}
 		for k := i; k < i+steps; k++ {

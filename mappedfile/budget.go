@@ -30,8 +30,17 @@ func (q *Queue) wouldEvict() bool {
 	if b == nil {
 		return false
 	}
-	p := b.process
-	return b.own.full() || p != nil && (p.mappings.full() || !q.mayDetach() && p.files.full())
+	switch p := b.process; {
+	case b.own.full():
+		return true
+	case p == nil:
+		return false
+	case p.mappings.full():
+		return true
+	default:
+		needsDescriptor := !q.mayDetach()
+		return needsDescriptor && p.files.full()
+	}
 }
 
 // choosePools names the pools that will count a new handle. Once the descriptors are used up, one of many queues gets a mapping without one.

@@ -38,7 +38,9 @@ func (q *Queue) Cold(off int64, n int) bool {
 		return false
 	}
 	at := int(off - s.start)
-	if h := s.h.Load(); h != nil && h.pages.Cached(at, min(n, len(h.bytes)-at)) >= n || q.justWritten(off) {
+	h := s.h.Load()
+	knownCached := h != nil && h.pages.Cached(at, min(n, len(h.bytes)-at)) >= n
+	if knownCached || q.justWritten(off) {
 		return false
 	}
 	v, _ := q.ViewFrom(off) // the read reports a failure

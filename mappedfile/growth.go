@@ -11,11 +11,11 @@ func (q *Queue) Held() (bytes int64) {
 	for _, s := range slices.Backward(q.list()) {
 		if end < s.end() {
 			bytes += max(end-s.start, 0)
-		} else {
-			bytes += size - s.skipped.Load()
-			if bytes >= size {
-				return size
-			}
+			continue
+		}
+		bytes += size - s.skipped.Load()
+		if bytes >= size {
+			return size
 		}
 	}
 	return bytes
@@ -29,6 +29,11 @@ func (o *Options) leastLead() int64 { return min(max(o.SegmentSize/4, PageSize),
 // isYoung reports whether the queue holds too little for [ReserveGrowing] to take whole segments.
 func (q *Queue) isYoung() bool {
 	return q.opts.Reserve == ReserveGrowing && q.lead() < q.opts.SegmentSize/2
+}
+
+// isGrowing reports whether [ReserveGrowing] has yet to reserve the last blocks of s.
+func (s *segment) isGrowing() bool {
+	return s.q.opts.Reserve == ReserveGrowing && s.blocksEnd.Load() < s.q.opts.SegmentSize
 }
 
 // FirstBlocks returns how many bytes of disk the queue would need now to begin a segment.
@@ -48,7 +53,7 @@ func (q *Queue) lookAhead(s *segment, end int64) {
 	s.skipped.Store(0)
 	young := q.isYoung()
 	q.lookAt = s.end()
-	if young || q.opts.Reserve == ReserveGrowing && s.blocksEnd.Load() < q.opts.SegmentSize {
+	if young || s.isGrowing() {
 		q.lookAt = min(end+min(q.lead()/4, longestStride), s.end())
 	}
 	next := int64(-1)
@@ -63,7 +68,8 @@ func (g *background) reserveLead() {
 	q := g.q
 	g.mu.Lock()
 	s := q.find(q.Written())
-	if q.opts.Reserve != ReserveGrowing || s == nil || s.blocksEnd.Load() == q.opts.SegmentSize || g.held || !g.mayTakeDisk() {
+	needsBlocks := s != nil && s.isGrowing()
+	if !needsBlocks || g.held || !g.mayTakeDisk() {
 		g.mu.Unlock()
 		return
 	}
@@ -89,7 +95,8 @@ func (s *segment) reserveLead() error {
 	defer s.blocksMu.Unlock()
 	lead, end := q.lead(), q.Written()-s.start
 	from := max(end, s.blocksEnd.Load())
-	if h.shared || end < 0 || from-end > lead-lead/4 {
+	mostlyReserved := from-end > lead-lead/4
+	if h.shared || end < 0 || mostlyReserved {
 		return nil
 	}
 	if free, known := q.freeBytes(h.file); known {
@@ -111,10 +118,15 @@ func (s *segment) reserveLead() error {
 
 // settleEarly makes the name of a young queue's segment durable. Before the next segment, that would sync half a segment of data.
 func (g *background) settleEarly() {
-	if q := g.q; q.anyFresh.Load() && q.opts.Ahead && q.isYoung() && q.syncMu.TryLock() { // otherwise a sync is doing it
-		defer q.syncMu.Unlock()
-		_ = q.Settle() // the next append or roll meets the same failure
+	q := g.q
+	if !q.anyFresh.Load() || !q.opts.Ahead || !q.isYoung() {
+		return
 	}
+	if !q.syncMu.TryLock() { // a sync is doing it
+		return
+	}
+	defer q.syncMu.Unlock()
+	_ = q.Settle() // the next append or roll meets the same failure
 }
 
 // pieceOf returns the size of the aligned pieces in which a lead is reserved and prepared.

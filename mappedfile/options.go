@@ -109,7 +109,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if r.Mode < Mapped || r.Mode > Staged {
 		errs = append(errs, fmt.Errorf("unknown write mode %d", r.Mode))
 	}
-	if r.Step < 0 || r.Populate < 0 || r.ZeroAhead < 0 || r.HeadLast < 0 || r.StageEvery < 0 || r.StageSize < 0 {
+	if min(r.Step, r.Populate, r.ZeroAhead, int64(r.HeadLast), int64(r.StageEvery), int64(r.StageSize)) < 0 {
 		errs = append(errs, errors.New("negative Step, Populate, ZeroAhead, HeadLast, StageEvery or StageSize"))
 	}
 	if len(errs) > 0 {

@@ -145,7 +145,8 @@ func (g *background) populateSome() bool {
 		return false
 	}
 	to := min(from+populatePiece, end+q.opts.Populate, s.end())
-	if from >= to || to < s.end() && to-from < g.populatePart() {
+	tooShort := to < s.end() && to-from < g.populatePart()
+	if from >= to || tooShort {
 		return false // wait for the next wake-up instead of making a system call per append
 	}
 	g.populateSegment(s, from-s.start, to-from)
@@ -181,7 +182,8 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	end := q.Written()
 	from := g.nextToZero(end, ahead, n)
 	s := g.segmentAt(from)
-	if s == nil || g.zeroing || g.held || g.stopped || q.scarce.Load() {
+	paused := g.held || g.stopped || q.scarce.Load()
+	if s == nil || g.zeroing || paused {
 		g.mu.Unlock()
 		return false
 	}
@@ -195,8 +197,11 @@ func (g *background) zeroSome(ahead, n int64) bool {
 		return false
 	}
 	g.zeroing = true
-	// A write of zeros would lock the file against the appends' own. A young queue accepts that, because it has many gaps.
-	if n == hugePage || q.opts.Mode == Mapped && q.isYoung() {
+	// An append prepares a skipped stretch by writing zeros, which needs the file's lock. Only a huge page leaves that lock
+	// free. A young queue accepts the wait for it, because it skips many stretches.
+	leavesFileUnlocked := n == hugePage
+	skipsOften := q.opts.Mode == Mapped && q.isYoung()
+	if leavesFileUnlocked || skipsOften {
 		g.unprepared.add(max(end, g.readied.Load()), from)
 	}
 	g.advanceReadied(from)
@@ -254,7 +259,11 @@ func (g *background) makePages(s *segment, pos, n int64) error {
 	if g.q.opts.Mode != Mapped {
 		zeros = zeroBytes[:syncedZeroWrite]
 	}
-	if f, ok := h.file.(hugeCacher); !ok || n != hugePage || f.CacheHuge(pos, n) != nil {
+	cached := false
+	if f, ok := h.file.(hugeCacher); ok && n == hugePage {
+		cached = f.CacheHuge(pos, n) == nil
+	}
+	if !cached {
 		err = writeZeros(h.file, pos, pos+n, zeros)
 	}
 	if err != nil {

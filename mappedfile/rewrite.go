@@ -74,8 +74,9 @@ func readUncached(f File, b []byte, off int64) bool {
 
 // writeAround writes b at off, without the pages of zeros that may be holes.
 func writeAround(f File, b []byte, off int64, isHole func(page int64) bool) error {
+	staysHole := func(at int) bool { return AllZero(b[at:min(at+PageSize, len(b))]) && isHole(off+int64(at)) }
 	for from, to := 0, 0; from < len(b); to += PageSize {
-		if to < len(b) && (!AllZero(b[to:min(to+PageSize, len(b))]) || !isHole(off+int64(to))) {
+		if to < len(b) && !staysHole(to) {
 			continue
 		}
 		if from < to {

@@ -14,9 +14,17 @@ func (q *Queue) startRunway(off int64) {
 		return
 	}
 	s, part := q.find(off-1), q.bg.populatePart()
-	if h := s.h.Load(); h != nil && !h.shared && part > 0 && h.tryAcquire() {
-		q.runway = runway{h, min(s.start+s.blocksEnd.Load(), q.lookAt, q.bg.readied.Load(), q.bg.unprepared.next(), off-off%part+part)}
+	h := s.h.Load()
+	if h == nil || h.shared || part <= 0 {
+		return
 	}
+	if !h.tryAcquire() {
+		return
+	}
+	reservedEnd := s.start + s.blocksEnd.Load()
+	preparedEnd := min(q.bg.readied.Load(), q.bg.unprepared.next())
+	nextSignal := min(q.lookAt, off-off%part+part)
+	q.runway = runway{h, min(reservedEnd, preparedEnd, nextSignal)}
 }
 
 // endRunway releases the runway's mapping.

@@ -31,7 +31,8 @@ func SyncTogether(fsys FS, queues []*Queue) (synced []bool) {
 	err := device.SyncDevice()
 	for i, point := range points {
 		q := queues[i]
-		if synced[i] = err == nil && q.failure() == nil; synced[i] {
+		synced[i] = err == nil && q.failure() == nil
+		if synced[i] {
 			q.markSynced(point)
 		}
 		q.syncMu.Unlock()

@@ -29,7 +29,9 @@ func (q *Queue) truncate(off int64, erase func(s *segment, pos int64) error) err
 		return err
 	}
 	segs := q.list()
-	if off < 0 || len(segs) > 0 && off > segs[0].start && !q.holds(off) {
+	removesAll := len(segs) == 0 || off <= segs[0].start
+	inRange := off >= 0 && (removesAll || q.holds(off))
+	if !inRange {
 		return fmt.Errorf("%w: truncate %s at %d", ErrOutOfRange, q.dir, off)
 	}
 	if q.opts.Mode == Staged {
@@ -56,7 +58,9 @@ func (q *Queue) cut(off int64, erase func(s *segment, pos int64) error) error {
 		}
 	}
 	for i, s := range slices.Backward(q.list()) {
-		if s.start < off || s.start == off && i > 0 && q.list()[i-1].end() != off {
+		// Without a segment that starts at off after a gap, the queue would end before the gap.
+		marksEnd := s.start == off && i > 0 && q.list()[i-1].end() != off
+		if s.start < off || marksEnd {
 			break
 		}
 		if i == 0 { // the next Open would take an expired file for the end

@@ -42,7 +42,8 @@ func (g *unprepared) take(want stretch) (got stretch) {
 	for len(g.list) > 0 && g.list[0].from < want.to {
 		head := &g.list[0]
 		got = stretch{max(head.from, want.from), min(head.to, want.to)}
-		if head.from = got.to; head.from == head.to {
+		head.from = got.to
+		if head.from == head.to {
 			g.list = slices.Delete(g.list, 0, 1)
 		}
 	}

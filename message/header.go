@@ -129,7 +129,9 @@ func plainText(s string) bool {
 		}
 		highest = max(highest, s[i])
 	}
-	return highest > ' ' && (highest < utf8.RuneSelf || utf8.ValidString(s)) && !strings.HasPrefix(s, binaryMark)
+	blank := highest <= ' '
+	validUTF8 := highest < utf8.RuneSelf || utf8.ValidString(s)
+	return !blank && validUTF8 && !strings.HasPrefix(s, binaryMark)
 }
 
 // systemProperty reports whether the store, or RocketMQ up to 5.5, sets, removes or acts on a property. Stored headers depend

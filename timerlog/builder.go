@@ -46,7 +46,9 @@ func (b *builder) build(s State) (next int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if last != s.End-1 && (s.Newest.Size > 0 || b.end > 0) {
+	endsWithNewest := last == s.End-1
+	hasTimers := s.Newest.Size > 0 || b.end > 0
+	if hasTimers && !endsWithNewest {
 		if err := b.addNewest(s.Newest); err != nil {
 			return 0, err
 		}

@@ -118,7 +118,8 @@ func ReadCheckpoint(fsys mappedfile.FS) (Checkpoint, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return Checkpoint{}, err
 	}
-	if n == 0 || n >= markAt && mappedfile.AllZero(b[:n]) {
+	neverWritten := n >= markAt && mappedfile.AllZero(b[:n])
+	if n == 0 || neverWritten {
 		return Checkpoint{}, fmt.Errorf("%s is empty: %w", CheckpointFile, fs.ErrNotExist)
 	}
 	return DecodeCheckpoint(b[:n])

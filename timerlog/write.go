@@ -130,7 +130,8 @@ func temporaryLog(start int64) string { return Dir + "." + mappedfile.SegmentNam
 // files. The next call removes them.
 func IsTemporary(name string) bool {
 	start, ok := mappedfile.ParseSegmentName(strings.TrimSuffix(strings.TrimPrefix(name, Dir+"."), ".tmp"))
-	return name == temporaryWheel || ok && name == temporaryLog(start)
+	isLog := ok && name == temporaryLog(start)
+	return isLog || name == temporaryWheel
 }
 
 func removeTemporary(fsys mappedfile.FS) error {

@@ -75,7 +75,8 @@ func (s *openSet) all() bool { return s.loaded >= s.tail }
 // collect appends the open numbers from a number on to dst, up to the first unknown record.
 func (s *openSet) collect(from int64, dst []int64) []int64 {
 	s.numbers.AscendGreaterOrEqual(from, func(n int64) bool {
-		if len(dst) == cap(dst) || n >= s.loaded && !s.all() {
+		pastUnknown := n >= s.loaded && !s.all()
+		if len(dst) == cap(dst) || pastUnknown {
 			return false
 		}
 		dst = append(dst, n)

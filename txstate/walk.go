@@ -120,7 +120,8 @@ func (t *Table) FirstOpen() (number int64, ok bool, err error) {
 		t.mu.RLock()
 		n, ok := t.set.numbers.Min()
 		known := t.set.all()
-		ok = ok && (known || n < t.set.loaded)
+		noUnknownBefore := known || n < t.set.loaded
+		ok = ok && noUnknownBefore
 		t.mu.RUnlock()
 		if ok || known {
 			return n, ok, nil

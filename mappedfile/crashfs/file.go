@@ -138,11 +138,13 @@ func (m *mapping) SyncRange(off, n int) error {
 	defer m.fs.mu.Unlock()
 	from, to := int64(off), int64(off)+int64(n)
 	ignored, err := m.fs.startStep(Event{Op: OpSyncRange, Name: m.name, Off: from, N: int64(n)})
-	if ignored || err == nil && m.readOnly {
+	switch {
+	case ignored:
 		return nil
-	}
-	if err != nil {
+	case err != nil:
 		return m.node.failSync(m.fs, from, to, err)
+	case m.readOnly:
+		return nil
 	}
 	b := m.Bytes()
 	if off < 0 || n < 0 || to > int64(len(b)) {

@@ -110,10 +110,13 @@ func (n *node) resized() error {
 	if err != nil {
 		return err
 	}
-	if last := len(n.lengths) - 1; last < 0 && size == n.length || last >= 0 && n.lengths[last] == size {
-		return nil
+	previous := n.length
+	if len(n.lengths) > 0 {
+		previous = n.lengths[len(n.lengths)-1]
 	}
-	n.lengths = append(n.lengths, size)
+	if size != previous {
+		n.lengths = append(n.lengths, size)
+	}
 	return nil
 }
 

@@ -33,6 +33,9 @@ type node struct {
 	file     *inode
 }
 
+// isDir reports whether n is a directory. A nil node is not.
+func (n *node) isDir() bool { return n != nil && n.file == nil }
+
 // New returns an empty file system.
 func New() *FS {
 	return &FS{root: newDir(0o755), locked: map[string]bool{}}
@@ -52,7 +55,7 @@ func (m *FS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File,
 	}
 	n := parent.children[base]
 	switch {
-	case base == "." || n != nil && n.file == nil:
+	case base == "." || n.isDir():
 		return nil, pathError("open", name, syscall.EISDIR)
 	case n == nil && flag&os.O_CREATE == 0:
 		return nil, pathError("open", name, fs.ErrNotExist)
@@ -81,7 +84,7 @@ func (m *FS) WriteFile(name string, b []byte) error {
 	if err != nil {
 		return err
 	}
-	if n := parent.children[base]; base == "." || n != nil && n.file == nil {
+	if base == "." || parent.children[base].isDir() {
 		return pathError("write", name, syscall.EISDIR)
 	}
 	i := &inode{fs: m, modTime: time.Now(), data: slices.Clip(b)}
@@ -132,10 +135,12 @@ func (m *FS) Rename(oldname, newname string) error {
 		return pathError("rename", oldname, fs.ErrNotExist)
 	}
 	old := to.children[newBase]
-	if newBase == "." || old != nil && old != n && (old.file == nil || n.file == nil) {
+	replaces := old != nil && old != n
+	involvesDir := old.isDir() || n.isDir()
+	if newBase == "." || replaces && involvesDir {
 		return pathError("rename", newname, fs.ErrExist)
 	}
-	if old != nil && old != n {
+	if replaces {
 		old.file.unlink()
 	}
 	delete(from.children, oldBase)

@@ -82,8 +82,12 @@ func (r *ruled) spelling(dir, name string) string {
 
 // checkUsers refuses an operation if a file, or one below a folder, has more users than allowed. The caller holds mu.
 func (r *ruled) checkUsers(op, stored string, allowed int) error {
+	if !r.rules.PinOpenFiles {
+		return nil
+	}
 	for name, n := range r.users {
-		if rest, ok := strings.CutPrefix(name, stored); r.rules.PinOpenFiles && ok && n > allowed && (rest == "" || rest[0] == '/') {
+		affected := name == stored || strings.HasPrefix(name, stored+"/")
+		if affected && n > allowed {
 			return pathError(op, name, inuse.Err)
 		}
 	}

@@ -42,7 +42,8 @@ func Read(fsys mappedfile.FS) (*Import, error) {
 // readPairs returns nil if there is no database.
 func readPairs(fsys mappedfile.FS, dir string) (pairs map[string][]byte, _ error) {
 	entries, err := fsys.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+	empty := err == nil && len(entries) == 0
+	if empty || errors.Is(err, fs.ErrNotExist) {
 		return pairs, nil
 	}
 	db, err := rocksdb.Open(fsys, dir)

@@ -95,7 +95,15 @@ func (r Resource) String() string {
 }
 
 func (r Resource) covers(kind Kind, name string) bool {
-	return r.Kind == AnyKind || r.Kind == kind && (r.Name == name || r.Prefix && strings.HasPrefix(name, r.Name))
+	switch {
+	case r.Kind == AnyKind:
+		return true
+	case r.Kind != kind:
+		return false
+	case r.Prefix:
+		return strings.HasPrefix(name, r.Name)
+	}
+	return r.Name == name
 }
 
 // Entry is a policy as the file of rules and mqadmin spell it.
@@ -182,8 +190,14 @@ func Match(list []Policy, kind Kind, name string, actions Actions, peer netip.Ad
 	original := names.Show(name)
 	for i := range list {
 		p := &list[i]
-		named := p.Actions&actions != 0 && (p.Resource.covers(kind, name) || p.Resource.covers(kind, original))
-		if named && p.concerns(peer) && (best == nil || p.outranks(best)) {
+		if p.Actions&actions == 0 {
+			continue
+		}
+		namesResource := p.Resource.covers(kind, name) || p.Resource.covers(kind, original)
+		if !namesResource || !p.concerns(peer) {
+			continue
+		}
+		if best == nil || p.outranks(best) {
 			best = p
 		}
 	}

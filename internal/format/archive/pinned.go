@@ -139,7 +139,11 @@ func (q *PinnedQueue) isSwapping() bool {
 
 // same compares two files. Outside the operating system they have no identity, and the caller must keep rounds away.
 func same(a, b fs.FileInfo) bool {
-	return a != nil && b != nil && a.Size() == b.Size() && (os.SameFile(a, b) || !os.SameFile(a, a))
+	if a == nil || b == nil || a.Size() != b.Size() {
+		return false
+	}
+	hasIdentity := os.SameFile(a, a)
+	return !hasIdentity || os.SameFile(a, b)
 }
 
 // follow opens the files of a newer listing, and then the positions. After an error positions is nil.

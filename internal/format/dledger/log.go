@@ -66,7 +66,10 @@ func Open(fsys mappedfile.FS, dir, data string) (*Log, error) {
 }
 
 func follows(previous, h Header) bool {
-	return previous.Index < 0 || h.Index == previous.Index+1 && h.Term >= previous.Term
+	if previous.Index < 0 { // h begins a chain
+		return true
+	}
+	return h.Index == previous.Index+1 && h.Term >= previous.Term
 }
 
 // readCheckpoint sets CommittedIndex unless it is already known.

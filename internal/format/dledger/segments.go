@@ -55,7 +55,11 @@ func (r *run) at(position int64) *Reader {
 		return r.reader
 	}
 	name, start := r.locate(position)
-	if start < 0 || r.file != nil && start == r.reader.start || r.close() != nil {
+	alreadyOpen := r.file != nil && start == r.reader.start
+	if start < 0 || alreadyOpen {
+		return r.reader
+	}
+	if err := r.close(); err != nil { // r.err keeps it
 		return r.reader
 	}
 	f, err := r.fsys.OpenFile(name, os.O_RDONLY, 0)

@@ -155,7 +155,8 @@ func (x *Index) replace(runs []*Run) error {
 		return nil
 	}
 	entries, err := x.fsys.ReadDir(x.dir)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == len(runs) {
+	onlyRuns := err == nil && len(entries) == len(runs)
+	if onlyRuns || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, e := range entries {

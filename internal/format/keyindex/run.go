@@ -110,7 +110,8 @@ func (r *Run) readPage(page int64, b *[]byte) error {
 	n := int(min(pageEntries, r.Keys-page*pageEntries)) * entrySize
 	*b = slices.Grow((*b)[:0], n)[:n]
 	_, err := r.file.ReadAt(*b, page*pageEntries*entrySize)
-	if errors.Is(err, io.EOF) || err == nil && crc32.ChecksumIEEE(*b) != binary.BigEndian.Uint32(r.fences[page*fenceSize+16:]) {
+	wrongCRC := err == nil && crc32.ChecksumIEEE(*b) != binary.BigEndian.Uint32(r.fences[page*fenceSize+16:])
+	if wrongCRC || errors.Is(err, io.EOF) {
 		return fmt.Errorf("%s, page %d: %w", r.name, page, ErrDamaged)
 	}
 	return err
@@ -169,7 +170,8 @@ type writer struct {
 func (w *writer) add(e entry) {
 	older := w.begun && e.Hash == w.last
 	w.last, w.begun = e.Hash, true
-	if older || e.value&1 != 0 && e.value>>1 < w.keepFrom {
+	expiredDeletion := e.value&1 != 0 && e.value>>1 < w.keepFrom
+	if older || expiredDeletion {
 		return
 	}
 	w.page = binary.BigEndian.AppendUint64(e.appendTo(w.page), uint64(e.value))

@@ -65,8 +65,12 @@ func All() iter.Seq[File] { return slices.Values(table) }
 // Of returns the row for a path: its own, that of the file whose sibling it is, or that of the nearest folder around it.
 // The sibling [Partial] is also [Transient].
 func Of(name string) File {
-	if base := path.Base(name); strings.HasPrefix(base, AsidePrefix) && (strings.Count(name, "/") < 2 || path.Base(path.Dir(name)) == base) {
-		return row(base)
+	if base := path.Base(name); strings.HasPrefix(base, AsidePrefix) {
+		nearRoot := strings.Count(name, "/") < 2
+		inOwnFolder := path.Base(path.Dir(name)) == base
+		if nearRoot || inOwnFolder {
+			return row(base)
+		}
 	}
 	if f := row(name); f.Known() {
 		return f

@@ -94,8 +94,13 @@ func (e *Encoder) scan(in Input, d *Directory) {
 		}
 		r, at := s.Record(), int(s.Offset()-in.From)
 		stored, computed, has := commitlog.PropertyCRC(in.Log[at : at+int(r.Size)])
-		if !sound || at > end || has && stored != computed || r.StoreTimestamp < 0 || r.SysFlag.Has(message.FlagInnerBatch) ||
-			in.BreaksBatch != nil && in.BreaksBatch(r) {
+		wrongPropertyCRC := has && stored != computed
+		damaged := !sound || wrongPropertyCRC || r.StoreTimestamp < 0
+		followsLooseBytes := at > end
+		switch {
+		case damaged, followsLooseBytes, r.SysFlag.Has(message.FlagInnerBatch):
+			d.Irregular = true
+		case in.BreaksBatch != nil && in.BreaksBatch(r):
 			d.Irregular = true
 		}
 		e.addLoose(in.Log, end, at)
@@ -107,8 +112,11 @@ func (e *Encoder) scan(in Input, d *Directory) {
 		e.records = append(doubled(e.records), placed{topic, r.QueueID, int32(at)})
 		end, oldest, newest = at+int(r.Size), min(oldest, r.StoreTimestamp), max(newest, r.StoreTimestamp)
 	}
-	if rest := in.Log[end:]; len(rest) > 0 && (d.Name.To%in.SegmentSize != 0 || !bytes.HasPrefix(rest, commitlog.AppendBlank(nil, len(rest)))) {
-		d.Irregular = true
+	if rest := in.Log[end:]; len(rest) > 0 {
+		isBlank := d.Name.To%in.SegmentSize == 0 && bytes.HasPrefix(rest, commitlog.AppendBlank(nil, len(rest)))
+		if !isBlank {
+			d.Irregular = true
+		}
 	}
 	e.addLoose(in.Log, end, len(in.Log))
 	e.endBlock(false)
@@ -163,7 +171,9 @@ func (e *Encoder) addRecords(log []byte) {
 	for i, p := range e.records {
 		raw := log[p.at:][:binary.BigEndian.Uint32(log[p.at:])]
 		starts := i == 0 || p.topic != e.records[i-1].topic || p.queue != e.records[i-1].queue
-		if len(e.block)+len(raw) > maxBlock || starts && len(e.block) >= minBlock {
+		overflows := len(e.block)+len(raw) > maxBlock
+		worthOwnBlock := starts && len(e.block) >= minBlock
+		if overflows || worthOwnBlock {
 			e.endBlock(true)
 		}
 		block := len(e.parts) - first

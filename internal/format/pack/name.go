@@ -133,7 +133,9 @@ func (n Name) corrupt(at int64, format string, args ...any) error {
 }
 
 func (n Name) valid() bool {
-	if n.From < 0 || n.To < n.From || n.To > maxOffset || n.Oldest < 0 || n.Time < n.Oldest {
+	validOffsets := 0 <= n.From && n.From <= n.To && n.To <= maxOffset
+	validTimes := 0 <= n.Oldest && n.Oldest <= n.Time
+	if !validOffsets || !validTimes {
 		return false
 	}
 	if n.IsPack() {
@@ -166,7 +168,9 @@ func (k *Keys) ParseName(text string) (Name, error) {
 	}
 	hash, _ := hex.DecodeString(digits)
 	copy(n.Hash[:], hash)
-	if !n.valid() || n.String() != text || id != "" && (len(id) != 2*keyIDSize || strings.Trim(id, "0123456789abcdef") != "") {
+	isKeyID := len(id) == 2*keyIDSize && strings.Trim(id, "0123456789abcdef") == ""
+	badKeyID := id != "" && !isKeyID
+	if !n.valid() || n.String() != text || badKeyID {
 		return Name{}, fmt.Errorf("%.300q: %w", text, ErrName)
 	}
 	key, err := k.keyOf(n)

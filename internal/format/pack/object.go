@@ -135,7 +135,8 @@ func (k *Keys) openFooter(n Name, b []byte, limit int64) (content []byte, c ciph
 		return nil, nil, err
 	}
 	const head = frameHead + len(magic) + 1
-	if len(b) < head || string(b[frameHead:head-1]) != magic || key != nil && len(b) < head+saltSize {
+	lacksSalt := key != nil && len(b) < head+saltSize
+	if len(b) < head || string(b[frameHead:head-1]) != magic || lacksSalt {
 		return nil, nil, n.corrupt(0, "its last %d bytes are not a footer", len(b))
 	}
 	if b[head-1] != version {

@@ -94,10 +94,11 @@ func Decode(tag string, body []byte) (Record, error) {
 			in.Array(func() { list = append(list, in.Int64()) })
 		}
 	})
+	namesQueue := r.Topic != "" && r.Group != "" && r.QueueID >= 0
 	switch err := in.End(); {
 	case err != nil:
 		return r, err
-	case r.Topic == "" || r.Group == "" || r.QueueID < 0 || count < 0 || count > 255:
+	case !namesQueue || count < 0 || count > 255:
 		return r, fmt.Errorf("topic %.40q, group %.40q, queue %d, %d messages: not a valid pop", r.Topic, r.Group, r.QueueID, count)
 	case tag == TagAck:
 		r.Offsets = []int64{single}

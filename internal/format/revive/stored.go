@@ -30,7 +30,8 @@ func DecodeStoredKey(key []byte) (s Stored, err error) {
 		s.Group, s.Topic, _ = strings.Cut(string(key[8:tail]), "@")
 		s.Deadline, s.QueueID, s.Offset = int64(be.Uint64(key)), int32(be.Uint32(key[tail+1:])), int64(be.Uint64(key[tail+6:]))
 	}
-	if s.Group == "" || s.Topic == "" || s.QueueID < 0 || s.Offset < 0 || s.Offset == math.MaxInt64 {
+	namesQueue := s.Group != "" && s.Topic != "" && s.QueueID >= 0
+	if !namesQueue || s.Offset < 0 || s.Offset == math.MaxInt64 {
 		return s, fmt.Errorf("invalid key %.80q: want a time, a group, a topic, a queue and an offset", key)
 	}
 	return s, nil

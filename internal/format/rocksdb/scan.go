@@ -99,7 +99,10 @@ func (m *merger) smallest() (*cursor, error) {
 		if len(m.cursors) > 0 {
 			c = slices.MinFunc(m.cursors, func(a, b *cursor) int { return compareEntries(a.entry, b.entry) })
 		}
-		if len(m.waiting) == 0 || c != nil && bytes.Compare(c.key, m.waiting[0].smallest) < 0 {
+		if len(m.waiting) == 0 {
+			return c, nil
+		}
+		if precedesWaiting := c != nil && bytes.Compare(c.key, m.waiting[0].smallest) < 0; precedesWaiting {
 			return c, nil
 		}
 		if err := m.open(m.waiting[0]); err != nil {

@@ -64,11 +64,12 @@ func (d *Dir) filesBelow(dir string, levels int) (files []File, _ error) {
 	}
 	for _, e := range slices.Backward(entries) {
 		name, link := path.Join(dir, e.Name()), e.Type() == fs.ModeSymlink
+		linkedFolder := link && levels > 1
 		more := []File{{Path: name}}
 		switch {
 		case name == "lost+found":
 			continue
-		case e.IsDir() || link && levels > 1:
+		case e.IsDir() || linkedFolder:
 			more, err = d.filesBelow(name, levels-1)
 		case e.Type().IsRegular() || link:
 			more[0].Size, err = safefile.Size(d.fsys, path.Join(d.root, name))
@@ -96,7 +97,8 @@ func (x *Index) CheckSlots(r io.ReaderAt) error {
 			return err
 		}
 		first, length := int64(int32At(b, 0)), int64(int32At(b, 4))
-		if length != 0 && (first != at || length < 0 || length%ItemSize != 0 || at+length > end) {
+		namesNextItems := first == at && length > 0 && length%ItemSize == 0 && at+length <= end
+		if length != 0 && !namesNextItems {
 			return x.corrupt(IndexHeaderSize+slot*SlotSize, "slot %d names %d bytes at %d, but the next item is at %d", slot, length, first, at)
 		}
 		for ; length > 0; at, length = at+ItemSize, length-ItemSize {

@@ -38,8 +38,13 @@ func (e *NotFoundError) Error() string {
 
 // Holds reports whether the storage may hold messages of a topic and queue. "" means any topic, and nil any queue.
 func (e *NotFoundError) Holds(topic string, queue *int32) bool {
-	return e.Queues == nil && !names.IsSystem(topic) || slices.ContainsFunc(e.Queues, func(n Name) bool {
-		return (topic == "" || topic == n.Topic) && (queue == nil || *queue == n.QueueID)
+	if e.Queues == nil { // the queues are unknown
+		return !names.IsSystem(topic)
+	}
+	return slices.ContainsFunc(e.Queues, func(n Name) bool {
+		topicFits := topic == "" || topic == n.Topic
+		queueFits := queue == nil || *queue == n.QueueID
+		return topicFits && queueFits
 	})
 }
 
@@ -166,9 +171,10 @@ func (d *Dir) choose(candidates []string, m metadata) error {
 	if len(brokers) > 0 {
 		fitting = d.bestOf(candidates, m)
 	}
+	deniesUploads := d.current && len(brokers) == 0 // then a folder outside the store may be another broker's
 	var reason string
 	switch {
-	case len(fitting) == 1 && (len(brokers) > 0 || !d.current || d.Inside()):
+	case len(fitting) == 1 && (!deniesUploads || d.Inside()):
 		d.root = fitting[0]
 		return nil
 	case d.current && len(uploaded) == 0:

@@ -73,10 +73,16 @@ func ReadIndex(file string, r io.ReaderAt, size int64, local bool) (Index, error
 		err = x.fill(io.NewSectionReader(r, IndexHeaderSize, 4), b[:min(4, size-IndexHeaderSize)])
 		x.Slots = (int64(int32At(b, 0)) - IndexHeaderSize) / SlotSize
 	}
-	if end := x.itemAt(int64(x.Items) + 1); err == nil && (x.Items < 0 || x.Slots <= 0 || end > size || !local && end != size) {
-		err = x.corrupt(24, "%d slots and %d items do not fit a file of %d bytes", x.Slots, x.Items, size)
+	if err != nil {
+		return x, err
 	}
-	return x, err
+	end := x.itemAt(int64(x.Items) + 1)
+	leavesRoom := local && end < size // an uploaded file ends with its last item
+	fitsSize := end == size || leavesRoom
+	if x.Items < 0 || x.Slots <= 0 || !fitsSize {
+		return x, x.corrupt(24, "%d slots and %d items do not fit a file of %d bytes", x.Slots, x.Items, size)
+	}
+	return x, nil
 }
 
 // inferSlots finds the first item of a local file. Every second word before it is zero, and items fill the rest of the file.

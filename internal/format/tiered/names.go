@@ -72,7 +72,8 @@ func ParsePath(p string) (File, bool) {
 	f.Queue, named = parseName(path.Dir(path.Dir(p)))
 	f.Start, numbered = mappedfile.ParseSegmentName(base[min(hashDigits, len(base)):])
 	known := f.Kind == Records || f.Kind == Units || f.Kind == Keys
-	return f, named && numbered && known && f.Start < maxStart && base == FileName(f.Start)
+	inKnownFolder := named && known
+	return f, inKnownFolder && numbered && f.Start < maxStart && base == FileName(f.Start)
 }
 
 // FileName returns the name of the file that starts at a position.

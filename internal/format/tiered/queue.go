@@ -93,7 +93,10 @@ func (c *cursor) findFirst() int64 {
 	start, r := c.q.records[0].Start, &c.entry.Record
 	if c.readAt(start) {
 		first, after := r.QueueOffset, start+int64(r.Size)
-		if u := c.unit(first); u.Valid() && u.PhysicalOffset == start || c.readAt(after) && r.QueueOffset == first+1 {
+		if u := c.unit(first); u.Valid() && u.PhysicalOffset == start {
+			return first
+		}
+		if hasNext := c.readAt(after); hasNext && r.QueueOffset == first+1 { // r is the next record here
 			return first
 		}
 	}

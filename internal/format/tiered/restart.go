@@ -47,6 +47,9 @@ func (q *served) differs(c *cursor, at int64) bool {
 	}
 	defer v.Release()
 	e := c.firstValid(at, at+1)
-	return e != nil && r.QueueOffset == at && e.Record.StoreTimestamp != r.StoreTimestamp &&
-		(e.Record.BornTimestamp != r.BornTimestamp || e.Record.BodyCRC != r.BodyCRC)
+	if e == nil || r.QueueOffset != at {
+		return false
+	}
+	otherContent := e.Record.BornTimestamp != r.BornTimestamp || e.Record.BodyCRC != r.BodyCRC
+	return otherContent && e.Record.StoreTimestamp != r.StoreTimestamp
 }

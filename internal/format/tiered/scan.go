@@ -141,12 +141,16 @@ func (c *cursor) readAt(position int64) bool {
 		return false
 	}
 	size, magic := int64(int32(binary.BigEndian.Uint32(e.Raw))), binary.BigEndian.Uint32(e.Raw[4:])
-	if size > commitlog.MinRecordSize && (magic == commitlog.MagicV1 || magic == commitlog.MagicV2) {
+	isRecord := magic == commitlog.MagicV1 || magic == commitlog.MagicV2
+	if isRecord && size > commitlog.MinRecordSize {
 		if e.Raw = c.read(&c.records, position, size, c.ahead*size); e.Raw == nil {
 			return false
 		}
 	}
-	if e.Record, e.Err = commitlog.Decode(e.Raw); e.Err == nil && (e.Record.PhysicalOffset != position || !c.q.owns(&e.Record)) {
+	if e.Record, e.Err = commitlog.Decode(e.Raw); e.Err != nil {
+		return false
+	}
+	if e.Record.PhysicalOffset != position || !c.q.owns(&e.Record) {
 		e.Err = errForeign
 	}
 	return e.Err == nil

@@ -100,7 +100,8 @@ func (d *Dir) Search(topic, key string, visit func(*Entry) bool) error {
 		return more
 	}
 	for _, n := range d.names {
-		if !more || n.Topic != topic || indexed && positions[n.QueueID] == nil {
+		lacksKey := indexed && positions[n.QueueID] == nil
+		if !more || n.Topic != topic || lacksKey {
 			continue
 		}
 		q, err := d.Open(n)

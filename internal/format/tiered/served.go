@@ -93,7 +93,10 @@ func (q *served) Serves(at int64) bool {
 	// Retention deletes a segment before it raises the minimum of the queue.
 	u, err := q.local.Get(at)
 	start, _ := q.storage.store.Log.Bounds()
-	return errors.Is(err, mappedfile.ErrOutOfRange) || err == nil && u.PhysicalOffset < start
+	if err != nil {
+		return errors.Is(err, mappedfile.ErrOutOfRange)
+	}
+	return u.PhysicalOffset < start
 }
 
 // minAhead is how many messages are read ahead for a caller that asks for one at a time.
@@ -159,7 +162,10 @@ func (p *idleCursors) keep(c *cursor) {
 	defer p.mu.Unlock()
 	if p.closed || c.err != nil || cap(c.records.bytes) > 2*maxWindow {
 		c.release()
-	} else if p.list = append(p.list, c); len(p.list) > maxIdle {
+		return
+	}
+	p.list = append(p.list, c)
+	if len(p.list) > maxIdle {
 		p.list[0].release()
 		p.list = slices.Delete(p.list, 0, 1)
 	}

@@ -220,7 +220,9 @@ func (s *Storage) Query(topic, key string, begin, end int64, limit int, yield fu
 		}
 		return more
 	})
-	more = more && (err == nil || yield(commitlog.Record{}, err))
+	if more && err != nil {
+		more = yield(commitlog.Record{}, err)
+	}
 	keepNewest()
 	for _, r := range found {
 		more = more && yield(r, nil)

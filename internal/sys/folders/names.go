@@ -53,7 +53,8 @@ func isDevice(name string) bool {
 	}
 	digit, size := utf8.DecodeLastRuneInString(name)
 	port := name[:len(name)-size]
-	return (strings.EqualFold(port, "COM") || strings.EqualFold(port, "LPT")) && strings.ContainsRune("123456789¹²³", digit)
+	isPort := strings.EqualFold(port, "COM") || strings.EqualFold(port, "LPT")
+	return isPort && strings.ContainsRune("123456789¹²³", digit)
 }
 
 // IsASCII reports whether a name has only one encoding. macOS takes the two encodings of a letter such as é for the same.

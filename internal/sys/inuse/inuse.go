@@ -22,5 +22,11 @@ func Pins(fsys any) bool {
 func Is(err error) bool {
 	const accessDenied, sharingViolation, userMappedFile = 5, 32, 1224
 	code, _ := errors.AsType[syscall.Errno](err)
-	return errors.Is(err, Err) || runtime.GOOS == "windows" && (code == accessDenied || code == sharingViolation || code == userMappedFile)
+	switch code {
+	case accessDenied, sharingViolation, userMappedFile:
+		if runtime.GOOS == "windows" {
+			return true
+		}
+	}
+	return errors.Is(err, Err)
 }

@@ -30,7 +30,8 @@ func NextByte(f io.ReaderAt, pos, size int64) (int64, error) {
 			return pos + int64(n-len(bytes.TrimLeft(buf[:n], "\x00"))), nil
 		}
 		pos += int64(n)
-		if errors.Is(err, io.EOF) || err == nil && n == 0 {
+		readNothing := err == nil && n == 0
+		if readNothing || errors.Is(err, io.EOF) {
 			return size, nil
 		}
 		if err != nil {

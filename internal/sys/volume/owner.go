@@ -87,7 +87,9 @@ func (a Owner) giveIf(dir *os.Root, name string, wanted func(fs.FileInfo) bool) 
 		return unlessGone(err)
 	}
 	now, links := describe(named)
-	if plain := named.IsDir() || named.Mode().IsRegular() && links == 1; !plain || now == a || !wanted(named) {
+	unsharedFile := named.Mode().IsRegular() && links == 1
+	plain := named.IsDir() || unsharedFile
+	if !plain || now == a || !wanted(named) {
 		return nil
 	}
 	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)

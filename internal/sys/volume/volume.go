@@ -31,7 +31,8 @@ func List(readDir func(name string) ([]fs.DirEntry, error), dir string) ([]fs.Di
 	}
 	inside, err := readDir(path.Join(dir, LostAndFound))
 	notFromFsck := func(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), "#") }
-	if errors.Is(err, fs.ErrPermission) || err == nil && !slices.ContainsFunc(inside, notFromFsck) {
+	onlyFromFsck := err == nil && !slices.ContainsFunc(inside, notFromFsck)
+	if onlyFromFsck || errors.Is(err, fs.ErrPermission) {
 		entries = slices.Concat(entries[:i], entries[i+1:])
 	}
 	return entries, nil

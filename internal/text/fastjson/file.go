@@ -57,7 +57,10 @@ func ToUTF8(b []byte) (text []byte, converted bool) {
 	}
 	isASCII := func(u uint16) bool { return u > 0 && u < utf8.RuneSelf }
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if first := order.Uint16(b); first == 0xFEFF || len(b) >= 4 && isASCII(first) && isASCII(order.Uint16(b[2:])) {
+		first := order.Uint16(b)
+		hasByteOrderMark := first == 0xFEFF
+		startsWithASCII := len(b) >= 4 && isASCII(first) && isASCII(order.Uint16(b[2:]))
+		if hasByteOrderMark || startsWithASCII {
 			units := make([]uint16, len(b)/2)
 			for i := range units {
 				units[i] = order.Uint16(b[2*i:])

@@ -69,7 +69,8 @@ func isFloat(s string) bool {
 	s = strings.TrimPrefix(s[whole:], ".")
 	fraction := count(s)
 	s = s[fraction:]
-	return whole+fraction > 0 && exponentLength(s, marks) == len(s) && (s != "" || !hex)
+	lacksExponent := hex && s == "" // only a decimal number may leave it out
+	return whole+fraction > 0 && exponentLength(s, marks) == len(s) && !lacksExponent
 }
 
 // exponentLength returns the length of the exponent at the start of s, or 0.

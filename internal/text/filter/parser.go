@@ -191,7 +191,8 @@ func (p *parser) quoted() string {
 
 // condition refuses a node that cannot be true or false.
 func (p *parser) condition(n *node) *node {
-	if n.op == opMinus || n.op == opConstant && n.constant.kind >= text {
+	isValueConstant := n.op == opConstant && n.constant.kind >= text
+	if n.op == opMinus || isValueConstant {
 		p.fail(n.at, "expected a condition such as a = 1, found only a value")
 	}
 	return n

@@ -82,6 +82,8 @@ func ReplaceAll(text string, show func(stored string) string) string {
 
 func endsInPathOrFlag(text string) bool {
 	flag := strings.TrimRight(text, `'" =`)
-	return strings.HasSuffix(text, "/") || strings.HasSuffix(text, `\`) || strings.HasSuffix(flag, "--topic") ||
-		strings.HasSuffix(flag, "--group") || strings.HasSuffix(flag, " -t") || strings.HasSuffix(flag, " -g")
+	endsInPath := strings.HasSuffix(text, "/") || strings.HasSuffix(text, `\`)
+	endsInTopicFlag := strings.HasSuffix(flag, "--topic") || strings.HasSuffix(flag, " -t")
+	endsInGroupFlag := strings.HasSuffix(flag, "--group") || strings.HasSuffix(flag, " -g")
+	return endsInPath || endsInTopicFlag || endsInGroupFlag
 }

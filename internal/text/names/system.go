@@ -134,7 +134,10 @@ func OfGroup(topic []byte) bool {
 func CutPopRetry(name, group string) (topic string, ok bool) {
 	rest, retry := strings.CutPrefix(name, RetryPrefix)
 	rest, own := strings.CutPrefix(rest, group)
-	if !retry || !own || len(rest) < 2 || rest[0] != '_' && rest[0] != '+' {
+	if !retry || !own || len(rest) < 2 {
+		return name, false
+	}
+	if separator := rest[0]; separator != '_' && separator != '+' {
 		return name, false
 	}
 	return rest[1:], true

@@ -65,7 +65,8 @@ func isTypedPath(value string) bool {
 		}
 		i++
 		r, _ := utf8.DecodeRuneInString(value[i:])
-		if (unicode.IsLetter(r) || unicode.IsDigit(r)) && !strings.ContainsRune("tnrfu", r) {
+		alphanumeric := unicode.IsLetter(r) || unicode.IsDigit(r)
+		if alphanumeric && !strings.ContainsRune("tnrfu", r) {
 			return true
 		}
 	}

@@ -35,10 +35,17 @@ const (
 const RenameSegment = "rename or unpack the file, so that its name is only the 20 digits; move it away only if its messages are not wanted"
 
 // InPlace reports whether the action changes the store with storectl.
-func (a Action) InPlace() bool { return a >= RestoreConfig && a != Convert || a == FinishRepair }
+func (a Action) InPlace() bool {
+	if a == FinishRepair {
+		return true
+	}
+	return a >= RestoreConfig && a != Convert
+}
 
 // Recovers reports whether the action runs recover.
-func (a Action) Recovers() bool { return CopyOrSkip <= a && a <= CutTail || a == Recover }
+func (a Action) Recovers() bool {
+	return a == CopyOrSkip || a == SkipDamage || a == AcceptLoss || a == CutTail || a == Recover
+}
 
 // WaitsFor reports whether a should be left out after an earlier action, which may make it unnecessary or impossible.
 func (a Action) WaitsFor(earlier Action) bool {

@@ -45,7 +45,8 @@ func (s Setter) May(k Kind, name string) bool {
 		return true
 	}
 	for _, e := range closed.names[k][name[0]] {
-		if name == e.name || e.prefix && strings.HasPrefix(name, e.name) {
+		inFamily := e.prefix && strings.HasPrefix(name, e.name)
+		if inFamily || name == e.name {
 			return s >= e.setter
 		}
 	}

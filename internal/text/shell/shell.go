@@ -27,7 +27,7 @@ func (k Kind) Quote(text string) string {
 		return text
 	case k == POSIX:
 		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-	case k == PowerShell && (strings.ContainsAny(text, "$`%\n\"“”„") || strings.HasSuffix(text, `\`)):
+	case k == PowerShell && needsSingleQuotes(text):
 		return "'" + regexp.MustCompile(singleQuote).ReplaceAllString(text, "$0$0") + "'"
 	}
 	return quoteForCmd(text)
@@ -44,13 +44,19 @@ func (k Kind) Remove(dir string) string {
 // singleQuote matches the characters that PowerShell takes for a single quote.
 const singleQuote = `['‘’‚‛]`
 
+// needsSingleQuotes reports whether PowerShell would misread a text that is quoted for cmd.
+func needsSingleQuotes(text string) bool {
+	return strings.ContainsAny(text, "$`%\n\"“”„") || strings.HasSuffix(text, `\`)
+}
+
 // isPlain reports whether a text needs no quotes.
 func (k Kind) isPlain(text string) bool {
 	signs := `_./:@%+=,~-`
 	if k != POSIX {
 		signs = `_./:+=~-\`
 		// PowerShell splits a flag at a dot or a colon. After =, the quote that ends the advice would seem to open a value.
-		if strings.HasPrefix(text, "-") && strings.ContainsAny(text, ".:") || strings.HasSuffix(text, "=") {
+		wouldSplit := strings.HasPrefix(text, "-") && strings.ContainsAny(text, ".:")
+		if wouldSplit || strings.HasSuffix(text, "=") {
 			return false
 		}
 	}

@@ -51,8 +51,10 @@ func kernelAtLeast(major, minor int) bool {
 		return false
 	}
 	var haveMajor, haveMinor int
-	_, err := fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &haveMajor, &haveMinor)
-	return err == nil && (haveMajor > major || haveMajor == major && haveMinor >= minor)
+	if _, err := fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &haveMajor, &haveMinor); err != nil {
+		return false
+	}
+	return haveMajor > major || haveMajor == major && haveMinor >= minor
 }
 
 func (a anchor) close() {

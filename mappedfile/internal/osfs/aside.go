@@ -38,7 +38,8 @@ func (d *Dir) Aside(name string) (string, error) {
 func (d *Dir) asideOf(name string, file fs.FileInfo) (string, error) {
 	aside := AsideName(name)
 	root, err := d.root.Stat(".")
-	if d.under == "" && (err != nil || device(root) == device(file)) {
+	onOtherDevice := err == nil && device(root) != device(file)
+	if d.under == "" && !onOtherDevice {
 		return aside, nil
 	}
 	top, _, _ := strings.Cut(name, "/")

@@ -34,7 +34,10 @@ func copyOwner(f *os.File, from fs.FileInfo) error {
 		return err
 	}
 	want, ok := from.Sys().(*syscall.Stat_t)
-	if have, known := info.Sys().(*syscall.Stat_t); !ok || known && have.Uid == want.Uid && have.Gid == want.Gid {
+	if !ok {
+		return nil
+	}
+	if have, ok := info.Sys().(*syscall.Stat_t); ok && have.Uid == want.Uid && have.Gid == want.Gid {
 		return nil
 	}
 	return f.Chown(int(want.Uid), int(want.Gid))

@@ -43,8 +43,13 @@ func (f *File) Map(size int64, writable bool) (*Mapping, error) {
 		test.Add(m, writable)
 	}
 	mapping := &Mapping{m: m, name: f.name}
-	if runtime.GOOS == "darwin" || runtime.GOOS == "windows" && writable {
+	switch runtime.GOOS {
+	case "darwin":
 		mapping.file = f
+	case "windows":
+		if writable {
+			mapping.file = f
+		}
 	}
 	return mapping, nil
 }

@@ -21,7 +21,8 @@ func (f *File) allocate(off, n int64) error {
 		if err == nil {
 			err = f.File.Truncate(off + n)
 		}
-		if errors.Is(err, unix.ENOSPC) || err == nil && f.hasBlocksFor(off+n) {
+		reserved := err == nil && f.hasBlocksFor(off+n)
+		if reserved || errors.Is(err, unix.ENOSPC) {
 			return err
 		}
 	}

@@ -22,7 +22,8 @@ func (f *File) allocate(off, n int64) error {
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
 		return f.allocateByWriting(off, n)
 	}
-	if (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) && ownsBlocks(f.File, off, n) {
+	diskFull := errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
+	if diskFull && ownsBlocks(f.File, off, n) {
 		return nil
 	}
 	return err

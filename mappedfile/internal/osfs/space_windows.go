@@ -28,7 +28,8 @@ func (f *File) allocate(off, n int64) error {
 		if err == nil {
 			info, err = standardInfoOf(f.File)
 		}
-		if errors.Is(volume.Portable(err), syscall.ENOSPC) || err == nil && info.allocated >= end {
+		reserved := err == nil && info.allocated >= end
+		if reserved || errors.Is(volume.Portable(err), syscall.ENOSPC) {
 			return err
 		}
 	}

@@ -128,7 +128,8 @@ func (d *splitFS) choose(name string) *Dir {
 		}
 		all = append(all, files)
 		u, err := files.Usage()
-		if err != nil || u.Ratio() <= nearlyFull && u.Total-u.Used >= size {
+		hasRoom := err == nil && u.Ratio() <= nearlyFull && u.Total-u.Used >= size
+		if hasRoom || err != nil { // a disk that cannot be measured gets its turn too
 			roomy = append(roomy, files)
 		}
 	}
