@@ -5,12 +5,16 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
 func TestOnlyAMembersDelayOffsetsHaveTheFence(t *testing.T) {
@@ -43,4 +47,26 @@ func TestOnlyAMembersDelayOffsetsHaveTheFence(t *testing.T) {
 	}
 	require.NoError(t, os.Remove(member))
 	require.False(t, save(2)[0])
+}
+
+// Once the file has the fence, no save adds it to the backup. So the file must not get it first.
+func TestBackupGetsTheFenceAfterAFailedSave(t *testing.T) {
+	disk := memfs.New()
+	var d config.DelayOffsets
+	backup := d.File() + ".bak"
+	for offset := range int64(2) {
+		d.Table.Set(1, offset)
+		require.NoError(t, config.Save[mappedfile.File](disk, &d))
+	}
+	require.NoError(t, disk.WriteFile("raft/member.json", nil))
+	failing := faultfs.On(disk, faultfs.Rename, func(c faultfs.Call) error {
+		if c.NewName == backup {
+			return syscall.EIO
+		}
+		return c.Do()
+	})
+	require.ErrorIs(t, config.Save[mappedfile.File](failing, &d), syscall.EIO)
+	require.NoError(t, config.Save[mappedfile.File](disk, &d))
+	require.Contains(t, golden.ReadFile(t, disk, d.File()), "memberOfGroup")
+	require.Contains(t, golden.ReadFile(t, disk, backup), "memberOfGroup")
 }

@@ -57,9 +57,17 @@ func update[F File](fsys FS[F], t Table, content []byte, last checksum, keepEdit
 	case same && last != (checksum{}):
 		return nil
 	case same: // a failed save may have left the right content under a name that is not durable
-		return errors.Join(fsys.SyncDir(configDir), fsys.SyncDir("."))
-	case gainsFence(t, old, content): // the backup needs it too, or the first release would use that
-		return errors.Join(replaceFile(fsys, backup(name), content), replaceFile(fsys, name, content))
+		if err := fsys.SyncDir(configDir); err != nil {
+			return err
+		}
+		return fsys.SyncDir(".")
+	case gainsFence(t, old, content):
+		// The backup needs the fence too, or the first release would use the backup. It goes first, because this case
+		// does not recur once the file has the fence.
+		if err := replaceFile(fsys, backup(name), content); err != nil {
+			return err
+		}
+		return replaceFile(fsys, name, content)
 	case checkNotBlank(old) != nil:
 		return replaceFile(fsys, name, content)
 	}

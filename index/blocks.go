@@ -1,7 +1,6 @@
 package index
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -48,7 +47,10 @@ func (f *file) reserveFirst(young bool) error {
 			return err
 		}
 		f.reserved, f.singly = 0, singleKeys
-		if err := cmp.Or(f.h.Truncate(0), f.h.Truncate(f.shape.Size())); err != nil { // frees what the failure has kept
+		if err := f.h.Truncate(0); err != nil { // frees what the failure has kept
+			return err
+		}
+		if err := f.h.Truncate(f.shape.Size()); err != nil {
 			return err
 		}
 	}

@@ -134,7 +134,7 @@ func (p *prober) search(usual Shape) (Shape, bool) {
 	window := make([]byte, min(probeWindow, p.size/EntrySize*EntrySize))
 	for at := HeaderSize + smallestSlots(p.size)*SlotSize + EntrySize; at < p.size && p.err == nil; {
 		b := window[:min(int64(len(window)), p.size-at)]
-		p.err = errors.Join(p.err, readFull(p.r, b, at))
+		p.err = readFull(p.r, b, at)
 		for ; len(b) >= EntrySize && p.err == nil; at, b = at+EntrySize, b[EntrySize:] {
 			e := decodeEntry(b)
 			if e.KeyHash == 0 {

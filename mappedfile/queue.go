@@ -190,7 +190,7 @@ func (q *Queue) Close() error {
 		err = cmp.Or(q.failure(), err)
 	}
 	if !q.closed.Load() {
-		err = cmp.Or(err, q.eraseTorn())
+		err = cmp.Or(err, q.eraseTorn()) // even after a failure, because no later call can do it
 	}
 	if ahead := q.bg.cancelSegment(); ahead != nil {
 		if rerr := q.removeFile(ahead, ErrClosed); rerr != nil && err == nil {

@@ -123,6 +123,7 @@ func markStale(f File, lo, hi int64) {
 }
 
 func (q *Queue) cutAndGrow(s *segment, f File, pos, length int64) error {
+	// Both calls must run. A cut that reports a failure may still have shortened the file, and the queue relies on its length.
 	if err := errors.Join(f.Truncate(pos), f.Truncate(length)); err != nil {
 		return err
 	}

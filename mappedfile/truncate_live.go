@@ -48,7 +48,10 @@ func (q *Queue) copyPrefix(s *segment, n int64, fsys FS, name string) (err error
 	defer func() { err = errors.Join(err, f.Close()) }()
 	s.whole, s.reserved = false, nil
 	s.forgetLead()
-	if err := errors.Join(f.Truncate(q.opts.SegmentSize), q.reserveBlocks(s, f)); err != nil {
+	if err := f.Truncate(q.opts.SegmentSize); err != nil {
+		return err
+	}
+	if err := q.reserveBlocks(s, f); err != nil {
 		return err
 	}
 	if _, err := io.Copy(io.NewOffsetWriter(f, 0), io.NewSectionReader(h.file, 0, n)); err != nil {

@@ -36,5 +36,18 @@ func Save(fsys mappedfile.FS, name string, log *compactlog.Log, from int64, keep
 		return 0, err
 	}
 	w := bufio.NewWriter(io.NewOffsetWriter(f, 0))
-	return n, errors.Join(write(w), w.Flush(), f.Sync(), f.Close(), fsys.SyncDir(path.Dir(name)), fsys.SyncDir("."))
+	err = write(w)
+	if err == nil {
+		err = w.Flush()
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return n, err
+	}
+	if err := fsys.SyncDir(path.Dir(name)); err != nil {
+		return n, err
+	}
+	return n, fsys.SyncDir(".")
 }

@@ -101,7 +101,14 @@ func (b *Builder) write(s Span, fill func(*writer) error) (*Run, error) {
 		return nil, err
 	}
 	w := &writer{Run: Run{Span: s}, out: bufio.NewWriterSize(io.NewOffsetWriter(f, 0), 64<<10)}
-	if err := errors.Join(f.Truncate(0), fill(w), w.end(), f.Close()); err != nil {
+	err = f.Truncate(0)
+	if err == nil {
+		err = fill(w)
+	}
+	if err == nil {
+		err = w.end()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
 	r, err := openRun(fsys, name)

@@ -122,7 +122,7 @@ func (x *Index) Add(r *Run) error {
 		x.setRuns(nil)
 	}
 	x.mu.Unlock()
-	return errors.Join(err, x.replace(x.runs))
+	return errors.Join(err, x.replace(x.runs)) // after a failure there are no runs, and all files go
 }
 
 // Truncate durably drops the runs that reach past a queue offset.
@@ -164,5 +164,5 @@ func (x *Index) replace(runs []*Run) error {
 			err = errors.Join(err, x.fsys.Remove(name))
 		}
 	}
-	return errors.Join(err, x.fsys.SyncDir(x.dir))
+	return errors.Join(err, x.fsys.SyncDir(x.dir)) // also for the removals that have succeeded
 }

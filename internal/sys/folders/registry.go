@@ -213,7 +213,10 @@ func (r *Registry) Reserve(topic string) error {
 	if err := r.fsys.MkdirAll(path.Join(r.dir, topic), 0o750); err != nil {
 		return err
 	}
-	err := errors.Join(r.fsys.SyncDir(r.dir), r.fsys.SyncDir(path.Dir(r.dir)))
+	err := r.fsys.SyncDir(r.dir)
+	if err == nil {
+		err = r.fsys.SyncDir(path.Dir(r.dir))
+	}
 	r.reserved[strings.Clone(topic)] = err == nil
 	return err
 }

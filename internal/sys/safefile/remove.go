@@ -22,19 +22,22 @@ func Remove(fsys Remover, name string) error {
 	return fsys.SyncDir(path.Dir(name))
 }
 
-// RemoveAll durably removes a folder, which may be missing.
+// RemoveAll durably removes a folder, which may be missing. After a failure it still removes the other entries.
 func RemoveAll(fsys Remover, dir string) error {
 	entries, err := fsys.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
 	for _, e := range entries {
 		name := path.Join(dir, e.Name())
 		if e.IsDir() {
 			err = cmp.Or(err, RemoveAll(fsys, name))
 		} else {
-			err = cmp.Or(err, fsys.Remove(name))
+			err = cmp.Or(err, unlessMissing(fsys.Remove(name)))
 		}
 	}
 	if err != nil {
-		return unlessMissing(err)
+		return err
 	}
 	return Remove(fsys, dir)
 }

@@ -51,13 +51,22 @@ func (f *File) resemble(info fs.FileInfo, taken int64) error {
 	if err := copyOwner(f.File, info); err != nil {
 		return fmt.Errorf("%w: run this as the owner of %s", err, info.Name())
 	}
-	if err := errors.Join(f.Chmod(info.Mode().Perm()), f.Truncate(info.Size())); err != nil || taken < info.Size() || info.Size() == 0 {
+	if err := f.Chmod(info.Mode().Perm()); err != nil {
 		return err
+	}
+	if err := f.Truncate(info.Size()); err != nil {
+		return err
+	}
+	if hasHoles := taken < info.Size(); hasHoles || info.Size() == 0 {
+		return nil
 	}
 	return f.Allocate(0, info.Size())
 }
 
 // syncSuccessor uses fsync, because fdatasync may leave out the owner and the time.
 func (f *File) syncSuccessor() error {
-	return errors.Join(f.dir.root.Chtimes(f.dir.path(f.name), time.Time{}, f.replaces.ModTime()), f.File.Sync())
+	if err := f.dir.root.Chtimes(f.dir.path(f.name), time.Time{}, f.replaces.ModTime()); err != nil {
+		return err
+	}
+	return f.File.Sync()
 }
