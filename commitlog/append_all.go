@@ -16,7 +16,7 @@ type placer interface {
 // them, or none. It never waits for a sync: if the caller will, with [Log.Wait], it sets waits.
 //
 // Under the append lock, p.Check may refuse the records. p.Sequence then numbers each of them, and p.Placed learns
-// its place, which is void unless stored is true. With an error, stored means that the records wait in the write buffer.
+// its place, which holds only if stored is true. With an error, stored means that the records wait in the write buffer.
 //
 // Records that fit into one segment stay together. Others begin a new segment, and a failure removes the segments that
 // they have filled. Nobody may use those bytes before the call returns.

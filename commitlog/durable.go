@@ -79,7 +79,7 @@ func (l *Log) trackDurable(end int64) bool {
 	return true
 }
 
-// syncQueue syncs the segments and notes which appends that has covered.
+// syncQueue syncs the segments and records which appends the sync has covered.
 func (l *Log) syncQueue(leastPages int) error {
 	if l.whole.cutting.TryRLock() {
 		defer l.whole.cutting.RUnlock()

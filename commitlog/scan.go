@@ -139,7 +139,7 @@ func (s *Scanner) nextInto(rec *Record) bool {
 	return true
 }
 
-// longRecord is the size in bytes from which Scanner.fetchAhead pays.
+// longRecord is the size in bytes from which Scanner.fetchAhead saves time.
 const longRecord = 512
 
 // fetchAhead prefetches where a later record ends and the next begins, if all have the given size. A scan that skips the

@@ -158,7 +158,7 @@ func TestResumeContinuesBehindDamage(t *testing.T) {
 			[]step{{offset: segmentBase + starts[1], ending: commitlog.EndDamage, wrong: commitlog.ErrSize}},
 		},
 		{
-			"a hole of zeros", func(b []byte) { clear(b[starts[1]:starts[2]]) },
+			"a record turned to zeros", func(b []byte) { clear(b[starts[1]:starts[2]]) },
 			[]step{{offset: segmentBase + starts[1], ending: commitlog.EndZeros}},
 		},
 		{

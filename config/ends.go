@@ -14,7 +14,8 @@ import (
 // IdleQueuesFile holds the [IdleQueues]. RocketMQ ignores it.
 const IdleQueuesFile = layout.Ends
 
-// IdleQueues maps "topic@queueId" to the next offset of a queue whose files were all removed by retention.
+// IdleQueues holds the saved ends: it maps "topic@queueId" to the next offset of a queue whose files may not show it.
+// An example is a queue whose files were all removed by retention.
 type IdleQueues map[string]int64
 
 // IdleKey returns a queue's key in [IdleQueues].
@@ -49,25 +50,25 @@ func (q IdleQueues) ByTopic() map[string]map[int32]int64 {
 // LoadIdleQueues reads [IdleQueuesFile]. A missing file yields no queues. So does an unreadable one, with the reason in
 // damaged; its queues then restart at offset 0, as in RocketMQ.
 func LoadIdleQueues[F File](fsys FS[F]) (q IdleQueues, damaged, err error) {
-	var note struct {
+	var file struct {
 		Queues IdleQueues `json:"queues"`
 	}
-	damaged, err = readJSON(fsys, IdleQueuesFile, maxFile, &note)
+	damaged, err = readJSON(fsys, IdleQueuesFile, maxFile, &file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
 	if damaged != nil {
 		return IdleQueues{}, fmt.Errorf("%s: %w", IdleQueuesFile, damaged), nil
 	}
-	for key, at := range note.Queues {
+	for key, at := range file.Queues {
 		if at < 0 {
-			delete(note.Queues, key)
+			delete(file.Queues, key)
 		}
 	}
-	if note.Queues == nil {
-		note.Queues = IdleQueues{}
+	if file.Queues == nil {
+		file.Queues = IdleQueues{}
 	}
-	return note.Queues, nil, nil
+	return file.Queues, nil, nil
 }
 
 // SaveIdleQueues writes [IdleQueuesFile] atomically and durably. If the file would be too large to load, it changes

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-func TestIdleQueuesAreKeptAndDamageIsTold(t *testing.T) {
+func TestSavedEndsAreKeptAndDamageIsReported(t *testing.T) {
 	fsys := memfs.New()
 	q, damaged, err := config.LoadIdleQueues[mappedfile.File](fsys)
 	require.NoError(t, err)

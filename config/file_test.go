@@ -317,6 +317,6 @@ func TestMarkerComesBack(t *testing.T) {
 	for _, damaged := range []string{"", "\x00\x00", "{\"dialect\":", strings.Repeat("x", 2<<20)} {
 		write(t, fsys, config.MarkerFile, damaged)
 		_, err = config.LoadMarker[mappedfile.File](fsys)
-		require.ErrorIs(t, err, fs.ErrNotExist, "what cannot be read says no more than no note")
+		require.ErrorIs(t, err, fs.ErrNotExist, "an unreadable marker counts as missing")
 	}
 }

@@ -47,7 +47,7 @@ type LogPlaces struct {
 	Store    string   `json:"store"`              // the owning store's path; a copy elsewhere must not use the directories
 	Dirs     []string `json:"dirs"`               // absolute paths
 	ReadOnly []string `json:"readOnly,omitempty"` // further directories that receive no new files
-	Start    *int64   `json:"start,omitempty"`    // physical offset of the first segment; nil in notes of earlier releases
+	Start    *int64   `json:"start,omitempty"`    // physical offset of the first segment; nil in markers of earlier releases
 	// StartsBy is the highest physical offset at which the log can start, unless another program has run. It is raised before each
 	// deletion. It is nil if that is unknown.
 	StartsBy *int64 `json:"startsBy,omitempty"`

@@ -131,27 +131,27 @@ func (q *Queue) fillTo(index int64, filler Unit) error {
 	end := q.max.Load()
 	perSegment := q.segs.SegmentSize() / UnitSize
 	first := index - index%perSegment // first unit of the segment that holds index
-	hole := index - end
+	gap := index - end
 	if q.min.Load() >= end { // no units
-		hole = 0
+		gap = 0
 		if err := q.beginAt(first); err != nil {
 			return q.fail(index, err)
 		}
 		q.min.Store(index)
 		end = max(q.max.Load(), first)
 	}
-	if hole > q.table.opts.MaxHole {
+	if gap > q.table.opts.MaxHole {
 		return fmt.Errorf("%w: queue %s/%d: unit %d, end %d", ErrHole, q.topic, q.id, index, end)
 	}
-	if hole > 0 {
+	if gap > 0 {
 		q.table.opts.Logger.Warn("queue offsets were skipped, the units are filled",
 			"topic", q.topic, "queue", q.id, "from", end, "to", index)
 	}
 	if err := q.fill(end, index, filler); err != nil {
 		return q.fail(index, err)
 	}
-	q.filled.Add(hole)
-	q.table.filled.Add(hole)
+	q.filled.Add(gap)
+	q.table.filled.Add(gap)
 	return nil
 }
 

@@ -30,7 +30,7 @@ type Options struct {
 	Budget *mappedfile.Budget
 	// FileMode and DirMode are the modes of new files and folders. Defaults 0640 and 0750.
 	FileMode, DirMode fs.FileMode
-	// Logger receives reports of filled holes, and failures that cannot be returned to a caller. Default: discard.
+	// Logger receives reports of filled gaps, and failures that cannot be returned to a caller. Default: discard.
 	Logger *slog.Logger
 }
 

@@ -91,7 +91,7 @@ func (q *Queue) SetNext(n int64) { q.counter().Store(n) }
 // Reserved returns the offset that [Queue.Reserve] has set, or 0. Any goroutine may call it.
 func (q *Queue) Reserved() int64 { return q.reserved.Load() }
 
-// Reserve notes that no new message gets a queue offset before next, although the units may end earlier. This package only
+// Reserve records that no new message gets a queue offset before next, although the units may end earlier. This package only
 // stores the value, in memory. [Queue.Resume] clears it.
 func (q *Queue) Reserve(next int64) { q.reserved.Store(next) }
 

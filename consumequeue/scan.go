@@ -48,7 +48,7 @@ func Scan(file string, base int64, r io.ReaderAt, size int64) iter.Seq2[Entry, e
 // scanMany is how many units Scan decodes at a time.
 const scanMany = 64
 
-// scanRoom holds the buffers of one scan. Reusing them pays with thousands of short queues.
+// scanRoom holds the buffers of one scan. Reusing them saves time with thousands of short queues.
 type scanRoom struct {
 	bytes []byte
 	units []Entry

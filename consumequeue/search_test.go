@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
-// The first offset is that of the first unit whose record the log still has; fillers and holes are skipped.
+// The first offset is that of the first unit whose record the log still has; fillers are skipped, also those in a gap.
 func TestMinFollowsTheLog(t *testing.T) {
 	q := ensure(t, openTable(t, memfs.New(), nil), "T", 0)
 	appendRange(t, q, 8, 17)
@@ -109,8 +109,8 @@ func TestOffsetAtFindsTheFirstUnitStoredThen(t *testing.T) {
 		{"the first, of two", 1000, 3},
 		{"between", 1001, 5},
 		{"exactly, the first of two", 1002, 5},
-		{"the last before the hole", 1016, 19},
-		{"in the hole", 1017, 27},
+		{"the last before the gap", 1016, 19},
+		{"in the gap", 1017, 27},
 		{"the last", 1024, 27},
 		{"after the last", 1025, 28},
 	} {

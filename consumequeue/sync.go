@@ -69,11 +69,11 @@ func (t *Table) Sync(leastPages int) error {
 	return first
 }
 
-// syncTogetherFrom is the number of queues from which one sync of the file system pays. That sync also waits for the data
+// syncTogetherFrom is the number of queues from which one sync of the file system is faster. That sync also waits for the data
 // of other programs.
 const syncTogetherFrom = 256
 
-// syncTogether syncs many queues in one step and reports which ones. It returns nil if that does not pay.
+// syncTogether syncs many queues in one step and reports which ones. It returns nil if that would not be faster.
 func (t *Table) syncTogether(queues []*Queue, leastPages int) []bool {
 	if leastPages > 0 || len(queues) < syncTogetherFrom {
 		return nil

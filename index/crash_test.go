@@ -46,14 +46,14 @@ func randomLog(rng *rand.Rand, n int) []index.Keys {
 	return log
 }
 
-// noted is what a checkpoint would say by then, and our note beside it.
-type noted struct {
+// saved is what the checkpoint and the marker would hold at some moment.
+type saved struct {
 	indexTime int64
 	mark      *index.Mark
 }
 
-// run puts the log until the power fails and returns what was noted by then.
-func run(t *testing.T, fsys mappedfile.FS, log []index.Keys, rng *rand.Rand) (last noted) {
+// run puts the log until the power fails and returns what was saved by then.
+func run(t *testing.T, fsys mappedfile.FS, log []index.Keys, rng *rand.Rand) (last saved) {
 	t.Helper()
 	x, err := index.Open(fsys, "index", &index.Options{Slots: crashShape.Slots, Entries: crashShape.Entries})
 	require.NoError(t, err)
@@ -64,7 +64,7 @@ func run(t *testing.T, fsys mappedfile.FS, log []index.Keys, rng *rand.Rand) (la
 			mark, failed := x.Mark()
 			require.NoError(t, failed)
 			if err = x.Sync(); err == nil {
-				last = noted{x.FullThrough(), mark}
+				last = saved{x.FullThrough(), mark}
 			}
 		}
 		if err != nil {
@@ -81,11 +81,11 @@ type kind int
 const (
 	keepAll    kind = iota // torn files too
 	dropTorn               // those that the checkpoint does not prove to be whole
-	takeUpTorn             // but the last file is taken up where the note proves it
+	takeUpTorn             // but the last file is taken up where the marker proves it
 )
 
 // recoverIndex makes the index whole again as recovery does, and returns its files.
-func recoverIndex(fsys mappedfile.FS, log []index.Keys, last noted, how kind) ([]index.FileInfo, error) {
+func recoverIndex(fsys mappedfile.FS, log []index.Keys, last saved, how kind) ([]index.FileInfo, error) {
 	x, err := index.Open(fsys, "index", &index.Options{Slots: crashShape.Slots, Entries: crashShape.Entries})
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func recoverIndex(fsys mappedfile.FS, log []index.Keys, last noted, how kind) ([
 	keep, proof := index.Synced(x.Files(), last.indexTime), (*index.Proof)(nil)
 	if how == takeUpTorn && last.mark != nil {
 		if proof, err = x.Prove(last.mark); err != nil || proof == nil {
-			return nil, errors.Join(errors.New("the note does not hold"), err)
+			return nil, errors.Join(errors.New("the marker does not hold"), err)
 		}
 		keep = 1 + slices.IndexFunc(x.Files(), func(f index.FileInfo) bool { return f.Name == last.mark.File })
 	}
@@ -118,7 +118,7 @@ func recoverIndex(fsys mappedfile.FS, log []index.Keys, last noted, how kind) ([
 }
 
 // lost compares a recovered index with one that was never interrupted.
-func lost(t *testing.T, fsys, whole mappedfile.FS, log []index.Keys, last noted, how kind) string {
+func lost(t *testing.T, fsys, whole mappedfile.FS, log []index.Keys, last saved, how kind) string {
 	t.Helper()
 	if _, err := recoverIndex(fsys, log, last, how); err != nil {
 		return err.Error()

@@ -46,7 +46,7 @@ func TestDropAfterTimeRemovesWhatMayBeTorn(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, names(t, fsys), tt.left)
 			require.Len(t, dropped, 4-tt.left)
-			require.Equal(t, "index/"+all[3], dropped[0]) // newest first: a crash leaves no hole
+			require.Equal(t, "index/"+all[3], dropped[0]) // newest first: a crash leaves no gap
 			from, some := x.DroppedFrom()
 			require.True(t, some)
 			require.Equal(t, tt.from, from)

@@ -135,7 +135,7 @@ func TestThereIsNoMarkOfAFullFile(t *testing.T) {
 	none(x)
 }
 
-// Taken over from a note, the state saves reading the file; of another file, or one that has grown, it is skipped.
+// A state from the marker saves reading the file. It is ignored if it belongs to another file, or if the file has grown.
 func TestAMarkContinuesFromOneThatIsTakenOver(t *testing.T) {
 	log := randomLog(rand.New(rand.NewPCG(9, 9)), 100)
 	fsys := memfs.New()

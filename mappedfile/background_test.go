@@ -184,7 +184,7 @@ func TestAnAppendWaitsForOneStepOfZeros(t *testing.T) {
 		q := open(t, fsys, "log", mappedfile.Options{SegmentSize: 64 * page, Ahead: true, ZeroAhead: 16 * page, Reserve: mappedfile.ReserveWhole})
 		put(t, q, "abc")
 		synctest.Wait()
-		put(t, q, strings.Repeat("x", 9*page)) // past the gap of two steps
+		put(t, q, strings.Repeat("x", 9*page)) // past the two steps that are skipped
 		got := steps.Load()
 		require.NoError(t, q.Close())
 		require.EqualValues(t, 1, got)

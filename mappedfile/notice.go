@@ -17,6 +17,6 @@ const (
 	EmptySegment = "empty segment"
 	// ShortSegment is a last segment below the segment size, left by a crash or an incomplete copy.
 	ShortSegment = "short segment"
-	// Gap is a hole between two segments.
+	// Gap means that segments are missing between two others.
 	Gap = "gap"
 )

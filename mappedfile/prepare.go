@@ -3,12 +3,12 @@ package mappedfile
 import "time"
 
 const (
-	// zerosAtOnce is the usual step of Options.Populate, in bytes.
+	// zerosAtOnce is the most bytes of Options.Populate that the queue's goroutine zeroes at once.
 	zerosAtOnce = 256 << 10
 	// syncedZeroWrite is the length of one write of Options.ZeroAhead. Longer writes get larger pages, which make small
 	// syncs slower.
 	syncedZeroWrite = 64 << 10
-	// populatePiece bytes are used up before the goroutine prepares more.
+	// populatePiece is the most bytes that are appended between two wake-ups of the goroutine.
 	populatePiece = 1 << 20
 	// hugePage is the most bytes that one call of Queue.Populate prepares. Made at once, they can become one page
 	// of that size, which is cheaper to make, map and sync. A slow writer would have it synced again and again.
@@ -219,8 +219,8 @@ func (g *background) zeroSome(ahead, n int64) bool {
 	return err == nil
 }
 
-// nextToZero returns where the next n zeros go. If mapped appends could get there before that is done, it leaves them a
-// gap to prepare themselves, so that they slow down instead of waiting. The caller holds mu.
+// nextToZero returns where the next n zeros go. If mapped appends could get there before that is done, it skips one or
+// two pieces and leaves them to the appends, which then slow down instead of waiting. The caller holds mu.
 func (g *background) nextToZero(end, ahead, n int64) int64 {
 	from := max(end, g.readied.Load())
 	if g.q.opts.Mode == Mapped {
@@ -301,7 +301,7 @@ func (h *handle) stopReadAheadAtEnd() {
 }
 
 // resumeReadAhead turns read-ahead on again behind a sync of the bytes [from, to), for readers that come much later. It
-// does so in whole pieces, so that small syncs rarely pay for it.
+// does so in whole pieces, so that small syncs rarely need the system call.
 func (h *handle) resumeReadAhead(from, to int64) {
 	if to < int64(len(h.bytes)) {
 		to -= to % populatePiece

@@ -142,7 +142,7 @@ func TestAnAppendPreparesAGapWhileItsHelperMakesSlowPages(t *testing.T) {
 	})
 }
 
-// The helper comes and goes, so the appends meet huge pages, zeros, gaps and unprepared pages.
+// The helper comes and goes, so the appends meet huge pages, zeros, skipped stretches and pages that nobody has prepared.
 func TestRealFilesKeepEveryAppendHoweverTheirPagesWereMade(t *testing.T) {
 	longtest.Only(t)
 	const size = 9*mib + 100

@@ -4,10 +4,10 @@ import "sync"
 
 // stage buffers appended bytes of one segment until they are committed. Guarded by Queue.mu.
 type stage struct {
-	seg  *segment
-	off  int64  // where b starts
-	b    []byte // longer than Options.StageSize only after a failed commit
-	idle []byte // the other buffer
+	seg   *segment
+	off   int64  // where b starts
+	b     []byte // longer than Options.StageSize only after a failed commit
+	spare []byte // the other buffer
 	// held is a reference to the handle of the last append. It keeps the budget from closing the file before the commit.
 	held *handle
 	// busy is set while Commit writes the bytes before off without holding mu; done is signalled when that ends.
@@ -54,7 +54,7 @@ func (st *stage) overwrite(b []byte, off int64) []byte {
 func (q *Queue) stageBytes(s *segment, b []byte, off int64, direct bool) error {
 	st := &q.stage
 	if st.b == nil {
-		st.b, st.idle = make([]byte, 0, q.opts.StageSize), make([]byte, 0, q.opts.StageSize)
+		st.b, st.spare = make([]byte, 0, q.opts.StageSize), make([]byte, 0, q.opts.StageSize)
 	}
 	if st.held == nil || st.held != s.h.Load() {
 		// Commit first: opening may copy a hard-linked file, and the copy would miss a write in progress.
@@ -113,7 +113,7 @@ func (q *Queue) Commit() error {
 	}
 	// Appends use the other buffer while this one is written.
 	s, b, off := st.seg, st.b, st.off
-	st.b, st.idle = st.idle[:0], nil
+	st.b, st.spare = st.spare[:0], nil
 	st.off += int64(len(b))
 	st.busy = true
 	q.mu.Unlock()
@@ -121,9 +121,9 @@ func (q *Queue) Commit() error {
 	q.mu.Lock()
 	if err == nil {
 		q.committedTo(off + int64(len(b)))
-		st.idle = b[:0]
+		st.spare = b[:0]
 	} else { // put the bytes back in front of the newer ones
-		st.off, st.b, st.idle = off, append(b, st.b...), st.b[:0]
+		st.off, st.b, st.spare = off, append(b, st.b...), st.b[:0]
 		err = q.failUnlessShortage(err)
 	}
 	st.busy = false

@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 )
 
-// unpreparedPiece is how many bytes of a gap an append prepares at once. That costs a quarter of faulting them in one page at a
-// time, and stays below 100 µs even if a virtual machine has to fetch the memory from its host.
+// unpreparedPiece is how many bytes of a skipped stretch an append prepares at once. That costs a quarter of faulting them in
+// one page at a time, and stays below 100 µs even if a virtual machine has to fetch the memory from its host.
 const unpreparedPiece = 32 << 10
 
-// unprepared are the stretches that a helper has skipped and left to the appends, in order. Guarded by background.mu.
+// unprepared lists, in order, the stretches that zeroSome has skipped and left to the appends. Guarded by background.mu.
 type unprepared struct {
 	list  []stretch
 	first atomic.Int64 // see next
@@ -18,7 +18,7 @@ type unprepared struct {
 
 type stretch struct{ from, to int64 }
 
-// next returns where the first gap starts, or the highest offset if there is none. It needs no lock.
+// next returns where the first stretch starts, or the highest offset if there is none. It needs no lock.
 func (g *unprepared) next() int64 { return g.first.Load() }
 
 // publish updates what next returns.
@@ -37,7 +37,7 @@ func (g *unprepared) add(from, to int64) {
 	}
 }
 
-// take removes everything before the end of want, and returns the last part of want that was in a gap.
+// take removes everything before the end of want, and returns the last part of want that was unprepared.
 func (g *unprepared) take(want stretch) (got stretch) {
 	for len(g.list) > 0 && g.list[0].from < want.to {
 		head := &g.list[0]
@@ -51,7 +51,7 @@ func (g *unprepared) take(want stretch) (got stretch) {
 	return got
 }
 
-// prepareSkipped prepares the pages for an append to [off, end) of s, if they are in a gap. The caller holds Queue.mu.
+// prepareSkipped prepares the pages for an append to [off, end) of s, if they were skipped. The caller holds Queue.mu.
 func (g *background) prepareSkipped(s *segment, off, end int64) {
 	if g == nil || end <= g.unprepared.next() {
 		return

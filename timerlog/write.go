@@ -81,7 +81,7 @@ func write(fsys mappedfile.FS, s State) error {
 }
 
 // swap moves the temporary files into place. A wheel beside another log would deliver early or loop, so the wheel goes
-// first and comes last. Without a wheel RocketMQ makes one from the log, which never has a hole or a mix of files.
+// first and comes last. Without a wheel RocketMQ makes one from the log, which never has a gap or a mix of files.
 func swap(fsys mappedfile.FS, lastStart, fileSize int64) error {
 	synced := func(dir string, err error) error {
 		if err != nil {

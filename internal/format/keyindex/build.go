@@ -29,7 +29,7 @@ func (x *Index) NewBuilder() *Builder {
 	return &Builder{index: x, most: 1 << 19, KeepFrom: math.MaxInt64}
 }
 
-// Add notes a record.
+// Add adds a record to the run that is being built.
 func (b *Builder) Add(h Hash, offset int64, deletes bool) error {
 	e := entry{h, offset << 1}
 	if deletes {

@@ -51,7 +51,7 @@ func TestANewKeyContinuesTheSums(t *testing.T) {
 func TestOtherBytesGetAnotherNameAndAnotherCipher(t *testing.T) {
 	k := must(ParseKeys([]byte(oldKey)))
 	byName, bySalt := map[Name][]byte{}, map[string][]byte{}
-	note := func(n Name, object []byte, err error) {
+	check := func(n Name, object []byte, err error) {
 		require.NoError(t, err)
 		salt := string(object[bytes.LastIndex(object, []byte(magic))+len(magic)+1:][:saltSize])
 		if byName[n] == nil && bySalt[salt] == nil {
@@ -61,11 +61,11 @@ func TestOtherBytesGetAnotherNameAndAnotherCipher(t *testing.T) {
 		require.Equal(t, bySalt[salt], object)
 	}
 	for _, i := range []int{1, 2, 1, 2} {
-		note((&Encoder{Keys: k}).Encode(sample(i, nil)))
-		note((&Encoder{Keys: k, Uploader: uint64(i)}).Encode(sample(1, nil)))
-		note(k.SealState(5, 5, 5, []byte{byte(i)}))
-		note(k.SealState(5, 5, int64(i), nil))
-		note(k.SealFile([]byte{byte(i)}))
+		check((&Encoder{Keys: k}).Encode(sample(i, nil)))
+		check((&Encoder{Keys: k, Uploader: uint64(i)}).Encode(sample(1, nil)))
+		check(k.SealState(5, 5, 5, []byte{byte(i)}))
+		check(k.SealState(5, 5, int64(i), nil))
+		check(k.SealFile([]byte{byte(i)}))
 	}
 	require.Len(t, byName, 10)
 }

@@ -31,7 +31,7 @@ type Pop struct {
 	Time         int64 // ms
 }
 
-// Record is a check point, which notes that messages were handed out, or an acknowledgement. Its body is JSON:
+// Record is a check point, which records that messages were handed out, or an acknowledgement. Its body is JSON:
 //
 //	tag    member       value
 //	all    t c q so pt  Pop; long names are read too

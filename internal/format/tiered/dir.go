@@ -201,7 +201,7 @@ func (d *Dir) list(root string, f folder) (files []File, notices []Notice, err e
 	return files, notices, nil
 }
 
-// listChecked is like list, but also notes the bytes that are missing between the files, or that the metadata lists.
+// listChecked is like list, but also records the bytes that are missing between the files, or that the metadata lists.
 func (d *Dir) listChecked(f folder, effect string) ([]File, []Notice, error) {
 	files, notices, err := d.list(d.root, f)
 	at, end := int64(maxStart), int64(0)

@@ -9,35 +9,35 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
-// OpenFiles counts the files that some readers have open, so that a writer can have them closed. The zero value is open.
+// OpenFiles counts the files that some readers have open, so that a writer can have them closed. The zero value admits all.
 type OpenFiles struct {
 	mu      sync.Mutex
 	files   int
-	refusal error // nil while the gate is open
+	refusal error // what Admit returns after Shut; otherwise nil
 	closed  wait.Bell
 }
 
-// Admit calls open unless the gate is shut. Closing the result closes the file. A nil gate admits all.
-func (g *OpenFiles) Admit(open func() (io.Closer, error)) (io.Closer, error) {
-	if g == nil {
+// Admit calls open, except between Shut and Open. Closing the result closes the file. A nil OpenFiles admits all.
+func (o *OpenFiles) Admit(open func() (io.Closer, error)) (io.Closer, error) {
+	if o == nil {
 		return open()
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.refusal != nil {
-		return nil, g.refusal
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.refusal != nil {
+		return nil, o.refusal
 	}
 	f, err := open()
 	if err != nil {
 		return nil, err
 	}
-	g.files++
+	o.files++
 	return closer(sync.OnceValue(func() error {
 		err := f.Close()
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.files--
-		g.closed.Ring()
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.files--
+		o.closed.Ring()
 		return err
 	})), nil
 }
@@ -47,8 +47,8 @@ type closer func() error
 func (c closer) Close() error { return c() }
 
 // Shut makes Admit return refusal, and waits until all files are closed. Call Open afterwards, also after an error.
-func (g *OpenFiles) Shut(ctx context.Context, refusal error) error {
-	for closed := g.closed.Listen(); g.set(refusal) > 0; closed = g.closed.Listen() {
+func (o *OpenFiles) Shut(ctx context.Context, refusal error) error {
+	for closed := o.closed.Listen(); o.set(refusal) > 0; closed = o.closed.Listen() {
 		select {
 		case <-closed:
 		case <-ctx.Done():
@@ -59,11 +59,11 @@ func (g *OpenFiles) Shut(ctx context.Context, refusal error) error {
 }
 
 // Open ends the refusal.
-func (g *OpenFiles) Open() { g.set(nil) }
+func (o *OpenFiles) Open() { o.set(nil) }
 
-func (g *OpenFiles) set(refusal error) (files int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.refusal = refusal
-	return g.files
+func (o *OpenFiles) set(refusal error) (files int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.refusal = refusal
+	return o.files
 }

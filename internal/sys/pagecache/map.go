@@ -149,7 +149,7 @@ func (m *Map) askWhole(i int) {
 	}
 }
 
-// beginReading notes that pages of word i are about to be read. If its block is empty and ends before end, so that nobody
+// beginReading records that pages of word i are about to be read. If its block is empty and ends before end, so that nobody
 // appends to it, the kernel need not be asked for each record.
 func (m *Map) beginReading(i, end int) {
 	b, size := m.block(i), blockWords*wordPages<<pageShift

@@ -49,7 +49,7 @@ func inCache(m *Map, off, n int) (bytes int) {
 	return bytes
 }
 
-// attempt notes that a check has failed, and goes on.
+// attempt records that a check has failed, and goes on.
 type attempt struct{ failed bool }
 
 func (a *attempt) Errorf(string, ...any) { a.failed = true }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// touched is a file that notes which of its pages are read.
+// touched is a file that records which of its pages are read.
 type touched map[int]bool
 
 func (f touched) ReadAt(b []byte, off int64) (int, error) {
