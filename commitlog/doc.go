@@ -43,5 +43,6 @@
 // An existing log must first be recovered, with recovery.Start. examples/layers is a whole program.
 //
 // Everything before [Log.Flushed] is durable. Under [SyncGroup], an append can wait for that. A [Log] is safe for
-// concurrent use, and readers see only complete records.
+// concurrent use, and readers see only complete records. The comment of sharedSync, in shared_sync.go, explains how
+// waiting appends share a sync.
 package commitlog

@@ -41,8 +41,14 @@ type Result struct {
 	StoreTimestamp int64 // ms, the same for all records
 }
 
-// Log is an append-only sequence of segments. It is safe for concurrent use. Lock order: whole.cutting, appendMu,
-// any lock of package mappedfile.
+// Log is an append-only sequence of segments. It is safe for concurrent use.
+//
+// Appends take turns at one lock, appendMu. Under it, an append gets its physical offset, its queue offset and its store
+// time, and writes its record. So the order of a queue is always the order of the log. That lock limits the rate of all
+// writers together, so the checks and the body's CRC come before it, the wait for a sync comes after it, and nothing is
+// allocated for a record.
+//
+// Lock order: whole.cutting, appendMu, any lock of package mappedfile.
 type Log struct {
 	pinned bool    // a view keeps its file from being removed or replaced, so readers get copies
 	opts   Options // set by Open, read-only after it

@@ -9,17 +9,71 @@ import (
 	"time"
 )
 
-// sharedSync implements group commit. The first waiter starts a sync, which covers everything written by then. Later waiters
-// are served by that sync or the next. Syncs run in a separate goroutine, so waiters can time out on a hung device.
-// A lone waiter that can never give up takes that goroutine's place for one sync, and so wakes no thread.
-// Waiters are reused, so the steady state allocates nothing.
+// sharedSync implements group commit.
+//
+// # Sharing a sync
+//
+// Under SyncGroup, an append returns only when its record is durable. A sync takes far longer than an append, but it covers
+// everything written before it began. So an append writes its record, releases the append lock and calls Wait with the
+// record's end. The first waiter starts a sync. Those who arrive meanwhile are served by that sync or share the next.
+//
+// # Invariants
+//
+//   - Wait returns nil only after a sync has reported a durable end at or past the waiter's offset.
+//   - At most one goroutine runs rounds (busy), and it goes on while anybody waits. So no waiter is forgotten.
+//   - Whoever takes a waiter off the list decides its one result: round, expire or leave. Waiters can therefore be reused,
+//     and the steady state allocates nothing.
+//   - When the log is cut, durable is reset, because new records at the old offsets need their own sync (moveEnd, takeBack).
+//
+// # A round
+//
+// A round waits briefly for more waiters (gather), syncs, and wakes those that the sync has covered (split). Suppose that
+// a sync takes 4 ms, and that A, B and C append records of 1,000 bytes in a loop:
+//
+//	0 ms  A waits for offset 1,000 and starts the first sync.
+//	1 ms  B and C wait for 2,000 and 3,000. They have missed that sync.
+//	4 ms  The sync reports 1,000, and A wakes. Three were waiting (crowd), so gather waits for a third again.
+//	      A comes back with 4,000, and the second sync starts.
+//	8 ms  The sync reports 4,000, and all three wake.
+//
+// Without gather, A would just miss the second sync. The writers would form two groups that take turns, and each append
+// would take 8 ms instead of 4. If A does not come back, gather gives up after 20 to 500 µs.
+//
+// # Making the sync cheap
+//
+// A sync is cheapest after pwrite, on blocks that were written before, because it then changes no metadata. So a store uses
+// mappedfile.Pwrite with SyncGroup. The log then stages the waiting records on the heap (Log.gathers), and a round writes
+// them with one call just before its sync. An append that does not wait writes the buffer at once, to survive a kill.
+//
+// The store also sets Options.ZeroAhead, which keeps up to 4 MiB of zeros written past the end. They are written a MiB at a
+// time, and slow down the sync that follows. Smaller steps would slow more syncs and lower the rate; larger ones raise the p99.
+// With mappedfile.Mapped, long ranges leave the page tables before their sync, or each page would interrupt all processors.
+//
+// # Giving up, and failing
+//
+// A sync cannot be interrupted, so rounds run in a goroutine of their own, and a waiter can time out on a hung device.
+// That is the only reason for the goroutine, and waking its thread costs more than an append. So a lone waiter with
+// NoTimeout, whose context cannot end, does one round itself (start).
+//
+// After a time-out or the end of its context, the record stays in the log, and a later sync makes it durable. If it is still
+// staged, Log.Wait has it written through a second sharedSync, Log.writes, whose rounds only write. It waits up to 100 ms for that.
+// Consumers do not see a record whose append waited until a sync has covered it; see Log.Held.
+//
+// If a sync fails, all waiters get its error, even those who came after it began. The failure is final, because the kernel
+// may have dropped the pages, and a second sync could succeed without them. mappedfile.Queue keeps the error and refuses later
+// appends and syncs; reads go on. Only a lack of descriptors or mappings, which keeps a sync from starting, is not final.
+//
+// # The simpler design
+//
+// Each append could sync under the append lock. Any number of writers would then get one append for each sync. On the machine
+// of docs/reference/performance.md, the bare disk does 7,100 syncs a second. By sharing them, 16 writers get 49,000 puts.
 type sharedSync struct {
 	// sync makes everything written so far durable and returns the end offset.
 	sync func() (int64, error)
 	// work caches the method value g.run, so that starting the goroutine does not allocate.
 	work func()
 
-	durable  atomic.Int64  // first offset not known to be on the device; stored by round, never goes back
+	durable  atomic.Int64  // first offset not known to be on the device; raised by round, reset by a cut
 	here     atomic.Int64  // len(waiting), stored under mu
 	crowd    int64         // round only: number of waiters, served or not, when the last sync ended
 	served   []*waiter     // round only: waiters covered by the last sync

@@ -48,6 +48,9 @@
 // reserved before they are written, so a full disk causes syscall.ENOSPC instead of a signal. [Guard] turns other faults
 // into [ErrFault].
 //
+// With [Options].Populate, pages are created ahead of the end, so that appends take no page faults. The comment at the
+// head of prepare.go explains who does that, and when.
+//
 // # Concurrency
 //
 // The caller must serialize Append, Fill, WriteAt, SetEnd, Begin, Repair, TruncateAfter and DeleteBefore. Sync, Commit and

@@ -2,6 +2,72 @@ package mappedfile
 
 import "time"
 
+// # Preparing pages
+//
+// Page faults decide the rate of mapped appends: a copy into a new page is far slower than a copy into a touched one. And
+// if the disk has no block for the page, the copy ends in a signal. So the queue works ahead of its end in two steps. It
+// reserves blocks (growth.go), and then it creates and maps the pages on them (this file). The numbers below are those of
+// a store's commit log: segments of 1 GiB, ReserveGrowing, and an Options.Populate of 16 MiB.
+//
+// # Invariants
+//
+//   - Zeros never overwrite an append. Preparing a page may write zeros to it, so zeroSome starts at or after
+//     background.readied, and prepares one piece at a time. An append that ends past readied calls claimUpTo, which waits
+//     for that piece and then raises readied. Nothing lowers readied.
+//   - Zeros go only onto reserved blocks, so they cannot fill the disk. After SetScarce, nothing is reserved or zeroed ahead.
+//   - Working ahead only adds speed. If it fails or falls behind, the append reserves its own blocks and takes its own
+//     faults. Only the append reports a full disk.
+//
+// # Blocks
+//
+// A store with one message should not take a GiB of disk. So a young queue reserves only as much again as it holds, and at
+// least 1 MiB (Queue.lead). With 100 MiB of data, it has blocks up to about 200 MiB. That lead limits how far pages can be
+// prepared, but it grows with the data, so a busy log soon has its full speed. From half a segment on, the queue is no
+// longer young: it reserves whole segments, and creates the next one in the background (lookAhead, makeAhead).
+//
+// # Who prepares
+//
+//	who                    when                                piece    how far past the end
+//	the queue's goroutine  after each MiB of appends           256 KiB  16 MiB
+//	a helper               when it calls Queue.Populate        2 MiB    64 MiB (helpFactor)
+//	the append itself      when it reaches a skipped stretch   32 KiB   only that piece
+//
+// The helper is the store's dispatch, which calls Populate between its rounds while it follows a fast writer. Writer and
+// dispatch already occupy two processors, and a third busy goroutine would stall the writer. So each call silences the
+// queue's goroutine for the next 8 MiB of appends (helped). If the calls stop, the goroutine takes over again.
+//
+// The goroutine creates pages by writing zeros, which is cheaper than faults but locks the file. The helper's 2 MiB can
+// become one huge page, without a write and without that lock (makePages). In a young queue, its pieces may be smaller.
+// The helper also unmaps the pages that lie more than 8 to 16 MiB behind the end (keptMapped, unmapBehind).
+//
+// On prepared pages, an append only copies. The runway remembers how far that holds, so that the append skips the other checks.
+//
+// # When the writer catches up
+//
+// An append that reaches the piece in progress must wait for it. So nextToZero keeps a safe distance: the bytes that
+// appends at topSpeed would copy during the slowest recent piece, and at least one piece. Suppose that 2 MiB lately took
+// 1 ms. At 6 bytes a nanosecond, the safe distance is 6 MB:
+//
+//	readied is ahead of the end by   the next piece starts
+//	6 MB or more                     at readied
+//	3 to 6 MB                        2 MiB after readied
+//	less than 3 MB                   4 MiB after readied
+//
+// Raising readied over the skipped stretch gives it to the appends. If the piece is a huge page or the queue is young, the
+// stretch is listed in background.unprepared, and the appends prepare it as they go (prepareSkipped). Otherwise they take
+// ordinary faults there. Either way, the writer slows down but does not wait.
+//
+// # Simpler designs
+//
+// Always continuing at readied needs no list. But a writer that has caught up then stands still for each piece, and only
+// one processor makes pages. In fresh memory, skipping made puts of 128 B and 1 KiB a sixth faster. In memory that was touched
+// before, one machine lost 7 %. Fresh memory is the slower case, so it decides.
+//
+// Preparing a whole segment at its creation needs no readied. But then even an idle store takes a GiB of disk and of
+// page cache, and each page is written twice: once with zeros, and once with data.
+//
+// Options.ZeroAhead uses zeroSome too, but to make syncs cheaper. See "Sharing a sync" in commitlog/shared_sync.go.
+
 const (
 	// zerosAtOnce is the most bytes of Options.Populate that the queue's goroutine zeroes at once.
 	zerosAtOnce = 256 << 10
