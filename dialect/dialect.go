@@ -1,9 +1,16 @@
-// Package dialect holds the differences between the lines of RocketMQ as data: 3.1 (Alibaba), 4.9 and 5.3 (Apache). A field
-// is named after the difference, so that no other package compares version numbers. docs/reference/formats.md says where each value
-// comes from.
+// Package dialect holds the differences between the lines of RocketMQ as data: 3.1 (Alibaba), 4.9 and 5.3 (Apache).
 //
 //	d, err := dialect.Parse("3.1")
 //	fmt.Println(d.HasStateTable) // true
+//
+// Each difference is a field of [Dialect], named after what differs, such as KeepsSignedKeyHash. So no other package compares
+// version numbers, and a reader sees why the code branches. On the wire, ReportsAsV5 chooses between the answers of 4.9.7
+// and 5.3.3.
+//
+// Stores must open in real RocketMQ, so the stores that it has written outrank every document. Where the two disagree, a field
+// follows the store. docs/reference/formats.md says where each value comes from.
+//
+// A new store uses [V49] by default, because all lines read its records.
 package dialect
 
 import "fmt"

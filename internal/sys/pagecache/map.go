@@ -2,7 +2,14 @@
 //
 // A goroutine that waits for the disk in a page fault cannot be stopped, so the next garbage collection stops the whole
 // process until the disk answers. The fault also reads hundreds of KiB around the page. A [Map] reads only the wanted
-// pages, and waits in a system call.
+// pages, and waits in a system call. So a reader calls [Map.Load] before it touches a page.
+//
+// Asking the kernel whether a page is cached takes as long as reading a cached record. So a Map trusts each answer for a second.
+//
+// A reader that knows its next records announces them, so that the disk reads them meanwhile. [Ranges] joins those that lie close
+// together. The records of a sparse queue stay short ranges, and only their pages are read. A dense queue gives ranges of a MiB or
+// more, and so does a consumer group that reads many queues side by side. [Map.Announce] leaves such a range to the kernel's
+// read-ahead, because only that makes large pages, which need a third of the processor time.
 //
 // All of this is advice. If a call fails, or the kernel takes a page back before its use, a fault reads the page or
 // reports the error.

@@ -1,7 +1,11 @@
 // Package sequencer keeps concurrent work in the order of its arrival, up to a point that the work reports itself.
 //
-// A connection's reader takes a [Ticket] for each send. The send waits for its turn, and passes the turn on once its record has
-// a place in the log. So the next send need not wait for the sync, and can share it.
+// The sends of one connection must be stored in their order, and each may wait for a sync. Run freely, they would overtake
+// each other. Run one after the other, each would need a sync of its own. But their order is fixed as soon as a record has its
+// place in the log, so they take turns only until then.
+//
+// A connection's reader takes a [Ticket] for each send. The send waits for its turn with [Ticket.Await]. The code that fixes
+// the record's place calls [Pass] before it waits for the disk or the broker group. The next send then shares that wait.
 package sequencer
 
 import (
