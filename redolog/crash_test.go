@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/test/tabletest"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/redolog"
 )
@@ -116,35 +114,6 @@ func TestSyncedUnitsOutliveAPowerCut(t *testing.T) { crashes.RequireNoLoss(t) }
 
 // A suite that does not see a missing sync proves nothing.
 func TestCrashSuiteSeesPlantedBugs(t *testing.T) { crashes.RequirePlantedBugsFound(t) }
-
-func TestAppendWithoutRoomLeavesTheLogAsItWas(t *testing.T) {
-	fsys := crashfs.New(memfs.New())
-	log := filled(t, fsys, perFile)
-	for _, op := range []crashfs.Op{crashfs.OpCreate, crashfs.OpTruncate, crashfs.OpAllocate} {
-		fsys.Fail(op, "", syscall.ENOSPC)
-		_, err := log.Append(unit(perFile))
-		require.ErrorIs(t, err, syscall.ENOSPC)
-		require.Equal(t, span(0, perFile), indexes(t, log, 0))
-		fsys.Fail(op, "", nil)
-	}
-	appended, err := log.Append(unit(perFile)) // it was not there, whatever was tried
-	require.NoError(t, err)
-	require.True(t, appended)
-	require.Equal(t, span(0, perFile+1), indexes(t, reopen(t, fsys, log), 0))
-}
-
-// A failed sync is final: later appends are refused with its error, reading continues.
-func TestFailedSyncIsFinal(t *testing.T) {
-	fsys := crashfs.New(memfs.New())
-	log := filled(t, fsys, 5)
-	fsys.Fail(crashfs.OpSyncRange, "", syscall.EIO)
-	require.ErrorIs(t, log.Sync(0), syscall.EIO)
-	fsys.Fail(crashfs.OpSyncRange, "", nil)
-	_, err := log.Append(unit(5))
-	require.ErrorIs(t, err, syscall.EIO)
-	require.ErrorIs(t, log.Sync(0), syscall.EIO)
-	require.Equal(t, span(0, 5), indexes(t, log, 0))
-}
 
 // A recovery can see whether a unit that Append skips is the right one.
 func TestFindByTheMessagesPlace(t *testing.T) {

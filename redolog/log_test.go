@@ -15,7 +15,7 @@ import (
 )
 
 // perFile is the number of units in a file of most tests.
-const perFile = 10
+const perFile = tabletest.PerFile
 
 var layout = tabletest.Layout{Dir: redolog.Dir, EntrySize: redolog.UnitSize, SegmentSize: perFile * redolog.UnitSize}
 
@@ -27,25 +27,6 @@ func open(t testing.TB, fsys mappedfile.FS, o *redolog.Options) *redolog.Log {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, log.Abandon()) })
 	return log
-}
-
-// filled opens a log with n units.
-func filled(t testing.TB, fsys mappedfile.FS, n int64) *redolog.Log {
-	t.Helper()
-	log := open(t, fsys, small())
-	for i := range n {
-		appended, err := log.Append(unit(i))
-		require.NoError(t, err)
-		require.True(t, appended)
-	}
-	return log
-}
-
-func reopen(t testing.TB, fsys mappedfile.FS, log *redolog.Log) *redolog.Log {
-	t.Helper()
-	require.NoError(t, log.Sync(0))
-	require.NoError(t, log.Close())
-	return open(t, fsys, small())
 }
 
 func indexes(t testing.TB, log *redolog.Log, from int64) []int64 {
@@ -65,93 +46,6 @@ func span(from, to int64) []int64 {
 		out = append(out, from)
 	}
 	return out
-}
-
-// The log is usable alone, and nothing is made before the first append.
-func TestOpenMakesNothing(t *testing.T) {
-	fsys := memfs.New()
-	log := open(t, fsys, nil)
-	first, next := log.Bounds()
-	require.Zero(t, first)
-	require.Zero(t, next)
-	_, ok := log.Last()
-	require.False(t, ok)
-	require.Empty(t, indexes(t, log, 0))
-	require.NoError(t, log.Sync(0))
-	entries, err := fsys.ReadDir(".")
-	require.NoError(t, err)
-	require.Empty(t, entries)
-	require.Equal(t, int64(40_000_000), log.SegmentSize())
-	require.Equal(t, "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0", redolog.Dir)
-}
-
-// The original takes such a size and loses units.
-func TestOpenRefusesSizesThatCutAUnit(t *testing.T) {
-	for _, size := range []int64{110, -20, 19} {
-		_, err := redolog.Open(memfs.New(), redolog.Dir, &redolog.Options{SegmentSize: size})
-		require.ErrorContains(t, err, "must be a positive multiple of the unit's 20 bytes")
-	}
-}
-
-func TestOpenRefusesFilesOfAnotherSize(t *testing.T) {
-	fsys := memfs.New()
-	require.NoError(t, filled(t, fsys, 25).Close())
-	_, err := redolog.Open(fsys, redolog.Dir, &redolog.Options{SegmentSize: 12 * redolog.UnitSize})
-	require.ErrorIs(t, err, mappedfile.ErrCorrupt)
-	require.ErrorContains(t, err, "200")
-	require.ErrorContains(t, err, "240")
-}
-
-// Sequential, next file when full.
-func TestAppendRollsToTheNextFile(t *testing.T) {
-	fsys := memfs.New()
-	log := filled(t, fsys, 25)
-	require.Equal(t, []string{"00000000000000000000", "00000000000000000200", "00000000000000000400"}, layout.Names(t, fsys))
-	require.Equal(t, unit(10).AppendTo(nil), layout.Read(t, fsys, 200)[:20])
-	for again := range 2 {
-		if again == 1 {
-			log = reopen(t, fsys, log)
-		}
-		first, next := log.Bounds()
-		require.Equal(t, [2]int64{0, 25}, [2]int64{first, next})
-		require.Equal(t, span(0, 25), indexes(t, log, 0))
-		require.Equal(t, span(13, 25), indexes(t, log, 13))
-		require.Empty(t, indexes(t, log, 25))
-		last, ok := log.Last()
-		require.True(t, ok)
-		require.Equal(t, unit(24), last)
-		got, err := log.Get(10)
-		require.NoError(t, err)
-		require.Equal(t, unit(10), got)
-		for _, index := range []int64{25, -1, 1 << 62} {
-			_, err = log.Get(index)
-			require.ErrorIs(t, err, mappedfile.ErrOutOfRange)
-		}
-		require.Len(t, log.Segments(), 3)
-	}
-}
-
-// Names with the real size.
-func TestFilesOfTheRealSizeHaveTheRealNames(t *testing.T) {
-	fsys := ostest.OpenDir(t, t.TempDir(), nil)
-	log := open(t, fsys, nil)
-	for _, index := range []int64{0, 1_999_999, 2_000_000, 3_999_999, 4_000_000} {
-		if index%2_000_000 != 0 {
-			require.NoError(t, log.SetEnd(index))
-		}
-		appended, err := log.Append(unit(index))
-		require.NoError(t, err)
-		require.True(t, appended)
-	}
-	require.Equal(t, []string{"00000000000000000000", "00000000000040000000", "00000000000080000000"}, layout.Names(t, fsys))
-	for _, s := range log.Segments() {
-		require.Equal(t, int64(40_000_000), s.Length)
-	}
-	require.NoError(t, log.Sync(0))
-	require.NoError(t, log.Close())
-	log = open(t, fsys, nil)
-	_, next := log.Bounds()
-	require.Equal(t, int64(4_000_001), next)
 }
 
 // Dispatching the commit log again appends nothing twice.
@@ -182,27 +76,17 @@ func TestAppendRefusesWhatCannotBeAUnit(t *testing.T) {
 	require.Equal(t, int64(1), next)
 }
 
-func TestReadOnlyLogRefusesWrites(t *testing.T) {
-	fsys := memfs.New()
-	require.NoError(t, filled(t, fsys, 12).Close())
-	log := open(t, fsys, &redolog.Options{SegmentSize: perFile * redolog.UnitSize, ReadOnly: true})
-	_, err := log.Append(unit(12))
-	require.ErrorIs(t, err, mappedfile.ErrReadOnly)
-	_, err = log.TruncateFrom(0)
-	require.ErrorIs(t, err, mappedfile.ErrReadOnly)
-	require.Equal(t, span(0, 12), indexes(t, log, 0))
+func TestDirIsThatOfRocketMQ(t *testing.T) {
+	require.Equal(t, "transaction/redolog/TRANSACTION_REDOLOG_TOPIC_XXXX/0", redolog.Dir)
 }
 
-func TestClosedLogRefuses(t *testing.T) {
+func TestClosedLogRefusesToReplay(t *testing.T) {
 	log := filled(t, memfs.New(), 2)
 	require.NoError(t, log.Close())
-	require.NoError(t, log.Close())
-	_, err := log.Append(unit(2))
-	require.ErrorIs(t, err, mappedfile.ErrClosed)
 	for _, err := range log.Replay(0) {
 		require.ErrorIs(t, err, mappedfile.ErrClosed)
 	}
-	_, err = log.OpenSet()
+	_, err := log.OpenSet()
 	require.ErrorIs(t, err, mappedfile.ErrClosed)
 }
 

@@ -4,15 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"syscall"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/test/tabletest"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
-	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
@@ -164,32 +159,3 @@ func TestSyncedRecordsOutliveAPowerCut(t *testing.T) { crashes.RequireNoLoss(t) 
 
 // A suite that does not see a missing sync proves nothing.
 func TestCrashSuiteSeesPlantedBugs(t *testing.T) { crashes.RequirePlantedBugsFound(t) }
-
-// A file that cannot be made is an error, and the counter stays; later it continues.
-func TestAppendWithoutRoomLeavesTheTableAsItWas(t *testing.T) {
-	fsys := crashfs.New(memfs.New())
-	table := filled(t, fsys, perFile)
-	for _, op := range []crashfs.Op{crashfs.OpCreate, crashfs.OpTruncate, crashfs.OpAllocate} {
-		fsys.Fail(op, "", syscall.ENOSPC)
-		require.ErrorIs(t, table.Append(perFile, record(perFile)), syscall.ENOSPC)
-		require.Equal(t, int64(perFile), table.Next())
-		require.Len(t, openNumbers(t, table, 0), perFile)
-		fsys.Fail(op, "", nil)
-	}
-	require.NoError(t, table.Append(perFile, record(perFile)))
-	require.Equal(t, int64(perFile+1), reopen(t, fsys, table).Next())
-}
-
-// A failed sync is final: later appends are refused with its error, reading continues.
-func TestFailedSyncIsFinal(t *testing.T) {
-	fsys := crashfs.New(memfs.New())
-	table := filled(t, fsys, 5)
-	fsys.Fail(crashfs.OpSyncRange, "", syscall.EIO)
-	require.ErrorIs(t, table.Sync(0), syscall.EIO)
-	fsys.Fail(crashfs.OpSyncRange, "", nil)
-	require.ErrorIs(t, table.Sync(0), syscall.EIO)
-	require.ErrorIs(t, table.Append(5, record(5)), syscall.EIO)
-	_, err := table.Update(1, record(1).CommitOffset, record(1).GroupHash, txstate.Committed)
-	require.ErrorIs(t, err, syscall.EIO)
-	require.Len(t, openNumbers(t, table, 0), 5)
-}

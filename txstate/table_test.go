@@ -17,7 +17,7 @@ import (
 )
 
 // perFile is the number of records in a file of most tests.
-const perFile = 10
+const perFile = tabletest.PerFile
 
 var layout = tabletest.Layout{Dir: txstate.Dir, EntrySize: txstate.RecordSize, SegmentSize: perFile * txstate.RecordSize}
 
@@ -31,110 +31,9 @@ func open(t testing.TB, fsys mappedfile.FS, o *txstate.Options) *txstate.Table {
 	return table
 }
 
-// filled opens a table with n prepared records from number 0 on.
-func filled(t testing.TB, fsys mappedfile.FS, n int64) *txstate.Table {
-	t.Helper()
-	table := open(t, fsys, small())
-	for i := range n {
-		require.NoError(t, table.Append(i, record(i)))
-	}
-	return table
-}
-
-// reopen closes a table and opens it again.
-func reopen(t testing.TB, fsys mappedfile.FS, table *txstate.Table) *txstate.Table {
-	t.Helper()
-	require.NoError(t, table.Sync(0))
-	require.NoError(t, table.Close())
-	return open(t, fsys, small())
-}
-
-// The table is usable alone, and nothing is made before the first append.
-func TestOpenMakesNothing(t *testing.T) {
-	fsys := memfs.New()
-	table := open(t, fsys, nil)
-	first, next := table.Bounds()
-	require.Zero(t, first)
-	require.Zero(t, next)
-	n, err := table.Len()
-	require.NoError(t, err)
-	require.Zero(t, n)
-	_, ok, err := table.FirstOpen()
-	require.NoError(t, err)
-	require.False(t, ok)
-	require.NoError(t, table.Sync(0))
-	entries, err := fsys.ReadDir(".")
-	require.NoError(t, err)
-	require.Empty(t, entries)
-	require.Equal(t, int64(48_000_000), table.SegmentSize())
-}
-
-func TestOpenRefusesSizesThatCutARecord(t *testing.T) {
-	for _, size := range []int64{100, -24, 23} {
-		_, err := txstate.Open(memfs.New(), txstate.Dir, &txstate.Options{SegmentSize: size})
-		require.ErrorContains(t, err, "must be a positive multiple of the record's 24 bytes")
-	}
+func TestOpenRefusesANegativeMaxFill(t *testing.T) {
 	_, err := txstate.Open(memfs.New(), txstate.Dir, &txstate.Options{MaxFill: -1})
 	require.ErrorContains(t, err, "negative")
-}
-
-// What the files say against the option is refused, with the file and both sizes.
-func TestOpenRefusesFilesOfAnotherSize(t *testing.T) {
-	fsys := memfs.New()
-	table := filled(t, fsys, 25)
-	require.NoError(t, table.Close())
-	_, err := txstate.Open(fsys, txstate.Dir, &txstate.Options{SegmentSize: 12 * txstate.RecordSize})
-	require.ErrorIs(t, err, mappedfile.ErrCorrupt)
-	require.ErrorContains(t, err, "240")
-	require.ErrorContains(t, err, "288")
-}
-
-// A record's number is its place, over all files.
-func TestAppendRollsToTheNextFile(t *testing.T) {
-	fsys := memfs.New()
-	table := filled(t, fsys, 25)
-	require.Equal(t, []string{"00000000000000000000", "00000000000000000240", "00000000000000000480"}, layout.Names(t, fsys))
-	require.Equal(t, int64(25), table.Next())
-	require.Equal(t, record(10).AppendTo(nil), layout.Read(t, fsys, 240)[:24])
-	for again := range 2 {
-		if again == 1 {
-			table = reopen(t, fsys, table)
-		}
-		first, next := table.Bounds()
-		require.Equal(t, [2]int64{0, 25}, [2]int64{first, next})
-		for i := range int64(25) {
-			r, err := table.Get(i)
-			require.NoError(t, err)
-			require.Equal(t, record(i), r)
-		}
-		_, err := table.Get(25)
-		require.ErrorIs(t, err, txstate.ErrNotFound)
-		require.Len(t, table.Segments(), 3)
-	}
-}
-
-// Names with the real size.
-func TestFilesOfTheRealSizeHaveTheRealNames(t *testing.T) {
-	fsys := ostest.OpenDir(t, t.TempDir(), nil)
-	table := open(t, fsys, nil)
-	require.NoError(t, table.Append(0, record(0)))
-	for _, number := range []int64{1_999_999, 2_000_000, 3_999_999, 4_000_000} {
-		if number%2_000_000 != 0 {
-			require.NoError(t, table.SetEnd(number))
-		}
-		require.NoError(t, table.Append(number, record(number)))
-	}
-	require.Equal(t, []string{"00000000000000000000", "00000000000048000000", "00000000000096000000"}, layout.Names(t, fsys))
-	for _, s := range table.Segments() {
-		require.Equal(t, int64(48_000_000), s.Length)
-	}
-	require.NoError(t, table.Sync(0))
-	require.NoError(t, table.Close())
-	table = open(t, fsys, nil)
-	require.Equal(t, int64(4_000_001), table.Next())
-	resolved, err := table.Update(2_000_000, record(2_000_000).CommitOffset, record(2_000_000).GroupHash, txstate.Committed)
-	require.NoError(t, err)
-	require.False(t, resolved)
 }
 
 // Success is success, and 4 bytes change.
@@ -238,30 +137,6 @@ func TestAppendRefusesWhatCannotBeARecord(t *testing.T) {
 	require.ErrorIs(t, table.Append(-1, record(0)), txstate.ErrNotFound)
 	require.ErrorIs(t, table.Append(math.MaxInt64, record(0)), txstate.ErrNotFound)
 	require.Equal(t, int64(1), table.Next())
-}
-
-func TestReadOnlyTableRefusesWrites(t *testing.T) {
-	fsys := memfs.New()
-	require.NoError(t, filled(t, fsys, 12).Close())
-	table := open(t, fsys, &txstate.Options{SegmentSize: perFile * txstate.RecordSize, ReadOnly: true})
-	require.ErrorIs(t, table.Append(12, record(12)), mappedfile.ErrReadOnly)
-	_, err := table.Update(1, record(1).CommitOffset, record(1).GroupHash, txstate.Committed)
-	require.ErrorIs(t, err, mappedfile.ErrReadOnly)
-	require.ErrorIs(t, table.TruncateAfter(3), mappedfile.ErrReadOnly)
-	_, err = table.DeleteBefore(math.MaxInt64)
-	require.ErrorIs(t, err, mappedfile.ErrReadOnly)
-	n, err := table.Len()
-	require.NoError(t, err)
-	require.Equal(t, 12, n)
-}
-
-func TestClosedTableRefuses(t *testing.T) {
-	table := filled(t, memfs.New(), 2)
-	require.NoError(t, table.Close())
-	require.NoError(t, table.Close())
-	require.ErrorIs(t, table.Append(2, record(2)), mappedfile.ErrClosed)
-	_, err := table.Get(0)
-	require.ErrorIs(t, err, mappedfile.ErrClosed)
 }
 
 // Somebody cuts a file that is mapped: an error, not the end of the process.
