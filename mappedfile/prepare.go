@@ -45,8 +45,8 @@ import "time"
 // # When the writer catches up
 //
 // An append that reaches the piece in progress must wait for it. So nextToZero keeps a safe distance: the bytes that
-// appends at topSpeed would copy during the slowest recent piece, and at least one piece. Suppose that 2 MiB lately took
-// 1 ms. At 6 bytes a nanosecond, the safe distance is 6 MB:
+// appends at topSpeed would copy during the slowest recent piece. It is at least one piece, and at most half of
+// the last column above. Suppose that 2 MiB lately took 1 ms. At 6 bytes a nanosecond, the safe distance is 6 MB:
 //
 //	readied is ahead of the end by   the next piece starts
 //	6 MB or more                     at readied
@@ -63,8 +63,8 @@ import "time"
 // one processor makes pages. In fresh memory, skipping made puts of 128 B and 1 KiB a sixth faster. In memory that was touched
 // before, one machine lost 7 %. Fresh memory is the slower case, so it decides.
 //
-// Preparing a whole segment at its creation needs no readied. But then even an idle store takes a GiB of disk and of
-// page cache, and each page is written twice: once with zeros, and once with data.
+// Preparing a whole segment at its creation needs no readied. But then a store with one message takes a GiB of disk and
+// a GiB of page cache.
 //
 // Options.ZeroAhead uses zeroSome too, but to make syncs cheaper. See "Sharing a sync" in commitlog/shared_sync.go.
 

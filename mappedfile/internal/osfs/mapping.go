@@ -43,13 +43,9 @@ func (f *File) Map(size int64, writable bool) (*Mapping, error) {
 		test.Add(m, writable)
 	}
 	mapping := &Mapping{m: m, name: f.name}
-	switch runtime.GOOS {
-	case "darwin":
+	writesOnWindows := runtime.GOOS == "windows" && writable
+	if runtime.GOOS == "darwin" || writesOnWindows {
 		mapping.file = f
-	case "windows":
-		if writable {
-			mapping.file = f
-		}
 	}
 	return mapping, nil
 }
