@@ -1,7 +1,6 @@
 package rocketstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,7 +163,11 @@ func (s *Store) settledUpTo(offset int64) int64 {
 
 // recordCleanStop makes everything durable and records that in the store's note.
 func (s *Store) recordCleanStop(ctx context.Context) error {
-	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress(), s.saveState(s.retention.ForgetEnds)); err != nil {
+	// The progress is worth saving even without a checkpoint.
+	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress()); err != nil {
+		return err
+	}
+	if err := s.saveState(s.retention.ForgetEnds); err != nil { // the checkpoint has synced the queues, so they show these ends
 		return err
 	}
 	mark, err := derive.IndexMark(s.index) // the checkpoint has synced it
@@ -177,7 +180,10 @@ func (s *Store) recordCleanStop(ctx context.Context) error {
 		LogEnd: end, LastRecord: s.lastRecord(), Dispatched: end, RedoEnd: s.redoEnd(), Index: mark,
 		Fingerprint: recovery.Fingerprint(s.queues, s.index, s.tx),
 	})
-	return cmp.Or(err, s.saveUnsavedMarker())
+	if err != nil {
+		return err
+	}
+	return s.saveUnsavedMarker()
 }
 
 // lastRecord returns the physical offset of the log's last record, or -1.

@@ -76,7 +76,8 @@ func (s *Store) Compact(ctx context.Context, topic string) error {
 		err = s.checkName(topic, 0)
 	}
 	if err == nil {
-		err = cmp.Or(s.waitWritten(ctx), s.compactor.Compact(ctx, topic))
+		stalled := s.waitWritten(ctx) // a stalled dispatch must not prevent making room
+		err = cmp.Or(stalled, s.compactor.Compact(ctx, topic))
 	}
 	if err != nil {
 		return fmt.Errorf("compact topic %q: %w", topic, err)

@@ -234,10 +234,16 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 	s.dispatch = dispatch.New(parts, nil, d.LogEnd, s.opts.Logger)
 	s.reader = reader.New(parts, &s.dispatch.Offset)
 	s.createWriter()
-	if err := errors.Join(s.adoptEnds(), s.createServices(), s.progress.Replay(s.lastStop, s.batches.CatchUp)); err != nil {
+	if err := s.adoptEnds(); err != nil {
 		return err
 	}
-	if err := s.adoptEnds(); err != nil {
+	if err := s.createServices(); err != nil {
+		return err
+	}
+	if err := s.progress.Replay(s.lastStop, s.batches.CatchUp); err != nil {
+		return err
+	}
+	if err := s.adoptEnds(); err != nil { // again, with the archives and the offsets of batches
 		return err
 	}
 	return s.services.review(ctx, s.unsettled())
@@ -277,13 +283,21 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	if err := s.makeLogDirs(); err != nil {
 		return err
 	}
-	// Write the note first: without it, the folders of a state table would identify the store as 3.1.
-	err = s.role.resume(s)
-	begun.Units = s.checkpoints.countUnits(live.Offset())
-	if err := errors.Join(err, s.saveMarker(begun), s.makeStateDirs()); err != nil {
+	if err := s.role.resume(s); err != nil {
 		return err
 	}
-	if err := errors.Join(s.createServices(), s.progress.Replay(s.lastStop, s.batches.Resume)); err != nil {
+	begun.Units = s.checkpoints.countUnits(live.Offset())
+	// Write the marker first: without it, the folders of a state table would identify the store as 3.1.
+	if err := s.saveMarker(begun); err != nil {
+		return err
+	}
+	if err := s.makeStateDirs(); err != nil {
+		return err
+	}
+	if err := s.createServices(); err != nil {
+		return err
+	}
+	if err := s.progress.Replay(s.lastStop, s.batches.Resume); err != nil {
 		return err
 	}
 	if err := s.services.review(ctx, s.unsettled()); err != nil {

@@ -71,12 +71,18 @@ func (s *Store) PutAgain(ctx context.Context, m *message.Message) (res PutResult
 	defer s.encoder.Compacted.BeginPut().End()
 	var a putProperties
 	a.read(m.Properties)
-	if err = cmp.Or(s.admit(m), s.encoder.CheckLight(m, a.light)); err == nil && change.HasZeros(m.Properties) {
-		err = s.encoder.CheckRoomForCRC(m) // without it, recovery could take the record for a torn one
+	if err := s.admit(m); err != nil {
+		return res, err
 	}
-	if err == nil {
-		err = s.put(ctx, m, &a, &res)
+	if err := s.encoder.CheckLight(m, a.light); err != nil {
+		return res, err
 	}
+	if change.HasZeros(m.Properties) { // without the checksum, recovery could take the record for a torn one
+		if err := s.encoder.CheckRoomForCRC(m); err != nil {
+			return res, err
+		}
+	}
+	err = s.put(ctx, m, &a, &res)
 	return res, err
 }
 

@@ -1,7 +1,6 @@
 package rocketstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +80,10 @@ func (s *Store) SetDelayOffset(level int32, offset int64) error {
 // records stay in the log, and no recovery queues them again. DropQueue does nothing if the queue has a record at or after
 // the physical offset before. Do not call it at the same time as Put.
 func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, before int64) error {
-	if err := errors.Join(s.checkWritable(), s.waitReadable(ctx)); err != nil {
+	if err := s.checkWritable(); err != nil {
+		return err
+	}
+	if err := s.waitReadable(ctx); err != nil {
 		return err
 	}
 	q := s.queues.Lookup(topic, queueID)
@@ -110,17 +112,19 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 				s.SetConsumerOffset(topic, p.Group, queueID, 0)
 			}
 		}
-		err := s.saveOffsets()
-		if err == nil {
-			if key := config.IdleKey(topic, queueID); r.Ends[key] > 0 {
-				r.SetEnd(key, 0)
-			}
-			err = s.saveEnds()
+		if err := s.saveOffsets(); err != nil {
+			return err
 		}
-		if err == nil {
-			err = cmp.Or(s.recordDropped(q), s.compactor.Drop(q))
+		if key := config.IdleKey(topic, queueID); r.Ends[key] > 0 {
+			r.SetEnd(key, 0)
 		}
-		if err != nil {
+		if err := s.saveEnds(); err != nil {
+			return err
+		}
+		if err := s.recordDropped(q); err != nil {
+			return err
+		}
+		if err := s.compactor.Drop(q); err != nil {
 			return err
 		}
 		if err := q.Retire(); err != nil {
@@ -135,7 +139,10 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 // continueQueues implements ContinueQueues of inside.Parts. RocketMQ reads the end of a queue only from its files. So an empty queue
 // whose offsets others refer to also gets a filler.
 func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffsets) error {
-	if err := errors.Join(s.checkWritable(), s.waitReadable(ctx)); err != nil {
+	if err := s.checkWritable(); err != nil {
+		return err
+	}
+	if err := s.waitReadable(ctx); err != nil {
 		return err
 	}
 	if err := s.resumeQueues(ctx, next); err != nil {
@@ -151,7 +158,7 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 					continue
 				}
 				if log.Start > 0 && len(q.Segments()) == 0 && derive.KeptEnd(topic, 0, at, readTo[topic][id]) > 0 {
-					if err := cmp.Or(q.Resume(at-1), q.AppendAfterGap(at-1, filler, filler), q.SetMin(log.Start)); err != nil {
+					if err := endWithFiller(q, at, filler, log.Start); err != nil {
 						return err
 					}
 				}
@@ -160,6 +167,17 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 		}
 		return nil
 	})
+}
+
+// endWithFiller gives a queue without files one filler, so that its files show the queue offset end.
+func endWithFiller(q *consumequeue.Queue, end int64, filler consumequeue.Unit, logStart int64) error {
+	if err := q.Resume(end - 1); err != nil {
+		return err
+	}
+	if err := q.AppendAfterGap(end-1, filler, filler); err != nil {
+		return err
+	}
+	return q.SetMin(logStart)
 }
 
 // adoptCatalog implements AdoptCatalog of inside.Parts.

@@ -68,7 +68,7 @@ func (s jobsStore) Subscribe(topic, group string) error {
 	if len(s.store.GroupOffsets(topic, group)) == 0 {
 		s.store.progress.SetOffset(topic, group, 0, 0)
 	}
-	return errors.Join(s.SaveOffsets(), s.store.role.shareOffsets())
+	return errors.Join(s.SaveOffsets(), s.store.role.shareOffsets()) // either copy helps without the other
 }
 
 func (s jobsStore) WithTimers(ctx context.Context, f func(*timerindex.Index) error) error {

@@ -1,7 +1,6 @@
 package rocketstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -53,7 +52,10 @@ func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
 	if err := s.reserve.Do(reserve.Removal, func() error { return s.log.LeaveSegment(start) }); err != nil {
 		return err
 	}
-	return cmp.Or(s.batches.Touch(ctx), s.waitWritten(ctx))
+	if err := s.batches.Touch(ctx); err != nil {
+		return err
+	}
+	return s.waitWritten(ctx)
 }
 
 func (r retainedStore) DeadEnd() int64 { return r.store.removals.DeadEnd(r.store.jobs.IsParking) }
@@ -110,7 +112,10 @@ func (r retainedStore) IsDeleted(q *consumequeue.Queue) bool { return r.store.re
 func (r retainedStore) Shelve(ctx context.Context, topics []string) error {
 	s := r.store
 	defer s.removals.ForgetShelved()
-	return errors.Join(s.compactor.Forget(ctx, topics), s.dispatch.RunJob(ctx, func() error {
+	if err := s.compactor.Forget(ctx, topics); err != nil { // first, because retention does not list a shelved topic again
+		return err
+	}
+	return s.dispatch.RunJob(ctx, func() error {
 		s.log.Hold(func() {
 			for _, topic := range topics {
 				if s.queues.Shelve(topic) {
@@ -119,7 +124,7 @@ func (r retainedStore) Shelve(ctx context.Context, topics []string) error {
 			}
 		})
 		return nil
-	}))
+	})
 }
 
 // tieredHolder keeps what RocketMQ has yet to upload, and lets removals outlive their records.
@@ -139,5 +144,5 @@ func (t tieredHolder) Keeps(d service.Deletion) error {
 func (t tieredHolder) Secure(context.Context, service.Deletion) error { return t.storage.SaveFloors() }
 
 func (t tieredHolder) Outlive(_ service.Deletion, drop func() error) error {
-	return errors.Join(drop(), t.storage.SaveFloors()) // a full disk has room now
+	return errors.Join(drop(), t.storage.SaveFloors()) // even a partial deletion gives a full disk room for the save
 }

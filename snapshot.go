@@ -103,7 +103,11 @@ func (u uploadedStore) Look(ctx context.Context) (*snapshot.View, config.Marker,
 		_ = s.saveProgress() // older offsets will do, and a failing disk needs its backup most
 	}
 	from := s.snapshotSource()
-	return &snapshot.View{Source: from, Options: from.Options, Expired: u.expired}, marker, cmp.Or(ctx.Err(), s.recordBackup())
+	view := &snapshot.View{Source: from, Options: from.Options, Expired: u.expired}
+	if err := ctx.Err(); err != nil {
+		return view, marker, err
+	}
+	return view, marker, s.recordBackup()
 }
 
 func (u uploadedStore) End(ctx context.Context, _ int64) (end int64, err error) {

@@ -1,7 +1,6 @@
 package rocketstore
 
 import (
-	"cmp"
 	"context"
 	"iter"
 
@@ -92,7 +91,11 @@ func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult
 // OpenTransactions yields the open transactions in the order they were prepared. It reflects every earlier end.
 func (s *Store) OpenTransactions(ctx context.Context) iter.Seq2[OpenTransaction, error] {
 	return func(yield func(OpenTransaction, error) bool) {
-		if err := cmp.Or(s.waitReadable(ctx), s.reviewCopied(ctx)); err != nil {
+		err := s.waitReadable(ctx)
+		if err == nil {
+			err = s.reviewCopied(ctx)
+		}
+		if err != nil {
 			yield(OpenTransaction{}, err)
 			return
 		}

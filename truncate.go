@@ -207,6 +207,7 @@ func (c *truncation) applyAlone(ctx context.Context) error {
 	if !c.begun {
 		return err
 	}
+	// The services are restored even after a failed cut, because Undo has dropped what they held.
 	if err = errors.Join(err, c.services.each(service.Service.Restore)); err != nil {
 		return err
 	}

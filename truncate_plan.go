@@ -20,7 +20,10 @@ import (
 // makePlan finds out what the cut takes back, and refuses it if the store could not owe that again.
 func (c *truncation) makePlan(ctx context.Context) error {
 	end, _, err := c.log.Sync()
-	if err := cmp.Or(err, c.findQueueEnds()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := c.findQueueEnds(); err != nil {
 		return err
 	}
 	if c.plan == nil || c.plan.End != end {

@@ -95,7 +95,8 @@ func (s *Store) WaitDurable(ctx context.Context, physicalOffset int64) error {
 	return err
 }
 
-// waitWritten is waitReadable that includes the puts in the buffer of mappedfile.Staged.
+// waitWritten is waitReadable that includes the puts in the buffer of mappedfile.Staged. If those cannot be written, it still waits
+// for the earlier puts, because some callers go on after an error.
 func (s *Store) waitWritten(ctx context.Context) error {
 	_, end := s.log.Bounds()
 	return cmp.Or(s.reader.Unstage(end), s.waitReadable(ctx))

@@ -174,7 +174,13 @@ func (l Log) Keep(offset int64, b []byte) (name string, err error) {
 	if err := l.FS.MkdirAll(path.Dir(name), dirPerm); err != nil {
 		return name, err
 	}
-	return name, errors.Join(safefile.Replace[mappedfile.File](l.FS, name, b, filePerm), l.FS.SyncDir(dir), l.FS.SyncDir("."))
+	if err := safefile.Replace[mappedfile.File](l.FS, name, b, filePerm); err != nil {
+		return name, err
+	}
+	if err := l.FS.SyncDir(dir); err != nil {
+		return name, err
+	}
+	return name, l.FS.SyncDir(".")
 }
 
 const (
@@ -189,7 +195,10 @@ func (l Log) WriteClosed(b []byte, offset int64) error {
 		return err
 	}
 	_, err = f.WriteAt(b, offset%l.SegmentSize)
-	return errors.Join(err, f.Sync(), f.Close())
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
 }
 
 // Fetch durably overwrites a part of a closed log's segment with a peer's bytes, unchecked. peerErr is the peer's failure.
@@ -204,5 +213,8 @@ func (l Log) Fetch(peer Peer, from, to int64) (peerErr, _ error) {
 			_, err = f.WriteAt(b, from%l.SegmentSize)
 		}
 	}
-	return peerErr, errors.Join(err, f.Sync(), f.Close())
+	if err == nil { // what has arrived before a peer's failure stays
+		err = f.Sync()
+	}
+	return peerErr, errors.Join(err, f.Close())
 }

@@ -62,7 +62,7 @@ func (s *Scrubber) Step(store *Store, end, budget int64) (done bool, err error) 
 	if s.at == (position{}) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, mappedfile.ErrOutOfRange)) {
 		err = nil // retention has deleted the segment
 	}
-	if s.at != began {
+	if s.at != began { // also after an error, so that the next step goes on past it
 		text, _ := json.Marshal(s.at) // it holds only numbers
 		err = errors.Join(err, safefile.Replace[mappedfile.File](store.Log.FS, s.File, text, filePerm))
 	}

@@ -42,7 +42,7 @@ func (rd *Reader) RepairFrom(with Repairs) {
 	m.BrokerGroup.Attach(&peerrepair.Store{Log: m.files(), Segments: m.log.Queue(), CheckUnits: func(l peerrepair.Log, s peerrepair.Span) (int64, error) {
 		w := unitWalk{repairer: m}
 		next, err := l.Walk(s, w.visit, func(int64) bool { return false })
-		return next, errors.Join(err, w.write())
+		return next, errors.Join(err, w.write()) // the units found before a failure are right
 	}})
 }
 
@@ -183,7 +183,7 @@ func (m *repairer) repairUnits(q *consumequeue.Queue, at int64) (pending error) 
 		if errors.Is(err, fs.ErrNotExist) { // deleted meanwhile
 			err = nil
 		}
-		if err = errors.Join(err, w.write()); err != nil {
+		if err = errors.Join(err, w.write()); err != nil { // the units found before a failure are right
 			return notRepaired(fmt.Sprintf("%s: unit %d", q.Dir(), at), err)
 		}
 	}
@@ -223,7 +223,7 @@ func (rd *Reader) RepairBounds(next map[string]map[int32]int64, hasSavedEnd func
 		err := m.RepairMin(q)
 		want := next[q.Topic()][q.ID()]
 		if _, end := q.Bounds(); end < want && len(q.Segments()) > 0 && !hasSavedEnd(q, want) {
-			err = errors.Join(err, m.repairUnits(q, end))
+			err = errors.Join(err, m.repairUnits(q, end)) // the end does not depend on the minimum
 		}
 		if err != nil {
 			m.Logger.Error("a queue lacks units", "topic", q.Topic(), "queue", q.ID(), "err", err)

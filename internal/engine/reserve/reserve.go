@@ -374,5 +374,9 @@ func (r *Reserve) logHasRoom() bool {
 	if u, err := mappedfile.FolderUsage(r.fsys, layout.CommitLog); err == nil {
 		return u.Total-u.Used >= need
 	}
-	return r.withFile(0, func(f mappedfile.File) error { return errors.Join(f.Allocate(r.have, need), f.Truncate(r.have)) }) == nil
+	probe := func(f mappedfile.File) error {
+		err := f.Allocate(r.have, need)
+		return errors.Join(err, f.Truncate(r.have)) // a failed allocation may have taken some blocks too
+	}
+	return r.withFile(0, probe) == nil
 }

@@ -93,16 +93,18 @@ func (s *copier) write(name string, content []byte) error {
 }
 
 // copyQueues copies and releases the held files. They are never shared, because a store writes them in place.
-func (s *copier) copyQueues(ctx context.Context, h *heldCompaction) (err error) {
+func (s *copier) copyQueues(ctx context.Context, h *heldCompaction) error {
 	defer h.close()
 	h.begun = true
 	for _, q := range h.queues {
 		for folder := range q.Folders {
-			err = cmp.Or(err, s.to.Mkdir(folder))
+			if err := s.to.Mkdir(folder); err != nil {
+				return err
+			}
 		}
 		for name, f := range q.Files {
-			size, failure := f.Size()
-			if err = cmp.Or(err, failure, ctx.Err()); err != nil {
+			size, err := f.Size()
+			if err := cmp.Or(err, ctx.Err()); err != nil {
 				return err
 			}
 			n := size
@@ -112,8 +114,10 @@ func (s *copier) copyQueues(ctx context.Context, h *heldCompaction) (err error) 
 			case q.newest.Units:
 				n = int64(q.newest.Records) * compactlog.UnitSize
 			}
-			_, err = s.copyBytes(name, &File{Reader: f}, min(n, size), size)
+			if _, err := s.copyBytes(name, &File{Reader: f}, min(n, size), size); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }

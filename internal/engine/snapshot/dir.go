@@ -70,7 +70,10 @@ func (s *Dir) want(p string) {
 func (s *Dir) prepare(name string) (string, error) {
 	p := s.File(name)
 	if s.Withdraw != nil {
-		if err := errors.Join(s.Withdraw(name), os.RemoveAll(p)); err != nil {
+		if err := s.Withdraw(name); err != nil {
+			return "", err
+		}
+		if err := os.RemoveAll(p); err != nil {
 			return "", err
 		}
 	}
@@ -173,7 +176,10 @@ func (s *Dir) Finish(name string) error {
 	if err == nil && s.From.Dir != "" {
 		err = volume.GiveCopy(s.From.Dir, s.Path)
 	}
-	if err = errors.Join(err, s.Sync()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Sync(); err != nil {
 		return err
 	}
 	return newdir.Publish(s.Path, name)

@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +37,13 @@ func (h *heldLog) hold(running bool, holdArchives func() error) (err error) {
 	for err = h.open(maxHeld); errors.Is(err, errOvertaken); err = h.open(maxHeld) {
 		h.drop(len(h.files) + 1)
 	}
-	if err := cmp.Or(err, h.openSaved(), holdArchives()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := h.openSaved(); err != nil {
+		return err
+	}
+	if err := holdArchives(); err != nil {
 		return err
 	}
 	now, err := h.from.Log()
@@ -120,12 +125,18 @@ func (s *copier) copyLog(ctx context.Context) error {
 	defer h.close()
 	var compaction heldCompaction
 	defer compaction.close()
+	holdArchives := func() error {
+		if err := s.tiered.measure(); err != nil {
+			return err
+		}
+		return s.holdCompaction(ctx, &compaction)
+	}
 	hold := func() error {
 		err := errOvertaken
 		for attempt := 0; attempt < 100 && errors.Is(err, errOvertaken) && !compaction.begun; attempt++ {
 			h.close()
 			compaction.close()
-			err = h.hold(!s.Clean, func() error { return cmp.Or(s.tiered.measure(), s.holdCompaction(ctx, &compaction)) })
+			err = h.hold(!s.Clean, holdArchives)
 		}
 		if err == nil && s.WithoutRounds != nil && inuse.Pins(s.from.FS()) { // a round could not replace the held files
 			err = s.copyQueues(ctx, &compaction)
@@ -171,7 +182,10 @@ func (s *copier) copySegments(ctx context.Context, h *heldLog) error {
 	}
 	ahead := max(1, len(h.files))
 	for s.out.LogEnd = h.segments[0].Start; len(h.segments) > 0; h.drop(1) {
-		if err := cmp.Or(ctx.Err(), h.open(ahead)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := h.open(ahead); err != nil {
 			return err
 		}
 		var err error

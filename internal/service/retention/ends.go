@@ -102,7 +102,7 @@ func (r *Retainer) sweep(ctx context.Context, run *expiry) error {
 	if !run.sweep && !r.store.HasDeletedTopics() {
 		return nil
 	}
-	return errors.Join(r.removeEmptied(ctx, run), r.shelve(ctx, run.LogStart))
+	return errors.Join(r.removeEmptied(ctx, run), r.shelve(ctx, run.LogStart)) // shelve skips the queues that still have files
 }
 
 // removeEmptied removes the idle queues, after saving their next offsets.

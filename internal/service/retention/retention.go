@@ -148,7 +148,7 @@ func (r *Retainer) Attach(e Engine) {
 	r.engine.Holders = append(e.Holders, &r.Readers)
 }
 
-// Run applies the rules in rounds until ctx ends.
+// Run applies the rules in rounds until ctx ends. Each step frees something else, so it runs even if the one before has failed.
 func (r *Retainer) Run(ctx context.Context) {
 	r.warnOfUnknownUse()
 	_ = r.Do(ctx, func() error { r.applyRefuseRatio(); return nil }) // only the end of ctx fails it
@@ -175,7 +175,8 @@ func (r *Retainer) Run(ctx context.Context) {
 				filled, retry = nil, time.After(min(r.Rules().Every, time.Second))
 			}
 		case <-retry:
-			retry, filled, err = nil, r.engine.Reserve.Filled(), errors.Join(r.shrink(ctx), r.relieve(ctx))
+			retry, filled = nil, r.engine.Reserve.Filled()
+			err = errors.Join(r.shrink(ctx), r.relieve(ctx))
 		case <-r.store.Removed():
 			if reclaim == nil {
 				reclaim = time.After(min(reclaimDelay, r.Rules().Every))
@@ -186,7 +187,8 @@ func (r *Retainer) Run(ctx context.Context) {
 			timer.Reset(0)
 			continue
 		case <-reclaim:
-			reclaim, err = nil, errors.Join(r.reclaim(ctx), r.tidy(ctx))
+			reclaim = nil
+			err = errors.Join(r.reclaim(ctx), r.tidy(ctx))
 		case <-timer.C:
 			err = errors.Join(r.shrink(ctx), r.round(ctx), r.finish(ctx), r.reclaim(ctx), r.tidy(ctx))
 			timer.Reset(r.Rules().Every)
@@ -217,7 +219,7 @@ func (r *Retainer) round(ctx context.Context) error {
 	defer r.applyRefuseRatio()
 	run := r.newRound(r.byRules(time.UnixMilli(r.store.Now())))
 	r.keepUnconsumed(run)
-	return errors.Join(r.store.TrimAged(ctx), r.expire(ctx, run))
+	return errors.Join(r.store.TrimAged(ctx), r.expire(ctx, run)) // a trim needs room, which only the deletion may make
 }
 
 // newRound returns a run at the pace of the rules. The caller holds the turn.

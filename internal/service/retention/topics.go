@@ -33,7 +33,7 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 	}
 	defer r.applyRefuseRatio()
 	run.sweep = r.sweepDue()
-	return errors.Join(err, r.expire(ctx, run))
+	return errors.Join(err, r.expire(ctx, run)) // a failed move may only lack the room that this makes
 }
 
 // addDead makes a run delete the segments without a live message too, and reports whether there are any.
