@@ -59,7 +59,8 @@ type checkpointer struct {
 func (c *checkpointer) suspend() (resume func(), err error) {
 	c.file.Lock()
 	defer c.file.Unlock()
-	c.blank, c.suspended = true, c.suspended+1
+	c.blank = true
+	c.suspended++
 	return func() {
 		c.file.Lock()
 		defer c.file.Unlock()
@@ -73,7 +74,9 @@ func (c *checkpointer) suspend() (resume func(), err error) {
 func (c *checkpointer) writeFile(next recovery.Checkpoint, resumed int64, staleMarker bool) (written bool, _ error) {
 	c.file.Lock()
 	defer c.file.Unlock()
-	if next == c.last && !c.blank && !staleMarker || c.suspended > 0 || c.resumed.Load() != resumed {
+	upToDate := next == c.last && !c.blank && !staleMarker
+	overlapsSuspension := c.suspended > 0 || c.resumed.Load() != resumed
+	if upToDate || overlapsSuspension {
 		return false, nil
 	}
 	if err := c.store.saveState(func() error { return recovery.WriteCheckpoint(c.store.fsys, next, filePerm) }); err != nil {
@@ -102,7 +105,8 @@ func (c *checkpointer) run(ctx context.Context) {
 func (c *checkpointer) write(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s, resumed := c.store, c.resumed.Load()
+	s := c.store
+	resumed := c.resumed.Load()
 	// Read the positions first: the checkpoint may claim only what the syncs cover.
 	offset, logics, redo := s.dispatch.Offset.Load(), s.dispatch.Live.StoreTime(), s.redoEnd()
 	settled := s.settledUpTo(offset)
@@ -136,7 +140,8 @@ func (c *checkpointer) write(ctx context.Context) error {
 		next.Index = s.index.FullThrough()
 	}
 	units := c.countUnits(offset)
-	if written, err := c.writeFile(next, resumed, units != c.units); !written { // a copy may drop or learn of a queue without a record
+	staleMarker := units != c.units // a copy may drop or learn of a queue without a record
+	if written, err := c.writeFile(next, resumed, staleMarker); !written {
 		return err
 	}
 	c.settled = &settled
@@ -271,7 +276,10 @@ func (s *Store) keepOldMarker(m *config.Marker, cause error) {
 		s.opts.Logger.Warn("the disk is full; the store's note is not saved", "file", config.MarkerFile, "err", cause)
 	}
 	old, err := config.LoadMarker[mappedfile.File](s.fsys)
-	harmless := errors.Is(err, fs.ErrNotExist) || err == nil && (old.Clean == nil || old.Clean.Dispatched <= m.Clean.Dispatched)
+	harmless := errors.Is(err, fs.ErrNotExist)
+	if err == nil {
+		harmless = old.Clean == nil || old.Clean.Dispatched <= m.Clean.Dispatched
+	}
 	if !harmless || c.unsaved != nil {
 		c.unsaved = m
 		s.writer.Overdue.Store(new(s.saveUnsavedMarker))

@@ -84,7 +84,8 @@ func (c Cursor) outside(at int64) *OffsetError {
 	q := s.queues.Lookup(info.Topic, info.QueueID)
 	info.Min, info.Max = s.visible(q)
 	info.Min = s.firstFor(q, at, info.Min)
-	if at != FromOldest && s.misses(info, at) || s.pastEnd(info, at) {
+	missed := at != FromOldest && s.misses(info, at)
+	if missed || s.pastEnd(info, at) {
 		return &OffsetError{info, at}
 	}
 	return nil
@@ -125,11 +126,13 @@ func (c Cursor) Commit(r commitlog.Record) error {
 	if err := c.store.checkOpenForWriting(); err != nil {
 		return err
 	}
-	light := strings.HasPrefix(c.queue.Topic, names.LightQueuePrefix) // holds records of other topics
-	switch err := c.store.progress.CheckGroup(c.group); {
-	case err != nil:
+	if err := c.store.progress.CheckGroup(c.group); err != nil {
 		return fmt.Errorf("commit: %w", err)
-	case len(r.Topic) == 0 || !light && (string(r.Topic) != c.queue.Topic || r.QueueID != c.queue.ID):
+	}
+	light := strings.HasPrefix(c.queue.Topic, names.LightQueuePrefix) // holds records of other topics
+	sameQueue := string(r.Topic) == c.queue.Topic && r.QueueID == c.queue.ID
+	belongs := light || sameQueue
+	if len(r.Topic) == 0 || !belongs {
 		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
 			r.Topic, r.QueueID, c.queue.Topic, c.queue.ID)
 	}

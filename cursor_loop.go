@@ -173,5 +173,8 @@ func (c *cursorLoop) isCut(ctx context.Context, r *commitlog.Record) bool {
 	if outside, ok := errors.AsType[*OffsetError](err); ok {
 		return r.QueueOffset >= outside.Max
 	}
-	return err == nil && (now.StoreTimestamp != r.StoreTimestamp || now.BodyCRC != r.BodyCRC)
+	if err != nil {
+		return false
+	}
+	return now.StoreTimestamp != r.StoreTimestamp || now.BodyCRC != r.BodyCRC // another message has taken the offset
 }

@@ -408,7 +408,11 @@ func (c *selection) reset(units []consumequeue.Unit, filter func(int64) bool) {
 // wants reports whether unit i passes the filter.
 func (c *selection) wants(i int) bool {
 	for ; c.asked <= i; c.asked++ {
-		if u := &c.units[c.asked]; !u.IsFiller() && (c.filter == nil || c.filter(u.TagsCode)) {
+		u := &c.units[c.asked]
+		if u.IsFiller() {
+			continue
+		}
+		if c.filter == nil || c.filter(u.TagsCode) {
 			c.wanted |= 1 << c.asked
 		}
 	}

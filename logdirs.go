@@ -68,7 +68,8 @@ func (s *Store) boundLogStart(m *config.Marker) {
 		return
 	}
 	start, _ := s.log.Bounds()
-	if mayCopy := s.opts.HoldDelayed || s.role.membership() != nil; mayCopy && m.Clean.Dispatched <= start && s.checkpoints.startsBy == 0 {
+	mayCopy := s.opts.HoldDelayed || s.role.membership() != nil
+	if mayCopy && m.Clean.Dispatched <= start && s.checkpoints.startsBy == 0 {
 		return // an empty copy begins wherever its master's log does
 	}
 	m.Log.StartsBy = new(max(start, s.checkpoints.startsBy))
@@ -86,7 +87,9 @@ func (h logStartHolder) Outlive(d service.Deletion, drop func() error) error {
 	save := func() error {
 		c.markerMu.Lock()
 		defer c.markerMu.Unlock()
-		if c.latest == nil || c.latest.Log == nil || c.startsBy >= d.Before && !c.behind {
+		listsDirs := c.latest != nil && c.latest.Log != nil
+		alreadySaved := c.startsBy >= d.Before && !c.behind
+		if !listsDirs || alreadySaved {
 			return nil
 		}
 		c.startsBy = max(c.startsBy, d.Before)

@@ -91,7 +91,10 @@ func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {
 		cuts := s.Truncations()
 		for r, err := range s.reader.Records(from) {
-			if s.Truncations() != cuts || r != nil && !s.showsRecord(r) {
+			if s.Truncations() != cuts {
+				break
+			}
+			if r != nil && !s.showsRecord(r) {
 				break
 			}
 			if !yield(r, err) {

@@ -103,12 +103,14 @@ func (s *Store) entries(k names.Queue, from int64) iter.Seq2[queueEntry, error] 
 		defer loop.End()
 		for at := max(from, first); ; at++ {
 			at = s.firstFor(q, at, at)
-			if end = max(end, loop.Move(s.compactor, q, at)); at >= end {
+			end = max(end, loop.Move(s.compactor, q, at))
+			if at >= end {
 				break
 			}
 			e, found, err := s.copyNext(q, at, end, &ahead)
 			at = e.offset
-			if !found && err == nil || errors.Is(err, mappedfile.ErrOutOfRange) {
+			noMessage := !found && err == nil
+			if noMessage || errors.Is(err, mappedfile.ErrOutOfRange) {
 				continue
 			}
 			if !yield(e, err) || errors.Is(err, ErrClosed) || errors.Is(err, ErrNotMended) {

@@ -187,7 +187,9 @@ func (s *opener) open(ctx context.Context) error {
 		s.reserve.GiveUp()
 	}
 	if err := s.runRecovery(ctx, parts); err != nil {
-		s.collected = s.collected || parts.Unclean && s.collectOldFailures(ctx, err)
+		if parts.Unclean && !s.collected {
+			s.collected = s.collectOldFailures(ctx, err)
+		}
 		return err
 	}
 	s.reserve.Check()
@@ -215,6 +217,9 @@ func (s *opener) logLosses() {
 	}
 }
 
+// absenceKinds are the refusals of recovery for missing files. Without a warning, a read-only store would pass for complete.
+var absenceKinds = []string{recovery.KindEmptyLog, recovery.KindMissing, recovery.KindNoFolder}
+
 // adopt prepares the files for reading as they are.
 func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 	d, err := recovery.Plan(ctx, parts, &s.opts.Recovery)
@@ -227,7 +232,7 @@ func (s *opener) adopt(ctx context.Context, parts *recovery.Parts) error {
 	}
 	s.trackLosses()
 	s.restartDeleted()
-	if r := d.Refused; r != nil && (r.Kind == recovery.KindEmptyLog || r.Kind == recovery.KindMissing || r.Kind == recovery.KindNoFolder) { // the store would pass for complete
+	if r := d.Refused; r != nil && slices.Contains(absenceKinds, r.Kind) {
 		s.warnings = append(s.warnings, recovery.Warning{Kind: r.Kind, File: r.File, Text: r.Text, Refused: r})
 	}
 	s.report.Warnings = append(s.report.Warnings, s.warnings...)
@@ -270,7 +275,8 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	s.dispatch.Reserve = s.reserve
 	s.reader = reader.New(parts, &s.dispatch.Offset)
 	s.checkpoints = &checkpointer{store: s.Store, last: parts.Checkpoint}
-	if known := s.lastStop != nil && s.lastStop.Settled != nil; known || !report.Unclean { // see progress.Tables.Replay
+	settledIsSaved := s.lastStop != nil && s.lastStop.Settled != nil
+	if settledIsSaved || !report.Unclean { // see progress.Tables.Replay
 		s.checkpoints.settled = new(min(s.unsettled(), report.LogEnd))
 	}
 	s.chooseLevels()

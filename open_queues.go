@@ -64,7 +64,11 @@ func (s *opener) raiseEnds() bool {
 // trackLosses notes whether recovery has found a reason why a queue may be lost with its folder.
 func (s *opener) trackLosses() {
 	_, end := s.log.Bounds()
-	s.mayHaveLost = s.opts.Recovery.StartAnew || end > 0 && (s.report.Unclean || len(s.report.Warnings) > 0)
+	troubled := s.report.Unclean || len(s.report.Warnings) > 0
+	s.mayHaveLost = end > 0 && troubled
+	if s.opts.Recovery.StartAnew {
+		s.mayHaveLost = true
+	}
 	if h := s.shape.positions; h != nil && end == 0 { // the store only looks new
 		s.lostLog = max(h.LogEnd, h.Dispatched)
 	}
@@ -120,7 +124,8 @@ func (s *opener) adoptEnds() (err error) {
 // so that no crash can cause a queue offset to be used twice. Opening calls it before and after it creates the services.
 func (s *opener) resumeEnds() error {
 	first := s.compactor == nil
-	if moved := s.raiseEnds(); !moved && !first {
+	moved := s.raiseEnds()
+	if !moved && !first {
 		return nil
 	}
 	for key, next := range s.ends {
@@ -139,7 +144,8 @@ func (s *opener) resumeEnds() error {
 		}
 	}
 	s.recordLostEnds()
-	if s.endsPostponed = s.replayPostponed(); !s.endsPostponed {
+	s.endsPostponed = s.replayPostponed()
+	if !s.endsPostponed {
 		return s.writeEnds()
 	}
 	s.showGaps() // a queue that looks short may only wait for its units, so Close writes the other ends
@@ -220,24 +226,30 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		if tail.From < max(end, tail.End) || empties {
 			tails[q] = tail
 		}
-		unnoted := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Ends[config.IdleKey(q.Topic(), q.ID())] < tail.End
-		if tail.End < end || empties && end > 0 || unnoted { // a copy or a later opening may drop the fillers
+		key := config.IdleKey(q.Topic(), q.ID())
+		shortens, losesAllUnits := tail.End < end, empties && end > 0
+		// A copy or a later opening may drop the fillers.
+		onlyFillersShowEnd := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Ends[key] < tail.End
+		if shortens || losesAllUnits || onlyFillersShowEnd {
 			cuts = true
-			s.retention.SetEnd(config.IdleKey(q.Topic(), q.ID()), q.NextOffset())
+			s.retention.SetEnd(key, q.NextOffset())
 			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
 		}
 	}
-	var err error
 	if cuts {
-		err = s.saveEnds()
-	}
-	for q := range s.queues.All() {
-		if tail, ok := tails[q]; ok && err == nil {
-			err = tail.Write(q, s.deriver.Shape())
+		if err := s.saveEnds(); err != nil {
+			return err
 		}
 	}
-	if err != nil || len(tails) == 0 {
-		return err
+	if len(tails) == 0 {
+		return nil
+	}
+	for q := range s.queues.All() {
+		if tail, ok := tails[q]; ok {
+			if err := tail.Write(q, s.deriver.Shape()); err != nil {
+				return err
+			}
+		}
 	}
 	return s.queues.Sync(0)
 }

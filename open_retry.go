@@ -19,7 +19,8 @@ import (
 // and one for the file system. So this syncs them all, and ignores the errors. The second recovery writes the pages again.
 func (s *opener) collectOldFailures(ctx context.Context, cause error) bool {
 	failed, _ := errors.AsType[*fs.PathError](cause)
-	if !errors.Is(cause, syscall.EIO) && (failed == nil || !strings.Contains(failed.Op, "sync")) {
+	syncFailed := failed != nil && strings.Contains(failed.Op, "sync")
+	if !syncFailed && !errors.Is(cause, syscall.EIO) {
 		return false
 	}
 	s.opts.Logger.Warn("recovery has failed, perhaps with an error from before this opening; trying once more", "err", cause)

@@ -135,7 +135,14 @@ func (p *poller) readQueues(ctx context.Context) (more bool) {
 	cuts := history.list[p.cuts:]
 	p.cuts += len(cuts)
 	for i := range p.requests {
-		if p.sleeper != nil && !p.sleeper.Unmark(i) || p.rewind(i, cuts) || !p.read(ctx, i) {
+		mayHaveNews := p.sleeper == nil || p.sleeper.Unmark(i)
+		if !mayHaveNews {
+			continue
+		}
+		if rewound := p.rewind(i, cuts); rewound {
+			continue
+		}
+		if hasMore := p.read(ctx, i); !hasMore {
 			continue
 		}
 		more = true
@@ -170,7 +177,8 @@ func (p *poller) read(ctx context.Context, i int) (more bool) {
 		first, end = s.withGap(q, first, end)
 		if info := (QueueInfo{r.Topic, r.QueueID, first, end}); s.pastEnd(info, r.Offset) {
 			res := GetResult{Status: OffsetOverflowBadly, Next: end, Min: first, Max: end}
-			p.results, r.Offset = append(p.results, PollResult{res, i, &OffsetError{info, r.Offset}}), end
+			p.results = append(p.results, PollResult{res, i, &OffsetError{info, r.Offset}})
+			r.Offset = end
 		}
 		return false
 	}
@@ -178,9 +186,12 @@ func (p *poller) read(ctx context.Context, i int) (more bool) {
 	if errors.Is(err, ErrClosed) && s.closed.Load() {
 		return true // Poll reports it, and Offset stays
 	}
-	if err == nil && (s.misses(QueueInfo{r.Topic, r.QueueID, res.Min, res.Max}, r.Offset) || res.Status == MessageWasRemoving) {
-		res.Next = max(res.Next, res.Min)
-		err = &OffsetError{QueueInfo{r.Topic, r.QueueID, res.Next, res.Max}, r.Offset}
+	if err == nil {
+		missed := s.misses(QueueInfo{r.Topic, r.QueueID, res.Min, res.Max}, r.Offset)
+		if missed || res.Status == MessageWasRemoving {
+			res.Next = max(res.Next, res.Min)
+			err = &OffsetError{QueueInfo{r.Topic, r.QueueID, res.Next, res.Max}, r.Offset}
+		}
 	}
 	r.Offset = res.Next
 	if err == nil && len(res.Records) == 0 {

@@ -94,7 +94,8 @@ func (a *putProperties) mayWait() bool { return a.wish.Due > 0 || a.delay != "" 
 // although they may still carry those marks.
 func (a *putProperties) prepares(m *message.Message) bool {
 	kind := m.SysFlag.Transaction()
-	marked := kind == message.FlagPrepared || kind == 0 && a.prepared == "true"
+	byProperty := kind == 0 && a.prepared == "true"
+	marked := kind == message.FlagPrepared || byProperty
 	return marked && !strings.HasPrefix(m.Topic, names.RetryPrefix) && !strings.HasPrefix(m.Topic, names.DeadLetterPrefix)
 }
 
@@ -112,10 +113,12 @@ func (s *Store) readDeliveryTime(m *message.Message, a *putProperties) (err erro
 			return &commitlog.LimitError{What: "property " + message.PropertyDelay, Text: fmt.Sprintf("%.40q is not a delay level, want a number", a.delay)}
 		}
 	}
-	if delayed := s.delays.LevelOf(m.Topic, a.delay) > 0 && !a.prepares(m); delayed || m.Topic == names.TimerTopic || names.ReadByStore(m.Topic) {
+	delayed := s.delays.LevelOf(m.Topic, a.delay) > 0 && !a.prepares(m)
+	if delayed || m.Topic == names.TimerTopic || names.ReadByStore(m.Topic) {
 		return nil // as in RocketMQ, a level replaces a timer
 	}
-	if a.wish, err = timer.WishOf(m.Properties, s.now()); a.wish.Due > 0 && a.prepares(m) {
+	a.wish, err = timer.WishOf(m.Properties, s.now())
+	if a.wish.Due > 0 && a.prepares(m) {
 		return &commitlog.LimitError{What: "property " + a.wish.Property, Text: "a message that begins a transaction cannot have a time of delivery"}
 	}
 	return err

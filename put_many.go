@@ -35,7 +35,8 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 		if err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
-		results[i].StoreHost, c.Wait = *s.encoder.StoreHost(m), c.Wait || a.waits()
+		results[i].StoreHost = *s.encoder.StoreHost(m)
+		c.Wait = c.Wait || a.waits()
 	}
 	queue, err := s.encoder.Queue(batch[0].Topic, batch[0].QueueID)
 	if err != nil {
@@ -70,7 +71,8 @@ func (s *Store) putEach(ctx context.Context, messages []message.Message, outcome
 	if len(c.Runs) == 0 {
 		return
 	}
-	err, run := s.writer.Apply(ctx, c), 0
+	err := s.writer.Apply(ctx, c)
+	run := 0
 	for i := range messages {
 		if outcomes[i].Err == nil {
 			outcomes[i] = change.Outcome{Result: c.Result(run), Err: err}
@@ -92,7 +94,9 @@ func (s *Store) addPlain(c *change.Change, m *message.Message) error {
 	if err == nil {
 		err = c.Add(m, queue)
 	}
-	c.Wait = c.Wait || err == nil && a.waits()
+	if err == nil && a.waits() {
+		c.Wait = true
+	}
 	return err
 }
 

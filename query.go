@@ -59,8 +59,11 @@ func (s *Store) Query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 // query is Query without the check of the topic.
 func (s *Store) query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		if err := s.waitReadable(ctx); err != nil && (!yield(commitlog.Record{}, err) || !errors.Is(err, ErrDiskFull)) {
-			return
+		if err := s.waitReadable(ctx); err != nil {
+			goOn := yield(commitlog.Record{}, err)
+			if !goOn || !errors.Is(err, ErrDiskFull) {
+				return
+			}
 		}
 		if req.ByTag && !s.dialect.IndexesTags {
 			yield(commitlog.Record{}, errNoTags)
@@ -75,8 +78,10 @@ func (s *Store) query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 		given, seen, horizon := 0, make(map[int64]bool), s.dispatch.Visibility.Horizon()
 		spans, places := s.compactedSpans(req.Topic), map[[2]int64]bool{}
 		for at, err := range s.indexHits(&req) {
-			if err == nil && (seen[at] || s.dispatch.Visibility.Hides(horizon, at)) {
-				continue
+			if err == nil {
+				if seen[at] || s.dispatch.Visibility.Hides(horizon, at) {
+					continue
+				}
 			}
 			seen[at] = true
 			var r commitlog.Record
@@ -92,19 +97,24 @@ func (s *Store) query(ctx context.Context, req QueryRequest) iter.Seq2[commitlog
 				v.Release()
 			}
 			switch {
-			case errors.Is(err, mappedfile.ErrOutOfRange), err == nil && (!req.matches(&r) || s.removals.Hides(&r)):
+			case errors.Is(err, mappedfile.ErrOutOfRange):
 				continue
-			case err == nil && s.inTiered(s.queues.Lookup(req.Topic, r.QueueID), r.QueueOffset):
+			case err != nil:
+				r = commitlog.Record{}
+			case !req.matches(&r), s.removals.Hides(&r):
 				continue
-			case err == nil:
+			case s.inTiered(s.queues.Lookup(req.Topic, r.QueueID), r.QueueOffset):
+				continue
+			default:
 				given++
 				if spans != nil && r.SysFlag.Queued() { // a prepared message of 3.1 has no queue offset
 					places[[2]int64{int64(r.QueueID), r.QueueOffset}] = true
 				}
-			default:
-				r = commitlog.Record{}
 			}
-			if !yield(r, err) || req.Max > 0 && given >= req.Max {
+			if !yield(r, err) {
+				return
+			}
+			if req.Max > 0 && given >= req.Max {
 				return
 			}
 		}
@@ -127,10 +137,13 @@ func (s *Store) indexHits(req *QueryRequest) iter.Seq2[int64, error] {
 		}
 		for before, now := -1, s.Truncations(); before != now; before, now = now, s.Truncations() {
 			for hit, err := range s.index.Query(req.Topic, key, req.Begin, req.End) {
-				if err == nil && !hits.Add(s.reader, hit.PhysicalOffset, yield) {
-					return
+				var goOn bool
+				if err == nil {
+					goOn = hits.Add(s.reader, hit.PhysicalOffset, yield)
+				} else { // the earlier hits come before the error
+					goOn = hits.Flush(s.reader, yield) && yield(-1, err)
 				}
-				if err != nil && (!hits.Flush(s.reader, yield) || !yield(-1, err)) {
+				if !goOn {
 					return
 				}
 			}

@@ -54,11 +54,16 @@ func (s *Store) queryCompacted(ctx context.Context, req *QueryRequest, spans []a
 	}
 	for _, span := range spans {
 		for r, err := range span.records(ctx) {
-			if err != nil && (!yield(commitlog.Record{}, err) || ctx.Err() != nil) {
-				return
+			if err != nil {
+				goOn := yield(commitlog.Record{}, err)
+				if !goOn || ctx.Err() != nil {
+					return
+				}
+				continue
 			}
-			if err == nil && req.matches(r) && !given[[2]int64{int64(r.QueueID), r.QueueOffset}] {
-				if found = append(found, r.Clone()); limit > 0 && len(found)/2 > limit {
+			if req.matches(r) && !given[[2]int64{int64(r.QueueID), r.QueueOffset}] {
+				found = append(found, r.Clone())
+				if limit > 0 && len(found)/2 > limit {
 					keepNewest()
 				}
 			}

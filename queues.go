@@ -40,16 +40,21 @@ type QueueInfo struct {
 // While a full disk keeps messages out of the queues, [ErrDiskFull] comes first, and the queues follow without them.
 func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 	return func(yield func(QueueInfo, error) bool) {
-		if err := s.waitReadable(ctx); err != nil && (!yield(QueueInfo{}, err) || !errors.Is(err, ErrDiskFull)) {
-			return
+		if err := s.waitReadable(ctx); err != nil {
+			goOn := yield(QueueInfo{}, err)
+			if !goOn || !errors.Is(err, ErrDiskFull) {
+				return
+			}
 		}
 		horizon := s.dispatch.Visibility.Horizon()
 		for q := range s.queues.All() {
 			first, end := s.dispatch.Visibility.BoundsAt(q, horizon)
-			if first, end = s.widen(q, max(first, min(end, s.removals.Floor(q))), end); first == end && s.removals.IsDeleted(q) {
+			first, end = s.widen(q, max(first, min(end, s.removals.Floor(q))), end)
+			if first == end && s.removals.IsDeleted(q) {
 				continue
 			}
-			if first, end = s.withGap(q, first, end); !yield(QueueInfo{q.Topic(), q.ID(), first, end}, nil) {
+			first, end = s.withGap(q, first, end)
+			if !yield(QueueInfo{q.Topic(), q.ID(), first, end}, nil) {
 				return
 			}
 		}

@@ -252,10 +252,13 @@ func (s *Store) LastRecord(ctx context.Context) (offset int64, err error) {
 func (s *Store) recordDropped(q *consumequeue.Queue) error {
 	for first, end := q.Bounds(); end > first; end-- {
 		u, err := q.Peek(end - 1)
-		if err == nil && u.IsFiller() || errors.Is(err, ErrCorrupt) {
+		switch {
+		case errors.Is(err, ErrCorrupt):
 			continue
-		} else if err != nil {
+		case err != nil:
 			return err
+		case u.IsFiller():
+			continue
 		}
 		last, err := s.log.Peek(u.PhysicalOffset)
 		switch {

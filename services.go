@@ -32,7 +32,7 @@ func (s *opener) createServices() error {
 	s.batches = batches.New(store, s.opts.DedupWindow, s.opts.Logger)
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.opts.ReadOnly, Widen: s.widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
-		Reserve: s.reserve, Refusal: s.checkWritable, Hold: func() bool { return s.opts.HoldDelayed || s.writer.IsCopy() && s.writer.Uncounted() },
+		Reserve: s.reserve, Refusal: s.checkWritable, Hold: func() bool { return s.opts.HoldDelayed || s.followsMaster() },
 	})
 	s.dispatch.Visibility.OnTrailer, s.dispatch.Visibility.OnPass = s.batches.CatchUp, s.removals.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
@@ -81,6 +81,9 @@ func (s *opener) createServices() error {
 	}
 	return err
 }
+
+// followsMaster reports whether the store is a copy that has not put a record of its own since it last received some.
+func (s *Store) followsMaster() bool { return s.writer.IsCopy() && s.writer.Uncounted() }
 
 // serviceStore is a store as its services see it. It keeps these methods out of the API of [Store].
 type serviceStore struct {

@@ -66,7 +66,7 @@ func (r retainedStore) FirstUnconsumed() (int64, string) { return r.store.remova
 
 func (r retainedStore) TrimAged(ctx context.Context) error {
 	s, rules := r.store, r.store.retention.Rules()
-	if rules.TopicAge == nil || s.writer.IsCopy() && s.writer.Uncounted() || s.dispatch.HoldsBack() { // a copy gets its master's trims
+	if rules.TopicAge == nil || s.followsMaster() || s.dispatch.HoldsBack() { // a copy gets its master's trims
 		return nil
 	}
 	if err := s.checkWritable(); err != nil {

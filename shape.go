@@ -85,7 +85,9 @@ func (s *opener) identify() error {
 	if err := s.checkFit(); err != nil {
 		return err
 	}
-	s.opts.Retention.KeepUnconsumed = s.opts.Retention.KeepUnconsumed || s.obeysMarker && marker.KeepUnconsumed
+	if s.obeysMarker && marker.KeepUnconsumed {
+		s.opts.Retention.KeepUnconsumed = true
+	}
 	s.lastStop, s.shape.positions = marker.Clean, derive.PositionsOf(s.fsys, marker.Clean)
 	if s.shape.positions != nil && s.ignoreIndexMark {
 		s.shape.positions.Index = nil
@@ -120,7 +122,8 @@ func (s *opener) chooseEngine(id *derive.Identity, marker *config.Marker) error 
 		shown = StateTable
 	}
 	s.shape.engine = cmp.Or(s.opts.Transactions, shown)
-	if !id.Empty && s.shape.engine != shown && (known || s.dialect.HasStateTable) {
+	engineIsFixed := known || s.dialect.HasStateTable
+	if !id.Empty && engineIsFixed && s.shape.engine != shown {
 		return remedy.WrongOptions(remedy.Errorf("%v %v requested, but the directory uses %v; leave the option out, because a store keeps its engine",
 			remedy.Option("Transactions"), s.shape.engine, shown))
 	}
@@ -178,28 +181,41 @@ func (s *opener) examineOnlySegment(size derive.Size) (_ derive.Size, cut bool) 
 	end := derive.ReadLogEnd(s.fsys, size.File)
 	// No checksum covers a blank. Sizes are round numbers, so the rounder one is right.
 	rounder := bits.TrailingZeros64(uint64(end.Blank)) > bits.TrailingZeros64(uint64(size.Bytes))
-	if end.Blank == size.Bytes || end.Blank > size.Bytes && rounder && size.Start()%end.Blank == 0 {
+	confirmsLength := end.Blank == size.Bytes
+	correctsLength := end.Blank > size.Bytes && rounder && size.Start()%end.Blank == 0
+	if confirmsLength || correctsLength {
 		return derive.Size{Bytes: end.Blank, File: size.File}, false
 	}
 	// After a clean stop recovery refuses the file itself, and lists the missing messages.
 	unclean, _ := recovery.Aborted(s.fsys) // openParts reports the error
-	return size, end.Cut && (s.opts.SegmentSize != 0 || unclean)
+	leftToRecovery := s.opts.SegmentSize == 0 && !unclean
+	return size, end.Cut && !leftToRecovery
 }
 
 // chooseSize returns the size of one kind of file. If the files were cut short and do not show the size, the note decides, and
 // then the option. cut is true if their content shows that.
 func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted int64, cut bool) (int64, error) {
-	cut = shown.Bytes != 0 && (cut || shown.Bytes < k.least || shown.Or(0) == 0)
-	if noted != 0 && (shown.Or(noted) == noted || cut && shown.Bytes < noted) && (asked == 0 || asked == noted) {
-		return noted, nil
+	impossibleLength := shown.Bytes < k.least || shown.Or(0) == 0
+	looksCut := cut || impossibleLength
+	cut = shown.Bytes != 0 && looksCut
+	if noted != 0 {
+		cutFromSaved := cut && shown.Bytes < noted
+		filesAgree := shown.Or(noted) == noted || cutFromSaved
+		optionAgrees := asked == 0 || asked == noted
+		if filesAgree && optionAgrees {
+			return noted, nil
+		}
 	}
 	var guess int64
 	if cut {
 		guess = derive.GuessSize(shown.Start(), shown.Bytes, k.standard, k.unit)
 	}
-	mayBeCut := cut || shown.Alone && s.opts.Recovery.OnDamage != recovery.Refuse
+	damageExpected := shown.Alone && s.opts.Recovery.OnDamage != recovery.Refuse
+	mayBeCut := cut || damageExpected
+	cutFromAsked := mayBeCut && shown.Bytes < asked && shown.Start()%asked == 0
+	filesAllowAsked := shown.Allows(asked) || cutFromAsked
 	switch {
-	case noted == 0 && (shown.Allows(asked) || mayBeCut && shown.Bytes < asked && shown.Start()%asked == 0):
+	case noted == 0 && filesAllowAsked:
 		return asked, nil
 	case asked == 0 && cut && s.opts.ReadOnly: // any size will do for reading
 		return guess, nil
@@ -221,7 +237,8 @@ func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted in
 // looksDamaged reports whether the only evidence for a size is one segment of the log with an odd length. People choose round sizes.
 func (k fileKind) looksDamaged(shown derive.Size, noted, asked int64) bool {
 	round := func(size int64) bool { return size%1024 == 0 || size%1000 == 0 }
-	return k.unit == 1 && shown.Alone && noted == 0 && !round(shown.Bytes) && round(asked)
+	onlyEvidence := k.unit == 1 && shown.Alone && noted == 0
+	return onlyEvidence && !round(shown.Bytes) && round(asked)
 }
 
 // contradiction returns the error for a size that differs from the one that a healthy store shows in a file.

@@ -132,7 +132,10 @@ func (u uploadedStore) expired(_ context.Context, logStart int64) (config.IdleQu
 	next := config.IdleQueues{}
 	for q := range u.store.queues.All() {
 		_, stored := q.Bounds()
-		if end := ends.Of(q, stored); end > stored || end > 0 && q.MaxPhysical() <= logStart {
+		end := ends.Of(q, stored)
+		endsWithGap := end > stored
+		allExpired := end > 0 && q.MaxPhysical() <= logStart
+		if endsWithGap || allExpired {
 			next[config.IdleKey(q.Topic(), q.ID())] = end
 		}
 	}

@@ -178,7 +178,9 @@ func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int6
 					return err
 				}
 				key := config.IdleKey(topic, id)
-				if _, end := q.Bounds(); r.Ends[key] != at && (at > end || len(q.Segments()) == 0) {
+				_, end := q.Bounds()
+				filesShowEnd := at <= end && len(q.Segments()) > 0
+				if !filesShowEnd && r.Ends[key] != at {
 					r.SetEnd(key, at)
 				}
 			}

@@ -96,7 +96,8 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 			t.sleep(ctx, at)
 			continue
 		}
-		if first = s.firstFor(q, at, first); at >= first || s.archiveAt(q, at) != nil {
+		first = s.firstFor(q, at, first)
+		if at >= first || s.archiveAt(q, at) != nil {
 			cuts := t.cuts
 			e, found, err := s.copyNext(q, at, end, &t.ahead)
 			if t.passedCut(at) {
@@ -110,7 +111,8 @@ func (t *tailer) run(ctx context.Context, from int64) error {
 					return err
 				}
 				e.record.QueueOffset = e.offset // a light queue has offsets of its own
-				if (found || err != nil) && !t.yield(e.record, err) {
+				hasNews := found || err != nil
+				if hasNews && !t.yield(e.record, err) {
 					return nil
 				}
 				at, reportGap = e.offset+1, true

@@ -243,7 +243,10 @@ func (c *truncation) findQueueEnds() error {
 func (c *truncation) saveShortenedEnds(isCut bool) error {
 	ends := c.retention.Ends
 	for q, next := range c.firstCut {
-		if key := config.IdleKey(q.Topic, q.ID); next > max(c.ends[q], ends[key]) || isCut && next < ends[key] {
+		key := config.IdleKey(q.Topic, q.ID)
+		raises := next > max(c.ends[q], ends[key])
+		lowers := isCut && next < ends[key]
+		if raises || lowers {
 			c.retention.SetEnd(key, next)
 		}
 	}
@@ -316,7 +319,8 @@ func (c *truncation) resumeEmptied() (err error) {
 
 // withdrawCheckpoint makes a recovery compare the whole log with the derived files.
 func (c *truncation) withdrawCheckpoint() error {
-	c.checkpoints.last, c.checkpoints.settled = recovery.Checkpoint{}, new(min(c.settledUpTo(c.offset), progress.Recent(c.offset, c.log.SegmentSize())))
+	c.checkpoints.last = recovery.Checkpoint{}
+	c.checkpoints.settled = new(min(c.settledUpTo(c.offset), progress.Recent(c.offset, c.log.SegmentSize())))
 	if err := recovery.WriteCheckpoint(c.fsys, c.checkpoints.last, filePerm); err != nil {
 		return err
 	}

@@ -35,7 +35,8 @@ func (c *truncation) makePlan(ctx context.Context) error {
 	}
 	gone, err := c.compactor.Gone(c.plan)
 	gone = slices.DeleteFunc(gone, func(text string) bool { return slices.Contains(c.plan.Gone, text) })
-	if gone = slices.Concat(c.plan.Gone, gone); err != nil || len(gone) == 0 {
+	gone = slices.Concat(c.plan.Gone, gone)
+	if err != nil || len(gone) == 0 {
 		return err
 	}
 	return remedy.Errorf("nothing was changed, because the cut would lose %s; cut further on, or accept the loss with %v",

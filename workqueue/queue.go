@@ -102,7 +102,10 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 			inside.Of(store).Jobs.Logger().Warn("a part of a filter has no effect", "topic", topic, "group", group, "reason", warning)
 		}
 		byTag := q.request.Match
-		q.request.Match = func(m *message.Message) bool { return (byTag == nil || byTag(m)) && s.Matches(m.Properties) }
+		q.request.Match = func(m *message.Message) bool {
+			tagMatches := byTag == nil || byTag(m)
+			return tagMatches && s.Matches(m.Properties)
+		}
 	}
 	attempts := cmp.Or(o.MaxAttempts, 17)
 	q.core, err = inside.Of(store).Jobs.Open(topic, group, jobs.Config{
@@ -166,7 +169,8 @@ func (q *Queue) Jobs(ctx context.Context) iter.Seq2[*Job, error] {
 			if err == nil {
 				job = got[0]
 			}
-			if !yield(job, err) || err != nil && !errors.Is(err, rocketstore.ErrCorrupt) {
+			final := err != nil && !errors.Is(err, rocketstore.ErrCorrupt)
+			if !yield(job, err) || final {
 				return
 			}
 		}

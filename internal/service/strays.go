@@ -81,11 +81,13 @@ func (s *Strays) expired(q *consumequeue.Queue, at int64) bool {
 	u, err := q.Get(at)
 	first, _ := q.Bounds()
 	if err != nil || u.IsFiller() {
-		return at < first && (err == nil || errors.Is(err, mappedfile.ErrOutOfRange))
+		undamaged := err == nil || errors.Is(err, mappedfile.ErrOutOfRange)
+		return at < first && undamaged
 	}
 	start, _ := s.store.Reader().Bounds()
 	before, err := q.Get(at - 1)
-	return u.Valid() && u.PhysicalOffset < start && (err != nil || before.IsFiller() || before.PhysicalOffset < u.PhysicalOffset)
+	inOrder := err != nil || before.IsFiller() || before.PhysicalOffset < u.PhysicalOffset
+	return u.Valid() && u.PhysicalOffset < start && inOrder
 }
 
 // Sound returns the physical offset of a message that can be read through its queue.
@@ -124,7 +126,8 @@ func (s *Strays) gapAround(q *consumequeue.Queue, at int64) (gap, error) {
 		}
 	}
 	_, err := s.store.Log().Scan(context.Background(), from, to, func(r *commitlog.Record) {
-		if string(r.Topic) == q.Topic() && r.QueueID == q.ID() && r.SysFlag.Queued() && g.from <= r.QueueOffset && r.QueueOffset < g.to {
+		ofQueue := string(r.Topic) == q.Topic() && r.QueueID == q.ID() && r.SysFlag.Queued()
+		if ofQueue && g.from <= r.QueueOffset && r.QueueOffset < g.to {
 			g.found[r.QueueOffset] = r.PhysicalOffset
 		}
 	})

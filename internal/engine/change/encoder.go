@@ -86,7 +86,8 @@ func (e *Encoder) WithProperties(p message.Properties, namesAndValues ...string)
 // out of its queue, or open or close the wrong transaction in a state table.
 func (e *Encoder) WithoutTransaction(m *message.Message) *message.Message {
 	kind := m.SysFlag.Transaction()
-	if kind == 0 || kind == message.FlagCommit && !e.StateTable {
+	harmlessCommit := kind == message.FlagCommit && !e.StateTable
+	if kind == 0 || harmlessCommit {
 		return m
 	}
 	o := *m
@@ -193,7 +194,8 @@ const maxOverhead = commitlog.MinRecordSize + headerGrowth + 1 + commitlog.Prope
 func (e *Encoder) CheckRoomForCRC(m *message.Message) error {
 	const maxProperties = math.MaxInt16 - commitlog.PropertyCRCSize
 	size := int64(maxOverhead + len(m.Topic) + len(m.Body))
-	if len(m.Properties) < maxProperties && size+int64(len(m.Properties)) <= e.MaxRun || !e.needsCRC(m.Properties) {
+	hasRoom := len(m.Properties) < maxProperties && size+int64(len(m.Properties)) <= e.MaxRun
+	if hasRoom || !e.needsCRC(m.Properties) {
 		return nil
 	}
 	switch n := len(strings.TrimSuffix(string(m.Properties.Delete(message.PropertyCRC32)), "\x02")); {

@@ -57,7 +57,8 @@ type Dispatcher struct {
 func New(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slog.Logger) *Dispatcher {
 	d := &Dispatcher{log: p.Log, Live: live, logger: logger, jobs: make(chan func()), done: make(chan struct{})}
 	d.idleJobs, d.nudged = make(chan func()), make(chan struct{}, 1)
-	d.changed.L, d.pace = &d.mu, newPacer(p.Log.Queue().Populate)
+	d.changed.L = &d.mu
+	d.pace = newPacer(p.Log.Queue().Populate)
 	d.Visibility = batchlog.NewVisibility(p.Log, offset)
 	d.Tails = watch.New(p.Queues, d.Visibility, d.done)
 	d.Offset.Store(offset)
@@ -100,7 +101,8 @@ func (d *Dispatcher) Run(ctx context.Context) {
 		err := d.Reserve.Do(reserve.State, func() error { return d.Live.CatchUp(ctx) })
 		d.Records.Store(d.Live.Count())
 		d.Offset.Store(d.Visibility.Settled(d.Live.Offset()))
-		if end = min(end, d.Live.LastLimit()); err == nil && end > d.Live.Offset() {
+		end = min(end, d.Live.LastLimit())
+		if err == nil && end > d.Live.Offset() {
 			d.tornEnd.Store(end)
 		}
 		if ctx.Err() != nil {
@@ -115,8 +117,10 @@ func (d *Dispatcher) Run(ctx context.Context) {
 		}
 		d.wake()
 		d.Reserve.Grow()
-		if d.waiters.Load() == 0 && d.pace.rest(d.Live.Count(), d.Live.Offset()) {
-			d.nudge()
+		if d.waiters.Load() == 0 {
+			if busy := d.pace.rest(d.Live.Count(), d.Live.Offset()); busy {
+				d.nudge() // the next round continues the chore
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -264,7 +268,7 @@ func (d *Dispatcher) Stalled() bool { return d.failure.Load() != nil }
 // because such a shortage often ends within a moment.
 func (d *Dispatcher) StillStalled() error {
 	cause := d.failure.Load()
-	if cause != nil && (errors.Is(*cause, syscall.EMFILE) || errors.Is(*cause, syscall.ENFILE)) {
+	if cause != nil && lacksDescriptors(*cause) {
 		ctx, cancel := context.WithTimeout(context.Background(), dispatchRetry)
 		defer cancel()
 		for range 2 { // a whole round of dispatch runs between two jobs
@@ -276,6 +280,10 @@ func (d *Dispatcher) StillStalled() error {
 		return nil
 	}
 	return *cause
+}
+
+func lacksDescriptors(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
 // SetLimit holds back the records that end after a physical offset.

@@ -43,7 +43,9 @@ func newPacer(chore func() bool) *pacer {
 // unfinished; the next call then continues it. dispatched is the number of all records so far, offset their end in the log.
 func (p *pacer) rest(dispatched, offset int64) (busy bool) {
 	stream := p.measure(dispatched, offset)
-	p.busy = (stream || p.busy) && p.chore()
+	if stream || p.busy {
+		p.busy = p.chore()
+	}
 	switch {
 	case p.busy:
 	case stream:

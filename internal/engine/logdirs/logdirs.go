@@ -64,7 +64,10 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 // Places describes a result of Find for the store's note. It returns nil if the log is in the store's own folder, even if
 // that is a mount or a symbolic link.
 func Places(dir string, log *mappedfile.Folder) *config.LogPlaces {
-	if log == nil || len(log.ReadOnly) == 0 && slices.Equal(log.Dirs, []string{ownLog(dir)}) {
+	if log == nil {
+		return nil
+	}
+	if len(log.ReadOnly) == 0 && slices.Equal(log.Dirs, []string{ownLog(dir)}) {
 		return nil
 	}
 	return &config.LogPlaces{Store: resolved(dir), Dirs: log.Dirs, ReadOnly: log.ReadOnly}
@@ -102,7 +105,8 @@ func directories(names []string) []string {
 		info, err := os.Stat(name)
 		if !slices.ContainsFunc(all, func(other string) bool {
 			there, missing := os.Stat(other)
-			return other == name || err == nil && missing == nil && os.SameFile(info, there)
+			sameFolder := err == nil && missing == nil && os.SameFile(info, there)
+			return other == name || sameFolder
 		}) {
 			all = append(all, name)
 		}
@@ -151,10 +155,12 @@ func checkLog(log *mappedfile.Folder, marker *config.Marker, own string) error {
 		files, err := logFiles(d)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			if !slices.Contains(known, d) && slices.Contains(log.ReadOnly, d) {
+			readOnly := slices.Contains(log.ReadOnly, d)
+			if readOnly && !slices.Contains(known, d) {
 				return wrongDirs("its directory %s is not there: mount its disk, or correct the path (%v)", d, remedy.Option("ReadOnlyLogDirs"))
 			}
-			if d != own && slices.Contains(known, d) || slices.Contains(log.ReadOnly, d) {
+			existedBefore := d != own && slices.Contains(known, d)
+			if existedBefore || readOnly {
 				return wrongLog("its directory %s is not there: mount its disk; or name the directories that hold the log now (%v)", d, remedy.LogDirs)
 			}
 		case err != nil:

@@ -117,7 +117,9 @@ func CheckOutside(resolved string, store ...string) error {
 	for _, own := range store {
 		ownInfo, _ := os.Stat(own) // nil is the same as no file
 		for p := follow(resolved); p != filepath.Dir(p); p = filepath.Dir(p) {
-			if info, _ := os.Stat(p); os.SameFile(info, ownInfo) || info == nil && p == Resolve(own) { // a new store
+			info, _ := os.Stat(p)
+			isNewStore := info == nil && p == Resolve(own)
+			if isNewStore || os.SameFile(info, ownInfo) {
 				return fmt.Errorf("%s is inside the source: want a directory outside of %s, which belongs to the store", resolved, own)
 			}
 		}

@@ -35,7 +35,10 @@ type dispute struct {
 func Compare(l Log, s Span, peers []Peer) (*Comparison, error) {
 	w, c := newWindow(l, s, peers), &Comparison{}
 	var versions [][]byte
-	for inBlank := false; w.err == nil && w.at < s.End && (w.at < s.Until || inBlank); {
+	for inBlank := false; w.err == nil && w.at < s.End; {
+		if w.at >= s.Until && !inBlank { // a blank is compared to its end
+			break
+		}
 		n, sound := min(chunkSize, s.End-w.at), func([]byte) bool { return true }
 		w.damaged = false
 		if !inBlank {
@@ -87,7 +90,8 @@ func (c *Comparison) add(at int64, versions [][]byte, sound func([]byte) bool) {
 			}
 		}
 	}
-	if len(choices) == 0 || len(choices) == 1 && bytes.Equal(choices[0], own) {
+	onlyOwnIsSound := len(choices) == 1 && bytes.Equal(choices[0], own)
+	if len(choices) == 0 || onlyOwnIsSound {
 		c.sum = ExtendSum(c.sum, own)
 		return
 	}

@@ -43,7 +43,8 @@ func (c *Comparison) FillDamage(l Log, seg Segment) (filled []Patch, _ error) {
 			return nil, err
 		}
 		c.sum ^= sumChange(own, b, c.Next-h.to)
-		c.disputes, filled = append(c.disputes, dispute{at: h.from, own: own, choices: [][]byte{b}}), append(filled, Patch{h.from, b})
+		c.disputes = append(c.disputes, dispute{at: h.from, own: own, choices: [][]byte{b}})
+		filled = append(filled, Patch{h.from, b})
 		if r, err := commitlog.Decode(b); err == nil {
 			last = Patch{h.from, b[:r.Size]}
 		}

@@ -59,7 +59,8 @@ func (s *Scrubber) Step(store *Store, end, budget int64) (done bool, err error) 
 			p.Offset, p.Units = p.Segment.Start, true
 		}
 	}
-	if s.at == (position{}) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, mappedfile.ErrOutOfRange)) {
+	segmentGone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, mappedfile.ErrOutOfRange)
+	if segmentGone && s.at == (position{}) {
 		err = nil // retention has deleted the segment
 	}
 	if s.at != began { // also after an error, so that the next step goes on past it
@@ -106,8 +107,9 @@ func (s *Scrubber) load(l Log, end int64) (p position) {
 	defer func() { _ = f.Close() }() // nothing was written
 	err = json.NewDecoder(io.NewSectionReader(f, 0, mappedfile.PageSize)).Decode(&p)
 	seg, ok := s.Before(min(p.Segment.End, end))
-	if err != nil || !ok || seg.Start != p.Segment.Start || seg.HasSum != p.Segment.HasSum || seg.End < p.Segment.End ||
-		p.Offset < seg.Start || p.Offset >= p.Segment.End {
+	sameSegment := ok && seg.Start == p.Segment.Start && seg.HasSum == p.Segment.HasSum && seg.End >= p.Segment.End
+	inSegment := seg.Start <= p.Offset && p.Offset < p.Segment.End
+	if err != nil || !sameSegment || !inSegment {
 		return position{}
 	}
 	return p

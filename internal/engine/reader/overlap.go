@@ -18,7 +18,8 @@ func (rd *Reader) refuseOverlap(r *commitlog.Record, raw []byte) error {
 	)
 	for at := len(raw) - len(r.Properties) - len(r.Topic) - lengths - known; at+known <= len(raw); at++ {
 		magic := binary.BigEndian.Uint32(raw[at+magicAt:])
-		if (magic == commitlog.MagicV1 || magic == commitlog.MagicV2) && int64(binary.BigEndian.Uint64(raw[at+offsetAt:])) == r.PhysicalOffset+int64(at) {
+		hasMagic := magic == commitlog.MagicV1 || magic == commitlog.MagicV2
+		if hasMagic && int64(binary.BigEndian.Uint64(raw[at+offsetAt:])) == r.PhysicalOffset+int64(at) {
 			_, v, err := rd.log.Read(r.PhysicalOffset + int64(at))
 			v.Release()
 			if !errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, commitlog.ErrCRC) { // else those bytes fit by chance

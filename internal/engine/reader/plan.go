@@ -62,7 +62,10 @@ scan:
 	for end, n := at+aheadUnits, -1; at < end && n != 0; at += int64(n) {
 		n, _ = q.Read(at, units[:]) // the read of that unit reports a failure
 		for _, u := range units[:n] {
-			if u.Valid() && !u.IsFiller() && (tags == nil || slices.Contains(tags, u.TagsCode)) {
+			if !u.Valid() || u.IsFiller() {
+				continue
+			}
+			if tags == nil || slices.Contains(tags, u.TagsCode) {
 				ranges.Add(u.PhysicalOffset, u.Size)
 				if ranges.Count >= most || ranges.Bytes >= aheadBytes {
 					break scan

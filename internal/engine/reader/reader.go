@@ -182,10 +182,19 @@ func (rd *Reader) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 func (rd *Reader) RecordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.ReadUnit(q, at, u)
 	m := rd.repairer
-	if m == nil || err == nil && !m.Doubts(q, at, &r) {
+	if m == nil {
 		return r, v, err
 	}
-	if err != nil && !isDamage(err) && (!errors.Is(err, mappedfile.ErrOutOfRange) || m.isDeleted(q, at, *u)) {
+	var damaged bool
+	switch {
+	case err == nil:
+		damaged = m.Doubts(q, at, &r)
+	case isDamage(err):
+		damaged = true
+	case errors.Is(err, mappedfile.ErrOutOfRange):
+		damaged = !m.isDeleted(q, at, *u)
+	}
+	if !damaged {
 		return r, v, err
 	}
 	v.Release()
@@ -259,7 +268,8 @@ func (rd *Reader) ReadUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 // CheckUnit checks that a record belongs to the unit that points to it.
 func (rd *Reader) CheckUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit, r *commitlog.Record) error {
 	light := strings.HasPrefix(q.Topic(), names.LightQueuePrefix) // holds records of other topics at its own offsets
-	if r.Size != u.Size || string(r.Topic) != q.Topic() && !light {
+	wrongTopic := !light && string(r.Topic) != q.Topic()
+	if r.Size != u.Size || wrongTopic {
 		return rd.wrongUnit(q, at, "the record at %d has topic %q and %d bytes, want %q and %d", u.PhysicalOffset, r.Topic, r.Size, q.Topic(), u.Size)
 	}
 	if r.QueueOffset != at && !light { // recovery may have moved the unit; only a duplicate is wrong

@@ -51,7 +51,11 @@ func (rd *Reader) CanRepair() bool { return rd.repairer != nil }
 
 // Doubts reports whether a record that has passed CheckUnit names another place. A reader that cannot mend accepts that.
 func (rd *Reader) Doubts(q *consumequeue.Queue, at int64, r *commitlog.Record) bool {
-	return rd.CanRepair() && (r.QueueOffset != at || r.QueueID != q.ID()) && !strings.HasPrefix(q.Topic(), names.LightQueuePrefix)
+	if !rd.CanRepair() {
+		return false
+	}
+	elsewhere := r.QueueOffset != at || r.QueueID != q.ID()
+	return elsewhere && !strings.HasPrefix(q.Topic(), names.LightQueuePrefix)
 }
 
 func (m *repairer) files() peerrepair.Log {
@@ -135,8 +139,12 @@ func (m *repairer) repairMessage(q *consumequeue.Queue, at int64) (pending error
 		pending = m.repairRecord(u.PhysicalOffset)
 		_, sound = m.soundUnit(q, at)
 	}
+	if sound {
+		return pending
+	}
 	h, err := m.log.Peek(u.PhysicalOffset)
-	if right := err == nil && h.Size == u.Size && h.QueueOffset == at && h.QueueID == q.ID(); sound || right && m.isDamaged(u.PhysicalOffset) {
+	unitIsRight := err == nil && h.Size == u.Size && h.QueueOffset == at && h.QueueID == q.ID()
+	if unitIsRight && m.isDamaged(u.PhysicalOffset) {
 		return pending
 	}
 	return cmp.Or(m.repairUnits(q, at), pending)
@@ -205,7 +213,9 @@ func (rd *Reader) RepairMin(q *consumequeue.Queue) error {
 		return nil
 	}
 	start, _ := m.log.Bounds()
-	if before, err := q.Peek(first - 2); u.Valid() && (err != nil || before.IsFiller() || before.PhysicalOffset < start) {
+	before, err := q.Peek(first - 2)
+	followsLiveUnit := err == nil && !before.IsFiller() && before.PhysicalOffset >= start
+	if u.Valid() && !followsLiveUnit {
 		return nil
 	}
 	return m.repairUnits(q, first-1)
@@ -285,14 +295,18 @@ func (w *unitWalk) visit(r *commitlog.Record) {
 	}
 	_ = w.deriver.Units(r, func(p derive.Placement) error {
 		q := w.queues.LookupBytes(p.Topic, p.QueueID)
-		if q == nil || w.only != nil && q != w.only || derive.IsForeignClaim(r, &p) {
+		otherQueue := w.only != nil && q != w.only
+		if q == nil || otherQueue || derive.IsForeignClaim(r, &p) {
 			return nil
 		}
 		dispatched := w.Dispatched()
 		first, end := q.Bounds()
 		have, err := q.Get(p.QueueOffset)
-		missing := p.QueueOffset >= end && r.PhysicalOffset < dispatched && (w.appends || first < end)
-		if err != nil && !missing || have.IsFiller() && p.QueueOffset < first || w.sameUnit(q, have, p.Unit) {
+		mayAppend := w.appends || first < end
+		missing := p.QueueOffset >= end && r.PhysicalOffset < dispatched && mayAppend
+		unreadable := err != nil && !missing
+		leadingFiller := have.IsFiller() && p.QueueOffset < first
+		if unreadable || leadingFiller || w.sameUnit(q, have, p.Unit) {
 			return nil
 		}
 		if _, sound := w.soundUnit(q, p.QueueOffset); sound && have.PhysicalOffset != p.Unit.PhysicalOffset {

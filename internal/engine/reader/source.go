@@ -32,7 +32,8 @@ func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, er
 		return nil, nil
 	}
 	u, err := q.Get(at)
-	if errors.Is(err, mappedfile.ErrOutOfRange) || err == nil && u.IsFiller() {
+	filler := err == nil && u.IsFiller()
+	if filler || errors.Is(err, mappedfile.ErrOutOfRange) {
 		return nil, nil
 	}
 	if err == nil {
@@ -45,7 +46,8 @@ func (s *Source) Record(topic string, id int32, at int64) (*commitlog.Record, er
 	if start, _ := s.reader.Bounds(); gone && u.PhysicalOffset < start {
 		return nil, nil
 	}
-	if gone || topic == names.TimerTopic && errors.Is(err, ErrNotMended) { // it must not hold up other timers
+	timerAwaitsRepair := topic == names.TimerTopic && errors.Is(err, ErrNotMended) // it must not hold up other timers
+	if gone || timerAwaitsRepair {
 		err = fmt.Errorf("%w: %w", mappedfile.ErrCorrupt, err)
 	}
 	return nil, fmt.Errorf("topic %s, queue offset %d: %w", topic, at, err)

@@ -98,7 +98,10 @@ var errShort = fmt.Errorf("puts are refused, because the disk has no room for th
 
 // Admit returns nil if an ordinary put may go ahead. It first makes the reserve whole.
 func (r *Reserve) Admit() error {
-	if r == nil || r.whole.Load() && !r.retryDue() {
+	if r == nil {
+		return nil
+	}
+	if r.whole.Load() && !r.retryDue() {
 		return nil
 	}
 	r.mu.Lock()
@@ -144,7 +147,11 @@ func (r *Reserve) Allow(u Use) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.wanted && r.users == 0 && !r.makeWhole() && u == Completing && r.leftFor(u) < 0 {
+	if !r.wanted || r.users > 0 {
+		return nil
+	}
+	whole := r.makeWhole()
+	if !whole && u == Completing && r.leftFor(u) < 0 {
 		return errSpent
 	}
 	return nil
@@ -153,7 +160,12 @@ func (r *Reserve) Allow(u Use) error {
 var errSpent = fmt.Errorf("the disk is full, and the rest of the store's reserve is kept for making room: %w", syscall.ENOSPC)
 
 // makeWhole is refill that also gives up the log's next segment.
-func (r *Reserve) makeWhole() bool { return r.refill() || r.users == 0 && r.dropAhead() && r.refill() }
+func (r *Reserve) makeWhole() bool {
+	if whole := r.refill(); whole || r.users > 0 {
+		return whole
+	}
+	return r.dropAhead() && r.refill()
+}
 
 // Err returns why puts find no room, or nil. It never waits for the disk.
 func (r *Reserve) Err() error {
@@ -337,7 +349,12 @@ func (r *Reserve) Check() {
 	if !r.wanted || r.users > 0 || !r.refill() {
 		return
 	}
-	if last := r.refusal.Load(); last != nil && (last.end != r.log.Written() || r.logHasRoom()) {
+	last := r.refusal.Load()
+	if last == nil {
+		return
+	}
+	logHasGrown := last.end != r.log.Written()
+	if logHasGrown || r.logHasRoom() {
 		r.refusal.CompareAndSwap(last, nil)
 	}
 }

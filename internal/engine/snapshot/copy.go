@@ -103,7 +103,8 @@ func (s *copier) copyEntries(ctx context.Context, dir string, entries []Entry) e
 		}
 		err := s.copyEntry(ctx, path.Join(dir, e.Name), e.Info, isSegment && start < last)
 		if errors.Is(err, errGone) {
-			expired = expired || isSegment && start <= last && !s.Clean
+			byRetention := isSegment && start <= last && !s.Clean
+			expired = expired || byRetention
 		} else if err != nil {
 			return err
 		}
@@ -113,10 +114,13 @@ func (s *copier) copyEntries(ctx context.Context, dir string, entries []Entry) e
 
 // copyEntry copies a file or a folder. full is set for a segment that a later one follows.
 func (s *copier) copyEntry(ctx context.Context, name string, info fs.FileInfo, full bool) error {
-	switch f := layout.Of(name); {
-	case ctx.Err() != nil || f.Is(layout.Transient) || f.Is(layout.Member) && f.Owner == layout.Ours || s.outOfScope(name):
+	f := layout.Of(name)
+	ofOurMember := f.Is(layout.Member) && f.Owner == layout.Ours
+	changedByRounds := !s.Clean && f.Is(layout.Rounds)
+	switch {
+	case ctx.Err() != nil || f.Is(layout.Transient) || ofOurMember || s.outOfScope(name):
 		return ctx.Err()
-	case s.skipsTimerFile(name) || name == s.tiered.root || !s.Clean && f.Is(layout.Rounds): // other steps copy these
+	case s.skipsTimerFile(name) || name == s.tiered.root || changedByRounds: // other steps copy these
 	case !fs.ValidPath(name):
 		s.leaveOut(name, "not a valid name")
 	case info.IsDir():

@@ -175,7 +175,13 @@ func (s *copier) copyLog(ctx context.Context) error {
 func (s *copier) copySegments(ctx context.Context, h *heldLog) error {
 	last := int64(-1)
 	for i, seg := range slices.Backward(h.segments) {
-		if i < len(h.files) && !h.files[i].isZero() || i >= len(h.files) && s.hasData(seg.File) {
+		var written bool
+		if i < len(h.files) {
+			written = !h.files[i].isZero()
+		} else {
+			written = s.hasData(seg.File)
+		}
+		if written {
 			last = seg.Start
 			break
 		}
@@ -191,7 +197,8 @@ func (s *copier) copySegments(ctx context.Context, h *heldLog) error {
 		var err error
 		switch seg, f := h.segments[0], h.files[0]; {
 		case seg.Start < last:
-			err, s.out.LogEnd = s.copyFullSegment(seg, f), seg.Start+seg.Length
+			err = s.copyFullSegment(seg, f)
+			s.out.LogEnd = seg.Start + seg.Length
 		case seg.Start > last && s.out.LogEnd < seg.Start:
 			// The backup's log ends before this segment, so copying new data from it would leave a gap.
 			_, err = s.copyBytes(seg.File, f, 0, seg.Length)

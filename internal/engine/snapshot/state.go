@@ -35,7 +35,8 @@ func CopyState(ctx context.Context, from Source, to Target, o Options, archives 
 // InArchives reports whether a file of a state belongs to the compaction logs or to tiered storage, whose folder has any name.
 func InArchives(name string) bool {
 	f := layout.Of(name)
-	return f.Is(layout.Archive) || f.Is(layout.Rounds) || !f.Known() && !strings.HasPrefix(name, layout.Config+"/")
+	mayBeTiered := !f.Known() && !strings.HasPrefix(name, layout.Config+"/")
+	return f.Is(layout.Archive) || f.Is(layout.Rounds) || mayBeTiered
 }
 
 // outOfScope reports whether a copy of the state leaves a file out.

@@ -55,5 +55,6 @@ func (s *copier) copyTimerVersion(c timerlog.Checkpoint) error {
 }
 
 func (s *copier) skipsTimerFile(name string) bool {
-	return s.timersCopied && (name == timerlog.Dir || name == timerlog.WheelFile || name == timerlog.CheckpointFile)
+	ofTimers := name == timerlog.Dir || name == timerlog.WheelFile || name == timerlog.CheckpointFile
+	return s.timersCopied && ofTimers
 }

@@ -72,12 +72,18 @@ func (p Place) checkLog(d *Dir) error {
 	if err != nil {
 		return err
 	}
-	same := log == nil && d.Log == nil ||
-		log != nil && d.Log != nil && slices.Equal(log.Dirs, d.Log.Dirs) && slices.Equal(log.ReadOnly, d.Log.ReadOnly)
-	if !same || !slices.Equal(missingDirs(log), d.missing) {
+	if !sameDirs(log, d.Log) || !slices.Equal(missingDirs(log), d.missing) {
 		return errLogMoved
 	}
 	return nil
+}
+
+// sameDirs reports whether two logs have the same directories. nil stands for the store's own folder.
+func sameDirs(a, b *mappedfile.Folder) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return slices.Equal(a.Dirs, b.Dirs) && slices.Equal(a.ReadOnly, b.ReadOnly)
 }
 
 func missingDirs(log *mappedfile.Folder) []string {

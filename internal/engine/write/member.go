@@ -14,8 +14,12 @@ func (w *Writer) applyAsMember(ctx context.Context, c *change.Change) error {
 		return w.proposeLight(ctx, c)
 	}
 	defer w.locks.Unlock(w.locks.Lock(c))
-	if err := w.checkEnds(ctx, c); err != nil || c.Whole && len(c.Runs) == 0 && !c.Wait { // such a change only asks
+	if err := w.checkEnds(ctx, c); err != nil {
 		return err
+	}
+	onlyConditions := c.Whole && len(c.Runs) == 0 && !c.Wait
+	if onlyConditions {
+		return nil
 	}
 	return w.Propose(ctx, c)
 }

@@ -70,7 +70,8 @@ func (w *SizeWatch) await(ctx context.Context, end int64, c *change.Change) erro
 	var timeout <-chan time.Time
 	for {
 		l := w.limits.Load()
-		stopped := end > l.Stop && c.Reserve == reserve.None && (c == ordinary || len(c.Runs) > 0)
+		appends := c == ordinary || len(c.Runs) > 0
+		stopped := end > l.Stop && c.Reserve == reserve.None && appends
 		if stopped && l.Stuck {
 			return l.Full
 		}

@@ -41,7 +41,9 @@ func (r *Retainer) warnOfUnknownUse() {
 
 // applyRefuseRatio measures the disk and starts or stops refusing puts. The caller holds the turn.
 func (r *Retainer) applyRefuseRatio() {
-	if !r.Rules().byDisk() && r.full.Load() == nil || r.engine.Writer.Propose != nil { // a group decides by its majority
+	nothingToDo := !r.Rules().byDisk() && r.full.Load() == nil
+	isMember := r.engine.Writer.Propose != nil // a group decides by its majority
+	if nothingToDo || isMember {
 		return
 	}
 	var full *Full
@@ -91,7 +93,8 @@ func (r *Retainer) leaveOnlySegment(ctx context.Context, run *expiry) error {
 	r.ages = reader.NewSegmentAges(log, r.files.Queues) // it may still grow, so its age must not be remembered
 	due := run.due(log.Queue().Segments()[0], log.SegmentSize())
 	r.ages = known
-	if due == service.NotDue || due != service.Aged && end-start < log.SegmentSize() {
+	youngWithRoom := due != service.Aged && end-start < log.SegmentSize()
+	if due == service.NotDue || youngWithRoom {
 		return nil
 	}
 	return r.store.LeaveSegment(ctx, start)

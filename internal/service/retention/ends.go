@@ -60,7 +60,10 @@ func (r *Retainer) HasSavedEnd(q *consumequeue.Queue, next int64) bool {
 
 // sweeps reports whether a run removes the files of a queue. Those of a deleted topic do not wait for the hourly sweep.
 func (r *Retainer) sweeps(run *expiry, q *consumequeue.Queue, start int64) bool {
-	return (run.sweep || !r.Rules().KeepQueues && r.store.IsDeleted(q)) && r.isEmptied(q, start)
+	if run.sweep {
+		return r.isEmptied(q, start)
+	}
+	return !r.Rules().KeepQueues && r.store.IsDeleted(q) && r.isEmptied(q, start)
 }
 
 // tidy frees what is left of deleted topics, apart from a run: after an opening, or if their records went before the deletion.

@@ -45,8 +45,13 @@ func (r *Retainer) measure(insist bool) {
 	began := time.Now()
 	start, end := r.files.Log.Bounds()
 	state := [...]int64{start, end, began.UnixNano() / int64(idleMeasure)}
-	if !insist && (began.Before(g.rest) || state == g.state && !r.overBudget()) {
-		return
+	if !insist {
+		if began.Before(g.rest) {
+			return
+		}
+		if state == g.state && !r.overBudget() {
+			return
+		}
 	}
 	g.others.Store(taken(r.files.FS, ".", 0))
 	g.state, g.rest = state, time.Now().Add(restFactor*time.Since(began))

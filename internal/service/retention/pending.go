@@ -92,10 +92,12 @@ func (r *Retainer) settle(ctx context.Context, run *expiry, all *allPending, f m
 		counts.Add(shares[i])
 	}
 	left, forced := counts.Fixed(), d.Urgency == service.Forced
-	switch none := (service.Counts{}); {
+	keptEarlier := run.Kept != (service.Counts{})
+	staysAnyway := left != (service.Counts{}) && !forced
+	switch {
 	case d.Urgency == service.Dead && !r.lacksRoom() && counts.Movable*moveCost > f.Length: // they are live, and too many to copy without need
 		return counts, nil
-	case d.Dry || run.Kept != none || left != none && !forced:
+	case d.Dry || keptEarlier || staysAnyway:
 		return left, nil
 	case !d.MayMove && !forced:
 		return counts, nil
@@ -178,6 +180,12 @@ func (r *Retainer) pauseRolling(run *expiry) {
 // mayRoll reports whether a round that starts at a segment may roll. Age always allows it, since a copy is young again.
 func (r *Retainer) mayRoll(f mappedfile.SegmentInfo) bool {
 	rested := time.Since(r.rolledAt)
-	return r.files.Log.Queue().Written() >= r.rollFrom || rested > longestRollPause || rested > r.rollPause && r.lacksRoom() ||
-		r.Rules().MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.Now()), r.Rules().MaxAge)
+	pauseIsOver := r.files.Log.Queue().Written() >= r.rollFrom || rested > longestRollPause
+	if pauseIsOver {
+		return true
+	}
+	if rested > r.rollPause && r.lacksRoom() {
+		return true
+	}
+	return r.Rules().MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.Now()), r.Rules().MaxAge)
 }

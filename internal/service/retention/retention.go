@@ -246,7 +246,10 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	_, pause := r.Rules().Pace()
 	run := &expiry{files: o.Files, pause: pause, sweep: !r.Rules().KeepQueues, asked: true, dry: o.DryRun}
 	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-		due := max(service.TooBig.When(o.MaxBytes > 0 && total > o.MaxBytes || total > r.logBudget()), service.Aged.When(o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)))
+		overMaxBytes := o.MaxBytes > 0 && total > o.MaxBytes
+		tooBig := overMaxBytes || total > r.logBudget()
+		old := o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)
+		due := max(service.TooBig.When(tooBig), service.Aged.When(old))
 		return max(due, service.Forced.When(o.Force && due != service.NotDue))
 	}
 	r.measure(true)

@@ -124,7 +124,9 @@ func (r *Retainer) byRules(now time.Time) func(f mappedfile.SegmentInfo, total i
 		if err == nil && above(u, o.ForceRatio) {
 			return service.Forced
 		}
-		return max(due, service.TooBig.When(err == nil && above(u, o.DiskRatio) && (old || o.MaxAge == 0)))
+		overDiskRatio := err == nil && above(u, o.DiskRatio)
+		oldEnough := old || o.MaxAge == 0
+		return max(due, service.TooBig.When(overDiskRatio && oldEnough))
 	}
 }
 

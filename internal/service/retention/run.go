@@ -55,7 +55,9 @@ func (r *Retainer) expire(ctx context.Context, run *expiry) (err error) {
 	defer func() { r.unfinished.Store(inuse.Is(err)) }()
 	full := r.isFull()
 	errs := []error{r.deleteLog(ctx, run)}
-	run.sweep = run.sweep || full && len(run.Files) > 0 && !r.Rules().KeepQueues
+	if full && len(run.Files) > 0 && !r.Rules().KeepQueues {
+		run.sweep = true
+	}
 	run.LogStart, _ = r.files.Log.Bounds()
 	// A segment that could not be removed returns at the next opening, and then needs its units and keys.
 	if _, err := r.files.Log.DeleteBefore(run.LogStart); err != nil {
@@ -106,7 +108,8 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 	}
 	for n, f := range files[:max(0, len(files)-1)] {
 		due := run.due(f, total)
-		if run.files > 0 && n >= limit || due == service.NotDue {
+		atLimit := run.files > 0 && n >= limit
+		if atLimit || due == service.NotDue {
 			break
 		}
 		end := f.Start + r.files.Log.SegmentSize()
@@ -115,7 +118,7 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		}
 		if allPending == nil {
 			dueEnd = r.dueEnd(run, files, total)
-			run.rolls = !run.frugal && (run.asked || due == service.Forced || due == service.Dead && r.lacksRoom() || r.mayRoll(f))
+			run.rolls = r.rolls(run, f, due)
 			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
 			defer endRun()
 			allPending = all
@@ -128,13 +131,14 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		}
 		d := run.deletion(end, due)
 		counts, err := r.settle(ctx, run, allPending, f, d)
+		mayGo := counts == service.Counts{} || due == service.Forced
 		switch {
 		case errors.Is(err, syscall.ENOSPC):
 			run.Kept = counts
 			return err
 		case err != nil:
 			return err
-		case run.Kept == service.Counts{} && (counts == service.Counts{} || due == service.Forced):
+		case run.Kept == service.Counts{} && mayGo:
 			if err := yield(f, d, counts); err != nil {
 				return err
 			}
@@ -149,6 +153,19 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		total -= f.Length
 	}
 	return nil
+}
+
+// rolls reports whether a run that starts at a due segment may write timers and jobs again at the end of the log.
+func (r *Retainer) rolls(run *expiry, f mappedfile.SegmentInfo, due service.Urgency) bool {
+	switch {
+	case run.frugal:
+		return false
+	case run.asked, due == service.Forced:
+		return true
+	case due == service.Dead && r.lacksRoom():
+		return true
+	}
+	return r.mayRoll(f)
 }
 
 // errStopDeleting ends dueFiles early.
@@ -167,7 +184,10 @@ func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 	for {
 		before := len(run.Files)
 		err := r.deleteDue(ctx, run)
-		if start, _ := r.files.Log.Bounds(); err != nil || run.tight == 0 || run.Kept == (service.Counts{}) || len(run.Files) == before || start >= end {
+		start, _ := r.files.Log.Bounds()
+		keptOnFullDisk := run.tight != 0 && run.Kept != (service.Counts{})
+		madeRoom := len(run.Files) != before
+		if err != nil || !keptOnFullDisk || !madeRoom || start >= end {
 			return err
 		}
 		run.Kept = service.Counts{}
@@ -184,7 +204,7 @@ func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 			if run.unconsumed != nil {
 				run.unconsumed() // while the messages are there
 			}
-		case r.Rules().Interval == 0 && r.tooLong() || r.overBudget():
+		case r.Rules().Interval == 0 && r.tooLong(), r.overBudget(): // puts wait, so there is no pause
 			err = ctx.Err()
 		default:
 			err = r.pause(ctx, run.pause)

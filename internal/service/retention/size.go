@@ -34,6 +34,9 @@ func (r *Retainer) tooLong() bool {
 	return r.watchesSize() && r.files.Log.Queue().Written() > r.sizeLimit()
 }
 
+// exceedsSize reports whether shrink has something to delete.
+func (r *Retainer) exceedsSize() bool { return r.tooLong() || r.overBudget() }
+
 // ArmSizeWatch sets the limits for the log's present start. Puts wait only while deletion works, so they never wait for
 // owed messages, for a pause that the options ask for, or after a failure.
 func (r *Retainer) ArmSizeWatch(works bool) { r.armAt(r.files.Log.Queue().Written(), works) }
@@ -76,7 +79,8 @@ func (r *Retainer) nextLook() (pause time.Duration, needed bool) {
 // shrink deletes what exceeds MaxBytes or MaxDisk.
 func (r *Retainer) shrink(ctx context.Context) error {
 	r.measure(false)
-	if leads := r.store.Leads(); !leads || !r.tooLong() && !r.overBudget() {
+	leads := r.store.Leads()
+	if !leads || !r.exceedsSize() {
 		r.ArmSizeWatch(leads) // puts may have passed the limit by now, which is no failure of deletion
 		return nil
 	}
@@ -90,7 +94,8 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	defer r.Unlock()
 	run := &expiry{pause: r.Rules().Interval}
 	run.due = func(_ mappedfile.SegmentInfo, total int64) service.Urgency {
-		return service.TooBig.When(r.watchesSize() && total > r.Rules().MaxBytes || total > r.logBudget())
+		overMaxBytes := r.watchesSize() && total > r.Rules().MaxBytes
+		return service.TooBig.When(overMaxBytes || total > r.logBudget())
 	}
 	if r.Size.Err(r.files.Log.Queue().Written()) != nil { // the last run was not enough
 		r.store.Tidy()
@@ -111,7 +116,8 @@ func (r *Retainer) shrink(ctx context.Context) error {
 		r.awaitTidying(ctx)
 	}
 	end := r.files.Log.Queue().Written()
-	r.armAt(end, works || unhindered && r.lastSegment() > last) // the run may not have seen the segment that puts have just left
+	missedASegment := unhindered && r.lastSegment() > last // the run may not have seen the one that puts have just left
+	r.armAt(end, works || missedASegment)
 	return err
 }
 
