@@ -33,6 +33,8 @@ func (s *Store) DiskUse() (float64, error) {
 func (s *Store) DiskSpace() (mappedfile.Usage, error) { return s.retention.Usage() }
 
 // saveState runs a save that can be repeated. On a full disk it may use the reserve.
+//
+// The comment of internal/engine/reserve explains how a store gets out of a full disk.
 func (s *Store) saveState(save func() error) error {
 	defer s.steps.Add()
 	return s.reserve.Do(reserve.State, save)

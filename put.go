@@ -10,6 +10,8 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
+// A put begins here and in put_admit.go. The comment of internal/engine/write follows it from there to the log and the reader.
+
 // PutResult describes where a message was stored.
 type PutResult struct {
 	PhysicalOffset int64

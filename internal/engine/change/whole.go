@@ -13,6 +13,12 @@ import (
 )
 
 // End is the condition that the next message of a queue gets a certain queue offset.
+//
+// The store tests conditions itself, so they work with any Replicator. No other change may enter the queue between the test and the
+// append. A lone store does both under the log's append lock. A leader cannot hold that lock, because the agreed records need it to
+// enter its log. It locks only the named queues, with [QueueLocks], until the broker group has answered.
+//
+// A failed condition may rest on a record that is not durable yet. Package batches reports the refusal only after that record is.
 type End struct {
 	Topic   string
 	QueueID int32

@@ -1,4 +1,3 @@
-// Package dispatch runs the replay of package recovery behind the puts of an open store, and wakes those who wait for it.
 package dispatch
 
 import (
@@ -45,10 +44,10 @@ type Dispatcher struct {
 
 	_       [64]byte     // keeps the fields that change often off the cache line above
 	Offset  atomic.Int64 // all records before it are dispatched; the goroutine raises it
-	Records atomic.Int64 // dispatched since Open; the goroutine stores it before offset
-	waiters atomic.Int32 // callers inside wait
+	Records atomic.Int64 // dispatched since Open; the goroutine stores it before Offset
+	waiters atomic.Int32 // callers inside WaitUntil
 	mu      sync.Mutex
-	changed sync.Cond // on mu: offset, failure or done has changed
+	changed sync.Cond // on mu: Offset, failure or done has changed
 	Tails   *watch.Queues
 	pace    *pacer
 }

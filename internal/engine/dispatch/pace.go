@@ -28,7 +28,7 @@ type pacer struct {
 	offset  int64     // physical offset reached before it
 	timer   *time.Timer
 	hurried chan struct{}
-	chore   func() (more bool) // done before a pause
+	chore   func() (more bool) // prepares pages of the log; done before a pause
 	busy    bool               // the chore is unfinished
 	brisk   bool               // the last measurement was between streamGap and briskGap
 
@@ -39,7 +39,7 @@ func newPacer(chore func() bool) *pacer {
 	return &pacer{timer: time.NewTimer(streamRest), hurried: make(chan struct{}, 1), chore: chore}
 }
 
-// rest does the chore if the latest records form a stream, and then pauses if that pays. It reports whether the chore is
+// rest does the chore if the latest records form a stream, and then pauses if records come fast. It reports whether the chore is
 // unfinished; the next call then continues it. dispatched is the number of all records so far, offset their end in the log.
 func (p *pacer) rest(dispatched, offset int64) (busy bool) {
 	stream := p.measure(dispatched, offset)

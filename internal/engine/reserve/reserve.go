@@ -1,7 +1,3 @@
-// Package reserve keeps a little disk space for the work that makes room on a full disk.
-//
-// The space is an unwritten file, so no other program can take it. Work that may use it gets one piece after another until it
-// succeeds. Ordinary puts are refused until the file is whole again.
 package reserve
 
 import (
@@ -140,7 +136,7 @@ func (r *Reserve) awaitUsers() {
 
 // Allow returns nil if a write that may use the reserve may go ahead. Room that has become free goes to the reserve first.
 //
-// A record that fits into the log still needs room in derived files. So [Owed] work stops once its share is gone.
+// A record that fits into the log still needs room in derived files. So [Completing] work stops once its share is gone.
 func (r *Reserve) Allow(u Use) error {
 	if r == nil || r.whole.Load() {
 		return nil
@@ -189,7 +185,7 @@ func (r *Reserve) Refusal() error {
 	return nil
 }
 
-// Refused notes the error of a write, if that shows a full disk. It returns the error.
+// Refused records the error of a write, if that shows a full disk. It returns the error.
 func (r *Reserve) Refused(err error) error {
 	if r != nil && errors.Is(err, syscall.ENOSPC) {
 		known := r.Err() != nil
@@ -339,7 +335,7 @@ func (r *Reserve) withFile(flag int, use func(mappedfile.File) error) error {
 	return errors.Join(use(f), f.Close())
 }
 
-// Check looks whether a full disk has room again, so that Err recovers without a put.
+// Check tests whether a full disk has room again, so that Err recovers without a put.
 func (r *Reserve) Check() {
 	if r == nil {
 		return

@@ -7,8 +7,14 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 )
 
-// A record holds its offsets in light queues as text, so they are chosen before the log takes it. Changes for the same light queue
-// take turns from that choice until their place in the log is fixed. They still share syncs, and other changes never wait for them.
+// A record holds its offsets in light queues as text, so its size depends on them: offset 10 takes a byte more than offset 9. The log
+// needs the size to place the record, so these offsets are chosen before the log takes it. The encoder leaves room for the longest
+// numbers. [change.Numbering] fills them in, and closes up the unused room.
+//
+// Two changes for the same light queue must enter the log in the order of their offsets. So they take turns, from the choice of the
+// offsets until their place in the log is fixed. A turn ends before the sync or the group's answer, so such changes still share syncs
+// and raft entries. The rule lives here so that it holds for every service. A change without light queues takes no turn, so a
+// plain put takes no further lock.
 
 // appendLight is applyAlone for a change that adds to light queues.
 func (w *Writer) appendLight(ctx context.Context, c *change.Change) error {

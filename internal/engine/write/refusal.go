@@ -8,7 +8,7 @@ type failedMapping struct {
 	end int64
 }
 
-// refused notes why the log has stored nothing, if later appends will fail too. It returns err, which may be nil.
+// refused records why the log has stored nothing, if later appends will fail too. It returns err, which may be nil.
 func (w *Writer) refused(err error) error {
 	if err != nil && mapfail.Is(err) {
 		known := w.MappingErr() != nil

@@ -1,4 +1,3 @@
-// Package write takes records from a store and its services to the commit log, or to the broker group that must agree on them first.
 package write
 
 import (
@@ -37,10 +36,10 @@ type Writer struct {
 	Propose func(context.Context, *change.Change) error
 
 	Numbers    commitlog.Counter // for the prepared messages of a state table
-	LeaveFirst atomic.Bool       // the next put follows a hole in queue offsets; see commitlog.Log.LeaveFirstSegment
+	LeaveFirst atomic.Bool       // the next put follows a gap in queue offsets; see commitlog.Log.LeaveFirstSegment
 	Urgent     atomic.Int64      // bytes of the urgent changes stored so far, which include all rolls
 	Spanning   sync.RWMutex      // held while a batch of several segments is written
-	// Overdue is a save that must succeed before the log grows, or nil.
+	// Overdue is a postponed save that must succeed before the log grows, or nil.
 	Overdue atomic.Pointer[func() error]
 
 	feed       feed
@@ -101,7 +100,7 @@ func (w *Writer) AwaitRoom(ctx context.Context) error {
 	return w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary)
 }
 
-// catchUp lets deletion and overdue saves go before the records of a change.
+// catchUp lets deletion and postponed saves go before the records of a change.
 func (w *Writer) catchUp(ctx context.Context, c *change.Change) error {
 	if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
 		return err

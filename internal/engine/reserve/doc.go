@@ -1,0 +1,63 @@
+// Package reserve keeps a little disk space for the work that makes room on a full disk.
+//
+// Making room needs room. A trim is a record in the log. Before retention deletes a segment, the segment must be dispatched, its timers
+// and jobs must be written again, and some state must be saved. A store that had let puts take the last block could do none of that.
+//
+// The reserve is the file rocketstore.reserve, whose blocks are allocated but never written. So no other program can take them.
+// It starts with at most 2 MiB, and grows with the log up to 32 MiB. Small segments ([SizeFor]) or a small disk keep it smaller.
+//
+// # Invariants
+//
+//   - An ordinary put never takes from the reserve, and is refused while the disk has no room to make the reserve whole.
+//   - Each [Use] leaves a part for the uses after it, which are closer to making room.
+//   - Room that becomes free goes to the reserve first.
+//   - A postponed save that new records could contradict is made before the next put.
+//
+// # Shares
+//
+// [Reserve.Do] runs some work. While the work fails with ENOSPC, Do cuts one of 16 pieces off the file and runs the work again, so it
+// must be safe to repeat. When the share is gone, Do gives up the log's preallocated segment too, and then fails. Afterwards it takes
+// back what the work has not used. The shares of a reserve of 32 MiB, with pieces of 2 MiB:
+//
+//	use          work                                                      leaves
+//	None         ordinary puts                                             32 MiB
+//	Completing   deliveries, acknowledgements, ends of transactions        16 MiB
+//	Freeing      the same for the oldest segment; what retention moves      8 MiB
+//	Removal      trims, deletions of topics                                 4 MiB
+//	Unblocking   the same for a compacted topic                             2 MiB
+//	State        dispatch, checkpoints, saved offsets                       nothing
+//
+// # From a full disk to the next put
+//
+//  1. A put fails with ENOSPC. [Reserve.Refused] records that, and wakes retention through [Reserve.Filled].
+//  2. Deliveries go on, and may take 16 MiB. From the first piece on, [Reserve.Admit] refuses puts before they reach the log.
+//  3. Retention runs at once, and then every second. It applies MaxAge at any hour. Say that the oldest segment, of 1 GiB, is due
+//     but holds 3 MiB of timers. Retention writes them again as Freeing, which still has 8 MiB, and deletes the segment.
+//  4. [Reserve.Check] makes the reserve whole from the freed room, and the next put succeeds.
+//
+// Retention never deletes the last segment. If that is the only one, it first begins a second segment with the reserve.
+// If no rule selects a segment, puts keep failing, and their error says why. Each put tries to make the reserve whole, and the store
+// calls Check every two seconds. So the store also notices room that another program has freed, and need not be opened again.
+//
+// A member of a broker group does not refuse puts by its own reserve, because the group decides by its majority.
+//
+// # Postponed saves
+//
+// A store must open on a full disk, or nobody could call it to make room. An opening that fails for lack of room tries again after
+// [Reserve.GiveUp]. Even that may not be enough, so the store postpones what it can:
+//
+//   - The marker is overwritten in place. If that fails too, the old one stays. If the old one claims more of the log than is
+//     there, Writer.Overdue saves the new one before the log grows. Otherwise the next opening would trust it for other records.
+//   - Progress that an opening has lowered stays in memory, and the writer saves it before the next put. Otherwise, after a crash,
+//     the old progress would hide the new messages that take those queue offsets.
+//   - Recovery may stop its replay, and dispatch finishes it when there is room. The services then repeat their review of the log
+//     (service.LateReview), and Close writes the ends of the queues (Store.endsPostponed).
+//
+// # Simpler designs that fail
+//
+// The store could refuse puts above some ratio of the disk, as RefuseRatio does. But that is only a measurement: another program can
+// take the rest at any moment, and some file layers do not know their size.
+//
+// All work could share one reserve. A backlog of deliveries would then spend it all, and those records free nothing. No room would be
+// left to move the timers of the oldest segment, or to record a trim, and the disk would stay full.
+package reserve
