@@ -33,24 +33,24 @@ func (s *Store) Checkpoint(ctx context.Context) error {
 	return s.saveProgress()
 }
 
-// checkpointer writes the checkpoint file and the store's note.
+// checkpointer writes the checkpoint file and the store's marker.
 type checkpointer struct {
 	store *Store
 
 	mu      sync.Mutex          // held during a checkpoint
 	last    recovery.Checkpoint // content of the file, unless that is blank
 	counter ends.Counter
-	units   int64  // in the note
-	settled *int64 // for the note
+	units   int64  // in the marker
+	settled *int64 // for the marker
 
 	file      sync.Mutex // held while the file is written; taken after mu
 	blank     bool       // the file claims nothing
 	suspended int
 	resumed   atomic.Int64 // counts the ends of suspensions
 
-	markerMu sync.Mutex     // held while the note is written; taken after mu
+	markerMu sync.Mutex     // held while the marker is written; taken after mu
 	unsaved  *config.Marker // see writeMarker; usually nil
-	latest   *config.Marker // the last note that was written, or tried
+	latest   *config.Marker // the last marker that was written, or tried
 	behind   bool           // the file lacks latest
 	startsBy int64          // physical offset before which retention may have deleted the log
 }
@@ -69,8 +69,8 @@ func (c *checkpointer) suspend() (resume func(), err error) {
 	}, recovery.WriteCheckpoint(c.store.fsys, recovery.Checkpoint{}, filePerm)
 }
 
-// writeFile reports whether it has written the file, which it does after a change, or if the note is stale. resumed is that
-// field's value when the checkpoint began.
+// writeFile writes the checkpoint file if it would change, or if the marker is stale. It writes nothing for a checkpoint that overlaps
+// a suspension. resumed is the value of c.resumed when the checkpoint began.
 func (c *checkpointer) writeFile(next recovery.Checkpoint, resumed int64, staleMarker bool) (written bool, _ error) {
 	c.file.Lock()
 	defer c.file.Unlock()
@@ -166,7 +166,7 @@ func (s *Store) settledUpTo(offset int64) int64 {
 	return offset
 }
 
-// recordCleanStop makes everything durable and records that in the store's note.
+// recordCleanStop makes everything durable and records that in the store's marker.
 func (s *Store) recordCleanStop(ctx context.Context) error {
 	// The progress is worth saving even without a checkpoint.
 	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress()); err != nil {
@@ -208,7 +208,7 @@ func (s *Store) redoEnd() int64 {
 	return end
 }
 
-// saveMarker writes the store's note: its shape, and the positions h of a checkpoint or clean stop.
+// saveMarker writes the store's marker: its shape, and the positions h of a checkpoint or clean stop.
 func (s *Store) saveMarker(h *recovery.Hint) error {
 	m := &config.Marker{
 		Dialect: s.dialect.Name, Since55: s.dialect.IndexesTags, SegmentSize: s.shape.segment, QueueSegmentSize: s.shape.queueSegment,
@@ -237,16 +237,16 @@ func (s *Store) formatVersion() int {
 	return 0
 }
 
-// writeMarker saves the note. On a full disk it overwrites the file in place. If that fails too, the old note stays, because the
-// other files do not always show the dialect. If the old note claims too much of the log, m is owed: no record is appended until
-// it is saved. The caller holds checkpointer.note.
+// writeMarker saves the marker. On a full disk it overwrites the file in place. If that fails too, the old marker stays, because the
+// other files do not always show the dialect. If the old marker claims too much of the log, the save of m is postponed: no record
+// is appended until it succeeds. Package reserve lists all postponed saves. The caller holds checkpointer.markerMu.
 func (s *Store) writeMarker(m *config.Marker) error {
 	s.checkpoints.latest, s.checkpoints.behind = m, true
 	m.KeepUnconsumed = s.retention.Rules().KeepUnconsumed
 	s.boundLogStart(m)
 	err := s.saveState(func() error { return config.SaveMarker[mappedfile.File](s.fsys, m) })
 	if errors.Is(err, ErrDiskFull) {
-		if second := config.OverwriteMarker[mappedfile.File](s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no note
+		if second := config.OverwriteMarker[mappedfile.File](s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no marker
 			err = second
 		}
 		if err != nil && len(s.log.Queue().Segments()) > 0 {
@@ -261,7 +261,7 @@ func (s *Store) writeMarker(m *config.Marker) error {
 	return err
 }
 
-// rewriteMarker saves the last note again, with the present rules.
+// rewriteMarker saves the last marker again, with the present rules.
 func (s *Store) rewriteMarker() error {
 	c := s.checkpoints
 	c.markerMu.Lock()
@@ -286,7 +286,7 @@ func (s *Store) keepOldMarker(m *config.Marker, cause error) {
 	}
 }
 
-// saveUnsavedMarker returns an error while the note in the file claims too much of the log.
+// saveUnsavedMarker returns an error while the marker in the file claims too much of the log.
 func (s *Store) saveUnsavedMarker() error {
 	c := s.checkpoints
 	c.markerMu.Lock()

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// ConsumerGroup shows and steers all consumers of one name: cursors, work queues, and a broker's clients.
+// ConsumerGroup shows and administers all consumers of one name: cursors, work queues, and a broker's clients.
 // Its methods may be called from many goroutines.
 //
 // Each change reaches the consumers that are waiting. It is durable when its call returns nil, under any sync policy.

@@ -33,8 +33,8 @@ type Expired struct {
 	Queues   []string      // folders of the removed queues, relative to the store
 	Bytes    int64         // total length of Files; sparse files free less
 	Messages int64         // queue offsets that are no longer readable, over all queues
-	Kept     Owed          // owed messages in segments that were due; the first of these segments ended the deletion
-	Dropped  Owed          // owed messages that were deleted by force
+	Kept     Owed          // pending messages in segments that were due; the first of these segments ended the deletion
+	Dropped  Owed          // pending messages that were deleted by force
 	KeptFor  string        // the topic@group for which [Retention].KeepUnconsumed keeps old segments, the live copy, "the backup", or ""
 }
 

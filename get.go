@@ -124,7 +124,7 @@ const maxScan = 800
 //
 // One call may miss the newest messages, and so may its Max. To find every earlier put, follow Next until it stays the same.
 //
-// In a group, Get and all other reads first mend the damage from other members, which may take seconds. While that is
+// In a group, Get and all other reads first repair the damage from other members, which may take seconds. While that is
 // not possible yet, the error is [ErrNotMended], and Next stays at the message.
 //
 // While a full disk keeps messages out of the queues, a read at the end returns [ErrDiskFull] with the bounds so far.
@@ -324,7 +324,7 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 	return true, nil
 }
 
-// repairFiltered mends the invalid unit at res.Next, so that the next Get can filter it. It passes over a lost message.
+// repairFiltered repairs the invalid unit at res.Next, so that the next Get can filter it. It passes over a lost message.
 func (s *Store) repairFiltered(q *consumequeue.Queue, res *GetResult) error {
 	if len(res.Offsets) > 0 {
 		return nil // the next Get starts here

@@ -21,7 +21,7 @@ func (s *Store) inTiered(q *consumequeue.Queue, at int64) bool {
 	return a != nil && s.archiveAt(q, at) == a
 }
 
-// firstFor returns the minimum of a queue for a reader at a queue offset. That is first, unless the reader is in a hole between
+// firstFor returns the minimum of a queue for a reader at a queue offset. That is first, unless the reader is in a gap between
 // tiered storage and the log.
 func (s *Store) firstFor(q *consumequeue.Queue, at, first int64) int64 {
 	if _, end := s.tiered.Bounds(q); end > 0 && at >= end && !s.encoder.Compacted.Has(q.Topic()) {

@@ -50,7 +50,8 @@ func (s *Store) watchLog(ctx context.Context) {
 	}
 }
 
-// checkAcceptsPuts returns an error if an ordinary put must be refused. What makes room, or is owed, asks only checkWritable.
+// checkAcceptsPuts returns an error if an ordinary put must be refused. Work that makes room or completes a pending
+// message needs only checkWritable.
 func (s *Store) checkAcceptsPuts() error {
 	if err := s.checkRefuseRatio(); err != nil {
 		return err

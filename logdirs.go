@@ -24,7 +24,7 @@ func OpenDir(dir string, o *Options) (mappedfile.FS, error) {
 	return d.FS, nil
 }
 
-// FindLog returns the commit log directories of the store in dir, from the options or else from the store's note.
+// FindLog returns the commit log directories of the store in dir, from the options or else from the store's marker.
 // It returns nil if the log is in the store's own folder, even if that is a mount or a symbolic link. It fails if a
 // directory is missing, or if part of the log is in an unlisted directory.
 func FindLog(dir string, o *Options) ([]string, error) {
@@ -43,7 +43,7 @@ func (o *Options) place(dir string) storedir.Place {
 	return storedir.Place{Dir: dir, FS: o.FS, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs}
 }
 
-// makeLogDirs creates the log directories before the note lists them. After that, a missing directory means an
+// makeLogDirs creates the log directories before the marker lists them. After that, a missing directory means an
 // unmounted disk.
 func (s *opener) makeLogDirs() error {
 	if s.logDir == nil {
@@ -52,7 +52,7 @@ func (s *opener) makeLogDirs() error {
 	return s.fsys.MkdirAll(recovery.CommitLogDir, 0o750)
 }
 
-// logPlaces returns the log directories for the store's note, or nil if the log is in the store's own folder.
+// logPlaces returns the log directories for the store's marker, or nil if the log is in the store's own folder.
 func (s *Store) logPlaces() *config.LogPlaces {
 	places := logdirs.Places(s.dir, s.logDir)
 	if places != nil {
@@ -62,7 +62,7 @@ func (s *Store) logPlaces() *config.LogPlaces {
 	return places
 }
 
-// boundLogStart enters into a note how late the log may start. The caller holds checkpointer.note.
+// boundLogStart records in a marker how late the log may start. The caller holds checkpointer.markerMu.
 func (s *Store) boundLogStart(m *config.Marker) {
 	if m.Log == nil {
 		return
@@ -75,13 +75,13 @@ func (s *Store) boundLogStart(m *config.Marker) {
 	m.Log.StartsBy = new(max(start, s.checkpoints.startsBy))
 }
 
-// logStartHolder notes the log's start before each deletion. After a crash, an unmounted disk then cannot pass for retention.
+// logStartHolder records the log's start before each deletion. After a crash, an unmounted disk then cannot pass for retention.
 type logStartHolder struct {
 	service.NeedsNothing
 	store *Store
 }
 
-// Outlive deletes even if the note cannot be saved, because a full disk needs that room.
+// Outlive deletes even if the marker cannot be saved, because a full disk needs that room.
 func (h logStartHolder) Outlive(d service.Deletion, drop func() error) error {
 	s, c := h.store, h.store.checkpoints
 	save := func() error {

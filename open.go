@@ -93,7 +93,7 @@ func openInAttempts(ctx context.Context, next func(*attempt) *opener) (*Store, e
 
 // attempt is what one try to open a store leaves for the next.
 type attempt struct {
-	ignoreIndexMark bool // rebuild the last index file instead of keeping what the note proves
+	ignoreIndexMark bool // rebuild the last index file instead of keeping what the marker proves
 	useReserve      bool // give up the reserve before recovery
 	collected       bool // see collectOldFailures
 	obeysMarker     bool // see inside.ObeyMarker
@@ -158,7 +158,7 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 type opener struct {
 	*Store
 	warnings     []recovery.Warning // from loading config/
-	lastStop     *config.CleanStop  // from the note, or nil
+	lastStop     *config.CleanStop  // from the marker, or nil
 	noCheckpoint bool               // the file is missing, damaged or blank
 	ends         config.IdleQueues  // as loaded
 	mayHaveLost  bool               // see trackLosses
@@ -281,7 +281,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	}
 	s.chooseLevels()
 	s.createWriter()
-	// Recovery has synced what it replayed, so the note may claim it.
+	// Recovery has synced what it replayed, so the marker may claim it.
 	begun := &recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: live.Offset(), RedoEnd: s.redoEnd()}
 	if begun.Index, err = s.resumedMark(parts.Hint); err != nil {
 		return err
@@ -366,7 +366,7 @@ func (s *opener) saveLoweredProgress() error {
 	return s.saveOrPostponeProgress()
 }
 
-// resumedMark returns the mark of the last index file for the store's note. After a trusted clean stop it reuses the
+// resumedMark returns the mark of the last index file for the store's marker. After a trusted clean stop it reuses the
 // old mark instead of reading the file.
 func (s *opener) resumedMark(h *recovery.Hint) (*index.Mark, error) {
 	if s.index != nil && s.report.Trusted {

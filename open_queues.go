@@ -61,7 +61,7 @@ func (s *opener) raiseEnds() bool {
 	return len(moved) > 0
 }
 
-// trackLosses notes whether recovery has found a reason why a queue may be lost with its folder.
+// trackLosses records whether recovery has found a reason why a queue may be lost with its folder.
 func (s *opener) trackLosses() {
 	_, end := s.log.Bounds()
 	troubled := s.report.Unclean || len(s.report.Warnings) > 0
@@ -155,7 +155,7 @@ func (s *opener) resumeEnds() error {
 	return nil // a full disk must still open; the next sweep of retention tries again
 }
 
-// recordLostEnds notes where the queues continue whose last messages recovery has reported as lost.
+// recordLostEnds records where the queues continue whose last messages recovery has reported as lost.
 func (s *opener) recordLostEnds() {
 	for _, l := range s.report.Lost {
 		q, key := s.queues.Lookup(l.Topic, l.QueueID), config.IdleKey(l.Topic, l.QueueID)

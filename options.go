@@ -68,7 +68,7 @@ type Options struct {
 	// StoreHost is the broker's address, part of each record. Default 127.0.0.1:10911.
 	StoreHost message.Host
 	// DelayLevels is messageDelayLevel for new messages; waiting messages keep their delivery times. Default: from the
-	// store's note, else from the waiting messages, else the dialect's. See also [recovery.Options].DelayLevels.
+	// store's marker, else from the waiting messages, else the dialect's. See also [recovery.Options].DelayLevels.
 	DelayLevels string
 
 	// HoldDelayed turns off the delivery of delayed and timed messages.

@@ -57,7 +57,7 @@ type Retention struct {
 
 	// Above DiskRatio, MaxAge applies at any hour; without MaxAge any segment is deleted. Java: diskMaxUsedSpaceRatio, 0.75.
 	DiskRatio float64
-	// Above ForceRatio, segments are deleted whatever their age, even with messages that are owed. Java: 0.85.
+	// Above ForceRatio, segments are deleted whatever their age, even with pending messages. Java: 0.85.
 	ForceRatio float64
 	// Above RefuseRatio, puts fail with a [*DiskFullError]. Java: 0.90.
 	RefuseRatio float64

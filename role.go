@@ -9,7 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// role holds all that differs between a lone store and a member of a broker group. No other code here asks which one it is.
+// role holds what differs between a lone store and a member of a broker group. The few other places that must know test whether
+// the writer has Propose.
 type role interface {
 	// waitDurable blocks until no power cut can take the record at a physical offset, or a part of its batch.
 	waitDurable(ctx context.Context, offset int64) error

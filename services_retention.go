@@ -73,12 +73,12 @@ func (r retainedStore) TrimAged(ctx context.Context) error {
 		return err
 	}
 	unread := sync.OnceValue(s.removals.Unconsumed)
-	owed, err := s.jobs.FirstPending(ctx)
+	firstPending, err := s.jobs.FirstPending(ctx)
 	if err != nil {
 		return err
 	}
 	return s.removals.TrimAged(ctx, rules.TopicAge, func(q *consumequeue.Queue) int64 {
-		limit, ok := owed[q]
+		limit, ok := firstPending[q]
 		if !ok {
 			limit = math.MaxInt64
 		}

@@ -24,7 +24,7 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// shape holds the file sizes and formats of a store. The store's note, config/rocketstore.json, records them.
+// shape holds the file sizes and formats of a store. The store's marker, config/rocketstore.json, records them.
 type shape struct {
 	segment, queueSegment     int64
 	stateSegment, redoSegment int64
@@ -33,7 +33,7 @@ type shape struct {
 	compaction                compactlog.Sizes // as chosen, or zeros; existing files outrank them
 	delayLevels               string           // messageDelayLevel, or "" if unknown
 	recordCRC                 bool             // records end with a CRC property
-	positions                 *recovery.Hint   // from the note, or nil
+	positions                 *recovery.Hint   // from the marker, or nil
 	unsure                    bool             // the segment size rests on a single file
 }
 
@@ -43,7 +43,7 @@ const (
 	defaultQueueSegment = 6_000_000
 )
 
-// identify determines the dialect and the sizes. The options, the store's note and the files must agree.
+// identify determines the dialect and the sizes. The options, the store's marker and the files must agree.
 func (s *opener) identify() error {
 	id, err := derive.Identify(s.fsys)
 	if err == nil && !s.opts.ReadOnly {
@@ -144,18 +144,18 @@ func (s *opener) chooseSizes(id *derive.Identity, marker *config.Marker) (err er
 		logSize, logCut = s.examineOnlySegment(logSize)
 	}
 	s.shape.unsure = logSize.Alone && marker.SegmentSize == 0 && o.SegmentSize == 0
-	choose := func(k fileKind, asked int64, shown derive.Size, noted int64, cut bool) (size int64) {
+	choose := func(k fileKind, asked int64, shown derive.Size, saved int64, cut bool) (size int64) {
 		if err == nil {
-			size, err = s.chooseSize(k, asked, shown, noted, cut)
+			size, err = s.chooseSize(k, asked, shown, saved, cut)
 		}
 		return size
 	}
-	derived := func(k fileKind, asked int64, shown derive.Size, noted int64) int64 {
-		cut := noted == 0 && shown.Bytes != k.standard && shown.Bytes != asked && s.endsBeforeLog(shown)
+	derived := func(k fileKind, asked int64, shown derive.Size, saved int64) int64 {
+		cut := saved == 0 && shown.Bytes != k.standard && shown.Bytes != asked && s.endsBeforeLog(shown)
 		if cut && asked == 0 { // the log has all that the file has lost
 			asked = derive.GuessSize(shown.Start(), shown.Bytes, k.standard, k.unit)
 		}
-		return choose(k, asked, shown, noted, cut)
+		return choose(k, asked, shown, saved, cut)
 	}
 	s.shape.segment = choose(fileKind{"SegmentSize", defaultSegment, commitlog.MinSegmentSize, 1}, o.SegmentSize, logSize, marker.SegmentSize, logCut)
 	s.shape.queueSegment = derived(fileKind{"QueueSegmentSize", defaultQueueSegment, consumequeue.UnitSize, consumequeue.UnitSize},
@@ -192,18 +192,18 @@ func (s *opener) examineOnlySegment(size derive.Size) (_ derive.Size, cut bool) 
 	return size, end.Cut && !leftToRecovery
 }
 
-// chooseSize returns the size of one kind of file. If the files were cut short and do not show the size, the note decides, and
+// chooseSize returns the size of one kind of file. If the files were cut short and do not show the size, the marker decides, and
 // then the option. cut is true if their content shows that.
-func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted int64, cut bool) (int64, error) {
+func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, saved int64, cut bool) (int64, error) {
 	impossibleLength := shown.Bytes < k.least || shown.Or(0) == 0
 	looksCut := cut || impossibleLength
 	cut = shown.Bytes != 0 && looksCut
-	if noted != 0 {
-		cutFromSaved := cut && shown.Bytes < noted
-		filesAgree := shown.Or(noted) == noted || cutFromSaved
-		optionAgrees := asked == 0 || asked == noted
+	if saved != 0 {
+		cutFromSaved := cut && shown.Bytes < saved
+		filesAgree := shown.Or(saved) == saved || cutFromSaved
+		optionAgrees := asked == 0 || asked == saved
 		if filesAgree && optionAgrees {
-			return noted, nil
+			return saved, nil
 		}
 	}
 	var guess int64
@@ -215,7 +215,7 @@ func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted in
 	cutFromAsked := mayBeCut && shown.Bytes < asked && shown.Start()%asked == 0
 	filesAllowAsked := shown.Allows(asked) || cutFromAsked
 	switch {
-	case noted == 0 && filesAllowAsked:
+	case saved == 0 && filesAllowAsked:
 		return asked, nil
 	case asked == 0 && cut && s.opts.ReadOnly: // any size will do for reading
 		return guess, nil
@@ -224,20 +224,20 @@ func (s *opener) chooseSize(k fileKind, asked int64, shown derive.Size, noted in
 			"the file has %d bytes and was cut short; nothing shows its real length: copy it again, or %v "+
 				"(a guess: use the broker's size if you know it)", shown.Bytes, remedy.Reopen{Size: k.option, Bytes: guess})}
 	case asked != 0 && shown.Bytes != 0 && asked != shown.Bytes:
-		if !cut && derive.IsSound(shown, noted, k.standard) && !k.looksDamaged(shown, noted, asked) {
+		if !cut && derive.IsSound(shown, saved, k.standard) && !k.looksDamaged(shown, saved, asked) {
 			return 0, contradiction(shown.File, k.option, shown.Bytes, asked)
 		}
 		return 0, &mappedfile.CorruptError{File: shown.File, Err: remedy.Errorf("the file has %d bytes, %v %d asked for", shown.Bytes, k.option, asked)}
-	case asked != 0 && shown.Bytes == 0 && noted != 0 && asked != noted:
-		return 0, contradiction(config.MarkerFile, k.option, noted, asked)
+	case asked != 0 && shown.Bytes == 0 && saved != 0 && asked != saved:
+		return 0, contradiction(config.MarkerFile, k.option, saved, asked)
 	}
-	return cmp.Or(shown.Bytes, asked, noted, k.standard), nil
+	return cmp.Or(shown.Bytes, asked, saved, k.standard), nil
 }
 
 // looksDamaged reports whether the only evidence for a size is one segment of the log with an odd length. People choose round sizes.
-func (k fileKind) looksDamaged(shown derive.Size, noted, asked int64) bool {
+func (k fileKind) looksDamaged(shown derive.Size, saved, asked int64) bool {
 	round := func(size int64) bool { return size%1024 == 0 || size%1000 == 0 }
-	onlyEvidence := k.unit == 1 && shown.Alone && noted == 0
+	onlyEvidence := k.unit == 1 && shown.Alone && saved == 0
 	return onlyEvidence && !round(shown.Bytes) && round(asked)
 }
 
@@ -250,27 +250,27 @@ func contradiction(file string, option remedy.Option, has, asked int64) error {
 func (s *opener) chooseIndex(id *derive.Identity, marker *config.Marker) error {
 	asked := index.Shape{Slots: s.opts.IndexSlots, Entries: s.opts.IndexEntries}
 	shown := index.Shape{Slots: id.IndexSlots, Entries: id.IndexEntries}
-	noted := index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
-	if err := s.checkIndex(asked, shown, noted, id.IndexFile); err != nil {
+	saved := index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
+	if err := s.checkIndex(asked, shown, saved, id.IndexFile); err != nil {
 		return err
 	}
-	s.shape.indexSlots = cmp.Or(shown.Slots, asked.Slots, noted.Slots, index.DefaultSlots)
-	s.shape.indexEntries = cmp.Or(shown.Entries, asked.Entries, noted.Entries, index.DefaultEntries)
+	s.shape.indexSlots = cmp.Or(shown.Slots, asked.Slots, saved.Slots, index.DefaultSlots)
+	s.shape.indexEntries = cmp.Or(shown.Entries, asked.Entries, saved.Entries, index.DefaultEntries)
 	return nil
 }
 
-// checkIndex refuses a shape that differs from the one that a file shows, or else from the noted one. Zeros mean unknown.
-func (s *opener) checkIndex(asked, shown, noted index.Shape, file string) error {
+// checkIndex refuses a shape that differs from the one that a file shows, or else from the saved one. Zeros mean unknown.
+func (s *opener) checkIndex(asked, shown, saved index.Shape, file string) error {
 	unknown, standard := index.Shape{}, index.Shape{Slots: index.DefaultSlots, Entries: index.DefaultEntries}
 	if asked == unknown {
 		return nil
 	}
-	// A file of a wrong length shows a wrong shape. RocketMQ may have written the index again since the note was saved.
-	has, sound := shown, shown == noted || shown == standard
+	// A file of a wrong length shows a wrong shape. RocketMQ may have written the index again since the marker was saved.
+	has, sound := shown, shown == saved || shown == standard
 	switch length, anyFile := derive.IndexLength(s.fsys); {
-	case noted != unknown && shown == unknown:
-		has, sound, file = noted, true, config.MarkerFile
-	case noted != unknown:
+	case saved != unknown && shown == unknown:
+		has, sound, file = saved, true, config.MarkerFile
+	case saved != unknown:
 	case shown != unknown:
 		sound = length == shown.Size()
 	case length == standard.Size() && asked.Size() != length && !s.opts.NoIndex: // a file without keys shows only its length
@@ -364,7 +364,7 @@ func (s *opener) learnLevels(p *recovery.Parts) error {
 	return s.deriver.LearnLevels(from)
 }
 
-// chooseLevels sets the delay levels for new messages and for the store's note. A tool that holds delayed messages
+// chooseLevels sets the delay levels for new messages and for the store's marker. A tool that holds delayed messages
 // and received no levels does not know the broker's levels, so it records none.
 func (s *opener) chooseLevels() {
 	if s.opts.DelayLevels != "" {

@@ -27,7 +27,7 @@ var ErrTruncated = errors.New("the log was truncated during the read")
 // Truncate durably ends the log at a physical offset where a record starts or ends. Later messages leave queues and
 // index, and their queue offsets are used again. Consumer offsets fall to the new ends of their queues.
 //
-// What the cut takes back is owed again: a transaction is open, a delayed message or a timer waits, and a compacted topic is what
+// What the cut takes back is pending again: a transaction is open, a delayed message or a timer waits, and a compacted topic is what
 // it was. If retention has deleted what that needs, Truncate changes nothing and says what is gone. Package repair can cut anyway.
 //
 // A [Batch] goes whole or not at all: the offset of its first message stands for its start, and a later one inside it
@@ -126,7 +126,7 @@ func (c *truncation) run(ctx context.Context) error {
 	return c.checkpoints.write(context.WithoutCancel(ctx))
 }
 
-// endCopies makes snapshots and backups close their files. The cut would void their work anyway.
+// endCopies makes snapshots and backups close their files. The cut would make their work useless anyway.
 func (c *truncation) endCopies(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute) // Close waits meanwhile
 	defer cancel()
@@ -239,7 +239,8 @@ func (c *truncation) findQueueEnds() error {
 	return nil
 }
 
-// saveShortenedEnds saves where the shortened queues continue, if their units will not show that. Until the log is cut, it lowers no note.
+// saveShortenedEnds saves where the shortened queues continue, if their units will not show that. Until the log is cut, it
+// lowers no saved end.
 func (c *truncation) saveShortenedEnds(isCut bool) error {
 	ends := c.retention.Ends
 	for q, next := range c.firstCut {

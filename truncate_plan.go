@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
-// makePlan finds out what the cut takes back, and refuses it if the store could not owe that again.
+// makePlan finds out what the cut takes back, and refuses it if that work could not become pending again.
 func (c *truncation) makePlan(ctx context.Context) error {
 	end, _, err := c.log.Sync()
 	if err != nil {

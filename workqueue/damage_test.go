@@ -85,8 +85,8 @@ func segmentOf(r *commitlog.Record) string {
 	return "commitlog/" + mappedfile.SegmentName(r.PhysicalOffset/segment*segment)
 }
 
-// leaveJobs stops a store that owes jobs in each way, and returns their bodies. The jobs named "once" end with AckIn.
-func (r *rig) leaveJobs() (owed []string) {
+// leaveJobs stops a store with pending jobs of each kind, and returns their bodies. The jobs named "once" end with AckIn.
+func (r *rig) leaveJobs() (pending []string) {
 	r.rules.Invisible = time.Hour
 	r.start("once 1", "held", "extended", "once 2", "retried", "waits", "expired 1", "expired 2", "once 3")
 	jobs := r.receive(9)
@@ -112,7 +112,7 @@ func (r *rig) leaveJobs() (owed []string) {
 func TestNoLostRecordOfAWorkQueueTakesAJobWithIt(t *testing.T) {
 	stride := longtest.Size(7, 1)
 	bubble(t, func(r *rig) {
-		owed := r.leaveJobs()
+		pending := r.leaveJobs()
 		own := r.records(func(c *commitlog.Record) bool {
 			return !slices.Contains([]string{topic, "Filler", "Results"}, string(c.Topic))
 		})
@@ -133,12 +133,12 @@ func TestNoLostRecordOfAWorkQueueTakesAJobWithIt(t *testing.T) {
 				r.start()
 				r.jump(24 * time.Hour)
 				got := append(r.drain(), r.drain()...)
-				require.Subset(r, got, owed, what)
+				require.Subset(r, got, pending, what)
 				if isCheckPoint(&record) || string(record.Topic) == retryTopic {
 					require.NotContains(r, strings.Join(got, ","), "once", what)
 				}
 				if string(record.Topic) == retryTopic {
-					require.Len(r, got, len(owed), what)
+					require.Len(r, got, len(pending), what)
 				}
 				time.Sleep(3 * time.Second)
 				r.finished()

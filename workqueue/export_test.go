@@ -48,7 +48,7 @@ func (r *rig) move() (lacks error) {
 
 func TestAnExportAfterASkipKeepsEachJobOrSaysWhatToDo(t *testing.T) {
 	bubble(t, func(r *rig) {
-		owed := r.leaveJobs()
+		pending := r.leaveJobs()
 		own := r.records(func(c *commitlog.Record) bool {
 			return !slices.Contains([]string{topic, "Filler", "Results"}, string(c.Topic))
 		})
@@ -73,7 +73,7 @@ func TestAnExportAfterASkipKeepsEachJobOrSaysWhatToDo(t *testing.T) {
 			r.start()
 			r.jump(24 * time.Hour)
 			got = slices.Concat(got, r.drain(), r.drain())
-			require.Subset(r, got, owed, what)
+			require.Subset(r, got, pending, what)
 			if holdsJobs {
 				require.NotContains(r, strings.Join(got, ","), "once", what)
 			}

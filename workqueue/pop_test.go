@@ -46,7 +46,7 @@ func (r *rig) requireReviveTopicFinished() {
 	require.Len(r, r.bodies(reviveTopic), int(last+1))
 }
 
-func TestTakesOverWhatARealBrokerOwes(t *testing.T) {
+func TestTakesOverThePendingJobsOfARealBroker(t *testing.T) {
 	states := map[string][]string{}
 	for _, m := range golden.LoadMode(t, "pop-5.3.3").Owed.Messages {
 		states[m[3].(string)] = append(states[m[3].(string)], m[2].(string))
@@ -68,11 +68,11 @@ func TestTakesOverWhatARealBrokerOwes(t *testing.T) {
 		require.ElementsMatch(r, states["not popped"], byAttempt[1])
 		require.ElementsMatch(r, states["in retry topic"], byAttempt[2])
 		r.jump(time.Hour)
-		var owed []string
+		var pending []string
 		for _, job := range r.receive(100) {
-			owed = append(owed, job.Message.Keys()...)
+			pending = append(pending, job.Message.Keys()...)
 		}
-		require.ElementsMatch(r, states["owed"], owed)
+		require.ElementsMatch(r, states["owed"], pending)
 
 		r.ok(r.queue.Close(r.ctx))
 		for record, err := range r.store.Messages("rmq_sys_wheel_timer", 0, 0) {
@@ -80,7 +80,7 @@ func TestTakesOverWhatARealBrokerOwes(t *testing.T) {
 			require.Contains(r, string(record.Body), `"bn":"golden-broker"`)
 			require.Contains(r, string(record.Properties), "REVIVE_LOG_GoldenCluster")
 		}
-		r.requireHealthyWithPopped(len(owed))
+		r.requireHealthyWithPopped(len(pending))
 	})
 }
 

@@ -53,7 +53,7 @@ func TestAnAbandonedGroupPinsNothingAndLosesNothing(t *testing.T) {
 	})
 }
 
-func TestTheRetriesOfAForgottenGroupAreNotOwed(t *testing.T) {
+func TestTheRetriesOfAForgottenGroupAreNotPending(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.start("a")
 		r.ok(r.expect("a", 1).Retry(r.ctx, 0))

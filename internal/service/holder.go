@@ -6,21 +6,25 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 )
 
-// Holder is the contract with retention. Each service is a holder, and so is anything else that needs old segments: tiered
-// storage, a live copy.
+// Holder is the contract with retention. A segment that is due may still hold a message that the store must deliver, or that a copy
+// has yet to fetch. Retention knows no service by name, so it asks the holders: each service, the backup, tiered storage, and the
+// connected live copies.
 //
-// One run of retention calls BeginRun and Debt once. For each segment it then calls Keeps, the [Debt], Move, Secure and Outlive,
-// until one of them stops it. Runs never overlap. holders_test.go in internal/test/storetest tests each service.
+// One run of retention calls BeginRun and Pending once. For each segment it calls Keeps, the [Pending] function, Move, Secure and
+// Outlive, until one of them stops it. Runs never overlap.
+//
+// One suite tests every service against this contract. For a new service, add an entry to holders in
+// internal/test/storetest/holders_test.go.
 type Holder interface {
-	// BeginRun announces a run that wants to get as far as d.Before. The holder may move what is best moved together. It takes on
-	// no new debt in that range until end is called. A dry run does not call it.
+	// BeginRun announces a run that wants to get as far as d.Before. The holder may move what is best moved together. Nothing new
+	// becomes pending in that range until end is called. A dry run does not call it.
 	BeginRun(ctx context.Context, d Deletion) (end func())
 	// Pending returns what the holder still needs of the dispatched log. It changes nothing. In a dry run it leaves out what
 	// BeginRun would have moved.
 	Pending(d Deletion) (Pending, error)
 	// Keeps returns why the log before d.Before must stay, if that cannot be counted. A [Wait] is no failure.
 	Keeps(d Deletion) error
-	// Move writes what the debt counts as Movable or Values again at the end of the log. It may be called again after a failure.
+	// Move writes what Pending counts as Movable or Values again at the end of the log. It may be called again after a failure.
 	Move(ctx context.Context, d Deletion) error
 	// Secure saves what must outlive the log before d.Before. The deletion may still fail, or be refused by a broker group.
 	Secure(ctx context.Context, d Deletion) error
@@ -36,15 +40,15 @@ type Deletion struct {
 	Urgency Urgency
 	Later   bool // the run has deleted a segment already, so what was settled before it began is secure
 	Asked   bool // a call of Expire waits for it
-	Agreed  bool // the leader of a broker group has settled the debts
+	Agreed  bool // the leader of a broker group has dealt with the pending messages
 	Dry     bool // nothing will be deleted
 	MayMove bool // records may be written again at the end of the log
 
 	OverMaxDisk bool // for Keeps: if the segment stays, MaxDisk refuses puts
 }
 
-// ReserveUse returns how much of the reserve a change may take that pays the debt at a physical offset. Debts in the oldest segment
-// have a share of their own. Otherwise later ones could spend everything, and that segment would stay for ever.
+// ReserveUse returns how much of the reserve a change may take that completes the pending message at a physical offset. Those
+// in the oldest segment have a share of their own. Otherwise later ones could spend everything, and that segment would stay for ever.
 func ReserveUse(s Store, physical int64) reserve.Use {
 	if start, _ := s.Reader().Bounds(); physical < start+s.Reader().SegmentSize() {
 		return reserve.Freeing
@@ -52,7 +56,7 @@ func ReserveUse(s Store, physical int64) reserve.Use {
 	return reserve.Completing
 }
 
-// Urgency is what the rules say about a segment. What is owed keeps it, unless it is Forced.
+// Urgency is what the rules say about a segment. Pending messages keep it, unless it is Forced.
 type Urgency int
 
 // The urgencies, in ascending order.
@@ -77,8 +81,8 @@ type Wait string
 
 func (w Wait) Error() string { return "old segments stay for " + string(w) }
 
-// Pending is what a holder owed at one moment. It adds the owed messages between two physical offsets to n. Whatever the
-// holder settled before that moment is in the log, but may not be durable yet.
+// Pending is what a holder still needed at one moment. It adds the pending messages between two physical offsets to n. Whatever the
+// holder completed before that moment is in the log, but may not be durable yet.
 type Pending func(from, to int64, n *Counts) error
 
 // Counts counts what keeps a part of the log from deletion. The root package's Owed explains the first four fields.

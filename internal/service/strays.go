@@ -12,7 +12,7 @@ import (
 )
 
 // Strays finds the intact records to which damaged units no longer lead. A rebuild makes such a message readable again, so it is
-// still owed. Each part of the log is searched once. Its methods may be called from many goroutines.
+// still pending. Each part of the log is searched once. Its methods may be called from many goroutines.
 type Strays struct {
 	store Store
 	mu    sync.Mutex

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Find locates the commit log of the store in dir, from the given directories or else from the store's note. It returns
+// Find locates the commit log of the store in dir, from the given directories or else from the store's marker. It returns
 // nil for the store's own folder.
 func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	log := &mappedfile.Folder{Name: recovery.CommitLogDir, Dirs: directories(writable), ReadOnly: directories(readOnly)}
@@ -25,23 +25,23 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, noted := ownLog(dir), marker.Log
-	if len(log.Dirs)+len(log.ReadOnly) == 0 && noted != nil {
-		if noted.Store == resolved(dir) {
-			log.Dirs, log.ReadOnly = noted.Dirs, noted.ReadOnly
+	own, saved := ownLog(dir), marker.Log
+	if len(log.Dirs)+len(log.ReadOnly) == 0 && saved != nil {
+		if saved.Store == resolved(dir) {
+			log.Dirs, log.ReadOnly = saved.Dirs, saved.ReadOnly
 		} else if files, err := logFiles(own); err != nil || len(files) == 0 { // else it is a copy with a log of its own
 			return nil, errors.Join(err, wrongDirs("the log was in %v before the store was moved or copied from %s: name the directories (%v)",
-				noted.Dirs, noted.Store, remedy.LogDirs))
+				saved.Dirs, saved.Store, remedy.LogDirs))
 		}
 	}
 	if len(log.Dirs) == 0 {
 		log.Dirs = []string{own}
 	}
 	log.Dirs = slices.DeleteFunc(log.Dirs, func(d string) bool { return slices.Contains(log.ReadOnly, d) })
-	if noted != nil && noted.Store != resolved(dir) {
+	if saved != nil && saved.Store != resolved(dir) {
 		marker = &config.Marker{}
-	} else if noted != nil && anotherHasRun(dir, marker) { // it may have deleted segments
-		noted.Start, noted.StartsBy = nil, nil
+	} else if saved != nil && anotherHasRun(dir, marker) { // it may have deleted segments
+		saved.Start, saved.StartsBy = nil, nil
 	}
 	if len(log.ReadOnly) > 0 || !slices.Equal(log.Dirs, []string{own}) {
 		return log, checkLog(log, marker, own)
@@ -61,7 +61,7 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	return log, checkLog(log, marker, own)
 }
 
-// Places describes a result of Find for the store's note. It returns nil if the log is in the store's own folder, even if
+// Places describes a result of Find for the store's marker. It returns nil if the log is in the store's own folder, even if
 // that is a mount or a symbolic link.
 func Places(dir string, log *mappedfile.Folder) *config.LogPlaces {
 	if log == nil {
@@ -84,7 +84,7 @@ func absolute(dir string) string {
 	return filepath.Clean(dir)
 }
 
-// resolved returns an absolute path without symbolic links. The note uses it to detect a moved or copied store.
+// resolved returns an absolute path without symbolic links. The marker uses it to detect a moved or copied store.
 func resolved(dir string) string {
 	if path, err := filepath.EvalSymlinks(absolute(dir)); err == nil {
 		return path
@@ -114,7 +114,7 @@ func directories(names []string) []string {
 	return all
 }
 
-// loadMarker returns the store's note, or an empty note if there is none.
+// loadMarker returns the store's marker, or an empty marker if there is none.
 func loadMarker(dir string) (_ *config.Marker, err error) {
 	fsys, err := mappedfile.OpenDir(dir, &mappedfile.DirOptions{ReadOnly: true})
 	if errors.Is(err, fs.ErrNotExist) {
@@ -126,7 +126,7 @@ func loadMarker(dir string) (_ *config.Marker, err error) {
 	defer func() { err = errors.Join(err, fsys.(io.Closer).Close()) }()
 	marker, err := derive.LoadMarker(fsys)
 	if err != nil {
-		return &config.Marker{}, nil //nolint:nilerr // opening reads the note again and reports the error
+		return &config.Marker{}, nil //nolint:nilerr // opening reads the marker again and reports the error
 	}
 	return marker, nil
 }
@@ -180,8 +180,8 @@ func checkLog(log *mappedfile.Folder, marker *config.Marker, own string) error {
 	return checkLeftOut(known, chosen, starts)
 }
 
-// anotherHasRun reports whether RocketMQ has used the store since the note was saved. It rewrites the checkpoint long before it
-// deletes a segment, whereas we save the note after the checkpoint. Our earlier releases replace the note.
+// anotherHasRun reports whether RocketMQ has used the store since the marker was saved. It rewrites the checkpoint long before it
+// deletes a segment, whereas we save the marker after the checkpoint. Our earlier releases replace the marker.
 func anotherHasRun(dir string, marker *config.Marker) bool {
 	stat := func(name string) (fs.FileInfo, error) { return os.Stat(filepath.Join(dir, filepath.FromSlash(name))) }
 	if _, err := stat(recovery.AbortFile); err != nil && marker.Clean != nil && marker.Clean.LogEnd < 0 { // we did not stop it
@@ -192,7 +192,7 @@ func anotherHasRun(dir string, marker *config.Marker) bool {
 	return err == nil && failure == nil && checkpoint.ModTime().After(saved.ModTime())
 }
 
-// lacksAnEnd describes how the segments fall short of the log in the note, or returns "". The start in the note of an earlier
+// lacksAnEnd describes how the segments fall short of the log in the marker, or returns "". The start in the marker of an earlier
 // release counts only after a clean stop, because retention may have run since a checkpoint.
 func lacksAnEnd(marker *config.Marker, start, end int64) string {
 	switch {

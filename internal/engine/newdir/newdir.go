@@ -20,7 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Many is the number of files or folders from which one sync of their file system pays.
+// Many is the number of files or folders from which one sync of their file system is faster.
 const Many = 256
 
 // Finish makes all names under the folder work durable, calls reveal, and makes the names at the top of fsys durable.

@@ -79,7 +79,7 @@ func (w *window) isRecord(b []byte) bool {
 	return scan.Next() && int(scan.Record().Size) == len(b)
 }
 
-// add notes the versions of one piece. The own one comes first.
+// add records the versions of one piece. The own one comes first.
 func (c *Comparison) add(at int64, versions [][]byte, sound func([]byte) bool) {
 	own := versions[0]
 	var choices [][]byte

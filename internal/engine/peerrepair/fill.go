@@ -14,7 +14,7 @@ type damagedRange struct {
 	storeTime int64 // of the record before it, or else of the one after it
 }
 
-// trackDamage notes a piece of n bytes. storeTime belongs to the last sound record.
+// trackDamage records a piece of n bytes. storeTime belongs to the last sound record.
 func (c *Comparison) trackDamage(at, n int64, lost bool, storeTime int64) {
 	last := len(c.damaged) - 1
 	switch adjoins := last >= 0 && c.damaged[last].to == at; {
@@ -58,7 +58,7 @@ func (c *Comparison) FillDamage(l Log, seg Segment) (filled []Patch, _ error) {
 	return filled, nil
 }
 
-// filling returns the bytes that replace the hole, or nil if nothing fits.
+// filling returns the bytes that replace the damaged range, or nil if nothing fits.
 func (h damagedRange) filling(segmentEnd int64) (b []byte) {
 	to := min(h.to, segmentEnd-commitlog.BlankSize)
 	if to-h.from >= commitlog.MinRecordSize {

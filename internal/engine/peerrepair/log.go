@@ -83,7 +83,7 @@ func (l Log) scanner(r io.ReaderAt, s Span) *commitlog.Scanner {
 }
 
 // Walk calls visit for each sound record of a span, and damaged where one is missing. If damaged reports that it has
-// mended the place, Walk reads it again. It returns the start of the next record, or the span's End.
+// repaired the place, Walk reads it again. It returns the start of the next record, or the span's End.
 func (l Log) Walk(s Span, visit func(*commitlog.Record), damaged func(offset int64) (repaired bool)) (int64, error) {
 	scan, tried := l.scanner(l, s), int64(-1)
 	for {

@@ -21,7 +21,7 @@ type BrokerGroup interface {
 	RepairedUnits(n int)
 }
 
-// Store is the access to an open store that mending needs.
+// Store is the access to an open store that a repair needs.
 type Store struct {
 	Log Log
 	// Segments takes the patches, so that they cannot collide with retention or a snapshot's hard links.

@@ -60,7 +60,7 @@ func repaired(t testing.TB, agreed, own []byte, peers ...peerrepair.Peer) []byte
 	return own
 }
 
-func TestEachByteIsMended(t *testing.T) {
+func TestEachByteIsRepaired(t *testing.T) {
 	b, size := segment(3, 5)
 	for at := range b {
 		own, far := flipped(b, at), peerWith(flipped(b, (at+size+20)%len(b)))
@@ -79,7 +79,7 @@ func TestMajorityOfZerosDoesNotWin(t *testing.T) {
 	require.Equal(t, b, repaired(t, nil, zeroed, peerWith(zeroed), peerWith(b)))
 }
 
-func TestLongRecordsAreMendedFromAFileOverAConnection(t *testing.T) {
+func TestLongRecordsAreRepairedFromAFileOverAConnection(t *testing.T) {
 	b, size := segment(4, 300_000)
 	fsys, err := mappedfile.OpenDir(t.TempDir(), nil)
 	require.NoError(t, err)
@@ -113,7 +113,7 @@ func TestReplacedBytesAreKept(t *testing.T) {
 
 func TestPassEndsDespiteARestartAfterEachStep(t *testing.T) {
 	b, size := segment(10, 5)
-	records, mends := 0, 0
+	records, repairs := 0, 0
 	store := &peerrepair.Store{Log: logOn(t, memfs.New(), b), CheckUnits: func(l peerrepair.Log, s peerrepair.Span) (int64, error) {
 		return l.Walk(s, func(*commitlog.Record) { records++ }, nil)
 	}}
@@ -123,7 +123,10 @@ func TestPassEndsDespiteARestartAfterEachStep(t *testing.T) {
 		for done := false; !done; steps++ {
 			s := peerrepair.Scrubber{
 				File: "position", Before: func(at int64) (peerrepair.Segment, bool) { return seg, at > 0 },
-				Repair: func(peerrepair.Log, peerrepair.Segment, peerrepair.Span) (int64, error) { mends++; return seg.End, nil },
+				Repair: func(peerrepair.Log, peerrepair.Segment, peerrepair.Span) (int64, error) {
+					repairs++
+					return seg.End, nil
+				},
 			}
 			var err error
 			done, err = s.Step(store, seg.End, int64(size))
@@ -131,7 +134,7 @@ func TestPassEndsDespiteARestartAfterEachStep(t *testing.T) {
 			require.Less(t, steps, 25)
 		}
 		require.GreaterOrEqual(t, steps, 20)
-		require.Equal(t, []int{10 * (pass + 1), pass}, []int{records, mends})
+		require.Equal(t, []int{10 * (pass + 1), pass}, []int{records, repairs})
 		require.NoError(t, store.Log.WriteClosed([]byte{1}, 16))
 	}
 }

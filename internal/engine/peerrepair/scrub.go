@@ -18,7 +18,7 @@ type Scrubber struct {
 	File string
 	// Before returns the agreed segment that holds the last byte before a physical offset, or false if it is deleted.
 	Before func(offset int64) (Segment, bool)
-	// Repair compares a span of a segment with the peers, mends it, and returns where the next record starts.
+	// Repair compares a span of a segment with the peers, repairs it, and returns where the next record starts.
 	Repair func(l Log, seg Segment, s Span) (next int64, err error)
 
 	loaded bool

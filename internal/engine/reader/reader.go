@@ -100,7 +100,7 @@ func (rd *Reader) ReadAsIs(offset int64) (commitlog.Record, mappedfile.View, err
 	return rd.log.ReadCopy(offset)
 }
 
-// Read is commitlog.Log.ReadCopy that mends a damaged record.
+// Read is commitlog.Log.ReadCopy that repairs a damaged record.
 func (rd *Reader) Read(offset int64) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.log.ReadCopy(offset)
 	if err == nil || rd.repairer == nil || !isDamage(err) {
@@ -155,7 +155,7 @@ func (rd *Reader) Unstage(offset int64) error {
 	return rd.log.Queue().Commit()
 }
 
-// Records is commitlog.Log.Records that mends damaged records.
+// Records is commitlog.Log.Records that repairs damaged records.
 func (rd *Reader) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	if rd.repairer == nil {
 		return rd.log.Records(from)
@@ -178,7 +178,7 @@ func (rd *Reader) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	}
 }
 
-// RecordOf reads the record that a unit points to. With other copies it first mends the record or the unit, and updates u.
+// RecordOf reads the record that a unit points to. With other copies it first repairs the record or the unit, and updates u.
 func (rd *Reader) RecordOf(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
 	r, v, err := rd.ReadUnit(q, at, u)
 	m := rd.repairer
@@ -242,7 +242,7 @@ func IsWholeCopy[P ~string | []byte](lent *commitlog.Record, body []byte, proper
 	return !lent.MayBeCut() && string(body) == string(lent.Body) && string(properties) == string(lent.Properties)
 }
 
-// ReadUnit is RecordOf without mending. If the record belongs elsewhere, the error names the unit.
+// ReadUnit is RecordOf without repairs. If the record belongs elsewhere, the error names the unit.
 func (rd *Reader) ReadUnit(q *consumequeue.Queue, at int64, u *consumequeue.Unit) (commitlog.Record, mappedfile.View, error) {
 	if !u.Valid() {
 		return commitlog.Record{}, mappedfile.View{}, rd.wrongUnit(q, at, "invalid physical offset %d or size %d", u.PhysicalOffset, u.Size)

@@ -49,7 +49,7 @@ func (rd *Reader) RepairFrom(with Repairs) {
 // CanRepair reports whether reads repair damage.
 func (rd *Reader) CanRepair() bool { return rd.repairer != nil }
 
-// Doubts reports whether a record that has passed CheckUnit names another place. A reader that cannot mend accepts that.
+// Doubts reports whether a record that has passed CheckUnit names another place. A reader that cannot repair accepts that.
 func (rd *Reader) Doubts(q *consumequeue.Queue, at int64, r *commitlog.Record) bool {
 	if !rd.CanRepair() {
 		return false
@@ -132,7 +132,7 @@ func (m *repairer) soundUnit(q *consumequeue.Queue, at int64) (consumequeue.Unit
 	return u, err == nil && !m.Doubts(q, at, &r)
 }
 
-// repairMessage mends the record or the unit of a queue offset. It cannot always tell which of them is damaged.
+// repairMessage repairs the record or the unit of a queue offset. It cannot always tell which of them is damaged.
 func (m *repairer) repairMessage(q *consumequeue.Queue, at int64) (pending error) {
 	u, sound := m.soundUnit(q, at)
 	if !sound && u.Valid() {
@@ -243,7 +243,7 @@ func (rd *Reader) RepairBounds(next map[string]map[int32]int64, hasSavedEnd func
 	return short
 }
 
-// RepairDelayed mends a delayed message that looks due, and returns its unit. Damage may have changed its delivery time or
+// RepairDelayed repairs a delayed message that looks due, and returns its unit. Damage may have changed its delivery time or
 // its destination, which no CRC covers.
 func (rd *Reader) RepairDelayed(q *consumequeue.Queue, at int64, u consumequeue.Unit) (consumequeue.Unit, error) {
 	m := rd.repairer
@@ -285,7 +285,7 @@ type unitWalk struct {
 	filled  [][2]int64 // physical offsets of the runs of filler records
 }
 
-// visit notes the units of a record that differ. A unit stays if its own record claims the offset too.
+// visit records the units of a record that differ. A unit stays if its own record claims the offset too.
 func (w *unitWalk) visit(r *commitlog.Record) {
 	if derive.StandsForLoss(r) {
 		if n := len(w.filled); n == 0 || w.filled[n-1][1] != r.PhysicalOffset {
@@ -329,7 +329,7 @@ func (w *unitWalk) visit(r *commitlog.Record) {
 	})
 }
 
-// write corrects the noted units.
+// write corrects the units that visit has recorded.
 func (w *unitWalk) write() error {
 	defer clear(w.wrong)
 	for q, list := range w.wrong {

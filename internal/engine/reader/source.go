@@ -59,7 +59,7 @@ func (s *Source) Release() {
 	s.view = mappedfile.View{}
 }
 
-// IsLost reports whether an error of [Source.Record] means damage that no other copy of the log will mend.
+// IsLost reports whether an error of [Source.Record] means damage that no other copy of the log will repair.
 func IsLost(err error) bool {
 	return errors.Is(err, mappedfile.ErrCorrupt) && !errors.Is(err, ErrNotMended)
 }

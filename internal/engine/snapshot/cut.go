@@ -47,8 +47,8 @@ func (s *copier) cutUnits(name string, used int64) (err error) {
 		size = consumequeue.BatchUnitSize
 	}
 	buf := make([]byte, 512*size)
-	hole := int64(-1) // start of the current zeroed range
-	gap := int64(0)   // start of the fillers that depend on the next unit
+	zerosFrom := int64(-1) // start of the current zeroed range
+	gap := int64(0)        // start of the fillers that depend on the next unit
 	var last consumequeue.Unit
 	for pos := int64(0); ; pos += int64(len(buf)) {
 		n, err := f.ReadAt(buf, pos)
@@ -62,13 +62,13 @@ func (s *copier) cutUnits(name string, used int64) (err error) {
 			}
 			zero, here := u == (consumequeue.Unit{}), pos+int64(at)
 			switch {
-			case zero && hole < 0:
-				hole = here
-			case !zero && hole >= 0:
-				if err := s.recopy(name, f, hole, here); err != nil {
+			case zero && zerosFrom < 0:
+				zerosFrom = here
+			case !zero && zerosFrom >= 0:
+				if err := s.recopy(name, f, zerosFrom, here); err != nil {
 					return err
 				}
-				hole = -1
+				zerosFrom = -1
 			}
 			from, inLog := gap, u.Valid() && u.PhysicalOffset < s.out.LogEnd
 			if inLog && u.IsFiller() && u.End() != last.End() {
@@ -92,8 +92,8 @@ func (s *copier) cutUnits(name string, used int64) (err error) {
 // recopy copies a zeroed range before a unit again. The broker may have written it just after the first copy
 // passed.
 func (s *copier) recopy(name string, to TargetFile, from, end int64) error {
-	const maxHole = 1 << 20
-	if end-from > maxHole {
+	const maxZeroed = 1 << 20
+	if end-from > maxZeroed {
 		return nil
 	}
 	f, err := s.from.Open(name)

@@ -51,7 +51,7 @@ func (s *OpenStore) CopyTo(ctx context.Context, dir string, check func() error) 
 	return to.Finish(dir)
 }
 
-// forgetLogDirs removes the log's directories from the note of a backup. Without a segment of its own, the backup would
+// forgetLogDirs removes the log's directories from the marker of a backup. Without a segment of its own, the backup would
 // pass for a store that was moved without its log.
 func forgetLogDirs(fsys mappedfile.FS) error {
 	marker, err := config.LoadMarker[mappedfile.File](fsys)

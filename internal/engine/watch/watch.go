@@ -1,5 +1,5 @@
-// Package watch lets readers sleep until one of their queues grows. Dispatch pays for the queues that have grown, not for
-// those that are watched.
+// Package watch lets readers sleep until one of their queues grows. The work for dispatch depends on how many queues have grown,
+// not on how many are watched.
 package watch
 
 import (
@@ -102,7 +102,7 @@ func (w *Queues) Notify() {
 			w.OnGrowth(q.Topic(), q.ID())
 		}
 		_, written := q.Bounds()
-		return end < written // the gate will show the rest, although the queue may not grow again
+		return end < written // the rest of a batch becomes visible later, although the queue may not grow again
 	})
 }
 

@@ -5,7 +5,7 @@ import "context"
 type obeyKey struct{}
 
 // ObeyMarker returns a context for opening a store. With obey set, the caller is a tool and not the store's program: the store
-// then keeps and applies the rules that the program has recorded in its note, whatever the options leave out.
+// then keeps and applies the rules that the program has recorded in its marker, whatever the options leave out.
 func ObeyMarker(ctx context.Context, obey bool) context.Context {
 	return context.WithValue(ctx, obeyKey{}, obey)
 }

@@ -13,7 +13,7 @@ import (
 
 // Store is what an uploader reads: an open store, or a directory. Calls of Look and End never overlap.
 type Store interface {
-	// Look begins a round. The note has the dialect and the file sizes, and is older than all files of the view.
+	// Look begins a round. The marker has the dialect and the file sizes, and is older than all files of the view.
 	Look(ctx context.Context) (*snapshot.View, config.Marker, error)
 	// End makes the log durable, and returns the physical offset up to which only a cut can change it. A record starts at from,
 	// unless the log starts later.

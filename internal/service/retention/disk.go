@@ -109,7 +109,7 @@ func (r *Retainer) leaveDeadSegment(ctx context.Context) error {
 	return r.store.LeaveSegment(ctx, start)
 }
 
-// obstacle is what has kept a due segment: a debt, or else a failure.
+// obstacle is what has kept a due segment: pending messages, or else a failure.
 type obstacle struct {
 	service.Counts
 	err error
@@ -129,27 +129,27 @@ func (r *Retainer) Explain(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
-	owed := r.blocked.Load()
-	if start, _ := r.files.Log.Bounds(); owed == nil && start < r.rolledTo.Load() {
+	blocked := r.blocked.Load()
+	if start, _ := r.files.Log.Bounds(); blocked == nil && start < r.rolledTo.Load() {
 		return fmt.Errorf("%w; deletion has freed little, because it had to copy timers, jobs or values that the store still owes: "+
 			"free some space, trim or delete topics, or end what you can of those", err)
 	}
-	if owed == nil {
+	if blocked == nil {
 		return fmt.Errorf("%w; no segment is due for deletion: free some space, trim or delete topics, or keep less", err)
 	}
-	if owed.Counts == (service.Counts{}) {
-		return fmt.Errorf("%w; the oldest segment cannot be deleted (%w): free some space, or trim the topic that it names", err, owed.err)
+	if blocked.Counts == (service.Counts{}) {
+		return fmt.Errorf("%w; the oldest segment cannot be deleted (%w): free some space, or trim the topic that it names", err, blocked.err)
 	}
 	var parts []string
 	for _, kind := range []struct {
 		n    int64
 		name string
 	}{
-		{owed.Delayed, "delayed or timed messages"},
-		{owed.Transactions, "open transactions"},
-		{owed.Jobs, "jobs"},
-		{owed.IDs, "ids of batches"},
-		{owed.Values, "values"},
+		{blocked.Delayed, "delayed or timed messages"},
+		{blocked.Transactions, "open transactions"},
+		{blocked.Jobs, "jobs"},
+		{blocked.IDs, "ids of batches"},
+		{blocked.Values, "values"},
 	} {
 		if kind.n > 0 {
 			parts = append(parts, fmt.Sprint(kind.name, ": ", kind.n))

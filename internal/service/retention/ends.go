@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// SetEnd changes an entry of Idle; 0 removes it. The caller holds the turn.
+// SetEnd changes an entry of Ends; 0 removes it. The caller holds the turn.
 func (r *Retainer) SetEnd(key string, next int64) {
 	r.endsUnsaved = true
 	r.Ends[key] = next
@@ -31,7 +31,7 @@ func (r *Retainer) SaveEnds() error {
 }
 
 // ForgetEnds drops the saved offset of each queue whose synced files start at or after it. While earlier units
-// exist, the saved offset explains the hole after them.
+// exist, the saved offset explains the gap after them.
 func (r *Retainer) ForgetEnds() error {
 	r.Lock()
 	defer r.Unlock()
@@ -100,7 +100,7 @@ func (r *Retainer) shelve(ctx context.Context, start int64) error {
 	return nil
 }
 
-// sweep removes the files of idle queues, and then the memory of deleted topics.
+// sweep removes the files of emptied queues, and then the memory of deleted topics.
 func (r *Retainer) sweep(ctx context.Context, run *expiry) error {
 	if !run.sweep && !r.store.HasDeletedTopics() {
 		return nil
@@ -108,7 +108,7 @@ func (r *Retainer) sweep(ctx context.Context, run *expiry) error {
 	return errors.Join(r.removeEmptied(ctx, run), r.shelve(ctx, run.LogStart)) // shelve skips the queues that still have files
 }
 
-// removeEmptied removes the idle queues, after saving their next offsets.
+// removeEmptied removes the emptied queues, after saving their next offsets.
 func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 	var found []*consumequeue.Queue
 	for q := range r.files.Queues.All() {
@@ -116,7 +116,7 @@ func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 			continue
 		}
 		key := config.IdleKey(q.Topic(), q.ID())
-		if _, end := q.Bounds(); r.Ends[key] <= end { // else the queue continues after a hole
+		if _, end := q.Bounds(); r.Ends[key] <= end { // else the queue continues after a gap
 			found = append(found, q)
 			r.SetEnd(key, end)
 		}
@@ -151,7 +151,7 @@ func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 	return nil
 }
 
-// sweepDue reports whether this run removes idle queues, and then restarts the interval. The caller holds the turn.
+// sweepDue reports whether this run removes emptied queues, and then restarts the interval. The caller holds the turn.
 func (r *Retainer) sweepDue() bool {
 	if r.Rules().KeepQueues || time.Since(r.swept) < sweepEvery {
 		return false

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// allPending is what all holders owed at one moment.
+// allPending is what all holders still needed at one moment.
 type allPending struct {
 	upTo int64             // physical offset; later records are not covered
 	list []service.Pending // in the order of the holders
@@ -22,8 +22,8 @@ func (run *expiry) deletion(before int64, due service.Urgency) service.Deletion 
 	return service.Deletion{Before: before, Urgency: due, Tight: run.tight, Asked: run.asked, Agreed: run.agreed, Dry: run.dry, MayMove: run.rolls}
 }
 
-// beginRun announces a run to the holders, and returns what they owe then. The leader has already settled that for a deletion
-// that the group agreed on. Call end even after an error.
+// beginRun announces a run to the holders, and returns what is pending then. For a deletion that the group agreed on, the leader
+// has already dealt with that. Call end even after an error.
 func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion) (_ *allPending, end func(), _ error) {
 	var ends []func()
 	end = func() {
@@ -50,11 +50,11 @@ func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion
 		all.upTo-- // a restart cuts what follows, and must not leave the log empty
 	}
 	for _, h := range holders {
-		debt, err := h.Pending(d)
+		pending, err := h.Pending(d)
 		if err != nil {
 			return nil, end, err
 		}
-		all.list = append(all.list, debt)
+		all.list = append(all.list, pending)
 	}
 	return all, end, nil
 }
@@ -85,8 +85,8 @@ const moveCost = 2 << 10
 func (r *Retainer) settle(ctx context.Context, run *expiry, all *allPending, f mappedfile.SegmentInfo, d service.Deletion) (service.Counts, error) {
 	var counts service.Counts
 	shares := make([]service.Counts, len(all.list))
-	for i, debt := range all.list {
-		if err := debt(f.Start, d.Before, &shares[i]); err != nil {
+	for i, pending := range all.list {
+		if err := pending(f.Start, d.Before, &shares[i]); err != nil {
 			return counts, err
 		}
 		counts.Add(shares[i])

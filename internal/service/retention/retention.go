@@ -92,7 +92,7 @@ type Engine struct {
 
 // Retainer applies the rules to one store.
 type Retainer struct {
-	// Turn is held during a run. It guards Idle, and the fields from trimmedTo on.
+	// Turn is held during a run. It guards Ends, and the fields from trimmedTo on.
 	service.Turn
 	// Ends holds the next offsets of queues whose files do not show them.
 	Ends        config.IdleQueues
@@ -120,16 +120,16 @@ type Retainer struct {
 	limiting sync.Mutex // held while the rules or the limits of Size change
 
 	trimmedTo int64     // log start to which the derived files were last trimmed, or -1
-	swept     time.Time // last removal of idle queues
+	swept     time.Time // last removal of emptied queues
 	ages      *reader.SegmentAges
 	rollFrom  int64         // physical offset that ends the pause of pauseRolling
 	rolledAt  time.Time     // when that pause began
 	rollPause time.Duration // its length while puts are refused
 	keptFor   string        // the last Result.KeptFor that was logged
-	yielding  bool          // the log has said that owed messages keep a due segment
+	yielding  bool          // the log has said that pending messages keep a due segment
 }
 
-// New returns the retainer of a store that is being opened. Only Turn, Idle and Size work before [Retainer.Attach].
+// New returns the retainer of a store that is being opened. Only Turn, Ends and Size work before [Retainer.Attach].
 func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 	r := &Retainer{
 		Turn: service.NewTurn(), Ends: config.IdleQueues{}, store: store, files: f, changed: make(chan struct{}, 1), logger: logger,

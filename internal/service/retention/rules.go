@@ -33,7 +33,7 @@ type Rules struct {
 
 const (
 	firstRound = time.Minute // after Open
-	sweepEvery = time.Hour   // between removals of idle queues
+	sweepEvery = time.Hour   // between removals of emptied queues
 
 	defaultFilesPerRound = 10
 	defaultInterval      = 100 * time.Millisecond

@@ -90,7 +90,7 @@ func (r *Retainer) finish(ctx context.Context) error {
 	return r.expire(ctx, &expiry{agreed: true, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }})
 }
 
-// dueFiles yields the log segments to delete, oldest first, each with the owed messages that are lost with it. It yields
+// dueFiles yields the log segments to delete, oldest first, each with the pending messages that are lost with it. It yields
 // only dispatched segments, and never the one that is being written.
 func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedfile.SegmentInfo, service.Deletion, service.Counts) error) error {
 	_, end := r.files.Log.Bounds()
@@ -99,7 +99,7 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 	for _, f := range files {
 		total += f.Length
 	}
-	var allPending *allPending
+	var pending *allPending
 	var dueEnd int64
 	limit := run.files - len(run.Files)
 	run.tight = 0
@@ -116,21 +116,21 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 		if stays, err := r.keeps(run, run.deletion(end, due), total); stays {
 			return err
 		}
-		if allPending == nil {
+		if pending == nil {
 			dueEnd = r.dueEnd(run, files, total)
 			run.rolls = r.rolls(run, f, due)
 			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
 			defer endRun()
-			allPending = all
+			pending = all
 			if err != nil {
 				return err
 			}
 		}
-		if end > min(allPending.upTo, dueEnd) {
+		if end > min(pending.upTo, dueEnd) {
 			break
 		}
 		d := run.deletion(end, due)
-		counts, err := r.settle(ctx, run, allPending, f, d)
+		counts, err := r.settle(ctx, run, pending, f, d)
 		mayGo := counts == service.Counts{} || due == service.Forced
 		switch {
 		case errors.Is(err, syscall.ENOSPC):
@@ -194,7 +194,7 @@ func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 	}
 }
 
-// deleteDue deletes segments one by one, as far as one look at the debts allows.
+// deleteDue deletes segments one by one, as far as one count of the pending messages allows.
 func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 	later := false
 	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, d service.Deletion, counts service.Counts) (err error) {
@@ -228,7 +228,7 @@ func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 	return err
 }
 
-// logPending reports the owed messages that a run has deleted. It reports those that it has kept only once, until deletion
+// logPending reports the pending messages that a run has deleted. It reports those that it has kept only once, until deletion
 // gets past them.
 func (r *Retainer) logPending(run *expiry) {
 	log := r.logger

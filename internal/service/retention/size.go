@@ -38,7 +38,7 @@ func (r *Retainer) tooLong() bool {
 func (r *Retainer) exceedsSize() bool { return r.tooLong() || r.overBudget() }
 
 // ArmSizeWatch sets the limits for the log's present start. Puts wait only while deletion works, so they never wait for
-// owed messages, for a pause that the options ask for, or after a failure.
+// pending messages, for a pause that the options ask for, or after a failure.
 func (r *Retainer) ArmSizeWatch(works bool) { r.armAt(r.files.Log.Queue().Written(), works) }
 
 // armAt is ArmSizeWatch for an end of the log.

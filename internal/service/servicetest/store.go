@@ -158,11 +158,11 @@ func (s *Store) Bodies(t *testing.T, topic string) (bodies []string) {
 	return bodies
 }
 
-// Pending returns a service's debt in the whole log.
+// Pending counts a service's pending messages in the whole log.
 func Pending(t *testing.T, s service.Service) (n service.Counts) {
 	t.Helper()
-	debt, err := s.Pending(service.Deletion{})
+	pending, err := s.Pending(service.Deletion{})
 	require.NoError(t, err)
-	require.NoError(t, debt(0, math.MaxInt64, &n))
+	require.NoError(t, pending(0, math.MaxInt64, &n))
 	return n
 }
