@@ -1,7 +1,6 @@
 package compactlog
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -77,11 +76,7 @@ func (l *Log) roll(u Unit, raw []byte) error {
 		l.mu.Lock()
 		old.closed, old.Full = true, true
 		l.mu.Unlock()
-		if err := errors.Join(
-			unlessMissing(l.files.write(old.Log, commitlog.AppendBlank(nil, int(sizes.Log-old.Bytes)), old.Bytes)),
-			unlessMissing(l.files.write(old.Units, endUnit(), int64(old.Records)*UnitSize)),
-			unlessMissing(l.files.sync(old.Log)), unlessMissing(l.files.sync(old.Units)),
-		); err != nil {
+		if err := l.writeEndMarks(old); err != nil {
 			return err
 		}
 	}
@@ -104,10 +99,28 @@ func (l *Log) roll(u Unit, raw []byte) error {
 	return l.files.closeAll()
 }
 
+// writeEndMarks durably marks both files of a pair as full. Either file may be missing.
+func (l *Log) writeEndMarks(p *pair) error {
+	blank := commitlog.AppendBlank(nil, int(l.dir.sizes.Log-p.Bytes))
+	if err := unlessMissing(l.files.write(p.Log, blank, p.Bytes)); err != nil {
+		return err
+	}
+	if err := unlessMissing(l.files.write(p.Units, endUnit(), int64(p.Records)*UnitSize)); err != nil {
+		return err
+	}
+	if err := unlessMissing(l.files.sync(p.Log)); err != nil {
+		return err
+	}
+	return unlessMissing(l.files.sync(p.Units))
+}
+
 // Flush writes the appended records, without waiting for the disk.
 func (l *Log) Flush() error {
 	return l.change(func() error {
-		err := cmp.Or(l.dropped, l.flush())
+		err := l.dropped
+		if err == nil {
+			err = l.flush()
+		}
 		l.pending, l.dropped = pending{}, nil // an idle queue keeps no buffer
 		return err
 	})
@@ -163,7 +176,11 @@ func (l *Log) sync() error {
 		return err
 	}
 	p := l.newest()
-	if err := errors.Join(l.files.sync(p.Log), l.files.sync(p.Units)); err != nil {
+	err := l.files.sync(p.Log)
+	if err == nil {
+		err = l.files.sync(p.Units)
+	}
+	if err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.dropped = err
@@ -205,7 +222,7 @@ func (l *Log) Mend(raw []byte) error {
 			}
 		}
 		r.PhysicalOffset = u.Position
-		return errors.Join(l.files.write(p.Log, r.AppendTo(nil), u.Position-p.Start), l.files.sync(p.Log))
+		return l.files.writeDurably(p.Log, r.AppendTo(nil), u.Position-p.Start)
 	})
 }
 
@@ -222,5 +239,5 @@ func (l *Log) replaceUnit(p *pair, u Unit) error {
 	if p.rebuilt != nil {
 		return nil
 	}
-	return errors.Join(l.files.write(p.Units, units, int64(i)*blockUnits*UnitSize), l.files.sync(p.Units))
+	return l.files.writeDurably(p.Units, units, int64(i)*blockUnits*UnitSize)
 }

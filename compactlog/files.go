@@ -70,17 +70,22 @@ func readFile(fsys mappedfile.FS, name string) ([]byte, error) {
 }
 
 // makeDirs creates folders durably.
-func makeDirs(fsys mappedfile.FS, dirs ...string) (err error) {
-	parents := map[string]bool{}
+func makeDirs(fsys mappedfile.FS, dirs ...string) error {
 	for _, dir := range dirs {
-		err = cmp.Or(err, fsys.MkdirAll(dir, dirPerm))
-	}
-	for _, dir := range dirs {
-		for dir = path.Dir(dir); err == nil && !parents[dir]; dir = path.Dir(dir) {
-			parents[dir], err = true, fsys.SyncDir(dir)
+		if err := fsys.MkdirAll(dir, dirPerm); err != nil {
+			return err
 		}
 	}
-	return err
+	synced := map[string]bool{}
+	for _, dir := range dirs {
+		for parent := path.Dir(dir); !synced[parent]; parent = path.Dir(parent) {
+			if err := fsys.SyncDir(parent); err != nil {
+				return err
+			}
+			synced[parent] = true
+		}
+	}
+	return nil
 }
 
 // create makes a file appear whole, with its full length, because RocketMQ does not start otherwise.
@@ -96,16 +101,32 @@ func (l *Log) create(name string, content []byte, size int64) error {
 	if err != nil {
 		return err
 	}
-	if err = f.Truncate(0); err == nil && len(content) > 0 {
-		_, err = f.WriteAt(content, 0)
-	}
-	if err := errors.Join(err, f.Truncate(size), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(setContent(f, content, size), f.Close()); err != nil {
 		return err
 	}
 	if err := fsys.Rename(temporary, name); err != nil {
 		return err
 	}
-	return errors.Join(fsys.SyncDir(path.Dir(name)), fsys.SyncDir(l.scratch))
+	if err := fsys.SyncDir(path.Dir(name)); err != nil {
+		return err
+	}
+	return fsys.SyncDir(l.scratch)
+}
+
+// setContent durably replaces all that a file holds. Zeros follow the content up to size.
+func setContent(f mappedfile.File, content []byte, size int64) error {
+	if err := f.Truncate(0); err != nil {
+		return err
+	}
+	if len(content) > 0 {
+		if _, err := f.WriteAt(content, 0); err != nil {
+			return err
+		}
+	}
+	if err := f.Truncate(size); err != nil {
+		return err
+	}
+	return f.Sync()
 }
 
 // openFiles keeps the files of a log open between uses. A user holds one of the log's two locks, and closeAll needs both.
@@ -171,6 +192,13 @@ func (o *openFiles) write(name string, b []byte, at int64) error {
 
 func (o *openFiles) sync(name string) error { return o.use(name, mappedfile.File.Sync) }
 
+func (o *openFiles) writeDurably(name string, b []byte, at int64) error {
+	if err := o.write(name, b, at); err != nil {
+		return err
+	}
+	return o.sync(name)
+}
+
 // zeroFrom durably clears the rest of a file, which may be missing.
 func (o *openFiles) zeroFrom(name string, at int64) error {
 	return unlessMissing(o.use(name, func(f mappedfile.File) error {
@@ -182,6 +210,9 @@ func (o *openFiles) zeroFrom(name string, at int64) error {
 				_, err = f.WriteAt(zeros[:min(page-at%page, size-at)], at)
 			}
 		}
-		return errors.Join(err, f.Sync())
+		if err != nil {
+			return err
+		}
+		return f.Sync()
 	}))
 }

@@ -192,27 +192,37 @@ func (l *Log) settle(y *layout) error {
 
 // keepOnly gives the chosen files their names in a folder, and removes the others. RocketMQ's old files are the sign of its
 // round, so they change last.
-func (l *Log) keepOnly(dir string, present folder, chosen byStart) (err error) {
+func (l *Log) keepOnly(dir string, present folder, chosen byStart) error {
 	fsys := l.dir.fsys
 	for _, start := range present.live.starts() {
-		if chosen[start].path == "" && err == nil {
-			err = fsys.Remove(present.live[start].path)
+		if chosen[start].path != "" {
+			continue
+		}
+		if err := fsys.Remove(present.live[start].path); err != nil {
+			return err
 		}
 	}
-	if len(present.old) > 0 && err == nil {
-		err = fsys.SyncDir(dir)
+	if len(present.old) > 0 {
+		if err := fsys.SyncDir(dir); err != nil {
+			return err
+		}
 	}
 	for _, start := range chosen.starts() {
-		if f, name := chosen[start], fileName(dir, start); f.path != name && err == nil {
-			chosen[start], err = found{name, f.length}, fsys.Rename(f.path, name)
+		f, name := chosen[start], fileName(dir, start)
+		if f.path == name {
+			continue
 		}
+		if err := fsys.Rename(f.path, name); err != nil {
+			return err
+		}
+		chosen[start] = found{name, f.length}
 	}
 	for _, start := range present.old.starts() {
-		if err == nil {
-			err = unlessMissing(fsys.Remove(present.old[start].path))
+		if err := unlessMissing(fsys.Remove(present.old[start].path)); err != nil {
+			return err
 		}
 	}
-	return cmp.Or(err, unlessMissing(fsys.SyncDir(dir)))
+	return unlessMissing(fsys.SyncDir(dir))
 }
 
 func fileName(dir string, start int64) string { return path.Join(dir, mappedfile.SegmentName(start)) }

@@ -109,12 +109,18 @@ func (l *Log) loadLayout(y *layout) (err error) {
 		return nil
 	}
 	if p := l.newest(); p != nil { // a torn write
-		err = l.clearRest(p)
+		if err := l.clearRest(p); err != nil {
+			return err
+		}
 	}
 	// A killed or failed writer may have added or removed files.
-	err = errors.Join(err, unlessMissing(l.dir.fsys.SyncDir(l.logDir)), unlessMissing(l.dir.fsys.SyncDir(l.unitDir)))
+	for _, dir := range []string{l.logDir, l.unitDir} {
+		if err := unlessMissing(l.dir.fsys.SyncDir(dir)); err != nil {
+			return err
+		}
+	}
 	l.synced = l.end()
-	return errors.Join(err, l.dir.setCovered(l.name, l.covered))
+	return l.dir.setCovered(l.name, l.covered)
 }
 
 func (l *Log) loadPairs(y *layout) error {
@@ -212,7 +218,10 @@ func (l *Log) writeUnits(p *pair, units []byte) error {
 	if p.Full {
 		units = slices.Concat(units, endUnit())
 	}
-	return errors.Join(l.files.closeAll(), l.create(p.Units, units, l.dir.sizes.Units))
+	if err := l.files.closeAll(); err != nil {
+		return err
+	}
+	return l.create(p.Units, units, l.dir.sizes.Units)
 }
 
 // SaveUnits writes the queue files that opening has rebuilt, but could not save. RocketMQ needs them. [Log.Sync] tries that too,

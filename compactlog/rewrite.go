@@ -49,7 +49,10 @@ func (l *Log) Rewrite(before, covered int64, keep func(*Entry) (bool, error)) er
 		}
 		return err == nil
 	})
-	err = cmp.Or(err, scanErr, out.sync(), out.Close())
+	if err = cmp.Or(err, scanErr); err == nil {
+		err = out.sync()
+	}
+	err = cmp.Or(err, out.Close())
 	defer l.holdOpen(last.Start)()
 	return l.change(func() error {
 		if err == nil {
@@ -104,14 +107,7 @@ func (l *Log) swap(out *Log, last File, covered int64) error {
 	if err := l.checkReplaceable(l.pairs[:i+1]); err != nil {
 		return err
 	}
-	var y *layout
-	if l.failure = errors.Join(l.files.closeAll(), l.create(path.Join(l.logDir, planFile), append(text, '\n'), size)); l.failure == nil {
-		y, l.failure = l.readLayout()
-	}
-	if l.failure == nil {
-		l.failure = l.settle(y)
-	}
-	if l.failure != nil {
+	if l.failure = l.commitRound(text); l.failure != nil {
 		return l.failure
 	}
 	for _, moved := range out.pairs {
@@ -120,6 +116,21 @@ func (l *Log) swap(out *Log, last File, covered int64) error {
 	l.pairs = slices.Concat(out.pairs, l.pairs[i+1:])
 	l.covered, l.synced, l.rewrites = p.Covered, l.end(), l.rewrites+1
 	return nil
+}
+
+// commitRound writes the plan of a round, and then carries it out. The caller holds both locks.
+func (l *Log) commitRound(plan []byte) error {
+	if err := l.files.closeAll(); err != nil {
+		return err
+	}
+	if err := l.create(path.Join(l.logDir, planFile), append(plan, '\n'), l.dir.sizes.Log); err != nil {
+		return err
+	}
+	y, err := l.readLayout()
+	if err != nil {
+		return err
+	}
+	return l.settle(y)
 }
 
 // checkReplaceable fails if another program's reader would stop a swap halfway, which would fail the log until it is opened
@@ -231,13 +242,13 @@ func (l *Log) cut(at int64) error {
 	return l.clearRest(p)
 }
 
-// clearRest durably clears all that follows the last record of a pair.
+// clearRest durably clears all that follows the last record of a pair. It also cleans up after a failed write, so it tries both files.
 func (l *Log) clearRest(p *pair) error {
 	p.Full = false
 	return errors.Join(l.files.zeroFrom(p.Units, int64(p.Records)*UnitSize), l.files.zeroFrom(p.Log, p.Bytes))
 }
 
-// removePair closes and removes a pair. The caller holds both locks.
+// removePair closes and removes a pair. A failed close does not matter to files that go. The caller holds both locks.
 func (l *Log) removePair(p *pair) error { return errors.Join(l.files.closeAll(), l.unlink(p)) }
 
 // unlink removes the queue file first, because a queue file alone stands for lost records.
@@ -273,12 +284,22 @@ func (l *Log) Discard() error {
 // single file. A full disk may prevent the move, and the removal must go on all the same. The caller holds both locks.
 func (l *Log) hideUnits() {
 	fsys, aside := l.dir.fsys, path.Join(l.scratch, "removed")
-	if errors.Join(l.files.closeAll(), safefile.RemoveAll(fsys, aside), makeDirs(fsys, l.scratch)) == nil && fsys.Rename(l.unitDir, aside) == nil {
-		l.hasFolders = false
-		_ = fsys.SyncDir(path.Dir(l.unitDir)) // each removal of a queue file is synced too
-		for _, p := range l.pairs {
-			p.Units = fileName(aside, p.Start)
-		}
+	if l.files.closeAll() != nil {
+		return
+	}
+	if safefile.RemoveAll(fsys, aside) != nil {
+		return
+	}
+	if makeDirs(fsys, l.scratch) != nil {
+		return
+	}
+	if fsys.Rename(l.unitDir, aside) != nil {
+		return
+	}
+	l.hasFolders = false
+	_ = fsys.SyncDir(path.Dir(l.unitDir)) // each removal of a queue file is synced too
+	for _, p := range l.pairs {
+		p.Units = fileName(aside, p.Start)
 	}
 }
 
@@ -298,7 +319,7 @@ func (l *Log) remove(before int64) error {
 		l.rewrites++
 	}
 	l.synced, l.hasFolders = 0, false
-	l.failure = l.setCovered(0)
+	l.failure = l.setCovered(0) // this needs room, so the folders go even if it fails
 	for _, root := range []string{OwnRoot, UnitRoot, LogRoot} {
 		l.failure = errors.Join(l.failure, safefile.RemoveAll(l.dir.fsys, path.Join(root, l.name.String())))
 		_ = safefile.Remove(l.dir.fsys, path.Join(root, l.name.Topic)) // other queues may remain

@@ -52,7 +52,7 @@ func (l *Service) Resume() error {
 func (l *Service) applyUpTo(offset int64) (end int64, err error) {
 	rd, progress := l.store.Reader(), l.store.Progress()
 	trailers, err := l.trailersWithin(rd.Dispatched(), offset)
-	if err := errors.Join(err, l.CatchUp()); err != nil {
+	if err := errors.Join(err, l.CatchUp()); err != nil { // the dispatched trailers count even if the rest is unreadable
 		return 0, err
 	}
 	_, end = rd.QueueBounds(names.BatchTopic, batchlog.TrailerQueue)

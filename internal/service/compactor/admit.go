@@ -81,11 +81,13 @@ func (a *admission) check(ctx context.Context) error {
 	return nil
 }
 
-func (a *admission) checkJobs(ctx context.Context) (err error) {
+func (a *admission) checkJobs(ctx context.Context) error {
 	for topic := range a.topics {
-		err = cmp.Or(err, a.opts.Others.CheckNoJobs(ctx, topic))
+		if err := a.opts.Others.CheckNoJobs(ctx, topic); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // checkWaiting refuses a record that could not enter its topic. kind and remedy are parts of the error.

@@ -173,7 +173,10 @@ func (s *Service) Pause(ctx context.Context, f func() error) error {
 // Hold copies and syncs all dispatched messages, and then calls f. Meanwhile the logs only grow.
 func (s *Service) Hold(ctx context.Context, f func() error) error {
 	return s.rewriting.Do(ctx, func() error {
-		if err := cmp.Or(s.checkComplete(), s.Checkpoint(ctx)); err != nil {
+		if err := s.checkComplete(); err != nil {
+			return err
+		}
+		if err := s.Checkpoint(ctx); err != nil {
 			return err
 		}
 		return f()

@@ -103,6 +103,8 @@ func (q *queue) copy(ctx context.Context, from, to int64) (err error) {
 // sync also fails if the sync of a round has just failed, and has dropped the new copies.
 func (q *queue) sync() error {
 	_ = q.dropPosition(q.floor()) // a full disk must not hold retention up
+
+	// After a failed sync, the log refuses appends until the next Flush. So both run.
 	return cmp.Or(q.log.Sync(), q.log.Flush())
 }
 
@@ -121,6 +123,8 @@ func (s *Service) Checkpoint(ctx context.Context) error {
 			err = nil
 		}
 		_ = s.opts.Reserve.Do(reserve.Completing, q.log.SaveUnits) // the records are safe without those files
+
+		// What was copied before a failure must be durable too.
 		return errors.Join(err, q.sync())
 	})
 	if err != nil {
@@ -150,7 +154,7 @@ func (s *Service) Secure(ctx context.Context, d service.Deletion) error {
 		}
 		return nil
 	})
-	return cmp.Or(err, s.takeInventory(ctx, before))
+	return cmp.Or(err, s.takeInventory(ctx, before)) // also after a failure, because other queues may have changed
 }
 
 // copyDue copies at least the messages before d.Before. Later ones make no room, so they get nothing of the reserve, even if
@@ -161,7 +165,8 @@ func (s *Service) copyDue(ctx context.Context, d service.Deletion) error {
 		upTo = d.Before
 	}
 	check := func(q *queue, err error) error {
-		if err = errors.Join(err, q.sync()); err == nil || q.source() == nil {
+		err = errors.Join(err, q.sync()) // the copies before a failure may be enough
+		if err == nil || q.source() == nil {
 			return nil
 		}
 		if need, failure := q.source().MinFor(d.Before); failure == nil && q.log.Sync() == nil && q.next() >= need {

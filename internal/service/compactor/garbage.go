@@ -140,7 +140,9 @@ func (q *queue) collectNow(ctx context.Context) bool {
 		if !q.Has(q.name.Topic) { // it was deleted meanwhile
 			return nil
 		}
-		return cmp.Or(q.wrap(q.remove(ctx, q.floor(), true)), q.roundsToEnd(ctx, (*queue).youngFrom, q))
+		removeErr := q.wrap(q.remove(ctx, q.floor(), true))
+		roundErr := q.roundsToEnd(ctx, (*queue).youngFrom, q) // it does not depend on the removal, and may make room for it
+		return cmp.Or(removeErr, roundErr)
 	})
 	if err == nil {
 		q.pace = pace{last: time.Now()}

@@ -25,7 +25,7 @@ const (
 // Stage receives compaction logs into IncomingDir, while the store is open. It reports whether [Install] would change any file.
 func (s *Service) Stage(from io.Reader) (changes bool, err error) {
 	fsys := s.opts.FS
-	if err = cmp.Or(s.Unstage(), fsys.MkdirAll(IncomingDir, 0o750), fsys.SyncDir(compactlog.Root), fsys.SyncDir(".")); err == nil {
+	if err = s.makeIncomingDir(); err == nil {
 		err = Receive(folder{fsys, IncomingDir}, from)
 	}
 	if err == nil {
@@ -36,6 +36,20 @@ func (s *Service) Stage(from io.Reader) (changes bool, err error) {
 		}
 	}
 	return false, errors.Join(err, s.Unstage())
+}
+
+// makeIncomingDir durably creates an empty IncomingDir.
+func (s *Service) makeIncomingDir() error {
+	if err := s.Unstage(); err != nil {
+		return err
+	}
+	if err := s.opts.FS.MkdirAll(IncomingDir, 0o750); err != nil {
+		return err
+	}
+	if err := s.opts.FS.SyncDir(compactlog.Root); err != nil {
+		return err
+	}
+	return s.opts.FS.SyncDir(".")
 }
 
 // Unstage removes what [Service.Stage] has received.
@@ -54,14 +68,14 @@ func completeInstall(fsys mappedfile.FS) error {
 	if removing {
 		err = removeOwn(fsys)
 	}
-	if moving, failure := safefile.Exists(fsys, movingFile); err != nil || !moving {
-		return cmp.Or(err, failure)
+	if err != nil {
+		return err
+	}
+	if moving, err := safefile.Exists(fsys, movingFile); !moving {
+		return err
 	}
 	for _, name := range []string{compactlog.LogRoot, compactlog.UnitRoot, compactlog.PositionFile} {
-		// An earlier try may have moved it. A power cut between the two syncs can leave both names.
-		if err := fsys.Rename(path.Join(IncomingDir, name), name); errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
-			continue
-		} else if err = cmp.Or(err, fsys.SyncDir(compactlog.Root), fsys.SyncDir(path.Join(IncomingDir, compactlog.Root))); err != nil {
+		if err := moveIn(fsys, name); err != nil {
 			return err
 		}
 	}
@@ -73,17 +87,41 @@ func completeInstall(fsys mappedfile.FS) error {
 	return safefile.RemoveAll(fsys, IncomingDir)
 }
 
-func removeOwn(fsys mappedfile.FS) (err error) {
-	for _, name := range []string{beginningsFile, compactlog.PositionFile + ".bak", compactlog.PositionFile} {
-		err = cmp.Or(err, safefile.Remove(fsys, name))
+// moveIn durably moves a received file or folder to its place in the store.
+func moveIn(fsys mappedfile.FS, name string) error {
+	err := fsys.Rename(path.Join(IncomingDir, name), name)
+	// An earlier try may have moved it. A power cut between the two syncs can leave both names.
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) {
+		return nil
 	}
-	for _, name := range []string{compactlog.OwnRoot, compactlog.UnitRoot, compactlog.LogRoot} {
-		err = cmp.Or(err, safefile.RemoveAll(fsys, name))
-	}
-	if err = cmp.Or(err, fsys.SyncDir(compactlog.Root)); err != nil {
+	if err != nil {
 		return err
 	}
-	return cmp.Or(fsys.Rename(removingFile, movingFile), fsys.SyncDir(IncomingDir))
+	if err := fsys.SyncDir(compactlog.Root); err != nil {
+		return err
+	}
+	return fsys.SyncDir(path.Join(IncomingDir, compactlog.Root))
+}
+
+// removeOwn removes the store's compaction files, and then records that the received ones may move.
+func removeOwn(fsys mappedfile.FS) error {
+	for _, name := range []string{beginningsFile, compactlog.PositionFile + ".bak", compactlog.PositionFile} {
+		if err := safefile.Remove(fsys, name); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{compactlog.OwnRoot, compactlog.UnitRoot, compactlog.LogRoot} {
+		if err := safefile.RemoveAll(fsys, name); err != nil {
+			return err
+		}
+	}
+	if err := fsys.SyncDir(compactlog.Root); err != nil {
+		return err
+	}
+	if err := fsys.Rename(removingFile, movingFile); err != nil {
+		return err
+	}
+	return fsys.SyncDir(IncomingDir)
 }
 
 // folder is a folder as a file system of its own.

@@ -129,10 +129,19 @@ func (s *Service) Anchor(ctx context.Context) error {
 				return nil
 			}
 			defer of.SetNext(end)
-			return cmp.Or(of.Resume(end-1), of.Append(end-1, consumequeue.Unit{Size: commitlog.MinRecordSize}), of.SetMin(start), of.Sync(0))
+			if err := of.Resume(end - 1); err != nil {
+				return err
+			}
+			if err := of.Append(end-1, consumequeue.Unit{Size: commitlog.MinRecordSize}); err != nil {
+				return err
+			}
+			if err := of.SetMin(start); err != nil {
+				return err
+			}
+			return of.Sync(0)
 		})
 	})
-	return cmp.Or(err, s.takeInventory(ctx, 0))
+	return cmp.Or(err, s.takeInventory(ctx, 0)) // the inventory does not depend on those units
 }
 
 // Retract ends the service of a member whose commit log is damaged from a physical offset on, and removes the copies of that part.

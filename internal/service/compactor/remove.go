@@ -14,7 +14,8 @@ import (
 
 // tidy frees what removals have emptied, and keeps the indexes up to date.
 func (s *Service) tidy(ctx context.Context) error {
-	return errors.Join(s.listQueues(), s.rewriting.Do(ctx, func() error {
+	listErr := s.listQueues() // the files do not depend on the table
+	err := s.rewriting.Do(ctx, func() error {
 		return each(s.all(), func(q *queue) error {
 			if err := q.followRemovals(ctx); err != nil || !s.Has(q.name.Topic) {
 				return err
@@ -24,7 +25,8 @@ func (s *Service) tidy(ctx context.Context) error {
 			}
 			return q.extendIndex(ctx)
 		})
-	}))
+	})
+	return errors.Join(listErr, err)
 }
 
 // followRemovals leaves the part of a file that a trim has removed to the next round. The caller holds rewriting.

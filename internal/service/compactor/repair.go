@@ -230,12 +230,14 @@ func (s *Service) Check(from Part, budget int64) (next Part, err error) {
 		} else if order > 0 {
 			from = Part{Name: q.name}
 		}
-		err = cmp.Or(err, q.wrap(q.log.Scan(max(from.From, q.floor()), q.copied(), 0, func(e *compactlog.Entry) bool {
-			from.From, budget = q.repaired(e).QueueOffset+1, budget-int64(e.Size)
+		scanErr := q.log.Scan(max(from.From, q.floor()), q.copied(), 0, func(e *compactlog.Entry) bool {
+			from.From = q.repaired(e).QueueOffset + 1
+			budget -= int64(e.Size)
 			return budget > 0
-		})))
-		_ = q.checkWhole()
-		if budget <= 0 { // Broken reports it
+		})
+		err = cmp.Or(err, q.wrap(scanErr)) // the other queues are still checked
+		_ = q.checkWhole()                 // Broken reports it
+		if budget <= 0 {
 			return from, err
 		}
 	}

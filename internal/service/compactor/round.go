@@ -16,7 +16,9 @@ import (
 func (s *Service) roundOfAll(ctx context.Context) error {
 	return each(s.compacted(), func(q *queue) error {
 		return s.rewriting.Do(ctx, func() error {
-			if err := cmp.Or(q.remove(ctx, q.floor(), true), q.settle()); err != nil {
+			removeErr := q.remove(ctx, q.floor(), true)
+			settleErr := q.settle() // also after a failed removal, which may have stopped halfway
+			if err := cmp.Or(removeErr, settleErr); err != nil {
 				return err
 			}
 			lost := cut.CoveredOf(q.log, q.floor()) > q.log.Covered() // the next position must not be lower than the lost one
@@ -44,7 +46,9 @@ func (s *Service) Compact(ctx context.Context, topic string) error {
 	}
 	return s.rewriting.Do(ctx, func() error {
 		queues := s.queuesOf(topic)
-		return cmp.Or(each(queues, func(q *queue) error { return q.remove(ctx, q.floor(), true) }), s.roundsToEnd(ctx, (*queue).askedFrom, queues...))
+		removeErr := each(queues, func(q *queue) error { return q.remove(ctx, q.floor(), true) })
+		roundErr := s.roundsToEnd(ctx, (*queue).askedFrom, queues...) // the rounds do not depend on the removals
+		return cmp.Or(removeErr, roundErr)
 	})
 }
 
@@ -60,6 +64,7 @@ func (s *Service) roundsToEnd(ctx context.Context, keepFrom func(*queue) int64, 
 		}
 		return err
 	})
+	// A queue that has failed is not in sealed, so its round does nothing. The others get theirs.
 	return cmp.Or(err, each(queues, func(q *queue) error { return q.round(ctx, sealed[q], keepFrom(q)) }))
 }
 

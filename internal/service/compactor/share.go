@@ -55,7 +55,10 @@ var ErrTransfer = errors.New("the transfer has failed")
 // The logs may be ahead of that member. That does no harm, because its commit log will get the same messages and removals.
 func (s *Service) Share(ctx context.Context, w io.Writer, logStart int64) error {
 	out := &frameWriter{w: bufio.NewWriterSize(w, shareStep)}
-	err := cmp.Or(s.checkComplete(), s.checkNoLoss(), s.store.WaitReadable(ctx))
+	err := cmp.Or(s.checkComplete(), s.checkNoLoss())
+	if err == nil {
+		err = s.store.WaitReadable(ctx)
+	}
 	for _, q := range s.all() {
 		if err == nil {
 			err = q.wrap(q.share(ctx, out, logStart))
@@ -92,7 +95,9 @@ func (q *queue) sharePart(ctx context.Context, out *frameWriter, p Part) error {
 	}
 	err := out.sendQueue(head)
 	send := func(e *compactlog.Entry) bool {
-		err = cmp.Or(err, ctx.Err(), out.sendEntry(q.name, e))
+		if err = cmp.Or(err, ctx.Err()); err == nil {
+			err = out.sendEntry(q.name, e)
+		}
 		return err == nil
 	}
 	first, end := q.logged()
@@ -123,8 +128,12 @@ func (q *queue) share(ctx context.Context, out *frameWriter, logStart int64) (er
 	}
 	first, _ := q.Widen(q.logged())
 	scanErr := q.scan(first, max(needed, q.copied()), 0, func(e *compactlog.Entry) bool {
-		if err = e.Err; err == nil || q.hasPeers() { // scan shows a member only the damage that all members have
-			err = cmp.Or(ctx.Err(), out.sendEntry(q.name, e))
+		if e.Err != nil && !q.hasPeers() { // a member sends the damage: scan shows it only what all members have
+			err = e.Err
+			return false
+		}
+		if err = ctx.Err(); err == nil {
+			err = out.sendEntry(q.name, e)
 		}
 		return err == nil
 	})
@@ -141,7 +150,7 @@ func (s *Service) awaitRewriting(ctx context.Context, out *frameWriter) error {
 			return ctx.Err()
 		case <-time.After(tickEvery):
 		}
-		if err := cmp.Or(out.send(frameWait), out.w.Flush()); err != nil {
+		if err := out.sendNow(frameWait); err != nil {
 			return err
 		}
 	}
@@ -176,9 +185,18 @@ func (f *frameWriter) sendEntry(name compactlog.Name, e *compactlog.Entry) error
 // end sends the last frame, and returns the first error.
 func (f *frameWriter) end(err error) error {
 	if err != nil {
-		return cmp.Or(err, f.send(frameFailure, []byte(err.Error())), f.w.Flush())
+		_ = f.sendNow(frameFailure, []byte(err.Error())) // without it, the receiver still misses frameEnd
+		return err
 	}
-	return cmp.Or(f.send(frameEnd), f.w.Flush())
+	return f.sendNow(frameEnd)
+}
+
+// sendNow is send for a frame that must not wait in the buffer.
+func (f *frameWriter) sendNow(kind byte, content ...[]byte) error {
+	if err := f.send(kind, content...); err != nil {
+		return err
+	}
+	return f.w.Flush()
 }
 
 func (f *frameWriter) send(kind byte, content ...[]byte) error {
@@ -230,7 +248,14 @@ func Receive(fsys mappedfile.FS, from io.Reader) error {
 		}
 		return nil
 	}
-	return cmp.Or(r.run(), endQueue())
+	err := r.run()
+	if err == nil {
+		return endQueue()
+	}
+	if log != nil {
+		_ = log.Close() // its files are useless
+	}
+	return err
 }
 
 // receiver reads and checks frames.

@@ -118,7 +118,7 @@ func (l *level) pass(ctx context.Context, q *consumequeue.Queue) (next time.Dura
 		l.postpone(waitingRun{from: l.next, to: to})
 		l.next = to
 	}
-	return next, errors.Join(err, l.endPass(ctx, q, before))
+	return next, errors.Join(err, l.endPass(ctx, q, before)) // what was staged before a failure is stored too
 }
 
 // deliverPostponed retries the postponed runs.

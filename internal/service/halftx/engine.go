@@ -5,7 +5,6 @@
 package halftx
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -333,7 +332,9 @@ func borrowed(r *commitlog.Record) message.Message {
 // Open reads the two topics to their ends. The result yields the open transactions, oldest first.
 func (e *Engine) Open() iter.Seq2[transaction.Open, error] {
 	foreign, err := e.listForeign(context.Background(), (*halves.Foreign).Open) // first, because they move to the set
-	err = cmp.Or(err, e.refreshReviewed(context.Background()))
+	if err == nil {
+		err = e.refreshReviewed(context.Background())
+	}
 	return func(yield func(transaction.Open, error) bool) {
 		if err != nil {
 			yield(transaction.Open{}, err)

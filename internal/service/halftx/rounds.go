@@ -105,7 +105,10 @@ func (r *rounds) RunDue(ctx context.Context, now time.Time) time.Time {
 func (r *rounds) round(ctx context.Context) {
 	r.engine.tryTakeOver(ctx)
 	run := transaction.CheckRun{File: names.HalfTopic, Began: r.store.Now()}
-	if run.Err = errors.Join(r.store.WaitReadable(ctx), r.engine.refreshReviewed(ctx)); run.Err == nil {
+	if run.Err = r.store.WaitReadable(ctx); run.Err == nil {
+		run.Err = r.engine.refreshReviewed(ctx)
+	}
+	if run.Err == nil {
 		r.walk(ctx, &run)
 	}
 	if ctx.Err() != nil {

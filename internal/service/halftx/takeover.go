@@ -118,6 +118,7 @@ func (e *Engine) followForeign(ctx context.Context, t transaction.End, r *commit
 	if !e.isQueued(names.RocksDBHalfTopic, named) {
 		return t, transaction.ErrNoPrepared
 	}
+	// This transaction may have moved although another has failed, so the set is read in any case.
 	err := errors.Join(e.takeOver(ctx), e.refreshReviewed(ctx))
 	named.Number = -1 // any copy is newer
 	if h, ok := e.set.find(named); ok {

@@ -201,7 +201,7 @@ func (k *Service) readAhead() error {
 			})
 		}
 		if r == nil || err != nil {
-			return errors.Join(err, k.apply(records[:whole]))
+			return errors.Join(err, k.apply(records[:whole])) // the batches before a failure count
 		}
 		if batch.State != batchlog.Unfinished {
 			whole = len(records)
@@ -216,7 +216,7 @@ func (k *Service) apply(records []catalog.Record) (err error) {
 	before := k.lastRemoval.Load()
 	for _, r := range records {
 		k.table.Apply(r)
-		err = cmp.Or(err, k.raiseFloors(r.Entries))
+		err = cmp.Or(err, k.raiseFloors(r.Entries)) // a failure must not keep later removals from readers
 	}
 	if k.lastRemoval.Load() > before && len(k.removed) == 0 {
 		k.removed <- struct{}{}
@@ -224,11 +224,13 @@ func (k *Service) apply(records []catalog.Record) (err error) {
 	return err
 }
 
-// raiseFloors computes the floors of the queues that some entries name. The caller holds mu.
+// raiseFloors computes the floors of the queues that some entries name. One that fails does not stop the others.
+// The caller holds mu.
 func (k *Service) raiseFloors(entries []catalog.Entry) (err error) {
 	raise := func(q *consumequeue.Queue, e *catalog.Entry) {
 		floor, failure := k.table.Floor(q.Topic(), q.ID(), q.MinFor)
-		k.floors[q], err = max(k.floors[q], floor), cmp.Or(err, failure, k.raiseArchiveFloor(q, e))
+		k.floors[q] = max(k.floors[q], floor)
+		err = cmp.Or(err, failure, k.raiseArchiveFloor(q, e))
 	}
 	for _, e := range entries {
 		rd := k.store.Reader()

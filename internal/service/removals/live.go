@@ -116,7 +116,7 @@ func (k *Service) firstFrom(q *consumequeue.Queue, from int64) int64 {
 const maxTrims = 4096
 
 // TrimAged trims the messages that have reached the age of their topic. limit returns the queue offset from which a queue's
-// messages must stay.
+// messages must stay. A queue or a batch that fails does not stop the others.
 func (k *Service) TrimAged(ctx context.Context, ageOf func(topic string) time.Duration, limit func(*consumequeue.Queue) int64) (err error) {
 	var trims []catalog.Entry
 	rd, now := k.store.Reader(), k.store.Now()

@@ -49,7 +49,10 @@ func (k *Service) DeleteTopics(ctx context.Context, describe func(topic string) 
 			}
 		}
 		d.RemoveOffsets(func(topic, _ string) bool { return slices.Contains(topics, topic) })
-		if err := cmp.Or(k.addEntries(d, entries, false), d.SplitOffsets()); err != nil {
+		if err := k.addEntries(d, entries, false); err != nil {
+			return err
+		}
+		if err := d.SplitOffsets(); err != nil {
 			return err
 		}
 		return k.commit(ctx, d, k.shareOf(entries))
@@ -104,8 +107,11 @@ func (k *Service) commit(ctx context.Context, d *batches.Draft, use reserve.Use)
 		return err
 	}
 	d.ShowOffsets(ctx, err != nil)
-	if err = cmp.Or(err, k.store.Reader().Unstage(d.End()-1)); cmp.Or(err, k.store.WaitReadable(ctx)) != nil {
-		return cmp.Or(err, k.readAhead())
+	// The draft is in the log, so each step runs even after a failure.
+	err = cmp.Or(err, k.store.Reader().Unstage(d.End()-1))
+	waitErr := k.store.WaitReadable(ctx)
+	if err == nil && waitErr == nil { // dispatch has applied it
+		return nil
 	}
-	return nil
+	return cmp.Or(err, k.readAhead())
 }

@@ -1,7 +1,6 @@
 package removals
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -10,7 +9,10 @@ import (
 
 // Share returns the table for a copy of the log that starts at a physical offset. The own log must reach that far.
 func (k *Service) Share(ctx context.Context, logStart int64) ([]byte, error) {
-	if err := cmp.Or(k.store.WaitReadable(ctx), k.Restore()); err != nil {
+	if err := k.store.WaitReadable(ctx); err != nil {
+		return nil, err
+	}
+	if err := k.Restore(); err != nil {
 		return nil, err
 	}
 	table, sound := k.snapshot()
@@ -31,7 +33,9 @@ func (k *Service) Adopt(shared []byte) error {
 	table.Rewind(start)
 	k.saving.Lock()
 	k.base, k.unsaved = table, true
-	err = errors.Join(k.removeCache(), k.saveBase())
+	if err = k.removeCache(); err == nil {
+		err = k.saveBase()
+	}
 	k.saving.Unlock()
 	if err == nil {
 		_, err = k.reload()

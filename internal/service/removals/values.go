@@ -1,7 +1,6 @@
 package removals
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,14 +44,18 @@ func (k *Service) WithValues(ctx context.Context, d *batches.Draft, entries []ca
 	if len(entries) == 0 {
 		return commit()
 	}
-	if err := cmp.Or(k.checkRoom(ctx, entries), k.addEntries(d, entries, true)); err != nil {
+	err := k.checkRoom(ctx, entries)
+	if err == nil {
+		err = k.addEntries(d, entries, true)
+	}
+	if err != nil {
 		return fmt.Errorf("the batch's values: %w", err)
 	}
 	if err := k.writers.enter(ctx); err != nil {
 		return err
 	}
 	defer k.writers.leave()
-	err := commit()
+	err = commit()
 	if _, stored := d.Stored(); stored && err == nil {
 		_ = k.store.Reader().Unstage(d.End() - 1) // after a failure the log refuses the next put
 	}
@@ -165,8 +168,11 @@ func (k *Service) restate(ctx context.Context, values []catalog.Entry, next int6
 func (k *Service) endsAt(ctx context.Context, next int64) bool {
 	rd := k.store.Reader()
 	_, end := rd.Bounds()
-	err := rd.Unstage(end)
-	if _, end = rd.Bounds(); cmp.Or(err, k.store.WaitReadable(ctx)) != nil || rd.Dispatched() < end {
+	if rd.Unstage(end) != nil {
+		return false
+	}
+	_, end = rd.Bounds()
+	if err := k.store.WaitReadable(ctx); err != nil || rd.Dispatched() < end {
 		return false
 	}
 	_, end = rd.QueueBounds(names.CatalogTopic, 0)

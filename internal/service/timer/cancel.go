@@ -17,12 +17,18 @@ import (
 
 // Cancel ends the timer whose first or present record is at a physical offset.
 func (s *Service) Cancel(ctx context.Context, offset int64) error {
-	if err := errors.Join(s.store.Reader().Unstage(offset), s.awaitPut(ctx, offset)); err != nil {
+	if err := s.store.Reader().Unstage(offset); err != nil {
+		return err
+	}
+	if err := s.awaitPut(ctx, offset); err != nil {
 		return err
 	}
 	err := s.update(ctx, func() error {
 		// An earlier attempt may have left its done list in the write buffer.
-		if err := errors.Join(s.store.Reader().Unstage(s.written-1), s.awaitRolled(ctx)); err != nil {
+		if err := s.store.Reader().Unstage(s.written - 1); err != nil {
+			return err
+		}
+		if err := s.awaitRolled(ctx); err != nil {
 			return err
 		}
 		at, err := s.find(offset)

@@ -50,7 +50,7 @@ func (s *Service) exportChanges(ctx context.Context) {
 // It frees the index, so the service must not be delivering.
 func (s *Service) Export(ctx context.Context) {
 	if !s.unused() {
-		s.logExport(errors.Join(s.export(ctx), s.Restore()))
+		s.logExport(errors.Join(s.export(ctx), s.Restore())) // the index goes after a failure too
 	}
 }
 

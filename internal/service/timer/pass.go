@@ -62,7 +62,7 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 		s.index.End(at)
 	}
 	s.written, s.unlisted = p.draft.End(), timerindex.DoneList{Done: rest}
-	return errors.Join(err, s.store.Reader().Unstage(s.written-1))
+	return errors.Join(err, s.store.Reader().Unstage(s.written-1)) // the pass is stored, even if err is set
 }
 
 // fits reports whether the pass has room for a timer and its record, which may be nil. A pass stays well below a segment,

@@ -92,9 +92,14 @@ func (s *Service) Move(ctx context.Context, d service.Deletion) error {
 		})
 	}
 	if err == nil { // a recall may have come just before its target was rolled
-		err = s.updateToMove(ctx, func() error { return errors.Join(s.settle(ctx), s.listEnded(ctx)) })
+		err = s.updateToMove(ctx, func() error {
+			if err := s.settle(ctx); err != nil {
+				return err
+			}
+			return s.listEnded(ctx)
+		})
 	}
-	return errors.Join(err, s.opts.Sync())
+	return errors.Join(err, s.opts.Sync()) // what was rolled before a failure must be durable too
 }
 
 // updateToMove is update for passes that retention waits for.

@@ -126,12 +126,15 @@ func (f *Foreign) Open() []ForeignHalf {
 func (f *Foreign) CatchUp(ctx context.Context, src state.Source, walk state.Walk, upTo int64) error {
 	first, end := src.Bounds(names.RocksDBOpTopic, 0)
 	for f.next.Op = max(f.next.Op, first); f.next.Op < end; f.next.Op++ {
-		var op foreignOp
 		r, err := state.Intact(src, names.RocksDBOpTopic, 0, f.next.Op)
+		if err != nil {
+			return err
+		}
+		var op foreignOp
 		if r != nil {
 			op = opOf(r)
 		}
-		if err := cmp.Or(err, f.readHalves(ctx, src, op.at)); err != nil {
+		if err := f.readHalves(ctx, src, op.at); err != nil {
 			return err
 		}
 		f.end(op)

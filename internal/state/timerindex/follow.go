@@ -38,7 +38,10 @@ func (x *Index) CatchUp(ctx context.Context, src state.Source, upTo int64) (skip
 	if err := x.readTimers(ctx, src, upTo); err != nil {
 		return skipped, err
 	}
-	return skipped, errors.Join(x.endByOrigin(src), x.carryOut(src))
+	if err := x.endByOrigin(src); err != nil {
+		return skipped, err
+	}
+	return skipped, x.carryOut(src)
 }
 
 // trim forgets the timers before a queue offset, because their records are deleted.
