@@ -2,7 +2,6 @@ package compactor
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -119,7 +118,10 @@ func (s *Service) checkInventory() (err error) {
 	}
 	if _, err := s.readFile(WantedFile); !errors.Is(err, fs.ErrNotExist) {
 		s.incomplete.Store(true)
-		return cmp.Or(err, s.dropInventory())
+		if err != nil { // the file may not exist, and then only the inventory shows a loss
+			return err
+		}
+		return s.dropInventory()
 	}
 	if s.inventory, err = s.readFile(inventoryFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -174,9 +176,12 @@ func (s *Service) Want() error {
 // Wants reports whether the member needs the compaction logs of another.
 func (s *Service) Wants() bool { return s.incomplete.Load() }
 
-// Complete lets the member go on with the files that it has.
+// Complete lets the member go on with the files that it has. It fails if Open could not read some of them.
 func (s *Service) Complete() error {
-	err := cmp.Or(s.unreadable, safefile.Remove(s.opts.FS, WantedFile))
+	err := s.unreadable
+	if err == nil {
+		err = safefile.Remove(s.opts.FS, WantedFile)
+	}
 	for _, q := range s.all() {
 		q.acceptDamage()
 	}

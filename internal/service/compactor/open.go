@@ -231,9 +231,13 @@ func (c *comparison) check(e *compactlog.Entry) {
 	})
 }
 
-// replaceCopy overwrites a torn copy with its original. The index may have a wrong key for it, so it ends before the copy.
+// replaceCopy overwrites a torn copy with its original. The index may have a wrong key for it, so the index is cut first:
+// once the copy is sound, nothing shows that any more.
 func (q *queue) replaceCopy(at int64, original []byte) error {
-	return errors.Join(q.forgetFrom(context.Background(), at), q.log.Mend(original))
+	if err := q.forgetFrom(context.Background(), at); err != nil {
+		return err
+	}
+	return q.log.Mend(original)
 }
 
 // isCopy reports whether two records are the same message, although one may be torn.
