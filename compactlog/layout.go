@@ -72,7 +72,7 @@ func listFolder(fsys mappedfile.FS, dir string) (folder, error) {
 			case old:
 				f.old[start] = found{name, info.Size()}
 			default:
-				f.live[start] = (found{name, info.Size()})
+				f.live[start] = found{name, info.Size()}
 				if f.stamp == "" && len(entries) > 1 { // a lone file changes with each append
 					f.stamp = fmt.Sprint(start, info.ModTime().UnixNano())
 				}
@@ -150,7 +150,8 @@ func (l *Log) followPlan(y *layout) error {
 func (y *layout) followTheirs() {
 	logs, units := y.logFiles, y.unitFiles
 	y.theirs = len(logs.old)+len(logs.output)+len(units.old)+len(units.output) > 0
-	switch y.undo = len(logs.output) > 0 || len(units.output)+len(units.old) == 0; {
+	y.undo = len(logs.output) > 0 || len(units.output)+len(units.old) == 0
+	switch {
 	case !y.theirs:
 	case !y.undo:
 		clear(y.units)
@@ -161,7 +162,9 @@ func (y *layout) followTheirs() {
 		}
 		maps.DeleteFunc(y.logs, func(start int64, _ found) bool { return start < moved && y.units[start].path == "" })
 		for start, f := range logs.old {
-			if y.units[start].path != "" && (start < moved || y.logs[start].path == "") {
+			hasUnits := y.units[start].path != ""
+			lostItsLog := start < moved || y.logs[start].path == ""
+			if hasUnits && lostItsLog {
 				y.logs[start] = f
 			}
 		}

@@ -177,21 +177,23 @@ func (l *Log) loadPair(p *pair, y *layout, newest bool, units *[]byte) (err erro
 	*units = (*units)[:0]
 	if queue.path != "" {
 		endsWell, err := l.readUnits(p, units)
-		sound = sound && endsWell
 		if err != nil {
 			return err
 		}
+		sound = sound && endsWell
 	}
 	changed, torn, err := l.completeUnits(p, log.length, sound, units)
 	if err != nil {
 		return err
 	}
 	p.add(*units)
-	if torn && !newest {
+	damaged := torn && !newest // a power cut can tear only the newest pair
+	if damaged {
 		l.notice(p.Log, true, "unreadable from byte %d on", p.Bytes)
 	}
+	keepsEmpty := l.dir.readOnly || damaged
 	switch {
-	case p.Records == 0 && (l.dir.readOnly || torn && !newest):
+	case p.Records == 0 && keepsEmpty:
 		return nil
 	case p.Records == 0:
 		return l.removePair(p)
@@ -203,7 +205,8 @@ func (l *Log) loadPair(p *pair, y *layout, newest bool, units *[]byte) (err erro
 		return nil
 	}
 	begun := newest && queue.path == "" && p.Records == 1
-	if !y.theirs && !begun && (!sound || !newest) { // a record is written before its unit
+	unitsLag := sound && newest // a record is written before its unit
+	if !y.theirs && !begun && !unitsLag {
 		l.notice(p.Units, false, "missing or damaged; its units come from the log file")
 	}
 	if l.dir.readOnly || l.writeUnits(p, *units) != nil { // a full disk must open too
@@ -284,8 +287,10 @@ func (l *Log) completeUnits(p *pair, length int64, sound bool, units *[]byte) (c
 	})
 	derived, ok := DecodeUnit(more)
 	agree := len(more) == UnitSize && derived.Size == last.Size && derived.QueueOffset >= last.QueueOffset
-	if !ok || hasLast && agree { // a read reports a damaged last record
-		return false, torn && (!hasLast || !sound), err
+	confirmsLast := hasLast && agree
+	if !ok || confirmsLast { // a read reports a damaged last record
+		unitsShowEnd := hasLast && sound
+		return false, torn && !unitsShowEnd, err
 	}
 	if *units = append((*units)[:kept], more...); len(*units)/UnitSize > l.dir.sizes.maxUnits() {
 		err = &mappedfile.CorruptError{File: p.Log, Err: fmt.Errorf("has more records than a queue file of %d bytes holds; move it away", l.dir.sizes.Units)}
@@ -298,12 +303,14 @@ func (l *Log) completeUnits(p *pair, length int64, sound bool, units *[]byte) (c
 func (l *Log) deriveUnits(p *pair, s *commitlog.Scanner, last Unit, pastZeros bool) (units []byte, torn bool, _ error) {
 	at := last.Position + int64(last.Size)
 	s.SeekTo(at)
-	for more := true; more; more = !p.Full && (torn || pastZeros) && s.Resume() {
+	for {
 		for s.Next() {
 			r := s.Record()
 			gap := r.PhysicalOffset - at
-			if torn = r.QueueOffset <= last.QueueOffset+min(gap, 1) || !isOffset(r.QueueOffset) || Key(r) == nil ||
-				gap > 0 && gap < commitlog.MinRecordSize; torn {
+			follows := r.QueueOffset > last.QueueOffset+min(gap, 1) && isOffset(r.QueueOffset) // skipped bytes take an offset too
+			gapTooShort := gap > 0 && gap < commitlog.MinRecordSize
+			torn = !follows || Key(r) == nil || gapTooShort
+			if torn {
 				continue
 			}
 			if gap > 0 {
@@ -312,7 +319,12 @@ func (l *Log) deriveUnits(p *pair, s *commitlog.Scanner, last Unit, pastZeros bo
 			last = Unit{r.PhysicalOffset, r.Size, tagsCodeOf(r), r.StoreTimestamp, r.QueueOffset}
 			units, at = last.AppendTo(units), r.PhysicalOffset+int64(r.Size)
 		}
-		torn, p.Full = torn || s.Ending() == commitlog.EndDamage, p.Full || s.Ending() == commitlog.EndBlank
+		torn = torn || s.Ending() == commitlog.EndDamage
+		p.Full = p.Full || s.Ending() == commitlog.EndBlank
+		searchesOn := torn || pastZeros
+		if p.Full || !searchesOn || !s.Resume() {
+			break
+		}
 	}
 	if err := s.Err(); !errors.Is(err, mappedfile.ErrCorrupt) {
 		return units, torn, err

@@ -55,7 +55,8 @@ func (d *Dir) Open(n Name) (*Log, error) {
 	l := d.New(n)
 	err := l.load()
 	if err == nil && !d.readOnly {
-		l.hasFolders, err = false, safefile.RemoveAll(d.fsys, l.scratch)
+		l.hasFolders = false
+		err = safefile.RemoveAll(d.fsys, l.scratch)
 	}
 	if err := errors.Join(err, l.files.closeAll()); err != nil {
 		return nil, err

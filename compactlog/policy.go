@@ -27,12 +27,16 @@ func IsCompacted(t *config.Topic) bool {
 func Topics(fsys mappedfile.FS) (names []string, _ error) {
 	var table config.Topics
 	queues, err := listQueues(fsys)
-	if err != nil || len(queues) == 0 && !mayNamePolicy(fsys, table.File()) && !mayNamePolicy(fsys, table.File()+".bak") {
+	if err != nil {
 		return nil, err
+	}
+	if len(queues) == 0 && !mayNamePolicy(fsys, table.File()) && !mayNamePolicy(fsys, table.File()+".bak") {
+		return nil, nil
 	}
 	var fallback *config.Notice
 	e, err := entryOf(fsys, table.File())
-	if err == nil && (e == nil || isFile(e)) {
+	safeToOpen := e == nil || isFile(e)
+	if err == nil && safeToOpen {
 		fallback, err = config.Load[mappedfile.File](fsys, &table)
 	}
 	if _, damaged := errors.AsType[*config.DamageError](err); err != nil && !damaged && !errors.Is(err, fs.ErrPermission) {

@@ -90,7 +90,8 @@ func (l *Log) swap(out *Log, last File, covered int64) error {
 	if err := l.sync(); err != nil {
 		return err
 	}
-	i, size := slices.IndexFunc(l.pairs, func(p *pair) bool { return p.Start == last.Start && p.End == last.End }), l.dir.sizes.Log
+	i := slices.IndexFunc(l.pairs, func(p *pair) bool { return p.Start == last.Start && p.End == last.End })
+	size := l.dir.sizes.Log
 	p := plan{int64(len(out.pairs)) * size, last.Start + size, covered}
 	if i < 0 || p.NewEnd > p.OldEnd {
 		return fmt.Errorf("rewrite %s: the files have changed meanwhile", l.logDir)
@@ -220,7 +221,10 @@ func (l *Log) endBelow(at int64) (int64, error) {
 // cut removes the records from a queue offset on, newest first. The caller holds both locks.
 func (l *Log) cut(at int64) error {
 	p := l.newest()
-	for ; p != nil && (p.Records == 0 || p.First >= at); p = l.newest() {
+	for ; p != nil; p = l.newest() {
+		if p.Records > 0 && p.First < at { // some of its records stay
+			break
+		}
 		l.pairs = l.pairs[:len(l.pairs)-1]
 		if err := l.removePair(p); err != nil {
 			return err

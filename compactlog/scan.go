@@ -76,7 +76,10 @@ func (l *Log) Scan(from, to int64, ahead int, visit func(*Entry) bool) error {
 func (l *Log) wasReplaced(w *window) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.dir.readOnly && (l.rewrites != w.rewrites || l.isStale())
+	if !l.dir.readOnly {
+		return false
+	}
+	return l.rewrites != w.rewrites || l.isStale()
 }
 
 // reloadAfter returns nil if a failed read is worth another try.

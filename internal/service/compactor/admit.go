@@ -193,7 +193,10 @@ func (a *admission) checkQueues(ctx context.Context) (err error) {
 // checkMessages refuses a queue with a message that compaction would lose, from a queue offset on. It returns how far it has looked.
 func (q *queue) checkMessages(ctx context.Context, from int64) (end int64, err error) {
 	check := func(e *compactlog.Entry) bool {
-		if limit := q.dir.Sizes().MaxRecord(); e.Err == nil && (compactlog.Key(&e.Record) == nil || int64(e.Size) > limit) {
+		if e.Err != nil {
+			return true
+		}
+		if limit := q.dir.Sizes().MaxRecord(); compactlog.Key(&e.Record) == nil || int64(e.Size) > limit {
 			err = fmt.Errorf("queue %d, offset %d: want a key and at most %d bytes in each message; "+
 				"use a new topic, or trim the queue past it, which removes all earlier messages",
 				q.name.QueueID, e.QueueOffset, limit)

@@ -31,7 +31,11 @@ func (s *Service) Topics() []string { return slices.Sorted(s.store.Encoder().Com
 func (s *Service) EnterMissing(table *config.Topics) []string {
 	return slices.DeleteFunc(s.Topics(), func(topic string) bool {
 		t, ok := table.Table.Get(topic)
-		return ok && compactlog.IsCompacted(t) && !names.PartialTable(table.Table.Get) || !s.enter(table, topic)
+		if ok && compactlog.IsCompacted(t) && !names.PartialTable(table.Table.Get) {
+			return true
+		}
+		changed := s.enter(table, topic)
+		return !changed
 	})
 }
 

@@ -42,7 +42,8 @@ func (s *Service) copyBefore(ctx context.Context, queues []*queue, before int64,
 				}
 			}
 			from := q.next()
-			spans[q], work = [2]int64{from, end}, work || from < end
+			spans[q] = [2]int64{from, end}
+			work = work || from < end
 		}
 		if work {
 			if err := s.opts.Sync(); err != nil {
@@ -80,8 +81,8 @@ func (q *queue) copy(ctx context.Context, from, to int64) (err error) {
 		case compactlog.Key(&e.Record) == nil:
 			keyless++
 		default:
-			last, err = e.QueueOffset+1, q.log.Append(e.Raw, e.TagsCode)
-			if err != nil {
+			last = e.QueueOffset + 1
+			if err = q.log.Append(e.Raw, e.TagsCode); err != nil {
 				err = fmt.Errorf("copy queue offset %d: %w", e.QueueOffset, err)
 			}
 		}

@@ -107,7 +107,8 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 	var total int64 // without the queues that cannot pay for a round, or the others would get one for each message
 	for _, q := range s.compacted() {
 		e := q.estimate()
-		q.pace.hurried = e.garbage > 0 && (hurried || q.pace.hurried)
+		asked := hurried || q.pace.hurried
+		q.pace.hurried = asked && e.garbage > 0
 		if e.worthARound() {
 			total += e.garbage
 		}
@@ -116,7 +117,9 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 	slices.SortStableFunc(queues, func(a, b estimate) int { return cmp.Compare(b.garbage, a.garbage) })
 	exceeded := s.maxGarbage.Load() > 0 && total > s.maxGarbage.Load()
 	for _, e := range queues {
-		due, pause := e.pace.hurried || exceeded && e.worthARound() && total > s.maxGarbage.Load()/2, e.pace.failures
+		overLimit := exceeded && e.worthARound() && total > s.maxGarbage.Load()/2 // the rounds go on down to half the limit
+		due := e.pace.hurried || overLimit
+		pause := e.pace.failures
 		if !e.worthARound() {
 			pause = max(pause, hurryEvery)
 		} else {
@@ -128,7 +131,8 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 		if due && time.Since(e.pace.last) < pause {
 			waits = true
 		} else if due && ctx.Err() == nil {
-			waits = !e.collectNow(ctx) || waits
+			worked := e.collectNow(ctx)
+			waits = waits || !worked
 		}
 	}
 	return waits

@@ -62,7 +62,10 @@ func (q *queue) countLosses() (losses int) {
 // commit log, because the inventory is renewed before each segment goes.
 func (q *queue) lacks(had holding) bool {
 	has, floor := q.holdingBelow(had.End), q.floor()
-	return max(has.End, floor) < had.End || has.Losses > had.Losses || has.Files < had.Files && has.Covered <= had.Covered && floor <= had.First
+	endsEarly := max(has.End, floor) < had.End
+	roundOrRemoval := has.Covered > had.Covered || floor > had.First
+	missesFiles := has.Files < had.Files && !roundOrRemoval
+	return endsEarly || has.Losses > had.Losses || missesFiles
 }
 
 // listedHolding is an entry of inventoryFile.
@@ -95,7 +98,8 @@ func (s *Service) takeInventory(ctx context.Context, logStart int64) error {
 			}
 		}
 		text, _ := json.Marshal(list) // plain data cannot fail
-		if len(list) == 0 && s.inventory == nil || bytes.Equal(text, s.inventory) {
+		stillEmpty := len(list) == 0 && s.inventory == nil
+		if stillEmpty || bytes.Equal(text, s.inventory) {
 			return nil
 		}
 		if safefile.Replace(s.opts.FS, inventoryFile, text, 0o640) != nil { // a full disk must still delete segments

@@ -39,7 +39,8 @@ func (s *Service) saveBeginnings() {
 		}
 	}
 	text, _ := json.Marshal(beginnings) // plain data cannot fail
-	if bytes.Equal(text, s.beginnings) || len(beginnings) == 0 && s.beginnings == nil {
+	stillEmpty := len(beginnings) == 0 && s.beginnings == nil
+	if stillEmpty || bytes.Equal(text, s.beginnings) {
 		return
 	}
 	s.beginnings = text
@@ -105,8 +106,13 @@ func (q *queue) losses(h *beginning, foreign bool) (texts []string) {
 			texts = append(texts, fmt.Sprintf("lacks the files with the queue offsets %d to %d", a.End, b.First-1))
 		}
 	}
-	renamed := len(files) == 0 || files[0].Start > 0 // a round that keeps anything writes from position 0
-	if renamed && first > floor && (foreign && h == nil || h != nil && h.First < first && max(floor, h.Floor) <= h.First && q.log.Covered() <= h.Covered) {
+	startsLate := len(files) == 0 || files[0].Start > 0 // a round that keeps anything writes from position 0
+	unexplained := foreign
+	if h != nil {
+		trimmed, compacted := max(floor, h.Floor) > h.First, q.log.Covered() > h.Covered
+		unexplained = h.First < first && !trimmed && !compacted
+	}
+	if startsLate && first > floor && unexplained {
 		texts = slices.Insert(texts, 0, fmt.Sprintf("lacks the files below queue offset %d", first))
 	}
 	return texts

@@ -51,8 +51,11 @@ func (s *Service) Sizes() compactlog.Sizes {
 // resize fails if there are files of other sizes, and leaves open ones alone. The caller holds both turns.
 func (s *Service) resize(sizes compactlog.Sizes) error {
 	dir, err := compactlog.Open(s.opts.FS, compactlog.Options{Sizes: sizes})
-	if err != nil || len(dir.Queues()) > 0 && len(s.all()) > 0 {
+	if err != nil {
 		return err
+	}
+	if len(dir.Queues()) > 0 && len(s.all()) > 0 {
+		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

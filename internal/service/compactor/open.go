@@ -147,7 +147,8 @@ func (s *Service) Ends() iter.Seq2[*consumequeue.Queue, int64] {
 // the copies of a queue that starts again at 0.
 func (q *queue) reconcile(unclean bool) (string, error) {
 	first, end := q.logged()
-	c, files := comparison{queue: q, good: max(first, q.floor()), dense: q.log.Covered(), end: end, unclean: unclean}, q.log.Files()
+	c := comparison{queue: q, good: max(first, q.floor()), dense: q.log.Covered(), end: end, unclean: unclean}
+	files := q.log.Files()
 	for i := 1; i < len(files); i++ {
 		if !files[i-1].Full && files[i].Start > files[i-1].Start+q.dir.Sizes().Log { // a round that has not saved its position
 			c.dense = max(c.dense, files[i].First)
@@ -155,18 +156,11 @@ func (q *queue) reconcile(unclean bool) (string, error) {
 	}
 	for i, f := range files {
 		gapped := f.End > c.dense && f.End-f.First > int64(f.Records)
-		if unclean && i >= len(files)-2 || gapped || len(q.log.Notices()) > 0 {
+		mayBeTorn := unclean && i >= len(files)-2
+		if mayBeTorn || gapped || len(q.log.Notices()) > 0 {
 			c.compare(f.End, 0)
 		} else {
-			c.compare(f.End, 1)
-			if c.goesOn() {
-				sampled := c.good
-				c.good = max(c.good, f.End-1)
-				c.compare(f.End, 1)
-				if c.differs {
-					c.good = sampled
-				}
-			}
+			c.sample(f.End)
 		}
 	}
 	if c.err != nil || !c.differs {
@@ -207,12 +201,27 @@ func (c *comparison) compare(to int64, ahead int) {
 	c.err = cmp.Or(c.err, err)
 }
 
+// sample checks only the next copy and the last one before a queue offset. If the last differs, those between count as wrong too.
+func (c *comparison) sample(to int64) {
+	c.compare(to, 1)
+	if !c.goesOn() {
+		return
+	}
+	sampled := c.good
+	c.good = max(c.good, to-1)
+	c.compare(to, 1)
+	if c.differs {
+		c.good = sampled
+	}
+}
+
 func (c *comparison) check(e *compactlog.Entry) {
 	for at := max(c.good, c.dense); at < min(e.QueueOffset, c.end) && c.goesOn(); at++ {
 		c.test(at, func(original *compactlog.Entry) bool { return compactlog.Key(&original.Record) != nil })
 	}
 	if e.QueueOffset >= c.end {
-		c.differs = c.differs || e.Err != nil && c.unclean && c.matched
+		tornTail := e.Err != nil && c.unclean && c.matched
+		c.differs = c.differs || tornTail
 		c.test(c.end-1, func(last *compactlog.Entry) bool { return !c.matched && c.good < c.end && last.StoreTime > e.StoreTime })
 		return
 	}
@@ -242,7 +251,8 @@ func (q *queue) replaceCopy(at int64, original []byte) error {
 
 // isCopy reports whether two records are the same message, although one may be torn.
 func isCopy(e, original *compactlog.Entry) bool {
-	return e.Size == original.Size && e.StoreTime == original.StoreTime && (e.Err != nil || e.Record.BodyCRC == original.Record.BodyCRC)
+	bodyMayMatch := e.Err != nil || e.Record.BodyCRC == original.Record.BodyCRC
+	return e.Size == original.Size && e.StoreTime == original.StoreTime && bodyMayMatch
 }
 
 // test asks whether the message at a queue offset shows a difference, if the commit log has it sound.

@@ -108,9 +108,13 @@ func (s *Service) Describe(topic string) string {
 	was := compacted.Deleted{Topic: topic, Queues: s.queueCount(topic), Oldest: s.store.Reader().Dispatched()}
 	for _, q := range s.queuesOf(topic) {
 		logged, loggedEnd := q.logged()
-		if first, end := q.Widen(0, loggedEnd); first < end && (first < logged || first >= loggedEnd) {
+		first, end := q.Widen(0, loggedEnd)
+		if first >= end {
+			continue
+		}
+		if inCommitLog := logged <= first && first < loggedEnd; !inCommitLog {
 			was.Oldest = -1
-		} else if first < end {
+		} else {
 			u, _ := q.source().Get(first) // after a failure the oldest possible offset counts
 			was.Oldest = min(was.Oldest, u.PhysicalOffset)
 		}
@@ -156,8 +160,11 @@ func (s *Service) Delete(ctx context.Context, topic string, write func() error) 
 		}
 	})
 	defer release()
-	if err := write(); err != nil || len(ends) == 0 && !s.Has(topic) {
+	if err := write(); err != nil {
 		return err
+	}
+	if len(ends) == 0 && !s.Has(topic) {
+		return nil
 	}
 	remove := func(f func(*queue) error) error {
 		return s.rewriting.Do(ctx, func() error { return each(s.queuesOf(topic), f) })

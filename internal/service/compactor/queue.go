@@ -140,7 +140,8 @@ func (q *queue) scan(from, to int64, ahead int, visit visitor) (err error) {
 		if q.closed.Load() {
 			err = mappedfile.ErrClosed
 		}
-		if more = err == nil && e.QueueOffset < to; more && (e.Err != nil || compactlog.Key(&e.Record) != nil) {
+		more = err == nil && e.QueueOffset < to
+		if more && !isKeyless(e) {
 			more = visit(e)
 		}
 		from = e.QueueOffset + 1
@@ -173,6 +174,9 @@ func (q *queue) scan(from, to int64, ahead int, visit visitor) (err error) {
 	return err
 }
 
+// isKeyless reports whether a record is known to have no key. A damaged one may have had one.
+func isKeyless(e *compactlog.Entry) bool { return e.Err == nil && compactlog.Key(&e.Record) == nil }
+
 // repaired replaces a damaged copy, if the commit log still has the message.
 func (q *queue) repaired(e *compactlog.Entry) *compactlog.Entry {
 	if e.Err == nil {
@@ -180,7 +184,8 @@ func (q *queue) repaired(e *compactlog.Entry) *compactlog.Entry {
 	}
 	_ = q.readLogged(e.QueueOffset, func(sound *compactlog.Entry) bool { // after a failure, e reports the damage
 		if sound.Err == nil && sound.Size == e.Size {
-			q.opts.Logger.Warn("a damaged copy is read from the commit log", "damage", e.Err, "mended", q.log.Mend(sound.Raw) == nil)
+			writeErr := q.log.Mend(sound.Raw)
+			q.opts.Logger.Warn("a damaged copy is read from the commit log", "damage", e.Err, "mended", writeErr == nil)
 			copy(e.Raw, sound.Raw)
 			e.Record, e.Err = commitlog.Decode(e.Raw)
 			e.TagsCode = sound.TagsCode
@@ -223,7 +228,8 @@ func (q *queue) readLogged(at int64, visit visitor) error {
 	defer v.Release()
 	e.Size, e.StoreTime, e.Raw = e.Record.Size, e.Record.StoreTimestamp, v.Bytes()[:e.Record.Size]
 	e.TagsCode, _ = rd.TagsCode(source, u)
-	if e.Size > 0 && (e.Record.QueueOffset != at || e.Record.QueueID != q.name.QueueID) { // recovery has moved its unit
+	unitMoved := e.Record.QueueOffset != at || e.Record.QueueID != q.name.QueueID // by recovery
+	if e.Size > 0 && unitMoved {
 		e.Record.QueueOffset, e.Record.QueueID = at, q.name.QueueID
 		e.Raw = e.Record.AppendTo(nil)
 	}

@@ -50,7 +50,11 @@ func (q *queue) hasBelow(floor int64) bool {
 // remove deletes the files below a queue offset. If exact is set, it also rewrites the one that reaches past it.
 // The caller holds rewriting.
 func (q *queue) remove(ctx context.Context, floor int64, exact bool) error {
-	if files := q.log.Files(); len(files) == 0 || files[0].First >= floor || !exact && files[0].End > floor {
+	files := q.log.Files()
+	if len(files) == 0 || files[0].First >= floor {
+		return q.dropPosition(floor)
+	}
+	if needsRewrite := files[0].End > floor; needsRewrite && !exact {
 		return q.dropPosition(floor)
 	}
 	if err := q.opts.Sync(); err != nil { // no power cut may take the removal back
@@ -75,7 +79,11 @@ func (q *queue) remove(ctx context.Context, floor int64, exact bool) error {
 
 // dropPosition completes a removal that has taken the files, but not their position. That would pass for lost messages.
 func (q *queue) dropPosition(floor int64) error {
-	if covered := q.dir.Covered(q.name); covered == 0 || q.copied() > 0 || covered > floor && !q.endsWithDeletion() {
+	covered := q.dir.Covered(q.name)
+	if covered == 0 || q.copied() > 0 {
+		return nil
+	}
+	if removed := covered <= floor || q.endsWithDeletion(); !removed {
 		return nil
 	}
 	return q.log.SetCovered(0)

@@ -77,7 +77,8 @@ func (q *queue) checkWhole() error {
 	d, losses := &q.damage, q.countLosses()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.lost = d.lost || losses > d.accepted; !d.lost {
+	d.lost = d.lost || losses > d.accepted
+	if !d.lost {
 		return nil
 	}
 	q.broken.Store(true)

@@ -57,12 +57,17 @@ func (s *Service) Compact(ctx context.Context, topic string) error {
 func (s *Service) roundsToEnd(ctx context.Context, keepFrom func(*queue) int64, queues ...*queue) error {
 	sealed := map[*queue][]compactlog.File{}
 	err := s.copyAll(ctx, queues, func(q *queue, err error) error {
-		if err == nil && (q.copied() > q.log.Covered() || q.keepsBelow(keepFrom(q))) {
-			if err = q.log.Seal(); err == nil {
-				sealed[q] = q.log.Files()
-			}
+		if err != nil {
+			return err
 		}
-		return err
+		if hasWork := q.copied() > q.log.Covered() || q.keepsBelow(keepFrom(q)); !hasWork {
+			return nil
+		}
+		if err := q.log.Seal(); err != nil {
+			return err
+		}
+		sealed[q] = q.log.Files()
+		return nil
 	})
 	// A queue that has failed is not in sealed, so its round does nothing. The others get theirs.
 	return cmp.Or(err, each(queues, func(q *queue) error { return q.round(ctx, sealed[q], keepFrom(q)) }))
@@ -75,7 +80,11 @@ func (q *queue) round(ctx context.Context, files []compactlog.File, keepFrom int
 	for _, f := range files {
 		records, to = records+int64(f.Records), f.End
 	}
-	if covered := q.log.Covered(); to < covered || to == covered && !q.keepsBelow(keepFrom) {
+	covered := q.log.Covered()
+	if to < covered {
+		return nil
+	}
+	if to == covered && !q.keepsBelow(keepFrom) { // no record is new, and no deletion has had its time
 		return nil
 	}
 	if q.floor() > 0 && q.opts.Member == nil { // after the round, opening could not tell a trim from dropped values

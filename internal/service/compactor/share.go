@@ -106,7 +106,9 @@ func (q *queue) sharePart(ctx context.Context, out *frameWriter, p Part) error {
 	for at := max(p.From, copied, first); at < min(p.To, end) && cmp.Or(err, scanErr) == nil; at++ {
 		scanErr = q.readLogged(at, func(e *compactlog.Entry) bool { return compactlog.Key(&e.Record) == nil || send(e) })
 	}
-	if now, _ := q.logged(); q.log.Rewrites() != rewrites || now != first && copied < p.To {
+	firstNow, _ := q.logged()
+	originalsExpired := firstNow != first && copied < p.To
+	if q.log.Rewrites() != rewrites || originalsExpired {
 		return errors.New("its files have changed meanwhile")
 	}
 	return cmp.Or(err, scanErr)
@@ -336,7 +338,10 @@ func (r *receiver) handle(kind byte, content []byte) error {
 
 func (r *receiver) beginQueue(content []byte) error {
 	var q sharedQueue
-	if json.Unmarshal(content, &q) != nil || q.Name.Compare(r.queue.Name) <= 0 || q.Covered < 0 || q.Sizes.Log <= 0 || q.Sizes.Log > math.MaxInt32 {
+	err := json.Unmarshal(content, &q)
+	ascends := q.Name.Compare(r.queue.Name) > 0
+	possible := q.Covered >= 0 && q.Sizes.Log > 0 && q.Sizes.Log <= math.MaxInt32
+	if err != nil || !ascends || !possible {
 		return failedTransfer("invalid queue %q", content)
 	}
 	r.queue, r.end = q, 0
@@ -346,8 +351,9 @@ func (r *receiver) beginQueue(content []byte) error {
 func (r *receiver) add(raw []byte, tagsCode int64) error {
 	name := r.queue.Name
 	record, err := commitlog.Decode(raw)
-	if err != nil || string(record.Topic) != name.Topic || record.QueueID != name.QueueID || record.QueueOffset < r.end ||
-		compactlog.Key(&record) == nil && record.CheckBody() == nil {
+	continues := err == nil && string(record.Topic) == name.Topic && record.QueueID == name.QueueID && record.QueueOffset >= r.end
+	keyless := continues && compactlog.Key(&record) == nil && record.CheckBody() == nil // only a damaged record may lack its key
+	if !continues || keyless {
 		return failedTransfer("a record does not continue queue %s at offset %d", name, r.end)
 	}
 	r.end = record.QueueOffset + 1

@@ -47,7 +47,8 @@ func isTorn(copied, original []byte) (torn bool) {
 		return false
 	}
 	for i, b := range copied {
-		if b == original[i] || i >= positionFrom && i < positionTo {
+		inPosition := i >= positionFrom && i < positionTo
+		if b == original[i] || inPosition {
 			continue
 		}
 		if b != 0 {

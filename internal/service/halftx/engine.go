@@ -205,7 +205,7 @@ func (e *Engine) find(ctx context.Context, named halves.Half) (halves.Half, erro
 	if err := e.refreshReviewed(ctx); err != nil {
 		return halves.Half{}, err
 	}
-	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(names.HalfTopic, named)) {
+	if h, ok := e.findKnown(named); ok {
 		return h, nil
 	}
 	if err := e.store.WaitDispatched(ctx, named.PhysicalOffset+1); err != nil {
@@ -214,10 +214,19 @@ func (e *Engine) find(ctx context.Context, named halves.Half) (halves.Half, erro
 	if err := e.refreshReviewed(ctx); err != nil {
 		return halves.Half{}, err
 	}
-	if h, ok := e.set.find(named); ok && (h.PhysicalOffset == named.PhysicalOffset || e.isQueued(names.HalfTopic, named)) {
+	if h, ok := e.findKnown(named); ok {
 		return h, nil
 	}
 	return halves.Half{}, transaction.ErrAlreadyEnded
+}
+
+// findKnown is find among the half messages that the set has read. Only a real half message leads to a later copy.
+func (e *Engine) findKnown(named halves.Half) (halves.Half, bool) {
+	h, ok := e.set.find(named)
+	if !ok {
+		return h, false
+	}
+	return h, h.PhysicalOffset == named.PhysicalOffset || e.isQueued(names.HalfTopic, named)
 }
 
 // isQueued reports whether a topic has a half message. An offset in a request may point to a look-alike within a body.

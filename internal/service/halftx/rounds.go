@@ -136,7 +136,8 @@ func (r *rounds) walk(ctx context.Context, run *transaction.CheckRun) {
 		run.Open++
 		what := r.chooseVerdict(&h, run.Began)
 		run.Young = what == halfYoung
-		run.Limited = !run.Young && (run.Spent()-free >= r.InFlight || time.Since(began) >= maxRoundTime)
+		exhausted := run.Spent()-free >= r.InFlight || time.Since(began) >= maxRoundTime
+		run.Limited = exhausted && !run.Young
 		var err error
 		switch {
 		case run.Young || run.Limited:

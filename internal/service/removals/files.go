@@ -69,7 +69,8 @@ func (k *Service) Checkpoint(sync func() error) {
 	defer k.saving.Unlock()
 	changed := sound && table.Last != k.cached
 	err := k.loadBase(table)
-	if err == nil && (changed || k.unsaved) {
+	writesFile := changed || k.unsaved
+	if err == nil && writesFile {
 		err = sync()
 	}
 	if err == nil {
@@ -96,22 +97,26 @@ func (k *Service) loadBase(present *catalog.Table) error {
 	}
 	start, _ := k.store.Reader().Bounds()
 	first, _ := k.store.Reader().QueueBounds(names.CatalogTopic, 0)
-	switch {
-	case err != nil:
+	if err != nil {
 		k.base, k.unsaved = present, true
-	case base.Last.Next < first || base.Last.At < k.cached.At && k.cached.At < start:
-		// A cut may still take the records in the log, so their values stay out.
-		renewed := present.Clone()
-		base.Rewind(start)
-		if err := k.read(&progress{}, present.Last.At+1, k.store.Reader().ReadUnit, func(r catalog.Record) { renewed.Revert(r, base) }); err != nil {
-			return err
-		}
-		renewed.Rewind(start)
-		renewed.Last.Next = first
-		k.base, k.unsaved = renewed, true
-	default:
-		k.base = base
+		return nil
 	}
+	missesRecords := base.Last.Next < first
+	behindExpiredCache := base.Last.At < k.cached.At && k.cached.At < start
+	if !missesRecords && !behindExpiredCache {
+		k.base = base
+		return nil
+	}
+	// A cut may still take the records in the log, so their values stay out.
+	renewed := present.Clone()
+	base.Rewind(start)
+	revert := func(r catalog.Record) { renewed.Revert(r, base) }
+	if err := k.read(&progress{}, present.Last.At+1, k.store.Reader().ReadUnit, revert); err != nil {
+		return err
+	}
+	renewed.Rewind(start)
+	renewed.Last.Next = first
+	k.base, k.unsaved = renewed, true
 	return nil
 }
 

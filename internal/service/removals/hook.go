@@ -9,7 +9,10 @@ func (k *Service) FloorOf(topic string, id int32) int64 {
 // if retention may have taken later messages.
 func (k *Service) Origin(topic string, id int32) (int64, error) {
 	q, at := k.store.Reader().Queue(topic, id), k.DeletedAt(topic)
-	if start, _ := k.store.Reader().Bounds(); q == nil || at == 0 || at < start && !k.IsDeleted(q) {
+	if q == nil || at == 0 {
+		return 0, nil
+	}
+	if start, _ := k.store.Reader().Bounds(); at < start && !k.IsDeleted(q) {
 		return 0, nil
 	}
 	return q.MinFor(at)

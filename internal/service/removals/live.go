@@ -32,7 +32,10 @@ func (k *Service) Unconsumed() map[*consumequeue.Queue]Unread {
 		offsets := k.store.Progress().GroupOffsets(o.Topic, o.Group)
 		for q := range k.store.Reader().Queues(o.Topic) {
 			at, reads := offsets[q.ID()]
-			if other, ok := slowest[q]; (reads || !isRetry(q)) && (!ok || at < other.Offset) {
+			if !reads && isRetry(q) {
+				continue
+			}
+			if other, ok := slowest[q]; !ok || at < other.Offset {
 				slowest[q] = Unread{at, o.Group}
 			}
 		}
@@ -66,7 +69,10 @@ func (k *Service) DeadEnd(isParking func(*consumequeue.Queue) bool) int64 {
 		return start
 	}
 	return k.firstLive(min(rd.Dispatched(), last+rd.SegmentSize()), func(q *consumequeue.Queue) bool {
-		return k.store.Encoder().Compacted.Has(q.Topic()) || isRetry(q) && isParking(q)
+		if k.store.Encoder().Compacted.Has(q.Topic()) {
+			return true
+		}
+		return isRetry(q) && isParking(q)
 	})
 }
 

@@ -26,8 +26,11 @@ func (k *Service) Share(ctx context.Context, logStart int64) ([]byte, error) {
 // Adopt replaces the files with a result of Share, and reads the log again. No checkpoint or deletion may run meanwhile.
 func (k *Service) Adopt(shared []byte) error {
 	table, err := catalog.DecodeTable(shared)
-	if err != nil || table.Last.At < 0 && table.ValueBytes() == 0 {
+	if err != nil {
 		return err
+	}
+	if unused := table.Last.At < 0 && table.ValueBytes() == 0; unused {
+		return nil
 	}
 	start, _ := k.store.Reader().Bounds()
 	table.Rewind(start)

@@ -177,7 +177,8 @@ func (r *rounds) round(ctx context.Context, file int64, s *schedule) {
 		if err == nil {
 			run.Young = r.young(&e, run.Began)
 		}
-		if run.Limited = run.Spent() >= r.InFlight; run.Limited && !run.Young {
+		run.Limited = run.Spent() >= r.InFlight
+		if run.Limited && !run.Young {
 			s.from = e.Number
 		}
 		if run.Young || run.Limited {
@@ -188,9 +189,11 @@ func (r *rounds) round(ctx context.Context, file int64, s *schedule) {
 	}
 	r.forget(first, end)
 	r.Count(run)
+	sawAll := from == first && run.Err == nil && ctx.Err() == nil
+	full := next >= end
 	r.mu.Lock()
 	s.run = run
-	s.dropped = run.Open == 0 && run.Err == nil && from == first && next >= end && ctx.Err() == nil
+	s.dropped = full && sawAll && run.Open == 0
 	r.mu.Unlock()
 }
 

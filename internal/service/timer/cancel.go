@@ -36,7 +36,9 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 			return err
 		}
 		r, err := s.source.Record(names.TimerTopic, 0, at)
-		if at < 0 || r == nil && err == nil || r != nil && s.store.Removed(r) {
+		expired := r == nil && err == nil
+		removed := r != nil && s.store.Removed(r)
+		if at < 0 || expired || removed {
 			return fmt.Errorf("%w: no timer waits for offset %d; it may be delivered or cancelled", reader.ErrNotFound, offset)
 		}
 		if err != nil && !reader.IsGone(err) { // only a damaged timer may end unread, and so without its recall record

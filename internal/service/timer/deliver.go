@@ -83,7 +83,8 @@ func (d *delivery) step(ctx context.Context) (err error) {
 			d.index.PutBack()
 		}
 	}
-	d.postponed, d.nextDue = d.index.Postpone(), d.index.NextDue()
+	d.postponed = d.index.Postpone()
+	d.nextDue = d.index.NextDue()
 	d.nextRecord, _ = d.index.Position()
 	return err
 }
@@ -137,7 +138,9 @@ func (p *pass) addDue(upTo, now int64) error {
 		r, err := p.source.Record(names.TimerTopic, 0, at)
 		if r != nil {
 			t, valid := timerindex.Parse(r)
-			if valid && !t.Recall && (t.Due > upTo || !p.fits(r)) { // a record that was unreadable had no due time
+			isMessage := valid && !t.Recall
+			mustWait := t.Due > upTo || !p.fits(r) // a record that was unreadable had no due time
+			if isMessage && mustWait {
 				p.index.Refile(&t)
 				break
 			}
@@ -160,7 +163,8 @@ func (p *pass) addDue(upTo, now int64) error {
 // deliver adds the copy of a timer for its real queue.
 func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid bool, now int64) (err error) {
 	e, topic := p.store.Encoder(), borrow(t.Topic)
-	if !valid || t.Recall || t.QueueID < 0 || !message.ValidTopic(topic) || topic == names.TimerTopic {
+	hasDestination := t.QueueID >= 0 && message.ValidTopic(topic) && topic != names.TimerTopic
+	if !valid || t.Recall || !hasDestination {
 		p.opts.Logger.Error("timed message skipped: invalid time or destination", "offset", r.PhysicalOffset, "topic", string(t.Topic), "queue", t.QueueID)
 		p.end(at)
 		return nil

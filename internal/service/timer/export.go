@@ -106,15 +106,24 @@ func (s *Service) export(ctx context.Context) error {
 	})
 }
 
-// writeFiles leaves out wheel and timer log unless the files are a directory's, since they would take 137 MiB of a store in
-// memory. The checkpoint then sends RocketMQ to the first waiting timer.
+// writeFiles writes RocketMQ's files. Without a wheel, the checkpoint sends RocketMQ to the first waiting timer.
 func (s *Service) writeFiles(state *timerlog.State) error {
-	if _, directory := s.opts.FS.(io.Closer); directory && (state.First < state.End || !s.hasUnusedWheel()) {
+	if s.needsWheel(state) {
 		return timerlog.Write(s.opts.FS, *state)
 	}
 	return timerlog.WriteCheckpoint(s.opts.FS, timerlog.Checkpoint{
 		ReadTime: min(timerindex.OutOf(state.Now+1), state.Earliest), QueueOffset: state.First, MasterQueueOffset: state.First, Own: true,
 	})
+}
+
+// needsWheel reports whether an export includes wheel and timer log. Only a directory gets them, because they would take 137 MiB
+// of a store in memory.
+func (s *Service) needsWheel(state *timerlog.State) bool {
+	if _, directory := s.opts.FS.(io.Closer); !directory {
+		return false
+	}
+	timersWait := state.First < state.End
+	return timersWait || !s.hasUnusedWheel()
 }
 
 // hasUnusedWheel reports whether RocketMQ has made a wheel, but no timer log. Nothing then shows which length it wants for those

@@ -68,8 +68,14 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 // fits reports whether the pass has room for a timer and its record, which may be nil. A pass stays well below a segment,
 // because the log leaves the rest of a segment empty rather than split a batch.
 func (p *pass) fits(r *commitlog.Record) bool {
+	if p.size == 0 { // the first timer may have any size
+		return true
+	}
 	room := min(maxPass, p.store.Encoder().MaxRun/4) - p.size
-	return p.size == 0 || room > 0 && (r == nil || int64(r.Size) <= room)
+	if room <= 0 {
+		return false
+	}
+	return r == nil || int64(r.Size) <= room
 }
 
 // end adds a timer to the done list.

@@ -19,10 +19,8 @@ import (
 // MaxDelay is ten years with their leap days and a day for time zones, in ms.
 const MaxDelay int64 = (10*365 + 4) * 24 * 60 * 60 * 1000
 
-const (
-	// growth is the most bytes that rolling and delivery add to a record.
-	growth = change.MaxGrowth
-)
+// growth is the most bytes that rolling and delivery add to a record.
+const growth = change.MaxGrowth
 
 // Wish is when a message wants to be delivered. The zero value means at once.
 type Wish struct {
@@ -51,7 +49,8 @@ func WishOf(p message.Properties, now int64) (Wish, error) {
 		default:
 			due = now + delay
 		}
-		if due > timerindex.MaxDue || due > now+MaxDelay && !isRecall(p) {
+		tooFar := due > now+MaxDelay && !isRecall(p)
+		if tooFar || due > timerindex.MaxDue {
 			return Wish{}, &commitlog.LimitError{What: "property " + name, Text: text + " is more than ten years ahead; check its unit"}
 		}
 		if due <= now && !isRecall(p) {

@@ -40,7 +40,10 @@ func wasServed(p message.Properties, name string, now int64) bool {
 		delay *= 1000
 	}
 	more := delay - (out - enqueued)
-	return more >= -enqueueSlack && (more <= enqueueSlack || numberOf(p, timerindex.PropertyRolls) > 0)
+	if more > enqueueSlack { // only a roll explains a wait that is shorter than the delay
+		return numberOf(p, timerindex.PropertyRolls) > 0
+	}
+	return more >= -enqueueSlack
 }
 
 // delayOf returns a delay in the unit of its property, or 0.

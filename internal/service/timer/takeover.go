@@ -91,9 +91,13 @@ func (s *Service) search(ctx context.Context, from, upTo int64, yield func(*comm
 }
 
 // lacksProgress reports whether the store copies a log without learning which timers its master has delivered.
-func (s *Service) lacksProgress() bool { return s.unknown && s.opts.Hold && s.opts.Copies() }
+func (s *Service) lacksProgress() bool { return s.unknown && s.followsMaster() }
+
+// followsMaster reports whether the store copies a log, and leaves the deliveries to that log's master.
+func (s *Service) followsMaster() bool { return s.opts.Hold && s.opts.Copies() }
 
 // needsForeignFiles reports whether RocketMQ's own files may know more than the done lists. They must stay as they are then.
 func (s *Service) needsForeignFiles() bool {
-	return s.hasUnnoted() || !s.adopted || s.lacksProgress() || s.opts.Hold && s.foreign.Enqueued > 0
+	cannotList := s.opts.Hold && s.foreign.Enqueued > 0 // a service that holds its timers does not put that progress in a done list
+	return s.hasUnnoted() || !s.adopted || s.lacksProgress() || cannotList
 }

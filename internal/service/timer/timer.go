@@ -88,7 +88,7 @@ func (s *Service) update(ctx context.Context, f func() error) error {
 
 // catchUp reads the dispatched records into the index.
 func (s *Service) catchUp(ctx context.Context) error {
-	if s.index == nil || s.opts.Hold && s.opts.Copies() { // a copy receives its master's checkpoint
+	if s.index == nil || s.followsMaster() { // a copy receives its master's checkpoint
 		if err := s.readForeign(); err != nil {
 			return err
 		}

@@ -134,7 +134,10 @@ func (c *Checker) NextRound(due time.Time) time.Time {
 
 // SkipRound reports whether checks are turned off at present, and counts the skipped round.
 func (c *Checker) SkipRound() bool {
-	skip := c.Slave != nil && c.Slave() || c.Enabled != nil && !c.Enabled()
+	skip := c.Slave != nil && c.Slave()
+	if !skip && c.Enabled != nil {
+		skip = !c.Enabled()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if skip {

@@ -80,7 +80,8 @@ func (s *Span) Add(r *commitlog.Record) bool {
 		return false
 	}
 	missing, last := s.Missing-int64(r.Size), s.Found+1 >= s.Records
-	if r.StoreTimestamp != s.StoreTime || missing < 0 || last != (missing == 0) || !r.SysFlag.Queued() || IsHead(r) {
+	agreesWithHead := r.StoreTimestamp == s.StoreTime && missing >= 0 && last == (missing == 0)
+	if !agreesWithHead || !r.SysFlag.Queued() || IsHead(r) {
 		s.State = Broken
 		return false
 	}
@@ -107,7 +108,11 @@ func (s *Span) Breaks(r *commitlog.Record) bool {
 // IsCut reports whether an opening cuts a batch from its head. The span holds the records before any damage. The log's last good
 // record has a store time and ends at a physical offset. endsAtDamage is true if the records after damage are cut anyway.
 func (s *Span) IsCut(storeTime, end int64, endsAtDamage bool) bool {
-	return s.State == Unfinished && (end <= s.End || endsAtDamage || s.Scatters(storeTime, end))
+	if s.State != Unfinished {
+		return false
+	}
+	nothingFollows := end <= s.End || endsAtDamage
+	return nothingFollows || s.Scatters(storeTime, end)
 }
 
 // Scatters reports whether good records follow damage in a batch, but its end is missing too. An interrupted cut leaves that.
@@ -158,7 +163,8 @@ func Around(log *commitlog.Log, heads *consumequeue.Queue, dispatched, offset in
 	if err == nil {
 		err = s.Follow(log)
 	}
-	if err != nil || s.End < offset || s.End == offset && s.State == Whole {
+	endsAtCut := s.End == offset && s.State == Whole
+	if err != nil || s.End < offset || endsAtCut {
 		return Span{}, err
 	}
 	return s, nil

@@ -41,7 +41,7 @@ func (g *Visibility) HideUpTo(offset int64) { g.lastHead.Store(offset - 1) }
 
 // Cut forgets the records from a physical offset on.
 func (g *Visibility) Cut(offset int64) {
-	g.awaited = (Span{})
+	g.awaited = Span{}
 	if g.current.End > offset {
 		g.current = Span{}
 	}

@@ -30,7 +30,9 @@ func LevelOf(src state.Source, saved progress.Delay) Level {
 	}
 	// The queue may have been cut since the save, or another program may have delivered more.
 	_, end := l.bounds(src)
-	if r, _ := l.record(src, after.Next-1); after.Next > end || r != nil && r.PhysicalOffset != after.Last {
+	r, _ := l.record(src, after.Next-1)
+	replaced := r != nil && r.PhysicalOffset != after.Last
+	if after.Next > end || replaced {
 		return l
 	}
 	for _, run := range after.Except {
@@ -64,7 +66,8 @@ func (l *Level) First() int64 {
 // Waits reports whether the message at a queue offset is not finished.
 func (l *Level) Waits(at int64) bool {
 	i := l.runAfter(at)
-	return at >= l.Next || i < len(l.Except) && l.Except[i][0] <= at
+	excepted := i < len(l.Except) && l.Except[i][0] <= at
+	return at >= l.Next || excepted
 }
 
 // runAfter returns the index of the first run that ends after a queue offset.

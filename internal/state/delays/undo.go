@@ -89,7 +89,10 @@ func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
 		}
 	}
 	first, end := l.bounds(u.Source)
-	for at := min(l.Next, end) - 1; at >= first && (c.left > 0 || guesses); at-- {
+	for at := min(l.Next, end) - 1; at >= first; at-- {
+		if c.left <= 0 && !guesses {
+			break
+		}
 		r, err := l.record(u.Source, at)
 		if err != nil {
 			return false, err
@@ -98,22 +101,28 @@ func (u *Undo) reopen(l *Level, c *copies) (stays bool, err error) {
 			continue
 		}
 		id, undeleted := identityOf(r), u.Undeleted[string(message.Lookup(r.Properties, message.PropertyRealTopic))]
-		owed, least := c.take(id, r.PhysicalOffset) || r.PhysicalOffset >= u.At, int64(commitlog.MinRecordSize+len(r.Body))
-		if !owed && guesses {
+		hasCutCopy := c.take(id, r.PhysicalOffset)
+		waits := hasCutCopy || r.PhysicalOffset >= u.At
+		if !waits && guesses {
 			_, removed := removals.RemovalOf(r)
 			kept, err := u.hasKeptCopy(l.Number, id)
 			if err != nil {
 				return false, err
 			}
-			if kept {
+			switch least := int64(commitlog.MinRecordSize + len(r.Body)); {
+			case kept:
 				keptSeen++
 				guesses = keptSeen < keptCopies/2
-			} else if owed = !removed && (undeleted || least <= room); owed && !undeleted {
+			case removed:
+			case undeleted:
+				waits = true
+			case least <= room: // the unreadable bytes may have held its copy
+				waits = true
 				room -= least
 			}
 		}
-		stays = stays || !owed
-		if owed {
+		stays = stays || !waits
+		if waits {
 			l.reopen(at)
 		}
 	}
@@ -156,15 +165,22 @@ func (u *Undo) countGone(l *Level, c *copies, laterStays bool) (n int, err error
 			c.take(o.id, o.physical)
 		}
 	}
-	if err := c.takeForWaiting(u.Source, l, func(int64) {}); err != nil || u.Start == 0 || first == 0 && end > 0 {
+	if err := c.takeForWaiting(u.Source, l, func(int64) {}); err != nil {
 		return 0, err
+	}
+	queueIsWhole := first == 0 && end > 0
+	if u.Start == 0 || queueIsWhole { // nothing has expired
+		return 0, nil
 	}
 	// A program may put a received message again. That one is born after the log's start, and stored at once.
 	const shortestDelay = 1000 // ms
 	var began int64
 	err = u.Walk(u.Start, u.Start+1, func(r *commitlog.Record) { began = r.StoreTimestamp })
+	noneStaysFinished := !laterStays && l.Next > 0
 	for _, t := range c.byIdentity {
-		if waited := t.stored - t.born; t.born <= began || waited < 0 || waited >= shortestDelay || !laterStays && l.Next > 0 {
+		waited := t.stored - t.born
+		putAgain := t.born > began && waited >= 0 && waited < shortestDelay
+		if !putAgain || noneStaysFinished {
 			n += t.n
 		}
 	}

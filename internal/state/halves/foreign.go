@@ -93,11 +93,17 @@ func (f *Foreign) end(op foreignOp) {
 }
 
 func (f *Foreign) settle(r *commitlog.Record) {
-	if len(f.byName) == 0 || !Is(r) && !IsOutcome(r) {
+	if len(f.byName) == 0 {
+		return
+	}
+	if !Is(r) && !IsOutcome(r) {
 		return
 	}
 	for _, h := range f.byName[nameOf(r, message.PropertyUniqueKey, r.PreparedTransactionOffset)] {
-		if h.Born == r.BornTimestamp && h.PhysicalOffset < r.PhysicalOffset && (h.Key[0] == 0 || h.Key == keyOfOutcome(r)) {
+		if !h.mayLeadTo(r) {
+			continue
+		}
+		if !h.hasUniqueKey() || h.Key == keyOfOutcome(r) {
 			h.Settled = true
 		}
 	}
@@ -193,7 +199,8 @@ func OpOf(half *commitlog.Record) (topic string, ends func(*commitlog.Record) bo
 	}
 	return names.OpTopic, func(r *commitlog.Record) bool {
 		for n := range Ended(r) {
-			if (n == h.Number || n == h.First) && r.PhysicalOffset > h.PhysicalOffset {
+			named := n == h.Number || n == h.First
+			if named && r.PhysicalOffset > h.PhysicalOffset {
 				return true
 			}
 		}

@@ -99,6 +99,14 @@ func (h *Half) Original() int64 {
 	return h.Number
 }
 
+// hasUniqueKey reports whether Key comes from the producer's unique key. Otherwise it holds only the original's queue offset.
+func (h *Half) hasUniqueKey() bool { return h.Key[0] != 0 }
+
+// mayLeadTo reports whether a record follows the half message and has its born time, as its copies and its outcome do.
+func (h *Half) mayLeadTo(r *commitlog.Record) bool {
+	return h.Born == r.BornTimestamp && h.PhysicalOffset < r.PhysicalOffset
+}
+
 // Age returns the ms since the born time, or since the store time if the producer's clock is ahead.
 func (h *Half) Age(now int64) int64 {
 	if born := cmp.Or(h.Born, h.StoreTimestamp); now >= born {

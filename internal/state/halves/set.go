@@ -71,18 +71,18 @@ func (s *Set) OutcomeOf(r *commitlog.Record) *Half {
 		return nil
 	}
 	key := keyOfOutcome(r)
-	fits := func(h *Half) bool {
-		return h != nil && h.Born == r.BornTimestamp && h.PhysicalOffset < r.PhysicalOffset
-	}
 	// An import or a conversion may have moved the records, so a physical offset alone proves nothing.
 	for _, h := range [...]*Half{s.byAt[r.PreparedTransactionOffset], s.byKey[key]} {
-		if fits(h) && (h.Key[0] == 0 || h.Key == key) {
+		if h == nil || !h.mayLeadTo(r) {
+			continue
+		}
+		if !h.hasUniqueKey() || h.Key == key {
 			return h
 		}
 	}
 	if key[0] != 0 && r.SysFlag.Transaction() == message.FlagRollback { // it has no body
 		for h := s.From(0); h != nil; h = s.From(h.Number + 1) {
-			if fits(h) && h.Key[0] != 0 && h.Key[sumLength:] == key[sumLength:] {
+			if h.mayLeadTo(r) && h.hasUniqueKey() && h.Key[sumLength:] == key[sumLength:] {
 				return h
 			}
 		}

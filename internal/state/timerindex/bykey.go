@@ -58,7 +58,9 @@ func (x *Index) eachNamed(src state.Source, o *orders, f func(at int64, t *Timer
 		n := nameOf(&t)
 		by, named := o.byName[n]
 		n.body = anyBody
-		if recall, recalled := o.byName[n]; ok && (named || recalled) {
+		recall, recalled := o.byName[n]
+		ordered := named || recalled
+		if ok && ordered {
 			f(at, &t, order{max(by.at, recall.at), recall.recall})
 		}
 	}

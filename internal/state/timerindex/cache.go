@@ -28,6 +28,10 @@ type cacheHeader struct {
 	Runs, Blocks    int64
 }
 
+func (h *cacheHeader) matches(src state.Source, logStart int64) bool {
+	return h.Magic == cacheMagic && h.Timer.matches(src, names.TimerTopic, logStart) && h.DoneList.matches(src, names.TimerDoneTopic, logStart)
+}
+
 // cacheMark ties the cache to the log by the last record that it covers in one queue.
 type cacheMark struct {
 	Next, Physical, StoreTime int64
@@ -49,7 +53,13 @@ func markOf(src state.Source, topic string, next int64) cacheMark {
 
 func (m cacheMark) matches(src state.Source, topic string, logStart int64) bool {
 	first, _ := src.Bounds(topic, 0)
-	return m.Next >= 0 && (m.Next <= first && m.Physical < logStart || m.Physical >= 0 && m == markOf(src, topic, m.Next))
+	if m.Next < 0 {
+		return false
+	}
+	if expired := m.Next <= first && m.Physical < logStart; expired {
+		return true
+	}
+	return m.Physical >= 0 && m == markOf(src, topic, m.Next)
 }
 
 // WriteCache writes the content of [CacheFile]. The index must have read the done lists of all timers that it has ended.
@@ -86,7 +96,7 @@ func ReadCache(from io.Reader, src state.Source, logStart int64) (*Index, error)
 	r := io.TeeReader(bufio.NewReaderSize(from, 64<<10), sum)
 	var head cacheHeader
 	err := binary.Read(r, binary.BigEndian, &head)
-	if err == nil && (head.Magic != cacheMagic || !head.Timer.matches(src, names.TimerTopic, logStart) || !head.DoneList.matches(src, names.TimerDoneTopic, logStart)) {
+	if err == nil && !head.matches(src, logStart) {
 		err = errors.New("it does not belong to this log")
 	}
 	x := New()
@@ -99,9 +109,8 @@ func ReadCache(from io.Reader, src state.Source, logStart int64) (*Index, error)
 	for i := int64(0); err == nil && i < head.Blocks; i++ {
 		err = x.readBlock(r, scratch)
 	}
-	want, stored := sum.Sum64(), uint64(0)
-	if err == nil && (binary.Read(r, binary.BigEndian, &stored) != nil || stored != want) {
-		err = errors.New("wrong checksum")
+	if err == nil {
+		err = checkSum(r, sum.Sum64())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", CacheFile, err)
@@ -109,12 +118,24 @@ func ReadCache(from io.Reader, src state.Source, logStart int64) (*Index, error)
 	return x, nil
 }
 
+// checkSum reads the checksum at the end of a cache, and compares it.
+func checkSum(r io.Reader, want uint64) error {
+	var stored uint64
+	if err := binary.Read(r, binary.BigEndian, &stored); err != nil || stored != want {
+		return errors.New("wrong checksum")
+	}
+	return nil
+}
+
 func (x *Index) readBlock(r io.Reader, scratch []byte) error {
 	var head cacheBlock
 	if err := binary.Read(r, binary.BigEndian, &head); err != nil {
 		return err
 	}
-	if head.First < 0 || head.First%blockSize != 0 || head.Entries < 1 || head.Entries > blockSize || x.blocks[head.First/blockSize] != nil {
+	aligned := head.First >= 0 && head.First%blockSize == 0
+	fits := head.Entries >= 1 && head.Entries <= blockSize
+	repeated := x.blocks[head.First/blockSize] != nil
+	if !aligned || !fits || repeated {
 		return fmt.Errorf("invalid block of %d timers at queue offset %d", head.Entries, head.First)
 	}
 	if _, err := io.ReadFull(r, scratch[:8*head.Entries]); err != nil {

@@ -83,8 +83,10 @@ func (x *Index) readTimers(ctx context.Context, src state.Source, upTo int64) er
 		switch {
 		case errors.Is(err, mappedfile.ErrCorrupt):
 			x.add(x.nextTimer, &Timer{})
-		case err != nil || r != nil && r.PhysicalOffset >= upTo:
+		case err != nil:
 			return err
+		case r != nil && r.PhysicalOffset >= upTo:
+			return nil
 		case r != nil:
 			x.readTimer(x.nextTimer, r)
 		}

@@ -240,7 +240,11 @@ func (s Set) Within(from, to int64) iter.Seq[int64] {
 		for ; i < len(s); i++ {
 			for w, word := range &s[i].bitmap {
 				for ; word != 0; word &= word - 1 {
-					if at := s[i].first + int64(64*w+bits.TrailingZeros64(word)); at >= to || at >= from && !yield(at) {
+					at := s[i].first + int64(64*w+bits.TrailingZeros64(word))
+					if at >= to {
+						return
+					}
+					if at >= from && !yield(at) {
 						return
 					}
 				}

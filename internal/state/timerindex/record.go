@@ -55,7 +55,10 @@ func (t *Timer) IsRevive() bool { return bytes.HasPrefix(t.Topic, []byte(names.R
 func (t *Timer) rolledByRocketMQ() bool { return t.Rolls > 0 && t.dequeued }
 
 // endsByName reports whether the record is a recall or a roll by RocketMQ. Those of rocketstore come with a done list.
-func (t *Timer) endsByName() bool { return t.rolledByRocketMQ() || t.Recall && t.Origin < 0 }
+func (t *Timer) endsByName() bool {
+	foreignRecall := t.Recall && t.Origin < 0
+	return foreignRecall || t.rolledByRocketMQ()
+}
 
 // rolledPast reports whether the timer was rolled although the recall at a physical offset had come. 0 means no recall.
 func (t *Timer) rolledPast(recall int64) bool { return recall > 0 && t.Rolls > 0 && t.Origin < recall }

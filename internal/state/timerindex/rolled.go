@@ -46,7 +46,8 @@ func searchOrigin(src state.Source, from, to, origin int64) (int64, error) {
 	}
 	middle := from + (to-from)/2
 	t, ok, err := timerAt(src, middle)
-	if err != nil || ok && t.Origin == origin {
+	found := ok && t.Origin == origin
+	if found || err != nil {
 		return middle, err
 	}
 	if !ok || t.Origin < origin {

@@ -28,7 +28,10 @@ func (x *Index) State(ctx context.Context, src state.Source, now int64) timerlog
 			if err == nil || errors.Is(err, mappedfile.ErrCorrupt) {
 				err = ctx.Err()
 			}
-			if (t.Size > 0 || err != nil) && !yield(t, err) {
+			if t.Size <= 0 && err == nil { // deleted or damaged
+				continue
+			}
+			if !yield(t, err) {
 				return
 			}
 		}

@@ -39,9 +39,12 @@ func (s *Stream) Add(id int64, r *commitlog.Record, waits bool) {
 	s.text = append(append(append(binary.BigEndian.AppendUint64(s.text[:0], uint64(OutOf(t.Due))), t.Topic...), 0), t.Key...)
 	sum := sha256.Sum256(s.text)
 	name := hashedName(sum[:])
+	goesByName := delivered || t.endsByName()
 	same := slices.DeleteFunc(s.open[name], func(o streamTimer) bool {
-		// Our own roll or recall names its timer by the origin, so it needs no done list.
-		ends := (delivered || t.endsByName()) && (t.body == anyBody || t.body == o.body) || t.Origin == o.origin
+		sameBody := t.body == anyBody || t.body == o.body
+		byName := goesByName && sameBody
+		byOrigin := t.Origin == o.origin // our own roll or recall, which therefore needs no done list
+		ends := byName || byOrigin
 		if ends {
 			s.finished[o.id] = true
 		}

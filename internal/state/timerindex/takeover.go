@@ -68,16 +68,18 @@ func (x *Index) TakeOver(src state.Source, t Takeover) (adopted Progress, unsure
 	if !x.Adopt(adopted) {
 		adopted = Progress{}
 	}
-	switch due := x.Earliest() != Never && OutOf(x.Earliest()) <= max(t.Now, last+second); {
-	case !x.WaitsDespite(t.Progress) && (!lacking || !due):
-		if mayLag && x.Earliest() != Never && OutOf(x.Earliest()) <= last+second { // RocketMQ saves its progress after the deliveries
-			return adopted, false, x.search(src, t, storedBefore(src, OutOf(x.Earliest())-second))
-		}
-		return adopted, false, nil
-	case t.Search == nil:
+	slotBegunBy := func(time int64) bool { return x.Earliest() != Never && OutOf(x.Earliest()) <= time }
+	mayBeDelivered := lacking && slotBegunBy(max(t.Now, last+second))
+	unexplained := x.WaitsDespite(t.Progress) || mayBeDelivered
+	switch {
+	case unexplained && t.Search == nil:
 		return adopted, true, nil
+	case unexplained:
+		return adopted, false, x.search(src, t, 0)
+	case mayLag && slotBegunBy(last+second): // RocketMQ saves its progress after the deliveries
+		return adopted, false, x.search(src, t, storedBefore(src, OutOf(x.Earliest())-second))
 	}
-	return adopted, false, x.search(src, t, 0)
+	return adopted, false, nil
 }
 
 // search ends the timers whose delivered copies follow them in the log, at or after a physical offset.
