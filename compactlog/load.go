@@ -32,7 +32,7 @@ type pair struct {
 	closed  bool   // the next record begins a new pair
 }
 
-// add notes sound units that follow the present ones.
+// add takes in sound units that follow the present ones.
 func (p *pair) add(units []byte) {
 	for len(units) > 0 {
 		n := min(len(units), (blockUnits-p.Records%blockUnits)*UnitSize)

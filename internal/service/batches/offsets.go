@@ -9,7 +9,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// CatchUp applies the dispatched trailers that the groups' offsets lack, in order. Dispatch calls it, so it mends nothing.
+// CatchUp applies the dispatched trailers that the groups' offsets lack, in order. Dispatch calls it, so it repairs no
+// record from a peer.
 func (l *Service) CatchUp() error {
 	q, progress := l.trailers(), l.store.Progress()
 	if q == nil {

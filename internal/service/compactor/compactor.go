@@ -87,7 +87,7 @@ type Service struct {
 
 	// Only a member uses these.
 	broken  atomic.Bool // see Broken
-	running atomic.Bool // the reader mends damage from now on
+	running atomic.Bool // the reader repairs damage from now on
 	policy  atomic.Pointer[compacted.Policy]
 	editor  atomic.Pointer[Editor]
 

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// fairShare says how much garbage pays for a round: a quarter of what the round must write again.
+	// fairShare says how much garbage is worth a round: a quarter of what the round must write again.
 	fairShare = 4
 	// hurryEvery is the least time between two hurried rounds of a queue that has less garbage than that.
 	hurryEvery = time.Minute
@@ -73,7 +73,7 @@ func (q *queue) estimate() estimate {
 
 func (e estimate) worthARound() bool { return fairShare*e.garbage >= e.live }
 
-// HasGarbage reports whether a round would pay for some queue.
+// HasGarbage reports whether some queue has more garbage than the limit, and enough to be worth a round.
 func (s *Service) HasGarbage() bool {
 	return slices.ContainsFunc(s.compacted(), func(q *queue) bool {
 		e := q.estimate()
@@ -104,7 +104,7 @@ func (s *Service) collect(ctx context.Context) (waits bool) {
 		_ = s.copyNew(ctx) // its own loop reports a failure
 	}
 	var queues []estimate
-	var total int64 // without the queues that cannot pay for a round, or the others would get one for each message
+	var total int64 // without the queues that are not worth a round, or the others would get one for each message
 	for _, q := range s.compacted() {
 		e := q.estimate()
 		asked := hurried || q.pace.hurried

@@ -74,7 +74,7 @@ type listedHolding struct {
 	holding
 }
 
-// takeInventory notes what the store must keep once the commit log starts at a physical offset.
+// takeInventory saves what the store must keep once the commit log starts at a physical offset.
 func (s *Service) takeInventory(ctx context.Context, logStart int64) error {
 	if s.opts.Member == nil && len(s.all()) == 0 {
 		return nil
@@ -164,7 +164,7 @@ func (s *Service) tolerates(err error) bool {
 	return true
 }
 
-// Want notes durably that the member needs the compaction logs of another. Reads fail until [Service.Complete].
+// Want records durably that the member needs the compaction logs of another. Reads fail until [Service.Complete].
 func (s *Service) Want() error {
 	return s.copying.Do(context.Background(), func() error {
 		if s.incomplete.Swap(true) {

@@ -29,7 +29,7 @@ type Loop struct {
 	at    *atomic.Int64
 }
 
-// Move notes where the loop reads next. It returns the queue offset that it must reach to have seen every key.
+// Move records where the loop reads next. It returns the queue offset that it must reach to have seen every key.
 // It does nothing unless the queue is compacted.
 func (l *Loop) Move(s *Service, of *consumequeue.Queue, at int64) (covered int64) {
 	if l.queue == nil {

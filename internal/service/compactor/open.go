@@ -19,7 +19,7 @@ import (
 )
 
 // Open reads the policies and the files after recovery, and makes the copies agree with the commit log.
-// foreign is set if the store has no note of ours.
+// foreign is set if the store has no marker.
 func (s *Service) Open(unclean, foreign bool) (notices []compactlog.Notice, err error) {
 	if !s.opts.ReadOnly {
 		if err := completeInstall(s.opts.FS); err != nil {
@@ -267,8 +267,8 @@ func (c *comparison) test(at int64, differs visitor) {
 
 // startAgain drops the copies from a queue offset on, and returns the text of a warning.
 func (q *queue) startAgain(at int64) (string, error) {
-	note, err := q.cutSaving(at)
-	return fmt.Sprintf("differs from the commit log, which counts from queue offset %d on%s", at, note), err
+	kept, err := q.cutSaving(at)
+	return fmt.Sprintf("differs from the commit log, which counts from queue offset %d on%s", at, kept), err
 }
 
 // cutSaving cuts the log at a queue offset, after saving the records that the commit log cannot bring back. The text says where.

@@ -182,9 +182,9 @@ func (s *Service) Undo(plan *cut.Plan) error {
 		if err != nil {
 			return err
 		}
-		note, err := q.cutSaving(a.From)
-		if note != "" {
-			s.opts.Logger.Warn("a cut takes copies that the commit log cannot bring back"+note, "queue", q.name)
+		kept, err := q.cutSaving(a.From)
+		if kept != "" {
+			s.opts.Logger.Warn("a cut takes copies that the commit log cannot bring back"+kept, "queue", q.name)
 		}
 		return err
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 )
 
-// A member mends a damaged copy of an expired message from the other members. Until they have answered, readers get
+// A member repairs a damaged copy of an expired message from the other members. Until they have answered, readers get
 // reader.ErrNotMended instead of passing over the message.
 
 // Part names the messages of a queue between two queue offsets.
@@ -92,7 +92,7 @@ func (q *queue) acceptDamage() {
 	d.accepted, d.lost = losses, false
 }
 
-// Broken reports whether the member has damage that only a copy of all compaction logs can mend. See [Service.Want].
+// Broken reports whether the member has damage that only a copy of all compaction logs can repair. See [Service.Want].
 func (s *Service) Broken() bool { return s.broken.Load() }
 
 // Damaged returns the parts whose damaged copies wait for [Service.Repair].
@@ -111,7 +111,7 @@ func (s *Service) Damaged() (parts []Part) {
 	return parts
 }
 
-// waiting returns the sorted queue offsets in a part that wait for the other members. It forgets those that are mended or gone.
+// waiting returns the sorted queue offsets in a part that wait for the other members. It forgets those that are repaired or gone.
 func (q *queue) waiting(p Part) (offsets []int64) {
 	d := &q.damage
 	d.mu.Lock()

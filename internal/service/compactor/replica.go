@@ -19,7 +19,7 @@ func (s *Service) KnowUpTo(physical int64) { s.knownUpTo.Store(&physical) }
 // It exists until the replica has fetched what outlives the log.
 const partialFile = layout.PartialCopy
 
-// MarkPartial notes durably that topics lack the messages from before the log's start.
+// MarkPartial records durably that topics lack the messages from before the log's start.
 func (s *Service) MarkPartial(topics []string) error {
 	return safefile.Replace(s.opts.FS, partialFile, []byte(strings.Join(topics, "\n")+"\n"), 0o640)
 }

@@ -75,7 +75,7 @@ func (s *Service) checkNoLoss() error {
 	return nil
 }
 
-// SharePart is Share for [Mending.Receive]. It sends what the files have, even if they are damaged or incomplete, and holds up no round.
+// SharePart is Share for [PartRepair.Receive]. It sends what the files have, even if they are damaged or incomplete, and holds up no round.
 func (s *Service) SharePart(ctx context.Context, w io.Writer, p Part) error {
 	out := &frameWriter{w: bufio.NewWriterSize(w, shareStep)}
 	err := s.store.WaitReadable(ctx)

@@ -13,19 +13,19 @@ import (
 )
 
 // ChooseSizes returns the sizes that the store's program or broker has chosen, or zeros if nothing shows a choice. It changes nothing.
-// asked comes from the options, and noted from the store's note; both may be zero.
+// asked comes from the options, and saved from the store's marker; both may be zero.
 //
 // Files of the default sizes show no choice, because a tool creates them when it knows no better. Files of any other sizes must
 // match the options.
-func ChooseSizes(fsys mappedfile.FS, asked, noted compactlog.Sizes, logger *slog.Logger) (compactlog.Sizes, error) {
+func ChooseSizes(fsys mappedfile.FS, asked, saved compactlog.Sizes, logger *slog.Logger) (compactlog.Sizes, error) {
 	if asked == (compactlog.Sizes{}) {
-		if !isPossible(noted) {
-			noted = compactlog.Sizes{}
+		if !isPossible(saved) {
+			saved = compactlog.Sizes{}
 		}
-		chosen := cmp.Or(shownSizes(fsys, noted), noted)
-		if chosen == (compactlog.Sizes{}) { // a repair may have taken the last files of a store without a note
+		chosen := cmp.Or(shownSizes(fsys, saved), saved)
+		if chosen == (compactlog.Sizes{}) { // a repair may have taken the last files of a store without a marker
 			for _, aside := range derive.SetAside(fsys) {
-				chosen = cmp.Or(shownSizes(aside, noted), chosen)
+				chosen = cmp.Or(shownSizes(aside, saved), chosen)
 			}
 		}
 		return chosen, nil

@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 )
 
-// RepairUndispatched mends the torn copies of the records between two physical offsets. Call it after [Service.Open] if a full
+// RepairUndispatched repairs the torn copies of the records between two physical offsets. Call it after [Service.Open] if a full
 // disk has postponed their replay. Open cannot compare these copies, because no unit leads to their originals.
 func (s *Service) RepairUndispatched(from, to int64) (failure error) {
 	if len(s.queues) == 0 || s.unreadable != nil {
@@ -25,7 +25,7 @@ func (s *Service) RepairUndispatched(from, to int64) (failure error) {
 	return errors.Join(err, failure)
 }
 
-// repairIfTorn compares the copy at a queue offset with its original. If a torn one cannot be mended, the copies end before it.
+// repairIfTorn compares the copy at a queue offset with its original. If a torn one cannot be repaired, the copies end before it.
 func (q *queue) repairIfTorn(at int64, original []byte) error {
 	torn := false
 	err := q.log.Scan(at, at+1, 1, func(e *compactlog.Entry) bool {

@@ -47,7 +47,7 @@ func (k *Service) Open() (warnings []string, err error) {
 
 const effectOfDamage = "removed messages may be served again, and values may be out of date"
 
-// Undo notes that the table may rest on records that go.
+// Undo records that the table may rest on records that go.
 func (k *Service) Undo(plan *cut.Plan) error {
 	k.following.Lock()
 	defer k.following.Unlock()
@@ -55,12 +55,12 @@ func (k *Service) Undo(plan *cut.Plan) error {
 	return nil
 }
 
-// Restore starts again after a cut, or after mending the records that were damaged.
+// Restore starts again after a cut, or after damaged records were repaired.
 func (k *Service) Restore() error {
 	k.following.Lock()
 	stale, damaged := k.stale, k.damaged
 	k.following.Unlock()
-	for _, at := range damaged { // mending needs dispatch, so no lock is held
+	for _, at := range damaged { // a repair needs dispatch, so no lock is held
 		if u, err := k.queue().Get(at); err == nil {
 			_, err = decode(k.store.Reader().RecordOf(k.queue(), at, &u))
 			now, _ := k.queue().Get(at) // a filler, once a broker group has given the record up
@@ -156,7 +156,7 @@ func decode(r commitlog.Record, v mappedfile.View, err error) (out catalog.Recor
 	return catalog.Decode(&r)
 }
 
-// CatchUp applies the records before a physical offset, all at once. Dispatch calls it, so it mends nothing.
+// CatchUp applies the records before a physical offset, all at once. Dispatch calls it, so it repairs no record from a peer.
 func (k *Service) CatchUp(upTo int64) error {
 	k.following.Lock()
 	defer k.following.Unlock()

@@ -62,7 +62,7 @@ func (k *Service) FirstUnconsumed() (physical int64, consumer string) {
 
 // DeadEnd returns a physical offset before which consumers need nothing of the log, because of removals. Retry copies count as dead
 // once their group has read them. A compacted topic has what is live in its own files. isParking reports the queues that only work
-// queues know; their debts keep what they need.
+// queues know; their pending jobs keep what they need.
 func (k *Service) DeadEnd(isParking func(*consumequeue.Queue) bool) int64 {
 	rd, last := k.store.Reader(), k.lastRemoval.Load()
 	if start, _ := rd.Bounds(); last <= start {

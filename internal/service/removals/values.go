@@ -104,7 +104,7 @@ func (k *Service) valuesBefore(physical int64) (old []catalog.Entry) {
 	return old
 }
 
-// Pending counts the values. Removals are no debt, because they concern only earlier records.
+// Pending counts the values. A removal is never pending, because it concerns only earlier records.
 func (k *Service) Pending(service.Deletion) (service.Pending, error) {
 	return func(_, to int64, n *service.Counts) error {
 		if !k.opts.Hold() {

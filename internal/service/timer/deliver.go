@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	lookEvery    = 250 * time.Millisecond // longest sleep while timers wait, because a program's clock may jump
+	lookEvery    = 250 * time.Millisecond // longest sleep on a program's own clock, which may jump; also the pause after a failure
 	retryMessage = 10 * time.Second       // pause for a message that has failed
 	logEvery     = time.Minute            // between two lines about such messages
 )
@@ -197,10 +197,10 @@ func (p *pass) deliver(at int64, r *commitlog.Record, t *timerindex.Timer, valid
 // listEnded writes done lists for what has ended without one.
 func (s *Service) listEnded(ctx context.Context) (err error) {
 	s.unlisted.Done, s.dropped = append(s.unlisted.Done, s.dropped...), nil
-	for err == nil && s.hasUnnoted() {
+	for err == nil && s.hasUnlisted() {
 		err = s.runPass(ctx, func(*pass) error { return nil })
 	}
 	return err
 }
 
-func (s *Service) hasUnnoted() bool { return s.unlisted.Enqueued > 0 || len(s.unlisted.Done) > 0 }
+func (s *Service) hasUnlisted() bool { return s.unlisted.Enqueued > 0 || len(s.unlisted.Done) > 0 }

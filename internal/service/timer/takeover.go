@@ -99,5 +99,5 @@ func (s *Service) followsMaster() bool { return s.opts.Hold && s.opts.Copies() }
 // needsForeignFiles reports whether RocketMQ's own files may know more than the done lists. They must stay as they are then.
 func (s *Service) needsForeignFiles() bool {
 	cannotList := s.opts.Hold && s.foreign.Enqueued > 0 // a service that holds its timers does not put that progress in a done list
-	return s.hasUnnoted() || !s.adopted || s.lacksProgress() || cannotList
+	return s.hasUnlisted() || !s.adopted || s.lacksProgress() || cannotList
 }

@@ -28,7 +28,8 @@ type Options struct {
 	Batches *batches.Service
 	// Hold turns delivery and rolling off.
 	Hold bool
-	// RealClock says that the store's time has fractions of a millisecond. A timer then waits until its millisecond is over.
+	// RealClock reports that the store's clock is the system's. That rarely jumps, so the service sleeps longer. It also has
+	// fractions of a millisecond, so a timer waits until its millisecond is over.
 	RealClock bool
 	// LastStoreTime is the store time of the last record at opening, in ms.
 	LastStoreTime int64

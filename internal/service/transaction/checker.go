@@ -88,7 +88,7 @@ type Checker struct {
 	logged   map[string]struct{} // keys of the failures already logged
 }
 
-// NewChecker returns a runner. o.Every and o.Logger must be set.
+// NewChecker returns a checker. o.Every and o.Logger must be set.
 func NewChecker(o CheckOptions) *Checker {
 	o.InFlight = cmp.Or(o.InFlight, defaultInFlight)
 	return &Checker{CheckOptions: o, groups: make(map[string]string), logged: make(map[string]struct{})}

@@ -63,7 +63,8 @@ type Open struct {
 	Checks         int
 }
 
-// Pending returns the debt of the open transactions at some physical offsets. A deleted or damaged record is not owed.
+// Pending counts the open transactions at some physical offsets. A deleted record does not count, and a damaged one counts only
+// while a peer may still repair it.
 func Pending(rd *reader.Reader, offsets []int64) service.Pending {
 	return func(from, to int64, n *service.Counts) error {
 		for _, at := range offsets {

@@ -16,19 +16,19 @@ func Describe(r *commitlog.Record) string {
 	if !IsTrailer(r) {
 		return ""
 	}
-	note, err := DecodeTrailer(r.Body)
+	trailer, err := DecodeTrailer(r.Body)
 	if err != nil {
 		return err.Error()
 	}
 	var parts []string
-	for _, o := range note.Offsets {
+	for _, o := range trailer.Offsets {
 		if o.Offset < 0 {
 			parts = append(parts, fmt.Sprintf("group %s forgets %s/%d", o.Group, o.Topic, o.QueueID))
 			continue
 		}
 		parts = append(parts, fmt.Sprintf("group %s reads %s/%d from %d", o.Group, o.Topic, o.QueueID, o.Offset))
 	}
-	for _, id := range note.IDs {
+	for _, id := range trailer.IDs {
 		parts = append(parts, `id "`+id+`"`)
 	}
 	return "note: " + strings.Join(parts, ", ")

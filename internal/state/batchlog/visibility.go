@@ -27,113 +27,113 @@ type Visibility struct {
 	hasTrailer bool // a trailer is among the admitted records
 }
 
-// NewVisibility returns a gate for a dispatch that starts at a physical offset.
+// NewVisibility returns the visibility for a dispatch that starts at a physical offset.
 func NewVisibility(log *commitlog.Log, offset int64) *Visibility {
-	g := &Visibility{log: log}
-	g.lastHead.Store(-1)
-	g.horizon.Store(offset)
-	return g
+	v := &Visibility{log: log}
+	v.lastHead.Store(-1)
+	v.horizon.Store(offset)
+	return v
 }
 
 // HideUpTo hides the units before a physical offset until dispatch passes them. A replay that was postponed finds some
 // units of a batch in their queues already.
-func (g *Visibility) HideUpTo(offset int64) { g.lastHead.Store(offset - 1) }
+func (v *Visibility) HideUpTo(offset int64) { v.lastHead.Store(offset - 1) }
 
 // Cut forgets the records from a physical offset on.
-func (g *Visibility) Cut(offset int64) {
-	g.awaited = Span{}
-	if g.current.End > offset {
-		g.current = Span{}
+func (v *Visibility) Cut(offset int64) {
+	v.awaited = Span{}
+	if v.current.End > offset {
+		v.current = Span{}
 	}
-	g.lastHead.Store(min(offset-1, g.lastHead.Load()))
-	g.horizon.Store(min(offset, g.horizon.Load()))
+	v.lastHead.Store(min(offset-1, v.lastHead.Load()))
+	v.horizon.Store(min(offset, v.horizon.Load()))
 }
 
 // Admit returns how many of the next records may be dispatched. A batch must end by the physical offset limit.
-func (g *Visibility) Admit(records []commitlog.Record, limit int64) (int, error) {
-	g.admitted, g.hasTrailer = g.current, false
+func (v *Visibility) Admit(records []commitlog.Record, limit int64) (int, error) {
+	v.admitted, v.hasTrailer = v.current, false
 	for i := range records {
 		r := &records[i]
 		if !IsHead(r) {
-			g.hasTrailer = g.hasTrailer || IsTrailer(r)
+			v.hasTrailer = v.hasTrailer || IsTrailer(r)
 			continue
 		}
-		span, err := g.measure(r)
+		span, err := v.measure(r)
 		if err != nil || span.State == Unfinished || span.End > limit {
 			return i, err
 		}
-		g.admitted = span
-		g.lastHead.Store(max(span.Start, g.lastHead.Load()))
+		v.admitted = span
+		v.lastHead.Store(max(span.Start, v.lastHead.Load()))
 	}
 	return len(records), nil
 }
 
 // measure finds the end of the batch that begins with a head. It need not read a batch whose room the log has filled.
-func (g *Visibility) measure(head *commitlog.Record) (Span, error) {
+func (v *Visibility) measure(head *commitlog.Record) (Span, error) {
 	span, _ := Begin(head)
-	size := g.log.SegmentSize()
-	if _, end := g.log.Bounds(); span.End+span.Missing <= min(end, span.Start-span.Start%size+size-commitlog.BlankSize) {
+	size := v.log.SegmentSize()
+	if _, end := v.log.Bounds(); span.End+span.Missing <= min(end, span.Start-span.Start%size+size-commitlog.BlankSize) {
 		return Span{State: Whole, Start: span.Start, End: span.End + span.Missing}, nil
 	}
-	if g.awaited.State == None || g.awaited.Start != span.Start {
-		g.awaited = span
+	if v.awaited.State == None || v.awaited.Start != span.Start {
+		v.awaited = span
 	}
-	err := g.awaited.Follow(g.log)
-	return g.awaited, err
+	err := v.awaited.Follow(v.log)
+	return v.awaited, err
 }
 
 // Pass shows readers the admitted records, which end at a physical offset, except the beginning of a batch.
-func (g *Visibility) Pass(offset int64) error {
-	if g.hasTrailer && g.OnTrailer != nil {
-		if err := g.OnTrailer(); err != nil {
+func (v *Visibility) Pass(offset int64) error {
+	if v.hasTrailer && v.OnTrailer != nil {
+		if err := v.OnTrailer(); err != nil {
 			return err
 		}
 	}
-	before := g.current
-	g.current = g.admitted
-	if g.OnPass != nil {
-		if err := g.OnPass(g.Settled(offset)); err != nil {
-			g.current = before
+	before := v.current
+	v.current = v.admitted
+	if v.OnPass != nil {
+		if err := v.OnPass(v.Settled(offset)); err != nil {
+			v.current = before
 			return err
 		}
 	}
-	g.horizon.Store(max(g.Settled(offset), g.horizon.Load()))
+	v.horizon.Store(max(v.Settled(offset), v.horizon.Load()))
 	return nil
 }
 
 // Settled returns the physical offset that dispatch has reached, or the start of the batch if that is inside one.
-func (g *Visibility) Settled(offset int64) int64 {
-	if offset < g.current.End {
-		return min(offset, g.current.Start)
+func (v *Visibility) Settled(offset int64) int64 {
+	if offset < v.current.End {
+		return min(offset, v.current.Start)
 	}
 	return offset
 }
 
 // Horizon returns a physical offset before which all batches are dispatched whole.
-func (g *Visibility) Horizon() int64 { return g.horizon.Load() }
+func (v *Visibility) Horizon() int64 { return v.horizon.Load() }
 
 // Hides reports whether a reader who began at a horizon must leave out the record at a physical offset.
-func (g *Visibility) Hides(horizon, offset int64) bool {
-	return offset >= horizon && g.lastHead.Load() >= horizon
+func (v *Visibility) Hides(horizon, offset int64) bool {
+	return offset >= horizon && v.lastHead.Load() >= horizon
 }
 
 // Bounds returns the bounds of a queue as readers may see them. The queue may be nil.
-func (g *Visibility) Bounds(q *consumequeue.Queue) (first, end int64) {
+func (v *Visibility) Bounds(q *consumequeue.Queue) (first, end int64) {
 	if q == nil {
 		return 0, 0
 	}
-	horizon := g.Horizon()
+	horizon := v.Horizon()
 	first, end = q.Bounds()
-	if g.lastHead.Load() < horizon {
+	if v.lastHead.Load() < horizon {
 		return first, end
 	}
-	return g.BoundsAt(q, g.Horizon()) // the old horizon could hide a plain message that a reader has seen
+	return v.BoundsAt(q, v.Horizon()) // the old horizon could hide a plain message that a reader has seen
 }
 
 // BoundsAt is Bounds for a reader who compares several queues at one horizon.
-func (g *Visibility) BoundsAt(q *consumequeue.Queue, horizon int64) (first, end int64) {
+func (v *Visibility) BoundsAt(q *consumequeue.Queue, horizon int64) (first, end int64) {
 	first, end = q.Bounds()
-	if g.lastHead.Load() < horizon || q.MaxPhysical() <= horizon {
+	if v.lastHead.Load() < horizon || q.MaxPhysical() <= horizon {
 		return first, end
 	}
 	if hidden, err := q.MinFor(horizon); err == nil { // else the read reports the error

@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Describe says in one line what a done list of finished timers holds. It returns "" for any other record.
+// Describe says in one line what a done list holds. It returns "" for any other record.
 func Describe(r *commitlog.Record) string {
 	if string(r.Topic) != names.TimerDoneTopic {
 		return ""

@@ -42,7 +42,9 @@ func (l log) timer(due int64, more ...string) int64 {
 	return l.add(names.TimerTopic, &commitlog.Record{Properties: []byte(p)})
 }
 
-func (l log) note(n DoneList) { l.add(names.TimerDoneTopic, &commitlog.Record{Body: n.AppendTo(nil)}) }
+func (l log) doneList(n DoneList) {
+	l.add(names.TimerDoneTopic, &commitlog.Record{Body: n.AppendTo(nil)})
+}
 
 func (l log) read(tb testing.TB, x *Index) *Index {
 	_, err := x.CatchUp(tb.Context(), l, Never)
@@ -65,7 +67,7 @@ func TestIndexAgreesWithAMapAcrossCachesAndReplays(t *testing.T) {
 			model[at] = due
 			if random.IntN(3) == 0 {
 				at -= random.Int64N(2000)
-				l.note(DoneList{Done: []int64{at}})
+				l.doneList(DoneList{Done: []int64{at}})
 				delete(model, at)
 			}
 		}
@@ -88,7 +90,7 @@ func TestIndexAgreesWithAMapAcrossCachesAndReplays(t *testing.T) {
 			delete(model, at)
 		}
 		require.Equal(t, want, got)
-		l.note(DoneList{Done: got})
+		l.doneList(DoneList{Done: got})
 	}
 }
 
@@ -98,14 +100,14 @@ func TestWhatEndsATimer(t *testing.T) {
 		then    func(log)
 		waiting []int64
 	}{
-		"the same key again":        {func(l log) { l.timer(5000, "UNIQ_KEY", "K") }, []int64{0, 1}},
-		"two rolls by RocketMQ":     {func(l log) { l.timer(5000, rolled...); l.timer(5000, rolled...) }, []int64{2}},
-		"a roll of another body":    {func(l log) { l.timer(5000, rolled...); l[names.TimerTopic][1].BodyCRC = 1 }, []int64{0, 1}},
-		"a roll past the recall":    {func(l log) { l.timer(4001, PropertyRecall, "T+K"); l.timer(5000, rolled...) }, nil},
-		"a recall of another time":  {func(l log) { l.timer(5001, PropertyRecall, "T+K") }, []int64{0}},
-		"a recall of another topic": {func(l log) { l.timer(5000, PropertyRecall, "U+K") }, []int64{0}},
-		"a note before its timer":   {func(l log) { l.note(DoneList{Done: []int64{0, 1}}); l.timer(5000) }, []int64{1}},
-		"RocketMQ's progress":       {func(l log) { l.timer(5001); l.timer(10); l.note(DoneList{Progress: Progress{5000, 2}}) }, []int64{1, 2}},
+		"the same key again":           {func(l log) { l.timer(5000, "UNIQ_KEY", "K") }, []int64{0, 1}},
+		"two rolls by RocketMQ":        {func(l log) { l.timer(5000, rolled...); l.timer(5000, rolled...) }, []int64{2}},
+		"a roll of another body":       {func(l log) { l.timer(5000, rolled...); l[names.TimerTopic][1].BodyCRC = 1 }, []int64{0, 1}},
+		"a roll past the recall":       {func(l log) { l.timer(4001, PropertyRecall, "T+K"); l.timer(5000, rolled...) }, nil},
+		"a recall of another time":     {func(l log) { l.timer(5001, PropertyRecall, "T+K") }, []int64{0}},
+		"a recall of another topic":    {func(l log) { l.timer(5000, PropertyRecall, "U+K") }, []int64{0}},
+		"a done list before its timer": {func(l log) { l.doneList(DoneList{Done: []int64{0, 1}}); l.timer(5000) }, []int64{1}},
+		"RocketMQ's progress":          {func(l log) { l.timer(5001); l.timer(10); l.doneList(DoneList{Progress: Progress{5000, 2}}) }, []int64{1, 2}},
 	} {
 		l := log{}
 		l.timer(5000, "UNIQ_KEY", "K")
@@ -150,7 +152,7 @@ func TestCacheIsRefusedIfDamagedOrOfAnotherLog(t *testing.T) {
 func FuzzParsers(f *testing.F) {
 	l := log{}
 	l.timer(5000, PropertyOrigin, "7 4500", PropertyRolls, "1")
-	l.note(DoneList{Progress{1, 2}, []int64{9, 3}})
+	l.doneList(DoneList{Progress{1, 2}, []int64{9, 3}})
 	f.Add(l[names.TimerTopic][0].Properties)
 	f.Add(l[names.TimerDoneTopic][0].Body)
 	f.Add(l.cache(f, l.read(f, New())))
