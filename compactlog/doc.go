@@ -4,6 +4,8 @@
 // Each queue has a [Log]: a row of pairs of files. The log file holds records, and the queue file of the same name holds a [Unit]
 // for each. A record is that of the commit log, except that its PhysicalOffset is its position here. Queue offsets rise, with gaps.
 //
+// The files are read, not mapped, so [Log.Rewrite] can replace them while readers hold records.
+//
 // Queue files derive from log files, so opening rebuilds them. It also completes a round that a crash has interrupted, whether
 // that was ours or RocketMQ's. docs/reference/formats.md has the layout.
 package compactlog

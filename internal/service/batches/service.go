@@ -1,5 +1,3 @@
-// Package batches is the service behind atomic batches. It commits them, applies their consumer offsets and remembers their
-// ids. Both derive from the trailers in the log (package batchlog), so a restart, a copy and a new leader find them there.
 package batches
 
 import (

@@ -1,9 +1,3 @@
-// Package compactor is the service behind compacted topics. It copies their messages into compaction logs, runs the rounds, and
-// serves the reads.
-//
-// A compacted queue is its compaction log, followed by the keyed messages of the consume queue. So copying can lag, and never
-// delays a put or a reader. Only durable messages are copied, and a segment of the commit log goes only after its copies are durable.
-// The service appends nothing to the commit log: each member of a group and each replica compacts by itself.
 package compactor
 
 import (

@@ -1,8 +1,3 @@
-// Package removals is the service behind trims, deleted topics and a program's values.
-//
-// All three derive from records in the log (package catalog), so a restart, a copy and a new leader find them there. Queues
-// and index keep the units and keys of removed messages, and readers ask the service what to leave out. The service also tells
-// retention which messages are still live or unconsumed.
 package removals
 
 import (

@@ -1,8 +1,3 @@
-// Package timer delivers messages at any time, with the records of RocketMQ 5.
-//
-// A message waits in the timer topic. Each pass stores the copies of due messages and a done list of their queue offsets as one
-// atomic batch. Package timerindex derives what waits from those records, so the service has no progress of its own to
-// save or replicate. RocketMQ's wheel and timer log are only exported.
 package timer
 
 import (

@@ -13,7 +13,9 @@ const storedTrailer = "\x01\xe8\x07" + "\x01\x01T\x01g\x03\x05\x00" + "\x01\x02i
 
 func TestHeadAndTrailerKeepTheirBytes(t *testing.T) {
 	require.Equal(t, "\x01\x00\x00\x00\x03\x00\x00\x01\x02", string(batchlog.AppendHead(nil, 3, 258)))
-	trailer := batchlog.Trailer{Window: 1000, Offsets: []batchlog.Offset{{Topic: "T", Group: "g", QueueID: 3, Offset: 5, Before: -1}}, IDs: []string{"id"}}
+	trailer := batchlog.Trailer{
+		Window: 1000, Offsets: []batchlog.Offset{{Topic: "T", Group: "g", QueueID: 3, Offset: 5, Before: -1}}, IDs: []string{"id"},
+	}
 	require.Equal(t, storedTrailer, string(trailer.AppendTo(nil)))
 	got, err := batchlog.DecodeTrailer([]byte(storedTrailer))
 	require.NoError(t, err)

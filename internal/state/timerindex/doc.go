@@ -8,4 +8,6 @@
 //   - the deletion of its topic; see [Index.EndRemoved].
 //
 // So a restart, a copy of the log and a new leader all find the same timers. A waiting timer takes about 8.5 bytes of memory.
+//
+// The comment of package internal/service/timer explains why there are done lists, and how they are written.
 package timerindex
