@@ -17,4 +17,6 @@
 // error as "no offset stored" and skip to the end of the queue.
 //
 // [StartMember] runs a broker as one of a group that survives the loss of a machine.
+//
+// To read the source, begin with the package comment of broker/internal/core.
 package broker

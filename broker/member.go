@@ -159,7 +159,8 @@ func (m *Member) Shutdown(ctx context.Context) error {
 // termGrace is the time for finishing requests at the end of a term.
 const termGrace = time.Second
 
-// lead serves clients for one term.
+// lead serves clients for one term. Each term gets a new Broker on the member's store, because another leader may have changed
+// the tables meanwhile. So no connection and no cached table survives an election.
 func (m *Member) lead(ctx context.Context, t *replicated.Term) error {
 	if err := m.opts.memberParts.link.CatchUp(ctx); err != nil {
 		return err

@@ -17,4 +17,6 @@
 //
 // Members talk on one TCP port, [PortOffset] above the port in their address. It has authentication and encryption
 // only with [Options].Protection. Tools then call it through a [Client].
+//
+// To read the source, begin with the account of the raft state machine at the head of fsm.go.
 package replicated

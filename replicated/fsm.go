@@ -16,6 +16,73 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
+// # The raft state machine
+//
+// All members must have the same commit log, byte for byte, because a message's id is its position there. Raft only agrees on
+// a list of entries. The commit log is the state machine to which they are applied. It is not synced for each entry, because
+// raft's own log is. So after a crash it may hold more than raft's last snapshot covers, and that part may be damaged.
+//
+// # Invariants
+//
+//   - A store holds only agreed bytes. So no election cuts it, readers need no limit, and any member can feed another.
+//   - An entry holds finished log bytes and their place, the physical offset at which they begin. Members assign nothing.
+//   - Only entries and snapshots change the [state]. Its End is where the applied entries end; the store may be further.
+//   - The store is synced up to the End of the last snapshot. Raft's log holds the entries after it.
+//
+// # From a change to an entry
+//
+// A member's store does not write a change, such as a put. It hands the change to [replicator], which fails on a follower.
+// The leader's [proposer] gives the records their offsets and store time, counting on from the entries that it has sent.
+// What is not log bytes travels in the entry's [edit]. So delayed messages are stored together with their level's progress,
+// as a commit is with its op message. Two entries are under way at a time, and what arrives meanwhile shares the next.
+// The put returns once a majority has the entry on disk and the leader has applied it.
+//
+// Say that the log ends at 1000 in term 3. Four puts arrive for a queue whose next offset is 7:
+//
+//	entry  term  place  log bytes          queue offsets
+//	41     3     1000   A (200)            7
+//	42     3     1200   B (300)            8
+//	43     3     1500   C (100), D (100)   9, 10          C and D have waited until 41 was applied
+//
+// # Refusal
+//
+// [fsm.apply] refuses an entry whose place is not the state's End, or which raft has stored in another term than it was
+// computed in. Every member decides alike and changes nothing. Its puts fail with [ErrNotLeader], and the leader ends its [Term].
+// Say that raft rejects B's entry during a transfer of the lead, but then takes that of C and D. End is 1200, not 1500,
+// so the entry is refused, and the queue gets no gap at offset 8. The term matters because another leader may have
+// brought the log to the same End with other messages. Any other failure of apply stops the member.
+//
+// # Replay
+//
+// After a restart raft restores the last snapshot, and applies the later entries again. [fsm.writeLog] compares each entry with
+// the bytes that the store already has. Say that the snapshot ends at 1000 and the store at 1600:
+//
+//   - The bytes are equal. Entries 41 and 42 write nothing, and 43 appends only D.
+//   - B is damaged. [Member.cutDamage] keeps the bytes from 1200 on in lost+found and cuts there. Then 42 and 43 are appended.
+//   - Another sound message is in B's place ([isForeign]). Something else has written to the store, and a cut would remove
+//     its message. The member stops with [ErrDiverged]. So does a new leader whose log lacks agreed bytes or has more.
+//
+// # Checksums
+//
+// A record's CRC covers only its body. So [state.advance] keeps a running checksum of each segment ([segmentSums]). It sums the
+// entries, which are the majority's version, so members need not vote on the result. [Member.copyLog] checks the snapshot's last
+// segment at each start, and every segment that it copies. [Member.scrub] checks in the background. A wrong segment is
+// repaired from the other members. If copyLog cannot repair it, it cuts the log there and copies the rest again.
+// A founder sums only the last GiB of the log that it brings; before that, only the records' own checks apply.
+//
+// # Snapshots
+//
+// A snapshot is the state as JSON: the log's bounds and checksums, the tables, the progress of consumers and delays, and the next
+// queue offsets, which outlive deleted messages. It holds no log bytes, and not the catalog. [snapshot.Persist] syncs the store
+// first; [Member.compact] then deletes old entries. A member whose log ends before a snapshot copies the rest from any other
+// member, with replica.Follow, before it installs the state ([fsm.catchUp]).
+//
+// # Simpler designs that fail
+//
+// If an entry held the message and each member put it, replay would store A, B and C a second time. Skipping the entries that
+// the store seems to have would keep a damaged B. If the leader wrote first and replicated afterwards, a lost election would
+// have to cut messages that a reader may have seen. And a snapshot with the log's bytes would be as large as the store.
+
 // errMisplaced is every member's answer to an entry that was computed for another end of the log, or in another term.
 var errMisplaced = errors.New("the entry does not continue the log")
 

@@ -12,6 +12,12 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
+// The leader manages the members, so an operator only lists their addresses. It polls those addresses, and tells a wiped
+// member by its new id. Such a member has forgotten its entries and votes, so the leader removes its predecessor and adds it again.
+// A joiner gets its vote only when it has caught up, because a majority that includes it would have to wait for its copy.
+// Meanwhile [Member.compact] keeps the entries that it needs. Each connection of raft names the id that it expects
+// ([request.ID]), so a wiped member never answers for its predecessor.
+
 // watchMembers asks all members for their status until ctx ends, and acts on the answers.
 func (t *Term) watchMembers(ctx context.Context) {
 	m := t.member

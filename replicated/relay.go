@@ -14,9 +14,12 @@ import (
 )
 
 // verbRelay is followed by the bytes of a client's connection. The request's Addr is the client's address.
+//
+// A follower relays whole connections instead of single calls, so the leader alone checks certificates, addresses and
+// signatures. The leader trusts the stated address, because a caller that may use the group's port already controls the log.
 const verbRelay = "relay"
 
-// verbForward is verbRelay for requests in RocketMQ's remoting protocol; see package forward.
+// verbForward is verbRelay for requests in RocketMQ's remoting protocol; see [peerrpc.Link].
 const verbForward = "forward"
 
 // relayCheckEvery is how often a relay checks that its other end still leads. A leader that hangs closes nothing.

@@ -99,6 +99,10 @@ func (s *state) segment(l peerrepair.Log, offset int64) peerrepair.Segment {
 
 // repair compares a span with the other copies and applies the patches. A segment with a sum is compared whole, and exact
 // reports that it now has that sum. If no choice of versions gives the sum, nothing is written until all members answer.
+//
+// With p.fills, fillers replace the records of which no member has a sound copy. Giving a record up needs no entry: the last
+// filler gets a born time that restores the segment's sum, so the other members take it as an ordinary repair. That works without
+// a leader, and with members up to v0.3.0.
 func (p *copies) repair(l peerrepair.Log, seg peerrepair.Segment, s peerrepair.Span, apply func([]peerrepair.Patch) ([]string, error)) (next int64, exact bool, err error) {
 	c, err := p.compare(l, s)
 	if err != nil {

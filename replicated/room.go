@@ -9,6 +9,11 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
+// Each member must store every agreed entry, and one that cannot write stops. So the leader refuses records before that
+// happens to a majority. A member is short of disk above RefuseRatio, or without room for a segment and four of raft's files
+// ([Member.isShort]). While a member is short, puts are refused unless a majority has room ([Term.checkRoom]). All members
+// delete the same segments, so retention goes by the fullest one ([Member.fullestDisk]).
+
 // ownDisk returns how full the disk of the member's log is.
 func (m *Member) ownDisk() (mappedfile.Usage, error) {
 	if usage := m.opts.Store.Retention.Usage; usage != nil {

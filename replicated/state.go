@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// state is the result of all applied entries, apart from the log's bytes. Its JSON is a snapshot.
+// state is the result of all applied entries, apart from the log's bytes. Its JSON is a snapshot; see fsm.go.
 type state struct {
 	Format int    `json:"format"`
 	Index  uint64 `json:"index"` // of the last entry

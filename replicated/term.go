@@ -21,6 +21,9 @@ import (
 const offsetsEvery = time.Second
 
 // Term is a period in which a member leads. It ends with the first entry that fails.
+//
+// Only the leader delivers delayed messages, checks transactions and decides what retention deletes. The other members get
+// the results as entries. Consumer offsets change too often for that, so they follow once a second.
 type Term struct {
 	member    *Member
 	raft      *raft.Raft
@@ -32,7 +35,7 @@ type Term struct {
 	serving   atomic.Bool
 	reports   atomic.Pointer[map[string]Status] // the members that answered last, by address
 	noRoom    atomic.Pointer[error]             // why records are refused
-	spent     spending                          // of what is owed, while records are refused
+	spent     spending                          // on pending work, while other records are refused
 	changing  sync.Mutex                        // held while the members change
 	sending   sync.RWMutex                      // held by replicateOffsets, and for reading by proposeBatch
 	offsetsAt atomic.Pointer[time.Time]         // the group has the consumer offsets of this moment

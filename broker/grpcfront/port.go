@@ -32,6 +32,10 @@ var (
 )
 
 // port accepts connections, and gives each to the broker's server or to the leader of its group.
+//
+// A member's port outlives the terms, and only its server changes. So a client may know any member, and one that connects
+// during an election waits instead of failing. A follower relays the whole connection, so the leader alone checks
+// certificates, addresses and signatures.
 type port struct {
 	opts     plug.PortOptions
 	listener net.Listener

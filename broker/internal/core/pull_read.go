@@ -62,7 +62,10 @@ type Pulled struct {
 	Sent           bool   // the pull's Sender has taken the records instead
 }
 
-// Sender passes the records of a read to the client, and reports whether it did. They are lent from the log, so it must not wait.
+// Sender passes the records of a read to the client, and reports whether it did. It must not wait.
+//
+// The records are the log's own pages, lent to save a copy, and their segment stays mapped until the Sender returns. So the
+// remoting front makes one writev that never waits, and copies what the socket does not take. A slow client then holds no segment.
 type Sender func(pulled *Pulled, records [][]byte, size int) bool
 
 // SendWith makes later reads offer their records to send, before they copy them.

@@ -18,6 +18,10 @@ import (
 // Burst stores sends that have arrived together under one lock of the log, with one wait for the disk. Each is checked, stored
 // and counted as by [Sends.Send]. Like a batch, it is one send in progress. It ignores the limit of workers.
 // One goroutine at a time may use it, again and again.
+//
+// On the wire, a request costs more than its message. A client that sends single messages without waiting for the answers puts
+// many requests into one read of the socket. A burst shares the cost of storing among them, through the store's PutEach.
+// Unlike in a batch, each send keeps its own queue and its own result.
 type Burst struct {
 	sends    *Sends
 	requests []burstSend

@@ -1,5 +1,6 @@
 // Package remote is the front of a broker for RocketMQ's remoting protocol. It decodes a request, calls one operation of the
-// core and encodes the result. It has no rules of its own. The table in routes.go lists all requests.
+// core and encodes the result. It has no rules of its own, and never gets the store. The table in routes.go lists all requests.
+// Package core says how to add one.
 package remote
 
 import (

@@ -7,4 +7,7 @@
 //
 // Raft assumes that a disk never forgets. [Open] therefore compares the files with the witness, and records a doubt if
 // entries may be missing. Entries and votes are durable when their call returns. A [Dir] is safe for concurrent use.
+//
+// The package also works around faults of hashicorp/raft and raft-wal, and relies on details such as raft-wal's frames and
+// raft's keys for votes. The methods in dir.go and wal.go name each fault. Review them before you upgrade either library.
 package raftdir
