@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// commitBatch stores a head, a message of T, and a note that moves the group CG past it.
+// commitBatch stores a head, a message of T, and a trailer that moves the group CG past it.
 func (w *world) commitBatch() {
 	b := w.broker.Store().NewBatch()
 	b.Put(&message.Message{Topic: "T", Body: []byte("a")})
@@ -22,7 +22,7 @@ func (w *world) commitBatch() {
 	require.NoError(w.t, err)
 }
 
-func TestNoRequestChangesTheProgressInBatchNotes(t *testing.T) {
+func TestNoRequestChangesTheProgressInBatchTrailers(t *testing.T) {
 	o := small("5.3")
 	var topics config.Topics // an earlier release creates the topic for any producer
 	topics.Table.Set(names.BatchTopic, config.NewTopic(names.BatchTopic))
@@ -76,7 +76,7 @@ func TestNoRequestWritesIntoTheTopicOfBatches(t *testing.T) {
 	})
 }
 
-func TestAResetOutlastsTheNoteOfAnEarlierBatch(t *testing.T) {
+func TestAResetOutlastsTheTrailerOfAnEarlierBatch(t *testing.T) {
 	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")

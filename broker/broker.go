@@ -226,7 +226,7 @@ func (b *Broker) every(first, period time.Duration, f func()) {
 }
 
 // newSaver returns the periodic task that saves consumer offsets, queue locks, and the tables whose last save has failed.
-// It logs a lasting failure once.
+// It logs a persistent failure once.
 func (b *Broker) newSaver() func() {
 	failing := false
 	return func() {

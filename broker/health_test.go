@@ -103,8 +103,8 @@ func killOnFullDisk(t *testing.T, o rocketstore.Options, body string) {
 		_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte(body), Properties: "KEYS\x01key\x02"})
 		require.NoError(t, err)
 	}
-	for _, owed := range []message.Properties{"DELAY\x0118\x02", "TRAN_MSG\x01true\x02PGROUP\x01P\x02UNIQ_KEY\x011\x02"} {
-		_, err = s.Put(t.Context(), &message.Message{Topic: "Owed", Body: []byte("x"), Properties: owed})
+	for _, pending := range []message.Properties{"DELAY\x0118\x02", "TRAN_MSG\x01true\x02PGROUP\x01P\x02UNIQ_KEY\x011\x02"} {
+		_, err = s.Put(t.Context(), &message.Message{Topic: "Owed", Body: []byte("x"), Properties: pending})
 		require.NoError(t, err)
 	}
 	synctest.Wait()

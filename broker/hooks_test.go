@@ -21,7 +21,7 @@ func TestHooksSeeAndRefuseRequests(t *testing.T) {
 	o := small("4.9")
 	var mu sync.Mutex
 	var seen []string
-	note := func(format string, args ...any) {
+	record := func(format string, args ...any) {
 		mu.Lock()
 		defer mu.Unlock()
 		seen = append(seen, fmt.Sprintf(format, args...))
@@ -31,16 +31,16 @@ func TestHooksSeeAndRefuseRequests(t *testing.T) {
 			if r.Topic == "Closed" {
 				return errors.New("closed today")
 			}
-			note("before %d %s %s %s", r.Code, r.Group, r.Topic, r.Field("opinion"))
+			record("before %d %s %s %s", r.Code, r.Group, r.Topic, r.Field("opinion"))
 			return nil
 		},
 		After: func(_ context.Context, r *broker.Request, code int32, _ time.Duration) {
-			note("after %d %d", r.Code, code)
+			record("after %d %d", r.Code, code)
 		},
 		Pulled: func(group, topic string, queueID int32, messages int) {
-			note("pulled %s %s %d %d", group, topic, queueID, messages)
+			record("pulled %s %s %d %d", group, topic, queueID, messages)
 		},
-		Queued: func(u rocketstore.QueuedUnit) { note("queued %s %d", u.Topic, u.QueueOffset) },
+		Queued: func(u rocketstore.QueuedUnit) { record("queued %s %d", u.Topic, u.QueueOffset) },
 	}
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()

@@ -68,7 +68,7 @@ func fillRatios(r *rocketstore.Retention) {
 	}
 }
 
-// keepUnconsumedSetting returns keepUnconsumed. An empty value leaves the rule to the store's note, if storectl runs the broker.
+// keepUnconsumedSetting returns keepUnconsumed. An empty value leaves the rule to the store's marker, if storectl runs the broker.
 func keepUnconsumedSetting() setting {
 	return setting{Name: "keepUnconsumed", Get: func(o *Options) string {
 		if !o.keepNamed && !o.Store.Retention.KeepUnconsumed {

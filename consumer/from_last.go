@@ -26,9 +26,9 @@ func (c *Consumer) recordEnds(ctx context.Context, subs []*Subscription) {
 	var all sync.WaitGroup
 	for _, s := range subs {
 		c.mu.Lock()
-		_, noted := c.ends[s.Topic]
+		_, recorded := c.ends[s.Topic]
 		c.mu.Unlock()
-		if noted || s.Topic == c.retry {
+		if recorded || s.Topic == c.retry {
 			continue
 		}
 		all.Go(func() {
@@ -73,15 +73,15 @@ func (c *Consumer) fetchEnds(ctx context.Context, topic string) map[Queue]int64 
 // endOf returns a queue's end at subscription time. If none was recorded, it searches by the broker's store time.
 func (c *Consumer) endOf(ctx context.Context, q Queue) (int64, error) {
 	c.mu.Lock()
-	noted, known := c.ends[q.Topic]
+	recorded, known := c.ends[q.Topic]
 	c.mu.Unlock()
-	if end, ok := noted.offsets[q]; ok {
+	if end, ok := recorded.offsets[q]; ok {
 		return end, nil
 	}
 	end, err := c.net.MaxOffset(ctx, q)
 	if err != nil || end == 0 || !known {
 		return end, err
 	}
-	since, err := c.net.OffsetSince(ctx, q, c.group, noted.at.UnixMilli())
+	since, err := c.net.OffsetSince(ctx, q, c.group, recorded.at.UnixMilli())
 	return min(end, since), err
 }

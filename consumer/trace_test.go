@@ -14,25 +14,25 @@ import (
 	"github.com/rocketstore/rocketstore/trace"
 )
 
-// notebook is a dispatcher that keeps what it gets.
-type notebook struct {
+// collector is a dispatcher that keeps what it gets.
+type collector struct {
 	mu              sync.Mutex
-	notes           []*trace.Context
+	contexts        []*trace.Context
 	started, closed bool
 }
 
-func (n *notebook) Start(context.Context) error { n.started = true; return nil }
+func (n *collector) Start(context.Context) error { n.started = true; return nil }
 
-func (n *notebook) Append(c *trace.Context) bool {
+func (n *collector) Append(c *trace.Context) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.notes = append(n.notes, c)
+	n.contexts = append(n.contexts, c)
 	return true
 }
 
-func (n *notebook) Flush(context.Context) {}
+func (n *collector) Flush(context.Context) {}
 
-func (n *notebook) Shutdown(context.Context) error { n.closed = true; return nil }
+func (n *collector) Shutdown(context.Context) error { n.closed = true; return nil }
 
 func TestEachCallOfAListenerIsTraced(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
@@ -42,7 +42,7 @@ func TestEachCallOfAListenerIsTraced(t *testing.T) {
 		b.put(0, "good", property("UNIQ_KEY\x01ID1\x02KEYS\x01k1 k2\x02MSG_REGION\x01R\x02TRACE_ON\x01true\x02"))
 		b.put(0, "untraced", property("UNIQ_KEY\x01ID2\x02TRACE_ON\x01false\x02"))
 		b.put(0, "bad", property("UNIQ_KEY\x01ID3\x02"))
-		n := &notebook{}
+		n := &collector{}
 		s := &seen{fail: failing("bad")}
 		o := w.options("one", nil, "T")
 		o.BatchSize, o.Workers, o.Trace = 2, 1, n
@@ -59,12 +59,12 @@ func TestEachCallOfAListenerIsTraced(t *testing.T) {
 		require.NoError(t, c.Close(context.Background()))
 		require.True(t, n.closed)
 		var text []byte
-		for _, note := range n.notes {
-			text = note.AppendTo(text)
+		for _, traced := range n.contexts {
+			text = traced.AppendTo(text)
 		}
 		rows := strings.Split(strings.ReplaceAll(string(text), "\x01", "·"), "\x02")
 		require.Len(t, rows, 5)
-		first, last := n.notes[0], n.notes[2]
+		first, last := n.contexts[0], n.contexts[2]
 		require.NotEqual(t, first.RequestID, last.RequestID)
 		require.Equal(t, []string{
 			"SubBefore·946684800000·R·CG·" + first.RequestID + "·ID1·0·k1 k2",

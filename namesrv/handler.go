@@ -178,7 +178,7 @@ func (s *Server) unregisterBroker(_ *remoting.Conn, req *remoting.Command) (*rem
 	return req.Reply(remoting.Success), nil
 }
 
-// brokerHeartbeat notes that a broker is alive. The request is oneway.
+// brokerHeartbeat records that a broker is alive. The request is oneway.
 func (s *Server) brokerHeartbeat(c *remoting.Conn, req *remoting.Command) (*remoting.Command, error) {
 	f := req.Fields.Reader()
 	addr := f.Text("brokerAddr")

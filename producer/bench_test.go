@@ -121,7 +121,7 @@ func (l load) run(p *producer.Producer) (o outcomeOf) {
 	var all sync.WaitGroup
 	body := text(l.size)
 	began := time.Now()
-	note := func(sent time.Time, err error) {
+	record := func(sent time.Time, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
@@ -142,19 +142,19 @@ func (l load) run(p *producer.Producer) (o outcomeOf) {
 		switch l.mode {
 		case producer.Sync:
 			_, err := p.Send(context.Background(), m)
-			note(sent, err)
+			record(sent, err)
 		case producer.Async:
 			all.Add(1)
 			err := p.Async(context.Background(), m, func(_ producer.Result, err error) {
 				defer all.Done()
-				note(sent, err)
+				record(sent, err)
 			})
 			if err != nil {
-				note(sent, err)
+				record(sent, err)
 				all.Done()
 			}
 		case producer.Oneway:
-			note(sent, p.Oneway(context.Background(), m))
+			record(sent, p.Oneway(context.Background(), m))
 		}
 	}
 	all.Wait()

@@ -75,7 +75,7 @@ func TestSizesOfTheTracePool(t *testing.T) {
 		defer func() { require.NoError(t, d.Shutdown(t.Context())) }()
 		add := func(n int) {
 			for range n {
-				require.True(t, d.Append(note("T", "x")))
+				require.True(t, d.Append(traceOf("T", "x")))
 				synctest.Wait()
 			}
 		}
@@ -102,7 +102,7 @@ func TestATraceMessageIsGivenUpAfterFiveSeconds(t *testing.T) {
 		})
 		d := w.dispatcher(producer.TraceOptions{BatchSize: 1})
 		require.NoError(t, d.Start(t.Context()))
-		require.True(t, d.Append(note("T", "x")))
+		require.True(t, d.Append(traceOf("T", "x")))
 		time.Sleep(4990 * time.Millisecond)
 		require.Zero(t, d.Discarded())
 		time.Sleep(20 * time.Millisecond)
@@ -129,7 +129,7 @@ func TestSizeLimitsOfATraceMessage(t *testing.T) {
 			d := w.dispatcher(producer.TraceOptions{MaxBytes: c.maxBytes})
 			require.NoError(t, d.Start(t.Context()))
 			for _, size := range c.records {
-				record := note("T", "x")
+				record := traceOf("T", "x")
 				record.Group = "g"
 				record.Group += strings.Repeat("g", size-len(record.AppendTo(nil)))
 				require.True(t, d.Append(record))
@@ -147,8 +147,8 @@ func TestAlternatingTopicsShareTraceMessages(t *testing.T) {
 		d := w.dispatcher(producer.TraceOptions{})
 		require.NoError(t, d.Start(t.Context()))
 		for range 40 {
-			require.True(t, d.Append(note("T", "t")))
-			require.True(t, d.Append(note("U", "u")))
+			require.True(t, d.Append(traceOf("T", "t")))
+			require.True(t, d.Append(traceOf("U", "u")))
 			time.Sleep(10 * time.Millisecond)
 		}
 		time.Sleep(101 * time.Millisecond) // later records do not prolong the wait of the first

@@ -129,7 +129,7 @@ func (s *send) gather(to receiver) (waits bool) {
 	return false
 }
 
-// leaveLane notes the end of a request that has left at once. The response may be nil.
+// leaveLane records the end of a request that has left at once. The response may be nil.
 func (s *send) leaveLane(resp *remoting.Command) {
 	l := s.lane
 	if l == nil {

@@ -63,7 +63,7 @@ func newJam(t *testing.T, o producer.Options, heartbeat func(*remoting.Command) 
 		j.mu.Lock()
 		gate, refuse := j.gate, j.refuse
 		j.mu.Unlock()
-		j.broker.note(c, req)
+		j.broker.record(c, req)
 		in <- func() {
 			select {
 			case <-gate:
@@ -169,7 +169,7 @@ func with(t *testing.T, body string, properties ...string) *message.Message {
 	return m
 }
 
-// countingHook notes the results that hooks see, by message id.
+// countingHook records the results that hooks see, by message id.
 type countingHook struct{ before, after sync.Map }
 
 func (h *countingHook) Name() string { return "counting" }

@@ -69,14 +69,14 @@ func isSend(code int32) bool {
 // noAnswer makes the fake broker leave a request unanswered.
 var noAnswer = &remoting.Command{}
 
-func (b *fakeBroker) note(c *remoting.Conn, req *remoting.Command) {
+func (b *fakeBroker) record(c *remoting.Conn, req *remoting.Command) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reqs, b.conns = append(b.reqs, req), append(b.conns, c)
 }
 
 func (b *fakeBroker) handle(_ context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command {
-	b.note(c, req)
+	b.record(c, req)
 	b.mu.Lock()
 	answer := b.answer
 	b.mu.Unlock()

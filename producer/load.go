@@ -76,7 +76,7 @@ func (d *load) recycle() {
 	p.loads.Put(d)
 }
 
-// admit reports whether a send may join, and notes if the load is full. A batch has one WAIT and one born time.
+// admit reports whether a send may join, and records whether the load is full. A batch has one WAIT and one born time.
 func (d *load) admit(s *send, limit int) bool {
 	if !d.open {
 		return false

@@ -317,7 +317,7 @@ func TestUsersPropertiesTravelUnchanged(t *testing.T) {
 	})
 }
 
-// recorder is a hook that notes what it sees.
+// recorder is a hook that keeps what it sees.
 type recorder struct {
 	name string
 	log  *[]string

@@ -29,7 +29,7 @@ type proof struct {
 	epoch  uint32               // counts the ends of proofs
 }
 
-// learn notes the response to a single send that left in an epoch. passed is empty if the message could not have been gathered.
+// learn records the response to a single send that left in an epoch. passed is empty if the message could not have been gathered.
 // Without a response, another broker may have the address by now.
 func (t *brokerTopic) learn(passed checks, epoch uint32, resp *remoting.Command) {
 	if resp == nil || !isStored(resp) {

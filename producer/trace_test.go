@@ -274,7 +274,7 @@ func (w *world) dispatcher(o producer.TraceOptions) *producer.AsyncDispatcher {
 	return d
 }
 
-func note(topic, id string) *trace.Context {
+func traceOf(topic, id string) *trace.Context {
 	return &trace.Context{Kind: trace.Pub, Beans: []trace.Bean{{Topic: topic, MessageID: id}}}
 }
 
@@ -282,7 +282,7 @@ func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a := tracedWorld(t)
 		d := w.dispatcher(producer.TraceOptions{})
-		require.True(t, d.Append(note("T", "early"))) // before the start: kept
+		require.True(t, d.Append(traceOf("T", "early"))) // before the start: kept
 		require.NoError(t, d.Start(t.Context()))
 		require.NoError(t, d.Start(t.Context()))
 		time.Sleep(499 * time.Millisecond)
@@ -290,21 +290,21 @@ func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		require.Len(t, a.got(), 1)
 		for range 250 {
-			require.True(t, d.Append(note("T", "x")))
+			require.True(t, d.Append(traceOf("T", "x")))
 		}
 		synctest.Wait()
 		require.Len(t, a.got(), 3) // two full hundreds leave at once
 		d.Flush(t.Context())
 		require.Len(t, a.got(), 4)
-		require.True(t, d.Append(note("T", "x")))
-		require.True(t, d.Append(note("U", "x")))
+		require.True(t, d.Append(traceOf("T", "x")))
+		require.True(t, d.Append(traceOf("U", "x")))
 		d.Flush(t.Context())
 		require.Len(t, a.got(), 6) // one for each topic
 		big := strings.Repeat("k", 50_000)
 		for range 5 {
-			require.True(t, d.Append(note("T", big)))
+			require.True(t, d.Append(traceOf("T", big)))
 		}
-		require.True(t, d.Append(note("T", strings.Repeat("k", 118_000)))) // larger than a trace message
+		require.True(t, d.Append(traceOf("T", strings.Repeat("k", 118_000)))) // larger than a trace message
 		d.Flush(t.Context())
 		reqs, list := traced(t, a, trace.Topic)
 		for _, req := range reqs {
@@ -316,7 +316,7 @@ func TestContextsAreGatheredBySizeCountTopicAndTime(t *testing.T) {
 		require.EqualValues(t, 6, d.Discarded()) // the keys of the five do not fit a record's properties
 		require.NoError(t, d.Shutdown(t.Context()))
 		require.NoError(t, d.Shutdown(t.Context()))
-		require.False(t, d.Append(note("T", "x")))
+		require.False(t, d.Append(traceOf("T", "x")))
 		require.EqualValues(t, 7, d.Discarded())
 		require.ErrorIs(t, d.Start(t.Context()), producer.ErrClosed)
 	})
@@ -328,10 +328,10 @@ func TestAFullQueueDiscardsAtOnceAndCounts(t *testing.T) {
 		d := w.dispatcher(producer.TraceOptions{}) // not started, so the queue fills
 		began := time.Now()
 		for range 1024 {
-			require.True(t, d.Append(note("T", "x")))
+			require.True(t, d.Append(traceOf("T", "x")))
 		}
 		for range 10 {
-			require.False(t, d.Append(note("T", "x")))
+			require.False(t, d.Append(traceOf("T", "x")))
 		}
 		require.Zero(t, time.Since(began))
 		require.EqualValues(t, 10, d.Discarded())
@@ -372,20 +372,20 @@ func TestAFullPoolDiscardsAndTheWorkerLivesOn(t *testing.T) {
 		d, err := producer.NewAsyncDispatcher("PG", o)
 		require.NoError(t, err)
 		require.NoError(t, d.Start(t.Context()))
-		require.True(t, d.Append(note("T", "x")))
+		require.True(t, d.Append(traceOf("T", "x")))
 		synctest.Wait()
 		require.Len(t, a.got(), 1)
 		hold := make(chan struct{})
 		g.set(hold)
 		for range 10 { // one runs, two wait, a second one runs; for the rest there is no room
-			require.True(t, d.Append(note("T", "x")))
+			require.True(t, d.Append(traceOf("T", "x")))
 			synctest.Wait()
 		}
 		require.EqualValues(t, 6, d.Discarded())
 		g.set(nil)
 		close(hold)
 		synctest.Wait()
-		require.True(t, d.Append(note("T", "x")))
+		require.True(t, d.Append(traceOf("T", "x")))
 		synctest.Wait()
 		require.Len(t, a.got(), 6)
 		require.EqualValues(t, 6, d.Discarded())
@@ -406,7 +406,7 @@ func TestAFlushWaitsNoLongerThanItMay(t *testing.T) {
 		d := w.dispatcher(producer.TraceOptions{BatchSize: 1, SendTimeout: time.Hour})
 		require.NoError(t, d.Start(t.Context()))
 		for range 100 { // the trace messages wait for answers; the workers do not
-			require.True(t, d.Append(note("T", "x")))
+			require.True(t, d.Append(traceOf("T", "x")))
 			synctest.Wait()
 		}
 		began := time.Now()
@@ -421,7 +421,7 @@ func TestAFlushWaitsNoLongerThanItMay(t *testing.T) {
 		w.net.Silence("ns:9876", true)
 		lost := w.dispatcher(producer.TraceOptions{BatchSize: 1, Topic: "unknown"})
 		require.NoError(t, lost.Start(t.Context()))
-		require.True(t, lost.Append(note("T", "x")))
+		require.True(t, lost.Append(traceOf("T", "x")))
 		time.Sleep(time.Minute)
 		require.EqualValues(t, 1, lost.Discarded())
 		require.NoError(t, lost.Shutdown(t.Context()))

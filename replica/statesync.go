@@ -28,7 +28,7 @@ const (
 const (
 	// fetchEvery is the least time between two attempts at that state.
 	fetchEvery = time.Minute
-	// A copy that is about to end tries more often, because a member mends the damage that the first attempt has met.
+	// A copy that is about to end tries more often, because a member repairs the damage that the first attempt has met.
 	lastAttempts, lastPause = 5, time.Second
 )
 

@@ -116,7 +116,7 @@ func TestALateCopyBecomesWholeOnceItsMasterIsUpgraded(t *testing.T) {
 	})
 }
 
-func FuzzRequestForLastingState(f *testing.F) {
+func FuzzRequestForStateSync(f *testing.F) {
 	for _, request := range []int64{-0x5253_0001, -0x5253_0002} {
 		f.Add(request, int64(0))
 		f.Add(request, int64(-1))

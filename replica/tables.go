@@ -196,7 +196,7 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 		}
 	}
 	w.ahead = ahead
-	// The progress in the notes of batches goes last, so that the store applies newer notes over the snapshot.
+	// The progress in the trailers of batches goes last, so that the store applies newer trailers over the snapshot.
 	if end := ends[names.Queue{Topic: names.BatchTopic, ID: batchlog.TrailerQueue}]; end > 0 {
 		w.removeOffsets(t)
 		next, _ := t.offsets.At(names.BatchTopic, names.BatchGroup, batchlog.TrailerQueue)

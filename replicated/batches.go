@@ -25,8 +25,8 @@ func (t *Term) proposeBatch(c *rocketstore.Change, e *edit) error {
 
 // appendBatchOffsets appends the consumer offsets that the trailer of a batch sets, and last the one that marks the trailer as applied.
 func appendBatchOffsets(list []rocketstore.ConsumerProgress, r *commitlog.Record) ([]rocketstore.ConsumerProgress, error) {
-	note, err := batchlog.DecodeTrailer(r.Body)
-	for _, o := range note.Offsets {
+	trailer, err := batchlog.DecodeTrailer(r.Body)
+	for _, o := range trailer.Offsets {
 		list = append(list, rocketstore.ConsumerProgress{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID, Offset: o.Offset})
 	}
 	mark := rocketstore.ConsumerProgress{Topic: names.BatchTopic, Group: names.BatchGroup, QueueID: r.QueueID, Offset: r.QueueOffset + 1}

@@ -269,7 +269,7 @@ func TestTheLeaderAppliesTopicAgeAndKeepsWhatIsUnconsumed(t *testing.T) {
 	})
 }
 
-func TestADamagedRecordOfTheCatalogIsMended(t *testing.T) {
+func TestADamagedRecordOfTheCatalogIsRepaired(t *testing.T) {
 	longtest.Only(t)
 	g := startGroup(t)
 	g.put("T", 1)

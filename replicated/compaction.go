@@ -19,7 +19,7 @@ import (
 )
 
 // Compacted topics outlive the log. So a member that has missed a part of the log, or has lost compaction files, copies those of
-// another member. It mends single records in place.
+// another member. It repairs single records in place.
 
 // verbCompaction requests the compaction logs. They follow the response, as compactor.Service.Share writes them.
 const verbCompaction = "compaction"
@@ -139,8 +139,9 @@ func (m *Member) repairCompaction() {
 
 // repairPart asks each member once, and reports whether the part is sound again.
 func (m *Member) repairPart(service *compactor.Service, part compactor.Part) bool {
-	p, peerRepairs := m.findCopies(m.current().Peers, m.current().Start), service.Repair(part)
-	fetch := statesync.Fetch{Name: "damaged records", Wanted: peerRepairs.Wants, Adopt: peerRepairs.Receive, Failed: func(err error) { p.unheard = err }}
+	p := m.findCopies(m.current().Peers, m.current().Start)
+	repair := service.Repair(part)
+	fetch := statesync.Fetch{Name: "damaged records", Wanted: repair.Wants, Adopt: repair.Receive, Failed: func(err error) { p.unheard = err }}
 	fetch.Sources = func() (list []statesync.Source) {
 		for _, s := range p.sources {
 			list = append(list, m.source(&s, request{Verb: verbCompaction, LogStart: m.current().Start, Part: &part}))
@@ -148,15 +149,15 @@ func (m *Member) repairPart(service *compactor.Service, part compactor.Part) boo
 		return list
 	}
 	err := fetch.Run(m.ctx)
-	if err = cmp.Or(err, p.unheard); err != nil && peerRepairs.Wants() {
+	if err = cmp.Or(err, p.unheard); err != nil && repair.Wants() {
 		m.warnOnce(fmt.Errorf("mend compacted queue %s: %w", part.Name, err))
 	}
-	peerRepairs.Finish(err == nil)
-	if peerRepairs.Repaired > 0 {
-		m.opts.Logger.Warn("damage in a compaction log mended from other members; check this disk", "queue", part.Name, "messages", peerRepairs.Repaired)
-		m.peerRepairs.count.Add(int64(peerRepairs.Repaired))
+	repair.Finish(err == nil)
+	if repair.Repaired > 0 {
+		m.opts.Logger.Warn("damage in a compaction log mended from other members; check this disk", "queue", part.Name, "messages", repair.Repaired)
+		m.peerRepairs.count.Add(int64(repair.Repaired))
 	}
-	return !peerRepairs.Wants()
+	return !repair.Wants()
 }
 
 // mayExpire reports whether compaction allows the deletion of segments. Wanted files must reach up to the log. And a store that was

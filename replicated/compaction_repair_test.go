@@ -66,7 +66,7 @@ func (g *group) awaitKeys(pairs string) {
 	}
 }
 
-func TestMembersMendEachOthersCompactionLogs(t *testing.T) {
+func TestMembersRepairEachOthersCompactionLogs(t *testing.T) {
 	const pairs = "a=first b=second c=third"
 	g := keyedGroup(t, pairs)
 	g.flipCopy("first", toBody, 0, 1)
@@ -75,7 +75,7 @@ func TestMembersMendEachOthersCompactionLogs(t *testing.T) {
 	g.awaitKeys(pairs)
 }
 
-func TestTheBackgroundPassMendsACompactionLog(t *testing.T) {
+func TestTheBackgroundPassRepairsACompactionLog(t *testing.T) {
 	longtest.Only(t)
 	g := keyedGroup(t, "a=first b=second")
 	want := fileContent(t, g.compactionFile(1, compactlog.LogRoot))

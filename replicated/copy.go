@@ -116,7 +116,7 @@ func (c *logCopy) sources() map[string]Status {
 	return sources
 }
 
-// passDamage copies the rest of a segment that no source can send sound. It does not stop after a segment that needed mending,
+// passDamage copies the rest of a segment that no source can send sound. It does not stop after a segment that needed a repair,
 // because following begins with a comparison of the last record.
 func (c *logCopy) passDamage(source *Status) error {
 	start, at := c.Store().Bounds()
@@ -141,7 +141,7 @@ func (c *logCopy) passDamage(source *Status) error {
 	return c.cutStore(at)
 }
 
-// repairWrong reports whether it has mended the wrong segment in place. That works even if no member has all of it sound.
+// repairWrong reports whether it has repaired the wrong segment in place. That works even if no member has all of it sound.
 func (c *logCopy) repairWrong() bool {
 	store := c.peerRepairs.store.Load()
 	seg := c.target.segment(store.Log, c.wrong)

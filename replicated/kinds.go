@@ -77,7 +77,7 @@ func (t *Term) EnableTimers() error {
 	return nil
 }
 
-// useKind notes that the group has used a kind.
+// useKind records that the group has used a kind.
 func (s *state) useKind(kind string) {
 	if i := slices.Index(knownKinds(), kind); i > 0 {
 		s.useKind(knownKinds()[i-1])

@@ -286,7 +286,7 @@ func (m *Member) setCopying(target *state) {
 	m.copying = target.Index
 }
 
-// warnOnce logs a lasting problem with another member.
+// warnOnce logs a problem with another member, unless it has logged the same text before.
 func (m *Member) warnOnce(err error) {
 	if _, known := m.warned.LoadOrStore(err.Error(), true); !known {
 		m.opts.Logger.Warn("a peer cannot take part", "err", err)

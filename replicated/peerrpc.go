@@ -13,6 +13,7 @@ import (
 )
 
 // verbCall is followed by a request and an answer of package peerrpc. The request's ID is that of the group.
+// The word on the wire stays "errand", because members of older releases know only that one.
 const verbCall = "errand"
 
 // maxCall limits both, in bytes. It has room for the largest file of access rules.

@@ -33,7 +33,7 @@ func (r replicator) LoadTable(table config.Table) error {
 	return config.Decode(text, table)
 }
 
-// Membership implements compactor.Group.
+// Membership implements compactor.BrokerGroup.
 func (r replicator) Membership() *compactor.Membership {
 	m, own := new(compactor.Membership), r.member.opts.Store.Compaction
 	m.Sizes, _ = compactlog.SizesFor(own.SegmentSize, own.QueueSegmentSize) // loadPolicy has checked them

@@ -36,7 +36,7 @@ func (m *Member) needsRepair(s *rocketstore.Store) bool {
 	return wrong >= 0
 }
 
-// repairClosed mends the log of a closed store, as far as the last snapshot covers it. If each member cut its log at
+// repairClosed repairs the log of a closed store, as far as the last snapshot covers it. If each member cut its log at
 // its own damage instead, none would have the rest.
 func (m *Member) repairClosed(fsys mappedfile.FS) (err error) {
 	if !m.peerRepairs.online {
@@ -65,7 +65,7 @@ func (m *Member) repairClosed(fsys mappedfile.FS) (err error) {
 	return err
 }
 
-// repairOrFetch mends a segment, or fetches a missing one. A missing segment after the snapshot becomes zeros: recovery cuts the
+// repairOrFetch repairs a segment, or fetches a missing one. A missing segment after the snapshot becomes zeros: recovery cuts the
 // log there, and raft's log has the rest.
 func (m *Member) repairOrFetch(l peerrepair.Log, seg peerrepair.Segment, peers []string) error {
 	switch missing := isMissing(l, seg.Start); {
@@ -107,7 +107,7 @@ func (m *Member) createSegment(l peerrepair.Log, start int64) error {
 
 var errNotFetched = errors.New("no member has sent the segment")
 
-// fetchSegment copies a segment of the closed log from a physical offset on, and then mends it. If the error is errNotFetched,
+// fetchSegment copies a segment of the closed log from a physical offset on, and then repairs it. If the error is errNotFetched,
 // it also matches errUnheard as long as waiting may help.
 func (m *Member) fetchSegment(l peerrepair.Log, seg peerrepair.Segment, from int64, peers []string) (err error) {
 	p, missing := m.findCopies(peers, 0), isMissing(l, from)

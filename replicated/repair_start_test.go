@@ -152,7 +152,7 @@ func TestARecordThatNobodyHasKeepsNoNewMemberOut(t *testing.T) {
 	}
 }
 
-// harmTogether keeps the members from mending each other meanwhile.
+// harmTogether keeps the members from repairing each other meanwhile.
 func (g *group) harmTogether(harm func()) {
 	for _, m := range g.members {
 		m.peerRepairs.writing.Lock()

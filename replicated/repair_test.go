@@ -89,7 +89,7 @@ func fileContent(t require.TestingT, name string) []byte {
 	return b
 }
 
-func TestReaderGetsEachKindOfDamageMended(t *testing.T) {
+func TestReaderGetsEachKindOfDamageRepaired(t *testing.T) {
 	longtest.Only(t)
 	g := filledGroup(t, 130)
 	at, end := g.recordPlace(7)
@@ -122,7 +122,7 @@ func TestReaderGetsEachKindOfDamageMended(t *testing.T) {
 	}
 }
 
-func TestEachWayToReadMends(t *testing.T) {
+func TestEachWayToReadRepairs(t *testing.T) {
 	g := startGroup(t)
 	put := g.store(with(t, "K", message.PropertyKeys, "key", message.PropertyTags, "tag"))
 	g.requireEqual(0, 1, 2)
@@ -170,7 +170,7 @@ func TestMessageIsSkippedOnlyIfNoMemberHasIt(t *testing.T) {
 	g.cutRaftLog()
 	require.NoError(t, g.members[2].Close(t.Context()))
 	for _, m := range g.members[:2] {
-		m.peerRepairs.writing.Lock() // no background pass mends the first copy from the second
+		m.peerRepairs.writing.Lock() // no background pass repairs the first copy from the second
 	}
 	g.flipLog(at+inBody, 0, 1)
 	g.flipLog(lost+inBody, 0, 1, 2)
@@ -219,7 +219,7 @@ func TestMembersWithDifferentDamageStartTogether(t *testing.T) {
 	}
 }
 
-func TestQueueThatLostItsEndWhileStoppedIsMended(t *testing.T) {
+func TestQueueThatLostItsEndWhileStoppedIsRepaired(t *testing.T) {
 	longtest.Only(t)
 	g := filledGroup(t, 30)
 	g.put("Idle", 30)
@@ -231,7 +231,7 @@ func TestQueueThatLostItsEndWhileStoppedIsMended(t *testing.T) {
 	g.requireEqual(2)
 }
 
-func TestBackgroundPassMendsWhatNoReaderNotices(t *testing.T) {
+func TestBackgroundPassRepairsWhatNoReaderNotices(t *testing.T) {
 	longtest.Only(t)
 	g := filledGroup(t, 130)
 	last := g.store(with(t, "T", "color", "green"))
@@ -313,7 +313,7 @@ func TestDamagedDelayedAndPreparedMessagesArrive(t *testing.T) {
 			g.flipLog(delayed.PhysicalOffset+inBody, leader)
 			g.flipLog(open.PhysicalOffset+5, leader)
 			g.await("the delivery and the check", func() bool {
-				now.Add(5000) // a delivery that met the second damage while it mended the first is tried again later
+				now.Add(5000) // a delivery that met the second damage while it repaired the first is tried again later
 				return g.queueEnd("D") > 0 && asked.Load() > 0
 			})
 		})

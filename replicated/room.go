@@ -57,8 +57,8 @@ type spending struct {
 	start, bytes int64
 }
 
-// affords reports whether a group without room takes a change all the same. What is owed may fill half a segment for each
-// deletion, because a member counts as short while it still has about one.
+// affords reports whether a group without room takes a change all the same. Pending work, such as deliveries, may fill half
+// a segment for each deletion, because a member counts as short while it still has about one.
 func (t *Term) affords(c *rocketstore.Change) bool {
 	now, segment := t.member.current(), t.member.Status().Layout.SegmentSize
 	t.spent.Lock()

@@ -65,7 +65,7 @@ type Status struct {
 	// Differs says how the access rules and live settings of its broker differ from those of other members.
 	Differs string `json:"differs,omitempty"`
 
-	// Mended counts the damaged places of its log and the units of its queues that it has mended since its start.
+	// Mended counts the damaged places of its log and the units of its queues that it has repaired since its start.
 	Mended int64 `json:"mended"`
 
 	// Abstains is true while it takes no part in elections, because its disk may have lost entries.

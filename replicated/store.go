@@ -23,7 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/txstate"
 )
 
-// openStore opens the store. It mends a damaged log or else cuts it, because the group has the rest. The queues are then
+// openStore opens the store. It repairs a damaged log or else cuts it, because the group has the rest. The queues are then
 // built again, since recovery would reserve the offsets of the lost messages.
 func (m *Member) openStore() error {
 	o, err := m.identity.Layout.fill(m.opts.Store)

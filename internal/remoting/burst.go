@@ -80,7 +80,7 @@ func (c *Conn) routeBurst(b *burst) error {
 		}
 		return nil
 	}
-	c.lineUp(b.requests...)
+	c.assignTicket(b.requests...)
 	turn := c.enterQuick()
 	defer c.handlers.Done()
 	c.handleBurst(b)

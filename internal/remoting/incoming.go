@@ -118,7 +118,7 @@ func (c *Conn) answerHere(req, resp *Command) {
 // meantime. The caller removes the handler from the count.
 func (c *Conn) serveQuick(req *Command) (relieved bool) {
 	c.limits.handled.Add(1)
-	c.lineUp(req)
+	c.assignTicket(req)
 	turn := c.enterQuick()
 	resp := c.handle(req)
 	if c.leaveQuick(turn) {
@@ -177,17 +177,17 @@ func (c *Conn) dispatch(j job) bool {
 		return true
 	}
 	if j.burst == nil {
-		c.lineUp(j.req)
+		c.assignTicket(j.req)
 	} else {
-		c.lineUp(j.burst.requests...)
+		c.assignTicket(j.burst.requests...)
 	}
 	c.handlers.Add(1)
 	c.opts.workers.do(j)
 	return true
 }
 
-// lineUp gives a request or a burst its ticket. The reading goroutine calls it once the handler is sure to run.
-func (c *Conn) lineUp(requests ...*Command) {
+// assignTicket gives a request or a burst its ticket. The reading goroutine calls it once the handler is sure to run.
+func (c *Conn) assignTicket(requests ...*Command) {
 	if c.opts.order == nil {
 		return
 	}

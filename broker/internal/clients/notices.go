@@ -36,7 +36,7 @@ func NewNotices(r *Registry, log *slog.Logger) *Notices {
 	return &Notices{registry: r, log: log, changed: make(chan struct{}, 1), groups: map[string]*groupNotice{}, late: map[lateNotice]struct{}{}}
 }
 
-// Add notes that a group has changed.
+// Add records that a group has changed.
 func (n *Notices) Add(group string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -33,7 +33,7 @@ func (p *Poppers) Track(group, topic string, s Subscription, m Member) {
 	}, m)
 }
 
-// renew notes the time of a pop that brings nothing else. It also returns the group's subscriptions.
+// renew records the time of a pop that brings nothing else. It also returns the group's subscriptions.
 func (p *Poppers) renew(group, topic string, s *Subscription, m *Member) (known map[string]*Subscription, ok bool) {
 	p.all.mu.Lock()
 	defer p.all.mu.Unlock()

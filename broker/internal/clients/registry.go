@@ -187,7 +187,7 @@ func (r *Registry) Lost(c Session) (groups []string) {
 // Silent returns the connections without a heartbeat since the given time.
 func (r *Registry) Silent(since time.Time) []Session {
 	last := map[Session]time.Time{}
-	note := func(members map[Session]*Member) {
+	record := func(members map[Session]*Member) {
 		for c, m := range members {
 			if m.Seen.After(last[c]) {
 				last[c] = m.Seen
@@ -197,10 +197,10 @@ func (r *Registry) Silent(since time.Time) []Session {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, members := range r.producers {
-		note(members)
+		record(members)
 	}
 	for _, g := range r.consumers {
-		note(g.members)
+		record(g.members)
 	}
 	var silent []Session
 	for c, seen := range last {

@@ -191,7 +191,7 @@ func (c *Members) Direct(ctx context.Context, who *Caller, d DirectRequest) (m c
 	return m, record, err
 }
 
-// Poppers returns the list in which a front notes the pops that the core has accepted.
+// Poppers returns the list in which a front records the pops that the core has accepted.
 func (c *Core) Poppers() *clients.Poppers { return c.poppers }
 
 // Disconnected takes a session that has ended out of all groups.

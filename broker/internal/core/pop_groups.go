@@ -86,7 +86,7 @@ func (c *Pops) beginning(ctx context.Context, topic string, id int32, fromStart 
 // TendPops saves new groups, closes the idle work queues, lists the topics that the others have begun, and moves retries.
 // Call it each second.
 func (c *Core) TendPops(ctx context.Context) {
-	_ = c.saveTables() // Save reports a lasting failure
+	_ = c.saveTables() // Save reports a persistent failure
 	c.handOverRetries(ctx)
 	for _, k := range c.popping.Sweep() {
 		c.listCopies(k)

@@ -213,7 +213,7 @@ func consumable(m *message.Message) bool {
 	return kind != message.FlagPrepared && kind != message.FlagRollback && !names.ReadByStore(m.Topic) && !names.OfTimers(m.Topic)
 }
 
-// setOrigin notes the id of the first attempt.
+// setOrigin records the id of the first attempt.
 func setOrigin(m *message.Message, id string) (err error) {
 	if m.Property(propertyOriginID) == "" {
 		m.Properties, err = m.Properties.Set(propertyOriginID, id)

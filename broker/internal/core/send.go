@@ -95,7 +95,7 @@ func (c *Sends) Send(ctx context.Context, who *Caller, s *SendRequest) (Sent, er
 	return c.send(who, s)
 }
 
-// ruleFor returns who may make a send, and notes its address.
+// ruleFor returns who may make a send, and records its address.
 func (c *Sends) ruleFor(s *SendRequest) rule {
 	if s.Topic == c.settings().TraceTopicName {
 		return tracerTo(s.Topic)

@@ -65,7 +65,7 @@ func (s *Service) ownEndpoints(ctx context.Context, used *pb.Endpoints) *pb.Endp
 	}
 	members := []meta.Endpoint{r.Self}
 	if len(listed) > 1 && r.InBrokerGroup {
-		sites, _ := r.Sites(ctx, o.Cluster) // each broker has this topic; after a failure, the notes decide
+		sites, _ := r.Sites(ctx, o.Cluster) // each broker has this topic; after a failure, s.cluster decides
 		s.trackOthers(sites)
 		if !r.Fixed && !s.cluster.shared.Load() && canList(listed) {
 			return endpointsOf(listed)

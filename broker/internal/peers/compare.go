@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
-// Run exchanges rules with the other members and notes the differences, until ctx ends.
+// Run exchanges rules with the other members and records the differences, until ctx ends.
 func (l *Link) Run(ctx context.Context) {
 	var last string
 	for pause := time.Second / 20; wait.For(ctx, pause); pause = min(2*pause, time.Second) {

@@ -119,7 +119,7 @@ func (t *Traffic) CountPulled(topic, group string, n, records int) {
 // CountRetry counts a message that a group has sent back.
 func (t *Traffic) CountRetry(topic, group string) { t.of(Key{topic, group, true}).Add(1, 0) }
 
-// SetPullOffset notes where a group will pull next, if it has pulled from the topic before.
+// SetPullOffset records where a group will pull next, if it has pulled from the topic before.
 func (t *Traffic) SetPullOffset(topic, group string, queue int32, offset int64) {
 	if f := t.Find(Key{Topic: topic, Group: group}); f != nil {
 		f.mu.Lock()

@@ -114,7 +114,7 @@ func (w *witness) update(change func(*Testimony)) error {
 	return nil
 }
 
-// updateDurably is note with a sync.
+// updateDurably is update with a sync.
 func (w *witness) updateDurably(change func(*Testimony)) error {
 	return errors.Join(w.update(change), w.file.Sync())
 }
