@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +77,10 @@ func (h host) Reconfigure(ctx context.Context, text string) (_ *core.Settings, a
 		lines = properties.Append(lines, p.Name, p.Value)
 	}
 	was, changed := h.given(), h.given()
-	if err := cmp.Or(properties.Change(changed, supportedSettings(), string(lines)), h.checkChange(was, changed)); err != nil {
+	if err := properties.Change(changed, supportedSettings(), string(lines)); err != nil {
+		return nil, "", err
+	}
+	if err := h.checkChange(was, changed); err != nil {
 		return nil, "", err
 	}
 	if err := h.saveConfig(live); safefile.Unwritable(err) {

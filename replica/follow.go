@@ -92,9 +92,11 @@ func (f *follower) receive(ctx context.Context) error {
 				return cmp.Or(f.log.flush(ctx), err)
 			}
 			if h.size == 0 || h.offset != f.log.received() { // checkHeader may name the last compared record
-				err = f.log.flush(ctx)
+				if err := f.log.flush(ctx); err != nil {
+					return err
+				}
 			}
-			if err := cmp.Or(err, f.checkHeader(h, frame)); err != nil {
+			if err := f.checkHeader(h, frame); err != nil {
 				return err
 			}
 			frame, left = frame+1, int(h.size)

@@ -53,7 +53,7 @@ func (w *logWriter) flush(ctx context.Context) error {
 		var r commitlog.Record
 		n, err := w.checkNext(&r, at, rest)
 		if n == 0 || err != nil {
-			err = errors.Join(err, w.appendRange(ctx, stored, checked))
+			err = errors.Join(err, w.appendRange(ctx, stored, checked)) // the records before a bad one are sound
 			if checked > 0 {
 				w.offset, w.pending = at, w.pending[:copy(w.pending, rest)]
 			}

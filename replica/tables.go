@@ -98,7 +98,7 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 	if t.consumerGroups.Line != "5.3" && strings.HasPrefix(t.state.version, "V4_") {
 		dropNewerDefaults(&t.consumerGroups)
 	}
-	if err := errors.Join(w.store.SaveTable(&t.topics), w.store.SaveTable(&t.consumerGroups)); err != nil {
+	if err := errors.Join(w.store.SaveTable(&t.topics), w.store.SaveTable(&t.consumerGroups)); err != nil { // independent files
 		return err
 	}
 	if t.modes.Table.Len() > 0 { // no request removes a mode

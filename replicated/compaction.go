@@ -43,7 +43,7 @@ func (m *Member) copyCompaction(target *state) error {
 		name: "compacted topics", verb: verbCompaction, file: compactor.WantedFile, adopt: m.receiveCompaction,
 		waiting: "a sound copy of the compacted topics; if no member has one, remove " + compactor.WantedFile +
 			" to go on with keys that may be missing or out of date",
-		complete: func() error { return errors.Join(m.compaction().Complete(), m.compaction().Unstage()) },
+		complete: func() error { return errors.Join(m.compaction().Complete(), m.compaction().Unstage()) }, // Unstage only cleans up
 		unused: func(s *Status, logStart int64) bool { // that member would have stopped at the first compacted topic
 			return !target.usesCompaction() && !slices.Contains(s.Kinds, kindCompaction) && s.LogStart >= logStart
 		},

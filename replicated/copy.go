@@ -58,18 +58,31 @@ func (m *Member) copyLog(s *state) error {
 		if err == nil && c.wrong >= 0 {
 			err = c.cutWrong()
 		}
-		if start, end := c.Store().Bounds(); err == nil && start == end { // the copy may begin after deleted records
-			err = errors.Join(c.withFiles(wantCatalog), c.compaction().Want())
-		}
-		if _, end := c.Store().Bounds(); err == nil && end == c.damagedAt && c.failures >= len(c.sources()) {
-			err = c.passDamage(&source)
-		} else if err == nil {
-			err = c.handleBreak(source.Addr, c.follow(&source))
+		if err == nil {
+			err = c.copyFrom(&source)
 		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// copyFrom makes one attempt to extend the log. It returns an error only if no later attempt can succeed.
+func (c *logCopy) copyFrom(source *Status) error {
+	if start, end := c.Store().Bounds(); start == end { // the copy may begin after deleted records
+		if err := c.withFiles(wantCatalog); err != nil {
+			return err
+		}
+		if err := c.compaction().Want(); err != nil {
+			return err
+		}
+	}
+	_, end := c.Store().Bounds()
+	allSendDamage := end == c.damagedAt && c.failures >= len(c.sources())
+	if allSendDamage {
+		return c.passDamage(source)
+	}
+	return c.handleBreak(source.Addr, c.follow(source))
 }
 
 func (c *logCopy) complete() bool { return c.wrong < 0 && c.checked >= c.target.End }

@@ -79,7 +79,10 @@ func (m *Member) saveIdentity(id identity) error {
 	}
 	text, _ := json.MarshalIndent(summedIdentity{id, new(id.sum())}, "", "\t") // plain data cannot fail
 	err := m.withFiles(func(fsys mappedfile.FS) error {
-		return errors.Join(safefile.Replace(fsys, rocketstore.MemberFile, text, filePerm), fsys.SyncDir("."))
+		if err := safefile.Replace(fsys, rocketstore.MemberFile, text, filePerm); err != nil {
+			return err
+		}
+		return fsys.SyncDir(".")
 	})
 	if err == nil {
 		m.mu.Lock()

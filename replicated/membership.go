@@ -24,7 +24,7 @@ func (t *Term) watchMembers(ctx context.Context) {
 	for caughtUp := m.current().Index; ctx.Err() == nil; wait.For(ctx, m.pollEvery()) {
 		t.poll(ctx)
 		t.changing.Lock()
-		err := errors.Join(t.reconcile(caughtUp), t.recordKinds())
+		err := errors.Join(t.reconcile(caughtUp), t.recordKinds()) // neither needs the other
 		t.changing.Unlock()
 		if err != nil && ctx.Err() == nil {
 			m.opts.Logger.Warn("members not changed; will retry", "err", err)

@@ -57,9 +57,13 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 		return out, err
 	}
 	err = m.withFiles(func(fsys mappedfile.FS) error {
-		if err := errors.Join(fsys.Remove(rocketstore.MemberFile), fsys.SyncDir(raftdir.Name)); err != nil {
+		if err := fsys.Remove(rocketstore.MemberFile); err != nil {
 			return err
 		}
+		if err := fsys.SyncDir(raftdir.Name); err != nil {
+			return err
+		}
+		// The store is a plain one from here on, and a second call would refuse it. So try both cleanups.
 		return errors.Join(volume.RemoveAll(filepath.Join(dir, raftdir.Name)), removeFence(fsys))
 	})
 	if err != nil || o.Plain {

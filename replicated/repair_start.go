@@ -102,7 +102,13 @@ func isMissing(l peerrepair.Log, offset int64) bool {
 
 func (m *Member) createSegment(l peerrepair.Log, start int64) error {
 	name := l.FileOf(start)
-	return errors.Join(l.FS.MkdirAll(recovery.CommitLogDir, dirPerm), safefile.Replace(l.FS, name, nil, filePerm), m.extendSegment(l.FS, name))
+	if err := l.FS.MkdirAll(recovery.CommitLogDir, dirPerm); err != nil {
+		return err
+	}
+	if err := safefile.Replace(l.FS, name, nil, filePerm); err != nil {
+		return err
+	}
+	return m.extendSegment(l.FS, name)
 }
 
 var errNotFetched = errors.New("no member has sent the segment")

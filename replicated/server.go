@@ -84,7 +84,10 @@ func (m *Member) serve(raw net.Conn) {
 // answer handles the first request of a connection. It returns the request, or an empty one after a failure.
 func (m *Member) answer(conn net.Conn, protected bool) request {
 	var req request
-	if errors.Join(conn.SetDeadline(time.Now().Add(callTimeout)), readFrame(conn, &req)) != nil {
+	if conn.SetDeadline(time.Now().Add(callTimeout)) != nil {
+		return request{}
+	}
+	if readFrame(conn, &req) != nil {
 		return request{}
 	}
 	var resp response
@@ -96,7 +99,11 @@ func (m *Member) answer(conn net.Conn, protected bool) request {
 	if err != nil {
 		resp = response{Error: err.Error(), Final: !errors.Is(err, ErrNotLeader)}
 	}
-	if errors.Join(err, writeFrame(conn, resp), conn.SetDeadline(time.Time{})) != nil {
+	writeErr := writeFrame(conn, resp) // a refusal is sent too
+	if err != nil || writeErr != nil {
+		return request{}
+	}
+	if conn.SetDeadline(time.Time{}) != nil {
 		return request{}
 	}
 	return req

@@ -40,10 +40,7 @@ func (m *Member) openStore() error {
 		if err == nil {
 			_ = machine.Store().Abandon() // what it wrote is removed next
 		}
-		if err := errors.Join(m.removeDerived(), m.removeDamagedTables(), m.withFiles(m.dropDamagedCatalog), m.forSegments(m.extendSegment)); err != nil {
-			return err
-		}
-		if err := m.withFiles(m.repairClosed); err != nil {
+		if err := m.repairFiles(); err != nil {
 			return err
 		}
 		o.Recovery.OnDamage, o.Recovery.StartAnew = recovery.CutAndKeep, true
@@ -53,6 +50,24 @@ func (m *Member) openStore() error {
 		m.machine.Store(machine)
 	}
 	return err
+}
+
+// repairFiles prepares a closed, damaged store for a recovery that may cut its log. The derived files go first: once the
+// damage is gone, the next start would trust them.
+func (m *Member) repairFiles() error {
+	if err := m.removeDerived(); err != nil {
+		return err
+	}
+	if err := m.removeDamagedTables(); err != nil {
+		return err
+	}
+	if err := m.withFiles(m.dropDamagedCatalog); err != nil {
+		return err
+	}
+	if err := m.forSegments(m.extendSegment); err != nil {
+		return err
+	}
+	return m.withFiles(m.repairClosed)
 }
 
 // isDamage reports whether opening the store with o has failed because of damage. The store was made with the member's layout,
@@ -131,7 +146,10 @@ func (m *Member) cutStore(at int64) error {
 func (m *Member) dropStore() error {
 	m.peerRepairs.writing.Lock() // a later patch meets the closed store
 	defer m.peerRepairs.writing.Unlock()
-	return errors.Join(m.Store().Abandon(), m.removeDerived())
+	if err := m.Store().Abandon(); err != nil {
+		return err
+	}
+	return m.removeDerived()
 }
 
 // withClosedLog calls f after dropStore. The caller opens the store again.
@@ -166,16 +184,27 @@ func (m *Member) extendSegment(fsys mappedfile.FS, name string) error {
 }
 
 // zeroAfter keeps the first bytes of a file and fills it with zeros up to size.
-func zeroAfter(fsys mappedfile.FS, name string, keep, size int64) error {
+func zeroAfter(fsys mappedfile.FS, name string, keep, size int64) (err error) {
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, f.Close()) }()
 	length, err := f.Size()
-	if keep = min(keep, length); err == nil && keep < size {
-		err = errors.Join(f.Truncate(keep), f.Truncate(size), f.Sync())
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, f.Close())
+	keep = min(keep, length)
+	if keep >= size {
+		return nil
+	}
+	if err := f.Truncate(keep); err != nil {
+		return err
+	}
+	if err := f.Truncate(size); err != nil {
+		return err
+	}
+	return f.Sync()
 }
 
 // forSegments calls f for each file of the closed log, newest first.
@@ -190,6 +219,6 @@ func (m *Member) forSegments(f func(fsys mappedfile.FS, name string) error) erro
 				err = f(fsys, path.Join(recovery.CommitLogDir, file.Name()))
 			}
 		}
-		return errors.Join(err, fsys.SyncDir(recovery.CommitLogDir))
+		return errors.Join(err, fsys.SyncDir(recovery.CommitLogDir)) // also for the files that f removed before it failed
 	})
 }

@@ -64,7 +64,10 @@ func (m *Member) updateFiles() {
 			}
 		}
 		if err == nil {
-			err = errors.Join(m.files.CheckPresent(), m.files.SyncWitness(), m.writeTables())
+			err = m.files.CheckPresent()
+		}
+		if err == nil {
+			err = errors.Join(m.files.SyncWitness(), m.writeTables()) // neither needs the other
 		}
 		if err != nil && !errors.Is(err, rocketstore.ErrClosed) { // cutStore closes the store
 			m.fail(err)

@@ -117,7 +117,7 @@ func writeProbe(fsys mappedfile.FS) error {
 		return err
 	}
 	_, err = f.WriteAt([]byte("The member writes this file to test its disk.\n"), 0)
-	return errors.Join(err, f.Sync(), f.Close())
+	return errors.Join(err, f.Sync(), f.Close()) // the sync probes the disk even after a failed write
 }
 
 // lastUsage is ownDisk for callers that must not hang with the disk. Total is 0 if the usage is unknown.

@@ -1,7 +1,6 @@
 package remoting
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -123,7 +122,10 @@ func (c *Conn) serveStranger() error {
 // readFromStranger reads a command. Its memory counts toward the limit of strangers.
 func (c *Conn) readFromStranger() (cmd *Command, lent bool, err error) {
 	c.src.await()
-	if err := cmp.Or(c.ctx.Err(), c.frames.wait()); err != nil {
+	if err := c.ctx.Err(); err != nil {
+		return nil, false, err
+	}
+	if err := c.frames.wait(); err != nil {
 		return nil, false, err
 	}
 	c.src.expect()

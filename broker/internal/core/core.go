@@ -146,7 +146,8 @@ func (c *Core) Open(ctx context.Context, s Storage) error {
 	return nil
 }
 
-// Save writes the consumer offsets, the queue locks, and the tables whose last save has failed.
+// Save writes the consumer offsets, the queue locks, and the tables whose last save has failed. The files are
+// independent, so it tries all of them.
 func (c *Core) Save() error {
 	return errors.Join(c.saveTables(), c.modes.SaveEdits(), c.store.SaveConsumerOffsets(), c.locks.Save(c.store))
 }

@@ -35,6 +35,7 @@ func (c *Topics) prepareTables(ctx context.Context) error {
 		return err
 	}
 	c.topics.Shared, c.groups.Shared = c.term != nil, c.term != nil
+	// All steps must run: on a full disk the saves fail, but the broker still needs both tables in memory.
 	err := errors.Join(c.addSystemTopics(), c.groups.Create(names.SystemGroups()), c.topics.Save(), c.groups.Save())
 	if errors.Is(err, rocketstore.ErrDiskFull) {
 		c.log.Warn("the disk is full: topics and groups are saved when there is room", "err", err)

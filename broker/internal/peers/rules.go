@@ -77,7 +77,7 @@ func (l *Link) trade(in *letter, protected bool) (out letter, err error) {
 	if shares && l.version.after(in.Version) {
 		out.Rules = text
 	}
-	return out, cmp.Or(err, l.save())
+	return out, cmp.Or(err, l.save()) // a failed Adopt has left the version unchanged
 }
 
 // own returns the version and the fingerprint of the rules, and why they are not saved.

@@ -61,8 +61,14 @@ func (d *Dir) examine() error {
 		return err
 	}
 	last := Later(d.Last(), Position{snap.Term, snap.Index})
-	err = d.witness.updateDurably(func(t *Testimony) { t.Doubt, t.Last = t.Doubt || last.Before(t.Last), Later(t.Last, last) })
-	return errors.Join(err, d.skipForgottenVote())
+	err = d.witness.updateDurably(func(t *Testimony) {
+		t.Doubt = t.Doubt || last.Before(t.Last)
+		t.Last = Later(t.Last, last)
+	})
+	if err != nil {
+		return err // any later update would put this boot's id on a testimony that lags
+	}
+	return d.skipForgottenVote()
 }
 
 // dropDamage removes unreadable entries: up to the snapshot with all older entries, and after it with all newer ones.

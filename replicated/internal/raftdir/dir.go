@@ -41,7 +41,10 @@ func Open(fsys mappedfile.FS, o Options) (*Dir, error) {
 
 // Create is like [Open], but first replaces the folder by an empty one.
 func Create(fsys mappedfile.FS, o Options) (*Dir, error) {
-	if err := errors.Join(volume.RemoveAll(o.Path), volume.OwnerOfStore(filepath.Dir(o.Path)).MkdirAll(o.Path, 0o750)); err != nil {
+	if err := volume.RemoveAll(o.Path); err != nil {
+		return nil, err
+	}
+	if err := volume.OwnerOfStore(filepath.Dir(o.Path)).MkdirAll(o.Path, 0o750); err != nil {
 		return nil, err
 	}
 	return open(fsys, o)
@@ -209,7 +212,13 @@ func (d *Dir) DeleteRange(from, to uint64) error {
 // Set implements raft.StableStore. It hides a failure, on which raft would panic. That is safe, because a stopped
 // member sends nothing more.
 func (d *Dir) Set(key, value []byte) error {
-	if err := catchPanic(func() error { return errors.Join(d.WAL.Set(key, value), d.trackVotes()) }); err != nil {
+	err := catchPanic(func() error {
+		if err := d.WAL.Set(key, value); err != nil {
+			return err // the database may be damaged, so the witness must not copy its votes
+		}
+		return d.trackVotes()
+	})
+	if err != nil {
 		d.opts.Fail(d.opts.Explain(fmt.Errorf("write raft's term and vote: %w", err)))
 	}
 	return nil

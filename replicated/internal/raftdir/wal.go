@@ -140,7 +140,7 @@ func (m *walMeta) Load(dir string) (types.PersistentState, error) {
 	if e, ok := errors.AsType[*fs.PathError](err); ok && runtime.GOOS == "windows" && e.Op == "sync" && e.Path == dir {
 		s, err = m.BoltMetaDB.Load(dir) // the new database is complete; Windows cannot sync its directory
 	}
-	err = errors.Join(err, giveToOwner(dir))
+	err = errors.Join(err, giveToOwner(dir)) // a failed Load may have created the database too
 	if err != nil || len(s.Segments) == 0 {
 		return s, err
 	}

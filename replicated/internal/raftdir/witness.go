@@ -116,7 +116,10 @@ func (w *witness) update(change func(*Testimony)) error {
 
 // updateDurably is update with a sync.
 func (w *witness) updateDurably(change func(*Testimony)) error {
-	return errors.Join(w.update(change), w.file.Sync())
+	if err := w.update(change); err != nil {
+		return err
+	}
+	return w.file.Sync()
 }
 
 // doubt records that entries may be lost. The member is known to have had those up to a position, which may be zero.
