@@ -44,10 +44,14 @@ func (c *Copy) adoptCompaction(o *rocketstore.Compaction, settings remoting.Fiel
 // markPartial runs before an empty copy begins in the middle of a log. See fetchState.
 func (l *link) markPartial(ctx context.Context) error {
 	var table config.Topics
-	if err := l.master.fetch(ctx, remoting.GetAllTopicConfig, &table, &table.Header); err != nil || len(compacted.In(&table)) == 0 && !l.master.ours {
+	if err := l.master.fetch(ctx, remoting.GetAllTopicConfig, &table, &table.Header); err != nil {
 		return err
 	}
-	return inside.Of(l.store).Compactor.MarkPartial(compacted.In(&table))
+	topics := compacted.In(&table)
+	if len(topics) == 0 && !l.master.ours {
+		return nil
+	}
+	return inside.Of(l.store).Compactor.MarkPartial(topics)
 }
 
 // addPolicies enters the new compacted topics of a snapshot before the log has caught up, so that retention can work meanwhile.

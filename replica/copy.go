@@ -109,7 +109,8 @@ func (c *Copy) Status() Status { return c.tracker.snapshot() }
 // Run fails if the first connection fails, and reconnects after later breaks. It also stops with a [*DivergedError],
 // [ErrBehind], [ErrInvalid], [ErrUnsupported] or an error of the store.
 func (c *Copy) Run(ctx context.Context) error {
-	if c.Master == "" || c.Dir == "" && c.Store.FS == nil || c.TablesEvery < 0 {
+	hasTarget := c.Dir != "" || c.Store.FS != nil
+	if c.Master == "" || !hasTarget || c.TablesEvery < 0 {
 		return errors.New("replica: a Copy needs Master and Dir, and TablesEvery must not be negative")
 	}
 	keys, err := protect.Load(c.Protection, c.Logger)
@@ -137,7 +138,9 @@ func (c *Copy) Run(ctx context.Context) error {
 		return err
 	}
 	err = c.followMaster(ctx, writer, open)
-	if closeErr := writer.store.Close(context.WithoutCancel(ctx)); closeErr != nil && (err == nil || ctx.Err() != nil) {
+	closeErr := writer.store.Close(context.WithoutCancel(ctx))
+	endedNormally := err == nil || ctx.Err() != nil
+	if closeErr != nil && endedNormally {
 		return closeErr
 	}
 	return err
@@ -234,6 +237,7 @@ func (c *Copy) followMaster(ctx context.Context, writer *tableWriter, reopen ope
 		l := &link{Copy: c, master: writer.master, store: writer.store, tables: writer, progressed: make(chan struct{}, 1)}
 		err := l.run(ctx)
 		_, curable := errors.AsType[linkError](err)
+		neverReached := first && !l.answered && !errors.Is(err, errFollower)
 		switch {
 		case errors.Is(err, errCaughtUp):
 			return nil
@@ -244,7 +248,7 @@ func (c *Copy) followMaster(ctx context.Context, writer *tableWriter, reopen ope
 				return err
 			}
 			continue
-		case !curable || first && !l.answered && !errors.Is(err, errFollower):
+		case !curable || neverReached:
 			return err
 		case c.Status().State == Following:
 			retry = minRetry

@@ -15,8 +15,10 @@ import (
 // copyEnds continues the queues that end later at the master than their records show.
 func (l *link) copyEnds(ctx context.Context, t *tables) error {
 	ends, err := l.askEnds(ctx, t)
-	l.tables.hasEnds = l.tables.hasEnds || err == nil && len(ends) == 0
 	if len(ends) == 0 {
+		if err == nil {
+			l.tables.hasEnds = true
+		}
 		return err
 	}
 	state, err := l.master.state(ctx) // a queue may have got messages since the snapshot

@@ -79,8 +79,10 @@ func (f *feeder) readReports(ctx context.Context) error {
 		if _, err := io.ReadFull(f.conn, b[:]); err != nil {
 			return err
 		}
-		switch offset := int64(binary.BigEndian.Uint64(b[:])); {
-		case first && (offset == requestCatalog || offset == requestCompaction):
+		offset := int64(binary.BigEndian.Uint64(b[:]))
+		asksForState := offset == requestCatalog || offset == requestCompaction
+		switch {
+		case first && asksForState:
 			return f.sendState(ctx, offset)
 		case first:
 			if err := f.startAt(offset); err != nil {

@@ -107,7 +107,8 @@ func (f *follower) receive(ctx context.Context) error {
 			}
 			left -= n
 		}
-		if in.Buffered() == 0 || left == 0 && in.Buffered() < headerSize { // the next read may block
+		lacksHeader := left == 0 && in.Buffered() < headerSize
+		if in.Buffered() == 0 || lacksHeader { // the next read may block
 			if err := f.log.flush(ctx); err != nil {
 				return err
 			}

@@ -101,7 +101,11 @@ func (l *link) fetch(ctx context.Context, name string, request int64, adopt func
 		}
 	}
 	err = f.Run(ctx)
-	for n := 1; n < lastAttempts && l.UntilCaughtUp && !done && !l.olderMaster && err == nil && wait.For(ctx, lastPause); n++ {
+	for n := 1; l.UntilCaughtUp && n < lastAttempts; n++ {
+		retryMayHelp := err == nil && !done && !l.olderMaster
+		if !retryMayHelp || !wait.For(ctx, lastPause) {
+			break
+		}
 		err = f.Run(ctx)
 	}
 	return done, err

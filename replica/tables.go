@@ -178,7 +178,8 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 		_, hasOffsets := t.offsets.Table.Get(topic + "@" + group)
 		_, hasTopic := t.topics.Table.Get(topic)
 		_, hasGroup := t.consumerGroups.Table.Get(group)
-		return !hasOffsets && (!hasTopic || !hasGroup)
+		deletedAtMaster := !hasTopic || !hasGroup
+		return !hasOffsets && deletedAtMaster
 	})
 	ahead := map[groupQueue]bool{}
 	for key, offsets := range t.offsets.Table.All() {
@@ -238,5 +239,7 @@ func (w *tableWriter) wasLost(t *tables, q groupQueue, offset int64) bool {
 		return w.copiedUntil > 0 && t.state.boot > w.copiedUntil
 	}
 	before, _ := w.previous.offsets.At(q.Topic, q.group, q.ID)
-	return t.state.boot != w.previous.state.boot || w.ahead[q] && offset >= before
+	restarted := t.state.boot != w.previous.state.boot
+	stillCatchingUp := w.ahead[q] && offset >= before
+	return restarted || stillCatchingUp
 }

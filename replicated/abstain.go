@@ -91,7 +91,9 @@ func (m *Member) findGoal() raftdir.Position {
 	}
 	for _, addr := range peers {
 		s, answered := answers[addr]
-		if !answered || ids[addr] != "" && s.ID != ids[addr] || s.Group == own.Group && s.LastIndex == 0 {
+		replaced := ids[addr] != "" && s.ID != ids[addr]
+		positionUnknown := s.Group == own.Group && s.LastIndex == 0
+		if !answered || replaced || positionUnknown {
 			return raftdir.Position{}
 		}
 	}
@@ -102,7 +104,8 @@ func (m *Member) findGoal() raftdir.Position {
 // mayVoteFor reports whether raft may see the request of a candidate whose log ends at a position.
 func (m *Member) mayVoteFor(candidate raftdir.Position) bool {
 	newest := m.newest.Load()
-	return !m.abstains() || newest != nil && !candidate.Before(*newest)
+	hasAllEntries := newest != nil && !candidate.Before(*newest)
+	return !m.abstains() || hasAllEntries
 }
 
 // Consumer passes calls on to raft. It refuses those about elections while the member abstains.

@@ -62,7 +62,10 @@ func (sums segmentSums) firstWrong(s *rocketstore.Store, from, to int64) (int64,
 			continue
 		}
 		sum, err := sumSegment(s, start, to)
-		if !errors.Is(err, mappedfile.ErrOutOfRange) && (err != nil || sum != sums[start]) {
+		if errors.Is(err, mappedfile.ErrOutOfRange) {
+			continue
+		}
+		if err != nil || sum != sums[start] {
 			return start, err
 		}
 	}
@@ -83,7 +86,9 @@ func isForeign(own, agreed []byte) bool {
 				return isForeignStart(own, agreed)
 			}
 			otherTimes := got.BornTimestamp != want.BornTimestamp && got.StoreTimestamp != want.StoreTimestamp
-			return got.CheckBody() == nil && !derive.StandsForLoss(&got) && (got.BodyCRC != want.BodyCRC || otherTimes)
+			soundMessage := got.CheckBody() == nil && !derive.StandsForLoss(&got)
+			otherMessage := got.BodyCRC != want.BodyCRC || otherTimes
+			return soundMessage && otherMessage
 		}
 		own, agreed = own[size:], agreed[size:]
 	}

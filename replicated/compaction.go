@@ -163,7 +163,10 @@ func (m *Member) repairPart(service *compactor.Service, part compactor.Part) boo
 // mayExpire reports whether compaction allows the deletion of segments. Wanted files must reach up to the log. And a store that was
 // opened again may lack queues until it is restored, so a removal could expire without effect.
 func (m *Member) mayExpire(machine *rocketstore.StateMachine) bool {
-	return !inside.Of(machine.Store()).Compactor.Wants() && (m.restored.Load() == machine || len(m.current().Compaction.Topics) == 0)
+	if inside.Of(machine.Store()).Compactor.Wants() {
+		return false
+	}
+	return m.restored.Load() == machine || len(m.current().Compaction.Topics) == 0
 }
 
 // restoreQueues passes a state to the store. A copied log may start after the state, whose queue offsets are then too low.

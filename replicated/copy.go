@@ -180,7 +180,11 @@ func (c *logCopy) repairWrong() bool {
 // isBest reports whether no copy can improve a segment with a wrong checksum: all members have the same bytes, or these came from them.
 func (c *logCopy) isBest(p *copies, l peerrepair.Log, seg peerrepair.Segment) bool {
 	found, err := p.compare(l, seg.Span())
-	return err == nil && p.isFinal(found, seg) && (!found.Disputed() || seg.Start >= c.ownEnd)
+	if err != nil || !p.isFinal(found, seg) {
+		return false
+	}
+	copied := seg.Start >= c.ownEnd
+	return !found.Disputed() || copied
 }
 
 // rebuild builds the queues again after repairWrong. It ends the log where the last checksum does.

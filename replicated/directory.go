@@ -62,7 +62,8 @@ func readIdentity(dir string) (id identity, err error) {
 	if err == nil && file.Sum != nil && *file.Sum != id.sum() {
 		err = errors.New("wrong checksum")
 	}
-	if err == nil && (id.ID == "" || id.Group == "" || id.Layout.SegmentSize <= 0) {
+	incomplete := id.ID == "" || id.Group == "" || id.Layout.SegmentSize <= 0
+	if err == nil && incomplete {
 		err = errors.New("id, group or layout is missing")
 	}
 	if err != nil {
@@ -116,13 +117,16 @@ func (m *Member) examineDirectory() (err error) {
 				return fmt.Errorf("a group cannot share tiered storage: %w; export the store and import it into a new one, or trim those messages", err)
 			}
 			found, err := recovery.Identify(fsys)
-			m.hasData = err == nil && !found.Empty || exists(filepath.Join(o.Dir, new(config.Topics).File()))
+			hasLog := err == nil && !found.Empty
+			m.hasData = hasLog || exists(filepath.Join(o.Dir, new(config.Topics).File()))
 			return err
 		})
-	case err == nil && (id.Name != o.Name || id.Addr != o.Self):
+	case err != nil:
+		return err
+	case id.Name != o.Name || id.Addr != o.Self:
 		return fmt.Errorf("%s belongs to member %s of group %s, not to %s of %s: use those, or an empty directory", o.Dir, id.Addr, id.Name, o.Self, o.Name)
 	}
-	return err
+	return nil
 }
 
 // brokerTables returns the tables that a group keeps, the topics first. A member of an older release carries

@@ -16,8 +16,10 @@ const kindLight = "light queues"
 // namesLightQueues reports whether a record of a change names a light queue. The record may still wait for its delivery.
 func namesLightQueues(c *rocketstore.Change) (found bool) {
 	visitRecords(c.Records, func(r commitlog.Record) {
-		found = found || bytes.Contains(r.Properties, []byte(names.LightQueuePrefix)) &&
-			bytes.Contains(message.Lookup(r.Properties, message.PropertyMultiDispatch), []byte(names.LightQueuePrefix))
+		if found || !bytes.Contains(r.Properties, []byte(names.LightQueuePrefix)) { // cheaper than the lookup
+			return
+		}
+		found = bytes.Contains(message.Lookup(r.Properties, message.PropertyMultiDispatch), []byte(names.LightQueuePrefix))
 	})
 	return found
 }

@@ -123,7 +123,9 @@ func (m *Member) replaceLost() (err error) {
 		err = m.compaction().Want()
 	}
 	_, deleted := m.deletedSegment()
-	if _, before := m.segmentBeforeLog(); err == nil && (before || deleted) {
+	_, before := m.segmentBeforeLog()
+	lostSegments := before || deleted
+	if err == nil && lostSegments {
 		err = m.replaceSegments()
 	}
 	if err == nil {
@@ -165,7 +167,8 @@ func (m *Member) cutAtExpiredGap() error {
 	if gaps := m.Store().Report().Gaps; len(gaps) > 0 {
 		p := m.findCopies(m.opts.Peers, 0)
 		keeps := func(s Status) bool { return s.LogStart <= gaps[0].From }
-		if p.expired(gaps[0].From) || len(p.sources) > 0 && !slices.ContainsFunc(p.sources, keeps) {
+		noSourceKeeps := len(p.sources) > 0 && !slices.ContainsFunc(p.sources, keeps)
+		if p.expired(gaps[0].From) || noSourceKeeps {
 			return m.cutStore(gaps[0].From)
 		}
 	}

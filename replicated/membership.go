@@ -69,8 +69,9 @@ func (t *Term) reconcile(caughtUp uint64) error {
 		addr := hostPort(s.Address)
 		report, answered := reports[addr]
 		known[string(s.ID)] = true
+		wiped := answered && report.ID != string(s.ID)
 		switch {
-		case !slices.Contains(peers, addr) || answered && report.ID != string(s.ID):
+		case !slices.Contains(peers, addr) || wiped:
 			m.opts.Logger.Info("removing a member", "peer", addr, "id", s.ID)
 			if err := t.raft.RemoveServer(s.ID, 0, 0).Error(); err != nil {
 				return notLeader(err)
@@ -106,13 +107,14 @@ func (t *Term) changeMembers(req request) error {
 	defer t.changing.Unlock()
 	peers := t.member.current().Peers
 	listed := slices.Contains(peers, req.Addr)
+	mayLead := listed || req.Addr == "" // without an address, transfer chooses the member
 	switch {
 	case req.Verb == verbAdd:
 		if _, err := groupAddr(req.Addr, ""); err != nil || listed {
 			return err
 		}
 		return t.proposer.propose(nil, &edit{Peers: append(slices.Clip(peers), req.Addr)})
-	case req.Verb == verbTransfer && (listed || req.Addr == ""):
+	case req.Verb == verbTransfer && mayLead:
 		return t.transfer(req.Addr)
 	case !listed:
 		return fmt.Errorf("%s is not a member: want one of %v", req.Addr, peers)
@@ -158,7 +160,11 @@ func (t *Term) transferByReports(addr string) error {
 	var applied uint64
 	for _, s := range t.voters() {
 		at := hostPort(s.Address)
-		if n := t.lastReports()[at].Applied; at != m.opts.Self && (addr == "" || at == addr) && t.working(s) && n > applied {
+		wanted := addr == "" || at == addr
+		if at == m.opts.Self || !wanted {
+			continue
+		}
+		if n := t.lastReports()[at].Applied; t.working(s) && n > applied {
 			best, applied = s, n
 		}
 	}

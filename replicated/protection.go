@@ -191,7 +191,8 @@ func (m *Member) mayBeUnprotectedMember(from netip.Addr) bool {
 		host, _, _ := net.SplitHostPort(addr)
 		ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // an unknown name matches nobody
 		return slices.ContainsFunc(ips, func(ip netip.Addr) bool {
-			return ip.Unmap().WithZone("") == from || ip.IsLoopback() && from.IsLoopback()
+			bothLocal := ip.IsLoopback() && from.IsLoopback()
+			return ip.Unmap().WithZone("") == from || bothLocal
 		})
 	})
 }

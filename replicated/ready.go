@@ -17,6 +17,7 @@ func (s Status) Problem() string {
 			voters++
 		}
 	}
+	follows := s.Role == Follower && s.Leader != ""
 	switch {
 	case s.Role == Stopped:
 		return "has stopped"
@@ -30,7 +31,7 @@ func (s Status) Problem() string {
 		return "does not vote yet"
 	case s.Role == Leader && !s.Serving:
 		return "leads, but does not serve yet"
-	case s.Role != Leader && (s.Role != Follower || s.Leader == ""):
+	case s.Role != Leader && !follows:
 		return "does not follow a leader yet"
 	case s.Behind != "":
 		return s.Behind

@@ -144,7 +144,8 @@ func (m *Member) salvage() (Recovered, error) {
 	if m.files != nil {
 		said := m.files.Testimony()
 		out.MissingBytes = max(out.MissingBytes, said.LogEnd-out.LogEnd)
-		if said.Doubt || out.LogEnd > m.state.End && out.Complete {
+		storeAheadOfRaft := out.Complete && out.LogEnd > m.state.End
+		if said.Doubt || storeAheadOfRaft {
 			out.Warnings = append(out.Warnings, "Raft's log is damaged or torn, so this member may have lost messages that it had acknowledged.")
 			out.Complete, m.state.Tables = false, nil
 		}

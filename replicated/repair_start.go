@@ -162,7 +162,8 @@ func (m *Member) repairClosedSegment(l peerrepair.Log, seg peerrepair.Segment, p
 	for tried := false; ; tried = true {
 		broken := false
 		_, err := l.Walk(seg.Span(), func(*commitlog.Record) {}, func(int64) bool { broken = true; return false })
-		if err != nil || !broken && !seg.HasSum {
+		knownWrong := broken || seg.HasSum // a segment with the right sum has returned above
+		if err != nil || !knownWrong {
 			return err
 		}
 		if tried && !m.awaitCopy(l, seg) {

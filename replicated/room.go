@@ -31,7 +31,9 @@ func (m *Member) isShort(u mappedfile.Usage, l *Layout) bool {
 	if s := m.Store(); s != nil {
 		limit = s.Retention().RefuseRatio
 	}
-	return limit > 0 && u.Ratio() > limit || u.Total-u.Used < l.SegmentSize+4*l.raftSegmentSize()
+	aboveLimit := limit > 0 && u.Ratio() > limit
+	needed := l.SegmentSize + 4*l.raftSegmentSize()
+	return aboveLimit || u.Total-u.Used < needed
 }
 
 // fullestDisk returns the disk that retention goes by. Segments that a member is about to delete count as free.
@@ -44,7 +46,10 @@ func (m *Member) fullestDisk() (mappedfile.Usage, error) {
 	start := m.current().Start
 	for addr, s := range t.lastReports() {
 		u := mappedfile.Usage{Used: s.DiskUsed - max(0, min(start, s.LogEnd)-s.LogStart), Total: s.DiskTotal}
-		if addr != m.opts.Self && u.Total > 0 && (err != nil || u.Ratio() > fullest.Ratio()) {
+		if addr == m.opts.Self || u.Total <= 0 {
+			continue
+		}
+		if err != nil || u.Ratio() > fullest.Ratio() {
 			fullest, err = u, nil
 		}
 	}

@@ -145,7 +145,10 @@ func (m *Member) describePeers(s *Status, peers []string) {
 		if r, ok := reports[addr]; ok {
 			p.Reachable, p.Short, p.Role, p.LogEnd, p.Lag = true, r.Short, r.Role, r.LogEnd, max(0, reports[s.Addr].LogEnd-r.LogEnd)
 		}
-		s.Voter, s.Peers = s.Voter || p.Voter && p.ID == s.ID, append(s.Peers, p)
+		if p.Voter && p.ID == s.ID {
+			s.Voter = true
+		}
+		s.Peers = append(s.Peers, p)
 	}
 }
 

@@ -35,7 +35,8 @@ func (m *Member) openStore() error {
 	}
 	o.Retention.Usage, o.Recovery.OnDamage = m.fullestDisk, recovery.Refuse
 	machine, err := rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
-	if m.isDamage(err, o) || err == nil && m.needsRepair(machine.Store()) {
+	openedDamaged := err == nil && m.needsRepair(machine.Store())
+	if openedDamaged || m.isDamage(err, o) {
 		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", cmp.Or(err, rocketstore.ErrCorrupt))
 		if err == nil {
 			_ = machine.Store().Abandon() // what it wrote is removed next

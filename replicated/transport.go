@@ -95,8 +95,11 @@ func partsOf(req *raft.AppendEntriesRequest) iter.Seq[*raft.AppendEntriesRequest
 		part, rest := *req, req.Entries
 		for {
 			n := 0
-			for size := 0; n < len(rest) && (n == 0 || size+len(rest[n].Data) <= fullEntry); n++ {
+			for size := 0; n < len(rest); n++ {
 				size += len(rest[n].Data)
+				if n > 0 && size > fullEntry {
+					break
+				}
 			}
 			// A follower would also commit the entries that it has after this part, which may be another leader's.
 			part.LeaderCommitIndex = min(req.LeaderCommitIndex, part.PrevLogEntry+uint64(n))
@@ -115,8 +118,15 @@ func (t transport) appendPart(id raft.ServerID, target raft.ServerAddress, req *
 	m := t.member
 	for {
 		err := t.NetworkTransport.AppendEntries(id, target, req, resp)
-		if err == nil || req.PrevLogEntry == 0 || !wait.For(m.ctx, m.tick()) || !m.leads(req.Term) ||
-			!slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id }) {
+		heartbeat := req.PrevLogEntry == 0
+		if err == nil || heartbeat {
+			return err
+		}
+		if !wait.For(m.ctx, m.tick()) || !m.leads(req.Term) {
+			return err
+		}
+		stillMember := slices.ContainsFunc(m.servers(), func(s raft.Server) bool { return s.ID == id })
+		if !stillMember {
 			return err
 		}
 	}

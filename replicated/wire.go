@@ -126,8 +126,11 @@ func connect(ctx context.Context, from *caller, addr string, req request) (net.C
 	if err = writeFrame(conn, req); err == nil {
 		err = readFrame(conn, &resp)
 	}
-	if s := &resp.Status; s.Addr != "" && (s.Protection == "" || !protected && from != nil && from.keys != nil) {
-		s.Protection = ProtectionOff // earlier releases state nothing, and a mere claim is no proof
+	if s := &resp.Status; s.Addr != "" {
+		fellBackToPlain := !protected && from != nil && from.keys != nil
+		if s.Protection == "" || fellBackToPlain { // earlier releases state nothing, and a mere claim is no proof
+			s.Protection = ProtectionOff
+		}
 	}
 	if !keep() {
 		err = ctx.Err()

@@ -74,7 +74,8 @@ func (m *Member) othersCanLead(wait time.Duration) bool {
 	}
 	fit, quick := 0, max(m.patience()/3, wait/10) // one step of work may take several syncs
 	for addr, s := range m.survey(m.ctx, addrs) {
-		if addr != m.opts.Self && s.Group == m.identity.Group && s.Voter && s.canVote() && s.DiskWait < quick {
+		otherVoter := addr != m.opts.Self && s.Group == m.identity.Group && s.Voter
+		if otherVoter && s.canVote() && s.DiskWait < quick {
 			fit++
 		}
 	}

@@ -25,8 +25,9 @@ func (d *Dir) headerSum(l *raft.Log) []byte {
 
 // checkLog returns an error unless l is the intact entry with an index.
 func (d *Dir) checkLog(l *raft.Log, index uint64) error {
+	wrongSum := len(l.Extensions) > 0 && !bytes.Equal(l.Extensions, d.headerSum(l))
 	switch {
-	case l.Index != index || l.Type > raft.LogConfiguration || len(l.Extensions) > 0 && !bytes.Equal(l.Extensions, d.headerSum(l)):
+	case l.Index != index || l.Type > raft.LogConfiguration || wrongSum:
 		return errors.New("damaged header")
 	case l.Type == raft.LogCommand:
 		return d.opts.Commands.Check(l.Data)

@@ -118,8 +118,13 @@ func (d *Dir) AlignLog() (uint64, error) {
 		return snap.Index, err // Scan finds a gap
 	}
 	var l raft.Log
-	if err := d.read(snap.Index, &l); !errors.Is(err, raft.ErrLogNotFound) && (err != nil || l.Term == snap.Term) {
+	err = d.read(snap.Index, &l)
+	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return snap.Index, err
+	}
+	aligned := err == nil && l.Term == snap.Term
+	if aligned {
+		return snap.Index, nil
 	}
 	last, err := d.LastIndex()
 	if err == nil {

@@ -48,9 +48,12 @@ func (s Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c ra
 // checkSnapshot checks the description of a snapshot, which has no checksum. With a wrong term, a member could win an
 // election that it must lose.
 func checkSnapshot(s *raft.SnapshotMeta) error {
+	if s.ID == "" { // there is no snapshot
+		return nil
+	}
+	fitsName := strings.HasPrefix(s.ID, fmt.Sprintf("%d-%d-", s.Term, s.Index))
 	garbled := func(v raft.Server) bool { return !strings.HasPrefix(string(v.Address), string(v.ID)+"@") }
-	if s.ID != "" && (s.Version == 0 || !strings.HasPrefix(s.ID, fmt.Sprintf("%d-%d-", s.Term, s.Index)) ||
-		slices.ContainsFunc(s.Configuration.Servers, garbled)) {
+	if s.Version == 0 || !fitsName || slices.ContainsFunc(s.Configuration.Servers, garbled) {
 		return fmt.Errorf("meta.json of snapshot %q is damaged", s.ID)
 	}
 	return nil

@@ -161,7 +161,8 @@ func (m *walMeta) Load(dir string) (types.PersistentState, error) {
 	if !clean {
 		err = m.suspectLoss(last)
 	}
-	if err != nil || clean && !sealed {
+	canContinue := clean && !sealed
+	if err != nil || canContinue {
 		return s, err
 	}
 	next := *tail

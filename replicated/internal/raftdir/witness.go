@@ -84,7 +84,8 @@ func openWitness(fsys mappedfile.FS) (*witness, error) {
 		return nil, errors.Join(err, file.Close())
 	}
 	t, intact := decodeTestimony(b[:n])
-	t.Doubt = t.Doubt || n > 0 && !intact
+	damaged := n > 0 && !intact
+	t.Doubt = t.Doubt || damaged
 	w := &witness{file: file, boot: checksum([]byte(mappedfile.BootID(fsys)))}
 	w.now.Store(&t)
 	return w, nil
