@@ -95,8 +95,11 @@ func isLocal(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(loc
 // broker still starts. It does not listen more widely by itself, because by default it has no access rules.
 func (o *Options) warnUnreachable(bound, advertised netip.Addr) {
 	check := func(name string, ip netip.Addr) {
+		if bound.IsUnspecified() || ip.Unmap() == bound {
+			return
+		}
 		// An address of another machine may be a port mapping, but those do not reach the loopback interface.
-		if !bound.IsUnspecified() && ip.Unmap() != bound && (bound.IsLoopback() || isLocal(ip)) {
+		if bound.IsLoopback() || isLocal(ip) {
 			o.Logger.Warn("the broker does not listen on the address that it advertises: add --bind 0.0.0.0 or bindAddress=0.0.0.0",
 				name, ip.String(), "bindAddress", bound.String())
 		}

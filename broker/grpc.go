@@ -108,7 +108,12 @@ func (o *Options) fixedEndpoint() (_ meta.Endpoint, ok bool) {
 	host, digits, _ := net.SplitHostPort(o.GRPCEndpoint)
 	port, err := strconv.ParseUint(digits, 10, 16)
 	ip, _ := netip.ParseAddr(host)
-	return meta.Endpoint{Host: host, Port: uint16(port)}, err == nil && port != 0 && (ip.IsValid() && !ip.IsUnspecified() || hostName.MatchString(host))
+	e := meta.Endpoint{Host: host, Port: uint16(port)}
+	if err != nil || port == 0 {
+		return e, false
+	}
+	specificIP := ip.IsValid() && !ip.IsUnspecified()
+	return e, specificIP || hostName.MatchString(host)
 }
 
 // grpcPort is an open gRPC port. Nil means that gRPC is off.

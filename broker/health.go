@@ -41,7 +41,8 @@ func (b *Broker) watchDir() {
 	}
 	b.every(time.Second, time.Second, func() {
 		now, err := os.Stat(dir)
-		moved := errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(opened, now)
+		replaced := err == nil && !os.SameFile(opened, now)
+		moved := errors.Is(err, fs.ErrNotExist) || replaced
 		switch was := b.core.SetMoved(moved); {
 		case moved && !was:
 			b.opts.Logger.Error("the store's folder was removed, moved or unmounted: sends are refused until it is back", "dir", dir)

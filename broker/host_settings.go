@@ -100,7 +100,9 @@ func (h host) Reconfigure(ctx context.Context, text string) (_ *core.Settings, a
 func (h host) checkChange(was, changed *Options) error {
 	rules := retention.Rules(changed.retention())
 	_, errs := rules.WithDefaults()
-	if old := was.Store.Retention.MaxAge; (rules.MaxAge < old || old == 0) && !h.core.Follows() {
+	old := was.Store.Retention.MaxAge
+	mayDeleteSooner := rules.MaxAge < old || old == 0
+	if mayDeleteSooner && !h.core.Follows() {
 		errs = append(errs, h.core.CheckLogAge(rules.MaxAge))
 	}
 	if rules.MaxAge == 0 && was.Store.Retention.MaxAge > 0 && rules.DiskRatio > 0 {

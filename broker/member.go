@@ -228,7 +228,9 @@ func (m *Member) updateStandby() error {
 		return nil
 	}
 	m.stopStandby()
-	if o.ID == 0 || !s.Voter || s.Role != replicated.Follower && s.Role != replicated.Candidate {
+	listed := o.ID != 0
+	standsBy := s.Role == replicated.Follower || s.Role == replicated.Candidate
+	if !listed || !s.Voter || !standsBy {
 		return nil
 	}
 	return m.startStandby(o, store)

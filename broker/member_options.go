@@ -65,9 +65,11 @@ func (o *Options) takeOwnAddress(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if peer == o.Self || o.Self == "" && (o.Port == 0 || o.Port == port) && o.isOwnHost(ctx, host) {
+		portFits := o.Port == 0 || o.Port == port
+		switch {
+		case peer == o.Self, o.Self == "" && portFits && o.isOwnHost(ctx, host):
 			own = append(own, peer)
-		} else if hostName.MatchString(host) && (o.Port == 0 || o.Port == port) {
+		case portFits && hostName.MatchString(host):
 			names = append(names, host)
 		}
 	}

@@ -77,7 +77,9 @@ func (b *Broker) logTiered(store mappedfile.FS) (entry string, topics map[string
 	case d != nil || err != nil || b.opts.tieredPlugIn || b.opts.Store.TieredDir != "":
 		log.Warn("no tiered storage of this broker is found; "+noUploads, "dir", cmp.Or(b.opts.Store.TieredDir, b.opts.Dir))
 	}
-	if (err != nil || d != nil && len(d.Queues()) > 0) && !b.opts.Store.Retention.IgnoreUploads {
+	hasQueues := d != nil && len(d.Queues()) > 0
+	mayBeInUse := err != nil || hasQueues
+	if mayBeInUse && !b.opts.Store.Retention.IgnoreUploads {
 		log.Warn("retention keeps the messages that RocketMQ has yet to upload; set tieredIgnoreUploads=true if it will not return")
 	}
 	entry, _, _ = strings.Cut(filepath.ToSlash(entry), "/")

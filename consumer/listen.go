@@ -113,7 +113,10 @@ func (c *Consumer) consume(b *Batch) {
 
 // wasInterrupted reports whether a stop may have caused a listener's error. Such an error uses up no retry.
 func (c *Consumer) wasInterrupted(err error) bool {
-	return errors.Is(err, errUnfinished) || err != nil && c.listen.Err() != nil
+	if err == nil {
+		return false
+	}
+	return errors.Is(err, errUnfinished) || c.listen.Err() != nil
 }
 
 // call runs hooks, trace and the listener.

@@ -72,7 +72,10 @@ func (c *Consumer) offer(ctx context.Context, b *Batch) error {
 		case <-c.ctx.Done():
 		case <-b.p.ctx.Done(): // another member takes over the queue
 		}
-		if done < len(b.Messages) && (ctx.Err() != nil || c.ctx.Err() != nil || b.p.dropped()) {
+		if done >= len(b.Messages) {
+			break
+		}
+		if ctx.Err() != nil || c.ctx.Err() != nil || b.p.dropped() {
 			b.Ack(done)
 			return errUnfinished
 		}

@@ -114,7 +114,9 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 		}
 		return client.RetryPause(c.net, pullFailed)
 	}
-	if now := p.sub.Load(); (sub.SQL || now.SQL) && sub.Expression != now.Expression {
+	now := p.sub.Load()
+	onlyBrokerFilters := sub.SQL || now.SQL
+	if onlyBrokerFilters && sub.Expression != now.Expression {
 		return 0 // the broker has used the old filter
 	}
 	answer, err := c.readPull(p, resp)
@@ -138,7 +140,8 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 
 // checkFilter asks a broker once whether it supports an SQL92 filter. RocketMQ 3 would read the filter as a tag, and skip every message.
 func (c *Consumer) checkFilter(ctx context.Context, p *queueState, sub *Subscription, addr string) error {
-	if !sub.SQL || p.checked == sub.Expression && p.checkedBy == addr {
+	askedBefore := p.checked == sub.Expression && p.checkedBy == addr
+	if !sub.SQL || askedBefore {
 		return nil
 	}
 	req, body, wire := remoting.NewRequest(remoting.CheckClientConfig), fastjson.OpenObject(nil), sub.wire()
@@ -222,7 +225,8 @@ func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 	last := int64(-1)
 	_, room := p.free(c.limits)
 	for m, err := range client.DecodeRecords(body, c.net.Options().MaxBody) {
-		if m == nil || errors.Is(err, client.ErrRecord) && p.badPulls < maxBadPulls {
+		worthAnotherPull := errors.Is(err, client.ErrRecord) && p.badPulls < maxBadPulls
+		if m == nil || worthAnotherPull {
 			p.badPulls++
 			a.err = err
 			if last >= 0 {

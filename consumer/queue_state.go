@@ -292,7 +292,9 @@ type limits struct {
 func (p *queueState) full(l limits) (<-chan struct{}, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.paused || p.count > l.count || p.bytes > l.bytes || l.span > 0 && p.span() > l.span {
+	holdsTooMuch := p.count > l.count || p.bytes > l.bytes
+	tooFarAhead := func() bool { return l.span > 0 && p.span() > l.span }
+	if p.paused || holdsTooMuch || tooFarAhead() {
 		return nextWake(&p.room), true
 	}
 	return nil, false

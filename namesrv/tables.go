@@ -84,8 +84,9 @@ func (t *tables) register(now time.Time, r *report) registered {
 	if holder != nil && holder != before && r.body.DataVersion.StateVersion < holder.version.StateVersion {
 		return registered{ignored: true} // a former master of 5.x that does not know yet that it was replaced
 	}
+	continues := before != nil && before == holder && before.conn == r.conn
 	switch {
-	case r.onlyNew && (before == nil || before != holder || before.conn != r.conn):
+	case r.onlyNew && !continues:
 		return registered{incomplete: true}
 	case before == nil:
 	case before.name != r.name:
@@ -122,7 +123,11 @@ const rivalsRemembered = 10 * time.Minute
 // newRival returns the address of the seat's holder if that is another live broker. Its connection must be open, otherwise
 // the broker has moved. newRival returns "" if both brokers were seen before.
 func (t *tables) newRival(now time.Time, holder *liveBroker, r *report) string {
-	if holder == nil || holder.addr == r.addr || holder.conn == r.conn || holder.conn == nil || holder.conn.Err() != nil {
+	if holder == nil {
+		return ""
+	}
+	sameBroker := holder.addr == r.addr || holder.conn == r.conn
+	if sameBroker || holder.conn == nil || holder.conn.Err() != nil {
 		return ""
 	}
 	_, known := t.rivals[seat{r.name, r.id}]

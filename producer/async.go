@@ -107,7 +107,7 @@ func (s *pending) try(quick bool) bool {
 	for {
 		s.quick = quick
 		addr, err := s.next()
-		if quick && err == nil && !s.familiar && (!s.p.client.Connected(addr) || !s.p.knowsFormat(addr)) {
+		if quick && err == nil && !s.canSendAtOnce(addr) {
 			s.undo()
 			return false
 		}
@@ -116,7 +116,7 @@ func (s *pending) try(quick bool) bool {
 			s.tried = addr
 			err = s.transmit(s.tryContext(quick), addr, s)
 		}
-		if quick && (errors.Is(err, errWouldWait) || errors.Is(err, ErrConnect) || errors.Is(err, client.ErrNoBroker)) {
+		if quick && needsWaiting(err) {
 			s.undo()
 			return false
 		}
@@ -131,6 +131,19 @@ func (s *pending) try(quick bool) bool {
 		}
 		quick = false
 	}
+}
+
+// canSendAtOnce reports whether a try need not connect to a broker first, or find out its format.
+func (s *pending) canSendAtOnce(addr string) bool {
+	if s.familiar {
+		return true
+	}
+	return s.p.client.Connected(addr) && s.p.knowsFormat(addr)
+}
+
+// needsWaiting reports whether the error of a quick try leaves the work to a try that may block.
+func needsWaiting(err error) bool {
+	return errors.Is(err, errWouldWait) || errors.Is(err, ErrConnect) || errors.Is(err, client.ErrNoBroker)
 }
 
 // tryContext returns the context of a try. A quick try never waits.
@@ -166,7 +179,8 @@ func (s *pending) Answered(resp *remoting.Command, err error) {
 // receive takes the outcome of a try. Hooks, debug logging and the search for a moved broker may block, so they run on
 // another goroutine.
 func (s *pending) receive(a *answer) {
-	if s.p.hooksMayWait || s.p.opts.Logger.Enabled(s.p.ctx, slog.LevelDebug) || a.err != nil && errors.Is(a.err, ErrConnect) {
+	mayHaveMoved := a.err != nil && errors.Is(a.err, ErrConnect)
+	if s.p.hooksMayWait || s.p.opts.Logger.Enabled(s.p.ctx, slog.LevelDebug) || mayHaveMoved {
 		kept := *a // the caller reuses a
 		kept.ready = nil
 		s.p.work.Go(func() { s.answered(&kept) })

@@ -35,9 +35,13 @@ const propertyShardingKey = "__SHARDINGKEY"
 
 // gatherable reports whether a message means the same to a broker in a batch as alone, if its properties allow that.
 func (r *prepared) gatherable() bool {
-	return r.sysFlag == 0 && r.kind == trace.Normal && !r.reply && len(r.body) > 0 && r.itemSize() <= maxGathered &&
-		!strings.HasPrefix(r.topic, names.RetryPrefix) && !strings.HasPrefix(r.topic, names.DeadLetterPrefix) &&
-		!strings.HasPrefix(r.topic, names.SystemPrefix)
+	plain := r.sysFlag == 0 && r.kind == trace.Normal && !r.reply
+	if !plain || len(r.body) == 0 || r.itemSize() > maxGathered {
+		return false
+	}
+	brokersTopic := strings.HasPrefix(r.topic, names.RetryPrefix) || strings.HasPrefix(r.topic, names.DeadLetterPrefix) ||
+		strings.HasPrefix(r.topic, names.SystemPrefix)
+	return !brokersTopic
 }
 
 // needsOwnRequest reports whether RocketMQ acts on a property only in the header of a single send.
@@ -118,8 +122,9 @@ func (s *send) gather(to receiver) (waits bool) {
 	l := t.laneFor(s.queueFor)
 	fits := s.prepared.gathers && s.short && s.mode != Oneway
 	gathers := fits && t.takesBatch(s.prepared.checks) && t.batchLimit(s.began) >= minBatchBytes
+	worthGathering := gathers && l.flying >= fewFlying
 	switch {
-	case !l.isClear() || gathers && l.flying >= fewFlying:
+	case !l.isClear() || worthGathering:
 		l.add(s, to, gathers)
 		return true
 	case fits:

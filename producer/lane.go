@@ -61,7 +61,11 @@ func (l *lane) add(s *send, to receiver, gathers bool) {
 
 // mayFlush reports whether the first waiting load may leave. The last one keeps growing while the broker is busy.
 func (l *lane) mayFlush() bool {
-	return len(l.waiting) > 0 && !l.held && (l.flying < maxFlying || len(l.waiting) > 1 || !l.waiting[0].open)
+	if len(l.waiting) == 0 || l.held {
+		return false
+	}
+	canGrow := len(l.waiting) == 1 && l.waiting[0].open
+	return l.flying < maxFlying || !canGrow
 }
 
 // wake starts the goroutine that sends, if it has work.
@@ -125,13 +129,23 @@ func (l *lane) mayBatch(d *load) bool {
 	if l.isShared() {
 		return t.spreads
 	}
-	return t.takesBatch(d.checks) && (!d.async || d.full || len(l.waiting) == 0) && (d.full || d.live > maxFlying || t.stale(d) == 0) &&
-		limit >= minBatchBytes && l.fits(len(d.riders), len(d.body), limit) // the limits may have fallen
+	holdsUpOthers := d.async && !d.full && len(l.waiting) > 0
+	if !t.takesBatch(d.checks) || holdsUpOthers {
+		return false
+	}
+	small := !d.full && d.live <= maxFlying
+	if small && t.stale(d) != 0 {
+		return false
+	}
+	return limit >= minBatchBytes && l.fits(len(d.riders), len(d.body), limit) // the limits may have fallen
 }
 
 // fits reports whether a batch may have n messages and a body of a size.
 func (l *lane) fits(n, size, limit int) bool {
-	return n <= maxBatchMessages && size <= limit && (l.topic.ours || l.recordBytes(n, size) <= l.topic.recordLimit)
+	if n > maxBatchMessages || size > limit {
+		return false
+	}
+	return l.topic.ours || l.recordBytes(n, size) <= l.topic.recordLimit
 }
 
 // recordBytes returns an upper bound for the size of such a batch in a log.

@@ -72,7 +72,8 @@ func (l *latencies) best(queues []Queue, tried []string) (broker string) {
 		if slices.Contains(tried, q.BrokerName) {
 			continue
 		}
-		if broker == "" || f.until.Before(g.until) || f.until.Equal(g.until) && f.latency < g.latency {
+		winsTie := f.until.Equal(g.until) && f.latency < g.latency
+		if broker == "" || f.until.Before(g.until) || winsTie {
 			broker = q.BrokerName
 		}
 	}

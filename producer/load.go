@@ -82,7 +82,12 @@ func (d *load) admit(s *send, limit int) bool {
 		return false
 	}
 	d.full = !d.lane.fits(len(d.riders)+1, len(d.body)+s.prepared.itemSize(), limit)
-	return !d.full && d.riders[0].prepared.noWait == s.prepared.noWait && (!s.p.opts.KeepBorn || d.born == s.born)
+	if d.full {
+		return false
+	}
+	sameWait := d.riders[0].prepared.noWait == s.prepared.noWait
+	bornFits := !s.p.opts.KeepBorn || d.born == s.born
+	return sameWait && bornFits
 }
 
 func (d *load) add(s *send, to receiver) {
@@ -151,7 +156,10 @@ func (d *load) isBatch() bool { return len(d.riders) > 1 }
 
 // holds reports whether later sends must wait for the answer. The sends of a refused batch must go again before all later ones.
 // A synchronous send has no later ones until it returns, and the answer to a spread batch is final.
-func (d *load) holds() bool { return d.proves || d.isBatch() && d.async && !d.isSpread() }
+func (d *load) holds() bool {
+	mayBeOvertaken := d.isBatch() && d.async && !d.isSpread()
+	return d.proves || mayBeOvertaken
+}
 
 // transmit passes the load to the network, and reports whether it is a batch. The load may be recycled before it returns.
 func (d *load) transmit() (batch bool) {

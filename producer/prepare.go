@@ -118,14 +118,21 @@ func (p *Producer) prepareInto(r *prepared, m *message.Message, sysFlag message.
 // also has TIMER_OUT_MS.
 func timed(m *message.Message) bool {
 	has := func(name string) bool { return m.Property(name) != "" }
-	return m.Properties.Mentions("TIMER_DE") && !has("TIMER_OUT_MS") &&
-		(has(message.PropertyTimerDeliverMillis) || has(message.PropertyTimerDelayMillis) || has(message.PropertyTimerDelaySeconds))
+	if !m.Properties.Mentions("TIMER_DE") || has("TIMER_OUT_MS") {
+		return false
+	}
+	return has(message.PropertyTimerDeliverMillis) || has(message.PropertyTimerDelayMillis) || has(message.PropertyTimerDelaySeconds)
+}
+
+// delayed reports whether a message asks for a later delivery in any way.
+func delayed(m *message.Message) bool {
+	return m.Property(message.PropertyDelay) != "" || timed(m) || m.Property(message.PropertyStartDeliverTime) != ""
 }
 
 // typeOf returns a message's type for tracing.
 func typeOf(m *message.Message, add []string) trace.MessageType {
 	switch {
-	case len(add) == 0 && (m.Property(message.PropertyDelay) != "" || timed(m) || m.Property(message.PropertyStartDeliverTime) != ""):
+	case len(add) == 0 && delayed(m):
 		return trace.Delay
 	case slices.Contains(add, message.PropertyTransactionPrepared) || m.Property(message.PropertyTransactionPrepared) == "true":
 		return trace.Half

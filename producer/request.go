@@ -78,8 +78,10 @@ func (p *Producer) newRequest(r *prepared, q Queue, born int64, short bool) *req
 		strconv.FormatInt(born, 10), itoa(r.flag), r.properties, tries, "false", r.maxTries, strconv.FormatBool(r.batch), q.BrokerName,
 	}
 	fields := remoting.Fields(req.fields[:0])
+	const propertiesField = 8 // sent even if it is empty
 	for i, value := range values {
-		if names[i] != "" && (value != "" || i == 8) {
+		needed := value != "" || i == propertiesField
+		if names[i] != "" && needed {
 			fields = append(fields, remoting.Field{Name: names[i], Value: value})
 		}
 	}

@@ -19,10 +19,14 @@ func isNetwork(err error) bool {
 // mayBeStored reports whether a try may have stored the message. addr is empty if the try found no broker.
 func (p *Producer) mayBeStored(addr string, resp *remoting.Command, err error) bool {
 	if err == nil {
-		return isStored(resp) || strings.HasSuffix(resp.Remark, remoting.UnknownOutcome) || isVague(resp) && !client.IsOurs(p.client, addr)
+		if isStored(resp) || strings.HasSuffix(resp.Remark, remoting.UnknownOutcome) {
+			return true
+		}
+		return isVague(resp) && !client.IsOurs(p.client, addr)
 	}
 	_, refused := errors.AsType[*BrokerError](err)
-	return addr != "" && !refused && !errors.Is(err, ErrConnect) && !errors.Is(err, ErrNotSent) && !errors.Is(err, ErrTooManyRequests)
+	neverLeft := addr == "" || errors.Is(err, ErrConnect) || errors.Is(err, ErrNotSent) || errors.Is(err, ErrTooManyRequests)
+	return !refused && !neverLeft
 }
 
 // isVague reports whether RocketMQ may store a message despite its refusal. DLedger answers a missing quorum or a change
@@ -33,8 +37,8 @@ func isVague(resp *remoting.Command) bool {
 		"size exceeded", "exceeds maxCapacity", "BufferOverflowException", // the encoder
 		"AclException", "TopicMessageType", "request queueId", "The specified topic", "timer message", "create mapped file failed",
 	}
-	return (resp.Code == remoting.SystemError || resp.Code == remoting.SystemBusy) &&
-		!slices.ContainsFunc(early, func(text string) bool { return strings.Contains(resp.Remark, text) })
+	generalCode := resp.Code == remoting.SystemError || resp.Code == remoting.SystemBusy
+	return generalCode && !slices.ContainsFunc(early, func(text string) bool { return strings.Contains(resp.Remark, text) })
 }
 
 // A retry needs at least 1/leastShare of the budget. With less, it would time out and only store a duplicate.
@@ -47,7 +51,12 @@ func (s *send) hasTry() bool {
 
 // mayRepeat reports whether to retry an unanswered try. A broker without a known address counts as unreachable.
 func (s *send) mayRepeat(err error) bool {
-	return s.mode != Oneway && (isNetwork(err) || errors.Is(err, client.ErrNoBroker) && s.mode == Sync) && s.hasTry()
+	if s.mode == Oneway {
+		return false
+	}
+	noAddress := s.mode == Sync && errors.Is(err, client.ErrNoBroker)
+	unreachable := isNetwork(err) || noAddress
+	return unreachable && s.hasTry()
 }
 
 // trackAnswer remembers how fast a broker answered.

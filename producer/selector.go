@@ -83,9 +83,14 @@ func (r *rounds) next(topic string, queues []Queue, tried []string, l *latencies
 	if untried(queues, tried) == "" && len(tried) > 0 { // all were tried: avoid only the last
 		tried = tried[len(tried)-1:]
 	}
-	if q, ok := find(func(broker string) bool {
-		return !slices.Contains(tried, broker) && (l == nil || l.available(broker)) && !h.avoid(broker)
-	}); ok {
+	preferred := func(broker string) bool {
+		if slices.Contains(tried, broker) {
+			return false
+		}
+		slow := l != nil && !l.available(broker)
+		return !slow && !h.avoid(broker)
+	}
+	if q, ok := find(preferred); ok {
 		return q
 	}
 	best := untried(queues, tried)

@@ -212,7 +212,13 @@ func (s *send) begin(ctx context.Context, addr string, to receiver) error {
 
 // next chooses the queue of the next try and returns the address of its broker.
 func (s *send) next() (addr string, err error) {
-	if s.quick && s.budget.cause() != nil || !s.quick && s.budget.Err() != nil {
+	var ended error
+	if s.quick {
+		ended = s.budget.cause()
+	} else {
+		ended = s.budget.Err()
+	}
+	if ended != nil {
 		return "", s.contextError(&s.budget)
 	}
 	q, err := s.choose(&s.budget)

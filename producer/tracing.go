@@ -72,7 +72,8 @@ func (t *tracing) AfterSend(c *SendContext) error {
 		return nil
 	}
 	failed := c.Result == nil && c.Err != nil && t.errors
-	if c.Result == nil && !failed || c.Result != nil && (c.Result.Region == "" || !c.Result.TraceOn) {
+	brokerTraces := c.Result != nil && c.Result.Region != "" && c.Result.TraceOn
+	if !failed && !brokerTraces {
 		return nil
 	}
 	x := c.Trace

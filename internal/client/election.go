@@ -22,8 +22,10 @@ const (
 func Suspect(c *Client, addr string) {
 	for _, ids := range *c.routes.brokers.Load() {
 		master := ids[route.MasterID]
+		masterWithSlaves := master == addr && len(ids) > 1
+		needsElection := master == "" || masterWithSlaves
 		for _, member := range ids {
-			if addr != "" && member == addr && (master == "" || master == addr && len(ids) > 1) {
+			if addr != "" && member == addr && needsElection {
 				c.expectElection()
 			}
 		}

@@ -159,7 +159,10 @@ func TakesBatches(c *Client, addr string, sent *remoting.Command) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	v := c.versions[addr]
-	return v >= remoting.Version500 || v >= remoting.Version490 && sent.Fields.Get("transactionId") == ""
+	if v >= remoting.Version500 {
+		return true
+	}
+	return v >= remoting.Version490 && sent.Fields.Get("transactionId") == ""
 }
 
 // Met reports whether the first heartbeat to a broker was answered or timed out.

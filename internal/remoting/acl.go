@@ -81,7 +81,10 @@ func Verify(c *Command, secretOf func(accessKey string) (secretKey string, ok bo
 		return fmt.Errorf("%w: no account for access key %q", ErrSignature, words.ShortValue(accessKey))
 	}
 	sent, err := base64.StdEncoding.DecodeString(c.Fields.Get(FieldSignature))
-	if err != nil || !hmac.Equal(sent, digest(c, secretKey, fieldUniqueKeyQuery)) && !hmac.Equal(sent, digest(c, secretKey, "")) {
+	fits := func() bool {
+		return hmac.Equal(sent, digest(c, secretKey, fieldUniqueKeyQuery)) || hmac.Equal(sent, digest(c, secretKey, ""))
+	}
+	if err != nil || !fits() {
 		return fmt.Errorf("%w: the signature of access key %q does not fit the request", ErrSignature, accessKey)
 	}
 	return nil

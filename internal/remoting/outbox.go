@@ -78,7 +78,8 @@ func (o *outbox) tryPut(c *Command, wake, eager bool) (room <-chan struct{}, end
 	if eager {
 		limit *= eagerLimits
 	}
-	if len(o.buf) >= limit || len(o.buf) >= crowdedLimit && o.total.Load() > o.most {
+	crowded := len(o.buf) >= crowdedLimit && o.total.Load() > o.most
+	if len(o.buf) >= limit || crowded {
 		if o.room == nil {
 			o.room = make(chan struct{})
 		}
@@ -171,7 +172,9 @@ func (o *outbox) release(b []byte) {
 func (o *outbox) claim(size int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.taken || o.lent || o.ending || o.err != nil || len(o.buf) > 0 {
+	unwritten := o.taken || o.lent || len(o.buf) > 0
+	closing := o.ending || o.err != nil
+	if unwritten || closing {
 		return false
 	}
 	o.lent = true

@@ -231,7 +231,11 @@ func (s *Server) Adopt(nc net.Conn) { s.accept(nc, &ServerTLS{}) }
 func (s *Server) accept(nc net.Conn, encryption *ServerTLS) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stopping || len(s.opening)+len(s.conns) >= s.opts.MaxConns && !s.strangers.conns.Evict() {
+	full := len(s.opening)+len(s.conns) >= s.opts.MaxConns
+	if full && !s.stopping {
+		full = !s.strangers.conns.Evict()
+	}
+	if s.stopping || full {
 		s.refused.Add(1)
 		_ = nc.Close() // nothing was sent yet
 		return

@@ -71,7 +71,8 @@ func parseAddress(word string) (p addressPattern, err error) {
 			}
 			a, err1 := strconv.Atoi(low)
 			b, err2 := strconv.Atoi(high)
-			if err1 != nil || err2 != nil || a < 0 || b > 255 || a > b {
+			rangeOfBytes := 0 <= a && a <= b && b <= 255
+			if err1 != nil || err2 != nil || !rangeOfBytes {
 				return p, fmt.Errorf("%q is not a valid part of the address %q", choice, word)
 			}
 			p.parts[i] = append(p.parts[i], [2]int{a, b})

@@ -82,8 +82,11 @@ func (f *File) Rules(now time.Time) (*Rules, error) {
 // reload reads the file if it has changed.
 func (f *File) reload() error {
 	info, err := os.Stat(f.path)
-	if err != nil || info.ModTime().Equal(f.changed) && info.Size() == f.size {
+	if err != nil {
 		return err
+	}
+	if info.ModTime().Equal(f.changed) && info.Size() == f.size {
+		return nil
 	}
 	return f.read()
 }

@@ -90,7 +90,11 @@ func (a *Account) has(x need) bool {
 		if p := access.Match(a.policies, x.kind, x.name, x.right, a.peer); p != nil && !a.Admin {
 			return !p.Deny
 		}
-		return a.Admin || x.granted == toPlainAccounts && (a.policies == nil || a.hasLists())
+		if a.Admin {
+			return true
+		}
+		plainAccount := a.policies == nil || a.hasLists()
+		return x.granted == toPlainAccounts && plainAccount
 	}
 	if x.right == Pub|Sub {
 		return a.has(need{x.name, x.kind, Pub, byLists}) || a.has(need{x.name, x.kind, Sub, byLists})
@@ -100,10 +104,18 @@ func (a *Account) has(x need) bool {
 	if p != nil && !listed {
 		return !p.Deny
 	}
-	if a.actions != 0 && (p == nil || !p.Deny) { // the lists allow the action only as a part of a right, which a policy may deny
+	actionDenied := p != nil && p.Deny
+	if a.actions != 0 && !actionDenied { // the lists allow the action only as a part of a right, which a policy may deny
 		p = access.Match(a.policies, x.kind, x.name, x.right, a.peer)
 	}
-	return right&x.right != 0 && (p == nil || !p.Deny || listed && (p.Default || p.Resource.Prefix))
+	if right&x.right == 0 {
+		return false
+	}
+	if p == nil || !p.Deny {
+		return true
+	}
+	broadDenial := p.Default || p.Resource.Prefix // a listed name outranks it
+	return listed && broadDenial
 }
 
 func (a *Account) of(name string, group bool) (_ Right, listed bool) {

@@ -51,7 +51,9 @@ func (a *Account) listOf(r access.Resource) (table map[string]Right, fallback *R
 	if r.Kind == access.Group {
 		rights, fallback = &a.groups, &a.defaultGroup
 	}
-	if r.Kind != access.Group && r.Kind != access.Topic || r.Name != "" && r.Prefix {
+	kindHasList := r.Kind == access.Group || r.Kind == access.Topic
+	partialName := r.Name != "" && r.Prefix
+	if !kindHasList || partialName {
 		return nil, nil
 	}
 	if *rights == nil {

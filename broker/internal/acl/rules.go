@@ -64,7 +64,10 @@ func (r *Rules) Find(accessKey string, peer netip.Addr) (a *Account, free bool) 
 		a = new(*a)
 		a.peer = peer
 	}
-	return a, r.white.has(peer) || a != nil && !a.Disabled && a.white.has(peer)
+	if r.white.has(peer) {
+		return a, true
+	}
+	return a, a != nil && !a.Disabled && a.white.has(peer)
 }
 
 // SeenBy returns the rules as an account may see them: only administrators get the secret keys. The account may be nil.

@@ -36,7 +36,9 @@ const (
 func (r *Responses) Reserve(c Conn, bytes, already int64) bool {
 	making, here := r.making.Add(bytes), c.Hold(bytes)
 	if making <= r.Limit {
-		reads := c.Waiting() <= normalBacklog && (here == bytes+already || here <= r.Limit/connShare)
+		onlyResponse := here == bytes+already
+		withinShare := onlyResponse || here <= r.Limit/connShare
+		reads := c.Waiting() <= normalBacklog && withinShare
 		if reads || making+r.stuck.Load()+r.Buffered() <= r.Limit {
 			return true
 		}

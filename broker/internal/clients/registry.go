@@ -44,8 +44,13 @@ func (r *Registry) JoinProducer(group string, m Member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	members := r.producers[group]
-	if _, there := members[c]; !there && (len(group) > maxProducerGroup || !r.count(c)) {
-		return
+	if _, there := members[c]; !there {
+		if len(group) > maxProducerGroup {
+			return
+		}
+		if !r.count(c) {
+			return
+		}
 	}
 	if members == nil {
 		members = map[Session]*Member{}
@@ -93,7 +98,11 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 		size = g.size
 	}
 	before, there := g.members[c]
-	if size > g.size && r.size+size-g.size > maxSubscribed || !there && !r.count(c) {
+	fits := size <= g.size || r.size+size-g.size <= maxSubscribed
+	if fits && !there {
+		fits = r.count(c)
+	}
+	if !fits {
 		return false, fmt.Errorf("group %s: %w", h.Group, errTooManySubscriptions)
 	}
 	r.consumers[h.Group] = g

@@ -66,7 +66,10 @@ func (c *Core) Identify(s clients.Session, accessKey string, verify func(secretK
 // Recognizes reports whether Identify would succeed. It counts no denial.
 func (c *Core) Recognizes(s clients.Session, accessKey string, verify func(secretKey string, known bool) error) bool {
 	a, known := c.accountOf(s, accessKey)
-	return a == nil || known && !a.Disabled && verify(a.SecretKey, known) == nil
+	if a == nil { // the client needs no account
+		return true
+	}
+	return known && !a.Disabled && verify(a.SecretKey, known) == nil
 }
 
 // IdentifyPassedOn is Identify for a request that another broker has passed on. That broker's address gives no rights.

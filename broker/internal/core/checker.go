@@ -26,7 +26,12 @@ func (c *Core) wireChecks(o *rocketstore.Options) {
 		k.Checker, k.CanAsk = &checker{c.state, map[clients.Session]time.Time{}}, c.clients.HasProducer
 	}
 	enabled := k.Enabled
-	k.Enabled = func() bool { return c.ready.Load() && !c.noChecks.Load() && (enabled == nil || enabled()) }
+	k.Enabled = func() bool {
+		if !c.ready.Load() || c.noChecks.Load() {
+			return false
+		}
+		return enabled == nil || enabled()
+	}
 	if k.Slave == nil {
 		k.Slave = func() bool { return c.settings().ID != 0 }
 	}

@@ -93,7 +93,8 @@ type originFilter struct {
 func (c *state) originFilterFor(a *acl.Account, topic, group string) *originFilter {
 	name, retries := strings.CutPrefix(topic, names.RetryPrefix)
 	shared := retries && name == group
-	if !shared && (a == nil || !origin.Derived(topic)) {
+	limitedByOrigin := a != nil && origin.Derived(topic)
+	if !shared && !limitedByOrigin {
 		return nil
 	}
 	return &originFilter{c, a, topic, group, shared}
@@ -149,7 +150,8 @@ func (c *state) checkMove(ctx context.Context, who *Caller, group string, q name
 		return to, nil
 	}
 	from, begun := c.store.ConsumerOffset(q.Topic, group, q.ID)
-	if to <= from || !begun && !strings.HasPrefix(q.Topic, names.RetryPrefix) { // elsewhere a new group may begin at the end
+	mayBeginAtEnd := !begun && !strings.HasPrefix(q.Topic, names.RetryPrefix)
+	if to <= from || mayBeginAtEnd {
 		return to, nil
 	}
 	first, end, err := c.bounds(ctx, q.Topic, q.ID)

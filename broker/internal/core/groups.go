@@ -160,8 +160,14 @@ func (c *Groups) MayPull(ctx context.Context, who *Caller, group, topic string, 
 // checkGroup refuses a group that cannot have offsets. An existing group keeps working, whatever its name.
 func (c *state) checkGroup(name string) error {
 	err := names.CheckGroup(name)
-	if err == nil || !names.StoreGroup(name) && (!c.groups.Lacks(name) || len(c.store.ConsumedTopics(name)) > 0) {
+	if err == nil {
 		return nil
+	}
+	if !names.StoreGroup(name) {
+		exists := !c.groups.Lacks(name) || len(c.store.ConsumedTopics(name)) > 0
+		if exists {
+			return nil
+		}
 	}
 	return refusal.Invalid.Errorf("%v", err)
 }

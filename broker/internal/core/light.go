@@ -23,8 +23,11 @@ const LightIsOff = "this broker fills no light queues or lite topics: set enable
 func (c *Sends) placeLight(s *SendRequest, p message.Properties) (message.Properties, error) {
 	list, _ := p.Get(message.PropertyMultiDispatch)
 	lite, _ := p.Get(message.PropertyLiteTopic)
-	switch on := c.settings().Light.Sends; {
-	case lite == "" && (list == "" || !on && !strings.Contains(list, names.LightQueuePrefix)): // the store claims nothing else
+	on := c.settings().Light.Sends
+	onlyAHeader := !on && !strings.Contains(list, names.LightQueuePrefix) // the store claims nothing else
+	namesQueues := list != "" && !onlyAHeader
+	switch {
+	case lite == "" && !namesQueues:
 		return p, nil
 	case s.address != nil: // a copy enters none, and a later resend must not trust these names
 		return p.Delete(message.PropertyMultiDispatch).Delete(message.PropertyLiteTopic), nil
@@ -33,7 +36,9 @@ func (c *Sends) placeLight(s *SendRequest, p message.Properties) (message.Proper
 	case !names.EntersLight(s.Topic):
 		return p, refusal.IllegalMessage.Errorf("messages of the system topic %s cannot enter light queues: use another topic", s.Topic)
 	case lite != "":
-		if _, forwarded := names.ParentOfLite(list); list != "" && (!forwarded || strings.Contains(list, ",")) {
+		_, forwarded := names.ParentOfLite(list)
+		oneLiteQueue := forwarded && !strings.Contains(list, ",")
+		if list != "" && !oneLiteQueue {
 			return p, refusal.IllegalMessage.Errorf("set only one of the properties %s and %s", message.PropertyMultiDispatch, message.PropertyLiteTopic)
 		}
 		m := message.Message{Topic: s.Topic, Properties: p}

@@ -131,7 +131,8 @@ func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string
 	}
 	cloned := 0
 	for _, name := range c.store.ConsumedTopics(from) {
-		if topic != "" && topic != name || !c.topics.Serves(name) {
+		wanted := topic == "" || topic == name
+		if !wanted || !c.topics.Serves(name) {
 			continue
 		}
 		offsets := c.store.GroupOffsets(name, from)
@@ -160,7 +161,11 @@ func (c *Offsets) Lowest(ctx context.Context, who *Caller, topic, compare string
 			if err != nil {
 				return nil, err
 			}
-			if low, ok := lowest[id]; (offset >= first || c.isCompacted(topic)) && (!ok || offset < low) {
+			valid := offset >= first || c.isCompacted(topic)
+			if !valid {
+				continue
+			}
+			if low, ok := lowest[id]; !ok || offset < low {
 				lowest[id] = offset
 			}
 		}

@@ -77,8 +77,12 @@ func (c *Pops) beginning(ctx context.Context, topic string, id int32, fromStart 
 	if origin == 0 && inside.Of(c.store).Removals.DeletedAt(topic) > 0 { // its new start is no longer known, so skip nothing recent
 		origin = first
 	}
-	if young, err := (&Offsets{c.state}).wholeQueueInMemory(ctx, topic, id, origin); young && !c.settings().PopFromEnd || err != nil {
+	young, err := (&Offsets{c.state}).wholeQueueInMemory(ctx, topic, id, origin)
+	if err != nil {
 		return first, err
+	}
+	if young && !c.settings().PopFromEnd {
+		return first, nil
 	}
 	return max(first, end-1), nil
 }
@@ -99,7 +103,9 @@ func (c *state) listCopies(k pop.Key) {
 	retries, dead := jobs.RetryTopic(k.Topic, k.Group), names.DeadLetterPrefix+k.Group
 	for _, topic := range [...]string{retries, dead} {
 		lock := c.uses.enter(topic)
-		if c.topics.Lacks(topic) && len(topic) <= c.dialect.MaxRetryTopicLength && (!c.isEmpty(topic) || !c.isEmpty(dead)) && c.topics.HasSpareRoom(topic) {
+		creatable := c.topics.Lacks(topic) && len(topic) <= c.dialect.MaxRetryTopicLength
+		needed := func() bool { return !c.isEmpty(topic) || !c.isEmpty(dead) }
+		if creatable && needed() && c.topics.HasSpareRoom(topic) {
 			made, err := c.topics.CreateAll([]*config.Topic{meta.PlainTopic(topic, 1)})
 			if made {
 				c.log.Info("topic created", "topic", topic, "queues", 1)

@@ -61,7 +61,9 @@ func (p *Pull) copySelected(ctx context.Context, s *originFilter, res *rocketsto
 	o, cached := p.reads.settings(), p.reads.cachedFrom(p.wish.Topic)
 	pulled.Next = p.search(ctx, res, func(i int) (added, more bool) {
 		r, size := &res.Records[i], len(pulled.Records)+len(res.Raw(i))
-		if meant, err := s.judge(ctx, r); !meant || err != nil || n > 0 && size > p.maxBytes {
+		meant, err := s.judge(ctx, r)
+		overflows := n > 0 && size > p.maxBytes
+		if !meant || err != nil || overflows {
 			return false, false
 		}
 		p.copyRecord(ctx, res, i, pulled)

@@ -52,7 +52,10 @@ func (c *state) rawOf(who *Caller, topic string, offset int64) ([]byte, error) {
 		return nil, err
 	}
 	r, err := commitlog.Decode(raw)
-	if err != nil || string(r.Topic) == names.CatalogTopic || c.isArchived(topic) && !belongsTo(r.Message(), topic) { // values are not for clients
+	if err != nil || string(r.Topic) == names.CatalogTopic { // values are not for clients
+		return nil, rocketstore.ErrNotFound
+	}
+	if c.isArchived(topic) && !belongsTo(r.Message(), topic) {
 		return nil, rocketstore.ErrNotFound
 	}
 	if err := c.checkRead(who.account, string(r.Topic), borrow(r.Properties)); err != nil {

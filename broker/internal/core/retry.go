@@ -143,7 +143,10 @@ func restoreTopic(m *message.Message, group string) {
 // wasRemoved reports whether a message is known to be trimmed, or deleted with its topic.
 func (c *Retries) wasRemoved(s *RetryRequest) bool {
 	k := inside.Of(c.store).Removals
-	return k.HidesAt(s.Offset) || s.Offset >= 0 && s.Offset < k.DeletedAt(s.Topic)
+	if k.HidesAt(s.Offset) {
+		return true
+	}
+	return s.Offset >= 0 && s.Offset < k.DeletedAt(s.Topic)
 }
 
 // storeRetry stores a message for the next try. The error matches [rocketstore.ErrMessageIllegal] if there is no room for the

@@ -43,8 +43,12 @@ func (c *Core) NewBurst() *Burst { return &Burst{sends: c.Sends} }
 // MayJoinBurst reports whether a single message goes straight to its queue, and waits for the disk if the broker does.
 func MayJoinBurst(topic string, flag message.SysFlag, p message.Properties) bool {
 	wait, _ := p.Get(message.PropertyWait)
-	return (wait == "" || wait == "true") && flag.Transaction() == 0 && !strings.HasPrefix(topic, names.RetryPrefix) &&
-		!p.Mentions(message.PropertyDelay) && !p.Mentions(timerPrefix) && !p.Mentions(message.PropertyTransactionPrepared)
+	waitsForDisk := wait == "" || wait == "true"
+	if !waitsForDisk || flag.Transaction() != 0 || strings.HasPrefix(topic, names.RetryPrefix) {
+		return false
+	}
+	mayBeHeldBack := p.Mentions(message.PropertyDelay) || p.Mentions(timerPrefix) || p.Mentions(message.PropertyTransactionPrepared)
+	return !mayBeHeldBack
 }
 
 // Add admits a send that may join a burst. Its body must stay valid until Store.

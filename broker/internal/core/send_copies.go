@@ -38,9 +38,11 @@ func (c *state) addressOf(topic string, p message.Properties) *address {
 		first = namespace + "%" + first // a consumer may name the topic as its listener saw it
 	}
 	pairs := c.pairsOf(topic)
-	if named := slices.IndexFunc(pairs, func(o origin.Pair) bool { return o.Topic == first }); named >= 0 && !c.reads(group, first) {
+	named := slices.IndexFunc(pairs, func(o origin.Pair) bool { return o.Topic == first })
+	fromKnownGroup := func() bool { return first != "" && !c.groups.Lacks(group) }
+	if named >= 0 && !c.reads(group, first) {
 		pairs = pairs[named : named+1]
-	} else if len(pairs) == 0 || first != "" && !c.groups.Lacks(group) || owner == group {
+	} else if len(pairs) == 0 || fromKnownGroup() || owner == group {
 		return &address{Pair: origin.Pair{Group: group, Topic: first}}
 	}
 	a := &address{Pair: pairs[0], popped: true}

@@ -35,7 +35,8 @@ func (c *Topics) Locate(ctx context.Context, who *Caller, r *LocateRequest) (l L
 		return l, err
 	}
 	o := c.settings()
-	if r.Create != nil && c.topics.Lacks(r.Topic) && !o.NoAutoTopics && !c.isSystemTopic(r.Topic) && r.Create() {
+	creatable := r.Create != nil && c.topics.Lacks(r.Topic) && !o.NoAutoTopics && !c.isSystemTopic(r.Topic)
+	if creatable && r.Create() {
 		if err := c.createForAllTypes(r.Topic); err != nil {
 			return l, err
 		}

@@ -65,11 +65,14 @@ func (c *Transactions) End(ctx context.Context, who *Caller, end EndRequest) err
 // checkPrepared refuses a request whose offset leads to another message than the one that it names.
 func (c *Transactions) checkPrepared(end *EndRequest) error {
 	m, err := c.store.MessageAt(end.PreparedOffset)
-	if errors.Is(err, rocketstore.ErrNotFound) ||
-		err == nil && (origin.Topic(m.Topic, m.Properties) != end.Topic || m.Property(message.PropertyUniqueKey) != end.UniqueKey) {
+	if err != nil && !errors.Is(err, rocketstore.ErrNotFound) {
+		return err
+	}
+	matches := err == nil && origin.Topic(m.Topic, m.Properties) == end.Topic && m.Property(message.PropertyUniqueKey) == end.UniqueKey
+	if !matches {
 		return refusal.NoTransaction.Errorf("this broker has no such transaction in topic %s: use the id from the send or from a check", end.Topic)
 	}
-	return err
+	return nil
 }
 
 // topicOf returns the topic of the transaction that a request would end. It waits for dispatch, because only then can the store

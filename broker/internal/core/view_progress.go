@@ -50,7 +50,11 @@ func (c *View) AllConsumption(ctx context.Context, ordered bool) (all []GroupCon
 		g := GroupConsumption{Group: group}
 		for _, topic := range c.store.ConsumedTopics(group) {
 			t, known := c.topics.Get(topic)
-			if !known || ordered && !t.Order || !c.clients.MaySubscribe(group, topic) {
+			if !known {
+				continue
+			}
+			wanted := !ordered || t.Order
+			if !wanted || !c.clients.MaySubscribe(group, topic) {
 				continue
 			}
 			var one Consumption

@@ -32,7 +32,11 @@ func (c *View) Search(ctx context.Context, q names.Queue, at int64, upper bool) 
 	if err != nil {
 		return 0, err
 	}
-	if offset > first && (upper || !c.dialect.ReportsAsV5 && c.previousIsNearer(ctx, q, offset, end, at)) {
+	switch {
+	case offset <= first: // there is no earlier message
+	case upper:
+		offset--
+	case !c.dialect.ReportsAsV5 && c.previousIsNearer(ctx, q, offset, end, at):
 		offset--
 	}
 	return offset, nil

@@ -66,8 +66,10 @@ func parseReceipt(text string, scope uint32) (core.Receipt, error) {
 		Source: int8(b[1] &^ orderedBit), Ordered: b[1]&orderedBit != 0, QueueID: int32(binary.BigEndian.Uint32(b[6:])),
 		Offset: int64(binary.BigEndian.Uint64(b[10:])), Time: int64(binary.BigEndian.Uint64(b[18:])), Invisible: int64(binary.BigEndian.Uint64(b[26:])),
 	}
+	wellFormed := err == nil && n == receiptSize && b[0] == receiptVersion
+	inRange := r.Source <= 2 && r.QueueID >= 0 && r.Offset >= 0
 	switch {
-	case err != nil || n != receiptSize || b[0] != receiptVersion || r.Source > 2 || r.QueueID < 0 || r.Offset < 0:
+	case !wellFormed || !inRange:
 		return core.Receipt{}, errUnreadable
 	case binary.BigEndian.Uint32(b[2:]) != scope:
 		return core.Receipt{}, errForeign

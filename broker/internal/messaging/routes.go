@@ -164,7 +164,8 @@ func (s *Service) typesOf(attribute string) []pb.MessageType {
 // Older clients fail at a route that names PRIORITY.
 func (s *Service) typesElsewhere(ctx context.Context, here string) []pb.MessageType {
 	types := s.typesOf("MIXED")
-	if here == typePriority || header(ctx, headerLanguage) == "JAVA" && header(ctx, headerVersion) >= "5.2" {
+	clientKnowsPriority := func() bool { return header(ctx, headerLanguage) == "JAVA" && header(ctx, headerVersion) >= "5.2" }
+	if here == typePriority || clientKnowsPriority() {
 		types = append(types, pb.MessageType_PRIORITY)
 	}
 	if here == typeLite {

@@ -107,8 +107,9 @@ func joinSends(sends []core.SendRequest, limit int) []core.SendRequest {
 	for i := range sends {
 		r := &sends[i]
 		size += batchbody.Overhead + len(r.Body) + len(r.Properties)
-		if len(sends) == 1 || size > limit || r.SysFlag != 0 || r.Type == typeDelay || r.Type == typePriority ||
-			r.Type != first.Type || r.ShardingKey != first.ShardingKey {
+		plain := r.SysFlag == 0 && r.Type != typeDelay && r.Type != typePriority
+		likeFirst := r.Type == first.Type && r.ShardingKey == first.ShardingKey
+		if len(sends) == 1 || size > limit || !plain || !likeFirst {
 			return sends
 		}
 	}

@@ -32,10 +32,14 @@ func (s *Service) checkMessage(m *pb.Message, now int64) error {
 		return err
 	}
 	ahead := s.core.Settings().GRPCDelay()
-	switch at, recovery := p.DeliveryTimestamp, p.OrphanedTransactionRecoveryDuration.AsDuration(); {
-	case p.GetPriority() < 0 || p.MessageType == pb.MessageType_PRIORITY && p.Priority == nil:
+	at := p.DeliveryTimestamp
+	recovery := p.OrphanedTransactionRecoveryDuration.AsDuration()
+	lacksPriority := p.MessageType == pb.MessageType_PRIORITY && p.Priority == nil
+	hasOtherType := at != nil || p.GetMessageGroup() != "" || p.GetLiteTopic() != "" || p.MessageType == pb.MessageType_TRANSACTION
+	switch {
+	case p.GetPriority() < 0 || lacksPriority:
 		return refuse(pb.Code_BAD_REQUEST, "a priority message needs a priority from 0 up")
-	case p.Priority != nil && (at != nil || p.GetMessageGroup() != "" || p.GetLiteTopic() != "" || p.MessageType == pb.MessageType_TRANSACTION):
+	case p.Priority != nil && hasOtherType:
 		return refuse(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "a priority excludes a delivery time, a message group, a lite topic and a transaction")
 	case p.MessageType < 0 || p.MessageType > pb.MessageType_PRIORITY:
 		return refuse(pb.Code_BAD_REQUEST, "unknown message type %d: want NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY", p.MessageType)
@@ -126,7 +130,8 @@ func hasControl(s string) bool { return strings.ContainsFunc(s, unicode.IsContro
 
 // unreadable reports whether a text has control characters or consists of spaces. As in Java, no-break spaces do not count.
 func unreadable(s string) bool {
-	return hasControl(s) || s != "" && strings.TrimSpace(s) == "" && !strings.ContainsAny(s, "\u00a0\u2007\u202f")
+	onlySpaces := s != "" && strings.TrimSpace(s) == "" && !strings.ContainsAny(s, "\u00a0\u2007\u202f")
+	return hasControl(s) || onlySpaces
 }
 
 // reserved reports whether RocketMQ 5.3.3 refuses a name for a user's property.

@@ -23,7 +23,9 @@ type unread struct {
 func (u *unread) reserve(conn netip.AddrPort, bytes int) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if here := u.byConn[conn]; here >= maxUnreadOfConn || here > 0 && u.total >= maxUnread/2 || u.total >= maxUnread {
+	here := u.byConn[conn]
+	crowded := here > 0 && u.total >= maxUnread/2
+	if here >= maxUnreadOfConn || crowded || u.total >= maxUnread {
 		return false
 	}
 	if u.byConn == nil {

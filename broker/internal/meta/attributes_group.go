@@ -19,7 +19,10 @@ func (g *ConsumerGroups) CheckAttributes(change *config.Group) error {
 		has = maps.Collect(old.Attributes.All())
 	}
 	for key, value := range change.Attributes.All() {
-		if old, ok := has[key]; ok && old == value || strings.HasPrefix(key, "-") {
+		old, ok := has[key]
+		repeats := ok && old == value
+		removes := strings.HasPrefix(key, "-")
+		if repeats || removes {
 			continue
 		}
 		if strings.TrimPrefix(key, "+") == jobs.FactorAttribute {

@@ -63,7 +63,9 @@ const (
 // CheckGroup returns what is wrong with the settings that an administrator gives to a group.
 func CheckGroup(g *config.Group) error {
 	named := ValidGroup(g.Name) || names.StoreGroup(g.Name)
-	if !named || g.RetryQueues < 0 || g.RetryQueues > maxRetryQueues || g.RetryMaxTimes < -1 || g.RetryMaxTimes > maxRetries {
+	validQueues := 0 <= g.RetryQueues && g.RetryQueues <= maxRetryQueues
+	validRetries := -1 <= g.RetryMaxTimes && g.RetryMaxTimes <= maxRetries
+	if !named || !validQueues || !validRetries {
 		return refusal.Invalid.Errorf("group %q: %d retry queues, %d retries: want a name of 1 to %d letters, digits and %%, |, - or _, "+
 			"0 to %d queues and -1 to %d retries", g.Name, g.RetryQueues, g.RetryMaxTimes, names.MaxGroup, maxRetryQueues, maxRetries)
 	}

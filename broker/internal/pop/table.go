@@ -139,7 +139,8 @@ func (t *Table) Sweep() (changed []Key) {
 	t.changing.Lock()
 	defer t.changing.Unlock()
 	anyOver := false
-	over := func(q *Queue) bool { return q.Deleted() || q.users.Load() == 0 && q.idle.Load() > idleSweeps }
+	unused := func(q *Queue) bool { return q.users.Load() == 0 && q.idle.Load() > idleSweeps }
+	over := func(q *Queue) bool { return q.Deleted() || unused(q) }
 	for _, q := range t.queues {
 		if q.TakeChanged() && !q.Deleted() {
 			q.jobs, _ = q.Load(&jobs.Request{})

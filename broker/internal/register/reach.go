@@ -27,7 +27,9 @@ func keptAlive(c remoting.ClientOptions) *remoting.ClientOptions {
 // unreachable reports whether a call failed in the network. Repeating it soon puts no load on the name server.
 func unreachable(err error, took time.Duration) bool {
 	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial" || errors.Is(err, remoting.ErrConnect) && took >= retryFirst
+	dialFailed := ok && op.Op == "dial"
+	connectWasSlow := errors.Is(err, remoting.ErrConnect) && took >= retryFirst
+	return dialFailed || connectWasSlow
 }
 
 // Reach tests each second whether a member reaches a name server. Registrations are too rare for that.

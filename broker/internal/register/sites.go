@@ -38,8 +38,9 @@ func parseEndpoint(text string) (_ meta.Endpoint, ok bool) {
 	scheme, addr, _ := strings.Cut(text, "://")
 	host, digits, _ := net.SplitHostPort(addr)
 	port, err := strconv.ParseUint(digits, 10, 16)
-	return meta.Endpoint{Host: host, Port: uint16(port), TLS: scheme == tlsScheme},
-		err == nil && port != 0 && host != "" && (scheme == plainScheme || scheme == tlsScheme)
+	validAddr := err == nil && port != 0 && host != ""
+	knownScheme := scheme == plainScheme || scheme == tlsScheme
+	return meta.Endpoint{Host: host, Port: uint16(port), TLS: scheme == tlsScheme}, validAddr && knownScheme
 }
 
 const (

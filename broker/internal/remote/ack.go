@@ -132,7 +132,9 @@ func readAcks(r *fastjson.Reader, most int) (a acks) {
 			set, err = base64.StdEncoding.DecodeString(r.Text())
 		}
 	})
-	if err != nil || source < 0 || source > maxSource || start.Offset < 0 || start.Offset > math.MaxInt64-8*int64(len(set)) {
+	knownSource := 0 <= source && source <= maxSource
+	offsetsFit := 0 <= start.Offset && start.Offset <= math.MaxInt64-8*int64(len(set))
+	if err != nil || !knownSource || !offsetsFit {
 		r.Fail(fmt.Errorf("invalid ack with r=%d and so=%d: want r from 0 to %d, a queue offset in so, and base64 in b", source, start.Offset, maxSource))
 		return a
 	}

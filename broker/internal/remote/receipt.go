@@ -60,7 +60,10 @@ func parseHandle(text string) (core.Receipt, error) {
 		}
 		n++
 	}
-	if !valid || n <= offset || numbers[source] < 0 || numbers[source] > maxSource || numbers[queue] != int64(int32(numbers[queue])) {
+	complete := valid && n > offset
+	knownSource := 0 <= numbers[source] && numbers[source] <= maxSource
+	queueFits := numbers[queue] == int64(int32(numbers[queue]))
+	if !complete || !knownSource || !queueFits {
 		return core.Receipt{}, fmt.Errorf("invalid receipt handle %.200q: want the message's property %s, of the form %s", text, reserved.Handle, handleForm)
 	}
 	return core.Receipt{

@@ -48,7 +48,8 @@ func (x *call) responseTo(err error) *remoting.Command {
 		resp.Code = remoting.SystemError
 	}
 	alikeOnLeader := kind == refusal.None || kind == refusal.Denied || kind == refusal.Vetoed
-	if kind == refusal.Deposed || x.core.Follows() && !alikeOnLeader {
+	leaderMayServe := x.core.Follows() && !alikeOnLeader
+	if kind == refusal.Deposed || leaderMayServe {
 		markFollower(resp)
 	}
 	return resp

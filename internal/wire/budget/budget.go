@@ -64,7 +64,10 @@ func (p *Pool) evictAbove(limit int64) bool {
 	}
 	var first *Share
 	for s := range p.shares {
-		if s.held > 0 && (first == nil || p.EvictLargest && s.held > first.held || !p.EvictLargest && s.since < first.since) {
+		if s.held <= 0 {
+			continue
+		}
+		if first == nil || p.evictsBefore(s, first) {
 			first = s
 		}
 	}
@@ -72,6 +75,14 @@ func (p *Pool) evictAbove(limit int64) bool {
 	p.mu.Unlock()
 	first.evict()
 	return true
+}
+
+// evictsBefore reports whether share a loses its place before b. The caller holds mu.
+func (p *Pool) evictsBefore(a, b *Share) bool {
+	if p.EvictLargest {
+		return a.held > b.held
+	}
+	return a.since < b.since
 }
 
 // Add changes the share by n, and evicts shares until the rest fits. That may be this one. A closed share counts nothing.

@@ -40,7 +40,9 @@ func (k *Keys) Client(ctx context.Context, raw net.Conn, addr string) (net.Conn,
 		return conn{c, k}, nil
 	}
 	_ = raw.Close() // the cause matters more
-	if _, notTLS := errors.AsType[tls.RecordHeaderError](err); notTLS || isBreak(err) && ctx.Err() == nil {
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	hungUp := isBreak(err) && ctx.Err() == nil
+	if notTLS || hungUp {
 		return nil, ErrNoHandshake
 	}
 	return nil, k.explain(err)
@@ -81,7 +83,10 @@ func isAlert(err error) bool {
 // isBreak reports whether an error comes from the network and not from TLS.
 func isBreak(err error) bool {
 	_, network := errors.AsType[*net.OpError](err)
-	return network && !isAlert(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if network && !isAlert(err) {
+		return true
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // explain adds advice to the error of a handshake.
