@@ -18,8 +18,8 @@ const (
 // lane passes the sends for one queue, or for all of a topic, to the network, in the order of their calls. The lock of its
 // topic guards all fields.
 //
-// On the wire, a request costs more than its message. So the sends that wait in a lane are gathered into loads, and each load
-// leaves as one request. A broker may refuse a batch, whose messages then go again singly. Later sends must not overtake them,
+// On the wire, a request costs more than its message. So the sends that wait in a lane are gathered into loads, which
+// leave as batches. A broker may refuse a batch, whose messages then go again singly. Later sends must not overtake them,
 // so the lane waits for the answer to a batch of asynchronous sends; see [load.holds].
 type lane struct {
 	topic *brokerTopic

@@ -18,9 +18,10 @@ import (
 
 // # The raft state machine
 //
-// All members must have the same commit log, byte for byte, because a message's id is its position there. Raft only agrees on
-// a list of entries. The commit log is the state machine to which they are applied. It is not synced for each entry, because
-// raft's own log is. So after a crash it may hold more than raft's last snapshot covers, and that part may be damaged.
+// All members must have the same commit log, byte for byte, because queues and clients name a message by its position there.
+// Raft only agrees on a list of entries. The commit log is the state machine to which they are applied. Raft syncs its own log
+// for each entry, so the commit log is synced only now and then. After a crash it may hold more than raft's last snapshot
+// covers, and that part may be damaged.
 //
 // # Invariants
 //
@@ -47,7 +48,7 @@ import (
 // # Refusal
 //
 // [fsm.apply] refuses an entry whose place is not the state's End, or which raft has stored in another term than it was
-// computed in. Every member decides alike and changes nothing. Its puts fail with [ErrNotLeader], and the leader ends its [Term].
+// computed in. Every member decides alike and changes nothing. The entry's puts fail with [ErrNotLeader], and the [Term] ends.
 // Say that raft rejects B's entry during a transfer of the lead, but then takes that of C and D. End is 1200, not 1500,
 // so the entry is refused, and the queue gets no gap at offset 8. The term matters because another leader may have
 // brought the log to the same End with other messages. Any other failure of apply stops the member.
@@ -58,7 +59,8 @@ import (
 // the bytes that the store already has. Say that the snapshot ends at 1000 and the store at 1600:
 //
 //   - The bytes are equal. Entries 41 and 42 write nothing, and 43 appends only D.
-//   - B is damaged. [Member.cutDamage] keeps the bytes from 1200 on in lost+found and cuts there. Then 42 and 43 are appended.
+//   - B is damaged where recovery could not tell, say in its topic. [Member.cutDamage] keeps the bytes from 1200 on in
+//     lost+found and cuts the log there. Then 42 and 43 are appended.
 //   - Another sound message is in B's place ([isForeign]). Something else has written to the store, and a cut would remove
 //     its message. The member stops with [ErrDiverged]. So does a new leader whose log lacks agreed bytes or has more.
 //
