@@ -57,7 +57,10 @@ func makeFile(fsys mappedfile.FS, name, blocks string, o *Options) (mappedfile.F
 
 // fillFile writes copies of b until the file has a segment's size or the time to set up is over.
 func fillFile(f mappedfile.File, b []byte, o *Options) (size int64, err error) {
-	for inTime := o.setUpTimer(); err == nil && size < o.SegmentSize && (size == 0 || inTime()); {
+	for inTime := o.setUpTimer(); err == nil && size < o.SegmentSize; {
+		if size > 0 && !inTime() {
+			break
+		}
 		var n int
 		n, err = f.WriteAt(b[:min(int64(len(b)), o.SegmentSize-size)], size)
 		// A sync at each power of two keeps the page cache from hiding a slow disk.

@@ -38,7 +38,8 @@ func doubtSync(all []Result, h Host) string {
 			seek = r.P50
 		}
 		waits := r.Syncs >= 1 && (strings.HasPrefix(r.Name, "device/") || strings.HasPrefix(r.Name, "sync/"))
-		if waits && r.P50 > 0 && (fastest.P50 == 0 || r.P50 < fastest.P50) {
+		faster := fastest.P50 == 0 || r.P50 < fastest.P50
+		if waits && r.P50 > 0 && faster {
 			fastest = r
 		}
 	}

@@ -19,12 +19,17 @@ func (c *conversion) compareQueues(ctx context.Context, queues *consumequeue.Tab
 	var firsts []inspect.QueueUnit
 	missing := make(map[names.Queue]int)
 	for u, err := range c.source.Queues(ctx, inspect.QueueFilter{}, ignore) {
-		if err != nil || u.Batch != nil || u.IsFiller() || u.PhysicalOffset < c.logStart || u.PhysicalOffset >= c.keepBefore {
+		if err != nil {
 			continue // surveyQueues has reported the error
+		}
+		inKeptLog := c.logStart <= u.PhysicalOffset && u.PhysicalOffset < c.keepBefore
+		if u.Batch != nil || u.IsFiller() || !inKeptLog {
+			continue
 		}
 		if q := queues.Lookup(u.Topic, u.QueueID); q != nil {
 			got, err := q.Get(u.Index)
-			if err == nil && got.Size == u.Size && (c.report.Moved || got.PhysicalOffset == u.PhysicalOffset) {
+			placeAgrees := c.report.Moved || got.PhysicalOffset == u.PhysicalOffset
+			if err == nil && got.Size == u.Size && placeAgrees {
 				continue
 			}
 		}
@@ -56,7 +61,8 @@ func (c *conversion) compare(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if f.Severity == inspect.Error || f.Severity == inspect.Warning && f.Kind == inspect.WrongTimer { // RocketMQ trusts the timer files
+		misleadsRocketMQ := f.Severity == inspect.Warning && f.Kind == inspect.WrongTimer // RocketMQ trusts the timer files
+		if f.Severity == inspect.Error || misleadsRocketMQ {
 			c.lostf("the result fails a check: %s", f)
 		}
 	}

@@ -79,7 +79,11 @@ func (w *logWriter) makeRoom(r *commitlog.Record, moves bool) error {
 	if room > w.segmentSize {
 		return fmt.Errorf("%d bytes do not fit into a segment of %d", r.Size, w.segmentSize)
 	}
-	if moves && w.next+room > w.limit || !moves && r.PhysicalOffset >= w.limit {
+	inNextSegment := r.PhysicalOffset >= w.limit
+	if moves {
+		inNextSegment = w.next+room > w.limit
+	}
+	if inNextSegment {
 		return w.roll()
 	}
 	return nil
@@ -103,9 +107,14 @@ func encode(buf []byte, r *commitlog.Record) []byte {
 
 func (w *logWriter) move(r *commitlog.Record) (err error) {
 	w.buf = moved.AppendRow(w.buf[:0], r.PhysicalOffset, w.next)
-	r.PhysicalOffset, w.tableSize = w.next, w.tableSize+moved.RowSize
-	if _, err = w.table.Write(w.buf); err != nil || r.PreparedTransactionOffset == 0 && r.SysFlag.Transaction() != message.FlagCommit {
+	r.PhysicalOffset = w.next
+	w.tableSize += moved.RowSize
+	if _, err = w.table.Write(w.buf); err != nil {
 		return err
+	}
+	pointsToPrepared := r.PreparedTransactionOffset != 0 || r.SysFlag.Transaction() == message.FlagCommit
+	if !pointsToPrepared {
+		return nil
 	}
 	if err = w.table.Flush(); err == nil {
 		r.PreparedTransactionOffset, err = moved.Search(w.table.file, w.tableSize, r.PreparedTransactionOffset)

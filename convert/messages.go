@@ -158,8 +158,9 @@ func (c *conversion) appendUnit(queues *consumequeue.Table, p derive.Placement, 
 			return err
 		}
 	}
-	if err != nil || !derive.InRange(p.QueueOffset) || p.QueueOffset < source.newEnd ||
-		source.newEnd > 0 && !c.deriver.Believes(p, source.newEnd, source.lastPlaced) {
+	isFree := err == nil && derive.InRange(p.QueueOffset) && p.QueueOffset >= source.newEnd
+	fits := isFree && (source.newEnd <= 0 || c.deriver.Believes(p, source.newEnd, source.lastPlaced))
+	if !fits {
 		c.lostf("the record at %d is copied but not queued: offset %d of %s/%d is taken or impossible",
 			p.Unit.PhysicalOffset, p.QueueOffset, p.Topic, p.QueueID)
 		return nil

@@ -153,7 +153,8 @@ func (c *conversion) surveyQueues(ctx context.Context) (dispatched int64) {
 
 // keeps reports whether a record goes into the result.
 func (c *conversion) keeps(r *inspect.LogRecord) bool {
-	return r.Damaged == "" && r.PhysicalOffset < c.keepBefore && (r.Magic != commitlog.MagicV2 || c.targetIs5())
+	targetReadsIt := r.Magic != commitlog.MagicV2 || c.targetIs5()
+	return r.Damaged == "" && r.PhysicalOffset < c.keepBefore && targetReadsIt
 }
 
 // surveyLog lists the records that cannot be kept, and finds out whether the others can stay at their offsets.

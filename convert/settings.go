@@ -54,10 +54,13 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 }
 
 func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) error {
-	switch f := layout.Of(name); {
+	f := layout.Of(name)
+	hasStaleOffsets := f.Is(layout.Offsets) && c.report.Moved
+	newerThanTarget := f.Since > c.rules.Name
+	switch {
 	case f.Name == layout.Marker, f.Name == layout.DeletedTopics, f.Name == layout.TimerCache, f.Name == layout.TimerSource, f.Is(layout.Transient):
 	case f.Name == layout.TimerCheckpoint && (c.hasTimers() || !c.targetIs5()):
-	case f.Is(layout.Cache) && (f.Is(layout.Offsets) && c.report.Moved || f.Since > c.rules.Name):
+	case f.Is(layout.Cache) && (hasStaleOffsets || newerThanTarget):
 	case c.uses(name):
 	case isAccess(f):
 	case name == moved.File && c.report.Moved:

@@ -50,7 +50,11 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if ip, err := netip.ParseAddr(host); err != nil && host != "localhost" || err == nil && !ip.IsLoopback() {
+	isLoopback := host == "localhost"
+	if ip, err := netip.ParseAddr(host); err == nil {
+		isLoopback = ip.IsLoopback()
+	}
+	if !isLoopback {
 		return nil, fmt.Errorf("%s is not a loopback address: the page shows message bodies to everyone who can reach it", addr)
 	}
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)

@@ -58,7 +58,9 @@ func (t *Times) At(q float64) time.Duration {
 	seen := int64(0)
 	for i, n := range t.counts {
 		seen += n
-		if n > 0 && seen > want || seen == t.total && seen > 0 {
+		passesQuantile := n > 0 && seen > want
+		isSlowest := seen > 0 && seen == t.total
+		if passesQuantile || isSlowest {
 			return time.Duration(least(i))
 		}
 	}

@@ -115,18 +115,19 @@ func (t *tuner) judge(diskBusy float64) {
 	t.Judged = true
 	base, x := t.Checked[0], t.Checked[1]
 	peak, latency := t.gains(base, x)
-	better := peak >= leastPeakGain && above(x.Peak, base.Peak) || latency >= leastLatencyGain && above(base.P99, x.P99)
+	betterPeak := peak >= leastPeakGain && above(x.Peak, base.Peak)
+	betterLatency := latency >= leastLatencyGain && above(base.P99, x.P99)
 	// A loss needs less proof than a gain: a median beyond all runs of the defaults.
-	worse := !t.late(base) && 1/peak >= leastPeakGain && median(x.Peak) < slices.Min(base.Peak) ||
-		1/latency >= leastLatencyGain && median(x.P99) > slices.Max(base.P99)
+	worsePeak := !t.late(base) && 1/peak >= leastPeakGain && median(x.Peak) < slices.Min(base.Peak)
+	worseLatency := 1/latency >= leastLatencyGain && median(x.P99) > slices.Max(base.P99)
 	change := fmt.Sprintf("changes the peak rate by %+.0f %% and p99 from %v to %v", 100*(peak-1), Rounded(median(base.P99)), Rounded(median(x.P99)))
 	switch {
-	case worse:
+	case worsePeak || worseLatency:
 		t.Verdict = fmt.Sprintf("Keep the defaults. The best candidate, %v, %s, so it is worse in at least one.", x.Setting, change)
-	case better:
+	case betterPeak || betterLatency:
 		t.Advised = x.Setting
 		which := "p99"
-		if peak >= leastPeakGain && above(x.Peak, base.Peak) {
+		if betterPeak {
 			which = "peak rate"
 		}
 		t.Verdict = fmt.Sprintf("Set %v. It %s. Each of %d runs with it had a better %s than every run without.", x.Setting, change, len(x.Peak), which)

@@ -52,7 +52,8 @@ func (v *View) Plot(width, height int) Plot {
 	for e := left; e <= right; e++ {
 		for _, times := range []float64{1, 3} {
 			rate := times * math.Pow10(e)
-			if times == 1 || e < right && right-left <= 3 {
+			roomBetweenPowers := e < right && right-left <= 3
+			if times == 1 || roomBetweenPowers {
 				plot.Rates = append(plot.Rates, Tick{x(rate), strings.NewReplacer(".00", "", ".0", "").Replace(PerSecond(rate))})
 			}
 		}

@@ -224,7 +224,10 @@ func (r *rig) flatOut(ctx context.Context, s *rocketstore.Store, length time.Dur
 	for w := range errs {
 		all.Go(func() {
 			n := int64(0)
-			for ; errs[w] == nil && ctx.Err() == nil && (n == 0 || time.Since(start) < length); n++ {
+			for ; errs[w] == nil && ctx.Err() == nil; n++ {
+				if n > 0 && time.Since(start) >= length {
+					break
+				}
 				errs[w] = put(w)
 			}
 			puts.Add(n)

@@ -153,7 +153,8 @@ func (t *tuner) answer() {
 	if slices.ContainsFunc(t.Points, func(p Point) bool { return p.Rate < good && p.Missed != "" }) {
 		t.warn("a rate below %s missed the limit, so latency is unsteady here; %s", PerSecond(good), longer)
 	}
-	if t.Rate == 0 && (good == 0 || bad > 2*good) && t.nextRate(false) != 0 {
+	farFromAnswer := good == 0 || bad > 2*good
+	if t.Rate == 0 && farFromAnswer && t.nextRate(false) != 0 {
 		t.warn("the time ran out before the search came close to an answer; %s", longer)
 	}
 	if others := median(t.others); others > busyShare {

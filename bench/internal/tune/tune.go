@@ -138,7 +138,8 @@ func Run(ctx context.Context, c Config) (res *Result, err error) {
 	if err := c.Check(); err != nil {
 		return nil, err
 	}
-	c.Goal, c.Unit = c.withDefaults(len(lagging(c.Profile))), max(c.Unit, time.Millisecond)
+	c.Goal = c.withDefaults(len(lagging(c.Profile)))
+	c.Unit = max(c.Unit, time.Millisecond)
 	t := tuner{Result: Result{Goal: c.Goal}, unit: c.Unit, progress: c.Progress, start: time.Now()}
 	for _, topic := range c.Profile.Topics { // each run creates and deletes all queues
 		t.extra += float64(topic.Queues) / 1000
@@ -206,7 +207,8 @@ func (t *tuner) fits(runs, units int) bool {
 
 // tooShort reports whether a run of that length says nothing about the disk.
 func (t *tuner) tooShort(length time.Duration) bool {
-	return length < flushEvery/5 || t.Sync == rocketstore.SyncInterval && length <= flushEvery
+	mayMissTheFlush := t.Sync == rocketstore.SyncInterval && length <= flushEvery
+	return length < flushEvery/5 || mayMissTheFlush
 }
 
 func (t *tuner) warn(format string, args ...any) {

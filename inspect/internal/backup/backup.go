@@ -181,7 +181,8 @@ func (s *source) reportMissingLog(ctx context.Context) error {
 	}
 	_, _, err := s.dir.Segments(func(f finding.Finding) {
 		// A running broker may still be allocating its last segment.
-		if f.Kind == finding.Gap || f.Kind == finding.WrongSize || f.Kind == finding.ShortSegment && s.out.Clean {
+		cutShort := f.Kind == finding.ShortSegment && s.out.Clean
+		if f.Kind == finding.Gap || f.Kind == finding.WrongSize || cutShort {
 			report(f)
 		}
 	})

@@ -66,7 +66,8 @@ func (s *source) tryCopyDatabase(dir string, copyFile func(string, *snapshot.Fil
 		return err
 	}
 	if !slices.EqualFunc(before, after, func(a, b snapshot.Entry) bool {
-		return a.Name == b.Name && (!strings.HasPrefix(a.Name, "MANIFEST-") || a.Info.Size() == b.Info.Size())
+		manifestChanged := strings.HasPrefix(a.Name, "MANIFEST-") && a.Info.Size() != b.Info.Size()
+		return a.Name == b.Name && !manifestChanged
 	}) {
 		return errDatabaseChanged
 	}

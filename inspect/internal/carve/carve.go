@@ -131,10 +131,12 @@ func (c *carver) searchWindow(pos int64, b []byte) (next int64, err error) {
 			return next, nil
 		}
 		at += k
-		if at+3 >= len(b) || at < posMagic && pos > 0 {
+		endsAfter, startsBefore := at+3 >= len(b), at < posMagic
+		if endsAfter || startsBefore && pos > 0 {
 			continue // a neighbouring window covers this position
 		}
-		if last := b[at+3]; at < posMagic || last != byte(commitlog.MagicV1&0xFF) && last != byte(commitlog.MagicV2&0xFF) {
+		isMagic := b[at+3] == byte(commitlog.MagicV1&0xFF) || b[at+3] == byte(commitlog.MagicV2&0xFF)
+		if startsBefore || !isMagic {
 			continue
 		}
 		start := pos + int64(at) - posMagic
@@ -182,7 +184,8 @@ func (c *carver) tryRecord(start int64) (end int64, err error) {
 	}
 	found := Carved{File: c.name, Offset: start, Record: r}
 	stored, computed, ok := commitlog.PropertyCRC(b)
-	if r.CheckBody() != nil || ok && stored != computed {
+	wrongCRC := ok && stored != computed
+	if r.CheckBody() != nil || wrongCRC {
 		c.budget -= size
 		c.s.Damaged++
 		found.Damaged = read.DamagedCRC

@@ -107,7 +107,10 @@ func (s *auditedStore) Queue(n audit.Name) (q audit.Queue) {
 	}
 	q.At = func(at int64) *commitlog.Record {
 		u, ok, _ := s.units.Unit(at)
-		if r := &s.record; ok && s.read(u) && r.QueueOffset == at && r.QueueID == n.QueueID && string(r.Topic) == n.Topic {
+		if !ok || !s.read(u) {
+			return nil
+		}
+		if r := &s.record; r.QueueOffset == at && r.QueueID == n.QueueID && string(r.Topic) == n.Topic {
 			return r
 		}
 		return nil

@@ -345,8 +345,12 @@ func (c *checker) record(r *read.LogRecord) error {
 func (c *checker) isLeftover(f finding.Finding) bool {
 	switch f.Kind {
 	case finding.BadMagic, finding.BadSize, finding.BadPlace, finding.BadCRC, finding.Zeros:
-		return c.stats.Clean && c.queuedEnd > 0 && c.queuedEnd == c.queues.unitEnd && f.From >= c.goodEnd && c.indexedUpTo() <= f.From &&
-			c.dir.MarkerEnd() <= f.From // a dropped queue has left no units
+		queuesEndWithLog := c.queuedEnd > 0 && c.queuedEnd == c.queues.unitEnd
+		if !c.stats.Clean || !queuesEndWithLog {
+			return false
+		}
+		// The marker counts too, because a dropped queue has left no units.
+		return f.From >= c.goodEnd && f.From >= c.indexedUpTo() && f.From >= c.dir.MarkerEnd()
 	}
 	return false
 }

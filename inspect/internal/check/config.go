@@ -118,7 +118,9 @@ func (c *configChecker) checkOtherFiles(ctx context.Context) error {
 	for _, e := range entries {
 		name := path.Join(derive.ConfigDir, e.Name)
 		isTable := slices.ContainsFunc(c.Tables(), func(t storefs.Table) bool { return t.File() == name })
-		if isTable || name == tiered.FloorsFile || !strings.HasSuffix(name, ".json") || !e.Info.Mode().IsRegular() || e.Info.Size() > storefs.MaxConfig {
+		checkedElsewhere := isTable || name == tiered.FloorsFile
+		isJSON := strings.HasSuffix(name, ".json") && e.Info.Mode().IsRegular()
+		if checkedElsewhere || !isJSON || e.Info.Size() > storefs.MaxConfig {
 			continue
 		}
 		text, err := c.dir.ReadConfig(name)

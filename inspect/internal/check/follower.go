@@ -104,7 +104,11 @@ func (f *follower[T]) fill() error {
 
 // ready reports whether the window starts with an item other than a separator.
 func (f *follower[T]) ready() bool {
-	return len(f.window) > 0 && (f.at[0] != math.MaxInt64 || f.mark == nil || !f.mark(&f.window[0]))
+	if len(f.window) == 0 {
+		return false
+	}
+	isSeparator := f.at[0] == math.MaxInt64 && f.mark != nil && f.mark(&f.window[0])
+	return !isSeparator
 }
 
 // front returns the next item other than a separator, or nil. The item is valid until the next call.

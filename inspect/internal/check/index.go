@@ -292,7 +292,8 @@ func (c *indexChecker) compareTime(r *read.LogRecord, i *indexItem) {
 	last := min(millis/1000, math.MaxInt32)    // 5.x
 	have := int64(i.TimeDiff)
 	near := c.slack / 1000
-	if have >= first-near && have <= first+near || have == last {
+	nearFirst := first-near <= have && have <= first+near
+	if nearFirst || have == last {
 		return
 	}
 	c.out.report(finding.Finding{

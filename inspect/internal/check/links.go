@@ -34,12 +34,13 @@ func reportingLinks(d *read.Dir, report func(finding.Finding)) *read.Dir {
 func linkProblem(d *read.Dir, name string) string {
 	top, _, below := strings.Cut(name, "/")
 	inStructure := slices.Contains([]string{derive.CommitLogDir, derive.QueueDir, derive.ExtensionDir, derive.BatchQueueDir, derive.IndexDir, derive.TransactionDir}, top)
+	isOpened := inStructure || slices.Contains([]string{derive.ConfigDir, derive.CheckpointFile, recovery.AbortFile, recovery.LockFile}, top)
 	switch {
 	case inStructure && below:
 		return "is a symbolic link, which opening for writing refuses or skips"
 	case name == derive.CommitLogDir:
 		return ""
-	case (inStructure || slices.Contains([]string{derive.ConfigDir, derive.CheckpointFile, recovery.AbortFile, recovery.LockFile}, top)) && leavesStore(d, name):
+	case isOpened && leavesStore(d, name):
 		return "is a symbolic link that leads out of the store, which opening for writing does not follow"
 	}
 	return ""

@@ -166,10 +166,11 @@ func (c *queueChecker) checkStrayBatch(u read.QueueUnit) error {
 	}
 	f := finding.Finding{Kind: finding.WrongUnit, Severity: finding.Error, File: u.File, Offset: u.Offset, Found: batchText(*u.Batch)}
 	rec, err := c.log.recordAt(at)
+	ofThisQueue := rec != nil && string(rec.Topic) == u.Topic && rec.QueueID == u.QueueID
 	switch {
 	case err != nil || at < c.log.stats.LogStart:
 		return err
-	case rec != nil && string(rec.Topic) == u.Topic && rec.QueueID == u.QueueID && rec.QueueOffset == u.Batch.BaseOffset && rec.Size == u.Batch.Size:
+	case ofThisQueue && rec.QueueOffset == u.Batch.BaseOffset && rec.Size == u.Batch.Size:
 		return nil
 	case c.log.inDamage(at):
 		f.Kind, f.Severity, f.Text = finding.UnitOfDamage, finding.Info, fmt.Sprintf("points to %d, where the log is damaged", at)

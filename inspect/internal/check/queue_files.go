@@ -17,7 +17,9 @@ import (
 func (c *queueChecker) scan(ctx context.Context) error {
 	for _, root := range []string{derive.QueueDir, derive.BatchQueueDir} {
 		queues, size, err := c.dir.QueueTree(root, read.QueueFilter{}, func(f finding.Finding) {
-			c.notRead = c.notRead || f.Kind == finding.NotRead && f.Severity != finding.Info
+			if f.Kind == finding.NotRead && f.Severity != finding.Info {
+				c.notRead = true
+			}
 			c.out.report(f)
 		})
 		if err != nil {

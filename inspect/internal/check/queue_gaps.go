@@ -63,7 +63,9 @@ func (q *checkedQueue) readGap(from int64) (gap derive.FillerRun, kinds []consum
 // harmOf returns what goes wrong in RocketMQ because of the fillers of a gap, or "".
 func (c *queueChecker) harmOf(q *checkedQueue, gap derive.FillerRun, kinds []consumequeue.Unit, from, end int64) string {
 	log := derive.LogShape{Start: c.log.stats.LogStart, End: c.log.stats.LogEnd, SegmentSize: c.logSegmentSize()}
-	if gap.After.End() > log.End || gap.Before.End() > log.End || !gap.After.Valid() && end < q.end {
+	pointsPastLog := gap.After.End() > log.End || gap.Before.End() > log.End
+	invalidUnitFollows := !gap.After.Valid() && end < q.end
+	if pointsPastLog || invalidUnitFollows {
 		return "" // the neighbours have findings of their own, or a broker is writing
 	}
 	for _, u := range kinds {

@@ -191,17 +191,21 @@ func (c *queueChecker) checkUnmatched(q *checkedQueue, index int64, u consumeque
 // reportStray reports what a wrong unit points to.
 func (c *queueChecker) reportStray(q *checkedQueue, u consumequeue.Unit, at func(finding.Kind, finding.Severity, string)) error {
 	rec, err := c.log.recordAt(u.PhysicalOffset)
-	switch {
-	case err != nil:
-	case rec == nil:
+	if err != nil {
+		return err
+	}
+	if rec == nil {
 		at(finding.WrongUnit, finding.Error, fmt.Sprintf("points to %d, where no record starts", u.PhysicalOffset))
-	case string(rec.Topic) == q.Topic && rec.QueueID == q.QueueID && rec.Size == u.Size &&
-		(rec.QueueOffset < 0 || rec.QueueOffset >= max(q.end, q.logEnd)):
+		return nil
+	}
+	matchesUnit := string(rec.Topic) == q.Topic && rec.QueueID == q.QueueID && rec.Size == u.Size
+	impossibleOffset := rec.QueueOffset < 0 || rec.QueueOffset >= max(q.end, q.logEnd)
+	if matchesUnit && impossibleOffset {
 		// The record's header is at fault, so rebuilding the queue would not help.
 		at(finding.WrongField, finding.Error, fmt.Sprintf("points to the record at %d, which claims the impossible queue offset %d", u.PhysicalOffset, rec.QueueOffset))
-	default:
+	} else {
 		at(finding.WrongUnit, finding.Error, fmt.Sprintf("points to the record at %d, which is queue offset %d of %s/%d and has %d bytes",
 			u.PhysicalOffset, rec.QueueOffset, rec.Topic, rec.QueueID, rec.Size))
 	}
-	return err
+	return nil
 }

@@ -175,7 +175,8 @@ func (c *queueChecker) compareUnit(r *read.LogRecord, p derive.Placement) error 
 	logged, logEnd, recordEnd := q.logged, q.logEnd, q.recordEnd
 	q.logged, q.logEnd, q.recordEnd = true, max(q.logEnd, i+1), r.PhysicalOffset+int64(r.Size)
 	u, ok, err := q.units.Unit(i)
-	if err == nil && (!ok || u == consumequeue.Unit{}) && i >= q.end {
+	unwritten := !ok || u == consumequeue.Unit{}
+	if err == nil && unwritten && i >= q.end { // a running store may have written it since
 		q.units.Invalidate()
 		u, ok, err = q.units.Unit(i)
 	}
@@ -263,7 +264,8 @@ func (c *queueChecker) addAbsent(r *read.LogRecord, p derive.Placement) {
 		ids = make(map[int32]*absence)
 		c.absent[string(p.Topic)] = ids
 	}
-	if a := ids[p.QueueID]; a != nil || len(c.absent) <= finding.MaxKept && len(ids) <= finding.MaxKept {
+	hasRoom := len(c.absent) <= finding.MaxKept && len(ids) <= finding.MaxKept
+	if a := ids[p.QueueID]; a != nil || hasRoom {
 		ids[p.QueueID] = a.add(r, p.QueueOffset)
 	}
 }

@@ -52,7 +52,8 @@ func (c *queueChecker) reportRecreated(q *checkedQueue) {
 
 // leavesOut reports whether the next opening gives a record no unit, because RocketMQ has deleted its topic. q may be nil.
 func (c *queueChecker) leavesOut(r *read.LogRecord, p derive.Placement, q *checkedQueue) bool {
-	if q != nil && q.filled >= 0 && q.firstUnit.PhysicalOffset <= r.PhysicalOffset || !derive.IsOwn(&r.Record, string(p.Topic), p.QueueID) {
+	coveredByQueue := q != nil && q.filled >= 0 && q.firstUnit.PhysicalOffset <= r.PhysicalOffset
+	if coveredByQueue || !derive.IsOwn(&r.Record, string(p.Topic), p.QueueID) {
 		return false
 	}
 	if !c.deleted().Has(&r.Record) {

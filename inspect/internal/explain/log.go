@@ -68,7 +68,8 @@ func (x *explainer) log(seg derive.Segment) error {
 			case x.Offset >= pos:
 				damage = pos
 			}
-			if pos == x.Offset || x.Offset > pos && len(x.Notes) < 3 {
+			const maxNotes = 3 // for damage before the byte
+			if pos == x.Offset || pos < x.Offset && len(x.Notes) < maxNotes {
 				x.Notes = append(x.Notes, fmt.Sprintf("at %d: %s", pos, f.Text))
 			}
 		}

@@ -34,7 +34,9 @@ type ArchiveProgress map[string]int64
 // Pass counts a record as handled. Use it for the record at which a loop breaks, or to save the progress during a loop.
 func (p ArchiveProgress) Pass(r *read.LogRecord) {
 	name := read.QueueOf(r)
-	if next, known := p[name]; p != nil && (r.Archive != "" || known && r.Damaged == "") {
+	next, known := p[name]
+	counts := r.Archive != "" || known && r.Damaged == ""
+	if p != nil && counts {
 		p[name] = max(next, r.QueueOffset+1)
 	}
 }

@@ -44,7 +44,10 @@ type Filter struct {
 // Match reports whether the record r of d matches f. It uses the fields of a damaged record as they are. A batch of 5.x
 // also matches if a message inside it does.
 func Match(d *read.Dir, f *Filter, r *read.LogRecord) bool {
-	return matchOne(d, f, r) || read.IsPacked(r) && AllowsTopic(f, string(r.Topic)) && len(Messages(d, f, r)) > 0
+	if matchOne(d, f, r) {
+		return true
+	}
+	return read.IsPacked(r) && AllowsTopic(f, string(r.Topic)) && len(Messages(d, f, r)) > 0
 }
 
 // AllowsTopic reports whether records of a topic can match f.
@@ -54,8 +57,9 @@ func AllowsTopic(f *Filter, topic string) bool {
 
 // AllowsQueue reports whether records of a queue can match f.
 func AllowsQueue(f *Filter, topic string, id int32) bool {
-	return (f.Topic == "" || f.Topic == topic) && (f.Queue == nil || *f.Queue == id) &&
-		f.eachListHas(func(other *Filter) bool { return AllowsQueue(other, topic, id) })
+	topicMatches := f.Topic == "" || f.Topic == topic
+	queueMatches := f.Queue == nil || *f.Queue == id
+	return topicMatches && queueMatches && f.eachListHas(func(other *Filter) bool { return AllowsQueue(other, topic, id) })
 }
 
 // eachListHas reports whether ok accepts a filter in each list of OneOf.
@@ -133,7 +137,7 @@ func matchFields(d *read.Dir, f *Filter, r *read.LogRecord) bool {
 		len(f.AnyKey) > 0 && !hasAnyKey(r, f.AnyKey),
 		!f.eachListHas(func(other *Filter) bool { return matchFields(d, other, r) && other.passesWhere(r) }):
 		return false
-	case f.Key == "" && f.Tag == "" && f.UniqueKey == "" && f.ID == "" && len(f.Properties) == 0:
+	case !f.needsProperties():
 		return true
 	case !bytes.Contains(r.Properties, []byte(f.Key)), !bytes.Contains(r.Properties, []byte(f.UniqueKey)), !bytes.Contains(r.Properties, []byte(f.Tag)):
 		return false // without the cost of parsing
@@ -144,9 +148,20 @@ func matchFields(d *read.Dir, f *Filter, r *read.LogRecord) bool {
 			return false
 		}
 	}
-	return (f.Tag == "" || p[message.PropertyTags] == f.Tag) && (f.Key == "" || hasKey(p, f.Key) || read.IDInBatch(r) == f.Key) &&
-		(f.UniqueKey == "" || p[message.PropertyUniqueKey] == f.UniqueKey || read.IDInBatch(r) == f.UniqueKey) &&
-		(f.ID == "" || p[message.PropertyUniqueKey] == f.ID || read.IDInBatch(r) == f.ID || strings.EqualFold(r.ID(), f.ID))
+	hasUniqueKey := func(key string) bool { return p[message.PropertyUniqueKey] == key || read.IDInBatch(r) == key }
+	switch {
+	case f.Tag != "" && p[message.PropertyTags] != f.Tag,
+		f.Key != "" && !hasKey(p, f.Key) && read.IDInBatch(r) != f.Key,
+		f.UniqueKey != "" && !hasUniqueKey(f.UniqueKey),
+		f.ID != "" && !hasUniqueKey(f.ID) && !strings.EqualFold(r.ID(), f.ID):
+		return false
+	}
+	return true
+}
+
+// needsProperties reports whether f has a condition for which a record's properties must be parsed.
+func (f *Filter) needsProperties() bool {
+	return f.Key != "" || f.Tag != "" || f.UniqueKey != "" || f.ID != "" || len(f.Properties) > 0
 }
 
 // hasKey reports whether key is one of the KEYS or the unique key.

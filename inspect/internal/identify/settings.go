@@ -16,9 +16,11 @@ func (s *survey) brokerConf() map[string]int64 {
 	if s.id.Dialect == dialect.V31().Name {
 		fileSize = "mapedFileSize"
 	}
-	shape, noted := index.Shape{Slots: sizes.IndexSlots, Entries: sizes.IndexEntries}, index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
-	if s.id.Index.Entries == 0 && (s.id.Index.Files == 0 || noted.Size()*int64(s.id.Index.Files) == s.id.Index.Bytes) { // only keys show a shape
-		shape = noted
+	shape := index.Shape{Slots: sizes.IndexSlots, Entries: sizes.IndexEntries}
+	saved := index.Shape{Slots: marker.IndexSlots, Entries: marker.IndexEntries}
+	savedFitsFiles := s.id.Index.Files == 0 || saved.Size()*int64(s.id.Index.Files) == s.id.Index.Bytes
+	if s.id.Index.Entries == 0 && savedFitsFiles { // only keys show a shape
+		shape = saved
 	}
 	compaction := s.compactionSizes(compactlog.Sizes{Log: marker.CompactionLogSize, Units: marker.CompactionQueueSize})
 	conf := map[string]int64{

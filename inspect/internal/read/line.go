@@ -99,7 +99,8 @@ func (d *Dir) Properties(text []byte) map[string]string {
 func hasOddPair(text []byte) bool {
 	for pair := range bytes.SplitSeq(text, []byte{2}) {
 		name, value, _ := bytes.Cut(pair, []byte{1})
-		if len(pair) > 0 && (len(name) == 0 || len(value) == 0 || bytes.IndexByte(value, 1) >= 0) {
+		wellFormed := len(name) > 0 && len(value) > 0 && bytes.IndexByte(value, 1) < 0
+		if len(pair) > 0 && !wellFormed {
 			return true
 		}
 	}

@@ -130,8 +130,10 @@ func (w *logWalk) segment(ctx context.Context, d *Dir, seg derive.Segment) bool 
 			return false
 		}
 		found := l.Next() || w.live && l.readAgain()
+		// Data after a gap may mean that a running writer has overtaken the walk.
+		dataAfterGap := w.open != nil && (found || l.Ending() == commitlog.EndBlank)
 		switch {
-		case w.open != nil && w.live && (found || l.Ending() == commitlog.EndBlank) && w.filledSince(d):
+		case dataAfterGap && w.live && w.filledSince(d):
 			w.limits.From, w.open, w.overtaken = max(w.limits.From, w.open.From), nil, true
 			return true
 		case l.Offset() >= w.limits.To:

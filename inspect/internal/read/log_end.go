@@ -115,7 +115,13 @@ func (d *Dir) dataEndIn(ctx context.Context, seg derive.Segment) (int64, error) 
 		return seg.End(), nil
 	}
 	defer l.close()
-	for n := 1; l.Next() || l.Ending() != commitlog.EndBlank && l.Ending() != commitlog.EndOfSegment && l.SkipToRecord(); n++ {
+	for n := 1; ; n++ {
+		if !l.Next() {
+			isFull := l.Ending() == commitlog.EndBlank || l.Ending() == commitlog.EndOfSegment
+			if isFull || !l.SkipToRecord() {
+				break
+			}
+		}
 		if n%256 == 0 && ctx.Err() != nil {
 			return 0, ctx.Err()
 		}

@@ -84,7 +84,8 @@ func (l *LogFile) mayChange() bool {
 
 // readAgain repeats a step that found zeros or damage, without the buffered bytes. It reports whether a record is there now.
 func (l *LogFile) readAgain() bool {
-	if !l.mayChange() || l.Ending() != commitlog.EndZeros && !errors.Is(l.Err(), mappedfile.ErrCorrupt) {
+	mayBeUnfinished := l.Ending() == commitlog.EndZeros || errors.Is(l.Err(), mappedfile.ErrCorrupt)
+	if !l.mayChange() || !mayBeUnfinished {
 		return false
 	}
 	at := l.Offset()
@@ -276,7 +277,8 @@ func (l *LogFile) RecordsEnd() (end int64, err error) {
 		default:
 			if errors.Is(l.Err(), commitlog.ErrCRC) {
 				damaged := l.Pos() + int64(l.Record().Size)
-				if l.Resume() && l.Next() || l.Ending() == commitlog.EndBlank {
+				recordFollows := l.Resume() && l.Next()
+				if recordFollows || l.Ending() == commitlog.EndBlank {
 					end = max(end, damaged, l.Pos()+int64(l.Record().Size))
 					continue
 				}

@@ -40,7 +40,11 @@ func (d *Dir) shorteningTask(s derive.Segment, size int64) string {
 	// A whole segment ends with unused space. Otherwise inserted bytes may have pushed records past the size.
 	var tail [commitlog.MinRecordSize]byte
 	_, err = l.f.ReadAt(tail[:], size-int64(len(tail)))
-	if err != nil || !mappedfile.AllZero(tail[:]) && derive.ReadLogEnd(d.Mapped(), s.File).Blank != size {
+	if err != nil {
+		return ""
+	}
+	endsUnused := mappedfile.AllZero(tail[:]) || derive.ReadLogEnd(d.Mapped(), s.File).Blank == size
+	if !endsUnused {
 		return ""
 	}
 	first := "stop the broker and copy " + s.File + " to a place outside the store; then "

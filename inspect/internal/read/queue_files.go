@@ -37,7 +37,9 @@ type QueueFilter struct {
 }
 
 func (f QueueFilter) match(topic string, id int32) bool {
-	return (f.Topic == "" || f.Topic == topic) && (f.Queue == nil || *f.Queue == id)
+	topicMatches := f.Topic == "" || f.Topic == topic
+	queueMatches := f.Queue == nil || *f.Queue == id
+	return topicMatches && queueMatches
 }
 
 // sizeSample is how many segments of other topics QueueTree lists to infer the segment size.
@@ -109,7 +111,8 @@ func (d *Dir) QueueSegments(root, topic string, id int32) ([]derive.Segment, err
 		return nil, nil
 	}
 	segs, err := d.ListSegments(path.Join(root, topic, strconv.Itoa(int(id))), finding.Ignore)
-	if errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENAMETOOLONG) || err != nil && folders.Forbidden(d.Mapped(), topic) != nil {
+	noSuchFolder := errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ENAMETOOLONG)
+	if noSuchFolder || err != nil && folders.Forbidden(d.Mapped(), topic) != nil {
 		return nil, nil
 	}
 	if len(segs) > 0 && folders.Misspelt(d.FS, root, topic) {

@@ -76,6 +76,15 @@ func (l *RecordReader) Close() {
 	l.logs = nil
 }
 
+// mayBeInNewSegment reports whether a writer may have created a segment for a physical offset since the segments were listed.
+func (l *RecordReader) mayBeInNewSegment(off int64) bool {
+	if len(l.segs) == 0 {
+		return true
+	}
+	last := l.segs[len(l.segs)-1]
+	return off >= last.End() && off-last.End() <= last.Length
+}
+
 // logAt returns the open segment that contains a physical offset, or nil.
 func (l *RecordReader) logAt(off int64) (*LogFile, error) {
 	for i, file := range l.logs {
@@ -85,7 +94,7 @@ func (l *RecordReader) logAt(off int64) (*LogFile, error) {
 		}
 	}
 	n, ok := storefs.SegmentOf(l.segs, off)
-	if last := len(l.segs) - 1; last < 0 || !ok && off >= l.segs[last].End() && off-l.segs[last].End() <= l.segs[last].Length { // possibly a new segment
+	if !ok && l.mayBeInNewSegment(off) {
 		segs, err := l.dir.LogSegments(finding.Ignore)
 		if err != nil {
 			return nil, err

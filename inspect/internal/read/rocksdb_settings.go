@@ -195,7 +195,8 @@ func addOffset(rows map[string]any, group string, key, value []byte) bool {
 func (d *Dir) addGroupTopics(rows map[string]any) {
 	topics, _ := d.Topics() // reading the queues reports the error
 	for _, name := range topics {
-		if rows[name] != nil || !strings.HasPrefix(name, names.RetryPrefix) && !strings.HasPrefix(name, names.DeadLetterPrefix) {
+		ofGroup := strings.HasPrefix(name, names.RetryPrefix) || strings.HasPrefix(name, names.DeadLetterPrefix)
+		if rows[name] != nil || !ofGroup {
 			continue
 		}
 		if queues, _ := d.topicQueues(path.Join(derive.QueueDir, name), name, finding.Ignore); len(queues) > 0 {

@@ -305,7 +305,10 @@ func (s *Source) dropLostUnits(q *sourceQueue) error {
 	end, err := q.units.Search(q.first, q.end, s.ScanEnd)
 	for ; err == nil && end > q.first; end-- {
 		u, _, _ := q.units.Unit(end - 1)
-		if r, failure := s.throughUnit(q, end-1); r != nil || errors.Is(failure, commitlog.ErrCRC) || u.Valid() && u.PhysicalOffset < s.start {
+		r, failure := s.throughUnit(q, end-1)
+		hasRecord := r != nil || errors.Is(failure, commitlog.ErrCRC)
+		expired := u.Valid() && u.PhysicalOffset < s.start
+		if hasRecord || expired {
 			break
 		}
 	}

@@ -30,7 +30,9 @@ func (d *Dir) unqueuedFrom(log *RecordReader, segs []derive.Segment) (int64, boo
 	if stop := d.Marker().Clean; stop != nil && stop.LogEnd < 0 && checkpoint.Physic > 0 {
 		at := max(stop.Dispatched, segs[0].Start)
 		// A log that was cut since then has zeros before that place.
-		if n, listed := storefs.SegmentOf(segs, at-1); listed && at == segs[n].End() || !mappedfile.AllZero(log.Bytes(nil, at-commitlog.BlankSize, commitlog.BlankSize)) {
+		n, listed := storefs.SegmentOf(segs, at-1)
+		atSegmentEnd := listed && at == segs[n].End()
+		if atSegmentEnd || !mappedfile.AllZero(log.Bytes(nil, at-commitlog.BlankSize, commitlog.BlankSize)) {
 			return at, true
 		}
 	}
@@ -111,18 +113,25 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 	}
 	lost, begun := false, false
 	report := func(f finding.Finding) {
-		lost = lost || stop != nil && f.From >= max(t.from, stop.Dispatched) && hasUnwrittenSector(&log, f)
+		mayBeTorn := stop != nil && f.From >= max(t.from, stop.Dispatched)
+		if !lost && mayBeTorn {
+			lost = hasUnwrittenSector(&log, f)
+		}
 	}
 	if t.onlyThose {
 		d = d.Narrow(&pushdown.Query{Topic: t.remembers})
 	}
 	d.WalkStrictly(ctx, t.from, zeros, report, func(r *LogRecord, err error) bool {
 		failed = err
-		if err != nil || lost || t.to > 0 && r.PhysicalOffset >= t.to {
+		if err != nil || lost {
+			return false
+		}
+		if t.to > 0 && r.PhysicalOffset >= t.to {
 			return false
 		}
 		if !begun {
-			begun, failed = true, t.joinBatch(r)
+			begun = true
+			failed = t.joinBatch(r)
 			if failed != nil || t.end < t.from {
 				return false
 			}
@@ -130,7 +139,8 @@ func (t *tailScan) run(ctx context.Context, d *Dir) (failed error) {
 		t.add(r)
 		return true
 	})
-	if (zeros == nil || t.to > 0) && t.batch.State != batchlog.Unfinished { // only a crash tears a record
+	endsAtCrash := zeros != nil && t.to <= 0 // only a crash tears a record
+	if !endsAtCrash && t.batch.State != batchlog.Unfinished {
 		t.keepHeld()
 	}
 	if d.HasPushdown() { // the walk has left out records
@@ -198,7 +208,9 @@ func (t *tailScan) add(r *LogRecord) {
 		}
 		t.batch, _ = batchlog.Begin(&r.Record)
 	}
-	if r.SysFlag.Queued() && derive.InRange(r.QueueOffset) && (!t.onlyThose || t.remembers(r.Topic)) && !t.isDeleted(r) {
+	getsUnit := r.SysFlag.Queued() && derive.InRange(r.QueueOffset)
+	wanted := getsUnit && (!t.onlyThose || t.remembers(r.Topic))
+	if wanted && !t.isDeleted(r) {
 		t.held = append(t.held, heldRecord{t.queueOf(r), scannedPlace{r.QueueOffset, r.PhysicalOffset}, r.Damaged != ""})
 	}
 	t.heldEnd = r.PhysicalOffset + int64(r.Size)
@@ -230,9 +242,13 @@ func (t *tailScan) queueOf(r *LogRecord) *scannedQueue {
 func (t *tailScan) keepHeld() {
 	for _, h := range t.held {
 		q := h.queue
+		if h.damaged && h.queueOffset != q.end { // any of its fields may be wrong
+			confirmedAsFirst := q.end <= 0 && t.hasUnit(q, h.scannedPlace)
+			if !confirmedAsFirst {
+				continue
+			}
+		}
 		switch {
-		case h.damaged && h.queueOffset != q.end && (q.end > 0 || !t.hasUnit(q, h.scannedPlace)): // any of its fields may be wrong
-			continue
 		case q.end == 0, h.queueOffset == 0 && (t.dir.HasPushdown() || t.hasUnit(q, h.scannedPlace)): // RocketMQ starts a deleted topic again at 0
 			q.first, q.places = h.queueOffset, nil
 		case h.queueOffset < q.end, !derive.FillerRunFits(h.queueOffset-q.end, q.last, h.physical):

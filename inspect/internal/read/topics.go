@@ -32,8 +32,13 @@ func NeedsTopicEntry(topic string) bool {
 
 // IsTransit reports whether a topic holds only the broker's copies of messages that were sent to another topic.
 func IsTransit(topic string) bool {
-	return names.OfHalves(topic) || topic == names.ScheduleTopic || topic == names.TimerTopic ||
-		strings.HasPrefix(topic, names.RetryPrefix) || strings.HasPrefix(topic, names.DeadLetterPrefix)
+	ofGroup := strings.HasPrefix(topic, names.RetryPrefix) || strings.HasPrefix(topic, names.DeadLetterPrefix)
+	return HoldsWaiting(topic) || ofGroup
+}
+
+// HoldsWaiting reports whether the messages of a topic wait for their time or for the end of their transaction.
+func HoldsWaiting(topic string) bool {
+	return names.OfHalves(topic) || topic == names.ScheduleTopic || topic == names.TimerTopic
 }
 
 // HoldsCopies reports whether a broker may put copies of other topics' messages into a topic.

@@ -18,7 +18,8 @@ func (b *builder) reportOfQueues(f finding.Finding) {
 	if id, err := strconv.ParseInt(path.Base(f.File), 10, 32); err == nil && f.Kind == recovery.KindHole {
 		topic := path.Base(path.Dir(f.File))
 		u, ok, err := b.dir.UnitAt(topic, int32(id), f.Offset/consumequeue.UnitSize)
-		if ok && err == nil && (u.IsFiller() || b.claimed(b.queues.Lookup(topic, int32(id)), u.Unit)) {
+		inSource := ok && err == nil
+		if inSource && (u.IsFiller() || b.claimed(b.queues.Lookup(topic, int32(id)), u.Unit)) {
 			return
 		}
 	}
@@ -62,7 +63,12 @@ func (b *builder) keepLastExpired(ctx context.Context, source read.QueueFiles) e
 	}
 	var last read.QueueUnit
 	for u, err := range b.dir.Queues(ctx, read.QueueFilter{Topic: source.Topic, Queue: &source.QueueID}, finding.Ignore) {
-		if err == nil && u.Batch == nil && u.Valid() && !u.IsFiller() && u.End() <= b.log.Start && derive.InRange(u.Index) {
+		if err != nil || u.Batch != nil {
+			continue
+		}
+		isMessage := u.Valid() && !u.IsFiller()
+		expired := u.End() <= b.log.Start
+		if isMessage && expired && derive.InRange(u.Index) {
 			last = u
 		}
 	}
@@ -90,7 +96,11 @@ func (b *builder) keepEnd(source read.QueueFiles, noted int64) error {
 	former := end
 	for ; former < limit; former++ {
 		u, ok, err := units.Unit(former)
-		if !ok || err != nil || !u.Valid() || !u.IsFiller() && (u.PhysicalOffset < b.log.Start || u.PhysicalOffset >= b.log.End) {
+		if !ok || err != nil || !u.Valid() {
+			break
+		}
+		pointsIntoLog := b.log.Start <= u.PhysicalOffset && u.PhysicalOffset < b.log.End
+		if !u.IsFiller() && !pointsIntoLog {
 			break
 		}
 	}

@@ -32,12 +32,14 @@ func (p *RebuiltPart) all() bool { return p.From == 0 && p.To == 0 && p.Topic ==
 
 // check validates the part. Only queues can be rebuilt in part.
 func (p *RebuiltPart) check(d Derived) error {
+	reversed := p.To > 0 && p.To < p.From
+	needsWholeLog := d.Index || d.States || d.Redo || d.Checkpoint || d.Timers
 	switch {
-	case p.From < 0 || p.To < 0 || p.To > 0 && p.To < p.From:
+	case p.From < 0 || p.To < 0 || reversed:
 		return errors.New("the range of offsets ends before it begins")
 	case p.Queue != nil && p.Topic == "":
 		return errors.New("a queue id needs a topic")
-	case !p.all() && (d.Index || d.States || d.Redo || d.Checkpoint || d.Timers):
+	case !p.all() && needsWholeLog:
 		return errors.New("only consume queues can be rebuilt in part; everything else needs the whole log")
 	}
 	return nil
@@ -83,9 +85,10 @@ func ReadPart(fsys fs.FS) (p RebuiltPart, err error) {
 	err = json.Unmarshal(b[:n], &note)
 	p = note.RebuiltPart
 	switch {
-	case err == nil && (!fs.ValidPath(p.Tree()) || p.From < 0 || p.To < 0):
+	case err != nil:
+	case !fs.ValidPath(p.Tree()) || p.From < 0 || p.To < 0:
 		err = errors.New("invalid topic or offset range")
-	case err == nil && note.Unfinished:
+	case note.Unfinished:
 		return p, ErrInterrupted
 	}
 	if err != nil {

@@ -110,7 +110,9 @@ func (s claimsOnly) Apply(r *commitlog.Record) error {
 		if err != nil {
 			return err
 		}
-		if first, end := q.Bounds(); end > first && (p.QueueOffset < end || !s.deriver.Believes(p, end, q.MaxPhysical())) {
+		first, end := q.Bounds()
+		hasUnits, taken := end > first, p.QueueOffset < end
+		if hasUnits && (taken || !s.deriver.Believes(p, end, q.MaxPhysical())) {
 			return nil
 		}
 		return s.deriver.AppendUnit(q, p.QueueOffset, p.Unit)

@@ -270,7 +270,8 @@ func (b *builder) run(ctx context.Context) error {
 			b.deliver(f)
 			return false
 		}
-		wanted := part.Topic == "" || string(r.Topic) == part.Topic && (part.Queue == nil || r.QueueID == *part.Queue)
+		queueMatches := part.Queue == nil || r.QueueID == *part.Queue
+		wanted := part.Topic == "" || string(r.Topic) == part.Topic && queueMatches
 		if r.Damaged != "" {
 			if wanted {
 				b.report(finding.Finding{

@@ -45,13 +45,17 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 	marker := d.Marker()
 	used := marker.FormatVersion >= catalog.FormatVersion ||
 		slices.ContainsFunc([]string{path.Join(derive.QueueDir, names.CatalogTopic), catalog.BaseFile, catalog.CacheFile}, d.Stored().Exists)
-	wasRunning := !d.Clean() && d.Exists(config.MarkerFile) && (marker.Clean == nil || marker.Clean.LogEnd < 0)
-	if !used && (!wasRunning && d.Stored().Exists(derive.QueueDir) || d.HasPushdown() && d.Exists(config.MarkerFile)) {
+	if !used && !mayHideCatalog(d, marker) {
 		return c, nil
 	}
 	r := &catalogReader{Catalog: c, report: report}
 	err := cmp.Or(r.loadFiles(), c.source.Prepare(ctx))
-	if d.HasPushdown() || !r.followQueue(ctx) && used {
+	needsScan := d.HasPushdown()
+	if !needsScan {
+		complete := r.followQueue(ctx)
+		needsScan = used && !complete
+	}
+	if needsScan {
 		d = d.Narrow(&pushdown.Query{Topic: pushdown.Named(names.CatalogTopic)})
 		err = cmp.Or(err, d.EachServed(ctx, max(0, c.Last.At), func(record *read.LogRecord) {
 			if end := c.source.ScanEnd; end == 0 || record.PhysicalOffset < end {
@@ -60,6 +64,16 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 		}))
 	}
 	return c, cmp.Or(ctx.Err(), err)
+}
+
+// mayHideCatalog reports whether the log may have records of the catalog although no file shows that.
+func mayHideCatalog(d *read.Dir, marker *config.Marker) bool {
+	if d.HasPushdown() && d.Exists(config.MarkerFile) {
+		return false // the marker of a backup would show them
+	}
+	markedAsStopped := marker.Clean != nil && marker.Clean.LogEnd >= 0
+	wasRunning := !d.Clean() && d.Exists(config.MarkerFile) && !markedAsStopped
+	return wasRunning || !d.Stored().Exists(derive.QueueDir)
 }
 
 // catalogReader fills a Catalog.

@@ -77,10 +77,11 @@ func (s *counter) computeLag(ctx context.Context, l *GroupLag) (_ backlog.Span, 
 		logged, floor = q.end, max(floor, q.floor, q.first)
 	}
 	light := strings.HasPrefix(l.Topic, names.LightQueuePrefix)
-	if logged == 0 && light || !s.o.LogOnly { // units outlive expired and lost messages
+	onlyUnitsShowEnd := logged == 0 && light // the records of a light queue carry another topic
+	if onlyUnitsShowEnd || !s.o.LogOnly {    // units outlive expired and lost messages
 		queued, err = s.dir.QueueEnd(ctx, l.Topic, l.QueueID)
 	}
-	if logged == 0 && light { // its records carry another topic
+	if onlyUnitsShowEnd {
 		logged = queued
 	}
 	span := backlog.Span{ID: l.QueueID, First: min(floor, logged), End: logged}

@@ -49,7 +49,8 @@ func Check(ctx context.Context, d *read.Dir, report func(finding.Finding)) error
 		}
 		c := &checker{state: t, dir: d, deliver: report, clean: d.Clean(), slots: map[int64]timerlog.Slot{}, linked: map[int64]uint64{}}
 		c.checkCheckpoint()
-		if (t.checkpoint.Own || t.checkpoint.Carried) && t.checkpoint.LogEnd == 0 && !d.Exists(timerlog.WheelFile) {
+		writtenByUs := t.checkpoint.Own || t.checkpoint.Carried
+		if writtenByUs && t.checkpoint.LogEnd == 0 && !d.Exists(timerlog.WheelFile) {
 			return nil // the checkpoint sends RocketMQ to the queue
 		}
 		err := c.checkFiles(ctx)
@@ -96,11 +97,13 @@ func (c *checker) ifClean(s finding.Severity) finding.Severity {
 func (c *checker) checkCheckpoint() {
 	const file = timerlog.CheckpointFile
 	_, end := c.Bounds(names.TimerTopic, 0)
-	_, notes := c.Bounds(names.TimerDoneTopic, 0)
+	_, doneLists := c.Bounds(names.TimerDoneTopic, 0)
 	missing := c.reportDamage(finding.NoTimerProgress, c.checkpointErr) != nil
 	// A store of ours has no files before its first export, and needs none while every timer waits.
-	needed := c.dir.Exists(timerlog.WheelFile) || !c.dir.Exists(config.MarkerFile) || c.clean && notes > 0
-	if missing && needed && end > 0 && !c.inRocksDB && c.dir.Exists(derive.CommitLogDir) {
+	exportWasDue := c.clean && doneLists > 0
+	needed := c.dir.Exists(timerlog.WheelFile) || !c.dir.Exists(config.MarkerFile) || exportWasDue
+	hasFileTimers := end > 0 && !c.inRocksDB
+	if missing && needed && hasFileTimers && c.dir.Exists(derive.CommitLogDir) {
 		c.report(finding.NoTimerProgress, finding.Warning, file, 0, "the file is missing or empty, but the store has timers")
 	}
 	if end > 0 && c.checkpoint.QueueOffset > end {
@@ -170,7 +173,8 @@ func (c *checker) linkUnit(at int64, u timerlog.Unit) {
 	if !ok || s.Tick != tick {
 		s = timerlog.Slot{Tick: tick, First: at, Last: -1}
 	}
-	if u.Previous != s.Last && (s.Last >= 0 || !c.expired(u.Previous)) && !c.unflushed(at) {
+	linked := u.Previous == s.Last || s.Last < 0 && c.expired(u.Previous)
+	if !linked && !c.unflushed(at) {
 		file, offset := c.place(at)
 		c.report(finding.BadTimerFile, c.severityAt(tick), file, offset, "the unit's previous position is %d, expected %d", u.Previous, s.Last)
 	}
@@ -187,8 +191,13 @@ func (c *checker) checkUnit(at int64, u timerlog.Unit) error {
 		return nil
 	}
 	r, ok, err := c.Log.Read(u.PhysicalOffset, finding.Ignore)
-	if err != nil || ok && r.Damaged != "" || u.PhysicalOffset >= 0 && u.PhysicalOffset < c.Log.Start() {
-		return err // the check of the log reports damaged records
+	if err != nil {
+		return err
+	}
+	damaged := ok && r.Damaged != "" // the check of the log reports it
+	expired := u.PhysicalOffset >= 0 && u.PhysicalOffset < c.Log.Start()
+	if damaged || expired {
+		return nil
 	}
 	tick := u.SlotTime() / c.shape.Precision
 	report := func(kind finding.Kind, severity finding.Severity, format string, args ...any) {
@@ -196,7 +205,9 @@ func (c *checker) checkUnit(at int64, u timerlog.Unit) error {
 		c.report(kind, severity, file, offset, format, args...)
 	}
 	t, isTimer := timerindex.Parse(&r.Record)
-	if !ok || !isTimer || string(r.Topic) != names.TimerTopic || r.Size != u.Size || r.PhysicalOffset != u.PhysicalOffset {
+	foundTimer := ok && isTimer && string(r.Topic) == names.TimerTopic
+	matchesUnit := r.Size == u.Size && r.PhysicalOffset == u.PhysicalOffset
+	if !foundTimer || !matchesUnit {
 		report(finding.StrayTimer, c.ifClean(c.severityAt(tick)), "the unit points to %d, where the log has no timer of %d bytes", u.PhysicalOffset, u.Size)
 		return nil
 	}

@@ -83,7 +83,8 @@ func carry(s timerlog.State, p timerindex.Progress) timerlog.State {
 	s.Waiting = func(yield func(timerlog.Timer, error) bool) {
 		for t, err := range all {
 			t.Out = max(t.Out, p.ReadTime)
-			if err == nil && t.QueueOffset >= end || !yield(t, err) {
+			pastEnd := err == nil && t.QueueOffset >= end
+			if pastEnd || !yield(t, err) {
 				return
 			}
 		}

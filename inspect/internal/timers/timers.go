@@ -87,8 +87,10 @@ func (t *state) adopt(ctx context.Context) error {
 		Search: func(from int64, yield func(*commitlog.Record) bool) error {
 			more := true
 			return t.dir.EachServed(ctx, from, func(r *read.LogRecord) {
-				if delivered, ok := timerindex.Delivered(&r.Record); ok && more && (t.ScanEnd == 0 || r.PhysicalOffset < t.ScanEnd) {
-					readTime, more = max(readTime, timerindex.OutOf(delivered.Due)+1000), yield(&r.Record)
+				kept := t.ScanEnd == 0 || r.PhysicalOffset < t.ScanEnd
+				if delivered, ok := timerindex.Delivered(&r.Record); ok && more && kept {
+					readTime = max(readTime, timerindex.OutOf(delivered.Due)+1000)
+					more = yield(&r.Record)
 				}
 			})
 		},
@@ -143,7 +145,8 @@ func Finished(ctx context.Context, d *read.Dir, from int64) (finished func(*comm
 		waited, err := t.waitedAtDeletion(ctx)
 		finished = func(r *commitlog.Record) bool {
 			_, deleted := slices.BinarySearch(waited, r.QueueOffset)
-			return string(r.Topic) == names.TimerTopic && from <= r.PhysicalOffset && r.PhysicalOffset < end && !index.Waits(r.QueueOffset) && !deleted
+			scannedTimer := string(r.Topic) == names.TimerTopic && from <= r.PhysicalOffset && r.PhysicalOffset < end
+			return scannedTimer && !index.Waits(r.QueueOffset) && !deleted
 		}
 		return err
 	})

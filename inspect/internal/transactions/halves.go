@@ -49,7 +49,10 @@ func OpenHalves(ctx context.Context, d *read.Dir, report func(finding.Finding)) 
 		defer log.Close()
 		for _, at := range places {
 			r, ok, err := log.Read(at, finding.Ignore)
-			if (ok || err != nil) && !yield(OfHalf(&r), err) { // else a running store has deleted it
+			if !ok && err == nil {
+				continue // a running store has deleted it
+			}
+			if !yield(OfHalf(&r), err) {
 				return
 			}
 		}

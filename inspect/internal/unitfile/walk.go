@@ -45,8 +45,14 @@ func (w *Walk[U]) Run(ctx context.Context, segs []derive.Segment) bool {
 		if err == nil {
 			err = w.segment(ctx, seg)
 		}
+		if errors.Is(err, finding.ErrStop) {
+			return false
+		}
 		var none U
-		if errors.Is(err, finding.ErrStop) || err != nil && !w.Yield(Place{}, none, err) || ctx.Err() != nil {
+		if err != nil && !w.Yield(Place{}, none, err) {
+			return false
+		}
+		if ctx.Err() != nil {
 			return false
 		}
 	}

@@ -48,11 +48,12 @@ func (w *tracer) followDelay(ctx context.Context) error {
 			}
 			queued, _ := index.Position()
 			// A timer waits after its delivery if its done list is lost.
-			again := target != nil && (target.PhysicalOffset > r.PhysicalOffset || w.mayBeUndone(target)) && index.Waits(r.QueueOffset)
+			mayBeDelivered := target != nil && (target.PhysicalOffset > r.PhysicalOffset || w.mayBeUndone(target))
+			again := mayBeDelivered && index.Waits(r.QueueOffset)
 			if err := w.followTimer(r, index.Waits(r.QueueOffset) || r.QueueOffset >= queued, target != nil && !again); err != nil {
 				return err
 			}
-		case topic == names.ScheduleTopic && (waits == nil || w.isRequested(r) || !w.isRequested(waits)):
+		case topic == names.ScheduleTopic && w.supersedes(r, waits):
 			waits, delivered = r, nil
 		case waits != nil && string(message.Lookup(waits.Properties, message.PropertyRealTopic)) == topic:
 			delivered = r
@@ -62,6 +63,11 @@ func (w *tracer) followDelay(ctx context.Context) error {
 		return nil
 	}
 	return w.followLevel(ctx, waits, delivered)
+}
+
+// supersedes reports whether to follow r instead of an earlier copy, which may be nil. The requested copy wins, or else the later one.
+func (w *tracer) supersedes(r, earlier *read.LogRecord) bool {
+	return earlier == nil || w.isRequested(r) || !w.isRequested(earlier)
 }
 
 // followLevel traces a record in a delay level. delivered may be nil.

@@ -101,7 +101,8 @@ func (w *tracer) findResent(ctx context.Context) error {
 	indexOnly := find.Options{IndexOnly: true, Unpack: true}
 	for _, r := range slices.Clone(w.copies) {
 		key, home := uniqueKey(&r), string(r.Topic)
-		if r.Archive != "" || r.InBatch || key != "" && !isDeadLetter(&r) {
+		needsSearch := key == "" || isDeadLetter(&r)
+		if r.Archive != "" || r.InBatch || !needsSearch {
 			continue
 		}
 		for c, err := range find.CopiesOf(ctx, w.dir, cmp.Or(key, r.ID()), home, indexOnly, finding.Ignore) {

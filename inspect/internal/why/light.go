@@ -55,7 +55,8 @@ func (w *tracer) followPlace(ctx context.Context, r, place *read.LogRecord) erro
 	if err := w.readHistory(ctx, r); err != nil {
 		return err
 	}
-	if isDeadLetter(r) && !w.isRead(string(r.Topic)) && (w.q.Group == "" || w.q.Group == w.ownerOf(r)) {
+	unreadDeadLetter := isDeadLetter(r) && !w.isRead(string(r.Topic))
+	if unreadDeadLetter && (w.q.Group == "" || w.q.Group == w.ownerOf(r)) {
 		return nil // nobody waits for it there
 	}
 	if err := w.checkSettings(place); err != nil {

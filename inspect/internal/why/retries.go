@@ -36,7 +36,10 @@ func (w *tracer) ownerOf(r *read.LogRecord) string {
 func (w *tracer) nextFor(r *read.LogRecord, group string) *read.LogRecord {
 	for i := range w.copies {
 		c := &w.copies[i]
-		if c.PhysicalOffset > r.PhysicalOffset && (w.ownerOf(c) == group || isDeadLetter(r) && w.isTopicCopyFor(c, group)) {
+		if c.PhysicalOffset <= r.PhysicalOffset {
+			continue
+		}
+		if w.ownerOf(c) == group || isDeadLetter(r) && w.isTopicCopyFor(c, group) {
 			return c
 		}
 	}

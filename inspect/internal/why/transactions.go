@@ -42,7 +42,8 @@ func (w *tracer) findOutcome(ctx context.Context, r *read.LogRecord) error {
 			return err
 		}
 		kind := e.SysFlag.Transaction()
-		if kind != message.FlagCommit && kind != message.FlagRollback || e.PreparedTransactionOffset != r.PhysicalOffset {
+		isOutcome := kind == message.FlagCommit || kind == message.FlagRollback
+		if !isOutcome || e.PreparedTransactionOffset != r.PhysicalOffset {
 			continue
 		}
 		if kind == message.FlagRollback {

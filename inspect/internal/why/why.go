@@ -280,7 +280,8 @@ func (w *tracer) target() *read.LogRecord {
 	var last, retry *read.LogRecord
 	for i := range w.copies {
 		r := &w.copies[i]
-		if w.isRequested(r) && r.SysFlag.Transaction() != message.FlagPrepared && !names.OfHalves(string(r.Topic)) && string(r.Topic) != names.ScheduleTopic && string(r.Topic) != names.TimerTopic {
+		waits := r.SysFlag.Transaction() == message.FlagPrepared || read.HoldsWaiting(string(r.Topic))
+		if w.isRequested(r) && !waits {
 			return r
 		}
 		if isDeliverable(r) {

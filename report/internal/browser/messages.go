@@ -69,9 +69,11 @@ func (s *Server) explain(ctx context.Context, o *outcome) {
 	if o.Matches == 0 {
 		o.Reasons = chosen.Explain(ctx, s.dir)
 	} else {
-		o.Chart, o.Warnings = newChart(o.Result, o.Form), append(o.Warnings, chosen.UnknownTopics(ctx, s.dir)...)
+		o.Chart = newChart(o.Result, o.Form)
+		o.Warnings = append(o.Warnings, chosen.UnknownTopics(ctx, s.dir)...)
 	}
-	if o.Matches == 0 || !o.Partial && o.SkippedByTime == 0 { // it may read the whole log
+	searchedAll := !o.Partial && o.SkippedByTime == 0
+	if o.Matches == 0 || searchedAll { // Elsewhere may read the whole log
 		o.Waiting = chosen.Elsewhere(ctx, s.dir)
 	}
 }
@@ -118,7 +120,9 @@ func (s *Server) warnings(f *form) []string {
 	set := s.dir.Archives()
 	defer set.Close()
 	for _, p := range set.Unread {
-		if p.Served && (len(chosen.Topics) == 0 || slices.ContainsFunc(chosen.Topics, func(topic string) bool { return p.Holds(topic, nil) })) {
+		holds := func(topic string) bool { return p.Holds(topic, nil) }
+		isChosen := len(chosen.Topics) == 0 || slices.ContainsFunc(chosen.Topics, holds)
+		if p.Served && isChosen {
 			warnings = append(warnings, p.Text)
 		}
 	}

@@ -39,8 +39,14 @@ func (s *run[T]) readArchives(ctx context.Context) {
 
 // needsArchives reports whether an archive can add to the rows or to the count.
 func (s *run[T]) needsArchives() bool {
-	if s.out.Partial || s.After != nil && (s.hasMore() || s.OldestFirst && !s.After.inArchive()) {
+	if s.out.Partial {
 		return false
+	}
+	if s.After != nil { // a later page needs only rows, and no count
+		pastArchives := s.OldestFirst && !s.After.inArchive()
+		if s.hasMore() || pastArchives {
+			return false
+		}
 	}
 	set := s.dir.Archives()
 	defer set.Close()

@@ -34,7 +34,9 @@ func (s *run[T]) plan(ctx context.Context) ([]span, error) {
 			spans[i-1].To = seg.Start
 		}
 	}
-	if !s.Whole && totalBytes(spans) > s.Budget && (s.Filter.Since > 0 || s.Filter.Until > 0) {
+	overBudget := !s.Whole && totalBytes(spans) > s.Budget
+	hasTimes := s.Filter.Since > 0 || s.Filter.Until > 0
+	if overBudget && hasTimes {
 		spans = s.withinTimes(ctx, spans)
 		s.out.SkippedByTime = len(segs) - len(spans)
 	}
@@ -57,7 +59,9 @@ func (s *run[T]) plan(ctx context.Context) ([]span, error) {
 // extra walk, and the first rows then need only one piece. An archive may have to decompress its file again for each piece.
 func (s *run[T]) split(ctx context.Context, p span) (pieces []span) {
 	size := s.Budget / piecesPerBudget
-	if p.piece || p.bytes <= size || s.OldestFirst || s.Match == nil || s.dir.Store.Archive {
+	isSmall := p.piece || p.bytes <= size
+	matchesBackwards := !s.OldestFirst && s.Match != nil
+	if isSmall || !matchesBackwards || s.dir.Store.Archive {
 		return nil
 	}
 	p.piece = true
