@@ -23,7 +23,10 @@ func isAccess(f layout.File) bool {
 
 // writeAccess carries the users and rules of ACL 2.0 over: as a file of rules for our broker, and unchanged for RocketMQ 5.
 func (c *conversion) writeAccess(context.Context) error {
-	if err := errors.Join(c.copyAccessDatabase(layout.UsersDatabase), c.copyAccessDatabase(layout.RulesDatabase)); err != nil {
+	if err := c.copyAccessDatabase(layout.UsersDatabase); err != nil {
+		return err
+	}
+	if err := c.copyAccessDatabase(layout.RulesDatabase); err != nil {
 		return err
 	}
 	text := c.readSecret(layout.AccessRules) // our broker may have edited it

@@ -47,7 +47,8 @@ func (c *conversion) copyTiered(ctx context.Context) error {
 	for i := 0; i < len(files) && err == nil; i++ {
 		var f mappedfile.File
 		if f, err = d.FS().OpenFile(path.Join(d.Root(), files[i].Path), os.O_RDONLY, 0); err == nil {
-			err = errors.Join(c.writeFile(path.Join(c.tieredRoot, files[i].Path), io.NewSectionReader(f, 0, files[i].Size)), f.Close(), ctx.Err())
+			err = c.writeFile(path.Join(c.tieredRoot, files[i].Path), io.NewSectionReader(f, 0, files[i].Size))
+			err = errors.Join(err, f.Close(), ctx.Err())
 		}
 	}
 	if c.leaves5() {

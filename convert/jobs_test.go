@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,10 +14,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/convert"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -95,6 +103,42 @@ func TestJobsThatOnlyTheWriteAheadLogHasSurviveAMoveOfTheLog(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(report.Lost), "the result")
 	requireOffset(t, dir, "Jobs", "workers", 8)
 	require.Equal(t, map[string]int{"job1": 2, "job3": 1, "job6": 2}, receiveAll(t, dir, "Jobs", "workers"))
+}
+
+// A failed start of a segment leaves the writer without one, so no transaction may be added after the job that failed.
+func TestAFullDiskWhileJobsAreAddedEndsTheConversion(t *testing.T) {
+	source := golden.UnpackNewest(t, "pop-kv")
+	d := open(t, source)
+	sizes, err := d.Sizes()
+	require.NoError(t, err)
+	var last inspect.LogRecord
+	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+		require.NoError(t, err)
+		last = r
+	}
+
+	// An open transaction of transRocksDBEnable fills the last segment, so the first job needs a new one.
+	half := last.Record
+	half.PhysicalOffset += int64(last.Size)
+	half.Topic, half.QueueID, half.QueueOffset, half.Body = []byte(names.RocksDBHalfTopic), 0, 0, nil
+	half.Properties = []byte("REAL_TOPIC\x01Pay\x02REAL_QID\x010\x02UNIQ_KEY\x01A1")
+	at := half.PhysicalOffset % sizes.CommitLog
+	half.Body = make([]byte, sizes.CommitLog-at-int64(half.EncodedSize())-commitlog.BlankSize)
+	half.BodyCRC = message.CRC(half.Body)
+	overwrite(t, filepath.Join(source, last.File), at, half.AppendTo(nil))
+
+	next := path.Join(layout.CommitLog, mappedfile.SegmentName(half.PhysicalOffset-at+sizes.CommitLog))
+	dir := filepath.Join(t.TempDir(), "result")
+	_, err = convert.StoreThrough(t.Context(), open(t, source), dir, func(fsys mappedfile.FS) mappedfile.FS {
+		return faultfs.On(fsys, faultfs.Open, func(c faultfs.Call) error {
+			if c.Name == next {
+				return syscall.ENOSPC
+			}
+			return c.Do()
+		})
+	})
+	require.ErrorIs(t, err, syscall.ENOSPC)
+	require.NoDirExists(t, dir+".partial")
 }
 
 func TestWhichMessagesKVStoreShowsAsReceived(t *testing.T) {

@@ -37,7 +37,11 @@ func (o *output) close() error {
 	if o == nil {
 		return nil
 	}
-	return errors.Join(o.Flush(), o.file.Sync(), o.file.Close())
+	err := o.Flush()
+	if err == nil {
+		err = o.file.Sync()
+	}
+	return errors.Join(err, o.file.Close())
 }
 
 // logWriter writes the new commit log. Unlike an append to a [commitlog.Log], it keeps store times and queue offsets.
@@ -122,7 +126,8 @@ func (w *logWriter) move(r *commitlog.Record) (err error) {
 	return err
 }
 
-// roll closes the current segment with a blank and starts the next one.
+// roll closes the current segment with a blank and starts the next one. After an error, w may have no segment,
+// and can only be closed.
 func (w *logWriter) roll() (err error) {
 	if left := w.limit - w.next; left >= commitlog.BlankSize {
 		_, err = w.segment.Write(commitlog.AppendBlank(nil, int(left)))

@@ -69,7 +69,10 @@ func (c *conversion) writeMessages(ctx context.Context) (err error) {
 	c.clean = config.CleanStop{
 		LogEnd: log.next, Dispatched: log.next, LastRecord: log.last, Fingerprint: recovery.Fingerprint(queues, keys, nil),
 	}
-	return errors.Join(queues.Sync(0), c.deleted.Save(c.target))
+	if err := queues.Sync(0); err != nil {
+		return err
+	}
+	return c.deleted.Save(c.target)
 }
 
 func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *consumequeue.Table, keys recovery.Sink) error {
@@ -88,23 +91,39 @@ func (c *conversion) copyRecords(ctx context.Context, log *logWriter, queues *co
 		foreign.Fold(&r.Record)
 		record, lastTime = r.Record, max(lastTime, r.StoreTimestamp)
 		c.deriver.Derive(&record, &derived) // before the move: stored delivery times are matched by the old offset
-		if err = log.append(&record); err == nil {
-			err = cmp.Or(derived.Units(&record, place), keys.Apply(&record))
+		err = log.append(&record)
+		if err == nil {
+			err = derived.Units(&record, place)
+		}
+		if err == nil {
+			err = keys.Apply(&record)
 		}
 		if err != nil {
 			return fmt.Errorf("record at %d: %w", r.PhysicalOffset, err)
 		}
 	}
-	if err := cmp.Or(c.keepExpiredQueues(queues), c.keepEnds(ctx, queues)); err != nil {
+	if err := c.keepExpiredQueues(queues); err != nil {
+		return err
+	}
+	if err := c.keepEnds(ctx, queues); err != nil {
 		return err
 	}
 	add := func(m *message.Message) (err error) {
 		if record, err = c.appendMessage(log, m); err != nil {
 			return err
 		}
-		return cmp.Or(c.deriver.Units(&record, place), keys.Apply(&record))
+		if err := c.deriver.Units(&record, place); err != nil {
+			return err
+		}
+		return keys.Apply(&record)
 	}
-	if err := cmp.Or(c.addJobs(add), c.addTransactions(&foreign, add), keys.Sync(ctx)); err != nil {
+	if err := c.addJobs(add); err != nil {
+		return err
+	}
+	if err := c.addTransactions(&foreign, add); err != nil {
+		return err
+	}
+	if err := keys.Sync(ctx); err != nil {
 		return err
 	}
 	done := recovery.Checkpoint{Physic: lastTime, Logics: lastTime, Index: lastTime, Dispatched: derive.InCheckpoint(c.rules, log.next)}

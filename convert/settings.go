@@ -36,7 +36,16 @@ func (c *conversion) writeSettings(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(c.adaptTopics(), c.addDeliveries(ctx), c.adaptOffsets(ctx), c.moveOffsets()); err != nil {
+	if err := c.adaptTopics(); err != nil {
+		return err
+	}
+	if err := c.addDeliveries(ctx); err != nil {
+		return err
+	}
+	if err := c.adaptOffsets(ctx); err != nil {
+		return err
+	}
+	if err := c.moveOffsets(); err != nil {
 		return err
 	}
 	c.load(&config.SubscriptionGroups{})

@@ -157,7 +157,10 @@ func (c *conversion) writeFile(name string, from io.Reader) error {
 		return err
 	}
 	copied, err := sparse.Copy(to.file, from)
-	return errors.Join(err, to.file.Truncate(copied.Length), to.close())
+	if err == nil {
+		err = to.file.Truncate(copied.Length)
+	}
+	return errors.Join(err, to.close())
 }
 
 func (c *conversion) hasTimers() bool {
