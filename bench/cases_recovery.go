@@ -64,12 +64,19 @@ func fillSegment(ctx context.Context, s *rocketstore.Store, p *workload.Profile,
 	source, syncAt := p.Source(0), int64(1<<20)
 	for inTime := o.setUpTimer(); end < o.SegmentSize/16*15 && (end < 1<<20 || inTime()); {
 		r, err := s.Put(ctx, source.Next())
-		if end = r.PhysicalOffset + int64(r.Size); err == nil && end >= syncAt { // or the page cache hides a slow disk
-			syncAt, err = 2*end, s.WaitDurable(ctx, r.PhysicalOffset)
-		}
 		if err != nil {
 			return 0, err
 		}
+		end = r.PhysicalOffset + int64(r.Size)
+		if end >= syncAt { // or the page cache hides a slow disk
+			syncAt = 2 * end
+			if err := s.WaitDurable(ctx, r.PhysicalOffset); err != nil {
+				return 0, err
+			}
+		}
 	}
-	return end, errors.Join(s.WaitDispatched(ctx, end), s.Checkpoint(ctx))
+	if err := s.WaitDispatched(ctx, end); err != nil {
+		return 0, err
+	}
+	return end, s.Checkpoint(ctx)
 }

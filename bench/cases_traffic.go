@@ -73,13 +73,15 @@ func createQueues(ctx context.Context, s *rocketstore.Store, p *workload.Profile
 	}
 	for ; created < wanted && (rounds == 0 || inTime()); rounds++ {
 		for _, t := range p.Topics {
-			if rounds < t.Queues && err == nil {
+			if rounds < t.Queues {
 				m.Topic, m.QueueID = t.Name, int32(rounds)
-				_, err = s.Put(ctx, &m)
+				if _, err := s.Put(ctx, &m); err != nil {
+					return "", err
+				}
 				created++
 			}
 		}
-		if err := errors.Join(err, dispatched(ctx, s)()); err != nil {
+		if err := dispatched(ctx, s)(); err != nil {
 			return "", err
 		}
 	}

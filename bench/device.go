@@ -49,7 +49,10 @@ func makeFile(fsys mappedfile.FS, name, blocks string, o *Options) (mappedfile.F
 	case blocks == "random":
 		size, err = fillFile(f, (&Workload{Body: 1 << 20}).BodyOf(), o)
 	}
-	if err = errors.Join(err, f.Sync()); err != nil {
+	if err == nil {
+		err = f.Sync()
+	}
+	if err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
 	return f, size, nil

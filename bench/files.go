@@ -133,7 +133,10 @@ func (r *reader) step(int) error {
 	piece := int64(len(r.buf))
 	r.steps++
 	if r.cold && (r.steps-1)%max(r.size/piece/2, 1) == 0 {
-		if err := errors.Join(r.m.Advise(0, int(r.size), mappedfile.DontNeed), drop(r.name)); err != nil {
+		if err := r.m.Advise(0, int(r.size), mappedfile.DontNeed); err != nil {
+			return err
+		}
+		if err := drop(r.name); err != nil {
 			return err
 		}
 	}

@@ -99,7 +99,10 @@ func writeSpeed(ctx context.Context, name string, most int64, limit time.Duratio
 		for done := int64(0); done < size && err == nil; done += int64(len(piece)) {
 			_, err = f.Write(piece)
 		}
-		err = errors.Join(err, f.Sync(), ctx.Err())
+		if err == nil {
+			err = f.Sync()
+		}
+		err = errors.Join(err, ctx.Err())
 		speed = max(speed, int64(float64(size)/max(time.Since(began), time.Microsecond).Seconds()))
 	}
 	return speed, errors.Join(err, f.Close(), os.Remove(name))
@@ -139,7 +142,10 @@ func (r *rig) run(ctx context.Context, p plan) (f figures, err error) {
 	}
 	began := time.Now()
 	if err == nil && p.flatOut == 0 {
-		err = errors.Join(s.Sync(), dispatched(ctx, s))
+		err = s.Sync()
+		if err == nil {
+			err = dispatched(ctx, s)
+		}
 		f.Drain = time.Since(began)
 	} else if err == nil {
 		f.peak, err = r.flatOut(ctx, s, p.flatOut, put)
@@ -169,7 +175,10 @@ func (r *rig) makeQueues(ctx context.Context, s *rocketstore.Store) error {
 				})
 			}
 			all.Wait()
-			if err := cmp.Or(ctx.Err(), cmp.Or(errs...), dispatched(ctx, s)); err != nil {
+			if err := cmp.Or(ctx.Err(), cmp.Or(errs...)); err != nil {
+				return err
+			}
+			if err := dispatched(ctx, s); err != nil {
 				return err
 			}
 		}
@@ -234,6 +243,9 @@ func (r *rig) flatOut(ctx context.Context, s *rocketstore.Store, length time.Dur
 		})
 	}
 	all.Wait()
-	err := cmp.Or(cmp.Or(errs...), dispatched(ctx, s))
+	err := cmp.Or(errs...)
+	if err == nil {
+		err = dispatched(ctx, s)
+	}
 	return float64(puts.Load()) / time.Since(start).Seconds(), err
 }

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -172,7 +171,10 @@ func (c *checker) run(ctx context.Context) error {
 func (c *checker) createParts(ctx context.Context) error {
 	id, err := c.dir.LineBestEffort()
 	if err != nil {
-		if err := cmp.Or(ctx.Err(), c.out.deliverError(err)); err != nil {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err := c.out.deliverError(err); err != nil {
 			return err
 		}
 	}

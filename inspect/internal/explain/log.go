@@ -3,7 +3,6 @@ package explain
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -39,7 +38,10 @@ func (x *explainer) log(seg derive.Segment) error {
 				return x.record(pos, size)
 			} else if x.Offset < pos+size {
 				x.remarkOnRemoval(l.Record())
-				return errors.Join(x.remarkOnBatch(l.Record()), x.record(pos, size))
+				if err := x.remarkOnBatch(l.Record()); err != nil {
+					return err
+				}
+				return x.record(pos, size)
 			}
 			from = pos + size
 			continue

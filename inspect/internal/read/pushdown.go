@@ -132,7 +132,8 @@ func (s *Source) siftTopic(topic string) {
 	}
 	if _, done := s.tail.queues[topic]; !done {
 		t := &tailScan{from: s.start, remembers: pushdown.Named(topic), onlyThose: true}
-		s.err = cmp.Or(s.err, t.run(context.Background(), s.dir))
+		err := t.run(context.Background(), s.dir)
+		s.err = cmp.Or(s.err, err)
 		s.tail.queues[topic] = t.queues[topic]
 	}
 }

@@ -55,7 +55,10 @@ type summary struct {
 // save writes and syncs the note. After a complete rebuild of the whole store, it removes the note instead.
 func (n *summary) save(to mappedfile.FS) error {
 	if n.all() && !n.Unfinished {
-		return errors.Join(to.Remove(SummaryFile), to.SyncDir("."))
+		if err := to.Remove(SummaryFile); err != nil {
+			return err
+		}
+		return to.SyncDir(".")
 	}
 	return writeJSON(to, SummaryFile, n)
 }

@@ -294,7 +294,7 @@ func (b *builder) run(ctx context.Context) error {
 	if writeErr != nil {
 		return writeErr
 	}
-	return errors.Join(readErr, b.save(ctx))
+	return errors.Join(readErr, b.save(ctx)) // a read error leaves the records before it valid
 }
 
 func (b *builder) apply(ctx context.Context, r *commitlog.Record) error {

@@ -45,8 +45,15 @@ func rewindFile(to mappedfile.FS, name string, e fileExtent) (err error) {
 	case size < e.Used:
 		return cannotResume("its file %s has %d bytes instead of %d", name, size, e.Size)
 	}
-	if err := errors.Join(f.Truncate(e.Used), f.Truncate(e.Size)); err != nil || e.Header == nil {
+	// Cutting the file and extending it again turns the unsaved bytes into zeros.
+	if err := f.Truncate(e.Used); err != nil {
 		return err
+	}
+	if err := f.Truncate(e.Size); err != nil {
+		return err
+	}
+	if e.Header == nil {
+		return nil
 	}
 	_, err = f.WriteAt(e.Header, 0)
 	return err

@@ -49,6 +49,7 @@ func ReadCatalog(ctx context.Context, d *read.Dir, report func(finding.Finding))
 		return c, nil
 	}
 	r := &catalogReader{Catalog: c, report: report}
+	// Each step runs even after an error, so that the result holds what can be read.
 	err := cmp.Or(r.loadFiles(), c.source.Prepare(ctx))
 	needsScan := d.HasPushdown()
 	if !needsScan {

@@ -99,6 +99,7 @@ func (s *counter) countWork(ctx context.Context) error {
 				s.out.Jobs++
 			}
 		}
+		// An unreadable file or group must not keep the others from being counted.
 		for _, e := range v.Jobs.UnreadableFiles() {
 			err = cmp.Or(err, s.handleError(ctx, e.File, e.Err))
 		}

@@ -140,7 +140,7 @@ func (c *checker) checkFiles(ctx context.Context) (err error) {
 		c.report(finding.BadTimerFile, finding.Error, file, offset, "the timer log ends at position %d, but %s says %d", end, timerlog.CheckpointFile, c.checkpoint.LogEnd)
 		return nil
 	}
-	return errors.Join(c.checkWheel(), c.checkWaiting(ctx))
+	return errors.Join(c.checkWheel(), c.checkWaiting(ctx)) // two independent checks
 }
 
 // unflushed reports whether a running or killed RocketMQ may not have finished writing a position of the timer log.

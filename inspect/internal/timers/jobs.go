@@ -50,14 +50,20 @@ func (t *state) jobSource(ctx context.Context) *jobSource {
 }
 
 func (t *state) readJobs(ctx context.Context, src *jobSource) (_ *pops.State, err error) {
-	if err := cmp.Or(t.dir.LoadTable(&src.offsets, finding.Ignore), t.dir.ApplyBatchOffsets(ctx, &src.offsets)); err != nil {
+	if err := t.dir.LoadTable(&src.offsets, finding.Ignore); err != nil {
+		return nil, err
+	}
+	if err := t.dir.ApplyBatchOffsets(ctx, &src.offsets); err != nil {
 		return nil, err
 	}
 	if src.removals, err = removal.ReadCatalog(ctx, t.dir, finding.Ignore); err != nil {
 		return nil, err
 	}
 	r := pops.NewReader(src)
-	if err := cmp.Or(r.AddTimers(ctx, t.index), r.AddQueues(ctx)); err != nil {
+	if err := r.AddTimers(ctx, t.index); err != nil {
+		return nil, err
+	}
+	if err := r.AddQueues(ctx); err != nil {
 		return nil, err
 	}
 	unreadable := addStored(ctx, t.dir, src.offsets.File(), r.Database())

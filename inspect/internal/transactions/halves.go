@@ -1,7 +1,6 @@
 package transactions
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"strconv"
@@ -21,7 +20,10 @@ func OpenHalves(ctx context.Context, d *read.Dir, report func(finding.Finding)) 
 	return func(yield func(Transaction, error) bool) {
 		offsets := &config.ConsumerOffsets{}
 		unsettled, err := d.Unsettled(ctx)
-		if err := cmp.Or(err, d.LoadTable(offsets, report)); err != nil { // if the file is damaged, all half messages count
+		if err == nil {
+			err = d.LoadTable(offsets, report) // if the file is damaged, all half messages count
+		}
+		if err != nil {
 			yield(Transaction{}, err)
 			return
 		}

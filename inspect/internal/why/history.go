@@ -51,7 +51,10 @@ func (w *tracer) readHistory(ctx context.Context, r *read.LogRecord) error {
 			w.report(finding.Finding{Kind: finding.Unreadable, Severity: finding.Error, File: e.File, Text: "its open jobs are unknown: " + e.Err.Error()})
 		}
 		search := &consumption.Search{Source: v.Source}
-		if err := cmp.Or(w.findUnnamedCopies(ctx, search, r), w.findResent(ctx)); err != nil {
+		if err := w.findUnnamedCopies(ctx, search, r); err != nil {
+			return err
+		}
+		if err := w.findResent(ctx); err != nil {
 			return err
 		}
 		places := append(w.placesOf(r), w.copies...)

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
+	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
 // download is a list that is being sent as a file. It holds one message at a time.
@@ -52,6 +53,7 @@ func (s *Server) handleDownloads(list string, heads []string, write func(context
 			if suffix == ".csv" {
 				d.sheet, _ = listing.NewSheet(out, slices.Concat(heads, f.Columns.Names())...) // Flush repeats the error
 			}
+			// The rows before a failure are sent too.
 			if cmp.Or(write(ctx, f, d), context.Cause(ctx), out.Flush()) != nil {
 				panic(http.ErrAbortHandler) // only a broken connection tells the client that the file is incomplete
 			}
@@ -92,21 +94,32 @@ func (d *download) addMessage(m *inspect.LogRecord) error {
 	case names.Added(string(m.Topic)):
 		return nil
 	}
-	return cmp.Or(d.AddCells(d.sheet, m, batch), d.sheet.EndRow())
+	if err := d.AddCells(d.sheet, m, batch); err != nil {
+		return err
+	}
+	return d.sheet.EndRow()
 }
 
 // sendPending writes what "storectl pending" prints.
 func (s *Server) sendPending(ctx context.Context, f *form, d *download) error {
 	d.Removals = nil
 	for it, err := range s.listPending(ctx, f, strings.Fields(f.Kind), d.report) {
-		if err == nil && d.sheet == nil {
-			err = d.lines.Encode(d.PendingRow(&it))
-		} else if err == nil {
-			err = cmp.Or(d.AddPendingCells(d.sheet, &it), d.sheet.EndRow())
-		}
 		if err != nil {
+			return err
+		}
+		if err := d.addPending(&it); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d *download) addPending(it *pending.Item) error {
+	if d.sheet == nil {
+		return d.lines.Encode(d.PendingRow(it))
+	}
+	if err := d.AddPendingCells(d.sheet, it); err != nil {
+		return err
+	}
+	return d.sheet.EndRow()
 }
