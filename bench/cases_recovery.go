@@ -14,15 +14,15 @@ import (
 // recoveryCases open a store of up to one segment that was killed: before its first checkpoint, after a checkpoint that
 // covered everything, and with queues and index gone. The log is in the page cache.
 func recoveryCases(o *Options) []Case {
-	const note = "config/rocketstore.json"
+	const marker = "config/rocketstore.json"
 	var cases []Case
 	for _, stop := range []struct {
 		name string
 		gone []string
 	}{
-		{"unclean", []string{recovery.CheckpointFile, note}},
+		{"unclean", []string{recovery.CheckpointFile, marker}},
 		{"checkpointed", nil},
-		{"rebuild", []string{recovery.CheckpointFile, note, recovery.QueueDir, "index"}},
+		{"rebuild", []string{recovery.CheckpointFile, marker, recovery.QueueDir, "index"}},
 	} {
 		cases = append(cases, Case{
 			Name: "recovery/stop=" + stop.name + "/log=short", Ops: 1,

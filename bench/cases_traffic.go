@@ -63,7 +63,7 @@ func openTrafficPuts(ctx context.Context, dir string, o *Options, how policy, n 
 }
 
 // createQueues puts a message into each queue, so that a short run does not measure the creation of files. If time runs
-// out, it reduces the profile to the queues that exist, at least one for each topic, and returns a note.
+// out, it reduces the profile to the queues that exist, at least one for each topic, and returns a remark on that.
 func createQueues(ctx context.Context, s *rocketstore.Store, p *workload.Profile, inTime func() bool) (remark string, err error) {
 	var m message.Message
 	m.SetWait(false)

@@ -93,9 +93,9 @@ func TestASlowDiskGetsAShorterFile(t *testing.T) {
 func TestQueuesThatTakeTooLongAreLeftOutWithANote(t *testing.T) {
 	s, p, err := openTraffic(golden.TempDir(t), &Options{SegmentSize: 1 << 20}, rocketstore.Options{})
 	require.NoError(t, err)
-	note, err := createQueues(t.Context(), s, p, func() bool { return false })
+	remark, err := createQueues(t.Context(), s, p, func() bool { return false })
 	require.NoError(t, errors.Join(err, s.Abandon()))
-	require.Contains(t, warnings([]Result{{Note: note}}, Host{})[0], "1 of 64 queues")
+	require.Contains(t, warnings([]Result{{Note: remark}}, Host{})[0], "1 of 64 queues")
 	require.Equal(t, 1, p.Topics[0].Queues)
 }
 

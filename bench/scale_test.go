@@ -119,7 +119,7 @@ func (s *largeStore) syncAll() error {
 
 // runOpenings opens a cleanly stopped store after each kind of stop.
 func (s *largeStore) runOpenings() {
-	require.NoError(s.b, os.RemoveAll(filepath.Join(s.dir, config.MarkerFile))) // RocketMQ leaves no note
+	require.NoError(s.b, os.RemoveAll(filepath.Join(s.dir, config.MarkerFile))) // RocketMQ leaves no marker
 	s.measure("open-foreign", s.open)
 	require.NoError(s.b, s.close())
 

@@ -50,8 +50,8 @@ type Report struct {
 	Queues  int    `json:"queues"`
 	// Moved is true if the records have new physical offsets.
 	Moved bool `json:"moved"`
-	// Lost lists what the source has and the result lacks. It is empty only if the two owe the same messages to each group,
-	// and every file of the source was understood.
+	// Lost lists what the source has and the result lacks. It is empty only if the same messages are pending for each
+	// group in both, and every file of the source was understood.
 	Lost []string `json:"lost"`
 	// Notes explain the choices that were made, and the settings that a broker needs.
 	Notes []string `json:"notes"`

@@ -169,7 +169,7 @@ func TestEveryModeBecomesAPlainStoreOfEitherLine(t *testing.T) {
 func TestACopyOfAConvertedStoreKeepsDeletedTopicsDeleted(t *testing.T) {
 	const name = "rocksdb-aged-5.3.3"
 	dir, _ := run(t, golden.UnpackMode(t, name), convert.Options{})
-	earlier := time.Now().Add(-time.Hour) // the note was copied long before the queues
+	earlier := time.Now().Add(-time.Hour) // the marker was copied long before the queues
 	require.NoError(t, os.Chtimes(filepath.Join(dir, config.MarkerFile), earlier, earlier))
 	requireMessages(t, dir, golden.LoadMode(t, name))
 }

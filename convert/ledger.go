@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// account names messages of one kind that a store owes. Its queue holds their records, so it survives a move of the log.
+// account names the pending messages of one kind. Its queue holds their records, so it survives a move of the log.
 type account struct {
 	group, topic, kind string
 	queue              names.Queue
@@ -24,7 +24,7 @@ func (a account) String() string {
 // span holds the queue offsets from from to before to.
 type span struct{ from, to int64 }
 
-// ledger holds all that a store owes. Consecutive messages share a span.
+// ledger holds all pending messages of a store. Consecutive messages share a span.
 type ledger map[account][]span
 
 func (l ledger) add(a account, from, to int64) {

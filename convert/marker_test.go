@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-func TestChoicesThatOnlyTheNoteShowsAreKept(t *testing.T) {
+func TestChoicesThatOnlyTheMarkerShowsAreKept(t *testing.T) {
 	choices := func(t *testing.T, dir string) *config.Marker {
 		t.Helper()
 		s, err := rocketstore.Open(dir, nil)

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
-// side is the source or the result, for a comparison of what they owe.
+// side is the source or the result, for a comparison of their pending messages.
 type side struct {
 	dir     *inspect.Dir
 	tables  *pending.Tables

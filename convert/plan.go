@@ -89,7 +89,7 @@ func (c *conversion) plan(ctx context.Context) (err error) {
 	return nil
 }
 
-// readMarker loads the source's note. It has the sizes of files that are missing or cut short.
+// readMarker loads the source's marker. It has the sizes of files that are missing or cut short.
 func (c *conversion) readMarker() {
 	fsys := mappedfile.IOFS(c.source.FS())
 	marker, err := config.LoadMarker[mappedfile.File](fsys)

@@ -161,7 +161,7 @@ func (c *conversion) addDeliveries(ctx context.Context) error {
 }
 
 // adaptOffsets lowers the progress in queues that have become shorter. Otherwise readers would skip the next messages.
-// It also adds the offsets that only the notes of atomic batches hold, because RocketMQ does not read those.
+// It also adds the offsets that only the trailers of atomic batches hold, because RocketMQ does not read those.
 func (c *conversion) adaptOffsets(ctx context.Context) (err error) {
 	var groups config.ConsumerOffsets
 	var delays config.DelayOffsets
@@ -191,7 +191,7 @@ func (c *conversion) lowered(name names.Queue, at int64) int64 {
 	return at
 }
 
-// endFor is lowered with a note.
+// endFor returns the same as lowered, and lists a changed offset in the report.
 func (c *conversion) endFor(group string, name names.Queue, at int64) int64 {
 	end, reader := c.lowered(name, at), "group "+group
 	if end == at {

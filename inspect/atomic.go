@@ -17,8 +17,8 @@ const (
 	BatchBroken     BatchState = read.BatchBroken     // records are missing, but the rest stays and is served
 )
 
-// Batch describes an atomic batch, which Store.NewBatch writes: a head, the messages, and perhaps a note with offsets and
-// ids. The zero value means no batch.
+// Batch describes an atomic batch, which Store.NewBatch writes: a head, the messages, and perhaps a trailer with offsets
+// and ids. The zero value means no batch.
 //
 // Its fields:
 //
@@ -47,7 +47,7 @@ func (f *BatchFinder) Close() { f.finder.Close() }
 func (f *BatchFinder) Of(r *LogRecord) (Batch, error) { return f.finder.Of(r) }
 
 // ApplyBatchOffsets brings offsets, as loaded from the store's file, up to date like opening does. It sets the offsets of the
-// atomic batches that were committed after the file was saved. It skips damaged notes, which [Dir.Check] reports.
+// atomic batches that were committed after the file was saved. It skips damaged trailers, which [Dir.Check] reports.
 func (d *Dir) ApplyBatchOffsets(ctx context.Context, offsets *config.ConsumerOffsets) error {
 	return d.configured().ApplyBatchOffsets(ctx, offsets)
 }

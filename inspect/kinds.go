@@ -57,7 +57,7 @@ const (
 	UnfinishedBatch Kind = finding.UnfinishedBatch
 	// BrokenBatch: an atomic batch lacks records, and the rest of it stays in the log.
 	BrokenBatch Kind = finding.BrokenBatch
-	// BadBatchRecord: the head or the note of an atomic batch cannot be decoded.
+	// BadBatchRecord: the head or the trailer of an atomic batch cannot be decoded.
 	BadBatchRecord Kind = finding.BadBatchRecord
 	// WrongField: an impossible value in a record's header, which no checksum covers.
 	WrongField Kind = finding.WrongField
@@ -131,7 +131,7 @@ const (
 	WrongTimer Kind = finding.WrongTimer
 	// NoTimerProgress: config/timercheck is missing or damaged.
 	NoTimerProgress Kind = finding.NoTimerProgress
-	// BadTimerNote: a note of finished timers cannot be decoded.
+	// BadTimerNote: a done list, the record that ends timers, cannot be decoded.
 	BadTimerNote Kind = finding.BadTimerNote
 	// BadCatalogRecord: a record of trims, deleted topics or values cannot be decoded.
 	BadCatalogRecord Kind = finding.BadCatalogRecord

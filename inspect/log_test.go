@@ -42,9 +42,9 @@ func TestEachGapIsReportedWithBothNeighbours(t *testing.T) {
 }
 
 func TestZerosBetweenRecordsAreDamage(t *testing.T) {
-	hole := make([]byte, 1000)
+	zeros := make([]byte, 1000)
 	s := newTree()
-	s.log(0, 4096, records(0, 2), hole, records(2*recordSize+1000, 1))
+	s.log(0, 4096, records(0, 2), zeros, records(2*recordSize+1000, 1))
 	got, c := offsets(t, s, inspect.LogRange{})
 	require.Equal(t, []int64{0, recordSize, 2*recordSize + 1000}, got)
 	require.Equal(t, []string{"zeros with data behind them|commitlog/00000000000000000000|202"}, c.brief())

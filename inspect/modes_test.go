@@ -158,10 +158,10 @@ func TestWaitingMatchesWhatTheRealBrokerDelivered(t *testing.T) {
 		require.NoError(t, err)
 		require.NotEmpty(t, waiting.Popped)
 		for _, m := range golden.LoadMode(t, name).Owed.Messages {
-			_, owed := waiting.Popped[inspect.PoppedMessage{
+			_, popped := waiting.Popped[inspect.PoppedMessage{
 				Group: "AmberWorkers", Topic: "AmberTasks", QueueID: int32(m[0].(float64)), QueueOffset: int64(m[1].(float64)),
 			}]
-			require.Equal(t, m[3] == "owed", owed, "%s %v", name, m)
+			require.Equal(t, m[3] == "owed", popped, "%s %v", name, m)
 		}
 	}
 	waiting, err := open(t, golden.UnpackMode(t, "timer-waiting-5.3.3")).Waiting(t.Context())

@@ -94,7 +94,7 @@ var ErrInterrupted = rebuild.ErrInterrupted
 type RebuiltPart = rebuild.RebuiltPart
 
 // ReadRebuilt returns the part that a rebuilt directory covers. The error matches [ErrInterrupted] if the rebuild
-// did not finish, and [mappedfile.ErrCorrupt] if the note is invalid.
+// did not finish, and [mappedfile.ErrCorrupt] if its summary is invalid.
 func ReadRebuilt(fsys fs.FS) (p RebuiltPart, err error) { return rebuild.ReadPart(fsys) }
 
 // ErrCannotResume means that an interrupted rebuild does not fit the log or the options, or that its files are damaged.

@@ -72,7 +72,7 @@ func (d *Dir) HalfTransactions(ctx context.Context, report func(Finding)) iter.S
 type Transaction = transactions.Transaction
 
 // HasStateTable reports whether the store keeps transactions the 3.1 way, even if the files are missing. The
-// evidence is the folder, the store's note, the line, or, without a note, a prepared message in the log.
+// evidence is the folder, the store's marker, the line, or, without a marker, a prepared message in the log.
 func (d *Dir) HasStateTable() bool { return d.opened.HasStateTable() }
 
 // Transactions yields the state records with their messages, or the open transactions if the table is lost. It reports the same findings as [Dir.StateTable], and

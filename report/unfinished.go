@@ -50,11 +50,11 @@ func (p *pile) Noun() string {
 // collectUnfinished counts what "storectl pending" lists.
 func (data *Data) collectUnfinished(ctx context.Context, d *inspect.Dir, now time.Time) {
 	u, piles := &unfinished{}, map[pileKey]*pile{}
-	note := func(f inspect.Finding) { u.Incomplete = u.Incomplete || f.Severity != inspect.Info }
+	report := func(f inspect.Finding) { u.Incomplete = u.Incomplete || f.Severity != inspect.Info }
 	if f, missing := d.MissingLog(ctx); missing {
-		note(f)
+		report(f)
 	}
-	for it, err := range pending.List(ctx, d, pending.Query{}, note) {
+	for it, err := range pending.List(ctx, d, pending.Query{}, report) {
 		if err != nil {
 			u.Incomplete = true // the check names the file
 			break

@@ -98,7 +98,7 @@ func (r *rig) fill(ctx context.Context, c *consumer) error {
 	}
 }
 
-// startConsumers waits until all are reading. The function that it returns stops them and notes what they got.
+// startConsumers waits until all are reading. The function that it returns stops them and records what they got.
 func (r *rig) startConsumers(ctx context.Context, rate float64) (stop func(*Point) error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var all, opening sync.WaitGroup

@@ -185,8 +185,8 @@ func (c *checker) createParts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if noted, _, err := config.LoadIdleQueues[mappedfile.File](c.dir.Mapped()); err == nil {
-		deriver.Next = noted.ByTopic()
+	if ends, _, err := config.LoadIdleQueues[mappedfile.File](c.dir.Mapped()); err == nil {
+		deriver.Next = ends.ByTopic()
 	}
 	c.stats.Line, c.stats.Clean = read.LineName(id.Line), c.dir.Clean()
 	c.queues = newQueueChecker(c.dir, c.out, c.log, deriver, delayTolerance{timeSlack(c.rules), c.o.DelayLevels == ""})

@@ -20,7 +20,7 @@ import (
 // queueSpan is the range of queue offsets that a check found for one queue.
 type queueSpan struct {
 	first, end int64
-	next       int64 // where the queue continues according to the store's note, or 0
+	next       int64 // where the queue continues according to the saved ends, or 0
 	floor      int64 // the messages below it are removed
 	hasFiles   bool
 	logged     bool // the log holds records of the queue
@@ -131,7 +131,7 @@ func (c *configChecker) checkTopicsExist(samples iter.Seq[*commitlog.Record]) {
 		return // damaged, and reported as such
 	}
 	brokerFiles := c.dir.Exists(c.Groups.File()) || c.dir.Exists(layout.ConsumerFilters)
-	// Brokers stamp records with CLUSTER. In a store with our note, such records may have been imported instead.
+	// Brokers stamp records with CLUSTER. In a store with our marker, such records may have been imported instead.
 	if !brokerFiles && c.dir.Exists(config.MarkerFile) {
 		return
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// recordDestination notes the topic of a record that waits in a topic of the store. Its own may have no folder yet.
+// recordDestination remembers the topic for which a waiting record is meant. That topic may have no folder yet.
 func (c *queueChecker) recordDestination(r *read.LogRecord) {
 	if names.IsHolding(r.Topic) {
 		topic := message.Lookup(r.Properties, message.PropertyRealTopic)

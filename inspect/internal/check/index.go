@@ -303,7 +303,7 @@ func (c *indexChecker) compareTime(r *read.LogRecord, i *indexItem) {
 	})
 }
 
-// addMissing notes that a record's keys have no entries.
+// addMissing records that a record's keys have no entries.
 func (c *indexChecker) addMissing(r *read.LogRecord) error {
 	next, err := c.entries.front()
 	if err != nil {

@@ -42,12 +42,12 @@ func checkPlaces(d *read.Dir, report func(finding.Finding)) {
 }
 
 // checkQueueSize reports the consume queue files that have the prevailing size, if opening does not accept that size.
-func checkQueueSize(queues []read.QueueFiles, size, noted int64, report func(finding.Finding)) {
+func checkQueueSize(queues []read.QueueFiles, size, markerSize int64, report func(finding.Finding)) {
 	expected := fmt.Sprintf("a multiple of %d", consumequeue.UnitSize)
 	switch {
-	case noted > 0 && size > noted:
-		expected = finding.Decimal(noted)
-	case noted > 0, size%consumequeue.UnitSize == 0: // opening extends a file that is shorter than noted
+	case markerSize > 0 && size > markerSize:
+		expected = finding.Decimal(markerSize)
+	case markerSize > 0, size%consumequeue.UnitSize == 0: // opening extends a file that is shorter than the marker says
 		return
 	}
 	for _, q := range queues {

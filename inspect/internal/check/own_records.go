@@ -12,8 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// checkBatch reports what is wrong with an atomic batch at its head, and with a note. It returns true for the records of an
-// unfinished batch, which need no units and no index entries.
+// checkBatch reports what is wrong with an atomic batch at its head, and with a trailer. It returns true for the records of
+// an unfinished batch, which need no units and no index entries.
 func (c *checker) checkBatch(r *read.LogRecord) (unfinished bool, err error) {
 	c.checkDoneList(r)
 	c.checkCatalogRecord(r)
@@ -44,7 +44,7 @@ func (c *checker) checkBatch(r *read.LogRecord) (unfinished bool, err error) {
 	return b.State == read.BatchUnfinished, nil
 }
 
-// checkDoneList reports a record among the notes of finished timers that cannot be decoded.
+// checkDoneList reports a done list that cannot be decoded.
 func (c *checker) checkDoneList(r *read.LogRecord) {
 	if string(r.Topic) != names.TimerDoneTopic {
 		return

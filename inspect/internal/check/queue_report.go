@@ -45,8 +45,8 @@ func (c *queueChecker) spans() map[names.Queue]queueSpan {
 			spans[names.Queue{Topic: topic, ID: id}] = queueSpan{end: a.to}
 		}
 	}
-	noted := c.dir.Ends()
-	for topic, ids := range noted.ByTopic() {
+	ends := c.dir.Ends()
+	for topic, ids := range ends.ByTopic() {
 		for id, next := range ids {
 			key := names.Queue{Topic: topic, ID: id}
 			spans[key] = queueSpan{end: spans[key].end, next: next}
@@ -56,7 +56,8 @@ func (c *queueChecker) spans() map[names.Queue]queueSpan {
 		for id, q := range ids {
 			key := names.Queue{Topic: topic, ID: id}
 			spans[key] = queueSpan{
-				first: q.filled, end: max(q.end, q.logEnd, spans[key].end), next: noted[config.IdleKey(topic, id)], hasFiles: true, logged: q.logged,
+				first: q.filled, end: max(q.end, q.logEnd, spans[key].end), next: ends[config.IdleKey(topic, id)],
+				hasFiles: true, logged: q.logged,
 			}
 		}
 	}

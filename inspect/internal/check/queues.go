@@ -191,7 +191,7 @@ func (c *queueChecker) compareUnit(r *read.LogRecord, p derive.Placement) error 
 		q.before = q.before.add(r, i)
 	case !ok || u == consumequeue.Unit{}:
 		switch {
-		case i < q.end: // scan has reported the hole
+		case i < q.end: // scan has reported the missing unit
 		case logged && !c.deriver.Believes(p, logEnd, recordEnd):
 			q.logEnd = logEnd
 			c.out.report(wrongField(r, "queue offset in "+read.QueueName(q.QueueFiles), fmt.Sprintf("about %d", logEnd), i))
@@ -250,7 +250,7 @@ func (c *queueChecker) reportDuplicate(r *read.LogRecord, q *checkedQueue, index
 	})
 }
 
-// addAbsent notes a record whose queue has no files.
+// addAbsent counts a record whose queue has no files.
 func (c *queueChecker) addAbsent(r *read.LogRecord, p derive.Placement) {
 	if c.unread[string(p.Topic)] {
 		return

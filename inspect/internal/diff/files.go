@@ -45,7 +45,7 @@ const (
 	maxValuesInText = 3
 )
 
-// configFiles lists the JSON files under config, except rocketstore's own notes.
+// configFiles lists the JSON files under config, except those that only rocketstore writes.
 func configFiles(d *read.Dir) ([]string, error) {
 	entries, err := d.List(derive.ConfigDir)
 	if err != nil {

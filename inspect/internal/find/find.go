@@ -67,7 +67,7 @@ func InLog(ctx context.Context, d *read.Dir, f Filter, o Options, report func(fi
 		newSearch(d, &f, o, report, yield).run(func(s *search) error {
 			err := s.byOffset()
 			if err == nil && !s.found && d.HasPushdown() {
-				return s.siftKey(ctx)
+				return s.keyByPushdown(ctx)
 			}
 			if err == nil && !s.found {
 				err = s.byIndex(ctx, o.homeTopic)

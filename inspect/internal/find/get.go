@@ -33,7 +33,7 @@ func ByPlace(ctx context.Context, d *read.Dir, topic string, queueID int32, queu
 		f := Filter{Topic: topic, Queue: &queueID, FromQueueOffset: queueOffset, ToQueueOffset: queueOffset + 1}
 		newSearch(d, &f, o, report, yield).run(func(s *search) error {
 			if d.HasPushdown() {
-				return s.siftPlace(ctx)
+				return s.placeByPushdown(ctx)
 			}
 			u, ok, err := d.UnitCovering(ctx, topic, queueID, queueOffset)
 			if err != nil && !yield(read.LogRecord{}, err) {

@@ -51,8 +51,8 @@ func (f *Filter) query(light bool) pushdown.Query {
 	return q
 }
 
-// sift passes the matches in a sieved log to use, and emits the errors.
-func (s *search) sift(ctx context.Context, use func(read.LogRecord) error) error {
+// eachMatch passes the matches in a log with pushdown to use, and emits the errors.
+func (s *search) eachMatch(ctx context.Context, use func(read.LogRecord) error) error {
 	for r, err := range Narrow(s.dir, s.filter).Log(ctx, read.LogRange{}, s.report) {
 		if err != nil {
 			err = s.emit(r, err)
@@ -66,10 +66,10 @@ func (s *search) sift(ctx context.Context, use func(read.LogRecord) error) error
 	return nil
 }
 
-// siftKey emits the matches that the index would have. Without any, it emits all, as a scan would.
-func (s *search) siftKey(ctx context.Context) error {
+// keyByPushdown emits the matches that the index would have. Without any, it emits all, as a scan would.
+func (s *search) keyByPushdown(ctx context.Context) error {
 	rules, others := s.dir.Rules(), false
-	err := s.sift(ctx, func(r read.LogRecord) error {
+	err := s.eachMatch(ctx, func(r read.LogRecord) error {
 		if index.Indexed(rules, r.SysFlag) {
 			return s.emit(r, nil)
 		}
@@ -79,13 +79,13 @@ func (s *search) siftKey(ctx context.Context) error {
 	if err != nil || s.found || !others {
 		return err
 	}
-	return s.sift(ctx, func(r read.LogRecord) error { return s.emit(r, nil) })
+	return s.eachMatch(ctx, func(r read.LogRecord) error { return s.emit(r, nil) })
 }
 
-// siftPlace stands in for a queue. If several records claim the place, it takes the one to which an opening gives the unit.
-func (s *search) siftPlace(ctx context.Context) error {
+// placeByPushdown stands in for a queue. If several records claim the place, it takes the one to which an opening gives the unit.
+func (s *search) placeByPushdown(ctx context.Context) error {
 	var matches []read.LogRecord
-	err := s.sift(ctx, func(r read.LogRecord) error {
+	err := s.eachMatch(ctx, func(r read.LogRecord) error {
 		if len(matches) > 0 && !matches[0].SysFlag.Queued() && r.SysFlag.Queued() {
 			matches = nil
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 )
 
-// brokerConf returns the sizes under the names of RocketMQ's settings. The store's note supplies those that no file shows yet,
+// brokerConf returns the sizes under the names of RocketMQ's settings. The store's marker supplies those that no file shows yet,
 // because RocketMQ would otherwise create files of its default sizes.
 func (s *survey) brokerConf() map[string]int64 {
 	sizes, marker, fileSize := s.id.Sizes, s.dir.Marker(), "mappedFileSize"
@@ -39,14 +39,14 @@ func (s *survey) brokerConf() map[string]int64 {
 	return conf
 }
 
-// compactionSizes returns the sizes of the compaction files, or the noted ones if there are none. A check reports unreadable files.
-func (s *survey) compactionSizes(noted compactlog.Sizes) compactlog.Sizes {
-	dir, err := compactlog.Open(s.dir.Mapped(), compactlog.Options{ReadOnly: true, Sizes: noted})
+// compactionSizes returns the sizes of the compaction files, or the saved ones if there are none. A check reports unreadable files.
+func (s *survey) compactionSizes(saved compactlog.Sizes) compactlog.Sizes {
+	dir, err := compactlog.Open(s.dir.Mapped(), compactlog.Options{ReadOnly: true, Sizes: saved})
 	if err != nil {
 		dir, err = compactlog.Open(s.dir.Mapped(), compactlog.Options{ReadOnly: true})
 	}
 	if err != nil || len(dir.Queues()) == 0 {
-		return noted
+		return saved
 	}
 	return dir.Sizes()
 }

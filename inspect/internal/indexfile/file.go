@@ -67,7 +67,7 @@ func All(ctx context.Context, t storefs.Tree, report func(finding.Finding)) iter
 	}
 }
 
-// Shape returns the shape inferred from the index files, or else the one in the store's note, or else zero.
+// Shape returns the shape inferred from the index files, or else the one in the store's marker, or else zero.
 func Shape(t storefs.Tree) index.Shape {
 	s, known, err := index.InferDir(t.Mapped(), derive.IndexDir)
 	if !known || err != nil {

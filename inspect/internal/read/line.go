@@ -15,7 +15,7 @@ import (
 // Line returns the line of RocketMQ that wrote the store. It examines the store only once.
 func (d *Dir) Line() (*recovery.Identity, error) { return d.line() }
 
-// findLine detects which line wrote the store. Like opening, it uses a sample of the files and the store's note.
+// findLine detects which line wrote the store. Like opening, it uses a sample of the files and the store's marker.
 func (d *Dir) findLine() (*recovery.Identity, error) {
 	marker := d.Marker()
 	_, unknown := dialect.Parse(marker.Dialect)

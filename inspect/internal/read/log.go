@@ -72,7 +72,7 @@ func (d *Dir) WalkSegment(ctx context.Context, seg derive.Segment, limits LogRan
 
 func (w *logWalk) run(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) logEnd {
 	if d.pushdown != nil {
-		w.sift(ctx, d, yield)
+		w.runWithPushdown(ctx, d, yield)
 		return logEnd{}
 	}
 	segs, size, err := d.Segments(w.report)

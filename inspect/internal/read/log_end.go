@@ -36,7 +36,7 @@ func (w *logWalk) endOf(segs []derive.Segment, size int64) logEnd {
 // ReadLog is WalkLog that also reports a log that has lost its end.
 func (d *Dir) ReadLog(ctx context.Context, r LogRange, report func(finding.Finding), yield func(*LogRecord, error) bool) {
 	// Read the claims first, because a running store raises them during the walk.
-	noted := d.MarkerEnd()
+	claimed := d.MarkerEnd()
 	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
 	lastTime := int64(0)
 	end := (&logWalk{limits: r, report: report}).run(ctx, d, func(r *LogRecord, err error) bool {
@@ -53,7 +53,7 @@ func (d *Dir) ReadLog(ctx context.Context, r LogRange, report func(finding.Findi
 	}
 	why := ""
 	switch {
-	case noted > end.offset && d.MarkerEnd() >= noted: // a replica lowers its note when it cuts its log
+	case claimed > end.offset && d.MarkerEnd() >= claimed: // a replica lowers its marker when it cuts its log
 		why = "the store's note shows that it was longer"
 	case lastTime > 0 && checkpoint.Physic > lastTime, end.boundary && d.Clean():
 		// Units alone prove nothing: a crash, or a cut by RocketMQ, leaves some past the end.
@@ -65,7 +65,7 @@ func (d *Dir) ReadLog(ctx context.Context, r LogRange, report func(finding.Findi
 	}
 }
 
-// MarkerEnd returns a physical offset that the durable records reached according to the store's note, or 0.
+// MarkerEnd returns a physical offset that the durable records reached according to the store's marker, or 0.
 func (d *Dir) MarkerEnd() int64 {
 	switch stop := d.Marker().Clean; {
 	case stop == nil, !d.Clean() && !d.Exists(derive.CheckpointFile): // the cut of an earlier release does not say where the log ends

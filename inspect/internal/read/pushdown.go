@@ -21,7 +21,7 @@ type pushdownLog struct {
 	segs []derive.Segment
 }
 
-// findPushdown sets d.sieved if the file system can pick out records.
+// findPushdown sets d.pushdown if the file system can pick out records.
 func (d *Dir) findPushdown() error {
 	log, ok := d.FS.(pushdown.Log)
 	if !ok {
@@ -42,7 +42,7 @@ func (d *Dir) Narrow(q *pushdown.Query) *Dir {
 	return &other
 }
 
-// FirstRecord returns the record at the start of a sieved log, for which a walk would fetch a whole pack.
+// FirstRecord returns the record at the start of a log with pushdown, for which a walk would fetch a whole pack.
 func (d *Dir) FirstRecord() (LogRecord, bool) {
 	if d.pushdown == nil {
 		return LogRecord{}, false
@@ -52,8 +52,8 @@ func (d *Dir) FirstRecord() (LogRecord, bool) {
 	return r, ok && r.Damaged == ""
 }
 
-// sift is the walk over a sieved log.
-func (w *logWalk) sift(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) {
+// runWithPushdown is the walk over a log with pushdown.
+func (w *logWalk) runWithPushdown(ctx context.Context, d *Dir, yield func(*LogRecord, error) bool) {
 	from, to, more := w.limits.From, w.limits.To, true
 	if to <= 0 {
 		to = math.MaxInt64
@@ -125,8 +125,8 @@ func (l *pushdownLog) batchOf(r *LogRecord) (b Batch, done bool, _ error) {
 	return b, known || err != nil, err
 }
 
-// siftTopic scans a sieved log for one topic, at its first use.
-func (s *Source) siftTopic(topic string) {
+// scanTopicOnce scans a log with pushdown for one topic, when the topic is first used.
+func (s *Source) scanTopicOnce(topic string) {
 	if s.dir.pushdown == nil || s.logOnly || s.tail == nil {
 		return
 	}

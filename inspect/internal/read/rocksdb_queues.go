@@ -157,9 +157,10 @@ func (r *rocksQueues) withUnflushed(d *Dir) (*viewNode, error) {
 		if !known || p.QueueOffset == 0 { // a deleted topic that is created again starts at 0
 			q = rocksQueue{names.Queue{Topic: string(p.Topic), ID: p.QueueID}, r, p.QueueOffset, p.QueueOffset, nil}
 		}
-		hole := p.QueueOffset - q.end - int64(len(q.later)/consumequeue.UnitSize)
-		if q.isValid() && derive.InRange(p.QueueOffset) && hole >= 0 && derive.FillerRunFits(hole, r.dispatched, p.Unit.PhysicalOffset) {
-			for range hole {
+		missing := p.QueueOffset - q.end - int64(len(q.later)/consumequeue.UnitSize)
+		isFree := q.isValid() && derive.InRange(p.QueueOffset) && missing >= 0
+		if isFree && derive.FillerRunFits(missing, r.dispatched, p.Unit.PhysicalOffset) {
+			for range missing {
 				q.later = consumequeue.Filler().AppendTo(q.later)
 			}
 			q.later = p.Unit.AppendTo(q.later)

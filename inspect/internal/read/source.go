@@ -66,7 +66,7 @@ func (s *Source) Prepare(ctx context.Context) error {
 		return err
 	}
 	s.start = segs[0].Start
-	if s.dir.HasPushdown() { // see siftTopic
+	if s.dir.HasPushdown() { // see scanTopicOnce
 		s.tail = &tailScan{from: s.start, queues: map[string]map[int32]*scannedQueue{}}
 		_, s.ScanEnd = s.dir.pushdown.Bounds()
 		return nil
@@ -118,7 +118,7 @@ func (s *Source) lacksEarlierUnits() bool {
 	return false
 }
 
-// savedEnd returns the next offset that the store has noted for a queue without units, or 0.
+// savedEnd returns the next offset that the store has saved for a queue without units, or 0.
 func (s *Source) savedEnd(topic string, id int32) int64 {
 	if s.ends == nil {
 		s.ends = s.dir.Ends().ByTopic()
@@ -258,7 +258,7 @@ func (s *Source) queue(topic string, id int32) *sourceQueue {
 	}
 	_ = s.Prepare(context.Background()) // Err returns it
 	name.Topic = strings.Clone(topic)   // a caller may borrow it from a record
-	s.siftTopic(name.Topic)
+	s.scanTopicOnce(name.Topic)
 	q = &sourceQueue{name: name, scanned: s.tail.queue(name)}
 	s.queues[name] = q
 	if !s.logOnly {

@@ -48,7 +48,7 @@ func (s *Source) NextOffset(topic string, id int32) int64 {
 
 // ScannedIDs returns the ids of those queues of a topic that the scan has found. A crash may have taken their files.
 func (s *Source) ScannedIDs(topic string) []int32 {
-	s.siftTopic(topic)
+	s.scanTopicOnce(topic)
 	if s.tail == nil {
 		return nil
 	}

@@ -59,8 +59,8 @@ func (d *Dir) Rules() *dialect.Dialect {
 func (d *Dir) ZeroRules(rules *dialect.Dialect, segmentSize int64) *derive.ZeroRules {
 	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
 	stop := derive.Stop{DurableTime: checkpoint.Physic}     // without SameBoot: the store may be opened after a restart
-	if noted := d.Marker().Clean; noted != nil {
-		stop.Ours, stop.DurableOffset = noted.LogEnd < 0, noted.Dispatched
+	if positions := d.Marker().Clean; positions != nil {
+		stop.Ours, stop.DurableOffset = positions.LogEnd < 0, positions.Dispatched
 	}
 	return new(derive.NewZeroRules(rules, segmentSize, stop))
 }

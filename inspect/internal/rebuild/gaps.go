@@ -40,7 +40,7 @@ func (b *builder) keepEnds(ctx context.Context) error {
 	_ = b.dir.LoadTable(&offsets, finding.Ignore)
 	_ = b.dir.ApplyBatchOffsets(ctx, &offsets)
 	b.deriver.ReadTo, b.log.End = derive.ReadOffsets(&offsets), b.progress.Log.Next
-	noted := b.dir.Ends()
+	ends := b.dir.Ends()
 	sources, _, _ := b.dir.QueueTree(derive.QueueDir, read.QueueFilter{Topic: part.Topic, Queue: part.Queue}, finding.Ignore)
 	for _, source := range sources {
 		if err := ctx.Err(); err != nil {
@@ -49,7 +49,7 @@ func (b *builder) keepEnds(ctx context.Context) error {
 		if err := b.keepLastExpired(ctx, source); err != nil {
 			return err
 		}
-		if err := b.keepEnd(source, noted[config.IdleKey(source.Topic, source.QueueID)]); err != nil {
+		if err := b.keepEnd(source, ends[config.IdleKey(source.Topic, source.QueueID)]); err != nil {
 			return err
 		}
 	}
@@ -82,8 +82,8 @@ func (b *builder) keepLastExpired(ctx context.Context, source read.QueueFiles) e
 	return q.Append(last.Index, last.Unit)
 }
 
-// keepEnd is keepEnds for one queue of the source. noted is its next offset according to the store's note, or 0.
-func (b *builder) keepEnd(source read.QueueFiles, noted int64) error {
+// keepEnd is keepEnds for one queue of the source. savedEnd is the next offset that the store has saved for it, or 0.
+func (b *builder) keepEnd(source read.QueueFiles, savedEnd int64) error {
 	end := int64(0)
 	if q := b.queues.Lookup(source.Topic, source.QueueID); q != nil {
 		_, end = q.Bounds()
@@ -104,7 +104,7 @@ func (b *builder) keepEnd(source read.QueueFiles, noted int64) error {
 			break
 		}
 	}
-	if former = max(former, min(noted, limit)); former == end {
+	if former = max(former, min(savedEnd, limit)); former == end {
 		return nil
 	}
 	q, err := b.queues.Ensure(source.Topic, source.QueueID)

@@ -52,7 +52,7 @@ type summary struct {
 	Unfinished bool `json:"unfinished,omitempty"`
 }
 
-// save writes and syncs the note. After a complete rebuild of the whole store, it removes the note instead.
+// save writes and syncs the summary. After a complete rebuild of the whole store, it removes the file instead.
 func (n *summary) save(to mappedfile.FS) error {
 	if n.all() && !n.Unfinished {
 		if err := to.Remove(SummaryFile); err != nil {
@@ -72,7 +72,7 @@ func (p *RebuiltPart) Tree() string {
 }
 
 // ReadPart returns the part that a rebuilt directory covers. The error matches [ErrInterrupted] if the rebuild
-// did not finish, and [mappedfile.ErrCorrupt] if the note is invalid.
+// did not finish, and [mappedfile.ErrCorrupt] if its summary is invalid.
 func ReadPart(fsys fs.FS) (p RebuiltPart, err error) {
 	f, err := fsys.Open(SummaryFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -82,16 +82,16 @@ func ReadPart(fsys fs.FS) (p RebuiltPart, err error) {
 		return p, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	var b [4096]byte // larger than any note
+	var b [4096]byte // larger than any summary
 	n, _ := f.Read(b[:])
-	var note summary
-	err = json.Unmarshal(b[:n], &note)
-	p = note.RebuiltPart
+	var saved summary
+	err = json.Unmarshal(b[:n], &saved)
+	p = saved.RebuiltPart
 	switch {
 	case err != nil:
 	case !fs.ValidPath(p.Tree()) || p.From < 0 || p.To < 0:
 		err = errors.New("invalid topic or offset range")
-	case note.Unfinished:
+	case saved.Unfinished:
 		return p, ErrInterrupted
 	}
 	if err != nil {

@@ -58,8 +58,8 @@ func checkTarget(to mappedfile.FS) error {
 		return err
 	}
 	allowed := []string{lockFile, SummaryFile + ".tmp"}
-	var note summary
-	unfinished := readJSON(to, SummaryFile, &note) == nil && note.Unfinished
+	var saved summary
+	unfinished := readJSON(to, SummaryFile, &saved) == nil && saved.Unfinished
 	if unfinished {
 		allowed = append(allowed, SummaryFile, progressFile, progressFile+".tmp", derive.QueueDir, derive.IndexDir, derive.TransactionDir, derive.CheckpointFile,
 			derive.ConfigDir, timerlog.Dir, timerlog.WheelFile)
@@ -95,7 +95,7 @@ func loadProgress(to mappedfile.FS, o Options) (*progress, error) {
 	return p, nil
 }
 
-// maxProgress bounds the bytes of a rebuild's notes.
+// maxProgress bounds the bytes of a rebuild's summary and of its progress file.
 const maxProgress = 256 << 20
 
 func readJSON(fsys mappedfile.FS, name string, v any) error {

@@ -37,7 +37,7 @@ type Options struct {
 	// Sizes are the sizes of the new files. A zero field means the directory's size, or else RocketMQ's default.
 	Sizes read.Sizes
 	// DelayLevels is the messageDelayLevel for delayed messages that have no queue unit. Existing units keep their
-	// delivery times, and a unit that contradicts the levels is an error. The default comes from the store's note, then
+	// delivery times, and a unit that contradicts the levels is an error. The default comes from the store's marker, then
 	// from the units, then from the dialect.
 	DelayLevels string
 	// RebuiltPart limits the rebuild. The zero value rebuilds everything.
@@ -76,8 +76,8 @@ func Run(ctx context.Context, d *read.Dir, to mappedfile.FS, o Options, report f
 	if err := checkTarget(to); err != nil { // another rebuild may have finished just before the lock
 		return nil, err
 	}
-	note := summary{o.RebuiltPart, true}
-	if err := note.save(to); err != nil {
+	status := summary{o.RebuiltPart, true}
+	if err := status.save(to); err != nil {
 		return nil, err
 	}
 	b := &builder{dir: d, to: to, deliver: report, reported: make(map[finding.Finding]bool)}
@@ -87,8 +87,8 @@ func Run(ctx context.Context, d *read.Dir, to mappedfile.FS, o Options, report f
 	if err := to.Remove(progressFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return &b.made, err
 	}
-	note.Unfinished = false
-	return &b.made, newdir.Finish(to, ".", func() error { return note.save(to) })
+	status.Unfinished = false
+	return &b.made, newdir.Finish(to, ".", func() error { return status.save(to) })
 }
 
 // builder is one rebuild.

@@ -37,7 +37,7 @@ func (s *sourceLog) segment(file string) *sourceSegment {
 	return seg
 }
 
-// add notes a processed record.
+// add counts a record as processed.
 func (s *sourceLog) add(r *read.LogRecord) {
 	seg := s.segment(r.File)
 	seg.Sum, s.Next = s.extendSum(seg.Sum, r), r.PhysicalOffset+int64(r.Size)
@@ -52,7 +52,7 @@ func (s *sourceLog) extendSum(sum uint64, r *read.LogRecord) uint64 {
 	return xxhash.Sum64(s.scratch)
 }
 
-// verify checks that the log still has the same records in [from, Next), and notes the current file versions. It reads
+// verify checks that the log still has the same records in [from, Next), and records the current file versions. It reads
 // only the segments whose files have changed.
 func (s *sourceLog) verify(ctx context.Context, d *read.Dir, segs []derive.Segment, from int64) error {
 	gone := maps.Clone(s.Segments)

@@ -50,7 +50,7 @@ func (t Tree) LoadTable(table config.Table, report func(finding.Finding)) error 
 // MaxConfig limits how many bytes of a config file are searched.
 const MaxConfig = 64 << 20
 
-// Ends returns the noted next offsets of the queues without units. It ignores damage, which a check reports.
+// Ends returns the saved next offsets of the queues without units. It ignores damage, which a check reports.
 func (t Tree) Ends() config.IdleQueues {
 	ends, _, _ := config.LoadIdleQueues[mappedfile.File](t.Mapped())
 	return ends
@@ -66,7 +66,7 @@ func (t Tree) ReadConfig(name string) ([]byte, error) {
 	return safefile.ReadAll(name, io.NewSectionReader(f, 0, f.Size), f.Size, MaxConfig)
 }
 
-// Marker returns rocketstore's own note about the store, or an empty note if it cannot be read.
+// Marker returns the store's marker, or an empty one if it cannot be read.
 func (t Tree) Marker() *config.Marker {
 	marker, err := derive.LoadMarker(t.Mapped())
 	if err != nil {

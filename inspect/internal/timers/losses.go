@@ -12,14 +12,15 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// traceLosses finds what the holes have taken that no store has mended yet.
+// traceLosses adds to jobs.Losses the jobs whose records are lost, and that no store has restored yet.
 func (t *state) traceLosses(ctx context.Context, src *jobSource, jobs *pops.State) error {
 	hidden, err := pops.LostTimers(ctx, src, t.index)
 	if err != nil {
 		return err
 	}
-	for _, h := range slices.DeleteFunc(slices.Concat(jobs.Lost, pops.LostEdges(src, true), hidden), jobs.IsRestored) {
-		loss, err := pops.Trace(ctx, src, h)
+	lost := slices.Concat(jobs.Lost, pops.LostEdges(src, true), hidden)
+	for _, records := range slices.DeleteFunc(lost, jobs.IsRestored) {
+		loss, err := pops.Trace(ctx, src, records)
 		if err != nil {
 			return err
 		}

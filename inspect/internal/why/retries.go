@@ -56,7 +56,7 @@ func (w *tracer) hasFailed(r *read.LogRecord, group string) bool {
 	return next != nil && (isDeadLetter(next) || consumption.CauseOf(&next.Record, group, false) != consumption.SentAgain)
 }
 
-// beginning returns the record with which the story of the target r begins. For a dead letter that was sent to its topic again,
+// beginning returns the record with which the trace of the target r begins. For a dead letter that was sent to its topic again,
 // that is the original.
 func (w *tracer) beginning(r *read.LogRecord) *read.LogRecord {
 	first, dead := slices.IndexFunc(w.copies, func(c read.LogRecord) bool { return isDeliverable(&c) }), w.firstDeadLetter()

@@ -85,7 +85,7 @@ func parseForm(path string, given url.Values, bodies *body.Decoder, now time.Tim
 // IsPending reports whether the list is that of the unfinished messages.
 func (f *form) IsPending() bool { return strings.HasPrefix(f.Path, "/pending") }
 
-// keep notes the values of a parameter that are not empty, and returns them.
+// keep records the values of a parameter that are not empty, and returns them.
 func (f *form) keep(name string, texts []string) []string {
 	for _, text := range texts {
 		if text = strings.TrimSpace(text); text != "" {
@@ -208,7 +208,7 @@ func (f *form) after(p *Place) string {
 	return f.With("after", p)
 }
 
-// check notes the first mistake.
+// check records the first mistake.
 func (f *form) check(name string, err error) {
 	if err != nil && f.Wrong == "" {
 		text, _, _ := strings.Cut(err.Error(), "\n") // further lines point at the place, for a terminal

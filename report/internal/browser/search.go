@@ -58,7 +58,7 @@ type run[T any] struct {
 //
 // A search keeps nothing between pages: a page continues after the [Place] of a message. It needs memory for one record,
 // the rows of one page and a list of the segments. The log can only be read forwards. To list the newest messages first,
-// a search takes the segments in reverse, notes the last matches of each, and reads those again.
+// a search takes the segments in reverse, remembers the last matches of each, and reads those again.
 func Search[T any](ctx context.Context, d *inspect.Dir, q Query, sink Sink[T]) (*Result, error) {
 	q.Rows, q.Budget = cmp.Or(q.Rows, 50), cmp.Or(q.Budget, 512<<20)
 	s := &run[T]{Query: q, walker: walker{d, &q.Filter, sink.Report}, sink: sink, progress: Progress{Resume: q.After}}

@@ -55,7 +55,7 @@ func (s *run[T]) plan(ctx context.Context) ([]span, error) {
 	return slices.DeleteFunc(spans, func(p span) bool { return p.From >= p.To }), nil
 }
 
-// split cuts a span into pieces, the newest first, or returns nil if that does not pay. Matching costs far more than this
+// split cuts a span into pieces, the newest first, or returns nil if that saves no time. Matching costs far more than this
 // extra walk, and the first rows then need only one piece. An archive may have to decompress its file again for each piece.
 func (s *run[T]) split(ctx context.Context, p span) (pieces []span) {
 	size := s.Budget / piecesPerBudget
