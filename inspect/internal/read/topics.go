@@ -1,6 +1,7 @@
 package read
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -33,12 +34,7 @@ func NeedsTopicEntry(topic string) bool {
 // IsTransit reports whether a topic holds only the broker's copies of messages that were sent to another topic.
 func IsTransit(topic string) bool {
 	ofGroup := strings.HasPrefix(topic, names.RetryPrefix) || strings.HasPrefix(topic, names.DeadLetterPrefix)
-	return HoldsWaiting(topic) || ofGroup
-}
-
-// HoldsWaiting reports whether the messages of a topic wait for their time or for the end of their transaction.
-func HoldsWaiting(topic string) bool {
-	return names.OfHalves(topic) || topic == names.ScheduleTopic || topic == names.TimerTopic
+	return ofGroup || slices.Contains(names.HoldingTopics(), topic)
 }
 
 // HoldsCopies reports whether a broker may put copies of other topics' messages into a topic.

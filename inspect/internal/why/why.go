@@ -280,7 +280,7 @@ func (w *tracer) target() *read.LogRecord {
 	var last, retry *read.LogRecord
 	for i := range w.copies {
 		r := &w.copies[i]
-		waits := r.SysFlag.Transaction() == message.FlagPrepared || read.HoldsWaiting(string(r.Topic))
+		waits := r.SysFlag.Transaction() == message.FlagPrepared || names.IsHolding(r.Topic)
 		if w.isRequested(r) && !waits {
 			return r
 		}
