@@ -99,7 +99,10 @@ func (t *Import) takeBack() error {
 	if err := moveEntries(entries, t.dir, t.Result()); err != nil {
 		return err
 	}
-	if err := errors.Join(safefile.SyncDir(t.Result()), safefile.SyncDir(t.dir)); err != nil {
+	if err := safefile.SyncDir(t.Result()); err != nil {
+		return err
+	}
+	if err := safefile.SyncDir(t.dir); err != nil {
 		return err
 	}
 	return os.RemoveAll(t.File(movingFile))
@@ -116,7 +119,10 @@ func (t *Import) Publish() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(newdir.In(t.Result(), t.recordFinalPlace), safefile.WriteFile(t.File(movingFile), nil, 0o640)); err != nil {
+	if err := newdir.In(t.Result(), t.recordFinalPlace); err != nil {
+		return err
+	}
+	if err := safefile.WriteFile(t.File(movingFile), nil, 0o640); err != nil {
 		return err
 	}
 	if err := moveEntries(entries, t.Result(), t.dir); err != nil {
@@ -125,7 +131,13 @@ func (t *Import) Publish() error {
 	const done = derive.ImportDir + ".done" // unlike a removal, a rename cannot stop halfway
 	return newdir.In(t.dir, func(fsys mappedfile.FS) error {
 		return newdir.Finish(fsys, ".", func() error {
-			return errors.Join(t.Close(), fsys.Rename(derive.ImportDir, done), os.RemoveAll(filepath.Join(t.dir, done)))
+			if err := t.Close(); err != nil {
+				return err
+			}
+			if err := fsys.Rename(derive.ImportDir, done); err != nil {
+				return err
+			}
+			return os.RemoveAll(filepath.Join(t.dir, done))
 		})
 	})
 }
