@@ -111,7 +111,10 @@ func writeWhole(root *os.Root, name string, data []byte) error {
 		return err
 	}
 	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
 		err = inuse.Retry(func() error { return root.Rename(partial, name) })
 	}
 	if err != nil {

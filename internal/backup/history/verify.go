@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,9 +54,14 @@ func (l *Listing) Verify(ctx context.Context, o VerifyOptions) (*Verified, error
 		return nil, errNoBackup
 	}
 	for _, h := range all {
-		err = cmp.Or(err, v.checkHistory(ctx, h, h == all[0]))
+		if err = v.checkHistory(ctx, h, h == all[0]); err != nil {
+			break
+		}
 	}
-	if err = cmp.Or(err, v.checkStrays(ctx, all)); err == nil && o.Store != nil && l.segmentSize > 0 {
+	if err == nil {
+		err = v.checkStrays(ctx, all)
+	}
+	if err == nil && o.Store != nil && l.segmentSize > 0 {
 		err = v.compare(ctx, all, mappedfile.IOFS(o.Store))
 	}
 	if len(all) > 1 {

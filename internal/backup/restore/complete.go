@@ -49,7 +49,10 @@ func (r *restorer) complete(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	return cmp.Or(r.addLaterTopics(ctx), r.completeTimers(ctx, mayWait))
+	if err := r.addLaterTopics(ctx); err != nil {
+		return err
+	}
+	return r.completeTimers(ctx, mayWait)
 }
 
 // detachMarker removes from the store's note what is true only of the original. Directories of the log would lead outside.
@@ -67,9 +70,11 @@ func (r *restorer) detachMarker() error {
 		marker.Clean.Dispatched, r.Store.Recovery.DelayLevels = max(r.end, r.state.LogEnd), marker.DelayLevels
 	}
 	if marker.Dialect == "3.1" { // without this folder, the files would pass for those of a later line
-		err = r.to.MkdirAll(layout.StateTable, dirPerm)
+		if err := r.to.MkdirAll(layout.StateTable, dirPerm); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, config.SaveMarker[mappedfile.File](r.to, marker))
+	return config.SaveMarker[mappedfile.File](r.to, marker)
 }
 
 // withStore opens the store so that it appends nothing.

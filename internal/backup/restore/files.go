@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +23,10 @@ const filePerm, dirPerm = 0o640, 0o750
 
 // clear removes all that an earlier run has left, except the log. The names of the packs show which parts of that are right.
 func (r *restorer) clear() error {
-	return cmp.Or(r.removeIn(".", func(name string) bool { return name != layout.CommitLog }), r.to.MkdirAll(layout.CommitLog, dirPerm))
+	if err := r.removeIn(".", func(name string) bool { return name != layout.CommitLog }); err != nil {
+		return err
+	}
+	return r.to.MkdirAll(layout.CommitLog, dirPerm)
 }
 
 func (r *restorer) removeIn(dir string, unwanted func(name string) bool) error {
@@ -67,7 +69,10 @@ func (r *restorer) fetchAll(ctx context.Context, end int64) error {
 		total += f.Size
 	}
 	for _, p := range slices.Backward(packs) { // a running uploader soon replaces the last ones
-		if err := cmp.Or(ctx.Err(), r.fetchPack(ctx, p)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := r.fetchPack(ctx, p); err != nil {
 			return err
 		}
 		done += p.To - p.From
@@ -80,7 +85,13 @@ func (r *restorer) fetchAll(ctx context.Context, end int64) error {
 		done += f.Size
 		r.Progress("fetch", done, total)
 	}
-	return cmp.Or(r.fillStart(), r.trimLog(end), safefile.Replace(r.to, layout.Abort, nil, filePerm))
+	if err := r.fillStart(); err != nil {
+		return err
+	}
+	if err := r.trimLog(end); err != nil {
+		return err
+	}
+	return safefile.Replace(r.to, layout.Abort, nil, filePerm)
 }
 
 func (r *restorer) fetchPack(ctx context.Context, p history.Pack) error {
@@ -109,8 +120,16 @@ func (r *restorer) fetchFile(ctx context.Context, file saved.File) error {
 		return err
 	}
 	return r.withFile(file.Name, func(f mappedfile.File) error {
-		_, err := sparse.Copy(f, io.NewSectionReader(file.Reader(r.h.Fetch(ctx)), 0, file.Size))
-		return cmp.Or(err, f.Truncate(file.Size), f.Sync(), ctx.Err())
+		if _, err := sparse.Copy(f, io.NewSectionReader(file.Reader(r.h.Fetch(ctx)), 0, file.Size)); err != nil {
+			return err
+		}
+		if err := f.Truncate(file.Size); err != nil {
+			return err
+		}
+		if err := f.Sync(); err != nil {
+			return err
+		}
+		return ctx.Err()
 	})
 }
 
@@ -122,7 +141,8 @@ func (r *restorer) fillStart() (err error) {
 		if to-at > 2*chunk {
 			to = at + chunk
 		}
-		err, at = r.writeLog(recovery.Fillers(at, to, r.run.Oldest), at, r.state.SegmentSize), to
+		err = r.writeLog(recovery.Fillers(at, to, r.run.Oldest), at, r.state.SegmentSize)
+		at = to
 	}
 	return err
 }
@@ -137,7 +157,14 @@ func (r *restorer) trimLog(end int64) error {
 	})
 	for at := first; at < end && err == nil; at += size {
 		err = r.withFile(history.SegmentFile(at, size), func(f mappedfile.File) error {
-			return cmp.Or(f.Truncate(min(size, end-at)), f.Truncate(size), f.Sync())
+			// Shrinking and then growing the file turns everything after the end into zeros.
+			if err := f.Truncate(min(size, end-at)); err != nil {
+				return err
+			}
+			if err := f.Truncate(size); err != nil {
+				return err
+			}
+			return f.Sync()
 		})
 	}
 	return err

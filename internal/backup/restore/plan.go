@@ -148,6 +148,9 @@ func (p *plan) keepBatchWhole(ctx context.Context) error {
 			break
 		}
 		log, err := p.h.Read(ctx, pack)
+		if err != nil {
+			return err
+		}
 		var batch batchlog.Span
 		var bytes, last int64
 		for r := range history.Records(pack, log[:min(int64(len(log)), p.end-pack.From)]) {
@@ -156,12 +159,13 @@ func (p *plan) keepBatchWhole(ctx context.Context) error {
 				batch, _ = batchlog.Begin(r)
 			}
 		}
-		if storeTime = cmp.Or(storeTime, last); batch.State == batchlog.Unfinished && batch.StoreTime == storeTime && batch.Missing > later {
-			return cmp.Or(err, p.endBefore(ctx, batch.Start))
+		storeTime = cmp.Or(storeTime, last)
+		if batch.State == batchlog.Unfinished && batch.StoreTime == storeTime && batch.Missing > later {
+			return p.endBefore(ctx, batch.Start)
 		}
 		later += bytes
-		if err != nil || batch.State != batchlog.None || pack.Oldest < storeTime {
-			return err
+		if batch.State != batchlog.None || pack.Oldest < storeTime {
+			return nil
 		}
 	}
 	return nil

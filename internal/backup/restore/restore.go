@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +76,10 @@ func Into(ctx context.Context, l *history.Listing, to mappedfile.FS, at Point, o
 		r.Progress = func(string, int64, int64) {}
 	}
 	h, err := choose(ctx, l, at)
-	if err = cmp.Or(err, r.clear()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := r.clear(); err != nil {
 		return nil, err
 	}
 	h.Fetched = func(p history.Pack, log []byte) error { // also for the plan, so that no pack is fetched twice

@@ -45,9 +45,11 @@ func (d *Dir) End(ctx context.Context, from int64) (int64, error) {
 		return from, ctx.Err()
 	}
 	for _, seg := range segments {
-		err = errors.Join(err, d.withFile(seg, syncFile))
+		if err := d.withFile(seg, syncFile); err != nil {
+			return from, err
+		}
 	}
-	return w.end, err
+	return w.end, nil
 }
 
 // usedSegments returns the segments from a physical offset on, without those that a broker has only prepared.

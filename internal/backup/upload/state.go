@@ -1,7 +1,6 @@
 package upload
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +89,13 @@ func (c *stateCopy) read(ctx context.Context, view *snapshot.View, marker config
 		}
 	}
 	if err == nil {
-		err = cmp.Or(addMarker(files, marker), addWheelShape(files, view.FS()), addEnds(files, view.FS(), expired))
+		err = addMarker(files, marker)
+	}
+	if err == nil {
+		err = addWheelShape(files, view.FS())
+	}
+	if err == nil {
+		err = addEnds(files, view.FS(), expired)
 	}
 	if err != nil {
 		return fmt.Errorf("read the state: %w", err)
@@ -168,14 +173,19 @@ func addEnds(files *saved.Writer, store mappedfile.FS, expired config.IdleQueues
 // addFile adds the file of config/ that save writes, if any.
 func addFile(files *saved.Writer, name string, save func(mappedfile.FS) error) error {
 	fsys := memfs.New()
-	if err := cmp.Or(fsys.MkdirAll(layout.Config, 0o750), save(fsys)); err != nil {
+	if err := fsys.MkdirAll(layout.Config, 0o750); err != nil {
+		return err
+	}
+	if err := save(fsys); err != nil {
 		return err
 	}
 	content, err := safefile.Read(fsys, name, layout.Limit(name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	} else if err != nil {
+		return err
 	}
-	return cmp.Or(err, files.WriteFile(name, content))
+	return files.WriteFile(name, content)
 }
 
 // store uploads the state that was read last, if its digest has changed or the log has grown. Only a state shows that the last
@@ -198,7 +208,10 @@ func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64) erro
 		return fmt.Errorf("a restore would refuse this state: %w", err)
 	}
 	name, object, err := c.opts.Keys.SealState(at.offset, at.sum, c.parts.time, content)
-	if err = cmp.Or(err, c.parts.flush(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := c.parts.flush(ctx); err != nil {
 		return err
 	}
 	c.last, c.lastName = nil, name // a failed request may have stored it

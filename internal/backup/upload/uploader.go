@@ -231,14 +231,23 @@ func (u *Uploader) round(ctx context.Context) error {
 		return err
 	}
 	u.update(func() { u.end, u.noTiered = end, u.state.noTiered })
-	if err := cmp.Or(log.uploadTo(ctx, end), log.checkUnchanged(), stateErr); err != nil {
+	if err := log.uploadTo(ctx, end); err != nil {
 		return err
+	}
+	if err := log.checkUnchanged(); err != nil {
+		return err
+	}
+	if stateErr != nil {
+		return stateErr
 	}
 	if u.state.logStart < log.afterGap {
 		return errOvertaken
 	}
-	if err := u.state.store(ctx, log.at, marker.SegmentSize); err != nil || end == from || time.Since(u.listed) < auditEvery {
+	if err := u.state.store(ctx, log.at, marker.SegmentSize); err != nil {
 		return err
+	}
+	if end == from || time.Since(u.listed) < auditEvery {
+		return nil
 	}
 	return u.audit(ctx)
 }

@@ -152,7 +152,7 @@ func (q *Queue) offsetAt(time int64) int64 {
 }
 
 // Scan visits each message between two queue offsets once, until visit returns false. Tiered storage has no gaps, so the
-// compaction log only adds what lies outside it or is damaged there.
+// compaction log only adds what lies outside it or is damaged there. Scan continues after a failure, and returns the first.
 func (q *Queue) Scan(from, to int64, visit func(*Entry) bool) error {
 	defer q.rest()
 	var e Entry

@@ -91,14 +91,17 @@ func (w *rewriter) run(ctx context.Context, s Store, n Name, to mappedfile.FS) (
 		if w.out, err = openLog(to, n, compactlog.Options{Sizes: w.sizes}); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, w.out.Sync(), w.out.Close()) }()
+		defer func() { err = errors.Join(err, w.out.Close()) }()
 	}
 	w.old, w.queue, w.name = l, s.Queue(n), n
 	if w.former { // what its rounds have covered says nothing about the new messages
 		w.covered = min(w.covered, w.queue.First)
 	}
 	err = merge(ctx, l, w.queue, w.visit)
-	return cmp.Or(err, w.err)
+	if err = cmp.Or(err, w.err); err != nil || w.out == nil {
+		return err
+	}
+	return w.out.Sync()
 }
 
 func openLog(fsys mappedfile.FS, n Name, o compactlog.Options) (*compactlog.Log, error) {
@@ -110,6 +113,9 @@ func openLog(fsys mappedfile.FS, n Name, o compactlog.Options) (*compactlog.Log,
 }
 
 func (w *rewriter) visit(at int64, e *compactlog.Entry, r *commitlog.Record) {
+	if w.err != nil {
+		return
+	}
 	_, missing := slices.BinarySearch(w.missing, at)
 	sound := e != nil && e.Err == nil
 	if r != nil && (missing || sound && isOther(&e.Record, r)) { // its key may now have two records
@@ -140,10 +146,10 @@ func (w *rewriter) salvage(e *compactlog.Entry) *commitlog.Record {
 		return nil
 	}
 	limit := w.queue.First
-	w.err = cmp.Or(w.err, w.old.Scan(e.QueueOffset+1, limit, 1, func(next *compactlog.Entry) bool {
+	w.err = w.old.Scan(e.QueueOffset+1, limit, 1, func(next *compactlog.Entry) bool {
 		limit = next.QueueOffset
 		return false
-	}))
+	})
 	r.QueueID = w.name.QueueID
 	if r.QueueOffset < w.end || r.QueueOffset >= limit {
 		r.QueueOffset = e.QueueOffset

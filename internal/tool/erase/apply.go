@@ -18,7 +18,13 @@ import (
 
 // Apply makes the changes durable. After an error or a crash each record is whole, and a new plan includes what is left.
 func (p *Plan) Apply(ctx context.Context) error {
-	if err := errors.Join(mappedfile.RemoveAside(p.fsys), p.fsys.SyncDir("."), p.tidyOutside()); err != nil {
+	if err := mappedfile.RemoveAside(p.fsys); err != nil {
+		return err
+	}
+	if err := p.fsys.SyncDir("."); err != nil {
+		return err
+	}
+	if err := p.tidyOutside(); err != nil {
 		return err
 	}
 	files := p.changedFiles()
@@ -32,7 +38,10 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if err := p.syncFolders(); err != nil {
 		return err
 	}
-	if err := errors.Join(p.dropIndexMark(), p.dropKeyHashes()); err != nil {
+	if err := p.dropIndexMark(); err != nil {
+		return err
+	}
+	if err := p.dropKeyHashes(); err != nil {
 		return err
 	}
 	// The index comes first, because only a record that still has its keys leads to their entries.
@@ -122,8 +131,14 @@ func (p *Plan) replace(ctx context.Context, f *file, patch func([]byte, io.Write
 	if path.Base(from) == path.Base(next.Name()) { // that folder has gone with the rename
 		from = path.Dir(from)
 	}
-	if err := errors.Join(fsys.SyncDir(path.Dir(name)), fsys.SyncDir(from)); err != nil || old == nil {
+	if err := fsys.SyncDir(path.Dir(name)); err != nil {
 		return err
+	}
+	if err := fsys.SyncDir(from); err != nil {
+		return err
+	}
+	if old == nil {
+		return nil
 	}
 	return p.scrub(f, old)
 }

@@ -2,7 +2,6 @@ package erase
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 	"path"
@@ -28,7 +27,10 @@ func holdsKeyHashes(name string) bool {
 // dropKeyHashes removes the hashes of keys, which the store makes again.
 func (p *Plan) dropKeyHashes() error {
 	for _, name := range p.keyHashes {
-		if err := errors.Join(p.fsys.Remove(name), p.fsys.SyncDir(path.Dir(name))); err != nil {
+		if err := p.fsys.Remove(name); err != nil {
+			return err
+		}
+		if err := p.fsys.SyncDir(path.Dir(name)); err != nil {
 			return err
 		}
 	}
@@ -76,7 +78,10 @@ func (p *Plan) tidyOutside() error {
 	if p.outside == nil || !p.Resumed {
 		return nil
 	}
-	err := errors.Join(mappedfile.RemoveAside(p.outside), p.outside.SyncDir("."))
+	if err := mappedfile.RemoveAside(p.outside); err != nil {
+		return err
+	}
+	err := p.outside.SyncDir(".")
 	for _, f := range p.files {
 		if f.outside != "" && err == nil {
 			err = p.outside.SyncDir(path.Dir(f.outside))

@@ -70,7 +70,10 @@ func (j *journal) save(fsys mappedfile.FS) error {
 	if err := safefile.CheckSize(derive.EraseJournal, b, layout.Limit(derive.EraseJournal)); err != nil {
 		return fmt.Errorf("%w: erase fewer messages at once", err)
 	}
-	if err := errors.Join(fsys.MkdirAll(path.Dir(derive.EraseJournal), 0o750), fsys.SyncDir(".")); err != nil {
+	if err := fsys.MkdirAll(path.Dir(derive.EraseJournal), 0o750); err != nil {
+		return err
+	}
+	if err := fsys.SyncDir("."); err != nil {
 		return err
 	}
 	return safefile.Replace(fsys, derive.EraseJournal, b, 0o640)

@@ -42,8 +42,10 @@ func Extract(ctx context.Context, fsys fs.FS, dir string, limit int64) error {
 		if err != nil {
 			return err
 		}
-		err = errors.Join(writeFile(local, &bounded{from, info.Size(), ctx.Err}, &free), from.Close())
-		return cmp.Or(err, os.Chtimes(local, time.Time{}, info.ModTime()))
+		if err := errors.Join(writeFile(local, &bounded{from, info.Size(), ctx.Err}, &free), from.Close()); err != nil {
+			return err
+		}
+		return os.Chtimes(local, time.Time{}, info.ModTime())
 	})
 }
 
@@ -53,7 +55,10 @@ func writeFile(name string, from io.Reader, free *int64) error {
 		return err
 	}
 	copied, err := sparse.Copy(metered{f, free}, from)
-	return cmp.Or(err, f.Truncate(copied.Length), f.Close())
+	if err == nil {
+		err = f.Truncate(copied.Length)
+	}
+	return cmp.Or(err, f.Close())
 }
 
 // metered counts writes against the free space.

@@ -61,7 +61,8 @@ func (w *Work) claim(job string) error {
 	}
 	w.lock = lock
 	saved, err := safefile.ReadFile(w.File(jobFile), maxJobFile)
-	switch w.Resumed = err == nil; {
+	w.Resumed = err == nil
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		err = safefile.WriteFile(w.File(jobFile), []byte(job), 0o640)
 	case w.Resumed && string(saved) != job:
@@ -70,7 +71,13 @@ func (w *Work) claim(job string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.fsys.MkdirAll(ResultFolder, 0o750), safefile.SyncDir(w.Path), safefile.SyncDir(filepath.Dir(w.Path)))
+	if err := w.fsys.MkdirAll(ResultFolder, 0o750); err != nil {
+		return err
+	}
+	if err := safefile.SyncDir(w.Path); err != nil {
+		return err
+	}
+	return safefile.SyncDir(filepath.Dir(w.Path))
 }
 
 // Result returns the path of the folder in which the result grows.
@@ -91,7 +98,8 @@ func (w *Work) Close() (err error) {
 	return err
 }
 
-// Remove deletes the directory.
+// Remove deletes the directory. The result goes first, while the lock still keeps other runs out. Each step runs even after a
+// failure, so that the lock is released and as little as possible stays.
 func (w *Work) Remove() error {
 	return errors.Join(os.RemoveAll(w.Result()), w.Close(), os.RemoveAll(w.Path))
 }

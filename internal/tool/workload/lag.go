@@ -57,7 +57,7 @@ func (s *sampler) groups(ctx context.Context) []Group {
 		g, floors := Group{Topic: t.alias}, removals.Floors(topic)
 		for id, offset := range table.All() {
 			if q := t.queues[id]; q != nil {
-				err = cmp.Or(err, s.searchBounds(ctx, topic, id, q))
+				err = cmp.Or(err, s.searchBounds(ctx, topic, id, q)) // one damaged queue must not hide the lag of the others
 				g.Lag = min(g.Lag+min(max(q.end-max(offset, q.first, floors[id]), 0), maxLag), maxLag)
 			}
 		}

@@ -68,7 +68,10 @@ func (o *Output) Behind() bool { return o.at < o.end }
 // Mark makes the file durable, and returns the present place.
 func (o *Output) Mark() (Mark, error) {
 	info, err := o.from.Stat()
-	if err := cmp.Or(err, o.to.Sync()); err != nil {
+	if err != nil {
+		return Mark{}, err
+	}
+	if err := o.to.Sync(); err != nil {
 		return Mark{}, err
 	}
 	o.mark = info.Size()
@@ -113,7 +116,13 @@ func (o *Output) cut() error {
 		return err
 	}
 	_, err = io.Copy(aside, io.NewSectionReader(o.from, o.mark, o.end-o.mark))
-	if err := cmp.Or(err, aside.Sync(), aside.Close(), safefile.SyncDir(filepath.Dir(aside.Name()))); err != nil {
+	if err == nil {
+		err = aside.Sync()
+	}
+	if err = cmp.Or(err, aside.Close()); err == nil {
+		err = safefile.SyncDir(filepath.Dir(aside.Name()))
+	}
+	if err != nil {
 		return errors.Join(err, os.Remove(aside.Name()))
 	}
 	_, err = bufio.NewReader(io.NewSectionReader(o.from, o.at, o.end-o.at)).ReadSlice('\n')

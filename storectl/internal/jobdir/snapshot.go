@@ -40,7 +40,7 @@ func Snapshot(ctx context.Context, d *inspect.Dir, target snapshot.Dir, to strin
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
-		return nil, errors.Join(workdir.Resumable(err, t.work.Path), t.save())
+		return nil, errors.Join(workdir.Resumable(err, t.work.Path), t.save()) // the next run reuses the finished files
 	case err != nil && t.work.Resumed:
 		return nil, workdir.Resumable(err, t.work.Path)
 	case t.work.Resumed:

@@ -144,7 +144,7 @@ func (s *Selection) printTail(ctx context.Context, a *cli.App, d *inspect.Dir, o
 		moved, savedAt = false, time.Now()
 		return s.Cursor.Save(logCursor{logPosition{next, s.archived}, nil, s.filters})
 	}
-	defer func() { err = errors.Join(err, save()) }()
+	defer func() { err = errors.Join(err, save()) }() // also after a failure: next has passed only what was flushed or left out
 	if o.Wait == nil {
 		o.Wait = func(ctx context.Context) error {
 			err := save()

@@ -120,6 +120,7 @@ func eraseIn(ctx context.Context, a *cli.App, dir string, d *inspect.Dir, e *era
 	for _, url := range urls { // this may take long, and the broker can start meanwhile
 		e.reportBackup(ctx, a, p, url)
 	}
+	// A plan comes with an error only if closing has failed, so its receipt is true.
 	return errors.Join(err, printReceipt(a, &p.Receipt, e.yes, e.refused))
 }
 

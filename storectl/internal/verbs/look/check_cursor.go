@@ -22,6 +22,7 @@ func (c *checkCursor) open(o *inspect.CheckOptions) error {
 	if c.file == "" {
 		return nil
 	}
+	// Each save is complete in itself, so it is worth trying after a failed one.
 	o.Save = func(s *inspect.CheckState) { c.err = cmp.Or(c.err, c.file.Save(s)) }
 	var state inspect.CheckState
 	found, err := c.file.Load(&state)

@@ -57,5 +57,8 @@ func writePage(a *cli.App, to string, data *report.Data) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	w := bufio.NewWriter(f)
-	return errors.Join(report.Write(w, data), w.Flush())
+	if err := report.Write(w, data); err != nil {
+		return err
+	}
+	return w.Flush()
 }

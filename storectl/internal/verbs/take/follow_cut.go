@@ -98,5 +98,11 @@ func exportTail(a *cli.App, s *rocketstore.Store, file string, account volume.Ow
 			return err
 		}
 	}
-	return errors.Join(to.Out.Flush(), account.Give(f), f.Sync())
+	if err := to.Out.Flush(); err != nil {
+		return err
+	}
+	if err := account.Give(f); err != nil {
+		return err
+	}
+	return f.Sync()
 }
