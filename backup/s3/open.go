@@ -68,7 +68,12 @@ func (o *Options) client() (*minio.Core, error) {
 		return nil, errors.New("no S3 endpoint is named: set AWS_ENDPOINT_URL; Amazon's is https://s3.REGION.amazonaws.com")
 	}
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || strings.TrimSuffix(endpoint, "/") != u.Scheme+"://"+u.Host {
+	if err != nil {
+		return nil, errEndpoint
+	}
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	onlyHost := strings.TrimSuffix(endpoint, "/") == u.Scheme+"://"+u.Host
+	if !isHTTP || !onlyHost {
 		return nil, errEndpoint
 	}
 	settings := &minio.Options{
@@ -104,9 +109,11 @@ func (o *Options) credentials() (*credentials.Credentials, error) {
 		return credentials.New(&credentials.IAM{Client: &http.Client{Timeout: 10 * time.Second}}), nil
 	}
 	if access == "" {
-		access, token = os.Getenv("AWS_ACCESS_KEY_ID"), cmp.Or(token, os.Getenv("AWS_SESSION_TOKEN"))
+		access = os.Getenv("AWS_ACCESS_KEY_ID")
+		token = cmp.Or(token, os.Getenv("AWS_SESSION_TOKEN"))
 	}
-	if secret = cmp.Or(secret, os.Getenv("AWS_SECRET_ACCESS_KEY")); access == "" || secret == "" {
+	secret = cmp.Or(secret, os.Getenv("AWS_SECRET_ACCESS_KEY"))
+	if access == "" || secret == "" {
 		return nil, errors.New("S3 credentials are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; profiles are not read")
 	}
 	return credentials.NewStaticV4(access, secret, token), nil

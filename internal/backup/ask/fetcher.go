@@ -41,7 +41,8 @@ func (f *fetcher) collect(ctx context.Context, p history.Pack, q *pushdown.Query
 		}
 	}
 	found.reset(0)
-	if err == nil || p.Kind == pack.Tail && errors.Is(err, fs.ErrNotExist) {
+	merged := p.Kind == pack.Tail && errors.Is(err, fs.ErrNotExist)
+	if err == nil || merged {
 		return false, nil
 	}
 	return false, &history.ObjectError{Name: p.Name, Err: err}
@@ -101,8 +102,13 @@ func (f *fetcher) choose(ctx context.Context, d *pack.Directory, q *pushdown.Que
 		return !paged || slices.Contains(byTerm[t], block)
 	}
 	listed := func(q *pushdown.Query, block int) bool {
-		return (q.At == nil || d.Name.From <= *q.At && *q.At < d.Name.To && has(pack.OffsetTerm(*q.At), block)) &&
-			(q.Key == "" || has(pack.KeyTerm(q.Key), block))
+		if q.At != nil {
+			inPack := d.Name.From <= *q.At && *q.At < d.Name.To
+			if !inPack || !has(pack.OffsetTerm(*q.At), block) {
+				return false
+			}
+		}
+		return q.Key == "" || has(pack.KeyTerm(q.Key), block)
 	}
 	for r := range d.Rows() {
 		if allows(q, r, nil) && allows(q, r, listed) {

@@ -22,20 +22,29 @@ func passes(q *pushdown.Query, test func(*pushdown.Query) bool) bool {
 // mayHold reports whether a range of the log may have a record for q.
 func mayHold(q *pushdown.Query, s history.Span) bool {
 	return passes(q, func(q *pushdown.Query) bool {
-		return overlaps(q, s.Oldest, s.Time) && (q.At == nil || s.From <= *q.At && *q.At < s.To)
+		coversOffset := q.At == nil || s.From <= *q.At && *q.At < s.To
+		return coversOffset && overlaps(q, s.Oldest, s.Time)
 	})
 }
 
 func overlaps(q *pushdown.Query, oldest, newest int64) bool {
-	return (q.Since <= 0 || newest >= q.Since) && (q.Until <= 0 || oldest <= q.Until)
+	tooOld := q.Since > 0 && newest < q.Since
+	tooNew := q.Until > 0 && oldest > q.Until
+	return !tooOld && !tooNew
 }
 
 // allows reports whether a row may have a record for q. listed, unless it is nil, judges Key and At.
 func allows(q *pushdown.Query, r *pack.Row, listed func(q *pushdown.Query, block int) bool) bool {
 	return passes(q, func(q *pushdown.Query) bool {
-		return (q.Queue == nil || *q.Queue == r.QueueID) && (q.Topic == nil || q.Topic(r.Topic)) && overlaps(q, r.Oldest, r.Time) &&
-			(q.FromQueueOffset <= 0 || r.Last >= q.FromQueueOffset) && (q.ToQueueOffset <= 0 || r.First < q.ToQueueOffset) &&
-			(listed == nil || listed(q, r.Block))
+		switch {
+		case q.Queue != nil && *q.Queue != r.QueueID,
+			q.Topic != nil && !q.Topic(r.Topic),
+			!overlaps(q, r.Oldest, r.Time),
+			q.FromQueueOffset > 0 && r.Last < q.FromQueueOffset,
+			q.ToQueueOffset > 0 && r.First >= q.ToQueueOffset:
+			return false
+		}
+		return listed == nil || listed(q, r.Block)
 	})
 }
 

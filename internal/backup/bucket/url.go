@@ -15,7 +15,7 @@ func ParseURL(text string) (*url.URL, error) {
 	}
 	u, err := url.Parse(text)
 	switch {
-	case err != nil || u.Opaque != "" || u.Scheme != "s3" && u.Scheme != "file":
+	case err != nil, u.Opaque != "", u.Scheme != "s3" && u.Scheme != "file":
 		return nil, errors.New("invalid backup URL: want s3://BUCKET/PREFIX or file:///PATH")
 	case u.User != nil:
 		return nil, errors.New("a backup URL takes no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")

@@ -116,7 +116,9 @@ func (h *History) passes(ctx context.Context, at place) (bool, error) {
 	p, ok := h.PackAt(at.offset - 1)
 	if !ok {
 		p, ok = h.PackAt(at.offset)
-		return ok && p.start() == at || len(h.Packs) == 0 && at.offset == 0, nil
+		startsPack := ok && p.start() == at
+		emptyLog := len(h.Packs) == 0 && at.offset == 0
+		return startsPack || emptyLog, nil
 	}
 	if p.To == at.offset {
 		return p.end() == at, nil

@@ -77,14 +77,21 @@ func describe(all []*History) string {
 func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ error) {
 	ending, continued := map[place]Pack{}, map[place]bool{}
 	for _, p := range l.Packs {
-		if q, ok := ending[p.end()]; !ok || p.From < q.From || p.From == q.From && p.Kind == pack.Full {
+		q, ok := ending[p.end()]
+		preferred := p.From < q.From || p.From == q.From && p.Kind == pack.Full // the longer pack, and then the full one
+		if !ok || preferred {
 			ending[p.end()] = p
 		}
 		continued[p.start()] = true
 	}
 	current := Newest(l.States).To
 	for _, last := range slices.Backward(l.Packs) {
-		if continued[last.end()] || ending[last.end()] != last || recentOnly && last.To < current && isFarBehind(all, last) {
+		endsChain := !continued[last.end()] && ending[last.end()] == last
+		if !endsChain {
+			continue
+		}
+		leftOver := recentOnly && last.To < current && isFarBehind(all, last)
+		if leftOver {
 			continue
 		}
 		if held, err := seemsHeld(ctx, all, last); err != nil {
@@ -103,7 +110,8 @@ func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ 
 		return nil, err
 	}
 	for i, h := range all {
-		h.ID, h.others = fmt.Sprintf(idFormat, h.end().offset, h.end().sum), slices.Delete(slices.Clone(all), i, i+1)
+		h.ID = fmt.Sprintf(idFormat, h.end().offset, h.end().sum)
+		h.others = slices.Delete(slices.Clone(all), i, i+1)
 	}
 	return all, order(ctx, all)
 }

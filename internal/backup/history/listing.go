@@ -117,7 +117,8 @@ func (l *Listing) breaks() (at []int64) {
 			from = p.From
 		}
 	}
-	if from > 0 && (len(l.Packs) == 0 || len(l.States) > 0 && l.States[0].To <= from) {
+	stateBeforePacks := len(l.States) > 0 && l.States[0].To <= from
+	if from > 0 && (len(l.Packs) == 0 || stateBeforePacks) {
 		at = append(at, from)
 	}
 	return at

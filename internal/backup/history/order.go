@@ -29,7 +29,8 @@ func (l *Listing) addRewound(ctx context.Context, all []*History, ending map[pla
 		return all, nil
 	}
 	packs := chainTo(ending, o.end())
-	if len(packs) == 0 && o.To > 0 || slices.ContainsFunc(all, func(h *History) bool { return h.end() == o.end() }) {
+	lacksPacks := len(packs) == 0 && o.To > 0
+	if lacksPacks || slices.ContainsFunc(all, func(h *History) bool { return h.end() == o.end() }) {
 		return all, nil
 	}
 	s, err := l.State(ctx, o)
@@ -60,7 +61,9 @@ func (h *History) rivals(ctx context.Context, newest *History) (bool, error) {
 	earlier := slices.DeleteFunc(slices.Clone(h.StatesIn(SpanOf(newest.Packs))), func(o Object) bool { return o.Time > h.updated })
 	slices.SortFunc(earlier, byTime)
 	for i, o := range earlier {
-		if p, ok := newest.PackAt(o.To - 1); !ok || h.has(p) || p.To > o.To && i < len(earlier)-maxExamined {
+		p, ok := newest.PackAt(o.To - 1)
+		tooCostly := p.To > o.To && i < len(earlier)-maxExamined // a state that ends inside a pack needs a fetch of that pack
+		if !ok || h.has(p) || tooCostly {
 			continue
 		}
 		own, err := seemsHeld(ctx, []*History{newest}, o)

@@ -117,11 +117,13 @@ func (p *pruner) planHistory(ctx context.Context, h *History, wanted bool) (stay
 	for _, o := range slices.Concat(states, h.Packs) {
 		p.mark(o, false)
 	}
-	if !wanted && h.updated < p.cutoff && (span.Time < p.cutoff || span.Time > p.now) {
+	hasRecentRecords := p.cutoff <= span.Time && span.Time <= p.now
+	if !wanted && h.updated < p.cutoff && !hasRecentRecords {
 		return false, nil
 	}
 	from := span.To
-	if states = p.thin(states); len(states) == 0 { // the first upload may go on
+	states = p.thin(states)
+	if len(states) == 0 { // the first upload may go on
 		from, p.filesBefore = 0, 0
 	} else {
 		p.filesBefore = min(p.filesBefore, max(states[0].Time, states[len(states)-1].Time-day))
@@ -150,8 +152,14 @@ func (p *pruner) mark(o Object, needed bool) { p.keep[o] = p.keep[o] || needed }
 func (p *pruner) thin(states []Object) (kept []Object) {
 	newest := newestTime(states)
 	for i, o := range states {
+		if i+1 == len(states) || o.Time == newest {
+			kept = append(kept, o)
+			continue
+		}
+		servedUntil := states[i+1].Time
 		firstOfHour := len(kept) == 0 || kept[len(kept)-1].Time/hour != o.Time/hour
-		if i+1 == len(states) || o.Time == newest || states[i+1].Time >= p.cutoff && (firstOfHour || states[i+1].Time >= p.now-day) {
+		servedInLastDay := servedUntil >= p.now-day
+		if servedUntil >= p.cutoff && (firstOfHour || servedInLastDay) {
 			kept = append(kept, o)
 		}
 	}
@@ -191,7 +199,8 @@ func (p *pruner) planStrays(ctx context.Context) (unneeded []Object, _ error) {
 func (p *pruner) isSpare(ctx context.Context, all []*History, o Pack) (bool, error) {
 	for _, h := range all {
 		cover, ok := h.PackAt(o.To - 1)
-		if !ok || p.keep[cover] && (isFull(o) || !isFull(cover) || cover.From > o.From) {
+		replacesTail := !isFull(o) && isFull(cover) && cover.From <= o.From
+		if !ok || p.keep[cover] && !replacesTail {
 			continue
 		}
 		if _, sound := p.sums[inside{cover.Hash, cover.To}]; !sound && p.keep[cover] {

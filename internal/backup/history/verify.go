@@ -222,7 +222,8 @@ func (v *verifier) compare(ctx context.Context, all []*History, store mappedfile
 		if err != nil {
 			return err
 		}
-		if i == 0 || equal > most || equal == most && equal > 0 && len(different) < len(fewest) {
+		winsTie := equal == most && equal > 0 && len(different) < len(fewest)
+		if i == 0 || equal > most || winsTie {
 			fewest, most, best = different, equal, h
 		}
 	}

@@ -41,7 +41,9 @@ func (r *restorer) complete(ctx context.Context) error {
 	if refusal, ok := errors.AsType[*recovery.RefusedError](err); ok { // the original had that flaw too
 		r.warnf("the files are restored, but recovery refuses them: %v", refusal)
 		last := history.SpanOf(r.h.Between(r.start, r.end)).Time
-		r.result.NeedsRepair, r.result.LogStart, r.result.LogEnd, r.result.Time = true, r.start, r.end, time.UnixMilli(min(last, r.until))
+		r.result.NeedsRepair = true
+		r.result.LogStart, r.result.LogEnd = r.start, r.end
+		r.result.Time = time.UnixMilli(min(last, r.until))
 		if err := r.completeTimers(ctx, false); err != nil {
 			r.warnf("RocketMQ's timer wheel is missing, so rebuild it after the repair: %v", err)
 		}
@@ -67,7 +69,8 @@ func (r *restorer) detachMarker() error {
 	if r.stateTime == 0 {
 		marker.Clean = nil
 	} else if marker.Clean != nil { // all that was uploaded was durable, so recovery must not take damage for a power cut
-		marker.Clean.Dispatched, r.Store.Recovery.DelayLevels = max(r.end, r.state.LogEnd), marker.DelayLevels
+		marker.Clean.Dispatched = max(r.end, r.state.LogEnd)
+		r.Store.Recovery.DelayLevels = marker.DelayLevels
 	}
 	if marker.Dialect == "3.1" { // without this folder, the files would pass for those of a later line
 		if err := r.to.MkdirAll(layout.StateTable, dirPerm); err != nil {

@@ -129,7 +129,9 @@ func (p *plan) findEndByTime(ctx context.Context) (err error) {
 			var log []byte
 			log, err = p.h.Read(ctx, pack)
 			for r := range history.Records(pack, log) {
-				early = early || r.PhysicalOffset > p.end && r.StoreTimestamp <= p.until
+				if r.PhysicalOffset > p.end && r.StoreTimestamp <= p.until {
+					early = true
+				}
 			}
 		}
 		if early {

@@ -53,8 +53,9 @@ func Dir(ctx context.Context, l *history.Listing, dir string, at Point, o Option
 	if err == nil {
 		err = newdir.Publish(work.Result(), dir)
 	}
-	segments, _ := os.ReadDir(filepath.Join(work.Result(), layout.CommitLog)) // without any, nothing is worth keeping
-	if err != nil && len(segments) > 0 && (work.Resumed || !errors.Is(err, errLacks)) {
+	segments, _ := os.ReadDir(filepath.Join(work.Result(), layout.CommitLog)) // a folder that cannot be read counts as empty
+	worthKeeping := len(segments) > 0 && (work.Resumed || !errors.Is(err, errLacks))
+	if err != nil && worthKeeping {
 		return nil, errors.Join(workdir.Resumable(err, work.Path), work.Close())
 	}
 	return res, errors.Join(err, work.Remove())

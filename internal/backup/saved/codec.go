@@ -117,7 +117,9 @@ func (d *decoder) file() File {
 
 // validName reports whether a name stays inside a store, and is not one that a restore makes itself or must lack.
 func validName(name string) bool {
-	return name != "." && fs.ValidPath(name) && filepath.IsLocal(name) && !strings.ContainsAny(name, "\\\x00") && layout.InState(name)
+	portable := fs.ValidPath(name) && !strings.ContainsAny(name, "\\\x00")
+	inside := name != "." && filepath.IsLocal(name)
+	return portable && inside && layout.InState(name)
 }
 
 func (d *decoder) number(what string, least, most int64) int64 {

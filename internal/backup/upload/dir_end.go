@@ -105,9 +105,10 @@ type walk struct {
 
 func (w *walk) scan(seg snapshot.Segment, f *snapshot.File) error {
 	s := commitlog.NewScanner(seg.File, seg.Start, f.Reader, seg.Length)
-	s.CheckCRC, s.CheckTorn, w.end = w.running, w.running, max(w.end, seg.Start)
+	s.CheckCRC, s.CheckTorn = w.running, w.running
+	w.end = max(w.end, seg.Start)
 	s.SeekTo(w.end)
-	for more := true; more; more = (w.thorough || s.Ending() == commitlog.EndDamage) && s.Resume() {
+	for {
 		for s.Next() {
 			r := s.Record()
 			if w.running && endsWithZero(r) {
@@ -120,6 +121,10 @@ func (w *walk) scan(seg snapshot.Segment, f *snapshot.File) error {
 		}
 		if s.Ending() == commitlog.EndBlank {
 			w.end = seg.Start + seg.Length
+			break
+		}
+		recordsMayFollow := w.thorough || s.Ending() == commitlog.EndDamage
+		if !recordsMayFollow || !s.Resume() {
 			break
 		}
 	}

@@ -63,7 +63,8 @@ func (l *logCopy) uploadTo(ctx context.Context, end int64) error {
 		return err
 	}
 	for i, seg := range segments {
-		if seg.Start > l.at.offset && (i == 0 || seg.Start <= end) {
+		followsGap := seg.Start > l.at.offset
+		if followsGap && (i == 0 || seg.Start <= end) {
 			l.reportGap(l.at.offset, seg.Start)
 			l.startAt(place{offset: seg.Start})
 			if i == 0 {
@@ -119,12 +120,15 @@ func (l *logCopy) uploadPack(ctx context.Context, seg snapshot.Segment, f *snaps
 		return errChanged
 	}
 	next := span{from, place{to, l.at.sum.Extend(log[known:])}}
-	var name pack.Name
-	if err = l.checkUnchanged(); err == nil && (kind == pack.Tail || !l.present[next]) {
-		name, err = l.put(ctx, pack.Input{Kind: kind, From: from.offset, Log: log, Before: from.sum, SegmentSize: l.segmentSize, Time: l.time})
-	}
-	if err != nil {
+	if err := l.checkUnchanged(); err != nil {
 		return err
+	}
+	var name pack.Name
+	if kind == pack.Tail || !l.present[next] {
+		name, err = l.put(ctx, pack.Input{Kind: kind, From: from.offset, Log: log, Before: from.sum, SegmentSize: l.segmentSize, Time: l.time})
+		if err != nil {
+			return err
+		}
 	}
 	replaced := slices.DeleteFunc(l.unsure, func(n pack.Name) bool { return n == name })
 	for _, t := range l.tails[kept:] {
@@ -273,13 +277,18 @@ func (l *logCopy) readSpan(s span) (log []byte, _ error) {
 // withSegment opens the segment of a physical offset, if there is one. Before the log's start it returns errOvertaken.
 func (l *logCopy) withSegment(at int64, use func(snapshot.Segment, *snapshot.File) error) error {
 	segments, err := l.source.Log()
-	switch i := slices.IndexFunc(segments, func(seg snapshot.Segment) bool { return at < seg.Start+seg.Length }); {
-	case err != nil || i < 0 || i > 0 && segments[i].Start > at:
+	if err != nil {
 		return err
-	case segments[i].Start > at:
-		return errOvertaken
-	default:
+	}
+	switch i := slices.IndexFunc(segments, func(seg snapshot.Segment) bool { return at < seg.Start+seg.Length }); {
+	case i < 0: // after the last segment
+		return nil
+	case segments[i].Start <= at:
 		return l.withFile(segments[i], use)
+	case i == 0:
+		return errOvertaken
+	default: // in a gap between two segments
+		return nil
 	}
 }
 

@@ -37,7 +37,8 @@ func (l *logCopy) survey(ctx context.Context) (*survey, error) {
 	s := &survey{logCopy: l, listing: listing, starts: map[int64]bool{}}
 	segments, err := l.source.Log()
 	for i, seg := range segments {
-		s.start, s.starts[seg.Start] = segments[0].Start, i == 0 || segments[i-1].Start+segments[i-1].Length < seg.Start
+		s.start = segments[0].Start
+		s.starts[seg.Start] = i == 0 || segments[i-1].Start+segments[i-1].Length < seg.Start
 	}
 	return s, err
 }
@@ -79,8 +80,12 @@ func (u *Uploader) resume(ctx context.Context, source *snapshot.View, segmentSiz
 func (s *survey) linked(withTails bool) (packs []history.Pack) {
 	reached := map[place]bool{}
 	for _, p := range s.listing.Packs {
-		if at := spanOf(p.Name); (withTails || p.Kind == pack.Full) && (s.starts[p.From] || reached[at.from]) {
-			packs, reached[at.to] = append(packs, p), true
+		if !withTails && p.Kind != pack.Full {
+			continue
+		}
+		if at := spanOf(p.Name); s.starts[p.From] || reached[at.from] {
+			packs = append(packs, p)
+			reached[at.to] = true
 		}
 	}
 	return packs
@@ -137,7 +142,8 @@ func (s *survey) placeBeforeLog() place {
 			ends[at] = true
 		}
 	}
-	if len(ends) != 1 || s.opts.NewHistory && s.listed.IsZero() {
+	startsNewHistory := s.opts.NewHistory && s.listed.IsZero()
+	if len(ends) != 1 || startsNewHistory {
 		return place{offset: s.start}
 	}
 	return at
@@ -153,7 +159,9 @@ func (s *survey) findRelated(ctx context.Context) (_ history.Pack, found bool, _
 		}
 	}
 	for _, p := range packs[:min(len(packs), maxFetched)] {
-		if shares, err := s.sharesRecord(ctx, p); shares || err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
+		shares, err := s.sharesRecord(ctx, p)
+		failed := err != nil && !errors.Is(err, mappedfile.ErrCorrupt) // a damaged pack only proves nothing
+		if shares || failed {
 			return p, shares, err
 		}
 	}
@@ -187,10 +195,12 @@ func (s *survey) sharesRecord(ctx context.Context, p history.Pack) (bool, error)
 // checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap, or the accepted store has cut it.
 func (s *survey) checkNotWiped(ctx context.Context) error {
 	accepted := !s.listed.IsZero()
-	if s.opts.NewHistory || s.cuts.Load() > 0 && accepted || history.Newest(s.listing.Packs).Time == 0 { // no record
+	cutByStore := accepted && s.cuts.Load() > 0
+	last := history.Newest(s.listing.Packs)
+	bucketHasRecords := last.Time != 0
+	if s.opts.NewHistory || cutByStore || !bucketHasRecords {
 		return nil
 	}
-	last := history.Newest(s.listing.Packs)
 	if state := history.Newest(s.listing.States); state.To > 0 {
 		last = state
 	}

@@ -83,7 +83,7 @@ func (c *stateCopy) read(ctx context.Context, view *snapshot.View, marker config
 	files, start, err := c.copyFiles(ctx, view, false)
 	c.member, _ = safefile.Exists(view.FS(), layout.MemberIdentity)
 	expired := c.expired
-	if err == nil && (c.files == nil || start != c.logStart || files.Digest(layout.Topics) != c.files.Digest(layout.Topics)) {
+	if err == nil && c.needsArchives(files, start) {
 		if files, start, err = c.copyFiles(ctx, view, true); err == nil {
 			expired, err = view.Expired(ctx, start)
 		}
@@ -106,6 +106,11 @@ func (c *stateCopy) read(ctx context.Context, view *snapshot.View, marker config
 		return nil // the store does without the file too
 	}
 	return err
+}
+
+// needsArchives reports whether this is the first read, or the log's start or the topics have changed since the last one.
+func (c *stateCopy) needsArchives(files *saved.Writer, logStart int64) bool {
+	return c.files == nil || logStart != c.logStart || files.Digest(layout.Topics) != c.files.Digest(layout.Topics)
 }
 
 func (c *stateCopy) copyFiles(ctx context.Context, view *snapshot.View, archives bool) (*saved.Writer, int64, error) {
@@ -201,7 +206,9 @@ func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64) erro
 	if c.last != nil && c.last.Digest == state.Digest && c.last.LogEnd == state.LogEnd {
 		return nil
 	}
-	c.rewound = !c.member && (at.offset < c.lastName.To || at.offset == c.lastName.To && c.rewound)
+	wentBack := at.offset < c.lastName.To
+	stillBack := c.rewound && at.offset == c.lastName.To
+	c.rewound = !c.member && (wentBack || stillBack)
 	state.Previous, state.Rewound = c.stored, c.rewound
 	content := state.Encode()
 	if _, err := saved.Decode(content); err != nil {

@@ -114,7 +114,8 @@ func (u *Uploader) Follow(ctx context.Context) error {
 	accepted := false
 	err := u.repeat(ctx, func(err error) bool {
 		accepted = accepted || err == nil
-		return errors.Is(err, ErrOtherStore) || !accepted && isFinal(err)
+		refusedAtStart := !accepted && isFinal(err)
+		return refusedAtStart || errors.Is(err, ErrOtherStore)
 	})
 	if err != nil {
 		return err

@@ -65,13 +65,14 @@ func (m *Merge) readAhead(ctx context.Context, h *lookahead, room int) {
 		case !e.decoded():
 			m.Report(e.Err)
 		case !m.Match(&e.Record):
-		case room <= 0 || len(h.entries) > 0 && int(e.Size) > room:
+		case room <= 0, len(h.entries) > 0 && int(e.Size) > room:
 			h.from, h.later = e.QueueOffset, e.StoreTimestamp
 			return false
 		default:
 			kept := *e
 			kept.Record = e.Clone()
-			h.entries, room = append(h.entries, kept), room-int(e.Size)
+			h.entries = append(h.entries, kept)
+			room -= int(e.Size)
 		}
 		return true
 	})

@@ -109,7 +109,8 @@ func (m *Merge) addQueue(q *Queue) *mergedQueue {
 	if m.byTopic[q.Topic] == nil {
 		m.byTopic[q.Topic] = map[int32]*mergedQueue{}
 	}
-	m.byTopic[q.Topic][q.QueueID], m.queues = l, append(m.queues, l)
+	m.byTopic[q.Topic][q.QueueID] = l
+	m.queues = append(m.queues, l)
 	return l
 }
 
@@ -148,7 +149,12 @@ func (m *Merge) copyInLog(l *mergedQueue, e *Entry) *Entry {
 		return nil
 	}
 	c := m.Log.Record(u.PhysicalOffset)
-	if c == nil || m.queueOf(&c.Record) != l || c.QueueOffset != e.QueueOffset || e.decoded() && c.StoreTimestamp != e.StoreTimestamp {
+	if c == nil {
+		return nil
+	}
+	samePlace := m.queueOf(&c.Record) == l && c.QueueOffset == e.QueueOffset
+	otherMessage := e.decoded() && c.StoreTimestamp != e.StoreTimestamp
+	if !samePlace || otherMessage {
 		return nil
 	}
 	return c

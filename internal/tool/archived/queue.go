@@ -162,7 +162,8 @@ func (q *Queue) Scan(from, to int64, visit func(*Entry) bool) error {
 		if q.log != nil && more && from < before {
 			failure = cmp.Or(failure, q.log.Scan(from, before, 0, func(c *compactlog.Entry) bool {
 				e.set(Compaction, c.File, c.Position, c.QueueOffset, &c.Record, c.Err)
-				from, more = c.QueueOffset+1, visit(&e)
+				more = visit(&e)
+				from = c.QueueOffset + 1
 				return more
 			}))
 		}
@@ -174,7 +175,8 @@ func (q *Queue) Scan(from, to int64, visit func(*Entry) bool) error {
 			if t.Err != nil {
 				compacted(t.QueueOffset + 1)
 			}
-			if more && (from <= t.QueueOffset || from < t.Next) {
+			unvisited := from <= t.QueueOffset || from < t.Next
+			if more && unvisited {
 				e.set(Tiered, t.File, t.Position, max(from, t.QueueOffset), &t.Record, t.Err)
 				more = visit(&e)
 				if e.decoded() {

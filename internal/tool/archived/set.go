@@ -111,7 +111,9 @@ func (s *Set) addLeftover(n Name, folder, why string) {
 }
 
 func isChosen(n Name, topic string, queue *int32) bool {
-	return (topic == "" || topic == n.Topic) && (queue == nil || *queue == n.QueueID)
+	ofTopic := topic == "" || topic == n.Topic
+	ofQueue := queue == nil || *queue == n.QueueID
+	return ofTopic && ofQueue
 }
 
 // Close releases the files.
@@ -143,7 +145,8 @@ func (s *Set) Describe(topic string, queue *int32) string {
 	for _, kind := range []string{Compaction, Tiered} {
 		var topics []string
 		for _, q := range s.Queues {
-			if isChosen(q.Name, topic, queue) && (kind == Tiered && q.tiered != nil || kind == Compaction && q.compaction != nil) {
+			hasArchive := kind == Tiered && q.tiered != nil || kind == Compaction && q.compaction != nil
+			if hasArchive && isChosen(q.Name, topic, queue) {
 				topics = append(topics, q.Topic)
 			}
 		}

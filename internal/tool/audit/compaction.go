@@ -177,7 +177,9 @@ func (c *compaction) roundSeverity(folder string) string {
 	units, _ := c.store.FS().ReadDir(compactlog.UnitRoot + strings.TrimPrefix(folder, compactlog.LogRoot))
 	for _, e := range append(entries, units...) {
 		info, err := e.Info()
-		if strings.HasSuffix(e.Name(), ".delete") || e.Name() == archive.PlanFile && err == nil && time.Since(info.ModTime()) > time.Minute {
+		leftByRocketMQ := strings.HasSuffix(e.Name(), ".delete")
+		stalePlan := e.Name() == archive.PlanFile && err == nil && time.Since(info.ModTime()) > time.Minute
+		if leftByRocketMQ || stalePlan {
 			return Warning
 		}
 	}

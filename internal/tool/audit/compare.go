@@ -163,7 +163,9 @@ func isCopy(a, b *commitlog.Record) bool {
 		before, _, _ := bytes.Cut(r.Properties, []byte(message.PropertyCRC32+"\x01"))
 		return before
 	}
-	return a.Size == b.Size && a.BodyCRC == b.BodyCRC && a.Flag == b.Flag && a.SysFlag == b.SysFlag && a.ReconsumeTimes == b.ReconsumeTimes &&
-		a.BornTimestamp == b.BornTimestamp && a.StoreTimestamp == b.StoreTimestamp && a.BornHost == b.BornHost && a.StoreHost == b.StoreHost &&
-		bytes.Equal(withoutCRC(a), withoutCRC(b))
+	sameBody := a.Size == b.Size && a.BodyCRC == b.BodyCRC
+	sameHeader := a.Flag == b.Flag && a.SysFlag == b.SysFlag && a.ReconsumeTimes == b.ReconsumeTimes
+	sameTimes := a.BornTimestamp == b.BornTimestamp && a.StoreTimestamp == b.StoreTimestamp
+	sameHosts := a.BornHost == b.BornHost && a.StoreHost == b.StoreHost
+	return sameBody && sameHeader && sameTimes && sameHosts && bytes.Equal(withoutCRC(a), withoutCRC(b))
 }

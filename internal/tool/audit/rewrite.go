@@ -118,16 +118,20 @@ func (w *rewriter) visit(at int64, e *compactlog.Entry, r *commitlog.Record) {
 	}
 	_, missing := slices.BinarySearch(w.missing, at)
 	sound := e != nil && e.Err == nil
-	if r != nil && (missing || sound && isOther(&e.Record, r)) { // its key may now have two records
-		w.covered, w.stale = min(w.covered, at), w.stale || !missing
+	replaced := r != nil && sound && isOther(&e.Record, r)
+	added := r != nil && missing
+	if added || replaced { // its key may then have two records
+		w.covered = min(w.covered, at)
+		w.stale = w.stale || !missing
 	}
 	if r == nil && sound && !w.stale {
 		r = &e.Record
 	} else if r == nil && e != nil && !w.stale {
 		r = w.salvage(e)
 	}
+	compactedAway := e == nil && at < w.covered
 	switch {
-	case at < w.floor || w.err != nil || e == nil && at < w.covered:
+	case w.err != nil, at < w.floor, compactedAway:
 	case r != nil && compactlog.Key(r) != nil && int64(r.Size) <= w.sizes.MaxRecord():
 		w.keep(r)
 	case e == nil:
@@ -142,7 +146,11 @@ func (w *rewriter) visit(at int64, e *compactlog.Entry, r *commitlog.Record) {
 // keeps the order.
 func (w *rewriter) salvage(e *compactlog.Entry) *commitlog.Record {
 	r, err := commitlog.Decode(e.Raw)
-	if err != nil || r.CheckBody() != nil || r.Size != e.Size || r.StoreTimestamp != e.StoreTime || string(r.Topic) != w.name.Topic {
+	if err != nil || r.CheckBody() != nil {
+		return nil
+	}
+	fitsUnit := r.Size == e.Size && r.StoreTimestamp == e.StoreTime
+	if !fitsUnit || string(r.Topic) != w.name.Topic {
 		return nil
 	}
 	limit := w.queue.First

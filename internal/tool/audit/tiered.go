@@ -72,7 +72,8 @@ func (t *tieredCheck) confirm(report func(Finding), part func() error) (err erro
 		} else if t.dir != nil {
 			err = part()
 		}
-		if err == nil && !slices.ContainsFunc(t.findings, isFault) || t.store.Clean() {
+		sound := err == nil && !slices.ContainsFunc(t.findings, isFault)
+		if sound || t.store.Clean() {
 			break
 		}
 	}

@@ -62,7 +62,9 @@ func (w *wireWriter) writeMessage(b []byte, depth int) bool {
 	defer func() { w.stack = w.stack[:base] }()
 	for len(b) > 0 {
 		f, rest, ok := cutField(b)
-		if !ok || f.typ == protowire.StartGroupType || f.number > maxFieldNumber || depth == maxWireDepth || len(w.stack) == maxFields {
+		plausible := ok && f.typ != protowire.StartGroupType && f.number <= maxFieldNumber
+		atLimit := depth == maxWireDepth || len(w.stack) == maxFields
+		if !plausible || atLimit {
 			return false
 		}
 		w.stack, b = append(w.stack, f), rest
@@ -71,7 +73,8 @@ func (w *wireWriter) writeMessage(b []byte, depth int) bool {
 	slices.SortStableFunc(fields, func(x, y wireField) int { return cmp.Compare(x.number, y.number) })
 	w.out = append(w.out, '{')
 	for i, f := range fields {
-		first, last := i == 0 || fields[i-1].number != f.number, i == len(fields)-1 || fields[i+1].number != f.number
+		first := i == 0 || fields[i-1].number != f.number
+		last := i == len(fields)-1 || fields[i+1].number != f.number
 		if i > 0 {
 			w.out = append(w.out, ',')
 		}
@@ -104,11 +107,13 @@ func (w *wireWriter) writeValue(f wireField, depth int) {
 	default:
 		// A message that begins with a text in field 1 begins with a line feed, and can be readable as a whole.
 		readable := isReadable(f.value)
-		switch {
-		case (!readable || len(f.value) > 0 && f.value[0] == '\n') && w.writeMessage(f.value, depth+1):
-		case readable:
+		mayBeMessage := !readable || len(f.value) > 0 && f.value[0] == '\n'
+		if mayBeMessage && w.writeMessage(f.value, depth+1) {
+			return
+		}
+		if readable {
 			w.writeString(f.value)
-		default:
+		} else {
 			w.out = append(base64.StdEncoding.AppendEncode(append(w.out, '"'), f.value), '"')
 		}
 	}

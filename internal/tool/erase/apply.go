@@ -74,11 +74,14 @@ func (p *Plan) syncFolders() error {
 // dropIndexMark removes the checksum of the last index file from the store's note.
 func (p *Plan) dropIndexMark() error {
 	marker, err := config.LoadMarker[mappedfile.File](p.fsys)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && (len(p.indexes) == 0 || marker.Clean == nil || marker.Clean.Index == nil) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	}
-	if err != nil {
+	} else if err != nil {
 		return err
+	}
+	hasChecksum := marker.Clean != nil && marker.Clean.Index != nil
+	if !hasChecksum || len(p.indexes) == 0 {
+		return nil
 	}
 	marker.Clean.Index = nil
 	return config.SaveMarker[mappedfile.File](p.fsys, marker)

@@ -38,8 +38,9 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 	}
 	r := &in.rec
 	stored, computed, signed := commitlog.PropertyCRC(in.raw)
-	signed = signed && (stored == computed || in.condition == sound && stored <= math.MaxInt32) // torn digits stay
-	keep := "\x00"                                                                              // zeros in properties show a torn write
+	plausibleCRC := stored == computed || in.condition == sound && stored <= math.MaxInt32
+	signed = signed && plausibleCRC // torn digits stay
+	keep := "\x00"                  // zeros in properties show a torn write
 	if signed {
 		keep = ""
 	}

@@ -18,7 +18,9 @@ import (
 func (p *Plan) choose(ctx context.Context) error {
 	var doubtful selection
 	err := p.walk(ctx, func(f *file, in *piece) {
-		p.hasScraps = p.hasScraps || in.condition == scrap && f.raw
+		if in.condition == scrap && f.raw {
+			p.hasScraps = true
+		}
 		if in.condition == scrap || isBookkeeping(&in.rec) || p.opts.Match == nil {
 			return
 		}
@@ -67,7 +69,9 @@ func (p *Plan) matches(f *file, in *piece, m *record) (stored, atHome bool) {
 	} else {
 		stored = p.opts.Match(m)
 	}
-	stored = stored || m != &in.rec && p.matchesAsBatch(u, &in.rec, m)
+	if inBatch := m != &in.rec; inBatch && !stored {
+		stored = p.matchesAsBatch(u, &in.rec, m)
+	}
 	home, queue := p.homeOf(&in.rec)
 	if home == nil || bytes.Equal(home, m.Topic) {
 		return stored, false

@@ -73,7 +73,8 @@ func holdsOnlyNumbers(name string) bool {
 	}
 	top, _, _ := strings.Cut(name, "/")
 	_, segment := mappedfile.ParseSegmentName(path.Base(name))
-	return layout.IsWheel(name) || segment && slices.Contains([]string{layout.Queues, layout.Extensions, layout.BatchQueues, layout.Transactions, layout.TimerLog}, top)
+	tables := []string{layout.Queues, layout.Extensions, layout.BatchQueues, layout.Transactions, layout.TimerLog}
+	return layout.IsWheel(name) || segment && slices.Contains(tables, top)
 }
 
 // listFiles finds the files of the whole directory.
@@ -85,13 +86,15 @@ func (p *Plan) listFiles(ctx context.Context) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !p.excuses(dirs[0], err) {
 			return err
 		}
-		if err == nil && (dirs[0] == recovery.IndexDir || areaOf(dirs[0]+"/file") != elsewhere) {
+		mayChange := dirs[0] == recovery.IndexDir || areaOf(dirs[0]+"/file") != elsewhere
+		if err == nil && mayChange {
 			p.folders = append(p.folders, dirs[0])
 		}
 		for _, e := range entries {
 			name := path.Join(dirs[0], e.Name())
 			info, err := fileinfo.Identified(e)
 			_, isIndex := index.ParseFileName(e.Name())
+			ofLogOrIndex := areaOf(name) == inLog || name == recovery.IndexDir || isIndex
 			switch {
 			case err != nil:
 				return err
@@ -101,7 +104,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 				dirs = append(dirs, name)
 			case holdsKeyHashes(name):
 				p.keyHashes = append(p.keyHashes, name)
-			case e.Type() == fs.ModeSymlink && (areaOf(name) == inLog || name == recovery.IndexDir || isIndex):
+			case e.Type() == fs.ModeSymlink && ofLogOrIndex:
 				return fmt.Errorf("%s is a symbolic link: put its target there, or mount that disk", name)
 			case e.Type() == fs.ModeSymlink:
 				p.cannotReach(name, "a symbolic link, which is not followed")

@@ -81,7 +81,9 @@ func (x *ids) read(properties []byte) {
 
 // linked reports whether an id leads from x to y.
 func (x ids) linked(y ids) bool {
-	return x.Own != 0 && (x.Own == y.Own || x.Own == y.Batch) || x.Origin != 0 && (x.Origin == y.Place || x.Origin == y.Own || x.Origin == y.Origin)
+	byOwnID := x.Own != 0 && (x.Own == y.Own || x.Own == y.Batch)
+	byOrigin := x.Origin != 0 && slices.Contains([]uint64{y.Place, y.Own, y.Origin}, x.Origin)
+	return byOwnID || byOrigin
 }
 
 // handles returns the numbers of which a message shares at least one with each of its copies.
@@ -92,12 +94,15 @@ func (x ids) handles(born int64) [5]uint64 {
 // sameMessage reports whether a and b are one record, or copies of one message. Equal ids are not enough, because the
 // messages of a batch share theirs. Equal content is not enough either.
 func sameMessage(a, b *identity) bool {
-	if a.Damaged || b.Damaged {
-		if a.Born == b.Born && a.Stored == b.Stored && a.BodyCRC == b.BodyCRC && a.Queue == b.Queue && a.QueueOffset == b.QueueOffset {
+	damagedWithSameCRC := (a.Damaged || b.Damaged) && a.BodyCRC == b.BodyCRC
+	if damagedWithSameCRC {
+		sameTimes := a.Born == b.Born && a.Stored == b.Stored
+		if sameTimes && a.Queue == b.Queue && a.QueueOffset == b.QueueOffset {
 			return a.Place == b.Place || a.Topic == b.Topic
 		}
 	}
-	sameBody := a.Body == b.Body || a.Rollback != b.Rollback || (a.Damaged || b.Damaged) && a.BodyCRC == b.BodyCRC
+	oneLacksBody := a.Rollback != b.Rollback
+	sameBody := a.Body == b.Body || oneLacksBody || damagedWithSameCRC
 	if !sameBody || a.Flag != b.Flag || a.Tag != b.Tag || !slices.Equal(a.Keys, b.Keys) {
 		return false
 	}
@@ -108,8 +113,11 @@ func sameMessage(a, b *identity) bool {
 		if bothFirst && !samePlace && a.Stored == b.Stored { // two messages of a batch
 			return false
 		}
-		// A client that sends a message again may add properties.
-		return sameProperties || a.Born != b.Born && (containsAll(a.Properties, b.Properties) || containsAll(b.Properties, a.Properties))
+		if sameProperties {
+			return true
+		}
+		sentAgain := a.Born != b.Born // the client may then add properties
+		return sentAgain && (containsAll(a.Properties, b.Properties) || containsAll(b.Properties, a.Properties))
 	}
 	switch {
 	case a.Own != 0 && b.Own != 0, a.Born != b.Born, !sameProperties, a.Home != b.Home && a.Home != 0 && b.Home != 0:
@@ -205,7 +213,8 @@ func (s *selection) mayHave(r, m *record) bool {
 func (s *selection) find(id *identity, f func(*identity) bool) bool {
 	for _, h := range id.handles(id.Born) {
 		for _, member := range s.byHandle[h] {
-			if (!member.Found || id.Retry) && sameMessage(member, id) && f(member) {
+			mayLead := !member.Found || id.Retry // see identity.Found
+			if mayLead && sameMessage(member, id) && f(member) {
 				return true
 			}
 		}

@@ -103,7 +103,9 @@ func (s *entrySearch) search(x *indexFile, b []byte) {
 		e, _ := index.DecodeEntry(b[x.entryAt(n):])
 		for _, k := range s.rekeys[e.PhysicalOffset] {
 			ofID := k.afterID && !s.oldLine && e.PhysicalOffset != s.previous
-			if ofID || !k.live && x.area != inLost || e.KeyHash != k.from && e.KeyHash != message.AbsHash(k.from) {
+			ofOtherRecord := !k.live && x.area != inLost
+			ofOtherKey := e.KeyHash != k.from && e.KeyHash != message.AbsHash(k.from)
+			if ofID || ofOtherRecord || ofOtherKey {
 				continue
 			}
 			x.hashes[n] = message.AbsHash(k.to)

@@ -114,8 +114,12 @@ func (c contents) cut(at int, p *piece) {
 
 // overlaps reports whether a record of the log was written over the end of the record at from. No checksum shows that.
 func (c contents) overlaps(from, to int) bool {
+	if c.base < 0 {
+		return false
+	}
 	placed := c.isPlaced(from)
-	if c.base < 0 || placed && c.hasMagic(to) && c.isPlaced(to) {
+	meetsNextRecord := placed && c.hasMagic(to) && c.isPlaced(to)
+	if meetsNextRecord {
 		return false
 	}
 	for at := from + 1; at < to; at++ {

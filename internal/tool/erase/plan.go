@@ -190,7 +190,9 @@ func (p *Plan) holdsChosen(in *piece) (found bool) {
 	}
 	eachMessage(&in.rec, func(m *record) {
 		if !p.isChosen(in, m) {
-			if key, ok := p.compactionKeyOf(&in.rec, keysOf); ok && (!isErased(m) || !hasBlankKeys(&in.rec)) {
+			key, ok := p.compactionKeyOf(&in.rec, keysOf)
+			keyErased := ok && isErased(m) && hasBlankKeys(&in.rec)
+			if ok && !keyErased {
 				p.keysInUse[key] = true
 			}
 			return
@@ -202,7 +204,8 @@ func (p *Plan) holdsChosen(in *piece) (found bool) {
 		// A copy with another born time or id has copies and traces of its own.
 		id := p.identify(in, m)
 		if !p.chosen.find(id, func(known *identity) bool {
-			return known.Born == id.Born && (known.Own == id.Own || id.Own == known.Batch)
+			sameID := id.Own == known.Own || id.Own == known.Batch
+			return sameID && known.Born == id.Born
 		}) {
 			id.Found = id.Retry
 			p.chosen.add(id)

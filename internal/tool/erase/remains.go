@@ -83,13 +83,16 @@ func (p *Plan) trackLeftovers(f *file, in *piece) {
 		if at < 0 && !t.isIn(text) {
 			continue
 		}
-		t.shared = t.shared || in.condition == sound && in.mentions(t.text)
+		if !t.shared && in.condition == sound {
+			t.shared = in.mentions(t.text)
+		}
 		k := len(t.left) - 1
 		for k >= 0 && t.left[k].File != f.name {
 			k--
 		}
 		if k < 0 {
-			k, t.left = len(t.left), append(t.left, Leftover{File: f.name, Offset: int64(in.at + max(0, at)), Term: i + 1})
+			k = len(t.left)
+			t.left = append(t.left, Leftover{File: f.name, Offset: int64(in.at + max(0, at)), Term: i + 1})
 		}
 		t.left[k].Places++
 	}
@@ -107,7 +110,10 @@ func (p *Plan) trackErased(old, fresh *piece) {
 
 // mentions reports whether a piece has a text as a whole word.
 func (in *piece) mentions(text []byte) bool {
-	return bytes.Contains(in.raw, text) && (hasWord(in.raw, text) || hasWord(in.rec.Body, text) || hasWord(in.rec.Topic, text))
+	if !bytes.Contains(in.raw, text) {
+		return false
+	}
+	return hasWord(in.raw, text) || hasWord(in.rec.Body, text) || hasWord(in.rec.Topic, text)
 }
 
 // hasWord reports whether b has a text that no letter or digit continues.
@@ -126,9 +132,13 @@ func hasWord(b, text []byte) bool {
 
 func isWord(b []byte, from, to int) bool {
 	letter := func(i int) bool {
-		return i >= 0 && i < len(b) && b[i] < unicode.MaxASCII && (unicode.IsLetter(rune(b[i])) || unicode.IsDigit(rune(b[i])))
+		if i < 0 || i >= len(b) {
+			return false
+		}
+		return b[i] < unicode.MaxASCII && (unicode.IsLetter(rune(b[i])) || unicode.IsDigit(rune(b[i])))
 	}
-	return (!letter(from-1) || !letter(from)) && (!letter(to-1) || !letter(to))
+	insideWord := func(i int) bool { return letter(i-1) && letter(i) }
+	return !insideWord(from) && !insideWord(to)
 }
 
 // chooseRemains selects a damaged record or a scrap, to which no expression can be applied, by what it contains.

@@ -89,8 +89,12 @@ func (p *Plan) chooseTraces(in *piece, t *traces) {
 			return topic != "" && match(line, topic, line.Keys) && !match(line, topic, "")
 		}
 		byTopic := match(line, own, line.Keys) && !match(line, string(noTopic), line.Keys)
-		// A line that does not name its topic must not slip through `topic != "Orders"`.
-		if byTopic || byKeys(line.Topic) || line.Topic == "" && byKeys(own) && p.allTopics(byKeys) {
+		chosen := byTopic || byKeys(line.Topic)
+		if !chosen && line.Topic == "" {
+			// A line that does not name its topic must not slip through `topic != "Orders"`.
+			chosen = byKeys(own) && p.allTopics(byKeys)
+		}
+		if chosen {
 			p.journal.Pieces[p.hashLine(line)] = true
 		}
 	}
@@ -118,7 +122,8 @@ func (p *Plan) isChosenKey(line *traceLine, key []byte) bool {
 	ofBatch := strings.Contains(line.MessageID, ",")
 	for id := range strings.SplitSeq(line.MessageID+","+line.OffsetID, ",") {
 		for _, m := range p.chosen.byHandle[xxhash.Sum64String(id)] {
-			if ofBatch && slices.Contains(m.Keys, p.hash(key)) || slices.Equal(m.Keys, p.hashKeys([]byte(line.Keys))) {
+			keyOfMember := ofBatch && slices.Contains(m.Keys, p.hash(key))
+			if keyOfMember || slices.Equal(m.Keys, p.hashKeys([]byte(line.Keys))) {
 				return true
 			}
 		}

@@ -92,9 +92,11 @@ func needsGuard(b []byte) bool {
 	case len(rest) == len(b): // accountants write -5 as (5)
 		return bytes.HasPrefix(b, []byte("(")) && string(bytes.TrimLeft(b[1:], digits+".,")) == ")"
 	case len(rest) == 0:
-		return len(b) >= maxDigits || len(b) > 1 && b[0] == '0'
+		leadingZero := len(b) > 1 && b[0] == '0'
+		return leadingZero || len(b) >= maxDigits
 	case rest[0] == '.':
-		return (len(b) > maxDigits || b[len(b)-1] == '0') && len(bytes.TrimLeft(rest[1:], digits)) == 0
+		losesDigits := len(b) > maxDigits || b[len(b)-1] == '0'
+		return losesDigits && len(bytes.TrimLeft(rest[1:], digits)) == 0
 	}
 	return len(bytes.TrimLeft(rest, digits+"eE+-/:")) == 0
 }

@@ -26,7 +26,8 @@ func (s *Selection) Explain(ctx context.Context, d *inspect.Dir) []string {
 	}
 	why := s.explainTopics(v)
 	for i, flag := range s.flags {
-		if v.complete && !v.matched[i] && (flag != "topic" || why == nil) {
+		explained := flag == "topic" && why != nil
+		if v.complete && !v.matched[i] && !explained {
 			why = append(why, s.explainFlag(flag, v))
 		}
 	}
@@ -34,7 +35,9 @@ func (s *Selection) Explain(ctx context.Context, d *inspect.Dir) []string {
 	if s.From > 0 && s.From >= v.end {
 		why = append(why, fmt.Sprintf("--from is %d, and the log ends at %d", s.From, v.end))
 	}
-	if s.To > 0 && s.To <= s.From || s.ToQueueOffset > 0 && s.ToQueueOffset <= s.FromQueueOffset {
+	emptyInLog := s.To > 0 && s.To <= s.From
+	emptyInQueue := s.ToQueueOffset > 0 && s.ToQueueOffset <= s.FromQueueOffset
+	if emptyInLog || emptyInQueue {
 		why = append(why, "the range of offsets is empty: its end must be greater than its start")
 	}
 	if v.last != 0 {

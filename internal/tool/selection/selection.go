@@ -36,8 +36,10 @@ type Selection struct {
 // Compile checks the values and reads the files of keys. A nil decoder guesses. Each error is an [*Error].
 func (s Spec) Compile(bodies *body.Decoder) (*Selection, error) {
 	for pair := range slices.Chunk(s.Args(), 2) {
-		if pair[1] == "" || pair[0] == "--text" && strings.Trim(pair[1], " ") == "" { // as from "$FIRST $LAST"
-			return nil, &Error{pair[0][len("--"):], ErrEmpty}
+		flag, value := pair[0], pair[1]
+		onlySpaces := flag == "--text" && strings.Trim(value, " ") == "" // as from "$FIRST $LAST"
+		if value == "" || onlySpaces {
+			return nil, &Error{flag[len("--"):], ErrEmpty}
 		}
 	}
 	c := &Selection{
@@ -226,7 +228,8 @@ func hasText(text string, bodies *body.Reader) func(*commitlog.Record) bool {
 		return bytes.Contains(unescaped, want)
 	}
 	return func(r *commitlog.Record) bool {
-		if bytes.Contains(r.Properties, want) || isID && r.PhysicalOffset == offset && r.StoreHost == host {
+		namedByID := isID && r.PhysicalOffset == offset && r.StoreHost == host
+		if namedByID || bytes.Contains(r.Properties, want) {
 			return true
 		}
 		if bytes.HasPrefix(r.Body, []byte(`{"`)) && utf8.Valid(r.Body) { // decoding would only validate it

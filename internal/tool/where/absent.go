@@ -72,7 +72,9 @@ func (e *Expr) recordNilTest(n *ast.BinaryNode) {
 	_, leftNil := n.Left.(*ast.NilNode)
 	_, rightNil := n.Right.(*ast.NilNode)
 	_, rightField := n.Right.(*ast.MemberNode)
-	if n.Operator == "==" && (leftNil || rightNil) || n.Operator == "??" && !rightField {
+	comparesWithNil := n.Operator == "==" && (leftNil || rightNil)
+	hasDefault := n.Operator == "??" && !rightField
+	if comparesWithNil || hasDefault {
 		if e.nilTests == nil {
 			e.nilTests = fieldSet{}
 		}
@@ -107,7 +109,8 @@ func (s fieldSet) Visit(n *ast.Node) {
 func (c *compiler) track(n *ast.MemberNode, of, key term, k kind, eval func(*usage) value) term {
 	var u *usage
 	t := term{kind: k, eval: func() value { return eval(u) }, direct: key.constant && (of.direct || of.field != "")}
-	if key.constant && (key.kind == text || key.kind == number && of.field == "body") {
+	namesField := key.kind == text || key.kind == number && of.field == "body"
+	if key.constant && namesField {
 		u = &usage{path: n.String(), name: string(c.spell(key.eval()).b), siblings: map[string]bool{}}
 		c.usages = append(c.usages, u)
 		if t.direct {

@@ -42,7 +42,10 @@ type Cell struct {
 
 // IsNumber reports whether the value is a number.
 func (c Cell) IsNumber() bool {
-	return !c.IsText && len(c.Text) > 0 && (c.Text[0] == '-' || isDigit(c.Text[0]))
+	if c.IsText || len(c.Text) == 0 {
+		return false
+	}
+	return c.Text[0] == '-' || isDigit(c.Text[0])
 }
 
 // Value returns the cell for package json.

@@ -68,7 +68,10 @@ func hintForSQL(source string, mistake *file.Error) string {
 	tokens, _ := lexer.Lex(file.NewSource(source)) // the parser has reported the error
 	for i, t := range tokens {
 		word := strings.ToUpper(t.Value)
-		if right := words[word]; right != "" && right != t.Value && t.Kind == lexer.Identifier && (i == 0 || tokens[i-1].Value != ".") {
+		right := words[word]
+		isSQL := t.Kind == lexer.Identifier && right != "" && right != t.Value
+		isField := i > 0 && tokens[i-1].Value == "."
+		if isSQL && !isField {
 			advice = append(advice, fmt.Sprintf("write %q for %q", right, t.Value))
 			delete(words, word)
 		}
@@ -210,6 +213,8 @@ func (c *compiler) condition(n ast.Node) term {
 
 func (c *compiler) access(n *ast.MemberNode) term {
 	of, key, op := c.term(n.Node), c.term(n.Property), place("the field", n)
+	isScalar := of.kind != missing && of.kind < list
+	nameInList := of.kind == list && key.kind == text
 	switch {
 	case of.field == "properties" && key.constant && key.kind == text:
 		return c.track(n, of, key, text, c.trackedProperty)
@@ -218,7 +223,7 @@ func (c *compiler) access(n *ast.MemberNode) term {
 			k := key.eval()
 			return c.trackedMember(u, op, c.bodyWith(k), k)
 		})
-	case of.kind != missing && of.kind < list || of.kind == list && key.kind == text:
+	case isScalar, nameInList:
 		return c.refuse(n, "%s is %s and has no fields", n.Node, of.kind)
 	}
 	return c.track(n, of, key, missing, func(u *usage) value {

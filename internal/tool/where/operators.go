@@ -74,10 +74,10 @@ func (c *compiler) adapt(n ast.Node, t, other term) term {
 	if t.constant && (t.kind == text || t.kind == number) {
 		t = c.adaptConstant(t, other)
 	}
-	fits := t.kind == other.kind || t.kind == missing || other.kind == missing ||
-		convertible(t.kind, other.kind) && !t.constant || convertible(other.kind, t.kind)
+	kindUnknown := t.kind == missing || other.kind == missing
+	convertsLater := !t.constant && convertible(t.kind, other.kind) // a constant has had its chance above
 	switch {
-	case fits:
+	case t.kind == other.kind, kindUnknown, convertsLater, convertible(other.kind, t.kind):
 		return t
 	case t.kind == list || other.kind == list:
 		return c.refuse(n, `cannot compare %s with %s: look for an item with "ITEM" in LIST`, t.kind, other.kind)
@@ -238,7 +238,9 @@ func (c *compiler) wholeText(t term) term {
 func (c *compiler) search(n *ast.BinaryNode, a, b term) term {
 	a, op := c.wholeText(a), place(n.Operator, n)
 	takesList := n.Operator == "contains"
-	if a.kind != missing && a.kind != text && a.kind != number && (a.kind != list || !takesList) {
+	mayBeText := a.kind == missing || a.kind == text || a.kind == number
+	searchesList := takesList && a.kind == list
+	if !mayBeText && !searchesList {
 		return c.refuse(n, `%s needs text, not %s; for a list, write any(LIST, # %[1]s "TEXT")`, n.Operator, a.kind)
 	}
 	if b.constant && b.kind == text && len(b.eval().b) == 0 {
@@ -270,7 +272,8 @@ func (c *compiler) search(n *ast.BinaryNode, a, b term) term {
 }
 
 func (c *compiler) arithmetic(n *ast.BinaryNode, a, b term) term {
-	joinsText := n.Operator == "+" && (a.kind == text && a.constant || b.kind == text && b.constant)
+	isQuoted := func(t term) bool { return t.kind == text && t.constant }
+	joinsText := n.Operator == "+" && (isQuoted(a) || isQuoted(b))
 	if !joinsText {
 		a, b = c.as(number, a), c.as(number, b)
 	}

@@ -89,7 +89,11 @@ const maxDigits = 300
 // parseNumber reads a decimal number. It refuses leading zeros, because the id "007" is not the id 7.
 func parseNumber(b []byte) (value, bool) {
 	digits := bytes.TrimPrefix(b, []byte("-"))
-	if len(digits) == 0 || len(digits) > maxDigits || !isDigit(digits[0]) || len(digits) > 1 && digits[0] == '0' && isDigit(digits[1]) {
+	if len(digits) == 0 || len(digits) > maxDigits || !isDigit(digits[0]) {
+		return value{}, false
+	}
+	leadingZero := len(digits) > 1 && digits[0] == '0' && isDigit(digits[1])
+	if leadingZero {
 		return value{}, false
 	}
 	whole := true
@@ -101,7 +105,8 @@ func parseNumber(b []byte) (value, bool) {
 			}
 		}
 	}
-	if whole && (len(digits) < 19 || len(digits) == 19 && string(digits) <= "9223372036854775807") {
+	fitsInt64 := len(digits) < 19 || len(digits) == 19 && string(digits) <= "9223372036854775807"
+	if whole && fitsInt64 {
 		n, err := strconv.ParseInt(string(b), 10, 64)
 		return value{kind: number, n: n, b: b}, err == nil
 	}
@@ -139,7 +144,10 @@ func (v value) exact() *big.Rat {
 
 // convertible reports whether some values of one kind can stand for another.
 func convertible(from, to kind) bool {
-	return from == text && (to == number || to == boolean || to == instant) || from == number && to == instant
+	if from == text {
+		return to == number || to == boolean || to == instant
+	}
+	return from == number && to == instant
 }
 
 // convert returns v as the given kind, or unchanged if it does not spell such a value. Properties are always text, and

@@ -101,7 +101,9 @@ func Compile(expr string, d *body.Decoder) (*Expr, error) {
 func (e *Expr) Match(r *commitlog.Record) bool {
 	e.reset(r)
 	v := e.root.eval()
-	if !v.known() && e.problem.reason != fieldMissing && (r.PhysicalOffset >= e.CountFrom || r.PhysicalOffset < 0) && !isBookkeeping(r) {
+	skipped := !v.known() && e.problem.reason != fieldMissing
+	counts := r.PhysicalOffset >= e.CountFrom || r.PhysicalOffset < 0
+	if skipped && counts && !isBookkeeping(r) {
 		t := &e.skipped[e.problem.reason]
 		t.count++
 		if t.count == 1 {

@@ -28,7 +28,9 @@ func checkRepeats(a *cli.App, cmd *cobra.Command, args []string) error {
 	set.AddFlagSet(cmd.Flags())
 	seen := make(map[string]string)
 	return set.ParseAll(args, func(f *pflag.Flag, value string) error {
-		if _, several := f.Value.(*Several[string]); value == "" && (several || f.Name == "topic" && cmd.Name() == "trace") {
+		_, several := f.Value.(*Several[string])
+		needsValue := several || f.Name == "topic" && cmd.Name() == "trace"
+		if needsValue && value == "" {
 			return &selection.Error{Flag: f.Name, Err: selection.ErrEmpty}
 		}
 		switch f.Value.(type) {

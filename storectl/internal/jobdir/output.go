@@ -54,7 +54,8 @@ func (o *Output) Close() error { return o.from.Close() }
 // Rewind goes back to a mark, and reports whether the file has it.
 func (o *Output) Rewind(m Mark) bool {
 	here, err := o.markAt(m.Size)
-	if err != nil || here.CRC != m.CRC || m.Size == 0 && here.Path != m.Path {
+	sameFile := here.CRC == m.CRC && (m.Size != 0 || here.Path == m.Path) // at the start of a file, no bytes identify it
+	if err != nil || !sameFile {
 		return false
 	}
 	end, err := o.to.Seek(0, io.SeekEnd)

@@ -93,7 +93,8 @@ func (s *Selection) moveTo(p logPosition) {
 func (s *Selection) Resuming(a *cli.App, format string, list func(*inspect.Dir) error) func(*inspect.Dir) error {
 	return func(d *inspect.Dir) error {
 		var out *jobdir.Output
-		if s.Cursor != "" && a.OutFile != nil && (format != "table" || a.JSON) {
+		printsTable := format == "table" && !a.JSON
+		if s.Cursor != "" && a.OutFile != nil && !printsTable {
 			out = jobdir.OpenOutput(a.OutFile, s.Cursor)
 		}
 		if u := s.saved.Unfinished; u != nil && (out == nil || !out.Rewind(u.Output)) {
@@ -127,7 +128,8 @@ func (s *Selection) track(a *cli.App, out *jobdir.Output, format string) error {
 	if err != nil {
 		return err
 	}
-	hasHeading := format == "csv" && mark.Size > 0 && (s.saved.Next > 0 || len(s.saved.Archived) > 0)
+	continues := s.saved.Next > 0 || len(s.saved.Archived) > 0
+	hasHeading := format == "csv" && mark.Size > 0 && continues
 	s.output = &trackedOutput{Output: out, muted: reached != nil || hasHeading, savedAt: time.Now()}
 	a.Out.Reset(s.output)
 	return s.Cursor.Save(logCursor{s.saved.logPosition, &unfinishedRun{mark, reached}, s.filters})
@@ -144,7 +146,12 @@ func (s *Selection) saveProgress(a *cli.App, next int64) error {
 		a.Out.Reset(t)
 	}
 	t.records++
-	if s.Limit > 0 || t.bytes < progressBytes && (t.records%clockEvery != 0 || time.Since(t.savedAt) < progressInterval) {
+	if s.Limit > 0 {
+		return nil
+	}
+	looksAtClock := t.records%clockEvery == 0
+	due := t.bytes >= progressBytes || looksAtClock && time.Since(t.savedAt) >= progressInterval
+	if !due {
 		return nil
 	}
 	t.bytes, t.savedAt = 0, time.Now()

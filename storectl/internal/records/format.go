@@ -36,7 +36,9 @@ func chooseFormat(a *cli.App, format, form string, d *flags.Decoding) (string, e
 	default:
 		form = cmp.Or(form, "decoded")
 	}
-	if d.Options != (body.Options{}) && (form == "" || form == "text" || form == "plain") {
+	hasDecodingFlags := d.Options != (body.Options{})
+	wantsText := form == "" || form == "text" || form == "plain"
+	if hasDecodingFlags && wantsText {
 		form = "decoded"
 	}
 	return form, nil

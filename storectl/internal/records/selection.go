@@ -120,7 +120,8 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 			break
 		}
 	}
-	if (failed == nil || ctx.Err() != nil) && s.Cursor != "" {
+	finishedOrInterrupted := failed == nil || ctx.Err() != nil
+	if finishedOrInterrupted && s.Cursor != "" {
 		failed = cli.JoinOnce(failed, s.saveCursor(a, next, true))
 	}
 	if failed == nil {

@@ -88,7 +88,11 @@ func beginsInLog(ctx context.Context, d *inspect.Dir, from, since int64) bool {
 		return false
 	}
 	for r, err := range d.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
-		return err == nil && r.Damaged == "" && (from > 0 && from >= r.PhysicalOffset || since > r.StoreTimestamp)
+		if err != nil || r.Damaged != "" {
+			return false
+		}
+		reachesOffset := from > 0 && from >= r.PhysicalOffset
+		return reachesOffset || since > r.StoreTimestamp
 	}
 	return false
 }

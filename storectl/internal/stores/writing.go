@@ -141,7 +141,11 @@ func (w *Writing) RequireStore(dir string) error {
 // IsRefusal reports whether opening failed because of the store's content.
 func IsRefusal(err error) bool {
 	var refused *recovery.RefusedError
-	return errors.As(err, &refused) || (errors.Is(err, mappedfile.ErrCorrupt) || isContradiction(err)) && !errors.Is(err, fs.ErrPermission)
+	if errors.As(err, &refused) {
+		return true
+	}
+	badContent := errors.Is(err, mappedfile.ErrCorrupt) || isContradiction(err)
+	return badContent && !errors.Is(err, fs.ErrPermission)
 }
 
 // isContradiction reports whether an option contradicts a file of the store.

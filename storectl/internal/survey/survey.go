@@ -68,7 +68,10 @@ func (s Answers) Newest() (best replicated.Status) {
 	for _, addr := range slices.Sorted(maps.Keys(s)) {
 		m := s[addr]
 		leads, bestLeads := m.Role == replicated.Leader, best.Role == replicated.Leader
-		better := leads && !bestLeads || leads == bestLeads && m.Term > best.Term
+		better := leads
+		if leads == bestLeads {
+			better = m.Term > best.Term
+		}
 		if m.err == nil && (best.Addr == "" || better) {
 			best = m.Status
 		}

@@ -114,15 +114,19 @@ func (f *finder) narrow(d *inspect.Dir, found matches) matches {
 	way := f.way()
 	rest := f.Chosen.Bounded(way)
 	ofMessages := slices.ContainsFunc(f.Given(), func(flag string) bool { return flag != "topic" && flag != "queue" && flag != way })
+	unpacks := way == "" || ofMessages
 	return func(yield func(inspect.LogRecord, error) bool) {
 		for r, err := range found {
-			if err == nil && (way == "" || ofMessages) && r.SysFlag.Has(message.FlagInnerBatch) {
+			if err == nil && unpacks && r.SysFlag.Has(message.FlagInnerBatch) {
 				for _, m := range d.Messages(&rest, &r) {
 					if !yield(m, nil) {
 						return
 					}
 				}
-			} else if (err != nil || d.Match(&rest, &r)) && !yield(r, err) {
+				continue
+			}
+			passes := err != nil || d.Match(&rest, &r)
+			if passes && !yield(r, err) {
 				return
 			}
 		}
@@ -243,7 +247,9 @@ func (f *finder) conclude(ctx context.Context, a *cli.App, d *inspect.Dir, found
 	way := f.way()
 	open := way == "key" || way == ""
 	var elsewhere []string
-	if open && !enough && !selection.IsBackup(d) || !found && (open || way == "id") {
+	mayHaveMore := open && !enough && !selection.IsBackup(d)
+	mayHaveMissed := !found && (open || way == "id")
+	if mayHaveMore || mayHaveMissed {
 		elsewhere = f.Chosen.Elsewhere(ctx, d)
 	}
 	f.Conclude(ctx, a, d, found, elsewhere)

@@ -38,7 +38,10 @@ broker's id or the client's id (UNIQ_KEY). With the filters of cat, why follows 
 Subscriptions are not stored, so compare the tag with the group's subscription yourself. The exit
 status is 0 if every known group has received the message, and 1 otherwise.`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 && len(args) != 4 && (len(args) != 1 || chosen.Given() == nil) || slices.Contains(args, "") {
+			byID, byPlace := len(args) == 2, len(args) == 4
+			byFlags := len(args) == 1 && chosen.Given() != nil
+			namesMessages := byID || byPlace || byFlags
+			if !namesMessages || slices.Contains(args, "") {
 				return errWhy
 			}
 			return nil

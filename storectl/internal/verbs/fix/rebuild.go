@@ -55,9 +55,10 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 			o.Sizes = r.Sizes
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
 				all := what == "all"
+				withTransactions := all && d.HasStateTable()
 				o.Derived = inspect.Derived{
 					Queues: all || what == "queues", Index: all || what == "index",
-					States: all && d.HasStateTable() || what == "states", Redo: all && d.HasStateTable() || what == "redo",
+					States: withTransactions || what == "states", Redo: withTransactions || what == "redo",
 					Timers: all || what == "timers", Checkpoint: what == "checkpoint",
 				}
 				if *queue >= 0 {

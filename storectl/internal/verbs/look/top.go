@@ -39,8 +39,10 @@ than 65536 keys, top keeps the largest, and says how many bytes their figures ma
 			if len(groups) > 0 && by != "lag" {
 				return errors.New("--group needs --by lag")
 			}
+			countsMessages := by != "lag" && by != "index" && by != "archive"
 			for _, flag := range c.Given() {
-				if (by == "lag" || by == "index" || by == "archive") && flag != "topic" && flag != "since" && flag != "until" {
+				selectsMessages := flag != "topic" && flag != "since" && flag != "until"
+				if selectsMessages && !countsMessages {
 					return fmt.Errorf("--%s selects messages, and --by %s does not count messages: leave one out", flag, by)
 				}
 			}

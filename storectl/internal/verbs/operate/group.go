@@ -114,7 +114,13 @@ func (s *groupFlags) run(cmd *cobra.Command, args []string) (err error) {
 func (s *groupFlags) prepare(cmd *cobra.Command) error {
 	for word := range strings.FieldsSeq(cmd.Use) {
 		name, required := strings.CutPrefix(word, "--")
-		if f := cmd.Flag(strings.Trim(name, "[-]")); f != nil && (required && !f.Changed || f.Changed && f.Value.String() == "") {
+		f := cmd.Flag(strings.Trim(name, "[-]"))
+		if f == nil {
+			continue
+		}
+		missing := required && !f.Changed
+		empty := f.Changed && f.Value.String() == ""
+		if missing || empty {
 			return fmt.Errorf("--%s needs a value: storectl group %s", f.Name, cmd.Use)
 		}
 	}

@@ -88,7 +88,8 @@ func remarkOnProtection(a *cli.App, rows []survey.Row, own replicated.Protection
 		}
 	}
 	switching := slices.ContainsFunc(rows, func(r survey.Row) bool { return r.Protection == replicated.ProtectionSwitching })
-	if len(open) > 0 && (switching || own != replicated.Protection{}) {
+	anyCredentials := switching || own != replicated.Protection{}
+	if len(open) > 0 && anyCredentials {
 		a.Remark("the group is not protected until all members run with the same credentials: the protection of " + strings.Join(open, ", "))
 	}
 }

@@ -32,7 +32,8 @@ func (q *repeatLimit) due(text string, now time.Time) bool {
 	if known && now.Before(s.next) {
 		return false
 	}
-	if q.recent == nil || !known && len(q.recent) >= maxRecent {
+	overflows := !known && len(q.recent) >= maxRecent
+	if q.recent == nil || overflows {
 		q.recent = map[string]backoff{}
 	}
 	s.interval = min(max(2*s.interval, minInterval), maxInterval)

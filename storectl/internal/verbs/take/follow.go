@@ -107,7 +107,8 @@ func copyWithProgress(ctx context.Context, a *cli.App, f *followFlags) error {
 	err := reportWhile(func() error { return f.Run(ctx) }, f.every, func() {
 		_ = printFollowStatus(a, f.Status()) // a closed output must not stop a backup
 	})
-	if err != nil && (f.UntilCaughtUp || !errors.Is(err, context.Canceled)) {
+	normalStop := !f.UntilCaughtUp && errors.Is(err, context.Canceled)
+	if err != nil && !normalStop {
 		return err
 	}
 	return printFollowStatus(a, f.Status())

@@ -244,7 +244,8 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j rese
 			stores.WarnOfUnread(a, d, "", nil)
 		}
 		totals, err := resend.Run(ctx, d, j, c)
-		if err != nil && !r.dryRun && (totals.Failed > 0 || ctx.Err() != nil) {
+		worthResuming := totals.Failed > 0 || ctx.Err() != nil
+		if err != nil && !r.dryRun && worthResuming {
 			err = r.brokers.cursor.Resumable(err)
 		}
 		for _, why := range slices.Sorted(maps.Keys(totals.LeftOut)) {
