@@ -72,19 +72,19 @@ func TestTheSegmentSizeComesFromAllEvidence(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	for name, do := range map[string]func(*planted.Harm){
-		"second cut":              cutLog(whole, 30_001, -1),
-		"second cut to a divisor": cutLog(whole, 32768, -1),
-		"second cut to a header":  cutLog(whole, 5, -1),
-		"second empty":            cutLog(whole, 0, -1),
-		"first cut":               cutLog(30_001, whole, -1),
-		"both cut":                cutLog(50_001, 30_001, -1),
-		"both cut to divisors":    cutLog(65536, 32768, -1),
-		"all cut alike":           cutLog(32768, 32768, 32768),
-		"two cut alike":           cutLog(whole, 32768, 32768),
-		"first expired, last cut": cutLog(-1, whole, 30_001),
-		"a gap, last cut":         cutLog(whole, -1, 30_001),
-		"only file cut in blank":  cutLog(whole-1, -1, -1),
-		"only file, with a note":  func(h *planted.Harm) { mustWork(t, "recover", h.Dir); cutLog(30_001, -1, -1)(h) },
+		"second cut":               cutLog(whole, 30_001, -1),
+		"second cut to a divisor":  cutLog(whole, 32768, -1),
+		"second cut to a header":   cutLog(whole, 5, -1),
+		"second empty":             cutLog(whole, 0, -1),
+		"first cut":                cutLog(30_001, whole, -1),
+		"both cut":                 cutLog(50_001, 30_001, -1),
+		"both cut to divisors":     cutLog(65536, 32768, -1),
+		"all cut alike":            cutLog(32768, 32768, 32768),
+		"two cut alike":            cutLog(whole, 32768, 32768),
+		"first expired, last cut":  cutLog(-1, whole, 30_001),
+		"a gap, last cut":          cutLog(whole, -1, 30_001),
+		"only file cut in blank":   cutLog(whole-1, -1, -1),
+		"only file, with a marker": func(h *planted.Harm) { mustWork(t, "recover", h.Dir); cutLog(30_001, -1, -1)(h) },
 	} {
 		for _, way := range []string{"recover", "recover after a crash", "check"} {
 			t.Run(name+", "+way, func(t *testing.T) {

@@ -121,11 +121,11 @@ func TestImportJoinsArchivedMessagesWithThoseOfTheLog(t *testing.T) {
 	all, early := places(t, "cat DIR", dir), mustWork(t, "export", dir)
 	h := planted.New(t, dir)
 	h.Xor("commitlog/00000000000000032768", 5000)
-	_, mended, _ := call(t, "export", dir, "--format", "raw")
+	_, fromCopies, _ := call(t, "export", dir, "--format", "raw")
 	h.Remove("commitlog/00000000000000032768")
 	lines := slices.Collect(strings.Lines(early + mustWork(t, "export", dir)))
 	slices.Reverse(lines)
-	for _, input := range []string{mended, strings.Join(lines, "")} {
+	for _, input := range []string{fromCopies, strings.Join(lines, "")} {
 		imported, _ := importText(t, input)
 		require.Equal(t, all, places(t, "cat DIR", imported))
 	}

@@ -93,7 +93,7 @@ func TestEveryViewOfARecordNamesItsBatch(t *testing.T) {
 	require.Contains(t, exits(t, 1, "why", s.Dir, rows[len(rows)-1].MsgID), "unfinished batch")
 }
 
-func TestHeadsAndNotesAreShownDecodedAndEscaped(t *testing.T) {
+func TestHeadsAndTrailersAreShownDecodedAndEscaped(t *testing.T) {
 	t.Parallel()
 	s := torn.New(t, "5.3")
 	s.With(func(store *rocketstore.Store) { s.Commit(store, "\x1b[2J\xff", 0) })
@@ -101,9 +101,9 @@ func TestHeadsAndNotesAreShownDecodedAndEscaped(t *testing.T) {
 	require.Contains(t, text, "head: 4 records")
 	require.Contains(t, text, `note: group G reads In/0 from 2, id "b"`)
 	require.Contains(t, text, `\x1b[2J\xff`)
-	note := recordRows(t, "tail", s.Dir, "-n", "1")[0].Trailer
-	require.Equal(t, []listing.TrailerOffset{{Topic: "In", Group: "G", QueueID: 0, Offset: 3, Before: 2}}, note.Offsets)
-	require.Equal(t, [][]byte{[]byte("\x1b[2J\xff")}, note.IDsBase64)
+	trailer := recordRows(t, "tail", s.Dir, "-n", "1")[0].Trailer
+	require.Equal(t, []listing.TrailerOffset{{Topic: "In", Group: "G", QueueID: 0, Offset: 3, Before: 2}}, trailer.Offsets)
+	require.Equal(t, [][]byte{[]byte("\x1b[2J\xff")}, trailer.IDsBase64)
 }
 
 func TestWholeBatchesCheckCleanAlsoWithoutTheirHeads(t *testing.T) {
@@ -175,7 +175,7 @@ func TestACrashDoesNotMakeADamagedDurableBatchUnfinished(t *testing.T) {
 	s.Require(22, 2)
 }
 
-func TestCheckWarnsOfAnInvalidNote(t *testing.T) {
+func TestCheckWarnsOfAnInvalidTrailer(t *testing.T) {
 	t.Parallel()
 	s := torn.New(t, "4.9")
 	editRecord(t, s, recordRows(t, "tail", s.Dir, "-n", "1")[0].PhysicalOffset, func(r *commitlog.Record) { r.Body[0] = 9 })
@@ -314,7 +314,7 @@ func TestFollowCopiesBatchesWithOffsetsAndIDs(t *testing.T) {
 	exits(t, 0, "follow", b.Addr(), s.Dir, "--until-caught-up")
 	s.Require(30, 1)
 	s.Commit(b.Store(), "b", 30)
-	b.Store().SetConsumerOffset(torn.In, torn.Group, 0, 0) // a reset outlasts the notes before it
+	b.Store().SetConsumerOffset(torn.In, torn.Group, 0, 0) // a reset outlasts the trailers before it
 	exits(t, 0, "follow", b.Addr(), s.Dir, "--until-caught-up")
 	s.Require(60, 0)
 	s.With(func(store *rocketstore.Store) {

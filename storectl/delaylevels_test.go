@@ -19,7 +19,7 @@ import (
 
 const ownLevels = "1s 5s 1d"
 
-// waitingStore creates a store without our note, in which two messages wait at level 3. That level is one day.
+// waitingStore creates a store without our marker, in which two messages wait at level 3. That level is one day.
 func waitingStore(t *testing.T) (dir string, due []int64) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "store")

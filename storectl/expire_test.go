@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-func TestExpireSaysWhatIsOwed(t *testing.T) {
+func TestExpireSaysWhatIsPending(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	dir := golden.TempDir(t)

@@ -29,7 +29,7 @@ func output(t *testing.T, status int, args ...string) string {
 	return out
 }
 
-func TestRebuildMendsTheGapsOfTheLastFormat(t *testing.T) {
+func TestRebuildFillsTheGapsOfTheLastFormat(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	for _, name := range []string{"skip", "import"} {

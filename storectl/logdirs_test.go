@@ -31,7 +31,7 @@ func storeWithLogs(t *testing.T) (dir string, logs []string) {
 	return dir, logs
 }
 
-// Each verb finds a log outside the store, through the flag or through the store's note.
+// Each verb finds a log outside the store, through the flag or through the store's marker.
 func TestEveryVerbFindsTheLogDirectories(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()

@@ -87,7 +87,7 @@ func TestReadersReportALogThatLostItsEnd(t *testing.T) {
 		"zeroed":                  {func(s *tinyStore) { s.stop(); s.poke(s.at[3], zeros...) }, 1},
 		"last record zeroed":      {func(s *tinyStore) { s.stop(); s.poke(s.at[4], zeros...) }, 1},
 		"only the queues know":    {func(s *tinyStore) { s.stop().Remove("config"); s.poke(s.at[3], zeros...) }, 1},
-		"only the note knows":     {func(s *tinyStore) { s.stop().Remove("consumequeue"); s.poke(s.at[3], zeros...) }, 1},
+		"only the marker knows":   {func(s *tinyStore) { s.stop().Remove("consumequeue"); s.poke(s.at[3], zeros...) }, 1},
 		"covered by a checkpoint": {func(s *tinyStore) { s.kill(s.at[4]).Remove(last) }, 1},
 		"never durable":           {func(s *tinyStore) { s.kill(s.at[3]).Remove(last) }, 0},
 		"cut by choice":           {func(s *tinyStore) { s.stop(); s.poke(s.at[4]+500, 1); output(s.t, 0, "repair", s.dir, "cut") }, 0},
@@ -172,7 +172,7 @@ func TestACutNamesNoNextMessage(t *testing.T) {
 	require.Regexp(t, `(?m)^lost +A/0: queue offset 4$`, output(t, 0, "repair", s.dir, "cut"))
 }
 
-func TestCheckAcceptsAGroupAtTheNotedNextOffset(t *testing.T) {
+func TestCheckAcceptsAGroupAtTheSavedEnd(t *testing.T) {
 	t.Parallel()
 	s := openTiny(t).add("B", 2, "").add("A", 3, "")
 	h := s.stop()

@@ -44,7 +44,7 @@ func TestPlanAndRecoverSayWhatTheyDoNotLookAt(t *testing.T) {
 	require.Equal(t, cli.StatusFine, status)
 	require.Regexp(t, believed, out)
 
-	// The note is absent when the whole log is read.
+	// Nothing is believed when the whole log is read.
 	status, out, _ = call(t, "plan", golden.Unpack(t, "rocketmq-4.9.7/clean"))
 	require.Equal(t, cli.StatusFine, status)
 	require.NotContains(t, out, "believed")

@@ -17,8 +17,8 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
-// noteOf returns the store's note without its record of the last shutdown.
-func noteOf(t *testing.T, dir string) config.Marker {
+// markerOf returns the store's marker without its record of the last shutdown.
+func markerOf(t *testing.T, dir string) config.Marker {
 	t.Helper()
 	fsys := ostest.OpenDir(t, dir, &mappedfile.DirOptions{ReadOnly: true})
 	marker, err := config.LoadMarker[mappedfile.File](fsys)
@@ -27,7 +27,7 @@ func noteOf(t *testing.T, dir string) config.Marker {
 	return *marker
 }
 
-// If a store has no files of some kind, only its note records their size.
+// If a store has no files of some kind, only its marker records their size.
 func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
@@ -41,7 +41,7 @@ func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
 						"--queue-segment-size", "600", "--index-slots", "100", "--index-entries", "50", "--state-segment-size", "2400", "--redo-segment-size", "2000")
 					require.Equal(t, cli.StatusFine, status, errOut)
 				}
-				before := noteOf(t, dir)
+				before := markerOf(t, dir)
 				if lost != "" {
 					require.NoError(t, os.RemoveAll(filepath.Join(dir, lost)))
 				}
@@ -49,7 +49,7 @@ func TestAStoreOfCustomSizesOpensAfterRebuildAndSwap(t *testing.T) {
 					status, out, errOut := call(t, args...)
 					require.Equal(t, cli.StatusFine, status, "%v: %s%s", args, out, errOut)
 				}
-				require.Equal(t, before, noteOf(t, dir))
+				require.Equal(t, before, markerOf(t, dir))
 			})
 		}
 	}

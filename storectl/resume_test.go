@@ -81,7 +81,7 @@ func runUntilKilled(t *testing.T, words []string) {
 	run(&countdown{Context: t.Context(), left: step, cancel: func() { _ = self.Kill() }}, words[1:], io.Discard, io.Discard)
 }
 
-// requireSameFiles compares two directories, except for the store's note, which describes its last run.
+// requireSameFiles compares two directories, except for the store's marker, which describes its last run.
 func requireSameFiles(t *testing.T, wantDir, gotDir string) {
 	t.Helper()
 	want, got := contents(t, wantDir), contents(t, gotDir)

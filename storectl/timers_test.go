@@ -197,7 +197,7 @@ func liveUnit(t *testing.T, dir string) (file string, offset, slot int64) {
 	return timerlog.File{Start: at - at%520}.Name(), at % 520, slot
 }
 
-func TestCheckFindsDamagedTimerFilesAndRebuildMendsThem(t *testing.T) {
+func TestCheckFindsDamagedTimerFilesAndRebuildRepairsThem(t *testing.T) {
 	longtest.Only(t)
 	t.Parallel()
 	sound := golden.UnpackMode(t, realTimers)
@@ -380,7 +380,7 @@ func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
 	requireEachTimerOnce(t, dir)
 }
 
-func TestCheckFindsAnInvalidNote(t *testing.T) {
+func TestCheckFindsAnInvalidDoneList(t *testing.T) {
 	t.Parallel()
 	dir, _ := storeWithTimers(t, "4.9")
 	d, err := inspect.Open(os.DirFS(dir))

@@ -57,7 +57,7 @@ func (r *restorer) complete(ctx context.Context) error {
 	return r.completeTimers(ctx, mayWait)
 }
 
-// detachMarker removes from the store's note what is true only of the original. Directories of the log would lead outside.
+// detachMarker removes from the store's marker what is true only of the original. Directories of the log would lead outside.
 func (r *restorer) detachMarker() error {
 	marker, err := config.LoadMarker[mappedfile.File](r.to)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -122,7 +122,7 @@ func (r *restorer) cut(ctx context.Context) error {
 	return safefile.RemoveAll(r.to, journal.Dir()) // what was cut is still in the bucket
 }
 
-// describe notes which moment the store has reached.
+// describe records which moment the store has reached.
 func (r *restorer) describe(s *rocketstore.Store) error {
 	r.result.LogStart, r.result.LogEnd = s.Bounds()
 	last := s.Report().LastRecord

@@ -33,7 +33,7 @@ type Dir struct {
 	first  *int64        // the first result of End; only before it can zeros lie between records
 }
 
-// OpenDir finds the log of a store, in logDirs or else as its note says.
+// OpenDir finds the log of a store, in logDirs or else where its marker says.
 func OpenDir(path string, logDirs []string, tieredDir string) (*Dir, error) {
 	log, err := logdirs.Find(path, logDirs, nil)
 	if err != nil {
@@ -110,8 +110,8 @@ func (d *Dir) checkSupported(ctx context.Context) error {
 	return nil
 }
 
-// identify completes a note with what only the derived files show: the dialect, the file sizes and the delay levels.
-func (d *Dir) identify(n config.Marker) error {
+// identify completes a marker with what only the derived files show: the dialect, the file sizes and the delay levels.
+func (d *Dir) identify(marker config.Marker) error {
 	id, err := derive.Identify(d.view.FS())
 	if err != nil {
 		return err
@@ -121,11 +121,11 @@ func (d *Dir) identify(n config.Marker) error {
 		return err
 	}
 	defer release()
-	if stateTable, _ := derive.ShownEngine(id, &n); stateTable {
-		n.TransactionEngine = derive.StateTableEngine
+	if stateTable, _ := derive.ShownEngine(id, &marker); stateTable {
+		marker.TransactionEngine = derive.StateTableEngine
 	}
-	n.Dialect, n.Since55, n.DelayLevels = deriver.Dialect.Name, deriver.Dialect.IndexesTags, deriver.Levels.String()
-	n.SegmentSize = cmp.Or(id.CommitLog.Or(n.SegmentSize), derive.DefaultLogSize)
-	d.shown = derive.Sized(id, n)
+	marker.Dialect, marker.Since55, marker.DelayLevels = deriver.Dialect.Name, deriver.Dialect.IndexesTags, deriver.Levels.String()
+	marker.SegmentSize = cmp.Or(id.CommitLog.Or(marker.SegmentSize), derive.DefaultLogSize)
+	d.shown = derive.Sized(id, marker)
 	return nil
 }

@@ -24,7 +24,7 @@ type part struct {
 	object []byte // nil once the bucket has it
 }
 
-// adopt notes the listed parts of a state.
+// adopt records which parts of a state the bucket has.
 func (p *parts) adopt(listed []history.Object, s *saved.State) {
 	used := objectsOf(s)
 	for _, o := range listed {

@@ -25,7 +25,7 @@ type survey struct {
 	*logCopy
 	listing    *history.Listing
 	start, end int64          // of the log
-	unreadable bool           // the log has no record where it was compared; a member may still mend that
+	unreadable bool           // the log has no record where it was compared; a member may still repair that
 	starts     map[int64]bool // the offsets before which the store has no byte
 }
 
@@ -221,7 +221,7 @@ func (s *survey) checkNotWiped(ctx context.Context) error {
 // messages in its queue. Times and addresses prove nothing, because a store may change those.
 func (s *survey) continuesQueues(ctx context.Context) (bool, error) {
 	next, err := s.source.Expired(ctx, math.MaxInt64)
-	noted, _, failure := config.LoadIdleQueues[mappedfile.File](s.source.FS())
+	ends, _, failure := config.LoadIdleQueues[mappedfile.File](s.source.FS())
 	if err = cmp.Or(err, failure); err != nil {
 		return false, err
 	}
@@ -237,7 +237,7 @@ func (s *survey) continuesQueues(ctx context.Context) (bool, error) {
 		for r := range history.Records(p, log) {
 			key := config.IdleKey(string(r.Topic), r.QueueID)
 			doubt = doubt || r.SysFlag.Queued()
-			if r.SysFlag.Queued() && max(next[key], noted[key]) > r.QueueOffset {
+			if r.SysFlag.Queued() && max(next[key], ends[key]) > r.QueueOffset {
 				return true, nil
 			}
 		}

@@ -139,7 +139,7 @@ func (c *stateCopy) warn(name, why string) {
 	}
 }
 
-// addMarker adds a note that claims nothing about queues, index or the places of the log.
+// addMarker adds a marker that claims nothing about queues, index or the places of the log.
 func addMarker(files *saved.Writer, marker config.Marker) error {
 	marker.Log = nil
 	if marker.Clean != nil {
@@ -148,7 +148,7 @@ func addMarker(files *saved.Writer, marker config.Marker) error {
 	return addFile(files, layout.Marker, func(fsys mappedfile.FS) error { return config.SaveMarker[mappedfile.File](fsys, &marker) })
 }
 
-// addWheelShape notes in RocketMQ's timer checkpoint how its wheel is built, so that a restore can build one that fits.
+// addWheelShape records in RocketMQ's timer checkpoint how its wheel is built, so that a restore can build one that fits.
 func addWheelShape(files *saved.Writer, store mappedfile.FS) error {
 	c, err := timerlog.ReadCheckpoint(store)
 	logs, _ := timerlog.Files(store) // without them, nothing shows the shape
@@ -165,14 +165,14 @@ func addWheelShape(files *saved.Writer, store mappedfile.FS) error {
 // addEnds adds where the queues continue that the log does not show. It reads the store's file after the queues, because retention
 // saves it before it removes one.
 func addEnds(files *saved.Writer, store mappedfile.FS, expired config.IdleQueues) error {
-	noted, _, err := config.LoadIdleQueues[mappedfile.File](store) // the store does without a damaged file too
-	if err != nil || len(expired)+len(noted) == 0 {
+	ends, _, err := config.LoadIdleQueues[mappedfile.File](store) // the store does without a damaged file too
+	if err != nil || len(expired)+len(ends) == 0 {
 		return err
 	}
 	for key, next := range expired {
-		noted[key] = max(noted[key], next)
+		ends[key] = max(ends[key], next)
 	}
-	return addFile(files, layout.Ends, func(fsys mappedfile.FS) error { return config.SaveIdleQueues[mappedfile.File](fsys, noted) })
+	return addFile(files, layout.Ends, func(fsys mappedfile.FS) error { return config.SaveIdleQueues[mappedfile.File](fsys, ends) })
 }
 
 // addFile adds the file of config/ that save writes, if any.

@@ -34,12 +34,12 @@ func (m *Merge) interleave(ctx context.Context) {
 		}
 		heads.ReplaceOrInsert(h)
 	}
-	for _, l := range m.queues {
+	for _, mq := range m.queues {
 		if m.Since > 0 {
-			l.next = max(l.next, l.offsetAt(m.Since))
-			l.rest()
+			mq.next = max(mq.next, mq.offsetAt(m.Since))
+			mq.rest()
 		}
-		h := &lookahead{mergedQueue: l, from: l.next}
+		h := &lookahead{mergedQueue: mq, from: mq.next}
 		m.readAhead(ctx, h, 0)
 		push(h)
 	}

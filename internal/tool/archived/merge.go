@@ -72,13 +72,13 @@ func (m *Merge) Begin(ctx context.Context) bool {
 		if err := q.Open(m.Report); !m.check(ctx, err) {
 			return false
 		}
-		l := m.addQueue(q)
+		mq := m.addQueue(q)
 		if m.ByTime {
 			continue
 		}
-		m.scanExpired(ctx, l, l.next, func(e *Entry) bool { return m.offer(l, e) })
-		m.save(l)
-		l.Close() // a later read sees what a writer has copied meanwhile
+		m.scanExpired(ctx, mq, mq.next, func(e *Entry) bool { return m.offer(mq, e) })
+		m.save(mq)
+		mq.Close() // a later read sees what a writer has copied meanwhile
 	}
 	if m.ByTime {
 		m.interleave(ctx)
@@ -87,45 +87,45 @@ func (m *Merge) Begin(ctx context.Context) bool {
 }
 
 func (m *Merge) addQueue(q *Queue) *mergedQueue {
-	l := &mergedQueue{Queue: q, limit: math.MaxInt64}
-	l.end = q.End()
+	mq := &mergedQueue{Queue: q, limit: math.MaxInt64}
+	mq.end = q.End()
 	next, known := m.Progress[q.String()]
 	if !known && m.From > 0 {
 		if next, known = m.Log.OffsetAt(q.Name, m.From); !known {
 			next = unknown
 		}
 	}
-	l.next = max(next, m.FromQueueOffset, 0)
+	mq.next = max(next, m.FromQueueOffset, 0)
 	if m.ToQueueOffset > 0 {
-		l.limit = m.ToQueueOffset
+		mq.limit = m.ToQueueOffset
 	}
 	if m.To > 0 {
 		if at, known := m.Log.OffsetAt(q.Name, m.To); known {
-			l.limit = min(l.limit, at)
+			mq.limit = min(mq.limit, at)
 		} else {
-			l.end = 0
+			mq.end = 0
 		}
 	}
 	if m.byTopic[q.Topic] == nil {
 		m.byTopic[q.Topic] = map[int32]*mergedQueue{}
 	}
-	m.byTopic[q.Topic][q.QueueID] = l
-	m.queues = append(m.queues, l)
-	return l
+	m.byTopic[q.Topic][q.QueueID] = mq
+	m.queues = append(m.queues, mq)
+	return mq
 }
 
 // scanExpired visits the messages from a queue offset on, up to the first that the log may have.
-func (m *Merge) scanExpired(ctx context.Context, l *mergedQueue, from int64, visit func(*Entry) bool) {
-	m.scan(ctx, l, from, l.limit, func(e *Entry) bool {
-		u, queued := m.Log.Unit(l.Name, e.QueueOffset)
+func (m *Merge) scanExpired(ctx context.Context, mq *mergedQueue, from int64, visit func(*Entry) bool) {
+	m.scan(ctx, mq, from, mq.limit, func(e *Entry) bool {
+		u, queued := m.Log.Unit(mq.Name, e.QueueOffset)
 		switch {
-		case queued && u.PhysicalOffset < m.Log.Start() && m.precedesLog(l, e):
+		case queued && u.PhysicalOffset < m.Log.Start() && m.precedesLog(mq, e):
 		case !e.decoded():
 			if !queued {
 				m.Report(e.Err)
 			}
 			return !queued
-		case !m.Log.Predates(&e.Record), queued && m.copyInLog(l, e) != nil: // a clock may have gone back
+		case !m.Log.Predates(&e.Record), queued && m.copyInLog(mq, e) != nil: // a clock may have gone back
 			return false
 		}
 		return visit(e)
@@ -133,18 +133,18 @@ func (m *Merge) scanExpired(ctx context.Context, l *mergedQueue, from int64, vis
 }
 
 // precedesLog confirms a unit that points before the log. One damaged unit must not make a message appear twice.
-func (m *Merge) precedesLog(l *mergedQueue, e *Entry) bool {
+func (m *Merge) precedesLog(mq *mergedQueue, e *Entry) bool {
 	if !e.decoded() || m.Log.Predates(&e.Record) {
 		return true
 	}
-	u, ok := m.Log.Unit(l.Name, e.QueueOffset+1)
+	u, ok := m.Log.Unit(mq.Name, e.QueueOffset+1)
 	return ok && u.PhysicalOffset < m.Log.Start()
 }
 
 // copyInLog returns the log's intact copy of an archived message, if a unit leads to it. RocketMQ begins a topic that is made
 // again at offset 0, so the place alone does not decide.
-func (m *Merge) copyInLog(l *mergedQueue, e *Entry) *Entry {
-	u, ok := m.Log.Unit(l.Name, e.QueueOffset)
+func (m *Merge) copyInLog(mq *mergedQueue, e *Entry) *Entry {
+	u, ok := m.Log.Unit(mq.Name, e.QueueOffset)
 	if !ok {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (m *Merge) copyInLog(l *mergedQueue, e *Entry) *Entry {
 	if c == nil {
 		return nil
 	}
-	samePlace := m.queueOf(&c.Record) == l && c.QueueOffset == e.QueueOffset
+	samePlace := m.queueOf(&c.Record) == mq && c.QueueOffset == e.QueueOffset
 	otherMessage := e.decoded() && c.StoreTimestamp != e.StoreTimestamp
 	if !samePlace || otherMessage {
 		return nil
@@ -167,35 +167,35 @@ func (m *Merge) queueOf(r *commitlog.Record) *mergedQueue {
 // Meet yields the messages that a record's queue has before it, and then calls pass for the record itself. If the record is damaged
 // and an archive has an intact copy, Meet yields that instead.
 func (m *Merge) Meet(ctx context.Context, r *commitlog.Record, damaged bool, pass func() bool) bool {
-	l, at := m.queueOf(r), r.QueueOffset
-	if l == nil || !r.SysFlag.Queued() || at < 0 || at >= unknown-1 {
+	mq, at := m.queueOf(r), r.QueueOffset
+	if mq == nil || !r.SysFlag.Queued() || at < 0 || at >= unknown-1 {
 		return pass()
 	}
-	if l.next == unknown {
-		l.next = max(at, m.FromQueueOffset)
+	if mq.next == unknown {
+		mq.next = max(at, m.FromQueueOffset)
 	}
 	if damaged {
-		archived, intact := m.findCopy(ctx, l, at, r.StoreTimestamp)
+		archived, intact := m.findCopy(ctx, mq, at, r.StoreTimestamp)
 		if intact {
-			m.fill(ctx, l, at+1, r.PhysicalOffset)
+			m.fill(ctx, mq, at+1, r.PhysicalOffset)
 			return !m.stopped
 		}
 		if !archived { // its queue offset may be wrong too
 			return !m.stopped && pass()
 		}
 	}
-	inOrder := l.next >= at || m.fill(ctx, l, at, r.PhysicalOffset)
+	inOrder := mq.next >= at || m.fill(ctx, mq, at, r.PhysicalOffset)
 	if m.stopped || !pass() {
 		return false
 	}
 	if inOrder {
-		l.next = max(l.next, at+1)
+		mq.next = max(mq.next, at+1)
 	}
 	return true
 }
 
-func (m *Merge) findCopy(ctx context.Context, l *mergedQueue, at, storeTime int64) (archived, intact bool) {
-	m.scan(ctx, l, at, at+1, func(e *Entry) bool {
+func (m *Merge) findCopy(ctx context.Context, mq *mergedQueue, at, storeTime int64) (archived, intact bool) {
+	m.scan(ctx, mq, at, at+1, func(e *Entry) bool {
 		archived = e.StoreTimestamp == storeTime
 		intact = archived && e.Err == nil
 		return false
@@ -205,22 +205,22 @@ func (m *Merge) findCopy(ctx context.Context, l *mergedQueue, at, storeTime int6
 
 // fill yields the messages below a queue offset, while the walk stands at a physical offset. It returns false at a message that
 // the walk has yet to meet: no CRC covers a record's queue offset, so a jump may be damage.
-func (m *Merge) fill(ctx context.Context, l *mergedQueue, to, physical int64) (inOrder bool) {
+func (m *Merge) fill(ctx context.Context, mq *mergedQueue, to, physical int64) (inOrder bool) {
 	inOrder = true
-	m.scan(ctx, l, l.next, to, func(e *Entry) bool {
+	m.scan(ctx, mq, mq.next, to, func(e *Entry) bool {
 		if e.decoded() && !m.Match(&e.Record) {
-			return m.offer(l, e)
+			return m.offer(mq, e)
 		}
-		switch c := m.copyInLog(l, e); {
+		switch c := m.copyInLog(mq, e); {
 		case c == nil:
-			if u, ok := m.Log.Unit(l.Name, e.QueueOffset); !ok || u.PhysicalOffset != physical || m.Log.Record(physical) == nil {
-				return m.offer(l, e)
+			if u, ok := m.Log.Unit(mq.Name, e.QueueOffset); !ok || u.PhysicalOffset != physical || m.Log.Record(physical) == nil {
+				return m.offer(mq, e)
 			}
-			l.next = e.QueueOffset + 1 // the record at which the walk stands, with another queue offset
+			mq.next = e.QueueOffset + 1 // the record at which the walk stands, with another queue offset
 		case c.PhysicalOffset > physical:
 			inOrder = false
 		case c.PhysicalOffset >= m.From: // a search has missed it
-			return m.offer(l, c)
+			return m.offer(mq, c)
 		}
 		return inOrder
 	})
@@ -229,9 +229,9 @@ func (m *Merge) fill(ctx context.Context, l *mergedQueue, to, physical int64) (i
 
 // End yields the messages that the log has lost at its end.
 func (m *Merge) End(ctx context.Context) bool {
-	for _, l := range m.queues {
-		m.fill(ctx, l, l.end, math.MaxInt64)
-		l.Close()
+	for _, mq := range m.queues {
+		m.fill(ctx, mq, mq.end, math.MaxInt64)
+		mq.Close()
 	}
 	return !m.stopped
 }
@@ -241,36 +241,36 @@ func (m *Merge) Close() {
 	for _, q := range m.Queues {
 		q.Close()
 	}
-	for _, l := range m.queues {
-		m.save(l)
+	for _, mq := range m.queues {
+		m.save(mq)
 	}
 }
 
-func (m *Merge) save(l *mergedQueue) {
-	if m.Progress != nil && l.next != unknown {
-		m.Progress[l.String()] = max(m.Progress[l.String()], l.next)
+func (m *Merge) save(mq *mergedQueue) {
+	if m.Progress != nil && mq.next != unknown {
+		m.Progress[mq.String()] = max(m.Progress[mq.String()], mq.next)
 	}
 }
 
 // offer yields a message if it matches.
-func (m *Merge) offer(l *mergedQueue, e *Entry) bool {
+func (m *Merge) offer(mq *mergedQueue, e *Entry) bool {
 	if e.Err != nil {
 		m.Report(e.Err)
 	}
 	if m.stopped = e.decoded() && m.Match(&e.Record) && !m.Yield(e, nil); !m.stopped {
-		l.next = e.QueueOffset + 1
+		mq.next = e.QueueOffset + 1
 	}
 	return !m.stopped
 }
 
-func (m *Merge) scan(ctx context.Context, l *mergedQueue, from, to int64, visit func(*Entry) bool) {
-	if to = min(to, l.limit); from >= to || m.stopped {
+func (m *Merge) scan(ctx context.Context, mq *mergedQueue, from, to int64, visit func(*Entry) bool) {
+	if to = min(to, mq.limit); from >= to || m.stopped {
 		return
 	}
-	if !l.opened && !m.check(ctx, l.Open(func(error) {})) { // Begin has reported the damage
+	if !mq.opened && !m.check(ctx, mq.Open(func(error) {})) { // Begin has reported the damage
 		return
 	}
-	err := l.Scan(from, to, func(e *Entry) bool { return ctx.Err() == nil && visit(e) })
+	err := mq.Scan(from, to, func(e *Entry) bool { return ctx.Err() == nil && visit(e) })
 	m.check(ctx, err)
 }
 

@@ -131,7 +131,9 @@ func (s store) repair(do func(*repair.Repair) (*repair.Journal, error)) *repair.
 	return j
 }
 
-func (s store) mend(r *repair.Repair) (*repair.Journal, error) { return r.Compaction(s.Context()) }
+func (s store) rewriteLogs(r *repair.Repair) (*repair.Journal, error) {
+	return r.Compaction(s.Context())
+}
 
 func (s store) with(use func(*rocketstore.Store)) {
 	opened, err := rocketstore.Open(s.dir, &rocketstore.Options{TieredDir: s.tiered})
@@ -200,7 +202,7 @@ func TestFaultsOfCompactionAreFoundAndRepaired(t *testing.T) {
 			s := unpack(t, golden.Compacted)
 			tt.harm(s)
 			require.Contains(t, s.faults(), tt.kind)
-			s.repair(s.mend)
+			s.repair(s.rewriteLogs)
 			require.Empty(t, s.faults())
 			got := s.served()
 			require.Subset(t, all, got)
@@ -212,9 +214,9 @@ func TestFaultsOfCompactionAreFoundAndRepaired(t *testing.T) {
 func TestADroppedRecordIsListedAndKept(t *testing.T) {
 	s := unpack(t, golden.Compacted)
 	s.flip(logFile(0), 90)
-	dry := s.repair(func(r *repair.Repair) (*repair.Journal, error) { r.DryRun = true; return s.mend(r) })
+	dry := s.repair(func(r *repair.Repair) (*repair.Journal, error) { r.DryRun = true; return s.rewriteLogs(r) })
 	require.NoDirExists(t, s.path("lost+found"))
-	require.Equal(t, dry.Lost, s.repair(s.mend).Lost)
+	require.Equal(t, dry.Lost, s.repair(s.rewriteLogs).Lost)
 	require.Len(t, dry.Lost, 1)
 	require.EqualValues(t, 3, dry.Lost[0].From)
 	s.repair((*repair.Repair).Undo)
@@ -254,7 +256,7 @@ func TestARepairRemovesTheCopiesOfAFormerTopic(t *testing.T) {
 		require.NoError(t, os.Rename(former.path(name), s.path(name)))
 	}
 	require.Contains(t, s.faults(), audit.Differs)
-	s.repair(s.mend)
+	s.repair(s.rewriteLogs)
 	require.Empty(t, s.faults())
 	require.Len(t, s.served(), 5)
 }
@@ -325,7 +327,7 @@ func harmAndRepair(t *testing.T, ofTiered bool, file uint8, offset uint16, patch
 	t.Log(victim, at, patch)
 	_, _ = s.inspect().Explain(victim, int64(at))
 	if faults := s.faults(); !ofTiered && len(faults) > 0 && !slices.Contains(faults, audit.BadLayout) {
-		s.repair(s.mend)
+		s.repair(s.rewriteLogs)
 		require.Empty(t, s.faults())
 	}
 }

@@ -38,7 +38,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if err := p.syncFolders(); err != nil {
 		return err
 	}
-	if err := p.dropIndexMark(); err != nil {
+	if err := p.dropIndexChecksum(); err != nil {
 		return err
 	}
 	if err := p.dropKeyHashes(); err != nil {
@@ -71,8 +71,8 @@ func (p *Plan) syncFolders() error {
 	return nil
 }
 
-// dropIndexMark removes the checksum of the last index file from the store's note.
-func (p *Plan) dropIndexMark() error {
+// dropIndexChecksum removes the checksum of the last index file from the store's marker.
+func (p *Plan) dropIndexChecksum() error {
 	marker, err := config.LoadMarker[mappedfile.File](p.fsys)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -126,7 +126,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// excuses reports whether the work can continue without a file or folder, and then notes it as unreachable.
+// excuses reports whether the work can continue without a file or folder, and then records it as unreachable.
 func (p *Plan) excuses(name string, err error) bool {
 	if !errors.Is(err, fs.ErrPermission) || name == "." || name == recovery.IndexDir || strings.HasPrefix(name, recovery.CommitLogDir) {
 		return false

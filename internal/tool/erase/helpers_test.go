@@ -177,7 +177,7 @@ func storeOf(tb testing.TB, log []byte) mappedfile.FS {
 	return fsys
 }
 
-// changed returns the numbers of the records that differ. None may have moved, become damaged, or been mended.
+// changed returns the numbers of the records that differ. None may have moved, become damaged, or been repaired.
 func changed(t *testing.T, before, after []record) (numbers []int) {
 	t.Helper()
 	require.Len(t, after, len(before))

@@ -33,7 +33,7 @@ type indexFile struct {
 	hashes map[int32]int32
 }
 
-// trackKeys notes the keys that differ between two versions of a record.
+// trackKeys records the keys that differ between two versions of a record.
 func (p *Plan) trackKeys(f *file, old, fresh *piece) {
 	if !f.isLive(old) && f.area != inLost {
 		return

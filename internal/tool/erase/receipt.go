@@ -85,7 +85,7 @@ func (p *Plan) reportCopy(f *file, in *piece) {
 	p.Records = append(p.Records, c)
 }
 
-// reportBundle notes a file whose first piece shows an export, gzip, zip, zstd, xz or bzip2.
+// reportBundle reports a file whose first piece shows an export, gzip, zip, zstd, xz or bzip2.
 func (p *Plan) reportBundle(f *file, in *piece) {
 	if in.at == 0 && bytes.Contains(in.raw[:min(len(in.raw), 4096)], []byte(`"record":"`)) {
 		p.cannotReach(f.name, "an export, which is not searched: delete it")
@@ -97,7 +97,7 @@ func (p *Plan) reportBundle(f *file, in *piece) {
 	}
 }
 
-// reportOtherStores notes the places outside the log that the directory knows of.
+// reportOtherStores reports the places outside the log that the directory knows of.
 func (p *Plan) reportOtherStores() {
 	for _, f := range p.files {
 		switch {

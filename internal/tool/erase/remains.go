@@ -74,7 +74,7 @@ func (p *Plan) textOf(in *piece) []byte {
 	return plainBody(&in.rec)
 }
 
-// trackLeftovers notes the terms in bytes that stay.
+// trackLeftovers records the terms in bytes that stay.
 func (p *Plan) trackLeftovers(f *file, in *piece) {
 	text := p.textOf(in)
 	for _, i := range p.termIndex.candidates(in.raw, text) {
@@ -98,7 +98,7 @@ func (p *Plan) trackLeftovers(f *file, in *piece) {
 	}
 }
 
-// trackErased notes the terms that a change removes.
+// trackErased records the terms that a change removes.
 func (p *Plan) trackErased(old, fresh *piece) {
 	text := p.textOf(old)
 	for _, i := range p.termIndex.candidates(old.raw, text) {

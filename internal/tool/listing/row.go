@@ -82,17 +82,17 @@ func decodeTrailer(r *inspect.LogRecord) *TrailerRow {
 	if !batchlog.IsTrailer(&r.Record) {
 		return nil
 	}
-	note, err := batchlog.DecodeTrailer(r.Body)
+	trailer, err := batchlog.DecodeTrailer(r.Body)
 	if err != nil {
 		return &TrailerRow{Invalid: err.Error()}
 	}
-	row := &TrailerRow{IDs: note.IDs, Window: note.Window}
-	for _, o := range note.Offsets {
+	row := &TrailerRow{IDs: trailer.IDs, Window: trailer.Window}
+	for _, o := range trailer.Offsets {
 		o.Topic, o.Group = names.Show(o.Topic), names.Show(o.Group)
 		row.Offsets = append(row.Offsets, TrailerOffset(o))
 	}
-	if slices.ContainsFunc(note.IDs, func(id string) bool { return !utf8.ValidString(id) }) {
-		for _, id := range note.IDs {
+	if slices.ContainsFunc(trailer.IDs, func(id string) bool { return !utf8.ValidString(id) }) {
+		for _, id := range trailer.IDs {
 			row.IDsBase64 = append(row.IDsBase64, []byte(id))
 		}
 	}

@@ -184,7 +184,7 @@ func (e *Expr) bodyText() value {
 	return textValue(e.decoded.Text)
 }
 
-// bodyWith returns the body in order to look for key. It notes why a body cannot have such a field.
+// bodyWith returns the body in order to look for key. It records why a body cannot have such a field.
 func (e *Expr) bodyWith(key value) value {
 	v := e.body()
 	switch {

@@ -151,7 +151,7 @@ func (e *Expr) Warnings() (list []string) {
 	return list
 }
 
-// fail notes a problem, and returns the value that stands for it.
+// fail records a problem, and returns the value that stands for it.
 func (e *Expr) fail(p problem) value {
 	if p.reason > e.problem.reason {
 		e.problem = p
@@ -159,7 +159,7 @@ func (e *Expr) fail(p problem) value {
 	return value{kind: failed}
 }
 
-// mismatch notes that op does not take values of these kinds. For an operator with one operand, b is missing.
+// mismatch records that op does not take values of these kinds. For an operator with one operand, b is missing.
 func (e *Expr) mismatch(op string, a, b kind) value {
 	return e.fail(problem{reason: mismatched, op: op, a: a, b: b})
 }

@@ -29,16 +29,16 @@ func (s *sampler) listQueues() {
 	if err != nil {
 		s.notef("some consume queues cannot be listed, so queues and lags may be too low")
 	}
-	idle := 0
+	unsampled := 0
 	for _, files := range all {
 		if t := s.topics[files.Topic]; t != nil {
 			t.queue(files.QueueID).segments = files.Segments
 		} else if !names.Added(files.Topic) {
-			idle++
+			unsampled++
 		}
 	}
-	if idle > 0 {
-		s.notef("left out %d queues and their groups, because their topics have no message in the sample", idle)
+	if unsampled > 0 {
+		s.notef("left out %d queues and their groups, because their topics have no message in the sample", unsampled)
 	}
 }
 

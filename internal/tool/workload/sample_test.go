@@ -107,7 +107,7 @@ func TestLagLeavesOutTrimmedAndDeletedMessages(t *testing.T) {
 	require.Equal(t, whole.Groups[0], sparse.Groups[0])
 }
 
-func TestDamageIsSkippedAndNoted(t *testing.T) {
+func TestDamageIsSkippedAndReported(t *testing.T) {
 	s, dir := runningStore(t, mixed(), 5000)
 	require.NoError(t, s.Abandon())
 	for name, at := range map[string]int64{"commitlog/00000000000000000000": 100, "config/consumerOffset.json": 0, "config/consumerOffset.json.bak": 0} {

@@ -2,5 +2,5 @@
 //
 // Rows go to standard output, as a [Table] or as JSON lines. Findings, errors and remarks go to standard error. Text from a store
 // is escaped, so that a terminal cannot act on it. An [App] is not safe for concurrent use, except that any goroutine may print
-// a note, a remark or a complaint.
+// a remark or a complaint.
 package cli

@@ -142,7 +142,7 @@ func (t *Import) Publish() error {
 	})
 }
 
-// recordFinalPlace writes the target's path into the store's note. A store that has moved forgets its log directories.
+// recordFinalPlace writes the target's path into the store's marker. A store that has moved forgets its log directories.
 func (t *Import) recordFinalPlace(fsys mappedfile.FS) error {
 	marker, err := config.LoadMarker[mappedfile.File](fsys)
 	if err != nil || marker.Log == nil {

@@ -51,7 +51,7 @@ func loadCopyJournal(path string) (*copyJournal, error) {
 	return j, nil
 }
 
-// withdraw notes that an earlier copy is about to be replaced.
+// withdraw records that an earlier copy is about to be replaced.
 func (j *copyJournal) withdraw(name string) error {
 	if j.earlier[name].Version == "" {
 		return nil

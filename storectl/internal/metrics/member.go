@@ -44,19 +44,19 @@ func countVoters(s *replicated.Status) (n int64) {
 	return n
 }
 
-func mendedDesc() *prometheus.Desc {
+func repairedDesc() *prometheus.Desc {
 	return prometheus.NewDesc(memberPrefix+"mended_total", "Damaged places of the log and units of queues that this member has mended.", nil, nil)
 }
 
 func describeMember(descs chan<- *prometheus.Desc) {
-	descs <- mendedDesc()
+	descs <- repairedDesc()
 	ownGauges().describe(descs, memberPrefix)
 	peerGauges().describe(descs, memberPrefix, "member")
 }
 
 func collectMember(s replicated.Status, metrics chan<- prometheus.Metric) {
 	ownGauges().collect(metrics, memberPrefix, &s, nil)
-	metrics <- prometheus.MustNewConstMetric(mendedDesc(), prometheus.CounterValue, float64(s.Mended))
+	metrics <- prometheus.MustNewConstMetric(repairedDesc(), prometheus.CounterValue, float64(s.Mended))
 	if s.Role != replicated.Leader {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 )
 
-// A run notes its progress after this much output or time. It looks at the clock once for clockEvery records.
+// A run saves its progress after this much output or time. It looks at the clock once for clockEvery records.
 const (
 	progressBytes    = 32 << 20
 	progressInterval = 10 * time.Second
@@ -135,7 +135,7 @@ func (s *Selection) track(a *cli.App, out *jobdir.Output, format string) error {
 	return s.Cursor.Save(logCursor{s.saved.logPosition, &unfinishedRun{mark, reached}, s.filters})
 }
 
-// saveProgress runs before each record. With --limit it notes nothing, so that the repeated run ends at the same record.
+// saveProgress runs before each record. With --limit it saves nothing, so that the repeated run ends at the same record.
 func (s *Selection) saveProgress(a *cli.App, next int64) error {
 	t := s.output
 	if t == nil {

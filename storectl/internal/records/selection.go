@@ -26,7 +26,7 @@ type Selection struct {
 	Limit        int64
 	Cursor       jobdir.Cursor
 	archived     inspect.ArchiveProgress // of the cursor
-	MessagesOnly bool                    // leaves out heads, notes and an unfinished batch; passes all records of the catalog
+	MessagesOnly bool                    // leaves out heads, trailers and an unfinished batch; passes all records of the catalog
 	HasCatalog   bool                    // with MessagesOnly: the store has such records
 
 	saved   logCursor      // as it was loaded

@@ -17,11 +17,11 @@ import (
 // compile checks the flags. To the other verbs, an end of 0 and a negative bound mean no limit. Here that would erase too much.
 func (e *erasing) compile(a *cli.App) error {
 	s := &e.Spec
-	void := map[string]bool{
+	unbounded := map[string]bool{
 		"from": s.From < 0, "from-queue-offset": s.FromQueueOffset < 0, "to": s.To <= 0, "to-queue-offset": s.ToQueueOffset <= 0, "until": s.Until <= 0,
 	}
 	for _, flag := range e.Given() {
-		if void[flag] {
+		if unbounded[flag] {
 			return fmt.Errorf("--%s %s would set no limit: give a greater value, or leave the flag out", flag, a.Verb.Flag(flag).Value)
 		}
 	}
