@@ -1,7 +1,3 @@
-// Package upload copies a store to a bucket, in rounds.
-//
-// A round reads the state, then finds the durable end of the log, uploads the log up to there, and stores the state last. So no
-// state is newer than the uploaded log. The bucket is the only record of progress: an uploader begins with a listing.
 package upload
 
 import (
