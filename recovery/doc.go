@@ -15,8 +15,8 @@
 //	32      8     confirm offset (5.x)
 //	40      8     Dispatched: physical offset up to which the queues are durable (5.5)
 //
-// The note, config/rocketstore.json, holds the file sizes and a [Hint]. RocketMQ ignores it. With the hint, recovery can tell the
-// pages that a power cut has lost from damage.
+// The marker, config/rocketstore.json, holds the file sizes and the positions of the last checkpoint or clean stop ([Hint]).
+// RocketMQ ignores it. With those positions, recovery can tell the pages that a power cut has lost from damage.
 //
 // # Use
 //
@@ -42,7 +42,7 @@
 //  1. identify: find the RocketMQ line and the file sizes, and refuse formats that are only read.
 //  2. checkpoint: read how the store was stopped and what is known to be durable.
 //  3. plan: choose a start, walk the log, find its end and any missing messages, then decide about queues, index and
-//     transactions. [Plan] changes nothing.
+//     transactions. [Plan] changes nothing. One table in plan_end.go decides where the log ends.
 //  4. run: cut, replay, rebuild the transactions, sync. See [Run].
 //  5. dispatch: the [Dispatcher] of the replay continues with new records.
 //  6. report: describe what was found and changed.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"log/slog"
 	"time"
@@ -149,7 +148,7 @@ type Decision struct {
 	addedUnits    []Change                     // queues that the replay adds to
 	recreated     map[names.Queue]int64        // physical offsets at which the queues of recreated topics begin
 	deleted       deletedTopics                // see plan_deleted.go
-	lacking       map[*consumequeue.Queue]Lost // messages of which only the units are left, see findMissing
+	lacking       map[*consumequeue.Queue]Lost // messages of which only the units are left, see findUnitsPastEnd
 	readable      int64                        // offset after the last readable record, even past damage
 	lastReadable  int64                        // physical offset of that record
 	lostOwn       []Lost                       // see omitBatchRecords
@@ -374,51 +373,6 @@ func (p *planner) walkFrom(ctx context.Context, start int64) error {
 func (p *planner) bytesFrom(start int64) int64 {
 	_, end := p.Log.Bounds()
 	return end - start
-}
-
-// checkEnd decides about damage, and about a log that ends too early.
-func (p *planner) checkEnd() error {
-	w := p.w
-	if w.beyond.NotZero {
-		p.d.TruncatedAt, p.d.CutBytes = w.end, w.beyond.End-w.end
-	}
-	file := ""
-	if c, ok := errors.AsType[*mappedfile.CorruptError](w.stop); ok {
-		file = c.File
-		if w.beyond.Records > 0 {
-			if err := p.handleDamage(c); err != nil {
-				return err
-			}
-		} else {
-			p.d.warn(Warning{
-				Kind: KindTornTail, File: c.File, Offset: c.Offset, From: w.end, To: w.end + p.d.CutBytes,
-				Text: fmt.Sprintf("the log ends here: %v; %d bytes cut", c.Err, p.d.CutBytes),
-			})
-		}
-	}
-	for _, h := range w.damaged {
-		p.d.warn(Warning{
-			Kind: KindSkipped, File: h.why.File, Offset: h.why.Offset, From: h.from, To: h.to,
-			Text: fmt.Sprintf("%v; %d bytes are skipped as requested and kept in %s", h.why.Err, h.to-h.from, derive.KeepDir(p.FS)),
-		})
-	}
-	if w.beyond.Stale > 0 && p.d.Refused == nil {
-		p.d.warn(Warning{
-			Kind: KindStaleRecords, File: file, From: w.end, To: w.beyond.End,
-			Text: fmt.Sprintf("%d records past the end at %d are left over from an earlier cut", w.beyond.Stale, w.end),
-		})
-	}
-	p.keepMisnamed()
-	p.warnOfHidden()
-	p.warnOfZeros()
-	if w.last < 0 && w.end == p.d.LogStart && p.d.Refused == nil {
-		p.checkEmptyLog()
-	}
-	p.checkQueueFolders()
-	if p.d.Refused != nil {
-		return nil
-	}
-	return p.findMissing()
 }
 
 // planDerived decides about queues, index and transactions.

@@ -1,295 +1,268 @@
 package recovery
 
 import (
-	"context"
-	"encoding/binary"
-	"fmt"
+	"errors"
 
-	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/state/ages"
-	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// handleDamage decides about damage that good records follow.
-func (p *planner) handleDamage(c *mappedfile.CorruptError) error {
-	unwritten, err := p.endsAtUnwrittenSector()
+// # Finding the end of the log
+//
+// A segment has its full length from the start, so the length of a file does not show where the log ends. The walk reads
+// records until it meets zeros or invalid bytes. That place may be the true end, a write that a crash has interrupted, or
+// damage among acknowledged messages. The bytes can be the same in each case, so the decision needs other evidence too.
+// Only a trusted clean stop needs no walk: its marker names the end.
+//
+// # Invariants
+//
+//   - Deciding changes no file, so a refusal leaves the store as it was.
+//   - Good records are cut only by the caller's choice, after a power cut that explains the damage, or with an unfinished batch.
+//   - Good records that follow damage are copied to lost+found before the cut. Only a batch goes without that, on a full disk.
+//   - Records before Hint.Dispatched were durable at our last checkpoint, so no crash explains damage there.
+//
+// # The table
+//
+// checkEnd asks two questions, and asks the second only if the store is not refused by then. For each question, the first row
+// whose observations all hold decides. A ! negates. Type observations defines the words, decide finds the row, and planCase
+// enters its decision into the plan. To keep is to copy to lost+found. To report is to list the messages as lost.
+//
+//	row                 observations                                     decision
+//
+//	What follows the last good record?
+//	cleanEnd            !invalid                                         end here, and cut any leftovers
+//	tornTail            !recordsFollow                                   cut: KindTornTail
+//	lostPages           unwrittenSector unsynced restarted               cut and keep: KindLostPages
+//	scatteredBatch      withinBatch                                      cut and keep, with the batch: KindUnfinishedBatch
+//	cutByChoice         cutAndKeep                                       cut and keep: KindCut
+//	refusedDamage       otherwise                                        refuse: KindDamage
+//
+//	What does the log lack?
+//	emptyAfterPowerCut  empty unsynced restarted                         cut all units: no record was known to be durable
+//	newStore            empty !anyUnits                                  nothing
+//	startedAnew         empty startAnew                                  drop the queues and the index: KindEmptyLog
+//	refusedEmpty        empty                                            refuse: KindEmptyLog
+//	liveWriter          writerWentOn                                     report no loss: the units past the end are new
+//	refusedPart         unclean unitsPastFiles !restarted !acceptsLoss   refuse, as the rest may lie elsewhere: KindPartOfLog
+//	damagedLastRecord   unclean lastHasUnit cannotBeTorn                 keep that record, and report it: KindMissing
+//	tornLastRecord      unclean lastHasUnit                              it was never stored; report only a queue that lacks more
+//	endAfterCrash       unclean                                          report any units past the end: KindMissing
+//	endAfterCleanStop   !wasLonger                                       cut any units past the end, as stale: KindStaleUnits
+//	lossByChoice        acceptsLoss !sizeUnsure                          report any units past the end: KindMissing
+//	refusedMissing      otherwise                                        refuse: KindMissing
+//
+// The walk has settled some things before the table applies. With [Skip], it has stepped over each damaged range that good
+// records follow and that a filler or a blank can replace (skipDamage). It has told legal zeros in properties from a torn
+// record (zeroRules), a false blank from a true one (scanAfterBlank), and stale records from good ones (countPastEnd).
+// Later steps cut an unfinished batch (planBatchCut), and deal with missing segments (findLost, refuseSeveralGaps).
+//
+// # An example
+//
+// The log has 60 records of 200 bytes, and ends at 12,000. The last checkpoint covered it up to 4,000. Then the power fails.
+// Pages reach the disk in any order, and the one from 4,096 to 8,192 never did. The walk stops at 4,000, because the CRC of
+// that record is wrong. It finds 19 good records from 8,200 on. This is lostPages: the log ends at 4,000, and the bytes after
+// that go to lost+found. Two other histories leave the same bytes, and both are refusedDamage. If the checkpoint covered 12,000,
+// the page was once on the disk. If the system has not restarted, the page cache would still hold the page.
+//
+// # Why not always cut?
+//
+// The simple rule ends the log at the first invalid record. That is right for a torn tail. But in the example, one flipped bit
+// in the record at 4,000 would then take 39 sound messages with it, although they were acknowledged and durable. The opposite
+// rule refuses whenever good records follow. Then an ordinary power cut could keep a store closed until an operator comes.
+
+// observations holds the facts that decide about the end of the log. "The end" is the place where the walk has stopped.
+type observations struct {
+	// The last stop, and the caller's options.
+	unclean     bool // the abort file was there
+	unsynced    bool // the stop was unclean, and the marker shows that no checkpoint covered the bytes after the end
+	restarted   bool // there is a marker, and it does not show the present boot; so there may have been a power cut
+	cutAndKeep  bool // OnDamage is CutAndKeep
+	acceptsLoss bool // OnDamage is CutAndKeep or Skip
+	startAnew   bool // Options.StartAnew
+
+	// The bytes after the end.
+	invalid         bool // they are an invalid record, a false blank, or zeros that good records follow
+	recordsFollow   bool // good records come later; stale ones from an earlier cut do not count
+	unwrittenSector bool // before the next good record, a sector ends with zeros
+	withinBatch     bool // all those good records belong to the unfinished batch that ends the log
+
+	// What points past the end. observeLoss sets only those that can matter.
+	empty          bool // the log has no record
+	anyUnits       bool // a queue has a unit of a message
+	writerWentOn   bool // we only plan, units point past the end, and a running writer has appended there since the walk
+	unitsPastFiles bool // units point even past the last segment
+	lastHasUnit    bool // a unit points to an unreadable record at the end, and CutAndKeep is not cutting good records after it
+	cannotBeTorn   bool // a checkpoint covered that record, or the boot is the same: a unit is written after its record
+	wasLonger      bool // marker, queues, index or checkpoint show that the log was longer at the clean stop
+	sizeUnsure     bool // the data reaches the end of the only file that shows the segment size, so the file may be cut short
+
+	// The evidence, for warnings and refusals.
+	damage    *mappedfile.CorruptError // of invalid
+	withUnits *consumequeue.Queue      // of anyUnits
+	pastFiles *consumequeue.Queue      // of unitsPastFiles
+	expecting []*consumequeue.Queue    // of lastHasUnit
+	whyLonger string                   // of wasLonger
+}
+
+// endQuestion names one half of the table.
+type endQuestion int
+
+const (
+	whatFollows endQuestion = iota
+	whatIsLacking
+)
+
+// endCase names one row of the table.
+type endCase int
+
+const (
+	cleanEnd endCase = iota
+	tornTail
+	lostPages
+	scatteredBatch
+	cutByChoice
+	refusedDamage
+
+	emptyAfterPowerCut
+	newStore
+	startedAnew
+	refusedEmpty
+	liveWriter
+	refusedPart
+	damagedLastRecord
+	tornLastRecord
+	endAfterCrash
+	endAfterCleanStop
+	lossByChoice
+	refusedMissing
+)
+
+// decide returns the row of the table that answers a question. A test compares it with the table above.
+func (o *observations) decide(q endQuestion) endCase {
+	if q == whatFollows {
+		switch {
+		case !o.invalid:
+			return cleanEnd
+		case !o.recordsFollow:
+			return tornTail
+		case o.unwrittenSector && o.unsynced && o.restarted:
+			return lostPages
+		case o.withinBatch:
+			return scatteredBatch
+		case o.cutAndKeep:
+			return cutByChoice
+		default:
+			return refusedDamage
+		}
+	}
+	switch {
+	case o.empty && o.unsynced && o.restarted:
+		return emptyAfterPowerCut
+	case o.empty && !o.anyUnits:
+		return newStore
+	case o.empty && o.startAnew:
+		return startedAnew
+	case o.empty:
+		return refusedEmpty
+	case o.writerWentOn:
+		return liveWriter
+	case o.unclean && o.unitsPastFiles && !o.restarted && !o.acceptsLoss:
+		return refusedPart
+	case o.unclean && o.lastHasUnit && o.cannotBeTorn:
+		return damagedLastRecord
+	case o.unclean && o.lastHasUnit:
+		return tornLastRecord
+	case o.unclean:
+		return endAfterCrash
+	case !o.wasLonger:
+		return endAfterCleanStop
+	case o.acceptsLoss && !o.sizeUnsure:
+		return lossByChoice
+	default:
+		return refusedMissing
+	}
+}
+
+// checkEnd applies the table to the result of the walk.
+func (p *planner) checkEnd() error {
+	if w := p.w; w.beyond.NotZero {
+		p.d.TruncatedAt, p.d.CutBytes = w.end, w.beyond.End-w.end
+	}
+	o, err := p.observeEnd()
 	if err != nil {
 		return err
 	}
-	if unwritten && p.powerCutPossible() {
-		p.cutAsTail(c)
+	p.planCase(o.decide(whatFollows), o)
+
+	p.warnOfSkipped()
+	p.warnOfStale(o)
+	p.keepMisnamed()
+	p.warnOfHidden()
+	p.warnOfZeros()
+	p.checkQueueFolders()
+	if p.d.Refused != nil {
 		return nil
 	}
-	if p.d.batch != nil && p.d.batch.scattered {
-		return nil // the good records are cut with their batch
+
+	if err := p.observeLoss(o); err != nil {
+		return err
 	}
-	b := p.w.beyond
-	what := fmt.Sprintf("%v; %d good records of %d bytes follow, at %d to %d", c.Err, b.Records, b.Bytes, b.First, b.Last)
-	if p.opts.OnDamage == CutAndKeep {
-		p.d.keep = b
-		p.d.warn(Warning{
-			Kind: KindCut, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
-			Text: what + "; cut as requested and kept in " + derive.KeepDir(p.FS),
-		})
-		return nil
-	}
-	choices := remedy.Textf("%v to end the log here and keep the rest aside", remedy.Reopen{OnDamage: "cut-and-keep"})
-	if p.w.canSkip() {
-		choices = remedy.Textf("%v to keep the good records, %v", remedy.Reopen{OnDamage: "skip"}, choices)
-	}
-	if unwritten && p.unsynced() {
-		what += "; if the volume was lost and attached again without a restart of the system, these are writes that it lost, and cut-and-keep is right"
-	}
-	p.d.Refused = refuse(KindDamage, c.File, c.Offset, "%s; nothing was changed: %v, or restore the bytes", what, choices)
-	p.d.Refused.Err = c
+	p.planCase(o.decide(whatIsLacking), o)
 	return nil
 }
 
-// checkEmptyLog decides about a store that has queues but no records.
-func (p *planner) checkEmptyLog() {
-	if p.powerCutPossible() {
-		return // a power cut came before anything was durable; the units are cut
+// observeEnd gathers the observations about the last stop, the options, and the bytes after the end.
+func (p *planner) observeEnd() (o *observations, err error) {
+	o = &observations{
+		unclean:       p.Unclean,
+		unsynced:      p.Unclean && p.Hint != nil && p.w.end >= p.Hint.Dispatched,
+		restarted:     p.Hint != nil && !p.Hint.SameBoot,
+		cutAndKeep:    p.opts.OnDamage == CutAndKeep,
+		acceptsLoss:   p.opts.OnDamage != Refuse,
+		startAnew:     p.opts.StartAnew,
+		recordsFollow: p.w.beyond.Records > 0,
+		withinBatch:   p.d.batch != nil && p.d.batch.scattered,
 	}
-	for q := range p.Queues.All() {
-		if q.MaxPhysical() <= 0 {
-			continue
-		}
-		if p.opts.StartAnew {
-			p.d.dropDerived = true
-			p.d.warn(Warning{Kind: KindEmptyLog, File: q.Dir(), Text: "the log is empty: all queues and the index are dropped, as asked"})
-			return
-		}
-		_, units := q.Bounds()
-		hint := derive.MisplacedLogHint(p.FS, derive.OpenWithLogDirs, remedy.Textf("; if it lies in another directory, name that with %v", remedy.LogDirs))
-		p.d.Refused = refuse(KindEmptyLog, CommitLogDir, 0,
-			"no record in the log, but %s has %d units; nothing was changed: the log is missing, so bring it back%v; or %v to drop queues and index",
-			q.Dir(), units, hint, remedy.Reopen{StartAnew: true})
-		return
+	o.damage, o.invalid = errors.AsType[*mappedfile.CorruptError](p.w.stop)
+	if o.invalid && o.recordsFollow {
+		o.unwrittenSector, err = p.endsAtUnwrittenSector()
 	}
+	return o, err
 }
 
-// Beyond describes what follows the last readable record of the log.
-type Beyond struct {
-	Records, Bytes int64 // whole records that are not left over from an earlier cut
-	First, Last    int64 // their physical offsets
-	Stale          int64 // records left over from an earlier cut
-	NotZero        bool  // some bytes are not zero
-	End            int64 // offset after the last nonzero byte or the last record
-}
-
-// scanPastEnd searches the rest of the log for whole records. RocketMQ does not zero what it cuts, so a record is stale if
-// an earlier record has its queue offset, or if it is older than the last good record. In the part of the log that we wrote,
-// an older record only means that the clock went back.
-func (w *walk) scanPastEnd(ctx context.Context, rest []mappedfile.SegmentInfo) error {
-	w.beyond, w.misnamed = Beyond{First: -1, Last: -1, End: w.end}, nil
-	for _, s := range rest {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := w.scanRest(s.Start, max(w.end, s.Start)); err != nil {
-			return err
-		}
+// observeLoss adds the observations about what points past the end. It moves the ends of the queues in memory. So it must not
+// run for a store that is refused already, whose readers see the queues as they are.
+func (p *planner) observeLoss(o *observations) error {
+	o.empty = p.w.last < 0 && p.w.end == p.d.LogStart
+	if o.empty {
+		o.withUnits = p.queueWithUnits()
+		o.anyUnits = o.withUnits != nil
+		return nil
 	}
-	if w.stop == nil && w.beyond.Records > 0 {
-		first := rest[0]
-		w.stop = &mappedfile.CorruptError{
-			File: first.Name, Offset: w.end - first.Start,
-			Err: fmt.Errorf("%w: zeros, followed by records", commitlog.ErrMagic),
-		}
+	if err := p.findUnitsPastEnd(); err != nil {
+		return err
 	}
+	o.writerWentOn = len(p.d.lacking) > 0 && !p.replay && p.writerWentOn()
+	if !o.unclean {
+		o.whyLonger = p.longerLogEvidence()
+		o.wasLonger = o.whyLonger != ""
+		o.sizeUnsure = o.wasLonger && p.SizeUnsure && p.w.last >= 0 && p.endsWithFile()
+		return nil
+	}
+	o.pastFiles = p.queuePastFiles()
+	o.unitsPastFiles = o.pastFiles != nil
+	cutsGoodRecords := o.cutAndKeep && o.recordsFollow
+	if p.w.beyond.NotZero && !cutsGoodRecords {
+		o.expecting = p.queuesExpectingRecord()
+	}
+	o.lastHasUnit = len(o.expecting) > 0
+	sameBoot := p.Hint != nil && p.Hint.SameBoot
+	o.cannotBeTorn = sameBoot || p.endWasDurable()
 	return nil
 }
 
-func (w *walk) scanRest(start, offset int64) error {
-	end, err := w.log.Queue().NonZeroEnd(start, offset)
-	if err != nil || end == offset {
-		return err
-	}
-	v, err := w.log.Queue().ViewSegment(start)
-	if err != nil {
-		return err
-	}
-	defer v.Release()
-	return mappedfile.Guard(v.File(), func() error {
-		b := v.Bytes()
-		w.beyond.NotZero = true
-		w.beyond.End = max(w.beyond.End, end)
-		if offset == start {
-			w.trackMisnamed(v.File(), b, start, end)
-		}
-		s := commitlog.NewBytesScanner(v.File(), start, b)
-		s.CheckTorn = w.unclean
-		s.SeekTo(offset)
-		for {
-			for w.zeros.Next(s) {
-				w.countPastEnd(s.Record())
-			}
-			validBlank := s.Ending() == commitlog.EndBlank && w.validBlank(b, start, s.Offset())
-			if validBlank || s.Ending() == commitlog.EndOfSegment || !s.ResumeBefore(end) {
-				return nil
-			}
-		}
-	})
-}
-
-// trackMisnamed notes a segment past the end whose first record states another place. Its bytes b are zero from end on.
-func (w *walk) trackMisnamed(file string, b []byte, start, end int64) {
-	if r, err := commitlog.Decode(b); err == nil && r.PhysicalOffset != start {
-		text := "by its first record, this file may be the segment " + mappedfile.SegmentName(r.PhysicalOffset)
-		w.misnamed = append(w.misnamed, Warning{Kind: KindStaleRecords, File: file, From: start, To: end, Text: text})
-	}
-}
-
-// keepMisnamed saves what is cut if that includes a file with a wrong name. Its records look stale, but may be the only copy.
-func (p *planner) keepMisnamed() {
-	for _, w := range p.w.misnamed {
-		p.d.keep, w.Text = p.w.beyond, w.Text+"; it is cut"+keptIn(p.FS)
-		p.d.warn(w)
-	}
-}
-
-// countPastEnd counts a record past the end as good or stale.
-func (w *walk) countPastEnd(r *commitlog.Record) {
-	stale := ages.Earlier(r.StoreTimestamp, w.lastTime) && r.PhysicalOffset >= w.ownEnd
-	_ = w.derive.Units(r, func(p Placement) error {
-		sp := w.queues[names.Queue{Topic: string(p.Topic), ID: p.QueueID}]
-		if sp != nil && p.QueueOffset <= sp.last || sp == nil && w.offsetTaken != nil && w.offsetTaken(p, w.end) {
-			stale = stale || derive.IsOwn(r, string(p.Topic), p.QueueID) // a claim may be false
-		}
-		return nil
-	})
-	if stale {
-		w.beyond.Stale++
-		return
-	}
-	if batchlog.IsHead(r) {
-		w.headPastEnd = r.PhysicalOffset
-	}
-	w.beyond.Records++
-	w.beyond.Bytes += int64(r.Size)
-	if w.beyond.First < 0 {
-		w.beyond.First = r.PhysicalOffset
-	}
-	w.beyond.Last = r.PhysicalOffset
-	w.beyond.End = max(w.beyond.End, r.PhysicalOffset+int64(r.Size))
-}
-
-// offsetTaken reports whether a record before end already has the queue offset of pl.
-func (p *planner) offsetTaken(pl Placement, end int64) bool {
-	q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
-	if q == nil {
-		return false
-	}
-	u, err := q.Get(pl.QueueOffset)
-	return err == nil && u.Valid() && !u.IsFiller() && u.PhysicalOffset < end
-}
-
-// hiddenRecords describes whole records after a blank, where no reader finds them.
-type hiddenRecords struct {
-	file  string
-	blank int64 // physical offset of the blank
-	derive.Hidden
-}
-
-// validBlank reports whether the blank at offset states the remaining length of its segment and hides no live records. b
-// holds the segment that begins at start.
-func (w *walk) validBlank(b []byte, start, offset int64) bool {
-	at := offset - start
-	return int64(binary.BigEndian.Uint32(b[at:])) == w.log.SegmentSize()-at && !w.badBlanks[offset]
-}
-
-// scanAfterBlank searches for whole records after the blank that ends a segment. After an invalid blank they mean
-// damage. After a valid one they may be left over from a cut by RocketMQ.
-func (w *walk) scanAfterBlank(p *segmentScan, file string, b []byte, start, offset int64) {
-	if w.onlyZerosFrom(b, start, offset+commitlog.BlankSize) {
-		return
-	}
-	found := &hiddenRecords{file: file, blank: offset}
-	after := commitlog.NewBytesScanner(file, start, b)
-	after.CheckTorn = w.unclean
-	after.SeekTo(offset)
-	after.Next()
-	for after.Resume() {
-		for w.zeros.Next(after) {
-			found.Add(after.Record(), p.lastTime)
-		}
-	}
-	if found.Records == 0 {
-		return
-	}
-	if found.BlankIsFalse(!w.validBlank(b, start, offset)) {
-		p.end, p.continues = offset, false
-		p.stop = &mappedfile.CorruptError{File: file, Offset: offset - start, Err: fmt.Errorf(
-			"%w: a blank of %d bytes where %d remain in the file, followed by records",
-			commitlog.ErrSize, binary.BigEndian.Uint32(b[offset-start:]), start+w.log.SegmentSize()-offset)}
-		return
-	}
-	p.hidden = found
-}
-
-// onlyZerosFrom reports whether b, the segment at start, holds only zeros from offset on. It does not touch a long
-// range, because each page of a hole would take memory.
-func (w *walk) onlyZerosFrom(b []byte, start, offset int64) bool {
-	const long = 64 << 10
-	rest := b[offset-start:]
-	if len(rest) > long {
-		if end, err := w.log.Queue().NonZeroEnd(start, offset); err == nil {
-			return end == offset
-		}
-	}
-	return mappedfile.AllZero(rest)
-}
-
-// markBlanks marks the blanks that turned out to be damage, and reports whether the walk must be repeated.
-func (p *planner) markBlanks() bool {
-	found := false
-	for _, h := range p.w.hidden {
-		if h.BlankIsFalse(false) {
-			p.badBlanks[h.blank] = true
-			found = true
-		}
-	}
-	return found
-}
-
-// warnOfHidden warns about hidden records that are not known to be stale.
-func (p *planner) warnOfHidden() {
-	for _, h := range p.w.hidden {
-		if h.blank >= p.w.end || h.Stale() {
-			continue
-		}
-		at := h.blank % p.Log.SegmentSize()
-		p.d.warn(Warning{
-			Kind: KindHidden, File: h.file, Offset: at, From: h.blank, To: h.blank - at + p.Log.SegmentSize(),
-			Text: fmt.Sprintf("%d whole records follow the blank at %d, which ends this file; they stay there and enter no queue", h.Records, h.blank),
-		})
-	}
-}
-
-// sectorSize is the smallest unit that a disk writes atomically.
-const sectorSize = 512
-
-// ownEnd returns the physical offset up to which the note shows that this library wrote or recovered the log.
-func (p *planner) ownEnd() int64 {
-	if p.Hint == nil {
-		return 0
-	}
-	return p.Hint.Dispatched
-}
-
-// unsynced reports whether the end of the walk may never have been synced: the stop was unclean, and the last checkpoint
-// did not cover that place.
-func (p *planner) unsynced() bool { return p.Unclean && p.Hint != nil && p.w.end >= p.Hint.Dispatched }
-
-// powerCutPossible reports whether a power cut can explain damage at the end of the walk. That needs a restart of the system.
-func (p *planner) powerCutPossible() bool { return p.unsynced() && !p.Hint.SameBoot }
-
-// endsAtUnwrittenSector reports whether the damage looks like a sector that was not written. Pages reach the disk in any
-// order, so good records may follow such a sector. After a power cut the log ends there, as at a torn tail.
+// endsAtUnwrittenSector reports whether the damage at the end of the walk looks like a sector that was not written.
 func (p *planner) endsAtUnwrittenSector() (bool, error) {
 	size := p.Log.SegmentSize()
 	start := p.w.end - p.w.end%size
@@ -306,13 +279,10 @@ func (p *planner) endsAtUnwrittenSector() (bool, error) {
 	return found, err
 }
 
-// cutAsTail ends the log before the pages that a power cut lost, and saves the rest in lost+found.
-func (p *planner) cutAsTail(c *mappedfile.CorruptError) {
-	b := p.w.beyond
-	p.d.keep = b
-	p.d.warn(Warning{
-		Kind: KindLostPages, File: c.File, Offset: c.Offset, From: p.w.end, To: b.End,
-		Text: fmt.Sprintf("the log ends here: %v; the power cut came before it was on the disk. %d records of %d bytes after it, at %d to %d, "+
-			"were not known to be durable either; they are cut and kept in %s", c.Err, b.Records, b.Bytes, b.First, b.Last, derive.KeepDir(p.FS)),
-	})
+// endWasDurable reports whether a checkpoint covered the record at the end of the walk.
+func (p *planner) endWasDurable() bool {
+	if p.Hint != nil {
+		return p.w.end < p.Hint.Dispatched
+	}
+	return p.w.last >= 0 && p.Checkpoint.Physic > p.w.lastTime
 }

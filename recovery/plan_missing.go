@@ -16,51 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// findMissing finds messages that the end of the log has lost. After a crash they are only reported. After a clean
-// stop nothing should be missing, so opening is refused unless OnDamage allows it.
-func (p *planner) findMissing() error {
-	if p.w.last < 0 && p.w.end == p.d.LogStart {
-		return nil // checkEmptyLog has decided
-	}
-	if err := p.findUnitsPastEnd(); err != nil {
-		return err
-	}
-	if len(p.d.lacking) > 0 && !p.replay && p.writerWentOn() {
-		p.d.lacking = nil
-		return nil
-	}
-	if p.refusePartialLog() {
-		return nil
-	}
-	if p.Unclean {
-		p.judgeLastRecord()
-		return nil
-	}
-	why := p.longerLogEvidence()
-	if why == "" {
-		p.d.lacking = nil // left over from an earlier cut by RocketMQ
-		return nil
-	}
-	unsure := p.SizeUnsure && p.w.last >= 0 && p.endsWithFile()
-	if p.opts.OnDamage != Refuse && !unsure {
-		if p.w.beyond.NotZero {
-			p.d.keep = p.w.beyond // the beginning of a record
-		}
-		return nil
-	}
-	segments := p.Log.Queue().Segments()
-	last := segments[len(segments)-1]
-	choice, guess := remedy.Reopen{OnDamage: "skip"}, ""
-	if unsure {
-		choice.Size, choice.Bytes = "SegmentSize", derive.GuessSize(last.Start, last.Length, derive.DefaultLogSize, 1)
-		guess = fmt.Sprintf(" (a guess, because this one file of %d bytes does not show the broker's size)", last.Length)
-	}
-	p.d.Refused = refuse(KindMissing, last.Name, max(0, p.w.end-last.Start),
-		"the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
-			"name these directories with %v; or %v to continue without these messages%s", p.w.end, why, p.missingText(), remedy.LogDirs, choice, guess)
-	return nil
-}
-
 // endsWithFile reports whether data reaches the end of the last segment. A whole segment ends with a blank or with
 // zeros.
 func (p *planner) endsWithFile() bool {
@@ -114,44 +69,39 @@ func (p *planner) logHasRecordOf(q *consumequeue.Queue, at int64) bool {
 	return err == nil && u.Valid() && !u.IsFiller() && u.PhysicalOffset < sp.lastPhysical
 }
 
-// judgeLastRecord decides about an unreadable record that ends the log and has a unit. If the crash may have torn it, and its
-// queue lacks nothing else, the message was never stored. Otherwise it is damaged: it counts as missing, and its bytes are kept.
-// A kill alone cannot tear it, because a unit is written after its record.
-func (p *planner) judgeLastRecord() {
-	if p.opts.OnDamage == CutAndKeep && p.w.beyond.Records > 0 || !p.w.beyond.NotZero {
-		return
+// queueWithUnits returns the first queue that has a unit of a message, or nil.
+func (p *planner) queueWithUnits() *consumequeue.Queue {
+	for q := range p.Queues.All() {
+		if q.MaxPhysical() > 0 {
+			return q
+		}
 	}
-	damaged := p.endWasDurable() || p.Hint != nil && p.Hint.SameBoot
+	return nil
+}
+
+// queuePastFiles returns a queue whose units point past the last segment, or nil.
+func (p *planner) queuePastFiles() *consumequeue.Queue {
+	segments := p.Log.Queue().Segments()
+	if len(segments) == 0 {
+		return nil
+	}
+	end := segments[len(segments)-1].Start + p.Log.SegmentSize()
+	for q := range p.d.lacking {
+		if q.MaxPhysical() > end {
+			return q
+		}
+	}
+	return nil
+}
+
+// queuesExpectingRecord returns the queues whose first unit past the end of the log points exactly at that end.
+func (p *planner) queuesExpectingRecord() (queues []*consumequeue.Queue) {
 	for q, l := range p.d.lacking {
-		switch u, err := q.Get(l.From); {
-		case err != nil || u.PhysicalOffset != p.w.end:
-		case damaged:
-			p.keepDamagedEnd()
-		case l.From == l.To:
-			delete(p.d.lacking, q)
+		if u, err := q.Get(l.From); err == nil && u.PhysicalOffset == p.w.end {
+			queues = append(queues, q)
 		}
 	}
-}
-
-// keepDamagedEnd saves the bytes after the last good record, if the disk has room.
-func (p *planner) keepDamagedEnd() {
-	if p.d.keep.End > 0 {
-		return
-	}
-	p.d.keep, p.d.keepIfRoom = p.w.beyond, true
-	for i, w := range p.d.Warnings {
-		if w.Kind == KindTornTail {
-			p.d.Warnings[i].Text += keptIn(p.FS)
-		}
-	}
-}
-
-// endWasDurable reports whether a checkpoint covered the record at the end of the walk. No crash can tear such a record.
-func (p *planner) endWasDurable() bool {
-	if p.Hint != nil {
-		return p.w.end < p.Hint.Dispatched
-	}
-	return p.w.last >= 0 && p.Checkpoint.Physic > p.w.lastTime
+	return queues
 }
 
 // longerLogEvidence returns the evidence that the log was longer at the clean stop, or "".
@@ -191,12 +141,7 @@ func (p *planner) endsInside() bool {
 			return true
 		}
 	}
-	for q, l := range p.d.lacking {
-		if u, err := q.Get(l.From); err == nil && u.PhysicalOffset == p.w.end {
-			return true
-		}
-	}
-	return false
+	return len(p.queuesExpectingRecord()) > 0
 }
 
 // queuesBehind reports whether a queue lacks units for records in the log. The queues then do not prove how long the
@@ -266,25 +211,6 @@ func (p *planner) reportMissing() {
 func partOfLog(format string, args ...any) *RefusedError {
 	return refuse(KindPartOfLog, CommitLogDir, 0, "%s; nothing was changed: name the other directories of the log with %v, restore the files, "+
 		"or %v to continue without them; reading still works", fmt.Sprintf(format, args...), remedy.LogDirs, remedy.Reopen{OnDamage: "skip"})
-}
-
-// refusePartialLog refuses a killed store whose queues point past the last segment, unless a power cut explains that.
-// Another directory probably holds the rest. It reports whether the store was refused.
-func (p *planner) refusePartialLog() bool {
-	segments := p.Log.Queue().Segments()
-	if !p.Unclean || p.opts.OnDamage != Refuse || len(segments) == 0 || p.Hint != nil && !p.Hint.SameBoot {
-		return false
-	}
-	last := segments[len(segments)-1]
-	end := last.Start + p.Log.SegmentSize()
-	for q := range p.d.lacking {
-		if q.MaxPhysical() <= end {
-			continue
-		}
-		p.d.Refused = partOfLog("the last log file here, %s, ends at %d, but %s has messages up to %d%s", last.Name, end, q.Dir(), q.MaxPhysical(), p.missingText())
-		return true
-	}
-	return false
 }
 
 // refuseSeveralGaps refuses a log that looks like one of several log directories: queues point into several gaps, or into

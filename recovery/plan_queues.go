@@ -278,6 +278,9 @@ func beforeFillers(q *consumequeue.Queue, end int64) (int64, consumequeue.Unit, 
 	return at, u, err
 }
 
+// sectorSize is the smallest unit that a disk writes atomically.
+const sectorSize = 512
+
 // mayBeTornFiller reports whether a power cut may have taken the tags code that marked a unit as a filler.
 func (p *planner) mayBeTornFiller(at int64, u consumequeue.Unit) bool {
 	const tagsCodeAt = 12
