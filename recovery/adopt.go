@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -185,56 +186,40 @@ func (a *adopter) hideUnfinished() error {
 // errNoBatch ends the search for an unfinished batch.
 var errNoBatch = errors.New("a record follows the last batch")
 
-// eachRecord visits the good records that start between two physical offsets, and passes over damage.
-func (p *Parts) eachRecord(from, to int64, visit func(*commitlog.Record) error) (err error) {
-	for from < to && err == nil {
-		if from, err = p.untilDamage(from, to, visit); from < to && err == nil {
-			from, err = p.afterDamage(from, to)
+// eachRecord visits the good records that start between two physical offsets, and steps over damage.
+func (p *Parts) eachRecord(from, to int64, visit func(*commitlog.Record) error) error {
+	for _, seg := range p.Log.Queue().Segments() {
+		if from, to := max(from, seg.Start), min(to, seg.Start+seg.Length); from < to {
+			if err := p.eachRecordIn(seg.Start, from, to, visit); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
-// untilDamage is eachRecord that stops at damage. It returns where it stopped.
-func (p *Parts) untilDamage(from, to int64, visit func(*commitlog.Record) error) (int64, error) {
-	reader := p.Log.NewReader(from)
-	defer reader.Close()
-	reader.Gap = func(_, _ int64) {}
-	for {
-		r, err := reader.Next()
-		switch {
-		case r == nil && (err == nil || errors.Is(err, mappedfile.ErrCorrupt) || errors.Is(err, mappedfile.ErrOutOfRange)):
-			return reader.Offset(), nil
-		case err == nil && r.PhysicalOffset >= to:
-			return to, nil
-		case err == nil:
-			err = reader.Guard(func() error { return visit(r) })
-		}
-		if err != nil {
-			return 0, err
-		}
-	}
-}
-
-// afterDamage returns the physical offset of the next good record in the segment up to offset to, or the start of the next segment.
-func (p *Parts) afterDamage(at, to int64) (int64, error) {
-	start := at - at%p.Log.SegmentSize()
-	next := start + p.Log.SegmentSize()
+// eachRecordIn is eachRecord within the segment that begins at start.
+func (p *Parts) eachRecordIn(start, from, to int64, visit func(*commitlog.Record) error) error {
 	v, err := p.Log.Queue().ViewSegment(start)
-	if errors.Is(err, mappedfile.ErrOutOfRange) {
-		return next, nil
+	if errors.Is(err, mappedfile.ErrOutOfRange) { // deleted meanwhile
+		return nil
 	}
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer v.Release()
-	err = mappedfile.Guard(v.File(), func() error {
-		s := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
-		s.SeekTo(at)
-		if !s.Next() && s.ResumeBefore(min(to, next)+commitlog.BlankSize) && s.Next() && s.Offset() > at {
-			next = s.Offset()
+	_, logEnd := p.Log.Bounds()
+	s := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
+	s.SeekTo(from)
+	return mappedfile.Guard(v.File(), func() error {
+		for r := range state.IntactRecords(s, to) {
+			if r.PhysicalOffset+int64(r.Size) > logEnd { // a refused log may end inside a stale record
+				break
+			}
+			if err := visit(r); err != nil {
+				return err
+			}
 		}
 		return nil
 	})
-	return next, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"iter"
 	"os"
 	"slices"
 
@@ -54,20 +55,24 @@ func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Rec
 		}
 		err := l.withFile(seg, func(f mappedfile.File) error {
 			s := commitlog.NewScanner(seg.Name, seg.Start, f, seg.Length)
-			for s.SeekTo(max(from, seg.Start)); ; {
-				for s.Next() && s.Offset() < to && ctx.Err() == nil {
-					pass(s.Offset(), int64(s.Record().Size))
-					visit(s.Record())
+			s.SeekTo(max(from, seg.Start))
+			for {
+				for r := range IntactRecords(s, min(to, seg.Start+seg.Length)) {
+					if ctx.Err() != nil {
+						break
+					}
+					pass(r.PhysicalOffset, int64(r.Size))
+					visit(r)
 				}
 				if s.Offset() >= to || ctx.Err() != nil {
 					return ctx.Err()
 				}
-				ends := s.Ending() == commitlog.EndBlank || s.Ending() == commitlog.EndOfSegment
-				if ends {
-					pass(s.Offset(), seg.Start+l.SegmentSize-s.Offset())
+				if !endsSegment(s) {
+					return readError(s)
 				}
-				// A cut may begin at damage that looks like a blank.
-				if ends && s.Offset() != from || !s.Resume() {
+				pass(s.Offset(), seg.Start+l.SegmentSize-s.Offset())
+				mayBeDamage := s.Offset() == from // a cut may begin at damage that looks like a blank
+				if !mayBeDamage || !s.Resume() {
 					return readError(s)
 				}
 			}
@@ -77,6 +82,32 @@ func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Rec
 		}
 	}
 	return unreadable + max(0, to-next), nil
+}
+
+// IntactRecords yields the intact records of a scanner's segment that start before a physical offset, and steps over damage. It
+// stops at a blank and after a read error, and the scanner then shows which. It searches no further than to, because a hole in
+// a mapped file takes memory when it is read.
+func IntactRecords(s *commitlog.Scanner, to int64) iter.Seq[*commitlog.Record] {
+	return func(yield func(*commitlog.Record) bool) {
+		for {
+			intact := s.Next()
+			switch {
+			case s.Offset() >= to:
+				return
+			case intact:
+				if !yield(s.Record()) {
+					return
+				}
+			case endsSegment(s), !s.ResumeBefore(to + commitlog.BlankSize):
+				return
+			}
+		}
+	}
+}
+
+// endsSegment reports whether a scanner has stopped at a blank, or where no record fits.
+func endsSegment(s *commitlog.Scanner) bool {
+	return s.Ending() == commitlog.EndBlank || s.Ending() == commitlog.EndOfSegment
 }
 
 // RecordAt returns the intact record at a physical offset, or nil.
