@@ -21,8 +21,11 @@ import (
 // reading a damaged one fails. An atomic batch is visible whole or not at all.
 func Adopt(p *Parts, d *Decision) error {
 	a := &adopter{runner{Parts: p, d: d, opts: new(Options).withDefaults(), over: true}}
-	if err := p.Log.SetEnd(d.LogEnd, d.lastTime); err != nil || d.Trusted {
-		return errors.Join(err, p.setMinOffsets(d.LogStart))
+	if err := p.Log.SetEnd(d.LogEnd, d.lastTime); err != nil {
+		return err
+	}
+	if d.Trusted {
+		return p.setMinOffsets(d.LogStart)
 	}
 	if d.Refused != nil {
 		return p.Queues.InMemory(a.adoptRefused)
@@ -55,7 +58,13 @@ func (a *adopter) adopt() error {
 	if err := a.replayUnits(min(a.undispatched(), a.d.lacksUnits), end); err != nil {
 		return err
 	}
-	if err := errors.Join(a.fillGaps(), a.keepEnds(), a.adoptStates()); err != nil {
+	if err := a.fillGaps(); err != nil {
+		return err
+	}
+	if err := a.keepEnds(); err != nil {
+		return err
+	}
+	if err := a.adoptStates(); err != nil {
 		return err
 	}
 	a.adoptIndex(a.d.indexKeep, a.d.indexProof, a.d.indexFrom)
@@ -135,8 +144,11 @@ func (a *adopter) adoptStates() error {
 	}
 	stored := a.Tx.States
 	a.Tx.States = states
+	if err := stored.Close(); err != nil {
+		return err
+	}
 	first, end := a.Tx.Redo.Bounds()
-	return errors.Join(stored.Close(), MakeStates(context.Background(), a.Log, a.plannedEvents(a.d, first), int(end-first), states, a.warn))
+	return MakeStates(context.Background(), a.Log, a.plannedEvents(a.d, first), int(end-first), states, a.warn)
 }
 
 // hideUnfinished ends the log of a refused store, and its queues, before an unfinished batch. The plan has not cut it.

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -393,9 +392,11 @@ func (p *planner) planDerived() error {
 		return err
 	}
 	p.reportMissing()
-	err := p.findLost()
+	if err := p.findLost(); err != nil {
+		return err
+	}
 	p.refuseSeveralGaps()
-	return cmp.Or(err, p.keepPlaceOfHead())
+	return p.keepPlaceOfHead()
 }
 
 // predictWarnings adds the replay's predictable warnings: unsafe topic names and those of a state table rebuild. Wrong

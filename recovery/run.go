@@ -82,7 +82,11 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 	if err := r.saveDeleted(); err != nil { // first, because the later steps destroy the evidence
 		return nil, err
 	}
-	if err := errors.Join(MarkOpen(r.FS, r.Derive.Dialect, filePerm), mappedfile.RemoveAside(r.FS), derive.SyncErased(r.FS)); err != nil {
+	// The temporary files go even if the abort file does not fit, because that makes room for the next attempt.
+	if err := errors.Join(MarkOpen(r.FS, r.Derive.Dialect, filePerm), mappedfile.RemoveAside(r.FS)); err != nil {
+		return nil, err
+	}
+	if err := derive.SyncErased(r.FS); err != nil {
 		return nil, err
 	}
 	if err := r.cut(); err != nil {
@@ -92,7 +96,11 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(r.setMinOffsets(r.d.LogStart), r.saveUndeleted(live)); err != nil {
+	err = r.setMinOffsets(r.d.LogStart)
+	if err == nil {
+		err = r.saveUndeleted(live)
+	}
+	if err != nil {
 		live.Close()
 		return nil, err
 	}
@@ -109,7 +117,10 @@ func (r *runner) cut() error {
 	if r.d.Trusted {
 		return r.Log.SetEnd(r.d.LogEnd, r.d.lastTime)
 	}
-	if err := errors.Join(r.saveIfRoom(), r.resetCheckpoint()); err != nil {
+	if err := r.saveIfRoom(); err != nil {
+		return err
+	}
+	if err := r.resetCheckpoint(); err != nil {
 		return err
 	}
 	if err := r.takeBack(); err != nil {
@@ -209,7 +220,10 @@ func (r *runner) dropAll() error {
 	}
 	r.d.queues = nil
 	if r.Tx != nil {
-		if err := errors.Join(r.Tx.States.RemoveAll(), r.Tx.Redo.RemoveAll()); err != nil {
+		if err := r.Tx.States.RemoveAll(); err != nil {
+			return err
+		}
+		if err := r.Tx.Redo.RemoveAll(); err != nil {
 			return err
 		}
 	}
@@ -369,10 +383,14 @@ func (r *runner) overwriteLog(b []byte, offset int64) error {
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(q.WriteAt(b, offset), q.Sync(0)); err == nil {
+	err = q.WriteAt(b, offset)
+	if err == nil {
+		err = q.Sync(0)
+	}
+	if err == nil {
 		return nil
 	}
-	if f, openErr := r.FS.OpenFile(file, os.O_RDWR, 0); openErr == nil { // the queue refuses writes now
+	if f, openErr := r.FS.OpenFile(file, os.O_RDWR, 0); openErr == nil { // after a failed sync, the queue refuses writes
 		_, _ = f.WriteAt(old, offset%r.Log.SegmentSize()) // the caller reports the first failure
 		_ = f.Close()
 	}

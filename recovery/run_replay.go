@@ -34,7 +34,10 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 		return live, r.postpone(ctx, live)
 	}
 	if err == nil {
-		err = errors.Join(r.fillGaps(), r.keepEnds())
+		err = r.fillGaps()
+	}
+	if err == nil {
+		err = r.keepEnds()
 	}
 	r.d.Dispatched = live.Count()
 	live.count = 0
@@ -98,7 +101,10 @@ func (r *runner) postpone(ctx context.Context, live *Dispatcher) error {
 	live.reader.SeekTo(r.d.replayFrom)
 	live.last, live.count = -1, 0
 	live.time.Store(0)
-	return errors.Join(r.syncAll(ctx), live.Sync(ctx))
+	if err := r.syncAll(ctx); err != nil {
+		return err
+	}
+	return live.Sync(ctx)
 }
 
 // syncAndCheckpoint makes the result durable and then writes the checkpoint.

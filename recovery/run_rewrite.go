@@ -25,7 +25,13 @@ func (r *runner) syncAll(ctx context.Context) error {
 		if r.checkpointWithdrawn() {
 			from = 0
 		}
-		if err := errors.Join(r.rewriteQueues(ctx, from), r.rewriteRedo(ctx, from), r.rewriteIndex(from)); err != nil {
+		if err := r.rewriteQueues(ctx, from); err != nil {
+			return err
+		}
+		if err := r.rewriteRedo(ctx, from); err != nil {
+			return err
+		}
+		if err := r.rewriteIndex(from); err != nil {
 			return err
 		}
 	}
@@ -137,9 +143,10 @@ func (r *runner) rewriteIndex(from int64) error {
 		if r.Hint != nil && r.Hint.Index != nil && r.Hint.Index.File == f.Name && from > 0 {
 			first = int64(r.Hint.Index.Header.IndexCount)
 		}
-		err := errors.Join(mappedfile.Rewrite(r.FS, name, 0, entries),
-			mappedfile.Rewrite(r.FS, name, entries+first*index.EntrySize, entries+int64(f.Header.IndexCount)*index.EntrySize))
-		if err != nil {
+		if err := mappedfile.Rewrite(r.FS, name, 0, entries); err != nil {
+			return err
+		}
+		if err := mappedfile.Rewrite(r.FS, name, entries+first*index.EntrySize, entries+int64(f.Header.IndexCount)*index.EntrySize); err != nil {
 			return err
 		}
 	}

@@ -31,7 +31,19 @@ func (p *Parts) loadMarker() (*config.Marker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return marker, cmp.Or(CheckWritable(id), p.matchDialect(id, marker), p.matchSizes(id, marker), p.Queues.Load(), p.checkNeedsNoStore(marker))
+	if err := CheckWritable(id); err != nil {
+		return nil, err
+	}
+	if err := p.matchDialect(id, marker); err != nil {
+		return nil, err
+	}
+	if err := p.matchSizes(id, marker); err != nil {
+		return nil, err
+	}
+	if err := p.Queues.Load(); err != nil {
+		return nil, err
+	}
+	return marker, p.checkNeedsNoStore(marker)
 }
 
 // checkNeedsNoStore refuses a directory whose meaning depends on more than the parts.
@@ -121,7 +133,7 @@ func (p *Parts) loadStop(marker *config.Marker, levels string) (warnings []Warni
 }
 
 // resumeEnds makes each queue continue after the offsets that it has given out, even if their messages have expired or are lost.
-func (p *Parts) resumeEnds() (err error) {
+func (p *Parts) resumeEnds() error {
 	known := ends.New(nil)
 	for topic, queues := range p.Derive.Next {
 		for id, next := range queues {
@@ -134,9 +146,13 @@ func (p *Parts) resumeEnds() (err error) {
 			continue
 		}
 		if len(q.Segments()) == 0 {
-			err = errors.Join(err, q.Resume(q.NextOffset()))
+			if err := q.Resume(q.NextOffset()); err != nil {
+				return err
+			}
 		}
-		err = errors.Join(err, p.Log.LeaveFirstSegment())
+		if err := p.Log.LeaveFirstSegment(); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }

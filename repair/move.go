@@ -33,7 +33,10 @@ func (j *Journal) vacate(fsys mappedfile.FS, s *Step, to string) error {
 
 // rename renames a file durably. It completes a rename that a crash has interrupted, and does nothing if the source is gone.
 func rename(fsys mappedfile.FS, from, to string) error {
-	if err := errors.Join(endMove(fsys, from, to), endMove(fsys, to, from)); err != nil {
+	if err := endMove(fsys, from, to); err != nil {
+		return err
+	}
+	if err := endMove(fsys, to, from); err != nil {
 		return err
 	}
 	there, err := safefile.Exists(fsys, from)
@@ -58,7 +61,10 @@ func rename(fsys mappedfile.FS, from, to string) error {
 		return err
 	}
 	// Sync the new name first, so that a crash leaves two names instead of none.
-	return errors.Join(fsys.SyncDir(path.Dir(to)), fsys.SyncDir(path.Dir(from)))
+	if err := fsys.SyncDir(path.Dir(to)); err != nil {
+		return err
+	}
+	return fsys.SyncDir(path.Dir(from))
 }
 
 // endRename completes a rename whose target exists. A power cut may have left both names, and a kill may have left the
@@ -89,7 +95,10 @@ func sameBytes(fsys mappedfile.FS, a, b string) (bool, error) {
 	}
 	x, y := make([]byte, min(size, chunk)), make([]byte, min(size, chunk))
 	for at := int64(0); at < size; at += chunk {
-		if err := errors.Join(derive.ReadPadded(fsys, a, x, at), derive.ReadPadded(fsys, b, y, at)); err != nil || !bytes.Equal(x, y) {
+		if err := derive.ReadPadded(fsys, a, x, at); err != nil {
+			return false, err
+		}
+		if err := derive.ReadPadded(fsys, b, y, at); err != nil || !bytes.Equal(x, y) {
 			return false, err
 		}
 	}
@@ -154,5 +163,8 @@ func endMove(fsys mappedfile.FS, from, to string) error {
 	} else {
 		err = fsys.Rename(to+moving, to)
 	}
-	return errors.Join(err, fsys.SyncDir(path.Dir(to)))
+	if err != nil {
+		return err
+	}
+	return fsys.SyncDir(path.Dir(to))
 }

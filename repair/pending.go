@@ -71,9 +71,15 @@ func (p *plan) takeBack(ctx context.Context, at int64) error {
 			p.replace(t.File(), text, "what the cut takes back is owed again")
 		}
 	}
-	err = cmp.Or(p.undelete(owed), p.cutArchives(owed))
-	p.gone, p.offsets = owed.Gone, tables.OffsetsFile()
-	return err
+	if err := p.undelete(owed); err != nil {
+		return err
+	}
+	if err := p.cutArchives(owed); err != nil {
+		return err
+	}
+	p.gone = owed.Gone
+	p.offsets = tables.OffsetsFile()
+	return nil
 }
 
 // undelete makes the topics compacted again whose deletion is cut.
@@ -98,7 +104,10 @@ func (p *plan) cutArchives(owed *cut.Plan) error {
 			p.moveAside(layout.Beginnings, cutCopies)
 		}
 		was := log.Covered()
-		err := cmp.Or(p.cutArchive(log, a.From), log.Truncate(a.From)) // a read-only log changes only in memory
+		if err := p.cutArchive(log, a.From); err != nil {
+			return err
+		}
+		err := log.Truncate(a.From) // a read-only log changes only in memory
 		if log.Covered() < was {
 			covered[a.Name] = log.Covered()
 		}

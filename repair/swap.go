@@ -70,7 +70,11 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		}
 	}
 	if slices.ContainsFunc(p.steps, func(s Step) bool { return strings.HasPrefix(s.File, recovery.QueueDir+"/") }) {
-		if err := errors.Join(p.findLost(ctx, made, part), p.keepEnds(ctx, made, part)); err != nil {
+		err := p.findLost(ctx, made, part)
+		if err == nil {
+			err = p.keepEnds(ctx, made, part)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%w; nothing was changed", err)
 		}
 	}

@@ -1,7 +1,6 @@
 package derive
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -77,7 +76,10 @@ func (d *Deletions) Save(fsys mappedfile.FS) error {
 		return safefile.Remove(fsys, layout.DeletedTopics)
 	}
 	b, err := json.MarshalIndent(d.file, "", "\t")
-	if err = cmp.Or(err, fsys.MkdirAll(ConfigDir, 0o750)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := fsys.MkdirAll(ConfigDir, 0o750); err != nil {
 		return err
 	}
 	return safefile.Replace[mappedfile.File](fsys, layout.DeletedTopics, b, 0o640)

@@ -2,7 +2,6 @@ package derive
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -22,6 +21,9 @@ const (
 // sampleLog examines the first records of the first segment, and of the last one that has any.
 func (e *evidence) sampleLog(fsys mappedfile.FS) error {
 	files, err := segmentFiles(fsys, CommitLogDir)
+	if err != nil {
+		return err
+	}
 	for len(files) > 2 && !beginsWithRecord(fsys, files[len(files)-1]) { // a broker creates segments ahead
 		files = files[:len(files)-1]
 	}
@@ -30,13 +32,16 @@ func (e *evidence) sampleLog(fsys mappedfile.FS) error {
 	}
 	for _, f := range files {
 		n := 0
-		err = cmp.Or(err, scanSegment(fsys, f, func(r *commitlog.Record) bool {
+		err := scanSegment(fsys, f, func(r *commitlog.Record) bool {
 			e.addRecord(r)
 			n++
 			return n < sampleRecords && r.PhysicalOffset-f.Start+int64(r.Size) < sampleBytes
-		}))
+		})
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // searchLog examines the records of transactions in the whole log. It ends at the first half message.

@@ -80,7 +80,10 @@ func (s *patch) firstForeignByte(fsys mappedfile.FS, dir string) (int64, error) 
 	now, old, fresh := make([]byte, size), make([]byte, size), make([]byte, size)
 	for at := int64(0); at < s.Length; at += size {
 		n := min(size, s.Length-at)
-		err := errors.Join(ReadPadded(fsys, s.File, now[:n], s.Offset+at), ReadPadded(fsys, path.Join(dir, s.Saved), old[:n], at))
+		err := ReadPadded(fsys, s.File, now[:n], s.Offset+at)
+		if err == nil {
+			err = ReadPadded(fsys, path.Join(dir, s.Saved), old[:n], at)
+		}
 		if err == nil && s.Bytes != "" {
 			err = ReadPadded(fsys, path.Join(dir, s.Bytes), fresh[:n], at)
 		}

@@ -14,12 +14,21 @@ import (
 func ReuseBackup(fsys mappedfile.FS, name string) bool {
 	for _, t := range []config.Table{&config.DelayOffsets{}, &config.ConsumerOffsets{}, &config.SubscriptionGroups{}, &config.Topics{}} {
 		notice, err := config.Load[mappedfile.File](fsys, t)
-		if notice != nil || err != nil || fsys.Rename(t.File()+".bak", name) != nil {
+		if notice != nil || err != nil {
+			continue
+		}
+		if err := fsys.Rename(t.File()+".bak", name); err != nil {
 			continue
 		}
 		f, err := fsys.OpenFile(name, os.O_RDWR, 0)
-		// Sync first, so that a power cut does not bring back an empty .bak.
-		return err == nil && errors.Join(fsys.SyncDir(layout.Config), f.Truncate(0), f.Close()) == nil
+		if err != nil {
+			return false
+		}
+		err = fsys.SyncDir(layout.Config) // first, so that a power cut does not bring back an empty .bak
+		if err == nil {
+			err = f.Truncate(0)
+		}
+		return errors.Join(err, f.Close()) == nil
 	}
 	return false
 }
