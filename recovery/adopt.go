@@ -111,8 +111,9 @@ func (a *adopter) replayUnits(from, to int64) error {
 	sink := a.newQueueSink()
 	return a.eachRecord(from, to, func(r *commitlog.Record) error {
 		err := sink.Apply(r)
-		if a.d.Refused != nil && (errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, consumequeue.ErrHole)) {
-			return nil // the queue lacks a file, which its readers are told
+		queueLacksFile := errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, consumequeue.ErrHole)
+		if queueLacksFile && a.d.Refused != nil {
+			return nil // the readers of that queue get the error
 		}
 		return err
 	})
@@ -163,7 +164,8 @@ func (a *adopter) hideUnfinished() error {
 		if span.Add(r) {
 			return nil
 		}
-		if span, _ = batchlog.Begin(r); span.State == batchlog.None && !overtaken {
+		span, _ = batchlog.Begin(r)
+		if span.State == batchlog.None && !overtaken {
 			return errNoBatch
 		}
 		return nil

@@ -154,7 +154,7 @@ func MarkClosed(fsys mappedfile.FS) error {
 	return fsys.SyncDir(".")
 }
 
-// Hint is what the store wrote into its note at the last clean stop or checkpoint.
+// Hint holds the positions that the store wrote into its marker at the last clean stop or checkpoint.
 //
 // Its fields:
 //
@@ -164,13 +164,13 @@ func MarkClosed(fsys mappedfile.FS) error {
 //	Dispatched  int64       // log and all derived structures were durable up to here
 //	RedoEnd     int64       // index after the last durable redo unit, or 0 if unknown
 //	Units       int64       // the sum of the queue offsets that the queues had reached at Dispatched, or 0 if unknown
-//	Saved       time.Time   // modification time of the note; zero if unknown
+//	Saved       time.Time   // modification time of the marker; zero if unknown
 //	SameBoot    bool        // the system has not restarted since, so there was no power cut
 //	Index       *index.Mark // the durable part of the last index file, or nil
 type Hint = derive.Positions
 
 // Fingerprint hashes the first units of the queue files and the ends of queues, index and transactions. Equal
-// fingerprints mean that nothing was added or removed. It is stored in the note and is not part of RocketMQ's
+// fingerprints mean that nothing was added or removed. It is stored in the marker and is not part of RocketMQ's
 // format.
 func Fingerprint(queues *consumequeue.Table, x *index.Index, tx *Transactions) uint64 {
 	h := xxhash.New()
@@ -224,7 +224,7 @@ func Fingerprint(queues *consumequeue.Table, x *index.Index, tx *Transactions) u
 }
 
 // GapsFingerprint returns a hash of the gaps between the segments of a log, or 0 without gaps. It is stored in the
-// note.
+// marker.
 func GapsFingerprint(log *commitlog.Log) uint64 {
 	var b []byte
 	for _, g := range gapsOf(log) {

@@ -42,6 +42,10 @@ type batchSink interface {
 const batchSize = 64
 
 // Dispatcher feeds the records of a log to sinks, in order. It is not safe for concurrent use.
+//
+// A recovery must derive the same bytes from a record as the running store did. So it has no rules of its own for that: its
+// replay is a dispatch that starts earlier, and [Run] hands the same dispatcher on for new records. Every put thus exercises
+// the code that a crash depends on.
 type Dispatcher struct {
 	log     *commitlog.Log
 	reader  *commitlog.Reader
@@ -57,7 +61,8 @@ type Dispatcher struct {
 	time    atomic.Int64          // store time of the last record; stored by CatchUp
 	limit   atomic.Pointer[int64] // see SetLimit
 	obeyed  int64                 // see LastLimit
-	gate    gate                  // nil admits everything
+	// visibility keeps half of an atomic batch from the readers. nil admits everything.
+	visibility visibility
 	// progress is called periodically with the physical offset reached.
 	progress func(offset int64)
 	applied  func(r *commitlog.Record, x *Derived)
@@ -105,7 +110,8 @@ func (d *Dispatcher) CatchUp(ctx context.Context) error {
 			room = 1
 		}
 		n, err := d.reader.Read(d.records[:room])
-		if n = d.dropPastLimit(n); err != nil || n == 0 {
+		n = d.dropPastLimit(n)
+		if err != nil || n == 0 {
 			return err
 		}
 		if n, err = d.dropInvisible(n); n == 0 {
@@ -367,7 +373,12 @@ func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
 		}
 	}
 	first, end := q.Bounds()
-	if !derive.InRange(p.QueueOffset) || end > first && p.QueueOffset > end && !s.derive.Believes(p, end, q.MaxPhysical()) {
+	hasUnits := end > first
+	skipsOffsets := hasUnits && p.QueueOffset > end
+	if !derive.InRange(p.QueueOffset) {
+		return s.putAtEnd(q, p)
+	}
+	if skipsOffsets && !s.derive.Believes(p, end, q.MaxPhysical()) {
 		return s.putAtEnd(q, p)
 	}
 	if own && p.QueueOffset < end {
@@ -376,12 +387,12 @@ func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
 		}
 	}
 	switch {
-	case p.QueueOffset < first && end > first && own:
+	case p.QueueOffset < first && hasUnits && own:
 		return s.putBeforeFirst(q, p)
-	case p.QueueOffset < first && end > first:
+	case p.QueueOffset < first && hasUnits:
 		return nil // its file was deleted
 	case p.QueueOffset >= end:
-		if end > first && p.QueueOffset > end {
+		if skipsOffsets {
 			s.warn(Warning{Kind: KindHole, File: q.Dir(), Offset: end * consumequeue.UnitSize, Text: rangeWithVerb(
 				"queue offset", end, p.QueueOffset-1, "has", "have") + " no record in the log"})
 			if s.skipped != nil {
@@ -398,7 +409,8 @@ func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
 		return nil
 	}
 	w := Warning{Kind: KindWrongUnit, File: q.Dir(), Offset: p.QueueOffset * consumequeue.UnitSize}
-	if have.PhysicalOffset < p.Unit.PhysicalOffset && have.Valid() && !have.IsFiller() && s.belongs != nil && s.belongs(q, p.QueueOffset, have) {
+	ofEarlierRecord := have.PhysicalOffset < p.Unit.PhysicalOffset && have.Valid() && !have.IsFiller()
+	if ofEarlierRecord && s.belongs != nil && s.belongs(q, p.QueueOffset, have) {
 		w.Kind = KindOffsetTwice
 		w.Text = fmt.Sprintf("records at %d and %d both claim queue offset %d; the first keeps it", have.PhysicalOffset, p.Unit.PhysicalOffset, p.QueueOffset)
 		s.warn(w)

@@ -45,7 +45,9 @@ func (s *queueSink) cutLaterClaims(q *consumequeue.Queue, p Placement) error {
 
 // reclaim gives a queue's own record the place that claims have taken, and reports whether they had.
 func (s *queueSink) reclaim(q *consumequeue.Queue, p Placement) (bool, error) {
-	if have, err := q.Get(p.QueueOffset); s.derive.Claimed == nil || err == nil && have.PhysicalOffset == p.Unit.PhysicalOffset && !have.IsFiller() {
+	have, err := q.Get(p.QueueOffset)
+	hasItsPlace := err == nil && have.PhysicalOffset == p.Unit.PhysicalOffset && !have.IsFiller()
+	if hasItsPlace || s.derive.Claimed == nil {
 		return false, nil
 	}
 	taken, err := derive.Reclaim(s.derive, q, p, func(_ int64, u consumequeue.Unit) bool {
@@ -62,8 +64,12 @@ func (s *queueSink) reclaim(q *consumequeue.Queue, p Placement) (bool, error) {
 func (p *Parts) claimed(q *consumequeue.Queue, u consumequeue.Unit) (claimed bool) {
 	r, v, err := p.Log.Read(u.PhysicalOffset)
 	defer v.Release()
-	return err == nil && mappedfile.Guard(CommitLogDir, func() error {
+	if err != nil {
+		return false
+	}
+	fault := mappedfile.Guard(CommitLogDir, func() error {
 		claimed = derive.IsClaim(p.Derive, &r, q.Topic(), q.ID())
 		return nil
-	}) == nil && claimed
+	})
+	return fault == nil && claimed
 }

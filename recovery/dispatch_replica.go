@@ -35,22 +35,22 @@ func (d *Dispatcher) dropPastLimit(n int) int {
 	return n
 }
 
-// gate decides which records are dispatched together; see batchlog.Visibility.
-type gate interface {
+// visibility decides which records are dispatched together; see batchlog.Visibility.
+type visibility interface {
 	Admit(records []commitlog.Record, limit int64) (int, error)
 	Pass(offset int64) error
 }
 
 // SetGate makes CatchUp dispatch only as many records as g.Admit allows, and call g.Pass when all sinks have them.
-func (d *Dispatcher) SetGate(g gate) { d.gate = g }
+func (d *Dispatcher) SetGate(g visibility) { d.visibility = g }
 
-// dropInvisible is dropPastLimit for the gate. An error concerns the first record that is dropped.
+// dropInvisible is dropPastLimit for the records that the visibility holds back. An error concerns the first record that is dropped.
 func (d *Dispatcher) dropInvisible(n int) (admitted int, err error) {
-	if d.gate == nil {
+	if d.visibility == nil {
 		return n, nil
 	}
 	err = d.reader.Guard(func() (err error) {
-		admitted, err = d.gate.Admit(d.records[:n], d.obeyed)
+		admitted, err = d.visibility.Admit(d.records[:n], d.obeyed)
 		return err
 	})
 	if admitted < n {
@@ -60,10 +60,10 @@ func (d *Dispatcher) dropInvisible(n int) (admitted int, err error) {
 }
 
 func (d *Dispatcher) publishVisible() error {
-	if d.gate == nil {
+	if d.visibility == nil {
 		return nil
 	}
-	return d.gate.Pass(d.Offset())
+	return d.visibility.Pass(d.Offset())
 }
 
 // LastLimit returns the limit that applied when CatchUp last returned.
@@ -91,10 +91,12 @@ func (d *Dispatcher) Rewind(ctx context.Context, log *commitlog.Log, offset, las
 		case *indexSink:
 			err = s.rewind(ctx, log, offset)
 		case *stateSink:
-			s.from, states = min(s.from, offset), s
+			s.from = min(s.from, offset)
+			states = s
 		case *redoSink:
 			var removed int64
-			if removed, err = s.log.TruncateFrom(offset); err == nil && removed > 0 && states != nil {
+			removed, err = s.log.TruncateFrom(offset)
+			if err == nil && removed > 0 && states != nil {
 				err = RebuildStates(ctx, log, &Transactions{States: states.table, Redo: s.log}, states.warn)
 			}
 		}

@@ -52,7 +52,7 @@ type feed struct {
 	next map[string]int64 // queue offset of each queue
 }
 
-// queueOffset usually returns the queue's next offset, and sometimes a used one, one after a hole or an impossible
+// queueOffset usually returns the queue's next offset, and sometimes a used one, one after a gap or an impossible
 // one.
 func (f *feed) queueOffset(queue string) int64 {
 	n, ok := f.next[queue]
@@ -206,7 +206,7 @@ func newFeed(t *testing.T) *feed {
 	return &feed{rng: random(t), log: log, next: map[string]int64{}}
 }
 
-// The batch size changes neither the bytes of queues and index nor the warnings. The records include holes, repeated
+// The batch size changes neither the bytes of queues and index nor the warnings. The records include gaps, repeated
 // and impossible offsets, delayed messages, light queues and segment boundaries.
 func TestBatchesMakeWhatRecordsOneByOneMake(t *testing.T) {
 	longtest.Only(t)

@@ -45,7 +45,7 @@ const (
 //
 // Its methods:
 //
-//	Weigh(noted string, stateTable bool)
+//	Weigh(saved string, stateTable bool)
 type Identity = derive.Identity
 
 // Size holds the length of the files of one kind.
@@ -60,11 +60,11 @@ type Identity = derive.Identity
 //
 //	Allows(size int64) bool
 //	EndsBeforeLog(fsys mappedfile.FS) bool
-//	Or(noted int64) int64
+//	Or(saved int64) int64
 //	Start() int64
 type Size = derive.Size
 
-// Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's note nor any
+// Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's marker nor any
 // other file shows how the store keeps transactions.
 func Identify(fsys mappedfile.FS) (*Identity, error) { return derive.Identify(fsys) }
 
@@ -114,14 +114,15 @@ func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []strin
 	dir, base := path.Split(name)
 	_, isIndex := index.ParseFileName(base)
 	isIndex = isIndex && dir == IndexDir+"/"
+	mayBeLink, mustBeRegular := isFolder || isFile, isFile || isIndex
 	switch {
 	case name == derive.ImportDir:
 		return &mappedfile.CorruptError{File: name, Err: derive.ErrImportUnfinished}
-	case kind&fs.ModeSymlink != 0 && (isFolder || isFile):
+	case kind&fs.ModeSymlink != 0 && mayBeLink:
 		return checkLink(fsys, name, isFolder)
 	case isFolder && !kind.IsDir():
 		return &mappedfile.CorruptError{File: name, Err: fmt.Errorf("is not a folder but %s", mappedfile.KindOf(kind))}
-	case (isFile || isIndex) && !kind.IsRegular():
+	case mustBeRegular && !kind.IsRegular():
 		return &mappedfile.CorruptError{File: name, Err: fmt.Errorf("is not a regular file but %s", mappedfile.KindOf(kind))}
 	}
 	return nil

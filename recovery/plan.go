@@ -34,6 +34,9 @@ const (
 )
 
 // Parts are the pieces of one store, opened but not recovered. [Start] needs the fields up to Derive, and reads the rest from FS.
+//
+// Opening a part does not recover it. No part knows enough alone: a queue, for example, cannot tell where the log ends. It also
+// lets tools and tests look at a damaged part as it is.
 type Parts struct {
 	FS         mappedfile.FS
 	Log        *commitlog.Log
@@ -86,7 +89,7 @@ type Options struct {
 	// enough for about 2 million records. A negative value disables the cache.
 	ReplayMemory int64
 	// DelayLevels is the messageDelayLevel of the stored messages. Opening is refused if a waiting message contradicts
-	// it. Default: the levels in the store's note, then those that waiting messages show, then the dialect's.
+	// it. Default: the levels in the store's marker, then those that waiting messages show, then the dialect's.
 	DelayLevels string
 	// Undelete names topics that RocketMQ has deleted. Their queues are rebuilt from the whole log. Opening is refused if such a
 	// topic has had messages since.
@@ -400,7 +403,7 @@ func (p *planner) planDerived() error {
 }
 
 // predictWarnings adds the replay's predictable warnings: unsafe topic names and those of a state table rebuild. Wrong
-// units, duplicate offsets and holes show only in the replay itself.
+// units, duplicate offsets and gaps show only in the replay itself.
 func (p *planner) predictWarnings(ctx context.Context) error {
 	if p.d.Refused != nil || p.d.Trusted || p.d.dropDerived || p.w == nil {
 		return nil

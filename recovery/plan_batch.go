@@ -85,7 +85,10 @@ func (p *Parts) unfinishedAt(head, end, lastTime int64) (*unfinishedBatch, error
 // batches closes a store like that.
 func (p *planner) closedInBatch(lastTime int64) bool {
 	b, err := p.unfinishedAt(p.headBefore(p.Hint.LogEnd), p.Hint.LogEnd, lastTime)
-	return err != nil || b != nil && b.End > p.Hint.LastRecord
+	if err != nil {
+		return true
+	}
+	return b != nil && b.End > p.Hint.LastRecord
 }
 
 // findUnfinished returns the unfinished batch that ends the walk, or nil.
@@ -163,12 +166,15 @@ func (p *planner) planBatchCut(kept *walk) error {
 	if err := p.findUnitsPastEnd(); err != nil {
 		return err
 	}
-	b.served = len(p.d.lacking) > 0 || !p.Unclean || p.Hint == nil || p.Hint.Dispatched > b.Start || p.Checkpoint.Physic > b.StoreTime
+	markerMayCover := p.Hint == nil || p.Hint.Dispatched > b.Start
+	checkpointCovers := p.Checkpoint.Physic > b.StoreTime
+	hasUnits := len(p.d.lacking) > 0
+	b.served = hasUnits || !p.Unclean || markerMayCover || checkpointCovers
 	if !wasLonger { // the batch was never stored, so only what a group has read counts as lost
 		maps.DeleteFunc(p.d.lacking, func(_ *consumequeue.Queue, l Lost) bool { return p.Derive.ReadTo[l.Topic][l.QueueID] <= l.From })
 	}
 	// The head's unit is cut before the log. If a crash comes in between, the next walk must still meet the head.
-	p.d.early = p.d.early || b.served && (p.Hint == nil || p.Hint.Dispatched > b.Start)
+	p.d.early = p.d.early || markerMayCover
 	text := fmt.Sprintf("the log ends after %d of the %d records of the batch at %d; the batch is cut", b.Found, b.Records, b.Start)
 	alone := p.d.keep.End == 0
 	p.d.keepIfRoom = p.d.keepIfRoom || alone
@@ -199,13 +205,14 @@ func (p *planner) keepPlaceOfHead() error {
 		return err == nil && u.Valid() && !u.IsFiller()
 	}
 	member, err := safefile.Exists(p.FS, layout.MemberIdentity)
-	if b.served && !member || slices.ContainsFunc(p.d.queues, hasUnits) {
+	cannotGetItAgain := b.served && !member
+	if cannotGetItAgain || slices.ContainsFunc(p.d.queues, hasUnits) {
 		p.d.LogEnd, p.d.LastRecord, p.d.lastTime = b.headEnd, b.Start, b.StoreTime
 	}
 	return err
 }
 
-// omitBatchRecords takes heads and notes out of the lost messages. Until the replay is over, they must be listed, so that
+// omitBatchRecords takes heads and trailers out of the lost messages. Until the replay is over, they must be listed, so that
 // their units become fillers.
 func (d *Decision) omitBatchRecords() {
 	d.Lost = slices.DeleteFunc(d.Lost, func(l Lost) bool {
@@ -216,7 +223,7 @@ func (d *Decision) omitBatchRecords() {
 	})
 }
 
-// warnOfLoss adds the warning about lost queue offsets. A lost head costs nothing, and a note is not a message.
+// warnOfLoss adds the warning about lost queue offsets. A lost head costs nothing, and a trailer is not a message.
 func (d *Decision) warnOfLoss(l Lost, w Warning) {
 	if l.Topic == names.BatchTopic {
 		if l.QueueID == batchlog.HeadQueue {

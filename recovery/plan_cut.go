@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
@@ -46,7 +45,8 @@ func (p *planner) checkRepairs() error {
 
 // cutsByChoice reports whether good records are cut because OnDamage says so.
 func (p *planner) cutsByChoice() bool {
-	return p.opts.OnDamage == CutAndKeep && (p.d.keep.Records > 0 || p.d.batch != nil)
+	cutsGoodRecords := p.d.keep.Records > 0 || p.d.batch != nil
+	return cutsGoodRecords && p.opts.OnDamage == CutAndKeep
 }
 
 // reach returns how far the log went, if the saved progress may rest on a part that is cut or missing. Otherwise it returns 0.
@@ -55,7 +55,9 @@ func (p *planner) reach() (end int64) {
 	if p.Hint != nil && p.Hint.Dispatched > p.d.LogEnd {
 		end = p.Hint.Dispatched
 	}
-	if end == 0 && !p.cutsByChoice() && (len(p.d.lacking) == 0 || p.Unclean && p.opts.OnDamage == Refuse) {
+	onlyCrashed := p.Unclean && p.opts.OnDamage == Refuse
+	givesUpMessages := len(p.d.lacking) > 0 && !onlyCrashed
+	if end == 0 && !p.cutsByChoice() && !givesUpMessages {
 		return 0
 	}
 	for q := range p.d.lacking {
@@ -83,7 +85,7 @@ func (p *planner) planCutOfState(ctx context.Context) (err error) {
 		return nil
 	}
 	lost := cut.Loss{Log: log, End: max(end, at), Covers: func(physical int64) bool {
-		return physical >= at || slices.ContainsFunc(d.damaged, func(h damagedRange) bool { return h.from <= physical && physical < h.to })
+		return physical >= at || d.inDamage(physical)
 	}}
 	if q := p.Queues.Lookup(names.CatalogTopic, 0); q != nil {
 		for n, next := q.Bounds(); n < max(next, d.lacking[q].To+1); n++ {
@@ -112,7 +114,8 @@ func (p *planner) planCut(ctx context.Context, req cut.Request) (err error) {
 	if p.d.cutPlan, err = cut.New(ctx, req); err != nil {
 		return err
 	}
-	if p.d.cutsArchives = p.cutsByChoice(); p.d.cutsArchives { // after an accident, a compaction log may have the only copies
+	p.d.cutsArchives = p.cutsByChoice() // after an accident, a compaction log may have the only copies
+	if p.d.cutsArchives {
 		err = p.d.cutPlan.Archives(true, func(cut.Archive, *compactlog.Log) error { return nil })
 	}
 	for _, text := range p.d.cutPlan.Gone {
@@ -121,17 +124,17 @@ func (p *planner) planCut(ctx context.Context, req cut.Request) (err error) {
 	return err
 }
 
-// takeBack makes the store owe again what the cut removes.
+// takeBack lowers the saved progress, so that the work whose results are cut is pending again.
 func (r *runner) takeBack() error {
 	if err := r.dropCaches(); err != nil {
 		return err
 	}
-	owed := r.d.cutPlan
-	if owed == nil {
+	cutPlan := r.d.cutPlan
+	if cutPlan == nil {
 		return nil
 	}
-	changed, err := owed.Apply()
-	for _, t := range owed.Tables.Files() {
+	changed, err := cutPlan.Apply()
+	for _, t := range cutPlan.Tables.Files() {
 		if err == nil && changed {
 			err = config.SaveChanges[mappedfile.File](r.FS, t)
 		}
@@ -139,14 +142,14 @@ func (r *runner) takeBack() error {
 	if err != nil {
 		return err
 	}
-	topics, err := owed.Topics(r.Derive.Dialect.Name)
+	topics, err := cutPlan.Topics(r.Derive.Dialect.Name)
 	if topics != nil {
 		err = config.Save[mappedfile.File](r.FS, topics)
 	}
 	if err != nil || !r.d.cutsArchives {
 		return err
 	}
-	return owed.Archives(false, func(a cut.Archive, log *compactlog.Log) error {
+	return cutPlan.Archives(false, func(a cut.Archive, log *compactlog.Log) error {
 		name := path.Join(derive.KeepDir(r.FS), fmt.Sprintf("compacted.%s.%d.%d.%d", a.Name.Topic, a.Name.QueueID, a.From, r.d.lastTime))
 		if _, err := archive.Save(r.FS, name, log, a.From, func(*compactlog.Entry) bool { return true }); err != nil {
 			return err

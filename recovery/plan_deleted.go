@@ -73,7 +73,7 @@ func (all *deletedSpans) byTopic() map[string]int64 {
 	return records
 }
 
-// loadDeleted reads what earlier openings have noted about deleted topics, and what RocketMQ has done since.
+// loadDeleted reads what earlier openings have recorded about deleted topics, and what RocketMQ has done since.
 func (p *planner) loadDeleted() error {
 	rules, err := derive.ReadDeletions(p.FS)
 	if damage, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
@@ -87,7 +87,9 @@ func (p *planner) loadDeleted() error {
 // reviseDeleted adapts the rules to the result of a walk, and reports whether the walk must be repeated.
 func (p *planner) reviseDeleted() (again bool) {
 	d := &p.d.deleted
-	again = d.rules.AfterRocketMQ() && len(p.d.recreated) > 0 && p.recordRecreated()
+	if d.rules.AfterRocketMQ() && len(p.d.recreated) > 0 {
+		again = p.recordRecreated()
+	}
 	if again || d.undone != nil {
 		d.rules = d.undeleted()
 		return again
@@ -175,7 +177,9 @@ func (p *planner) planDeleted() {
 	}
 	// The part of the log before the walk may have such records too, and a later walk must leave them out.
 	needed := len(records) > 0 || len(d.undone) > 0 || p.d.Start > p.d.LogStart
-	d.unsaved = d.before.Limit(p.d.LogStart, p.d.LogEnd) || d.before.Inferred() && needed
+	limited := d.before.Limit(p.d.LogStart, p.d.LogEnd)
+	hasNewRules := needed && d.before.Inferred()
+	d.unsaved = limited || hasNewRules
 }
 
 // saveDeleted writes the rules for deleted topics. A full disk must still open.

@@ -34,7 +34,8 @@ func (p *planner) resolveDoubts(ctx context.Context, start int64) (int64, string
 				continue
 			}
 			k := names.Queue{Topic: q.Topic(), ID: q.ID()}
-			doubts[k], light = append(doubts[k], d), light || isLight(q)
+			doubts[k] = append(doubts[k], d)
+			light = light || isLight(q)
 			all.to = max(all.to, min(d.to, start))
 			if d.from < all.from {
 				all.from, all.why = d.from, d.why
@@ -142,7 +143,8 @@ func (p *planner) coverSegments(ctx context.Context, from, to int64) (map[int64]
 			}
 			for ; len(b) > 0; b = b[consumequeue.UnitSize:] {
 				u, _ := consumequeue.Decode(b) // b holds whole units
-				if segment = u.PhysicalOffset - u.PhysicalOffset%p.Log.SegmentSize(); !u.IsFiller() && from <= segment && segment < to {
+				segment = u.PhysicalOffset - u.PhysicalOffset%p.Log.SegmentSize()
+				if !u.IsFiller() && from <= segment && segment < to {
 					covers[segment] = covers[segment].with(u)
 				}
 			}

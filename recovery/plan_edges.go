@@ -19,7 +19,7 @@ type unitPlace struct {
 	at    int64
 }
 
-// confirmEdges notes which units at the edges of the queues match their records before the walk. These records are
+// confirmEdges records which units at the edges of the queues match their records before the walk. These records are
 // scattered over the log, so it reads several at a time and maps nothing. compareUnit examines all other units.
 func (p *planner) confirmEdges(ctx context.Context, start int64) error {
 	p.confirmed = make(map[unitPlace]bool)
@@ -97,5 +97,8 @@ func (p *planner) writerWentOn() bool {
 	s := commitlog.NewScanner(name, start, f, size)
 	s.CheckTorn = true
 	s.SeekTo(p.w.end)
-	return p.Unclean && p.w.beyond.Records == 0 && (s.Next() || s.Ending() == commitlog.EndBlank)
+	if !p.Unclean || p.w.beyond.Records > 0 {
+		return false
+	}
+	return s.Next() || s.Ending() == commitlog.EndBlank
 }

@@ -40,7 +40,7 @@ func (p *planner) claimFolders() error {
 	return nil
 }
 
-// storedTopics returns the topics that need a folder, as far as the walk and the store's notes show them.
+// storedTopics returns the topics that need a folder, as far as the walk and the store's config files show them.
 func (p *planner) storedTopics() ([]string, error) {
 	topics := append(slices.Collect(maps.Keys(p.Derive.Next)), p.Queues.Folders().Unreachable()...)
 	if p.w != nil {

@@ -5,7 +5,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// countedAtCheckpoint reports whether the note says how many units the queues had before the crash.
+// countedAtCheckpoint reports whether the marker says how many units the queues had before the crash.
 func (p *planner) countedAtCheckpoint() bool {
 	return p.Unclean && p.checkpointed() > 0 && p.Hint.Units > 0
 }

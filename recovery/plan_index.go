@@ -56,7 +56,10 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 		// A full file may have lost its successor, with keys from before the walk. It may also have filled up between two
 		// keys of one record.
 		full := last.IndexCount >= files[keep-1].Entries
-		if last.EndOffset < p.w.lastKeyed || full && (last.EndOffset < start || p.Unclean && last.EndOffset == p.w.lastKeyed) {
+		mayLackSuccessor := full && last.EndOffset < start
+		mayEndInRecord := full && p.Unclean && last.EndOffset == p.w.lastKeyed
+		lacksWalkedKeys := last.EndOffset < p.w.lastKeyed
+		if lacksWalkedKeys || mayLackSuccessor || mayEndInRecord {
 			if p.proof != nil {
 				return max(last.EndOffset, p.indexedUpTo(start)), "last record that the index holds"
 			}
@@ -68,7 +71,7 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 	return -1, ""
 }
 
-// markedEmpty reports whether the note says that the i-th index file was the last one and had no entries yet. Its header
+// markedEmpty reports whether the marker says that the i-th index file was the last one and had no entries yet. Its header
 // then held the end of the previous file, which must not be missing.
 func (p *planner) markedEmpty(files []index.FileInfo, i int) bool {
 	if !p.Unclean || p.Hint == nil || p.Hint.Index == nil || p.Hint.Index.File != files[i].Name {
@@ -78,10 +81,11 @@ func (p *planner) markedEmpty(files []index.FileInfo, i int) bool {
 	if i > 0 {
 		return h.Keys() == 0 && h.EndOffset == files[i-1].Header.EndOffset
 	}
-	return h.Keys() == 0 && (h.EndTimestamp == 0 || h.EndOffset < p.d.LogStart)
+	needsNoPredecessor := h.EndTimestamp == 0 || h.EndOffset < p.d.LogStart // it had none, or that has expired
+	return h.Keys() == 0 && needsNoPredecessor
 }
 
-// indexedUpTo returns an offset, at most start, before which the index had all keys when the note marked it.
+// indexedUpTo returns an offset, at most start, before which the index had all keys when the marker was saved.
 func (p *planner) indexedUpTo(start int64) int64 { return min(start, p.checkpointed(), p.indexCut()) }
 
 // indexKeeps returns how many of the oldest index files stay. A file must not point past the end of the log, and
@@ -92,7 +96,9 @@ func (p *planner) indexKeeps(files []index.FileInfo) int {
 		keep = p.indexSynced(files)
 	}
 	for i, f := range files[:keep] {
-		if f.Damaged != nil || f.Header.EndOffset >= p.indexCut() || i > 0 && f.Header.BeginOffset < files[i-1].Header.EndOffset || !p.indexFits(f.Header) {
+		reachesCut := f.Header.EndOffset >= p.indexCut()
+		overlapsPrevious := i > 0 && f.Header.BeginOffset < files[i-1].Header.EndOffset
+		if f.Damaged != nil || reachesCut || overlapsPrevious || !p.indexFits(f.Header) {
 			return i
 		}
 	}
@@ -100,7 +106,7 @@ func (p *planner) indexKeeps(files []index.FileInfo) int {
 }
 
 // indexSynced returns how many index files the checkpoint covers. Its time is the end of the last of them. If retention has
-// deleted that file and the clock has gone back, later files look older, so the note's offset decides.
+// deleted that file and the clock has gone back, later files look older, so the marker's offset decides.
 func (p *planner) indexSynced(files []index.FileInfo) int {
 	n := index.Synced(files, p.Checkpoint.Index)
 	if n == 0 || p.Hint == nil || files[n-1].Header.EndTimestamp == p.Checkpoint.Index {
@@ -112,7 +118,7 @@ func (p *planner) indexSynced(files []index.FileInfo) int {
 	return n
 }
 
-// proveIndex verifies, after an unclean stop, the part of an index file that the note calls durable. If it matches,
+// proveIndex verifies, after an unclean stop, the part of an index file that the marker calls durable. If it matches,
 // only later keys are indexed again. Earlier files must be full.
 func (p *planner) proveIndex() (err error) {
 	if p.Index == nil || !p.Unclean || p.Hint == nil || p.Hint.Index == nil {

@@ -50,7 +50,9 @@ func (p *planner) findUnitsPastEnd() error {
 			}
 			from, next = at, u.PhysicalOffset
 		}
-		if from < found-1 || from < found && !p.logHasRecordOf(q, from) {
+		pastEnd := found - from
+		onlyUnitIsDamaged := pastEnd == 1 && p.logHasRecordOf(q, from)
+		if pastEnd > 0 && !onlyUnitIsDamaged {
 			p.d.lacking[q] = Lost{Topic: q.Topic(), QueueID: q.ID(), From: from, To: found - 1, NextReadable: found}
 		}
 	}
@@ -114,9 +116,11 @@ func (p *planner) longerLogEvidence() string {
 			return "" // a replica may have been receiving a further record
 		}
 	}
-	later := max(p.Checkpoint.Physic, p.Checkpoint.Logics) > p.w.lastTime
-	if len(p.d.lacking) > 0 && (later || p.endsInside()) {
-		return "queues point past that"
+	checkpointIsLater := max(p.Checkpoint.Physic, p.Checkpoint.Logics) > p.w.lastTime
+	if len(p.d.lacking) > 0 {
+		if checkpointIsLater || p.endsInside() { // otherwise the units may be left over from a cut by RocketMQ
+			return "queues point past that"
+		}
 	}
 	if !p.queuesBehind() {
 		return "" // the queues end where the log does
@@ -128,7 +132,7 @@ func (p *planner) longerLogEvidence() string {
 			}
 		}
 	}
-	if later {
+	if checkpointIsLater {
 		return fmt.Sprintf("the checkpoint covers a record stored at %d, and the last one was stored at %d", max(p.Checkpoint.Physic, p.Checkpoint.Logics), p.w.lastTime)
 	}
 	return ""
@@ -214,16 +218,21 @@ func partOfLog(format string, args ...any) *RefusedError {
 }
 
 // refuseSeveralGaps refuses a log that looks like one of several log directories: queues point into several gaps, or into
-// a gap that no record follows. A single gap in the middle is just a lost file. The note remembers accepted gaps.
+// a gap that no record follows. A single gap in the middle is just a lost file. The marker remembers accepted gaps.
 func (p *planner) refuseSeveralGaps() {
 	gaps, last := p.gaps(), p.w.last
 	if p.d.batch != nil {
 		last = p.d.batch.Start
 	}
-	if p.gapsWithUnits == 0 || p.gapsWithUnits == 1 && last >= gaps[len(gaps)-1].From || p.opts.OnDamage != Refuse || p.d.Refused != nil {
+	if p.gapsWithUnits == 0 || p.opts.OnDamage != Refuse || p.d.Refused != nil {
 		return
 	}
-	if p.Hint != nil && p.Hint.LogEnd < 0 && p.Hint.Fingerprint == GapsFingerprint(p.Log) {
+	oneGapInTheMiddle := p.gapsWithUnits == 1 && last >= gaps[len(gaps)-1].From
+	if oneGapInTheMiddle {
+		return
+	}
+	acceptedBefore := p.Hint != nil && p.Hint.LogEnd < 0 && p.Hint.Fingerprint == GapsFingerprint(p.Log)
+	if acceptedBefore {
 		return
 	}
 	places := "a place"
@@ -291,7 +300,8 @@ func (p *planner) findLostIn(pl queuePlan, g Gap) error {
 				failed = err
 				return true
 			}
-			return u.IsFiller() && at == end-1 || u.PhysicalOffset >= bound
+			noMessageFollows := u.IsFiller() && at == end-1
+			return noMessageFollows || u.PhysicalOffset >= bound
 		}))
 	}
 	from, next := search(g.From), search(g.To)
@@ -379,7 +389,8 @@ func (p *planner) refuseRenamedSegment() {
 		if !ok || expired || slices.ContainsFunc(p.Log.Queue().Segments(), func(s mappedfile.SegmentInfo) bool { return s.Start == start }) {
 			continue
 		}
-		if p.d.Refused != nil || len(p.d.lacking) > 0 && start > p.w.last {
+		mayHoldLostEnd := len(p.d.lacking) > 0 && start > p.w.last
+		if p.d.Refused != nil || mayHoldLostEnd {
 			p.d.Refused = refuse(kind, n.File, 0, "the log lacks the segment %s; nothing was changed: %s", mappedfile.SegmentName(start), remedy.RenameSegment)
 			return
 		}
@@ -416,7 +427,9 @@ func (p *planner) continuesLog(folder string) bool {
 		if ok && slices.ContainsFunc(segments, func(s mappedfile.SegmentInfo) bool { return s.Start == start }) {
 			return false
 		}
-		later = later || ok && start >= p.d.LogStart
+		if ok && start >= p.d.LogStart {
+			later = true
+		}
 	}
 	return later
 }

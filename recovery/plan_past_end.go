@@ -88,7 +88,8 @@ func (w *walk) trackMisnamed(file string, b []byte, start, end int64) {
 // keepMisnamed saves what is cut if that includes a file with a wrong name. Its records look stale, but may be the only copy.
 func (p *planner) keepMisnamed() {
 	for _, w := range p.w.misnamed {
-		p.d.keep, w.Text = p.w.beyond, w.Text+"; it is cut"+keptIn(p.FS)
+		p.d.keep = p.w.beyond
+		w.Text += "; it is cut" + keptIn(p.FS)
 		p.d.warn(w)
 	}
 }
@@ -105,8 +106,7 @@ func (p *planner) ownEnd() int64 {
 func (w *walk) countPastEnd(r *commitlog.Record) {
 	stale := ages.Earlier(r.StoreTimestamp, w.lastTime) && r.PhysicalOffset >= w.ownEnd
 	_ = w.derive.Units(r, func(p Placement) error {
-		sp := w.queues[names.Queue{Topic: string(p.Topic), ID: p.QueueID}]
-		if sp != nil && p.QueueOffset <= sp.last || sp == nil && w.offsetTaken != nil && w.offsetTaken(p, w.end) {
+		if w.repeatsOffset(p) {
 			stale = stale || derive.IsOwn(r, string(p.Topic), p.QueueID) // a claim may be false
 		}
 		return nil
@@ -125,6 +125,15 @@ func (w *walk) countPastEnd(r *commitlog.Record) {
 	}
 	w.beyond.Last = r.PhysicalOffset
 	w.beyond.End = max(w.beyond.End, r.PhysicalOffset+int64(r.Size))
+}
+
+// repeatsOffset reports whether a record before the end has the queue offset of p. For a queue without walked records, its
+// units decide.
+func (w *walk) repeatsOffset(p Placement) bool {
+	if sp := w.queues[names.Queue{Topic: string(p.Topic), ID: p.QueueID}]; sp != nil {
+		return p.QueueOffset <= sp.last
+	}
+	return w.offsetTaken != nil && w.offsetTaken(p, w.end)
 }
 
 // offsetTaken reports whether a record before end already has the queue offset of pl.

@@ -44,7 +44,7 @@ func (p *planner) planQueues() error {
 		if err := p.planDanglingUnits(&pl); err != nil {
 			return err
 		}
-		pl.cut = pl.end < found || p.Unclean && !q.EndsCleanlyAt(pl.end) || q.Untidy() || p.short[q.Dir()]
+		pl.cut = p.needsTruncation(q, pl.end, found)
 		p.d.queues = append(p.d.queues, pl)
 	}
 	for _, k := range p.w.sortedQueues() {
@@ -54,6 +54,15 @@ func (p *planner) planQueues() error {
 	}
 	p.d.lacksUnits = p.firstLacking()
 	return nil
+}
+
+// needsTruncation reports whether the files of a queue must change, so that it ends at end. Its units end at found.
+func (p *planner) needsTruncation(q *consumequeue.Queue, end, found int64) bool {
+	if end < found {
+		return true
+	}
+	crashLeftBytes := p.Unclean && !q.EndsCleanlyAt(end)
+	return crashLeftBytes || q.Untidy() || p.short[q.Dir()]
 }
 
 // firstLacking returns the physical offset of the first walked record that the planned queues may lack, or the end of the log.
@@ -228,7 +237,7 @@ func (p *planner) planDanglingUnits(pl *queuePlan) error {
 			if err != nil {
 				return err
 			}
-			if p.isDangling(u) || p.mayBeTornFiller(at, u) {
+			if p.lacksRecord(at, u) {
 				pl.dangling = append(pl.dangling, at)
 			}
 		}
@@ -241,20 +250,21 @@ func (p *planner) planDanglingUnits(pl *queuePlan) error {
 	return nil
 }
 
-// danglingBefore returns the void units between a queue offset and the last message before it. An interrupted skip of a
+// danglingBefore returns the dangling units between a queue offset and the last message before it. An interrupted skip of a
 // queue's first records leaves them, and so does a power cut that takes fillers.
 func (p *planner) danglingBefore(q *consumequeue.Queue, end int64) []int64 {
 	var dangling, doubtful []int64 // doubtful: from the first invalid unit back, because its record may precede the walk
 	for !p.confirmed[unitPlace{q, end - 1}] {
 		at, u, err := beforeFillers(q, end)
-		void := u.Valid() && u.PhysicalOffset >= p.d.Start && (p.isDangling(u) || p.mayBeTornFiller(at, u))
-		taken := !u.Valid() && p.Unclean
-		if err != nil || !void && !taken {
+		danglesInWalk := u.Valid() && u.PhysicalOffset >= p.d.Start && p.lacksRecord(at, u)
+		takenByCrash := !u.Valid() && p.Unclean
+		mayBecomeFiller := danglesInWalk || takenByCrash
+		if err != nil || !mayBecomeFiller {
 			end = at + 1
 			break
 		}
 		end = at
-		if taken || doubtful != nil {
+		if takenByCrash || doubtful != nil {
 			doubtful = append(doubtful, at)
 		} else {
 			dangling = append(dangling, at)
@@ -265,6 +275,11 @@ func (p *planner) danglingBefore(q *consumequeue.Queue, end int64) []int64 {
 	}
 	slices.Reverse(dangling)
 	return dangling
+}
+
+// lacksRecord reports whether the unit at a queue offset looks like that of a message, but has no record of its own.
+func (p *planner) lacksRecord(at int64, u consumequeue.Unit) bool {
+	return p.isDangling(u) || p.mayBeTornFiller(at, u)
 }
 
 // beforeFillers returns the last unit before end that is not a filler, and its queue offset. It fails if the files have none.
@@ -284,11 +299,13 @@ const sectorSize = 512
 // mayBeTornFiller reports whether a power cut may have taken the tags code that marked a unit as a filler.
 func (p *planner) mayBeTornFiller(at int64, u consumequeue.Unit) bool {
 	const tagsCodeAt = 12
-	if !p.Unclean || u.TagsCode != 0 || u.IsFiller() || (at*consumequeue.UnitSize%p.Queues.SegmentSize()+tagsCodeAt)%sectorSize != 0 {
+	codeBeginsSector := (at*consumequeue.UnitSize%p.Queues.SegmentSize()+tagsCodeAt)%sectorSize == 0
+	if !p.Unclean || u.TagsCode != 0 || u.IsFiller() || !codeBeginsSector {
 		return false
 	}
 	r, err := p.Log.Peek(u.PhysicalOffset)
-	return u.Size < commitlog.MinRecordSize || err == nil && r.QueueOffset != at
+	pointsToNeighbour := err == nil && r.QueueOffset != at
+	return u.Size < commitlog.MinRecordSize || pointsToNeighbour
 }
 
 // isDangling reports whether a unit points into the log but not at a message. A unit whose record claims another queue or
@@ -338,7 +355,8 @@ func (p *planner) compareUnit(q *consumequeue.Queue, at int64, u consumequeue.Un
 	if u.IsFiller() {
 		return unitGone
 	}
-	if !u.Valid() || p.w != nil && u.PhysicalOffset >= p.w.end {
+	pastEnd := p.w != nil && u.PhysicalOffset >= p.w.end
+	if !u.Valid() || pastEnd {
 		return unitWrong
 	}
 	if slices.ContainsFunc(p.d.damaged, func(h damagedRange) bool { return h.from <= u.PhysicalOffset && u.End() <= h.to }) {

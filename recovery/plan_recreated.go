@@ -42,11 +42,14 @@ func (p *planner) findRecreated() {
 	p.d.recreated = make(map[names.Queue]int64)
 	for k, sp := range p.w.queues {
 		r := &sp.restart
-		if r.physical <= sp.firstPhysical || r.own && r.claimed { // a false claim repeats an offset too
+		restarts := r.physical > sp.firstPhysical
+		mayBeFalseClaim := r.own && r.claimed // that repeats an offset too
+		if !restarts || mayBeFalseClaim {
 			continue
 		}
 		unbroken := r.latest == r.records-1
-		confirmed := unbroken && (r.records > 1 || p.Unclean)
+		loneAfterCleanStop := r.records <= 1 && !p.Unclean // more likely a damaged queue offset
+		confirmed := unbroken && !loneAfterCleanStop
 		if first, ok := p.firstUnit(k); ok {
 			confirmed = first == r.physical
 		} else {

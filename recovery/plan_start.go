@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// trusted reports whether the store is exactly as the note of the last clean stop describes it.
+// trusted reports whether the store is exactly as the marker of the last clean stop describes it.
 func (p *planner) trusted() bool {
 	h := p.Hint
 	if p.Unclean || h == nil || h.LastRecord < 0 || h.LogEnd < p.d.LogStart {
@@ -47,7 +47,8 @@ func (p *planner) chooseStart() (int64, string, error) {
 	if len(segments) == 0 {
 		return p.d.LogStart, "no segments", nil
 	}
-	if p.Tx != nil && (p.Hint == nil || !p.Unclean) {
+	ourCrash := p.Hint != nil && p.Unclean
+	if p.Tx != nil && !ourCrash {
 		// 3.1 renumbers transactions and leaves stale units, so everything is compared.
 		return segments[0].Start, "state table and redo log are compared with the whole log", nil
 	}
@@ -70,7 +71,7 @@ func (p *planner) chooseStart() (int64, string, error) {
 	return start, reason, nil
 }
 
-// checkpointStart returns the last segment whose start both the checkpoint and the note show to be durable.
+// checkpointStart returns the last segment whose start both the checkpoint and the marker show to be durable.
 func (p *planner) checkpointStart(segments []mappedfile.SegmentInfo) (int64, string) {
 	limit := p.Checkpoint.Min(p.Derive.Dialect)
 	if p.opts.IndexSafe {
@@ -212,8 +213,8 @@ func (p *planner) queueNeeds(q *consumequeue.Queue) (int64, string) {
 	if err != nil {
 		return p.d.LogStart, fmt.Sprintf("the end of queue %v cannot be read", k)
 	}
-	if hole, _ := p.gapBetweenFiles(q); hole >= 0 {
-		return p.lackFrom(q, hole), fmt.Sprintf("files of queue %v are missing", k)
+	if gap, _ := p.gapBetweenFiles(q); gap >= 0 {
+		return p.lackFrom(q, gap), fmt.Sprintf("files of queue %v are missing", k)
 	}
 	if p.foreignUnits(q, found) {
 		return p.d.LogStart, fmt.Sprintf("queue %v has files that are not its own", k)
@@ -250,7 +251,9 @@ func (p *planner) beginsAfterFillers(q *consumequeue.Queue, at int64) bool {
 func (p *planner) idleNeeds(q *consumequeue.Queue, found int64) (int64, string) {
 	why := fmt.Sprintf("queue %v/%d does not end as the log says", q.Topic(), q.ID())
 	end, err := p.goodEnd(q, found)
-	if first, _ := q.Bounds(); err != nil || found <= first && q.Untidy() || p.short[q.Dir()] {
+	first, _ := q.Bounds()
+	onlyLeftovers := err == nil && found <= first && q.Untidy()
+	if err != nil || onlyLeftovers || p.short[q.Dir()] {
 		return p.d.LogStart, why
 	}
 	for at := end; at < found; at++ {
@@ -328,7 +331,11 @@ func (p *planner) foreignUnits(q *consumequeue.Queue, found int64) bool {
 	}
 	for i := 1; i < len(files); i++ {
 		border := files[i].Start / consumequeue.UnitSize
-		if wrong(border) || files[i-1].Start+p.Queues.SegmentSize() == files[i].Start && wrong(border-1) {
+		if wrong(border) {
+			return true
+		}
+		adjacent := files[i-1].Start+p.Queues.SegmentSize() == files[i].Start
+		if adjacent && wrong(border-1) {
 			return true
 		}
 	}

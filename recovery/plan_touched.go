@@ -11,7 +11,7 @@ import (
 // fileTimeSlack allows for archives and file systems that round times.
 const fileTimeSlack = time.Second
 
-// newerThanMarker reports whether a queue or transaction file was modified after the store's note. Log and index need no
+// newerThanMarker reports whether a queue or transaction file was modified after the store's marker. Log and index need no
 // such test, because each read checks the record that it finds.
 func (p *planner) newerThanMarker() bool {
 	if p.Hint.Saved.IsZero() {
@@ -43,8 +43,9 @@ func (p *planner) contradictsMarker() bool {
 
 // believeMarker plans again without regard to file times. A refusal becomes a warning.
 func (p *planner) believeMarker(ctx context.Context) (*Decision, error) {
-	parts, hint := *p.Parts, *p.Hint
-	parts.Hint, hint.Saved = &hint, time.Time{}
+	parts, positions := *p.Parts, *p.Hint
+	positions.Saved = time.Time{}
+	parts.Hint = &positions
 	d, err := Plan(ctx, &parts, &p.opts)
 	if r := p.d.Refused; r != nil {
 		d.warn(Warning{

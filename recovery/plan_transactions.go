@@ -30,7 +30,8 @@ func (p *planner) planTransactions() error {
 	c := p.w.redo
 	p.d.redoCut, p.d.redoLacks, p.d.redoUnits = c.good, c.missing >= 0, c.lacking
 	stale := c.good < end || c.missing >= 0
-	if stale && (!p.Unclean || c.good < end) {
+	onlyBehindAfterCrash := p.Unclean && c.good >= end
+	if stale && !onlyBehindAfterCrash {
 		text := fmt.Sprintf("the unit of the record at %d is missing; what follows is rebuilt from the log", c.missing)
 		if c.good < end {
 			text = rangeWithVerb("unit", c.good, end-1, "is", "are") + " cut and rebuilt from the log"
@@ -57,7 +58,10 @@ func (p *planner) warnOfLostPrepared() {
 	}
 	first, _ := p.Tx.States.Bounds()
 	for e, err := range p.Tx.States.Records(first) {
-		if err == nil && e.State == txstate.Prepared && (cut && e.CommitOffset >= p.w.end || p.d.inDamage(e.CommitOffset)) {
+		if err != nil || e.State != txstate.Prepared {
+			continue
+		}
+		if isCut := cut && e.CommitOffset >= p.w.end; isCut || p.d.inDamage(e.CommitOffset) {
 			p.d.warn(Warning{
 				Kind: KindLost, File: txstate.Dir, Offset: e.Number * txstate.RecordSize, From: e.CommitOffset, To: e.CommitOffset + int64(e.Size),
 				Text: fmt.Sprintf("the prepared message at %d, whose transaction was open", e.CommitOffset),
@@ -179,8 +183,11 @@ func newRedoCheck(l *redolog.Log, log Records, from int64, gaps []Gap) *redoChec
 	c := &redoCheck{good: first, missing: -1, highest: -1, gaps: gaps, wrong: -1}
 	c.next, c.stop = iter.Pull2(l.Replay(first))
 	for last := int64(-1); c.peek() && c.unit.PhysicalOffset < from; c.accept() {
-		if c.wrong < 0 && (c.unit.Index != c.good || c.unit.PhysicalOffset <= last || !matchesRecord(log, c.unit.Unit)) {
-			c.wrong = c.unit.Index
+		if c.wrong < 0 {
+			inOrder := c.unit.Index == c.good && c.unit.PhysicalOffset > last
+			if !inOrder || !matchesRecord(log, c.unit.Unit) {
+				c.wrong = c.unit.Index
+			}
 		}
 		last = c.unit.PhysicalOffset
 	}
@@ -242,7 +249,7 @@ func (c *redoCheck) compare(u redolog.Unit) {
 	c.trackLacking(u)
 }
 
-// trackLacking notes a unit that the replay will add.
+// trackLacking records a unit that the replay will add.
 func (c *redoCheck) trackLacking(u redolog.Unit) {
 	if c.collect {
 		c.lacking = append(c.lacking, u)

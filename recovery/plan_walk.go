@@ -34,7 +34,7 @@ type span struct {
 	restart restart
 }
 
-// maxMissing limits the missing ranges noted per queue.
+// maxMissing limits the missing ranges recorded per queue.
 const maxMissing = 1 << 16
 
 // extend adds the records with queue offsets from to last. The first of them is at firstPhysical.
@@ -246,8 +246,9 @@ func (w *walk) sortedQueues() []names.Queue {
 	return slices.SortedFunc(maps.Keys(w.queues), names.Queue.Compare)
 }
 
-// segmentScan is the result of scanning one segment. Records never span segments, so scans run in parallel and are merged
-// in order.
+// segmentScan is the result of scanning one segment. A record never crosses into the next segment: a blank fills the rest
+// instead. So each segment begins with a record, and its scan needs nothing from the one before. The scans run in parallel. Their
+// results are merged in order, because the first stop ends the log and queue offsets continue from segment to segment.
 type segmentScan struct {
 	queues    map[names.Queue]*span
 	recent    [32]*span // cache in front of the queues map
@@ -326,7 +327,7 @@ func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentSca
 	return p
 }
 
-// addRecord notes one good record.
+// addRecord takes in one good record.
 func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 	p.records++
 	p.bytes += int64(r.Size)
@@ -364,7 +365,7 @@ func (p *segmentScan) addRecord(r *commitlog.Record, transactions bool) {
 	}
 }
 
-// addUnit notes a unit of a good record. own is that record, or nil for a claim.
+// addUnit takes in a unit of a good record. own is that record, or nil for a claim.
 func (p *segmentScan) addUnit(at Placement, own *commitlog.Record) {
 	if !derive.InRange(at.QueueOffset) {
 		p.cache.stop()
@@ -382,7 +383,7 @@ func (p *segmentScan) addUnit(at Placement, own *commitlog.Record) {
 	p.cache.addUnit(sp, at)
 }
 
-// addForeignClaim notes a claim on an ordinary queue. It may be false, so it can only continue a span. The replay decides.
+// addForeignClaim takes in a claim on an ordinary queue. It may be false, so it can only continue a span. The replay decides.
 func (p *segmentScan) addForeignClaim(at Placement) {
 	p.cache.stop()
 	if sp := p.queues[names.Queue{Topic: string(at.Topic), ID: at.QueueID}]; sp != nil && at.QueueOffset == sp.last+1 {
@@ -414,7 +415,7 @@ func (p *segmentScan) span(at Placement, own *commitlog.Record) *span {
 	return sp
 }
 
-// trackUnindexed notes the first record with keys that falls between two index files.
+// trackUnindexed records the first record with keys that falls between two index files.
 func (p *segmentScan) trackUnindexed(offset int64) {
 	for len(p.index) > 0 && p.index[0].Header.EndOffset < offset {
 		p.index = p.index[1:]

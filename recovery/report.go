@@ -125,7 +125,7 @@ func (e *RefusedError) Error() string {
 // Unwrap returns the underlying damage.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// Gap is a hole between two segments of the log: physical offsets from From up to To are gone.
+// Gap is a run of missing segments in the log: physical offsets from From up to To are gone.
 type Gap struct{ From, To int64 }
 
 // Lost is a range of queue offsets whose records were in a gap or past the end of the log.

@@ -32,7 +32,7 @@ const (
 //
 // Run may be interrupted at any point, by ctx or by a crash. The next run reaches the same result.
 //
-// The caller fills in all of p, and keeps the checkpoint and the note up to date afterwards. [Start] does both.
+// The caller fills in all of p, and keeps the checkpoint and the marker up to date afterwards. [Start] does both.
 func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error) {
 	d, err := plan(ctx, p, o, true)
 	if err != nil {
@@ -140,7 +140,7 @@ func (r *runner) cut() error {
 	if err := r.Log.Truncate(r.d.LogEnd, r.d.lastTime); err != nil {
 		return err
 	}
-	if err := r.cutIndex(); err != nil { // first, because a filled hole no longer shows that entries point into it
+	if err := r.cutIndex(); err != nil { // first, because after fillDamage nothing shows that entries point into damage
 		return err
 	}
 	if err := r.fillDamage(); err != nil {
@@ -237,10 +237,10 @@ func (r *runner) dropAll() error {
 // resetCheckpoint zeroes the checkpoint before a replay of records that it covers. Otherwise an interrupted
 // recovery could leave short queues that the next opening would trust.
 func (r *runner) resetCheckpoint() error {
-	c := r.Checkpoint
-	if !r.d.early || c.Physic == 0 && c.Logics == 0 {
+	if !r.d.early || r.checkpointWithdrawn() {
 		return nil
 	}
+	c := r.Checkpoint
 	c.Physic, c.Logics = 0, 0
 	return WriteCheckpoint(r.FS, c, filePerm)
 }

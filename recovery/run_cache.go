@@ -12,6 +12,14 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
+// A recovery needs two passes over the log. The walk must end before anything changes, and only then can the replay write.
+// Decoding each record in both would do that work twice, the second time on one processor. So the walk, which runs on all
+// processors, leaves a digest of each record, and the replay applies the digests through the sinks' own code.
+//
+// The dispatcher decodes records again only where the cache ends: when Options.ReplayMemory is used up, or at a unit that
+// the replay must judge itself. It decodes them all if damage was skipped, or if the store has a state table.
+// The index saves work too: after a crash it stays up to the last checkpoint, and gets only the later keys (proveIndex).
+
 const (
 	chunkDigests = 4096 // a chunk is full at this many digests, or at chunkHashes hashes
 	chunkHashes  = 16384

@@ -27,21 +27,25 @@ func (r *runner) trackSkipped(l Lost) {
 	}
 }
 
-// saveLostEnds notes where the queues continue whose last messages are lost. Only their units show that, and the next steps
+// saveLostEnds saves where the queues continue whose last messages are lost. Only their units show that, and the next steps
 // cut those or make them look stale. A member gets the messages after the end of its log back from its group.
 func (r *runner) saveLostEnds() error {
 	skips := len(r.d.damaged) > 0
 	if !skips && len(r.d.lacking) == 0 && !r.d.dropDerived {
 		return nil
 	}
-	if member, err := safefile.Exists(r.FS, layout.MemberIdentity); err != nil || member && !skips {
+	member, err := safefile.Exists(r.FS, layout.MemberIdentity)
+	getsThemBack := member && !skips
+	if err != nil || getsThemBack {
 		return err
 	}
-	noted, _, err := config.LoadIdleQueues[mappedfile.File](r.FS)
-	next := maps.Collect(maps.All(noted))
+	saved, _, err := config.LoadIdleQueues[mappedfile.File](r.FS)
+	next := maps.Collect(maps.All(saved))
 	for _, l := range r.d.Lost {
 		q, key := r.Queues.Lookup(l.Topic, l.QueueID), config.IdleKey(l.Topic, l.QueueID)
-		if q == nil || !skips && l.To >= r.Derive.Next[l.Topic][l.QueueID] { // see reportMissing
+		reserved := l.To < r.Derive.Next[l.Topic][l.QueueID] // by reportMissing
+		keepsOffsets := skips || reserved
+		if q == nil || !keepsOffsets {
 			continue
 		}
 		if _, end := q.Bounds(); l.NextReadable >= end {
@@ -49,10 +53,11 @@ func (r *runner) saveLostEnds() error {
 		}
 	}
 	r.keepReadOffsets(next)
-	if err != nil || maps.Equal(next, noted) {
+	if err != nil || maps.Equal(next, saved) {
 		return err
 	}
-	if err = config.SaveIdleQueues[mappedfile.File](r.FS, next); !skips && errors.Is(err, syscall.ENOSPC) {
+	err = config.SaveIdleQueues[mappedfile.File](r.FS, next)
+	if !skips && errors.Is(err, syscall.ENOSPC) {
 		return nil // a full disk must open; the store tries again with its reserve
 	}
 	return err
@@ -73,7 +78,7 @@ func (r *runner) keepReadOffsets(next config.IdleQueues) {
 	}
 }
 
-// trackChanged notes a unit that is replaced or lost. Fillers next to it may point to what it pointed to.
+// trackChanged records a unit that is replaced or lost. Fillers next to it may point to what it pointed to.
 func (r *runner) trackChanged(q *consumequeue.Queue, at int64) {
 	if r.changed == nil {
 		r.changed = make(map[*consumequeue.Queue][2]int64)
@@ -108,8 +113,13 @@ func (r *runner) fillGaps() error {
 			continue
 		}
 		err := r.Derive.MendGaps(q, span[0], span[1], func(at int64, u consumequeue.Unit) bool {
-			_, planned := slices.BinarySearch(dangling[q], at)
-			return u.Valid() && r.d.inDamage(u.PhysicalOffset) || planned && (r.isDangling(u) || r.isUnmarkedFiller(q, at, u))
+			if skipped := u.Valid() && r.d.inDamage(u.PhysicalOffset); skipped {
+				return true
+			}
+			if _, planned := slices.BinarySearch(dangling[q], at); !planned {
+				return false
+			}
+			return r.isDangling(u) || r.isUnmarkedFiller(q, at, u)
 		})
 		if err != nil {
 			return err

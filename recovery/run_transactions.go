@@ -112,6 +112,8 @@ const farFiles = 128
 // maxNumber is the highest valid transaction number.
 const maxNumber = 1 << 48
 
+func validNumber(n int64) bool { return 0 <= n && n <= maxNumber }
+
 // row is a transaction during a rebuild of the state table.
 type row struct {
 	number          int64
@@ -127,7 +129,8 @@ func markOutliers(rows []row, far int64) {
 	}
 	for i := range rows {
 		n := rows[i].number
-		rows[i].outlier = n < 0 || n > maxNumber || !near(i-1, n) && !near(i+1, n)
+		hasNeighbour := near(i-1, n) || near(i+1, n)
+		rows[i].outlier = !validNumber(n) || !hasNeighbour
 	}
 }
 
@@ -184,7 +187,8 @@ func assignNumbers(rows []row, fileSize int64, warn func(Warning)) []row {
 	kept := rows[:0]
 	last := int64(-1) // the greatest number that is kept
 	for _, r := range rows {
-		wild := r.number < 0 || r.number > maxNumber || r.outlier && last >= 0 && r.number-last > far
+		jumpsAlone := r.outlier && last >= 0 && r.number-last > far
+		wild := !validNumber(r.number) || jumpsAlone
 		if wild || r.number == last {
 			if r.State == txstate.Prepared {
 				r.outlier = wild

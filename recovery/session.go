@@ -32,7 +32,7 @@ type Session struct {
 // Start changes nothing if it returns a [*RefusedError], or if the parts contradict the directory's dialect or file sizes.
 // It also refuses what only a Store can continue: removals, compacted topics, a log in other directories and a group's member.
 func Start(ctx context.Context, p *Parts, o *Options) (*Session, error) {
-	if p.FS == nil || p.Log == nil || p.Queues == nil || p.Derive == nil || p.Tx != nil && (p.Tx.States == nil || p.Tx.Redo == nil) {
+	if !p.complete() {
 		return nil, errors.New("the parts need FS, Log, Queues and Derive, and a Tx needs both States and Redo")
 	}
 	marker, err := p.loadMarker()
@@ -45,7 +45,8 @@ func Start(ctx context.Context, p *Parts, o *Options) (*Session, error) {
 		return nil, err
 	}
 	s := &Session{parts: p, marker: marker}
-	if s.report, s.live, err = Run(ctx, p, o); err == nil {
+	s.report, s.live, err = Run(ctx, p, o)
+	if err == nil {
 		s.report.Warnings = append(s.report.Warnings, warnings...)
 		p.Derive.Levels, marker.DelayLevels = levels, levels.String() // the replay has used those of the stored messages
 		err = s.begin(ctx)
@@ -60,7 +61,18 @@ func Start(ctx context.Context, p *Parts, o *Options) (*Session, error) {
 	return s, nil
 }
 
-// begin replaces the note of the last stop, before the first append.
+// complete reports whether the caller has set the parts that Start needs.
+func (p *Parts) complete() bool {
+	if p.FS == nil || p.Log == nil || p.Queues == nil || p.Derive == nil {
+		return false
+	}
+	if p.Tx == nil {
+		return true
+	}
+	return p.Tx.States != nil && p.Tx.Redo != nil
+}
+
+// begin replaces the marker of the last stop, before the first append.
 func (s *Session) begin(ctx context.Context) error {
 	p := s.parts
 	if _, end := p.Log.Bounds(); s.live.Offset() < end { // the queues would give out their offsets twice
@@ -128,7 +140,7 @@ func (s *Session) Close(ctx context.Context) error {
 	return MarkClosed(s.parts.FS)
 }
 
-// checkpoint syncs the files, and only then writes the checkpoint and the note that vouch for them.
+// checkpoint syncs the files, and only then writes the checkpoint and the marker that vouch for them.
 func (s *Session) checkpoint(ctx context.Context, last bool) error {
 	p, c := s.parts, &s.parts.Checkpoint
 	h, err := s.positions(last)

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// loadMarker checks that a session can continue the directory with these parts. It returns the note that describes them.
+// loadMarker checks that a session can continue the directory with these parts. It returns the marker that describes them.
 func (p *Parts) loadMarker() (*config.Marker, error) {
 	if err := CheckPlaces(p.FS, config.MarkerFile, config.IdleQueuesFile); err != nil {
 		return nil, err
@@ -60,14 +60,16 @@ func (p *Parts) checkNeedsNoStore(marker *config.Marker) error {
 	return err
 }
 
-// matchDialect compares the dialect and the kind of transactions with the directory's, and puts them into the note.
+// matchDialect compares the dialect and the kind of transactions with the directory's, and puts them into the marker.
 func (p *Parts) matchDialect(id *Identity, marker *config.Marker) error {
 	d := p.Derive.Dialect
 	if err := derive.CheckLine(id, marker, d.Name); err != nil {
 		return err
 	}
-	switch stateTable, known := derive.ShownEngine(id, marker); {
-	case p.Tx == nil && (stateTable || d.HasStateTable):
+	stateTable, known := derive.ShownEngine(id, marker)
+	needsTx := stateTable || d.HasStateTable
+	switch {
+	case needsTx && p.Tx == nil:
 		return errors.New("the store keeps transactions in a state table; set Parts.Tx")
 	case p.Tx != nil && known && !stateTable:
 		return errors.New("the store keeps transactions as half messages; leave Parts.Tx nil")
@@ -81,7 +83,7 @@ func (p *Parts) matchDialect(id *Identity, marker *config.Marker) error {
 	return nil
 }
 
-// matchSizes compares the file sizes with the directory's, and puts them into the note. Otherwise recovery would take a smaller
+// matchSizes compares the file sizes with the directory's, and puts them into the marker. Otherwise recovery would take a smaller
 // file for one that was cut short, and extend it.
 func (p *Parts) matchSizes(id *Identity, marker *config.Marker) (err error) {
 	match := func(dir, option string, asked, shown int64) int64 {

@@ -170,7 +170,8 @@ func (j *Journal) undo(fsys mappedfile.FS, force bool) error {
 	}
 	for i := len(j.Steps) - 1; i >= 0; i-- {
 		s := &j.Steps[i]
-		if force && (s.Op == Patch || s.Op == Resize) {
+		editsFile := s.Op == Patch || s.Op == Resize
+		if force && editsFile {
 			if there, err := safefile.Exists(fsys, s.File); err == nil && !there {
 				continue
 			}

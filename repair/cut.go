@@ -22,7 +22,7 @@ const nextOpen = `run "storectl recover DIR" to rebuild what was removed, then "
 // log into the journal, with everything that points there: queue units, redo units, index files, the state table and
 // the checkpoint. The next opening then reads the whole log.
 //
-// A cut inside an atomic batch removes the whole batch. What the cut takes back is owed again, as after Store.Truncate.
+// A cut inside an atomic batch removes the whole batch. The work that the cut takes back is pending again, as after Store.Truncate.
 // [Journal].Gone names what cannot be.
 func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if err := pops.CheckTakeover(r.fsys); err != nil { // its state would apply to the next messages
@@ -75,10 +75,12 @@ func (r *Repair) firstDamage(ctx context.Context, segs []inspect.Segment, size i
 		return 0, err
 	}
 	for i, s := range segs { // a gap, or a cut between two records, leaves no damaged bytes
-		if s.Length < size && i < len(segs)-1 && (len(damage) == 0 || s.End() <= damage[0].From) {
+		beforeDamage := len(damage) == 0 || s.End() <= damage[0].From
+		switch {
+		case i == len(segs)-1 || !beforeDamage:
+		case s.Length < size:
 			return r.goodEnd(ctx, s)
-		}
-		if i < len(segs)-1 && segs[i+1].Start > s.End() && (len(damage) == 0 || s.End() <= damage[0].From) {
+		case segs[i+1].Start > s.End():
 			return s.End(), nil
 		}
 	}

@@ -114,7 +114,7 @@ func (s *storeFiles) add(file string) {
 // has reports whether a path, as a process sees it, belongs to the store.
 func (s *storeFiles) has(proc, file string) bool {
 	for _, tree := range s.trees {
-		if rest, ok := strings.CutPrefix(file, tree); ok && (rest == "" || rest[0] == '/') {
+		if file == tree || strings.HasPrefix(file, tree+"/") {
 			// A container may have another store at the same path.
 			ours, err := os.Stat(tree)
 			theirs, theirErr := os.Stat(filepath.Join(proc, "root", tree))
@@ -148,7 +148,11 @@ func (s *storeFiles) writtenBy(proc string) (bool, error) {
 			continue
 		}
 		fields := strings.SplitN(string(rest), " ", 5)
-		if len(fields) == 5 && (s.inodes[fields[2]+" "+fields[3]] || s.has(proc, strings.TrimLeft(fields[4], " "))) {
+		if len(fields) < 5 {
+			continue
+		}
+		inode, file := fields[2]+" "+fields[3], strings.TrimLeft(fields[4], " ")
+		if s.inodes[inode] || s.has(proc, file) {
 			return true, nil
 		}
 	}

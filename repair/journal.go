@@ -80,9 +80,9 @@ type Journal struct {
 	Number int    `json:"number"`
 	Kind   string `json:"kind"` // cut, skip, drop, restore, compaction, swap
 	State  State  `json:"state"`
-	// Note is a hash of the store's note while the steps run. It shows whether the store was opened for writing since.
+	// Note is a hash of the store's marker while the steps run. It shows whether the store was opened for writing since.
 	Note string `json:"note,omitempty"`
-	// LogEnd is the physical offset at which a cut ends the log. It outranks the end in that note.
+	// LogEnd is the physical offset at which a cut ends the log. It outranks the end in that marker.
 	LogEnd *int64 `json:"logEnd,omitempty"`
 	Steps  []Step `json:"steps"`
 	// Lost lists the messages that their queues had before the repair and lack after it, by topic, queue and offset.
@@ -185,7 +185,8 @@ func (s *Step) check() error {
 			return fmt.Errorf("%q is not a path inside the store", n)
 		}
 	}
-	if s.Offset < 0 || s.Length < 0 || s.Size < 0 || s.NewSize < 0 || s.Offset+s.Length < s.Offset {
+	overflows := s.Offset+s.Length < s.Offset
+	if min(s.Offset, s.Length, s.Size, s.NewSize) < 0 || overflows {
 		return errors.New("negative offset or length")
 	}
 	return nil
@@ -193,7 +194,9 @@ func (s *Step) check() error {
 
 // save sets the state and replaces the journal file atomically.
 func (j *Journal) save(fsys mappedfile.FS, state State) error {
-	if state != j.State && (state == Begun || state == Undoing) && !slices.ContainsFunc(j.Steps, func(s Step) bool { return s.File == config.MarkerFile }) {
+	runsSteps := state == Begun || state == Undoing
+	changesMarker := func(s Step) bool { return s.File == config.MarkerFile }
+	if runsSteps && state != j.State && !slices.ContainsFunc(j.Steps, changesMarker) {
 		var err error
 		if j.Note, err = derive.MarkerSum(fsys); err != nil {
 			return err

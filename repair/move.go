@@ -19,7 +19,9 @@ import (
 func (j *Journal) vacate(fsys mappedfile.FS, s *Step, to string) error {
 	for i := range j.Steps {
 		other := &j.Steps[i]
-		if other.File != s.File || other.Op == s.Op || other.Op != Move && other.Op != Place {
+		renames := other.Op == Move || other.Op == Place
+		opposite := renames && other.File == s.File && other.Op != s.Op
+		if !opposite {
 			continue
 		}
 		source := cmp.Or(other.To, path.Join(j.Dir(), other.Bytes))
@@ -45,10 +47,12 @@ func rename(fsys mappedfile.FS, from, to string) error {
 	}
 	taken, err := safefile.Exists(fsys, to)
 	switch {
-	case err != nil || !there && !taken:
+	case err != nil:
 		return err
 	case taken:
 		return endRename(fsys, from, to, there)
+	case !there:
+		return nil
 	}
 	if err := makeDirs(fsys, path.Dir(to)); err != nil {
 		return err

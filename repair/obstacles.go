@@ -57,7 +57,7 @@ func (o obstacles) check(file string, moved bool) error {
 	return nil
 }
 
-// list notes the entries of a folder, once.
+// list records the entries of a folder, once.
 func (o obstacles) list(dir string) error {
 	err, listed := o.lists[dir]
 	if listed {

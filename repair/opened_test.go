@@ -20,7 +20,7 @@ import (
 // A cut is interrupted before it is marked as done, and the store gets a new message where the log was cut.
 func TestAnInterruptedRepairDoesNotOverwriteLaterMessages(t *testing.T) {
 	for name, writer := range map[string]func(t *testing.T, dir string, end int64){
-		"the first release, which rewrites the note": func(t *testing.T, dir string, _ int64) {
+		"the first release, which rewrites the marker": func(t *testing.T, dir string, _ int64) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, config.MarkerFile), []byte(`{"dialect":"4.9"}`), 0o600))
 		},
 		"the second and third, which leave a sign": func(t *testing.T, dir string, _ int64) {

@@ -37,7 +37,8 @@ func (p *plan) log() (log state.Log, end int64, _ error) {
 	return log, 0, err
 }
 
-// takeBack adds the steps after which the store owes again what a cut removes. They come first, as package cut asks.
+// takeBack adds the steps that lower the saved progress, so that the work whose results are cut is pending again. They must
+// precede the cut; package cut says why.
 func (p *plan) takeBack(ctx context.Context, at int64) error {
 	log, end, err := p.log()
 	if err != nil {
@@ -57,11 +58,11 @@ func (p *plan) takeBack(ctx context.Context, at int64) error {
 			return err
 		}
 	}
-	owed, err := cut.New(ctx, cut.Request{Log: log, At: at, End: end, Tables: tables, Reuse: p.Reuse})
+	cutPlan, err := cut.New(ctx, cut.Request{Log: log, At: at, End: end, Tables: tables, Reuse: p.Reuse})
 	if err != nil {
 		return err
 	}
-	if _, err := owed.Apply(); err != nil {
+	if _, err := cutPlan.Apply(); err != nil {
 		return err
 	}
 	for _, t := range tables.Files() {
@@ -71,20 +72,20 @@ func (p *plan) takeBack(ctx context.Context, at int64) error {
 			p.replace(t.File(), text, "what the cut takes back is owed again")
 		}
 	}
-	if err := p.undelete(owed); err != nil {
+	if err := p.undelete(cutPlan); err != nil {
 		return err
 	}
-	if err := p.cutArchives(owed); err != nil {
+	if err := p.cutArchives(cutPlan); err != nil {
 		return err
 	}
-	p.gone = owed.Gone
+	p.gone = cutPlan.Gone
 	p.offsets = tables.OffsetsFile()
 	return nil
 }
 
 // undelete makes the topics compacted again whose deletion is cut.
-func (p *plan) undelete(owed *cut.Plan) error {
-	table, err := owed.Topics("")
+func (p *plan) undelete(cutPlan *cut.Plan) error {
+	table, err := cutPlan.Topics("")
 	if table == nil {
 		return err
 	}
@@ -96,9 +97,9 @@ func (p *plan) undelete(owed *cut.Plan) error {
 const cutCopies = "copies of messages that the cut takes back"
 
 // cutArchives removes the copies of the cut messages from the compaction logs.
-func (p *plan) cutArchives(owed *cut.Plan) error {
+func (p *plan) cutArchives(cutPlan *cut.Plan) error {
 	first, covered, emptied := len(p.steps), map[compactlog.Name]int64{}, false
-	err := owed.Archives(true, func(a cut.Archive, log *compactlog.Log) error {
+	err := cutPlan.Archives(true, func(a cut.Archive, log *compactlog.Log) error {
 		if a.Empties(log) && !emptied {
 			emptied = true
 			p.moveAside(layout.Beginnings, cutCopies)

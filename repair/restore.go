@@ -40,7 +40,8 @@ func (r *Repair) RestoreConfig(ctx context.Context) (*Journal, error) {
 		return nil, p.err
 	}
 	j, err := p.run(ctx, "restore", "changes since the backup are lost: review the offsets of the groups")
-	if len(lost) > 0 && (err == nil || errors.Is(err, ErrNothing)) {
+	restoredTheRest := err == nil || errors.Is(err, ErrNothing)
+	if len(lost) > 0 && restoredTheRest {
 		return j, errors.Join(lost...)
 	}
 	return j, err

@@ -18,8 +18,8 @@ import (
 
 // Skip makes the commit log readable past all damage in its middle, for every RocketMQ version. It replaces the
 // damage with rolled-back records, or with a blank if no record follows in the segment, and turns the lost queue
-// units into fillers, or removes them at the end of a queue. [Journal].Lost lists them. Segments that were cut short are padded. Damage at the end
-// of the log stays, because opening cuts it.
+// units into fillers, or removes them at the end of a queue. [Journal].Lost lists them. Segments that were cut short are
+// padded. Damage at the end of the log stays, because opening cuts it.
 func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if err := r.checkLog(ctx); err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	return j, err
 }
 
-// skipUnits removes the units that point into holes.
+// skipUnits removes the units that point into damaged ranges.
 func (p *plan) skipUnits(ctx context.Context, damaged []inspect.Finding) error {
 	if len(damaged) == 0 {
 		return nil
@@ -101,7 +101,7 @@ func (p *plan) skipUnits(ctx context.Context, damaged []inspect.Finding) error {
 	})
 }
 
-// inDamage reports whether a physical offset lies in one of the holes.
+// inDamage reports whether a physical offset lies in one of the damaged ranges.
 func inDamage(damaged []inspect.Finding, offset int64) bool {
 	return slices.ContainsFunc(damaged, func(f inspect.Finding) bool { return f.From <= offset && offset < f.To })
 }
@@ -112,14 +112,14 @@ func (p *plan) padSegments(ctx context.Context, segs []inspect.Segment, size int
 		if s.Length >= size || i == len(segs)-1 {
 			continue
 		}
-		hole := inspect.Finding{To: s.Start + size}
-		if hole.From, err = p.goodEnd(ctx, s); err != nil {
+		lost := inspect.Finding{To: s.Start + size}
+		if lost.From, err = p.goodEnd(ctx, s); err != nil {
 			return nil, err
 		}
 		p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: size, Why: "padded to the segment size"})
 		s.Length = size
-		p.blank(s, hole)
-		damaged = append(damaged, hole)
+		p.blank(s, lost)
+		damaged = append(damaged, lost)
 	}
 	return damaged, nil
 }
@@ -179,7 +179,7 @@ func (p *plan) trackIncomplete(span batchlog.Span) {
 // fillPart is the number of bytes that one step fills.
 const fillPart = 4 << 20
 
-// fill puts records into a hole.
+// fill puts records into a damaged range.
 func (p *plan) fill(s inspect.Segment, f inspect.Finding, storeTime int64) {
 	for from := f.From; from < f.To; {
 		to := f.To
@@ -206,7 +206,9 @@ func (p *plan) blank(s inspect.Segment, f inspect.Finding) {
 	var content []byte
 	// After a blank alone, a batch would look unfinished, and opening would cut its other records. A filler breaks it.
 	i := slices.IndexFunc(p.incomplete, func(b batchlog.Span) bool {
-		return b.Start < f.From && (f.From <= b.End || f.From == s.Start && f.From-b.End < s.Length)
+		beginsNextSegment := f.From == s.Start && f.From-b.End < s.Length
+		interrupts := f.From <= b.End || beginsNextSegment
+		return b.Start < f.From && interrupts
 	})
 	if size := min(left-commitlog.BlankSize, breakerSize); i >= 0 && size >= commitlog.MinRecordSize {
 		content = recovery.Fillers(f.From, f.From+size, p.incomplete[i].StoreTime)

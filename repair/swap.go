@@ -144,9 +144,14 @@ func (p *plan) hasMessage(ctx context.Context, d *inspect.Dir, queue inspect.Que
 func (p *plan) endsBefore(ctx context.Context, queue inspect.QueueFilter, physical int64) bool {
 	sound, empty, last := true, true, consumequeue.Filler()
 	for u, err := range p.dir.Queues(ctx, queue, func(inspect.Finding) { sound = false }) {
-		p.err, empty, last = errors.Join(p.err, err), false, u.Unit
+		p.err = errors.Join(p.err, err)
+		empty, last = false, u.Unit
 	}
-	return sound && (empty || last != consumequeue.Filler() && last.Valid() && last.PhysicalOffset < physical)
+	if !sound {
+		return false
+	}
+	pointsBefore := last != consumequeue.Filler() && last.Valid() && last.PhysicalOffset < physical
+	return empty || pointsBefore
 }
 
 // findLost lists the messages that have a unit in the store but not in the rebuilt queues, except for expired ones. It
@@ -165,7 +170,8 @@ func (p *plan) findLost(ctx context.Context, made mappedfile.FS, part inspect.Re
 	more, stop := false, func() {}
 	defer func() { stop() }()
 	for u, err := range p.dir.Queues(ctx, inspect.QueueFilter{Topic: part.Topic, Queue: part.Queue}, func(inspect.Finding) {}) {
-		if err != nil || u.IsFiller() || u.Batch != nil || len(segs) > 0 && u.PhysicalOffset < segs[0].Start {
+		expired := len(segs) > 0 && u.PhysicalOffset < segs[0].Start
+		if err != nil || u.IsFiller() || u.Batch != nil || expired {
 			continue
 		}
 		if u.Topic != last.Topic || u.QueueID != last.QueueID {
@@ -174,13 +180,18 @@ func (p *plan) findLost(ctx context.Context, made mappedfile.FS, part inspect.Re
 			next, stop = iter.Pull2(rebuilt.Queues(ctx, inspect.QueueFilter{Topic: u.Topic, Queue: &id}, func(inspect.Finding) {}))
 			have, more = inspect.QueueUnit{Index: -1}, true
 		}
-		for last = u; more && (have.Index < u.Index || have.IsFiller()); {
+		last = u
+		for more && (have.Index < u.Index || have.IsFiller()) { // find the next rebuilt message
 			if have, err, more = next(); err != nil {
 				return err
 			}
 		}
 		kept := more && have.PhysicalOffset == u.PhysicalOffset
-		if more && have.Index > u.Index || !kept && p.isLeftOut(u, rebuilt, !more) {
+		lost := more && have.Index > u.Index // the rebuilt queue skips its offset
+		if !lost && !kept {
+			lost = p.isLeftOut(u, rebuilt, !more)
+		}
+		if lost {
 			p.trackLost(u)
 			p.lost[len(p.lost)-1].NextReadable = max(have.Index, u.Index+1)
 		}

@@ -30,7 +30,8 @@ func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.Re
 		if err != nil {
 			return err
 		}
-		last[config.IdleKey(u.Topic, u.QueueID)], logEnd = u, max(logEnd, u.End())
+		last[config.IdleKey(u.Topic, u.QueueID)] = u
+		logEnd = max(logEnd, u.End())
 	}
 	next := config.IdleQueues{}
 	keep := func(key string, end int64) {
@@ -46,8 +47,9 @@ func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.Re
 		}
 		// Units past the end of the log are left over from a cut, and those out of order belong to another queue.
 		key := config.IdleKey(u.Topic, u.QueueID)
+		usable := err == nil && u.Batch == nil && u.Valid() && u.Unit != consumequeue.Filler()
 		switch {
-		case err != nil || u.Batch != nil || !u.Valid() || u.Index < have.Index || u.Unit == consumequeue.Filler():
+		case !usable || u.Index < have.Index:
 		case u.IsFiller():
 			keep(key, u.Index+1)
 		case have.PhysicalOffset <= u.PhysicalOffset && u.PhysicalOffset < logEnd && u.Unit != have.Unit:
@@ -95,7 +97,8 @@ func lastUnits(all iter.Seq2[inspect.QueueUnit, error]) iter.Seq2[inspect.QueueU
 				yield(u, err)
 				return
 			}
-			if last.Topic != "" && (u.Topic != last.Topic || u.QueueID != last.QueueID) && !yield(last, nil) {
+			nextQueue := u.Topic != last.Topic || u.QueueID != last.QueueID
+			if last.Topic != "" && nextQueue && !yield(last, nil) {
 				return
 			}
 			last = u

@@ -36,7 +36,7 @@ type unitRun struct {
 
 type unitRuns []unitRun
 
-// add notes a unit of size bytes.
+// add appends a unit of size bytes.
 func (r *unitRuns) add(file string, offset, size, index int64) {
 	if n := len(*r); n > 0 && (*r)[n-1].file == file && (*r)[n-1].to == offset {
 		(*r)[n-1].to += size
@@ -53,7 +53,7 @@ type queueEditor struct {
 	readTo derive.NextOffsets
 	cuts   []Step            // clear the ends of queues
 	next   config.IdleQueues // of the queues that become shorter
-	reused config.IdleQueues // from these queue offsets on, even a noted gap is used again
+	reused config.IdleQueues // from these queue offsets on, even a gap before a saved end is used again
 
 	last   inspect.QueueUnit // the latest unit
 	before consumequeue.Unit // of the latest message that stays in the same queue
@@ -209,7 +209,7 @@ func (e *queueEditor) endQueue() {
 	e.before = consumequeue.Unit{}
 }
 
-// keepTail fills the part of the last gap that stays, and notes where the queue continues. Its units ended at a queue offset.
+// keepTail fills the part of the last gap that stays, and records where the queue continues. Its units ended at a queue offset.
 func (e *queueEditor) keepTail(end int64) {
 	topic, id, next := e.last.Topic, e.last.QueueID, end
 	if !e.loss.keepsOffsets && e.listed < len(e.lost) {
@@ -228,7 +228,10 @@ func (e *queueEditor) keepTail(end int64) {
 		return
 	}
 	emptied := e.before == consumequeue.Unit{} && tail.End == tail.From && e.gap[0].from == 0
-	if e.loss.keepsOffsets || e.listed < len(e.lost) && next > tail.End || emptied && next > 0 { // the files will not show it
+	// In these cases the files will not show where the queue continues.
+	endsTooEarly := e.listed < len(e.lost) && next > tail.End
+	wouldRestart := emptied && next > 0
+	if e.loss.keepsOffsets || endsTooEarly || wouldRestart {
 		e.next[config.IdleKey(topic, id)] = next
 	}
 	if emptied && tail.HasAnchor() {
@@ -247,22 +250,22 @@ func (e *queueEditor) anchor(dir string, tail derive.Tail) {
 		fmt.Sprintf("%s; fillers show that %s/%d continues at %d", e.loss.why, e.last.Topic, e.last.QueueID, tail.End))
 }
 
-// keepNextOffsets notes where shortened queues continue, so that the store does not use their offsets again.
+// keepNextOffsets saves where shortened queues continue, so that the store does not use their offsets again.
 func (p *plan) keepNextOffsets(next, reused config.IdleQueues) error {
 	if len(next)+len(reused) == 0 {
 		return nil
 	}
-	noted, _, err := config.LoadIdleQueues[mappedfile.File](p.fsys) // the journal keeps a damaged file
+	saved, _, err := config.LoadIdleQueues[mappedfile.File](p.fsys) // the journal keeps a damaged file
 	if err != nil {
 		return err
 	}
-	for key, offset := range noted {
+	for key, offset := range saved {
 		if from, ok := reused[key]; ok {
 			offset = min(offset, from)
 		}
 		next[key] = max(next[key], offset)
 	}
-	if maps.Equal(next, noted) {
+	if maps.Equal(next, saved) {
 		return nil
 	}
 	content, err := json.MarshalIndent(map[string]config.IdleQueues{"queues": next}, "", "\t")

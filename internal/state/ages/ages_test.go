@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	day  = 24 * 3_600_000
-	year = 365 * day
-	now  = 1_800_000_000_000
-	hole = -1 // a position without a record
+	day    = 24 * 3_600_000
+	year   = 365 * day
+	now    = 1_800_000_000_000
+	absent = -1 // a position without a record
 )
 
 // log is a list of store times.
@@ -25,7 +25,7 @@ type log []int64
 
 func (l log) series(from, to int64) (at, time int64, err error) {
 	for at = from; at < to; at++ {
-		if l[at] != hole {
+		if l[at] != absent {
 			return at, l[at], nil
 		}
 	}
@@ -46,7 +46,7 @@ func (l log) counted() log {
 		if t > 10*year+2*day && t <= now+60_000 {
 			next = t
 		}
-		if t != hole {
+		if t != absent {
 			times[i] = next
 		}
 	}
@@ -54,10 +54,10 @@ func (l log) counted() log {
 }
 
 func (l log) firstSince(time int64) int64 {
-	return int64(slices.IndexFunc(append(slices.Clip(l), math.MaxInt64), func(t int64) bool { return t != hole && t >= time }))
+	return int64(slices.IndexFunc(append(slices.Clip(l), math.MaxInt64), func(t int64) bool { return t != absent && t >= time }))
 }
 
-// draw returns a log of the last hundred days, with holes and with some runs from a wrong clock.
+// draw returns a log of the last hundred days, with absent records and with some runs from a wrong clock.
 func draw(rng *rand.Rand, n, runs int) log {
 	l := make(log, n)
 	for i := range l {
@@ -71,7 +71,7 @@ func draw(rng *rand.Rand, n, runs int) log {
 		}
 	}
 	for range n / 10 {
-		l[rng.IntN(n)] = hole
+		l[rng.IntN(n)] = absent
 	}
 	return l
 }
@@ -91,13 +91,13 @@ func TestAShortLogIsJudgedLikeThePlainModel(t *testing.T) {
 
 		var later ages.Later
 		for _, at := range rng.Perm(len(l)) {
-			if l[at] != hole && !clock.Believes(l[at]) {
+			if l[at] != absent && !clock.Believes(l[at]) {
 				require.Equal(t, want[at], later.StoredBy(clock, l, int64(at)), "seed %d", seed)
 			}
 		}
 		sum := clock.NewSummary()
 		for at, time := range l[:rng.IntN(len(l))+1] {
-			if time != hole {
+			if time != absent {
 				sum.Add(time)
 				require.Equal(t, slices.Max(want[:at+1]), sum.Time(func() int64 { return want[at] }), "seed %d", seed)
 			}
@@ -115,7 +115,7 @@ func TestSamplesOfALongLogFindWhatThePlainModelFinds(t *testing.T) {
 		// A short run from a clock that was ahead may lie between two samples. Its records are old all the same.
 		if got != want {
 			require.Less(t, want, got, "seed %d", seed)
-			require.Less(t, slices.IndexFunc(l[want:], func(t int64) bool { return t != hole && t <= now-age }), 10, "seed %d", seed)
+			require.Less(t, slices.IndexFunc(l[want:], func(t int64) bool { return t != absent && t <= now-age }), 10, "seed %d", seed)
 		}
 	}
 }

@@ -57,10 +57,11 @@ const partSlack = 5 * 60_000
 func (c Clock) Parts(firsts []int64, since, until int64) (from, to int) {
 	to, latest := len(firsts), int64(0)
 	for i, first := range firsts {
+		leapsAhead := first > c.to && 0 < latest && latest <= c.to // if all are ahead, our clock is behind
 		switch {
 		case first == 0:
 			continue
-		case first < latest || first < c.from || first > c.to && 0 < latest && latest <= c.to: // if all are ahead, our clock is behind
+		case first < latest || first < c.from || leapsAhead:
 			return 0, len(firsts)
 		case first+partSlack < since:
 			from = i

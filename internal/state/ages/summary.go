@@ -17,7 +17,8 @@ func (c Clock) NewSummary() Summary {
 
 // Add takes in the store time of the next record.
 func (s *Summary) Add(time int64) {
-	if s.open = !s.clock.Believes(time); !s.open {
+	s.open = !s.clock.Believes(time)
+	if !s.open {
 		s.newest = max(s.newest, time)
 	} else if time > s.clock.to {
 		s.nearest = min(s.nearest, time)
@@ -50,5 +51,7 @@ func (s *Summary) Time(later func() int64) int64 {
 // HoldsAt reports whether the summary still serves at another time. It does not once the clock believes other records,
 // unless the run has no age either way.
 func (s *Summary) HoldsAt(c Clock) bool {
-	return c.from == s.clock.from && s.newest <= c.to && (s.nearest > c.to || s.newest >= c.now)
+	stillBelieved := c.from == s.clock.from && s.newest <= c.to
+	believesMore := s.nearest <= c.to && s.newest < c.now
+	return stillBelieved && !believesMore
 }

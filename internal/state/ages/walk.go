@@ -63,7 +63,10 @@ func (w *walk) run(from, to int64) error {
 
 // bisect visits records between the last one and a position, until they are in line with the next one. That is nil at the end.
 func (w *walk) bisect(to int64, next *point) {
-	for !w.stopped && w.last.at+1 < to && (next == nil || w.outOfLine(next.time)) {
+	for !w.stopped && w.last.at+1 < to {
+		if next != nil && !w.outOfLine(next.time) {
+			return
+		}
 		middle := w.last.at + 1 + (to-w.last.at-1)/2
 		p, ok := w.read(middle, to)
 		if !ok {
@@ -77,7 +80,12 @@ func (w *walk) bisect(to int64, next *point) {
 
 // outOfLine reports whether the records between the last one and one with a time need a look.
 func (w *walk) outOfLine(time int64) bool {
-	return time < w.last.time || distance(w.last.time, time) > distance(time, w.pivot)/w.leap || w.wanted != nil && w.wanted(time)
+	stepsBack := time < w.last.time
+	leaps := distance(w.last.time, time) > distance(time, w.pivot)/w.leap
+	if stepsBack || leaps {
+		return true
+	}
+	return w.wanted != nil && w.wanted(time)
 }
 
 func (w *walk) read(from, to int64) (p point, ok bool) {
@@ -92,6 +100,7 @@ func (w *walk) read(from, to int64) (p point, ok bool) {
 func (w *walk) accept(p point) {
 	if !w.stopped {
 		w.steppedBack = w.steppedBack || p.time < w.last.time
-		w.last, w.stopped = p, !w.visit(p)
+		w.stopped = !w.visit(p)
+		w.last = p
 	}
 }

@@ -136,7 +136,8 @@ func (t *Table) Rewind(logStart int64) {
 // Last. recordAt reads the record at a physical offset.
 func Load(fsys mappedfile.FS, logStart int64, recordAt func(physical int64) (Record, error)) (t *Table, cached bool, err error) {
 	cache, err := Read(fsys, CacheFile)
-	if errors.Is(err, mappedfile.ErrCorrupt) || err == nil && cache.prunedTo > logStart {
+	lacksRemovals := err == nil && cache.prunedTo > logStart
+	if lacksRemovals || errors.Is(err, mappedfile.ErrCorrupt) {
 		cache = NewTable()
 	} else if err != nil {
 		return nil, false, err

@@ -43,7 +43,9 @@ func (f *ArchiveFloor) Raise(q Queue, e Entry, logStart int64) error {
 		return err
 	}
 	// An archive may have messages that the log has lost, so a trim can reach past the end of the queue.
-	if _, end := q.Bounds(); e.Kind == Trim && (before == end || before > e.Before) {
+	_, end := q.Bounds()
+	trimDecides := before == end || before > e.Before
+	if e.Kind == Trim && trimDecides {
 		before = e.Before
 	}
 	f.Last = max(f.Last, e.At)

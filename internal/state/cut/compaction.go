@@ -106,7 +106,9 @@ func (p *Plan) archiveOf(name compactlog.Name, oldest, end int64, coveredAbove f
 	default:
 		a.From = cut
 	}
-	if expired && a.Gone == "" && (oldest > floor || end == 0) && p.trims(q) && p.removesFrom(q, floor) {
+	lacksOldCopies := oldest > floor || end == 0
+	undoesTrim := p.trims(q) && p.removesFrom(q, floor)
+	if expired && a.Gone == "" && lacksOldCopies && undoesTrim {
 		a.Gone = fmt.Sprintf("the expired keys of the compacted queue %s, which a trim has removed", name)
 	}
 	if err != nil {
@@ -118,7 +120,11 @@ func (p *Plan) archiveOf(name compactlog.Name, oldest, end int64, coveredAbove f
 // removesFrom reports whether a removal that is cut has reached past a queue offset.
 func (p *Plan) removesFrom(q names.Queue, at int64) bool {
 	return slices.ContainsFunc(p.removals, func(e catalog.Entry) bool {
-		return e.Name == q.Topic && (e.Kind == catalog.DeleteTopic || e.QueueID == q.ID && e.Before > at)
+		if e.Name != q.Topic {
+			return false
+		}
+		trimsPast := e.QueueID == q.ID && e.Before > at
+		return e.Kind == catalog.DeleteTopic || trimsPast
 	})
 }
 
@@ -133,7 +139,9 @@ func CoveredOf(log *compactlog.Log, floor int64) int64 {
 	for _, f := range log.Files() {
 		records += int64(f.Records)
 	}
-	if log.Covered() == 0 && records < end-min(oldest, floor) && (oldest > floor || records < end-oldest) {
+	lacksRecords := records < end-min(oldest, floor)
+	hasGap := oldest > floor || records < end-oldest // at its start, or further on
+	if log.Covered() == 0 && lacksRecords && hasGap {
 		return end
 	}
 	return log.Covered()
@@ -184,8 +192,11 @@ func (p *Plan) catalogAfter() (*catalog.Table, error) {
 // Archives decides about the compaction logs of a closed store, and calls use for each that changes. It adds to Gone.
 func (p *Plan) Archives(readOnly bool, use func(Archive, *compactlog.Log) error) error {
 	dir, err := compactlog.Open(p.Log.FS, compactlog.Options{ReadOnly: readOnly})
-	if err != nil || len(dir.Queues()) == 0 && len(p.removals) == 0 {
+	if err != nil {
 		return p.passDamage(err)
+	}
+	if len(dir.Queues()) == 0 && len(p.removals) == 0 {
+		return nil
 	}
 	topics, err := compacted.Topics(p.Log.FS)
 	if err != nil {

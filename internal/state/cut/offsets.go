@@ -123,7 +123,12 @@ func (p *Plan) undoTrailers() {
 	}
 	deleted := p.deletions() // their groups have lost their offsets
 	for _, o := range p.setBacks {
-		if at, ok := p.Tables.Offset(o.Topic, o.Group, o.QueueID); o.Offset >= 0 && (ok && at > o.Offset || !ok && deleted[o.Topic]) {
+		if o.Offset < 0 {
+			continue
+		}
+		at, ok := p.Tables.Offset(o.Topic, o.Group, o.QueueID)
+		isAhead, wentWithTopic := ok && at > o.Offset, !ok && deleted[o.Topic]
+		if isAhead || wentWithTopic {
 			p.Tables.SetOffset(o.Topic, o.Group, o.QueueID, o.Offset)
 		}
 	}

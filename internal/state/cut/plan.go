@@ -110,7 +110,8 @@ func (p *Plan) add(r *commitlog.Record) {
 // isCommit tells a commit from the delivery of a timer that was committed earlier, which keeps the flag.
 func (p *Plan) isCommit(r *commitlog.Record) bool {
 	t, timed := timerindex.Parse(r)
-	return !timed || string(r.Topic) == names.TimerTopic && t.Rolls == 0
+	beginsToWait := string(r.Topic) == names.TimerTopic && t.Rolls == 0
+	return !timed || beginsToWait
 }
 
 func (p *Plan) gonef(format string, args ...any) {

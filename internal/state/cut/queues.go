@@ -62,7 +62,8 @@ func (s *scannedQueues) add(r *commitlog.Record) {
 		return
 	}
 	q, stays := s.queues[names.Queue{Topic: string(r.Topic), ID: r.QueueID}], r.PhysicalOffset < s.at
-	if q == nil || r.QueueOffset < q.first && stays { // RocketMQ starts a deleted topic again at 0
+	restarts := q != nil && r.QueueOffset < q.first && stays // RocketMQ starts a deleted topic again at 0
+	if q == nil || restarts {
 		q = &scannedQueue{first: r.QueueOffset, kept: -1, end: r.QueueOffset}
 		s.queues[names.Queue{Topic: string(r.Topic), ID: r.QueueID}] = q
 	}
@@ -116,7 +117,10 @@ func (s *scannedQueues) EndOf(name names.Queue) (int64, bool) {
 // queue have expired, nothing else shows where it ends. Files that cannot be read add nothing.
 func (s *scannedQueues) consultUnits(name names.Queue) {
 	u, ok := s.firstCutUnit(name)
-	if first, known := s.firsts[name]; ok && (!known || u.at < first) {
+	if !ok {
+		return
+	}
+	if first, known := s.firsts[name]; !known || u.at < first {
 		s.firsts[name] = u.at
 	}
 }
@@ -180,10 +184,10 @@ func (s *scannedQueues) FirstCut(name names.Queue) int64 {
 	return end
 }
 
-// savedEnd returns the queue offset after the gap at the end of a queue, or 0. A note that cannot be read adds nothing.
+// savedEnd returns the queue offset after the gap at the end of a queue, or 0. A file that cannot be read adds nothing.
 func (s *scannedQueues) savedEnd(name names.Queue) int64 {
-	noted, _, _ := config.LoadIdleQueues[mappedfile.File](s.log.FS)
-	return noted[config.IdleKey(name.Topic, name.ID)]
+	saved, _, _ := config.LoadIdleQueues[mappedfile.File](s.log.FS)
+	return saved[config.IdleKey(name.Topic, name.ID)]
 }
 
 func (s *scannedQueues) Err() error { return s.err }

@@ -32,12 +32,13 @@ func Honours(d *Deriver, q *consumequeue.Queue, p Placement) bool {
 	if bytes.HasPrefix(p.Topic, []byte(names.LightQueuePrefix)) {
 		return true
 	}
-	var first, end int64
-	if q != nil {
-		first, end = q.Bounds()
+	followsExpired := p.QueueOffset != 0 && d.Shape().Start > 0 && InRange(p.QueueOffset) // retention may have deleted the earlier claims
+	mayBeFirst := p.QueueOffset == 0 || followsExpired
+	if q == nil {
+		return mayBeFirst
 	}
-	mayBeFirst := p.QueueOffset == 0 || d.Shape().Start > 0 && InRange(p.QueueOffset) // retention may have deleted the earlier claims
-	if q == nil || first == end && len(q.Segments()) == 0 {
+	first, end := q.Bounds()
+	if first == end && len(q.Segments()) == 0 {
 		return mayBeFirst
 	}
 	if p.QueueOffset != end || p.Unit.PhysicalOffset < q.MaxPhysical() {
@@ -60,15 +61,17 @@ func Reclaim(d *Deriver, q *consumequeue.Queue, p Placement, isClaim func(at int
 			cut = p.QueueOffset // a claim that is gone has left its empty file
 		}
 	}
-	for cut > p.QueueOffset && (!names.IsLight(q.Topic()) || p.QueueOffset < first) {
+	cutsClaims := !names.IsLight(q.Topic()) || p.QueueOffset < first
+	for cutsClaims && cut > p.QueueOffset {
 		after, u, err := lastMessage(q, cut)
+		messageFollows := u.Valid() && after > p.QueueOffset
 		switch {
 		case err != nil:
 			return false, err
-		case u.Valid() && after > p.QueueOffset && isClaim(after-1, u):
+		case messageFollows && isClaim(after-1, u):
 			cut = after - 1
 			continue
-		case cut < end && (!u.Valid() || after <= p.QueueOffset):
+		case cut < end && !messageFollows:
 			cut = p.QueueOffset // only fillers lie between
 		}
 		break
@@ -88,7 +91,9 @@ func Reclaim(d *Deriver, q *consumequeue.Queue, p Placement, isClaim func(at int
 // IsClaim reports whether a record has a claim on a queue.
 func IsClaim(d *Deriver, r *commitlog.Record, topic string, queueID int32) (claims bool) {
 	_ = d.Units(r, func(p Placement) error {
-		claims = claims || p.QueueID == queueID && string(p.Topic) == topic
+		if p.QueueID == queueID && string(p.Topic) == topic {
+			claims = true
+		}
 		return nil
 	})
 	return claims && !IsOwn(r, topic, queueID)

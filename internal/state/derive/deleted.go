@@ -105,7 +105,7 @@ type Recreation struct {
 	found, restarts bool
 }
 
-// Add notes the physical offset in a queue's first unit. restarts is true if that unit has offset 0, and the log has earlier
+// Add records the physical offset in a queue's first unit. restarts is true if that unit has offset 0, and the log has earlier
 // records of the queue.
 func (t *Recreation) Add(first int64, restarts bool) {
 	if !t.found || first < t.first {
@@ -131,7 +131,7 @@ func (d *Deletions) AfterRocketMQ() bool { return d.foreign }
 // Inferred reports whether there are rules that the file lacks.
 func (d *Deletions) Inferred() bool { return d.inferred }
 
-// AddQueue notes that a queue's records are deleted, up to the one with a physical offset and a store time. It reports
+// AddQueue records that a queue's records are deleted, up to the one with a physical offset and a store time. It reports
 // whether that is new.
 func (d *Deletions) AddQueue(q names.Queue, last, storeTime int64) bool {
 	old := d.file.Queues[q.Topic][q.ID]
@@ -144,7 +144,8 @@ func (d *Deletions) AddQueue(q names.Queue, last, storeTime int64) bool {
 	if d.file.Queues[q.Topic] == nil {
 		d.file.Queues[q.Topic] = map[int32]bound{}
 	}
-	d.file.Queues[q.Topic][q.ID], d.inferred = bound{last + 1, max(old.Until, storeTime)}, true
+	d.file.Queues[q.Topic][q.ID] = bound{last + 1, max(old.Until, storeTime)}
+	d.inferred = true
 	return true
 }
 
@@ -171,7 +172,10 @@ func (d *Deletions) Without(topics []string) *Deletions {
 func (d *Deletions) Limit(start, end int64) (changed bool) {
 	fit := func(b *bound) (expired bool) {
 		saved := b.Before != math.MaxInt64
-		changed = changed || saved && (b.Before > end || b.Before <= start)
+		fits := start < b.Before && b.Before <= end
+		if saved && !fits {
+			changed = true
+		}
 		b.Before = min(b.Before, end)
 		return b.Before <= start
 	}

@@ -37,7 +37,8 @@ func ReadDeletions(fsys mappedfile.FS) (*Deletions, error) {
 	})
 	changed := func() int64 { return cmp.Or(topics.Version, new(config.DataVersion)).Timestamp }
 	changedAfter := func(t time.Time) bool { return sound() && changed() > t.UnixMilli() }
-	if d.foreign = wasRocketMQLast(fsys, aborted, changedAfter); !d.foreign || !sound() {
+	d.foreign = wasRocketMQLast(fsys, aborted, changedAfter)
+	if !d.foreign || !sound() {
 		return d, err
 	}
 	t := takeover{bound{math.MaxInt64, changed()}, map[string]bool{}}
@@ -58,8 +59,11 @@ func ReadDeletions(fsys mappedfile.FS) (*Deletions, error) {
 func (t *takeover) keepQueued(fsys mappedfile.FS) (found, readable bool) {
 	for _, root := range []string{QueueDir, BatchQueueDir} {
 		entries, err := fsys.ReadDir(root)
-		inDatabase := root == QueueDir && (isRocksDB(fsys, root) || isRocksDB(fsys, layout.QueueDatabase))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) || inDatabase && !slices.ContainsFunc(entries, fs.DirEntry.IsDir) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return false, false
+		}
+		onlyInDatabase := root == QueueDir && hasQueueDatabase(fsys) && !slices.ContainsFunc(entries, fs.DirEntry.IsDir)
+		if onlyInDatabase {
 			return false, false
 		}
 		for _, e := range entries {
@@ -72,13 +76,17 @@ func (t *takeover) keepQueued(fsys mappedfile.FS) (found, readable bool) {
 	return found, true
 }
 
+func hasQueueDatabase(fsys mappedfile.FS) bool {
+	return isRocksDB(fsys, QueueDir) || isRocksDB(fsys, layout.QueueDatabase)
+}
+
 // mayHaveFiles reports whether a topic's folder is more than the empty one that RocketMQ may leave after a deletion.
 func mayHaveFiles(fsys mappedfile.FS, dir string) bool {
 	entries, err := fsys.ReadDir(dir)
 	return err != nil || len(entries) > 0
 }
 
-// markerSlack allows for archives and file systems that round the time of the store's note.
+// markerSlack allows for archives and file systems that round the time of the store's marker.
 const markerSlack = 2 * time.Second
 
 // wasRocketMQLast reports whether RocketMQ has written to the store after this module, or instead of it. changedAfter reports
@@ -103,7 +111,7 @@ func wasRocketMQLast(fsys mappedfile.FS, aborted bool, changedAfter func(time.Ti
 	if end >= 0 && marker.SegmentSize > 0 && hasRecordAt(fsys, end, marker.SegmentSize) {
 		return true
 	}
-	// Our broker's last change precedes its last note. The time of the file spares most openings the table.
+	// Our broker's last change precedes its last marker. The time of the file spares most openings the table.
 	stopped, table := info.ModTime().Add(markerSlack), infoOf(entries, path.Base(layout.Topics))
 	return !info.ModTime().IsZero() && table != nil && table.ModTime().After(stopped) && changedAfter(stopped)
 }
@@ -116,6 +124,8 @@ func hasRecordAt(fsys mappedfile.FS, physical, segmentSize int64) bool {
 	}
 	defer func() { _ = f.Close() }() // only read
 	b := make([]byte, commitlog.BlankSize)
-	_, err = f.ReadAt(b, physical%segmentSize)
-	return err == nil && (beginsRecord(b) || commitlog.IsBlank(b))
+	if _, err := f.ReadAt(b, physical%segmentSize); err != nil {
+		return false
+	}
+	return beginsRecord(b) || commitlog.IsBlank(b)
 }

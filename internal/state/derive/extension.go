@@ -88,5 +88,8 @@ func (d *Deriver) SameUnit(have, want consumequeue.Unit, q *consumequeue.Queue, 
 			return false
 		}
 	}
-	return code == want.TagsCode || q.Topic() == names.ScheduleTopic && d.canBeDue(q.ID(), code, want.TagsCode)
+	if code == want.TagsCode {
+		return true
+	}
+	return q.Topic() == names.ScheduleTopic && d.canBeDue(q.ID(), code, want.TagsCode)
 }

@@ -46,8 +46,10 @@ func (g FillerRun) Filler(log LogShape) (consumequeue.Unit, bool) {
 	}
 	segment := log.segmentOf(g.After.PhysicalOffset)
 	own := names.ReadByStore(g.Topic) || deliversWhatItReads(g.Topic)
+	beginsQueue := !g.Before.Valid() && segment > 0
+	readsPlainFiller := own && log.Start <= 0 // it points to physical offset 0, which has not expired
 	switch {
-	case !g.Before.Valid() && segment > 0 && (!own || log.Start > 0):
+	case beginsQueue && !readsPlainFiller:
 		return consumequeue.Filler(), true // as RocketMQ begins a queue
 	case deliversWhatItReads(g.Topic):
 		return consumequeue.FillerAt(g.After.PhysicalOffset, 1), true
@@ -78,12 +80,17 @@ func (g FillerRun) Harm(u consumequeue.Unit, log LogShape) string {
 	segment := log.segmentOf(u.PhysicalOffset)
 	readable := u.End() <= log.End && log.segmentOf(u.End()-1) == segment
 	same := func(v consumequeue.Unit) bool { return u.PhysicalOffset == v.PhysicalOffset && u.Size == v.Size }
+	expired := u.PhysicalOffset < log.Start
+	afterLiveHalf := g.Topic == names.HalfTopic && g.Before.Valid() && g.Before.PhysicalOffset >= log.Start
+	readByBroker := names.ReadByStore(g.Topic) || deliversWhatItReads(g.Topic)
+	droppedByReader := u.Size == 1 && readByBroker
+	harmlessToRead := droppedByReader || same(g.Before) || same(g.After)
 	switch {
 	case !g.After.Valid() && u.End() > log.End:
 		return "queues no new message"
-	case u.PhysicalOffset < log.Start && (g.Topic != names.HalfTopic || !g.Before.Valid() || g.Before.PhysicalOffset < log.Start):
+	case expired && !afterLiveHalf:
 		return ""
-	case readable && (u.Size == 1 && (names.ReadByStore(g.Topic) || deliversWhatItReads(g.Topic)) || same(g.Before) || same(g.After)):
+	case readable && harmlessToRead:
 		return ""
 	case readable:
 		return "serves bytes that are not a message of this queue"
@@ -188,7 +195,8 @@ func (t Tail) Write(q *consumequeue.Queue, log LogShape) error {
 	for at := t.From; at < min(end, t.End); at++ {
 		u, err := q.Get(at)
 		// A filler at the former end of the log may stay: it is harmless, and the log has grown since.
-		if err == nil && u != t.Filler && (u.Size != 1 || t.Filler.Size != 1 || u.End() > log.End) {
+		mayStay := u.Size == 1 && t.Filler.Size == 1 && u.End() <= log.End
+		if err == nil && u != t.Filler && !mayStay {
 			err = q.Set(at, t.Filler)
 		}
 		if err != nil {
@@ -229,8 +237,11 @@ func (t Tail) replaceFiles(q *consumequeue.Queue, log LogShape) error {
 func (d *Deriver) KeepEnd(q *consumequeue.Queue, former int64) error {
 	_, end := q.Bounds()
 	t, err := d.TailOf(q, end, former)
-	if err != nil || t.End <= end || t.End-end > MaxFillerRun && len(q.Segments()) > 0 {
+	if err != nil || t.End <= end {
 		return err
+	}
+	if tooManyFillers := t.End-end > MaxFillerRun && len(q.Segments()) > 0; tooManyFillers {
+		return nil
 	}
 	return t.Write(q, d.Shape())
 }

@@ -51,7 +51,7 @@ type Identity struct {
 	queueDatabase string // the folder, if RocksDB is set
 }
 
-// Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's note nor any
+// Identify examines a directory. It changes nothing. It reads the whole log only if neither the store's marker nor any
 // other file shows how the store keeps transactions.
 func Identify(fsys mappedfile.FS) (*Identity, error) {
 	id, err := IdentifyModes(fsys)
@@ -164,7 +164,9 @@ func (e *evidence) addIndexFile(fsys mappedfile.FS, name string, shape index.Sha
 	var head [index.HeaderSize]byte
 	if _, err := f.ReadAt(head[:], 0); err == nil {
 		h, err := index.DecodeHeader(head[:])
-		e.sharedSlots = e.sharedSlots || err == nil && h.SlotCount > 0 && int64(h.SlotCount) < int64(h.Keys())
+		if err == nil && h.SlotCount > 0 && int64(h.SlotCount) < int64(h.Keys()) {
+			e.sharedSlots = true
+		}
 	}
 	b := make([]byte, min(sampleRecords, int64(shape.Entries))*index.EntrySize)
 	n, err := f.ReadAt(b, index.HeaderSize+int64(shape.Slots)*index.SlotSize)

@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// findDatabases notes the databases that replace files of a plain store. root lists the store's directory.
+// findDatabases records the databases that replace files of a plain store. root lists the store's directory.
 func (id *Identity) findDatabases(fsys mappedfile.FS, root []fs.DirEntry) {
 	settings, _ := fsys.ReadDir(layout.Config) // loading the settings reports an unreadable folder
 	listed := map[string][]fs.DirEntry{".": root, layout.Config: settings}
@@ -39,7 +39,13 @@ func isRocksDB(fsys mappedfile.FS, dir string) bool {
 func WasWritten(fsys mappedfile.FS, dir string) bool {
 	entries, _ := fsys.ReadDir(dir) // most stores have no such folder
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		info, err := e.Info()
-		return path.Ext(e.Name()) == ".sst" || path.Ext(e.Name()) == ".log" && (err != nil || info.Size() > 0)
+		switch path.Ext(e.Name()) {
+		case ".sst":
+			return true
+		case ".log":
+			info, err := e.Info()
+			return err != nil || info.Size() > 0
+		}
+		return false
 	})
 }

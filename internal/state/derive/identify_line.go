@@ -19,7 +19,7 @@ import (
 // The lines of RocketMQ, by the names of their dialects. They sort by age.
 const line31, line49, line53 = "3.1", "4.9", "5.3"
 
-// StateTableEngine is the name of the state table's engine in the store's note.
+// StateTableEngine is the name of the state table's engine in the store's marker.
 const StateTableEngine = "stateTable"
 
 // sign is a line with the evidence for it. The zero value is no evidence.
@@ -34,7 +34,7 @@ func (s *sign) raise(other sign) {
 
 // evidence is what the files of a store show about their writer.
 type evidence struct {
-	files   sign // files that prove 5.x, whatever the note says
+	files   sign // files that prove 5.x, whatever the marker says
 	broker  sign // files that only a real broker of that line writes; a conversion may have copied them
 	records sign // what no broker of 3.1 stores
 	client  sign // UNIQ_KEY, which the clients of 4.x also send to 3.1
@@ -55,29 +55,33 @@ type evidence struct {
 	engine bool   // the store has a state table
 }
 
-// findLine determines the line and the transaction engine. With a note it seeks only what outranks the note.
+// findLine determines the line and the transaction engine. With a marker it seeks only what outranks the marker.
 func (id *Identity) findLine(fsys mappedfile.FS, top map[string]bool) error {
 	e := &id.seen
 	if err := e.addFiles(fsys, id, top); err != nil {
 		return err
 	}
 	marker, err := config.LoadMarker[mappedfile.File](fsys)
-	noted := err == nil // loading the note again reports an error
-	e.since55 = top[layout.MessageDatabase] || noted && marker.Since55
-	if !e.table && e.files.line == "" || !noted && e.broker.line != line53 {
+	hasMarker := err == nil // loading the marker again reports an error
+	marked55 := hasMarker && marker.Since55
+	e.since55 = top[layout.MessageDatabase] || marked55
+	filesProveNothing := !e.table && e.files.line == ""
+	needsGuess := !hasMarker && e.broker.line != line53
+	if filesProveNothing || needsGuess {
 		if err := e.sampleLog(fsys); err != nil {
 			return err
 		}
 	}
-	if !noted && e.needsWholeLog(top[QueueDir]) {
+	if !hasMarker && e.needsWholeLog(top[QueueDir]) {
 		if err := e.searchLog(fsys); err != nil {
 			return err
 		}
 	}
 	found := e.proof()
 	id.Certain = found.line != ""
-	if !noted {
-		e.engine = (e.table || e.prepared != "") && !e.takenOver()
+	if !hasMarker {
+		hadStateTable := e.table || e.prepared != ""
+		e.engine = hadStateTable && !e.takenOver()
 		if likely := e.likely(); likely.line != found.line {
 			e.proven, found = found.line, likely
 			id.Certain = id.Certain || e.engine
@@ -90,7 +94,7 @@ func (id *Identity) findLine(fsys mappedfile.FS, top map[string]bool) error {
 // takenOver reports whether a broker of 4.x or later has run, which leaves the transactions of 3.1 alone.
 func (e *evidence) takenOver() bool { return e.halves || e.broker.line != "" }
 
-// proof returns the line by the evidence that outranks a note, the strongest first.
+// proof returns the line by the evidence that outranks a marker, the strongest first.
 func (e *evidence) proof() sign {
 	var table, hash sign
 	if e.table {
@@ -102,7 +106,7 @@ func (e *evidence) proof() sign {
 	return cmp.Or(table, e.files, e.records, e.client, hash)
 }
 
-// likely returns the line of a store without a note, by all the evidence.
+// likely returns the line of a store without a marker, by all the evidence.
 func (e *evidence) likely() sign {
 	latest := e.files
 	for _, s := range []sign{e.records, e.broker, e.region} {
@@ -128,10 +132,15 @@ func (e *evidence) likely() sign {
 // needsWholeLog reports whether a prepared record outside the sample could change the result. A store that still has its
 // queues is spared the search if it cannot be of 3.1; recovery warns of the prepared records that it meets there.
 func (e *evidence) needsWholeLog(hasQueues bool) bool {
-	if hasQueues { // they would show half messages
-		return !e.table && e.prepared == "" && !e.takenOver() && !e.signedHash && e.files.line+e.records.line == "" && !e.sharedSlots
+	if e.table || e.takenOver() {
+		return false
 	}
-	return !e.table && !e.takenOver()
+	if !hasQueues { // they would show half messages
+		return true
+	}
+	shows31 := e.prepared != "" || e.signedHash
+	showsLater := e.files.line != "" || e.records.line != "" || e.sharedSlots
+	return !shows31 && !showsLater
 }
 
 // addFiles examines the names of the files, the checkpoint and the topics.
@@ -178,20 +187,23 @@ func isRocketMQsWheel(fsys mappedfile.FS) bool {
 	if c, err := timerlog.ReadCheckpoint(fsys); err == nil {
 		return !c.Own && !c.Carried
 	}
-	note, _ := safefile.ReadPrefix(fsys, config.MarkerFile, 1) // loading the note reports an error
-	return len(note) == 0
+	marker, _ := safefile.ReadPrefix(fsys, config.MarkerFile, 1) // loading the marker reports an error
+	return len(marker) == 0
 }
 
-// Weigh reconciles Line with the dialect in the store's note; stateTable is true if the note names that engine. The
-// note wins in three cases: the files prove nothing; they suggest 4.9, whose records 5.3 also writes; or they
+// Weigh reconciles Line with the dialect in the store's marker; stateTable is true if the marker names that engine. The
+// marker wins in three cases: the files prove nothing; they suggest 4.9, whose records 5.3 also writes; or they
 // suggest 3.1 only through an empty folder, a state table that the store chose, or one that a later broker has left behind.
-func (id *Identity) Weigh(noted string, stateTable bool) {
-	if noted == "" {
+func (id *Identity) Weigh(saved string, stateTable bool) {
+	if saved == "" {
 		return
 	}
-	looks31 := id.Line == line31 && (stateTable || id.StateTable.Bytes == 0 && id.Redo.Bytes == 0 || id.seen.takenOver())
-	if !id.Certain || looks31 || noted == line53 && id.Line == line49 {
-		id.Line, id.Why, id.Certain = noted, "the note config/rocketstore.json says so", true
+	emptyFolder := id.StateTable.Bytes == 0 && id.Redo.Bytes == 0
+	tableProvesNothing := stateTable || emptyFolder || id.seen.takenOver()
+	onlyLooks31 := id.Line == line31 && tableProvesNothing
+	onlyLooks49 := id.Line == line49 && saved == line53
+	if !id.Certain || onlyLooks31 || onlyLooks49 {
+		id.Line, id.Why, id.Certain = saved, "the note config/rocketstore.json says so", true
 	}
 }
 

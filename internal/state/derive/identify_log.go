@@ -49,7 +49,8 @@ func (e *evidence) searchLog(fsys mappedfile.FS) error {
 	files, err := segmentFiles(fsys, CommitLogDir)
 	for i := 0; i < len(files) && err == nil && !e.halves; i++ {
 		err = scanSegment(fsys, files[i], func(r *commitlog.Record) bool {
-			if r.Magic == commitlog.MagicV2 || string(r.Topic) == names.HalfTopic || e.prepared == "" && r.SysFlag.Transaction() == message.FlagPrepared {
+			firstPrepared := e.prepared == "" && r.SysFlag.Transaction() == message.FlagPrepared
+			if r.Magic == commitlog.MagicV2 || string(r.Topic) == names.HalfTopic || firstPrepared {
 				e.addRecord(r)
 			}
 			return !e.halves
@@ -75,7 +76,7 @@ func scanSegment(fsys mappedfile.FS, sf Segment, visit func(*commitlog.Record) b
 	return nil
 }
 
-// addRecord notes what a record shows about its writer.
+// addRecord records what a record shows about its writer.
 func (e *evidence) addRecord(r *commitlog.Record) {
 	has := func(property string) bool { return message.Lookup(r.Properties, property) != nil }
 	at := func(line, format string) sign { return sign{line, fmt.Sprintf(format, r.PhysicalOffset)} }

@@ -100,7 +100,7 @@ type ShownDelay struct {
 type LevelSources struct {
 	// Asked is the messageDelayLevel that the caller insists on, or "". A unit that contradicts it is an error.
 	Asked string
-	// Saved is the messageDelayLevel in the store's note, or "". It applies to records at or after SavedFrom.
+	// Saved is the messageDelayLevel in the store's marker, or "". It applies to records at or after SavedFrom.
 	Saved     string
 	SavedFrom int64 // physical offset
 	// Default is the messageDelayLevel to fall back on. If it is "", the dialect's default is used and counts as a
@@ -114,7 +114,7 @@ type LevelSources struct {
 // contradicts from.Asked.
 func (d *Deriver) LearnLevels(from LevelSources) error {
 	if _, err := ParseDelayLevels(from.Saved); err != nil {
-		from.Saved = "" // ignore an unreadable note
+		from.Saved = "" // ignore an unreadable setting in the marker
 	}
 	known := cmp.Or(from.Asked, from.Saved, from.Default)
 	levels, err := ParseDelayLevels(cmp.Or(known, d.Dialect.DelayLevels))
@@ -134,7 +134,7 @@ func (d *Deriver) LearnLevels(from LevelSources) error {
 			continue
 		}
 		if from.Saved != "" && s.PhysicalOffset < from.SavedFrom {
-			continue // the note is newer than this unit
+			continue // the marker is newer than this unit
 		}
 		for len(levels) < s.Level {
 			levels, guessed = append(levels, s.Delay), append(guessed, true)

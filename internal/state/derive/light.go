@@ -40,7 +40,9 @@ func ReserveClaims(b []byte, from int, limit int64) (_ []byte, reserved bool) {
 	}
 	start, end := len(b)-len(r.Properties), len(b)
 	b, reserved = appendBlankClaims(b, &r, r.SysFlag.Queued() && names.EntersLight(text(r.Topic)))
-	if n := len(b) - end + 1 + commitlog.PropertyCRCSize; reserved && (n > math.MaxInt16 || int64(start-from+n) > limit) {
+	n := len(b) - end + 1 + commitlog.PropertyCRCSize
+	tooLong := n > math.MaxInt16 || int64(start-from+n) > limit
+	if reserved && tooLong {
 		b, reserved = appendBlankClaims(b[:end], &r, false)
 	}
 	return resize(append(b[:start], b[end:]...), from, start), reserved

@@ -56,7 +56,8 @@ func findMisplacedLogs(fsys mappedfile.FS) [][]string {
 		entries, _ := fsys.ReadDir(dir) // this is only a hint, so unreadable folders are passed over
 		for _, e := range entries {
 			name := path.Join(dir, e.Name())
-			if (e.IsDir() || e.Type() == fs.ModeSymlink) && !slices.Contains(skip, name) && strings.Count(name, "/") < maxLogSearchDepth {
+			mayBeFolder := e.IsDir() || e.Type() == fs.ModeSymlink
+			if mayBeFolder && !slices.Contains(skip, name) && strings.Count(name, "/") < maxLogSearchDepth {
 				todo = append(todo, name)
 			}
 		}
@@ -71,7 +72,8 @@ func findMisplacedLogs(fsys mappedfile.FS) [][]string {
 		}
 		found, folders = append(found, []string{dir}), append(folders, info)
 		for _, f := range files {
-			disjoint, starts[f.Start] = disjoint && !starts[f.Start], true
+			disjoint = disjoint && !starts[f.Start]
+			starts[f.Start] = true
 		}
 	}
 	if disjoint && len(found) > 1 {

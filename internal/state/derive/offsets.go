@@ -53,7 +53,7 @@ func (d *Deriver) Believes(p Placement, end, last int64) bool {
 	return FillerRunFits(p.QueueOffset-end, last, p.Unit.PhysicalOffset)
 }
 
-// FillerRunFits reports whether hole queue offsets can be missing between a record that ends at last and one that
+// FillerRunFits reports whether a number of queue offsets can be missing between a record that ends at last and one that
 // starts at next. The log must have room for that many records, and the two must be in order.
 func FillerRunFits(missing, last, next int64) bool {
 	if next < last {

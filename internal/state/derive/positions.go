@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Positions is what the store wrote into its note at the last clean stop or checkpoint.
+// Positions is what the store wrote into its marker at the last clean stop or checkpoint.
 type Positions struct {
 	LogEnd      int64       // where the log ended
 	LastRecord  int64       // physical offset of the last record, -1 none
@@ -17,12 +17,12 @@ type Positions struct {
 	Dispatched  int64       // log and all derived structures were durable up to here
 	RedoEnd     int64       // index after the last durable redo unit, or 0 if unknown
 	Units       int64       // the sum of the queue offsets that the queues had reached at Dispatched, or 0 if unknown
-	Saved       time.Time   // modification time of the note; zero if unknown
+	Saved       time.Time   // modification time of the marker; zero if unknown
 	SameBoot    bool        // the system has not restarted since, so there was no power cut
 	Index       *index.Mark // the durable part of the last index file, or nil
 }
 
-// PositionsOf decodes the positions in a store's note. It returns nil for nil.
+// PositionsOf decodes the positions in a store's marker. It returns nil for nil.
 func PositionsOf(fsys mappedfile.FS, stop *config.CleanStop) *Positions {
 	if stop == nil {
 		return nil
@@ -39,9 +39,9 @@ func PositionsOf(fsys mappedfile.FS, stop *config.CleanStop) *Positions {
 	return h
 }
 
-// markerTime returns the modification time of the store's note, or zero.
+// markerTime returns the modification time of the store's marker, or zero.
 func markerTime(fsys mappedfile.FS) time.Time {
-	entries, _ := fsys.ReadDir(path.Dir(config.MarkerFile)) // the note itself was readable, and is enough
+	entries, _ := fsys.ReadDir(path.Dir(config.MarkerFile)) // the marker itself was readable, and is enough
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && e.Name() == path.Base(config.MarkerFile) {
 			return info.ModTime()
@@ -50,7 +50,7 @@ func markerTime(fsys mappedfile.FS) time.Time {
 	return time.Time{}
 }
 
-// StopOf encodes a hint for the store's note. gaps is the fingerprint of the log's gaps, which h does not include yet.
+// StopOf encodes positions for the store's marker. gaps is the fingerprint of the log's gaps, which h does not include yet.
 func StopOf(fsys mappedfile.FS, h *Positions, gaps uint64, settled *int64) *config.CleanStop {
 	stop := &config.CleanStop{
 		LogEnd: h.LogEnd, LastRecord: h.LastRecord, Fingerprint: h.Fingerprint ^ gaps, Dispatched: h.Dispatched, RedoEnd: h.RedoEnd, Units: h.Units,
@@ -62,7 +62,7 @@ func StopOf(fsys mappedfile.FS, h *Positions, gaps uint64, settled *int64) *conf
 	return stop
 }
 
-// IndexMark returns the state of the last index file for the store's note, or nil.
+// IndexMark returns the state of the last index file for the store's marker, or nil.
 func IndexMark(x *index.Index) (*index.Mark, error) {
 	if x == nil {
 		return nil, nil

@@ -106,7 +106,10 @@ func (d *Deriver) Units(r *commitlog.Record, place func(Placement) error) error 
 func (d *Deriver) HasUnit(r *commitlog.Record, topic string, queueID int32, queueOffset int64, u consumequeue.Unit) bool {
 	found := false
 	_ = d.Units(r, func(p Placement) error {
-		found = found || p.Unit.Size == u.Size && p.QueueOffset == queueOffset && p.QueueID == queueID && string(p.Topic) == topic
+		samePlace := p.QueueOffset == queueOffset && p.QueueID == queueID && string(p.Topic) == topic
+		if samePlace && p.Unit.Size == u.Size {
+			found = true
+		}
 		return nil
 	})
 	return found
@@ -144,7 +147,8 @@ func (x *Derived) placeMulti(own Placement, place func(Placement) error) error {
 		if bytes.HasPrefix(name, []byte(names.LightQueuePrefix)) {
 			p.QueueID = 0
 		}
-		if p.QueueID == own.QueueID && bytes.Equal(name, own.Topic) || listed(earlier, name) {
+		isOwnQueue := p.QueueID == own.QueueID && bytes.Equal(name, own.Topic)
+		if isOwnQueue || listed(earlier, name) {
 			continue
 		}
 		if err := place(p); err != nil {

@@ -41,7 +41,8 @@ func KeepDir(fsys mappedfile.FS) string {
 			otherOwner = true
 		}
 	}
-	if _, err := fsys.ReadDir(LostAndFound); ofRoot && otherOwner || errors.Is(err, fs.ErrPermission) {
+	ofVolume := ofRoot && otherOwner
+	if _, err := fsys.ReadDir(LostAndFound); ofVolume || errors.Is(err, fs.ErrPermission) {
 		return OwnLostAndFound
 	}
 	return LostAndFound
@@ -99,8 +100,8 @@ func readJournalHead(fsys mappedfile.FS, dir string) (h journalHead) {
 	return h
 }
 
-// LoadMarker is [config.LoadMarker] for a reader of the log. A repair that cuts the log leaves the note as it is, and so does RocketMQ.
-// So until the store writes its next note, LoadMarker drops what the note claims past such a cut.
+// LoadMarker is [config.LoadMarker] for a reader of the log. A repair that cuts the log leaves the marker as it is, and so does RocketMQ.
+// So until the store writes its next marker, LoadMarker drops what the marker claims past such a cut.
 func LoadMarker(fsys mappedfile.FS) (*config.Marker, error) {
 	marker, err := config.LoadMarker[mappedfile.File](fsys)
 	if err != nil || marker.Clean == nil {

@@ -25,7 +25,7 @@ type patch struct {
 	Offset, Length         int64
 }
 
-// MarkerSum returns a hash of the store's note, which each release rewrites when it opens the store for writing.
+// MarkerSum returns a hash of the store's marker, which each release rewrites when it opens the store for writing.
 func MarkerSum(fsys mappedfile.FS) (string, error) {
 	b, err := safefile.Read(fsys, config.MarkerFile, MaxJournal)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -54,7 +54,9 @@ func Overtaken(fsys mappedfile.FS, dir string) (sign string, _ error) {
 	if err := json.Unmarshal(text, &journal); err != nil {
 		return "", &mappedfile.CorruptError{File: path.Join(dir, JournalFile), Err: err}
 	}
-	if now, err := MarkerSum(fsys); err != nil || journal.Note != "" && now != journal.Note {
+	now, err := MarkerSum(fsys)
+	markerChanged := journal.Note != "" && now != journal.Note
+	if err != nil || markerChanged {
 		return opened, err
 	}
 	for i, s := range journal.Steps {

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-func FuzzAJournalOnlyLowersTheNote(f *testing.F) {
+func FuzzAJournalOnlyLowersTheMarker(f *testing.F) {
 	files := fstest.MapFS{config.MarkerFile: {Data: []byte(`{"clean":{"logEnd":900,"lastRecord":800,"dispatched":900}}`)}}
 	sum, err := derive.MarkerSum(mappedfile.IOFS(files))
 	require.NoError(f, err)

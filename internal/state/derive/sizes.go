@@ -33,28 +33,30 @@ type Size struct {
 	chained    bool  // one file starts Bytes after another, which no cut can feign
 }
 
-// Or returns the size to use, given the size in the store's note. The note wins if there is no file, or if the files
-// were cut short. The result is 0 if the note has no size either.
-func (s Size) Or(noted int64) int64 {
-	if s.Bytes == 0 || s.impossible || s.Alone && s.Bytes < noted || s.Allows(noted) {
-		return noted
+// Or returns the size to use, given the size in the store's marker. The marker wins if there is no file, or if the files
+// were cut short. The result is 0 if the marker has no size either.
+func (s Size) Or(saved int64) int64 {
+	aloneAndShorter := s.Alone && s.Bytes < saved
+	if s.Bytes == 0 || s.impossible || aloneAndShorter || s.Allows(saved) {
+		return saved
 	}
 	return s.Bytes
 }
 
-// IsSound reports whether s.Bytes is the size that the store was written with, and not the result of damage. noted is the size in the
-// store's note or 0, and standard is RocketMQ's default. RocketMQ may have written the files again since the note was saved.
-func IsSound(s Size, noted, standard int64) bool {
+// IsSound reports whether s.Bytes is the size that the store was written with, and not the result of damage. saved is the size in the
+// store's marker or 0, and standard is RocketMQ's default. RocketMQ may have written the files again since the marker was saved.
+func IsSound(s Size, saved, standard int64) bool {
 	switch {
 	case s.impossible || s.longest > 0:
 		return false
-	case s.Bytes == noted:
+	case s.Bytes == saved:
 		return true
 	}
-	return !s.uneven && (noted == 0 || s.chained || s.Bytes == standard)
+	outranksMarker := saved == 0 || s.chained || s.Bytes == standard
+	return !s.uneven && outranksMarker
 }
 
-// Sized returns a note with the sizes that new derived files get: those that the files show, or else the noted ones.
+// Sized returns a marker with the sizes that new derived files get: those that the files show, or else those of n.
 func Sized(id *Identity, n config.Marker) config.Marker {
 	n.QueueSegmentSize = id.Queue.Or(n.QueueSegmentSize)
 	n.StateSegmentSize, n.RedoSegmentSize = id.StateTable.Or(n.StateSegmentSize), id.Redo.Or(n.RedoSegmentSize)
@@ -148,7 +150,11 @@ func CommonSize(files []Segment) Size {
 		if f.Length > 0 {
 			count[f.Length]++
 		}
-		if d := distance(files, i); d > 0 && (d == f.Length || d == files[i-1].Length) {
+		d := distance(files, i)
+		if d <= 0 {
+			continue
+		}
+		if d == f.Length || d == files[i-1].Length {
 			confirmed[d] = 1
 		}
 	}
@@ -166,15 +172,16 @@ func CommonSize(files []Segment) Size {
 		return Size{}
 	}
 	best, unit := sizes[0], unitOf(files[0].File)
-	if named, ok := sizeByNames(files, unit); ok && (fits(best) == 0 || best%unit != 0 || best < slices.Max(sizes)) && confirmed[best] == 0 {
+	chained, fitsNames, splitsUnit := confirmed[best] > 0, fits(best) > 0, best%unit != 0
+	looksCut := !fitsNames || splitsUnit || best < slices.Max(sizes)
+	if named, ok := sizeByNames(files, unit); ok && looksCut && !chained {
 		return named
 	}
 	f := files[slices.IndexFunc(files, func(f Segment) bool { return f.Length == best })]
-	alone := count[best] == 1 && confirmed[best] == 0
-	return Size{
-		Bytes: best, File: f.File, Alone: alone, impossible: best%unit != 0 || alone && f.Start%best != 0,
-		uneven: fits(best) == 0 || confirmed[best] == 0 && len(sizes) > 1, chained: confirmed[best] > 0,
-	}
+	alone := count[best] == 1 && !chained
+	contradictsName := alone && f.Start%best != 0
+	hasRivals := !chained && len(sizes) > 1
+	return Size{Bytes: best, File: f.File, Alone: alone, impossible: splitsUnit || contradictsName, uneven: !fitsNames || hasRivals, chained: chained}
 }
 
 // unitOf returns a number of bytes that divides the size of a segment.
@@ -271,7 +278,8 @@ func ReadLogEnd(fsys mappedfile.FS, name string) LogEnd {
 		return LogEnd{Cut: length > 0}
 	case commitlog.EndDamage: // a wrong size field can point past the end too, but then the file ends with zeros
 		_, _ = f.ReadAt(tail[:], length-commitlog.BlankSize)
-		return LogEnd{Cut: beginsRecord(head[:]) && at+size > length && (length-at < commitlog.MinRecordSize || !mappedfile.AllZero(tail[:]))}
+		dataReachesEnd := length-at < commitlog.MinRecordSize || !mappedfile.AllZero(tail[:])
+		return LogEnd{Cut: beginsRecord(head[:]) && at+size > length && dataReachesEnd}
 	}
 	return LogEnd{}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// CheckLine lets the note correct id, and returns an error if the store cannot have the requested dialect. "" requests none.
+// CheckLine lets the marker correct id, and returns an error if the store cannot have the requested dialect. "" requests none.
 func CheckLine(id *Identity, marker *config.Marker, requested string) error {
 	if id.Empty {
 		return nil
@@ -47,7 +47,7 @@ func FinishLog(log *commitlog.Log) (int64, error) {
 	if err == nil {
 		err = log.Queue().VerifyFiles(end)
 	}
-	if err == nil { // after the note of a clean stop, the remains of a failed put could pass for a record
+	if err == nil { // after the marker of a clean stop, the remains of a failed put could pass for a record
 		_, err = log.Queue().Append(nil)
 	}
 	if err == nil {

@@ -23,7 +23,7 @@ type ZeroRules struct {
 	endsNonZero, lastEndsNonZero bool
 }
 
-// Stop is what a store's note and checkpoint show about an unclean stop.
+// Stop is what a store's marker and checkpoint show about an unclean stop.
 type Stop struct {
 	Ours          bool  // this library was writing
 	SameBoot      bool  // the system has not restarted since
@@ -37,19 +37,27 @@ func NewZeroRules(d *dialect.Dialect, segmentSize int64, stop Stop) ZeroRules {
 	if !stop.Ours {
 		z.durableTime = stop.DurableTime
 	} else { // a power cut, or a kill during a write, may have taken the CRC property
-		z.durableOffset, z.endsNonZero, z.lastEndsNonZero = stop.DurableOffset, z.endsNonZero || !stop.SameBoot, true
+		z.durableOffset = stop.DurableOffset
+		z.endsNonZero = z.endsNonZero || !stop.SameBoot
+		z.lastEndsNonZero = true
 	}
 	return z
 }
 
 // Suspects is a quick test for a record without a CRC property. If it reports false, [ZeroRules.Next] accepts the record.
 func (z *ZeroRules) Suspects(r *commitlog.Record) bool {
-	return bytes.IndexByte(r.Topic, 0) >= 0 || !z.durable(r) && bytes.IndexByte(r.Properties, 0) >= 0
+	if bytes.IndexByte(r.Topic, 0) >= 0 {
+		return true
+	}
+	return !z.durable(r) && bytes.IndexByte(r.Properties, 0) >= 0
 }
 
 // Next is s.Next, but it also accepts a record whose zeros no crash explains.
 func (z *ZeroRules) Next(s *commitlog.Scanner) bool {
-	return s.Next() || errors.Is(s.Err(), commitlog.ErrTorn) && z.legal(s)
+	if s.Next() {
+		return true
+	}
+	return errors.Is(s.Err(), commitlog.ErrTorn) && z.legal(s)
 }
 
 // legal reports whether the zeros that made the scanner stop belong to the message.
@@ -62,7 +70,7 @@ func (z *ZeroRules) legal(s *commitlog.Scanner) bool {
 		return true
 	}
 	b := r.Properties
-	if b[len(b)-1] == 0 && (z.endsNonZero || z.lastEndsNonZero && isLast(*s)) {
+	if b[len(b)-1] == 0 && z.mustEndNonZero(s) {
 		return false
 	}
 	end := r.PhysicalOffset%z.segmentSize + int64(r.Size)
@@ -74,6 +82,14 @@ func (z *ZeroRules) legal(s *commitlog.Scanner) bool {
 		}
 	}
 	return true
+}
+
+// mustEndNonZero reports whether a zero at the end of the scanner's record means that it is torn.
+func (z *ZeroRules) mustEndNonZero(s *commitlog.Scanner) bool {
+	if z.endsNonZero {
+		return true
+	}
+	return z.lastEndsNonZero && isLast(*s)
 }
 
 func (z *ZeroRules) durable(r *commitlog.Record) bool {

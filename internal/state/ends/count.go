@@ -35,7 +35,8 @@ func (c *Counter) Before(table *consumequeue.Table, physical int64, logEnd func(
 				return 0, err
 			}
 		}
-		c.counted[q], sum = at, sum+at
+		c.counted[q] = at
+		sum += at
 	}
 	return sum, nil
 }

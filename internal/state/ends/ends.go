@@ -27,10 +27,10 @@ type Evidence struct {
 	expired int64 // the most messages that retention can have deleted
 }
 
-// New returns the evidence of config/rocketstoreQueues.json. noted may be nil.
-func New(noted config.IdleQueues) *Evidence {
-	e := &Evidence{given: make(map[names.Queue]int64, len(noted)), read: map[names.Queue][]int64{}}
-	for key, next := range noted {
+// New returns the evidence of config/rocketstoreQueues.json. saved may be nil.
+func New(saved config.IdleQueues) *Evidence {
+	e := &Evidence{given: make(map[names.Queue]int64, len(saved)), read: map[names.Queue][]int64{}}
+	for key, next := range saved {
 		if topic, id, ok := config.SplitIdleKey(key); ok {
 			e.AddGiven(topic, id, next)
 		}
@@ -38,14 +38,14 @@ func New(noted config.IdleQueues) *Evidence {
 	return e
 }
 
-// AddGiven notes that a queue has given out the offsets before next. An archive or the unit of a lost message shows that.
+// AddGiven records that a queue has given out the offsets before next. An archive or the unit of a lost message shows that.
 func (e *Evidence) AddGiven(topic string, id int32, next int64) {
 	if k := (names.Queue{Topic: topic, ID: id}); next > e.given[k] {
 		e.given[k] = next
 	}
 }
 
-// AddRead notes the offset of a group, which would miss a new message below it. The store lowers its own progress instead.
+// AddRead records the offset of a group, which would miss a new message below it. The store lowers its own progress instead.
 func (e *Evidence) AddRead(topic string, id int32, offset int64) {
 	if offset <= 0 || names.ReadByStore(topic) {
 		return
@@ -56,7 +56,7 @@ func (e *Evidence) AddRead(topic string, id int32, offset int64) {
 	}
 }
 
-// AddLogStart notes where the log begins. An empty queue may have had all the messages before that.
+// AddLogStart records where the log begins. An empty queue may have had all the messages before that.
 func (e *Evidence) AddLogStart(physical int64) { e.expired = physical / commitlog.MinRecordSize }
 
 // AddOffsets is AddRead for all offsets of a table.
@@ -106,7 +106,7 @@ func (e *Evidence) Raise(table *consumequeue.Table, mayHaveLost bool) (moved []*
 	mayHaveLost = mayHaveLost || e.expired > 0
 	for k := range e.Queues() {
 		q := table.Lookup(k.Topic, k.ID)
-		if q == nil && (e.given[k] > 0 || mayHaveLost && e.Next(k.Topic, k.ID, 0, true) > 0) {
+		if q == nil && e.showsUse(k, mayHaveLost) {
 			q, _ = table.Declare(k.Topic, k.ID) // a put into this queue would fail in the same way
 		}
 		if q == nil {
@@ -119,6 +119,14 @@ func (e *Evidence) Raise(table *consumequeue.Table, mayHaveLost bool) (moved []*
 		}
 	}
 	return moved
+}
+
+// showsUse reports whether a queue without files has given out offsets. The offsets of groups count only with trustGroups.
+func (e *Evidence) showsUse(k names.Queue, trustGroups bool) bool {
+	if e.given[k] > 0 {
+		return true
+	}
+	return trustGroups && e.Next(k.Topic, k.ID, 0, true) > 0
 }
 
 // Set makes a queue continue at next, or after its last unit if that is later. Nobody may put meanwhile.

@@ -142,7 +142,9 @@ func (s signs) follow(list []Pair, at Pair) []Pair {
 			list = append(list, next)
 		}
 	}
-	if len(list) > before && (s.owner != "" || s.popped && s.first == "") {
+	onlyPopped := s.popped && s.first == ""
+	surelyOfPop := s.owner != "" || onlyPopped
+	if len(list) > before && surelyOfPop {
 		return list
 	}
 	_, group, _ := strings.Cut(at.Topic[1:], "%")

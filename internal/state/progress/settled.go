@@ -17,7 +17,7 @@ const (
 
 // Opening is what an opening knows about the previous run of a store.
 type Opening struct {
-	Stop         *config.CleanStop // from the store's note, or nil
+	Stop         *config.CleanStop // from the store's marker, or nil
 	Unclean      bool
 	NoCheckpoint bool // the file is missing, damaged or blank; a repair takes it away
 	Skipped      bool // recovery has skipped damage
@@ -27,8 +27,10 @@ type Opening struct {
 // their op messages. The log ends at end.
 func (o Opening) Unsettled(end, segmentSize int64) int64 {
 	stop, from := o.Stop, Recent(end, segmentSize)
-	switch known := stop != nil && stop.Settled != nil; {
-	case !o.Unclean && (!known || *stop.Settled == stop.LogEnd || stop.LogEnd < 0): // RocketMQ too saves its progress when it stops
+	known := stop != nil && stop.Settled != nil
+	closedUnsettled := known && stop.LogEnd >= 0 && *stop.Settled != stop.LogEnd
+	switch {
+	case !o.Unclean && !closedUnsettled: // RocketMQ too saves its progress when it stops
 		from = All
 	case !known, *stop.Settled > end: // the log was cut since
 	case *stop.Settled == stop.LogEnd: // another program may have written since
@@ -36,7 +38,8 @@ func (o Opening) Unsettled(end, segmentSize int64) int64 {
 	default:
 		from = max(*stop.Settled, (end-reviewAtMost)/segmentSize*segmentSize)
 	}
-	if o.Skipped || o.Unclean && o.NoCheckpoint { // the log may have lost op messages
+	mayBeRepaired := o.Unclean && o.NoCheckpoint
+	if o.Skipped || mayBeRepaired { // the log may have lost op messages
 		return min(from, Recent(end, segmentSize))
 	}
 	return from

@@ -45,10 +45,10 @@ func (p *Tables) ApplyTrailer(from, to int64, offsets []batchlog.Offset) {
 }
 
 // Replay calls apply, which applies the trailers that the loaded file lacks. If RocketMQ or an operator has written the file
-// since the store did, an offset that they have moved is newer than those trailers, and stays. stop comes from the store's note.
+// since the store did, an offset that they have moved is newer than those trailers, and stays. stop comes from the store's marker.
 //
 // The offset before a batch cannot show that alone, because the store's own program may have moved it after the last save.
-// So the store signs the file. Earlier releases, whose notes lack Settled, did not.
+// So the store signs the file. Earlier releases, whose markers lack Settled, did not.
 func (p *Tables) Replay(stop *config.CleanStop, apply func() error) error {
 	p.KeepSignature()
 	if stop != nil && stop.Settled != nil && !p.offsets.Signed() && p.offsets.Table.Len() > 0 {
@@ -76,7 +76,8 @@ func (p *Tables) isNewer(o batchlog.Offset) bool {
 	key := batchlog.Offset{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID}
 	if _, known := p.newer[key]; !known {
 		at, ok := p.offsets.At(o.Topic, o.Group, o.QueueID)
-		p.newer[key] = ok && at >= 0 && at != o.Before || !ok && o.Before >= 0
+		moved, removed := ok && at >= 0 && at != o.Before, !ok && o.Before >= 0
+		p.newer[key] = moved || removed
 	}
 	return p.newer[key]
 }
@@ -100,7 +101,9 @@ func (p *Tables) UndoTrailer(o batchlog.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	at, ok := p.offsets.At(o.Topic, o.Group, o.QueueID)
-	if o.Offset >= 0 && (!ok || at < o.Before && at != o.Offset) { // it was removed or set back since
+	setBack := at < o.Before && at != o.Offset
+	overruled := !ok || setBack // since the batch
+	if o.Offset >= 0 && overruled {
 		return
 	}
 	o.Offset = o.Before
