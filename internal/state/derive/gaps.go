@@ -27,6 +27,10 @@ func (l LogShape) segmentOf(physical int64) int64 {
 //   - Retention and the search for a queue's minimum expect physical offsets that never fall.
 //   - After a start, dispatch continues where the last unit of any queue ends.
 //   - A client drops the rest of a pull after bytes that are not a record. The broker's own readers drop only those bytes.
+//
+// Our own readers skip every filler, so they cannot show whether one is right. A repair, an import or a conversion is therefore
+// judged by what a consumer of real RocketMQ receives afterwards. They all take their fillers from [FillerRun.Filler]. Each way
+// to make a gap is a case in internal/test/gapped, whose stores the interop tests give to the real broker.
 type FillerRun struct {
 	Topic string
 	// Before and After are the units of the messages around the gap. The zero unit means that there is none.

@@ -1,4 +1,13 @@
 // Package progress keeps how far consumer groups and the store's services have come, and saves that in config/.
+//
+// # The log may be ahead
+//
+// The store delivers a delayed message by appending a copy, and saves the level's progress later. It ends a transaction by
+// appending the committed message, and then an op message. A crash in between leaves a result that the progress lacks, and the
+// store would deliver that message twice. These records keep RocketMQ's bytes, so they carry no link to their progress.
+//
+// Instead, each checkpoint saves in the marker from where on the log may be ahead; [Tables.Settled] is the share of the delays.
+// The next opening reads the log from there ([Opening.Unsettled]), and matches its records with the waiting ones by their content.
 package progress
 
 import (
