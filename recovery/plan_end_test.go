@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -29,10 +28,11 @@ func readEndTable(source string) (rows []tableRow) {
 	question, columns := endQuestion(-1), regexp.MustCompile(`  +`)
 	for line := range strings.Lines(source) {
 		text, inTable := strings.CutPrefix(strings.TrimSpace(line), "//\t")
-		switch cells := columns.Split(text, -1); {
+		switch {
 		case inTable && strings.HasSuffix(text, "?"):
 			question++
 		case inTable && question >= 0:
+			cells := columns.Split(text, -1)
 			rows = append(rows, tableRow{cells[0], question, strings.Fields(strings.TrimPrefix(cells[1], "otherwise"))})
 		}
 	}
@@ -77,12 +77,12 @@ func TestDecideFollowsTheTableOfTheLogsEnd(t *testing.T) {
 			}
 		}
 		require.Equal(t, r.name, returned[i][1], "the cases have the names and the order of the rows")
-		before := slices.Clone(decided[r.question])
-		for combination, done := range before {
+		reached := false
+		for combination, done := range decided[r.question] {
 			if done || combination&set != set || combination&unset != 0 {
 				continue
 			}
-			decided[r.question][combination] = true
+			decided[r.question][combination], reached = true, true
 			for k, field := range fields {
 				*field = combination>>k&1 == 1
 			}
@@ -90,7 +90,7 @@ func TestDecideFollowsTheTableOfTheLogsEnd(t *testing.T) {
 				require.Failf(t, "wrong row", "got %s, want %s for %+v", rows[got].name, r.name, o)
 			}
 		}
-		require.False(t, slices.Equal(before, decided[r.question]), "earlier rows hide %s", r.name)
+		require.True(t, reached, "earlier rows hide %s", r.name)
 	}
 }
 

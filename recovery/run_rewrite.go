@@ -146,7 +146,8 @@ func (r *runner) rewriteIndex(from int64) error {
 		if err := mappedfile.Rewrite(r.FS, name, 0, entries); err != nil {
 			return err
 		}
-		if err := mappedfile.Rewrite(r.FS, name, entries+first*index.EntrySize, entries+int64(f.Header.IndexCount)*index.EntrySize); err != nil {
+		end := int64(f.Header.IndexCount)
+		if err := mappedfile.Rewrite(r.FS, name, entries+first*index.EntrySize, entries+end*index.EntrySize); err != nil {
 			return err
 		}
 	}

@@ -181,7 +181,10 @@ func CommonSize(files []Segment) Size {
 	alone := count[best] == 1 && !chained
 	contradictsName := alone && f.Start%best != 0
 	hasRivals := !chained && len(sizes) > 1
-	return Size{Bytes: best, File: f.File, Alone: alone, impossible: splitsUnit || contradictsName, uneven: !fitsNames || hasRivals, chained: chained}
+	return Size{
+		Bytes: best, File: f.File, Alone: alone, chained: chained,
+		impossible: splitsUnit || contradictsName, uneven: !fitsNames || hasRivals,
+	}
 }
 
 // unitOf returns a number of bytes that divides the size of a segment.
