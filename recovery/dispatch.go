@@ -62,7 +62,7 @@ type Dispatcher struct {
 	limit   atomic.Pointer[int64] // see SetLimit
 	obeyed  int64                 // see LastLimit
 	// visibility keeps half of an atomic batch from the readers. nil admits everything.
-	visibility visibility
+	visibility gate
 	// progress is called periodically with the physical offset reached.
 	progress func(offset int64)
 	applied  func(r *commitlog.Record, x *Derived)

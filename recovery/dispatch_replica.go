@@ -35,14 +35,14 @@ func (d *Dispatcher) dropPastLimit(n int) int {
 	return n
 }
 
-// visibility decides which records are dispatched together; see batchlog.Visibility.
-type visibility interface {
+// gate decides which records are dispatched together; see batchlog.Visibility. Its name is part of the signature of SetGate.
+type gate interface {
 	Admit(records []commitlog.Record, limit int64) (int, error)
 	Pass(offset int64) error
 }
 
 // SetGate makes CatchUp dispatch only as many records as g.Admit allows, and call g.Pass when all sinks have them.
-func (d *Dispatcher) SetGate(g visibility) { d.visibility = g }
+func (d *Dispatcher) SetGate(g gate) { d.visibility = g }
 
 // dropInvisible is dropPastLimit for the records that the visibility holds back. An error concerns the first record that is dropped.
 func (d *Dispatcher) dropInvisible(n int) (admitted int, err error) {
