@@ -163,8 +163,14 @@ func (e *edit) countAttempt(j *job) {
 	e.claim(j, func() { j.marked = true })
 }
 
-// setOffset moves the group's offset in a lane.
+// setOffset moves the group's offset in a queue, and adds the mark that says so.
 func (e *edit) setOffset(gq *groupQueue, kind pops.MarkKind, offset int64) {
+	e.marks = append(e.marks, pops.Mark{Kind: kind, Queue: gq.QueueKey, Offset: offset})
+	e.addOffset(gq, offset)
+}
+
+// addOffset is setOffset for an edit that has the mark already.
+func (e *edit) addOffset(gq *groupQueue, offset int64) {
 	if gq.From != pops.FromTopic { // a retry copy keeps its segment until the offset has passed it
 		q := e.g.store.Reader().Queue(gq.topic, gq.ID)
 		first, _ := e.g.store.Visible(q)
@@ -173,7 +179,6 @@ func (e *edit) setOffset(gq *groupQueue, kind pops.MarkKind, offset int64) {
 		}
 	}
 	e.draft.Offsets = append(e.draft.Offsets, batchlog.Offset{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, Offset: offset})
-	e.marks = append(e.marks, pops.Mark{Kind: kind, Queue: gq.QueueKey, Offset: offset})
 	e.then(func() {
 		gq.saved = offset
 		gq.dropDoneBefore(offset)

@@ -198,30 +198,27 @@ func (e *edit) bringBack(p pops.Place) error {
 	return nil
 }
 
-// rewind sets the group's offset in a lane back. Its open jobs stay as they are. The marks come first, so that a crash
-// repeats no settled job.
+// rewind sets the group's offset in a queue back. Its open jobs stay as they are.
 func (g *group) rewind(ctx context.Context, gq *groupQueue, back pops.Rewind) error {
 	saved := g.storedOffset(gq)
-	settled := back.Finished(saved, func(at int64) bool { return gq.jobs[at] != nil })
-	for part := range slices.Chunk(settled, maxEditJobs*pops.MarksPerRecord) {
+	done, last := back.Marks(gq.QueueKey, saved, func(at int64) bool { return gq.jobs[at] != nil })
+	for part := range slices.Chunk(done, maxEditJobs*pops.MarksPerRecord) {
 		e := g.newEdit()
-		for _, at := range part {
-			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkDone, Queue: gq.QueueKey, Offset: at})
-		}
+		e.marks = part
 		if err := e.commit(ctx); err != nil {
 			return err
 		}
 	}
 	e := g.newEdit()
-	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkPending, Queue: gq.QueueKey, Offset: back.End})
+	e.marks = last
 	e.then(func() { gq.pendingBefore = max(gq.pendingBefore, back.End) })
-	if saved <= back.Offset {
+	if !back.Lowers(saved) {
 		return e.commit(ctx)
 	}
-	e.setOffset(gq, pops.MarkPassed, back.Offset)
+	e.addOffset(gq, back.Offset)
 	e.then(func() {
-		for _, at := range settled {
-			gq.done[at] = true
+		for _, m := range done {
+			gq.done[m.Offset] = true
 		}
 		g.seek(gq, back.Offset)
 		gq.minPop, gq.rewound, g.unsaved = gq.maxPop+1, false, true

@@ -46,9 +46,24 @@ type Rewind struct {
 	Settled []int64
 }
 
-// Finished returns the settled messages that need a [MarkDone] if the offset goes back from saved.
-func (r Rewind) Finished(saved int64, isOpen func(at int64) bool) []int64 {
-	return slices.DeleteFunc(slices.Clone(r.Settled), func(at int64) bool { return at >= saved || isOpen(at) })
+// Lowers reports whether the rewind moves a group whose offset is saved. A group that is not past Offset stays where it is.
+func (r Rewind) Lowers(saved int64) bool { return r.Offset < saved }
+
+// Marks returns the marks that carry out the rewind for a group whose offset is saved. isOpen reports the group's open jobs.
+//
+// The marks in done keep the settled messages from coming again. Store them first, so that a crash repeats no settled job.
+// The marks in last make retention keep the messages that may be lost jobs. If the rewind lowers the offset, they say that too.
+func (r Rewind) Marks(q QueueKey, saved int64, isOpen func(at int64) bool) (done, last []Mark) {
+	for _, at := range r.Settled {
+		if at < saved && !isOpen(at) {
+			done = append(done, Mark{Kind: MarkDone, Queue: q, Offset: at})
+		}
+	}
+	last = []Mark{{Kind: MarkPending, Queue: q, Offset: r.End}}
+	if r.Lowers(saved) {
+		last = append(last, Mark{Kind: MarkPassed, Queue: q, Offset: r.Offset})
+	}
+	return done, last
 }
 
 // Trace finds out what a hole in the timer queue or in a revive queue has taken.

@@ -36,3 +36,17 @@ func TestARecordThatWasDispatchedLateIsNoLoss(t *testing.T) {
 		require.Equal(t, damage != nil, loss.Untraced)
 	}
 }
+
+func TestARewindMarksTheSettledMessagesThatItUncovers(t *testing.T) {
+	q, back := QueueKey{ID: 3}, Rewind{Offset: 10, End: 12, Settled: []int64{12, 13, 14, 15}}
+	isOpen := func(at int64) bool { return at == 13 }
+	pending := Mark{Kind: MarkPending, Queue: q, Offset: 12}
+
+	done, last := back.Marks(q, 15, isOpen)
+	require.Equal(t, []Mark{{Kind: MarkDone, Queue: q, Offset: 12}, {Kind: MarkDone, Queue: q, Offset: 14}}, done)
+	require.Equal(t, []Mark{pending, {Kind: MarkPassed, Queue: q, Offset: 10}}, last)
+
+	done, last = back.Marks(q, 10, isOpen)
+	require.Empty(t, done)
+	require.Equal(t, []Mark{pending}, last, "the group has not passed the lost jobs")
+}

@@ -49,20 +49,12 @@ func (s *stateExporter) rewindLostJobs(ctx context.Context, logEnd int64) error 
 
 // rewind sets an offset back, with the marks that keep the other jobs from coming again.
 func (s *stateExporter) rewind(gq *pops.GroupQueue, back pops.Rewind) error {
-	var marks []pops.Mark
-	add := func(kind pops.MarkKind, at int64) {
-		marks = append(marks, pops.Mark{Kind: kind, Queue: gq.QueueKey, Offset: at})
-	}
 	saved, _ := s.offsets.At(gq.StoredTopic(), gq.Name, gq.ID)
-	for _, at := range back.Finished(saved, func(at int64) bool { return gq.Jobs[at] != nil }) {
-		add(pops.MarkDone, at)
-	}
-	add(pops.MarkPending, back.End)
-	if back.Offset < saved {
-		add(pops.MarkPassed, back.Offset)
+	done, last := back.Marks(gq.QueueKey, saved, func(at int64) bool { return gq.Jobs[at] != nil })
+	if back.Lowers(saved) {
 		s.offsets.Set(gq.StoredTopic(), gq.Name, gq.ID, back.Offset)
 	}
-	return s.writeMarks(gq.Key, marks)
+	return s.writeMarks(gq.Key, append(done, last...))
 }
 
 // writeMarks adds records after the end of the log.
