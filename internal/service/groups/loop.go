@@ -32,7 +32,7 @@ func (s *Service) BeginLoop(key pops.GroupQueueKey, cancel context.CancelCauseFu
 	return loop
 }
 
-// Yield notes that a record goes to the consumer, unless ctx has ended. It first waits for a move in progress.
+// Yield records that a message goes to the consumer, unless ctx has ended. It first waits for a move in progress.
 // ctx must end with the loop's cancel.
 func (l *Loop) Yield(ctx context.Context, queueOffset int64) bool {
 	if l.service.readers.awaitMoves(ctx, l.key) != nil {

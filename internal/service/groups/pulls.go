@@ -69,7 +69,7 @@ func (s *Service) follow(ctx context.Context, key pops.GroupQueueKey, f *followe
 	}
 }
 
-// Served notes that a pull has led its consumer from one queue offset to another.
+// Served records that a pull has led its consumer from one queue offset to another.
 func (s *Service) Served(key pops.GroupQueueKey, from, next int64) {
 	s.readers.mu.Lock()
 	defer s.readers.mu.Unlock()

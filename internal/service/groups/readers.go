@@ -91,7 +91,7 @@ func (c *cursor) interrupt(committed int64, cause error) {
 	c.yielded = commits{}
 }
 
-// beginMove makes commits in some lanes void, until end is called. After an error nothing has begun.
+// beginMove keeps commits in some queues from taking effect, until end is called. After an error nothing has begun.
 func (r *readers) beginMove(ctx context.Context, moved func(pops.GroupQueueKey) bool, offsets *progress.Tables) (end func(stored bool, cause error), _ error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,7 +133,7 @@ func (r *readers) endMove(moved *func(pops.GroupQueueKey) bool) {
 	r.changed.Broadcast()
 }
 
-// awaitMoves waits until no move of a lane is in progress.
+// awaitMoves waits until no move of a group's queue is in progress.
 func (r *readers) awaitMoves(ctx context.Context, key pops.GroupQueueKey) error {
 	if r.running.Load() == 0 {
 		return nil

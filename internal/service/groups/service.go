@@ -97,7 +97,7 @@ func (s *Service) CheckGroup(group string) error {
 	return s.store.Progress().CheckGroup(group)
 }
 
-// Check refuses a group and a topic that the service cannot steer.
+// Check refuses a group and a topic that the service cannot administer.
 func (s *Service) Check(k pops.Key) error {
 	switch original, from := pops.KeyOf(k.Topic, k.Name); {
 	case from != pops.FromTopic:

@@ -49,7 +49,7 @@ func (a *agenda) rest(g *group, deadline int64) {
 	}
 }
 
-// remove forgets a group that has left the book.
+// remove forgets a group that has left the group table.
 func (a *agenda) remove(g *group) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -89,20 +89,21 @@ func (a *agenda) next() (active bool, deadline int64) {
 	return len(a.active) > 0, a.earliest
 }
 
-// keepActive keeps the group active for two more ticks. It needs no lock, and does nothing for a group outside a book.
+// keepActive keeps the group active for two more ticks. It needs no lock, and does nothing for a group outside a group table.
 func (g *group) keepActive() {
 	if g.term != nil && !g.recentlyActive.Load() && !g.recentlyActive.Swap(true) && g.agenda.add(g) {
 		signal(g.nudged)
 	}
 }
 
-// markChanged is stir after a change of the group's memory. The caller holds mu.
+// markChanged records a change of the group's memory, and keeps the group active. The caller holds mu.
 func (g *group) markChanged() {
 	g.asRead = false
 	g.keepActive()
 }
 
-// wakeNow is stir after a change in the store that should not wait for a tick. The group may be nil.
+// wakeNow keeps the group active after a change in the store. An open group is then polled without waiting for a tick.
+// The group may be nil.
 func (g *group) wakeNow() {
 	if g != nil {
 		g.woken.Store(true)

@@ -86,7 +86,7 @@ func (g *group) readJob(j *job, to *Stored) error {
 	return err
 }
 
-// learn notes what a job's record says about it.
+// learn takes over what a job's record says about it.
 func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
 	j.physical, j.size = u.PhysicalOffset, u.Size
 	if j.gq.From != pops.FromTopic {
@@ -184,7 +184,7 @@ func (e *edit) move(j *job, reject bool) error {
 		return nil
 	case err != nil:
 	case !reject && !g.exhausted(j):
-		defer func(use reserve.Use) { e.use = use }(e.use) // a retry pays nothing, and the job can come again in place
+		defer func(use reserve.Use) { e.use = use }(e.use) // a retry finishes nothing, and the job can come again in place
 		err = e.addRetryCopy(j, &read, 0, j.attempt())
 	default:
 		err = e.addDeadLetter(&read, j.attempt())

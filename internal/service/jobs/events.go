@@ -10,17 +10,17 @@ import (
 
 // The store reports its changes through the methods in this file, so that no group has to look for them. They never wait.
 
-// TrackGrowth notes that a queue has new messages.
+// TrackGrowth tells the service that a queue has new messages.
 func (s *Service) TrackGrowth(topic string, id int32) {
 	if strings.HasPrefix(topic, names.RevivePrefix) && !s.unswept.Swap(true) {
 		signal(s.nudged)
 	}
 	if s.opened.Load() > 0 {
-		s.audiences.wakeNow(topic, id)
+		s.audiences.wakeMembers(topic, id)
 	}
 }
 
-// TrackOffset notes that an offset of a group was set or removed.
+// TrackOffset tells the service that an offset of a group was set or removed.
 func (s *Service) TrackOffset(topic, name string) {
 	if t := s.table.Load(); t != nil {
 		k, _ := pops.KeyOf(topic, name)
@@ -28,7 +28,7 @@ func (s *Service) TrackOffset(topic, name string) {
 	}
 }
 
-// TrackRemoval notes that messages of a topic were removed.
+// TrackRemoval tells the service that messages of a topic were removed.
 func (s *Service) TrackRemoval(topic string) {
 	s.audiences.forgetQueues(topic)
 	if t := s.table.Load(); t != nil {
@@ -56,7 +56,7 @@ type audience struct {
 	known   map[int32]bool // the queues of which all members have learned
 }
 
-// queueTopics returns the topics in which a group has lanes.
+// queueTopics returns the topics whose queues a group reads.
 func queueTopics(k pops.Key) []string {
 	return []string{k.Topic, k.TopicOf(pops.FromRetry), k.TopicOf(pops.FromRetryV2)}
 }
@@ -90,7 +90,8 @@ func (all *audiences) leave(q *Queue) {
 	}
 }
 
-func (all *audiences) wakeNow(topic string, id int32) {
+// wakeMembers wakes the open groups of a topic if a queue is new to them. A queue of a retry topic wakes them each time.
+func (all *audiences) wakeMembers(topic string, id int32) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if a := all.byTopic[topic]; a != nil && !a.known[id] {

@@ -77,7 +77,7 @@ type job struct {
 	adopted  bool // only revive.OrderFile knows its last attempt
 	lost     bool // its record is a retry copy that damage has taken
 	removed  bool // its message was found to be removed, rather than lost
-	refused  bool // its acknowledgement has found no room, and no worker has touched it since
+	refused  bool // its acknowledgement has found no room, and no worker has used its lease since
 	failed   bool // its worker has asked for a retry
 	finished bool
 }
@@ -97,7 +97,7 @@ func (j *job) appendHeld(marks []pops.Mark, deadline int64) []pops.Mark {
 type group struct {
 	pops.Key
 	*Service
-	term           context.Context // of its book
+	term           context.Context // of its group table
 	reading        sync.RWMutex    // held for reading while a round reads the log without mu
 	recentlyActive atomic.Bool     // it has changed since the last tick
 	woken          atomic.Bool     // the store has changed since the last poll
@@ -107,8 +107,8 @@ type group struct {
 	groupQueues []*groupQueue
 	byKey       map[pops.QueueKey]*groupQueue
 	parked      map[position]*job // by the places that receipts may still name
-	cursor      int               // index of the lane that is read next
-	ranked      []*groupQueue     // the lanes by falling id; see collectByPriority
+	cursor      int               // index of the queue that is read next
+	ranked      []*groupQueue     // groupQueues by falling id; see collectByPriority
 	known       int64             // QueuesAdded at the last such round
 	lot         int32             // decides whether the next answer goes by priority
 	timeline    timeline
@@ -119,7 +119,7 @@ type group struct {
 	unlogged    bool  // an offset has moved without a batch
 	unclean     bool  // the log had limits when it was read
 	announcedAt int64 // physical offset of the last MarkLimit, or -1
-	unmerged    bool  // some lanes are apart; guarded by the turn
+	unmerged    bool  // some of its queues are apart; guarded by the turn
 	worked      bool  // it has been open
 	takenOver   int64 // the sum of the ends of its pull retry queues, when it last took their retries
 	listed      listed
@@ -139,7 +139,7 @@ func (s *Service) newGroup(k pops.Key) *group {
 	return g
 }
 
-// groupQueue returns a lane, which it adds if needed.
+// groupQueue returns one of the group's queues, which it adds if needed.
 func (g *group) groupQueue(k pops.QueueKey) *groupQueue {
 	gq := g.byKey[k]
 	if gq == nil {
@@ -158,7 +158,7 @@ func (g *group) storedOffset(gq *groupQueue) int64 {
 	return -1
 }
 
-// seek makes a lane continue at a stored offset, or at the end of a queue that is shorter.
+// seek makes the group continue in a queue at a stored offset, or at the queue's end if that is lower.
 func (g *group) seek(gq *groupQueue, saved int64) {
 	g.markChanged()
 	gq.saved, gq.next = saved, max(gq.Ended, pops.Resume(g.source(), gq.topic, gq.ID, saved))
@@ -178,7 +178,7 @@ func (gq *groupQueue) job(offset int64) *job {
 // maxSpares limits group.spares.
 const maxSpares = 1024
 
-// newJob is lane.job for an offset without a job. It saves an allocation.
+// newJob is groupQueue.job for an offset without a job. It saves an allocation.
 func (g *group) newJob(gq *groupQueue, offset int64) *job {
 	last := len(g.spares) - 1
 	if last < 0 {
@@ -253,7 +253,7 @@ func (g *group) staysInPlace(j *job) bool {
 	return len(j.points) == 0 && !j.lost && (g.queue == nil || g.ordered())
 }
 
-// selectJobs returns the matching jobs, by lane and offset.
+// selectJobs returns the matching jobs, by queue and offset.
 func (g *group) selectJobs(match func(*job) bool) (found []*job) {
 	for _, gq := range g.groupQueues {
 		from := len(found)

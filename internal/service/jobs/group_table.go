@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// groupTable holds all groups.
+// groupTable is the memory of all groups. It is read from the log, and ends with the term or at a truncation.
 type groupTable struct {
 	term context.Context
 	end  context.CancelCauseFunc
@@ -23,7 +23,7 @@ type groupTable struct {
 
 	// The turn guards these.
 	restored []pops.Mark
-	searched bool // the holes that only a search finds are mended
+	searched bool // the losses that only a search finds are restored; see hiddenLosses
 	opening  bool // a group is about to be opened
 	prepared bool // a group was opened in this term
 }
@@ -49,7 +49,7 @@ func (t *groupTable) all() map[pops.Key]*group {
 	return t.byKey
 }
 
-// add enters a group that the book lacks. The caller holds the turn.
+// add enters a group that the table lacks. The caller holds the turn.
 func (t *groupTable) add(g *group) {
 	if g.term == nil {
 		g.term, g.asRead = t.term, true
@@ -65,7 +65,7 @@ func (t *groupTable) add(g *group) {
 	}
 }
 
-// wakeReaders alerts the groups that have lanes in a topic.
+// wakeReaders wakes the groups that read a topic.
 func (t *groupTable) wakeReaders(topic string) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -74,10 +74,10 @@ func (t *groupTable) wakeReaders(topic string) {
 	}
 }
 
-// groupToOpen returns a closed group as the log has it now. It reads the log only if the book may differ from that.
+// groupToOpen returns a closed group as the log has it now. It reads the log only if the group table may differ from that.
 // The caller holds the turn.
 func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
-	if t := s.table.Load(); t != nil && t.prepared && t.searched && s.leads() && !s.outdated && !s.unmended.Load() && !s.IsCopy() {
+	if t := s.table.Load(); t != nil && t.prepared && t.searched && s.leads() && !s.outdated && !s.unrestored.Load() && !s.IsCopy() {
 		if g := s.groupsFor([]pops.Key{k})[0]; g.isAsRead() {
 			return g, s.store.WaitReadable(ctx)
 		}
@@ -101,12 +101,12 @@ func (g *group) isAsRead() bool {
 	return g.asRead && !slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return g.storedOffset(gq) != gq.saved })
 }
 
-// leads reports whether the service may have a book. The caller holds the turn.
+// leads reports whether the service may have a group table. The caller holds the turn.
 func (s *Service) leads() bool {
 	return s.leading != nil && s.leading.Err() == nil && s.open.Err() == nil
 }
 
-// dropTable ends all receipts, and waits for the reads and writes that rest on the book. The caller holds the turn.
+// dropTable ends all receipts, and waits for the reads and writes that rest on the group table. The caller holds the turn.
 func (s *Service) dropTable(cause error) {
 	if t := s.table.Swap(nil); t != nil {
 		t.end(cause)
@@ -122,7 +122,7 @@ func (s *Service) dropTable(cause error) {
 	}
 }
 
-// refresh reads the groups that are not open from the log, adds the given ones, and mends what is lost. The caller holds the turn.
+// refresh reads the groups that are not open from the log, adds the given ones, and restores lost jobs. The caller holds the turn.
 func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	if !s.leads() {
 		return nil, errNotLeading
@@ -167,7 +167,7 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	s.orders.Outdate()
 	s.outdated = false
 	err = s.restoreLostJobs(ctx, t, found)
-	s.unmended.Store(err != nil)
+	s.unrestored.Store(err != nil)
 	if errors.Is(err, syscall.ENOSPC) { // workers must be able to make room
 		s.complain(err)
 		return found, nil

@@ -25,7 +25,7 @@ type joint struct {
 // maxJoint limits the estimated bytes of one batch. A larger change continues in further batches.
 const maxJoint = 64 << 20
 
-// asLeader calls f with the turn held, once the service has a book.
+// asLeader calls f with the turn held, once the service has a group table.
 func (s *Service) asLeader(ctx context.Context, f func() error) error {
 	defer signal(s.nudged)
 	for {
@@ -50,7 +50,7 @@ func (s *Service) asLeader(ctx context.Context, f func() error) error {
 	}
 }
 
-// groupsFor returns some groups in the order in which batches claim them, and adds the missing ones to the book.
+// groupsFor returns some groups in the order in which batches claim them, and adds the missing ones to the group table.
 // The caller holds the turn.
 func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
 	t := s.table.Load()
@@ -187,7 +187,7 @@ func (j *joint) endCopy(p pops.Place) {
 	}
 }
 
-// passEnded moves a group's offsets past the ended records at the front of some lanes, because RocketMQ reads no marks.
+// passEnded moves a group's offsets past the ended records at the front of some queues, because RocketMQ reads no marks.
 // A failure is only logged. The caller holds the turn.
 func (s *Service) passEnded(ctx context.Context, k pops.Key, from ...pops.From) {
 	g := s.table.Load().group(k)

@@ -95,7 +95,7 @@ func (g *group) list(l Listing) {
 // later call could undo a deletion. It may release mu meanwhile.
 func (g *group) updateListing() {
 	l := g.listing()
-	want := (listed{Listing: l})
+	want := listed{Listing: l}
 	if l.Urgent || g.lister.Load() != nil {
 		g.list(l)
 	} else if want != g.listed {

@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// restoreLostJobs lets the jobs of lost check points come again, and marks each hole afterwards. The caller holds the turn.
+// restoreLostJobs lets the jobs of lost check points come again, and then marks each loss as restored. The caller holds the turn.
 func (s *Service) restoreLostJobs(ctx context.Context, t *groupTable, found *scan) error {
 	if t.isEmpty() {
 		return nil
@@ -37,24 +37,24 @@ func (s *Service) restoreLostJobs(ctx context.Context, t *groupTable, found *sca
 		}
 	}
 	var waiting []pops.LostRecords
-	for _, h := range losses {
-		if found.IsRestored(h) || slices.ContainsFunc(waiting, func(w pops.LostRecords) bool { return w.Range == h.Range }) {
+	for _, lost := range losses {
+		if found.IsRestored(lost) || slices.ContainsFunc(waiting, func(w pops.LostRecords) bool { return w.Range == lost.Range }) {
 			continue
 		}
-		restored, err := s.restoreJobsOf(ctx, t, h)
+		restored, err := s.restoreJobsOf(ctx, t, lost)
 		if err != nil {
-			return fmt.Errorf("recover the jobs of the lost record of topic %s at queue offset %d: %w", h.Topic, h.From, err)
+			return fmt.Errorf("recover the jobs of the lost record of topic %s at queue offset %d: %w", lost.Topic, lost.From, err)
 		}
 		found.Restored = t.restored
 		if !restored {
-			waiting = append(waiting, h)
+			waiting = append(waiting, lost)
 		}
 	}
 	t.searched = len(waiting) == 0
 	return nil
 }
 
-// atRisk returns the messages that mending the holes of a scan would bring back. Retention must keep them until then.
+// atRisk returns the messages that restoreLostJobs would bring back after a scan. Retention must keep them until then.
 func (s *Service) atRisk(ctx context.Context, found *scan) (all []pops.Place, _ error) {
 	if len(found.groups) == 0 {
 		return nil, nil
@@ -65,8 +65,8 @@ func (s *Service) atRisk(ctx context.Context, found *scan) (all []pops.Place, _ 
 	}
 	src := s.source()
 	defer src.Release()
-	for _, h := range slices.DeleteFunc(append(hidden, found.Lost...), found.IsRestored) {
-		loss, err := pops.Trace(ctx, src, h)
+	for _, lost := range slices.DeleteFunc(append(hidden, found.Lost...), found.IsRestored) {
+		loss, err := pops.Trace(ctx, src, lost)
 		if err != nil {
 			return nil, err
 		}
@@ -78,14 +78,14 @@ func (s *Service) atRisk(ctx context.Context, found *scan) (all []pops.Place, _ 
 	return all, nil
 }
 
-// hiddenLosses returns the holes that a scan does not meet.
+// hiddenLosses returns the lost records that a scan does not meet.
 func (s *Service) hiddenLosses(ctx context.Context) ([]pops.LostRecords, error) {
 	src := s.source()
 	defer src.Release()
 	losses := pops.LostEdges(src, s.mayLackHeads())
 	err := s.store.WithTimers(ctx, func(index *timerindex.Index) error {
-		lost, err := pops.LostTimers(ctx, src, index)
-		losses = append(losses, lost...)
+		timers, err := pops.LostTimers(ctx, src, index)
+		losses = append(losses, timers...)
 		return err
 	})
 	return losses, err
@@ -97,34 +97,34 @@ func (s *Service) mayLackHeads() bool {
 	return start == 0 || derive.MayHaveSkips(s.FS, start)
 }
 
-// restoreJobsOf returns false if the hole has to wait for a worker, to whom it can be reported.
-func (s *Service) restoreJobsOf(ctx context.Context, t *groupTable, h pops.LostRecords) (bool, error) {
+// restoreJobsOf restores the jobs of some lost records. It returns false if the loss must wait for a worker to be reported to.
+func (s *Service) restoreJobsOf(ctx context.Context, t *groupTable, lost pops.LostRecords) (bool, error) {
 	src := s.source()
-	loss, err := pops.Trace(ctx, src, h)
-	first, end := src.Bounds(h.Topic, h.ID)
+	loss, err := pops.Trace(ctx, src, lost)
+	first, end := src.Bounds(lost.Topic, lost.ID)
 	src.Release()
 	if err != nil {
 		return false, err
 	}
 	// Beside a broken batch, a gap at either end needs its mark. Otherwise a later opening would take the jobs that have ended since for lost.
-	needsMark := loss.Back != nil && (h.From < end || h.To <= ends.Of(s.store.Reader().Queue(h.Topic, h.ID), end))
-	if (h.From < first || h.From >= end) && !needsMark && len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced {
+	needsMark := loss.Back != nil && (lost.From < end || lost.To <= ends.Of(s.store.Reader().Queue(lost.Topic, lost.ID), end))
+	if (lost.From < first || lost.From >= end) && !needsMark && len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced {
 		return true, nil // its records may have expired, or be on their way to the queue
 	}
 	if loss.Untraced {
-		s.untraced = untracedError(h)
+		s.untraced = untracedError(lost)
 		if !t.opening && s.opened.Load() == 0 {
 			return false, nil
 		}
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(t.all()), compareKeys) {
 		g := t.group(k)
-		if err := g.exclusively(ctx, func() error { return g.recover(ctx, h, loss) }); err != nil {
+		if err := g.exclusively(ctx, func() error { return g.restore(ctx, lost, loss) }); err != nil {
 			return false, err
 		}
 	}
 	_, logEnd := s.store.Reader().Bounds()
-	g, m := t.group(slices.MinFunc(slices.Collect(maps.Keys(t.all())), compareKeys)), h.Mark(logEnd)
+	g, m := t.group(slices.MinFunc(slices.Collect(maps.Keys(t.all())), compareKeys)), lost.Mark(logEnd)
 	return true, g.exclusively(ctx, func() error {
 		e := g.newEdit()
 		e.marks = append(e.marks, m)
@@ -137,20 +137,20 @@ func compareKeys(a, b pops.Key) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
 }
 
-func untracedError(h pops.LostRecords) error {
+func untracedError(lost pops.LostRecords) error {
 	return fmt.Errorf("RocketMQ may have noted open jobs in the lost record of topic %s at queue offset %d: %w; "+
-		"set the group's offsets back to get them again", h.Topic, h.From, cmp.Or(h.Err, mappedfile.ErrCorrupt))
+		"set the group's offsets back to get them again", lost.Topic, lost.From, cmp.Or(lost.Err, mappedfile.ErrCorrupt))
 }
 
-// recover carries out the group's part of a loss. The caller has the group exclusively.
-func (g *group) recover(ctx context.Context, h pops.LostRecords, loss pops.Loss) error {
+// restore carries out the group's part of a loss. The caller has the group exclusively.
+func (g *group) restore(ctx context.Context, lost pops.LostRecords, loss pops.Loss) error {
 	if loss.Untraced && g.queue != nil {
 		g.damage = g.untraced
 		g.queue.wake()
 	}
 	places := slices.DeleteFunc(slices.Clone(loss.Jobs), func(p pops.Place) bool { return p.Key != g.Key })
 	for len(places) > 0 {
-		g.logger.Warn("a check point is lost, so jobs come again", "topic", g.Topic, "group", g.Name, "jobs", len(places), "err", h.Err)
+		g.logger.Warn("a check point is lost, so jobs come again", "topic", g.Topic, "group", g.Name, "jobs", len(places), "err", lost.Err)
 		e := g.newEdit()
 		var err error
 		for n := 0; len(places) > 0 && n < maxEditJobs && !e.full() && err == nil; n, places = n+1, places[1:] {
@@ -162,7 +162,7 @@ func (g *group) recover(ctx context.Context, h pops.LostRecords, loss pops.Loss)
 	}
 	for k, back := range loss.Back {
 		if k.Key == g.Key {
-			g.logger.Warn("a check point is lost, so the group's offset goes back", "topic", k.StoredTopic(), "group", g.Name, "queue", k.ID, "offset", back.Offset, "err", h.Err)
+			g.logger.Warn("a check point is lost, so the group's offset goes back", "topic", k.StoredTopic(), "group", g.Name, "queue", k.ID, "offset", back.Offset, "err", lost.Err)
 			if err := g.rewind(ctx, g.groupQueue(k.QueueKey), back); err != nil {
 				return err
 			}
@@ -304,7 +304,7 @@ func (e *edit) replaceCopy(j *job, cause error) (bool, error) {
 	return true, err
 }
 
-// validRestores returns the marks of the mended holes that the log may still have.
+// validRestores returns the marks of the restored losses whose damage may still be in the log.
 func (s *Service) validRestores(t *groupTable) []pops.Mark {
 	start, _ := s.store.Reader().Bounds()
 	return slices.DeleteFunc(slices.Clone(t.restored), func(m pops.Mark) bool { return m.Deadline < start })

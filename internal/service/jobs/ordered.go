@@ -27,7 +27,7 @@ func (g *group) hasRetries() bool {
 	})
 }
 
-// blocked reports whether an ordered lane waits for a job. The jobs of the run that the round is collecting do not count.
+// blocked reports whether an ordered group waits for a job in a queue. The jobs of the run that the round is collecting do not count.
 func (r *round) blocked(gq *groupQueue) bool {
 	if r.ordered() {
 		for at, j := range gq.jobs {
@@ -39,7 +39,7 @@ func (r *round) blocked(gq *groupQueue) bool {
 	return false
 }
 
-// beginRun reports whether all jobs of a lane's last run are finished or due, and puts the due ones in order.
+// beginRun reports whether all jobs of a queue's last run are finished or due, and puts the due ones in order.
 func (g *group) beginRun(gq *groupQueue) bool {
 	for _, j := range gq.jobs {
 		if len(j.points) == 0 && (j.index >= 0 || j.busy) {
@@ -95,7 +95,7 @@ func (e *edit) recordEarlier(j *job) {
 	}
 }
 
-// reach returns the physical offset before which retention moves the messages of a lane, if it deletes the log before another.
+// reach returns the physical offset before which retention moves the messages of a queue, if it deletes the log up to before.
 // Copies of ordered jobs move all together, or the first ones would come last.
 func (g *group) reach(gq *groupQueue, before int64) int64 {
 	if gq.From == pops.FromTopic || !gq.IsRead() || g.queue != nil {

@@ -34,11 +34,11 @@ type Config struct {
 	LongNames bool
 }
 
-// Queue is an open group. It outlives books.
+// Queue is an open group. It outlives group tables.
 type Queue struct {
 	service  *Service
 	key      pops.Key
-	read     []string // the topics of its lanes
+	read     []string // the topics that it reads
 	config   Config
 	names    pointNames
 	open     context.Context // ends when the queue closes
@@ -253,7 +253,7 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	return nil
 }
 
-// current returns the queue's group in the present book.
+// current returns the queue's group in the present group table.
 func (q *Queue) current(ctx context.Context) (*group, error) {
 	for s := q.service; ; {
 		if err := ctx.Err(); err != nil {

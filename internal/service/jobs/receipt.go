@@ -36,7 +36,7 @@ func (d *Delivery) PhysicalOffset() int64 { return d.unit.PhysicalOffset }
 // Size returns the bytes of that record.
 func (d *Delivery) Size() int32 { return d.unit.Size }
 
-// position is the place of a message in a group's lanes.
+// position is the place of a message in a group's queues.
 type position struct {
 	pops.QueueKey
 	offset int64

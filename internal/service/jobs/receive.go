@@ -136,7 +136,7 @@ type round struct {
 	renewal      *renewal // of the Holder
 	bytes, skips int
 	again        bool  // the next round may find something without a wait
-	failure      error // of a lane that cannot be read now
+	failure      error // of a queue that cannot be read now
 }
 
 func (r *round) run(ctx context.Context, q *Queue) error {
@@ -206,7 +206,7 @@ func (r *round) full() bool {
 	return len(r.got) >= r.Max || r.bytes >= cmp.Or(r.MaxBytes, maxRoundBytes) || r.skips >= maxSkips || r.damage != nil
 }
 
-// collect reads the lanes in turn. An ordered group first finishes its retry copies, which are older than the rest.
+// collect reads the group's queues in turn. An ordered group first finishes its retry copies, which are older than the rest.
 func (r *round) collect() {
 	retriesFirst := r.ordered() && r.hasRetries()
 	for n := len(r.groupQueues); n > 0 && !r.full(); n-- {
@@ -278,7 +278,7 @@ func (r *round) takeAgain(j *job) bool {
 	return true
 }
 
-// takeNew hands out the messages from l.next on.
+// takeNew hands out the messages from gq.next on.
 func (r *round) takeNew(gq *groupQueue) {
 	q := r.store.Reader().Queue(gq.topic, gq.ID)
 	first, end := r.store.Visible(q)

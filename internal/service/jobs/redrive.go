@@ -69,7 +69,7 @@ func (j *joint) redriveLetter(e *edit, c backlog.Copy) error {
 func (j *joint) readCopy(q names.Queue, at int64, o backlog.Original) (*Stored, error) {
 	r, err := j.view.Record(q.Topic, q.ID, at)
 	if r == nil {
-		j.restored.Store(true) // the next try leaves it out
+		j.staleCopies.Store(true) // the next try leaves it out
 		return nil, cmp.Or(err, mappedfile.ErrOutOfRange)
 	}
 	read := &Stored{Message: *r.Message(), original: o}

@@ -72,7 +72,7 @@ func (s *Service) sharesRetries(k pops.Key, all map[pops.Key]*group) bool {
 		slices.ContainsFunc(progress.Groups(retries), func(name string) bool { return name != k.Name })
 }
 
-// whilePaused has each group exclusively during a call, and notes if that has deleted its topic.
+// whilePaused has each group exclusively during a call, and starts a group over if the call has deleted its topic.
 func whilePaused(ctx context.Context, groups []*group, remove func() error) error {
 	if len(groups) == 0 {
 		return remove()
@@ -117,13 +117,13 @@ func (g *group) abandon(j *job) {
 	}
 }
 
-// isDeleted reports whether a lane has had no message since its topic was deleted.
+// isDeleted reports whether a queue has had no message since its topic was deleted.
 func (g *group) isDeleted(gq *groupQueue) bool {
 	q := g.store.Reader().Queue(gq.topic, gq.ID)
 	return q != nil && g.Removals.IsDeleted(q)
 }
 
-// dropTrimmed ends the jobs below the floors that have risen. Their receipts expire, and an ordered lane goes on.
+// dropTrimmed ends the jobs below the floors that have risen. Their receipts expire, and an ordered group goes on.
 func (g *group) dropTrimmed() {
 	for _, gq := range g.groupQueues {
 		floor := g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID))

@@ -78,7 +78,7 @@ func (e *edit) drop(j *job) {
 	e.claim(j, func() { e.g.remove(j) })
 }
 
-// moveQueue continues a lane at the target of a reset, and handles its jobs without a check point. The group's offset stays at the
+// moveQueue continues a queue at the target of a reset, and handles its jobs without a check point. The group's offset stays at the
 // first of them that keeps its place.
 func (e *edit) moveQueue(m backlog.Move) {
 	g := e.g
@@ -113,7 +113,7 @@ func (e *edit) moveQueue(m backlog.Move) {
 	}
 }
 
-// restart sets the group's offset in a lane, and ends the marks of its jobs.
+// restart sets the group's offset in a queue, and ends the marks of its jobs.
 func (e *edit) restart(gq *groupQueue, offset int64) {
 	e.setOffset(gq, pops.MarkReset, offset)
 	e.then(func() { e.g.forgetMarks(gq, offset) })
@@ -127,7 +127,7 @@ func (g *group) forgetMarks(gq *groupQueue, saved int64) {
 	g.queue.wake()
 }
 
-// addReset adds a mark that changes the lane's pops.Resets.
+// addReset adds a mark that changes the pops.Resets of a group's queue.
 func (e *edit) addReset(gq *groupQueue, m pops.Mark) {
 	m.Queue = gq.QueueKey
 	e.marks = append(e.marks, m)
@@ -144,7 +144,7 @@ func (s *Service) saveForRocketMQ(keys ...pops.Key) {
 	s.complain(s.saveOffsets())
 }
 
-// Follow notes that a pull consumer has followed a reset to a queue offset.
+// Follow records that a pull consumer has followed a reset to a queue offset.
 func (s *Service) Follow(ctx context.Context, key pops.GroupQueueKey, target int64) {
 	s.complain(s.asLeader(ctx, func() error {
 		g := s.groupsFor([]pops.Key{key.Key})[0]

@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// pending is what the groups owed at one moment. Check points and marks follow their messages in the log, so they stay too.
+// pending holds the unfinished messages of the groups at one moment. Check points and marks follow their messages in the log, so they stay too.
 type pending struct {
 	jobs    []consumequeue.Unit
 	retries []unreadCopies
@@ -27,10 +27,10 @@ type unreadCopies struct {
 	except   map[int64]bool
 }
 
-// groupsForRetention is groups for retention. It also returns the messages that wait for a hole to be mended.
+// groupsForRetention is groups for retention. It also returns the messages of lost jobs that are not restored yet.
 func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*group, []pops.Place, error) {
 	t := s.table.Load()
-	if t != nil && !s.unmended.Load() {
+	if t != nil && !s.unrestored.Load() {
 		return t.all(), nil, nil
 	}
 	found, err := s.scan(ctx, true)
@@ -44,7 +44,7 @@ func (s *Service) groupsForRetention(ctx context.Context) (map[pops.Key]*group, 
 	return found.groups, risked, err
 }
 
-// pendingJobs returns the whole debt, and the part of it that cannot move.
+// pendingJobs is pendingOf for all groups. Lost jobs that are not restored yet count too, and cannot move.
 func (s *Service) pendingJobs(ctx context.Context) (all, fixed pending, _ error) {
 	groups, risked, err := s.groupsForRetention(ctx)
 	all, fixed = pendingOf(groups)
@@ -56,7 +56,7 @@ func (s *Service) pendingJobs(ctx context.Context) (all, fixed pending, _ error)
 	return all, fixed, err
 }
 
-// pendingOf returns the whole debt, and the part of it that cannot move.
+// pendingOf returns all pending messages of some groups, and those of them that retention cannot move.
 func pendingOf(groups map[pops.Key]*group) (all, fixed pending) {
 	for _, g := range groups {
 		now := g.store.Now()
@@ -85,7 +85,7 @@ func pendingOf(groups map[pops.Key]*group) (all, fixed pending) {
 	return all, fixed
 }
 
-// keepsUnread reports whether retention keeps messages of the lane that are not jobs.
+// keepsUnread reports whether retention keeps messages of the queue that are not jobs.
 func (gq *groupQueue) keepsUnread() bool {
 	if gq.From == pops.FromTopic {
 		return gq.next < gq.pendingBefore
@@ -121,15 +121,15 @@ func (c unreadCopies) each(from, to int64, visit func(at int64, u consumequeue.U
 	})
 }
 
-// within returns the number and the size of the owed messages between two physical offsets.
-func (d pending) within(from, to int64) (n, bytes int64, err error) {
+// within returns the number and the size of the pending messages between two physical offsets.
+func (p pending) within(from, to int64) (n, bytes int64, err error) {
 	add := func(_ int64, u consumequeue.Unit) { n, bytes = n+1, bytes+int64(u.Size) }
-	for _, u := range d.jobs {
+	for _, u := range p.jobs {
 		if from <= u.PhysicalOffset && u.PhysicalOffset < to {
 			add(0, u)
 		}
 	}
-	for _, c := range d.retries {
+	for _, c := range p.retries {
 		err = errors.Join(err, c.each(from, to, add))
 	}
 	return n, bytes, err
@@ -147,13 +147,13 @@ func (s *Service) Pending(d service.Deletion) (service.Pending, error) {
 	return all.count, err
 }
 
-func (d pending) count(from, to int64, owed *service.Counts) error {
-	n, _, err := d.within(from, to)
-	owed.Jobs += n
+func (p pending) count(from, to int64, counts *service.Counts) error {
+	n, _, err := p.within(from, to)
+	counts.Jobs += n
 	return err
 }
 
-// BeginRun keeps the messages before d.Before from becoming jobs. It writes the owed ones again at the end of the log, if that
+// BeginRun keeps the messages before d.Before from becoming jobs. It writes the pending ones again at the end of the log, if that
 // frees at least half of the space.
 //
 // In the background they move on only after deletion has used the last move. Something else may keep the oldest segment, and
@@ -198,9 +198,9 @@ func (s *Service) unfence() {
 	}
 }
 
-func (s *Service) rollIsWorthIt(d pending, before int64) bool {
+func (s *Service) rollIsWorthIt(p pending, before int64) bool {
 	start, _ := s.store.Reader().Bounds()
-	n, bytes, err := d.within(start, before)
+	n, bytes, err := p.within(start, before)
 	return err == nil && n > 0 && bytes+n*rollCost <= (before-start)/2
 }
 
@@ -275,7 +275,7 @@ func (g *group) finishRefused(ctx context.Context, before int64) error {
 	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.refused && j.physical < before }), (*edit).finish)
 }
 
-// roll moves the group's owed messages out of the log before a physical offset.
+// roll moves the group's pending messages out of the log before a physical offset.
 func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 	g.moving = use
 	defer func() { g.moving = reserve.None }()

@@ -78,7 +78,7 @@ func (c *scan) group(k pops.Key) *group {
 	return g
 }
 
-// adopt takes over a lane as the log has it, and schedules its jobs.
+// adopt takes over one of the group's queues as the log has it, and schedules its jobs.
 func (g *group) adopt(from *pops.GroupQueue) {
 	gq := g.groupQueue(from.QueueKey)
 	gq.Resets = from.Resets

@@ -22,7 +22,7 @@ func (s *Service) hasAnyRetryQueue(k pops.Key) bool {
 	return false
 }
 
-// findSeparateRetries marks the lanes of a new group that may have such retries.
+// findSeparateRetries marks the queues of a new group that may have such retries.
 func (g *group) findSeparateRetries() {
 	for _, from := range [...]pops.From{pops.FromRetry, pops.FromRetryV2} {
 		for q := range g.store.Reader().Queues(g.TopicOf(from)) {

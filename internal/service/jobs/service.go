@@ -92,10 +92,10 @@ type Service struct {
 	started    atomic.Int64               // end of the log when the store opened or was restored
 	complained atomic.Int64               // time of the last logged failure, s
 	lister     atomic.Pointer[Lister]     // see ListWith
-	unmended   atomic.Bool                // the last attempt to mend has failed
+	unrestored atomic.Bool                // the last attempt to restore lost jobs has failed
 	unreadable sync.Map                   // the errors of damaged records that were logged
 	pulled     sync.Map                   // by group: when a pull consumer has last received a retry
-	marks      atomic.Pointer[readMarks]  // while there is no book
+	marks      atomic.Pointer[readMarks]  // while there is no group table
 	brokered   atomic.Bool                // a broker has decided how many queues the topics have
 	unswept    atomic.Bool                // the offsets in the revive topics may have to move
 	fenced     atomic.Bool                // a receiver has stopped at the fence
@@ -113,7 +113,7 @@ type Service struct {
 	surveying    service.Turn
 	copies       backlog.Copies
 	surveyedFrom int64       // start of the log at the last use
-	restored     atomic.Bool // the copies are outdated
+	staleCopies  atomic.Bool // the next use must read the copies again
 
 	// turn is held for all work that concerns more than one job, and to change the fields below.
 	turn     service.Turn
@@ -123,9 +123,9 @@ type Service struct {
 	opened   atomic.Int32
 	unsaved  bool
 	detached bool      // an open queue may lack its group
-	outdated bool      // the book may have closed groups of deleted topics
+	outdated bool      // the table may have closed groups of deleted topics
 	leftover []string  // deleted topics that Unlist has yet to take from the table
-	untraced error     // tells each group that is opened of a hole whose jobs are unknown
+	untraced error     // tells each group that is opened about lost records whose jobs are unknown
 	cutAt    time.Time // end of the last truncation
 	vacated  int64     // physical offset before which retention has last moved the jobs
 }
@@ -136,9 +136,9 @@ var (
 )
 
 // New returns the service of a store.
-func New(store Store, l *batches.Service, logger *slog.Logger, o Options) *Service {
+func New(store Store, b *batches.Service, logger *slog.Logger, o Options) *Service {
 	s := &Service{
-		Options: o, store: store, batches: l, logger: logger, nudged: make(chan struct{}, 1), turn: service.NewTurn(), surveying: service.NewTurn(),
+		Options: o, store: store, batches: b, logger: logger, nudged: make(chan struct{}, 1), turn: service.NewTurn(), surveying: service.NewTurn(),
 	}
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.agenda.reset()
@@ -203,17 +203,17 @@ func (s *Service) lowerOffsets() (changed bool) {
 	})
 }
 
-// Restore notes which messages an earlier process may have handed out. The book has ended before.
+// Restore records which messages an earlier process may have handed out. The group table has ended before.
 func (s *Service) Restore() error {
 	_, end := s.store.Reader().Bounds()
 	s.started.Store(end)
-	s.restored.Store(true)
+	s.staleCopies.Store(true)
 	s.marks.Store(nil)
 	return nil
 }
 
 // Close closes the open groups, and enters all groups into RocketMQ's tables. The store calls it while it still accepts
-// changes. After an error, acknowledged jobs may repeat. A failure of the tables is only logged, because the next opening mends them.
+// changes. After an error, acknowledged jobs may repeat. A failure of the tables is only logged: the next opening completes them.
 func (s *Service) Close(ctx context.Context) error {
 	defer s.Stop()
 	if s.store.Refusal() != nil {
@@ -247,7 +247,7 @@ func (s *Service) CloseAllQueues(ctx context.Context) error {
 // Stop closes the open groups without a write.
 func (s *Service) Stop() { s.stop(mappedfile.ErrClosed) }
 
-// groups returns the groups of the book. Without a book, it reads them from the log for this call.
+// groups returns the groups of the group table. Without a table, it reads them from the log for this call.
 func (s *Service) groups(ctx context.Context) (map[pops.Key]*group, error) {
 	if t := s.table.Load(); t != nil {
 		return t.all(), nil

@@ -28,7 +28,7 @@ func (s source) Bounds(topic string, id int32) (first, end int64) {
 	return s.store.Visible(s.store.Reader().Queue(topic, id))
 }
 
-// Record does not call a record damaged while the broker group may still mend it.
+// Record does not call a record damaged while the broker group may still repair it.
 func (s source) Record(topic string, id int32, at int64) (*commitlog.Record, error) {
 	r, err := s.records.Record(topic, id, at)
 	if errors.Is(err, reader.ErrNotMended) {

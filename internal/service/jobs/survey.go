@@ -35,7 +35,7 @@ func (s *Service) withCopies(ctx context.Context, f func(source) error) error {
 		src := s.source()
 		defer src.Release()
 		start, _ := s.store.Reader().Bounds()
-		if s.restored.Swap(false) {
+		if s.staleCopies.Swap(false) {
 			s.copies = backlog.Copies{}
 		} else if start != s.surveyedFrom {
 			s.copies.Forget(src)
@@ -107,7 +107,7 @@ func (s source) newView() *backlog.View {
 	return &backlog.View{Source: s, Jobs: &pops.State{Queues: map[pops.GroupQueueKey]*pops.GroupQueue{}}, Copies: &s.copies, Now: s.store.Now()}
 }
 
-// describe adds copies of the group's lanes to a state. The caller holds mu.
+// describe adds copies of the group's queues to a state. The caller holds mu.
 func (g *group) describe(to *pops.State) {
 	start, _ := g.store.Reader().Bounds()
 	for _, gq := range g.groupQueues {
@@ -141,18 +141,18 @@ func (s *Service) hasRetryQueue(k pops.Key) bool {
 
 // HasEnded reports whether a mark has ended a retry of a pull consumer.
 func (s *Service) HasEnded(ctx context.Context, p pops.Place) (bool, error) {
-	queueResets, done, err := s.marksAt(ctx, p)
-	return done || p.Offset < queueResets.Ended, err
+	resets, done, err := s.marksAt(ctx, p)
+	return done || p.Offset < resets.Ended, err
 }
 
 // Unfollowed returns the target of a reset that no pull consumer has followed, and from which the group has not moved since.
 func (s *Service) Unfollowed(ctx context.Context, key pops.GroupQueueKey) (target int64, ok bool, _ error) {
-	queueResets, _, err := s.marksAt(ctx, pops.Place{GroupQueueKey: key})
-	if !queueResets.Unfollowed {
+	resets, _, err := s.marksAt(ctx, pops.Place{GroupQueueKey: key})
+	if !resets.Unfollowed {
 		return 0, false, err
 	}
 	at, ok := s.store.Progress().Offset(key.Topic, key.Name, key.ID)
-	return at, ok && at == queueResets.Target, nil
+	return at, ok && at == resets.Target, nil
 }
 
 // readMarks holds what some records of marks say.
@@ -177,7 +177,7 @@ func (s *Service) marksAt(ctx context.Context, p pops.Place) (_ pops.Resets, don
 	return pops.Resets{}, false, nil
 }
 
-// readMarksAt is marksAt for a store without a book.
+// readMarksAt is marksAt for a store without a group table.
 func (s *Service) readMarksAt(ctx context.Context, p pops.Place) (_ pops.Resets, done bool, _ error) {
 	src := s.source()
 	defer src.Release()

@@ -78,7 +78,7 @@ func (s *Service) unlist(topic string, all map[pops.Key]*group) error {
 	}
 	before := topics.Table.Len()
 	topics.Table.Delete(topic)
-	for name := range groups.Table.All() { // the book lacks the groups that were closed without a job
+	for name := range groups.Table.All() { // the group table lacks the groups that were closed without a job
 		k := pops.Key{Topic: topic, Name: name}
 		_, clashes := groups.Table.Get(name + "_" + topic)
 		for _, from := range []pops.From{pops.FromRetry, pops.FromRetryV2} {

@@ -51,7 +51,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		return tickEvery
 	}
 	t := u.table.Load()
-	if t == nil && !u.Hold || u.unmended.Load() && u.mayWrite() && !time.Now().Before(u.nextRestore) {
+	if t == nil && !u.Hold || u.unrestored.Load() && u.mayWrite() && !time.Now().Before(u.nextRestore) {
 		u.nextRestore = time.Now().Add(sweepEvery)
 		if _, err := u.refresh(ctx); err != nil {
 			u.complain(err)
@@ -111,7 +111,7 @@ func (u *upkeep) takeTick() bool {
 // pause returns the time until the next step, or 0 if only an event can bring work.
 func (u *upkeep) pause(t *groupTable) time.Duration {
 	active, deadline := u.agenda.next()
-	unfinished := u.failed || u.unsaved || u.hasUnentered() || u.mayWrite() && !t.isEmpty() && (u.outdated || u.unswept.Load() || u.unmended.Load())
+	unfinished := u.failed || u.unsaved || u.hasUnentered() || u.mayWrite() && !t.isEmpty() && (u.outdated || u.unswept.Load() || u.unrestored.Load())
 	u.slept = !active && !unfinished
 	switch {
 	case active, deadline != never && (unfinished || !u.RealClock):
@@ -212,7 +212,7 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 	return cmp.Or(err, e.commit(ctx))
 }
 
-// advance returns how far the group's offset in a lane may go, and moves it there unless that needs a batch. It reports false
+// advance returns how far the group's offset in a queue may go, and moves it there unless that needs a batch. It reports false
 // if the offset is not the group's to move.
 func (g *group) advance(gq *groupQueue) (floor int64, ok bool) {
 	floor = gq.floor()
@@ -265,7 +265,7 @@ func (g *group) followResets(ctx context.Context) error {
 		to := g.storedOffset(gq)
 		if q == nil {
 			if to != gq.saved {
-				g.seek(gq, to) // a pull consumer may have the group now; the jobs with check points stay owed
+				g.seek(gq, to) // a pull consumer may have the group now; the jobs with check points stay pending
 				for _, j := range gq.jobs {
 					if g.isPassed(j) {
 						g.remove(j)
@@ -294,7 +294,7 @@ func (g *group) isPassed(j *job) bool {
 	return g.queue == nil && len(j.points) == 0 && j.offset < g.storedOffset(j.gq)
 }
 
-// reset continues a lane at a queue offset. Only the jobs before both the old and the new offset stay. The offset is stored
+// reset continues a queue at a queue offset. Only the jobs before both the old and the new offset stay. The offset is stored
 // first, so that a crash loses no job.
 func (g *group) reset(ctx context.Context, gq *groupQueue, to int64) error {
 	e, from := g.newEdit(), min(gq.saved, to)
@@ -332,7 +332,7 @@ func (u *upkeep) sweep(ctx context.Context) error {
 	}
 	u.unswept.Store(true) // until a sweep finds nothing
 	found, err := u.refresh(ctx)
-	if err != nil || u.unmended.Load() { // the offsets must not pass a hole
+	if err != nil || u.unrestored.Load() { // the offsets must not pass a lost record
 		return err
 	}
 	return cmp.Or(u.commitOffsets(ctx, found.ReviveOffsets()...), found.dropFinished(ctx))

@@ -44,11 +44,11 @@ const (
 	Paused = time.Hour
 )
 
-// New returns a gate. load returns the rules of the groups that have any.
+// New returns a throttle. load returns the rules of the groups that have any.
 func New(load func() (map[string]Rules, error)) *Throttle {
-	g := new(Throttle)
+	t := new(Throttle)
 	var last map[string]*limit
-	g.limits.Load = func() (map[string]*limit, error) {
+	t.limits.Load = func() (map[string]*limit, error) {
 		all, err := load()
 		if err != nil {
 			return nil, err
@@ -62,24 +62,24 @@ func New(load func() (map[string]Rules, error)) *Throttle {
 		last = limits
 		return limits, nil
 	}
-	return g
+	return t
 }
 
 // Changed returns a channel that the next change of any setting closes.
-func (g *Throttle) Changed() <-chan struct{} { return g.changes.Listen() }
+func (t *Throttle) Changed() <-chan struct{} { return t.changes.Listen() }
 
 // Announce makes all waiting consumers check their settings again.
-func (g *Throttle) Announce() { g.changes.Ring() }
+func (t *Throttle) Announce() { t.changes.Ring() }
 
 // Reload is Announce for a change that may concern the rules.
-func (g *Throttle) Reload() {
-	g.limits.Outdate()
-	g.Announce()
+func (t *Throttle) Reload() {
+	t.limits.Outdate()
+	t.Announce()
 }
 
 // Rules returns the rules of a group.
-func (g *Throttle) Rules(group string) (Rules, error) {
-	limits, err := g.limits.Get()
+func (t *Throttle) Rules(group string) (Rules, error) {
+	limits, err := t.limits.Get()
 	if l := limits[group]; l != nil {
 		return l.Rules, nil
 	}
@@ -87,8 +87,8 @@ func (g *Throttle) Rules(group string) (Rules, error) {
 }
 
 // Take returns how many of n messages a group may get now. If that is none, it also returns the delay before the next try.
-func (g *Throttle) Take(group string, n int) (granted int, delay time.Duration, _ error) {
-	limits, err := g.limits.Get()
+func (t *Throttle) Take(group string, n int) (granted int, delay time.Duration, _ error) {
+	limits, err := t.limits.Get()
 	l := limits[group]
 	switch {
 	case err != nil:
@@ -113,11 +113,11 @@ func (g *Throttle) Take(group string, n int) (granted int, delay time.Duration, 
 }
 
 // Return gives back what a consumer has taken and not received.
-func (g *Throttle) Return(group string, n int) {
+func (t *Throttle) Return(group string, n int) {
 	if n == 0 {
 		return
 	}
-	limits, _ := g.limits.Get() // the next Take reports it
+	limits, _ := t.limits.Get() // the next Take reports it
 	if l := limits[group]; l != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()

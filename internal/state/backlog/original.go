@@ -23,7 +23,7 @@ func (o Original) String() string {
 	return string(strconv.AppendInt(append(b, ' '), o.StoreTime, 10))
 }
 
-// OriginalOf returns what the properties of a copy say. RocketMQ and earlier releases do not note the offset.
+// OriginalOf returns what the properties of a copy say. RocketMQ and earlier releases do not record the offset.
 func OriginalOf(r *commitlog.Record) Original {
 	id, rest, _ := strings.Cut(property(r, reserved.Original), " ")
 	offset, stored, _ := strings.Cut(rest, " ")

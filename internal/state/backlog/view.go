@@ -30,7 +30,7 @@ type Source interface {
 // View is a store at one moment.
 type View struct {
 	Source
-	// Jobs needs only the lanes of the groups that are asked about.
+	// Jobs needs only the queues of the groups that are asked about.
 	Jobs   *pops.State
 	Copies *Copies
 	Now    int64 // ms
@@ -62,7 +62,7 @@ type Work struct {
 // IsCopy reports whether the present record is a retry.
 func (w *Work) IsCopy() bool { return w.From != pops.FromTopic || w.Stage >= Copied }
 
-// groupQueue returns a lane, even if no record about jobs names it.
+// groupQueue returns a group's queue, even if no record about jobs names it.
 func (v *View) groupQueue(k pops.GroupQueueKey) *pops.GroupQueue {
 	if gq := v.Jobs.Queues[k]; gq != nil {
 		return gq
@@ -110,7 +110,7 @@ func (v *View) workOf(gq *pops.GroupQueue, j *pops.Job) (Work, error) {
 		return w, nil
 	}
 	r, err := state.Intact(v, gq.StoredTopic(), gq.ID, j.Offset)
-	w.Original = (Original{-1, -1, j.Since})
+	w.Original = Original{-1, -1, j.Since}
 	if r != nil {
 		w.Original = OriginalOf(r)
 	}

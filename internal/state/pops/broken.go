@@ -30,7 +30,7 @@ type brokenBatch struct {
 	marked    bool  // the loss lies after a record of marks, and so after all copies
 }
 
-// search reads the surroundings of one hole.
+// search reads the surroundings of one run of lost records.
 type search struct {
 	ctx context.Context //nolint:containedctx // the search lives for one call
 	log Log
@@ -68,7 +68,7 @@ func (s *search) eachIn(b brokenBatch, q names.Queue, visit func(*commitlog.Reco
 	})
 }
 
-// window returns two physical offsets between which the hole lies, with the holes next to it.
+// window returns two physical offsets that enclose the lost records, and any lost records next to them.
 func (s *search) window() (from, to int64, err error) {
 	first, end := s.log.Bounds(s.Topic, s.ID)
 	to = math.MaxInt64
@@ -96,7 +96,7 @@ func (s *search) window() (from, to int64, err error) {
 	return from, to, err
 }
 
-// brokenBatches returns the batches that may have held the hole's records.
+// brokenBatches returns the batches that may have held the lost records.
 func (s *search) brokenBatches() (all []brokenBatch, _ error) {
 	from, to, err := s.window()
 	if err != nil {
@@ -152,7 +152,7 @@ func (s *search) isOnlyGap(b brokenBatch) bool {
 	return next == b.to
 }
 
-// follow reads a batch. It also counts as broken if it has the hole's record, whose unit must then be damaged.
+// follow reads a batch. It also counts as broken if it has the lost record, whose unit must then be damaged.
 func (s *search) follow(span *batchlog.Span) (b brokenBatch, broken bool, _ error) {
 	b = brokenBatch{from: span.Start, to: math.MaxInt64, storeTime: span.StoreTime}
 	if span.State != batchlog.Unfinished {

@@ -66,7 +66,7 @@ func (k Key) Pulled() Key { return Key{names.RetryPrefix + k.Name, k.Name} }
 // Scheduled returns the key for marks about those retries while they wait in the delay levels.
 func (k Key) Scheduled() Key { return Key{names.ScheduleTopic, k.Name} }
 
-// Queue returns one of the group's lanes.
+// Queue returns one of the group's queues.
 func (k Key) Queue(from From, id int32) GroupQueueKey { return GroupQueueKey{k, QueueKey{from, id}} }
 
 // QueueKey names one of the queues that a group reads.
@@ -75,25 +75,25 @@ type QueueKey struct {
 	ID   int32
 }
 
-// IsRead reports whether the group has an offset in the lane.
-func (l QueueKey) IsRead() bool { return l.From == FromTopic || l.ID == 0 }
+// IsRead reports whether the group has an offset in the queue. Of a retry topic, it reads only queue 0.
+func (q QueueKey) IsRead() bool { return q.From == FromTopic || q.ID == 0 }
 
-// GroupQueueKey names a lane among those of all groups.
+// GroupQueueKey names a group and one of the queues that it reads.
 type GroupQueueKey struct {
 	Key
 	QueueKey
 }
 
-// QueueKeyOf returns the lane in which a group reads a stored queue.
+// QueueKeyOf returns the key under which a group reads a stored queue.
 func QueueKeyOf(topic, group string, id int32) GroupQueueKey {
 	k, from := KeyOf(topic, group)
 	return GroupQueueKey{k, QueueKey{from, id}}
 }
 
-// StoredTopic returns the topic that holds the lane's records.
+// StoredTopic returns the topic that holds the queue's records.
 func (key GroupQueueKey) StoredTopic() string { return key.TopicOf(key.From) }
 
-// Compare orders lanes by topic, group, source and queue id.
+// Compare orders keys by topic, group, source and queue id.
 func (key GroupQueueKey) Compare(o GroupQueueKey) int {
 	return cmp.Or(cmp.Compare(key.Topic, o.Topic), cmp.Compare(key.Name, o.Name), cmp.Compare(key.From, o.From), cmp.Compare(key.ID, o.ID))
 }

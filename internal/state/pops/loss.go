@@ -24,14 +24,14 @@ type Place struct {
 	Offset int64
 }
 
-// Loss says what must come again so that a hole costs no job. It may name more than the hole has held.
+// Loss says what must come again so that lost records cost no job. It may name more jobs than those records held.
 //
 // The store writes each check point and each retry copy in an atomic batch. The rest of that batch, and the later batches that
 // moved offsets, tell what the lost record stood for.
 type Loss struct {
 	// Jobs lists the messages that come again singly.
 	Jobs []Place
-	// Back holds the offsets that go back. It is nil if the hole cannot have had a check point.
+	// Back holds the offsets that go back. It is nil if none of the lost records can have been a check point.
 	Back map[GroupQueueKey]Rewind
 	// Untraced is true if RocketMQ may have written a check point there. Nothing then tells which jobs it had.
 	Untraced bool
@@ -66,9 +66,9 @@ func (r Rewind) Marks(q QueueKey, saved int64, isOpen func(at int64) bool) (done
 	return done, last
 }
 
-// Trace finds out what a hole in the timer queue or in a revive queue has taken.
-func Trace(ctx context.Context, log Log, h LostRecords) (loss Loss, _ error) {
-	s := &search{ctx, log, h}
+// Trace finds the jobs that depended on some lost records of the timer queue or of a revive queue.
+func Trace(ctx context.Context, log Log, lost LostRecords) (loss Loss, _ error) {
+	s := &search{ctx, log, lost}
 	batches, err := s.brokenBatches()
 	if err != nil || len(batches) == 0 && !s.mayBeForeignPoint() {
 		return loss, err
@@ -83,7 +83,7 @@ func Trace(ctx context.Context, log Log, h LostRecords) (loss Loss, _ error) {
 		case err != nil:
 		case len(listed) > 0:
 			err = s.tracePass(b, listed, &loss)
-		case h.Queue == timerQueue && !b.foreign:
+		case lost.Queue == timerQueue && !b.foreign:
 			err = errors.Join(s.traceReplaced(b, &loss), s.tracePassed(b, &loss))
 		}
 		if err != nil {
@@ -154,7 +154,7 @@ func (s *search) withoutCopy(b brokenBatch, k Key, places []Place) (missing []Pl
 	return missing, err
 }
 
-// errFound makes a search treat an intact record as its hole.
+// errFound makes a search treat an intact record as lost.
 var errFound = errors.New("the record that is looked for")
 
 func queueKeyOfPop(p revive.Pop) GroupQueueKey { return QueueKeyOf(p.Topic, p.Group, p.QueueID) }
@@ -175,7 +175,7 @@ func (s *search) eachRevive(from int64, visit func(at int64, r *revive.Record) b
 	})
 }
 
-// timersEnded reports whether done lists have ended all timers of the hole. Those were finished, or have a later record.
+// timersEnded reports whether done lists have ended all the lost timers. Those were finished, or have a later record.
 func (s *search) timersEnded() (bool, error) {
 	if s.Queue != timerQueue {
 		return false, nil
@@ -198,14 +198,14 @@ func (s *search) timersEnded() (bool, error) {
 	return int64(len(ended)) == s.To-s.From, err
 }
 
-// mayBeForeignPoint reports whether a hole outside all batches may have been a check point.
+// mayBeForeignPoint reports whether a lost record outside all batches may have been a check point.
 func (s *search) mayBeForeignPoint() bool {
 	first, end := s.log.Bounds(s.Topic, s.ID)
 	if s.From < first {
 		return false // retention may have deleted it
 	}
 	if u, err := s.log.Unit(s.Topic, s.ID, s.From); err == nil && u.Valid() {
-		return s.Err != nil // damage is a hole because of its tag or its queue; otherwise dispatch was only slow
+		return s.Err != nil // its tag or its queue has made a damaged record suspect; without damage, dispatch was only slow
 	}
 	if _, marks := s.log.Bounds(names.JobsTopic, 0); marks > 0 || s.From >= end || s.Err == nil && s.To >= end {
 		return false // a cut leaves fillers too
@@ -327,7 +327,7 @@ func (s *search) traceReplaced(b brokenBatch, loss *Loss) error {
 	return err
 }
 
-// passedQueue is what a group has done in a lane after a batch.
+// passedQueue is what a group has done in a queue after a batch.
 type passedQueue struct {
 	steps   []batchlog.Offset // the moves of its offset that rested on records
 	since   int64             // physical offset of the first message of the steps
@@ -360,14 +360,14 @@ func (s *search) tracePassed(b brokenBatch, loss *Loss) error {
 	return nil
 }
 
-// passedAfter returns the lanes whose offsets a work queue has moved in batches after b.
+// passedAfter returns the queues whose offsets a work queue has moved in batches after b.
 func (s *search) passedAfter(b brokenBatch) (map[GroupQueueKey]*passedQueue, error) {
 	queues := map[GroupQueueKey]*passedQueue{}
 	targets := map[Place]bool{} // of the marks whose trailer is not found yet
 	err := s.each(journalQueue, b.from, func(_ int64, r *commitlog.Record) bool {
 		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
 		for _, m := range marks {
-			key := (GroupQueueKey{k, m.Queue})
+			key := GroupQueueKey{k, m.Queue}
 			if m.Kind == MarkPassed && r.PhysicalOffset > s.log.DeletedAt(k.Topic) {
 				queues[key], targets[Place{key, m.Offset}] = &passedQueue{settled: map[int64]bool{}}, true
 			}
@@ -390,7 +390,7 @@ func (s *search) passedAfter(b brokenBatch) (map[GroupQueueKey]*passedQueue, err
 	return queues, err
 }
 
-// findSettled notes the messages of some lanes that a check point, an acknowledgement or a mark names.
+// findSettled collects the messages of some queues that a check point, an acknowledgement or a mark names.
 func (s *search) findSettled(queues map[GroupQueueKey]*passedQueue) error {
 	from := int64(math.MaxInt64)
 	for k, gq := range queues {

@@ -27,7 +27,7 @@ func (oneUnit) Unit(string, int32, int64) (consumequeue.Unit, error) {
 	return consumequeue.Unit{Size: 100}, nil
 }
 
-// LostEdges takes a record that awaits dispatch for a hole. Its unit may be there when Trace looks.
+// LostEdges takes a record that awaits dispatch for a lost one. Its unit may be there when Trace looks.
 func TestARecordThatWasDispatchedLateIsNoLoss(t *testing.T) {
 	log := oneUnit{topic: "rmq_sys_REVIVE_LOG_DefaultCluster"}
 	for _, damage := range []error{nil, commitlog.ErrCRC} {

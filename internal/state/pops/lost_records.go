@@ -20,16 +20,16 @@ type LostRecords struct {
 	Err error // the damage; nil for skipped records
 }
 
-// Mark returns the mark which says that a hole is mended. Its Tries are the hash of the topic, and Since is the end of the hole.
-// logEnd goes into its Deadline: once the log starts there, the mark is not needed.
-func (h LostRecords) Mark(logEnd int64) Mark {
-	topic := message.HashMore(0, []byte(h.Topic)) & math.MaxInt32
-	return Mark{Kind: MarkRestored, Queue: QueueKey{ID: h.ID}, Offset: h.From, Tries: topic, Since: h.To, Deadline: logEnd}
+// Mark returns the mark which says that the jobs of the lost records are restored. Its Tries hold the hash of the topic, and
+// Offset and Since hold From and To. logEnd goes into its Deadline: once the log starts there, the mark is not needed.
+func (lost LostRecords) Mark(logEnd int64) Mark {
+	topic := message.HashMore(0, []byte(lost.Topic)) & math.MaxInt32
+	return Mark{Kind: MarkRestored, Queue: QueueKey{ID: lost.ID}, Offset: lost.From, Tries: topic, Since: lost.To, Deadline: logEnd}
 }
 
-// IsRestored reports whether a hole has its mark.
-func (s *State) IsRestored(h LostRecords) bool {
-	return slices.ContainsFunc(s.Restored, func(m Mark) bool { return m == h.Mark(m.Deadline) })
+// IsRestored reports whether some lost records have their mark.
+func (s *State) IsRestored(lost LostRecords) bool {
+	return slices.ContainsFunc(s.Restored, func(m Mark) bool { return m == lost.Mark(m.Deadline) })
 }
 
 func addLost(lost []LostRecords, q names.Queue, at int64, err error) []LostRecords {
@@ -68,7 +68,7 @@ func LostEdges(src Source, heads bool) (lost []LostRecords) {
 	return lost
 }
 
-// LostTimers returns the holes of the timer queue that a [Reader] does not meet, because the index never knew them as check
+// LostTimers returns the lost records of the timer queue that a [Reader] does not meet, because the index never knew them as check
 // points. It reads all units of the queue.
 func LostTimers(ctx context.Context, src Source, index *timerindex.Index) (lost []LostRecords, _ error) {
 	for at, end := src.Bounds(names.TimerTopic, 0); at < end && ctx.Err() == nil; at++ {

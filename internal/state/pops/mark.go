@@ -14,13 +14,13 @@ type MarkKind int64
 
 // The kinds of marks.
 const (
-	MarkLimit    MarkKind = iota + 1 // the lane hands out unrecorded jobs up to Offset, and any lane up to a window past its group's offset
+	MarkLimit    MarkKind = iota + 1 // unrecorded jobs may reach Offset in this queue, and a window past the group's offset in any queue
 	MarkClosed                       // all jobs are recorded, which ends the limits
 	MarkHeld                         // the job was handed out Tries times; Deadline 0 means that it returns at once
 	MarkDone                         // the job is finished, although the group's offset has not passed it
 	MarkPassed                       // the group's offset has reached Offset, which ends the marks before it
-	MarkReset                        // the group's offset was set from outside, which ends the marks of the lane's jobs
-	MarkRestored                     // the jobs of a lost record are owed again, in all groups; see [LostRecords.Mark]
+	MarkReset                        // the group's offset was set from outside, which ends the marks of the queue's jobs
+	MarkRestored                     // the jobs of a lost record are pending again, in all groups; see [LostRecords.Mark]
 	MarkPending                      // the unread messages before Offset may be the jobs of a lost check point
 	MarkFailed                       // the held job waits for its retry
 	MarkEnded                        // the retries before Offset belong to a deleted group

@@ -128,7 +128,7 @@ func revivePlace(r *commitlog.Record) (names.Queue, bool) {
 	return place, strings.HasPrefix(place.Topic, names.RevivePrefix)
 }
 
-// lose notes a record that cannot be used. err is nil for a filler or a deleted record.
+// lose handles a record that cannot be used. err is nil for a filler or a deleted record.
 func (r *Reader) lose(q names.Queue, at int64, err error) {
 	if err != nil {
 		r.state.Unreadable = append(r.state.Unreadable, err)
@@ -235,7 +235,7 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 		}
 	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed:
 		r.addReset(gq, m, physical)
-	case MarkRestored: // it belongs to no lane
+	case MarkRestored: // it belongs to no queue of a group
 	}
 }
 
@@ -310,7 +310,7 @@ func (r *Reader) addPoints() {
 	}
 }
 
-// locate finds the records of a lane's jobs. A retry copy goes with the group's topic.
+// locate finds the records of a queue's jobs. A retry copy goes with the group's topic.
 func (r *Reader) locate(gq *GroupQueue) error {
 	if len(gq.Jobs) == 0 {
 		return nil

@@ -11,10 +11,10 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Resets is what resets, redrives and the deletion of its group have left in a lane. All offsets are queue offsets.
+// Resets is what resets, redrives and the deletion of a group have left in one of its queues. All offsets are queue offsets.
 type Resets struct {
 	Ended      int64 // the retries before it belong to a deleted group
-	Redriven   int64 // in the first retry lane: the topic's dead letters before it were redriven
+	Redriven   int64 // in queue 0 of FromRetry: the topic's dead letters before it were redriven
 	ResetAt    int64 // ms: RocketMQ's ordered pops up to then have ended
 	Target     int64 // of the last reset
 	Unfollowed bool  // no pull consumer has read from Target yet
@@ -32,7 +32,7 @@ func (s *Resets) Apply(m Mark) {
 	}
 }
 
-// Marks returns the marks that restore what still matters of a lane's steering.
+// Marks returns the marks that restore the part of s that still matters.
 func (s *Resets) Marks(src Source, key GroupQueueKey) (marks []Mark) {
 	if first, end := src.Bounds(key.StoredTopic(), key.ID); first < min(s.Ended, end) {
 		marks = append(marks, Mark{Kind: MarkEnded, Queue: key.QueueKey, Offset: s.Ended})

@@ -21,9 +21,9 @@ type State struct {
 	Worked map[Key]bool
 	// Newest is the last check point that was stored, or nil.
 	Newest *Point
-	// Lost lists the unreadable records that may have been check points, except the mended ones.
+	// Lost lists the unreadable records that may have been check points, unless their jobs are restored.
 	Lost []LostRecords
-	// Losses says what all unmended holes have taken; see [WithLosses].
+	// Losses holds the jobs that are lost and not restored; see [WithLosses].
 	Losses []Loss
 	// Restored holds the marks of the kind MarkRestored.
 	Restored []Mark
@@ -108,15 +108,15 @@ func (s *State) FinishedTimers() (sets [][]int64) {
 	return sets
 }
 
-// ReviveOffsets returns the offsets in the revive queues that can move. They stay before each hole and each open check point,
+// ReviveOffsets returns the offsets in the revive queues that can move. They stay before each lost record and open check point,
 // and before the acknowledgements of each check point that they do not pass.
 func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {
 	pops := slices.SortedFunc(maps.Values(s.pops), func(a, b *pop) int { return cmp.Compare(b.last, a.last) })
 	for _, r := range s.ranges {
 		next := r.To
-		for _, h := range s.Lost {
-			if h.Queue == r.Queue {
-				next = min(next, h.From)
+		for _, lost := range s.Lost {
+			if lost.Queue == r.Queue {
+				next = min(next, lost.From)
 			}
 		}
 		for _, openOnly := range []bool{true, false} {

@@ -24,7 +24,7 @@ func CheckTakeover(fsys mappedfile.FS) error {
 // In that mode a group's offset stays at the start of its last pop. Deleted keys show which later messages are finished. They
 // also outlast a reset of the offset, so they count only for the last pop, and for the pops just before a crash.
 type Database struct {
-	// Pulled returns the saved end of a lane's last pop, or 0. It is nil if the store does not save those.
+	// Pulled returns the saved end of a group's last pop in a queue, or 0. It is nil if the store does not save those.
 	Pulled func(GroupQueueKey) int64
 	// Unsaved is the time, in ms, from which a crash may have kept pops out of the saved offsets. It is 0 after a clean stop.
 	Unsaved int64
@@ -33,7 +33,7 @@ type Database struct {
 	ahead  map[*GroupQueue]deadlines
 }
 
-// deadlines holds the deadlines of a lane's keys by queue offset, from the group's offset on.
+// deadlines holds the deadlines of a queue's keys by queue offset, from the group's offset on.
 type deadlines map[int64][]int64
 
 // Database starts the reading of kvStore.
@@ -62,7 +62,7 @@ func (d *Database) Add(s revive.Stored, deleted bool) {
 	}
 }
 
-// Finish notes the finished messages that the offsets have not passed. Call it only if all keys were read.
+// Finish records the finished messages that the offsets have not passed. Call it only if all keys were read.
 func (d *Database) Finish() {
 	for gq, keys := range d.ahead {
 		from, to := gq.Saved, d.savedEnd(gq, keys)

@@ -79,7 +79,7 @@ func TestTimersAndTransactionsAreThoseThatRocketMQLeftOpen(t *testing.T) {
 	}
 }
 
-func TestPoppedMessagesAreThoseThatRocketMQOwes(t *testing.T) {
+func TestPoppedMessagesAreThoseThatRocketMQMustStillDeliver(t *testing.T) {
 	for _, name := range []string{"pop-5.3.3", "pop-kv-5.3.3"} {
 		var want []string
 		for _, m := range golden.LoadMode(t, name).Owed.Messages {

@@ -26,7 +26,7 @@ type Result struct {
 	Readable   int64 // messages that consumers can read
 	Archived   int64 // those of them that only a compaction log has
 	Batches    int64 // batch records of 5.x that cannot be unpacked; each is stored as one message
-	Marks      int64 // heads and notes of atomic batches, which are left out: edits and filters make them wrong
+	Marks      int64 // heads, trailers, done lists and marks of jobs, which are left out: edits and filters make them wrong
 	Finished   int64 // finished timers and recalls, which are left out
 	Delivered  int64 // delivered delayed messages that are left out, because an earlier one waits
 	Delayed    int64 // delayed messages that wait

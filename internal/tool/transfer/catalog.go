@@ -60,7 +60,7 @@ func (s *Spool) applyRemovals(ctx context.Context, removals *catalog.Table) erro
 		}
 	}
 	for _, e := range removals.Removals() {
-		key := (names.Queue{Topic: e.Name, ID: e.QueueID})
+		key := names.Queue{Topic: e.Name, ID: e.QueueID}
 		if e.Kind == catalog.Trim && derive.InRange(e.Before) {
 			ends[key] = max(ends[key], e.Before)
 		}

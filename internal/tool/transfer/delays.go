@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// findDelivered notes the delayed messages whose copies follow in the input. Raw records and the exports of earlier releases have no
+// findDelivered finds the delayed messages whose copies follow in the input. Raw records and the exports of earlier releases have no
 // marks, and an export cannot mark what is delivered after it.
 func (s *Spool) findDelivered(ctx context.Context) error {
 	src := &delaySource{spool: s, levels: map[int32][]delayedPlace{}}

@@ -288,7 +288,7 @@ func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.
 	}
 	twinned := s.topicsWithTwins()
 	for u, err := range s.dir.Queues(ctx, inspect.QueueFilter{}, s.report) {
-		q := (names.Queue{Topic: u.Topic, ID: u.QueueID})
+		q := names.Queue{Topic: u.Topic, ID: u.QueueID}
 		switch {
 		case err != nil:
 			return nil, err

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// consumerView returns what consumers find in a store, and what it owes them.
+// consumerView returns what consumers find in a store, and what it must still deliver to them.
 func consumerView(t *testing.T, dir string) (view []string) {
 	s, err := rocketstore.Open(dir, &rocketstore.Options{HoldDelayed: true, Now: func() int64 { return 1 }})
 	require.NoError(t, err)

@@ -164,7 +164,7 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 	return cmp.Or(ctx.Err(), w.Flush()) // Ctrl-C also ends the writer of a pipe, which looks like the end of the input
 }
 
-// trackFirst notes where the queues of a record begin.
+// trackFirst records where the queues of a record begin.
 func (s *Spool) trackFirst(r *Record) {
 	s.lowerFirst(r)
 	if !r.Archived() {

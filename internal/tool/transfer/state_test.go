@@ -114,7 +114,7 @@ func copyWithState(t *testing.T, dir string) string {
 	return imported(t, lines)
 }
 
-func TestAGroupOfTheCopyGetsTheJobsThatTheOriginalOwes(t *testing.T) {
+func TestAGroupOfTheCopyGetsTheOpenJobsOfTheOriginal(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			o, from := &workqueue.Options{Invisible: time.Minute, Ordered: ordered}, golden.TempDir(t)

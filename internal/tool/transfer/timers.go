@@ -18,7 +18,7 @@ const (
 	TimerFinished TimerState = "finished"
 )
 
-// findFinishedTimers notes the timers that a later record of the input delivers, recalls or rolls. An export cannot mark
+// findFinishedTimers finds the timers that a later record of the input delivers, recalls or rolls. An export cannot mark
 // those that end after it has written them.
 func (s *Spool) findFinishedTimers(ctx context.Context) error {
 	var timers timerindex.Stream

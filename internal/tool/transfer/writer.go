@@ -21,7 +21,7 @@ type Writer struct {
 	Warn  func(error)           // receives what could not be written as asked
 }
 
-// Write writes one record, unless it is a head or a note. Only a line can mark a timer as finished.
+// Write writes one record, unless [IsBookkeeping] reports it. Only a line can mark a timer as finished.
 func (w *Writer) Write(r *inspect.LogRecord, marks Marks) error {
 	if IsBookkeeping(r) {
 		return nil
@@ -68,7 +68,8 @@ func PlaceOf(r *commitlog.Record) string {
 	return strconv.FormatInt(r.PhysicalOffset, 10)
 }
 
-// IsBookkeeping reports whether a record is a head, a note or a mark of work queues. Those hold offsets, which are wrong in another store.
+// IsBookkeeping reports whether a record is the head or trailer of a batch, a done list, or marks of work queues.
+// Those hold offsets, which are wrong in another store.
 func IsBookkeeping(r *inspect.LogRecord) bool {
 	return names.Added(string(r.Topic)) && !catalog.Is(&r.Record)
 }
