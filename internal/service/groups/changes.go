@@ -63,7 +63,10 @@ func (s *Service) Reset(ctx context.Context, k pops.Key, r *backlog.Reset) (ende
 	}
 	k = pops.Key{Topic: strings.Clone(k.Topic), Name: strings.Clone(k.Name)}
 	moved := func(key pops.GroupQueueKey) bool {
-		return key.Key == k && (!r.Partial || slices.ContainsFunc(r.Moves, func(m backlog.Move) bool { return m.ID == key.ID }))
+		if key.Key != k {
+			return false
+		}
+		return !r.Partial || slices.ContainsFunc(r.Moves, func(m backlog.Move) bool { return m.ID == key.ID })
 	}
 	err := s.move(ctx, moved, ErrMoved, func(stored func()) (err error) {
 		ended, err = s.Jobs.Reset(ctx, k, r, stored)

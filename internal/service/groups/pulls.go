@@ -13,6 +13,9 @@ type followed struct {
 	settled        bool  // it has committed or sought since, so all its commits count
 }
 
+// continuesAt reports whether a pull from a queue offset goes on from what the consumer has read since the reset.
+func (f *followed) continuesAt(from int64) bool { return f.target <= from && from <= f.served }
+
 // withReset calls f with readers.mu held. pending reports a reset to target that no pull consumer has followed.
 func (s *Service) withReset(ctx context.Context, key pops.GroupQueueKey, f func(target int64, pending bool)) error {
 	for r := &s.readers; ; {
@@ -40,7 +43,7 @@ func (s *Service) Redirect(ctx context.Context, key pops.GroupQueueKey, from int
 		switch f := s.readers.pulls[key]; {
 		case pending:
 			to, follows = target, from == target
-		case f != nil && (from < f.target || from > f.served):
+		case f != nil && !f.continuesAt(from):
 			f.settled = true
 		}
 	})
@@ -60,7 +63,9 @@ func (s *Service) follow(ctx context.Context, key pops.GroupQueueKey, f *followe
 	key.Topic, key.Name = strings.Clone(key.Topic), strings.Clone(key.Name)
 	first := false
 	_ = s.withReset(ctx, key, func(target int64, pending bool) { // after an error the reset stays pending
-		if first = pending && target == f.target; first || f.settled && s.readers.pulls[key] != nil {
+		first = pending && target == f.target
+		settlesEarlier := f.settled && s.readers.pulls[key] != nil
+		if first || settlesEarlier {
 			s.readers.pulls[key] = f
 		}
 	})
@@ -73,7 +78,7 @@ func (s *Service) follow(ctx context.Context, key pops.GroupQueueKey, f *followe
 func (s *Service) Served(key pops.GroupQueueKey, from, next int64) {
 	s.readers.mu.Lock()
 	defer s.readers.mu.Unlock()
-	if f := s.readers.pulls[key]; f != nil && f.target <= from && from <= f.served {
+	if f := s.readers.pulls[key]; f != nil && f.continuesAt(from) {
 		f.served = max(f.served, next)
 	}
 }
@@ -85,7 +90,9 @@ func (s *Service) Commit(ctx context.Context, key pops.GroupQueueKey, offset int
 		if f != nil && f.target < offset && offset <= f.served {
 			f.settled = true
 		}
-		if stored = !pending && !s.readers.isMoving(key) && (f == nil || f.settled); stored {
+		mayBeStale := f != nil && !f.settled
+		stored = !pending && !s.readers.isMoving(key) && !mayBeStale
+		if stored {
 			s.store.Progress().SetOffset(key.Topic, key.Name, key.ID, offset)
 			s.Jobs.TrackReset(key.Topic, key.Name, key.ID, offset)
 		}

@@ -91,7 +91,13 @@ func (a *agenda) next() (active bool, deadline int64) {
 
 // keepActive keeps the group active for two more ticks. It needs no lock, and does nothing for a group outside a group table.
 func (g *group) keepActive() {
-	if g.term != nil && !g.recentlyActive.Load() && !g.recentlyActive.Swap(true) && g.agenda.add(g) {
+	if g.term == nil || g.recentlyActive.Load() { // a load is cheaper than the swap
+		return
+	}
+	if wasActive := g.recentlyActive.Swap(true); wasActive {
+		return
+	}
+	if first := g.agenda.add(g); first {
 		signal(g.nudged)
 	}
 }

@@ -39,7 +39,9 @@ func (g *group) readBulk(list []Delivery) (n int) {
 	}
 	rd := g.store.Reader()
 	for i, p := range b.places {
-		if d := &list[i]; (i == 0 || d.unread != list[i-1].unread) && rd.Cold(p) {
+		d := &list[i]
+		firstOfQueue := i == 0 || d.unread != list[i-1].unread
+		if firstOfQueue && rd.Cold(p) {
 			rd.ReadAhead(d.unread, d.offset, p.Offset, nil)
 		}
 	}
@@ -76,7 +78,8 @@ func (b *bulk) copyTo(list []Delivery, topic string) {
 	size := 0
 	b.bodies = b.bodies[:0]
 	for i := range list {
-		b.bodies, size = append(b.bodies, b.records[i].Body), size+len(b.records[i].Properties)
+		b.bodies = append(b.bodies, b.records[i].Body)
+		size += len(b.records[i].Properties)
 	}
 	properties.Grow(size)
 	bodies := bytes.Join(b.bodies, nil) // unlike make, it does not clear the memory first

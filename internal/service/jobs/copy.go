@@ -121,17 +121,23 @@ func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, 
 		return err
 	}
 	size := commitlog.MinRecordSize + len(topic) + len(m.Body) + len(m.Properties)
-	if err = e.draft.Add(encoder.WithoutTransaction(&m), true); err == nil {
-		dead := topic == e.g.DeadLetters()
-		e.bytes, e.retries, e.dead = e.bytes+size, e.retries || !dead && topic != e.g.Pulled().Topic, e.dead || dead
+	if err := e.draft.Add(encoder.WithoutTransaction(&m), true); err != nil {
+		return err
 	}
-	return err
+	e.bytes += size
+	if topic == e.g.DeadLetters() {
+		e.dead = true
+	} else if !e.retries {
+		e.retries = topic != e.g.Pulled().Topic
+	}
+	return nil
 }
 
 func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error {
 	m := &read.Message
 	more := read.withOriginal(reserved.Owner, e.g.Name+" "+strconv.Itoa(int(m.QueueID)))
-	if e.g.queue == nil && (j.marked || read.inOrder) {
+	wasInOrder := j.marked || read.inOrder
+	if e.g.queue == nil && wasInOrder {
 		more = append(more, reserved.InOrder, "true")
 	}
 	if m.Property(reserved.FirstPop) == "" {
@@ -167,7 +173,8 @@ func (e *edit) move(j *job, reject bool) error {
 	var read Stored
 	g := e.g
 	err := g.readJob(j, &read)
-	if j.lost = g.isLostCopy(j.gq, j.offset, err); j.lost && !reject {
+	j.lost = g.isLostCopy(j.gq, j.offset, err)
+	if j.lost && !reject {
 		if replaced, err := e.replaceCopy(j, err); err != nil {
 			return err
 		} else if replaced {
@@ -178,7 +185,8 @@ func (e *edit) move(j *job, reject bool) error {
 	switch {
 	case reader.IsGone(err):
 		e.finish(j)
-		if j.size > 0 || len(j.points) > 0 || !j.lost || errors.Is(err, mappedfile.ErrCorrupt) { // a filler may be the gap of a cut
+		mayBeGapOfCut := j.lost && j.size <= 0 && len(j.points) == 0 && !errors.Is(err, mappedfile.ErrCorrupt)
+		if !mayBeGapOfCut {
 			e.then(func() { g.reportLoss(j.gq, j.offset, err) })
 		}
 		return nil
@@ -199,6 +207,9 @@ func (g *group) exhausted(j *job) bool {
 	return g.queue != nil && j.attempt() > 0 && j.attempt() >= g.queue.config.MaxAttempts()
 }
 
+// needsDeadLetter reports whether a job has used up its attempts, and is not known to be too large for a dead letter.
+func (g *group) needsDeadLetter(j *job) bool { return g.exhausted(j) && !j.unfit }
+
 // hasDue reports whether expire has work.
 func (g *group) hasDue(now int64) bool {
 	return len(g.timeline) > 0 && g.timeline[0].deadline <= now && !g.timeline[0].busy
@@ -218,7 +229,8 @@ func (g *group) expire(ctx context.Context, now int64) error {
 		}
 		g.unschedule(j)
 		if err := e.move(j, false); err != nil {
-			if j.unfit = g.exhausted(j) && errors.Is(err, commitlog.ErrMessageIllegal); j.unfit {
+			j.unfit = g.exhausted(j) && errors.Is(err, commitlog.ErrMessageIllegal)
+			if j.unfit {
 				g.logger.Error("a job is too large for a dead letter, so it comes again", "topic", g.Topic, "group", g.Name, "err", err)
 			}
 			g.keep(j, now)
@@ -235,7 +247,8 @@ func (g *group) expire(ctx context.Context, now int64) error {
 
 // keep handles a due job that could not be moved.
 func (g *group) keep(j *job, now int64) {
-	if g.queue == nil || j.physical < 0 || j.lost || g.exhausted(j) && !j.unfit {
+	hasNoMessage := j.physical < 0 || j.lost
+	if g.queue == nil || hasNoMessage || g.needsDeadLetter(j) {
 		g.schedule(j, now+retryPause)
 	} else {
 		g.release(j)

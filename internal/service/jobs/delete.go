@@ -81,7 +81,8 @@ func (e *edit) dissolve(v *backlog.View) {
 	for _, gq := range g.groupQueues {
 		e.then(func() { g.forgetMarks(gq, -1) })
 		_, end := v.Bounds(gq.topic, gq.ID)
-		if gq.From != pops.FromTopic && end == 0 || !gq.IsRead() {
+		unusedRetryQueue := gq.From != pops.FromTopic && end == 0
+		if unusedRetryQueue || !gq.IsRead() {
 			continue
 		}
 		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkReset, Queue: gq.QueueKey})
@@ -91,7 +92,7 @@ func (e *edit) dissolve(v *backlog.View) {
 			e.addReset(gq, pops.Mark{Kind: pops.MarkFollowed, Since: g.store.Now()})
 		}
 	}
-	if g.unclean || g.announcedAt >= 0 || g.queue != nil {
+	if g.hasLimits() || g.queue != nil {
 		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkClosed})
 	}
 	e.then(func() {
@@ -99,6 +100,8 @@ func (e *edit) dissolve(v *backlog.View) {
 			q.close(fmt.Errorf("work queue %s: %w", q.key, ErrDeleted))
 			g.unregister(q)
 		}
-		g.queue, g.unclean, g.announcedAt, g.listed, g.outdated = nil, false, -1, listed{}, true
+		g.queue, g.listed = nil, listed{}
+		g.unclean, g.announcedAt = false, -1
+		g.outdated = true
 	})
 }

@@ -53,7 +53,8 @@ func (g *group) editIn(d *batches.Draft) *edit {
 func (e *edit) full() bool { return len(e.jobs) >= maxEditJobs || e.bytes >= maxEditBytes }
 
 func (e *edit) claim(j *job, effect func()) {
-	j.busy, e.jobs = true, append(e.jobs, j)
+	j.busy = true
+	e.jobs = append(e.jobs, j)
 	e.then(effect)
 }
 
@@ -101,7 +102,8 @@ func (e *edit) addRevive(p *pops.Point, r revive.Record) {
 func (e *edit) record(j *job, deadline int64) {
 	var points []*pops.Point
 	if e.g.staysInPlace(j) {
-		e.marks, e.records = j.appendHeld(e.marks, deadline), true
+		e.marks = j.appendHeld(e.marks, deadline)
+		e.records = true
 	} else {
 		points = []*pops.Point{e.addPoint(j, deadline)}
 		e.ackPoints(j)
@@ -130,8 +132,11 @@ func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	}
 	if n := len(e.revives); n > 0 {
 		r, p := &e.revives[n-1].Record, e.revives[n-1].Point
-		same := r.CheckPoint && r.Topic == gq.topic && r.QueueID == gq.ID && r.Time == pop.Time && r.Time+r.Invisible == deadline && r.Failed == j.failed
-		if distance := j.offset - r.StartOffset; same && r.Tries == j.tries && len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32 {
+		samePop := r.CheckPoint && r.Topic == gq.topic && r.QueueID == gq.ID && r.Time == pop.Time
+		sameAttempt := r.Time+r.Invisible == deadline && r.Failed == j.failed && r.Tries == j.tries
+		distance := j.offset - r.StartOffset
+		fits := len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32
+		if samePop && sameAttempt && fits {
 			r.Offsets = append(r.Offsets, j.offset)
 			return p
 		}
@@ -140,7 +145,8 @@ func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
 	// Queue 0 is the only revive queue that every broker reads.
 	p := &pops.Point{Pop: pop, Invisible: deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
 	e.g.newest.Store(p)
-	gq.maxPop, e.records = max(gq.maxPop, pop.Time), true
+	gq.maxPop = max(gq.maxPop, pop.Time)
+	e.records = true
 	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries, Failed: j.failed})
 	return p
 }

@@ -33,11 +33,19 @@ func entriesOf(topics *config.Topics, groups *config.SubscriptionGroups) entries
 func (s *Service) missingTopics(e *entries, l Listing) iter.Seq2[string, int32] {
 	return func(yield func(string, int32) bool) {
 		offer := func(name string, queues int32, needed bool) bool {
+			if !needed {
+				return true
+			}
 			has, known := e.queues[name]
-			return !needed || known && (has >= queues || s.brokered.Load()) || yield(name, queues)
+			keepsQueues := has >= queues || s.brokered.Load()
+			if known && keepsQueues {
+				return true
+			}
+			return yield(name, queues)
 		}
+		mayHaveRetries := l.Queues > 0 || l.Retries
 		_ = offer(l.DeadLetters(), 1, l.Dead) &&
-			offer(l.TopicOf(pops.FromRetry), 1, s.hasRetryTopic(l.Key) && (l.Queues > 0 || l.Retries)) &&
+			offer(l.TopicOf(pops.FromRetry), 1, s.hasRetryTopic(l.Key) && mayHaveRetries) &&
 			offer(l.Topic, l.Queues, l.Queues > 0)
 	}
 }

@@ -12,8 +12,10 @@ import (
 
 // TrackGrowth tells the service that a queue has new messages.
 func (s *Service) TrackGrowth(topic string, id int32) {
-	if strings.HasPrefix(topic, names.RevivePrefix) && !s.unswept.Swap(true) {
-		signal(s.nudged)
+	if strings.HasPrefix(topic, names.RevivePrefix) {
+		if known := s.unswept.Swap(true); !known {
+			signal(s.nudged)
+		}
 	}
 	if s.opened.Load() > 0 {
 		s.audiences.wakeMembers(topic, id)

@@ -145,7 +145,8 @@ func (g *group) groupQueue(k pops.QueueKey) *groupQueue {
 	if gq == nil {
 		gq = &groupQueue{QueueKey: k, topic: g.TopicOf(k.From), jobs: map[int64]*job{}, done: map[int64]bool{}}
 		g.seek(gq, g.storedOffset(gq))
-		g.byKey[k], g.groupQueues = gq, append(g.groupQueues, gq)
+		g.byKey[k] = gq
+		g.groupQueues = append(g.groupQueues, gq)
 	}
 	return gq
 }
@@ -186,7 +187,8 @@ func (g *group) newJob(gq *groupQueue, offset int64) *job {
 	}
 	j := g.spares[last]
 	*j = job{gq: gq, offset: offset, index: -1, lease: j.lease}
-	g.spares, gq.jobs[offset] = g.spares[:last], j
+	g.spares = g.spares[:last]
+	gq.jobs[offset] = j
 	return j
 }
 
@@ -239,6 +241,9 @@ func (g *group) hasOffsets() bool {
 	})
 }
 
+// hasLimits reports whether the log has a pops.MarkLimit of the group that no pops.MarkClosed has ended.
+func (g *group) hasLimits() bool { return g.unclean || g.announcedAt >= 0 }
+
 func (g *group) hasJobs() bool {
 	return slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return len(gq.jobs) > 0 })
 }
@@ -250,7 +255,10 @@ func (g *group) ordered() bool { return g.queue != nil && g.queue.config.Ordered
 
 // staysInPlace reports whether a job keeps its place in the queue when it comes again.
 func (g *group) staysInPlace(j *job) bool {
-	return len(j.points) == 0 && !j.lost && (g.queue == nil || g.ordered())
+	if len(j.points) > 0 || j.lost {
+		return false
+	}
+	return g.queue == nil || g.ordered()
 }
 
 // selectJobs returns the matching jobs, by queue and offset.

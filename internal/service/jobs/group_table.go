@@ -77,7 +77,7 @@ func (t *groupTable) wakeReaders(topic string) {
 // groupToOpen returns a closed group as the log has it now. It reads the log only if the group table may differ from that.
 // The caller holds the turn.
 func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
-	if t := s.table.Load(); t != nil && t.prepared && t.searched && s.leads() && !s.outdated && !s.unrestored.Load() && !s.IsCopy() {
+	if s.isTableCurrent() {
 		if g := s.groupsFor([]pops.Key{k})[0]; g.isAsRead() {
 			return g, s.store.WaitReadable(ctx)
 		}
@@ -86,12 +86,22 @@ func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.lowerOffsets() { // a repair or an import has shortened the queues
+	if lowered := s.lowerOffsets(); lowered { // a repair or an import has shortened the queues
 		s.unsaved = true
 		s.complain(s.saveOffsets())
 	}
 	s.table.Load().prepared = true
 	return found.groups[k], nil
+}
+
+// isTableCurrent reports whether another reading of the log would leave the unchanged groups as they are. The caller holds the turn.
+func (s *Service) isTableCurrent() bool {
+	t := s.table.Load()
+	if t == nil || !t.prepared {
+		return false
+	}
+	allRestored := t.searched && !s.unrestored.Load()
+	return allRestored && s.leads() && !s.outdated && !s.IsCopy()
 }
 
 // isAsRead reports whether neither the group nor its offsets have changed since it was read from the log.

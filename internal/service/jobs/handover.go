@@ -37,8 +37,13 @@ func (s *Service) takeOver(ctx context.Context, g *group) error {
 	if s.surveying.Held() || s.queueOf(pulled) != nil {
 		return nil
 	}
-	if at, ok := s.pulled.Load(g.Name); ok && (time.Since(at.(time.Time)) < pullGrace || !s.pulled.CompareAndDelete(g.Name, at)) {
-		return nil
+	if at, ok := s.pulled.Load(g.Name); ok {
+		if time.Since(at.(time.Time)) < pullGrace {
+			return nil
+		}
+		if pulledAgain := !s.pulled.CompareAndDelete(g.Name, at); pulledAgain {
+			return nil
+		}
 	}
 	err := s.jointly(ctx, []pops.Key{g.Key, pulled}, reserve.Completing, func(j *joint) error {
 		work, err := j.view.SentBack(ctx, g.Key)

@@ -144,12 +144,16 @@ func (l Lease) ackWithRoom(ctx context.Context) error {
 	const pause, mostTries = 10 * time.Millisecond, 100
 	err := l.ack(ctx)
 	// Between a move and its deletion, retention has taken the room that it is about to free.
-	for n, deleting := 0, true; err != nil && errors.Is(err, syscall.ENOSPC) && deleting && n < mostTries && ctx.Err() == nil; n++ {
-		if deleting = l.group.fence.Load() > 0; deleting {
+	for n := 0; n < mostTries && errors.Is(err, syscall.ENOSPC) && ctx.Err() == nil; n++ {
+		deleting := l.group.fence.Load() > 0
+		if deleting {
 			time.Sleep(pause)
 		}
 		if again := l.ack(ctx); !errors.Is(again, ErrExpired) {
 			err = again
+		}
+		if !deleting {
+			break
 		}
 	}
 	return err
@@ -184,7 +188,12 @@ func (l Lease) Retry(ctx context.Context, after time.Duration) error {
 func (l Lease) retry(ctx context.Context, after time.Duration) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
-		if moves := g.exhausted(j) || after == 0 && !g.staysInPlace(j); !moves || e.move(j, false) != nil {
+		copyIsDue := after == 0 && !g.staysInPlace(j)
+		moved := false
+		if g.exhausted(j) || copyIsDue {
+			moved = e.move(j, false) == nil
+		}
+		if !moved {
 			e.recordAs(j, j.tries, true, g.store.Now()+millis(after))
 			e.then(func() { j.lease, j.issued, j.attemptID, j.renewal = j.lease+1, -1, "", nil })
 			e.then(l.queue.wake)
@@ -204,7 +213,8 @@ func (l Lease) giveBack(ctx context.Context) error {
 			return nil
 		}
 		e := g.newEdit()
-		if j.gq.IsRead() && (g.unclean || j.marked) { // a mark may have counted this attempt, and the higher count holds
+		markMayCountAttempt := g.unclean || j.marked
+		if j.gq.IsRead() && markMayCountAttempt { // the higher count would hold
 			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkHeld, Queue: j.gq.QueueKey, Offset: j.offset, Tries: j.tries - 1, Since: j.since})
 		}
 		e.recordAs(j, j.tries-1, false, min(j.since, g.store.Now()))

@@ -74,7 +74,8 @@ func (g *group) list(l Listing) {
 	if want == g.listed || g.forgotten() {
 		return
 	}
-	first := l.Open && (want.by != g.listed.by || !g.listed.Open)
+	listedAsOpen := g.listed.Open && g.listed.by == want.by
+	first := l.Open && !listedAsOpen
 	g.mu.Unlock()
 	var err error
 	if want.by != nil {
@@ -114,7 +115,9 @@ func (u *upkeep) listClosed(ctx context.Context, t *groupTable) {
 	u.informed = lister
 	for _, g := range t.all() {
 		u.complain(g.exclusively(ctx, func() error {
-			if l := g.listing(); !l.Open && (l.Retries || l.Dead) {
+			l := g.listing()
+			hasCopies := l.Retries || l.Dead
+			if !l.Open && hasCopies {
 				l.Urgent = true
 				g.list(l)
 			}

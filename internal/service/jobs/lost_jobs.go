@@ -107,8 +107,13 @@ func (s *Service) restoreJobsOf(ctx context.Context, t *groupTable, lost pops.Lo
 		return false, err
 	}
 	// Beside a broken batch, a gap at either end needs its mark. Otherwise a later opening would take the jobs that have ended since for lost.
-	needsMark := loss.Back != nil && (lost.From < end || lost.To <= ends.Of(s.store.Reader().Queue(lost.Topic, lost.ID), end))
-	if (lost.From < first || lost.From >= end) && !needsMark && len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced {
+	needsMark := false
+	if loss.Back != nil {
+		needsMark = lost.From < end || lost.To <= ends.Of(s.store.Reader().Queue(lost.Topic, lost.ID), end)
+	}
+	outsideQueue := lost.From < first || lost.From >= end
+	costsNoJob := len(loss.Jobs)+len(loss.Back) == 0 && !loss.Untraced
+	if outsideQueue && costsNoJob && !needsMark {
 		return true, nil // its records may have expired, or be on their way to the queue
 	}
 	if loss.Untraced {
@@ -124,7 +129,8 @@ func (s *Service) restoreJobsOf(ctx context.Context, t *groupTable, lost pops.Lo
 		}
 	}
 	_, logEnd := s.store.Reader().Bounds()
-	g, m := t.group(slices.MinFunc(slices.Collect(maps.Keys(t.all())), compareKeys)), lost.Mark(logEnd)
+	m := lost.Mark(logEnd)
+	g := t.group(slices.MinFunc(slices.Collect(maps.Keys(t.all())), compareKeys)) // any group can carry the mark
 	return true, g.exclusively(ctx, func() error {
 		e := g.newEdit()
 		e.marks = append(e.marks, m)
@@ -175,7 +181,8 @@ func (g *group) restore(ctx context.Context, lost pops.LostRecords, loss pops.Lo
 func (e *edit) bringBack(p pops.Place) error {
 	g := e.g
 	gq := g.groupQueue(p.QueueKey)
-	if gq.jobs[p.Offset] != nil || gq.IsRead() && p.Offset >= gq.next && !gq.done[p.Offset] {
+	unread := gq.IsRead() && p.Offset >= gq.next && !gq.done[p.Offset]
+	if unread || gq.jobs[p.Offset] != nil {
 		return nil
 	}
 	var read Stored
@@ -221,7 +228,8 @@ func (g *group) rewind(ctx context.Context, gq *groupQueue, back pops.Rewind) er
 			gq.done[m.Offset] = true
 		}
 		g.seek(gq, back.Offset)
-		gq.minPop, gq.rewound, g.unsaved = gq.maxPop+1, false, true
+		gq.minPop, gq.rewound = gq.maxPop+1, false
+		g.unsaved = true
 		g.queue.wake()
 	})
 	return e.commit(ctx)

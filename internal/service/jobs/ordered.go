@@ -10,7 +10,12 @@ import (
 // repeat hands out the jobs of the request's attempt id again. Their earlier leases end, so nobody can undo them.
 func (r *round) repeat() {
 	for _, j := range r.selectJobs(func(j *job) bool { return j.attemptID == r.AttemptID && j.index >= 0 && r.reads(j.gq) }) {
-		if d := r.next(); (len(r.got) == 0 || j.since == r.got[0].since) && r.readJob(j, &d.Stored) == nil && r.check(&d.Stored) == nil {
+		d := r.next()
+		if ofAnotherPop := len(r.got) > 0 && j.since != r.got[0].since; ofAnotherPop {
+			continue
+		}
+		err := r.readJob(j, &d.Stored)
+		if err == nil && r.check(&d.Stored) == nil {
 			j.lease++
 			r.deliver(j, d)
 		}
@@ -42,7 +47,8 @@ func (r *round) blocked(gq *groupQueue) bool {
 // beginRun reports whether all jobs of a queue's last run are finished or due, and puts the due ones in order.
 func (g *group) beginRun(gq *groupQueue) bool {
 	for _, j := range gq.jobs {
-		if len(j.points) == 0 && (j.index >= 0 || j.busy) {
+		inProgress := j.index >= 0 || j.busy
+		if len(j.points) == 0 && inProgress {
 			return false
 		}
 	}

@@ -63,8 +63,11 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 		if err := cmp.Or(s.store.Refusal(), s.Check(topic, name, c)); err != nil {
 			return err
 		}
-		if err := s.checkInLog(q.key); err != nil && (!c.FromEnd || s.store.Progress().GroupOffsets(topic, name) != nil) {
-			return err
+		if err := s.checkInLog(q.key); err != nil {
+			startsAtEnd := c.FromEnd && s.store.Progress().GroupOffsets(topic, name) == nil
+			if !startsAtEnd {
+				return err
+			}
 		}
 		if s.queueOf(q.key) != nil {
 			return fmt.Errorf("%w; share that Queue, or close it first", ErrInUse)
@@ -173,10 +176,12 @@ func (s *Service) checkNames(k pops.Key, c Config) error {
 	}
 	for i, topic := range []string{k.TopicOf(pops.FromRetry), k.DeadLetters(), names.RevivePrefix + c.Cluster} {
 		limit, hint := encoder.Dialect.MaxTopicLength, ""
-		if i == 0 {
+		isRetryTopic := i == 0
+		if isRetryTopic {
 			limit, hint = encoder.Dialect.MaxRetryTopicLength, `; in a store of Options.Dialect "5.3", every valid topic and group fit`
 		}
-		if len(topic) > limit && (i > 0 || !c.LongNames) {
+		mayBeLong := isRetryTopic && c.LongNames
+		if len(topic) > limit && !mayBeLong {
 			return fmt.Errorf("it needs the topic %s of %d bytes, but the limit is %d; use shorter names%s", topic, len(topic), limit, hint)
 		}
 	}
@@ -218,8 +223,11 @@ func (s *Service) attachAll(ctx context.Context) error {
 
 // attach gives a queue its group, as the log has it now. The caller holds the turn.
 func (s *Service) attach(ctx context.Context, q *Queue) error {
-	if g := q.group.Load(); q.open.Err() != nil || g != nil && g.term.Err() == nil {
+	if q.open.Err() != nil {
 		return nil
+	}
+	if g := q.group.Load(); g != nil && g.term.Err() == nil {
+		return nil // it is attached already
 	}
 	q.resets.Clear() // the table has them
 	g, err := s.groupToOpen(ctx, q.key)
@@ -333,8 +341,11 @@ func (s *Service) detachAll(ctx context.Context, queues []*Queue) error {
 	var closed []*group
 	var errs []error
 	for _, q := range queues {
-		if g := q.group.Load(); s.unregister(q) && g != nil && g.term.Err() == nil {
-			closed, errs = append(closed, g), append(errs, g.detach(ctx))
+		g := q.group.Load()
+		wasOpen := s.unregister(q)
+		if wasOpen && g != nil && g.term.Err() == nil {
+			closed = append(closed, g)
+			errs = append(errs, g.detach(ctx))
 		}
 	}
 	if len(closed) == 0 {

@@ -58,15 +58,15 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 	if j != nil && j.index >= 0 && g.answersTo(j, r.Time) {
 		return Lease{q, g, j, r.Offset, j.lease, r.QueueID}, nil
 	}
-	switch first, end := g.store.Reader().QueueBounds(g.TopicOf(at.From), r.QueueID); {
-	case gq == nil || r.Offset < first || r.Offset >= end:
-		err = ErrNoMessage
-	case j == nil && (r.Offset < gq.next || gq.done[r.Offset]) && g.store.Now()-r.Time < r.Invisible:
-		err = ErrSettled
-	default:
-		err = errors.New("its invisible time is over, or a newer receipt has replaced it")
+	first, end := g.store.Reader().QueueBounds(g.TopicOf(at.From), r.QueueID)
+	if gq == nil || r.Offset < first || r.Offset >= end {
+		return Lease{}, g.expired(r.QueueID, r.Offset, ErrNoMessage)
 	}
-	return Lease{}, g.expired(r.QueueID, r.Offset, err)
+	wasHandedOut := r.Offset < gq.next || gq.done[r.Offset]
+	if j == nil && wasHandedOut && g.store.Now()-r.Time < r.Invisible {
+		return Lease{}, g.expired(r.QueueID, r.Offset, ErrSettled)
+	}
+	return Lease{}, g.expired(r.QueueID, r.Offset, errors.New("its invisible time is over, or a newer receipt has replaced it"))
 }
 
 func (g *group) expired(queueID int32, offset int64, why error) error {

@@ -47,7 +47,10 @@ type Request struct {
 }
 
 func (r *Request) reads(gq *groupQueue) bool {
-	return gq.From != pops.FromTopic || r.EndQueue == 0 || r.FirstQueue <= gq.ID && gq.ID < r.EndQueue
+	if gq.From != pops.FromTopic || r.EndQueue == 0 {
+		return true
+	}
+	return r.FirstQueue <= gq.ID && gq.ID < r.EndQueue
 }
 
 func (r *Request) check(s *Stored) error {
@@ -145,14 +148,16 @@ func (r *round) run(ctx context.Context, q *Queue) error {
 			return err
 		}
 	}
-	if r.again = r.queue != q || r.term.Err() != nil || ctx.Err() != nil; r.again {
+	r.again = r.queue != q || r.term.Err() != nil || ctx.Err() != nil
+	if r.again {
 		return nil
 	}
 	if err := r.damage; err != nil {
 		r.damage = nil
 		return err
 	}
-	if r.now = r.store.Now(); r.hasDue(r.now) {
+	r.now = r.store.Now()
+	if r.hasDue(r.now) {
 		r.again = true
 		_ = r.expire(ctx, r.now) // after a failure the jobs come again in place
 		return nil
@@ -215,17 +220,26 @@ func (r *round) collect() {
 		if r.cursor == len(r.groupQueues) {
 			r.cursor = 0
 		}
-		if retriesFirst && gq.From == pops.FromTopic || !r.reads(gq) || r.Runs && r.ordered() && !r.beginRun(gq) {
+		waitsForRetries := retriesFirst && gq.From == pops.FromTopic
+		if waitsForRetries || !r.reads(gq) {
 			continue
+		}
+		if r.Runs && r.ordered() {
+			if begun := r.beginRun(gq); !begun {
+				continue
+			}
 		}
 		r.takeFrom(gq)
 	}
-	r.again = r.again || retriesFirst && !r.hasRetries()
+	if retriesFirst && !r.again {
+		r.again = !r.hasRetries() // the queues of the topic need not wait any longer
+	}
 }
 
 func (r *round) takeFrom(gq *groupQueue) {
 	r.takeReady(gq)
-	if gq.watched && (r.failure == nil || len(gq.ready) == 0) { // an unreadable queue must not fill the memory
+	stuck := r.failure != nil && len(gq.ready) > 0
+	if gq.watched && !stuck { // an unreadable queue must not fill the memory
 		r.takeNew(gq)
 	}
 }
@@ -234,14 +248,18 @@ func (r *round) takeFrom(gq *groupQueue) {
 func (r *round) takeReady(gq *groupQueue) {
 	for i := 0; i < len(gq.ready) && !r.full(); {
 		j := gq.ready[i]
-		if !j.finished && j.index < 0 && j.gq == gq && !r.takeAgain(j) {
-			if r.Runs && r.staysInPlace(j) {
-				return
-			}
+		ready := !j.finished && j.index < 0 && j.gq == gq
+		if ready {
+			ready = !r.takeAgain(j)
+		}
+		switch {
+		case ready && r.Runs && r.staysInPlace(j): // no later job of the run may overtake it
+			return
+		case ready:
 			i++
-		} else if i == 0 {
+		case i == 0:
 			gq.ready = gq.ready[1:]
-		} else {
+		default:
 			gq.ready = slices.Delete(gq.ready, i, i+1)
 		}
 	}
@@ -249,7 +267,8 @@ func (r *round) takeReady(gq *groupQueue) {
 
 // takeAgain reports whether a ready job has left that state.
 func (r *round) takeAgain(j *job) bool {
-	if j.busy || r.staysInPlace(j) && j.offset >= j.gq.next {
+	aheadOfItsTurn := r.staysInPlace(j) && j.offset >= j.gq.next
+	if j.busy || aheadOfItsTurn {
 		return false
 	}
 	if j.alone && len(r.got) > 0 { // the next round starts with it, or it would starve and hold the group's offset back
@@ -318,7 +337,9 @@ func (r *round) takeNew(gq *groupQueue) {
 
 // replaceSoon makes a job due whose retry copy is lost. The group's offset waits at it until it has a new copy.
 func (r *round) replaceSoon(j *job) {
-	j.lost, r.skips, r.again = true, r.skips+1, true
+	j.lost = true
+	r.skips++
+	r.again = true
 	r.schedule(j, r.now)
 }
 
@@ -338,8 +359,9 @@ func (r *round) takeNext(gq *groupQueue, q *consumequeue.Queue) error {
 	}
 	d := r.next()
 	d.unit = u
-	count := r.unclean && (!fresh || gq.next < gq.suspect && u.PhysicalOffset < r.started.Load())
-	if fresh && r.Match == nil && !count && !r.Runs && u.Valid() {
+	count := r.isSuspect(gq, u.PhysicalOffset)
+	needsContentNow := !fresh || r.Match != nil || count || r.Runs
+	if !needsContentNow && u.Valid() {
 		d.unread = q
 	} else if err := r.readUnit(gq.From, q, gq.next, &d.unit, &d.Stored); err != nil {
 		return err
@@ -356,12 +378,24 @@ func (r *round) takeNext(gq *groupQueue, q *consumequeue.Queue) error {
 	return nil
 }
 
+// isSuspect reports whether a dead process may have worked on the next message of a queue, which lies at a physical offset.
+func (g *group) isSuspect(gq *groupQueue, physical int64) bool {
+	switch {
+	case !g.unclean:
+		return false
+	case gq.From != pops.FromTopic:
+		return true
+	}
+	return gq.next < gq.suspect && physical < g.started.Load()
+}
+
 // handOut starts the next attempt of a job, or makes an exhausted job due.
 func (r *round) handOut(j *job, d *Delivery, count bool) {
 	j.since, j.issued, j.renewal = r.now, r.now, nil
-	if r.exhausted(j) && !j.unfit {
+	if r.needsDeadLetter(j) {
 		r.schedule(j, r.now)
-		r.skips, r.again = r.skips+1, true
+		r.skips++
+		r.again = true
 		return
 	}
 	if count {
@@ -371,7 +405,8 @@ func (r *round) handOut(j *job, d *Delivery, count bool) {
 		r.Max = 1 // if it kills the process again, no other job of this call gets the blame
 	}
 	j.tries++
-	j.attemptID, j.recorded, j.slow, j.alone, j.adopted, j.refused, j.failed = r.AttemptID, false, false, false, false, false, false
+	j.attemptID = r.AttemptID
+	j.recorded, j.slow, j.alone, j.adopted, j.refused, j.failed = false, false, false, false, false, false
 	r.schedule(j, r.now+millis(r.Invisible))
 	r.deliver(j, d)
 }
@@ -384,7 +419,8 @@ func (r *round) deliver(j *job, d *Delivery) {
 		r.renewal = &renewal{r.Holder, millis(r.Invisible)}
 	}
 	j.renewal = r.renewal
-	r.got, r.bytes = r.got[:len(r.got)+1], r.bytes+int(j.size)
+	r.got = r.got[:len(r.got)+1]
+	r.bytes += int(j.size)
 }
 
 // announce stores what lets the next process count the attempts of the round's jobs. A failure only loses that count, so the
@@ -394,7 +430,8 @@ func (r *round) announce(ctx context.Context) {
 	var limits []pops.Mark
 	for i := range r.got {
 		if gq := r.got[i].job.gq; gq.next > gq.limit || g.announcedAt < 0 {
-			gq.limit, g.announcedAt = gq.next+window, g.store.Reader().Dispatched()
+			gq.limit = gq.next + window
+			g.announcedAt = g.store.Reader().Dispatched()
 			limits = append(limits, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: gq.limit})
 		}
 	}

@@ -34,7 +34,8 @@ func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, err error) 
 			}
 			e.addReset(retries, pops.Mark{Kind: pops.MarkRedriven, Offset: letters[added-1].At + 1})
 			e.then(func() { n += int64(added) })
-			letters, err = letters[added:], j.commit(ctx)
+			letters = letters[added:]
+			err = j.commit(ctx)
 		}
 		return err
 	}
@@ -52,8 +53,10 @@ func (j *joint) redriveLetter(e *edit, c backlog.Copy) error {
 	m := &read.Message
 	sentBack := m.Property(message.PropertyOriginMessageID) != "" && m.Property(reserved.FirstPop) == ""
 	m.Properties = m.Properties.Delete(reserved.FirstPop).Delete(message.PropertyReconsumeTime).Delete(message.PropertyMaxReconsumeTimes)
-	if g.queue == nil && (sentBack || !g.works() && g.store.Progress().GroupOffsets(g.Pulled().Topic, g.Name) != nil) {
-		return e.addPulledCopy(read, 0)
+	if g.queue == nil {
+		if sentBack || g.onlyPulls() {
+			return e.addPulledCopy(read, 0)
+		}
 	}
 	err = e.addRetryCopy(&job{since: g.store.Now()}, read, 0, 0)
 	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.table.Load().all()) { // it has no room for more properties
@@ -63,6 +66,11 @@ func (j *joint) redriveLetter(e *edit, c backlog.Copy) error {
 		return fmt.Errorf("%w; put it into its topic again, and trim it from the dead letters", err)
 	}
 	return err
+}
+
+// onlyPulls reports whether a group has never used jobs, and has an offset in the retry topic of pull consumers.
+func (g *group) onlyPulls() bool {
+	return !g.works() && g.store.Progress().GroupOffsets(g.Pulled().Topic, g.Name) != nil
 }
 
 // readCopy reads a retry or a dead letter, without the properties that have led it to its queue.

@@ -24,7 +24,10 @@ type Removals interface {
 
 // isRemoved reports whether the message of a job is removed. A retry copy goes with the group's topic.
 func (g *group) isRemoved(j *job) bool {
-	return j.offset < g.Removals.Floor(g.store.Reader().Queue(j.gq.topic, j.gq.ID)) || j.physical > 0 && j.physical < g.Removals.DeletedAt(g.Topic)
+	if j.offset < g.Removals.Floor(g.store.Reader().Queue(j.gq.topic, j.gq.ID)) {
+		return true
+	}
+	return j.physical > 0 && j.physical < g.Removals.DeletedAt(g.Topic)
 }
 
 // DeleteTopic calls remove while the groups of a topic stand still, and then ends their jobs. remove receives the topic and
@@ -41,7 +44,8 @@ func (s *Service) DeleteTopic(ctx context.Context, topic string, remove func(top
 			if name := k.TopicOf(pops.FromRetryV2); s.store.Reader().Queue(name, 0) != nil {
 				topics = append(topics, name)
 			}
-			if stored := s.store.Reader().Queue(k.TopicOf(pops.FromRetry), 0) != nil; (stored || s.hasRetryTopic(k)) && !s.sharesRetries(k, all) {
+			mayHaveRetries := s.store.Reader().Queue(k.TopicOf(pops.FromRetry), 0) != nil || s.hasRetryTopic(k)
+			if mayHaveRetries && !s.sharesRetries(k, all) {
 				topics = append(topics, k.TopicOf(pops.FromRetry))
 			}
 		}

@@ -24,13 +24,18 @@ type renewal struct {
 func (g *group) renew(ctx context.Context) error {
 	now := g.store.Now()
 	due := g.selectJobs(func(j *job) bool {
-		if j.renewal != nil && (j.index < 0 || now-j.since >= maxRenewal || errors.Is(context.Cause(j.renewal.holder), ErrInDoubt)) {
+		if j.renewal == nil {
+			return false
+		}
+		timeIsOver := j.index < 0 || now-j.since >= maxRenewal
+		if timeIsOver || errors.Is(context.Cause(j.renewal.holder), ErrInDoubt) {
 			j.renewal = nil
+			return false
 		}
-		if j.renewal != nil {
-			g.keepActive() // its holder may leave at any time
-		}
-		return j.renewal != nil && (j.renewal.holder.Err() != nil || j.deadline-now < j.renewal.invisible/3)
+		g.keepActive() // its holder may leave at any time
+		holderHasLeft := j.renewal.holder.Err() != nil
+		endsSoon := j.deadline-now < j.renewal.invisible/3
+		return holderHasLeft || endsSoon
 	})
 	return g.editEach(ctx, due, func(e *edit, j *job) {
 		if j.renewal.holder.Err() == nil {

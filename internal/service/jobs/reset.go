@@ -104,7 +104,8 @@ func (e *edit) moveQueue(m backlog.Move) {
 	e.addReset(gq, pops.Mark{Kind: pops.MarkMoved, Offset: saved, Since: g.store.Now()})
 	e.then(func() { gq.next = max(gq.next, min(next, m.End)) })
 	for at := saved; at < m.To; at++ {
-		if gq.jobs[at] == nil && (at < next || gq.done[at]) {
+		needNotComeAgain := at < next || gq.done[at]
+		if gq.jobs[at] == nil && needNotComeAgain {
 			e.markDone(gq, at)
 		}
 	}

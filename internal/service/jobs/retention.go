@@ -207,11 +207,15 @@ func (s *Service) rollIsWorthIt(p pending, before int64) bool {
 // canMove reports whether retention may move a job. An ordered job stays while its group is open or its time runs, because
 // the messages behind it wait for it. After a crash, some of those may be jobs too.
 func (g *group) canMove(j *job, now int64) bool {
-	if !g.staysInPlace(j) || g.queue != nil {
-		return !g.staysInPlace(j)
+	if !g.staysInPlace(j) {
+		return true
 	}
-	for at, earlier := range j.gq.jobs {
-		if (at <= j.offset || j.gq.From != pops.FromTopic) && g.staysInPlace(earlier) && earlier.waits(now) {
+	if g.queue != nil {
+		return false
+	}
+	for at, other := range j.gq.jobs {
+		mustMoveToo := at <= j.offset || j.gq.From != pops.FromTopic // copies of ordered jobs move all together
+		if mustMoveToo && g.staysInPlace(other) && other.waits(now) {
 			return false
 		}
 	}
@@ -291,7 +295,8 @@ func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 		unread := g.unreadCopies(gq)
 		take := func(at int64, u consumequeue.Unit) {
 			j := gq.job(at)
-			j.physical, j.size, j.since, j.deadline, gq.next = u.PhysicalOffset, u.Size, now, now, at+1
+			j.physical, j.size, j.since, j.deadline = u.PhysicalOffset, u.Size, now, now
+			gq.next = at + 1
 			g.release(j)
 		}
 		err := unread.each(0, reach[gq], func(at int64, u consumequeue.Unit) {
@@ -310,7 +315,10 @@ func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 	}
 	due := g.selectJobs(func(j *job) bool { return j.physical < reach[j.gq] && !j.waits(now) && g.canMove(j, now) })
 	err := g.editEach(ctx, due, func(e *edit, j *job) {
-		if j.physical < reach[j.gq] && e.move(j, false) != nil && j.marked { // a job that stays keeps its segment
+		if j.physical >= reach[j.gq] {
+			return
+		}
+		if err := e.move(j, false); err != nil && j.marked { // a job that stays keeps its segment
 			reach[j.gq] = 0 // none may overtake it
 		}
 	})
@@ -327,14 +335,21 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 	err := g.editEach(ctx, jobs, func(e *edit, j *job) {
 		var read Stored
 		n := len(e.jobs)
-		if g.readJob(j, &read) == nil && e.addRetryCopy(j, &read, pops.ParkingQueue, max(0, j.attempt()-1)) == nil {
-			e.claim(j, func() {
-				results, _ := e.draft.Stored()
-				c := *j
-				c.gq, c.offset, c.physical = g.groupQueue(pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue}), results[n].QueueOffset, results[n].PhysicalOffset
-				c.earlier, c.tries, copies[j] = int32(max(0, j.attempt()-1)), int32(min(1, j.attempt())), &c
-			})
+		err := g.readJob(j, &read)
+		if err == nil {
+			err = e.addRetryCopy(j, &read, pops.ParkingQueue, max(0, j.attempt()-1))
 		}
+		if err != nil {
+			return // the job stays, and keeps its segment
+		}
+		e.claim(j, func() {
+			results, _ := e.draft.Stored()
+			c := *j
+			c.gq = g.groupQueue(pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue})
+			c.offset, c.physical = results[n].QueueOffset, results[n].PhysicalOffset
+			c.earlier, c.tries = int32(max(0, j.attempt()-1)), int32(min(1, j.attempt()))
+			copies[j] = &c
+		})
 	})
 	if err := cmp.Or(err, g.store.WaitReadable(ctx)); err != nil {
 		return err

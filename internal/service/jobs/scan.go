@@ -51,7 +51,8 @@ func (s *Service) readState(ctx context.Context, evenStalled bool) (*pops.State,
 		return nil, err
 	}
 	stalled := s.store.WaitReadable(ctx) // the timer may have delivered records meanwhile
-	if stalled != nil && (!evenStalled || !errors.Is(stalled, syscall.ENOSPC)) {
+	tolerated := evenStalled && errors.Is(stalled, syscall.ENOSPC)
+	if stalled != nil && !tolerated {
 		return nil, stalled
 	}
 	if err := r.AddQueues(ctx); err != nil {

@@ -224,7 +224,9 @@ func (s *Service) Close(ctx context.Context) error {
 		defer s.Stop()
 		defer s.dropTable(mappedfile.ErrClosed)
 		s.complain(errors.Join(s.unlistLeftovers(ctx), s.EnterGroups(), s.saveOffsets()))
-		if pops.Journal(s.source()).To == 0 || s.Hold && s.table.Load() == nil {
+		neverUsed := pops.Journal(s.source()).To == 0
+		heldThroughout := s.Hold && s.table.Load() == nil
+		if neverUsed || heldThroughout {
 			return nil
 		}
 		groups, err := s.groups(ctx)

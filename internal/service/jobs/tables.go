@@ -100,7 +100,10 @@ func (s *Service) warnOfClash(k pops.Key) {
 	joined := k.Name + "_" + k.Topic
 	for i := range joined {
 		other := pops.Key{Topic: joined[i+1:], Name: joined[:i]}
-		if joined[i] == '_' && other != k && (s.queueOf(other) != nil || s.store.Progress().GroupOffsets(other.Topic, other.Name) != nil) {
+		if joined[i] != '_' || other == k {
+			continue
+		}
+		if s.queueOf(other) != nil || s.store.Progress().GroupOffsets(other.Topic, other.Name) != nil {
 			s.logger.Warn("two groups share a retry topic; RocketMQ would mix up their jobs", "retryTopic", k.TopicOf(pops.FromRetry), "group", k.Name, "other", other.Name)
 		}
 	}
@@ -144,7 +147,12 @@ func (g *group) updateOrders(orders revive.Orders) bool {
 	}
 	for id, o := range orders[key] { // a pop of RocketMQ stays until the group has passed it
 		gq, n := g.byKey[pops.QueueKey{From: pops.FromTopic, ID: id}], len(o.Messages)
-		if gq != nil && n > 1 && o.Time > gq.ResetAt && o.Messages[0].Offset <= gq.saved && gq.saved <= o.Messages[n-1].Offset {
+		if gq == nil || n <= 1 {
+			continue
+		}
+		endedByReset := o.Time <= gq.ResetAt
+		groupIsWithin := o.Messages[0].Offset <= gq.saved && gq.saved <= o.Messages[n-1].Offset
+		if groupIsWithin && !endedByReset {
 			queues[id] = o
 		}
 	}

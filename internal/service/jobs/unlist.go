@@ -86,7 +86,11 @@ func (s *Service) unlist(topic string, all map[pops.Key]*group) error {
 			if _, listed := topics.Table.Get(retries); !listed || s.isInUse(retries) {
 				continue
 			}
-			if from == pops.FromRetryV2 || !clashes && !s.sharesRetries(k, all) {
+			shared := false
+			if from == pops.FromRetry { // only the name with "_" is ambiguous
+				shared = clashes || s.sharesRetries(k, all)
+			}
+			if !shared {
 				topics.Table.Delete(retries)
 			}
 		}

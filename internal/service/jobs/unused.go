@@ -30,7 +30,11 @@ func (s *Service) CheckUnused(ctx context.Context, topic string) error {
 
 // isOpen reports whether a job still has its message in a log that starts at a physical offset. The caller holds mu.
 func (g *group) isOpen(j *job, logStart int64) bool {
-	return !g.isRemoved(j) && !g.isPassed(j) && j.physical >= logStart && (j.size > 0 || !j.lost)
+	if g.isRemoved(j) || g.isPassed(j) {
+		return false
+	}
+	standsForLostCopy := j.lost && j.size <= 0
+	return j.physical >= logStart && !standsForLostCopy
 }
 
 // unfinished counts the open jobs, and the retry copies that the group has yet to read.

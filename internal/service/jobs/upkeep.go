@@ -51,7 +51,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 		return tickEvery
 	}
 	t := u.table.Load()
-	if t == nil && !u.Hold || u.unrestored.Load() && u.mayWrite() && !time.Now().Before(u.nextRestore) {
+	if needsTable := t == nil && !u.Hold; needsTable || u.isRestoreDue() {
 		u.nextRestore = time.Now().Add(sweepEvery)
 		if _, err := u.refresh(ctx); err != nil {
 			u.complain(err)
@@ -83,6 +83,11 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	return u.pause(t)
 }
 
+// isRestoreDue reports whether it is time for another attempt to restore lost jobs.
+func (u *upkeep) isRestoreDue() bool {
+	return u.unrestored.Load() && u.mayWrite() && !time.Now().Before(u.nextRestore)
+}
+
 // enterGroups spends at most a tenth of the time on the tables, however large they are.
 func (u *upkeep) enterGroups() {
 	if began := time.Now(); !began.Before(u.nextEntry) {
@@ -111,10 +116,11 @@ func (u *upkeep) takeTick() bool {
 // pause returns the time until the next step, or 0 if only an event can bring work.
 func (u *upkeep) pause(t *groupTable) time.Duration {
 	active, deadline := u.agenda.next()
-	unfinished := u.failed || u.unsaved || u.hasUnentered() || u.mayWrite() && !t.isEmpty() && (u.outdated || u.unswept.Load() || u.unrestored.Load())
+	unfinished := u.needsTick(t)
 	u.slept = !active && !unfinished
+	maySleepLong := u.RealClock && !unfinished
 	switch {
-	case active, deadline != never && (unfinished || !u.RealClock):
+	case active, deadline != never && !maySleepLong:
 		return pollEvery
 	case deadline != never:
 		return time.Duration(max(1, min(deadline-u.store.Now(), service.LookAtClockEvery.Milliseconds()))) * time.Millisecond
@@ -124,15 +130,34 @@ func (u *upkeep) pause(t *groupTable) time.Duration {
 	return 0
 }
 
+// needsTick reports whether the service has work for the next tick, apart from that of the active groups.
+func (u *upkeep) needsTick(t *groupTable) bool {
+	if u.failed || u.unsaved || u.hasUnentered() {
+		return true
+	}
+	if !u.mayWrite() || t.isEmpty() {
+		return false
+	}
+	return u.outdated || u.unswept.Load() || u.unrestored.Load()
+}
+
 // visit does what is due for an active group, and lets it rest after a tick without a change.
 func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
-	quiet := tick && !g.recentlyActive.Swap(false)
+	quiet := false
+	if tick {
+		quiet = !g.recentlyActive.Swap(false)
+	}
 	if g.queue == nil && u.Hold {
 		u.agenda.rest(g, never)
 		return
 	}
 	err := u.mergeRetries(ctx, g)
-	if woken := g.woken.Swap(false); tick || g.queue != nil && (woken || g.firstDeadline() <= u.store.Now()) {
+	woken := g.woken.Swap(false)
+	needsPoll := tick
+	if !tick && g.queue != nil {
+		needsPoll = woken || g.firstDeadline() <= u.store.Now()
+	}
+	if needsPoll {
 		err = cmp.Or(err, g.poll(ctx))
 	}
 	if g.queue != nil && tick {
@@ -174,12 +199,22 @@ func (g *group) flush(ctx context.Context, closing bool) error {
 	}
 	g.forgetDeletedLimit()
 	slow := g.selectJobs(func(j *job) bool {
-		was := j.slow
+		wasSlow := j.slow
 		j.slow = true
-		missing := !j.recorded || len(j.points) == 0 && !g.staysInPlace(j)
+		lacksPoint := len(j.points) == 0 && !g.staysInPlace(j)
+		switch {
+		case j.recorded && !lacksPoint:
+			return false
+		case closing:
+			return true
+		case !wasSlow:
+			return false
+		}
 		// Its time may have ended before its second tick. Without a check point it would hold the offset back.
-		unknown := len(j.points) == 0 && (!j.marked || !j.alone && !g.staysInPlace(j))
-		return missing && (closing || was && (j.index >= 0 || unknown))
+		running := j.index >= 0
+		onlyInMemory := len(j.points) == 0 && !j.marked
+		holdsOffset := lacksPoint && !j.alone
+		return running || onlyInMemory || holdsOffset
 	})
 	err := g.editEach(ctx, slow, func(e *edit, j *job) { e.record(j, j.deadline) })
 	return cmp.Or(err, g.publish(ctx, closing))
@@ -194,10 +229,12 @@ func (g *group) forgetDeletedLimit() {
 
 // publish moves the group's offsets as far as they may go. The caller has the group exclusively.
 func (g *group) publish(ctx context.Context, closing bool) (err error) {
-	closing = closing && (g.announcedAt >= 0 || g.unclean)
+	endsLimits := closing && g.hasLimits()
 	e := g.newEdit()
 	for _, gq := range g.groupQueues {
-		if floor, ok := g.advance(gq); ok && (floor != gq.saved || closing) { // the members of a group learn the offsets of a batch at once
+		floor, ok := g.advance(gq)
+		needsBatch := floor != gq.saved || endsLimits // the members of a broker group learn the offsets of a batch at once
+		if ok && needsBatch {
 			e.setOffset(gq, pops.MarkPassed, floor)
 			g.unsaved = true
 		}
@@ -205,7 +242,7 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 			err, e = cmp.Or(err, e.commit(ctx)), g.newEdit()
 		}
 	}
-	if closing {
+	if endsLimits {
 		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkClosed})
 		e.then(func() { g.unclean, g.announcedAt, g.unlogged = false, -1, err != nil })
 	}
@@ -216,15 +253,32 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 // if the offset is not the group's to move.
 func (g *group) advance(gq *groupQueue) (floor int64, ok bool) {
 	floor = gq.floor()
-	if !gq.IsRead() || !gq.watched && floor <= max(0, gq.saved) || g.storedOffset(gq) != gq.saved || gq.saved < 0 && (g.isDeleted(gq) || g.forgotten()) {
+	if !g.ownsOffset(gq, floor) {
 		return floor, false
 	}
-	trimmed := max(0, gq.saved) < g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID)) // a cut may take the removal back
-	if floor > gq.saved && !trimmed && !gq.restsOnRecords(floor) {                          // without a mark, a lower offset would look like a reset
+	// Three kinds of moves need a batch. Without a mark, a lower offset would look like a reset. And a cut may take back a
+	// trim, or the records that the offset passes.
+	trimmed := max(0, gq.saved) < g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID))
+	if floor > gq.saved && !trimmed && !gq.restsOnRecords(floor) {
 		g.store.Progress().SetOffset(gq.topic, g.Name, gq.ID, floor)
-		gq.saved, g.unsaved, g.unlogged = floor, true, true
+		gq.saved = floor
+		g.unsaved, g.unlogged = true, true
 	}
 	return floor, true
+}
+
+// ownsOffset reports whether the group may move its offset in a queue to floor.
+func (g *group) ownsOffset(gq *groupQueue, floor int64) bool {
+	unused := !gq.watched && floor <= max(0, gq.saved)
+	switch {
+	case !gq.IsRead(), unused:
+		return false
+	case g.storedOffset(gq) != gq.saved: // it was set from outside
+		return false
+	case gq.saved < 0: // a first offset would bring back a deleted topic or group
+		return !g.isDeleted(gq) && !g.forgotten()
+	}
+	return true
 }
 
 // advanceAll moves the offsets that need no batch, before the memory of an open group ends.
@@ -278,7 +332,8 @@ func (g *group) followResets(ctx context.Context) error {
 		if ok {
 			to = asked.(int64)
 		}
-		if gq.IsRead() && (ok || to != gq.saved) {
+		setFromOutside := ok || to != gq.saved
+		if gq.IsRead() && setFromOutside {
 			if err := g.reset(ctx, gq, max(0, to)); err != nil {
 				q.hasResets.Store(true)
 				return err
@@ -302,7 +357,11 @@ func (g *group) reset(ctx context.Context, gq *groupQueue, to int64) error {
 	if err := e.commit(ctx); err != nil {
 		return err
 	}
-	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.gq == gq && (j.offset >= from || len(j.points) == 0) }), func(e *edit, j *job) {
+	ended := g.selectJobs(func(j *job) bool {
+		stays := j.offset < from && len(j.points) > 0
+		return j.gq == gq && !stays
+	})
+	return g.editEach(ctx, ended, func(e *edit, j *job) {
 		if len(j.points) == 0 {
 			g.remove(j)
 		} else {
@@ -323,7 +382,10 @@ func (s *Service) saveOffsets() (err error) {
 // sweep moves the offsets in the revive topics past the finished check points.
 func (u *upkeep) sweep(ctx context.Context) error {
 	began := time.Now()
-	if began.Before(u.nextSweep) || !u.unswept.Swap(false) && !u.outdated {
+	if began.Before(u.nextSweep) {
+		return nil
+	}
+	if unswept := u.unswept.Swap(false); !unswept && !u.outdated {
 		return nil
 	}
 	defer func() { u.nextSweep = began.Add(max(sweepEvery, 20*time.Since(began))) }()
@@ -373,7 +435,7 @@ func (u *upkeep) compact(ctx context.Context, t *groupTable) error {
 
 func (g *group) validMarks() (marks []pops.Mark) {
 	for _, gq := range g.groupQueues {
-		if g.unclean || g.announcedAt >= 0 {
+		if g.hasLimits() {
 			marks = append(marks, pops.Mark{Kind: pops.MarkLimit, Queue: gq.QueueKey, Offset: max(gq.limit, gq.suspect)})
 		}
 		if gq.pendingBefore > max(0, gq.saved) {

@@ -102,8 +102,10 @@ func ownerOf(r *commitlog.Record, q windowKey) (k pops.Key, ok bool) {
 		if !ok {
 			return k, false
 		}
-	} else if strings.HasPrefix(topic, names.RetryPrefix) && (pops.IsParked(r) || !origin.IsFor(group, topic, message.Properties(r.Properties))) {
-		return k, false
+	} else if strings.HasPrefix(topic, names.RetryPrefix) {
+		if pops.IsParked(r) || !origin.IsFor(group, topic, message.Properties(r.Properties)) {
+			return k, false
+		}
 	}
 	k, from := pops.KeyOf(topic, group)
 	if from == pops.FromTopic { // a dead letter of POP can name its retry topic

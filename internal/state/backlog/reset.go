@@ -42,14 +42,20 @@ func (v *View) Plan(ctx context.Context, k pops.Key, r *Reset) (ended []Work, _ 
 	for i := range r.Moves {
 		m := &r.Moves[i]
 		var begun bool
-		if m.From, begun = v.position(k, m.Span); r.OnlyBack && begun {
+		m.From, begun = v.position(k, m.Span)
+		if r.OnlyBack && begun {
 			m.To = min(m.To, m.From)
 		}
-		back, forward, atEnd = back || m.To < m.From, forward || m.To > m.From || v.isBlocked(k, m), atEnd && m.To >= m.End
+		back = back || m.To < m.From
+		forward = forward || m.To > m.From || v.isBlocked(k, m)
+		atEnd = atEnd && m.To >= m.End
 	}
+	mayRewind := r.OnlyBack || back
+	goesAhead := forward || atEnd
+	allSkip := goesAhead && !mayRewind
 	for i := range r.Moves {
 		m := &r.Moves[i]
-		m.Skips = m.To > m.From || !r.OnlyBack && !back && (forward || atEnd)
+		m.Skips = m.To > m.From || allSkip
 	}
 	work, err := v.Unfinished(ctx, k)
 	for i := 0; i < len(work) && err == nil; i++ {
@@ -99,7 +105,11 @@ func (v *View) ends(k pops.Key, r *Reset, w *Work) (bool, error) {
 	skips := !r.OnlyBack && !slices.ContainsFunc(moves, func(m Move) bool { return !m.Skips })
 	switch {
 	case !w.IsCopy():
-		return found && (o.Offset >= moves[0].To || moves[0].Skips), nil
+		if !found {
+			return false, nil
+		}
+		replayed := o.Offset >= moves[0].To
+		return replayed || moves[0].Skips, nil
 	case found && o.Offset >= moves[0].To:
 		first, err := state.Intact(v, k.Topic, o.QueueID, o.Offset) // without it, the copy is all that is left
 		return first != nil && first.StoreTimestamp == o.StoreTime, err

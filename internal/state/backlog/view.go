@@ -128,7 +128,8 @@ func (v *View) Copied(ctx context.Context, k pops.Key) (all []Work, _ error) {
 				return nil, err
 			}
 			for _, c := range copies[k] {
-				if c.Physical >= deleted && (v.End == 0 || c.Physical < v.End) {
+				newerThanJobs := v.End != 0 && c.Physical >= v.End
+				if c.Physical >= deleted && !newerThanJobs {
 					all = appendUnread(all, gq, c, Copied)
 				}
 			}

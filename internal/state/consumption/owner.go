@@ -36,8 +36,10 @@ func (t Tables) Owner(topic string, r *commitlog.Record) string {
 		}
 	}
 	popped := property(r, reserved.FirstPop) != ""
-	if first := property(r, message.PropertyRetryTopic); first != "" && (!popped || t.Reads(name, topic)) {
-		return name
+	if sentBack := property(r, message.PropertyRetryTopic) != ""; sentBack {
+		if !popped || t.Reads(name, topic) {
+			return name
+		}
 	}
 	best, most := name, 0
 	for pair := range origin.Splits(topic) {

@@ -104,6 +104,12 @@ func (s *Search) Copies(ctx context.Context, r *commitlog.Record, topics []strin
 	isHome := func(p origin.Pair) bool {
 		return p.Group != "" && slices.ContainsFunc(homes, func(home origin.Pair) bool { return home.Topic == p.Topic })
 	}
+	namesFirst := func(c *commitlog.Record) bool {
+		if first.Offset >= 0 && backlog.OriginalOf(c) == first {
+			return true
+		}
+		return property(c, message.PropertyOriginMessageID) == id
+	}
 	var queues []names.Queue
 	for _, topic := range topics {
 		for _, queue := range s.Source.QueueIDs(topic) {
@@ -111,8 +117,8 @@ func (s *Search) Copies(ctx context.Context, r *commitlog.Record, topics []strin
 		}
 	}
 	err := s.walk(ctx, queues, r.PhysicalOffset, func(c *commitlog.Record) {
-		if c.BodyCRC == r.BodyCRC && (first.Offset >= 0 && backlog.OriginalOf(c) == first || property(c, message.PropertyOriginMessageID) == id) &&
-			slices.ContainsFunc(origin.Of(nil, string(c.Topic), message.Properties(c.Properties)), isHome) {
+		sameMessage := c.BodyCRC == r.BodyCRC && namesFirst(c)
+		if sameMessage && slices.ContainsFunc(origin.Of(nil, string(c.Topic), message.Properties(c.Properties)), isHome) {
 			found = append(found, c.PhysicalOffset)
 		}
 	})

@@ -56,10 +56,12 @@ const (
 // CauseOf returns the cause of a record in a group's retry topic. afterDeath says that the group's previous copy is a dead letter.
 func CauseOf(r *commitlog.Record, group string, afterDeath bool) Cause {
 	_, popped := names.CutPopRetry(string(r.Topic), group)
+	neverPopped := property(r, reserved.FirstPop) == ""
+	startsOver := afterDeath || neverPopped
 	switch {
 	case pops.IsParked(r):
 		return Moved
-	case r.ReconsumeTimes == 0 && (afterDeath || property(r, reserved.FirstPop) == ""):
+	case r.ReconsumeTimes == 0 && startsOver:
 		return SentAgain
 	case popped:
 		return Unacknowledged

@@ -60,7 +60,8 @@ func (s *search) each(q names.Queue, from int64, visit func(at int64, r *commitl
 // eachIn visits the intact records that a batch has in a queue.
 func (s *search) eachIn(b brokenBatch, q names.Queue, visit func(*commitlog.Record)) error {
 	return s.each(q, b.from, func(_ int64, r *commitlog.Record) bool {
-		inside := r.PhysicalOffset < b.to && (b.storeTime == 0 || r.StoreTimestamp == b.storeTime)
+		timeFits := b.storeTime == 0 || r.StoreTimestamp == b.storeTime
+		inside := r.PhysicalOffset < b.to && timeFits
 		if inside {
 			visit(r)
 		}
@@ -90,7 +91,9 @@ func (s *search) window() (from, to int64, err error) {
 		}
 	}
 	u, missing := s.log.Unit(s.Topic, s.ID, s.From)
-	if missing == nil && unread == 0 && errors.Is(s.Err, commitlog.ErrCRC) && from <= u.PhysicalOffset && u.PhysicalOffset < to {
+	loneChecksumError := unread == 0 && errors.Is(s.Err, commitlog.ErrCRC)
+	unitFits := missing == nil && from <= u.PhysicalOffset && u.PhysicalOffset < to
+	if loneChecksumError && unitFits {
 		return u.PhysicalOffset, u.PhysicalOffset + 1, err
 	}
 	return from, to, err
@@ -121,7 +124,8 @@ func (s *search) brokenBatches() (all []brokenBatch, _ error) {
 		}
 		span, _ := batchlog.Begin(head)
 		if n := len(all) - 1; n >= 0 {
-			if all[n].to = min(all[n].to, head.PhysicalOffset); all[n].to <= from || s.isOnlyGap(all[n]) {
+			all[n].to = min(all[n].to, head.PhysicalOffset)
+			if all[n].to <= from || s.isOnlyGap(all[n]) {
 				all = all[:n]
 			}
 		}
@@ -144,7 +148,10 @@ func (s *search) isOnlyGap(b brokenBatch) bool {
 	}
 	next := b.from
 	for r, err := range s.log.Records(next) {
-		if next >= b.to || err != nil || r.PhysicalOffset != next || derive.StandsForLoss(r) || batchlog.IsHead(r) || s.ctx.Err() != nil {
+		if next >= b.to || err != nil || s.ctx.Err() != nil {
+			break
+		}
+		if mayBeTrace := r.PhysicalOffset != next || derive.StandsForLoss(r) || batchlog.IsHead(r); mayBeTrace {
 			break
 		}
 		next += int64(r.Size)

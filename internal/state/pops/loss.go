@@ -70,8 +70,11 @@ func (r Rewind) Marks(q QueueKey, saved int64, isOpen func(at int64) bool) (done
 func Trace(ctx context.Context, log Log, lost LostRecords) (loss Loss, _ error) {
 	s := &search{ctx, log, lost}
 	batches, err := s.brokenBatches()
-	if err != nil || len(batches) == 0 && !s.mayBeForeignPoint() {
+	if err != nil {
 		return loss, err
+	}
+	if len(batches) == 0 && !s.mayBeForeignPoint() {
+		return loss, nil
 	}
 	if ended, err := s.timersEnded(); ended || err != nil {
 		return loss, err
@@ -99,7 +102,8 @@ func Originals(ctx context.Context, log Log, lost Place, cause error) (all []Pla
 	if !lost.IsRead() { // a parked copy comes alone, and its first check point ends the original
 		found := false
 		err := s.eachRevive(0, func(at int64, r *revive.Record) bool {
-			if found = r.CheckPoint && queueKeyOfPop(r.Pop) == lost.GroupQueueKey && slices.Contains(r.Offsets, lost.Offset); found {
+			found = r.CheckPoint && queueKeyOfPop(r.Pop) == lost.GroupQueueKey && slices.Contains(r.Offsets, lost.Offset)
+			if found {
 				s.LostRecords = LostRecords{Range{timerQueue, at, at + 1}, errFound}
 			}
 			return !found
@@ -207,7 +211,9 @@ func (s *search) mayBeForeignPoint() bool {
 	if u, err := s.log.Unit(s.Topic, s.ID, s.From); err == nil && u.Valid() {
 		return s.Err != nil // its tag or its queue has made a damaged record suspect; without damage, dispatch was only slow
 	}
-	if _, marks := s.log.Bounds(names.JobsTopic, 0); marks > 0 || s.From >= end || s.Err == nil && s.To >= end {
+	_, marks := s.log.Bounds(names.JobsTopic, 0)
+	skippedAtEnd := s.Err == nil && s.To >= end
+	if marks > 0 || s.From >= end || skippedAtEnd {
 		return false // a cut leaves fillers too
 	}
 	if s.Queue != timerQueue {
@@ -248,7 +254,9 @@ func (s *search) tracePass(b brokenBatch, listed []int64, loss *Loss) error {
 		}
 	}
 	account := func(_ int64, stored *commitlog.Record) bool {
-		if r, ok := decodeRevive(stored); ok && missing[r.Pop] != nil && (!r.CheckPoint || stored.PhysicalOffset > b.from) {
+		r, ok := decodeRevive(stored)
+		earlierPoint := r.CheckPoint && stored.PhysicalOffset <= b.from
+		if ok && missing[r.Pop] != nil && !earlierPoint {
 			missing[r.Pop] = slices.DeleteFunc(missing[r.Pop], func(at int64) bool { return slices.Contains(r.Offsets, at) })
 		}
 		return true

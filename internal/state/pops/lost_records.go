@@ -33,9 +33,14 @@ func (s *State) IsRestored(lost LostRecords) bool {
 }
 
 func addLost(lost []LostRecords, q names.Queue, at int64, err error) []LostRecords {
-	if n := len(lost) - 1; n >= 0 && err == nil && lost[n].Err == nil && lost[n].Queue == q && lost[n].To == at {
-		lost[n].To++
-		return lost
+	if len(lost) > 0 {
+		last := &lost[len(lost)-1]
+		bothSkipped := err == nil && last.Err == nil
+		adjacent := last.Queue == q && last.To == at
+		if bothSkipped && adjacent {
+			last.To++
+			return lost
+		}
 	}
 	return append(lost, LostRecords{Range{q, at, at + 1}, err})
 }
@@ -77,7 +82,8 @@ func LostTimers(ctx context.Context, src Source, index *timerindex.Index) (lost 
 			lost = addLost(lost, timerQueue, at, nil)
 			continue
 		}
-		if err == nil && (!u.Valid() || hasTag(u, revive.TagCheckPoint)) && index.Waits(at) {
+		mayBePoint := !u.Valid() || hasTag(u, revive.TagCheckPoint)
+		if err == nil && mayBePoint && index.Waits(at) {
 			_, err = src.Record(names.TimerTopic, 0, at)
 		}
 		if errors.Is(err, mappedfile.ErrCorrupt) {
@@ -121,7 +127,8 @@ func (s *State) unreadGaps(src Source, k GroupQueueKey) (gaps []Place) {
 	saved, _ := src.Offset(topic, k.Name, k.ID)
 	for at, end := max(0, saved, src.Floor(topic, k.ID)), src.NextOffset(topic, k.ID); at < end; at++ {
 		_, err := src.Unit(topic, k.ID, at)
-		missing := errors.Is(err, mappedfile.ErrOutOfRange) && (gq == nil || !gq.IsDone(at))
+		finished := gq != nil && gq.IsDone(at)
+		missing := errors.Is(err, mappedfile.ErrOutOfRange) && !finished
 		if missing && !inGap {
 			gaps = append(gaps, Place{k, at})
 		}

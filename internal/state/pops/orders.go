@@ -72,8 +72,13 @@ func (r *Reader) addOrders(orders revive.Orders) {
 			}
 			gq := r.groupQueue(GroupQueueKey{Key{topic, name}, QueueKey{FromTopic, id}})
 			for _, m := range o.Messages {
-				switch j := gq.Jobs[m.Offset]; {
-				case gq.ResetAt > 0 && o.Time <= gq.ResetAt, gq.Next < o.Messages[0].Offset, m.Offset < gq.Next, gq.Done[m.Offset], j != nil && j.Tries >= m.Tries:
+				j := gq.Jobs[m.Offset]
+				endedByReset := gq.ResetAt > 0 && o.Time <= gq.ResetAt
+				setBack := gq.Next < o.Messages[0].Offset
+				finished := m.Offset < gq.Next || gq.Done[m.Offset]
+				hasNewerRecord := j != nil && j.Tries >= m.Tries
+				switch {
+				case endedByReset, setBack, finished, hasNewerRecord:
 				case m.Acked:
 					gq.Done[m.Offset] = true
 				default:

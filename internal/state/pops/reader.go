@@ -140,7 +140,11 @@ func (r *Reader) lose(q names.Queue, at int64, err error) {
 		for k := range r.state.Unclean {
 			r.lostMarks[k] = at
 		}
-	} else if u, missing := r.src.Unit(q.Topic, q.ID, at); missing != nil || err != nil && !isAck(u) {
+		return
+	}
+	u, missing := r.src.Unit(q.Topic, q.ID, at)
+	mayBeDamagedPoint := err != nil && !isAck(u)
+	if missing != nil || mayBeDamagedPoint {
 		r.state.Lost = addLost(r.state.Lost, q, at, err)
 	}
 }
@@ -153,7 +157,8 @@ func (r *Reader) groupQueue(k GroupQueueKey) *GroupQueue {
 		if at, ok := r.src.Offset(topic, k.Name, k.ID); ok {
 			gq.Saved = max(-1, at)
 		}
-		gq.Next, r.state.Queues[k] = Resume(r.src, topic, k.ID, gq.Saved), gq
+		gq.Next = Resume(r.src, topic, k.ID, gq.Saved)
+		r.state.Queues[k] = gq
 	}
 	return gq
 }
@@ -207,7 +212,8 @@ func (r *Reader) addMarks(body []byte, physical int64) error {
 func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 	switch m.Kind {
 	case MarkLimit:
-		r.state.Unclean[gq.Key], r.state.Worked[gq.Key], gq.Limit = true, true, max(gq.Limit, m.Offset)
+		r.state.Unclean[gq.Key], r.state.Worked[gq.Key] = true, true
+		gq.Limit = max(gq.Limit, m.Offset)
 	case MarkClosed:
 		delete(r.state.Unclean, gq.Key)
 	case MarkHeld:
@@ -224,7 +230,9 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 		maps.DeleteFunc(gq.Done, func(at int64, _ bool) bool { return at < m.Offset })
 		maps.DeleteFunc(gq.Jobs, func(at int64, _ *Job) bool { return at < m.Offset })
 	case MarkReset:
-		gq.Rewound, gq.PendingBefore, r.resets[gq.GroupQueueKey] = max(0, gq.Saved) < m.Offset, 0, physical
+		gq.Rewound = max(0, gq.Saved) < m.Offset
+		gq.PendingBefore = 0
+		r.resets[gq.GroupQueueKey] = physical
 		clear(gq.Done)
 		clear(gq.Jobs)
 	case MarkPending:
@@ -327,7 +335,9 @@ func (r *Reader) locate(gq *GroupQueue) error {
 		} else if err != nil && !errors.Is(err, mappedfile.ErrCorrupt) {
 			return err
 		}
-		j.Gone, j.Removed = j.Physical < 0 || at < first, at < floor || j.Physical > 0 && j.Physical < deletedAt
+		deletedWithTopic := j.Physical > 0 && j.Physical < deletedAt
+		j.Gone = j.Physical < 0 || at < first
+		j.Removed = at < floor || deletedWithTopic
 	}
 	return nil
 }

@@ -85,7 +85,10 @@ func Seek(src Source, q names.Queue, physical int64) (int64, error) {
 func nextUnit(src Source, r Range) (int64, consumequeue.Unit, error) {
 	for at := r.From; at < r.To; at++ {
 		u, err := src.Unit(r.Topic, r.ID, at)
-		if err == nil && u.Valid() || err != nil && !errors.Is(err, mappedfile.ErrOutOfRange) && !errors.Is(err, mappedfile.ErrCorrupt) {
+		if errors.Is(err, mappedfile.ErrOutOfRange) || errors.Is(err, mappedfile.ErrCorrupt) {
+			continue
+		}
+		if err != nil || u.Valid() {
 			return at, u, err
 		}
 	}

@@ -121,7 +121,11 @@ func (s *State) ReviveOffsets() (offsets []batchlog.Offset) {
 		}
 		for _, openOnly := range []bool{true, false} {
 			for _, p := range pops {
-				if p.point != nil && p.point.Place == r.Queue && (len(p.open) > 0 || !openOnly && p.last >= next) {
+				if p.point == nil || p.point.Place != r.Queue {
+					continue
+				}
+				notPassed := !openOnly && p.last >= next
+				if len(p.open) > 0 || notPassed {
 					next = min(next, p.first)
 				}
 			}

@@ -41,12 +41,13 @@ func (u *Undo) Add(r *commitlog.Record) {
 			if m.Kind == MarkDone {
 				u.lower(GroupQueueKey{k, m.Queue}, m.Offset)
 			}
-			if (m.Kind == MarkPassed || m.Kind == MarkReset) && m.Offset > 0 {
+			setsOffset := m.Kind == MarkPassed || m.Kind == MarkReset
+			if setsOffset && m.Offset > 0 {
 				u.passed = append(u.passed, Place{GroupQueueKey{k, m.Queue}, m.Offset})
 			}
 		}
-	case bytes.HasPrefix(r.Topic, []byte(names.RetryPrefix)):
-		u.revived = u.revived || message.Lookup(r.Properties, reserved.FirstPop) != nil && message.Lookup(r.Properties, reserved.Owner) == nil
+	case !u.revived && bytes.HasPrefix(r.Topic, []byte(names.RetryPrefix)): // our own copies name their owner
+		u.revived = message.Lookup(r.Properties, reserved.FirstPop) != nil && message.Lookup(r.Properties, reserved.Owner) == nil
 	}
 }
 

@@ -34,8 +34,11 @@ func Run(ctx context.Context, owner *groups.Service, r *Request) (rows []Row, _ 
 	if r.Topic != "" {
 		k := pops.Key{Topic: r.Topic, Name: r.Group}
 		spans, err := owner.Spans(k)
-		if err := cmp.Or(owner.Check(k), err); err != nil || len(spans) == 0 && !slices.Contains(topics, r.Topic) {
+		if err := cmp.Or(owner.Check(k), err); err != nil {
 			return nil, err
+		}
+		if unknownTopic := len(spans) == 0 && !slices.Contains(topics, r.Topic); unknownTopic {
+			return nil, nil
 		}
 		topics = []string{r.Topic}
 	}

@@ -172,8 +172,11 @@ func WalkOver(ctx context.Context, d *inspect.Dir, records iter.Seq2[inspect.Log
 // emit completes an item and yields it, if the query selects it.
 func (l *lister) emit(it Item, r *inspect.LogRecord) error {
 	q := &l.query
-	early := max(0, r.PhysicalOffset) < q.Range.From && (r.Archive == "" || !names.OfGroup(r.Topic)) // records has placed those
-	if !q.wants(it.Kind) || !q.wantsGroup(it.Group) || early || q.Range.To > 0 && r.PhysicalOffset >= q.Range.To {
+	wanted := q.wants(it.Kind) && q.wantsGroup(it.Group)
+	archivedCopy := r.Archive != "" && names.OfGroup(r.Topic) // records has selected those by the range
+	early := max(0, r.PhysicalOffset) < q.Range.From && !archivedCopy
+	late := q.Range.To > 0 && r.PhysicalOffset >= q.Range.To
+	if !wanted || early || late {
 		return nil
 	}
 	if l.isRemoved(&it, r) {

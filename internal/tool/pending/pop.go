@@ -85,8 +85,12 @@ func (l *lister) visitPopped(r *inspect.LogRecord) error {
 		return nil
 	}
 	if r.Archive == "" && l.deleted(&r.Record) {
-		if u, ok, err := l.dir.UnitAt(string(r.Topic), r.QueueID, r.QueueOffset); err != nil || ok && u.PhysicalOffset > r.PhysicalOffset {
-			return err // a newer message has this queue offset
+		u, ok, err := l.dir.UnitAt(string(r.Topic), r.QueueID, r.QueueOffset)
+		if err != nil {
+			return err
+		}
+		if ok && u.PhysicalOffset > r.PhysicalOffset {
+			return nil // a newer message has this queue offset
 		}
 	}
 	delete(open, at)
@@ -147,7 +151,9 @@ func (l *lister) visitUnseenPop(topic string, at position) error {
 	if err != nil {
 		return err
 	}
-	if ok && u.Valid() && !u.IsFiller() && (u.PhysicalOffset >= l.end || strings.HasPrefix(topic, names.LightQueuePrefix)) {
+	hasMessage := ok && u.Valid() && !u.IsFiller()
+	hiddenFromPass := u.PhysicalOffset >= l.end || strings.HasPrefix(topic, names.LightQueuePrefix)
+	if hasMessage && hiddenFromPass {
 		r, ok, err := l.dir.RecordAt(u.PhysicalOffset, ignore)
 		if err != nil {
 			return err

@@ -56,7 +56,8 @@ func (l *lister) readState(ctx context.Context) (err error) {
 	if err := Walk(ctx, l.dir, inspect.LogRange{}, l.report, func(r *inspect.LogRecord) error { l.survey(ctx, r); return nil }); err != nil {
 		return err
 	}
-	if l.query.wants(Unacknowledged, Retry) || l.query.wants(Dead) && l.hasJobRecords {
+	needsRedrives := l.query.wants(Dead) && l.hasJobRecords
+	if l.query.wants(Unacknowledged, Retry) || needsRedrives {
 		l.collectPops(ctx)
 	}
 	if len(l.popped) > 0 {

@@ -23,7 +23,9 @@ func (l *lister) visit(r *inspect.LogRecord) error {
 			return l.emitTimed(Delay, l.delayDue(r), r)
 		}
 	case string(r.Topic) == names.TimerTopic:
-		if t, ok := timerindex.Parse(&r.Record); ok && l.timerFinished != nil && !l.timerFinished(&r.Record) && !t.Recall && !t.IsRevive() {
+		t, ok := timerindex.Parse(&r.Record)
+		waits := ok && l.timerFinished != nil && !l.timerFinished(&r.Record)
+		if waits && !t.Recall && !t.IsRevive() {
 			return l.emitTimed(Timer, t.Due, r)
 		}
 	case names.OfGroup(r.Topic):
@@ -68,8 +70,12 @@ func (s *state) delayDue(r *inspect.LogRecord) int64 {
 
 // isRemoved reports whether a trim or the deletion of a topic has ended an item.
 func (l *lister) isRemoved(it *Item, r *inspect.LogRecord) bool {
-	if _, removed := l.removals.RemovalOf(&r.Record); removed || r.Archive != "" || !names.OfGroup(r.Topic) && it.Kind != Unacknowledged {
-		return removed
+	if _, removed := l.removals.RemovalOf(&r.Record); removed {
+		return true
+	}
+	ofConsumers := names.OfGroup(r.Topic) || it.Kind == Unacknowledged
+	if r.Archive != "" || !ofConsumers {
+		return false
 	}
 	if poppedTopic(string(r.Topic), it.Group) != "" && r.PhysicalOffset < l.removals.DeletedAt(it.Topic) {
 		return true

@@ -55,7 +55,10 @@ func (w *Waiting) Kind(ctx context.Context, r *inspect.LogRecord) string {
 		finished = w.load(ctx, kind, r.PhysicalOffset)
 		w.finished[kind] = finished
 	}
-	if _, removed := w.removals.RemovalOf(&r.Record); removed || finished != nil && finished(&r.Record) {
+	if _, removed := w.removals.RemovalOf(&r.Record); removed {
+		return ""
+	}
+	if finished != nil && finished(&r.Record) {
 		return ""
 	}
 	return kind

@@ -46,6 +46,16 @@ func (q *archivedQueue) before(other *archivedQueue) bool {
 		q.key.Compare(other.key)) < 0
 }
 
+// isOlderThan reports whether the queue's next record was stored before a record of the log.
+func (q *archivedQueue) isOlderThan(r *Record) bool {
+	return q.runs[0].storeTime < r.StoreTimestamp && q.runs[0].after <= r.PhysicalOffset
+}
+
+// precedesInQueue reports whether the queue's next record must come before r, which belongs to the same queue.
+func (q *archivedQueue) precedesInQueue(r *Record) bool {
+	return q.Len() > 0 && r.keepsOffset() && q.runs[0].order <= r.QueueOffset
+}
+
 // archiveMerge places archived records among those of the log: by queue offset within a queue, and otherwise by store time.
 type archiveMerge struct {
 	*Spool
@@ -71,8 +81,9 @@ func (s *Spool) newArchiveMerge(yield func(*Record, error) bool) *archiveMerge {
 func (m *archiveMerge) upTo(next *Record) bool {
 	for m.waiting.Len() > 0 {
 		q, _ := m.waiting.Min()
-		if next != nil && (q.runs[0].storeTime >= next.StoreTimestamp || q.runs[0].after > next.PhysicalOffset) {
-			if q = m.queues[queueOf(next)]; q == nil || q.Len() == 0 || !next.keepsOffset() || q.runs[0].order > next.QueueOffset {
+		if next != nil && !q.isOlderThan(next) {
+			q = m.queues[queueOf(next)]
+			if q == nil || !q.precedesInQueue(next) {
 				break
 			}
 		}
@@ -85,7 +96,8 @@ func (m *archiveMerge) upTo(next *Record) bool {
 		if next != nil {
 			m.record.before = next.PhysicalOffset
 		}
-		if repeated || next != nil && sameMessage(&m.record, next) {
+		alsoInLog := next != nil && sameMessage(&m.record, next)
+		if repeated || alsoInLog {
 			m.Duplicates++
 		} else if !m.yield(&m.record, nil) {
 			return false
@@ -130,6 +142,7 @@ func sameMessage(a, b *Record) bool {
 		}
 		return r.Properties
 	}
-	return a.QueueOffset == b.QueueOffset && a.QueueID == b.QueueID && a.StoreTimestamp == b.StoreTimestamp && a.BornTimestamp == b.BornTimestamp &&
-		bytes.Equal(a.Topic, b.Topic) && bytes.Equal(a.Body, b.Body) && bytes.Equal(properties(a), properties(b))
+	samePlace := a.QueueOffset == b.QueueOffset && a.QueueID == b.QueueID && bytes.Equal(a.Topic, b.Topic)
+	sameTimes := a.StoreTimestamp == b.StoreTimestamp && a.BornTimestamp == b.BornTimestamp
+	return samePlace && sameTimes && bytes.Equal(a.Body, b.Body) && bytes.Equal(properties(a), properties(b))
 }

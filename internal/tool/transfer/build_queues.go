@@ -40,7 +40,8 @@ func (b *builder) assignQueueOffset(ctx context.Context, r *Record) error {
 	if renumbers(key.Topic) || end.shifted || checkPoints {
 		r.QueueOffset = end.offset // no consumer knows the old one
 	}
-	if r.QueueOffset != end.offset || r.moved && b.hidden[key.Topic] {
+	movedUnderRemoval := r.moved && b.hidden[key.Topic]
+	if r.QueueOffset != end.offset || movedUnderRemoval {
 		if err := b.keepOrRenumber(ctx, r, end); err != nil {
 			return err
 		}
@@ -75,11 +76,12 @@ func (b *builder) endOf(key names.Queue, physical int64) *queueEnd {
 func (b *builder) keepOrRenumber(ctx context.Context, r *Record, end *queueEnd) error {
 	key, gap := queueOf(r), r.QueueOffset-end.offset
 	follows := r.keepsOffset() && gap > 0
+	needsOldOffset := b.state.refersTo(key) || b.hidden[key.Topic]
 	_, hasOps := b.first[names.Queue{Topic: names.OpTopic}]
 	switch {
 	case follows && derive.FillerRunFits(gap, end.physical, r.PhysicalOffset):
 		return nil
-	case follows && gap <= derive.MaxFillerRun && (b.state.refersTo(key) || b.hidden[key.Topic]): // the store accepts a gap that it was told of
+	case follows && gap <= derive.MaxFillerRun && needsOldOffset: // the store accepts a gap that it was told of
 		return b.continueQueues(ctx, derive.NextOffsets{key.Topic: {key.ID: r.QueueOffset}})
 	case b.state.refersTo(key):
 		return fmt.Errorf(`this message needs a new offset in queue %v, but the state refers to the old offsets: `+
@@ -136,7 +138,8 @@ func (b *builder) laterEnds(removedTo map[names.Queue]int64) derive.NextOffsets 
 	}
 	for key, at := range b.state.ends {
 		end := b.queues[key]
-		if end == nil || end.offset < at && !end.shifted {
+		endsEarly := end != nil && end.offset < at && !end.shifted
+		if end == nil || endsEarly {
 			next.Raise(key.Topic, key.ID, at)
 		}
 		if end == nil && key.Topic == names.ScheduleTopic {

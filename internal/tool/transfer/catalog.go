@@ -92,8 +92,11 @@ func (b *builder) keepEntries(r *Record) bool {
 		if b.hidden[e.Name] {
 			return false
 		}
-		key := names.Queue{Topic: e.Name, ID: e.QueueID}
-		return e.Kind == catalog.Trim && (b.queues[key] != nil || b.logFrom[key] > 0) || e.Kind == catalog.DeleteTopic && b.topics[e.Name]
+		if e.Kind == catalog.Trim {
+			key := names.Queue{Topic: e.Name, ID: e.QueueID}
+			return b.queues[key] != nil || b.logFrom[key] > 0
+		}
+		return e.Kind == catalog.DeleteTopic && b.topics[e.Name]
 	})
 	setBody(&r.Record, catalog.AppendBody(nil, entries))
 	r.QueueID = 0

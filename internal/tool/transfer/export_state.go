@@ -238,10 +238,11 @@ func (s *stateExporter) settings() (lines []StateLine, _ error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		text, err := safefile.Read(s.fsys, sources[name], maxSetting)
-		if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 { // as RocketMQ does
-			if text, err = safefile.Read(s.fsys, name+layout.Backup, maxSetting); errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
-				continue
-			}
+		if isMissingOrEmpty(text, err) { // as RocketMQ does
+			text, err = safefile.Read(s.fsys, name+layout.Backup, maxSetting)
+		}
+		if isMissingOrEmpty(text, err) {
+			continue
 		}
 		if err == nil {
 			err = config.CheckSyntax(name, text)
@@ -253,6 +254,13 @@ func (s *stateExporter) settings() (lines []StateLine, _ error) {
 		lines = append(lines, StateLine{State: stateFile, File: name, Text: string(text)})
 	}
 	return lines, nil
+}
+
+func isMissingOrEmpty(text []byte, err error) bool {
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return len(text) == 0
 }
 
 // topicsWithTwins returns the topics whose folder this file system shares with another topic.

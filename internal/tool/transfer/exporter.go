@@ -30,6 +30,10 @@ type ExportOptions struct {
 	Trouble func(error)
 }
 
+func (o *ExportOptions) selects(topic string) bool {
+	return len(o.Topics) == 0 || slices.Contains(o.Topics, topic)
+}
+
 // Exporter decides what an export needs, so that its import serves the same messages as the source. It leaves out removed
 // messages, marks finished timers and rewrites the catalog.
 type Exporter struct {
@@ -71,7 +75,7 @@ func (x *Exporter) Close() { x.archives.Close() }
 // Begin writes what precedes the first record.
 func (x *Exporter) Begin(ctx context.Context) error {
 	// A store may change. So its deliveries are read before its log, which then has each of them.
-	if _, isBackup := x.dir.FS().(pushdown.Log); !isBackup && (len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, names.ScheduleTopic)) {
+	if _, isBackup := x.dir.FS().(pushdown.Log); !isBackup && x.o.selects(names.ScheduleTopic) {
 		x.readDelays(ctx)
 	}
 	if x.removals.Last.Next <= 0 {
@@ -126,7 +130,7 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 		} else if x.isTargetTrimmed(r) {
 			return ErrLeftOut
 		}
-	case topic == names.TimerTopic && (x.w.Raw == nil || x.isTargetTrimmed(r)):
+	case topic == names.TimerTopic && x.needsTimerState(r):
 		if !x.hasReadTimers {
 			x.hasReadTimers = true
 			x.timers.has, x.timers.err = x.dir.FinishedTimers(ctx, r.PhysicalOffset)
@@ -177,6 +181,12 @@ func (x *Exporter) stateOf(ctx context.Context, r *inspect.LogRecord, f *finishe
 	return TimerWaiting, nil
 }
 
+// needsTimerState reports whether the export must know if a timer is finished. A line says so. Raw records have no such mark,
+// but they leave out a finished timer whose queue was trimmed.
+func (x *Exporter) needsTimerState(r *inspect.LogRecord) bool {
+	return x.w.Raw == nil || x.isTargetTrimmed(r)
+}
+
 // isTargetTrimmed reports whether the queue of a delayed or timed message was trimmed later. Delivering the message once more
 // could then bring back a removed copy.
 func (x *Exporter) isTargetTrimmed(r *inspect.LogRecord) bool {
@@ -188,19 +198,20 @@ func (x *Exporter) isTargetTrimmed(r *inspect.LogRecord) bool {
 // writeEntries writes the chosen entries as the record r of the catalog. In an incremental export, removals pass most filters,
 // because an earlier one may have written their messages.
 func (x *Exporter) writeEntries(r *inspect.LogRecord, entries []catalog.Entry) error {
-	matches, topics := x.dir.Match(&x.o.Filter, r), x.o.Topics
+	matches := x.dir.Match(&x.o.Filter, r)
 	var kept []catalog.Entry
 	for _, e := range entries {
 		switch {
 		case !e.IsRemoval():
-			if matches && x.w.Body != "redacted" && (!x.outlived[e.Name] || !x.written[e.Name]) {
+			superseded := x.outlived[e.Name] && x.written[e.Name] // Begin has written the present value
+			if matches && x.w.Body != "redacted" && !superseded {
 				kept = append(kept, e)
 				if now, ok := x.removals.Value(e.Name); ok && now.At <= e.At {
 					x.written[e.Name] = true
 				}
 			}
 		case x.o.WithRemoved:
-		case matches, x.hidden[e.Name], x.o.Incremental && (len(topics) == 0 || slices.Contains(topics, e.Name)):
+		case matches, x.hidden[e.Name], x.o.Incremental && x.o.selects(e.Name):
 			kept = append(append(kept, x.queueEnds(e)...), e)
 		}
 	}
@@ -248,7 +259,8 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 			gone = !ok || r.Damaged != "" || !setsValue(&r.Record, e.Name)
 			x.outlived[e.Name] = gone
 		}
-		if gone && e.At >= limits.From && (limits.To == 0 || e.At < limits.To) {
+		afterRange := limits.To != 0 && e.At >= limits.To
+		if gone && e.At >= limits.From && !afterRange {
 			byRecord[e.At] = append(byRecord[e.At], e)
 		}
 	}
@@ -280,12 +292,13 @@ type Omissions struct {
 func (x *Exporter) Omissions() Omissions {
 	lacks := Omissions{Removed: x.leftOut}
 	for _, topic := range x.archives.Compacted {
-		if !x.marked[topic] && (len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, topic)) {
+		if !x.marked[topic] && x.o.selects(topic) {
 			lacks.Compacted = append(lacks.Compacted, topic)
 		}
 	}
 	for e := range x.removals.Values("") {
-		if !x.written[e.Name] && (!x.o.Incremental || e.At >= x.o.Range.From) {
+		inEarlierExport := x.o.Incremental && e.At < x.o.Range.From
+		if !x.written[e.Name] && !inEarlierExport {
 			lacks.Values = append(lacks.Values, e.Name)
 		}
 	}

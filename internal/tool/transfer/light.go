@@ -95,7 +95,9 @@ func IsGone(find removalFinder, r *commitlog.Record, topics []string) bool {
 	derive.LightClaims(r, func(queue []byte, offset int64) {
 		if len(topics) == 0 || slices.Contains(topics, string(queue)) {
 			_, removed := find(new(derive.AsClaim(r, queue, offset)))
-			gone, selected = removed && (gone || !selected), true
+			goneSoFar := gone || !selected
+			gone = goneSoFar && removed
+			selected = true
 		}
 	})
 	return gone
@@ -119,8 +121,8 @@ func (x *Exporter) writeOrphan(ctx context.Context, r *inspect.LogRecord) (err e
 	var heir Record
 	derive.LightClaims(&r.Record, func(queue []byte, offset int64) {
 		claim := derive.AsClaim(&r.Record, queue, offset)
-		selected := len(x.o.Topics) == 0 || slices.Contains(x.o.Topics, string(queue))
-		if selected && !x.deleted(ctx, &claim) && (heir.Topic == nil || len(queue) < len(heir.Topic)) {
+		shortestName := heir.Topic == nil || len(queue) < len(heir.Topic)
+		if x.o.selects(string(queue)) && !x.deleted(ctx, &claim) && shortestName {
 			heir.Record = claim
 		}
 	})

@@ -17,7 +17,8 @@ var errUntraced = errors.New("a damaged record may have held open jobs, which on
 // rewindLostJobs sets the offsets back to the jobs of skipped check points, as the source will when its work queues run.
 // An import cannot do that, because an export has no batches.
 func (s *stateExporter) rewindLostJobs(ctx context.Context, logEnd int64) error {
-	if !s.hasJobs || !s.hasDamage && !s.hasSkipped {
+	lacksRecords := s.hasDamage || s.hasSkipped
+	if !s.hasJobs || !lacksRecords {
 		return nil
 	}
 	if s.hasDamage {
@@ -31,7 +32,11 @@ func (s *stateExporter) rewindLostJobs(ctx context.Context, logEnd int64) error 
 	}
 	isLost := func(p pops.Place) bool {
 		gq := jobs.Queues[p.GroupQueueKey]
-		return gq != nil && gq.Jobs[p.Offset] == nil && (!gq.IsRead() || p.Offset < gq.Saved || gq.Done[p.Offset])
+		if gq == nil || gq.Jobs[p.Offset] != nil {
+			return false
+		}
+		unread := gq.IsRead() && p.Offset >= gq.Saved && !gq.Done[p.Offset]
+		return !unread
 	}
 	if slices.ContainsFunc(jobs.Losses, func(l pops.Loss) bool { return l.Untraced || slices.ContainsFunc(l.Jobs, isLost) }) {
 		s.w.Warn(errUntraced)

@@ -42,8 +42,11 @@ func (c *SendCursor) resume() {
 
 // NeedsSorting reports whether the input must be sorted. A resumed run keeps the order of the first one, and a new run sorts unless stream is set.
 func (c *SendCursor) NeedsSorting(stream bool) bool {
+	if c.Sorted > 0 {
+		return true
+	}
 	inInputOrder := c.First != "" && c.Sorted == 0
-	return c.Sorted > 0 || !stream && !inInputOrder
+	return !stream && !inInputOrder
 }
 
 // matchFirst ties the cursor to the input that starts with r.

@@ -70,7 +70,10 @@ func (r *Record) keepsOffset() bool {
 
 // renumbers reports whether the records of a topic get new queue offsets. No consumer knows the old ones, and so they leave no gaps.
 func renumbers(topic string) bool {
-	return topic == names.TimerTopic || names.Added(topic) && topic != names.JobsTopic
+	if topic == names.JobsTopic { // an offset of the state says where the valid marks begin
+		return false
+	}
+	return topic == names.TimerTopic || names.Added(topic)
 }
 
 // run is a range of the spool file, with the sort keys of its first record.
@@ -173,7 +176,10 @@ func (s *Spool) trackFirst(r *Record) {
 }
 
 func (s *Spool) lowerFirst(r *Record) {
-	if first, ok := s.first[queueOf(r)]; r.keepsOffset() && (!ok || r.QueueOffset < first) {
+	if !r.keepsOffset() {
+		return
+	}
+	if first, ok := s.first[queueOf(r)]; !ok || r.QueueOffset < first {
 		s.first[queueOf(r)] = r.QueueOffset
 	}
 }
@@ -191,7 +197,9 @@ func (s *Spool) mixesStores(ctx context.Context) (bool, error) {
 			continue
 		}
 		key := queueOf(r)
-		if offset, ok := last[key]; r.PhysicalOffset == physical || ok && r.QueueOffset <= offset {
+		offset, ok := last[key]
+		queueGoesBack := ok && r.QueueOffset <= offset
+		if r.PhysicalOffset == physical || queueGoesBack {
 			return true, nil
 		}
 		last[key], physical = r.QueueOffset, r.PhysicalOffset

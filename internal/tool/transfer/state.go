@@ -152,7 +152,8 @@ func (s *sourceState) present() bool { return s.ends != nil }
 
 // checkComplete refuses a part of an export with state. Its offsets could pass open jobs whose records are missing.
 func (s *sourceState) checkComplete() error {
-	if !s.present() || s.begin != nil && s.ended {
+	complete := s.begin != nil && s.ended
+	if !s.present() || complete {
 		return nil
 	}
 	missing := stateEnd
