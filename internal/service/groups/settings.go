@@ -47,7 +47,10 @@ func (s *Service) editGroup(ctx context.Context, group string, create bool, edit
 		return err
 	}
 	for !s.store.Serves() {
-		if err := cmp.Or(ctx.Err(), s.Jobs.AwaitLead(ctx)); err != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := s.Jobs.AwaitLead(ctx); err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,10 @@ const (
 
 // survey waits for earlier puts. A full disk may keep the newest out of their queues.
 func (s *Service) survey(ctx context.Context, f func(*jobs.Survey) error) error {
-	if err := cmp.Or(ctx.Err(), s.store.WaitReadable(ctx)); err != nil && !errors.Is(err, syscall.ENOSPC) {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := s.store.WaitReadable(ctx); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
 	return s.Jobs.Survey(ctx, f)

@@ -257,7 +257,10 @@ func (e *edit) commit(ctx context.Context) error {
 		return nil
 	}
 	e.addFirstOffset()
-	if err := cmp.Or(ctx.Err(), context.Cause(e.g.term), e.seal()); err != nil {
+	if err := cmp.Or(ctx.Err(), context.Cause(e.g.term)); err != nil {
+		return err
+	}
+	if err := e.seal(); err != nil {
 		return err
 	}
 	e.list()

@@ -155,7 +155,7 @@ func (s *Service) editTables(files TableFiles, wanted []Listing) (entries, error
 	if newTopics {
 		err = files.SaveTable(topics)
 	}
-	if newGroups {
+	if newGroups { // each table is of use without the other
 		err = errors.Join(err, files.SaveTable(groups))
 	}
 	if err != nil {

@@ -98,7 +98,10 @@ func (j *joint) catchUp(ctx context.Context) error {
 			return err
 		}
 	}
-	return cmp.Or(j.store.WaitWritten(ctx), j.awaitRecords(ctx, written))
+	if err := j.store.WaitWritten(ctx); err != nil {
+		return err
+	}
+	return j.awaitRecords(ctx, written)
 }
 
 func (j *joint) lock() {
@@ -144,13 +147,15 @@ func (j *joint) makeRoom(ctx context.Context) error {
 }
 
 // commit stores the present batch, and begins another. It releases the locks meanwhile.
-func (j *joint) commit(ctx context.Context) (err error) {
+func (j *joint) commit(ctx context.Context) error {
 	if len(j.edits)+len(j.draft.Offsets) == 0 {
 		return nil
 	}
 	defer j.end()
 	for _, e := range j.edits {
-		err = cmp.Or(err, e.seal())
+		if err := e.seal(); err != nil {
+			return err
+		}
 	}
 	j.unlock()
 	defer j.lock()
@@ -159,7 +164,10 @@ func (j *joint) commit(ctx context.Context) (err error) {
 		e.list()
 		e.g.mu.Unlock()
 	}
-	if err := cmp.Or(err, ctx.Err(), context.Cause(j.table.Load().term), j.draft.SplitOffsets()); err != nil {
+	if err := cmp.Or(ctx.Err(), context.Cause(j.table.Load().term)); err != nil {
+		return err
+	}
+	if err := j.draft.SplitOffsets(); err != nil {
 		return err
 	}
 	j.draft.MayUse(j.use)

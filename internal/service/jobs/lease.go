@@ -116,7 +116,10 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 	if l.group == nil {
 		return errNoLease
 	}
-	if err := cmp.Or(ctx.Err(), l.queue.applyResets(ctx)); err != nil {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := l.queue.applyResets(ctx); err != nil {
 		return err
 	}
 	now := l.group.store.Now()
@@ -243,7 +246,8 @@ func (l Lease) Extend(ctx context.Context, d time.Duration) error {
 func (l Lease) Reject(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
-		return cmp.Or(e.move(j, true), e.commit(ctx))
+		err := e.move(j, true)
+		return cmp.Or(err, e.commit(ctx)) // after a failure, commit only ends the empty edit
 	})
 }
 

@@ -162,7 +162,7 @@ func (g *group) restore(ctx context.Context, lost pops.LostRecords, loss pops.Lo
 		for n := 0; len(places) > 0 && n < maxEditJobs && !e.full() && err == nil; n, places = n+1, places[1:] {
 			err = e.bringBack(places[0])
 		}
-		if err := cmp.Or(e.commit(ctx), err); err != nil {
+		if err := cmp.Or(e.commit(ctx), err); err != nil { // the jobs before a failure come back too
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +59,10 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q.read = queueTopics(q.key)
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
-		if err := cmp.Or(s.store.Refusal(), s.Check(topic, name, c)); err != nil {
+		if err := s.store.Refusal(); err != nil {
+			return err
+		}
+		if err := s.Check(topic, name, c); err != nil {
 			return err
 		}
 		if err := s.checkInLog(q.key); err != nil {
@@ -98,7 +100,10 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 
 // Check returns why a group can never be opened as the store is set up, or nil.
 func (s *Service) Check(topic, name string, c Config) error {
-	return cmp.Or(s.checkNames(pops.Key{Topic: topic, Name: name}, c), s.checkTakeover(c))
+	if err := s.checkNames(pops.Key{Topic: topic, Name: name}, c); err != nil {
+		return err
+	}
+	return s.checkTakeover(c)
 }
 
 // Deleted reports whether the deletion of its group has closed the queue.

@@ -325,7 +325,7 @@ func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 	if err == nil {
 		err = g.park(ctx, g.selectJobs(func(j *job) bool { return j.physical < before && j.waits(now) && g.canMove(j, now) }))
 	}
-	return cmp.Or(err, g.publish(ctx, false))
+	return cmp.Or(err, g.publish(ctx, false)) // even after a failure, the offsets may pass the jobs that have moved
 }
 
 // park gives jobs new records in the parking queue, and keeps their receipts and deadlines. The copies are stored first,
@@ -351,7 +351,10 @@ func (g *group) park(ctx context.Context, jobs []*job) error {
 			copies[j] = &c
 		})
 	})
-	if err := cmp.Or(err, g.store.WaitReadable(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := g.store.WaitReadable(ctx); err != nil {
 		return err
 	}
 	return g.editEach(ctx, jobs, func(e *edit, j *job) {

@@ -169,7 +169,9 @@ func (s *Service) Lead(ctx context.Context) {
 	for u := (upkeep{Service: s}); ctx.Err() == nil; {
 		var next <-chan time.Time
 		s.turn <- struct{}{}
-		if pause := cmp.Or(u.step(ctx), u.retryUnlisting(ctx)); pause > 0 {
+		untilStep := u.step(ctx)
+		untilUnlisting := u.retryUnlisting(ctx)
+		if pause := cmp.Or(untilStep, untilUnlisting); pause > 0 {
 			next = time.After(pause)
 		}
 		<-s.turn
@@ -223,14 +225,17 @@ func (s *Service) Close(ctx context.Context) error {
 	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropTable(mappedfile.ErrClosed)
-		s.complain(errors.Join(s.unlistLeftovers(ctx), s.EnterGroups(), s.saveOffsets()))
+		s.complain(errors.Join(s.unlistLeftovers(ctx), s.EnterGroups(), s.saveOffsets())) // none depends on another
 		neverUsed := pops.Journal(s.source()).To == 0
 		heldThroughout := s.Hold && s.table.Load() == nil
 		if neverUsed || heldThroughout {
 			return nil
 		}
 		groups, err := s.groups(ctx)
-		return errors.Join(err, s.enterAtClose(groups))
+		if err != nil {
+			return err
+		}
+		return s.enterAtClose(groups)
 	}))
 	return unrecorded
 }

@@ -74,7 +74,7 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	if tick {
 		u.enterGroups()
 		err := u.saveOffsets()
-		if u.mayWrite() && !t.isEmpty() {
+		if u.mayWrite() && !t.isEmpty() { // these write only batches, so they need neither the saved offsets nor each other
 			err = cmp.Or(err, u.compact(ctx, t), u.sweep(ctx))
 		}
 		u.failed = err != nil
@@ -141,7 +141,8 @@ func (u *upkeep) needsTick(t *groupTable) bool {
 	return u.outdated || u.unswept.Load() || u.unrestored.Load()
 }
 
-// visit does what is due for an active group, and lets it rest after a tick without a change.
+// visit does what is due for an active group, and lets it rest after a tick without a change. Its steps are independent, and all
+// run after a failure. For example, the time of a job must be renewed even if other jobs cannot be recorded.
 func (u *upkeep) visit(ctx context.Context, g *group, tick bool) {
 	quiet := false
 	if tick {
@@ -217,7 +218,9 @@ func (g *group) flush(ctx context.Context, closing bool) error {
 		return running || onlyInMemory || holdsOffset
 	})
 	err := g.editEach(ctx, slow, func(e *edit, j *job) { e.record(j, j.deadline) })
-	return cmp.Or(err, g.publish(ctx, closing))
+	// The offsets wait at each job that is not recorded, so they may move after a failure too.
+	allRecorded := closing && err == nil
+	return cmp.Or(err, g.publish(ctx, allRecorded))
 }
 
 // forgetDeletedLimit makes the next round write a MarkLimit if retention has deleted the last one.
@@ -227,9 +230,10 @@ func (g *group) forgetDeletedLimit() {
 	}
 }
 
-// publish moves the group's offsets as far as they may go. The caller has the group exclusively.
-func (g *group) publish(ctx context.Context, closing bool) (err error) {
-	endsLimits := closing && g.hasLimits()
+// publish moves the group's offsets as far as they may go. With allRecorded, it also writes pops.MarkClosed, which ends the
+// group's limits. A batch that fails does not stop those for other queues. The caller has the group exclusively.
+func (g *group) publish(ctx context.Context, allRecorded bool) (err error) {
+	endsLimits := allRecorded && g.hasLimits()
 	e := g.newEdit()
 	for _, gq := range g.groupQueues {
 		floor, ok := g.advance(gq)
@@ -239,7 +243,8 @@ func (g *group) publish(ctx context.Context, closing bool) (err error) {
 			g.unsaved = true
 		}
 		if len(e.marks) == pops.MarksPerRecord {
-			err, e = cmp.Or(err, e.commit(ctx)), g.newEdit()
+			err = cmp.Or(err, e.commit(ctx))
+			e = g.newEdit()
 		}
 	}
 	if endsLimits {
@@ -397,7 +402,8 @@ func (u *upkeep) sweep(ctx context.Context) error {
 	if err != nil || u.unrestored.Load() { // the offsets must not pass a lost record
 		return err
 	}
-	return cmp.Or(u.commitOffsets(ctx, found.ReviveOffsets()...), found.dropFinished(ctx))
+	err = u.commitOffsets(ctx, found.ReviveOffsets()...)
+	return cmp.Or(err, found.dropFinished(ctx)) // those check points are in no revive queue, so the offsets do not concern them
 }
 
 func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset) error {

@@ -87,7 +87,10 @@ func Trace(ctx context.Context, log Log, lost LostRecords) (loss Loss, _ error) 
 		case len(listed) > 0:
 			err = s.tracePass(b, listed, &loss)
 		case lost.Queue == timerQueue && !b.foreign:
-			err = errors.Join(s.traceReplaced(b, &loss), s.tracePassed(b, &loss))
+			err = s.traceReplaced(b, &loss)
+			if err == nil {
+				err = s.tracePassed(b, &loss)
+			}
 		}
 		if err != nil {
 			return loss, err
@@ -97,7 +100,7 @@ func Trace(ctx context.Context, log Log, lost LostRecords) (loss Loss, _ error) 
 }
 
 // Originals returns the messages of which a lost record of a group's retry topic may have been the copy.
-func Originals(ctx context.Context, log Log, lost Place, cause error) (all []Place, err error) {
+func Originals(ctx context.Context, log Log, lost Place, cause error) (all []Place, _ error) {
 	s := &search{ctx, log, LostRecords{Range{names.Queue{Topic: lost.StoredTopic(), ID: lost.ID}, lost.Offset, lost.Offset + 1}, cause}}
 	if !lost.IsRead() { // a parked copy comes alone, and its first check point ends the original
 		found := false
@@ -113,16 +116,25 @@ func Originals(ctx context.Context, log Log, lost Place, cause error) (all []Pla
 		}
 	}
 	batches, err := s.brokenBatches()
+	if err != nil {
+		return nil, err
+	}
 	for _, b := range batches {
 		if b.marked {
 			continue
 		}
-		ended, failure := s.endedIn(b)
+		ended, err := s.endedIn(b)
+		if err != nil {
+			return nil, err
+		}
 		maps.DeleteFunc(ended, func(p Place, _ int64) bool { return p.Key != lost.Key || p == lost })
-		uncopied, unread := s.withoutCopy(b, lost.Key, slices.Collect(maps.Keys(ended)))
-		all, err = append(all, uncopied...), errors.Join(err, failure, unread)
+		uncopied, err := s.withoutCopy(b, lost.Key, slices.Collect(maps.Keys(ended)))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, uncopied...)
 	}
-	return sortPlaces(all), err
+	return sortPlaces(all), nil
 }
 
 // likeness is what a copy has in common with its original. Several messages can have the same.
@@ -137,25 +149,29 @@ func likenessOf(r *commitlog.Record) likeness {
 }
 
 // withoutCopy returns those of a group's messages for which a batch may lack an intact copy.
-func (s *search) withoutCopy(b brokenBatch, k Key, places []Place) (missing []Place, err error) {
+func (s *search) withoutCopy(b brokenBatch, k Key, places []Place) (missing []Place, _ error) {
 	alike := map[likeness][]Place{}
 	for _, p := range places {
-		r, failure := state.Intact(s.log, p.StoredTopic(), p.ID, p.Offset)
-		err = errors.Join(err, failure)
+		r, err := state.Intact(s.log, p.StoredTopic(), p.ID, p.Offset)
+		if err != nil {
+			return nil, err
+		}
 		if r != nil {
 			alike[likenessOf(r)] = append(alike[likenessOf(r)], p)
 		}
 	}
 	copies := map[likeness]int{}
 	for _, topic := range []string{k.TopicOf(FromRetry), k.DeadLetters()} {
-		err = errors.Join(err, s.eachIn(b, names.Queue{Topic: topic}, func(r *commitlog.Record) { copies[likenessOf(r)]++ }))
+		if err := s.eachIn(b, names.Queue{Topic: topic}, func(r *commitlog.Record) { copies[likenessOf(r)]++ }); err != nil {
+			return nil, err
+		}
 	}
 	for l, list := range alike {
 		if copies[l] < len(list) {
 			missing = append(missing, list...)
 		}
 	}
-	return missing, err
+	return missing, nil
 }
 
 // errFound makes a search treat an intact record as lost.
@@ -286,13 +302,17 @@ func (s *search) endedIn(b brokenBatch) (map[Place]int64, error) {
 			}
 		}
 	})
-	return ended, errors.Join(err, s.eachIn(b, timerQueue, func(stored *commitlog.Record) {
+	if err != nil {
+		return nil, err
+	}
+	err = s.eachIn(b, timerQueue, func(stored *commitlog.Record) {
 		if r, ok := decodeRevive(stored); ok && !r.CheckPoint {
 			for _, at := range r.Offsets {
 				ended[Place{queueKeyOfPop(r.Pop), at}] = r.Time
 			}
 		}
-	}))
+	})
+	return ended, err
 }
 
 // traceReplaced finds the jobs whose earlier check point or earlier place the lost record has replaced.
@@ -314,6 +334,9 @@ func (s *search) traceReplaced(b brokenBatch, loss *Loss) error {
 		}
 		return true
 	})
+	if err != nil {
+		return err
+	}
 	parked := map[Key]bool{}
 	for p := range ended {
 		if first, _ := s.log.Bounds(p.StoredTopic(), p.ID); p.Offset >= first {
@@ -324,15 +347,18 @@ func (s *search) traceReplaced(b brokenBatch, loss *Loss) error {
 	}
 	for k := range parked {
 		key := GroupQueueKey{k, QueueKey{FromRetry, ParkingQueue}}
-		err = errors.Join(err, s.each(names.Queue{Topic: key.StoredTopic(), ID: key.ID}, 0, func(at int64, r *commitlog.Record) bool {
+		err := s.each(names.Queue{Topic: key.StoredTopic(), ID: key.ID}, 0, func(at int64, r *commitlog.Record) bool {
 			if p := (Place{key, at}); r.PhysicalOffset < b.from && IsParked(r) && !named[p] {
 				loss.Jobs = append(loss.Jobs, p)
 			}
 			return r.PhysicalOffset < b.from
-		}))
+		})
+		if err != nil {
+			return err
+		}
 	}
 	sortPlaces(loss.Jobs)
-	return err
+	return nil
 }
 
 // passedQueue is what a group has done in a queue after a batch.
@@ -377,12 +403,16 @@ func (s *search) passedAfter(b brokenBatch) (map[GroupQueueKey]*passedQueue, err
 		for _, m := range marks {
 			key := GroupQueueKey{k, m.Queue}
 			if m.Kind == MarkPassed && r.PhysicalOffset > s.log.DeletedAt(k.Topic) {
-				queues[key], targets[Place{key, m.Offset}] = &passedQueue{settled: map[int64]bool{}}, true
+				queues[key] = &passedQueue{settled: map[int64]bool{}}
+				targets[Place{key, m.Offset}] = true
 			}
 		}
 		return true
 	})
-	err = errors.Join(err, s.each(trailerQueue, b.from, func(_ int64, r *commitlog.Record) bool {
+	if err != nil {
+		return nil, err
+	}
+	err = s.each(trailerQueue, b.from, func(_ int64, r *commitlog.Record) bool {
 		trailer, _ := batchlog.DecodeTrailer(r.Body) // the service of batches reports it
 		for _, o := range trailer.Offsets {
 			if key := QueueKeyOf(o.Topic, o.Group, o.QueueID); queues[key] != nil {
@@ -391,11 +421,14 @@ func (s *search) passedAfter(b brokenBatch) (map[GroupQueueKey]*passedQueue, err
 			}
 		}
 		return true
-	}))
+	})
+	if err != nil {
+		return nil, err
+	}
 	for p := range targets { // the trailer is lost too
 		queues[p.GroupQueueKey].steps = append(queues[p.GroupQueueKey].steps, batchlog.Offset{Offset: p.Offset})
 	}
-	return queues, err
+	return queues, nil
 }
 
 // findSettled collects the messages of some queues that a check point, an acknowledgement or a mark names.
@@ -420,7 +453,10 @@ func (s *search) findSettled(queues map[GroupQueueKey]*passedQueue) error {
 		}
 		return true
 	})
-	return errors.Join(err, s.each(journalQueue, from, func(_ int64, r *commitlog.Record) bool {
+	if err != nil {
+		return err
+	}
+	return s.each(journalQueue, from, func(_ int64, r *commitlog.Record) bool {
 		k, marks, _ := DecodeMarks(r.Body) // a Reader reports it
 		for _, m := range marks {
 			switch gq := queues[GroupQueueKey{k, m.Queue}]; {
@@ -432,7 +468,7 @@ func (s *search) findSettled(queues map[GroupQueueKey]*passedQueue) error {
 			}
 		}
 		return true
-	}))
+	})
 }
 
 // unsettled returns the range of the messages before b that a step has passed, and that no intact record accounts for.

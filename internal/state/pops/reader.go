@@ -53,7 +53,7 @@ func NewReader(src Source) *Reader {
 // AddTimers reads the check points and acknowledgements that wait in the timer.
 func (r *Reader) AddTimers(ctx context.Context, index *timerindex.Index) error {
 	for at := range index.Waiting(timerindex.Revives).All() {
-		if err := cmp.Or(ctx.Err(), r.read(timerQueue, at)); err != nil {
+		if err := r.read(ctx, timerQueue, at); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func (r *Reader) AddQueues(ctx context.Context) error {
 func (r *Reader) addRanges(ctx context.Context, ranges ...Range) error {
 	for _, q := range ranges {
 		for at := q.From; at < q.To; at++ {
-			if err := cmp.Or(ctx.Err(), r.read(q.Queue, at)); err != nil {
+			if err := r.read(ctx, q.Queue, at); err != nil {
 				return err
 			}
 		}
@@ -77,7 +77,10 @@ func (r *Reader) addRanges(ctx context.Context, ranges ...Range) error {
 	return nil
 }
 
-func (r *Reader) read(q names.Queue, at int64) error {
+func (r *Reader) read(ctx context.Context, q names.Queue, at int64) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	record, err := r.src.Record(q.Topic, q.ID, at)
 	if record != nil {
 		r.add(record, q, at)
@@ -274,7 +277,10 @@ func (r *Reader) Finish(fsys mappedfile.FS) (*State, error) {
 	}
 	s.Lost = slices.DeleteFunc(s.Lost, s.IsRestored)
 	for _, gq := range s.Queues {
-		if err := cmp.Or(r.locate(gq), r.keepUnread(gq)); err != nil {
+		if err := r.locate(gq); err != nil {
+			return nil, err
+		}
+		if err := r.keepUnread(gq); err != nil {
 			return nil, err
 		}
 	}

@@ -1,7 +1,6 @@
 package groupadmin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -33,8 +32,11 @@ func Run(ctx context.Context, owner *groups.Service, r *Request) (rows []Row, _ 
 	}
 	if r.Topic != "" {
 		k := pops.Key{Topic: r.Topic, Name: r.Group}
+		if err := owner.Check(k); err != nil {
+			return nil, err
+		}
 		spans, err := owner.Spans(k)
-		if err := cmp.Or(owner.Check(k), err); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		if unknownTopic := len(spans) == 0 && !slices.Contains(topics, r.Topic); unknownTopic {
@@ -117,8 +119,11 @@ func reset(ctx context.Context, owner *groups.Service, r *Request) ([]Row, error
 	if r.DryRun {
 		apply = owner.Plan
 	}
+	if err := owner.Check(k); err != nil {
+		return nil, err
+	}
 	targets, err := owner.Targets(ctx, k, TimeOf(r.Time))
-	if err := cmp.Or(owner.Check(k), err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	ended, err := apply(ctx, k, targets)

@@ -65,15 +65,17 @@ func (r *run) renew(ctx context.Context, it *pending.Item) (m *message.Message, 
 		m.Properties = m.Properties.Delete(message.PropertyMultiDispatch).Delete(message.PropertyLiteTopic)
 	}
 	if m.Property(message.PropertyUniqueKey) == "" && !from.InBatch && from.Archive == "" { // lets consumers recognize a repeat
-		err = set(m, message.PropertyUniqueKey, from.ID())
+		if err := set(m, message.PropertyUniqueKey, from.ID()); err != nil {
+			return nil, err
+		}
 	}
 	if r.ToGroup != "" {
-		return m, errors.Join(err, r.addressToGroup(ctx, m, it))
+		return m, r.addressToGroup(ctx, m, it)
 	}
 	if t, ok := r.tables.Topics.Table.Get(m.Topic); ok {
 		m.QueueID %= max(1, t.ReadQueues)
 	}
-	return m, err
+	return m, nil
 }
 
 func set(m *message.Message, name, value string) (err error) {

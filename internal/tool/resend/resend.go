@@ -120,7 +120,7 @@ func Run(ctx context.Context, d *inspect.Dir, j Job, c Cursor) (Totals, error) {
 	if errors.Is(err, errLimit) {
 		err = nil
 	}
-	return r.Totals, errors.Join(err, r.Save(r.cursor))
+	return r.Totals, errors.Join(err, r.Save(r.cursor)) // the cursor has passed only what was handled before a failure
 }
 
 // begin fixes the end of a new run, or checks that the cursor of a resumed one fits the store.

@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -56,7 +55,16 @@ func (f *finisher) finish(fsys mappedfile.FS) error {
 			return err
 		}
 	}
-	return cmp.Or(f.saveOffsets(fsys), f.saveDelays(fsys), f.askForReview(fsys), clampCheckpoint(fsys, f.done.Latest))
+	if err := f.saveOffsets(fsys); err != nil {
+		return err
+	}
+	if err := f.saveDelays(fsys); err != nil {
+		return err
+	}
+	if err := f.askForReview(fsys); err != nil {
+		return err
+	}
+	return clampCheckpoint(fsys, f.done.Latest)
 }
 
 func (f *finisher) saveOffsets(fsys mappedfile.FS) error {

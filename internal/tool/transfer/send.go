@@ -186,7 +186,7 @@ func (s *Sender) send(ctx context.Context, chunk []outgoing, next int64) error {
 	if err == nil {
 		s.Cursor.through(next)
 	}
-	return errors.Join(err, s.Cursor.save(s.Save))
+	return errors.Join(err, s.Cursor.save(s.Save)) // after a failure, it lists the records that were sent
 }
 
 // sendInOrder sends the messages of one queue one by one, up to the first that fails.

@@ -164,7 +164,10 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 		s.hasCatalog = s.hasCatalog || catalog.Is(&r.Record)
 		s.trackFirst(r)
 	}
-	return cmp.Or(ctx.Err(), w.Flush()) // Ctrl-C also ends the writer of a pipe, which looks like the end of the input
+	if err := ctx.Err(); err != nil { // Ctrl-C also ends the writer of a pipe, which looks like the end of the input
+		return err
+	}
+	return w.Flush()
 }
 
 // trackFirst records where the queues of a record begin.
