@@ -10,5 +10,9 @@
 //
 // A [Reader] collects them into a [State]. [Trace] finds the jobs that a damaged record would take with it.
 //
+// Marks say what RocketMQ's records cannot. [MarkDone] finishes a job that is ahead of the group's offset and has no check point.
+// [MarkHeld] counts the attempts of a job without a retry copy. Without MarkDone, a batch could finish such a job only by moving
+// the offset, and so only after all earlier jobs. With it, the batches of AckIn need no order among themselves, and share their syncs.
+//
 // No type is safe for concurrent use.
 package pops
