@@ -168,7 +168,8 @@ func (g *group) restore(ctx context.Context, lost pops.LostRecords, loss pops.Lo
 	}
 	for k, back := range loss.Back {
 		if k.Key == g.Key {
-			g.logger.Warn("a check point is lost, so the group's offset goes back", "topic", k.StoredTopic(), "group", g.Name, "queue", k.ID, "offset", back.Offset, "err", lost.Err)
+			g.logger.Warn("a check point is lost, so the group's offset goes back",
+				"topic", k.StoredTopic(), "group", g.Name, "queue", k.ID, "offset", back.Offset, "err", lost.Err)
 			if err := g.rewind(ctx, g.groupQueue(k.QueueKey), back); err != nil {
 				return err
 			}

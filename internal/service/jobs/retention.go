@@ -14,7 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
-// pending holds the unfinished messages of the groups at one moment. Check points and marks follow their messages in the log, so they stay too.
+// pending holds the unfinished messages of the groups at one moment. Check points and marks follow their messages in the log,
+// so they stay too.
 type pending struct {
 	jobs    []consumequeue.Unit
 	retries []unreadCopies
