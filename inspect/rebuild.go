@@ -29,7 +29,7 @@ type Derived = rebuild.Derived
 //	// Sizes are the sizes of the new files. A zero field means the directory's size, or else RocketMQ's default.
 //	Sizes Sizes
 //	// DelayLevels is the messageDelayLevel for delayed messages that have no queue unit. Existing units keep their
-//	// delivery times, and a unit that contradicts the levels is an error. The default comes from the store's note, then
+//	// delivery times, and a unit that contradicts the levels is an error. The default comes from the store's marker, then
 //	// from the units, then from the dialect.
 //	DelayLevels string
 //	// RebuiltPart limits the rebuild. The zero value rebuilds everything.
