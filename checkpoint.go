@@ -168,11 +168,17 @@ func (s *Store) settledUpTo(offset int64) int64 {
 
 // recordCleanStop makes everything durable and records that in the store's marker.
 func (s *Store) recordCleanStop(ctx context.Context) error {
-	// The progress is worth saving even without a checkpoint.
-	if err := errors.Join(s.checkpoints.write(ctx), s.saveProgress()); err != nil {
-		return err
+	// The progress and the ends are worth saving even without a checkpoint. But an end may be forgotten only once its queue is synced.
+	err := s.checkpoints.write(ctx)
+	saveEnds := s.retention.ForgetEnds
+	if err != nil {
+		saveEnds = func() error {
+			s.retention.Lock()
+			defer s.retention.Unlock()
+			return s.retention.SaveEnds()
+		}
 	}
-	if err := s.saveState(s.retention.ForgetEnds); err != nil { // the checkpoint has synced the queues, so they show these ends
+	if err := errors.Join(err, s.saveProgress(), s.saveState(saveEnds)); err != nil {
 		return err
 	}
 	mark, err := derive.IndexMark(s.index) // the checkpoint has synced it

@@ -88,6 +88,8 @@
 // By default an acknowledged message survives a killed process, and reaches the disk within about a second. With
 // [SyncGroup] it also survives a power cut. Nothing is deleted unless you set a [Retention] or remove it yourself.
 //
+// On a full disk puts fail with [ErrDiskFull], and work again once there is room. The comment of internal/engine/reserve explains how.
+//
 // # Without a Store
 //
 // The packages below the store can be used alone: mappedfile, commitlog, consumequeue, index, txstate, redolog and recovery.

@@ -226,13 +226,13 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		if tail.From < max(end, tail.End) || empties {
 			tails[q] = tail
 		}
-		key := config.IdleKey(q.Topic(), q.ID())
-		shortens, losesAllUnits := tail.End < end, empties && end > 0
+		shortens := tail.End < end
+		losesAllUnits := empties && end > 0
 		// A copy or a later opening may drop the fillers.
-		onlyFillersShowEnd := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Ends[key] < tail.End
+		onlyFillersShowEnd := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Ends[config.IdleKey(q.Topic(), q.ID())] < tail.End
 		if shortens || losesAllUnits || onlyFillersShowEnd {
 			cuts = true
-			s.retention.SetEnd(key, q.NextOffset())
+			s.retention.SetEnd(config.IdleKey(q.Topic(), q.ID()), q.NextOffset())
 			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
 		}
 	}

@@ -57,9 +57,9 @@ type Log struct {
 	// writes is a group that only writes the buffered records, for appends that gave up on their sync.
 	writes *sharedSync
 	grown  chan struct{} // capacity 1; signals new bytes
-	// gathers is set if waiting appends are buffered and written together just before their sync.
-	gathers     bool
-	propertyCRC bool // see CheckPropertyCRC
+	// stagesWrites is set if waiting appends are buffered and written together just before their sync.
+	stagesWrites bool
+	propertyCRC  bool // see CheckPropertyCRC
 
 	appendMu sync.Mutex // held by Append, Truncate and the roll to a new segment
 	lastTime int64      // guarded by appendMu: store time of the last record appended, 0 before the first
@@ -84,8 +84,8 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{pinned: inuse.Pins(fsys), opts: opts, grown: make(chan struct{}, 1)}
-	l.gathers = opts.Sync == SyncGroup && opts.Write == mappedfile.Pwrite
-	if l.gathers {
+	l.stagesWrites = opts.Sync == SyncGroup && opts.Write == mappedfile.Pwrite
+	if l.stagesWrites {
 		opts.Write = mappedfile.Staged
 	}
 	q, err := mappedfile.Open(fsys, opts.Dir, &mappedfile.Options{
@@ -114,7 +114,7 @@ func (l *Log) syncForWaiters() (durable int64, err error) {
 
 // signalCommit signals bytes that have become readable. Bytes that are written for a group's sync are signalled after it.
 func (l *Log) signalCommit() {
-	if !l.gathers && !l.syncing.Load() {
+	if !l.stagesWrites && !l.syncing.Load() {
 		l.signalGrown()
 	}
 }
@@ -247,7 +247,7 @@ func (l *Log) finish(ctx context.Context, err error, wait bool, res *Result) err
 func (l *Log) afterAppend(waits bool) error {
 	switch {
 	case waits && l.opts.Sync == SyncGroup: // the sync signals the records
-	case l.gathers:
+	case l.stagesWrites:
 		return l.commit()
 	default:
 		l.signalGrown()
@@ -300,7 +300,7 @@ func (l *Log) Wait(ctx context.Context, upTo int64) error {
 	}
 	sequencer.Pass(ctx) // the caller's records have their place, so its next ones can share the sync
 	err := l.shared.Wait(ctx, upTo, l.opts.SyncTimeout)
-	if err != nil && l.gathers { // the record must be stored even if its caller gives up
+	if err != nil && l.stagesWrites { // the record must be stored even if its caller gives up
 		if err := l.writes.Wait(context.WithoutCancel(ctx), upTo, writePatience); err != nil && !errors.Is(err, ErrSyncTimeout) {
 			return err
 		}

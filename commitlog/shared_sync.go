@@ -42,7 +42,7 @@ import (
 // # Making the sync cheap
 //
 // A sync is cheapest after pwrite, on blocks that were written before, because it then changes no metadata. So a store uses
-// mappedfile.Pwrite with SyncGroup. The log then stages the waiting records on the heap (Log.gathers), and a round writes
+// mappedfile.Pwrite with SyncGroup. The log then stages the waiting records on the heap (Log.stagesWrites), and a round writes
 // them with one call just before its sync. An append that does not wait writes the buffer at once, to survive a kill.
 //
 // The store also sets Options.ZeroAhead, which keeps up to 4 MiB of zeros written past the end. They are written a MiB at a
@@ -52,8 +52,8 @@ import (
 // # Giving up, and failing
 //
 // A sync cannot be interrupted, so rounds run in a goroutine of their own, and a waiter can time out on a hung device.
-// That is the only reason for the goroutine, and waking its thread costs more than an append. So a lone waiter with
-// NoTimeout, whose context cannot end, does one round itself (start).
+// That is the only reason for the goroutine, and waking its thread costs more than an append. So a waiter with NoTimeout,
+// whose context cannot end, does one round itself if the last sync had no other waiters (start).
 //
 // After a time-out or the end of its context, the record stays in the log, and a later sync makes it durable. If it is still
 // staged, Log.Wait has it written through a second sharedSync, Log.writes, whose rounds only write. It waits up to 100 ms for that.

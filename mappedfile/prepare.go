@@ -6,31 +6,35 @@ import "time"
 //
 // Page faults decide the rate of mapped appends: a copy into a new page is far slower than a copy into a touched one. And
 // if the disk has no block for the page, the copy ends in a signal. So the queue works ahead of its end in two steps. It
-// reserves blocks (growth.go), and then it creates and maps the pages on them (this file). The numbers below are those of
-// a store's commit log: segments of 1 GiB, ReserveGrowing, and an Options.Populate of 16 MiB.
+// reserves blocks (growth.go), and then it creates and maps the pages on them (this file). Here a queue is a [Queue] of segments.
+//
+// The numbers below are those of a store's commit log with the default options: segments of 1 GiB, ReserveGrowing, and an
+// Options.Populate of 16 MiB. A store that syncs each put, writes with pwrite or has sparse files prepares no pages.
 //
 // # Invariants
 //
-//   - Zeros never overwrite an append. Preparing a page may write zeros to it, so zeroSome starts at or after
-//     background.readied, and prepares one piece at a time. An append that ends past readied calls claimUpTo, which waits
-//     for that piece and then raises readied. Nothing lowers readied.
-//   - Zeros go only onto reserved blocks, so they cannot fill the disk. After SetScarce, nothing is reserved or zeroed ahead.
+//   - Zeros never overwrite an append, although preparing a page may write zeros to it. The offset background.readied divides
+//     the work: all before it is prepared, or left to the appends. So zeroSome starts at or after readied, one piece at a time.
+//     An append that ends past readied calls claimUpTo, which waits for that piece and then raises readied. Nothing lowers it.
+//     Before readied only an append prepares pages, under Queue.mu and from its own offset on.
+//   - Zeros go only onto reserved blocks, so they need no room, unless the file system copies on write (cow.go). After
+//     SetScarce, neither the goroutine nor a helper reserves or zeroes ahead.
 //   - Working ahead only adds speed. If it fails or falls behind, the append reserves its own blocks and takes its own
 //     faults. Only the append reports a full disk.
 //
 // # Blocks
 //
-// A store with one message should not take a GiB of disk. So a young queue reserves only as much again as it holds, and at
-// least 1 MiB (Queue.lead). With 100 MiB of data, it has blocks up to about 200 MiB. That lead limits how far pages can be
-// prepared, but it grows with the data, so a busy log soon has its full speed. From half a segment on, the queue is no
-// longer young: it reserves whole segments, and creates the next one in the background (lookAhead, makeAhead).
+// A store with one message should not take a GiB of disk. So a queue with less than half a segment is young. It reserves only
+// as much again as it holds, and at least 1 MiB (Queue.lead). With 100 MiB of data, it has blocks up to about 200 MiB.
+// That lead limits how far pages can be prepared, but it grows with the data, so a busy log soon has its full speed.
+// An older queue reserves whole segments, and creates the next one in the background (lookAhead, makeAhead).
 //
 // # Who prepares
 //
 //	who                    when                                piece    how far past the end
 //	the queue's goroutine  after each MiB of appends           256 KiB  16 MiB
 //	a helper               when it calls Queue.Populate        2 MiB    64 MiB (helpFactor)
-//	the append itself      when it reaches a skipped stretch   32 KiB   only that piece
+//	the append itself      where the others left pages out     32 KiB   only that piece
 //
 // The helper is the store's dispatch, which calls Populate between its rounds while it follows a fast writer. Writer and
 // dispatch already occupy two processors, and a third busy goroutine would stall the writer. So each call silences the
@@ -40,13 +44,13 @@ import "time"
 // become one huge page, without a write and without that lock (makePages). In a young queue, its pieces may be smaller.
 // The helper also unmaps the pages that lie more than 8 to 16 MiB behind the end (keptMapped, unmapBehind).
 //
-// On prepared pages, an append only copies. The runway remembers how far that holds, so that the append skips the other checks.
+// On prepared pages, an append only copies. Type runway remembers how far that holds, so that the append skips the other checks.
 //
 // # When the writer catches up
 //
 // An append that reaches the piece in progress must wait for it. So nextToZero keeps a safe distance: the bytes that
-// appends at topSpeed would copy during the slowest recent piece. It is at least one piece, and at most half of
-// the last column above. Suppose that 2 MiB lately took 1 ms. At 6 bytes a nanosecond, the safe distance is 6 MB:
+// appends at topSpeed would copy during the slowest recent piece. It is at least one piece, and at most 8 MiB for
+// the goroutine or 32 MiB for a helper. Suppose that 2 MiB lately took 1 ms. At 6 bytes a nanosecond, that gives 6 MB:
 //
 //	readied is ahead of the end by   the next piece starts
 //	6 MB or more                     at readied
@@ -55,18 +59,19 @@ import "time"
 //
 // Raising readied over the skipped stretch gives it to the appends. If the piece is a huge page or the queue is young, the
 // stretch is listed in background.unprepared, and the appends prepare it as they go (prepareSkipped). Otherwise they take
-// ordinary faults there. Either way, the writer slows down but does not wait.
+// ordinary faults there. The writer slows down, but waits only if it still reaches the piece in progress, or needs the lock of
+// the file while zeros are written.
 //
 // # Simpler designs
 //
 // Always continuing at readied needs no list. But a writer that has caught up then stands still for each piece, and only
-// one processor makes pages. In fresh memory, skipping made puts of 128 B and 1 KiB a sixth faster. In memory that was touched
-// before, one machine lost 7 %. Fresh memory is the slower case, so it decides.
+// one processor makes pages. In memory that the machine had never used, skipping made puts of 128 B and 1 KiB a sixth
+// faster. In used memory, one machine lost 7 %. Unused memory is the slower case, so it decides.
 //
 // Preparing a whole segment at its creation needs no readied. But then a store with one message takes a GiB of disk and
 // a GiB of page cache.
 //
-// Options.ZeroAhead uses zeroSome too, but to make syncs cheaper. See "Sharing a sync" in commitlog/shared_sync.go.
+// Options.ZeroAhead uses zeroSome too, but to make syncs cheaper. See "Making the sync cheap" in commitlog/shared_sync.go.
 
 const (
 	// zerosAtOnce is the most bytes of Options.Populate that the queue's goroutine zeroes at once.

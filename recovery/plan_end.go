@@ -13,29 +13,34 @@ import (
 // A segment has its full length from the start, so the length of a file does not show where the log ends. The walk reads
 // records until it meets zeros or invalid bytes. That place may be the true end, a write that a crash has interrupted, or
 // damage among acknowledged messages. The bytes can be the same in each case, so the decision needs other evidence too.
-// Only a trusted clean stop needs no walk: its marker names the end.
+//
+// The marker (config/rocketstore.json) has the positions of our last checkpoint or clean stop. If the files are exactly as a clean
+// stop has left them (trusted), it names the end, and there is no walk. Otherwise the walk starts as late as the checkpoint and the
+// queues allow (plan_start.go). So by default it does not see older damage. The queues are evidence too: each of their units
+// points to a record. Options.OnDamage is Refuse by default, so cutAndKeep and acceptsLoss are false unless the caller chooses.
 //
 // # Invariants
 //
 //   - Deciding changes no file, so a refusal leaves the store as it was.
 //   - Good records are cut only by the caller's choice, after a power cut that explains the damage, or with an unfinished batch.
-//   - Good records that follow damage are copied to lost+found before the cut. Only a batch goes without that, on a full disk.
+//   - Good records that follow damage are copied to lost+found before the cut. Without room for the copy, opening fails. Only an
+//     unfinished batch is cut all the same.
 //   - Records before Hint.Dispatched were durable at our last checkpoint, so no crash explains damage there.
 //
 // # The table
 //
 // checkEnd asks two questions, and asks the second only if the store is not refused by then. For each question, the first row
 // whose observations all hold decides. A ! negates. Type observations defines the words, decide finds the row, and planCase
-// enters its decision into the plan. To keep is to copy to lost+found. To report is to list the messages as lost.
+// enters its decision into the plan. To save is to copy the cut bytes to lost+found. To report is to list the messages as lost.
 //
 //	row                 observations                                     decision
 //
 //	What follows the last good record?
-//	cleanEnd            !invalid                                         end here, and cut any leftovers
+//	cleanEnd            !invalid                                         end here, and erase any later bytes
 //	tornTail            !recordsFollow                                   cut: KindTornTail
-//	lostPages           unwrittenSector unsynced restarted               cut and keep: KindLostPages
-//	scatteredBatch      withinBatch                                      cut and keep, with the batch: KindUnfinishedBatch
-//	cutByChoice         cutAndKeep                                       cut and keep: KindCut
+//	lostPages           unwrittenSector unsynced restarted               cut and save: KindLostPages
+//	scatteredBatch      withinBatch                                      cut and save, with the batch: KindUnfinishedBatch
+//	cutByChoice         cutAndKeep                                       cut and save: KindCut
 //	refusedDamage       otherwise                                        refuse: KindDamage
 //
 //	What does the log lack?
@@ -45,23 +50,29 @@ import (
 //	refusedEmpty        empty                                            refuse: KindEmptyLog
 //	liveWriter          writerWentOn                                     report no loss: the units past the end are new
 //	refusedPart         unclean unitsPastFiles !restarted !acceptsLoss   refuse, as the rest may lie elsewhere: KindPartOfLog
-//	damagedLastRecord   unclean lastHasUnit cannotBeTorn                 keep that record, and report it: KindMissing
+//	damagedLastRecord   unclean lastHasUnit cannotBeTorn                 cut it, save it if there is room, report it: KindMissing
 //	tornLastRecord      unclean lastHasUnit                              it was never stored; report only a queue that lacks more
 //	endAfterCrash       unclean                                          report any units past the end: KindMissing
 //	endAfterCleanStop   !wasLonger                                       cut any units past the end, as stale: KindStaleUnits
-//	lossByChoice        acceptsLoss !sizeUnsure                          report any units past the end: KindMissing
+//	lossByChoice        acceptsLoss !sizeUnsure                          save any later bytes, report units past the end: KindMissing
 //	refusedMissing      otherwise                                        refuse: KindMissing
 //
-// The walk has settled some things before the table applies. With [Skip], it has stepped over each damaged range that good
-// records follow and that a filler or a blank can replace (skipDamage). It has told legal zeros in properties from a torn
-// record (zeroRules), a false blank from a true one (scanAfterBlank), and stale records from good ones (countPastEnd).
+// The walk has settled some things before the table applies:
+//
+//   - With [Skip], it has stepped over each damaged range that good records follow (skipDamage). A record without a message will
+//     replace it, or a blank, which is the mark for the unused end of a segment.
+//   - It has told legal zeros in properties from a torn record (zeroRules), and a blank from damage that looks like one (scanAfterBlank).
+//   - It has told good records after the end from stale ones, which an earlier cut has left (countPastEnd). A record is stale if it
+//     repeats a queue offset, or lies past the checkpoint and has an earlier store time than the last good record. A clock that has gone
+//     back can mislead that second test. Stale records get a warning, but are not saved.
+//
 // Later steps cut an unfinished batch (planBatchCut), and deal with missing segments (findLost, refuseSeveralGaps).
 //
 // # An example
 //
 // The log has 60 records of 200 bytes, and ends at 12,000. The last checkpoint covered it up to 4,000. Then the power fails.
-// Pages reach the disk in any order, and the one from 4,096 to 8,192 never did. The walk stops at 4,000, because the CRC of
-// that record is wrong. It finds 19 good records from 8,200 on. This is lostPages: the log ends at 4,000, and the bytes after
+// Pages reach the disk in any order, and the one from 4,096 to 8,192 never did. The walk stops at 4,000, because the rest of
+// that record is zeros. It finds 19 good records from 8,200 on. This is lostPages: the log ends at 4,000, and the bytes after
 // that go to lost+found. Two other histories leave the same bytes, and both are refusedDamage. If the checkpoint covered 12,000,
 // the page was once on the disk. If the system has not restarted, the page cache would still hold the page.
 //
@@ -84,13 +95,13 @@ type observations struct {
 	// The bytes after the end.
 	invalid         bool // they are an invalid record, a false blank, or zeros that good records follow
 	recordsFollow   bool // good records come later; stale ones from an earlier cut do not count
-	unwrittenSector bool // before the next good record, a sector ends with zeros
+	unwrittenSector bool // before the next good record, a sector ends with zeros, as if never written; a body can look so too
 	withinBatch     bool // all those good records belong to the unfinished batch that ends the log
 
 	// What points past the end. observeLoss sets only those that can matter.
 	empty          bool // the log has no record
 	anyUnits       bool // a queue has a unit of a message
-	writerWentOn   bool // we only plan, units point past the end, and a running writer has appended there since the walk
+	writerWentOn   bool // this is a dry run beside a live writer, which has appended what the units past the end point to
 	unitsPastFiles bool // units point even past the last segment
 	lastHasUnit    bool // a unit points to an unreadable record at the end, and CutAndKeep is not cutting good records after it
 	cannotBeTorn   bool // a checkpoint covered that record, or the boot is the same: a unit is written after its record

@@ -67,7 +67,7 @@ func (m *Member) copyLog(s *state) error {
 	}
 }
 
-// copyFrom makes one attempt to extend the log. It returns an error only if no later attempt can succeed.
+// copyFrom makes one attempt to extend the log. An error ends the copy. After a break that is worth another attempt, it returns nil.
 func (c *logCopy) copyFrom(source *Status) error {
 	if start, end := c.Store().Bounds(); start == end { // the copy may begin after deleted records
 		if err := c.withFiles(wantCatalog); err != nil {

@@ -35,7 +35,8 @@ import (
 // A member's store does not write a change, such as a put. It hands the change to [replicator], which fails on a follower.
 // The leader's [proposer] gives the records their offsets and store time, counting on from the entries that it has sent.
 // What is not log bytes travels in the entry's [edit]. So delayed messages are stored together with their level's progress,
-// as a commit is with its op message. Two entries are under way at a time, and what arrives meanwhile shares the next.
+// as the commit of a transaction is with the record that ends it. At most two entries are under way, and what arrives
+// meanwhile shares the next.
 // The put returns once a majority has the entry on disk and the leader has applied it.
 //
 // Say that the log ends at 1000 in term 3. Four puts arrive for a queue whose next offset is 7:
@@ -70,14 +71,14 @@ import (
 // entries, which are the majority's version, so members need not vote on the result. [Member.copyLog] checks the snapshot's last
 // segment at each start, and every segment that it copies. [Member.scrub] checks in the background. A wrong segment is
 // repaired from the other members. If copyLog cannot repair it, it cuts the log there and copies the rest again.
-// A founder sums only the last GiB of the log that it brings; before that, only the records' own checks apply.
+// The member that founds a group sums only the last GiB of its log; before that, only the records' own checks apply.
 //
 // # Snapshots
 //
 // A snapshot is the state as JSON: the log's bounds and checksums, the tables, the progress of consumers and delays, and the next
-// queue offsets, which outlive deleted messages. It holds no log bytes, and not the catalog. [snapshot.Persist] syncs the store
-// first; [Member.compact] then deletes old entries. A member whose log ends before a snapshot copies the rest from any other
-// member, with replica.Follow, before it installs the state ([fsm.catchUp]).
+// queue offsets, which outlive deleted messages. It holds no log bytes, and no trims or values (catalog.go).
+// [snapshot.Persist] syncs the store first; [Member.compact] then deletes old entries. A member whose log ends before a snapshot
+// copies the rest from any other member, with replica.Follow, before it installs the state ([fsm.catchUp]).
 //
 // # Simpler designs that fail
 //
@@ -88,8 +89,8 @@ import (
 // errMisplaced is every member's answer to an entry that was computed for another end of the log, or in another term.
 var errMisplaced = errors.New("the entry does not continue the log")
 
-// fsm applies raft's entries and snapshots to a member. Raft calls it from one goroutine. Only the holder of applying changes the
-// member's state. After a failure it applies nothing more.
+// fsm applies raft's entries and snapshots to a member. Raft calls it from one goroutine. Only the holder of the lock applying
+// changes the member's state; [watchedFSM] takes it for Apply. After a failure it applies nothing more.
 type fsm struct{ *Member }
 
 // Apply implements raft.FSM. The result is nil or an error.

@@ -147,10 +147,8 @@ func (m *Member) cutStore(at int64) error {
 func (m *Member) dropStore() error {
 	m.peerRepairs.writing.Lock() // a later patch meets the closed store
 	defer m.peerRepairs.writing.Unlock()
-	if err := m.Store().Abandon(); err != nil {
-		return err
-	}
-	return m.removeDerived()
+	// The store is closed even after an error, and the log may be patched already. So the derived files go in any case.
+	return errors.Join(m.Store().Abandon(), m.removeDerived())
 }
 
 // withClosedLog calls f after dropStore. The caller opens the store again.

@@ -6,7 +6,7 @@
 //
 // # Invariants
 //
-//   - Only this goroutine changes the derived files. Others hand it a job.
+//   - Only this goroutine changes the derived files. Others hand it a function to run, here called a job.
 //   - All records before Dispatcher.Offset are dispatched. That offset never lies inside an atomic batch, and only a cut lowers it.
 //   - Dispatch never skips a record that it has failed to write. It tries again, so writing a record twice must be harmless.
 //   - Dispatched does not mean durable. A checkpoint syncs the derived files, and recovery replays the log from there.
@@ -25,10 +25,10 @@
 // # Rests
 //
 // Waking a thread costs more than a put. So dispatch rests after a round, and lets records gather. The pacer measures the average
-// time between records, over at least 64 of them:
+// time between records, over at least 64 of them. Long records count once for each 1,500 bytes:
 //
 //	time between records   after a round
-//	under 10 µs            prepare pages ahead of the log's end, then rest for 1 ms
+//	under 10 µs            prepare a piece of the pages ahead of the log's end; rest for 1 ms once none is left
 //	10 µs to 1 ms          rest for 4 ms, unless a reader has called Follow
 //	longer                 no rest
 //

@@ -4,7 +4,7 @@
 // and jobs must be written again, and some state must be saved. A store that had let puts take the last block could do none of that.
 //
 // The reserve is the file rocketstore.reserve, whose blocks are allocated but never written. So no other program can take them.
-// It starts with at most 2 MiB, and grows with the log up to 32 MiB. Small segments ([SizeFor]) or a small disk keep it smaller.
+// It starts with at most 2 MiB, and grows with the log up to 32 MiB. Small or sparse segments ([SizeFor]) and a small disk keep it smaller.
 //
 // # Invariants
 //
@@ -17,25 +17,28 @@
 //
 // [Reserve.Do] runs some work. While the work fails with ENOSPC, Do cuts one of 16 pieces off the file and runs the work again, so it
 // must be safe to repeat. When the share is gone, Do gives up the log's preallocated segment too, and then fails. Afterwards it takes
-// back what the work has not used. The shares of a reserve of 32 MiB, with pieces of 2 MiB:
+// back what the work has not used. All uses draw on the one file, and each must stop at its own floor. With a reserve of 32 MiB:
 //
-//	use          work                                                      leaves
-//	None         ordinary puts                                             32 MiB
-//	Completing   deliveries, acknowledgements, ends of transactions        16 MiB
-//	Freeing      the same for the oldest segment; what retention moves      8 MiB
-//	Removal      trims, deletions of topics                                 4 MiB
-//	Unblocking   the same for a compacted topic                             2 MiB
-//	State        dispatch, checkpoints, saved offsets                       nothing
+//	use         work, for example                                                   takes at most  leaves
+//	None        ordinary puts                                                       nothing        32 MiB
+//	Completing  deliveries, acknowledgements, ends of transactions                  16 MiB         16 MiB
+//	Freeing     moves by retention; finishing a message of the oldest segment       24 MiB          8 MiB
+//	Removal     trims, deletions of topics and groups, resets                       28 MiB          4 MiB
+//	Unblocking  removals in a compacted topic, whose copies can hold deletion back  30 MiB          2 MiB
+//	State       dispatch, the store's checkpoints, saved offsets                    32 MiB         nothing
+//
+// The delivery of a timer is always Completing. A timer does not hold the oldest segment, because retention can move it.
 //
 // # From a full disk to the next put
 //
 //  1. A put fails with ENOSPC. [Reserve.Refused] records that, and wakes retention through [Reserve.Filled].
 //  2. Deliveries go on, and may take 16 MiB. From the first piece on, [Reserve.Admit] refuses puts before they reach the log.
-//  3. Retention runs at once, and then every second. It applies MaxAge at any hour. Say that the oldest segment, of 1 GiB, is due
+//  3. Retention runs at once, and then every second. It applies MaxAge even outside its Hours. Say that the oldest segment, of 1 GiB, is due
 //     but holds 3 MiB of timers. Retention writes them again as Freeing, which still has 8 MiB, and deletes the segment.
 //  4. [Reserve.Check] makes the reserve whole from the freed room, and the next put succeeds.
 //
-// Retention never deletes the last segment. If that is the only one, it first begins a second segment with the reserve.
+// Retention never deletes the last segment. If that is the only one and it is due, a store that writes its own log first begins a
+// second segment, as a Removal.
 // If no rule selects a segment, puts keep failing, and their error says why. Each put tries to make the reserve whole, and the store
 // calls Check every two seconds. So the store also notices room that another program has freed, and need not be opened again.
 //
@@ -44,14 +47,17 @@
 // # Postponed saves
 //
 // A store must open on a full disk, or nobody could call it to make room. An opening that fails for lack of room tries again after
-// [Reserve.GiveUp]. Even that may not be enough, so the store postpones what it can:
+// [Reserve.GiveUp]. Even that may not be enough, so the store postpones what it can. (It cannot postpone the copy of good records
+// that recovery cuts. Without room for that copy, opening fails.)
 //
-//   - The marker is overwritten in place. If that fails too, the old one stays. If the old one claims more of the log than is
-//     there, Writer.Overdue saves the new one before the log grows. Otherwise the next opening would trust it for other records.
-//   - Progress that an opening has lowered stays in memory, and the writer saves it before the next put. Otherwise, after a crash,
-//     the old progress would hide the new messages that take those queue offsets.
-//   - Recovery may stop its replay, and dispatch finishes it when there is room. The services then repeat their review of the log
-//     (service.LateReview), and Close writes the ends of the queues (Store.endsPostponed).
+//   - The marker, which says how much of the log is durable, is overwritten in place. If that fails too, the old one stays. If the old
+//     one claims more of the log than is there, Writer.Overdue saves the new one before the log grows. Otherwise the next opening would
+//     trust it for other records.
+//   - Progress is the offsets of consumer groups and delay levels. If the log has lost its end, opening lowers them to what is left. They
+//     stay in memory, and the writer saves them before the next put. Otherwise, after a crash, the old offsets would hide the new
+//     messages that take those places. Retention postpones the offsets of atomic batches in the same way, until its deletion has made room.
+//   - Recovery may stop its replay, and dispatch finishes it when there is room. The services then search the log again for work that
+//     was finished before the stop (service.LateReview). Close writes where each queue continues (Store.endsPostponed).
 //
 // # Simpler designs that fail
 //

@@ -11,8 +11,8 @@ const (
 	logShare = 4
 )
 
-// SizeFor returns the largest size of a store's reserve in bytes: two segments, from 128 KiB to 2 MiB. A store that takes very large
-// segments whole can afford a thirty-second of one, up to 32 MiB.
+// SizeFor returns the largest size of a store's reserve in bytes: two segments, or four small ones, from 128 KiB to 2 MiB. A store that
+// takes very large segments whole can afford a thirty-second of one, up to 32 MiB.
 func SizeFor(segment int64, sparse bool) int64 {
 	size := min(max(2*segment, min(4*segment, 4*least), 2*least), youngSize)
 	if !sparse {

@@ -16,9 +16,10 @@
 //  1. Store.Put admits the message: the store is writable, the disk has room, and the message is legal. It reads the properties
 //     that control a put. For a delay, a timer or a transaction, a service turns the message into a record that waits.
 //  2. [Writer.Put] finds the queue, and Writer.prepare holds the put back if others must go first. It waits if retention is far
-//     behind ([SizeWatch]), makes the saves that a full disk has postponed, and waits if dispatch is two segments behind.
+//     behind, and fails if that does not help ([SizeWatch]). It makes the saves that a full disk has postponed, and waits if dispatch
+//     is two segments behind.
 //  3. [commitlog.Log.Put] computes the body's CRC. Then it takes the append lock, assigns the offsets and the store time, and
-//     encodes the record into the log.
+//     encodes the record: in place on prepared pages, and otherwise through a buffer.
 //  4. Under SyncGroup the put waits for a sync, which it shares with other puts. Then it returns.
 //  5. The goroutine of package dispatch reads the record. It writes the queue's unit and the index entries, and wakes the readers.
 //  6. Package reader follows the unit to the record, and checks the record. A read first waits for the dispatch of earlier puts,
@@ -34,13 +35,16 @@
 //
 // # Changes
 //
-// Only a lone store encodes a plain message straight into the log. Plain means a body of at most 64 KiB, no light queue and no CRC
-// property. All other records are first encoded into a [change.Change], which may also carry progress. [Writer.Apply] stores it:
+// Steps 2 to 4 are those of a plain message in a lone store, which is one outside a broker group. Plain means a body of at most 64 KiB,
+// no CRC property, and no further queue that points to the record (a light queue). All other records are first encoded into a
+// [change.Change]. That holds runs, which are records for one queue each, and may also carry progress. [Writer.Apply] stores it:
 //
 //	store    change      way             after a failure
 //	lone     not Whole   appendRuns      the first runs may be stored
 //	lone     Whole       appendWhole     all runs are stored, or none
 //	member   any         applyAsMember   all runs are stored, or none
+//
+// In a lone store, a change with light queues first takes its turn for them in appendLight; see light.go.
 //
 // An atomic batch is Whole, and has a head record by which recovery finds its end. Deliveries and transactions keep RocketMQ's bytes,
 // which have no such mark. So a lone log may keep only their first records, for example on a full disk. The service reads from

@@ -23,10 +23,11 @@
 // # Passes
 //
 // [Service.Lead] sleeps until a timer is due or a new one is stored. Then [Service.runPass] stores a pass: one batch with a copy of each
-// due message for its real queue, and the done list. A pass ends at 256 KiB, or earlier if segments are small. It costs two small
-// extra records, the batch's head and the done list. A message that fails is tried again every ten seconds, and the others go on.
+// due message for its real queue, and the done list. A pass takes at least one timer, and ends at 256 KiB, or earlier if segments are small.
+// It costs two small extra records: the head, which begins each atomic batch, and the done list. A message that fails is tried again every
+// ten seconds, and the others go on.
 //
-// [Service.Cancel] is a pass too. It adds RocketMQ's recall record, because RocketMQ reads no done lists.
+// [Service.Cancel] is a pass too. RocketMQ reads no done lists, so the pass adds the record by which RocketMQ cancels a timer, a recall.
 //
 // # Rolling
 //
