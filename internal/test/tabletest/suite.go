@@ -3,6 +3,7 @@ package tabletest
 import (
 	"fmt"
 	"math"
+	"strconv"
 	"syscall"
 	"testing"
 
@@ -184,8 +185,8 @@ func (s Suite[T]) openRefusesFilesOfAnotherSize(t *testing.T) {
 	other := 12 * s.Layout.EntrySize
 	_, err := s.Open(s.diskWith(t, 25), other, false)
 	require.ErrorIs(t, err, mappedfile.ErrCorrupt)
-	require.ErrorContains(t, err, fmt.Sprint(s.Layout.SegmentSize))
-	require.ErrorContains(t, err, fmt.Sprint(other))
+	require.ErrorContains(t, err, strconv.FormatInt(s.Layout.SegmentSize, 10))
+	require.ErrorContains(t, err, strconv.FormatInt(other, 10))
 }
 
 func (s Suite[T]) appendRollsToTheNextFile(t *testing.T) {

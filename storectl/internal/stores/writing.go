@@ -140,8 +140,7 @@ func (w *Writing) RequireStore(dir string) error {
 
 // IsRefusal reports whether opening failed because of the store's content.
 func IsRefusal(err error) bool {
-	var refused *recovery.RefusedError
-	if errors.As(err, &refused) {
+	if _, refused := errors.AsType[*recovery.RefusedError](err); refused {
 		return true
 	}
 	badContent := errors.Is(err, mappedfile.ErrCorrupt) || isContradiction(err)
