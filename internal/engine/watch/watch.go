@@ -31,6 +31,9 @@ type Queues struct {
 	seed       maphash.Seed
 	// spares holds *Sleeper; see BenchmarkPoll in package bench. Stores cannot share them: a channel stays in its synctest bubble.
 	spares *sync.Pool
+	// partlyHidden holds the last reported end of each queue with units of an unfinished batch. Only Notify uses it. A stalled
+	// dispatch visits those queues in each round. Reporting them again would wake a reader, whose wait starts the next round.
+	partlyHidden map[*consumequeue.Queue]int64
 
 	mu sync.Mutex
 	// chains holds the entries by the hash of their queue. Unlike a map, it takes thousands of them within microseconds.
@@ -49,7 +52,10 @@ type entry struct {
 // New returns a watch over a table. Nobody sleeps once stopped is closed.
 func New(table *consumequeue.Table, visibility *batchlog.Visibility, stopped <-chan struct{}) *Queues {
 	spares := &sync.Pool{New: func() any { return &Sleeper{wake: make(chan struct{}, 1)} }}
-	return &Queues{table: table, visibility: visibility, stopped: stopped, seed: maphash.MakeSeed(), spares: spares}
+	return &Queues{
+		table: table, visibility: visibility, stopped: stopped, seed: maphash.MakeSeed(), spares: spares,
+		partlyHidden: map[*consumequeue.Queue]int64{},
+	}
 }
 
 // Wait blocks until the queue may hold the offset, ctx ends or the store stops. The caller checks which.
@@ -98,11 +104,17 @@ func (w *Queues) Notify() {
 			}
 		}
 		w.mu.Unlock()
-		if w.OnGrowth != nil {
+		reported, revisited := w.partlyHidden[q]
+		unchanged := revisited && end == reported
+		if w.OnGrowth != nil && !unchanged {
 			w.OnGrowth(q.Topic(), q.ID())
 		}
-		_, written := q.Bounds()
-		return end < written // the rest of a batch becomes visible later, although the queue may not grow again
+		if _, written := q.Bounds(); end < written {
+			w.partlyHidden[q] = end
+			return true // the rest of a batch becomes visible later, although the queue may not grow again
+		}
+		delete(w.partlyHidden, q)
+		return false
 	})
 }
 
