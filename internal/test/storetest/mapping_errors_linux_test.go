@@ -41,8 +41,8 @@ func TestAFailedMappingSaysWhatToChange(t *testing.T) {
 				failing.Store(true)
 				s := open(t, "", o)
 				_, err := s.Put(t.Context(), msg("T", 0, "body", "tag", "k"))
-				if err == nil { // only dispatch maps the other files
-					err = firstError(s.Messages("T", 0, 0))
+				if err == nil { // only dispatch maps the other files; unlike the read of one queue, a query waits for all of it
+					err = firstError(s.Query(t.Context(), rocketstore.QueryRequest{Topic: "T", Key: "k"}))
 				}
 				requireExplained(err)
 				requireExplained(s.Err())
