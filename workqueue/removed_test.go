@@ -133,8 +133,13 @@ func TestCopiesAfterTheLastTrimDoNotKeepADiskFull(t *testing.T) {
 			}
 			r.disk.Limit(r.disk.Used())
 			large := &message.Message{Topic: "Large", Body: make([]byte, segment/2)}
-			for err := error(nil); err == nil; {
-				_, err = r.store.Put(r.ctx, large)
+			oldStart, _ := r.store.Bounds()
+			for {
+				_, err := r.store.Put(r.ctx, large)
+				// Deletion may make room before any put has failed. Further puts would then fill that room for good.
+				if start, _ := r.store.Bounds(); err != nil || start > oldStart {
+					break
+				}
 			}
 			time.Sleep(time.Minute)
 			r.send(large)
