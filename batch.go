@@ -276,7 +276,9 @@ func (b *Batch) admit(ctx context.Context, d *batches.Draft) error {
 	if err := check(s); err != nil {
 		return err
 	}
-	if adds && jobs.HasAcks(b.jobAcks) { // it waits now, because deletion waits for the jobs that a batch has claimed
+	// Deletion waits for the jobs that a batch has claimed, and for a batch that writes values. So such a batch waits for room first.
+	holdsUpDeletion := jobs.HasAcks(b.jobAcks) || len(b.values) > 0
+	if adds && holdsUpDeletion {
 		if err := s.writer.AwaitRoom(ctx); err != nil {
 			return err
 		}

@@ -243,6 +243,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 		1000402:  "Close, while the upkeep of jobs writes at MaxDisk",
 		1000662:  "a new segment that can be neither reserved nor removed, a clean stop, and a power cut",
 		7100276:  "a waiting worker, and a dispatch that stalls inside the batch of a retry",
+		7102732:  "a batch with values at MaxDisk, while deletion must move values",
 		25120117: "the copies that deletion makes after the last trim fill the disk",
 		26780002: "delayed messages fill the disk, and their new queues take the reserve",
 		26780160: "reading the groups after a cut keeps failing",
