@@ -21,7 +21,7 @@ import (
 //
 //   - Wait returns nil only after a sync has reported a durable end at or past the waiter's offset.
 //   - At most one goroutine runs rounds (busy), and it goes on while anybody waits. So no waiter is forgotten.
-//   - Whoever takes a waiter off the list decides its one result: round, expire or leave. Waiters can therefore be reused,
+//   - A waiter gets one result, from the call that takes it off the list: round, expire or leave. Waiters can therefore be reused,
 //     and the steady state allocates nothing.
 //   - When the log is cut, durable is reset, because new records at the old offsets need their own sync (moveEnd, takeBack).
 //

@@ -81,7 +81,7 @@ func (b *builder) keepOrRenumber(ctx context.Context, r *Record, end *queueEnd) 
 	switch {
 	case follows && derive.FillerRunFits(gap, end.physical, r.PhysicalOffset):
 		return nil
-	case follows && gap <= derive.MaxFillerRun && needsOldOffset: // the store accepts a gap that it was told of
+	case follows && gap <= derive.MaxFillerRun && needsOldOffset: // the store accepts a gap that it knows about
 		return b.continueQueues(ctx, derive.NextOffsets{key.Topic: {key.ID: r.QueueOffset}})
 	case b.state.refersTo(key):
 		return fmt.Errorf(`this message needs a new offset in queue %v, but the state refers to the old offsets: `+
