@@ -168,17 +168,14 @@ func (s *Store) settledUpTo(offset int64) int64 {
 
 // recordCleanStop makes everything durable and records that in the store's marker.
 func (s *Store) recordCleanStop(ctx context.Context) error {
-	// The progress and the ends are worth saving even without a checkpoint. But an end may be forgotten only once its queue is synced.
-	err := s.checkpoints.write(ctx)
-	saveEnds := s.retention.ForgetEnds
-	if err != nil {
-		saveEnds = func() error {
-			s.retention.Lock()
-			defer s.retention.Unlock()
-			return s.retention.SaveEnds()
-		}
+	if err := s.checkpoints.write(ctx); err != nil {
+		// The progress and the ends are still worth saving. But no end may be forgotten, because its queue may not be synced.
+		err = errors.Join(err, s.saveProgress())
+		s.retention.Lock()
+		defer s.retention.Unlock()
+		return errors.Join(err, s.saveEnds())
 	}
-	if err := errors.Join(err, s.saveProgress(), s.saveState(saveEnds)); err != nil {
+	if err := errors.Join(s.saveProgress(), s.saveState(s.retention.ForgetEnds)); err != nil {
 		return err
 	}
 	mark, err := derive.IndexMark(s.index) // the checkpoint has synced it
