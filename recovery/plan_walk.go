@@ -47,8 +47,9 @@ func (sp *span) extend(from, last, firstPhysical int64) {
 
 // damagedRange is a range of damage that [Skip] skips.
 type damagedRange struct {
-	from, to int64 // physical offsets, within one segment
-	why      *mappedfile.CorruptError
+	from, to   int64 // physical offsets, within one segment
+	why        *mappedfile.CorruptError
+	timeBefore int64 // store time of the last good record before it, or 0
 }
 
 // walk is a pass over the log's records from a start on.
@@ -229,7 +230,7 @@ func (w *walk) skipDamage(s mappedfile.SegmentInfo) (int64, bool) {
 	}
 	to := min(w.beyond.First, s.Start+w.log.SegmentSize())
 	why := w.stop.(*mappedfile.CorruptError) //nolint:errorlint // the walk creates it unwrapped
-	w.damaged = append(w.damaged, damagedRange{w.end, to, why})
+	w.damaged = append(w.damaged, damagedRange{w.end, to, why, w.lastTime})
 	next := w.beyond.First
 	w.beyond, w.stop = Beyond{}, nil
 	return next, true

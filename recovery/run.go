@@ -353,12 +353,12 @@ func (r *runner) fillDamage() error {
 	}
 	for _, h := range r.d.damaged {
 		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()
-		b := Fillers(h.from, h.to, r.d.lastTime)
+		b := Fillers(h.from, h.to, h.timeBefore)
 		if h.to == segmentEnd {
 			b = nil
 			// A blank alone would leave a batch that looks unfinished. A filler breaks it.
 			if to := h.to - commitlog.BlankSize; to-h.from >= commitlog.MinRecordSize && max(r.d.lastHead, r.headBefore(h.from)) >= 0 {
-				b = Fillers(h.from, min(to, h.from+fillerBody), r.d.lastTime)
+				b = Fillers(h.from, min(to, h.from+fillerBody), h.timeBefore)
 			}
 			b = commitlog.AppendBlank(b, int(h.to-h.from)-len(b))
 		}
