@@ -13,16 +13,20 @@ import (
 const (
 	outcomeHead = "---- outcome\n"
 	cutHead     = "---- after the cut\n"
+	damageHead  = "---- after damage\n"
 )
 
 // Case is a history and the facts that it leads to.
 type Case struct {
 	History           string
 	Outcome, AfterCut Facts
+	// AfterDamage lists, for each record, the facts that change if it is damaged and skipped.
+	AfterDamage string
 }
 
 // ParseCase reads the text of a case.
 func ParseCase(text string) (c Case, err error) {
+	text, c.AfterDamage, _ = strings.Cut(text, damageHead)
 	text, afterCut, _ := strings.Cut(text, cutHead)
 	history, outcome, _ := strings.Cut(text, outcomeHead)
 	c.History = history
@@ -49,6 +53,9 @@ func (c *Case) String() string {
 	text := c.History + outcomeHead + c.Outcome.String()
 	if strings.Contains("\n"+c.History, "\ncut-") {
 		text += cutHead + c.AfterCut.String()
+	}
+	if c.AfterDamage != "" {
+		text += damageHead + c.AfterDamage
 	}
 	return text
 }

@@ -20,6 +20,14 @@
 // Empty and zero facts are left out. If a cut cannot bring back the earlier state, its only fact is "says: WORD". Each way must
 // then refuse or warn with that word, before it changes anything.
 //
+// The cases in testdata/damage have each of their records damaged in turn. All ways to skip the damage must return the same facts,
+// and leave the same log, units and saved ends. The case lists what changes:
+//
+//	---- after damage
+//	without Orders/0 1:b
+//	  messages Orders/0: 0:a 2:c
+//	  units Orders/0: 0:a 1:- 2:c
+//
 // To add a step, a question or a way, add an entry to the list in steps.go, questions.go or ways.go. The flag -update writes the
 // facts of the first way into the cases. Check them before you keep them.
 package agreement

@@ -70,14 +70,19 @@ func (x *trial) consume(h *home) {
 	c := &consumer{trial: x, home: h}
 	o := x.held(h)
 	c.visit(o, reading, writing)
+	x.checkFiles(h, "wrong files")
+	o.HoldDelayed, o.Now = false, running(x.Now+afterAllDeadlines.Milliseconds())
+	c.visit(o, later)
+}
+
+// checkFiles adds a fact with a name if a check finds an error.
+func (x *trial) checkFiles(h *home, name string) {
 	for f, err := range must(inspect.Open(h.files())).Check(x.ctx, inspect.CheckOptions{}) {
 		check(err)
 		if f.Severity == inspect.Error {
-			x.facts["wrong files"] = f.String()
+			x.facts[name] = f.String()
 		}
 	}
-	o.HoldDelayed, o.Now = false, running(x.Now+afterAllDeadlines.Milliseconds())
-	c.visit(o, later)
 }
 
 func (c *consumer) visit(o *rocketstore.Options, moments ...moment) {

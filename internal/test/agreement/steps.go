@@ -321,11 +321,14 @@ func (p *player) takeBack(at int64) {
 	p.open(rocketstore.Checks{})
 }
 
-// fill begins a new segment. Its messages go to a topic that no question reads.
+// busyTopic takes the messages of the step "fill". No question reads it.
+const busyTopic = "Busy"
+
+// fill begins a new segment.
 func (p *player) fill() {
 	size := p.Options.SegmentSize
 	_, end := p.store.Bounds()
-	for p.put(&message.Message{Topic: "Busy", Body: make([]byte, size/4)})/size == end/size {
+	for p.put(&message.Message{Topic: busyTopic, Body: make([]byte, size/4)})/size == end/size {
 		continue
 	}
 }

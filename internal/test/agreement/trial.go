@@ -31,6 +31,8 @@ type Subject struct {
 	IDs []string
 	// Cut is the physical offset of the first record that the ways to cut remove.
 	Cut int64
+	// Damaged is the physical offset of the record that the ways to skip damage first.
+	Damaged int64
 }
 
 // Reader is a consumer group that reads a queue in order.

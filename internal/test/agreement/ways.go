@@ -11,12 +11,13 @@ type Kind string
 
 // The kinds of ways.
 const (
-	Ask  Kind = "ask"
-	Copy Kind = "copy"
-	Cut  Kind = "cut"
+	Ask    Kind = "ask"
+	Copy   Kind = "copy"
+	Cut    Kind = "cut"
+	Damage Kind = "damage"
 )
 
-// Way is one way to ask about a store, to copy it or to cut its log.
+// Way is one way to ask about a store, to copy it, to cut its log or to skip damage.
 type Way struct {
 	Kind Kind
 	Name string
@@ -30,7 +31,7 @@ type Way struct {
 	noStateTable  bool   // the way refuses the transactions of 3.1, or lists them as lost
 }
 
-// Ways returns all ways. The first to copy and the first to cut answer every question.
+// Ways returns the ways to ask, to copy and to cut. The first to copy and the first to cut answer every question.
 func Ways() []Way {
 	const ofStore = "timers jobs transactions messages end offset unread value compacted rules dead"
 	const gaps = "end offset" // after damage, clients may still hold the cut queue offsets, so those are not used again
