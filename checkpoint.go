@@ -170,12 +170,10 @@ func (s *Store) settledUpTo(offset int64) int64 {
 func (s *Store) recordCleanStop(ctx context.Context) error {
 	if err := s.checkpoints.write(ctx); err != nil {
 		// The progress and the ends are still worth saving. But no end may be forgotten, because its queue may not be synced.
-		err = errors.Join(err, s.saveProgress())
-		s.retention.Lock()
-		defer s.retention.Unlock()
-		return errors.Join(err, s.saveEnds())
+		return errors.Join(err, s.saveProgress(), s.saveEnds())
 	}
-	if err := errors.Join(s.saveProgress(), s.saveState(s.retention.ForgetEnds)); err != nil {
+	s.ends.Forget(s.queues)
+	if err := errors.Join(s.saveProgress(), s.saveEnds()); err != nil {
 		return err
 	}
 	mark, err := derive.IndexMark(s.index) // the checkpoint has synced it

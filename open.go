@@ -160,7 +160,6 @@ type opener struct {
 	warnings     []recovery.Warning // from loading config/
 	lastStop     *config.CleanStop  // from the marker, or nil
 	noCheckpoint bool               // the file is missing, damaged or blank
-	ends         config.IdleQueues  // as loaded
 	mayHaveLost  bool               // see trackLosses
 	lostLog      int64              // where the log ended, if all of it is gone
 	*attempt

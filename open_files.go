@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -57,7 +58,8 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 			return nil, err
 		}
 	}
-	s.deriver = &derive.Deriver{Dialect: s.dialect, Next: s.ends.ByTopic(), ReadTo: derive.ReadOffsets(s.progress.OffsetsFile())}
+	s.deriver = &derive.Deriver{Dialect: s.dialect, ReadTo: derive.ReadOffsets(s.progress.OffsetsFile())}
+	derive.UseEnds(s.deriver, s.ends)
 	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.positions, SizeUnsure: s.shape.unsure, Progress: s.progress}
 	if err := s.learnLevels(p); err != nil {
 		return nil, err
@@ -158,7 +160,8 @@ func (s *opener) loadConfig() error {
 	if s.tiered, err = tiered.Load(s.fsys, s.opts.TieredDir); err != nil {
 		return err
 	}
-	return s.loadEnds()
+	s.ends, err = ends.Load(s.fsys)
+	return err
 }
 
 // attachTiered adds the queues of tiered storage, before removals are applied to them.

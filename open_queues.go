@@ -6,40 +6,18 @@ import (
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
-
-// loadEnds reads the next offsets of the queues whose files do not show them.
-func (s *opener) loadEnds() error {
-	ends, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
-	if err != nil {
-		return err
-	}
-	if damaged != nil {
-		s.warnings = append(s.warnings, recovery.Warning{
-			Kind: recovery.KindIdleQueues, File: config.IdleQueuesFile, Text: damaged.Error() + "; queues without files restart at 0",
-		})
-	}
-	s.ends = ends
-	return nil
-}
 
 // raiseEnds makes the queues continue after all offsets that were given out, in memory. It reports whether one has moved.
 // Archives and the offsets of batches count once the services exist.
 func (s *opener) raiseEnds() bool {
 	known := ends.New(s.ends)
 	known.AddLogStart(max(s.report.LogStart, s.lostLog))
-	for topic, queues := range s.deriver.Next { // recovery has added the lost messages
-		for id, next := range queues {
-			known.AddGiven(topic, id, next)
-		}
-	}
 	for _, p := range s.progress.List() {
 		known.AddRead(p.Topic, p.QueueID, p.Offset)
 	}
@@ -53,7 +31,7 @@ func (s *opener) raiseEnds() bool {
 	}
 	moved := known.Raise(s.queues, s.mayHaveLost)
 	for _, q := range moved {
-		s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
+		s.ends.Raise(q.Topic(), q.ID(), q.NextOffset())
 		if _, end := q.Bounds(); s.shape.positions == nil && !s.report.Unclean && known.Given(q.Topic(), q.ID()) <= end {
 			s.inherited[q] = true
 		}
@@ -91,7 +69,7 @@ func (s *opener) restartDeleted() {
 		return
 	}
 	for _, p := range s.progress.List() {
-		if _, end := bounds(s.queues.Lookup(p.Topic, p.QueueID)); p.Offset <= 0 || end > 0 || s.ends[config.IdleKey(p.Topic, p.QueueID)] > 0 {
+		if _, end := bounds(s.queues.Lookup(p.Topic, p.QueueID)); p.Offset <= 0 || end > 0 || s.ends.Next(p.Topic, p.QueueID) > 0 {
 			continue
 		}
 		if reported[path.Join(recovery.QueueDir, p.Topic)] || rules.Has(&commitlog.Record{Topic: []byte(p.Topic), QueueID: p.QueueID}) {
@@ -128,14 +106,9 @@ func (s *opener) resumeEnds() error {
 	if !moved && !first {
 		return nil
 	}
-	for key, next := range s.ends {
-		topic, id, ok := config.SplitIdleKey(key)
-		q := s.queues.Lookup(topic, id)
-		if !ok || q == nil || !first {
-			continue
-		}
-		s.retention.Ends[key] = next
-		if len(q.Segments()) == 0 {
+	for k, next := range s.ends.All() {
+		q := s.queues.Lookup(k.Topic, k.ID)
+		if q != nil && first && len(q.Segments()) == 0 {
 			assigned := ends.Assigned(q)
 			if err := q.Resume(next); err != nil {
 				return err
@@ -143,7 +116,6 @@ func (s *opener) resumeEnds() error {
 			ends.Set(q, assigned)
 		}
 	}
-	s.recordLostEnds()
 	s.endsPostponed = s.replayPostponed()
 	if !s.endsPostponed {
 		return s.writeEnds()
@@ -153,16 +125,6 @@ func (s *opener) resumeEnds() error {
 		return err
 	}
 	return nil // a full disk must still open; the next sweep of retention tries again
-}
-
-// recordLostEnds records where the queues continue whose last messages recovery has reported as lost.
-func (s *opener) recordLostEnds() {
-	for _, l := range s.report.Lost {
-		q, key := s.queues.Lookup(l.Topic, l.QueueID), config.IdleKey(l.Topic, l.QueueID)
-		if _, end := bounds(q); end <= l.To && l.To < ends.Assigned(q) && l.To >= s.retention.Ends[key] {
-			s.retention.SetEnd(key, l.To+1)
-		}
-	}
 }
 
 // writeEnds makes the files show where the queues end. The queues must have all their units.
@@ -188,9 +150,7 @@ func (s *Store) saveGaps() error {
 		if _, written := s.log.Bounds(); written < s.log.SegmentSize() {
 			s.writer.LeaveFirst.Store(true)
 		}
-		if key := config.IdleKey(q.Topic(), q.ID()); next > s.retention.Ends[key] {
-			s.retention.SetEnd(key, next)
-		}
+		s.ends.Raise(q.Topic(), q.ID(), next)
 	}
 	return s.saveEnds()
 }
@@ -208,7 +168,7 @@ func (s *Store) showGaps() {
 // for the lost messages that a group has read. It saves the next offset of a queue before it cuts the queue.
 func (s *Store) endQueues(lost []recovery.Lost) error {
 	defer s.showGaps()
-	tails, cuts := make(map[*consumequeue.Queue]derive.Tail), false
+	tails, cuts := make(map[*consumequeue.Queue]ends.Tail), false
 	lostTo := make(derive.NextOffsets)
 	for _, l := range lost {
 		lostTo.Raise(l.Topic, l.QueueID, l.To+1)
@@ -229,11 +189,10 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 		shortens := tail.End < end
 		losesAllUnits := empties && end > 0
 		// A copy or a later opening may drop the fillers.
-		onlyFillersShowEnd := tail.From < tail.End && !names.OfStore(q.Topic()) && s.retention.Ends[config.IdleKey(q.Topic(), q.ID())] < tail.End
+		onlyFillersShowEnd := tail.From < tail.End && !names.OfStore(q.Topic()) && s.ends.Next(q.Topic(), q.ID()) < tail.End
 		if shortens || losesAllUnits || onlyFillersShowEnd {
 			cuts = true
-			s.retention.SetEnd(config.IdleKey(q.Topic(), q.ID()), q.NextOffset())
-			s.deriver.Next.Raise(q.Topic(), q.ID(), q.NextOffset())
+			s.ends.Raise(q.Topic(), q.ID(), q.NextOffset())
 		}
 	}
 	if cuts {
@@ -256,5 +215,5 @@ func (s *Store) endQueues(lost []recovery.Lost) error {
 
 // saveEnds saves where the queues continue whose files do not show that.
 func (s *Store) saveEnds() error {
-	return s.saveState(s.retention.SaveEnds)
+	return s.saveState(func() error { return s.ends.Save(s.fsys) })
 }

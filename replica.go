@@ -7,7 +7,6 @@ import (
 	"math"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -99,9 +98,8 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 	if err := s.Checkpoint(ctx); err != nil { // so that recovery need not replay the dropped records
 		return err
 	}
-	r := s.retention
-	r.Lock()
-	defer r.Unlock()
+	s.retention.Lock()
+	defer s.retention.Unlock()
 	drop := func() error {
 		if _, newer, err := firstUnitFrom(q, before); err != nil || newer {
 			return err
@@ -115,9 +113,7 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 		if err := s.saveOffsets(); err != nil {
 			return err
 		}
-		if key := config.IdleKey(topic, queueID); r.Ends[key] > 0 {
-			r.SetEnd(key, 0)
-		}
+		s.ends.Lower(topic, queueID, 0)
 		if err := s.saveEnds(); err != nil {
 			return err
 		}
@@ -151,14 +147,14 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 	return s.dispatch.RunJob(ctx, func() error {
 		log := s.deriver.Shape()
 		for topic, queues := range next {
-			filler, _ := derive.FillerRun{Topic: topic}.Filler(log)
+			filler, _ := ends.FillerRun{Topic: topic}.Filler(log)
 			for id, at := range queues {
 				q := s.queues.Lookup(topic, id)
 				if q == nil {
 					continue
 				}
-				if log.Start > 0 && len(q.Segments()) == 0 && derive.KeptEnd(topic, 0, at, readTo[topic][id]) > 0 {
-					if err := endWithFiller(q, at, filler, log.Start); err != nil {
+				if log.Start > 0 && len(q.Segments()) == 0 && ends.KeptEnd(topic, 0, at, readTo[topic][id]) > 0 {
+					if err := (ends.Tail{End: at, Filler: filler}).WriteAnchor(q, log); err != nil {
 						return err
 					}
 				}
@@ -167,17 +163,6 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 		}
 		return nil
 	})
-}
-
-// endWithFiller gives a queue without files one filler, so that its files show the queue offset end.
-func endWithFiller(q *consumequeue.Queue, end int64, filler consumequeue.Unit, logStart int64) error {
-	if err := q.Resume(end - 1); err != nil {
-		return err
-	}
-	if err := q.AppendAfterGap(end-1, filler, filler); err != nil {
-		return err
-	}
-	return q.SetMin(logStart)
 }
 
 // adoptCatalog implements AdoptCatalog of inside.Parts.

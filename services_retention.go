@@ -17,7 +17,7 @@ import (
 // createRetention creates the retainer, before recovery.
 func (s *Store) createRetention() {
 	rules := (*retention.Rules)(&s.opts.Retention)
-	files := retention.Files{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx}
+	files := retention.Files{FS: s.fsys, Log: s.log, Queues: s.queues, Ends: s.ends, Index: s.index, Tx: s.tx}
 	s.retention = retention.New(retainedStore{s}, files, rules, s.opts.Logger)
 	s.retention.Reclaims.Store(!s.opts.HoldDelayed || rules.Automatic())
 }
@@ -118,9 +118,7 @@ func (r retainedStore) Shelve(ctx context.Context, topics []string) error {
 	return s.dispatch.RunJob(ctx, func() error {
 		s.log.Hold(func() {
 			for _, topic := range topics {
-				if s.queues.Shelve(topic) {
-					delete(s.deriver.Next, topic)
-				}
+				s.queues.Shelve(topic)
 			}
 		})
 		return nil

@@ -126,17 +126,17 @@ func (u uploadedStore) End(ctx context.Context, _ int64) (end int64, err error) 
 	return end, s.syncLog()
 }
 
-func (u uploadedStore) expired(_ context.Context, logStart int64) (config.IdleQueues, error) {
+func (u uploadedStore) expired(_ context.Context, logStart int64) (*ends.Table, error) {
 	u.store.cuts.RLock()
 	defer u.store.cuts.RUnlock()
-	next := config.IdleQueues{}
+	next := new(ends.Table)
 	for q := range u.store.queues.All() {
 		_, stored := q.Bounds()
 		end := ends.Of(q, stored)
 		endsWithGap := end > stored
 		allExpired := end > 0 && q.MaxPhysical() <= logStart
 		if endsWithGap || allExpired {
-			next[config.IdleKey(q.Topic(), q.ID())] = end
+			next.Raise(q.Topic(), q.ID(), end)
 		}
 	}
 	return next, nil

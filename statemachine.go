@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -139,7 +140,7 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	for _, d := range state.Delays {
 		m.SetDelay(d)
 	}
-	short := s.reader.RepairBounds(state.Next, s.retention.HasSavedEnd)
+	short := s.reader.RepairBounds(state.Next, s.hasSavedEnd)
 	if err := s.resumeQueues(ctx, state.Next); err != nil {
 		return err
 	}
@@ -157,19 +158,23 @@ func (m *StateMachine) Restore(ctx context.Context, state State) error {
 	return s.removals.RenewFloors()
 }
 
+// hasSavedEnd reports whether a queue without messages is known to continue at an offset.
+func (s *Store) hasSavedEnd(q *consumequeue.Queue, next int64) bool {
+	first, end := q.Bounds()
+	return first == end && s.ends.Next(q.Topic(), q.ID()) == next
+}
+
 // resumeQueues makes the queues whose records are all deleted continue at the given offsets. It saves each
 // offset that the queue's files do not show.
 func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int64) error {
-	r := s.retention
-	r.Lock()
-	defer r.Unlock()
+	s.retention.Lock()
+	defer s.retention.Unlock()
 	return s.dispatch.RunJob(ctx, func() error {
 		for topic, queues := range next {
 			for id, at := range queues {
 				if topic == "" || at == 0 {
 					continue
 				}
-				s.deriver.Next.Raise(topic, id, at)
 				q, err := s.encoder.Queue(topic, id)
 				if err == nil && len(q.Segments()) == 0 {
 					err = q.Resume(at)
@@ -177,11 +182,11 @@ func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int6
 				if err != nil {
 					return err
 				}
-				key := config.IdleKey(topic, id)
 				_, end := q.Bounds()
 				filesShowEnd := at <= end && len(q.Segments()) > 0
-				if !filesShowEnd && r.Ends[key] != at {
-					r.SetEnd(key, at)
+				if !filesShowEnd {
+					s.ends.Lower(topic, id, at)
+					s.ends.Raise(topic, id, at)
 				}
 			}
 		}

@@ -31,6 +31,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -64,6 +65,7 @@ type Store struct {
 	lock   io.Closer          // nil when read-only
 	log    *commitlog.Log
 	queues *consumequeue.Table
+	ends   *ends.Table
 	index  *index.Index           // nil with NoIndex
 	tx     *recovery.Transactions // nil unless the engine is StateTable
 

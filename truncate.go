@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -77,7 +76,7 @@ type truncation struct {
 	*Store
 	offset         int64
 	last, lastTime int64     // physical offset and store time of the last record that stays, or -1 and 0
-	ends           queueEnds // of the units
+	unitEnds       queueEnds // where the units end after the cut
 	firstCut       queueEnds // where the queues continue that lose a message; a gap before it stays
 	plan           *cut.Plan
 	source         *reader.Source // of the plan
@@ -200,7 +199,7 @@ func (c *truncation) applyAlone(ctx context.Context) error {
 			c.log.Queue().Fail(err)       // no checkpoint may vouch for the files now
 			c.dispatch.SetLimit(c.offset) // only recovery knows which of the later records get units
 		}
-		c.cuts.list = append(c.cuts.list, c.ends)
+		c.cuts.list = append(c.cuts.list, c.unitEnds)
 		c.dispatch.Tails.WakeAll()
 		return err
 	})
@@ -215,7 +214,7 @@ func (c *truncation) applyAlone(ctx context.Context) error {
 }
 
 func (c *truncation) findQueueEnds() error {
-	c.ends, c.firstCut = queueEnds{}, queueEnds{}
+	c.unitEnds, c.firstCut = queueEnds{}, queueEnds{}
 	for q := range c.queues.All() {
 		end, reaches, err := firstUnitFrom(q, c.offset)
 		if err != nil {
@@ -234,7 +233,7 @@ func (c *truncation) findQueueEnds() error {
 				break
 			}
 		}
-		c.ends[name] = end
+		c.unitEnds[name] = end
 	}
 	return nil
 }
@@ -242,13 +241,12 @@ func (c *truncation) findQueueEnds() error {
 // saveShortenedEnds saves where the shortened queues continue, if their units will not show that. Until the log is cut, it
 // lowers no saved end.
 func (c *truncation) saveShortenedEnds(isCut bool) error {
-	ends := c.retention.Ends
 	for q, next := range c.firstCut {
-		key := config.IdleKey(q.Topic, q.ID)
-		raises := next > max(c.ends[q], ends[key])
-		lowers := isCut && next < ends[key]
-		if raises || lowers {
-			c.retention.SetEnd(key, next)
+		if next > c.unitEnds[q] {
+			c.ends.Raise(q.Topic, q.ID, next)
+		}
+		if isCut {
+			c.ends.Lower(q.Topic, q.ID, next)
 		}
 	}
 	return c.saveEnds()
@@ -277,7 +275,7 @@ func (c *truncation) cutFiles(ctx context.Context) error {
 		return err
 	}
 	for q := range c.queues.All() {
-		if end, ok := c.ends[names.Queue{Topic: q.Topic(), ID: q.ID()}]; ok {
+		if end, ok := c.unitEnds[names.Queue{Topic: q.Topic(), ID: q.ID()}]; ok {
 			if err := q.TruncateAfter(end); err != nil {
 				return err
 			}

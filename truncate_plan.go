@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state"
@@ -58,7 +57,7 @@ func (c *truncation) takeBack() error {
 
 // endOf returns where a queue ends after the cut.
 func (c *truncation) endOf(topic string, id int32) int64 {
-	end, ok := c.ends[names.Queue{Topic: topic, ID: id}]
+	end, ok := c.unitEnds[names.Queue{Topic: topic, ID: id}]
 	if !ok {
 		_, end = c.reader.QueueBounds(topic, id)
 	}
@@ -70,7 +69,7 @@ func (c *truncation) nextOf(q names.Queue) int64 {
 	if next, ok := c.firstCut[q]; ok {
 		return next
 	}
-	return c.retention.Ends[config.IdleKey(q.Topic, q.ID)]
+	return c.ends.Next(q.Topic, q.ID)
 }
 
 // truncatedQueues implements [cut.Queues] for an open store.

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -35,8 +36,8 @@ func (c *conversion) writeMessages(ctx context.Context) (err error) {
 	}
 	log.limit = log.next
 	start := log.next
-	c.deriver.Log = func() derive.LogShape {
-		return derive.LogShape{Start: start, End: log.next, SegmentSize: log.segmentSize}
+	c.deriver.Log = func() ends.LogShape {
+		return ends.LogShape{Start: start, End: log.next, SegmentSize: log.segmentSize}
 	}
 	if err := log.roll(); err != nil {
 		return err

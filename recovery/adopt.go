@@ -42,6 +42,10 @@ func Adopt(p *Parts, d *Decision) error {
 type adopter struct{ runner }
 
 func (a *adopter) adopt() error {
+	if err := a.raiseLostEnds(); err != nil {
+		return err
+	}
+	a.publishEnds()
 	for _, pl := range a.d.queues {
 		err := pl.queue.SetMax(pl.end)
 		if err == nil && pl.rebuild {

@@ -11,7 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -178,8 +178,8 @@ func Plan(ctx context.Context, p *Parts, o *Options) (*Decision, error) {
 // plan implements Plan. If replay is true, the walk caches digests for the replay.
 func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, error) {
 	began := time.Now()
-	if p.Derive.Next == nil {
-		p.Derive.Next = make(derive.NextOffsets)
+	if err := p.loadEnds(); err != nil {
+		return &Decision{}, err
 	}
 	p.Derive.Log, p.Derive.Claimed = p.logShape, p.claimed
 	pl := &planner{
@@ -191,6 +191,7 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 		return pl.d, err
 	}
 	pl.warnOfNotices()
+	pl.warnOfEnds()
 	err := pl.decide(ctx)
 	if err == nil {
 		err = pl.claimFolders()
@@ -210,14 +211,14 @@ func plan(ctx context.Context, p *Parts, o *Options, replay bool) (*Decision, er
 
 // logShape returns the current shape of the log. While the first segment exists, a filler may point to the byte before End,
 // which must end a record. So if the log ends with a blank, the end of its first record stands in.
-func (p *Parts) logShape() derive.LogShape {
+func (p *Parts) logShape() ends.LogShape {
 	start, end := p.Log.Bounds()
 	if start == 0 && end%p.Log.SegmentSize() == 0 {
 		if first, err := p.Log.Peek(0); err == nil {
 			end = int64(first.Size)
 		}
 	}
-	return derive.LogShape{Start: start, End: end, SegmentSize: p.Log.SegmentSize()}
+	return ends.LogShape{Start: start, End: end, SegmentSize: p.Log.SegmentSize()}
 }
 
 // planner builds a Decision.

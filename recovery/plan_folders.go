@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"errors"
-	"maps"
 	"path"
 	"slices"
 
@@ -42,7 +41,7 @@ func (p *planner) claimFolders() error {
 
 // storedTopics returns the topics that need a folder, as far as the walk and the store's config files show them.
 func (p *planner) storedTopics() ([]string, error) {
-	topics := append(slices.Collect(maps.Keys(p.Derive.Next)), p.Queues.Folders().Unreachable()...)
+	topics := append(p.queueEnds().Topics(), p.Queues.Folders().Unreachable()...)
 	if p.w != nil {
 		for k := range p.w.queues {
 			topics = append(topics, k.Topic)

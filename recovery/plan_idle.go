@@ -22,15 +22,13 @@ func (p *planner) lostDurableUnits() bool {
 		}
 		at := p.unitsBefore(q, p.Hint.Dispatched)
 		if first, end := q.Bounds(); first == end { // an idle queue, which got a file just before the crash
-			at = max(at, p.Derive.Next[q.Topic()][q.ID()])
+			at = max(at, p.queueEnds().Next(q.Topic(), q.ID()))
 		}
 		sum += at
 	}
-	for topic, queues := range p.Derive.Next {
-		for id, next := range queues {
-			if q := p.Queues.Lookup(topic, id); q == nil || len(q.Segments()) == 0 {
-				sum += next
-			}
+	for k, next := range p.queueEnds().All() {
+		if q := p.Queues.Lookup(k.Topic, k.ID); q == nil || len(q.Segments()) == 0 {
+			sum += next
 		}
 	}
 	return sum < p.Hint.Units
@@ -56,7 +54,7 @@ const idleSearch = 3 << 20
 // idleDoubt returns the range of the log that may hold later records of a queue that has none in the walk. Zeroed units look
 // like its end. Unless a group has read further, nothing points to that, so the range is limited.
 func (p *planner) idleDoubt(q *consumequeue.Queue, end int64) (from int64, ok bool) {
-	if p.Derive.ReadTo[q.Topic()][q.ID()] > max(end, p.Derive.Next[q.Topic()][q.ID()]) {
+	if p.Derive.ReadTo[q.Topic()][q.ID()] > max(end, p.queueEnds().Next(q.Topic(), q.ID())) {
 		return p.endOf(q, end), true
 	}
 	if p.countedAtCheckpoint() || isLight(q) { // only a walk finds the records of a light queue

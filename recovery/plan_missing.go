@@ -193,7 +193,7 @@ func countOf(n int64, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// reportMissing reports the missing messages and reserves their queue offsets.
+// reportMissing reports the missing messages.
 func (p *planner) reportMissing() {
 	for q := range p.Queues.All() {
 		l, ok := p.d.lacking[q]
@@ -202,9 +202,6 @@ func (p *planner) reportMissing() {
 		}
 		parts := withoutFillers(q, l)
 		p.d.Lost = append(p.d.Lost, parts...)
-		if !names.ReadByStore(l.Topic) {
-			p.Derive.Next.Raise(l.Topic, l.QueueID, l.NextReadable)
-		}
 		p.d.warnOfLoss(l, Warning{Kind: KindMissing, File: q.Dir(), From: p.w.end, Text: fmt.Sprintf(
 			"%s: %s; the log ends at %d, before them. The next message gets queue offset %d or a higher one",
 			countOf(messagesIn(parts), "message is missing", "messages are missing"), rangeText("queue offset", l.From, l.To), p.w.end, l.To+1)})

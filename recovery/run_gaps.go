@@ -1,19 +1,10 @@
 package recovery
 
 import (
-	"errors"
-	"maps"
 	"slices"
-	"syscall"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/sys/safefile"
-	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // trackSkipped reports queue offsets that the replay found neither in the log nor in their queue. They count as lost if
@@ -24,57 +15,6 @@ func (r *runner) trackSkipped(l Lost) {
 	}
 	if len(r.d.damaged) > 0 && !slices.ContainsFunc(r.d.Lost, known) {
 		r.d.Lost = append(r.d.Lost, l)
-	}
-}
-
-// saveLostEnds saves where the queues continue whose last messages are lost. Only their units show that, and the next steps
-// cut those or make them look stale. A member gets the messages after the end of its log back from its group.
-func (r *runner) saveLostEnds() error {
-	skips := len(r.d.damaged) > 0
-	if !skips && len(r.d.lacking) == 0 && !r.d.dropDerived {
-		return nil
-	}
-	member, err := safefile.Exists(r.FS, layout.MemberIdentity)
-	getsThemBack := member && !skips
-	if err != nil || getsThemBack {
-		return err
-	}
-	saved, _, err := config.LoadIdleQueues[mappedfile.File](r.FS)
-	next := maps.Collect(maps.All(saved))
-	for _, l := range r.d.Lost {
-		q, key := r.Queues.Lookup(l.Topic, l.QueueID), config.IdleKey(l.Topic, l.QueueID)
-		reserved := l.To < r.Derive.Next[l.Topic][l.QueueID] // by reportMissing
-		keepsOffsets := skips || reserved
-		if q == nil || !keepsOffsets {
-			continue
-		}
-		if _, end := q.Bounds(); l.NextReadable >= end {
-			next[key] = max(next[key], l.To+1)
-		}
-	}
-	r.keepReadOffsets(next)
-	if err != nil || maps.Equal(next, saved) {
-		return err
-	}
-	err = config.SaveIdleQueues[mappedfile.File](r.FS, next)
-	if !skips && errors.Is(err, syscall.ENOSPC) {
-		return nil // a full disk must open; the store tries again with its reserve
-	}
-	return err
-}
-
-// keepReadOffsets makes the queues that StartAnew drops continue after what their groups have read, and adds that to next.
-func (r *runner) keepReadOffsets(next config.IdleQueues) {
-	if !r.d.dropDerived {
-		return
-	}
-	for q := range r.Queues.All() {
-		_, end := q.Bounds()
-		if read := derive.KeptEnd(q.Topic(), 0, end, r.Derive.ReadTo[q.Topic()][q.ID()]); read > 0 && !names.ReadByStore(q.Topic()) {
-			key := config.IdleKey(q.Topic(), q.ID())
-			next[key] = max(next[key], read)
-			r.Derive.Next.Raise(q.Topic(), q.ID(), read)
-		}
 	}
 }
 

@@ -40,14 +40,12 @@ func Start(ctx context.Context, p *Parts, o *Options) (*Session, error) {
 		return nil, err
 	}
 	levels := p.Derive.Levels
-	warnings, err := p.loadStop(marker, o.withDefaults().DelayLevels)
-	if err != nil {
+	if err := p.loadStop(marker, o.withDefaults().DelayLevels); err != nil {
 		return nil, err
 	}
 	s := &Session{parts: p, marker: marker}
 	s.report, s.live, err = Run(ctx, p, o)
 	if err == nil {
-		s.report.Warnings = append(s.report.Warnings, warnings...)
 		p.Derive.Levels, marker.DelayLevels = levels, levels.String() // the replay has used those of the stored messages
 		err = s.begin(ctx)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // loadMarker checks that a session can continue the directory with these parts. It returns the marker that describes them.
@@ -108,41 +107,27 @@ func (p *Parts) matchSizes(id *Identity, marker *config.Marker) (err error) {
 }
 
 // loadStop reads what the last writer has left for recovery. levels is Options.DelayLevels.
-func (p *Parts) loadStop(marker *config.Marker, levels string) (warnings []Warning, err error) {
+func (p *Parts) loadStop(marker *config.Marker, levels string) (err error) {
 	p.Hint = derive.PositionsOf(p.FS, marker.Clean)
 	if p.Checkpoint, p.Damaged, err = ReadCheckpoint(p.FS); err != nil {
-		return nil, err
+		return err
 	}
 	if p.Unclean, err = Aborted(p.FS); err != nil {
-		return nil, err
-	}
-	ends, damaged, err := config.LoadIdleQueues[mappedfile.File](p.FS)
-	if err != nil {
-		return nil, err
-	}
-	p.Derive.Next = ends.ByTopic()
-	if damaged != nil {
-		warnings = []Warning{{Kind: KindIdleQueues, File: config.IdleQueuesFile, Text: damaged.Error() + "; queues without files restart at 0"}}
+		return err
 	}
 	from := derive.LevelSources{Asked: levels, Saved: marker.DelayLevels, Default: p.Derive.Levels.String()}
 	if p.Hint != nil {
 		from.SavedFrom = p.Hint.Dispatched
 	}
 	if from.Shown, err = p.Derive.StoredDelays(p.FS, p.Log, p.Queues); err != nil {
-		return nil, err
+		return err
 	}
-	return warnings, p.Derive.LearnLevels(from)
+	return p.Derive.LearnLevels(from)
 }
 
 // resumeEnds makes each queue continue after the offsets that it has given out, even if their messages have expired or are lost.
 func (p *Parts) resumeEnds() error {
-	known := ends.New(nil)
-	for topic, queues := range p.Derive.Next {
-		for id, next := range queues {
-			known.AddGiven(topic, id, next)
-		}
-	}
-	known.Raise(p.Queues, false)
+	ends.New(p.queueEnds()).Raise(p.Queues, false)
 	for q := range p.Queues.All() {
 		if _, end := q.Bounds(); q.NextOffset() <= end {
 			continue

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/txstate"
@@ -49,7 +50,7 @@ func (r *unitRuns) add(file string, offset, size, index int64) {
 type queueEditor struct {
 	*plan
 	loss   loss
-	log    derive.LogShape
+	log    ends.LogShape
 	readTo derive.NextOffsets
 	cuts   []Step            // clear the ends of queues
 	next   config.IdleQueues // of the queues that become shorter
@@ -80,7 +81,7 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 		}
 	}
 	e := &queueEditor{
-		plan: p, loss: l, log: derive.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(offsets),
+		plan: p, loss: l, log: ends.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(offsets),
 		next: config.IdleQueues{}, reused: config.IdleQueues{},
 	}
 	if len(segs) > 0 {
@@ -125,7 +126,7 @@ func (e *queueEditor) add(u inspect.QueueUnit) {
 	lost := u.Unit != consumequeue.Filler() && e.loss.covers(u.PhysicalOffset)
 	if !lost && !u.IsFiller() {
 		if e.stale && u.Batch == nil { // a batch queue has no fillers
-			filler, _ := derive.FillerRun{Topic: u.Topic, Before: e.before, After: u.Unit}.Filler(e.log)
+			filler, _ := ends.FillerRun{Topic: u.Topic, Before: e.before, After: u.Unit}.Filler(e.log)
 			e.fill(u.Index, filler)
 		}
 		from, _ := offsetsOf(u)
@@ -222,7 +223,7 @@ func (e *queueEditor) keepTail(end int64) {
 	if !names.ReadByStore(topic) {
 		given = max(next, min(end, readTo))
 	}
-	tail := derive.FillerRun{Topic: topic, Before: e.before}.Tail(e.gap[0].index, given, readTo, e.log)
+	tail := ends.FillerRun{Topic: topic, Before: e.before}.Tail(e.gap[0].index, given, readTo, e.log)
 	e.fill(tail.End, tail.Filler)
 	if len(e.gap) == 0 {
 		return
@@ -240,7 +241,7 @@ func (e *queueEditor) keepTail(end int64) {
 }
 
 // anchor adds the file of fillers that shows RocketMQ where an emptied queue continues.
-func (e *queueEditor) anchor(dir string, tail derive.Tail) {
+func (e *queueEditor) anchor(dir string, tail ends.Tail) {
 	sizes, _ := e.dir.Sizes() // a check reports unreadable files
 	size, end := sizes.Queue, tail.End*consumequeue.UnitSize
 	if size <= 0 || size%consumequeue.UnitSize != 0 || end%size != 0 {

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
 // View returns a directory as a continuous backup reads it. The caller sets the options that receive reports.
@@ -17,13 +17,13 @@ func View(d *read.Dir) (*snapshot.View, error) {
 		return nil, err
 	}
 	s.links = nil // the copy of a state reports all unknown names itself
-	return &snapshot.View{Source: s, Options: s.options, Expired: func(ctx context.Context, logStart int64) (config.IdleQueues, error) {
+	return &snapshot.View{Source: s, Options: s.options, Expired: func(ctx context.Context, logStart int64) (*ends.Table, error) {
 		return expired(ctx, d, logStart)
 	}}, nil
 }
 
-func expired(ctx context.Context, d *read.Dir, logStart int64) (config.IdleQueues, error) {
-	next := config.IdleQueues{}
+func expired(ctx context.Context, d *read.Dir, logStart int64) (*ends.Table, error) {
+	next := new(ends.Table)
 	if logStart == 0 {
 		return next, nil
 	}
@@ -41,7 +41,7 @@ func expired(ctx context.Context, d *read.Dir, logStart int64) (config.IdleQueue
 			return nil, err
 		}
 		if !found || last.IsFiller() || last.PhysicalOffset < logStart {
-			next[config.IdleKey(q.Topic, q.QueueID)] = end
+			next.Raise(q.Topic, q.QueueID, end)
 		}
 	}
 	return next, err

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
@@ -14,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/unitfile"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -53,7 +53,7 @@ type auditedStore struct {
 	units   unitfile.Reader
 	raw     []byte
 	record  commitlog.Record
-	ends    func() config.IdleQueues
+	ends    func() *ends.Table
 	catalog func() *removal.Catalog
 	end     func(audit.Name) int64 // also of a batch queue
 }
@@ -100,7 +100,7 @@ func (s *auditedStore) Queue(n audit.Name) (q audit.Queue) {
 	s.log.Refresh()
 	s.units, q.First, q.End, _ = s.dir.OpenQueue(n.Topic, n.QueueID)
 	if q.First == q.End {
-		q.End = max(s.end(n), s.ends()[config.IdleKey(n.Topic, n.QueueID)])
+		q.End = max(s.end(n), s.ends().Next(n.Topic, n.QueueID))
 		q.First = q.End
 	} else if first, err := s.units.Search(q.First, q.End, s.log.Start()); err == nil {
 		q.First = first

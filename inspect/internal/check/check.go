@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"iter"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Options configure [Run].
@@ -185,9 +183,7 @@ func (c *checker) createParts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if ends, _, err := config.LoadIdleQueues[mappedfile.File](c.dir.Mapped()); err == nil {
-		deriver.Next = ends.ByTopic()
-	}
+	derive.UseEnds(deriver, c.dir.Ends())
 	c.stats.Line, c.stats.Clean = read.LineName(id.Line), c.dir.Clean()
 	c.queues = newQueueChecker(c.dir, c.out, c.log, deriver, delayTolerance{timeSlack(c.rules), c.o.DelayLevels == ""})
 	c.index = newIndexChecker(c.dir, c.out, c.log, timeSlack(c.rules))

@@ -32,7 +32,7 @@ func (c *queueChecker) reportFolderless() map[string]bool {
 	fsys := c.dir.Stored().Mapped()
 	kept, _ := compacted.Topics(fsys) // the check of the tables reports an error
 	topics := slices.AppendSeq(slices.Clone(kept), maps.Keys(c.absent))
-	topics = slices.AppendSeq(topics, maps.Keys(c.dir.Ends().ByTopic()))
+	topics = append(topics, c.dir.Ends().Topics()...)
 	if len(topics)+len(c.awaited) == 0 {
 		return nil
 	}

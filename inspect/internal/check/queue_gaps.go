@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/inspect/internal/unitfile"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
 // checkGap examines the run of fillers that begins at a queue offset, and returns the offset after it.
@@ -36,7 +36,7 @@ func (c *queueChecker) checkGap(q *checkedQueue, from, limit int64) (int64, erro
 }
 
 // readGap reads the run of fillers around a queue offset. It returns the units that occur in it, and the offset after them.
-func (q *checkedQueue) readGap(from int64) (gap derive.FillerRun, kinds []consumequeue.Unit, end int64, err error) {
+func (q *checkedQueue) readGap(from int64) (gap ends.FillerRun, kinds []consumequeue.Unit, end int64, err error) {
 	gap.Topic = q.Topic
 	for at := from - 1; at >= max(q.filled, 0); at-- {
 		u, _, err := q.units.Unit(at)
@@ -61,8 +61,8 @@ func (q *checkedQueue) readGap(from int64) (gap derive.FillerRun, kinds []consum
 }
 
 // harmOf returns what goes wrong in RocketMQ because of the fillers of a gap, or "".
-func (c *queueChecker) harmOf(q *checkedQueue, gap derive.FillerRun, kinds []consumequeue.Unit, from, end int64) string {
-	log := derive.LogShape{Start: c.log.stats.LogStart, End: c.log.stats.LogEnd, SegmentSize: c.logSegmentSize()}
+func (c *queueChecker) harmOf(q *checkedQueue, gap ends.FillerRun, kinds []consumequeue.Unit, from, end int64) string {
+	log := ends.LogShape{Start: c.log.stats.LogStart, End: c.log.stats.LogEnd, SegmentSize: c.logSegmentSize()}
 	pointsPastLog := gap.After.End() > log.End || gap.Before.End() > log.End
 	invalidUnitFollows := !gap.After.Valid() && end < q.end
 	if pointsPastLog || invalidUnitFollows {

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
@@ -45,18 +44,15 @@ func (c *queueChecker) spans() map[names.Queue]queueSpan {
 			spans[names.Queue{Topic: topic, ID: id}] = queueSpan{end: a.to}
 		}
 	}
-	ends := c.dir.Ends()
-	for topic, ids := range ends.ByTopic() {
-		for id, next := range ids {
-			key := names.Queue{Topic: topic, ID: id}
-			spans[key] = queueSpan{end: spans[key].end, next: next}
-		}
+	saved := c.dir.Ends().All()
+	for key, next := range saved {
+		spans[key] = queueSpan{end: spans[key].end, next: next}
 	}
 	for topic, ids := range c.byTopic {
 		for id, q := range ids {
 			key := names.Queue{Topic: topic, ID: id}
 			spans[key] = queueSpan{
-				first: q.filled, end: max(q.end, q.logEnd, spans[key].end), next: ends[config.IdleKey(topic, id)],
+				first: q.filled, end: max(q.end, q.logEnd, spans[key].end), next: saved[key],
 				hasFiles: true, logged: q.logged,
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/inspect/internal/unitfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -36,7 +37,7 @@ type Source struct {
 	tail     *tailScan // nil without a scan
 	start    int64     // of the log
 	dataEnd  int64     // see isPastEnd; 0 until it is needed
-	ends     map[string]map[int32]int64
+	ends     *ends.Table
 	record   LogRecord
 	err      error // the first failure to scan the log or to open a queue
 }
@@ -121,9 +122,9 @@ func (s *Source) lacksEarlierUnits() bool {
 // savedEnd returns the next offset that the store has saved for a queue without units, or 0.
 func (s *Source) savedEnd(topic string, id int32) int64 {
 	if s.ends == nil {
-		s.ends = s.dir.Ends().ByTopic()
+		s.ends = s.dir.Ends()
 	}
-	return s.ends[topic][id]
+	return s.ends.Next(topic, id)
 }
 
 // Bounds implements state.Source. A queue that cannot be opened is empty, and [Source.Err] reports why.

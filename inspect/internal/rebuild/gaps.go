@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -40,7 +41,7 @@ func (b *builder) keepEnds(ctx context.Context) error {
 	_ = b.dir.LoadTable(&offsets, finding.Ignore)
 	_ = b.dir.ApplyBatchOffsets(ctx, &offsets)
 	b.deriver.ReadTo, b.log.End = derive.ReadOffsets(&offsets), b.progress.Log.Next
-	ends := b.dir.Ends()
+	saved := b.dir.Ends()
 	sources, _, _ := b.dir.QueueTree(derive.QueueDir, read.QueueFilter{Topic: part.Topic, Queue: part.Queue}, finding.Ignore)
 	for _, source := range sources {
 		if err := ctx.Err(); err != nil {
@@ -49,7 +50,7 @@ func (b *builder) keepEnds(ctx context.Context) error {
 		if err := b.keepLastExpired(ctx, source); err != nil {
 			return err
 		}
-		if err := b.keepEnd(source, ends[config.IdleKey(source.Topic, source.QueueID)]); err != nil {
+		if err := b.keepEnd(source, saved.Next(source.Topic, source.QueueID)); err != nil {
 			return err
 		}
 	}
@@ -90,7 +91,7 @@ func (b *builder) keepEnd(source read.QueueFiles, savedEnd int64) error {
 	} else if len(source.Segments) > 0 {
 		end = source.Segments[0].Start / consumequeue.UnitSize
 	}
-	limit := derive.KeptEnd(source.Topic, end, end+derive.MaxFillerRun, b.deriver.ReadTo[source.Topic][source.QueueID])
+	limit := ends.KeptEnd(source.Topic, end, end+derive.MaxFillerRun, b.deriver.ReadTo[source.Topic][source.QueueID])
 	units := b.dir.UnitReader(source.Segments)
 	defer units.Close()
 	former := end

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -105,7 +106,7 @@ type builder struct {
 	made          Result
 	deriver       *derive.Deriver
 	deleted       *read.Deleted
-	log           derive.LogShape // of the source; its end is known once it is read
+	log           ends.LogShape // of the source; its end is known once it is read
 
 	progress *progress
 	savedAt  int64 // physical offset
@@ -197,7 +198,7 @@ func (b *builder) open(context.Context) error {
 	if err != nil {
 		return err
 	}
-	deriver := &derive.Deriver{Dialect: rules, Log: func() derive.LogShape { return b.log }, Claimed: b.claimed}
+	deriver := &derive.Deriver{Dialect: rules, Log: func() ends.LogShape { return b.log }, Claimed: b.claimed}
 	b.deriver = deriver
 	if b.releaseDelays, err = b.dir.KeepDelays(deriver, o.DelayLevels, b.report); err != nil {
 		return err

@@ -31,8 +31,8 @@ type Catalog struct {
 	LogStart int64
 
 	dir      *read.Dir
-	source   *read.Source               // its files are closed between calls
-	ends     map[string]map[int32]int64 // the next offsets of queues without units
+	source   *read.Source       // its files are closed between calls
+	ends     derive.NextOffsets // the saved ends, by topic
 	floors   map[string]map[int32]int64
 	archived map[archived.Name]catalog.ArchiveFloor
 }
@@ -91,7 +91,10 @@ func (c *catalogReader) loadFiles() error {
 	if len(segs) > 0 {
 		c.LogStart = segs[0].Start
 	}
-	c.ends = c.dir.Ends().ByTopic()
+	c.ends = derive.NextOffsets{}
+	for k, next := range c.dir.Ends().All() {
+		c.ends.Raise(k.Topic, k.ID, next)
+	}
 	table, _, err := catalog.Load(c.dir.Mapped(), c.LogStart, func(physical int64) (catalog.Record, error) {
 		r, err := c.source.Log.At(physical)
 		if r == nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -50,10 +51,10 @@ func (t Tree) LoadTable(table config.Table, report func(finding.Finding)) error 
 // MaxConfig limits how many bytes of a config file are searched.
 const MaxConfig = 64 << 20
 
-// Ends returns the saved next offsets of the queues without units. It ignores damage, which a check reports.
-func (t Tree) Ends() config.IdleQueues {
-	ends, _, _ := config.LoadIdleQueues[mappedfile.File](t.Mapped())
-	return ends
+// Ends returns the saved ends of the queues. It ignores damage, which a check reports.
+func (t Tree) Ends() *ends.Table {
+	table, _ := ends.Load(t.Mapped())
+	return table
 }
 
 // ReadConfig returns the content of a config file of at most MaxConfig bytes.

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -221,7 +221,7 @@ func (s *survey) checkNotWiped(ctx context.Context) error {
 // messages in its queue. Times and addresses prove nothing, because a store may change those.
 func (s *survey) continuesQueues(ctx context.Context) (bool, error) {
 	next, err := s.source.Expired(ctx, math.MaxInt64)
-	ends, _, failure := config.LoadIdleQueues[mappedfile.File](s.source.FS())
+	saved, failure := ends.Load(s.source.FS())
 	if err = cmp.Or(err, failure); err != nil {
 		return false, err
 	}
@@ -235,9 +235,9 @@ func (s *survey) continuesQueues(ctx context.Context) (bool, error) {
 			return false, err
 		}
 		for r := range history.Records(p, log) {
-			key := config.IdleKey(string(r.Topic), r.QueueID)
+			topic := string(r.Topic)
 			doubt = doubt || r.SysFlag.Queued()
-			if r.SysFlag.Queued() && max(next[key], ends[key]) > r.QueueOffset {
+			if r.SysFlag.Queued() && max(next.Next(topic, r.QueueID), saved.Next(topic, r.QueueID)) > r.QueueOffset {
 				return true, nil
 			}
 		}

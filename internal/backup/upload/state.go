@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -37,7 +38,7 @@ type stateCopy struct {
 	// The last successful read.
 	files    *saved.Writer
 	logStart int64
-	expired  config.IdleQueues
+	expired  *ends.Table
 	deleted  *derive.Deletions
 	noTiered error // why tiered storage is left out
 }
@@ -164,15 +165,18 @@ func addWheelShape(files *saved.Writer, store mappedfile.FS) error {
 
 // addEnds adds where the queues continue that the log does not show. It reads the store's file after the queues, because retention
 // saves it before it removes one.
-func addEnds(files *saved.Writer, store mappedfile.FS, expired config.IdleQueues) error {
-	ends, _, err := config.LoadIdleQueues[mappedfile.File](store) // the store does without a damaged file too
-	if err != nil || len(expired)+len(ends) == 0 {
+func addEnds(files *saved.Writer, store mappedfile.FS, expired *ends.Table) error {
+	table, err := ends.Load(store) // the store does without a damaged file too
+	if err != nil {
 		return err
 	}
-	for key, next := range expired {
-		ends[key] = max(ends[key], next)
+	for k, next := range expired.All() {
+		table.Raise(k.Topic, k.ID, next)
 	}
-	return addFile(files, layout.Ends, func(fsys mappedfile.FS) error { return config.SaveIdleQueues[mappedfile.File](fsys, ends) })
+	if len(table.All()) == 0 {
+		return nil
+	}
+	return addFile(files, layout.Ends, table.SaveCopy)
 }
 
 // addFile adds the file of config/ that save writes, if any.

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
 // scope says how much of a store a copy takes.
@@ -78,7 +78,7 @@ type View struct {
 	Source
 	Options Options
 	// Expired returns the next offsets of the queues that have no message at or after a physical offset.
-	Expired func(ctx context.Context, logStart int64) (config.IdleQueues, error)
+	Expired func(ctx context.Context, logStart int64) (*ends.Table, error)
 }
 
 // Hook is embedded in inspect.Dir, whose API then need not name a View.

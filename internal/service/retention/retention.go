@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
@@ -22,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -77,6 +77,7 @@ type Files struct {
 	FS     mappedfile.FS
 	Log    *commitlog.Log
 	Queues *consumequeue.Table
+	Ends   *ends.Table
 	Index  *index.Index           // may be nil
 	Tx     *recovery.Transactions // may be nil
 }
@@ -92,11 +93,8 @@ type Engine struct {
 
 // Retainer applies the rules to one store.
 type Retainer struct {
-	// Turn is held during a run. It guards Ends, and the fields from trimmedTo on.
+	// Turn is held during a run. It guards the fields from trimmedTo on.
 	service.Turn
-	// Ends holds the next offsets of queues whose files do not show them.
-	Ends        config.IdleQueues
-	endsUnsaved bool
 	// Size lets puts start a deletion.
 	Size write.SizeWatch
 	// Readers is the holder of those who read the log from outside.
@@ -132,7 +130,7 @@ type Retainer struct {
 // New returns the retainer of a store that is being opened. Only Turn, Ends and Size work before [Retainer.Attach].
 func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 	r := &Retainer{
-		Turn: service.NewTurn(), Ends: config.IdleQueues{}, store: store, files: f, changed: make(chan struct{}, 1), logger: logger,
+		Turn: service.NewTurn(), store: store, files: f, changed: make(chan struct{}, 1), logger: logger,
 		trimmedTo: -1, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
 	}
 	r.rules.Store(rules)

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -186,8 +186,8 @@ func (s *scannedQueues) FirstCut(name names.Queue) int64 {
 
 // savedEnd returns the queue offset after the gap at the end of a queue, or 0. A file that cannot be read adds nothing.
 func (s *scannedQueues) savedEnd(name names.Queue) int64 {
-	saved, _, _ := config.LoadIdleQueues[mappedfile.File](s.log.FS)
-	return saved[config.IdleKey(name.Topic, name.ID)]
+	saved, _ := ends.Load(s.log.FS)
+	return saved.Next(name.Topic, name.ID)
 }
 
 func (s *scannedQueues) Err() error { return s.err }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -44,7 +45,7 @@ func Honours(d *Deriver, q *consumequeue.Queue, p Placement) bool {
 	if p.QueueOffset != end || p.Unit.PhysicalOffset < q.MaxPhysical() {
 		return false
 	}
-	after, last, err := lastMessage(q, end)
+	after, last, err := ends.LastMessage(q, end)
 	if err == nil && !last.Valid() {
 		return mayBeFirst
 	}
@@ -63,7 +64,7 @@ func Reclaim(d *Deriver, q *consumequeue.Queue, p Placement, isClaim func(at int
 	}
 	cutsClaims := !names.IsLight(q.Topic()) || p.QueueOffset < first
 	for cutsClaims && cut > p.QueueOffset {
-		after, u, err := lastMessage(q, cut)
+		after, u, err := ends.LastMessage(q, cut)
 		messageFollows := u.Valid() && after > p.QueueOffset
 		switch {
 		case err != nil:

@@ -4,14 +4,13 @@
 //   - its redo unit and state table record: [Event], [StateRecord]
 //   - whether its queue offset is plausible: [Deriver.Believes]
 //   - when a delayed message is due: [Deriver.LearnLevels]
-//   - the fillers for queue offsets without a message: [FillerRun]
 //   - the records of topics that RocketMQ has deleted: [Deletions]
 //   - whether zeros in a record are legal or show a crash: [ZeroRules]
 //   - which RocketMQ line wrote a store, and with which file sizes: [Identify], [Identity.Weigh], [LineOf]
 //
 // The rules themselves only read. But the package also has the steps that several writers share, and those change the store:
 //
-//   - units and fillers: [Deriver.AppendUnit], [Deriver.KeepEnd], [Deriver.MendGaps], [Tail.Write], [Reclaim], [UnitRun]
+//   - units and fillers: [Deriver.AppendUnit], [Deriver.KeepEnd], [Deriver.MendGaps], [Reclaim], [UnitRun]
 //   - small files and folders: [Deletions.Save], [EditDeletions], [SaveSkipSign], [MakeStateDirs], [ReuseBackup]
 //   - syncs: [FinishLog], [SyncErased]
 //

@@ -3,6 +3,7 @@ package derive
 import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
 // No checksum covers the queue offset of a record. An offset far past the end of its queue would fill the disk with
@@ -38,6 +39,12 @@ func ReadOffsets(stored *config.ConsumerOffsets) NextOffsets {
 	return read
 }
 
+// UseEnds gives a Deriver the table of its store. It is not a method, because those of Deriver are public API.
+func UseEnds(d *Deriver, t *ends.Table) { d.ends = t }
+
+// EndsOf returns the table that [UseEnds] has set, or nil.
+func EndsOf(d *Deriver) *ends.Table { return d.ends }
+
 // InRange reports whether a message can have a queue offset at all.
 func InRange(queueOffset int64) bool { return 0 <= queueOffset && queueOffset <= maxQueueOffset }
 
@@ -48,6 +55,8 @@ func (d *Deriver) Believes(p Placement, end, last int64) bool {
 	case !InRange(p.QueueOffset):
 		return false
 	case p.QueueOffset <= end || p.QueueOffset <= d.Next[string(p.Topic)][p.QueueID]:
+		return true
+	case d.ends != nil && p.QueueOffset <= d.ends.Next(string(p.Topic), p.QueueID):
 		return true
 	}
 	return FillerRunFits(p.QueueOffset-end, last, p.Unit.PhysicalOffset)

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -37,7 +38,8 @@ type Deriver struct {
 	// Claimed, if not nil, reports whether a unit points to a record of another queue that claims it. Recovery sets it.
 	Claimed func(q *consumequeue.Queue, u consumequeue.Unit) bool
 
-	guessed []bool // by level: the delay is only the dialect's default
+	ends    *ends.Table // of a store, whose Next is then nil; see UseEnds
+	guessed []bool      // by level: the delay is only the dialect's default
 }
 
 // New returns a Deriver. levels is the broker's messageDelayLevel, or "" for the dialect's default.

@@ -27,14 +27,10 @@ type Evidence struct {
 	expired int64 // the most messages that retention can have deleted
 }
 
-// New returns the evidence of config/rocketstoreQueues.json. saved may be nil.
-func New(saved config.IdleQueues) *Evidence {
-	e := &Evidence{given: make(map[names.Queue]int64, len(saved)), read: map[names.Queue][]int64{}}
-	for key, next := range saved {
-		if topic, id, ok := config.SplitIdleKey(key); ok {
-			e.AddGiven(topic, id, next)
-		}
-	}
+// New returns the evidence of a table.
+func New(t *Table) *Evidence {
+	e := &Evidence{given: map[names.Queue]int64{}, read: map[names.Queue][]int64{}}
+	maps.Copy(e.given, t.All())
 	return e
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -276,23 +277,21 @@ func (s *stateExporter) topicsWithTwins() map[string]bool {
 
 // queueEnds returns where each queue continues, as far as the log reaches.
 func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.Queue]int64, error) {
-	ends := map[names.Queue]int64{}
+	found := map[names.Queue]int64{}
 	raise := func(q names.Queue, end int64) {
 		if derive.InRange(end) && consumequeue.CheckName(q.Topic, q.ID) == nil {
-			ends[q] = max(ends[q], end)
+			found[q] = max(found[q], end)
 		}
 	}
-	savedEnds, damaged, err := config.LoadIdleQueues[mappedfile.File](s.fsys)
+	saved, err := ends.Load(s.fsys)
 	if err != nil {
 		return nil, err
 	}
-	if damaged != nil {
-		s.w.Warn(fmt.Errorf("queues without files restart at 0: %w", damaged))
+	if saved.Damage() != nil {
+		s.w.Warn(fmt.Errorf("queues without files restart at 0: %w", saved.Damage()))
 	}
-	for topic, queues := range savedEnds.ByTopic() {
-		for id, end := range queues {
-			raise(names.Queue{Topic: topic, ID: id}, end)
-		}
+	for q, end := range saved.All() {
+		raise(q, end)
 	}
 	twinned := s.topicsWithTwins()
 	for u, err := range s.dir.Queues(ctx, inspect.QueueFilter{}, s.report) {
@@ -308,7 +307,7 @@ func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.
 			raise(q, u.Index+1)
 		}
 	}
-	return ends, nil
+	return found, nil
 }
 
 // warnOfRocksDB names the state that an export cannot hold.

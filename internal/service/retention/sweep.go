@@ -6,56 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
-
-// SetEnd changes an entry of Ends; 0 removes it. The caller holds the turn.
-func (r *Retainer) SetEnd(key string, next int64) {
-	r.endsUnsaved = true
-	r.Ends[key] = next
-	if next == 0 {
-		delete(r.Ends, key)
-	}
-}
-
-// SaveEnds makes the changes of SetEnd durable, also those whose save has failed before. The caller holds the turn.
-func (r *Retainer) SaveEnds() error {
-	if !r.endsUnsaved {
-		return nil
-	}
-	err := config.SaveIdleQueues[mappedfile.File](r.files.FS, r.Ends)
-	r.endsUnsaved = err != nil
-	return err
-}
-
-// ForgetEnds drops the saved offset of each queue whose synced files start at or after it. While earlier units
-// exist, the saved offset explains the gap after them.
-func (r *Retainer) ForgetEnds() error {
-	r.Lock()
-	defer r.Unlock()
-	for q := range r.files.Queues.All() {
-		key := config.IdleKey(q.Topic(), q.ID())
-		if first, end := q.Bounds(); len(q.Segments()) > 0 && end > first && first >= r.Ends[key] && r.Ends[key] > 0 {
-			r.SetEnd(key, 0)
-		}
-	}
-	return r.SaveEnds()
-}
 
 // isEmptied reports whether all records of a queue are deleted, so that its files can be removed.
 func (r *Retainer) isEmptied(q *consumequeue.Queue, start int64) bool {
 	end := q.MaxPhysical()
 	return end >= 0 && end <= start && len(q.Segments()) > 0 && !r.store.NeedsFiles(q)
-}
-
-// HasSavedEnd reports whether a queue is known to continue at an offset that its files do not show.
-func (r *Retainer) HasSavedEnd(q *consumequeue.Queue, next int64) bool {
-	r.Lock()
-	defer r.Unlock()
-	first, end := q.Bounds()
-	return first == end && r.Ends[config.IdleKey(q.Topic(), q.ID())] == next
 }
 
 // sweeps reports whether a run removes the files of a queue. Those of a deleted topic do not wait for the hourly sweep.
@@ -115,20 +73,19 @@ func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 		if !r.sweeps(run, q, run.LogStart) {
 			continue
 		}
-		key := config.IdleKey(q.Topic(), q.ID())
-		if _, end := q.Bounds(); r.Ends[key] <= end { // else the queue continues after a gap
+		if _, end := q.Bounds(); r.files.Ends.Next(q.Topic(), q.ID()) <= end { // else the queue continues after a gap
 			found = append(found, q)
-			r.SetEnd(key, end)
+			r.files.Ends.Raise(q.Topic(), q.ID(), end)
 		}
 	}
-	if err := r.SaveEnds(); err != nil || len(found) == 0 {
+	if err := r.files.Ends.Save(r.files.FS); err != nil || len(found) == 0 {
 		return err
 	}
 	for _, q := range found {
 		var files []mappedfile.SegmentInfo
 		err := r.engine.Dispatch.RunJob(ctx, func() error {
 			_, end := q.Bounds()
-			if !r.isEmptied(q, run.LogStart) || r.Ends[config.IdleKey(q.Topic(), q.ID())] != end {
+			if !r.isEmptied(q, run.LogStart) || r.files.Ends.Next(q.Topic(), q.ID()) != end {
 				return nil // there are messages again
 			}
 			files = q.Segments()
