@@ -1,0 +1,87 @@
+package rocketstore
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// formatVersion returns the version that a reader of the store must know.
+func (s *Store) formatVersion() int {
+	if s.encoder.Compacted.Any() {
+		return compactor.FormatVersion
+	}
+	if _, end := bounds(s.queues.Lookup(names.CatalogTopic, 0)); end > 0 { // a refused change leaves an empty queue
+		return catalog.FormatVersion
+	}
+	return 0
+}
+
+// writeMarker saves the marker. On a full disk it overwrites the file in place. If that fails too, the old marker stays, because the
+// other files do not always show the dialect. If the old marker claims too much of the log, the save of m is postponed: no record
+// is appended until it succeeds. Package reserve lists all postponed saves. The caller holds checkpointer.markerMu.
+func (s *Store) writeMarker(m *config.Marker) error {
+	s.checkpoints.latest, s.checkpoints.behind = m, true
+	m.KeepUnconsumed = s.retention.Rules().KeepUnconsumed
+	s.boundLogStart(m)
+	err := s.saveState(func() error { return config.SaveMarker[mappedfile.File](s.fsys, m) })
+	if errors.Is(err, ErrDiskFull) {
+		if second := config.OverwriteMarker[mappedfile.File](s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no marker
+			err = second
+		}
+		if err != nil && len(s.log.Queue().Segments()) > 0 {
+			s.keepOldMarker(m, err)
+			return nil
+		}
+	}
+	if err == nil {
+		s.checkpoints.unsaved, s.checkpoints.behind = nil, false
+		s.writer.Overdue.Store(nil)
+	}
+	return err
+}
+
+// rewriteMarker saves the last marker again, with the present rules.
+func (s *Store) rewriteMarker() error {
+	c := s.checkpoints
+	c.markerMu.Lock()
+	defer c.markerMu.Unlock()
+	return s.writeMarker(c.latest)
+}
+
+// keepOldMarker goes on without saving m.
+func (s *Store) keepOldMarker(m *config.Marker, cause error) {
+	c := s.checkpoints
+	if c.unsaved == nil {
+		s.opts.Logger.Warn("the disk is full; the store's note is not saved", "file", config.MarkerFile, "err", cause)
+	}
+	old, err := config.LoadMarker[mappedfile.File](s.fsys)
+	harmless := errors.Is(err, fs.ErrNotExist)
+	if err == nil {
+		harmless = old.Clean == nil || old.Clean.Dispatched <= m.Clean.Dispatched
+	}
+	if !harmless || c.unsaved != nil {
+		c.unsaved = m
+		s.writer.Overdue.Store(new(s.saveUnsavedMarker))
+	}
+}
+
+// saveUnsavedMarker returns an error while the marker in the file claims too much of the log.
+func (s *Store) saveUnsavedMarker() error {
+	c := s.checkpoints
+	c.markerMu.Lock()
+	defer c.markerMu.Unlock()
+	if c.unsaved == nil {
+		return nil
+	}
+	if err := s.writeMarker(c.unsaved); err != nil || c.unsaved == nil {
+		return err
+	}
+	return fmt.Errorf("%s is out of date, and must be saved first; make room: %w", config.MarkerFile, ErrDiskFull)
+}
