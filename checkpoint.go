@@ -29,7 +29,8 @@ func (s *Store) Checkpoint(ctx context.Context) error {
 
 // checkpointer writes the checkpoint file and the store's marker.
 type checkpointer struct {
-	store *Store
+	store  *Store
+	claims derive.Checkpointer
 
 	mu      sync.Mutex          // held during a checkpoint
 	last    recovery.Checkpoint // content of the file, unless that is blank
@@ -96,23 +97,16 @@ func (c *checkpointer) run(ctx context.Context) {
 	}
 }
 
+// write writes a checkpoint in the order that [derive.Checkpointer] explains.
 func (c *checkpointer) write(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.store
 	resumed := c.resumed.Load()
-	// Read the positions first: the checkpoint may claim only what the syncs cover.
-	offset, logics, redo := s.dispatch.Offset.Load(), s.dispatch.Live.StoreTime(), s.redoEnd()
-	settled := s.settledUpTo(offset)
-	mark, err := derive.IndexMark(s.index)
+	offset := s.dispatch.Offset.Load()
+	settled := s.settledUpTo(offset) // a position too, so it is read before the syncs
+	claim, err := c.claims.Sync(ctx, offset)
 	if err != nil {
-		return err
-	}
-	_, physic, err := s.log.Sync()
-	if err != nil {
-		return err
-	}
-	if err := s.dispatch.Live.Sync(ctx); err != nil {
 		return err
 	}
 	s.removals.Checkpoint(s.syncLog)
@@ -120,26 +114,17 @@ func (c *checkpointer) write(ctx context.Context) error {
 	if err := s.reserve.Do(reserve.Completing, func() error { return s.compactor.Checkpoint(ctx) }); err != nil {
 		return err
 	}
-	next := c.last
-	next.Dispatched = derive.InCheckpoint(s.dialect, offset)
-	if physic > 0 {
-		next.Physic = physic
-	} else if s.writer.EverUncounted() { // the log does not decode a replica's records, but dispatch does
-		next.Physic = max(next.Physic, logics)
+	if claim.Physic <= 0 && s.writer.EverUncounted() { // the log does not decode a replica's records, but dispatch does
+		claim.Physic = max(c.last.Physic, claim.Logics)
 	}
-	if logics > 0 {
-		next.Logics = logics
-	}
-	if s.index != nil {
-		next.Index = s.index.FullThrough()
-	}
-	units := c.countUnits(offset)
-	staleMarker := units != c.units // a copy may drop or learn of a queue without a record
-	if written, err := c.writeFile(next, resumed, staleMarker); !written {
+	claim.Units = c.countUnits(offset)
+	staleMarker := claim.Units != c.units // a copy may drop or learn of a queue without a record
+	written, err := c.writeFile(c.claims.Advance(c.last, claim), resumed, staleMarker)
+	if !written {
 		return err
 	}
 	c.settled = &settled
-	return s.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: offset, RedoEnd: redo, Units: units, Index: mark})
+	return s.saveMarker(&claim.Positions)
 }
 
 // countUnits returns the value of recovery.Hint.Units for a log that is dispatched up to an offset.
@@ -175,12 +160,11 @@ func (s *Store) recordCleanStop(ctx context.Context) error {
 		return err
 	}
 	_, end := s.log.Bounds()
+	h := s.checkpoints.claims.Positions(end)
+	h.LogEnd, h.LastRecord, h.Index = end, s.lastRecord(), mark
+	h.Fingerprint = recovery.Fingerprint(s.queues, s.index, s.tx)
 	s.checkpoints.settled = new(s.settledUpTo(end))
-	err = s.saveMarker(&recovery.Hint{
-		LogEnd: end, LastRecord: s.lastRecord(), Dispatched: end, RedoEnd: s.redoEnd(), Index: mark,
-		Fingerprint: recovery.Fingerprint(s.queues, s.index, s.tx),
-	})
-	if err != nil {
+	if err := s.saveMarker(h); err != nil {
 		return err
 	}
 	return s.saveUnsavedMarker()
@@ -192,15 +176,6 @@ func (s *Store) lastRecord() int64 {
 		return at
 	}
 	return s.report.LastRecord
-}
-
-// redoEnd returns the index after the last unit of the redo log, or 0 without a redo log.
-func (s *Store) redoEnd() int64 {
-	if s.tx == nil {
-		return 0
-	}
-	_, end := s.tx.Redo.Bounds()
-	return end
 }
 
 // saveMarker writes the store's marker: its shape, and the positions h of a checkpoint or clean stop.

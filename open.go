@@ -273,7 +273,8 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	s.dispatch = dispatch.New(parts, live, live.Offset(), s.opts.Logger)
 	s.dispatch.Reserve = s.reserve
 	s.reader = reader.New(parts, &s.dispatch.Offset)
-	s.checkpoints = &checkpointer{store: s.Store, last: parts.Checkpoint}
+	claims := derive.Checkpointer{Log: s.log, Index: s.index, Tx: s.tx, Dialect: s.dialect, Live: live}
+	s.checkpoints = &checkpointer{store: s.Store, claims: claims, last: parts.Checkpoint}
 	settledIsSaved := s.lastStop != nil && s.lastStop.Settled != nil
 	if settledIsSaved || !report.Unclean { // see progress.Tables.Replay
 		s.checkpoints.settled = new(min(s.unsettled(), report.LogEnd))
@@ -281,7 +282,7 @@ func (s *opener) runRecovery(ctx context.Context, parts *recovery.Parts) error {
 	s.chooseLevels()
 	s.createWriter()
 	// Recovery has synced what it replayed, so the marker may claim it.
-	begun := &recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: live.Offset(), RedoEnd: s.redoEnd()}
+	begun := claims.Positions(live.Offset())
 	if begun.Index, err = s.resumedMark(parts.Hint); err != nil {
 		return err
 	}

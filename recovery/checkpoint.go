@@ -35,13 +35,21 @@ const CheckpointSize = 4096
 const checkpointFields, checkpointFields55 = 40, 48
 
 // Checkpoint is the content of the checkpoint file. Times are store times in milliseconds. The package comment has
-// the layout.
-type Checkpoint struct {
-	Physic, Logics, Index        int64
-	MasterFlushed, ConfirmOffset int64
-	// Dispatched is the physical offset from which RocketMQ 5.5 fills the queues after a crash, or 0. It counts only with Logics.
-	Dispatched int64
-}
+// the layout. AppendTo appends the 40 bytes of the fields before Dispatched. Min returns the store time up to which log and
+// queues are known to be durable, minus the dialect's margin.
+//
+// Its fields:
+//
+//	Physic, Logics, Index        int64
+//	MasterFlushed, ConfirmOffset int64
+//	// Dispatched is the physical offset from which RocketMQ 5.5 fills the queues after a crash, or 0. It counts only with Logics.
+//	Dispatched int64
+//
+// Its methods:
+//
+//	AppendTo(b []byte) []byte
+//	Min(d *dialect.Dialect) int64
+type Checkpoint = derive.Checkpoint
 
 // DecodeCheckpoint decodes the content of a checkpoint file.
 func DecodeCheckpoint(b []byte) (Checkpoint, error) {
@@ -49,24 +57,11 @@ func DecodeCheckpoint(b []byte) (Checkpoint, error) {
 		return Checkpoint{}, fmt.Errorf("checkpoint has %d bytes, want %d", len(b), CheckpointSize)
 	}
 	at := func(i int) int64 { return int64(binary.BigEndian.Uint64(b[i:])) }
-	c := Checkpoint{at(0), at(8), at(16), at(24), at(32), 0}
+	c := Checkpoint{Physic: at(0), Logics: at(8), Index: at(16), MasterFlushed: at(24), ConfirmOffset: at(32)}
 	if len(b) >= checkpointFields55 {
 		c.Dispatched = at(40)
 	}
 	return c, nil
-}
-
-// AppendTo appends the 40 bytes of the fields before Dispatched to b.
-func (c Checkpoint) AppendTo(b []byte) []byte {
-	for _, v := range []int64{c.Physic, c.Logics, c.Index, c.MasterFlushed, c.ConfirmOffset} {
-		b = binary.BigEndian.AppendUint64(b, uint64(v))
-	}
-	return b
-}
-
-// Min returns the store time up to which log and queues are known to be durable, minus the dialect's margin.
-func (c Checkpoint) Min(d *dialect.Dialect) int64 {
-	return max(0, min(c.Physic, c.Logics)-d.CheckpointMargin)
 }
 
 // ReadCheckpoint reads the checkpoint of a store. A missing or short file yields the zero value; a short file also
@@ -112,6 +107,11 @@ func WriteCheckpoint(fsys mappedfile.FS, c Checkpoint, perm fs.FileMode) (err er
 		return fsys.SyncDir(".")
 	}
 	return nil
+}
+
+// checkpointer returns what decides the checkpoints of the parts, which live feeds.
+func (p *Parts) checkpointer(live *Dispatcher) *derive.Checkpointer {
+	return &derive.Checkpointer{Log: p.Log, Index: p.Index, Tx: p.Tx, Dialect: p.Derive.Dialect, Live: live}
 }
 
 // Aborted reports whether the abort file exists.

@@ -15,10 +15,12 @@ import (
 )
 
 // Transactions holds the transaction files of 3.1: the state table and the redo log from which it is rebuilt.
-type Transactions struct {
-	States *txstate.Table
-	Redo   *redolog.Log
-}
+//
+// Its fields:
+//
+//	States *txstate.Table
+//	Redo   *redolog.Log
+type Transactions = derive.Transactions
 
 // planTransactions decides where the redo log is cut and whether the state table is rebuilt.
 func (p *planner) planTransactions() error {

@@ -101,34 +101,23 @@ func (r *runner) postpone(ctx context.Context, live *Dispatcher) error {
 	live.reader.SeekTo(r.d.replayFrom)
 	live.last, live.count = -1, 0
 	live.time.Store(0)
-	if err := r.syncAll(ctx); err != nil {
-		return err
-	}
-	return live.Sync(ctx)
+	return r.syncAll(ctx, live)
 }
 
 // syncAndCheckpoint makes the result durable and then writes the checkpoint.
 func (r *runner) syncAndCheckpoint(ctx context.Context, live *Dispatcher) error {
-	// The walk may have read pages that a killed process never synced.
-	if err := r.syncAll(ctx); err != nil {
+	// The walk may have read pages that a killed process never synced. The log's own Sync does not cover those.
+	if err := r.syncAll(ctx, live); err != nil {
 		return err
 	}
-	if err := live.Sync(ctx); err != nil {
-		return err
-	}
-	c := r.Checkpoint
-	c.Dispatched = derive.InCheckpoint(r.Derive.Dialect, live.Offset())
-	if t := live.StoreTime(); t > 0 {
-		c.Physic, c.Logics = t, t
-	}
-	if r.Index != nil {
-		c.Index = r.Index.FullThrough()
-	}
-	switch err := WriteCheckpoint(r.FS, c, filePerm); {
-	case err == nil:
+	claim := derive.Claim{Positions: Hint{Dispatched: live.Offset()}, Physic: live.StoreTime(), Logics: live.StoreTime()}
+	c := r.checkpointer(live).Advance(r.Checkpoint, claim)
+	err := WriteCheckpoint(r.FS, c, filePerm)
+	if err == nil {
 		r.Checkpoint = c
-	case !errors.Is(err, syscall.ENOSPC): // the store must open on a full disk; the old checkpoint claims nothing unsynced
-		return err
 	}
-	return nil
+	if errors.Is(err, syscall.ENOSPC) {
+		return nil // the store must open on a full disk; the old checkpoint claims nothing unsynced
+	}
+	return err
 }

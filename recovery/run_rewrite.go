@@ -16,7 +16,7 @@ import (
 // A sync alone is not enough after an unclean stop. If a sync failed earlier, its pages can still be read, but no later
 // sync writes them. So syncAll first writes again whatever no checkpoint covers. The state table needs nothing, because
 // an unclean stop rebuilds it in new files.
-func (r *runner) syncAll(ctx context.Context) error {
+func (r *runner) syncAll(ctx context.Context, live *Dispatcher) error {
 	if r.Unclean && !r.cacheIsNew() {
 		from := r.syncedUpTo()
 		if err := rewriteSegments(ctx, r.FS, r.Log.Queue().Segments(), from, r.d.LogEnd); err != nil {
@@ -35,7 +35,10 @@ func (r *runner) syncAll(ctx context.Context) error {
 			return err
 		}
 	}
-	return mappedfile.SyncAll(r.FS)
+	if err := mappedfile.SyncAll(r.FS); err != nil {
+		return err
+	}
+	return live.Sync(ctx)
 }
 
 // checkpointWithdrawn reports whether the checkpoint vouches for no derived file. An earlier recovery or truncation may

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -138,51 +137,27 @@ func (s *Session) Close(ctx context.Context) error {
 	return MarkClosed(s.parts.FS)
 }
 
-// checkpoint syncs the files, and only then writes the checkpoint and the marker that vouch for them.
+// checkpoint writes a checkpoint in the order that [derive.Checkpointer] explains. last is true at a clean stop.
 func (s *Session) checkpoint(ctx context.Context, last bool) error {
-	p, c := s.parts, &s.parts.Checkpoint
-	h, err := s.positions(last)
+	p, c := s.parts, s.parts.checkpointer(s.live)
+	claim, err := c.Sync(ctx, s.live.Offset())
 	if err != nil {
 		return err
 	}
-	_, physic, err := p.Log.Sync()
-	if err != nil {
+	p.Checkpoint = c.Advance(p.Checkpoint, claim)
+	if err := WriteCheckpoint(p.FS, p.Checkpoint, filePerm); err != nil {
 		return err
 	}
-	if err := s.live.Sync(ctx); err != nil {
-		return err
-	}
-	c.Physic, c.Logics = cmp.Or(physic, c.Physic), cmp.Or(s.live.StoreTime(), c.Logics)
-	c.Dispatched = derive.InCheckpoint(p.Derive.Dialect, h.Dispatched)
-	if p.Index != nil {
-		c.Index = p.Index.FullThrough()
-	}
-	if err := WriteCheckpoint(p.FS, *c, filePerm); err != nil {
-		return err
+	if last {
+		claim.LogEnd, claim.LastRecord = claim.Dispatched, max(s.live.Last(), s.report.LastRecord)
+		claim.Fingerprint = Fingerprint(p.Queues, p.Index, p.Tx)
+	} else {
+		claim.Units, _ = s.counter.Before(p.Queues, claim.Dispatched, p.Log.Queue().Written) // 0 stands for unknown
 	}
 	var settled *int64 // a later Store goes on where the last one stopped
 	if old := s.marker.Clean; old != nil && old.Settled != nil {
-		settled = new(min(*old.Settled, h.Dispatched))
+		settled = new(min(*old.Settled, claim.Dispatched))
 	}
-	if last {
-		h.Fingerprint = Fingerprint(p.Queues, p.Index, p.Tx)
-	}
-	s.marker.Clean = derive.StopOf(p.FS, h, GapsFingerprint(p.Log), settled)
+	s.marker.Clean = derive.StopOf(p.FS, &claim.Positions, GapsFingerprint(p.Log), settled)
 	return config.SaveMarker[mappedfile.File](p.FS, s.marker)
-}
-
-// positions returns how far dispatch has come. last is true at a clean stop.
-func (s *Session) positions(last bool) (h *Hint, err error) {
-	p := s.parts
-	h = &Hint{LogEnd: -1, LastRecord: -1, Dispatched: s.live.Offset()}
-	if last {
-		h.LogEnd, h.LastRecord = h.Dispatched, max(s.live.Last(), s.report.LastRecord)
-	} else {
-		h.Units, _ = s.counter.Before(p.Queues, h.Dispatched, p.Log.Queue().Written) // 0 stands for unknown
-	}
-	if p.Tx != nil {
-		_, h.RedoEnd = p.Tx.Redo.Bounds()
-	}
-	h.Index, err = derive.IndexMark(p.Index)
-	return h, err
 }

@@ -12,7 +12,7 @@
 //
 //   - units and fillers: [Deriver.AppendUnit], [Deriver.KeepEnd], [Deriver.MendGaps], [Reclaim], [UnitRun]
 //   - small files and folders: [Deletions.Save], [EditDeletions], [SaveSkipSign], [MakeStateDirs], [ReuseBackup]
-//   - syncs: [FinishLog], [SyncErased]
+//   - syncs: [Checkpointer], [FinishLog], [SyncErased]
 //
 // Package recovery exports several of these types as aliases, so their fields and methods are public API.
 package derive

@@ -43,3 +43,9 @@ const LostTopic = "LOST_AND_FOUND"
 func StandsForLoss(r *commitlog.Record) bool {
 	return r.SysFlag.Transaction() == message.FlagRollback && len(r.Topic) > 0 && bytes.HasPrefix([]byte(LostTopic), r.Topic)
 }
+
+// Transactions holds the state table and its redo log.
+type Transactions struct {
+	States *txstate.Table
+	Redo   *redolog.Log
+}
