@@ -242,6 +242,8 @@ type planner struct {
 	touched   bool                          // only the times of files speak against the clean stop
 
 	gapsWithUnits int // number of log gaps that queues point into
+
+	cutsAll bool // CutAndKeep cuts at the first record of the log
 }
 
 func (p *planner) warnOfNotices() {
@@ -400,6 +402,7 @@ func (p *planner) planDerived() error {
 		return err
 	}
 	p.refuseSeveralGaps()
+	p.keepPlaceOfDamage()
 	return p.keepPlaceOfHead()
 }
 

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
@@ -47,6 +48,18 @@ func (p *planner) checkRepairs() error {
 func (p *planner) cutsByChoice() bool {
 	cutsGoodRecords := p.d.keep.Records > 0 || p.d.batch != nil
 	return cutsGoodRecords && p.opts.OnDamage == CutAndKeep
+}
+
+// keepPlaceOfDamage plans a filler instead of the damaged record at which a cut takes all that retention has left. A log
+// without a record would forget its offsets, and the next opening would refuse the queues.
+func (p *planner) keepPlaceOfDamage() {
+	d := p.d
+	if !p.cutsAll || d.LogStart == 0 {
+		return
+	}
+	size := min(d.keep.First-d.LogStart, fillerBody, p.Log.SegmentSize()-commitlog.BlankSize)
+	d.LastRecord, d.LogEnd = d.LogStart, d.LogStart+max(size, commitlog.MinRecordSize)
+	d.damaged = []damagedRange{{from: d.LogStart, to: d.LogEnd}}
 }
 
 // reach returns how far the log went, if the saved progress may rest on a part that is cut or missing. Otherwise it returns 0.

@@ -47,6 +47,7 @@ import (
 //	emptyAfterPowerCut  empty unsynced restarted                         cut all units: no record was known to be durable
 //	newStore            empty !anyUnits                                  nothing
 //	startedAnew         empty startAnew                                  drop the queues and the index: KindEmptyLog
+//	cutFromStart        empty cutAndKeep recordsFollow                   report all units past the end: KindMissing
 //	refusedEmpty        empty                                            refuse: KindEmptyLog
 //	liveWriter          writerWentOn                                     report no loss: the units past the end are new
 //	refusedPart         unclean unitsPastFiles !restarted !acceptsLoss   refuse, as the rest may lie elsewhere: KindPartOfLog
@@ -99,7 +100,7 @@ type observations struct {
 	withinBatch     bool // all those good records belong to the unfinished batch that ends the log
 
 	// What points past the end. observeLoss sets only those that can matter.
-	empty          bool // the log has no record
+	empty          bool // the log has no record before the end
 	anyUnits       bool // a queue has a unit of a message
 	writerWentOn   bool // this is a dry run beside a live writer, which has appended what the units past the end point to
 	unitsPastFiles bool // units point even past the last segment
@@ -138,6 +139,7 @@ const (
 	emptyAfterPowerCut
 	newStore
 	startedAnew
+	cutFromStart
 	refusedEmpty
 	liveWriter
 	refusedPart
@@ -174,6 +176,8 @@ func (o *observations) decide(q endQuestion) endCase {
 		return newStore
 	case o.empty && o.startAnew:
 		return startedAnew
+	case o.empty && o.cutAndKeep && o.recordsFollow:
+		return cutFromStart
 	case o.empty:
 		return refusedEmpty
 	case o.writerWentOn:
@@ -249,6 +253,9 @@ func (p *planner) observeLoss(o *observations) error {
 	if o.empty {
 		o.withUnits = p.queueWithUnits()
 		o.anyUnits = o.withUnits != nil
+		if o.decide(whatIsLacking) == cutFromStart {
+			return p.findUnitsPastEnd()
+		}
 		return nil
 	}
 	if err := p.findUnitsPastEnd(); err != nil {

@@ -24,6 +24,8 @@ func (p *planner) planCase(c endCase, o *observations) {
 	case startedAnew:
 		p.d.dropDerived = true
 		p.d.warn(Warning{Kind: KindEmptyLog, File: o.withUnits.Dir(), Text: "the log is empty: all queues and the index are dropped, as asked"})
+	case cutFromStart:
+		p.cutsAll = true // see reportMissing and keepPlaceOfDamage
 	case refusedEmpty:
 		p.refuseEmpty(o)
 	case liveWriter, endAfterCleanStop:
