@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"log/slog"
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -116,10 +116,23 @@ func (x *trial) describe(h *home) *home {
 	files := h.files()
 	ends := x.listUnits(must(inspect.Open(files)))
 	x.listSavedEnds(files, ends)
-	for _, segment := range must(fs.Glob(files, path.Join(recovery.CommitLogDir, "*"))) {
-		x.facts["bytes "+segment] = fmt.Sprintf("%08x", crc32.ChecksumIEEE(must(fs.ReadFile(files, segment))))
-	}
+	x.sumLog(files)
 	return h
+}
+
+// sumLog adds a checksum of each segment, up to the end of its last message. After that the ways differ: repair replaces a
+// damaged record with a filler, and recovery ends the segment with a blank.
+func (x *trial) sumLog(files fs.FS) {
+	used := map[string]int64{} // bytes, by file
+	for r, err := range must(inspect.Open(files)).Log(x.ctx, inspect.LogRange{}, report) {
+		check(err)
+		if !derive.StandsForLoss(&r.Record) {
+			used[r.File] = r.PhysicalOffset%x.Options.SegmentSize + int64(r.Size)
+		}
+	}
+	for file, n := range used {
+		x.facts["bytes "+file] = fmt.Sprintf("%08x", crc32.ChecksumIEEE(must(fs.ReadFile(files, file))[:n]))
+	}
 }
 
 // listUnits names the record of each unit that points into the log, and shows a filler as "-". The fact bytes has the units'
@@ -134,6 +147,7 @@ func (x *trial) listUnits(d *inspect.Dir) (ends map[string]int64) {
 	segments, _, err := d.Segments(report)
 	check(err)
 	units, fields := map[names.Queue][]string{}, map[names.Queue][]string{}
+	hasMessage := map[names.Queue]bool{}
 	for u, err := range d.Queues(x.ctx, inspect.QueueFilter{}, report) {
 		check(err)
 		q := names.Queue{Topic: u.Topic, ID: u.QueueID}
@@ -147,13 +161,17 @@ func (x *trial) listUnits(d *inspect.Dir) (ends map[string]int64) {
 			label = "-"
 		case !found:
 			label = "dangling"
+		default:
+			hasMessage[q] = true
 		}
 		units[q] = append(units[q], fmt.Sprintf("%d:%s", u.Index, label))
 		fields[q] = append(fields[q], fmt.Sprintf("%d:%d,%d,%d", u.Index, u.PhysicalOffset, u.Size, u.TagsCode))
 	}
 	for q := range units {
 		x.facts.setList("units "+q.String(), units[q])
-		x.facts.setList("bytes "+q.String(), fields[q])
+		if hasMessage[q] { // fillers alone may point to the damage, or to the last record of the log
+			x.facts.setList("bytes "+q.String(), fields[q])
+		}
 	}
 	return ends
 }

@@ -74,17 +74,18 @@ func (p *player) steps() map[string]func(a []string) {
 		"compacted TOPIC":   func(a []string) { check(p.store.SetCompacted(p.queue(a[0]).Topic)) },
 		"compact TOPIC":     func(a []string) { check(p.store.Compact(p.ctx, a[0])) },
 
-		"wait TIME":         func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
-		"fill":              func([]string) { p.fill() },
-		"expire":            p.expire,
-		"reopen":            func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
-		"kill":              func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
-		"lose PATH":         p.lose,
-		"skip MESSAGE":      func(a []string) { p.skip(p.places[a[0]]) },
-		"skip-last QUEUE":   p.skipLast,
-		"cut-at MESSAGE":    func(a []string) { p.Cut = p.places[a[0]] },
-		"take-back MESSAGE": func(a []string) { p.takeBack(p.places[a[0]]) },
-		"cut-here":          func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
+		"wait TIME":              func(a []string) { p.skew.Add(duration(a[0]).Milliseconds()); time.Sleep(settling) },
+		"fill":                   func([]string) { p.fill() },
+		"put-last QUEUE MESSAGE": p.putLast,
+		"expire":                 p.expire,
+		"reopen":                 func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
+		"kill":                   func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
+		"lose PATH":              p.lose,
+		"skip MESSAGE":           func(a []string) { p.skip(p.places[a[0]]) },
+		"skip-last QUEUE":        p.skipLast,
+		"cut-at MESSAGE":         func(a []string) { p.Cut = p.places[a[0]] },
+		"take-back MESSAGE":      func(a []string) { p.takeBack(p.places[a[0]]) },
+		"cut-here":               func([]string) { p.Cut = p.put(newMessage(names.Queue{Topic: "Cut"}, "here")) },
 	}
 }
 
@@ -331,6 +332,17 @@ func (p *player) fill() {
 	for p.put(&message.Message{Topic: busyTopic, Body: make([]byte, size/4)})/size == end/size {
 		continue
 	}
+}
+
+// putLast puts a message that leaves no room for another in its segment.
+func (p *player) putLast(a []string) {
+	const room = 180 // bytes: enough for one short message, but not for two
+	busy := &message.Message{Topic: busyTopic}
+	size := must(p.store.Put(p.ctx, busy)).Size
+	_, end := p.store.Bounds()
+	busy.Body = make([]byte, p.Options.SegmentSize-end%p.Options.SegmentSize-int64(size)-room)
+	p.put(busy)
+	p.put(p.message(a))
 }
 
 // expire deletes all segments that have been written so far.
