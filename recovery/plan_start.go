@@ -168,6 +168,9 @@ func (p *planner) requiredStart(ctx context.Context, start int64) (int64, string
 			lower(from, why)
 		}
 	}
+	if len(p.w.damaged) > 0 && p.w.damaged[0].timeBefore == 0 {
+		lower(p.segmentBefore(start), "the filler takes its time from the record before the damage")
+	}
 	if p.lostDurableUnits() {
 		lower(p.d.LogStart, "the queues have fewer units than at our last checkpoint")
 	}
@@ -179,6 +182,16 @@ func (p *planner) requiredStart(ctx context.Context, start int64) (int64, string
 	}
 	lower(p.resolveDoubts(ctx, need))
 	return need, reason, ctx.Err()
+}
+
+// segmentBefore returns the last start of a segment before a physical offset, or else the start of the log.
+func (p *planner) segmentBefore(offset int64) int64 {
+	for _, s := range slices.Backward(p.Log.Queue().Segments()) {
+		if s.Start < offset {
+			return s.Start
+		}
+	}
+	return p.d.LogStart
 }
 
 // redoNeeds returns why the redo log must be rebuilt from the whole log, or "".
