@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -44,7 +45,6 @@ type checkpointer struct {
 	resumed   atomic.Int64 // counts the ends of suspensions
 
 	markerMu sync.Mutex     // held while the marker is written; taken after mu
-	unsaved  *config.Marker // see writeMarker; usually nil
 	latest   *config.Marker // the last marker that was written, or tried
 	behind   bool           // the file lacks latest
 	startsBy int64          // physical offset before which retention may have deleted the log
@@ -167,7 +167,7 @@ func (s *Store) recordCleanStop(ctx context.Context) error {
 	if err := s.saveMarker(h); err != nil {
 		return err
 	}
-	return s.saveUnsavedMarker()
+	return s.postponed.RunThrough(postponed.Marker)
 }
 
 // lastRecord returns the physical offset of the log's last record, or -1.

@@ -87,8 +87,8 @@ func (s *Store) finishFiles(ctx context.Context) error {
 	if at := s.dispatch.Offset.Load(); err == nil && at < end { // a replica's feed ends inside a record or a batch
 		err = s.cutTornFeed(at)
 	}
-	if err == nil && s.endsPostponed {
-		err = s.writeEnds()
+	if err == nil {
+		err = s.closeEnds()
 	}
 	if err == nil {
 		err = s.recordCleanStop(ctx)

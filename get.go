@@ -163,9 +163,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 		}
 		first, end = s.stored(q)
 	}
-	if res.Min, res.Max = s.withGap(q, first, end); res.Max > end && s.inherited[q] {
-		res.Min, res.Max = first, end // as RocketMQ answers, until the next message
-	}
+	res.Min, res.Max = s.withGap(q, first, end)
 	res.Min = s.firstFor(q, req.Offset, res.Min)
 	old := s.archiveAt(q, req.Offset)
 	switch {

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -25,7 +26,7 @@ func (s *Store) formatVersion() int {
 
 // writeMarker saves the marker. On a full disk it overwrites the file in place. If that fails too, the old marker stays, because the
 // other files do not always show the dialect. If the old marker claims too much of the log, the save of m is postponed: no record
-// is appended until it succeeds. Package reserve lists all postponed saves. The caller holds checkpointer.markerMu.
+// is appended until it succeeds. The caller holds checkpointer.markerMu.
 func (s *Store) writeMarker(m *config.Marker) error {
 	s.checkpoints.latest, s.checkpoints.behind = m, true
 	m.KeepUnconsumed = s.retention.Rules().KeepUnconsumed
@@ -41,8 +42,8 @@ func (s *Store) writeMarker(m *config.Marker) error {
 		}
 	}
 	if err == nil {
-		s.checkpoints.unsaved, s.checkpoints.behind = nil, false
-		s.writer.Overdue.Store(nil)
+		s.checkpoints.behind = false
+		s.postponed.Done(postponed.Marker)
 	}
 	return err
 }
@@ -57,8 +58,7 @@ func (s *Store) rewriteMarker() error {
 
 // keepOldMarker goes on without saving m.
 func (s *Store) keepOldMarker(m *config.Marker, cause error) {
-	c := s.checkpoints
-	if c.unsaved == nil {
+	if !s.postponed.Has(postponed.Marker) {
 		s.opts.Logger.Warn("the disk is full; the store's note is not saved", "file", config.MarkerFile, "err", cause)
 	}
 	old, err := config.LoadMarker[mappedfile.File](s.fsys)
@@ -66,21 +66,14 @@ func (s *Store) keepOldMarker(m *config.Marker, cause error) {
 	if err == nil {
 		harmless = old.Clean == nil || old.Clean.Dispatched <= m.Clean.Dispatched
 	}
-	if !harmless || c.unsaved != nil {
-		c.unsaved = m
-		s.writer.Overdue.Store(new(s.saveUnsavedMarker))
+	if !harmless {
+		s.postponed.Add(postponed.Marker)
 	}
 }
 
-// saveUnsavedMarker returns an error while the marker in the file claims too much of the log.
-func (s *Store) saveUnsavedMarker() error {
-	c := s.checkpoints
-	c.markerMu.Lock()
-	defer c.markerMu.Unlock()
-	if c.unsaved == nil {
-		return nil
-	}
-	if err := s.writeMarker(c.unsaved); err != nil || c.unsaved == nil {
+// savePostponedMarker is the step [postponed.Marker]. It returns an error while the marker in the file claims too much of the log.
+func (s *Store) savePostponedMarker() error {
+	if err := s.rewriteMarker(); err != nil || !s.postponed.Has(postponed.Marker) {
 		return err
 	}
 	return fmt.Errorf("%s is out of date, and must be saved first; make room: %w", config.MarkerFile, ErrDiskFull)

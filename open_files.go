@@ -21,7 +21,7 @@ import (
 )
 
 // openParts opens log, queues and index without repairing them.
-func (s *opener) openParts() (*recovery.Parts, error) {
+func (s *opener) openParts() error {
 	budget := mappedfile.FitBudget(s.opts.MaxMapped, s.opts.Logger)
 	flushEvery := s.opts.FlushEvery
 	if flushEvery == 0 {
@@ -34,7 +34,7 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 		Sparse:        s.opts.Sparse, Now: s.opts.Now, Budget: budget, Logger: s.opts.Logger, Populate: s.populate(), ZeroAhead: s.zeroAhead(),
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s.queues, err = consumequeue.OpenTable(s.fsys, recovery.QueueDir, &consumequeue.Options{
 		MaxHole: derive.MaxFillerRun, SegmentSize: s.shape.queueSegment, ReadOnly: s.opts.ReadOnly, Budget: budget, Logger: s.opts.Logger,
@@ -43,33 +43,34 @@ func (s *opener) openParts() (*recovery.Parts, error) {
 		err = s.queues.Load()
 	}
 	if err != nil {
-		return nil, nameOption(remedy.Option("QueueSegmentSize"), err)
+		return nameOption(remedy.Option("QueueSegmentSize"), err)
 	}
 	if !s.opts.NoIndex {
 		s.index, err = index.Open(s.fsys, recovery.IndexDir, &index.Options{
 			Slots: s.shape.indexSlots, Entries: s.shape.indexEntries, Dialect: s.dialect, ReadOnly: s.opts.ReadOnly, Logger: s.opts.Logger,
 		})
 		if err != nil {
-			return nil, nameOption(remedy.Textf("%v and %v", remedy.Option("IndexSlots"), remedy.Option("IndexEntries")), err)
+			return nameOption(remedy.Textf("%v and %v", remedy.Option("IndexSlots"), remedy.Option("IndexEntries")), err)
 		}
 	}
 	if s.shape.engine == StateTable {
 		if err := s.openTransactions(budget); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	s.deriver = &derive.Deriver{Dialect: s.dialect, ReadTo: derive.ReadOffsets(s.progress.OffsetsFile())}
 	derive.UseEnds(s.deriver, s.ends)
-	p := &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.positions, SizeUnsure: s.shape.unsure, Progress: s.progress}
+	s.parts = &recovery.Parts{FS: s.fsys, Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx, Derive: s.deriver, Hint: s.shape.positions, SizeUnsure: s.shape.unsure, Progress: s.progress}
+	p := s.parts
 	if err := s.learnLevels(p); err != nil {
-		return nil, err
+		return err
 	}
 	if p.Checkpoint, p.Damaged, err = recovery.ReadCheckpoint(s.fsys); err != nil {
-		return nil, err
+		return err
 	}
 	s.noCheckpoint = p.Checkpoint == recovery.Checkpoint{}
 	p.Unclean, err = recovery.Aborted(s.fsys)
-	return p, err
+	return err
 }
 
 // populateAhead is how many bytes past the end of the log are faulted in early. A page fault costs more than the

@@ -9,9 +9,48 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
+
+// openInAttempts opens the store, and tries again after the failures that have a way out. The caller holds the lock throughout,
+// so no waiting writer gets between two attempts.
+func openInAttempts(ctx context.Context, next func(*attempt) *opener) (*Store, error) {
+	try := attempt{obeysMarker: inside.ObeysMarker(ctx)}
+	first := next(&try)
+	s, err := first.openStore(ctx)
+	if try.collected {
+		s, err = next(&try).openStore(ctx)
+	}
+	if errors.Is(err, ErrDiskFull) && errors.Is(err, mappedfile.ErrFault) {
+		// A full copy-on-write disk cannot repair the last index file in place. Rebuilding it frees its space first.
+		try.ignoreIndexMark = true
+		s, err = next(&try).openStore(ctx)
+	}
+	if errors.Is(err, ErrDiskFull) && !first.opts.ReadOnly {
+		try.useReserve = true
+		return next(&try).openStore(ctx)
+	}
+	return s, err
+}
+
+// attempt is what one try to open a store leaves for the next.
+type attempt struct {
+	ignoreIndexMark bool // rebuild the last index file instead of keeping what the marker proves
+	useReserve      bool // give up the reserve before recovery
+	collected       bool // see collectOldFailures
+	obeysMarker     bool // see inside.ObeyMarker
+}
+
+// openStore makes one attempt. After an error, the files in the directory are closed again.
+func (s *opener) openStore(ctx context.Context) (*Store, error) {
+	err := s.open(ctx)
+	if err != nil {
+		return nil, errors.Join(err, s.release())
+	}
+	return s.Store, nil
+}
 
 // collectOldFailures reports whether a second recovery may succeed where the first failed with cause.
 //

@@ -33,8 +33,6 @@ type role interface {
 	checkDir(fsys mappedfile.FS) error
 	// configure sets where the writer sends changes, and how large they may be.
 	configure(w *write.Writer)
-	// resume decides at which offsets the queues continue after recovery.
-	resume(o *opener) error
 	// start starts the role's share of the background work.
 	start(ctx context.Context)
 }

@@ -82,8 +82,6 @@ func (r loneRole) configure(w *write.Writer) {
 
 func (r loneRole) leads() bool { return true }
 
-func (r loneRole) resume(o *opener) error { return o.resumeEnds() }
-
 func (r loneRole) checkDir(fsys mappedfile.FS) error {
 	if isMember, _ := safefile.Exists(fsys, MemberFile); isMember {
 		return ErrMember

@@ -113,9 +113,6 @@ func (r *memberRole) configure(w *write.Writer) {
 	w.Propose = r.propose
 }
 
-// resume does nothing: lost messages come back from the group, with their old offsets.
-func (r *memberRole) resume(*opener) error { return nil }
-
 func (r *memberRole) start(ctx context.Context) {
 	s := r.store
 	if group, ok := r.replicator.(peerrepair.BrokerGroup); ok {

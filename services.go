@@ -23,7 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// createServices creates the services after recovery.
+// createServices creates the services, and lets them read their archives and the offsets of batches.
 func (s *opener) createServices() error {
 	store, checks := serviceStore{s.writer, s.Store}, s.opts.Checks.options(s.dialect, s.opts.Logger)
 	s.delays = delay.New(store, delay.Options{
@@ -76,10 +76,16 @@ func (s *opener) createServices() error {
 	for _, n := range notices {
 		s.report.Warnings = append(s.report.Warnings, recovery.Warning{Kind: recovery.KindCompaction, File: n.File, Text: n.Text})
 	}
-	if err == nil && !s.opts.ReadOnly && s.report.Unclean && s.replayPostponed() {
+	if err == nil && s.report.Unclean && s.replayPostponed() {
 		err = s.compactor.RepairUndispatched(s.dispatch.Live.Offset(), s.report.LogEnd)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	if s.opts.ReadOnly {
+		return s.progress.Replay(s.lastStop, s.batches.CatchUp)
+	}
+	return s.progress.Replay(s.lastStop, s.batches.Resume)
 }
 
 // followsMaster reports whether the store is a copy that has not put a record of its own since it last received some.

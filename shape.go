@@ -43,8 +43,8 @@ const (
 	defaultQueueSegment = 6_000_000
 )
 
-// identify determines the dialect and the sizes. The options, the store's marker and the files must agree.
-func (s *opener) identify() error {
+// chooseShape determines the dialect and the sizes. The options, the store's marker and the files must agree.
+func (s *opener) chooseShape() error {
 	id, err := derive.Identify(s.fsys)
 	if err == nil && !s.opts.ReadOnly {
 		err = recovery.CheckWritable(id)

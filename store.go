@@ -32,6 +32,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -52,10 +53,7 @@ type Store struct {
 	report  *recovery.Report
 	deriver *derive.Deriver
 	tiered  *tiered.Storage // nil without tiered storage
-	// inherited holds the queues in which RocketMQ, at a clean stop, has left the offset of a group past the end.
-	inherited map[*consumequeue.Queue]bool
-	// endsPostponed is set if a full disk has left writeEnds to Close.
-	endsPostponed bool
+	losses  ends.Losses     // what opening has found
 
 	// The files.
 	dir    string
@@ -79,6 +77,7 @@ type Store struct {
 	checkpoints *checkpointer // nil when read-only
 	progress    *progress.Tables
 	retention   *retention.Retainer
+	postponed   postponed.List
 	cuts        cutHistory
 	census      census
 

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -298,7 +299,7 @@ func (c *truncation) cutFiles(ctx context.Context) error {
 	if err := derive.EditDeletions(c.fsys, func(d *derive.Deletions) bool { return d.Limit(start, c.offset) }); err != nil {
 		return err
 	}
-	if err := c.endQueues(nil); err != nil { // a queue may have only the fillers before its first message left
+	if err := c.writeFillers(nil); err != nil { // a queue may have only the fillers before its first message left
 		return err
 	}
 	return c.resumeEmptied()
@@ -326,7 +327,7 @@ func (c *truncation) withdrawCheckpoint() error {
 	if err := c.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: min(c.offset, c.dispatch.Live.Offset())}); err != nil {
 		return err
 	}
-	return c.saveUnsavedMarker()
+	return c.postponed.RunThrough(postponed.Marker)
 }
 
 // resetSequences makes the next put take its queue offset or transaction number from the shortened files.

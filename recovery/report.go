@@ -68,9 +68,10 @@ const (
 	KindDeletedTopic  = "deleted topic"             // RocketMQ has deleted the topic, so its records get no units; refused: it cannot come back
 	KindOtherEngine   = "transactions not served"   // open transactions of the engine that the store does not use
 
-	KindUnfinishedBatch = "unfinished batch" // the log ended inside an atomic batch, which was cut
-	KindTakenBack       = "taken back"       // a trim, a deletion of a topic or a value went with a record that was cut or skipped
-	KindGone            = "not owed again"   // a cut took back the end of some work, and the earlier state of that work is gone
+	KindOffsetPastEnd   = "offset past the end" // a group had read further than its queue reaches; the queue or the group was moved
+	KindUnfinishedBatch = "unfinished batch"    // the log ended inside an atomic batch, which was cut
+	KindTakenBack       = "taken back"          // a trim, a deletion of a topic or a value went with a record that was cut or skipped
+	KindGone            = "not owed again"      // a cut took back the end of some work, and the earlier state of that work is gone
 )
 
 // KindRocksDBHalf was the refusal of a store whose transactions are in RocksDB.

@@ -9,7 +9,6 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -127,19 +126,12 @@ func (p *Parts) loadStop(marker *config.Marker, levels string) (err error) {
 
 // resumeEnds makes each queue continue after the offsets that it has given out, even if their messages have expired or are lost.
 func (p *Parts) resumeEnds() error {
-	ends.New(p.queueEnds()).Raise(p.Queues, false)
-	for q := range p.Queues.All() {
-		if _, end := q.Bounds(); q.NextOffset() <= end {
-			continue
-		}
-		if len(q.Segments()) == 0 {
-			if err := q.Resume(q.NextOffset()); err != nil {
-				return err
-			}
-		}
-		if err := p.Log.LeaveFirstSegment(); err != nil {
-			return err
-		}
+	if err := p.queueEnds().Apply(p.Queues); err != nil {
+		return err
 	}
-	return nil
+	gap, err := p.queueEnds().Record(p.Queues)
+	if err != nil || !gap {
+		return err
+	}
+	return p.Log.LeaveFirstSegment()
 }

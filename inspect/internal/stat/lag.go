@@ -26,9 +26,8 @@ func (s *counter) computeLags(ctx context.Context) error {
 	if err := s.handleError(ctx, derive.CommitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets)); err != nil {
 		return err
 	}
-	s.ends = ends.New(s.dir.Ends())
+	s.ends = ends.NewEvidence(s.dir.Ends(), ends.Losses{Troubled: !s.dir.Clean(), LogGone: s.out.Log.Start})
 	s.ends.AddOffsets(offsets)
-	s.ends.AddLogStart(s.out.Log.Start)
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		if !find.AllowsTopic(&s.o.Filter, topic) || group == names.BatchGroup {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -36,6 +37,7 @@ func (w *Writer) IsCopy() bool { return w.feed.copied.Load() }
 func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if w.Propose == nil { // a member must not wait for deletion, because deletion waits for these bytes
 		w.feed.copied.Store(true)
+		w.Postponed.Add(postponed.Groups) // their offsets may arrive before their messages
 		if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary); err != nil {
 			return err
 		}
@@ -43,7 +45,7 @@ func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if err := w.Dispatch.Throttle(ctx); err != nil {
 		return err
 	}
-	if err := w.saveOverdue(); err != nil {
+	if err := w.Postponed.RunThrough(postponed.Marker); err != nil {
 		return err
 	}
 	defer w.Recount()

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 )
 
@@ -111,7 +112,15 @@ func (w *Writer) withRoom(c *change.Change, try func() (stored bool, err error))
 
 // prepare blocks until a new record can be appended.
 func (w *Writer) prepare(ctx context.Context, c *change.Change) error {
-	if err := w.catchUp(ctx, c); err != nil {
+	if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
+		return err
+	}
+	if w.Uncounted() {
+		if err := w.continueFeed(ctx); err != nil {
+			return err
+		}
+	}
+	if err := w.Postponed.RunThrough(postponed.Progress); err != nil {
 		return err
 	}
 	if w.LeaveFirst.Load() {
@@ -119,11 +128,6 @@ func (w *Writer) prepare(ctx context.Context, c *change.Change) error {
 			return w.refused(err)
 		}
 		w.LeaveFirst.Store(false)
-	}
-	if w.Uncounted() {
-		if err := w.continueFeed(ctx); err != nil {
-			return err
-		}
 	}
 	return w.Dispatch.Throttle(ctx)
 }

@@ -4,10 +4,14 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 )
 
 func (w *Writer) applyAsMember(ctx context.Context, c *change.Change) error {
-	if err := w.catchUp(ctx, c); err != nil {
+	if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
+		return err
+	}
+	if err := w.Postponed.RunThrough(postponed.Progress); err != nil {
 		return err
 	}
 	if c.HasLight() {

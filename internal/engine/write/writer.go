@@ -11,10 +11,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -22,16 +22,16 @@ import (
 // Writer is the one way into the log of an open store. Its methods may be called from many goroutines.
 type Writer struct {
 	// Set before the first use.
-	FS       mappedfile.FS
-	Log      *commitlog.Log
-	Queues   *consumequeue.Table
-	Tx       *recovery.Transactions // nil without a state table
-	Encoder  *change.Encoder
-	Dispatch *dispatch.Dispatcher
-	Progress *progress.Tables
-	Reserve  *reserve.Reserve // nil when read-only
-	Size     *SizeWatch
-	Logger   *slog.Logger
+	Log       *commitlog.Log
+	Queues    *consumequeue.Table
+	Tx        *recovery.Transactions // nil without a state table
+	Encoder   *change.Encoder
+	Dispatch  *dispatch.Dispatcher
+	Progress  *progress.Tables
+	Reserve   *reserve.Reserve // nil when read-only
+	Size      *SizeWatch
+	Postponed *postponed.List
+	Logger    *slog.Logger
 	// Propose returns once a broker group has stored the change on this member, with AppendRaw. It is nil for a lone store.
 	Propose func(context.Context, *change.Change) error
 
@@ -39,8 +39,6 @@ type Writer struct {
 	LeaveFirst atomic.Bool       // the next put follows a gap in queue offsets; see commitlog.Log.LeaveFirstSegment
 	Urgent     atomic.Int64      // bytes of the urgent changes stored so far, which include all rolls
 	Spanning   sync.RWMutex      // held while a batch of several segments is written
-	// Overdue is a postponed save that must succeed before the log grows, or nil.
-	Overdue atomic.Pointer[func() error]
 
 	feed       feed
 	locks      change.QueueLocks // of a member
@@ -98,24 +96,4 @@ var ordinary = new(change.Change)
 // AwaitRoom waits for deletion as a put does. A change may then be stored as [change.Change].Admitted.
 func (w *Writer) AwaitRoom(ctx context.Context) error {
 	return w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary)
-}
-
-// catchUp lets deletion and postponed saves go before the records of a change.
-func (w *Writer) catchUp(ctx context.Context, c *change.Change) error {
-	if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
-		return err
-	}
-	if w.Progress.Overdue() {
-		if err := w.Reserve.Do(reserve.State, func() error { return w.Progress.Save(w.FS, w.Log) }); err != nil {
-			return err
-		}
-	}
-	return w.saveOverdue()
-}
-
-func (w *Writer) saveOverdue() error {
-	if save := w.Overdue.Load(); save != nil {
-		return (*save)()
-	}
-	return nil
 }

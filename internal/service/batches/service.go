@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -123,7 +124,7 @@ func (l *Service) Secure(_ context.Context, d service.Deletion) error {
 
 // Outlive saves the offsets for which a full disk had no room before.
 func (l *Service) Outlive(_ service.Deletion, drop func() error) error {
-	if err := drop(); err != nil || !l.store.Progress().Overdue() {
+	if err := drop(); err != nil || !l.store.Progress().Postponed.Has(postponed.Progress) {
 		return err
 	}
 	return l.store.SaveOrPostponeProgress()

@@ -5,11 +5,11 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
-// The public methods of [Deriver] name these types.
-type (
-	LogShape = ends.LogShape
-	Tail     = ends.Tail
-)
+// LogShape keeps the name that the public methods of [Deriver] have for this type.
+type LogShape = ends.LogShape
+
+// Tail does the same.
+type Tail = ends.Tail
 
 // Shape returns the shape of the log, as far as the deriver knows it.
 func (d *Deriver) Shape() LogShape {

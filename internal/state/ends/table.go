@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -129,18 +128,4 @@ func (t *Table) SaveCopy(fsys mappedfile.FS) error {
 		file[config.IdleKey(k.Topic, k.ID)] = next
 	}
 	return config.SaveIdleQueues[mappedfile.File](fsys, file)
-}
-
-// Forget removes the entry of each queue whose units begin at or after it. The queues must be synced. While earlier units
-// exist, the entry explains the gap after them.
-func (t *Table) Forget(queues *consumequeue.Table) {
-	for k, next := range t.All() {
-		q := queues.Lookup(k.Topic, k.ID)
-		if q == nil || len(q.Segments()) == 0 {
-			continue
-		}
-		if first, end := q.Bounds(); next <= first && first < end {
-			t.Lower(k.Topic, k.ID, 0)
-		}
-	}
 }

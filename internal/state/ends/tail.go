@@ -101,3 +101,44 @@ func (t Tail) WriteAnchor(q *consumequeue.Queue, log LogShape) error {
 	}
 	return q.SetMin(log.Start)
 }
+
+// WriteFillers makes the files of each queue end as tailOf says. Before it removes a unit, it enters where the queue continues,
+// and calls save to make the table durable. The queues must have all their units, and nobody may read them or put meanwhile.
+func (t *Table) WriteFillers(queues *consumequeue.Table, log LogShape, tailOf func(*consumequeue.Queue) (Tail, error), save func() error) error {
+	type edit struct {
+		queue *consumequeue.Queue
+		tail  Tail
+	}
+	var edits []edit
+	for q := range queues.All() {
+		if len(q.Segments()) == 0 {
+			continue
+		}
+		tail, err := tailOf(q)
+		if err != nil {
+			return err
+		}
+		_, end := q.Bounds()
+		if tail.From < max(end, tail.End) || tail.Empties(q) {
+			edits = append(edits, edit{q, tail})
+		}
+		shortens := tail.End < end
+		losesAllUnits := tail.Empties(q) && end > 0
+		onlyFillersShowEnd := tail.From < tail.End && !names.OfStore(q.Topic()) // a copy or a later opening may drop them
+		if shortens || losesAllUnits || onlyFillersShowEnd {
+			t.Raise(q.Topic(), q.ID(), q.NextOffset())
+		}
+	}
+	if len(edits) == 0 {
+		return nil
+	}
+	if err := save(); err != nil {
+		return err
+	}
+	for _, e := range edits {
+		if err := e.tail.Write(e.queue, log); err != nil {
+			return err
+		}
+	}
+	return queues.Sync(0)
+}

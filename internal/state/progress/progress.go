@@ -24,6 +24,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -50,10 +51,11 @@ const SaveEvery = 10 * time.Second
 type Tables struct {
 	// OnChange receives each group whose offset is set or removed. It must not wait, or call the tables. Set it before concurrent use.
 	OnChange func(topic, group string)
+	// Postponed receives the saves that must precede the next put. Set it before concurrent use.
+	Postponed *postponed.List
 
 	saveMu  sync.Mutex    // held while the files are written
 	unsaved atomic.Bool   // a group's offset has changed since the last save
-	overdue atomic.Bool   // the files must be saved before the next put; see SaveOrPostpone
 	signed  atomic.Bool   // the file of offsets has a signature; see SignNext
 	changed chan struct{} // signalled when unsaved becomes true
 
@@ -77,8 +79,8 @@ func New(line, offsetsFile string) *Tables {
 // Of returns tables that work on the given files.
 func Of(offsets *config.ConsumerOffsets, delayed *config.DelayOffsets) *Tables {
 	return &Tables{
-		OnChange: func(string, string) {},
-		changed:  make(chan struct{}, 1), offsets: offsets, delayed: delayed, deliveries: deliveries{All, All, All}, doubted: All,
+		OnChange: func(string, string) {}, Postponed: new(postponed.List),
+		changed: make(chan struct{}, 1), offsets: offsets, delayed: delayed, deliveries: deliveries{All, All, All}, doubted: All,
 	}
 }
 
@@ -109,7 +111,7 @@ func (p *Tables) Save(fsys mappedfile.FS, log *commitlog.Log) error {
 		p.MarkUnsaved()
 		return err
 	}
-	p.overdue.Store(false)
+	p.Postponed.Done(postponed.Progress)
 	p.signed.Store(signs)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,12 +146,16 @@ func (p *Tables) SaveOrPostpone(fsys mappedfile.FS, log *commitlog.Log) error {
 	if err := p.Save(fsys, log); !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
-	p.overdue.Store(true)
+	p.Postponed.Add(postponed.Progress)
 	return nil
 }
 
-// Overdue reports whether SaveOrPostpone has left a save undone.
-func (p *Tables) Overdue() bool { return p.overdue.Load() }
+// SaveBeforePut makes the next put wait for a save of the present progress.
+func (p *Tables) SaveBeforePut() {
+	p.saveMu.Lock()
+	defer p.saveMu.Unlock()
+	p.Postponed.Add(postponed.Progress)
+}
 
 // MarkUnsaved asks for a save.
 func (p *Tables) MarkUnsaved() {

@@ -3,6 +3,7 @@ package progress
 import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -92,7 +93,7 @@ func (p *Tables) SignNext() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.offsets.Sign = true
-	p.overdue.Store(true)
+	p.Postponed.Add(postponed.Progress)
 	p.MarkUnsaved()
 }
 

@@ -80,6 +80,7 @@ func (p *player) steps() map[string]func(a []string) {
 		"expire":                 p.expire,
 		"reopen":                 func([]string) { check(p.store.Close(p.ctx)); p.open(rocketstore.Checks{}) },
 		"kill":                   func([]string) { check(p.store.Abandon()); p.open(rocketstore.Checks{}) },
+		"save":                   func([]string) { check(p.store.Checkpoint(p.ctx)) },
 		"lose PATH":              p.lose,
 		"skip MESSAGE":           func(a []string) { p.skip(p.places[a[0]]) },
 		"skip-last QUEUE":        p.skipLast,

@@ -109,7 +109,7 @@ func (w *world) checkEnds() {
 	}
 }
 
-// readTooFar sets the group's offset past the end of a queue, as an operator may. The next opening continues the queue there.
+// readTooFar sets the group's offset past the end of a queue, and kills the store. The next opening continues the queue there.
 func (w *world) readTooFar() {
 	w.sync()
 	if w.group != nil || !w.opts.HoldDelayed || w.opts.Checks.Checker != nil || !w.unharmed() {
@@ -126,7 +126,8 @@ func (w *world) readTooFar() {
 	w.model.offsets.set(q, at)
 	w.model.ends.give(q, at)
 	w.model.troubles++
-	w.stop(alive)
+	w.checkpoint()
+	w.stop(killed)
 	w.whole = false // only a lone store goes by its groups
 	w.open()
 	w.checkEnds()

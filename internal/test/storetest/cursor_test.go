@@ -92,7 +92,7 @@ func TestCursorWaitsPastMessagesThatWereReadAndThenLost(t *testing.T) {
 	withSmallStore(t, func(t *testing.T, s *rocketstore.Store, o *rocketstore.Options) {
 		putNumbered(t, s, 0, 3)
 		s.SetConsumerOffset("T", "G", 0, 5)
-		require.NoError(t, s.Close(t.Context()))
+		saveAndCrash(t, s)
 		s = open(t, "", o)
 		f := follow(s.Cursor("T", "G", 0).Tail(t.Context()))
 		putNumbered(t, s, 5, 7)

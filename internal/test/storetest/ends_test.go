@@ -77,10 +77,15 @@ func TestEveryWayToAskGivesTheSameEnd(t *testing.T) {
 		stored, next int64
 		stop         func(t *testing.T, s *rocketstore.Store, dir string, put []rocketstore.PutResult)
 	}{
-		{"an offset set too far", 5, 8, func(t *testing.T, s *rocketstore.Store, _ string, _ []rocketstore.PutResult) {
+		{"an offset set too far", 5, 5, func(t *testing.T, s *rocketstore.Store, _ string, _ []rocketstore.PutResult) {
 			s.SetConsumerOffset("T", "far", 0, 8)
 			s.SetConsumerOffset("T", "wild", 0, 1<<30)
 			require.NoError(t, s.Close(t.Context()))
+		}},
+		{"an offset past the end after a crash", 5, 8, func(t *testing.T, s *rocketstore.Store, _ string, _ []rocketstore.PutResult) {
+			s.SetConsumerOffset("T", "far", 0, 8)
+			s.SetConsumerOffset("T", "wild", 0, 1<<30)
+			saveAndCrash(t, s)
 		}},
 		{"an offset that a batch set too far", 5, 8, func(t *testing.T, s *rocketstore.Store, _ string, _ []rocketstore.PutResult) {
 			b := s.NewBatch()
@@ -144,8 +149,15 @@ func withGap(t *testing.T) (*rocketstore.Store, []rocketstore.PutResult) {
 	s := open(t, "", o)
 	put := putFive(t, s)
 	s.SetConsumerOffset("T", "G", 0, 8)
-	require.NoError(t, s.Close(t.Context()))
+	saveAndCrash(t, s)
 	return open(t, "", o), put
+}
+
+// saveAndCrash stops a store so that the next opening takes a group past the end for one that has read lost messages.
+func saveAndCrash(t *testing.T, s *rocketstore.Store) {
+	t.Helper()
+	require.NoError(t, s.Checkpoint(t.Context()))
+	require.NoError(t, s.Abandon())
 }
 
 func TestAQueueKeepsItsGapAfterACutAndATrim(t *testing.T) {

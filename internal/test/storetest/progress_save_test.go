@@ -10,7 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
-	"github.com/rocketstore/rocketstore/message"
 )
 
 // Reading or setting an offset never waits for a save. Here each disk operation uses an offset, which would otherwise
@@ -31,8 +30,7 @@ func TestProgressIsNotHeldUpByItsWriting(t *testing.T) {
 	o.FS = fsys
 	s, err := rocketstore.Open("", o)
 	require.NoError(t, err)
-	_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("one")})
-	require.NoError(t, err)
+	putNumbered(t, s, 0, 2)
 	s.SetConsumerOffset("T", "CG", 0, 1)
 	armed.Store(true)
 	require.NoError(t, s.SaveConsumerOffsets())

@@ -165,7 +165,7 @@ func TestQueueOffsetsThatAGroupHasReadAreNotGivenOutAgain(t *testing.T) {
 	}
 	s.SetConsumerOffset("T", "group", 0, 15)
 	s.SetConsumerOffset("T", "wild", 0, 928803233967072000)
-	require.NoError(t, s.Close(t.Context()))
+	saveAndCrash(t, s)
 	for range 2 {
 		s = open(t, dir, small())
 		require.NoError(t, s.Close(t.Context()))
