@@ -48,16 +48,10 @@
 //
 // A store must open on a full disk, or nobody could call it to make room. An opening that fails for lack of room tries again after
 // [Reserve.GiveUp]. Even that may not be enough, so the store postpones what it can. (It cannot postpone the copy of good records
-// that recovery cuts. Without room for that copy, opening fails.)
+// that recovery cuts. Without room for that copy, opening fails.) Package postponed has the list.
 //
-//   - The marker, which says how much of the log is durable, is overwritten in place. If that fails too, the old one stays. If the old
-//     one claims more of the log than is there, Writer.Overdue saves the new one before the log grows. Otherwise the next opening would
-//     trust it for other records.
-//   - Progress is the offsets of consumer groups and delay levels. If the log has lost its end, opening lowers them to what is left. They
-//     stay in memory, and the writer saves them before the next put. Otherwise, after a crash, the old offsets would hide the new
-//     messages that take those places. Retention postpones the offsets of atomic batches in the same way, until its deletion has made room.
-//   - Recovery may stop its replay, and dispatch finishes it when there is room. The services then search the log again for work that
-//     was finished before the stop (service.LateReview). Close writes where each queue continues (Store.endsPostponed).
+// Recovery may also stop its replay, and dispatch finishes it when there is room. The services then search the log again for work that
+// was finished before the stop (service.LateReview). That cannot precede the next put, which may be the trim that makes the room.
 //
 // # Simpler designs that fail
 //
