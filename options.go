@@ -71,7 +71,8 @@ type Options struct {
 	// store's marker, else from the waiting messages, else the dialect's. See also [recovery.Options].DelayLevels.
 	DelayLevels string
 
-	// HoldDelayed turns off the delivery of delayed and timed messages.
+	// HoldDelayed turns off the delivery of delayed and timed messages, as a follower or a tool needs it. Such a store keeps the
+	// offset of a group that is past the end of its queue until the first put, because the messages may still arrive.
 	HoldDelayed bool
 
 	// DedupWindow is how long [Batch.IfNew] remembers an id, also across restarts. Default 10 minutes. Retention keeps

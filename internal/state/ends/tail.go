@@ -126,7 +126,7 @@ func (t *Table) WriteFillers(queues *consumequeue.Table, log LogShape, tailOf fu
 		losesAllUnits := tail.Empties(q) && end > 0
 		onlyFillersShowEnd := tail.From < tail.End && !names.OfStore(q.Topic()) // a copy or a later opening may drop them
 		if shortens || losesAllUnits || onlyFillersShowEnd {
-			t.Raise(q.Topic(), q.ID(), q.NextOffset())
+			t.Raise(q.Topic(), q.ID(), max(end, q.NextOffset()))
 		}
 	}
 	if len(edits) == 0 {

@@ -1,0 +1,239 @@
+package storetest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// putSeven puts seven messages into T/0, and returns their bodies.
+func putSeven(t *testing.T, s *rocketstore.Store) (sent []string) {
+	t.Helper()
+	for i := range 7 {
+		sent = append(sent, fmt.Sprint("new ", i))
+		_, err := s.Put(t.Context(), msg("T", 0, sent[i], "", ""))
+		require.NoError(t, err)
+	}
+	return sent
+}
+
+// unreadByG returns the bodies that the group G still gets from T/0.
+func unreadByG(t *testing.T, s *rocketstore.Store) (got []string) {
+	t.Helper()
+	at, _ := s.ConsumerOffset("T", "G", 0)
+	for r, err := range s.Messages("T", 0, at) {
+		require.NoError(t, err)
+		got = append(got, string(r.Body))
+	}
+	return got
+}
+
+// textOfWarnings joins the warnings of one kind.
+func textOfWarnings(s *rocketstore.Store, kind string) (text string) {
+	for _, w := range s.Report().Warnings {
+		if w.Kind == kind {
+			text += w.File + ": " + w.Text + "\n"
+		}
+	}
+	return text
+}
+
+// Each case begins with five messages, which the group has read.
+func TestAGroupPastTheEndSkipsNoLaterMessage(t *testing.T) {
+	type stopped struct {
+		dir string
+		put []rocketstore.PutResult
+	}
+	remove := func(names ...string) func(*testing.T, stopped) {
+		return func(t *testing.T, s stopped) {
+			for _, name := range names {
+				require.NoError(t, os.RemoveAll(filepath.Join(s.dir, name)))
+			}
+		}
+	}
+	offsets := func(at int64) func(*testing.T, stopped) {
+		return func(t *testing.T, s stopped) {
+			text := fmt.Appendf(nil, `{"offsetTable":{"T@G":{0:%d}}}`, at)
+			require.NoError(t, os.WriteFile(filepath.Join(s.dir, config.ConsumerOffsetsFile), text, 0o600))
+		}
+	}
+	for _, c := range []struct {
+		name    string
+		crash   bool
+		harm    func(*testing.T, stopped)
+		next    int64
+		warning string
+	}{
+		{"a torn tail", true, func(t *testing.T, s stopped) {
+			writeAt(t, filepath.Join(s.dir, "commitlog", mappedfile.SegmentName(0)), s.put[3].PhysicalOffset+40, make([]byte, 1000))
+			remove("consumequeue", "checkpoint", config.MarkerFile)(t, s)
+		}, 5, "up to 5, but the queue ends at 3; the messages between are lost, so the queue continues at 5"},
+		{"a lost log", false, remove("commitlog", "consumequeue", "index"), 5, "the queue continues at 5"},
+		{"only the files of config that RocketMQ has too", false, remove("commitlog", "consumequeue", "index", "checkpoint", config.MarkerFile),
+			0, "config/consumerOffset.json: group G has read T/0 up to 5, but the queue ends at 0; no lost messages explain that, so the group continues at 0"},
+		{"offsets from another store", false, offsets(9), 5, "the group continues at 5"},
+		{"a wild offset after a crash", true, offsets(928803233967072000), 5, "the group continues at 5"},
+	} {
+		for _, tool := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s/HoldDelayed=%v", c.name, tool), func(t *testing.T) {
+				o, dir := small(), golden.TempDir(t)
+				s := open(t, dir, o)
+				put := putFive(t, s)
+				s.SetConsumerOffset("T", "G", 0, 5)
+				if c.crash {
+					saveAndCrash(t, s)
+				}
+				require.NoError(t, s.Close(t.Context()))
+				c.harm(t, stopped{dir, put})
+
+				o.ReadOnly = true
+				reader := open(t, dir, o)
+				require.Contains(t, textOfWarnings(reader, recovery.KindOffsetPastEnd), c.warning)
+				at, _ := reader.ConsumerOffset("T", "G", 0)
+				require.Equal(t, c.next, at)
+				require.NoError(t, reader.Close(t.Context()))
+
+				o.ReadOnly, o.HoldDelayed = false, tool
+				s = open(t, dir, o)
+				require.Contains(t, textOfWarnings(s, recovery.KindOffsetPastEnd), "group G has read T/0")
+				sent := putSeven(t, s)
+				require.Equal(t, sent, unreadByG(t, s))
+				require.NoError(t, s.Sync())
+				require.NoError(t, s.Abandon())
+
+				s = open(t, dir, o)
+				require.Empty(t, textOfWarnings(s, recovery.KindOffsetPastEnd))
+				require.Equal(t, sent, unreadByG(t, s))
+				info, _ := s.Queue("T", 0)
+				require.Equal(t, c.next+7, info.Max)
+			})
+		}
+	}
+}
+
+func TestOpeningWarnsOfALogThatIsGoneWithItsQueues(t *testing.T) {
+	dir := golden.TempDir(t)
+	s := open(t, dir, small())
+	putFive(t, s)
+	require.NoError(t, s.Close(t.Context()))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue")))
+	s = open(t, dir, nil)
+	require.Contains(t, textOfWarnings(s, recovery.KindMissing), "commitlog: the log is empty, but config/rocketstore.json shows that it reached")
+	require.NoError(t, s.Close(t.Context()))
+	require.Empty(t, open(t, dir, nil).Report().Warnings)
+}
+
+func TestManyGroupsPastTheEndGiveFewWarnings(t *testing.T) {
+	o := small()
+	o.FS = memfs.New()
+	s := open(t, "", o)
+	for i := range 500 {
+		s.SetConsumerOffset("T", fmt.Sprint("G", i), 0, 9)
+	}
+	require.NoError(t, s.Close(t.Context()))
+	s = open(t, "", o)
+	require.Len(t, s.Report().Warnings, 20)
+	require.Contains(t, s.Report().Warnings[19].Text, "480 more offsets")
+	for _, p := range s.ConsumerOffsets() {
+		require.Zero(t, p.Offset)
+	}
+}
+
+// The disk is full for one file. The store opens, and takes no put that a crash could hide from the group.
+func TestPutsWaitUntilTheMoveOfAGroupOrItsQueueIsSaved(t *testing.T) {
+	for file, crash := range map[string]bool{config.ConsumerOffsetsFile: false, config.IdleQueuesFile: true} {
+		t.Run(file, func(t *testing.T) {
+			var full atomic.Bool
+			o := small()
+			o.FS = faultfs.On(memfs.New(), faultfs.Write, func(c faultfs.Call) error {
+				if full.Load() && strings.HasPrefix(c.Name, file) {
+					return syscall.ENOSPC
+				}
+				return c.Do()
+			})
+			s := open(t, "", o)
+			putFive(t, s)
+			s.SetConsumerOffset("T", "G", 0, 9)
+			if crash {
+				saveAndCrash(t, s)
+			}
+			require.NoError(t, s.Close(t.Context()))
+
+			full.Store(true)
+			s = open(t, "", o)
+			_, err := s.Put(t.Context(), msg("T", 0, "refused", "", ""))
+			require.ErrorIs(t, err, rocketstore.ErrDiskFull)
+			full.Store(false)
+			sent := putSeven(t, s)
+			require.NoError(t, s.Sync())
+			require.NoError(t, s.Abandon())
+			require.Equal(t, sent, unreadByG(t, open(t, "", o)))
+		})
+	}
+}
+
+// The master has five messages in T/0, which the group has read. The follower has that offset, but only some of the messages.
+func TestAFollowerMayBeBehindItsGroups(t *testing.T) {
+	for _, received := range []int{0, 2} {
+		for _, stop := range []string{"none", "close", "crash"} {
+			for _, promoted := range []bool{false, true} {
+				t.Run(fmt.Sprintf("received=%d/stop=%s/promoted=%v", received, stop, promoted), func(t *testing.T) {
+					followBehindGroup(t, received, stop, promoted)
+				})
+			}
+		}
+	}
+}
+
+func followBehindGroup(t *testing.T, received int, stop string, promoted bool) {
+	o := small()
+	o.FS = memfs.New()
+	master := open(t, "", o)
+	_, err := master.Put(t.Context(), msg("Other", 0, "first", "", ""))
+	require.NoError(t, err)
+	put := putFive(t, master)
+	o.FS, o.HoldDelayed = memfs.New(), true
+	s := open(t, "", o)
+	feed := func(to int64) {
+		_, from := s.Bounds()
+		require.NoError(t, master.ReadRaw(from, int(to-from), func(b []byte) error { return s.AppendRaw(t.Context(), from, b) }))
+		require.NoError(t, s.WaitDispatched(t.Context(), to))
+	}
+	feed(put[received].PhysicalOffset)
+	s.SetConsumerOffset("T", "G", 0, 5)
+	if stop == "crash" {
+		saveAndCrash(t, s)
+	}
+	if stop != "none" {
+		require.NoError(t, s.Close(t.Context()))
+		o.HoldDelayed = !promoted
+		s = open(t, "", o)
+	}
+	if !promoted {
+		_, end := master.Bounds()
+		feed(end)
+		require.Len(t, bodies(t, s, "T", 0), 5)
+		info, _ := s.Queue("T", 0)
+		require.Equal(t, [2]int64{0, 5}, [2]int64{info.Min, info.Max})
+	}
+	sent := putSeven(t, s)
+	require.Equal(t, sent, unreadByG(t, s))
+	if at, _ := s.ConsumerOffset("T", "G", 0); at != 5 {
+		require.True(t, promoted && received == 0, "the group is at %d; a client that runs on would skip messages", at)
+	}
+}
