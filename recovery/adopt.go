@@ -47,11 +47,11 @@ func (a *adopter) adopt() error {
 	}
 	a.publishEnds()
 	for _, pl := range a.d.queues {
-		err := pl.queue.SetMax(pl.end)
-		if err == nil && pl.rebuild {
-			err = pl.queue.TruncateAfter(0)
+		endAt := pl.queue.SetMax
+		if pl.rebuild { // the end may lie before the first file
+			endAt = pl.queue.TruncateAfter
 		}
-		if err != nil {
+		if err := endAt(pl.end); err != nil {
 			return err
 		}
 	}

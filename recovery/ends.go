@@ -65,16 +65,19 @@ func (r *runner) saveLostEnds() error {
 	return err
 }
 
-// raiseLostEnds makes the queues continue after their lost messages. A member gets the messages after the end of its log back
-// from its group.
+// raiseLostEnds makes the queues continue after their lost messages, and rebuilt queues where they did. A member gets the
+// messages after the end of its log back from its group.
 func (r *runner) raiseLostEnds() error {
+	table := r.queueEnds()
+	for _, pl := range r.d.queues {
+		table.Raise(pl.queue.Topic(), pl.queue.ID(), pl.formerEnd)
+	}
 	skips := len(r.d.damaged) > 0
 	member, err := safefile.Exists(r.FS, layout.MemberIdentity)
 	getsThemBack := member && !skips
 	if err != nil || getsThemBack {
 		return err
 	}
-	table := r.queueEnds()
 	for _, l := range r.d.lacking {
 		if !names.ReadByStore(l.Topic) {
 			table.Raise(l.Topic, l.QueueID, l.NextReadable)

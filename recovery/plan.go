@@ -124,9 +124,9 @@ type queuePlan struct {
 	queue     *consumequeue.Queue
 	end       int64   // units from here on are cut, or missing
 	cut       bool    // the queue is truncated at end
-	rebuild   bool    // the queue is removed and rebuilt
+	rebuild   bool    // files are missing, so the cut takes good units too; see planRebuild
 	walkedEnd int64   // after the last unit that the replay writes or confirms
-	keepEnd   int64   // a rebuilt queue must not end before this offset
+	formerEnd int64   // where a rebuilt queue continues, if the log does not show that; otherwise 0
 	dangling  []int64 // units that become fillers because the log has no record for them
 }
 

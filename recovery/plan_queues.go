@@ -38,7 +38,7 @@ func (p *planner) planQueues() error {
 			p.d.warn(Warning{Kind: KindStaleUnits, File: q.Dir(), From: pl.end, To: stale, Text: rangeWithVerb(
 				"unit", pl.end, stale-1, "fits", "fit") + " no record of the log; cut"})
 		}
-		if err := p.planMissingFiles(&pl, found); err != nil {
+		if err := p.planRebuild(&pl, found); err != nil {
 			return err
 		}
 		if err := p.planDanglingUnits(&pl); err != nil {
@@ -75,11 +75,7 @@ func (p *planner) firstLacking() int64 {
 	}
 	for _, pl := range p.d.queues {
 		sp := p.w.queues[names.Queue{Topic: pl.queue.Topic(), ID: pl.queue.ID()}]
-		switch {
-		case sp == nil:
-		case pl.rebuild:
-			from = min(from, sp.firstPhysical)
-		case pl.end <= sp.last && sp.firstPhysical < from:
+		if sp != nil && pl.end <= sp.last && sp.firstPhysical < from {
 			from = min(from, max(sp.firstPhysical, p.endOf(pl.queue, pl.end)))
 		}
 	}
@@ -134,34 +130,57 @@ func (p *planner) queueEnd(q *consumequeue.Queue, found int64) (int64, error) {
 	return p.skipLostUnits(q, max(first, min(found, sp.last+1)), found), nil
 }
 
-// planMissingFiles plans to rebuild a queue from its first missing file whose records are still in the log.
-func (p *planner) planMissingFiles(pl *queuePlan, found int64) error {
+// planRebuild plans to rebuild a queue that lacks files whose records are still in the log. The queue is cut before the first
+// of those files, and the replay writes all later units again. The walk has gone back far enough for that (queueNeeds).
+//
+// The log does not show the end of a queue whose last messages are lost. So that end is saved before the cut (saveLostEnds).
+// For example, a queue has the units 0 to 59 in three files, and the second file is gone. Message 59 was skipped as damaged.
+// Recovery saves 60, cuts the queue at 20, and replays the messages 20 to 58. After a crash in between, the queue is merely behind.
+func (p *planner) planRebuild(pl *queuePlan, found int64) error {
 	q := pl.queue
 	sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]
-	first, _ := q.Bounds()
-	gone, right, err := p.headGone(q, sp, found)
-	if err != nil {
-		return err
+	if sp == nil {
+		return nil
 	}
+	warn := func(format string, args ...any) {
+		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(format, args...)})
+	}
+	first, _ := q.Bounds()
 	from, to := p.gapBetweenFiles(q)
 	switch {
-	case gone:
-		pl.rebuild = true
-		if right {
-			pl.keepEnd = pl.end
+	case sp.first < first && found > first:
+		good, err := p.goodEnd(q, found)
+		if err != nil {
+			return err
 		}
-		pl.end = first
-		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(
-			"the first file of the queue begins at %d, the log has records from %d on; the queue is rebuilt", first, sp.first)})
-	case sp != nil && sp.first < first && found > first:
-		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(
-			"the first file of the queue begins at %d, the first record of the log says %d, which is impossible; the queue is unchanged", first, sp.first)})
-	case sp != nil && from >= 0 && from < pl.end:
-		pl.keepEnd, pl.end = pl.end, from
-		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(
-			"%s in no file; the queue is rebuilt from %d on", rangeWithVerb("unit", from, to-1, "is", "are"), from)})
+		foreign := good == first // the files have no good unit, so their end means nothing
+		if !foreign && !hasRoomBefore(q, sp) {
+			warn("the first file of the queue begins at %d, the first record of the log says %d, which is impossible; the queue is unchanged", first, sp.first)
+			return nil
+		}
+		warn("the first file of the queue begins at %d, the log has records from %d on; the queue is rebuilt", first, sp.first)
+		from = 0
+		if foreign {
+			pl.end = 0
+		}
+	case from >= 0 && from < pl.end:
+		warn("%s in no file; the queue is rebuilt from %d on", rangeWithVerb("unit", from, to-1, "is", "are"), from)
+	default:
+		return nil
 	}
+	if pl.end > pl.walkedEnd {
+		pl.formerEnd = pl.end
+	}
+	pl.rebuild, pl.end = true, from
 	return nil
+}
+
+// hasRoomBefore reports whether the log has room for the records from the first walked one to that of the queue's first unit.
+// Otherwise the walked record states a wrong queue offset, which no checksum covers.
+func hasRoomBefore(q *consumequeue.Queue, sp *span) bool {
+	first, _ := q.Bounds()
+	u, err := q.Get(first)
+	return err == nil && u.Valid() && u != consumequeue.Filler() && derive.FillerRunFits(first-sp.first, sp.firstPhysical, u.PhysicalOffset)
 }
 
 // skipLostUnits moves end past fillers and past the units of records in gaps or skipped damage, so that their offsets are
@@ -191,21 +210,6 @@ func (p *planner) skipLostUnits(q *consumequeue.Queue, end, found int64) int64 {
 	return end
 }
 
-// headGone reports whether the walk saw records of missing first files, and whether the remaining files have a good
-// unit. If they have, the log must have room for the missing records, because no checksum covers a queue offset.
-func (p *planner) headGone(q *consumequeue.Queue, sp *span, found int64) (gone, right bool, err error) {
-	first, _ := q.Bounds()
-	if sp == nil || sp.first >= first || found <= first {
-		return false, false, nil
-	}
-	end, err := p.goodEnd(q, found)
-	if err != nil || end == first {
-		return err == nil, false, err
-	}
-	u, err := q.Get(first)
-	return err == nil && u.Valid() && u != consumequeue.Filler() && derive.FillerRunFits(first-sp.first, sp.firstPhysical, u.PhysicalOffset), true, err
-}
-
 // gapBetweenFiles returns the queue offsets of the first gap between queue files whose records may still exist, or
 // -1, -1.
 func (p *planner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
@@ -226,7 +230,7 @@ func (p *planner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 func (p *planner) planDanglingUnits(pl *queuePlan) error {
 	q := pl.queue
 	sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]
-	if sp == nil || pl.rebuild {
+	if sp == nil {
 		return nil
 	}
 	first, _ := q.Bounds()

@@ -201,7 +201,7 @@ func (d *Decision) Changes(ctx context.Context, p *Parts) ([]Change, error) {
 		switch _, found := q.queue.Bounds(); {
 		case d.dropDerived:
 			add(q.queue.Dir(), "removed")
-		case q.rebuild:
+		case q.rebuild && q.end == 0:
 			add(q.queue.Dir(), "its files are removed and rebuilt from the log")
 		case q.end < found:
 			add(q.queue.Dir(), "cut at unit %d (byte %d); it has %d", q.end, q.end*consumequeue.UnitSize, found)

@@ -161,12 +161,6 @@ func (r *runner) cut() error {
 // cutQueues ends the queues where the plan says.
 func (r *runner) cutQueues() error {
 	for _, q := range r.d.queues {
-		if q.rebuild {
-			if err := r.Queues.Remove(q.queue); err != nil {
-				return err
-			}
-			continue
-		}
 		if !q.cut {
 			if err := q.queue.SetMax(q.end); err != nil {
 				return err

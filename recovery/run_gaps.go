@@ -32,6 +32,9 @@ func (r *runner) trackChanged(q *consumequeue.Queue, at int64) {
 
 // fillGaps turns two kinds of units into fillers: those of skipped records, and those that planDanglingUnits found and the replay
 // has not repaired. It also renews the fillers next to changed units.
+//
+// These units are replaced in place. A rebuild would cut the good units after them, and those hold facts that the log lacks: the
+// delivery time of a delayed message, and the place of a record whose queue offset is damaged. A crash after the cut would lose both.
 func (r *runner) fillGaps() error {
 	dangling := make(map[*consumequeue.Queue][]int64)
 	for _, pl := range r.d.queues {
@@ -85,26 +88,13 @@ func (d *Decision) inDamage(offset int64) bool {
 	return slices.ContainsFunc(d.damaged, func(h damagedRange) bool { return h.from <= offset && offset < h.to })
 }
 
-// keepEnds extends rebuilt queues to their former ends, so that the offsets of lost records are not reused.
+// keepEnds ends the rebuilt queues with the fillers that RocketMQ needs, because it does not read the saved ends.
 func (r *runner) keepEnds() error {
 	for _, pl := range r.d.queues {
-		if pl.keepEnd == 0 {
+		if pl.formerEnd == 0 {
 			continue
 		}
-		q, err := r.Queues.Ensure(pl.queue.Topic(), pl.queue.ID())
-		if err != nil {
-			return err
-		}
-		_, end := q.Bounds()
-		if end >= pl.keepEnd {
-			continue
-		}
-		tail, err := r.Derive.TailOf(q, end, pl.keepEnd)
-		tail.End = pl.keepEnd
-		if err == nil { // opening cuts the spare fillers once it has saved the end
-			err = tail.Write(q, r.Derive.Shape())
-		}
-		if err != nil {
+		if err := r.Derive.KeepEnd(pl.queue, pl.formerEnd); err != nil {
 			return err
 		}
 	}

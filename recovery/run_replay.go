@@ -81,8 +81,8 @@ func (r *runner) followReplay() func(at int64) {
 
 // onlyReplays reports whether the replay is all that queues and index need.
 func (r *runner) onlyReplays() bool {
-	needsMore := func(pl queuePlan) bool { return pl.keepEnd > 0 || len(pl.dangling) > 0 }
-	return len(r.d.damaged) == 0 && !slices.ContainsFunc(r.d.queues, needsMore)
+	hasDangling := func(pl queuePlan) bool { return len(pl.dangling) > 0 }
+	return len(r.d.damaged) == 0 && !slices.ContainsFunc(r.d.queues, hasDangling)
 }
 
 // postpone leaves the replay to the live dispatch because the disk is full. The store opens, so that old messages

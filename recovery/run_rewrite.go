@@ -97,7 +97,7 @@ func rewriteSegments(ctx context.Context, fsys mappedfile.FS, segments []mappedf
 func (r *runner) rewriteQueues(ctx context.Context, from int64) error {
 	for _, pl := range r.d.queues {
 		q := pl.queue
-		if pl.rebuild || pl.end == 0 {
+		if pl.end == 0 {
 			continue
 		}
 		if last := q.MaxPhysical(); last > 0 && last <= from {
