@@ -41,9 +41,29 @@
 //
 //  1. identify: find the RocketMQ line and the file sizes, and refuse formats that are only read.
 //  2. checkpoint: read how the store was stopped and what is known to be durable.
-//  3. plan: choose a start, walk the log, find its end and any missing messages, then decide about queues, index and
-//     transactions. [Plan] changes nothing. One table in plan_end.go decides where the log ends.
+//  3. plan: walk the log, and decide what has to change. [Plan] changes nothing.
 //  4. run: cut, replay, rebuild the transactions, sync. See [Run].
 //  5. dispatch: the [Dispatcher] of the replay continues with new records.
 //  6. report: describe what was found and changed.
+//
+// # The three questions of a plan
+//
+// Each question has its own type, with its own state and files:
+//
+//	logPlanner    plan_log*.go     Where does the log end? One table in plan_log_end.go decides.
+//	queuePlanner  plan_queues*.go  What do the queues need, and which messages have they lost?
+//	indexPlanner  plan_index*.go   What do the index and the transaction files need?
+//
+// The three share the walk (plan_walk.go) and the [Decision]. Only logPlanner calls another one, because a unit is evidence that
+// the log has had a record. plan.go asks them in this order:
+//
+//  1. If the files are as a clean stop has left them, the marker names the end of the log. There is no walk.
+//  2. Otherwise logPlanner chooses a start, as late as the checkpoint allows. The walk reads the log from there.
+//  3. Each planner says whether it needs older records. If one does, the walk starts again further back (plan_rewalk.go).
+//     After a normal crash none does, so only the recent log is read.
+//  4. logPlanner ends the log, or refuses it. The next two steps depend on that end.
+//  5. queuePlanner cuts each queue after its last unit that stays, or before a missing file. The replay writes the rest.
+//  6. indexPlanner does the same for the index and the redo log, and decides whether the state table is rebuilt.
+//  7. queuePlanner lists the lost messages. With that list, logPlanner refuses a log that lacks too many segments. It also
+//     finds the saved progress that rests on cut records.
 package recovery

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"syscall"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
@@ -42,13 +41,6 @@ func (p *Parts) publishEnds() {
 	}
 	for k, next := range p.queueEnds().All() {
 		p.Derive.Next.Raise(k.Topic, k.ID, next)
-	}
-}
-
-// warnOfEnds reports a damaged file of ends.
-func (p *planner) warnOfEnds() {
-	if damage := p.queueEnds().Damage(); damage != nil {
-		p.d.warn(Warning{Kind: KindIdleQueues, File: config.IdleQueuesFile, Text: damage.Error() + "; queues without files restart at 0"})
 	}
 }
 

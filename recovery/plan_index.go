@@ -6,8 +6,39 @@ import (
 	"github.com/rocketstore/rocketstore/index"
 )
 
+// indexPlanner decides what the index and the transaction files need. Both follow the order of the log, so each is cut at
+// one place, and the replay adds the rest.
+type indexPlanner struct {
+	*planning
+
+	fits      map[index.Header]bool // see indexFits
+	unindexed int64                 // first unindexed record before the walk, or -1
+	proof     *index.Proof          // of the index file that resumes at the last checkpoint, or nil
+}
+
+// prepareWalk gives a new walk the index files and the redo log, which it compares with the records.
+func (p *indexPlanner) prepareWalk() {
+	if p.Index != nil {
+		p.w.index = p.indexFiles()
+	}
+	if p.Tx != nil {
+		p.w.redo = newRedoCheck(p.Tx.Redo, p.Log, p.d.Start, p.gaps())
+		p.w.redo.collect = !p.replay
+	}
+}
+
+// lowerStart goes back as far as the replay needs to complete the index and the redo log.
+func (p *indexPlanner) lowerStart(need *neededStart) {
+	if from, why := p.indexNeeds(p.d.Start); from >= 0 {
+		need.lower(from, why)
+	}
+	if why := p.redoNeeds(); why != "" {
+		need.lower(p.d.LogStart, why)
+	}
+}
+
 // planIndex decides which index files stay and where indexing resumes.
-func (p *planner) planIndex() {
+func (p *indexPlanner) planIndex() {
 	p.d.indexFrom = p.d.LogEnd
 	if p.Index != nil {
 		files := p.indexFiles()
@@ -28,7 +59,7 @@ func (p *planner) planIndex() {
 
 // indexNeeds returns the offset from which records must be indexed again, or -1, and the reason. The walk began at
 // start.
-func (p *planner) indexNeeds(start int64) (int64, string) {
+func (p *indexPlanner) indexNeeds(start int64) (int64, string) {
 	if p.Index == nil {
 		return -1, ""
 	}
@@ -73,7 +104,7 @@ func (p *planner) indexNeeds(start int64) (int64, string) {
 
 // markedEmpty reports whether the marker says that the i-th index file was the last one and had no entries yet. Its header
 // then held the end of the previous file, which must not be missing.
-func (p *planner) markedEmpty(files []index.FileInfo, i int) bool {
+func (p *indexPlanner) markedEmpty(files []index.FileInfo, i int) bool {
 	if !p.Unclean || p.Hint == nil || p.Hint.Index == nil || p.Hint.Index.File != files[i].Name {
 		return false
 	}
@@ -86,11 +117,13 @@ func (p *planner) markedEmpty(files []index.FileInfo, i int) bool {
 }
 
 // indexedUpTo returns an offset, at most start, before which the index had all keys when the marker was saved.
-func (p *planner) indexedUpTo(start int64) int64 { return min(start, p.checkpointed(), p.indexCut()) }
+func (p *indexPlanner) indexedUpTo(start int64) int64 {
+	return min(start, p.checkpointed(), p.indexCut())
+}
 
 // indexKeeps returns how many of the oldest index files stay. A file must not point past the end of the log, and
 // after an unclean stop the checkpoint must prove it whole.
-func (p *planner) indexKeeps(files []index.FileInfo) int {
+func (p *indexPlanner) indexKeeps(files []index.FileInfo) int {
 	keep := len(files)
 	if p.Unclean && p.proof == nil {
 		keep = p.indexSynced(files)
@@ -107,7 +140,7 @@ func (p *planner) indexKeeps(files []index.FileInfo) int {
 
 // indexSynced returns how many index files the checkpoint covers. Its time is the end of the last of them. If retention has
 // deleted that file and the clock has gone back, later files look older, so the marker's offset decides.
-func (p *planner) indexSynced(files []index.FileInfo) int {
+func (p *indexPlanner) indexSynced(files []index.FileInfo) int {
 	n := index.Synced(files, p.Checkpoint.Index)
 	if n == 0 || p.Hint == nil || files[n-1].Header.EndTimestamp == p.Checkpoint.Index {
 		return n
@@ -120,7 +153,7 @@ func (p *planner) indexSynced(files []index.FileInfo) int {
 
 // proveIndex verifies, after an unclean stop, the part of an index file that the marker calls durable. If it matches,
 // only later keys are indexed again. Earlier files must be full.
-func (p *planner) proveIndex() (err error) {
+func (p *indexPlanner) proveIndex() (err error) {
 	if p.Index == nil || !p.Unclean || p.Hint == nil || p.Hint.Index == nil {
 		return nil
 	}
@@ -137,7 +170,7 @@ func (p *planner) proveIndex() (err error) {
 }
 
 // indexFiles returns the index files, cut back to the proven state if there is one.
-func (p *planner) indexFiles() []index.FileInfo {
+func (p *indexPlanner) indexFiles() []index.FileInfo {
 	files := p.Index.Files()
 	if p.proof == nil {
 		return files
@@ -149,7 +182,7 @@ func (p *planner) indexFiles() []index.FileInfo {
 
 // indexFits reports whether the log has the first and last record that a header names. Records outside the log are
 // not checked. A mismatch means a damaged header or a file of another store.
-func (p *planner) indexFits(h index.Header) bool {
+func (p *indexPlanner) indexFits(h index.Header) bool {
 	if fits, ok := p.fits[h]; ok {
 		return fits
 	}
@@ -165,7 +198,7 @@ func (p *planner) indexFits(h index.Header) bool {
 }
 
 // inGap reports whether a physical offset lies between two segments.
-func (p *planner) inGap(offset int64) bool {
+func (p *indexPlanner) inGap(offset int64) bool {
 	return slices.ContainsFunc(p.gaps(), func(g Gap) bool { return g.From <= offset && offset < g.To })
 }
 
@@ -175,7 +208,7 @@ const minIndexSearch = 64 << 20
 // findUnindexed finds the first record with keys before start that no index file covers; it proves a missing
 // file. Normally few records lie between index files. The search reads at most max(VerifyBytes, minIndexSearch)
 // bytes.
-func (p *planner) findUnindexed(start int64) {
+func (p *indexPlanner) findUnindexed(start int64) {
 	if p.Index == nil || p.unindexed >= 0 {
 		return
 	}
@@ -199,7 +232,7 @@ func (p *planner) findUnindexed(start int64) {
 }
 
 // firstKeyed returns the offset of the first record with keys in a range, or -1. A record must start at from.
-func (p *planner) firstKeyed(from, to int64) int64 {
+func (p *indexPlanner) firstKeyed(from, to int64) int64 {
 	r := p.Log.NewReader(from)
 	r.TrustCRC = true
 	defer r.Close()
@@ -221,7 +254,7 @@ func (p *planner) firstKeyed(from, to int64) int64 {
 
 // indexCut returns the offset from which the index is invalid: the end of the log, skipped damage, or the first
 // record with keys that no file covers.
-func (p *planner) indexCut() int64 {
+func (p *indexPlanner) indexCut() int64 {
 	end := p.w.end
 	for _, h := range p.w.damaged {
 		end = min(end, h.from)

@@ -7,14 +7,46 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
+// queuePlanner decides what the queues need: how far back the replay must begin, where each queue is cut, and which of its
+// messages are lost.
+type queuePlanner struct {
+	*planning
+
+	ends      map[*consumequeue.Queue]int64 // see foundEnd
+	durable   int64                         // the units of earlier records survived the stop; see foundEnd
+	short     map[string]bool               // see shortQueues
+	confirmed map[unitPlace]bool            // see confirmEdges
+}
+
+// prepareWalk forgets what depends on the previous walk, and tells the new one which records get no units.
+func (p *queuePlanner) prepareWalk() {
+	p.confirmed = nil
+	if p.Unclean {
+		p.durable = min(p.d.Start, p.checkpointed())
+		clear(p.ends)
+	}
+	p.w.offsetTaken, p.w.deletions = p.offsetTaken, p.d.deleted.rules
+}
+
+// planTrusted leaves each queue as it is.
+func (p *queuePlanner) planTrusted() error {
+	for q := range p.Queues.All() {
+		_, end := q.Bounds()
+		p.d.queues = append(p.d.queues, queuePlan{queue: q, end: end})
+	}
+	_, err := p.findLost()
+	return err
+}
+
 // planQueues decides where each queue is cut before the replay fills in what is missing.
-func (p *planner) planQueues() error {
+func (p *queuePlanner) planQueues() error {
 	for q := range p.Queues.All() {
 		found, err := p.foundEnd(q)
 		if err != nil {
@@ -53,11 +85,13 @@ func (p *planner) planQueues() error {
 		}
 	}
 	p.d.lacksUnits = p.firstLacking()
+	p.trackAddedUnits()
+	p.warnOfGuessedLevels()
 	return nil
 }
 
 // needsTruncation reports whether the files of a queue must change, so that it ends at end. Its units end at found.
-func (p *planner) needsTruncation(q *consumequeue.Queue, end, found int64) bool {
+func (p *queuePlanner) needsTruncation(q *consumequeue.Queue, end, found int64) bool {
 	if end < found {
 		return true
 	}
@@ -66,7 +100,7 @@ func (p *planner) needsTruncation(q *consumequeue.Queue, end, found int64) bool 
 }
 
 // firstLacking returns the physical offset of the first walked record that the planned queues may lack, or the end of the log.
-func (p *planner) firstLacking() int64 {
+func (p *queuePlanner) firstLacking() int64 {
 	from := p.d.LogEnd
 	for k, sp := range p.w.queues {
 		if p.Queues.Lookup(k.Topic, k.ID) == nil {
@@ -94,7 +128,7 @@ func (p *Parts) shortQueues() map[string]bool {
 }
 
 // checkQueueFolders refuses a store that has a file where the folder of a queue with messages belongs.
-func (p *planner) checkQueueFolders() {
+func (p *queuePlanner) checkQueueFolders() {
 	taken := make(map[string]bool)
 	for _, n := range p.Queues.Notices() {
 		if n.Kind == mappedfile.ForeignFile {
@@ -117,7 +151,7 @@ func (p *planner) checkQueueFolders() {
 
 // queueEnd returns where a queue is cut before the replay: after its last walked record, or else after its last good
 // unit.
-func (p *planner) queueEnd(q *consumequeue.Queue, found int64) (int64, error) {
+func (p *queuePlanner) queueEnd(q *consumequeue.Queue, found int64) (int64, error) {
 	sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]
 	if sp == nil {
 		return p.goodEnd(q, found)
@@ -136,7 +170,7 @@ func (p *planner) queueEnd(q *consumequeue.Queue, found int64) (int64, error) {
 // The log does not show the end of a queue whose last messages are lost. So that end is saved before the cut (saveLostEnds).
 // For example, a queue has the units 0 to 59 in three files, and the second file is gone. Message 59 was skipped as damaged.
 // Recovery saves 60, cuts the queue at 20, and replays the messages 20 to 58. After a crash in between, the queue is merely behind.
-func (p *planner) planRebuild(pl *queuePlan, found int64) error {
+func (p *queuePlanner) planRebuild(pl *queuePlan, found int64) error {
 	q := pl.queue
 	sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]
 	if sp == nil {
@@ -185,7 +219,7 @@ func hasRoomBefore(q *consumequeue.Queue, sp *span) bool {
 
 // skipLostUnits moves end past fillers and past the units of records in gaps or skipped damage, so that their offsets are
 // not reused.
-func (p *planner) skipLostUnits(q *consumequeue.Queue, end, found int64) int64 {
+func (p *queuePlanner) skipLostUnits(q *consumequeue.Queue, end, found int64) int64 {
 	if end >= found {
 		return end
 	}
@@ -212,7 +246,7 @@ func (p *planner) skipLostUnits(q *consumequeue.Queue, end, found int64) int64 {
 
 // gapBetweenFiles returns the queue offsets of the first gap between queue files whose records may still exist, or
 // -1, -1.
-func (p *planner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
+func (p *queuePlanner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 	files := q.Segments()
 	for i := 1; i < len(files); i++ {
 		from, to = (files[i-1].Start+p.Queues.SegmentSize())/consumequeue.UnitSize, files[i].Start/consumequeue.UnitSize
@@ -227,7 +261,7 @@ func (p *planner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 }
 
 // planDanglingUnits finds the units in the middle of a queue whose records were overwritten.
-func (p *planner) planDanglingUnits(pl *queuePlan) error {
+func (p *queuePlanner) planDanglingUnits(pl *queuePlan) error {
 	q := pl.queue
 	sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]
 	if sp == nil {
@@ -256,7 +290,7 @@ func (p *planner) planDanglingUnits(pl *queuePlan) error {
 
 // danglingBefore returns the dangling units between a queue offset and the last message before it. An interrupted skip of a
 // queue's first records leaves them, and so does a power cut that takes fillers.
-func (p *planner) danglingBefore(q *consumequeue.Queue, end int64) []int64 {
+func (p *queuePlanner) danglingBefore(q *consumequeue.Queue, end int64) []int64 {
 	var dangling, doubtful []int64 // doubtful: from the first invalid unit back, because its record may precede the walk
 	for !p.confirmed[unitPlace{q, end - 1}] {
 		at, u, err := beforeFillers(q, end)
@@ -282,7 +316,7 @@ func (p *planner) danglingBefore(q *consumequeue.Queue, end int64) []int64 {
 }
 
 // lacksRecord reports whether the unit at a queue offset looks like that of a message, but has no record of its own.
-func (p *planner) lacksRecord(at int64, u consumequeue.Unit) bool {
+func (p *queuePlanner) lacksRecord(at int64, u consumequeue.Unit) bool {
 	return p.isDangling(u) || p.mayBeTornFiller(at, u)
 }
 
@@ -301,7 +335,7 @@ func beforeFillers(q *consumequeue.Queue, end int64) (int64, consumequeue.Unit, 
 const sectorSize = 512
 
 // mayBeTornFiller reports whether a power cut may have taken the tags code that marked a unit as a filler.
-func (p *planner) mayBeTornFiller(at int64, u consumequeue.Unit) bool {
+func (p *queuePlanner) mayBeTornFiller(at int64, u consumequeue.Unit) bool {
 	const tagsCodeAt = 12
 	codeBeginsSector := (at*consumequeue.UnitSize%p.Queues.SegmentSize()+tagsCodeAt)%sectorSize == 0
 	if !p.Unclean || u.TagsCode != 0 || u.IsFiller() || !codeBeginsSector {
@@ -330,7 +364,7 @@ func (p *Parts) isDangling(u consumequeue.Unit) bool {
 }
 
 // warnOfGuessedLevels warns about each level whose missing units get guessed delivery times.
-func (p *planner) warnOfGuessedLevels() {
+func (p *queuePlanner) warnOfGuessedLevels() {
 	for _, k := range p.w.sortedQueues() {
 		if k.Topic != ScheduleTopic || !p.Derive.GuessesLevel(k.ID) {
 			continue
@@ -355,7 +389,7 @@ const (
 )
 
 // compareUnit compares the unit at a queue offset with the record that it points to.
-func (p *planner) compareUnit(q *consumequeue.Queue, at int64, u consumequeue.Unit) verdict {
+func (p *queuePlanner) compareUnit(q *consumequeue.Queue, at int64, u consumequeue.Unit) verdict {
 	if u.IsFiller() {
 		return unitGone
 	}
@@ -388,7 +422,7 @@ func (p *planner) compareUnit(q *consumequeue.Queue, at int64, u consumequeue.Un
 
 // goodEnd returns the offset after the last unit before from that agrees with the log. Fillers agree if the unit before
 // them does.
-func (p *planner) goodEnd(q *consumequeue.Queue, from int64) (int64, error) {
+func (p *queuePlanner) goodEnd(q *consumequeue.Queue, from int64) (int64, error) {
 	first, end := q.Bounds()
 	good := first
 	for at := min(from, end); at > first; at-- {
@@ -430,4 +464,50 @@ func fileStartAfter(q *consumequeue.Queue, at int64) int64 {
 		}
 	}
 	return at
+}
+
+// offsetTaken reports whether a record before end already has the queue offset of pl.
+func (p *queuePlanner) offsetTaken(pl Placement, end int64) bool {
+	q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
+	if q == nil {
+		return false
+	}
+	u, err := q.Get(pl.QueueOffset)
+	return err == nil && u.Valid() && !u.IsFiller() && u.PhysicalOffset < end
+}
+
+// trackAddedUnits remembers which queues the replay will add units to.
+func (p *queuePlanner) trackAddedUnits() {
+	for _, k := range p.w.sortedQueues() {
+		sp := p.w.queues[k]
+		dir := path.Join(QueueDir, k.String())
+		q := p.Queues.Lookup(k.Topic, k.ID)
+		if consumequeue.CheckName(k.Topic, k.ID) != nil {
+			continue // in no queue
+		}
+		if q == nil {
+			p.d.addedUnits = append(p.d.addedUnits, Change{dir, fmt.Sprintf("created with units up to %d", sp.last)})
+			continue
+		}
+		if _, end := q.Bounds(); end <= sp.last {
+			p.d.addedUnits = append(p.d.addedUnits, Change{dir, rangeText("unit", end, sp.last) + " added"})
+		}
+	}
+}
+
+// warnOfEnds reports a damaged file of ends.
+func (p *queuePlanner) warnOfEnds() {
+	if damage := p.queueEnds().Damage(); damage != nil {
+		p.d.warn(Warning{Kind: KindIdleQueues, File: config.IdleQueuesFile, Text: damage.Error() + "; queues without files restart at 0"})
+	}
+}
+
+// predictWarnings adds the warnings of the replay about unsafe topic names. Wrong units, duplicate offsets and gaps show only in
+// the replay itself.
+func (p *queuePlanner) predictWarnings() {
+	for _, k := range p.w.sortedQueues() {
+		if err := consumequeue.CheckName(k.Topic, k.ID); err != nil {
+			p.d.warn(Warning{Kind: KindUnsafeTopic, File: CommitLogDir, Offset: p.w.queues[k].firstPhysical, Text: err.Error()})
+		}
+	}
 }

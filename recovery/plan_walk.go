@@ -62,7 +62,7 @@ type walk struct {
 	// unclean is true if a power cut may have left records with a missing sector.
 	unclean     bool
 	zeros       derive.ZeroRules
-	ownEnd      int64             // see planner.ownEnd
+	ownEnd      int64             // see logPlanner.ownEnd
 	limit       int64             // physical offset of the record at which the walk stops early
 	badBlanks   map[int64]bool    // physical offsets of blanks that an earlier walk found to be damage
 	deletions   *derive.Deletions // may be nil

@@ -367,25 +367,6 @@ func (d *Decision) Cut() (records, bytes int64) {
 	return d.keep.Records, d.CutBytes
 }
 
-// trackAddedUnits remembers which queues the replay will add units to.
-func (p *planner) trackAddedUnits() {
-	for _, k := range p.w.sortedQueues() {
-		sp := p.w.queues[k]
-		dir := path.Join(QueueDir, k.String())
-		q := p.Queues.Lookup(k.Topic, k.ID)
-		if consumequeue.CheckName(k.Topic, k.ID) != nil {
-			continue // in no queue
-		}
-		if q == nil {
-			p.d.addedUnits = append(p.d.addedUnits, Change{dir, fmt.Sprintf("created with units up to %d", sp.last)})
-			continue
-		}
-		if _, end := q.Bounds(); end <= sp.last {
-			p.d.addedUnits = append(p.d.addedUnits, Change{dir, rangeText("unit", end, sp.last) + " added"})
-		}
-	}
-}
-
 // rangeText formats an inclusive range: "unit 3" or "units 3 to 5".
 func rangeText(thing string, from, to int64) string {
 	if from == to {

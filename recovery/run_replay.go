@@ -56,7 +56,7 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 
 // newQueueSink returns the sink that repairs the queues during a replay.
 func (r *runner) newQueueSink() *queueSink {
-	p := &planner{Parts: r.Parts, d: r.d}
+	p := &queuePlanner{planning: &planning{Parts: r.Parts, d: r.d}}
 	queues := newQueueSink(r.Queues, r.Derive, r.d.replayFrom, r.warn, func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
 		return p.compareUnit(q, at, u) == unitRight
 	})

@@ -55,7 +55,7 @@ func (r *runner) cacheIsNew() bool {
 // syncedUpTo returns the physical offset before which the log was synced.
 func (r *runner) syncedUpTo() int64 {
 	segments := r.Log.Queue().Segments()
-	p := &planner{Parts: r.Parts, opts: r.opts}
+	p := &logPlanner{planning: &planning{Parts: r.Parts, opts: r.opts}}
 	var from int64
 	switch {
 	case r.Hint != nil:

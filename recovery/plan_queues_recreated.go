@@ -38,7 +38,7 @@ func (r *restart) merge(next restart) {
 
 // findRecreated finds the queues of recreated topics, and removes the records of the deleted topics from their spans.
 // No checksum covers a queue offset, so an existing queue must confirm the restart with its first unit.
-func (p *planner) findRecreated() {
+func (p *queuePlanner) findRecreated() {
 	p.d.recreated = make(map[names.Queue]int64)
 	for k, sp := range p.w.queues {
 		r := &sp.restart
@@ -67,7 +67,7 @@ func (p *planner) findRecreated() {
 }
 
 // firstUnit returns the physical offset in a queue's first unit, if the queue has one.
-func (p *planner) firstUnit(k names.Queue) (physical int64, ok bool) {
+func (p *queuePlanner) firstUnit(k names.Queue) (physical int64, ok bool) {
 	q := p.Queues.Lookup(k.Topic, k.ID)
 	if q == nil {
 		return 0, false
@@ -81,7 +81,7 @@ func (p *planner) firstUnit(k names.Queue) (physical int64, ok bool) {
 }
 
 // warnOfRecreated warns about the restarts that only the log shows.
-func (p *planner) warnOfRecreated() {
+func (p *queuePlanner) warnOfRecreated() {
 	if len(p.d.recreated) == 0 {
 		return
 	}

@@ -20,39 +20,18 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// checkRepairs keeps writers out while a repair is half done, because it could be neither finished nor undone afterwards.
-// If that has happened already, it only warns.
-func (p *planner) checkRepairs() error {
-	for _, dir := range derive.UnfinishedRepairs(p.FS) {
-		sign, err := derive.Overtaken(p.FS, dir)
-		switch {
-		case err != nil && !errors.Is(err, mappedfile.ErrCorrupt):
-			return err
-		case sign != "":
-			p.d.warn(Warning{Kind: KindHalfRepaired, File: dir, Text: "the store is only partly repaired, and " + sign +
-				" since; move this folder out of the store, and check the store again"})
-		case p.replay || p.opts.Foresee:
-			p.d.Refused = refuse(KindHalfRepaired, dir, 0, "the store is only partly repaired; nothing was changed: %v", remedy.Remedy{Action: remedy.FinishRepair})
-		default:
-			p.d.warn(Warning{Kind: KindHalfRepaired, File: dir, Text: "the store is only partly repaired: " + remedy.Remedy{Action: remedy.FinishRepair}.TextFor(remedy.Store{})})
-		}
-	}
-	return nil
-}
-
 // cutsByChoice reports whether good records are cut because OnDamage says so.
-func (p *planner) cutsByChoice() bool {
+func (p *logPlanner) cutsByChoice() bool {
 	cutsGoodRecords := p.d.keep.Records > 0 || p.d.batch != nil
 	return cutsGoodRecords && p.opts.OnDamage == CutAndKeep
 }
 
 // keepPlaceOfDamage plans a filler instead of the damaged record at which a cut takes all that retention has left. A log
 // without a record would forget its offsets, and the next opening would refuse the queues.
-func (p *planner) keepPlaceOfDamage() {
+func (p *logPlanner) keepPlaceOfDamage() {
 	d := p.d
 	if !p.cutsAll || d.LogStart == 0 {
 		return
@@ -64,7 +43,7 @@ func (p *planner) keepPlaceOfDamage() {
 
 // reach returns how far the log went, if the saved progress may rest on a part that is cut or missing. Otherwise it returns 0.
 // A crash alone does not cause that, because a save syncs the log first.
-func (p *planner) reach() (end int64) {
+func (p *logPlanner) reach() (end int64) {
 	if p.Hint != nil && p.Hint.Dispatched > p.d.LogEnd {
 		end = p.Hint.Dispatched
 	}
@@ -80,7 +59,7 @@ func (p *planner) reach() (end int64) {
 }
 
 // planCutOfState finds out what goes with the records that are cut or skipped, and says so.
-func (p *planner) planCutOfState(ctx context.Context) (err error) {
+func (p *logPlanner) planCutOfState(ctx context.Context) (err error) {
 	d, at := p.d, p.d.LogEnd
 	if d.Refused != nil || d.Trusted || d.dropDerived {
 		return nil
@@ -115,7 +94,7 @@ func (p *planner) planCutOfState(ctx context.Context) (err error) {
 	return err
 }
 
-func (p *planner) planCut(ctx context.Context, req cut.Request) (err error) {
+func (p *logPlanner) planCut(ctx context.Context, req cut.Request) (err error) {
 	if req.Tables == nil {
 		req.Tables = progress.New(p.Derive.Dialect.Name, "")
 		for _, t := range req.Tables.Files() {

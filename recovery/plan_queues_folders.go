@@ -13,7 +13,7 @@ import (
 
 // claimFolders refuses a store in which a topic cannot have a folder of its own, as after a copy from Linux. A recovery would write
 // the units of one topic over those of another. This refusal replaces any other, because the advised repair would not work here.
-func (p *planner) claimFolders() error {
+func (p *queuePlanner) claimFolders() error {
 	topics, err := p.storedTopics()
 	if err != nil {
 		return err
@@ -40,7 +40,7 @@ func (p *planner) claimFolders() error {
 }
 
 // storedTopics returns the topics that need a folder, as far as the walk and the store's config files show them.
-func (p *planner) storedTopics() ([]string, error) {
+func (p *queuePlanner) storedTopics() ([]string, error) {
 	topics := append(p.queueEnds().Topics(), p.Queues.Folders().Unreachable()...)
 	if p.w != nil {
 		for k := range p.w.queues {

@@ -1,13 +1,18 @@
 package recovery
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
+	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -23,7 +28,7 @@ import (
 type Transactions = derive.Transactions
 
 // planTransactions decides where the redo log is cut and whether the state table is rebuilt.
-func (p *planner) planTransactions() error {
+func (p *indexPlanner) planTransactions() error {
 	if p.Tx == nil {
 		return nil
 	}
@@ -53,7 +58,7 @@ func (p *planner) planTransactions() error {
 }
 
 // warnOfLostPrepared reports the open transactions whose messages lie in damage that is skipped or cut. No queue lists them.
-func (p *planner) warnOfLostPrepared() {
+func (p *indexPlanner) warnOfLostPrepared() {
 	cut := slices.ContainsFunc(p.d.Warnings, func(w Warning) bool { return w.Kind == KindCut })
 	if !cut && len(p.d.damaged) == 0 {
 		return
@@ -74,7 +79,7 @@ func (p *planner) warnOfLostPrepared() {
 
 // stateTableMismatch returns the first difference between the state table and the redo log or the messages, or "". It reads
 // the whole redo log and every walked prepared message.
-func (p *planner) stateTableMismatch() (string, error) {
+func (p *indexPlanner) stateTableMismatch() (string, error) {
 	set, err := p.Tx.Redo.OpenSet()
 	if err != nil {
 		return "", err
@@ -124,7 +129,7 @@ func (p *planner) stateTableMismatch() (string, error) {
 
 // endedMismatch compares an ended transaction with its message, if that was walked. The number may differ, because
 // ended transactions are found by offset. A filler has no group.
-func (p *planner) endedMismatch(e txstate.Entry) string {
+func (p *indexPlanner) endedMismatch(e txstate.Entry) string {
 	if e.CommitOffset < p.d.Start {
 		return "" // not walked, or deleted with its segment
 	}
@@ -145,7 +150,7 @@ func (p *planner) endedMismatch(e txstate.Entry) string {
 }
 
 // openMismatch compares an open record with its message.
-func (p *planner) openMismatch(e txstate.Entry) string {
+func (p *indexPlanner) openMismatch(e txstate.Entry) string {
 	r, v, err := p.Log.ReadCopy(e.CommitOffset)
 	if err != nil {
 		return fmt.Sprintf("record %d: %v", e.Number, err)
@@ -255,5 +260,115 @@ func (c *redoCheck) compare(u redolog.Unit) {
 func (c *redoCheck) trackLacking(u redolog.Unit) {
 	if c.collect {
 		c.lacking = append(c.lacking, u)
+	}
+}
+
+// redoNeeds returns why the redo log must be rebuilt from the whole log, or "".
+func (p *indexPlanner) redoNeeds() string {
+	if p.Tx == nil {
+		return ""
+	}
+	first, _ := p.Tx.Redo.Bounds()
+	switch {
+	case p.Hint != nil && p.w.redo.good < p.Hint.RedoEnd:
+		return fmt.Sprintf("the redo log has %d good units, %d were durable at our last checkpoint", p.w.redo.good, p.Hint.RedoEnd)
+	case p.w.redo.wrong >= 0:
+		return fmt.Sprintf("unit %d of the redo log does not match its record, or the one before it is missing", p.w.redo.wrong)
+	case first > 0:
+		// Retention deletes a redo file only when all of its records are gone.
+		for e, err := range p.Tx.Redo.Replay(first) {
+			if err == nil && e.PhysicalOffset > p.d.LogStart {
+				return fmt.Sprintf("the first file of the redo log begins with the record at %d, and the log has earlier ones", e.PhysicalOffset)
+			}
+			break
+		}
+	}
+	return ""
+}
+
+// predictWarnings adds the warnings that a rebuild of the state table will give.
+func (p *indexPlanner) predictWarnings(ctx context.Context) error {
+	if p.Tx == nil || !p.d.rebuildStates {
+		return nil
+	}
+	first, end := p.Tx.Redo.Bounds()
+	rows, err := foldRedo(ctx, p.Log, p.plannedEvents(p.d, first), int(end-first), p.d.warn)
+	assignNumbers(rows, p.Tx.States.SegmentSize(), p.d.warn)
+	return err
+}
+
+// plannedEvents yields the units that the redo log will hold after the replay.
+func (p *Parts) plannedEvents(d *Decision, first int64) iter.Seq2[redolog.Entry, error] {
+	return func(yield func(redolog.Entry, error) bool) {
+		for e, err := range p.Tx.Redo.Replay(first) {
+			if e.Index >= d.redoCut || errors.Is(err, mappedfile.ErrCorrupt) {
+				break
+			}
+			if !yield(e, err) {
+				return
+			}
+		}
+		for i, u := range d.redoUnits {
+			if !yield(redolog.Entry{Index: d.redoCut + int64(i), Unit: u}, nil) {
+				return
+			}
+		}
+	}
+}
+
+// warnOfOtherEngine warns about the open transactions that the store's engine does not see.
+func (p *indexPlanner) warnOfOtherEngine() {
+	if p.Tx != nil {
+		p.warnOfHalves()
+		return
+	}
+	if open := p.openPrepared(); len(open) > 0 {
+		first := slices.Min(slices.Collect(maps.Keys(open)))
+		at := first % p.Log.SegmentSize()
+		p.d.warn(Warning{Kind: KindOtherEngine, File: path.Join(CommitLogDir, mappedfile.SegmentName(first-at)), Offset: at, Text: fmt.Sprintf(
+			"the log has %s of a state table, but this store uses half messages and never asks their producers; %s lists them",
+			countOf(int64(len(open)), "open transaction", "open transactions"), remedy.Run("pending").TextFor(remedy.Store{}))})
+	}
+}
+
+// openPrepared returns the physical offsets of the walked prepared records that no later record ends.
+func (p *indexPlanner) openPrepared() map[int64]bool {
+	open := map[int64]bool{}
+	if len(p.w.prepared) == 0 {
+		return open
+	}
+	from := p.w.prepared[0]
+	for _, h := range append(slices.Clone(p.d.damaged), damagedRange{from: p.d.LogEnd, to: p.d.LogEnd}) {
+		reader := p.Log.NewReader(from)
+		for reader.Offset() < h.from {
+			r, err := reader.Next()
+			if err != nil || r == nil {
+				break // the walk has reported the damage
+			}
+			_ = reader.Guard(func() error { // the replay reports a fault
+				if u, ok := derive.Event(r); ok && u.TagsCode == redolog.Prepared {
+					open[u.PhysicalOffset] = true
+				} else if ok {
+					delete(open, u.TagsCode)
+				}
+				return nil
+			})
+		}
+		reader.Close()
+		from = max(from, h.to)
+	}
+	return open
+}
+
+// warnOfHalves warns about the half messages that no check has passed, in a store with a state table.
+func (p *indexPlanner) warnOfHalves() {
+	sp := p.w.queues[names.Queue{Topic: names.HalfTopic}]
+	if sp == nil {
+		return
+	}
+	if open := sp.last + 1 - max(sp.first, p.Derive.ReadTo[names.HalfTopic][0]); open > 0 {
+		p.d.warn(Warning{Kind: KindOtherEngine, File: path.Join(QueueDir, names.HalfTopic), Text: fmt.Sprintf(
+			"%s may be open, but this store uses a state table and never asks their producers; %s lists the open ones",
+			countOf(open, "half message", "half messages"), remedy.Run("pending").TextFor(remedy.Store{}))})
 	}
 }

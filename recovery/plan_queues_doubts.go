@@ -22,7 +22,7 @@ type doubt struct {
 
 // resolveDoubts returns the offset, at most start, from which a walk finds the records that doubtful queues lack, and the
 // reason. It reads only the segments in which some record has no unit in any queue.
-func (p *planner) resolveDoubts(ctx context.Context, start int64) (int64, string) {
+func (p *queuePlanner) resolveDoubts(ctx context.Context, start int64) (int64, string) {
 	if start <= p.d.LogStart {
 		return start, ""
 	}
@@ -66,7 +66,7 @@ func isLight(q *consumequeue.Queue) bool {
 }
 
 // doubtsAbout returns the ranges of the log for which a queue may have lost whole files, or its last units.
-func (p *planner) doubtsAbout(q *consumequeue.Queue) (doubts []doubt) {
+func (p *queuePlanner) doubtsAbout(q *consumequeue.Queue) (doubts []doubt) {
 	k := names.Queue{Topic: q.Topic(), ID: q.ID()}
 	add := func(from, to int64, format string) { doubts = append(doubts, doubt{from, to, fmt.Sprintf(format, k)}) }
 	first, _ := q.Bounds()
@@ -96,7 +96,7 @@ func (p *planner) doubtsAbout(q *consumequeue.Queue) (doubts []doubt) {
 
 // hasFolder reports whether the queue's folder exists. A queue that was never written or that retention removed has
 // none.
-func (p *planner) hasFolder(q *consumequeue.Queue) bool {
+func (p *queuePlanner) hasFolder(q *consumequeue.Queue) bool {
 	if len(q.Segments()) > 0 {
 		return true
 	}
@@ -126,7 +126,7 @@ const coverUnits = 4096
 
 // coverSegments returns the covers of the segments that start in a range, by their start. Units that it misses, for
 // example in a damaged queue, only leave a segment uncovered.
-func (p *planner) coverSegments(ctx context.Context, from, to int64) (map[int64]cover, error) {
+func (p *queuePlanner) coverSegments(ctx context.Context, from, to int64) (map[int64]cover, error) {
 	covers, buffer := make(map[int64]cover), make([]byte, coverUnits*consumequeue.UnitSize)
 	for q := range p.Queues.All() {
 		if isLight(q) {
@@ -154,7 +154,7 @@ func (p *planner) coverSegments(ctx context.Context, from, to int64) (map[int64]
 }
 
 // isCovered reports whether every record of a segment has a unit.
-func (p *planner) isCovered(segment int64, c cover) bool {
+func (p *queuePlanner) isCovered(segment int64, c cover) bool {
 	end := max(segment, c.end)
 	b := make([]byte, commitlog.BlankSize)
 	return c.sum == hashOffset(segment)-hashOffset(end) && p.Log.Queue().ReadAt(b, end) == nil && commitlog.IsBlank(b)
@@ -162,7 +162,7 @@ func (p *planner) isCovered(segment int64, c cover) bool {
 
 // mayConfirm scans a segment and reports whether it is damaged or has a record in the range of a doubt. Healthy segments
 // can have other records without units, for example those of a deleted topic.
-func (p *planner) mayConfirm(ctx context.Context, segment int64, doubts map[names.Queue][]doubt) bool {
+func (p *queuePlanner) mayConfirm(ctx context.Context, segment int64, doubts map[names.Queue][]doubt) bool {
 	defer p.Log.Queue().Evict(segment)
 	scan := newWalk(p.Log, p.Derive).walkSegment(ctx, segment, segment)
 	if scan.err != nil || !scan.continues {

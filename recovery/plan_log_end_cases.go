@@ -7,8 +7,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
-// planCase enters the decision of one row of the table in plan_end.go into the plan.
-func (p *planner) planCase(c endCase, o *observations) {
+// planCase enters the decision of one row of the table in plan_log_end.go into the plan.
+func (p *logPlanner) planCase(c endCase, o *observations) {
 	switch c {
 	case cleanEnd, emptyAfterPowerCut, newStore: // Run always cuts what lies past the end
 	case scatteredBatch: // see planBatchCut
@@ -45,7 +45,7 @@ func (p *planner) planCase(c endCase, o *observations) {
 	}
 }
 
-func (p *planner) planTornTail(o *observations) {
+func (p *logPlanner) planTornTail(o *observations) {
 	c := o.damage
 	p.d.warn(Warning{
 		Kind: KindTornTail, File: c.File, Offset: c.Offset, From: p.w.end, To: p.w.end + p.d.CutBytes,
@@ -53,7 +53,7 @@ func (p *planner) planTornTail(o *observations) {
 	})
 }
 
-func (p *planner) planLostPages(o *observations) {
+func (p *logPlanner) planLostPages(o *observations) {
 	c, b := o.damage, p.w.beyond
 	p.d.keep = b
 	p.d.warn(Warning{
@@ -63,7 +63,7 @@ func (p *planner) planLostPages(o *observations) {
 	})
 }
 
-func (p *planner) planCutByChoice(o *observations) {
+func (p *logPlanner) planCutByChoice(o *observations) {
 	p.d.keep = p.w.beyond
 	p.d.warn(Warning{
 		Kind: KindCut, File: o.damage.File, Offset: o.damage.Offset, From: p.w.end, To: p.w.beyond.End,
@@ -71,7 +71,7 @@ func (p *planner) planCutByChoice(o *observations) {
 	})
 }
 
-func (p *planner) refuseDamage(o *observations) {
+func (p *logPlanner) refuseDamage(o *observations) {
 	choices := remedy.Textf("%v to end the log here and keep the rest aside", remedy.Reopen{OnDamage: "cut-and-keep"})
 	if p.w.canSkip() {
 		choices = remedy.Textf("%v to keep the good records, %v", remedy.Reopen{OnDamage: "skip"}, choices)
@@ -85,12 +85,12 @@ func (p *planner) refuseDamage(o *observations) {
 }
 
 // damageText describes the damage and the good records after it.
-func (p *planner) damageText(o *observations) string {
+func (p *logPlanner) damageText(o *observations) string {
 	b := p.w.beyond
 	return fmt.Sprintf("%v; %d good records of %d bytes follow, at %d to %d", o.damage.Err, b.Records, b.Bytes, b.First, b.Last)
 }
 
-func (p *planner) refuseEmpty(o *observations) {
+func (p *logPlanner) refuseEmpty(o *observations) {
 	_, units := o.withUnits.Bounds()
 	hint := derive.MisplacedLogHint(p.FS, derive.OpenWithLogDirs, remedy.Textf("; if it lies in another directory, name that with %v", remedy.LogDirs))
 	p.d.Refused = refuse(KindEmptyLog, CommitLogDir, 0,
@@ -98,15 +98,15 @@ func (p *planner) refuseEmpty(o *observations) {
 		o.withUnits.Dir(), units, hint, remedy.Reopen{StartAnew: true})
 }
 
-func (p *planner) refusePart(o *observations) {
+func (p *logPlanner) refusePart(o *observations) {
 	segments := p.Log.Queue().Segments()
 	last := segments[len(segments)-1]
 	p.d.Refused = partOfLog("the last log file here, %s, ends at %d, but %s has messages up to %d%s",
-		last.Name, last.Start+p.Log.SegmentSize(), o.pastFiles.Dir(), o.pastFiles.MaxPhysical(), p.missingText())
+		last.Name, last.Start+p.Log.SegmentSize(), o.pastFiles.Dir(), o.pastFiles.MaxPhysical(), p.queues.missingText())
 }
 
 // planDamagedLastRecord keeps the bytes after the last good record, if the disk has room.
-func (p *planner) planDamagedLastRecord() {
+func (p *logPlanner) planDamagedLastRecord() {
 	if p.d.keep.End > 0 {
 		return
 	}
@@ -119,7 +119,7 @@ func (p *planner) planDamagedLastRecord() {
 }
 
 // planTornLastRecord treats the torn message as never stored, in each queue that lacks no other message.
-func (p *planner) planTornLastRecord(o *observations) {
+func (p *logPlanner) planTornLastRecord(o *observations) {
 	for _, q := range o.expecting {
 		if l := p.d.lacking[q]; l.From == l.To {
 			delete(p.d.lacking, q)
@@ -127,7 +127,7 @@ func (p *planner) planTornLastRecord(o *observations) {
 	}
 }
 
-func (p *planner) refuseMissing(o *observations) {
+func (p *logPlanner) refuseMissing(o *observations) {
 	segments := p.Log.Queue().Segments()
 	last := segments[len(segments)-1]
 	choice, guess := remedy.Reopen{OnDamage: "skip"}, ""
@@ -137,11 +137,11 @@ func (p *planner) refuseMissing(o *observations) {
 	}
 	p.d.Refused = refuse(KindMissing, last.Name, max(0, p.w.end-last.Start),
 		"the log ends at %d, but %s%s; nothing was changed: copy the log files again, whole; if other directories hold them, "+
-			"name these directories with %v; or %v to continue without these messages%s", p.w.end, o.whyLonger, p.missingText(), remedy.LogDirs, choice, guess)
+			"name these directories with %v; or %v to continue without these messages%s", p.w.end, o.whyLonger, p.queues.missingText(), remedy.LogDirs, choice, guess)
 }
 
 // warnOfSkipped reports the damage that the walk has stepped over.
-func (p *planner) warnOfSkipped() {
+func (p *logPlanner) warnOfSkipped() {
 	for _, h := range p.w.damaged {
 		p.d.warn(Warning{
 			Kind: KindSkipped, File: h.why.File, Offset: h.why.Offset, From: h.from, To: h.to,
@@ -151,7 +151,7 @@ func (p *planner) warnOfSkipped() {
 }
 
 // warnOfStale reports the stale records past the end, unless the store is refused.
-func (p *planner) warnOfStale(o *observations) {
+func (p *logPlanner) warnOfStale(o *observations) {
 	w := p.w
 	if w.beyond.Stale == 0 || p.d.Refused != nil {
 		return

@@ -74,7 +74,7 @@ func (all *deletedSpans) byTopic() map[string]int64 {
 }
 
 // loadDeleted reads what earlier openings have recorded about deleted topics, and what RocketMQ has done since.
-func (p *planner) loadDeleted() error {
+func (p *queuePlanner) loadDeleted() error {
 	rules, err := derive.ReadDeletions(p.FS)
 	if damage, ok := errors.AsType[*mappedfile.CorruptError](err); ok {
 		p.d.warn(Warning{Kind: KindDamagedTable, File: damage.File, Text: damage.Err.Error()})
@@ -85,7 +85,7 @@ func (p *planner) loadDeleted() error {
 }
 
 // reviseDeleted adapts the rules to the result of a walk, and reports whether the walk must be repeated.
-func (p *planner) reviseDeleted() (again bool) {
+func (p *queuePlanner) reviseDeleted() (again bool) {
 	d := &p.d.deleted
 	if d.rules.AfterRocketMQ() && len(p.d.recreated) > 0 {
 		again = p.recordRecreated()
@@ -110,7 +110,7 @@ func (p *planner) reviseDeleted() (again bool) {
 
 // recordRecreated adds rules for the earlier records of topics that were created again, and reports whether any is new. The
 // log alone would not prove them, once their queues are lost.
-func (p *planner) recordRecreated() (added bool) {
+func (p *queuePlanner) recordRecreated() (added bool) {
 	topics := map[string]derive.Recreation{}
 	for k := range p.d.recreated {
 		topics[k.Topic] = derive.Recreation{}
@@ -139,7 +139,7 @@ func (p *planner) recordRecreated() (added bool) {
 }
 
 // hasWalked reports whether a topic has walked records that are not deleted.
-func (p *planner) hasWalked(topic string) bool {
+func (p *queuePlanner) hasWalked(topic string) bool {
 	for k := range p.w.queues {
 		if k.Topic == topic {
 			return true
@@ -149,7 +149,7 @@ func (p *planner) hasWalked(topic string) bool {
 }
 
 // planDeleted keeps the records of deleted topics from the replay, and reports them.
-func (p *planner) planDeleted() {
+func (p *queuePlanner) planDeleted() {
 	for k, sp := range p.w.deleted {
 		p.d.recreated[k] = max(p.d.recreated[k], sp.end)
 	}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -83,7 +82,7 @@ func (p *Parts) unfinishedAt(head, end, lastTime int64) (*unfinishedBatch, error
 
 // closedInBatch reports whether the log may have ended inside a batch at the clean stop. A release that does not know
 // batches closes a store like that.
-func (p *planner) closedInBatch(lastTime int64) bool {
+func (p *logPlanner) closedInBatch(lastTime int64) bool {
 	b, err := p.unfinishedAt(p.headBefore(p.Hint.LogEnd), p.Hint.LogEnd, lastTime)
 	if err != nil {
 		return true
@@ -92,7 +91,7 @@ func (p *planner) closedInBatch(lastTime int64) bool {
 }
 
 // findUnfinished returns the unfinished batch that ends the walk, or nil.
-func (p *planner) findUnfinished() (*unfinishedBatch, error) {
+func (p *logPlanner) findUnfinished() (*unfinishedBatch, error) {
 	w := p.w
 	head, end, lastTime := w.head, w.end, w.lastTime
 	if head < 0 {
@@ -124,46 +123,13 @@ func (p *planner) findUnfinished() (*unfinishedBatch, error) {
 	return b, nil
 }
 
-// walkAroundBatch walks to the end of the log. If an unfinished batch ends it, a second walk stops at the head and is
-// returned. The first walk shows whether the log is damaged or too short. The second shows what stays.
-func (p *planner) walkAroundBatch(ctx context.Context) (*walk, error) {
-	for {
-		p.d.batch = nil
-		if err := p.walkEnough(ctx); err != nil {
-			return nil, err
-		}
-		b, err := p.findUnfinished()
-		if b == nil {
-			return nil, err
-		}
-		whole, start := p.w, p.d.Start
-		// The second walk must see the record before the head.
-		if from := max(p.d.LogStart, b.Start-1-(b.Start-1)%p.Log.SegmentSize()); from < start {
-			p.d.Start, p.d.Reason = from, "last segment that begins before an unfinished batch"
-		}
-		p.d.batch, whole.caches = b, nil
-		if err := p.walkEnough(ctx); err != nil {
-			return nil, err
-		}
-		if kept := p.w; kept.end == b.Start {
-			whole.damaged, whole.hidden, whole.zeroed = kept.damaged, kept.hidden, kept.zeroed
-			p.w = whole
-			return kept, nil
-		}
-		if p.d.Start == start {
-			return nil, fmt.Errorf("%s: the log changed at %d while it was read; try again", CommitLogDir, p.w.end)
-		}
-		// The earlier start has revealed damage, so the log ends elsewhere.
-	}
-}
-
 // planBatchCut ends the log at the head of the unfinished batch. kept is the walk that stops there.
-func (p *planner) planBatchCut(kept *walk) error {
+func (p *logPlanner) planBatchCut(kept *walk) error {
 	b, end, wasLonger := p.d.batch, p.d.readable, len(p.d.lacking) > 0
 	p.w = kept
 	p.trackWalk()
 	p.d.TruncatedAt, p.d.CutBytes = b.Start, end-b.Start
-	if err := p.findUnitsPastEnd(); err != nil {
+	if err := p.queues.findUnitsPastEnd(); err != nil {
 		return err
 	}
 	markerMayCover := p.Hint == nil || p.Hint.Dispatched > b.Start
@@ -195,7 +161,7 @@ func (p *planner) planBatchCut(kept *walk) error {
 // would forget its offsets, and the next opening would refuse the queues.
 //
 // If no queue has a unit, two stores stay empty because they get the batch again: a member, and a copy that began with it.
-func (p *planner) keepPlaceOfHead() error {
+func (p *logPlanner) keepPlaceOfHead() error {
 	b := p.d.batch
 	if b == nil || b.Start != p.d.LogStart || b.Start == 0 {
 		return nil

@@ -16,7 +16,7 @@ import (
 //
 // The marker (config/rocketstore.json) has the positions of our last checkpoint or clean stop. If the files are exactly as a clean
 // stop has left them (trusted), it names the end, and there is no walk. Otherwise the walk starts as late as the checkpoint and the
-// queues allow (plan_start.go). So by default it does not see older damage. The queues are evidence too: each of their units
+// queues allow (plan_log_start.go). So by default it does not see older damage. The queues are evidence too: each of their units
 // points to a record. Options.OnDamage is Refuse by default, so cutAndKeep and acceptsLoss are false unless the caller chooses.
 //
 // # Invariants
@@ -200,7 +200,7 @@ func (o *observations) decide(q endQuestion) endCase {
 }
 
 // checkEnd applies the table to the result of the walk.
-func (p *planner) checkEnd() error {
+func (p *logPlanner) checkEnd() error {
 	if w := p.w; w.beyond.NotZero {
 		p.d.TruncatedAt, p.d.CutBytes = w.end, w.beyond.End-w.end
 	}
@@ -215,7 +215,7 @@ func (p *planner) checkEnd() error {
 	p.keepMisnamed()
 	p.warnOfHidden()
 	p.warnOfZeros()
-	p.checkQueueFolders()
+	p.queues.checkQueueFolders()
 	if p.d.Refused != nil {
 		return nil
 	}
@@ -228,7 +228,7 @@ func (p *planner) checkEnd() error {
 }
 
 // observeEnd gathers the observations about the last stop, the options, and the bytes after the end.
-func (p *planner) observeEnd() (o *observations, err error) {
+func (p *logPlanner) observeEnd() (o *observations, err error) {
 	o = &observations{
 		unclean:       p.Unclean,
 		unsynced:      p.Unclean && p.Hint != nil && p.w.end >= p.Hint.Dispatched,
@@ -248,17 +248,17 @@ func (p *planner) observeEnd() (o *observations, err error) {
 
 // observeLoss adds the observations about what points past the end. It moves the ends of the queues in memory. So it must not
 // run for a store that is refused already, whose readers see the queues as they are.
-func (p *planner) observeLoss(o *observations) error {
+func (p *logPlanner) observeLoss(o *observations) error {
 	o.empty = p.w.last < 0 && p.w.end == p.d.LogStart
 	if o.empty {
 		o.withUnits = p.queueWithUnits()
 		o.anyUnits = o.withUnits != nil
 		if o.decide(whatIsLacking) == cutFromStart {
-			return p.findUnitsPastEnd()
+			return p.queues.findUnitsPastEnd()
 		}
 		return nil
 	}
-	if err := p.findUnitsPastEnd(); err != nil {
+	if err := p.queues.findUnitsPastEnd(); err != nil {
 		return err
 	}
 	o.writerWentOn = len(p.d.lacking) > 0 && !p.replay && p.writerWentOn()
@@ -281,7 +281,7 @@ func (p *planner) observeLoss(o *observations) error {
 }
 
 // endsAtUnwrittenSector reports whether the damage at the end of the walk looks like a sector that was not written.
-func (p *planner) endsAtUnwrittenSector() (bool, error) {
+func (p *logPlanner) endsAtUnwrittenSector() (bool, error) {
 	size := p.Log.SegmentSize()
 	start := p.w.end - p.w.end%size
 	v, err := p.Log.Queue().ViewSegment(start)
@@ -298,7 +298,7 @@ func (p *planner) endsAtUnwrittenSector() (bool, error) {
 }
 
 // endWasDurable reports whether a checkpoint covered the record at the end of the walk.
-func (p *planner) endWasDurable() bool {
+func (p *logPlanner) endWasDurable() bool {
 	if p.Hint != nil {
 		return p.w.end < p.Hint.Dispatched
 	}

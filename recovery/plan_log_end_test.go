@@ -17,7 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// tableRow is a row of the table in the comment of plan_end.go.
+// tableRow is a row of the table in the comment of plan_log_end.go.
 type tableRow struct {
 	name     string
 	question endQuestion
@@ -41,7 +41,7 @@ func readEndTable(source string) (rows []tableRow) {
 
 // The table in the comment is the specification. Each of its rows gets every combination of observations that it must decide.
 func TestDecideFollowsTheTableOfTheLogsEnd(t *testing.T) {
-	source, err := os.ReadFile("plan_end.go")
+	source, err := os.ReadFile("plan_log_end.go")
 	require.NoError(t, err)
 	rows := readEndTable(string(source))
 	require.Len(t, rows, int(refusedMissing)+1)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
@@ -86,7 +87,7 @@ func (w *walk) trackMisnamed(file string, b []byte, start, end int64) {
 }
 
 // keepMisnamed saves what is cut if that includes a file with a wrong name. Its records look stale, but may be the only copy.
-func (p *planner) keepMisnamed() {
+func (p *logPlanner) keepMisnamed() {
 	for _, w := range p.w.misnamed {
 		p.d.keep = p.w.beyond
 		w.Text += "; it is cut" + keptIn(p.FS)
@@ -95,7 +96,7 @@ func (p *planner) keepMisnamed() {
 }
 
 // ownEnd returns the physical offset up to which the marker shows that this library wrote or recovered the log.
-func (p *planner) ownEnd() int64 {
+func (p *logPlanner) ownEnd() int64 {
 	if p.Hint == nil {
 		return 0
 	}
@@ -134,16 +135,6 @@ func (w *walk) repeatsOffset(p Placement) bool {
 		return p.QueueOffset <= sp.last
 	}
 	return w.offsetTaken != nil && w.offsetTaken(p, w.end)
-}
-
-// offsetTaken reports whether a record before end already has the queue offset of pl.
-func (p *planner) offsetTaken(pl Placement, end int64) bool {
-	q := p.Queues.LookupBytes(pl.Topic, pl.QueueID)
-	if q == nil {
-		return false
-	}
-	u, err := q.Get(pl.QueueOffset)
-	return err == nil && u.Valid() && !u.IsFiller() && u.PhysicalOffset < end
 }
 
 // hiddenRecords describes whole records after a blank, where no reader finds them.
@@ -203,7 +194,7 @@ func (w *walk) onlyZerosFrom(b []byte, start, offset int64) bool {
 }
 
 // markBlanks marks the blanks that turned out to be damage, and reports whether the walk must be repeated.
-func (p *planner) markBlanks() bool {
+func (p *logPlanner) markBlanks() bool {
 	found := false
 	for _, h := range p.w.hidden {
 		if h.BlankIsFalse(false) {
@@ -215,7 +206,7 @@ func (p *planner) markBlanks() bool {
 }
 
 // warnOfHidden warns about hidden records that are not known to be stale.
-func (p *planner) warnOfHidden() {
+func (p *logPlanner) warnOfHidden() {
 	for _, h := range p.w.hidden {
 		if h.blank >= p.w.end || h.Stale() {
 			continue
@@ -226,4 +217,29 @@ func (p *planner) warnOfHidden() {
 			Text: fmt.Sprintf("%d whole records follow the blank at %d, which ends this file; they stay there and enter no queue", h.Records, h.blank),
 		})
 	}
+}
+
+func (p *logPlanner) zeroRules() derive.ZeroRules {
+	stop := derive.Stop{DurableOffset: p.checkpointed(), DurableTime: p.Checkpoint.Physic}
+	if p.Hint != nil {
+		stop.Ours, stop.SameBoot = p.Hint.LogEnd < 0, p.Hint.SameBoot
+	}
+	return derive.NewZeroRules(p.Derive.Dialect, p.Log.SegmentSize(), stop)
+}
+
+// warnOfZeros reports the records that were kept although they look torn.
+func (p *logPlanner) warnOfZeros() {
+	if len(p.w.zeroed) == 0 {
+		return
+	}
+	first, last := p.w.zeroed[0], p.w.zeroed[len(p.w.zeroed)-1]
+	at := first % p.Log.SegmentSize()
+	text := fmt.Sprintf("the record at %d has", first)
+	if len(p.w.zeroed) > 1 {
+		text = fmt.Sprintf("%d records at %d to %d have", len(p.w.zeroed), first, last)
+	}
+	p.d.warn(Warning{
+		Kind: KindZeros, File: path.Join(CommitLogDir, mappedfile.SegmentName(first-at)), Offset: at, From: first, To: last,
+		Text: text + " zero bytes in the properties, where no checksum covers them; a power cut does not explain the zeros, so they are kept",
+	})
 }

@@ -2,15 +2,12 @@ package recovery
 
 import (
 	"context"
-	"os"
-	"path"
 	"slices"
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // unitPlace names a unit by its queue and queue offset.
@@ -21,7 +18,7 @@ type unitPlace struct {
 
 // confirmEdges records which units at the edges of the queues match their records before the walk. These records are
 // scattered over the log, so it reads several at a time and maps nothing. compareUnit examines all other units.
-func (p *planner) confirmEdges(ctx context.Context, start int64) error {
+func (p *queuePlanner) confirmEdges(ctx context.Context, start int64) error {
 	p.confirmed = make(map[unitPlace]bool)
 	var mu sync.Mutex
 	buffers := sync.Pool{New: func() any { return new([]byte) }}
@@ -45,7 +42,7 @@ func (p *planner) confirmEdges(ctx context.Context, start int64) error {
 }
 
 // edgesOf returns the queue offsets of the last unit before the walk, and of the units next to the borders between files.
-func (p *planner) edgesOf(q *consumequeue.Queue) []int64 {
+func (p *queuePlanner) edgesOf(q *consumequeue.Queue) []int64 {
 	_, end := q.Bounds()
 	if sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]; sp != nil {
 		end = min(end, sp.first)
@@ -68,7 +65,7 @@ const (
 )
 
 // probe reads the record that fills b from a physical offset, and reports whether it is valid.
-func (p *planner) probe(b []byte, offset int64) (commitlog.Record, bool) {
+func (p *queuePlanner) probe(b []byte, offset int64) (commitlog.Record, bool) {
 	log := p.Log.Queue()
 	if tail := len(b) - probedEnd; len(b) > probedWhole && log.ReadAt(b[:probedEnd], offset) == nil && log.ReadAt(b[tail:], offset+int64(tail)) == nil {
 		const lengthFields = 4 // bytes, of topic and properties
@@ -81,24 +78,4 @@ func (p *planner) probe(b []byte, offset int64) (commitlog.Record, bool) {
 	}
 	r, err := commitlog.Decode(b)
 	return r, err == nil && r.PhysicalOffset == offset && r.CheckBody() == nil
-}
-
-// writerWentOn reports whether a running writer has appended to the log since the walk. The units past its end are then new,
-// and not those of lost messages.
-func (p *planner) writerWentOn() bool {
-	start := p.w.end - p.w.end%p.Log.SegmentSize()
-	name := path.Join(CommitLogDir, mappedfile.SegmentName(start))
-	f, err := p.FS.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }() // only read
-	size, _ := f.Size()              // an unreadable file shows no record
-	s := commitlog.NewScanner(name, start, f, size)
-	s.CheckTorn = true
-	s.SeekTo(p.w.end)
-	if !p.Unclean || p.w.beyond.Records > 0 {
-		return false
-	}
-	return s.Next() || s.Ending() == commitlog.EndBlank
 }
