@@ -19,25 +19,38 @@ import (
 // chunk is how many bytes are copied at a time.
 const chunk = 1 << 20
 
-// stageAll durably writes the journal and the data of its steps. From then on the repair can be finished or undone
+// begin durably writes the journal and the data of its steps. From then on the repair can be finished or undone
 // after any crash.
+func (j *Journal) begin(ctx context.Context, fsys mappedfile.FS) error {
+	if err := j.stageAll(ctx, fsys); err != nil {
+		return j.discard(fsys, err)
+	}
+	err := j.save(fsys, Begun)
+	if err == nil {
+		return nil
+	}
+	saved, unknown := safefile.Exists(fsys, path.Join(j.Dir(), journalFile))
+	if saved || unknown != nil { // only the sync may have failed, and the journal needs its data
+		return err
+	}
+	return j.discard(fsys, err)
+}
+
+// stageAll durably writes the data of the steps into the journal's folder.
 func (j *Journal) stageAll(ctx context.Context, fsys mappedfile.FS) error {
 	if err := fsys.MkdirAll(j.Dir(), dirPerm); err != nil {
 		return err
 	}
 	for i := range j.Steps {
 		if ctx.Err() != nil {
-			return j.discard(fsys, ctx.Err())
+			return ctx.Err()
 		}
 		if err := j.stage(fsys, i); err != nil {
-			return j.discard(fsys, fmt.Errorf("%s: %w", j.Steps[i].File, err))
+			return fmt.Errorf("%s: %w", j.Steps[i].File, err)
 		}
 	}
 	// The folder must be durable before the journal in it.
-	if err := errors.Join(fsys.SyncDir(j.Dir()), fsys.SyncDir(path.Dir(j.Dir())), fsys.SyncDir(".")); err != nil {
-		return err
-	}
-	return j.save(fsys, Begun)
+	return errors.Join(fsys.SyncDir(j.Dir()), fsys.SyncDir(path.Dir(j.Dir())), fsys.SyncDir("."))
 }
 
 // discard removes the folder of a repair that failed before its first step, and returns the cause. A leftover only

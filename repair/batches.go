@@ -20,7 +20,7 @@ func (r *Repair) beforeBatch(ctx context.Context, segs []inspect.Segment, at int
 		}
 		var last inspect.Batch
 		found := false
-		for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: s.Start, To: min(at, s.End())}, func(inspect.Finding) {}) {
+		for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: s.Start, To: min(at, s.End())}, ignore) {
 			if err == nil && rec.Damaged == "" {
 				found = true
 				last, err = batches.Of(&rec)
@@ -46,7 +46,7 @@ func (p *plan) keepPlaceOfHead(ctx context.Context, segs []inspect.Segment, at i
 		return at, nil
 	}
 	end := at
-	for rec, err := range p.dir.Log(ctx, inspect.LogRange{From: at, To: at + 1}, func(inspect.Finding) {}) {
+	for rec, err := range p.dir.Log(ctx, inspect.LogRange{From: at, To: at + 1}, ignore) {
 		if err != nil {
 			return 0, err
 		}

@@ -47,8 +47,7 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 	if res.Positions != nil { // first, because the old file may claim too much for the new logs
 		const why = "how far rounds have come"
 		p.moveAside(compactlog.PositionFile+".bak", why)
-		p.moveAside(compactlog.PositionFile, why)
-		p.steps = append(p.steps, Step{Op: Place, File: compactlog.PositionFile, content: res.Positions, Why: why})
+		p.replace(compactlog.PositionFile, res.Positions, why)
 	}
 	next := []string{nextCheck}
 	for _, q := range res.Queues {

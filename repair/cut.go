@@ -31,7 +31,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if err := r.checkLog(ctx); err != nil {
 		return nil, err
 	}
-	segs, size, err := r.dir.Segments(func(inspect.Finding) {})
+	segs, size, err := r.dir.Segments(ignore)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (r *Repair) checkBoundary(ctx context.Context, segs []inspect.Segment, size
 			from = min(from, s.Start)
 		}
 	}
-	for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: from, To: at + 1}, func(inspect.Finding) {}) {
+	for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: from, To: at + 1}, ignore) {
 		if err != nil {
 			return err
 		}
@@ -224,7 +224,7 @@ func (p *plan) markUnclean() {
 
 // cutIndex moves aside the index files with entries at or after a physical offset.
 func (p *plan) cutIndex(ctx context.Context, at int64) error {
-	for x, err := range p.dir.IndexFiles(ctx, func(inspect.Finding) {}) {
+	for x, err := range p.dir.IndexFiles(ctx, ignore) {
 		if err != nil {
 			return err
 		}
@@ -238,7 +238,7 @@ func (p *plan) cutIndex(ctx context.Context, at int64) error {
 // cutStates moves the state table aside if the cut affects it. Recovery rebuilds it with the same numbers.
 func (p *plan) cutStates(ctx context.Context, at int64) error {
 	all, keep := []string{}, true
-	for s, err := range p.dir.StateTable(ctx, func(inspect.Finding) {}) {
+	for s, err := range p.dir.StateTable(ctx, ignore) {
 		if err != nil {
 			return err
 		}
@@ -249,7 +249,7 @@ func (p *plan) cutStates(ctx context.Context, at int64) error {
 	}
 	// The cut may remove only the end of a transaction. The redo log shows that.
 	last := int64(0)
-	for u, err := range p.dir.RedoLog(ctx, func(inspect.Finding) {}) {
+	for u, err := range p.dir.RedoLog(ctx, ignore) {
 		if err != nil {
 			return err
 		}

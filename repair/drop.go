@@ -18,7 +18,7 @@ const notInLog = "the records are not in the log"
 // cutRedo drops the trailing redo units that point at or past a physical offset.
 func (p *plan) cutRedo(ctx context.Context, at int64) error {
 	var stale unitRuns
-	for u, err := range p.dir.RedoLog(ctx, func(inspect.Finding) {}) {
+	for u, err := range p.dir.RedoLog(ctx, ignore) {
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
@@ -24,7 +23,7 @@ import (
 
 // log returns the files of the commit log, and the physical offset after its last byte that is not zero.
 func (p *plan) log() (log state.Log, end int64, _ error) {
-	segs, size, err := p.dir.Segments(func(inspect.Finding) {})
+	segs, size, err := p.dir.Segments(ignore)
 	log = state.Log{FS: p.fsys, SegmentSize: size}
 	for _, s := range segs {
 		log.Segments = append(log.Segments, mappedfile.SegmentInfo{Name: s.File, Start: s.Start, Length: s.Length})

@@ -75,6 +75,9 @@ func OpenDry(fsys mappedfile.FS) (*Repair, error) {
 	return &Repair{fsys: fsys, dir: dir, DryRun: true, dry: true}, nil
 }
 
+// ignore drops a finding. Reporting is the job of a check.
+func ignore(inspect.Finding) {}
+
 // Close releases the lock.
 func (r *Repair) Close() error {
 	if r.lock == nil {
@@ -139,7 +142,7 @@ func (p *plan) run(ctx context.Context, kind, next string) (*Journal, error) {
 	if r.DryRun || r.dry {
 		return j, nil
 	}
-	if err := j.stageAll(ctx, r.fsys); err != nil {
+	if err := j.begin(ctx, r.fsys); err != nil {
 		return nil, err
 	}
 	return j, j.applyAll(r.fsys)

@@ -28,7 +28,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	segs, size, err := r.dir.Segments(func(inspect.Finding) {})
+	segs, size, err := r.dir.Segments(ignore)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (r *Repair) goodEnd(ctx context.Context, s inspect.Segment) (int64, error) 
 	if s.Length == 0 {
 		return end, nil
 	}
-	for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: s.Start, To: s.End()}, func(inspect.Finding) {}) {
+	for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: s.Start, To: s.End()}, ignore) {
 		if err != nil {
 			return 0, err
 		}
@@ -147,7 +147,7 @@ func (p *plan) scanLog(ctx context.Context, damage []inspect.Finding) (map[int64
 	times := make(map[int64]int64, len(damage))
 	last, next := int64(0), 0
 	var span batchlog.Span
-	for rec, err := range p.dir.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
+	for rec, err := range p.dir.Log(ctx, inspect.LogRange{}, ignore) {
 		if err != nil {
 			return nil, err
 		}

@@ -57,24 +57,9 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 		if err != nil {
 			return nil, err
 		}
-		emptied := p.emptiedQueues(ctx, made, old, fresh[0])
-		for _, name := range old {
-			if !emptied[path.Dir(name)] {
-				p.steps = append(p.steps, Step{Op: Move, File: name, Why: "rebuilt"})
-			}
-		}
-		for _, name := range fresh {
-			if !emptied[path.Dir(name)] {
-				p.place(made, name, name, "rebuilt")
-			}
-		}
-	}
-	if slices.ContainsFunc(p.steps, func(s Step) bool { return strings.HasPrefix(s.File, recovery.QueueDir+"/") }) {
-		err := p.findLost(ctx, made, part)
-		if err == nil {
-			err = p.keepEnds(ctx, made, part)
-		}
-		if err != nil {
+		if !strings.HasPrefix(tree, recovery.QueueDir) {
+			p.swapFiles(made, old, fresh)
+		} else if err := p.swapQueues(ctx, made, part, old, fresh); err != nil {
 			return nil, fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
@@ -101,16 +86,49 @@ func (r *Repair) Swap(ctx context.Context, made mappedfile.FS) (*Journal, error)
 
 const nextCheck = `run "storectl check DIR"`
 
-// emptiedQueues returns the folders of the sound queues whose messages have all expired. The log cannot rebuild their
-// units. sample is a rebuilt file.
-func (p *plan) emptiedQueues(ctx context.Context, made mappedfile.FS, old []string, sample string) map[string]bool {
-	if !strings.HasPrefix(sample, recovery.QueueDir+"/") {
+// swapFiles adds the steps that replace files of the store with rebuilt ones.
+func (p *plan) swapFiles(made mappedfile.FS, old, fresh []string) {
+	for _, name := range old {
+		p.steps = append(p.steps, Step{Op: Move, File: name, Why: "rebuilt"})
+	}
+	for _, name := range fresh {
+		p.place(made, name, name, "rebuilt")
+	}
+}
+
+// queueSwap compares the store's queues with the rebuilt ones.
+type queueSwap struct {
+	*plan
+	rebuilt *inspect.Dir
+	filter  inspect.QueueFilter // the queues that were rebuilt
+	segs    []inspect.Segment   // of the store's log
+}
+
+// swapQueues is swapFiles for queues. It also lists the lost messages and keeps the ends.
+func (p *plan) swapQueues(ctx context.Context, made mappedfile.FS, part inspect.RebuiltPart, old, fresh []string) error {
+	segs, _, logErr := p.dir.Segments(ignore)
+	size, sizeErr := sizeOf(made, fresh[0])
+	rebuilt, err := inspect.Open(readfs.Of(made))
+	if err := errors.Join(logErr, sizeErr, err); err != nil {
+		return err
+	}
+	s := &queueSwap{p, rebuilt, inspect.QueueFilter{Topic: part.Topic, Queue: part.Queue}, segs}
+	emptied := s.emptiedQueues(ctx, old, size)
+	stays := func(name string) bool { return emptied[path.Dir(name)] }
+	p.swapFiles(made, slices.DeleteFunc(old, stays), slices.DeleteFunc(fresh, stays))
+	if len(p.steps) == 0 {
 		return nil
 	}
-	segs, _, logErr := p.dir.Segments(func(inspect.Finding) {})
-	size, sizeErr := sizeOf(made, sample)
-	rebuilt, err := inspect.Open(readfs.Of(made))
-	if p.err = errors.Join(p.err, logErr, sizeErr, err); p.err != nil || len(segs) == 0 || segs[0].Start == 0 {
+	if err := s.findLost(ctx); err != nil {
+		return err
+	}
+	return s.keepEnds(ctx)
+}
+
+// emptiedQueues returns the folders of the sound queues whose messages have all expired. The log cannot rebuild their
+// units. size is that of the rebuilt files.
+func (s *queueSwap) emptiedQueues(ctx context.Context, old []string, size int64) map[string]bool {
+	if len(s.segs) == 0 || s.segs[0].Start == 0 {
 		return nil
 	}
 	emptied := make(map[string]bool)
@@ -120,17 +138,17 @@ func (p *plan) emptiedQueues(ctx context.Context, made mappedfile.FS, old []stri
 			continue
 		}
 		id, idErr := strconv.ParseInt(parts[2], 10, 32)
-		have, err := sizeOf(p.fsys, name)
-		p.err = errors.Join(p.err, err)
+		have, err := sizeOf(s.fsys, name)
+		s.err = errors.Join(s.err, err)
 		queue := inspect.QueueFilter{Topic: parts[1], Queue: new(int32(id))}
-		emptied[path.Dir(name)] = idErr == nil && have == size && !p.hasMessage(ctx, rebuilt, queue, segs[0].Start) && p.endsBefore(ctx, queue, segs[0].Start)
+		emptied[path.Dir(name)] = idErr == nil && have == size && !s.hasMessage(ctx, s.rebuilt, queue, s.segs[0].Start) && s.endsBefore(ctx, queue, s.segs[0].Start)
 	}
 	return emptied
 }
 
 // hasMessage reports whether a queue has a message at or after a physical offset.
 func (p *plan) hasMessage(ctx context.Context, d *inspect.Dir, queue inspect.QueueFilter, physical int64) bool {
-	for u, err := range d.Queues(ctx, queue, func(inspect.Finding) {}) {
+	for u, err := range d.Queues(ctx, queue, ignore) {
 		p.err = errors.Join(p.err, err)
 		if !u.IsFiller() && u.PhysicalOffset >= physical {
 			return true
@@ -156,28 +174,20 @@ func (p *plan) endsBefore(ctx context.Context, queue inspect.QueueFilter, physic
 
 // findLost lists the messages that have a unit in the store but not in the rebuilt queues, except for expired ones. It
 // ignores stale units at a queue's end, and what it cannot read of the store's queues, because a swap is the remedy for those.
-func (p *plan) findLost(ctx context.Context, made mappedfile.FS, part inspect.RebuiltPart) error {
-	rebuilt, err := inspect.Open(readfs.Of(made))
-	if err != nil {
-		return err
-	}
-	segs, _, err := p.dir.Segments(func(inspect.Finding) {})
-	if err != nil {
-		return err
-	}
+func (s *queueSwap) findLost(ctx context.Context) error {
 	var last, have inspect.QueueUnit
 	var next func() (inspect.QueueUnit, error, bool)
 	more, stop := false, func() {}
 	defer func() { stop() }()
-	for u, err := range p.dir.Queues(ctx, inspect.QueueFilter{Topic: part.Topic, Queue: part.Queue}, func(inspect.Finding) {}) {
-		expired := len(segs) > 0 && u.PhysicalOffset < segs[0].Start
+	for u, err := range s.dir.Queues(ctx, s.filter, ignore) {
+		expired := len(s.segs) > 0 && u.PhysicalOffset < s.segs[0].Start
 		if err != nil || u.IsFiller() || u.Batch != nil || expired {
 			continue
 		}
-		if u.Topic != last.Topic || u.QueueID != last.QueueID {
+		if queueOf(u) != queueOf(last) {
 			stop()
 			id := u.QueueID
-			next, stop = iter.Pull2(rebuilt.Queues(ctx, inspect.QueueFilter{Topic: u.Topic, Queue: &id}, func(inspect.Finding) {}))
+			next, stop = iter.Pull2(s.rebuilt.Queues(ctx, inspect.QueueFilter{Topic: u.Topic, Queue: &id}, ignore))
 			have, more = inspect.QueueUnit{Index: -1}, true
 		}
 		last = u
@@ -189,11 +199,11 @@ func (p *plan) findLost(ctx context.Context, made mappedfile.FS, part inspect.Re
 		kept := more && have.PhysicalOffset == u.PhysicalOffset
 		lost := more && have.Index > u.Index // the rebuilt queue skips its offset
 		if !lost && !kept {
-			lost = p.isLeftOut(u, rebuilt, !more)
+			lost = s.isLeftOut(u, !more)
 		}
 		if lost {
-			p.trackLost(u)
-			p.lost[len(p.lost)-1].NextReadable = max(have.Index, u.Index+1)
+			s.trackLost(u)
+			s.lost[len(s.lost)-1].NextReadable = max(have.Index, u.Index+1)
 		}
 	}
 	return ctx.Err()
@@ -201,8 +211,8 @@ func (p *plan) findLost(ctx context.Context, made mappedfile.FS, part inspect.Re
 
 // isLeftOut reports whether the rebuild has left out the record of a unit. Either another record has taken its queue offset,
 // or it is damaged and the unit lies past the end of the rebuilt queue.
-func (p *plan) isLeftOut(u inspect.QueueUnit, rebuilt *inspect.Dir, pastEnd bool) bool {
-	r, ok, err := p.dir.RecordAt(u.PhysicalOffset, func(inspect.Finding) {})
+func (s *queueSwap) isLeftOut(u inspect.QueueUnit, pastEnd bool) bool {
+	r, ok, err := s.dir.RecordAt(u.PhysicalOffset, ignore)
 	if !ok || err != nil || r.Size != u.Size {
 		return false
 	}
@@ -212,7 +222,7 @@ func (p *plan) isLeftOut(u inspect.QueueUnit, rebuilt *inspect.Dir, pastEnd bool
 	if string(r.Topic) != u.Topic || r.QueueID != u.QueueID {
 		return false
 	}
-	other, ok, err := rebuilt.UnitAt(u.Topic, u.QueueID, r.QueueOffset)
+	other, ok, err := s.rebuilt.UnitAt(u.Topic, u.QueueID, r.QueueOffset)
 	return ok && err == nil && other.Valid() && other.PhysicalOffset != u.PhysicalOffset
 }
 
@@ -250,7 +260,7 @@ func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part inspect
 	}
 	var unit [consumequeue.UnitSize]byte
 	placed, begun := "", ""
-	for u, err := range dir.Queues(ctx, inspect.QueueFilter{}, func(inspect.Finding) {}) {
+	for u, err := range dir.Queues(ctx, inspect.QueueFilter{}, ignore) {
 		if err != nil {
 			return err
 		}

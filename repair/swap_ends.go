@@ -2,109 +2,94 @@ package repair
 
 import (
 	"context"
-	"iter"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/tool/readfs"
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // keepEnds saves the next offset of each queue that ends later in the store than in the rebuild, so that no offset is used twice.
 // It ignores what it cannot read of the store's queues, because a swap is the remedy for those.
-func (p *plan) keepEnds(ctx context.Context, made mappedfile.FS, part inspect.RebuiltPart) error {
-	rebuilt, err := inspect.Open(readfs.Of(made))
+func (s *queueSwap) keepEnds(ctx context.Context) error {
+	if len(s.segs) == 0 {
+		return nil
+	}
+	last, logEnd, err := s.lastRebuilt(ctx)
 	if err != nil {
 		return err
 	}
-	segs, _, err := p.dir.Segments(func(inspect.Finding) {})
-	if err != nil || len(segs) == 0 {
+	saved, err := ends.Load(s.fsys)
+	if err != nil {
 		return err
 	}
-	filter, logEnd := inspect.QueueFilter{Topic: part.Topic, Queue: part.Queue}, segs[len(segs)-1].Start
-	last := map[string]inspect.QueueUnit{} // of each rebuilt queue
-	for u, err := range lastUnits(rebuilt.Queues(ctx, filter, func(inspect.Finding) {})) {
-		if err != nil {
-			return err
+	keep := func(q names.Queue, next int64) {
+		shown := int64(0)
+		if u, ok := last[q]; ok {
+			shown = u.Index + 1
 		}
-		last[config.IdleKey(u.Topic, u.QueueID)] = u
-		logEnd = max(logEnd, u.End())
+		keepEnd(saved, q, next, shown)
 	}
-	next := config.IdleQueues{}
-	keep := func(key string, end int64) {
-		if have, ok := last[key]; !ok || end > have.Index+1 {
-			next[key] = max(next[key], end)
-		}
-	}
-	var of, have inspect.QueueUnit
-	unsure := map[string]inspect.QueueUnit{} // the last unit of a queue whose record is lost, unless the unit is stale
-	for u, err := range p.dir.Queues(ctx, filter, func(inspect.Finding) {}) {
-		if u.Topic != of.Topic || u.QueueID != of.QueueID {
-			of, have = u, last[config.IdleKey(u.Topic, u.QueueID)]
+	var queue names.Queue
+	var have inspect.QueueUnit
+	unsure := map[names.Queue]inspect.QueueUnit{} // the last unit of a queue whose record is lost, unless the unit is stale
+	for u, err := range s.dir.Queues(ctx, s.filter, ignore) {
+		if queueOf(u) != queue {
+			queue, have = queueOf(u), last[queueOf(u)]
 		}
 		// Units past the end of the log are left over from a cut, and those out of order belong to another queue.
-		key := config.IdleKey(u.Topic, u.QueueID)
 		usable := err == nil && u.Batch == nil && u.Valid() && u.Unit != consumequeue.Filler()
 		switch {
 		case !usable || u.Index < have.Index:
 		case u.IsFiller():
-			keep(key, u.Index+1)
+			keep(queue, u.Index+1)
 		case have.PhysicalOffset <= u.PhysicalOffset && u.PhysicalOffset < logEnd && u.Unit != have.Unit:
-			unsure[key] = u
+			unsure[queue] = u
 		}
 	}
-	for key, u := range unsure {
-		stale, err := p.liesInRecord(ctx, segs, u.PhysicalOffset)
+	for queue, u := range unsure {
+		stale, err := s.liesInRecord(ctx, u.PhysicalOffset)
 		if err != nil {
 			return err
 		}
 		if !stale {
-			keep(key, u.Index+1)
+			keep(queue, u.Index+1)
 		}
 	}
-	for _, l := range p.lost {
-		keep(config.IdleKey(l.Topic, l.QueueID), l.To+1)
+	for _, l := range s.lost {
+		keep(names.Queue{Topic: l.Topic, ID: l.QueueID}, l.To+1)
 	}
-	if err := ctx.Err(); err != nil {
-		return err
+	s.saveEnds(saved)
+	return ctx.Err()
+}
+
+// lastRebuilt returns the last unit of each rebuilt queue, and a physical offset that the log is known to reach.
+func (s *queueSwap) lastRebuilt(ctx context.Context) (last map[names.Queue]inspect.QueueUnit, logEnd int64, _ error) {
+	last, logEnd = map[names.Queue]inspect.QueueUnit{}, s.segs[len(s.segs)-1].Start
+	for u, err := range s.rebuilt.Queues(ctx, s.filter, ignore) {
+		if err != nil {
+			return nil, 0, err
+		}
+		last[queueOf(u)] = u
 	}
-	return p.keepNextOffsets(next, nil)
+	for _, u := range last {
+		logEnd = max(logEnd, u.End())
+	}
+	return last, logEnd, nil
 }
 
 // liesInRecord reports whether a sound message covers a physical offset. The log has then grown past a unit from before a cut.
-func (p *plan) liesInRecord(ctx context.Context, segs []inspect.Segment, physical int64) (bool, error) {
-	i := slices.IndexFunc(segs, func(s inspect.Segment) bool { return s.Start <= physical && physical < s.End() })
+func (s *queueSwap) liesInRecord(ctx context.Context, physical int64) (bool, error) {
+	i := slices.IndexFunc(s.segs, func(seg inspect.Segment) bool { return seg.Start <= physical && physical < seg.End() })
 	if i < 0 {
 		return false, nil
 	}
-	for r, err := range p.dir.Log(ctx, inspect.LogRange{From: segs[i].Start, To: physical + 1}, func(inspect.Finding) {}) {
+	for r, err := range s.dir.Log(ctx, inspect.LogRange{From: s.segs[i].Start, To: physical + 1}, ignore) {
 		if err != nil || physical < r.PhysicalOffset+int64(r.Size) {
 			return r.Damaged == "" && !derive.StandsForLoss(&r.Record), err
 		}
 	}
 	return false, nil
-}
-
-// lastUnits yields the last unit of each queue, and the errors.
-func lastUnits(all iter.Seq2[inspect.QueueUnit, error]) iter.Seq2[inspect.QueueUnit, error] {
-	return func(yield func(inspect.QueueUnit, error) bool) {
-		var last inspect.QueueUnit
-		for u, err := range all {
-			if err != nil {
-				yield(u, err)
-				return
-			}
-			nextQueue := u.Topic != last.Topic || u.QueueID != last.QueueID
-			if last.Topic != "" && nextQueue && !yield(last, nil) {
-				return
-			}
-			last = u
-		}
-		if last.Topic != "" {
-			yield(last, nil)
-		}
-	}
 }

@@ -93,12 +93,7 @@ func (p *plan) swapTimers(made mappedfile.FS) (outdated bool, err error) {
 	for _, w := range wheels {
 		p.moveAside(w.Name, "rebuilt")
 	}
-	for _, name := range old {
-		p.moveAside(name, "rebuilt")
-	}
-	for _, name := range append(logs, timerlog.WheelFile) {
-		p.place(made, name, name, "rebuilt")
-	}
+	p.swapFiles(made, old, append(logs, timerlog.WheelFile))
 	p.moveAside(timerlog.CheckpointFile, "rebuilt")
 	p.place(made, timerlog.CheckpointFile, timerlog.CheckpointFile, "rebuilt")
 	return false, errors.Join(oldErr, wheelsErr, err)

@@ -3,9 +3,7 @@ package repair
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 
@@ -46,15 +44,21 @@ func (r *unitRuns) add(file string, offset, size, index int64) {
 	*r = append(*r, unitRun{file, offset, offset + size, index})
 }
 
-// queueEditor plans the steps for the queues, one unit after the other.
+// queueEditor plans the steps for the queues, one unit after the other. It changes only the units of lost records and the
+// fillers beside them. Package ends decides what a filler is and where the files end, as it does for a rebuild.
+//
+// Say a queue has the units 0 to 9, and the records of 4, 8 and 9 are skipped. A group has read up to offset 9. Units 4 and 8
+// become fillers, unit 9 is cleared, and the saved end is 10.
+//
+// Rebuilding these queues would need room for new files, and damage often comes with a full disk. The log also lacks the units'
+// addresses in consumequeue_ext, and only RocketMQ builds batch queues.
 type queueEditor struct {
 	*plan
 	loss   loss
 	log    ends.LogShape
 	readTo derive.NextOffsets
-	cuts   []Step            // clear the ends of queues
-	next   config.IdleQueues // of the queues that become shorter
-	reused config.IdleQueues // from these queue offsets on, even a gap before a saved end is used again
+	saved  *ends.Table
+	cuts   []Step // clear the ends of queues
 
 	last   inspect.QueueUnit // the latest unit
 	before consumequeue.Unit // of the latest message that stays in the same queue
@@ -66,7 +70,7 @@ type queueEditor struct {
 // removeUnits turns the units of lost records into fillers, and renews the other fillers of their gaps. At the end of a
 // queue it clears the units that nothing refers to, as opening does.
 func (p *plan) removeUnits(ctx context.Context, l loss) error {
-	segs, size, err := p.dir.Segments(func(inspect.Finding) {})
+	segs, size, err := p.dir.Segments(ignore)
 	if err != nil {
 		return err
 	}
@@ -80,23 +84,22 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 			return err
 		}
 	}
-	e := &queueEditor{
-		plan: p, loss: l, log: ends.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(offsets),
-		next: config.IdleQueues{}, reused: config.IdleQueues{},
+	e := &queueEditor{plan: p, loss: l, log: ends.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(offsets)}
+	e.saved, err = ends.Load(p.fsys)
+	if err != nil {
+		return err
 	}
 	if len(segs) > 0 {
 		e.log.Start = segs[0].Start
 	}
-	for u, err := range p.dir.Queues(ctx, inspect.QueueFilter{}, func(inspect.Finding) {}) {
+	for u, err := range p.dir.Queues(ctx, inspect.QueueFilter{}, ignore) {
 		if err != nil {
 			return err
 		}
 		e.add(u)
 	}
 	e.endQueue()
-	if err := p.keepNextOffsets(e.next, e.reused); err != nil {
-		return err
-	}
+	p.saveEnds(e.saved)
 	slices.Reverse(e.cuts) // an interruption then leaves no zeros between units
 	p.steps = append(p.steps, e.cuts...)
 	if err := p.findTakenBack(ctx, l); err != nil {
@@ -107,7 +110,7 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 
 // findLostPrepared lists the lost messages of open transactions in the state table, which are in no queue.
 func (p *plan) findLostPrepared(ctx context.Context, l loss) error {
-	for s, err := range p.dir.StateTable(ctx, func(inspect.Finding) {}) {
+	for s, err := range p.dir.StateTable(ctx, ignore) {
 		if err != nil {
 			return err
 		}
@@ -119,7 +122,7 @@ func (p *plan) findLostPrepared(ctx context.Context, l loss) error {
 }
 
 func (e *queueEditor) add(u inspect.QueueUnit) {
-	if u.Topic != e.last.Topic || u.QueueID != e.last.QueueID || (u.Batch == nil) != (e.last.Batch == nil) {
+	if queueOf(u) != queueOf(e.last) || (u.Batch == nil) != (e.last.Batch == nil) {
 		e.endQueue()
 	}
 	e.last = u
@@ -144,6 +147,8 @@ func (e *queueEditor) add(u inspect.QueueUnit) {
 		e.trackLost(u)
 	}
 }
+
+func queueOf(u inspect.QueueUnit) names.Queue { return names.Queue{Topic: u.Topic, ID: u.QueueID} }
 
 // offsetsOf returns the queue offsets of a unit's first message and after its last.
 func offsetsOf(u inspect.QueueUnit) (from, end int64) {
@@ -215,9 +220,9 @@ func (e *queueEditor) keepTail(end int64) {
 	topic, id, next := e.last.Topic, e.last.QueueID, end
 	if !e.loss.keepsOffsets && e.listed < len(e.lost) {
 		next = e.lost[e.listed].From
-	}
-	if e.Reuse && !e.loss.keepsOffsets && e.listed < len(e.lost) {
-		e.reused[config.IdleKey(topic, id)] = next
+		if e.Reuse {
+			e.saved.Lower(topic, id, next)
+		}
 	}
 	given, readTo := next, e.readTo[topic][id]
 	if !names.ReadByStore(topic) {
@@ -229,12 +234,11 @@ func (e *queueEditor) keepTail(end int64) {
 		return
 	}
 	emptied := e.before == consumequeue.Unit{} && tail.End == tail.From && e.gap[0].from == 0
-	// In these cases the files will not show where the queue continues.
-	endsTooEarly := e.listed < len(e.lost) && next > tail.End
-	wouldRestart := emptied && next > 0
-	if e.loss.keepsOffsets || endsTooEarly || wouldRestart {
-		e.next[config.IdleKey(topic, id)] = next
+	shown := tail.End
+	if emptied {
+		shown = 0
 	}
+	keepEnd(e.saved, queueOf(e.last), next, shown)
 	if emptied && tail.HasAnchor() {
 		e.anchor(path.Dir(e.gap[0].file), tail)
 	}
@@ -249,32 +253,4 @@ func (e *queueEditor) anchor(dir string, tail ends.Tail) {
 	}
 	e.replace(path.Join(dir, mappedfile.SegmentName(end-size)), bytes.Repeat(tail.Filler.AppendTo(nil), int(size/consumequeue.UnitSize)),
 		fmt.Sprintf("%s; fillers show that %s/%d continues at %d", e.loss.why, e.last.Topic, e.last.QueueID, tail.End))
-}
-
-// keepNextOffsets saves where shortened queues continue, so that the store does not use their offsets again.
-func (p *plan) keepNextOffsets(next, reused config.IdleQueues) error {
-	if len(next)+len(reused) == 0 {
-		return nil
-	}
-	saved, _, err := config.LoadIdleQueues[mappedfile.File](p.fsys) // the journal keeps a damaged file
-	if err != nil {
-		return err
-	}
-	for key, offset := range saved {
-		if from, ok := reused[key]; ok {
-			offset = min(offset, from)
-		}
-		next[key] = max(next[key], offset)
-	}
-	if maps.Equal(next, saved) {
-		return nil
-	}
-	content, err := json.MarshalIndent(map[string]config.IdleQueues{"queues": next}, "", "\t")
-	if err != nil {
-		return err
-	}
-	const why = "the next offsets of the shortened queues"
-	p.moveAside(config.IdleQueuesFile, why)
-	p.steps = append(p.steps, Step{Op: Place, File: config.IdleQueuesFile, content: content, Why: why})
-	return nil
 }
