@@ -5,12 +5,15 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
 
 // notDrawn lists the methods and options that the simulation leaves out, by reason.
@@ -62,4 +65,39 @@ func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
 		}
 	}
 	require.Empty(t, missing, "add these to the simulation")
+}
+
+// An operation gives up if the store is not fit for it. So only the traces show that its cases are reached.
+func TestEveryCaseOfTheEndsIsReached(t *testing.T) {
+	longtest.Only(t)
+	longtest.SkipUnderRace(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	missing := slices.Concat(
+		combine([]string{"far true", "far false"}, ", queue exists ", []string{"true", "false"}),
+		combine([]string{"set"}, " by ", []string{"SetConsumerOffset", "a batch", "an edit of the file"}),
+		combine([]string{"past the end", "is lost"}, " after ", []string{"a clean stop", "a kill", "a power cut"}),
+		combine([]string{"the first file", "a middle file", "of a queue", "of a topic", "of all queues"}, " is ", []string{"lost"}),
+		combine([]string{"promoted at once", "promoted after Close", "promoted after a kill"}, ": ahead ", []string{"true"}),
+		[]string{
+			"hold true, offset kept true", "hold false, offset kept true", "hold false, offset kept false", "a read-only store finds the offset",
+			"the opening may meet a fault", "the opening finds a full disk", "idle true",
+		},
+	)
+	for seed := uint64(1); seed < 200 && len(missing) > 0; seed += 2 {
+		trace, v := run(t, seed, drawHistory(seed), nil)
+		require.Nil(t, v, "seed %d", seed)
+		text := strings.Join(trace, "\n")
+		missing = slices.DeleteFunc(missing, func(phrase string) bool { return strings.Contains(text, phrase) })
+	}
+	require.Empty(t, missing)
+}
+
+// combine joins each first part with each second part.
+func combine(firsts []string, between string, seconds []string) (all []string) {
+	for _, first := range firsts {
+		for _, second := range seconds {
+			all = append(all, first+between+second)
+		}
+	}
+	return all
 }

@@ -30,6 +30,8 @@ const (
 	powerCut
 )
 
+func (d death) String() string { return [...]string{"a clean stop", "a kill", "a power cut"}[d] }
+
 var errDead = errors.New("the process is dead")
 
 // fault waits for a call of the file layer, and makes it fail or ends the process there.

@@ -10,6 +10,7 @@
 //
 // A failure prints its seed, a shrunk history, and the command that repeats it with the store's log. The store's
 // goroutines share one processor, so a history nearly always repeats exactly. With -sim.procs=4 they run in parallel.
+// Shrinking can take minutes; -sim.shrink=false leaves it out.
 //
 // The model of timers is exact, because the log alone says what waits. The model of work queues knows only what workers have
 // seen, and from which point of the log the store must remember that.
@@ -37,6 +38,10 @@
 // One in 19 has a continuous backup: -sim.from=5 -sim.stride=19. Requests fail, and the process dies during them. A restore must
 // give the present store, and the bucket must keep the log of the restore before it.
 //
+// Odd seeds set a group past the end of a queue, remove files and folders of queues, and promote a follower whose offsets are ahead
+// of its log: -sim.from=1 -sim.stride=2. That group must receive each message that is stored after the next opening.
+// The seeds in rareMeetings lack these operations.
+//
 // Of 23 seeds, two have the file rules of Windows and one those of macOS; see memfs.Rules. -sim.windows gives the former to all.
 //
 // Some steps give the closed store to package agreement. All its ways to ask, to copy and to cut must then agree. The slow ways
@@ -50,6 +55,7 @@
 //   - Damage takes its record. A lost done list repeats its timers, and a lost record about jobs repeats jobs. A cut cannot know the
 //     offsets in a lost trailer or deletion. The copy of a lost record in a compaction log may stay or go.
 //   - A cut cannot bring back what has expired. Its plan must say so, unless only the damaged record showed it.
+//   - Lost queue files take the offsets that only they have shown. Those that a group has read, or the saved ends hold, stay taken.
 //
 // The second is that the user has asked: force, retention, compaction, trim, deletion, erase, recall, rollback, a cut, or the
 // reset or deletion of a group. An ordered pop also asks that an acknowledged job comes again after an earlier

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
@@ -23,11 +22,14 @@ type queueEnds struct {
 	given    map[queue]int64 // after the highest offset that a record or a group has ever had
 	shown    map[queue]int64 // the end of a gap that the store has shown to readers
 	zeroed   bool            // the next opening finds a zeroed unit
+
+	unitsLost bool             // files of queues were removed, and no opening has rebuilt them yet
+	forgotten map[*record]bool // numbered records that neither the log nor a queue shows any more
 }
 
 func (e *queueEnds) give(q queue, next int64) {
 	if e.given == nil {
-		e.given, e.shown = map[queue]int64{}, map[queue]int64{}
+		e.given, e.shown, e.forgotten = map[queue]int64{}, map[queue]int64{}, map[*record]bool{}
 	}
 	e.given[q] = max(e.given[q], next)
 }
@@ -47,13 +49,14 @@ func (e *queueEnds) restart(q queue) (given int64) {
 	given = e.given[q]
 	e.numbered = slices.DeleteFunc(e.numbered, func(r *record) bool { return queueOf(r) == q })
 	delete(e.given, q)
+	delete(e.shown, q)
 	return given
 }
 
 // least returns the lowest offset that the next message of a queue may get.
 func (e *queueEnds) least(q queue) int64 {
 	for _, r := range slices.Backward(e.numbered) {
-		if queueOf(r) == q {
+		if queueOf(r) == q && !e.forgotten[r] {
 			return max(e.shown[q], r.QueueOffset+1)
 		}
 	}
@@ -177,7 +180,7 @@ func (w *world) zeroLastUnit() {
 		return
 	}
 	at, size := stored[len(stored)-1].QueueOffset*consumequeue.UnitSize, w.shape.QueueSegmentSize
-	dir := path.Join(recovery.QueueDir, q.topic, strconv.Itoa(int(q.id)))
+	dir := folderOf(q)
 	name := path.Join(dir, mappedfile.SegmentName(at-at%size))
 	if !mappedfile.AllZero(readFile(w.disk.power, path.Join(dir, mappedfile.SegmentName(at-at%size+size)))) {
 		return // fillers follow, so the unit is not the last
@@ -194,8 +197,10 @@ func (w *world) zeroLastUnit() {
 // checkCount checks that no crash makes opening miss units that a checkpoint has counted. It would read the whole log.
 func (w *world) checkCount(report *recovery.Report) {
 	d := &w.model.drops
-	if strings.Contains(report.Reason, "fewer units") && !w.model.ends.zeroed && !d.underWay && !d.recent && w.healthy() {
+	e := &w.model.ends
+	if strings.Contains(report.Reason, "fewer units") && !e.zeroed && !e.unitsLost && !d.underWay && !d.recent && w.healthy() {
 		fail("opening walks the whole log: %s", report.Reason)
 	}
 	d.recent = d.recent && !w.healthy()
+	e.unitsLost = e.unitsLost && (!w.healthy() || w.disk.space().inLife > plenty)
 }

@@ -156,7 +156,7 @@ func isJobCopy(r *record) bool {
 func isJobRecord(r *record) bool {
 	if batchlog.IsTrailer(r) {
 		offsets := must(batchlog.DecodeTrailer(r.Body)).Offsets
-		return len(offsets) > 0 && offsets[0].Group != consumerGroup && offsets[0].Group != batchGroup
+		return len(offsets) > 0 && !slices.Contains([]string{consumerGroup, batchGroup, strayGroup}, offsets[0].Group)
 	}
 	return isJobCopy(r) || string(r.Topic) == names.JobsTopic ||
 		bytes.HasPrefix(message.Lookup(r.Properties, message.PropertyRealTopic), []byte(names.RevivePrefix))

@@ -63,6 +63,7 @@ type model struct {
 	durableEnd int64         // and up to here a power cut
 	shown      []place       // units that the store has announced to readers
 	offsets    offsets
+	strays     strays
 	ends       queueEnds
 	topics     []string // saved in a table
 	crews      []*crew
@@ -100,7 +101,7 @@ type ack struct {
 func newModel(shape *rocketstore.Options) *model {
 	return &model{
 		shape: shape, sent: map[int32]*sent{}, acks: map[int64]ack{}, removed: map[int64]removedSegment{}, offsets: offsets{},
-		parts: map[*record][]*record{},
+		parts: map[*record][]*record{}, strays: strays{},
 	}
 }
 
@@ -392,7 +393,7 @@ func early(waiting, delivered *record, level int) bool {
 // nextOffset returns the offset after the last message of a queue.
 func (m *model) nextOffset(q queue) int64 {
 	for _, r := range slices.Backward(m.log) {
-		if r.SysFlag.Queued() && queueOf(r) == q {
+		if r.SysFlag.Queued() && queueOf(r) == q && !m.ends.forgotten[r] {
 			return r.QueueOffset + 1
 		}
 	}

@@ -309,6 +309,7 @@ func (w *world) open() {
 			w.model.keyed.follow(isCompacted(w.store))
 			w.model.keyed.unsure = w.model.keyed.unsure && !w.healthy()
 			w.model.offsets.loaded(w.store)
+			w.reviewStrays(r.LogEnd)
 			w.checkTable()
 			w.checkCount(r)
 			w.checkLook(before, r)
@@ -316,6 +317,7 @@ func (w *world) open() {
 			w.settle()
 			if w.disk.state().death == alive {
 				w.read(w.store, w.model)
+				w.checkStrays()
 				return
 			}
 			w.stop(killed)

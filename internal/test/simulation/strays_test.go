@@ -1,0 +1,326 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// movesEnds reports whether a history has offsets past the end, and loses queues. The older pinned seeds keep their histories.
+func movesEnds(seed uint64) bool { return seed%2 == 1 && rareMeetings[seed] == "" }
+
+func endOperations() []operation {
+	return []operation{
+		{"a group strays past the end", 6, (*world).stray},
+		{"lose queues", 5, (*world).loseQueues},
+		{"promote a follower", 2, (*world).promoteFollower},
+	}
+}
+
+const (
+	// strayGroup is the group whose offsets are set past the end. It reads, but never commits a message.
+	strayGroup = "stray"
+	// mostLost is how far the manual lets a group move the end of a queue.
+	mostLost = 65536
+	// untilOpening means that the group may miss any message, until a lone store opens.
+	untilOpening = math.MaxInt64
+)
+
+// strays holds, for each queue in which strayGroup was set, the physical offset from which it must receive all messages.
+type strays map[queue]int64
+
+// excuse lets the group miss messages until the next opening. A cut may bring back any of its earlier offsets.
+func (s strays) excuse() {
+	for q := range s {
+		s[q] = untilOpening
+	}
+}
+
+// reviewStrays follows an opening. A member leaves the groups alone, so a group that is still past the end may miss messages.
+func (w *world) reviewStrays(logEnd int64) {
+	for q, from := range w.model.strays {
+		at, _ := w.store.ConsumerOffset(q.topic, strayGroup, q.id)
+		switch {
+		case w.group == nil:
+			w.model.strays[q] = min(from, logEnd)
+		case at > w.model.nextOffset(q):
+			w.model.strays[q] = untilOpening
+		}
+	}
+}
+
+// checkStrays checks that the group receives each message that was stored after the opening that found it.
+func (w *world) checkStrays() {
+	byName := func(a, b queue) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) }
+	for _, q := range slices.SortedFunc(maps.Keys(w.model.strays), byName) {
+		want := slices.DeleteFunc(w.offered(q), func(r *record) bool { return r.PhysicalOffset < w.model.strays[q] })
+		want = slices.DeleteFunc(want, reading{w, w.store, w.model}.awaitsFailedSync)
+		if len(want) > 0 {
+			w.checkReceived(w.store, q, want)
+		}
+	}
+}
+
+// checkReceived checks that a cursor of strayGroup yields some messages, among others.
+func (w *world) checkReceived(s *rocketstore.Store, q queue, want []*record) {
+	c := s.Cursor(q.topic, strayGroup, q.id)
+	from := c.Offset()
+	for r, err := range c.Messages() {
+		if _, outside := errors.AsType[*rocketstore.OffsetError](err); outside {
+			continue
+		}
+		if !w.ok("Cursor.Messages", err) {
+			return
+		}
+		want = slices.DeleteFunc(want, func(e *record) bool { return sameMessage(&r, e) })
+	}
+	if len(want) > 0 && w.healthy() {
+		fail("a group that was past the end skips messages: it is at %d in %v, and misses %v from %d on", from, q, numbers(want), want[0].QueueOffset)
+	}
+}
+
+// pastEnd is an offset of strayGroup that lies past the end of its queue.
+type pastEnd struct {
+	place
+	end   int64 // of the queue, when the offset was drawn
+	far   bool  // no loss can explain it
+	saved bool  // no crash can take it back
+}
+
+// drawPastEnd returns an offset that is near or far, and lets the model expect it. Some of its queues have never existed.
+func (w *world) drawPastEnd() pastEnd {
+	q := w.drawQueue()
+	if w.oneIn(4) {
+		q = queue{"Unborn", w.rng.Int32N(3)}
+	}
+	info, exists := w.store.Queue(q.topic, q.id)
+	p := pastEnd{place: place{q, info.Max + 1 + w.rng.Int64N(30)}, end: info.Max, far: w.oneIn(3)}
+	if p.far { // it stays far, even if the history goes on and all its messages expire
+		p.offset += pick[int64](w, mostLost+mostRecords*w.shape.SegmentSize/commitlog.MinRecordSize, 1e17)
+	} else {
+		w.model.ends.give(q, p.offset)
+		w.model.troubles++
+	}
+	w.model.strays[q] = untilOpening
+	w.say("%v ends at %d, and the group goes to %d: far %t, queue exists %t", q, p.end, p.offset, p.far, exists)
+	return p
+}
+
+// stray sets an offset past the end, and restarts the store. The group must receive the next message, also after further restarts.
+func (w *world) stray() {
+	w.sync()
+	if !w.healthy() {
+		return
+	}
+	p, edits := w.drawPastEnd(), w.oneIn(3)
+	next := w.model.nextOffset(p.queue)
+	if !edits {
+		p.saved = w.setPastEnd(p.place)
+	}
+	how := pick(w, alive, alive, killed, powerCut)
+	w.stop(how)
+	if edits {
+		p.saved = w.editOffsets(p.place)
+	}
+	w.say("the offset is past the end after %s", how)
+	p.saved = p.saved && w.model.nextOffset(p.queue) == next // a delivery may have reached the offset
+	if p.saved && w.oneIn(2) {
+		w.lookPastEnd(p)
+	}
+	w.whole = w.whole && w.oneIn(4)
+	if w.openUnkindly() && p.saved {
+		w.checkReview(w.store, p, w.opts.HoldDelayed)
+	}
+	pick(w, func() {}, func() {}, w.checkEnds, w.checkpoint, w.wait, w.restart)()
+	w.putAfterOpening(p.queue)
+}
+
+// putAfterOpening stores a message for the groups that the model follows. Sometimes the store then restarts.
+func (w *world) putAfterOpening(q queue) {
+	if w.disk.state().death != alive {
+		return
+	}
+	if w.oneIn(4) {
+		w.arm(pick(w, alive, killed, powerCut))
+	}
+	w.put(w.drawMessageTo(plain, q))
+	w.sync()
+	if w.healthy() {
+		w.checkStrays()
+	}
+	if w.oneIn(3) {
+		w.restart()
+	}
+}
+
+func (w *world) restart() {
+	w.stop(pick(w, alive, killed, powerCut))
+	w.open()
+}
+
+// openUnkindly opens the store, sometimes on a full disk or into a fault. It reports whether a lone store has met neither.
+func (w *world) openUnkindly() (smooth bool) {
+	switch n := w.rng.IntN(4); {
+	case n == 0:
+		w.say("the opening may meet a fault")
+		w.arm(pick(w, alive, killed, powerCut))
+	case n == 1 && w.disk.space().size > 0:
+		w.say("the opening finds a full disk")
+		w.leave(0, false)
+	}
+	troubles := w.model.troubles
+	w.open()
+	return w.model.troubles == troubles && w.group == nil && w.unharmed() && w.disk.space().inLife == plenty
+}
+
+// setPastEnd moves the group in the running store, and reports whether that is durable.
+func (w *world) setPastEnd(at place) (saved bool) {
+	if w.oneIn(2) {
+		w.say("set by SetConsumerOffset")
+		w.store.SetConsumerOffset(at.topic, strayGroup, at.id, at.offset)
+		return !w.oneIn(4) && w.ok("SaveConsumerOffsets", w.store.SaveConsumerOffsets())
+	}
+	w.say("set by a batch")
+	b := &batch{began: w.forward(), skew: w.skew.Load(), window: w.window()}
+	b.offsets = []batchlog.Offset{{Topic: at.topic, Group: strayGroup, QueueID: at.id, Offset: at.offset}}
+	results, err := w.commit(w.store, b)
+	w.answeredBatch(b, results, err)
+	w.sync()
+	return err == nil && w.unharmed()
+}
+
+// editOffsets moves the group in the file of the stopped store, as an operator may. It does nothing after a crash: the edit would
+// rightly outrank the batches that the file lacks, which the model of the other groups does not know.
+func (w *world) editOffsets(at place) (edited bool) {
+	if !w.model.clean {
+		return false
+	}
+	w.say("set by an edit of the file")
+	file := &config.ConsumerOffsets{Prefer: w.shape.ConsumerOffsetsFile}
+	must(config.Load[mappedfile.File](w.disk.power, file))
+	file.Set(at.topic, strayGroup, at.id, at.offset)
+	check(config.Save[mappedfile.File](w.disk.power, file))
+	w.disk.locked(func() { w.disk.room.fit(0) })
+	w.offsite.edited = true
+	return true
+}
+
+// lookPastEnd opens the stopped store read-only. It must answer as a writer would, and change no file.
+func (w *world) lookPastEnd(p pastEnd) {
+	w.say("a read-only store finds the offset")
+	before := copyFiles(w.disk.power)
+	o := rocketstore.Options{
+		FS: &disk{power: w.disk.power, boot: w.disk.boot}, ReadOnly: true, NoIndex: w.shape.NoIndex, Now: w.now, HoldDelayed: w.oneIn(3),
+		ConsumerOffsetsFile: w.shape.ConsumerOffsetsFile,
+	}
+	s, err := rocketstore.Open("", &o)
+	if err != nil {
+		fail("the stopped store does not open read-only: %v", err)
+	}
+	defer func() { _ = s.Abandon() }() // after a violation
+	w.checkReview(s, p, o.HoldDelayed)
+	check(s.Close(w.ctx))
+	if !maps.EqualFunc(before, copyFiles(w.disk.power), sameFile) {
+		fail("a read-only store has changed a file")
+	}
+}
+
+// checkReview checks what an opening has done about an offset past the end, against the table of the manual.
+func (w *world) checkReview(s *rocketstore.Store, p pastEnd, holds bool) {
+	report := s.Report()
+	at, _ := s.ConsumerOffset(p.topic, strayGroup, p.id)
+	info, _ := s.Queue(p.topic, p.id)
+	warns := slices.ContainsFunc(report.Warnings, func(warning recovery.Warning) bool {
+		return warning.Kind == recovery.KindOffsetPastEnd && warning.To == p.offset
+	})
+	whole := !report.Unclean && report.LogStart == 0 && !slices.ContainsFunc(report.Warnings, func(warning recovery.Warning) bool {
+		return warning.Kind != recovery.KindOffsetPastEnd
+	})
+	mayHaveRead := report.Unclean && report.LogEnd > 0 && !p.far
+	_, logEnd := s.Bounds()
+	waits := holds && logEnd == report.LogEnd // for its first put
+	switch {
+	case !warns:
+		fail("opening does not warn of the offset %d in %v, which ends at %d: %v", p.offset, p.queue, p.end, report.Warnings)
+	case mayHaveRead && (at != p.offset || info.Max < at):
+		fail("after a crash, the offsets that a group has read are free again: it was at %d, is at %d, and the queue is %+v", p.offset, at, info)
+	case waits && at != p.offset:
+		fail("a store that may be a follower has moved a group from %d to %d", p.offset, at)
+	case !holds && at > info.Max:
+		fail("after opening, the group is at %d, and the queue is %+v", at, info)
+	case whole && !holds && at != p.end:
+		fail("a whole store has moved a group from %d to %d, but its queue ended at %d", p.offset, at, p.end)
+	}
+	w.say("reviewed: hold %t, offset kept %t", holds, at == p.offset)
+}
+
+// promoteFollower gives a new store a part of the log, but the offsets of a group that has read all of it. That store then takes a put.
+func (w *world) promoteFollower() {
+	w.sync()
+	m, q := w.model, w.drawQueue()
+	live := m.live()
+	if !w.healthy() || len(live) < 2 || m.skipped { // the follower cannot know where a broken batch ends
+		return
+	}
+	lacking := pick(w, live[1:]...)
+	if part := m.parts[lacking]; len(part) > 0 {
+		lacking = part[0]
+	}
+	var log []byte
+	for at := m.start; at < lacking.PhysicalOffset; at = m.start + int64(len(log)) {
+		err := w.store.ReadRaw(at, int(lacking.PhysicalOffset-at), func(b []byte) error { log = append(log, b...); return nil })
+		if !w.ok("ReadRaw", err) {
+			return
+		}
+	}
+	o := w.store.Layout()
+	o.FS, o.NoIndex, o.Now, o.HoldDelayed = memfs.New(), w.shape.NoIndex, w.now, true
+	s := must(rocketstore.Open("", &o))
+	defer func() { _ = s.Abandon() }() // nothing needs it any more
+
+	// The offsets arrive before some of the log. They must stay, and must not disturb the messages that follow.
+	read, first := m.nextOffset(q), w.rng.IntN(len(log)+1)
+	w.feed(s, m.start, log[:first])
+	w.catchUp()
+	s.SetConsumerOffset(q.topic, strayGroup, q.id, read)
+	w.feed(s, m.start+int64(first), log[first:])
+	w.catchUp()
+	s.SetConsumerOffset(q.topic, strayGroup, q.id, read) // the log may have deleted the topic
+	check(s.Checkpoint(w.ctx))
+	had, _ := s.Queue(q.topic, q.id)
+
+	way := pick(w, "at once", "after Close", "after a kill")
+	w.say("the follower is promoted %s: ahead %t; %v ends at %d, the group is at %d", way, read > had.Max, q, had.Max, read)
+	if way == "after Close" {
+		check(s.Close(w.ctx))
+	}
+	if way != "at once" {
+		_ = s.Abandon() // it may be closed
+		o.HoldDelayed = w.oneIn(2)
+		s = must(rocketstore.Open("", &o))
+	}
+	res := must(s.Put(w.ctx, &message.Message{Topic: q.topic, QueueID: q.id, Body: []byte("promoted")}))
+	check(s.Sync())
+	w.catchUp()
+	_, end := s.Bounds()
+	stored := slices.DeleteFunc(m.scan(o.FS, lacking.PhysicalOffset, end), func(r *record) bool { return !r.SysFlag.Queued() || queueOf(r) != q })
+	if had.Max > 0 && stored[0].QueueOffset < read {
+		fail("a promoted follower uses the offset %d in %v again, but a group has read up to %d", stored[0].QueueOffset, q, read)
+	}
+	if res.QueueOffset > max(read, had.Max)+int64(len(stored)) && res.QueueOffset > m.ends.given[q]+int64(len(stored)) {
+		fail("a promoted follower continues %v at %d, which its master has never reached", q, res.QueueOffset)
+	}
+	w.checkReceived(s, q, stored)
+}
