@@ -65,7 +65,7 @@ import (
 //   - It has told legal zeros in properties from a torn record (zeroRules), and a blank from damage that looks like one (scanAfterBlank).
 //   - It has told good records after the end from stale ones, which an earlier cut has left (countPastEnd). A record is stale if it
 //     repeats a queue offset, or lies past the checkpoint and has an earlier store time than the last good record. A clock that has gone
-//     back can mislead that second test. Stale records get a warning, but are not saved.
+//     back can mislead that second test, so the records that only it calls stale are saved (keepOlder). All stale records get a warning.
 //
 // Later steps cut an unfinished batch (planBatchCut), and deal with missing segments (findLost, refuseSeveralGaps).
 //
@@ -224,6 +224,7 @@ func (p *logPlanner) checkEnd() error {
 		return err
 	}
 	p.planCase(o.decide(whatIsLacking), o)
+	p.keepOlder()
 	return nil
 }
 

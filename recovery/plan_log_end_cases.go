@@ -160,8 +160,9 @@ func (p *logPlanner) warnOfStale(o *observations) {
 	if o.invalid {
 		file = o.damage.File
 	}
-	p.d.warn(Warning{
-		Kind: KindStaleRecords, File: file, From: w.end, To: w.beyond.End,
-		Text: fmt.Sprintf("%d records past the end at %d are left over from an earlier cut", w.beyond.Stale, w.end),
-	})
+	text := fmt.Sprintf("%d records past the end at %d are left over from an earlier cut", w.beyond.Stale, w.end)
+	if w.olderOnly {
+		text += ", unless the clock has gone back; they are cut" + keptIn(p.FS)
+	}
+	p.d.warn(Warning{Kind: KindStaleRecords, File: file, From: w.end, To: w.beyond.End, Text: text})
 }

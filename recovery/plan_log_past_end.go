@@ -27,7 +27,7 @@ type Beyond struct {
 // an earlier record has its queue offset, or if it is older than the last good record. In the part of the log that we wrote,
 // an older record only means that the clock went back.
 func (w *walk) scanPastEnd(ctx context.Context, rest []mappedfile.SegmentInfo) error {
-	w.beyond, w.misnamed = Beyond{First: -1, Last: -1, End: w.end}, nil
+	w.beyond, w.misnamed, w.olderOnly = Beyond{First: -1, Last: -1, End: w.end}, nil, false
 	for _, s := range rest {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -95,6 +95,14 @@ func (p *logPlanner) keepMisnamed() {
 	}
 }
 
+// keepOlder saves what is cut if only their store times make records look stale, because the clock may have gone back.
+// RocketMQ leaves such records in healthy stores, so a full disk opens without the copy.
+func (p *logPlanner) keepOlder() {
+	if p.w.olderOnly && p.d.Refused == nil && p.d.keep.End == 0 {
+		p.d.keep.End, p.d.keepIfRoom = p.w.beyond.End, true
+	}
+}
+
 // ownEnd returns the physical offset up to which the marker shows that this library wrote or recovered the log.
 func (p *logPlanner) ownEnd() int64 {
 	if p.Hint == nil {
@@ -105,14 +113,19 @@ func (p *logPlanner) ownEnd() int64 {
 
 // countPastEnd counts a record past the end as good or stale.
 func (w *walk) countPastEnd(r *commitlog.Record) {
-	stale := ages.Earlier(r.StoreTimestamp, w.lastTime) && r.PhysicalOffset >= w.ownEnd
+	older := ages.Earlier(r.StoreTimestamp, w.lastTime) && r.PhysicalOffset >= w.ownEnd
+	repeats := false
 	_ = w.derive.Units(r, func(p Placement) error {
 		if w.repeatsOffset(p) {
-			stale = stale || derive.IsOwn(r, string(p.Topic), p.QueueID) // a claim may be false
+			repeats = repeats || derive.IsOwn(r, string(p.Topic), p.QueueID) // a claim may be false
 		}
 		return nil
 	})
-	if stale {
+	if !repeats {
+		w.beyond.End = max(w.beyond.End, r.PhysicalOffset+int64(r.Size))
+		w.olderOnly = w.olderOnly || older
+	}
+	if older || repeats {
 		w.beyond.Stale++
 		return
 	}
@@ -125,7 +138,6 @@ func (w *walk) countPastEnd(r *commitlog.Record) {
 		w.beyond.First = r.PhysicalOffset
 	}
 	w.beyond.Last = r.PhysicalOffset
-	w.beyond.End = max(w.beyond.End, r.PhysicalOffset+int64(r.Size))
 }
 
 // repeatsOffset reports whether a record before the end has the queue offset of p. For a queue without walked records, its

@@ -88,6 +88,7 @@ type walk struct {
 	caches    []*segmentCache  // one per segment, in order
 	stop      error            // why the log ends there, when that is damage
 	beyond    Beyond
+	olderOnly bool      // a record past the end is stale by its store time alone, so it may be sound
 	misnamed  []Warning // one for each segment past the end whose first record states another place
 
 	head, headPastEnd int64 // physical offsets of the last batch head before and after end, -1 none

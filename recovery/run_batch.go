@@ -27,7 +27,7 @@ func (r *runner) cutBatch() error {
 	return r.overwriteLog(Fillers(b.Start, b.headEnd, b.StoreTime), b.Start) // see keepPlaceOfHead
 }
 
-// saveIfRoom is saveCutBytes, but a full disk opens without the copy of an unfinished batch or a damaged last record.
+// saveIfRoom is saveCutBytes, but a full disk opens without the copy of an unfinished batch, a damaged last record or stale records.
 func (r *runner) saveIfRoom() error {
 	if !r.d.keepIfRoom || len(r.d.damaged) > 0 {
 		return r.saveCutBytes()
