@@ -85,3 +85,22 @@ func gapsOf(log *commitlog.Log) []Gap {
 	}
 	return gaps
 }
+
+// readRecords visits the records that start between two physical offsets, until visit returns false or a record is invalid. A record
+// must start at from. It checks no CRC, and its only error is a fault of a mapping.
+func (p *Parts) readRecords(from, to int64, visit func(*commitlog.Record) bool) (fault error) {
+	reader := p.Log.NewReader(from)
+	defer reader.Close()
+	reader.TrustCRC = true
+	for more := true; more && fault == nil && reader.Offset() < to; {
+		r, err := reader.Next()
+		if err != nil || r == nil || r.PhysicalOffset >= to {
+			break
+		}
+		fault = reader.Guard(func() error {
+			more = visit(r)
+			return nil
+		})
+	}
+	return fault
+}

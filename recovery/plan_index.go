@@ -3,6 +3,7 @@ package recovery
 import (
 	"slices"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/index"
 )
 
@@ -233,23 +234,15 @@ func (p *indexPlanner) findUnindexed(start int64) {
 
 // firstKeyed returns the offset of the first record with keys in a range, or -1. A record must start at from.
 func (p *indexPlanner) firstKeyed(from, to int64) int64 {
-	r := p.Log.NewReader(from)
-	r.TrustCRC = true
-	defer r.Close()
-	for r.Offset() < to {
-		rec, err := r.Next()
-		if err != nil || rec == nil || rec.PhysicalOffset >= to {
-			break
-		}
-		var unique, keys []byte
-		if r.Guard(func() error { unique, keys = p.Derive.Keys(rec); return nil }) != nil {
-			break
-		}
+	found := int64(-1)
+	_ = p.readRecords(from, to, func(r *commitlog.Record) bool { // an unreadable record proves no missing file
+		unique, keys := p.Derive.Keys(r)
 		if len(unique)+len(keys) > 0 {
-			return rec.PhysicalOffset
+			found = r.PhysicalOffset
 		}
-	}
-	return -1
+		return found < 0
+	})
+	return found
 }
 
 // indexCut returns the offset from which the index is invalid: the end of the log, skipped damage, or the first

@@ -337,26 +337,15 @@ func (p *indexPlanner) openPrepared() map[int64]bool {
 	if len(p.w.prepared) == 0 {
 		return open
 	}
-	from := p.w.prepared[0]
-	for _, h := range append(slices.Clone(p.d.damaged), damagedRange{from: p.d.LogEnd, to: p.d.LogEnd}) {
-		reader := p.Log.NewReader(from)
-		for reader.Offset() < h.from {
-			r, err := reader.Next()
-			if err != nil || r == nil {
-				break // the walk has reported the damage
-			}
-			_ = reader.Guard(func() error { // the replay reports a fault
-				if u, ok := derive.Event(r); ok && u.TagsCode == redolog.Prepared {
-					open[u.PhysicalOffset] = true
-				} else if ok {
-					delete(open, u.TagsCode)
-				}
-				return nil
-			})
+	_ = p.d.readKept(p.Parts, p.w.prepared[0], func(r *commitlog.Record) bool { // the replay reports a fault
+		u, ok := derive.Event(r)
+		if ok && u.TagsCode == redolog.Prepared {
+			open[u.PhysicalOffset] = true
+		} else if ok {
+			delete(open, u.TagsCode)
 		}
-		reader.Close()
-		from = max(from, h.to)
-	}
+		return true
+	})
 	return open
 }
 

@@ -79,11 +79,6 @@ func (p *queuePlanner) planQueues() error {
 		pl.cut = p.needsTruncation(q, pl.end, found)
 		p.d.queues = append(p.d.queues, pl)
 	}
-	for _, k := range p.w.sortedQueues() {
-		if p.Queues.Lookup(k.Topic, k.ID) == nil && !p.Unclean && consumequeue.CheckName(k.Topic, k.ID) == nil {
-			p.d.warn(Warning{Kind: KindQueueGone, File: path.Join(QueueDir, k.String()), Text: "the queue is missing; rebuilt from the log"})
-		}
-	}
 	p.d.lacksUnits = p.firstLacking()
 	p.trackAddedUnits()
 	p.warnOfGuessedLevels()
@@ -223,10 +218,7 @@ func (p *queuePlanner) skipLostUnits(q *consumequeue.Queue, end, found int64) in
 	if end >= found {
 		return end
 	}
-	gaps, last := p.gaps(), int64(0)
-	for _, h := range p.d.damaged {
-		gaps = append(gaps, Gap{h.from, h.to})
-	}
+	gaps, last := append(p.gaps(), p.d.skippedRanges()...), int64(0)
 	if u, err := q.Get(end - 1); err == nil && u.Valid() && !u.IsFiller() {
 		last = u.End()
 	}
@@ -476,7 +468,7 @@ func (p *queuePlanner) offsetTaken(pl Placement, end int64) bool {
 	return err == nil && u.Valid() && !u.IsFiller() && u.PhysicalOffset < end
 }
 
-// trackAddedUnits remembers which queues the replay will add units to.
+// trackAddedUnits remembers which queues the replay will add units to, and warns of the queues that are gone.
 func (p *queuePlanner) trackAddedUnits() {
 	for _, k := range p.w.sortedQueues() {
 		sp := p.w.queues[k]
@@ -487,6 +479,9 @@ func (p *queuePlanner) trackAddedUnits() {
 		}
 		if q == nil {
 			p.d.addedUnits = append(p.d.addedUnits, Change{dir, fmt.Sprintf("created with units up to %d", sp.last)})
+			if !p.Unclean {
+				p.d.warn(Warning{Kind: KindQueueGone, File: dir, Text: "the queue is missing; rebuilt from the log"})
+			}
 			continue
 		}
 		if _, end := q.Bounds(); end <= sp.last {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sort"
 	"strings"
 
@@ -122,29 +123,22 @@ func (p *queuePlanner) reportMissing() {
 
 // findLost finds the queue offsets whose records lie in gaps of the log or in skipped damage. It counts the gaps that have some.
 func (p *queuePlanner) findLost() (gapsWithUnits int, _ error) {
-	gaps := p.gaps()
-	p.d.Gaps = gaps
-	for _, g := range gaps {
+	p.d.Gaps = p.gaps()
+	for i, g := range slices.Concat(p.d.Gaps, p.d.skippedRanges()) {
 		before := len(p.d.Lost)
 		for _, q := range p.d.queues {
 			if err := p.findLostIn(q, g); err != nil {
 				return 0, err
 			}
 		}
-		if len(p.d.Lost) > before {
+		if isGap := i < len(p.d.Gaps); isGap && len(p.d.Lost) > before {
 			gapsWithUnits++
-		}
-	}
-	for _, h := range p.d.damaged {
-		for _, q := range p.d.queues {
-			if err := p.findLostIn(q, Gap{h.from, h.to}); err != nil {
-				return 0, err
-			}
 		}
 	}
 	return gapsWithUnits, nil
 }
 
+// findLostIn reports the queue offsets of one queue whose records lie in a range of the log.
 func (p *queuePlanner) findLostIn(pl queuePlan, g Gap) error {
 	q := pl.queue
 	first, _ := q.Bounds()

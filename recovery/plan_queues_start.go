@@ -40,7 +40,7 @@ func (p *queuePlanner) queueNeeds(q *consumequeue.Queue) (int64, string) {
 		return p.d.LogStart, fmt.Sprintf("the end of queue %v cannot be read", k)
 	}
 	if gap, _ := p.gapBetweenFiles(q); gap >= 0 {
-		return p.lackFrom(q, gap), fmt.Sprintf("files of queue %v are missing", k)
+		return p.endOf(q, gap), fmt.Sprintf("files of queue %v are missing", k)
 	}
 	if p.foreignUnits(q, found) {
 		return p.d.LogStart, fmt.Sprintf("queue %v has files that are not its own", k)
@@ -138,14 +138,6 @@ func (p *queuePlanner) lacksUnits(q *consumequeue.Queue, found, offset int64) (i
 		return u.PhysicalOffset + int64(u.Size), true
 	}
 	return p.d.LogStart, true
-}
-
-// lackFrom returns the physical offset from which a replay restores the units from at on.
-func (p *queuePlanner) lackFrom(q *consumequeue.Queue, at int64) int64 {
-	if from, lacks := p.lacksUnits(q, at, at); lacks {
-		return from
-	}
-	return p.endOf(q, at)
 }
 
 // foreignUnits reports whether a queue file begins or ends with a wrong unit that points into the log.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/advice"
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -280,11 +281,11 @@ func (d *Decision) logChanges(p *Parts, add func(file, format string, args ...an
 		case s.Length < p.Log.SegmentSize():
 			add(s.Name, "extended from %d to %d bytes", s.Length, p.Log.SegmentSize())
 		case d.TruncatedAt >= s.Start && d.TruncatedAt < end:
-			dirty, err := dirtyAfter(p, s.Start, d.TruncatedAt)
+			dirtyEnd, err := p.Log.Queue().NonZeroEnd(s.Start, d.TruncatedAt)
 			if err != nil {
 				return err
 			}
-			if dirty { // otherwise only later segments are cut
+			if dirtyEnd > d.TruncatedAt { // otherwise only later segments are cut
 				add(s.Name, "zeroed from byte %d on", d.TruncatedAt-s.Start)
 			}
 		}
@@ -302,12 +303,6 @@ func (d *Decision) logChanges(p *Parts, add func(file, format string, args ...an
 		add(aside, "created to keep these bytes")
 	}
 	return nil
-}
-
-// dirtyAfter reports whether the segment at start has nonzero bytes at or after offset.
-func dirtyAfter(p *Parts, start, offset int64) (dirty bool, err error) {
-	end, err := p.Log.Queue().NonZeroEnd(start, offset)
-	return end > offset, err
 }
 
 // unitChanges lists the queues whose units the replay rewrites or turns into fillers.
@@ -332,22 +327,12 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 		}
 		return nil
 	}
-	from := d.replayFrom
-	for _, h := range append(slices.Clone(d.damaged), damagedRange{from: d.LogEnd, to: d.LogEnd}) {
-		reader := p.Log.NewReader(from)
-		for reader.Offset() < h.from {
-			r, err := reader.Next()
-			if err != nil || r == nil {
-				break // the walk has reported the damage
-			}
-			fault := reader.Guard(func() error { _ = p.Derive.Units(r, compare); return nil })
-			if err := cmp.Or(ctx.Err(), fault); err != nil {
-				reader.Close()
-				return err
-			}
-		}
-		reader.Close()
-		from = h.to
+	fault := d.readKept(p, d.replayFrom, func(r *commitlog.Record) bool {
+		_ = p.Derive.Units(r, compare) // compare never fails
+		return ctx.Err() == nil
+	})
+	if err := cmp.Or(ctx.Err(), fault); err != nil {
+		return err
 	}
 	if len(d.damaged) > 0 {
 		add(layout.Skipped, "updated")

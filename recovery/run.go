@@ -161,13 +161,11 @@ func (r *runner) cut() error {
 // cutQueues ends the queues where the plan says.
 func (r *runner) cutQueues() error {
 	for _, q := range r.d.queues {
-		if !q.cut {
-			if err := q.queue.SetMax(q.end); err != nil {
-				return err
-			}
-			continue
+		endAt := q.queue.SetMax
+		if q.cut {
+			endAt = q.queue.TruncateAfter
 		}
-		if err := q.queue.TruncateAfter(q.end); err != nil {
+		if err := endAt(q.end); err != nil {
 			return err
 		}
 	}
@@ -246,9 +244,7 @@ func (r *runner) saveCutBytes() error {
 	if r.d.keep.End > r.d.LogEnd {
 		runs = append(runs, Gap{r.d.LogEnd, r.d.keep.End})
 	}
-	for _, h := range r.d.damaged {
-		runs = append(runs, Gap{h.from, h.to})
-	}
+	runs = append(runs, r.d.skippedRanges()...)
 	if len(runs) == 0 {
 		return nil
 	}
