@@ -41,7 +41,7 @@ func TestAHostNameIsAdvertisedAndItsAddressIsStored(t *testing.T) {
 func TestEnableLmqSelectsTheOffsetsFile(t *testing.T) {
 	for text, want := range map[string]int64{"": 1, "enableLmq=false": 1, "enableLmq=TRUE": 2} {
 		o := small("4.9")
-		require.NoError(t, o.Store.FS.MkdirAll("config", 0o700))
+		inWorld(t, o, func(_ *testing.T, w *world) { w.peer().puts("T", "a", "b") })
 		for i, file := range []string{config.ConsumerOffsetsFile, config.LMQOffsetsFile} {
 			require.NoError(t, safefile.Replace(o.Store.FS, file, fmt.Appendf(nil, `{"offsetTable":{"T@G":{0:%d}}}`, i+1), 0o600))
 		}

@@ -114,11 +114,7 @@ func TestCheckWhyAndLagAgreeOnGroupOffsets(t *testing.T) {
 			require.Equal(t, tt.warnings, kinds(check(t, d, inspect.CheckOptions{}))[inspect.OffsetBeyond], tt)
 			stat, err := d.Stat(t.Context(), inspect.StatOptions{}, func(inspect.Finding) {})
 			require.NoError(t, err)
-			end := int64(3)
-			if tt.offset == 4 { // the queue continues there
-				end = 4
-			}
-			require.Equal(t, []inspect.GroupLag{{Group: "g", Topic: "TopicA", Offset: tt.offset, End: end, Lag: tt.lag}}, stat.Lags)
+			require.Equal(t, []inspect.GroupLag{{Group: "g", Topic: "TopicA", Offset: tt.offset, End: 3, Lag: tt.lag}}, stat.Lags)
 			w, err := d.Why(t.Context(), inspect.WhyRequest{Topic: "TopicA", QueueOffset: 1}, func(inspect.Finding) {})
 			require.NoError(t, err)
 			last := w.Steps[len(w.Steps)-1]
