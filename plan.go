@@ -2,6 +2,7 @@ package rocketstore
 
 import (
 	"context"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -37,5 +38,31 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 	s.report, s.refused = &d.Report, d.Refused != nil
 	s.completeReport()
 	changes, err := d.Changes(ctx, s.parts)
+	if err != nil || s.refused || !slices.ContainsFunc(s.ConsumerOffsets(), s.pastUnits) {
+		return d, changes, err
+	}
+	warnings, err := foreseeGroups(ctx, dir, opts)
+	d.Warnings = append(d.Warnings, warnings...)
 	return d, changes, err
+}
+
+// pastUnits reports whether a group may be past the end of its queue. Recovery may still add the units that it has read.
+func (s *opener) pastUnits(p ConsumerProgress) bool {
+	_, end := bounds(s.queues.Lookup(p.Topic, p.QueueID))
+	return p.Offset > max(end, s.ends.Next(p.Topic, p.QueueID))
+}
+
+// foreseeGroups returns the warnings of groups past the end. It opens the store for reading, which applies the rule in memory.
+func foreseeGroups(ctx context.Context, dir string, opts Options) (warnings []recovery.Warning, _ error) {
+	opts.ReadOnly, opts.Recovery.Progress = true, nil
+	s, err := openWith(ctx, dir, opts, newLoneRole)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range s.report.Warnings {
+		if w.Kind == recovery.KindOffsetPastEnd {
+			warnings = append(warnings, w)
+		}
+	}
+	return warnings, s.Close(ctx)
 }

@@ -16,9 +16,12 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -130,4 +133,19 @@ func TestABrokerWaitsForTheOldOneBeforeItOpensItsPort(t *testing.T) {
 	require.NoError(t, <-stopped)
 	require.NoError(t, err)
 	require.NoError(t, b.Shutdown(t.Context()))
+}
+
+func TestAGroupGetsAllNewMessagesAfterItsOffsetWasCopiedWithoutTheLog(t *testing.T) {
+	var log bytes.Buffer
+	o := small("4.9")
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	require.NoError(t, o.Store.FS.MkdirAll("config", 0o750))
+	require.NoError(t, safefile.Replace[mappedfile.File](o.Store.FS, config.ConsumerOffsetsFile, []byte(`{"offsetTable":{"T@CG":{0:5}}}`), 0o640))
+	inWorld(t, o, func(t *testing.T, w *world) {
+		p, sent := w.peer(), []string{"a", "b", "c", "d", "e", "f", "g"}
+		p.puts("T", sent...)
+		require.Equal(t, "0", p.ask(remoting.QueryConsumerOffset, queueFields("T", 0)...).Fields.Get("offset"))
+		require.Equal(t, sent, bodies(t, p.pull(pulling{group: "CG", topic: "T", count: 32})))
+	})
+	require.Regexp(t, `WARN.*"offset past the end" file=config/consumerOffset.json.*group CG has read T/0 up to 5.*the group continues at 0`, log.String())
 }

@@ -23,13 +23,13 @@ func TestCheckFindsWhatIsPlausibleByItself(t *testing.T) {
 	}
 }
 
-// An offset for a missing queue is not damage: it remains after a topic is shrunk.
+// An offset for a missing queue would hide the first messages of that queue.
 func TestCheckNamesOffsetsOfQueuesThatAreNotThere(t *testing.T) {
 	h := planted.New(t, golden.Unpack(t, store49))
 	h.Write("config/consumerOffset.json", `{"offsetTable":{"GoldenNormal@g":{77:3}}}`)
 	for _, f := range check(t, open(t, h.Dir), inspect.CheckOptions{}) {
 		if f.Kind == inspect.OffsetBeyond {
-			require.Equal(t, [3]any{inspect.Info, "config/consumerOffset.json", int64(16)}, [3]any{f.Severity, f.File, f.Offset})
+			require.Equal(t, [3]any{inspect.Warning, "config/consumerOffset.json", int64(16)}, [3]any{f.Severity, f.File, f.Offset})
 			return
 		}
 	}

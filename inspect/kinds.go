@@ -107,7 +107,8 @@ const (
 	NoCheckpoint Kind = finding.NoCheckpoint
 	// BackupInUse: a file under config is damaged or missing, and its backup is good.
 	BackupInUse Kind = finding.BackupInUse
-	// OffsetBeyond: the stored offset of a group or delay level is past the end of its queue.
+	// OffsetBeyond: the stored offset of a group or delay level is past the end of its queue. For a group, the text
+	// says what the next opening does. The offsets of a follower may rightly be ahead.
 	OffsetBeyond Kind = finding.OffsetBeyond
 	// OffsetBefore: a stored offset is before the queue's first record.
 	OffsetBefore Kind = finding.OffsetBefore

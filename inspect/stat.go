@@ -84,7 +84,7 @@ type IndexUse = stat.IndexUse
 //	Topic   string
 //	QueueID int32
 //	Offset  int64 // the stored offset: the next message to read
-//	End     int64 // the queue's next offset according to the log
+//	End     int64 // the queue offset of the next message, after the next opening
 //	// Lag counts the unread messages, the jobs and the retries. The retries in "%RETRY%" + Group count for that topic instead.
 //	Lag      int64
 //	InFlight int64

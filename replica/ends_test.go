@@ -1,12 +1,16 @@
 package replica_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -58,4 +62,65 @@ func TestACopyTakesAnOffsetThatWasSetBackAfterABatch(t *testing.T) {
 		offset, _ := open(t, "", small(disk)).ConsumerOffset("T", "G", 0)
 		require.EqualValues(t, 1, offset)
 	})
+}
+
+// followerAhead returns the stopped follower of a master with 15 messages. The follower has 10, and a group that has read all 15.
+func followerAhead(t *testing.T, stop func(*rocketstore.Store) error) (master *rocketstore.Store, disk mappedfile.FS) {
+	master, disk = newStore(t), memfs.New()
+	put(t, master, "a", 10)
+	follower := open(t, "", small(disk))
+	require.NoError(t, connect(t, master, follower, nil))
+	put(t, master, "b", 5)
+	inside.Of(follower).SetOffset("T", "G", 0, 15)
+	require.NoError(t, follower.SaveConsumerOffsets())
+	require.NoError(t, stop(follower))
+	return master, disk
+}
+
+func TestAFollowerWhoseOffsetsAreAheadOfItsLog(t *testing.T) {
+	for name, stop := range map[string]func(*rocketstore.Store) error{
+		"clean stop": func(s *rocketstore.Store) error { return s.Close(context.Background()) },
+		"crash":      (*rocketstore.Store).Abandon,
+	} {
+		inBubble(t, "catches up after a "+name, func(t *testing.T) {
+			master, disk := followerAhead(t, stop)
+			require.NoError(t, stop(open(t, "", small(disk))))
+			follower := open(t, "", small(disk))
+			offset, _ := follower.ConsumerOffset("T", "G", 0)
+			require.EqualValues(t, 15, offset)
+			put(t, master, "c", 1)
+			require.NoError(t, connect(t, master, follower, nil))
+			requireSameLog(t, master, follower)
+			var got []int64
+			for m, err := range follower.Messages("T", 0, 8) {
+				require.NoError(t, err)
+				got = append(got, m.QueueOffset)
+			}
+			require.Equal(t, []int64{8, 9, 10, 11, 12, 13, 14, 15}, got)
+			require.NoError(t, stop(follower))
+			requireContinuesAt(t, disk, 16)
+		})
+		inBubble(t, "is promoted after a "+name, func(t *testing.T) {
+			_, disk := followerAhead(t, stop)
+			requireContinuesAt(t, disk, 15)
+		})
+		inBubble(t, "is promoted after a "+name+" and an idle run", func(t *testing.T) {
+			_, disk := followerAhead(t, stop)
+			require.NoError(t, open(t, "", small(disk)).Close(t.Context()))
+			requireContinuesAt(t, disk, 15)
+		})
+	}
+}
+
+// requireContinuesAt promotes a follower. Its group must still be at 15, and its first message must get the offset next.
+func requireContinuesAt(t *testing.T, disk mappedfile.FS, next int64) {
+	t.Helper()
+	o := small(disk)
+	o.HoldDelayed = false
+	s := open(t, "", o)
+	res, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("new")})
+	require.NoError(t, err)
+	require.Equal(t, next, res.QueueOffset)
+	offset, _ := s.ConsumerOffset("T", "G", 0)
+	require.EqualValues(t, 15, offset)
 }

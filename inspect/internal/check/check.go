@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
@@ -353,7 +354,7 @@ func (c *checker) isLeftover(f finding.Finding) bool {
 	return false
 }
 
-// checkEmptyLog reports an empty log that other structures point into.
+// checkEmptyLog reports an empty log that other structures point into, or that the marker shows to have had records.
 func (c *checker) checkEmptyLog(ctx context.Context) {
 	if c.stats.Records > 0 {
 		return
@@ -366,5 +367,10 @@ func (c *checker) checkEmptyLog(ctx context.Context) {
 		})
 	} else if f, missing := c.dir.MissingLog(ctx); missing {
 		c.out.report(f)
+	} else if end := c.dir.LostLog(); end > 0 {
+		c.out.report(finding.Finding{
+			Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir, To: end,
+			Text: fmt.Sprintf("the log is empty, but %s shows that it reached offset %d%s", config.MarkerFile, end, c.dir.MisplacedLogHint("")),
+		})
 	}
 }

@@ -25,8 +25,9 @@ type configChecker struct {
 	dir *read.Dir
 	out *reporter
 	storefs.Settings
-	loaded map[storefs.Table]bool      // the tables that exist and are usable
-	keys   map[string]map[string]int64 // keyOffsets by file, filled on demand
+	loaded  map[storefs.Table]bool      // the tables that exist and are usable
+	keys    map[string]map[string]int64 // keyOffsets by file, filled on demand
+	outlook *read.Outlook
 }
 
 func newConfigChecker(d *read.Dir, out *reporter) *configChecker {
@@ -50,7 +51,9 @@ func (c *configChecker) run(ctx context.Context, queues map[names.Queue]queueSpa
 	if err := c.checkOtherFiles(ctx); err != nil || queues == nil {
 		return err
 	}
-	slowest := c.compareOffsets(queues)
+	_ = c.dir.ApplyBatchOffsets(ctx, &c.Offsets) // the scan has reported what cannot be read
+	c.outlook = c.dir.Outlook(ctx, &c.Offsets)
+	slowest := c.compareOffsets(ctx, queues)
 	if names.PartialTable(c.Topics.Table.Get) {
 		return nil
 	}

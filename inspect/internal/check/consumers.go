@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -20,7 +22,6 @@ import (
 // queueSpan is the range of queue offsets that a check found for one queue.
 type queueSpan struct {
 	first, end int64
-	next       int64 // where the queue continues according to the saved ends, or 0
 	floor      int64 // the messages below it are removed
 	hasFiles   bool
 	logged     bool // the log holds records of the queue
@@ -29,30 +30,56 @@ type queueSpan struct {
 // unreadFrom reports whether a reader at the given offset still has messages to read.
 func (s queueSpan) unreadFrom(offset int64) bool { return s.logged && max(offset, s.floor) < s.end }
 
-// checkOffset compares a stored offset with the queue. It returns an incomplete finding and whether to report it.
-func (s queueSpan) checkOffset(offset int64) (finding.Finding, bool) {
+// checkOffset compares a stored offset with the queue, which ends at end. It returns an incomplete finding and whether to report it.
+func (s queueSpan) checkOffset(offset, end int64) (finding.Finding, bool) {
+	f := finding.Finding{Kind: finding.OffsetBeyond, Severity: finding.Warning, Found: finding.Decimal(offset)}
 	switch {
 	case offset < -1: // -1 means that nothing was read yet
-		return finding.Finding{Kind: finding.OffsetBeyond, Severity: finding.Warning, Expected: "an offset", Found: finding.Decimal(offset)}, true
-	case !s.hasFiles && s.end == 0 && s.next == 0:
-		return finding.Finding{Kind: finding.OffsetBeyond, Severity: finding.Info, Expected: "a queue", Found: "none"}, offset > 0
-	case offset > max(s.end, s.next):
-		return finding.Finding{
-			Kind: finding.OffsetBeyond, Severity: finding.Warning,
-			Expected: fmt.Sprintf("at most %d", max(s.end, s.next)), Found: finding.Decimal(offset),
-		}, true
+		f.Expected = "an offset"
+	case offset > end:
+		f.Expected = fmt.Sprintf("at most %d", end)
 	case offset > 0 && offset < s.first:
-		return finding.Finding{
-			Kind: finding.OffsetBefore, Severity: finding.Info,
-			Expected: fmt.Sprintf("at least %d", s.first), Found: finding.Decimal(offset),
-		}, true
+		f.Kind, f.Severity, f.Expected = finding.OffsetBefore, finding.Info, fmt.Sprintf("at least %d", s.first)
+	default:
+		return f, false
 	}
-	return finding.Finding{}, false
+	return f, true
+}
+
+// checkProgress is checkOffset for the progress of a service. Without the queue, it has nothing to skip.
+func (s queueSpan) checkProgress(offset, end int64) (finding.Finding, bool) {
+	if offset > 0 && end == 0 && !s.hasFiles {
+		return finding.Finding{Kind: finding.OffsetBeyond, Severity: finding.Info, Expected: "a queue", Found: "none"}, true
+	}
+	return s.checkOffset(offset, end)
+}
+
+// compareGroup compares the offset of a group with its queue. It returns the finding and whether to report it.
+func (c *configChecker) compareGroup(ctx context.Context, group string, q names.Queue, span queueSpan, offset int64) (finding.Finding, bool) {
+	end := c.outlook.End(q.Topic, q.ID, span.end)
+	if offset > end { // a running store may have grown since the scan
+		now, _ := c.dir.QueueEnd(ctx, q.Topic, q.ID) // the scan has reported any error
+		end = max(end, now)
+	}
+	check := span.checkOffset
+	if !ends.Governs(q.Topic) {
+		check = span.checkProgress
+	}
+	f, bad := check(offset, end)
+	if !bad {
+		return f, false
+	}
+	f.File, f.Text = c.Offsets.File(), fmt.Sprintf("group %s has read %s/%d up to %d", group, q.Topic, q.ID, offset)
+	if offset > end && ends.Governs(q.Topic) {
+		next := c.outlook.Next(q.Topic, q.ID, end, !span.logged)
+		f.Text += fmt.Sprintf(", but the queue ends at %d; %s", end, c.outlook.Outcome(offset, next))
+	}
+	return f, true
 }
 
 // compareOffsets compares the progress of groups and delay levels with the queues. It returns the offset of the
 // slowest group in each queue.
-func (c *configChecker) compareOffsets(queues map[names.Queue]queueSpan) map[names.Queue]int64 {
+func (c *configChecker) compareOffsets(ctx context.Context, queues map[names.Queue]queueSpan) map[names.Queue]int64 {
 	slowest := make(map[names.Queue]int64)
 	for key, offsets := range c.Offsets.Table.All() {
 		topic, group := config.SplitKey(key)
@@ -63,8 +90,7 @@ func (c *configChecker) compareOffsets(queues map[names.Queue]queueSpan) map[nam
 				slowest[queue] = offset
 			}
 			unread = unread || queues[queue].unreadFrom(offset)
-			if f, bad := queues[queue].checkOffset(offset); bad {
-				f.File, f.Text = c.Offsets.File(), fmt.Sprintf("group %s has read %s/%d up to %d", group, topic, id, offset)
+			if f, bad := c.compareGroup(ctx, group, queue, queues[queue], offset); bad {
 				c.reportAtKey(key, f)
 			}
 		}
@@ -73,7 +99,8 @@ func (c *configChecker) compareOffsets(queues map[names.Queue]queueSpan) map[nam
 		}
 	}
 	for level, offset := range c.Delays.Table.All() {
-		if f, bad := queues[names.Queue{Topic: names.ScheduleTopic, ID: level - 1}].checkOffset(offset); bad {
+		span := queues[names.Queue{Topic: names.ScheduleTopic, ID: level - 1}]
+		if f, bad := span.checkProgress(offset, c.outlook.End(names.ScheduleTopic, level-1, span.end)); bad {
 			f.File, f.Text = c.Delays.File(), fmt.Sprintf("delay level %d is delivered up to %d", level, offset)
 			c.reportAtKey(finding.Decimal(int64(level)), f)
 		}

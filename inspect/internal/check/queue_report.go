@@ -44,15 +44,11 @@ func (c *queueChecker) spans() map[names.Queue]queueSpan {
 			spans[names.Queue{Topic: topic, ID: id}] = queueSpan{end: a.to}
 		}
 	}
-	saved := c.dir.Ends().All()
-	for key, next := range saved {
-		spans[key] = queueSpan{end: spans[key].end, next: next}
-	}
 	for topic, ids := range c.byTopic {
 		for id, q := range ids {
 			key := names.Queue{Topic: topic, ID: id}
 			spans[key] = queueSpan{
-				first: q.filled, end: max(q.end, q.logEnd, spans[key].end), next: saved[key],
+				first: q.filled, end: max(q.end, q.logEnd, spans[key].end),
 				hasFiles: true, logged: q.logged,
 			}
 		}

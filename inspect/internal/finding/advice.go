@@ -72,6 +72,9 @@ func (f Finding) remedyForFile() remedy.Remedy {
 	switch f.folder() {
 	case derive.CommitLogDir:
 		switch {
+		case f.Kind == EmptyLog && f.Severity == Warning: // only the marker shows the log
+			return byHand("all messages are gone, and the store opens empty",
+				"restore commitlog/ from a replica or a backup before the store is opened; if it was emptied on purpose, nothing")
 		case f.Kind == Zeros, f.Kind == BadPlace && f.Severity == Error && !f.when.AtLogEnd:
 			return remedyByKind[BadMagic]
 		case f.Kind == WrongSize:
@@ -185,7 +188,8 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	CheckpointBeyond: by("recovery starts too late after a crash and misses records; or the log lost its end", remedy.RebuildCheckpoint),
 	NoCheckpoint:     byHand("recovery after a crash reads the whole log", doNothing),
 	BackupInUse:      by("changes since the backup are lost", remedy.RestoreConfig),
-	OffsetBeyond:     byHand("the consumer gets nothing until the queue has grown past it, or starts again at either end", "stop the broker and set the offset in this file to the end of the queue, or lower"),
+	OffsetBeyond: byHand("the consumer may skip new messages: rocketstore prevents that before it stores one, but RocketMQ moves neither queue nor offset when it starts",
+		"for rocketstore, or on a follower that is catching up, nothing; for RocketMQ, stop the broker and set the offset in this file to the end of the queue, or lower"),
 	OffsetBefore:     byHand("messages that the consumer had not read are removed", doNothing),
 	WrongState:       by("the answer of a producer does not find its transaction", remedy.Rebuild),
 	StateBehind:      by("a check-back asks for a transaction that is ended, or never asks for one that is open", remedy.Rebuild),

@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -26,8 +25,7 @@ func (s *counter) computeLags(ctx context.Context) error {
 	if err := s.handleError(ctx, derive.CommitLogDir, s.dir.ApplyBatchOffsets(ctx, offsets)); err != nil {
 		return err
 	}
-	s.ends = ends.NewEvidence(s.dir.Ends(), ends.Losses{Troubled: !s.dir.Clean(), LogGone: s.out.Log.Start})
-	s.ends.AddOffsets(offsets)
+	s.ends = s.dir.Outlook(ctx, offsets)
 	for key, table := range offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		if !find.AllowsTopic(&s.o.Filter, topic) || group == names.BatchGroup {

@@ -54,7 +54,7 @@ type GroupLag struct {
 	Topic   string `json:"topic"`
 	QueueID int32  `json:"queueId"`
 	Offset  int64  `json:"offset"` // the stored offset: the next message to read
-	End     int64  `json:"end"`    // the queue's next offset according to the log
+	End     int64  `json:"end"`    // the queue offset of the next message, after the next opening
 	// Lag counts the unread messages, the jobs and the retries. The retries in "%RETRY%" + Group count for that topic instead.
 	Lag      int64 `json:"lag"`
 	InFlight int64 `json:"inFlight,omitempty"`

@@ -16,7 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/removal"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -72,7 +71,7 @@ type counter struct {
 	report   func(finding.Finding)
 	out      *Result
 	removals *removal.Catalog
-	ends     *ends.Evidence
+	ends     *read.Outlook
 	topics   map[string]*topicShare
 	groups   map[pops.Key]groupRows
 	queues   int

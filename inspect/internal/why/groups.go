@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -45,10 +46,12 @@ func (w *tracer) isJob(r *read.LogRecord) bool {
 func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 	topic, jobs := string(r.Topic), w.history.jobs
 	groups := w.readersOf(topic)
-	end, err := w.dir.QueueEnd(ctx, topic, r.QueueID)
+	shown, err := w.dir.QueueEnd(ctx, topic, r.QueueID)
 	if err != nil {
 		return err
 	}
+	outlook := w.dir.Outlook(ctx, &w.Offsets)
+	end := outlook.End(topic, r.QueueID, shown)
 	for _, group := range groups {
 		w.tellPops(r, group)
 		next, ok := w.Offsets.At(topic, group, r.QueueID)
@@ -65,8 +68,9 @@ func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: the group has %s to finish before this one", next, finding.Count(w.countBefore(ctx, r, next), "message", "messages"))
 		case next <= read.LastQueueOffset(r):
 			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: the group has finished only a part of the batch", next)
-		case next > end && end > r.QueueOffset:
-			err = w.step(what, StepBroken, w.Offsets.File(), 0, "%d is past the end of the queue (%d): the group gets nothing until its offset is reset", next, end)
+		case next > end && shown > r.QueueOffset && ends.Governs(topic):
+			outcome := outlook.Outcome(next, outlook.Next(topic, r.QueueID, shown, r.Archive != ""))
+			err = w.step(what, StepBroken, w.Offsets.File(), 0, "%d is past the end of the queue (%d), so the group may skip new messages; %s", next, end, outcome)
 		default:
 			err = w.step(what, StepOK, w.Offsets.File(), 0, "%d: it is past the message", next)
 		}

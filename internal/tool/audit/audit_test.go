@@ -162,12 +162,13 @@ func keyed(topic string, id int32, key, body string) *message.Message {
 }
 
 func TestRealStoresHaveNoFinding(t *testing.T) {
+	topics := map[string]string{golden.Compacted: "AmberPrices", golden.Tiered: "AmberOrders"}
 	for name, want := range map[string][2]int64{golden.Compacted: {74, 0}, golden.Tiered: {0, 128}} {
 		s, stats := unpack(t, name), new(inspect.CheckStats)
-		s.replace("config/consumerOffset.json", `"offsetTable":{}`, `"offsetTable":{"AmberPrices@CID_RMQ_SYS_X":{0:1},"AmberOrders@CID_RMQ_SYS_X":{0:1}}`)
+		s.replace("config/consumerOffset.json", `"offsetTable":{}`, `"offsetTable":{"`+topics[name]+`@CID_RMQ_SYS_X":{0:1}}`)
 		for f, err := range s.inspect().Check(t.Context(), inspect.CheckOptions{Stats: stats}) {
 			require.NoError(t, err)
-			require.Equal(t, "a queue", f.Expected, f) // the other store's
+			t.Error(f)
 		}
 		require.Equal(t, want, [2]int64{stats.Compacted, stats.Tiered})
 	}

@@ -97,20 +97,25 @@ func beginsInLog(ctx context.Context, d *inspect.Dir, from, since int64) bool {
 	return false
 }
 
-// warnOfOpened prints the warnings of an opening about messages that the store cannot show. The reports of recover include them.
+// warnOfOpened prints the warnings of an opening about messages that the store cannot show, or that a group would skip.
+// The reports of recover include them.
 func warnOfOpened(a *cli.App, r *recovery.Report, readOnly bool) {
+	recovers := a.Verb != nil && a.Verb.Name() == "recover"
 	for _, w := range r.Warnings {
 		text := w.Text
 		if w.Refused != nil {
 			text = w.Refused.TextFor(a.Store())
 		}
 		switch {
-		case w.Kind == recovery.KindNotRead && (a.Verb == nil || a.Verb.Name() != "recover"):
+		case w.Kind == recovery.KindNotRead && !recovers:
 			WarnOfPart(a, w.File, w.Text)
 		case w.Kind == recovery.KindMissing && readOnly && !r.Unclean:
 			a.Finding(inspect.Finding{Kind: recovery.KindMissing, Severity: inspect.Error, File: w.File, Text: text})
 		case w.Kind == recovery.KindEmptyLog && readOnly:
 			a.Finding(inspect.Finding{Kind: inspect.EmptyLog, Severity: inspect.Error, File: w.File, Text: text})
+		case readOnly || recovers:
+		case w.Kind == recovery.KindOffsetPastEnd, w.Kind == recovery.KindMissing: // the next opening may find no trace of these
+			a.Remark("warning: " + text)
 		}
 	}
 }
