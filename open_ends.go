@@ -97,12 +97,9 @@ func (s *opener) reportGroups(found []*groupPastEnd) {
 
 // trackLosses records what recovery has found that can explain a group past the end.
 func (s *opener) trackLosses() {
-	troubled := s.report.Unclean || len(s.report.Warnings) > 0 || s.refused
-	hasLog := s.report.LogEnd > 0 || s.refused
-	s.losses.Troubled = hasLog && troubled
-	if s.opts.Recovery.StartAnew {
-		s.losses.Troubled = true
-	}
+	troubled := s.report.Unclean || len(s.report.Warnings) > 0
+	troubledLog := troubled && s.report.LogEnd > 0
+	s.losses.Troubled = troubledLog || s.refused || s.opts.Recovery.StartAnew
 	s.losses.LogGone = max(s.report.LogStart, s.lostLog())
 }
 
@@ -128,7 +125,6 @@ func (s *opener) restartDeleted() {
 		}
 		if reported[path.Join(recovery.QueueDir, p.Topic)] || rules.Has(&commitlog.Record{Topic: []byte(p.Topic), QueueID: p.QueueID}) {
 			s.progress.SetOffset(p.Topic, p.Group, p.QueueID, 0)
-			s.progress.MarkUnsaved()
 		}
 	}
 }

@@ -158,7 +158,7 @@ func (s *Store) continueQueues(ctx context.Context, next, readTo derive.NextOffs
 						return err
 					}
 				}
-				s.log.Hold(func() { ends.Set(q, max(at, ends.Assigned(q))) })
+				s.log.Hold(func() { ends.Raise(q, at) })
 			}
 		}
 		return nil

@@ -302,19 +302,7 @@ func (c *truncation) cutFiles(ctx context.Context) error {
 	if err := c.writeFillers(nil); err != nil { // a queue may have only the fillers before its first message left
 		return err
 	}
-	return c.resumeEmptied()
-}
-
-// resumeEmptied gives the queues that have lost all files the bounds that an opening would. A checkpoint counts those.
-func (c *truncation) resumeEmptied() (err error) {
-	c.log.Hold(func() {
-		for name, next := range c.firstCut {
-			if q := c.queues.Lookup(name.Topic, name.ID); len(q.Segments()) == 0 {
-				err = errors.Join(err, q.Resume(next))
-			}
-		}
-	})
-	return err
+	return c.recordGaps() // a queue without files gets the bounds that an opening would give it; a checkpoint counts those
 }
 
 // withdrawCheckpoint makes a recovery compare the whole log with the derived files.
