@@ -49,7 +49,7 @@ func (q *Queue) AppendAfterGap(index int64, filler, u Unit) error {
 			return err
 		}
 	}
-	if index > end || !q.files {
+	if index > q.max.Load() || !q.files { // the repair may have moved the end
 		if err := q.fillTo(index, filler); err != nil {
 			return err
 		}

@@ -94,7 +94,10 @@ func (q *Queue) Repair() ([]mappedfile.Notice, error) {
 	}
 	notices, err := q.segs.Repair()
 	if err == nil { // zeros, if the file was cut inside a unit
-		err = q.cutSegments(q.max.Load() * UnitSize)
+		end := q.endBeforeGap(q.max.Load()) // the removed file may have followed a gap
+		q.max.Store(end)
+		q.min.Store(min(q.min.Load(), end))
+		err = q.cutSegments(end * UnitSize)
 	}
 	if err != nil {
 		return notices, fmt.Errorf("repair queue %s/%d: %w", q.topic, q.id, err)
