@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -95,9 +97,16 @@ func (s *opener) reportGroups(found []*groupPastEnd) {
 	}
 }
 
+// rebuiltKinds are the warnings of recovery after which the store is whole again, because the log has all that was wrong.
+var rebuiltKinds = []string{
+	recovery.KindQueueBehind, recovery.KindQueueGone, recovery.KindQueueFileGone, recovery.KindWrongUnit, recovery.KindIndexRebuilt,
+	recovery.KindCheckpoint, recovery.KindStaleRedo, recovery.KindStateTable, recovery.KindDelayLevels, mappedfile.ForeignFile,
+}
+
 // trackLosses records what recovery has found that can explain a group past the end.
 func (s *opener) trackLosses() {
-	troubled := s.report.Unclean || len(s.report.Warnings) > 0
+	mayMeanLoss := func(w recovery.Warning) bool { return !slices.Contains(rebuiltKinds, w.Kind) }
+	troubled := s.report.Unclean || s.replayPostponed() || slices.ContainsFunc(s.report.Warnings, mayMeanLoss)
 	troubledLog := troubled && s.report.LogEnd > 0
 	s.losses.Troubled = troubledLog || s.refused || s.opts.Recovery.StartAnew
 	s.losses.LogGone = max(s.report.LogStart, s.lostLog())

@@ -94,6 +94,7 @@ func TestCheckLagPlanAndOpeningAgreeOnAGroupPastTheEnd(t *testing.T) {
 		{"cut after a clean stop", func(s *tenOrders) { s.cut(s.last) }, 15, 10, 15, true},
 		{"cut, and no marker", func(s *tenOrders) { s.cut(s.last + 30); s.remove(config.MarkerFile) }, 15, 10, 15, true},
 		{"whole, and no marker", func(s *tenOrders) { s.remove(config.MarkerFile) }, 15, 10, 10, true},
+		{"whole, and rebuilt", func(s *tenOrders) { s.remove("consumequeue", "index", "checkpoint") }, 15, 10, 10, false},
 		{"lost log", func(s *tenOrders) { s.remove("commitlog", "consumequeue", "index") }, 4, 0, 4, false},
 		{"far offset and lost log", func(s *tenOrders) { s.remove("commitlog", "consumequeue", "index") }, 9_000_000, 0, 0, false},
 		{"foreign offsets", func(s *tenOrders) { s.remove("commitlog", "consumequeue", "index", "checkpoint", config.MarkerFile) }, 5, 0, 0, false},

@@ -18,8 +18,8 @@ import (
 // and why agree with opening.
 //
 // Opening learns of damage from recovery, which inspect does not run. After a clean stop recovery mends only the log's end, so
-// Outlook reads that end itself. It does so only if the answer depends on it. It misses a warning about another file, such as a
-// rebuilt index: opening then moves the queue instead of the group.
+// Outlook reads that end itself. It does so only if the answer depends on it. It misses other signs of a loss, such as units
+// past a sound end of the log: opening then moves the queue instead of the group.
 type Outlook struct {
 	table           *ends.Table
 	whole, troubled *ends.Evidence // the same offsets, without and with [ends.Losses].Troubled

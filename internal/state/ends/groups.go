@@ -14,7 +14,7 @@ const maxReadPastEnd = 1 << 16
 
 // Losses is what a store shows of lost messages, whatever its groups have read.
 type Losses struct {
-	// Troubled is true after a crash, or if recovery has found anything wrong. Any queue may be short, or lost with its folder.
+	// Troubled is true after a crash, or if recovery has found a sign of a loss. Any queue may be short, or lost with its folder.
 	Troubled bool
 	// Copy is true if the store has received its log from a master, whose queues may be longer.
 	Copy bool
