@@ -74,7 +74,7 @@ func TestEveryCaseOfTheEndsIsReached(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	missing := slices.Concat(
 		combine([]string{"far true", "far false"}, ", queue exists ", []string{"true", "false"}),
-		combine([]string{"set"}, " by ", []string{"SetConsumerOffset", "a batch", "an edit of the file"}),
+		combine([]string{"set"}, " by ", []string{"SetConsumerOffset", "a batch", "an edit of the file: clean true", "an edit of the file: clean false"}),
 		combine([]string{"past the end", "is lost"}, " after ", []string{"a clean stop", "a kill", "a power cut"}),
 		combine([]string{"the first file", "a middle file", "of a queue", "of a topic", "of all queues"}, " is ", []string{"lost"}),
 		combine([]string{"promoted at once", "promoted after Close", "promoted after a kill"}, ": ahead ", []string{"true"}),

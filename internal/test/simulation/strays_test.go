@@ -126,13 +126,19 @@ func (w *world) stray() {
 	}
 	p, edits := w.drawPastEnd(), w.oneIn(3)
 	next := w.model.nextOffset(p.queue)
-	if !edits {
+	if edits {
+		w.checkpoint()
+	} else {
 		p.saved = w.setPastEnd(p.place)
 	}
+	logEnd, fileIsCurrent := w.model.end, w.unharmed()
 	how := pick(w, alive, alive, killed, powerCut)
 	w.stop(how)
-	if edits {
-		p.saved = w.editOffsets(p.place)
+	// An edit rightly outranks the batches that the file lacks. The model of the other groups does not know that.
+	fileIsCurrent = w.model.clean || fileIsCurrent && w.model.end == logEnd
+	if edits && fileIsCurrent {
+		w.editOffsets(p.place)
+		p.saved = true
 	}
 	w.say("the offset is past the end after %s", how)
 	p.saved = p.saved && w.model.nextOffset(p.queue) == next // a delivery may have reached the offset
@@ -201,20 +207,15 @@ func (w *world) setPastEnd(at place) (saved bool) {
 	return err == nil && w.unharmed()
 }
 
-// editOffsets moves the group in the file of the stopped store, as an operator may. It does nothing after a crash: the edit would
-// rightly outrank the batches that the file lacks, which the model of the other groups does not know.
-func (w *world) editOffsets(at place) (edited bool) {
-	if !w.model.clean {
-		return false
-	}
-	w.say("set by an edit of the file")
+// editOffsets moves the group in the file of the stopped store, as an operator may.
+func (w *world) editOffsets(at place) {
+	w.say("set by an edit of the file: clean %t", w.model.clean)
 	file := &config.ConsumerOffsets{Prefer: w.shape.ConsumerOffsetsFile}
 	must(config.Load[mappedfile.File](w.disk.power, file))
 	file.Set(at.topic, strayGroup, at.id, at.offset)
 	check(config.Save[mappedfile.File](w.disk.power, file))
 	w.disk.locked(func() { w.disk.room.fit(0) })
 	w.offsite.edited = true
-	return true
 }
 
 // lookPastEnd opens the stopped store read-only. It must answer as a writer would, and change no file.
