@@ -29,6 +29,7 @@ type Removals interface {
 	ArchiveFloor(q *consumequeue.Queue) (floor, physical int64)
 	DeletedAt(topic string) int64
 	EndsWithDeletion(q *consumequeue.Queue, end int64) bool
+	RenewFloors() error
 }
 
 // Options configure a [Service].

@@ -108,8 +108,14 @@ func (q *queue) open(unclean bool) (string, error) {
 		return "not served, because the topic is deleted or no longer has " + compactlog.PolicyAttribute +
 			"; restore config/topics.json, or delete the topic to remove the files", nil
 	}
+	lostQueue := q.source() == nil && q.opts.Member == nil // a member renews its floors when its group restores the queues
 	if _, err := q.store.Encoder().Queues.Declare(q.name.Topic, q.name.QueueID); err != nil {
 		return "", err
+	}
+	if lostQueue { // the removals in the log have not found it
+		if err := q.opts.Removals.RenewFloors(); err != nil {
+			return "", err
+		}
 	}
 	if end := q.floor(); q.copied() > end && q.endsWithDeletion() && q.opts.Member == nil {
 		return q.startAgain(end) // the deletion was interrupted

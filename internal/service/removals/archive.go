@@ -45,7 +45,7 @@ func (k *Service) served(q *consumequeue.Queue) (first, end int64) {
 	return k.opts.Widen(q, first, end)
 }
 
-// RenewFloors applies the removals to the queues that have got their offsets from a group, without a record in the log.
+// RenewFloors applies the removals to the queues without a record in the log, which only a group or an archive knows.
 func (k *Service) RenewFloors() error {
 	k.following.Lock()
 	defer k.following.Unlock()

@@ -60,6 +60,20 @@ func TestATrimOfReplacedValuesHoldsAfterACut(t *testing.T) {
 	require.Equal(t, []int64{1}, p.check())
 }
 
+func TestATrimHoldsIfItsQueueIsLostAfterAKill(t *testing.T) {
+	p := newPrices(t, func(o *rocketstore.Options) { o.Retention.KeepQueues = true })
+	p.set("trimmed", "1")
+	p.set("kept", "2")
+	p.expireAll()
+	require.NoError(t, p.Trim(t.Context(), "Prices", 0, 1))
+	p.want["trimmed"] = ""
+	require.NoError(t, p.Abandon())
+	require.NoError(t, p.disk.Remove("consumequeue/Prices/0/00000000000000000000"))
+	require.NoError(t, p.disk.Remove("consumequeue/Prices/0"))
+	p.kill()
+	require.Equal(t, []int64{1}, p.check())
+}
+
 func TestAnErasedCopyLosesTheChecksumOfItsText(t *testing.T) {
 	p, ctx := newPrices(t, func(o *rocketstore.Options) { o.RecordCRC = true }), t.Context()
 	p.pushOut()
