@@ -28,10 +28,11 @@ func sameFile(a, b *fstest.MapFile) bool { return a.Mode == b.Mode && bytes.Equa
 func (w *world) loseQueues() {
 	q := w.drawQueue()
 	if w.oneIn(2) {
+		w.put(w.drawMessageTo(plain, q))
 		w.readToEnd(q)
 	}
-	if w.oneIn(4) {
-		w.expireWith(rocketstore.ExpireOptions{MaxBytes: 1})
+	if w.oneIn(3) {
+		w.makeIdle(q)
 	}
 	how := pick(w, alive, alive, killed, powerCut)
 	w.stop(how)
@@ -74,6 +75,18 @@ func (w *world) readToEnd(q queue) {
 		w.model.offsets.set(q, at)
 		w.saveOffsets()
 	}
+}
+
+// makeIdle lets all messages of a queue expire, unless pending work keeps them.
+func (w *world) makeIdle(q queue) {
+	other := pick(w, slices.DeleteFunc(slices.Clone(queues), func(e queue) bool { return e == q })...)
+	for range 4 {
+		m := w.drawMessageTo(plain, other)
+		m.Body, m.forged, m.tight = make([]byte, w.shape.SegmentSize/3), false, true
+		w.put(m)
+	}
+	w.sync()
+	w.expireWith(rocketstore.ExpireOptions{MaxBytes: 1, Force: w.oneIn(2)})
 }
 
 // drawLoss returns a file or folder with units of a queue. It may not exist.
