@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -41,14 +42,14 @@ func (w *world) loseQueues() {
 		q = queueOf(pick(w, m.ends.numbered...))
 	}
 	what, name := w.drawLoss(q, files)
-	if files[name] == nil {
+	saved := must(ends.Load(w.disk.power))
+	if files[name] == nil || m.losesEndOfWork(name, saved) {
 		w.open()
 		return
 	}
 	w.say("%s is lost after %s: idle %t", what, how, m.nextOffset(q) > 0 && len(m.storedIn(q)) == 0)
 	mustWarn := m.clean && slices.ContainsFunc(m.readable(), func(r *record) bool { return r.SysFlag.Queued() && within(w.unitFile(r), name) })
 	w.removeTree(name)
-	saved := must(ends.Load(w.disk.power))
 	w.forgetEnds(name, saved)
 	// After a crash, opening finds a lost idle queue by the sum of all ends. A saved end stands in for the queue's files there, and
 	// hides the loss. The manual tells the operator to remove the checkpoint too.
@@ -123,6 +124,21 @@ func (w *world) removeTree(name string) {
 			check(w.disk.power.SyncDir(path.Dir(folder)))
 		}
 	}
+}
+
+// losesEndOfWork reports whether only the files in a folder show the end of a queue of timers or jobs. Retention saves an end only
+// when it removes the queue's files. Without that end the queue begins again at 0, while later records still name its old offsets.
+// The store promises nothing for that case, so it is not drawn.
+func (m *model) losesEndOfWork(folder string, saved *ends.Table) bool {
+	hasJobs := slices.ContainsFunc(m.crews, func(c *crew) bool { return c.jobs != nil })
+	for q := range m.ends.given {
+		ofJobs := q.topic == jobTopic || strings.HasPrefix(q.topic, names.RetryPrefix)
+		ofWork := q.topic == names.TimerTopic || hasJobs && ofJobs
+		if ofWork && within(folderOf(q), folder) && len(m.storedIn(q)) == 0 && saved.Next(q.topic, q.id) < m.ends.least(q) {
+			return true
+		}
+	}
+	return false
 }
 
 // forgetEnds frees the queue offsets that only the files in a lost folder have shown. Those that the log or the saved ends show
