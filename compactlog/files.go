@@ -69,30 +69,11 @@ func readFile(fsys mappedfile.FS, name string) ([]byte, error) {
 	return safefile.ReadSized(name, f, paths.Limit(name))
 }
 
-// makeDirs creates folders durably.
-func makeDirs(fsys mappedfile.FS, dirs ...string) error {
-	for _, dir := range dirs {
-		if err := fsys.MkdirAll(dir, dirPerm); err != nil {
-			return err
-		}
-	}
-	synced := map[string]bool{}
-	for _, dir := range dirs {
-		for parent := path.Dir(dir); !synced[parent]; parent = path.Dir(parent) {
-			if err := fsys.SyncDir(parent); err != nil {
-				return err
-			}
-			synced[parent] = true
-		}
-	}
-	return nil
-}
-
 // create makes a file appear whole, with its full length, because RocketMQ does not start otherwise.
 func (l *Log) create(name string, content []byte, size int64) error {
 	fsys, temporary := l.dir.fsys, path.Join(l.scratch, "file")
 	if !l.hasFolders {
-		if err := makeDirs(fsys, l.logDir, l.unitDir, l.scratch); err != nil {
+		if err := safefile.MakeDirs(fsys, dirPerm, l.logDir, l.unitDir, l.scratch); err != nil {
 			return err
 		}
 		l.hasFolders = true

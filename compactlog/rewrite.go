@@ -294,7 +294,7 @@ func (l *Log) hideUnits() {
 	if safefile.RemoveAll(fsys, aside) != nil {
 		return
 	}
-	if makeDirs(fsys, l.scratch) != nil {
+	if safefile.MakeDirs(fsys, dirPerm, l.scratch) != nil {
 		return
 	}
 	if fsys.Rename(l.unitDir, aside) != nil {

@@ -135,10 +135,7 @@ func WriteCheckpoint(fsys mappedfile.FS, c Checkpoint) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := fsys.MkdirAll(path.Dir(CheckpointFile), 0o755); err != nil {
-		return err
-	}
-	if err := fsys.SyncDir("."); err != nil {
+	if err := safefile.MakeDirs(fsys, 0o755, path.Dir(CheckpointFile)); err != nil {
 		return err
 	}
 	return safefile.Replace(fsys, CheckpointFile, b, 0o644)

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -26,7 +27,7 @@ const (
 func (s *Service) Stage(from io.Reader) (changes bool, err error) {
 	fsys := s.opts.FS
 	if err = s.makeIncomingDir(); err == nil {
-		err = Receive(folder{fsys, IncomingDir}, from)
+		err = Receive(derive.Sub(fsys, IncomingDir), from)
 	}
 	if err == nil {
 		received, failure := fsys.ReadDir(IncomingDir)
@@ -43,13 +44,7 @@ func (s *Service) makeIncomingDir() error {
 	if err := s.Unstage(); err != nil {
 		return err
 	}
-	if err := s.opts.FS.MkdirAll(IncomingDir, 0o750); err != nil {
-		return err
-	}
-	if err := s.opts.FS.SyncDir(compactlog.Root); err != nil {
-		return err
-	}
-	return s.opts.FS.SyncDir(".")
+	return safefile.MakeDirs(s.opts.FS, 0o750, IncomingDir)
 }
 
 // Unstage removes what [Service.Stage] has received.
@@ -123,24 +118,3 @@ func removeOwn(fsys mappedfile.FS) error {
 	}
 	return fsys.SyncDir(IncomingDir)
 }
-
-// folder is a folder as a file system of its own.
-type folder struct {
-	fsys mappedfile.FS
-	dir  string
-}
-
-func (f folder) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {
-	return f.fsys.OpenFile(f.join(name), flag, perm)
-}
-
-func (f folder) MkdirAll(name string, perm fs.FileMode) error {
-	return f.fsys.MkdirAll(f.join(name), perm)
-}
-
-func (f folder) Rename(from, to string) error               { return f.fsys.Rename(f.join(from), f.join(to)) }
-func (f folder) Remove(name string) error                   { return f.fsys.Remove(f.join(name)) }
-func (f folder) ReadDir(name string) ([]fs.DirEntry, error) { return f.fsys.ReadDir(f.join(name)) }
-func (f folder) SyncDir(name string) error                  { return f.fsys.SyncDir(f.join(name)) }
-func (f folder) Lock(name string) (io.Closer, error)        { return f.fsys.Lock(f.join(name)) }
-func (f folder) join(name string) string                    { return path.Join(f.dir, name) }

@@ -224,11 +224,6 @@ func InCheckpoint(d *dialect.Dialect, dispatched int64) int64 {
 	return 0
 }
 
-// AllowsLine reports whether a caller may open a store in the dialect of a line.
-func AllowsLine(id *Identity, line string) bool {
-	return !id.Certain || line == id.Line || line == id.seen.proven
-}
-
 // ShownEngine reports whether a store keeps its transactions in a state table, apart from what its dialect demands. known is
 // false if the store leaves the choice open.
 func ShownEngine(id *Identity, marker *config.Marker) (stateTable, known bool) {

@@ -2,6 +2,7 @@ package derive
 
 import (
 	"cmp"
+	"io"
 	"io/fs"
 	"path"
 	"slices"
@@ -41,6 +42,7 @@ func (s subFS) MkdirAll(name string, perm fs.FileMode) error {
 func (s subFS) Rename(from, to string) error               { return s.FS.Rename(s.path(from), s.path(to)) }
 func (s subFS) Remove(name string) error                   { return s.FS.Remove(s.path(name)) }
 func (s subFS) ReadDir(name string) ([]fs.DirEntry, error) { return s.FS.ReadDir(s.path(name)) }
+func (s subFS) Lock(name string) (io.Closer, error)        { return s.FS.Lock(s.path(name)) }
 func (s subFS) SyncDir(name string) error                  { return s.FS.SyncDir(s.path(name)) }
 
 func (s subFS) OpenFile(name string, flag int, perm fs.FileMode) (mappedfile.File, error) {

@@ -15,10 +15,7 @@ func SkipSign(logEnd int64) []byte { return fmt.Appendln(nil, logEnd) }
 
 // SaveSkipSign writes that file durably. Call it before the damage is overwritten.
 func SaveSkipSign(fsys mappedfile.FS, logEnd int64) error {
-	if err := fsys.MkdirAll(layout.Config, 0o750); err != nil {
-		return err
-	}
-	if err := fsys.SyncDir("."); err != nil {
+	if err := safefile.MakeDirs(fsys, 0o750, layout.Config); err != nil {
 		return err
 	}
 	return safefile.Replace(fsys, layout.Skipped, SkipSign(logEnd), 0o640)

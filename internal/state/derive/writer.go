@@ -2,10 +2,10 @@ package derive
 
 import (
 	"io/fs"
-	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -16,7 +16,8 @@ func CheckLine(id *Identity, marker *config.Marker, requested string) error {
 		return nil
 	}
 	id.Weigh(marker.Dialect, marker.TransactionEngine == StateTableEngine)
-	if requested != "" && !AllowsLine(id, requested) {
+	allowed := !id.Certain || requested == id.Line || requested == id.seen.proven
+	if requested != "" && !allowed {
 		return remedy.WrongOptions(remedy.Errorf("%v %s requested, but the directory was written by %s: %s; leave the option out, or set it to %[3]s",
 			remedy.Option("Dialect"), requested, id.Line, id.Why))
 	}
@@ -25,18 +26,7 @@ func CheckLine(id *Identity, marker *config.Marker, requested string) error {
 
 // MakeStateDirs gives a state table its folders at once, because they identify the line of the store.
 func MakeStateDirs(fsys mappedfile.FS, perm fs.FileMode) error {
-	for _, dir := range []string{StateTableDir, RedoLogDir} {
-		if err := fsys.MkdirAll(dir, perm); err != nil {
-			return err
-		}
-		for dir != "." { // creating a file later syncs only its own folder
-			dir = path.Dir(dir)
-			if err := fsys.SyncDir(dir); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return safefile.MakeDirs(fsys, perm, StateTableDir, RedoLogDir)
 }
 
 // FinishLog is the first step of a clean stop. It refuses further appends, makes the log durable and returns its end.

@@ -1,4 +1,5 @@
-// Package safefile replaces small files atomically and durably, removes files durably, and reads whole files up to a limit.
+// Package safefile replaces small files atomically and durably, makes folders and removes files durably,
+// and reads whole files up to a limit.
 //
 // The new content is written to NAME.tmp, synced and renamed to NAME; then the directory is synced. After a crash or a
 // power cut, NAME holds either all of the old content or all of the new. Callers must not replace one file concurrently.

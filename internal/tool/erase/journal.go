@@ -70,10 +70,7 @@ func (j *journal) save(fsys mappedfile.FS) error {
 	if err := safefile.CheckSize(derive.EraseJournal, b, layout.Limit(derive.EraseJournal)); err != nil {
 		return fmt.Errorf("%w: erase fewer messages at once", err)
 	}
-	if err := fsys.MkdirAll(path.Dir(derive.EraseJournal), 0o750); err != nil {
-		return err
-	}
-	if err := fsys.SyncDir("."); err != nil {
+	if err := safefile.MakeDirs(fsys, 0o750, path.Dir(derive.EraseJournal)); err != nil {
 		return err
 	}
 	return safefile.Replace(fsys, derive.EraseJournal, b, 0o640)
