@@ -79,7 +79,7 @@ type truncatedQueues struct {
 	err error
 }
 
-func (t *truncatedQueues) EndOf(q names.Queue) (int64, bool) { return t.of.endOf(q.Topic, q.ID), true }
+func (t *truncatedQueues) EndOf(q names.Queue) int64 { return t.of.endOf(q.Topic, q.ID) }
 
 func (t *truncatedQueues) Oldest(name names.Queue) int64 {
 	q := t.of.queues.Lookup(name.Topic, name.ID)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"slices"
 
@@ -169,12 +168,7 @@ func (p *progress) addIndex(to mappedfile.FS, x *index.Index) (err error) {
 		if info.Header.Keys() > 0 {
 			e.Used = e.Size - int64(info.Entries-info.Header.IndexCount)*index.EntrySize
 		}
-		f, err := to.OpenFile(name, os.O_RDONLY, 0)
-		if err != nil {
-			return err
-		}
-		_, err = f.ReadAt(e.Header, 0)
-		if err = errors.Join(err, f.Close()); err != nil {
+		if err := derive.ReadPadded(to, name, e.Header, 0); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		p.Files[name] = e

@@ -86,7 +86,7 @@ func (p *Plan) restarts(kept []batchlog.Offset) (all []batchlog.Offset) {
 // lastKeptOffsets returns the last offset of each group in the trailers that stay, and the number after the last readable one.
 func (p *Plan) lastKeptOffsets() (last []batchlog.Offset, next int64, _ error) {
 	first, stored := p.Queues.Bounds(trailerQueue.Topic, trailerQueue.ID)
-	end, index := p.endOf(trailerQueue), map[batchlog.Offset]int{}
+	end, index := p.Queues.EndOf(trailerQueue), map[batchlog.Offset]int{}
 	if p.Log.Start() > 0 { // the earlier ones may have expired
 		next = end
 	}

@@ -148,7 +148,7 @@ func (p *Plan) planTransactions(context.Context) (err error) {
 }
 
 func (p *Plan) planTimers(context.Context) error {
-	if len(p.doneTimers) == 0 || p.Log.Start() == 0 {
+	if len(p.doneTimers) == 0 {
 		return nil
 	}
 	first := p.Queues.Oldest(names.Queue{Topic: names.TimerTopic})
@@ -174,12 +174,12 @@ func (p *Plan) Apply() (changed bool, _ error) {
 		}
 	}
 	for _, l := range p.levels {
-		l.EndAt(p.endOf(names.Queue{Topic: names.ScheduleTopic, ID: int32(l.Number - 1)}))
+		l.EndAt(p.Queues.EndOf(names.Queue{Topic: names.ScheduleTopic, ID: int32(l.Number - 1)}))
 		t.SetDelay(l.Progress(p.Queues))
 	}
 	Lower(t, func(group string, q names.Queue, _ int64) int64 {
 		if p.Reuse || names.ReadByStore(q.Topic) || group == revive.Group {
-			return p.endOf(q)
+			return p.Queues.EndOf(q)
 		}
 		return math.MaxInt64
 	})
@@ -193,12 +193,4 @@ func (p *Plan) Apply() (changed bool, _ error) {
 func (p *Plan) retainedFrom(topic string) int64 {
 	first, _ := p.Queues.Bounds(topic, 0)
 	return first
-}
-
-// endOf returns where a queue ends after the cut, or math.MaxInt64 if nothing shows that.
-func (p *Plan) endOf(q names.Queue) int64 {
-	if end, known := p.Queues.EndOf(q); known {
-		return end
-	}
-	return math.MaxInt64
 }

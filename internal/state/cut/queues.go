@@ -19,8 +19,8 @@ import (
 // Queues are the queues of a store before a cut.
 type Queues interface {
 	state.Source
-	// EndOf returns the queue offset at which a queue ends after the cut, if that is known.
-	EndOf(q names.Queue) (end int64, known bool)
+	// EndOf returns the queue offset at which a queue ends after the cut, or math.MaxInt64 if nothing shows that.
+	EndOf(q names.Queue) int64
 	// Oldest returns the queue offset of the oldest record that has not expired, even if it is removed or cut.
 	Oldest(q names.Queue) int64
 	// FirstCut returns the queue offset of the first record that is cut, or math.MaxInt64.
@@ -100,29 +100,23 @@ func (s *scannedQueues) Record(topic string, id int32, at int64) (*commitlog.Rec
 	return nil, s.err
 }
 
-func (s *scannedQueues) EndOf(name names.Queue) (int64, bool) {
+func (s *scannedQueues) EndOf(name names.Queue) int64 {
 	if s.damaged {
 		if q := s.queue(name); q != nil && q.kept >= 0 {
-			return q.kept, true
+			return q.kept
 		} else if s.log.Start() == 0 {
-			return 0, true
+			return 0
 		}
 	}
-	s.consultUnits(name)
-	first, ok := s.firsts[name]
-	return first, ok
-}
-
-// consultUnits looks in the files of a queue for records that go, and that are unreadable. If all earlier records of the
-// queue have expired, nothing else shows where it ends. Files that cannot be read add nothing.
-func (s *scannedQueues) consultUnits(name names.Queue) {
-	u, ok := s.firstCutUnit(name)
-	if !ok {
-		return
+	end, readable := s.firsts[name]
+	if !readable {
+		end = math.MaxInt64
 	}
-	if first, known := s.firsts[name]; !known || u.at < first {
-		s.firsts[name] = u.at
+	// The files also show the records that go and are unreadable. If all earlier records have expired, nothing else shows the end.
+	if u, ok := s.firstCutUnit(name); ok {
+		return min(end, u.at)
 	}
+	return end
 }
 
 // cutUnit is the first unit of a queue that goes.
@@ -131,7 +125,7 @@ type cutUnit struct {
 	afterGap bool // a filler precedes it
 }
 
-// firstCutUnit reads the files of the queues only where the log cannot tell.
+// firstCutUnit reads the files of the queues only where the log cannot tell. Files that cannot be read add nothing.
 func (s *scannedQueues) firstCutUnit(name names.Queue) (cutUnit, bool) {
 	if s.cutUnits == nil && s.damaged {
 		s.cutUnits = firstUnitsFrom(s.log.FS, s.at)
@@ -170,9 +164,9 @@ func (s *scannedQueues) Oldest(name names.Queue) int64 {
 }
 
 func (s *scannedQueues) FirstCut(name names.Queue) int64 {
-	end, known := s.EndOf(name)
-	if !known {
-		return math.MaxInt64
+	end := s.EndOf(name)
+	if end == math.MaxInt64 {
+		return end
 	}
 	_, readable := s.firsts[name]
 	switch u, ok := s.firstCutUnit(name); { // an earlier gap is not cut, and an archive may have the only copies of its messages

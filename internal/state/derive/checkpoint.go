@@ -135,10 +135,8 @@ func PositionsOf(fsys mappedfile.FS, stop *config.CleanStop) *Positions {
 // markerTime returns the modification time of the store's marker, or zero.
 func markerTime(fsys mappedfile.FS) time.Time {
 	entries, _ := fsys.ReadDir(path.Dir(config.MarkerFile)) // the marker itself was readable, and is enough
-	for _, e := range entries {
-		if info, err := e.Info(); err == nil && e.Name() == path.Base(config.MarkerFile) {
-			return info.ModTime()
-		}
+	if info := infoOf(entries, path.Base(config.MarkerFile)); info != nil {
+		return info.ModTime()
 	}
 	return time.Time{}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"math"
-	"os"
 	"path"
 	"slices"
 	"sync"
@@ -118,13 +117,9 @@ func wasRocketMQLast(fsys mappedfile.FS, aborted bool, changedAfter func(time.Ti
 
 // hasRecordAt reports whether a record or a blank begins at a physical offset.
 func hasRecordAt(fsys mappedfile.FS, physical, segmentSize int64) bool {
-	f, err := fsys.OpenFile(path.Join(CommitLogDir, mappedfile.SegmentName(physical-physical%segmentSize)), os.O_RDONLY, 0)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }() // only read
+	file := path.Join(CommitLogDir, mappedfile.SegmentName(physical-physical%segmentSize))
 	b := make([]byte, commitlog.BlankSize)
-	if _, err := f.ReadAt(b, physical%segmentSize); err != nil {
+	if err := ReadPadded(fsys, file, b, physical%segmentSize); err != nil {
 		return false
 	}
 	return beginsRecord(b) || commitlog.IsBlank(b)

@@ -1,8 +1,6 @@
 package derive
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path"
 	"slices"
@@ -19,9 +17,9 @@ const ExtensionDir = layout.Extensions
 
 // Extensions resolves tags codes that are addresses in a queue's extension files. It is not safe for concurrent use.
 type Extensions struct {
-	FS     mappedfile.FS
-	dir    string  // the directory that starts describes
-	starts []int64 // ascending
+	FS    mappedfile.FS
+	dir   string    // the directory that files lists
+	files []Segment // ascending
 }
 
 // TagsCode returns the tags code of a unit, following an extension address if necessary. ok is false if the address
@@ -37,29 +35,21 @@ func TagsCode(fsys mappedfile.FS, q *consumequeue.Queue, u consumequeue.Unit) (c
 // tagsCode returns the tags code at an extension address, or false if no unit is there.
 func (e *Extensions) tagsCode(topic string, id int32, address int64) (int64, bool) {
 	if dir := path.Join(ExtensionDir, topic, strconv.FormatInt(int64(id), 10)); e.dir != dir {
-		e.dir, e.starts = dir, e.starts[:0]
-		entries, err := e.FS.ReadDir(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return 0, false
-		}
-		for _, entry := range entries {
-			if start, ok := mappedfile.ParseSegmentName(entry.Name()); ok && entry.Type().IsRegular() {
-				e.starts = append(e.starts, start)
-			}
-		}
+		e.dir = dir
+		e.files, _ = segmentFiles(e.FS, dir) // no address leads into a folder that cannot be read
 	}
 	offset := consumequeue.ExtOffset(address)
-	for _, start := range slices.Backward(e.starts) {
-		if start <= offset {
-			return e.read(start, offset-start)
+	for _, f := range slices.Backward(e.files) {
+		if f.Start <= offset {
+			return e.read(f.File, offset-f.Start)
 		}
 	}
 	return 0, false
 }
 
-// read returns the tags code of the unit at byte at of the segment that begins at start.
-func (e *Extensions) read(start, at int64) (int64, bool) {
-	f, err := e.FS.OpenFile(path.Join(e.dir, mappedfile.SegmentName(start)), os.O_RDONLY, 0)
+// read returns the tags code of the unit at byte at of a file.
+func (e *Extensions) read(file string, at int64) (int64, bool) {
+	f, err := e.FS.OpenFile(file, os.O_RDONLY, 0)
 	if err != nil {
 		return 0, false
 	}

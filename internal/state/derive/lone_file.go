@@ -18,13 +18,8 @@ func (s Size) EndsBeforeLog(fsys mappedfile.FS) bool {
 	if !s.Alone || s.impossible || unit == 1 {
 		return false
 	}
-	f, err := fsys.OpenFile(s.File, os.O_RDONLY, 0)
-	if err != nil {
-		return false
-	}
 	last := make([]byte, unit) // each kind begins with the physical offset and the size of its record
-	_, err = f.ReadAt(last, s.Bytes-unit)
-	_ = f.Close()
+	err := ReadPadded(fsys, s.File, last, s.Bytes-unit)
 	if err != nil || mappedfile.AllZero(last) {
 		return false
 	}
