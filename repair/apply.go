@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -56,11 +57,7 @@ func (j *Journal) stageAll(ctx context.Context, fsys mappedfile.FS) error {
 // discard removes the folder of a repair that failed before its first step, and returns the cause. A leftover only
 // costs space.
 func (j *Journal) discard(fsys mappedfile.FS, cause error) error {
-	entries, _ := fsys.ReadDir(j.Dir())
-	for _, e := range entries {
-		_ = fsys.Remove(path.Join(j.Dir(), e.Name()))
-	}
-	_ = fsys.Remove(j.Dir())
+	_ = safefile.RemoveAll(fsys, j.Dir())
 	return fmt.Errorf("%w; nothing was changed", cause)
 }
 
@@ -88,15 +85,21 @@ func (j *Journal) stage(fsys mappedfile.FS, i int) error {
 		if s.source == nil {
 			return writeFile(fsys, path.Join(j.Dir(), fresh), s.content)
 		}
-		return s.copyIn(fsys, path.Join(j.Dir(), fresh))
+		return copyFile(s.source, s.sourceFile, fsys, path.Join(j.Dir(), fresh))
 	case Resize:
 	}
 	return nil
 }
 
-// copyIn copies the step's source.
-func (s *Step) copyIn(fsys mappedfile.FS, to string) (err error) {
-	src, err := s.source()
+// writeFile creates a file with the given content.
+func writeFile(fsys mappedfile.FS, name string, b []byte) error {
+	size := int64(len(b))
+	return create(fsys, name, size, io.NewSectionReader(bytes.NewReader(b), 0, size))
+}
+
+// copyFile copies a whole file of source, which may be another directory than fsys.
+func copyFile(source mappedfile.FS, name string, fsys mappedfile.FS, to string) (err error) {
+	src, err := source.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -105,7 +108,7 @@ func (s *Step) copyIn(fsys mappedfile.FS, to string) (err error) {
 	if err != nil {
 		return err
 	}
-	return copyBytes(fsys, src, 0, size, to)
+	return create(fsys, to, size, io.NewSectionReader(src, 0, size))
 }
 
 // copyOut copies a range of a store file. Bytes past the end of the file, which an earlier step pads, count as zeros.
@@ -120,24 +123,22 @@ func copyOut(fsys mappedfile.FS, name string, off, n int64, to string) (err erro
 		return err
 	}
 	present := min(n, max(size-off, 0))
-	if err := copyBytes(fsys, src, off, present, to); err != nil || present == n {
-		return err
-	}
-	return resize(fsys, to, n)
+	return create(fsys, to, n, io.NewSectionReader(src, off, present))
 }
 
-// copyBytes creates a file from n bytes of src. Zeros become holes where the file system supports them.
-func copyBytes(fsys mappedfile.FS, src io.ReaderAt, off, n int64, to string) (err error) {
-	dst, err := fsys.OpenFile(to, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
+// create writes and syncs a new file of size bytes that begins with src. Zeros become holes where the file system supports
+// them. The caller syncs the folder.
+func create(fsys mappedfile.FS, name string, size int64, src *io.SectionReader) (err error) {
+	dst, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, dst.Close()) }()
-	if err := dst.Truncate(n); err != nil {
+	if err := dst.Truncate(size); err != nil {
 		return err
 	}
-	copied, err := sparse.Copy(dst, io.NewSectionReader(src, off, n))
-	if err != nil || copied.Length < n {
+	copied, err := sparse.Copy(dst, src)
+	if err != nil || copied.Length < src.Size() {
 		return cmp.Or(err, io.ErrUnexpectedEOF)
 	}
 	return dst.Sync()

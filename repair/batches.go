@@ -11,16 +11,16 @@ import (
 
 // beforeBatch moves a cut back to the head of an atomic batch that it would leave unfinished. Opening would cut that part
 // anyway, but without a journal.
-func (r *Repair) beforeBatch(ctx context.Context, segs []inspect.Segment, at int64) (int64, error) {
-	batches := r.dir.BatchFinder()
+func (p *plan) beforeBatch(ctx context.Context, at int64) (int64, error) {
+	batches := p.dir.BatchFinder()
 	defer batches.Close()
-	for _, s := range slices.Backward(segs) {
+	for _, s := range slices.Backward(p.segs) {
 		if s.Start >= at || s.Length == 0 {
 			continue
 		}
 		var last inspect.Batch
 		found := false
-		for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: s.Start, To: min(at, s.End())}, ignore) {
+		for rec, err := range p.dir.Log(ctx, inspect.LogRange{From: s.Start, To: min(at, s.End())}, ignore) {
 			if err == nil && rec.Damaged == "" {
 				found = true
 				last, err = batches.Of(&rec)
@@ -41,8 +41,8 @@ func (r *Repair) beforeBatch(ctx context.Context, segs []inspect.Segment, at int
 
 // keepPlaceOfHead replaces the head at a cut with a filler if retention has deleted all earlier records. Opening would
 // refuse the queues of a log without a record. It returns the log's new end.
-func (p *plan) keepPlaceOfHead(ctx context.Context, segs []inspect.Segment, at int64) (int64, error) {
-	if at == 0 || len(segs) == 0 || at != segs[0].Start {
+func (p *plan) keepPlaceOfHead(ctx context.Context, at int64) (int64, error) {
+	if at == 0 || len(p.segs) == 0 || at != p.segs[0].Start {
 		return at, nil
 	}
 	end := at
@@ -53,7 +53,7 @@ func (p *plan) keepPlaceOfHead(ctx context.Context, segs []inspect.Segment, at i
 		if rec.Damaged == "" && rec.PhysicalOffset == at && batchlog.IsHead(&rec.Record) {
 			end += int64(rec.Size)
 			p.steps = append(p.steps, Step{
-				Op: Patch, File: segs[0].File, Length: end - at, content: recovery.Fillers(at, end, rec.StoreTimestamp),
+				Op: Patch, File: p.segs[0].File, Length: end - at, content: recovery.Fillers(at, end, rec.StoreTimestamp),
 				Why: "a rolled-back record keeps the log from being empty",
 			})
 		}

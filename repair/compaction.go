@@ -56,9 +56,6 @@ func (r *Repair) Compaction(ctx context.Context) (_ *Journal, err error) {
 			next = append(next, q.String()+" still lacks what only its missing bytes had")
 		}
 	}
-	if p.err != nil {
-		return nil, p.err
-	}
 	if len(p.lost) > 0 {
 		next = append(next, "send the lost keys again, because they now have an older value or none")
 	}

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -28,32 +29,30 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	if err := pops.CheckTakeover(r.fsys); err != nil { // its state would apply to the next messages
 		return nil, err
 	}
-	if err := r.checkLog(ctx); err != nil {
-		return nil, err
-	}
-	segs, size, err := r.dir.Segments(ignore)
+	p, err := r.planByLog(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if at < 0 {
-		if at, err = r.firstDamage(ctx, segs, size); err != nil {
-			return nil, err
-		}
-	} else if err := r.checkBoundary(ctx, segs, size, at); err != nil {
-		return nil, err
+		at, err = p.firstDamage(ctx)
+	} else {
+		err = p.checkBoundary(ctx, at)
 	}
-	if at, err = r.beforeBatch(ctx, segs, at); err != nil {
-		return nil, err
-	}
-	p := &plan{Repair: r, logEnd: &at}
-	if err := p.takeBack(ctx, at); err != nil {
-		return nil, err
-	}
-	end, err := p.keepPlaceOfHead(ctx, segs, at)
 	if err != nil {
 		return nil, err
 	}
-	p.cutLog(segs, size, end)
+	if at, err = p.beforeBatch(ctx, at); err != nil {
+		return nil, err
+	}
+	p.logEnd = &at
+	if err := p.takeBack(ctx, at); err != nil {
+		return nil, err
+	}
+	end, err := p.keepPlaceOfHead(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	p.cutLog(end)
 	for _, part := range []func(context.Context, int64) error{p.cutQueues, p.cutRedo, p.cutIndex, p.cutStates, p.cutTimers} {
 		if err := part(ctx, at); err != nil {
 			return nil, err
@@ -62,25 +61,22 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	p.moveAside(recovery.CheckpointFile, "recovery then reads the whole log")
 	p.dropTimerCache()
 	p.markUnclean()
-	if p.err != nil {
-		return nil, p.err
-	}
 	return p.run(ctx, "cut", nextOpen+p.archivesStay(false))
 }
 
 // firstDamage returns the physical offset of the first damage in the log.
-func (r *Repair) firstDamage(ctx context.Context, segs []inspect.Segment, size int64) (int64, error) {
-	damage, err := r.findDamage(ctx)
+func (p *plan) firstDamage(ctx context.Context) (int64, error) {
+	damage, err := p.findDamage(ctx)
 	if err != nil {
 		return 0, err
 	}
-	for i, s := range segs { // a gap, or a cut between two records, leaves no damaged bytes
+	for i, s := range p.segs { // a gap, or a cut between two records, leaves no damaged bytes
 		beforeDamage := len(damage) == 0 || s.End() <= damage[0].From
 		switch {
-		case i == len(segs)-1 || !beforeDamage:
-		case s.Length < size:
-			return r.goodEnd(ctx, s)
-		case segs[i+1].Start > s.End():
+		case i == len(p.segs)-1 || !beforeDamage:
+		case s.Length < p.segmentSize:
+			return p.goodEnd(ctx, s)
+		case p.segs[i+1].Start > s.End():
 			return s.End(), nil
 		}
 	}
@@ -109,17 +105,17 @@ func (r *Repair) findDamage(ctx context.Context) ([]inspect.Finding, error) {
 }
 
 // checkBoundary returns an error unless a record begins or ends at a physical offset.
-func (r *Repair) checkBoundary(ctx context.Context, segs []inspect.Segment, size, at int64) error {
+func (p *plan) checkBoundary(ctx context.Context, at int64) error {
 	from := at
-	for i, s := range segs {
-		if i < len(segs)-1 && at == s.Start+size {
+	for i, s := range p.segs {
+		if i < len(p.segs)-1 && at == s.Start+p.segmentSize {
 			return nil // the start of the next segment, or of a gap
 		}
 		if s.Start <= at && at <= s.End() {
 			from = min(from, s.Start)
 		}
 	}
-	for rec, err := range r.dir.Log(ctx, inspect.LogRange{From: from, To: at + 1}, ignore) {
+	for rec, err := range p.dir.Log(ctx, inspect.LogRange{From: from, To: at + 1}, ignore) {
 		if err != nil {
 			return err
 		}
@@ -136,6 +132,9 @@ type plan struct {
 	steps []Step
 	err   error
 
+	segs        []inspect.Segment // of the log, if the repair needs them
+	segmentSize int64
+
 	lost            []Lost
 	lostPrepared    []int64
 	takenBack, gone []string
@@ -145,39 +144,40 @@ type plan struct {
 }
 
 // cutLog ends the log.
-func (p *plan) cutLog(segs []inspect.Segment, size, at int64) {
-	for i, s := range segs {
+func (p *plan) cutLog(at int64) {
+	for i, s := range p.segs {
 		switch {
 		case s.Start >= at && i > 0:
 			p.steps = append(p.steps, Step{Op: Move, File: s.File, Why: "past the new end of the log"})
-		case s.Start+max(s.Length, size) > at:
-			from := max(at-s.Start, 0)
-			p.zero(s.File, from, s.Length, "past the new end of the log")
-			if s.Length < size {
-				p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: size, Why: "padded to the segment size"})
+		case s.Start+max(s.Length, p.segmentSize) > at:
+			p.zeroRest(s.File, max(at-s.Start, 0), "past the new end of the log")
+			if s.Length < p.segmentSize {
+				p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: p.segmentSize, Why: "padded to the segment size"})
 			}
 		}
 	}
 }
 
-// zero adds a step that zeroes a range of a file, up to its last nonzero byte.
-func (p *plan) zero(file string, from, to int64, why string) {
-	end, err := nonzeroEnd(p.fsys, file, from, to)
-	if err != nil && p.err == nil {
-		p.err = err
-	}
+// zeroRest adds a step that zeroes a file from an offset up to its last nonzero byte.
+func (p *plan) zeroRest(file string, from int64, why string) {
+	end, err := nonzeroEnd(p.fsys, file, from)
+	p.err = cmp.Or(p.err, err)
 	if end > from {
 		p.steps = append(p.steps, Step{Op: Patch, File: file, Offset: from, Length: end - from, Why: why})
 	}
 }
 
-// nonzeroEnd returns the offset after the last nonzero byte of a range, or from if there is none.
-func nonzeroEnd(fsys mappedfile.FS, file string, from, to int64) (int64, error) {
+// nonzeroEnd returns the offset after the last nonzero byte of a file, or from if that is later.
+func nonzeroEnd(fsys mappedfile.FS, file string, from int64) (int64, error) {
 	f, err := fsys.OpenFile(file, os.O_RDONLY, 0)
 	if err != nil {
 		return from, err
 	}
 	defer func() { _ = f.Close() }() // it was only read
+	to, err := f.Size()
+	if err != nil {
+		return from, fmt.Errorf("%s: %w", file, err)
+	}
 	b := make([]byte, min(chunk, max(to-from, 0)))
 	for to > from {
 		part := b[:min(int64(len(b)), to-from)]
@@ -197,9 +197,7 @@ func nonzeroEnd(fsys mappedfile.FS, file string, from, to int64) (int64, error) 
 // moveAside adds a step that moves a file aside, if the file exists.
 func (p *plan) moveAside(file, why string) {
 	there, err := safefile.Exists(p.fsys, file)
-	if err != nil && p.err == nil {
-		p.err = err
-	}
+	p.err = cmp.Or(p.err, err)
 	if there {
 		p.steps = append(p.steps, Step{Op: Move, File: file, Why: why})
 	}
@@ -214,9 +212,7 @@ func (p *plan) replace(file string, content []byte, why string) {
 // markUnclean adds a step that creates the abort file, so that the next opening recovers the store.
 func (p *plan) markUnclean() {
 	there, err := safefile.Exists(p.fsys, recovery.AbortFile)
-	if err != nil && p.err == nil {
-		p.err = err
-	}
+	p.err = cmp.Or(p.err, err)
 	if !there {
 		p.steps = append(p.steps, Step{Op: Place, File: recovery.AbortFile, content: []byte{}, Why: "the next opening must recover the store"})
 	}

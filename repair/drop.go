@@ -2,7 +2,6 @@ package repair
 
 import (
 	"context"
-	"errors"
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/redolog"
@@ -37,7 +36,8 @@ func (p *plan) cutRedo(ctx context.Context, at int64) error {
 // Drop removes the queue units and the trailing redo units that point past the end of the commit log. A stale queue
 // unit between good ones becomes a filler. It also drops the units of the timer log that do not point to their timer.
 func (r *Repair) Drop(ctx context.Context) (*Journal, error) {
-	if err := r.checkLog(ctx); err != nil {
+	p, err := r.planByLog(ctx)
+	if err != nil {
 		return nil, err
 	}
 	stats := &inspect.CheckStats{}
@@ -54,7 +54,6 @@ func (r *Repair) Drop(ctx context.Context) (*Journal, error) {
 			stray[place{f.File, f.Offset}] = true
 		}
 	}
-	p := &plan{Repair: r}
 	if err := p.cutQueues(ctx, stats.LogEnd); err != nil {
 		return nil, err
 	}
@@ -62,10 +61,9 @@ func (r *Repair) Drop(ctx context.Context) (*Journal, error) {
 		return nil, err
 	}
 	p.lowerTimerOffset()
-	err := p.dropTimerUnits(ctx, func(file string, offset, _ int64) bool { return stray[place{file, offset}] })
-	p.dropTimerCache()
-	if err != nil || p.err != nil {
-		return nil, errors.Join(err, p.err)
+	if err := p.dropTimerUnits(ctx, func(file string, offset, _ int64) bool { return stray[place{file, offset}] }); err != nil {
+		return nil, err
 	}
+	p.dropTimerCache()
 	return p.run(ctx, "drop", nextCheck)
 }

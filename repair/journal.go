@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -60,9 +59,10 @@ type Step struct {
 	// Why explains the step to the operator.
 	Why string `json:"why,omitempty"`
 
-	content  []byte                          // what Patch or Place writes; nil makes Patch write zeros
-	source   func() (mappedfile.File, error) // if set, Place copies this file instead
-	prepared string                          // if set, Place takes this synced file of the store instead
+	content    []byte        // what Patch or Place writes; nil makes Patch write zeros
+	source     mappedfile.FS // if set, Place copies sourceFile from there instead
+	sourceFile string
+	prepared   string // if set, Place takes this synced file of the store instead
 }
 
 // Lost is a range of queue offsets whose messages a repair gave up.
@@ -212,19 +212,4 @@ func (j *Journal) save(fsys mappedfile.FS, state State) error {
 		return fmt.Errorf("%s: a journal of %d steps has %d bytes, at most %d can be read again: repair less at once", name, len(j.Steps), len(b), maxJournal)
 	}
 	return safefile.Replace(fsys, name, append(b, '\n'), filePerm)
-}
-
-// writeFile creates and syncs a file. The caller syncs the folder.
-func writeFile(fsys mappedfile.FS, name string, b []byte) (err error) {
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if len(b) > 0 {
-		if _, err := f.WriteAt(b, 0); err != nil {
-			return err
-		}
-	}
-	return f.Sync()
 }

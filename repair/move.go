@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"os"
 	"path"
 	"syscall"
 
@@ -54,7 +53,7 @@ func rename(fsys mappedfile.FS, from, to string) error {
 	case !there:
 		return nil
 	}
-	if err := makeDirs(fsys, path.Dir(to)); err != nil {
+	if err := safefile.MakeDirs(fsys, dirPerm, path.Dir(to)); err != nil {
 		return err
 	}
 	err = fsys.Rename(from, to)
@@ -109,34 +108,13 @@ func sameBytes(fsys mappedfile.FS, a, b string) (bool, error) {
 	return true, nil
 }
 
-// makeDirs durably creates a folder and its parents.
-func makeDirs(fsys mappedfile.FS, dir string) error {
-	if err := fsys.MkdirAll(dir, dirPerm); err != nil {
-		return err
-	}
-	for ; dir != "."; dir = path.Dir(dir) {
-		if err := fsys.SyncDir(path.Dir(dir)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // moving is the suffix of a copy during a move between disks.
 const moving = ".moving"
 
 // moveAcross moves a file to another disk, where a rename is impossible. The copy gets its final name only after the
 // original is removed. After a crash, endMove cleans up.
 func moveAcross(fsys mappedfile.FS, from, to string) error {
-	src, err := fsys.OpenFile(from, os.O_RDONLY, 0)
-	if err != nil {
-		return err
-	}
-	size, err := src.Size()
-	if err == nil {
-		err = copyBytes(fsys, src, 0, size, to+moving)
-	}
-	if err = errors.Join(err, src.Close()); err != nil {
+	if err := copyFile(fsys, from, fsys, to+moving); err != nil {
 		return err
 	}
 	if err := fsys.SyncDir(path.Dir(to)); err != nil {

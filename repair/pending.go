@@ -1,11 +1,8 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/compactlog"
@@ -17,29 +14,32 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// log returns the files of the commit log, and the physical offset after its last byte that is not zero.
-func (p *plan) log() (log state.Log, end int64, _ error) {
-	segs, size, err := p.dir.Segments(ignore)
-	log = state.Log{FS: p.fsys, SegmentSize: size}
-	for _, s := range segs {
+// log returns the files of the commit log.
+func (p *plan) log() state.Log {
+	log := state.Log{FS: p.fsys, SegmentSize: p.segmentSize}
+	for _, s := range p.segs {
 		log.Segments = append(log.Segments, mappedfile.SegmentInfo{Name: s.File, Start: s.Start, Length: s.Length})
 	}
-	for _, s := range slices.Backward(segs) {
-		if n, failure := nonzeroEnd(p.fsys, s.File, 0, s.Length); n > 0 || failure != nil {
-			return log, s.Start + n, failure
+	return log
+}
+
+// writtenEnd returns the physical offset after the log's last byte that is not zero.
+func (p *plan) writtenEnd() (int64, error) {
+	for _, s := range slices.Backward(p.segs) {
+		if n, err := nonzeroEnd(p.fsys, s.File, 0); n > 0 || err != nil {
+			return s.Start + n, err
 		}
 	}
-	return log, 0, err
+	return 0, nil
 }
 
 // takeBack adds the steps that lower the saved progress, so that the work whose results are cut is pending again. They must
 // precede the cut; package cut says why.
 func (p *plan) takeBack(ctx context.Context, at int64) error {
-	log, end, err := p.log()
+	end, err := p.writtenEnd()
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (p *plan) takeBack(ctx context.Context, at int64) error {
 			return err
 		}
 	}
-	cutPlan, err := cut.New(ctx, cut.Request{Log: log, At: at, End: end, Tables: tables, Reuse: p.Reuse})
+	cutPlan, err := cut.New(ctx, cut.Request{Log: p.log(), At: at, End: end, Tables: tables, Reuse: p.Reuse})
 	if err != nil {
 		return err
 	}
@@ -144,23 +144,13 @@ func (p *plan) cutArchive(log *compactlog.Log, from int64) error {
 	return nil
 }
 
-// zeroRest adds a step that zeroes a file from an offset on.
-func (p *plan) zeroRest(file string, from int64, why string) {
-	info, err := fs.Stat(readfs.Of(p.fsys), file)
-	if err != nil {
-		p.err = cmp.Or(p.err, fmt.Errorf("%s: %w", file, err))
-		return
-	}
-	p.zero(file, from, info.Size(), why)
-}
-
 // findTakenBack lists the trims, deletions and values that go with the lost records.
 func (p *plan) findTakenBack(ctx context.Context, l loss) error {
-	log, end, err := p.log()
+	end, err := p.writtenEnd()
 	if err != nil {
 		return err
 	}
-	lost := cut.Loss{Log: log, End: end, Covers: l.covers}
+	lost := cut.Loss{Log: p.log(), End: end, Covers: l.covers}
 	for _, units := range p.lost {
 		if units.Topic == names.CatalogTopic {
 			lost.Catalog += units.To - units.From + 1

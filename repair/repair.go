@@ -118,9 +118,21 @@ func (r *Repair) checkLog(ctx context.Context) error {
 	return r.checkTopics(ctx)
 }
 
-// run journals and applies the steps. It returns ErrUnfinished after an interrupted repair, and ErrNothing without
-// steps.
+// planByLog begins the plan of a repair that goes by the log.
+func (r *Repair) planByLog(ctx context.Context) (*plan, error) {
+	if err := r.checkLog(ctx); err != nil {
+		return nil, err
+	}
+	segs, size, err := r.dir.Segments(ignore)
+	return &plan{Repair: r, segs: segs, segmentSize: size}, err
+}
+
+// run journals and applies the steps, unless the planning has failed. It returns ErrUnfinished after an interrupted repair,
+// and ErrNothing without steps.
 func (p *plan) run(ctx context.Context, kind, next string) (*Journal, error) {
+	if p.err != nil {
+		return nil, p.err
+	}
 	r, steps := p.Repair, p.steps
 	all, number, err := readJournals(r.fsys)
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"strings"
 
@@ -36,9 +35,6 @@ func (r *Repair) RestoreConfig(ctx context.Context) (*Journal, error) {
 		p.moveAside(f.File, f.Text)
 		p.place(r.fsys, f.File+".bak", f.File, "the backup "+path.Base(f.File)+".bak is good")
 	}
-	if p.err != nil {
-		return nil, p.err
-	}
 	j, err := p.run(ctx, "restore", "changes since the backup are lost: review the offsets of the groups")
 	restoredTheRest := err == nil || errors.Is(err, ErrNothing)
 	if len(lost) > 0 && restoredTheRest {
@@ -64,8 +60,5 @@ func (r *Repair) noBackup(f inspect.Finding) error {
 
 // place adds a step that copies a file into the store.
 func (p *plan) place(from mappedfile.FS, name, to, why string) {
-	p.steps = append(p.steps, Step{
-		Op: Place, File: to, Why: why,
-		source: func() (mappedfile.File, error) { return from.OpenFile(name, os.O_RDONLY, 0) },
-	})
+	p.steps = append(p.steps, Step{Op: Place, File: to, Why: why, source: from, sourceFile: name})
 }

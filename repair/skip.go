@@ -21,42 +21,38 @@ import (
 // units into fillers, or removes them at the end of a queue. [Journal].Lost lists them. Segments that were cut short are
 // padded. Damage at the end of the log stays, because opening cuts it.
 func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
-	if err := r.checkLog(ctx); err != nil {
+	p, err := r.planByLog(ctx)
+	if err != nil {
 		return nil, err
 	}
 	damage, err := r.findDamage(ctx)
 	if err != nil {
 		return nil, err
 	}
-	segs, size, err := r.dir.Segments(ignore)
-	if err != nil {
-		return nil, err
-	}
-	p := &plan{Repair: r}
 	times, err := p.scanLog(ctx, damage)
 	if err != nil {
 		return nil, err
 	}
-	damaged, err := p.padSegments(ctx, segs, size)
+	damaged, err := p.padSegments(ctx)
 	if err != nil {
 		return nil, err
 	}
 	blanked := slices.Clone(damaged)
 	for _, f := range damage {
-		i := slices.IndexFunc(segs, func(s inspect.Segment) bool { return s.File == f.File })
+		i := slices.IndexFunc(p.segs, func(s inspect.Segment) bool { return s.File == f.File })
 		switch {
-		case i < 0 || f.To <= f.From || f.To >= segs[len(segs)-1].End(): // the end of the log
+		case i < 0 || f.To <= f.From || f.To >= p.segs[len(p.segs)-1].End(): // the end of the log
 			continue
 		case inDamage(damaged, f.From): // the lost end of a short segment
 			continue
-		case f.To >= segs[i].End():
-			p.blank(segs[i], f)
+		case f.To >= p.segs[i].End():
+			p.blank(p.segs[i], f)
 			blanked = append(blanked, f)
 		case f.To-f.From < commitlog.MinRecordSize:
 			return nil, remedy.Errorf("%s: offset %d: %d damaged bytes are too few for a filler record: restore them, or run %v",
 				f.File, f.Offset, f.To-f.From, remedy.Run("repair", "cut"))
 		default:
-			p.fill(segs[i], f, times[f.From])
+			p.fill(p.segs[i], f, times[f.From])
 		}
 		damaged = append(damaged, f)
 	}
@@ -73,12 +69,9 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		p.moveAside(recovery.CheckpointFile, "the next opening then finds the commits that have lost their op messages")
 	}
 	if len(damaged) > 0 {
-		p.replace(layout.Skipped, derive.SkipSign(segs[len(segs)-1].End()), "the store must look for the jobs of skipped records")
+		p.replace(layout.Skipped, derive.SkipSign(p.segs[len(p.segs)-1].End()), "the store must look for the jobs of skipped records")
 		p.dropTimerCache()
 		p.markUnclean()
-	}
-	if p.err != nil {
-		return nil, p.err
 	}
 	j, err := p.run(ctx, "skip", nextOpen+p.archivesStay(true))
 	if errors.Is(err, ErrNothing) {
@@ -107,17 +100,17 @@ func inDamage(damaged []inspect.Finding, offset int64) bool {
 }
 
 // padSegments pads the short segments before the last one and ends each with a blank. It returns the lost ranges.
-func (p *plan) padSegments(ctx context.Context, segs []inspect.Segment, size int64) (damaged []inspect.Finding, err error) {
-	for i, s := range segs {
-		if s.Length >= size || i == len(segs)-1 {
+func (p *plan) padSegments(ctx context.Context) (damaged []inspect.Finding, err error) {
+	for i, s := range p.segs {
+		if s.Length >= p.segmentSize || i == len(p.segs)-1 {
 			continue
 		}
-		lost := inspect.Finding{To: s.Start + size}
+		lost := inspect.Finding{To: s.Start + p.segmentSize}
 		if lost.From, err = p.goodEnd(ctx, s); err != nil {
 			return nil, err
 		}
-		p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: size, Why: "padded to the segment size"})
-		s.Length = size
+		p.steps = append(p.steps, Step{Op: Resize, File: s.File, Size: s.Length, NewSize: p.segmentSize, Why: "padded to the segment size"})
+		s.Length = p.segmentSize
 		p.blank(s, lost)
 		damaged = append(damaged, lost)
 	}

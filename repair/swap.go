@@ -101,7 +101,6 @@ type queueSwap struct {
 	*plan
 	rebuilt *inspect.Dir
 	filter  inspect.QueueFilter // the queues that were rebuilt
-	segs    []inspect.Segment   // of the store's log
 }
 
 // swapQueues is swapFiles for queues. It also lists the lost messages and keeps the ends.
@@ -112,7 +111,8 @@ func (p *plan) swapQueues(ctx context.Context, made mappedfile.FS, part inspect.
 	if err := errors.Join(logErr, sizeErr, err); err != nil {
 		return err
 	}
-	s := &queueSwap{p, rebuilt, inspect.QueueFilter{Topic: part.Topic, Queue: part.Queue}, segs}
+	p.segs = segs
+	s := &queueSwap{p, rebuilt, inspect.QueueFilter{Topic: part.Topic, Queue: part.Queue}}
 	emptied := s.emptiedQueues(ctx, old, size)
 	stays := func(name string) bool { return emptied[path.Dir(name)] }
 	p.swapFiles(made, slices.DeleteFunc(old, stays), slices.DeleteFunc(fresh, stays))
@@ -284,7 +284,7 @@ func (p *plan) patchQueues(ctx context.Context, made mappedfile.FS, part inspect
 		p.patch(u.File, u.Offset, u.AppendTo(unit[:0]), "rebuilt")
 	}
 	p.dropTimerCache()
-	return errors.Join(ctx.Err(), p.err)
+	return ctx.Err()
 }
 
 // patch adds new bytes for a file to the plan. Consecutive ranges share a step.

@@ -70,10 +70,6 @@ type queueEditor struct {
 // removeUnits turns the units of lost records into fillers, and renews the other fillers of their gaps. At the end of a
 // queue it clears the units that nothing refers to, as opening does.
 func (p *plan) removeUnits(ctx context.Context, l loss) error {
-	segs, size, err := p.dir.Segments(ignore)
-	if err != nil {
-		return err
-	}
 	offsets := p.offsets
 	if offsets == nil {
 		offsets = &config.ConsumerOffsets{}
@@ -84,14 +80,12 @@ func (p *plan) removeUnits(ctx context.Context, l loss) error {
 			return err
 		}
 	}
-	e := &queueEditor{plan: p, loss: l, log: ends.LogShape{End: l.logEnd, SegmentSize: size}, readTo: derive.ReadOffsets(offsets)}
-	e.saved, err = ends.Load(p.fsys)
+	saved, err := ends.Load(p.fsys)
 	if err != nil {
 		return err
 	}
-	if len(segs) > 0 {
-		e.log.Start = segs[0].Start
-	}
+	log := ends.LogShape{Start: p.log().Start(), End: l.logEnd, SegmentSize: p.segmentSize}
+	e := &queueEditor{plan: p, loss: l, log: log, readTo: derive.ReadOffsets(offsets), saved: saved}
 	for u, err := range p.dir.Queues(ctx, inspect.QueueFilter{}, ignore) {
 		if err != nil {
 			return err
