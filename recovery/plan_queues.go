@@ -177,7 +177,7 @@ func (p *queuePlanner) planRebuild(pl *queuePlan, found int64) error {
 	first, _ := q.Bounds()
 	from, to := p.gapBetweenFiles(q)
 	switch {
-	case sp.first < first && found > first:
+	case sp.first < first && len(q.Segments()) > 0:
 		good, err := p.goodEnd(q, found)
 		if err != nil {
 			return err

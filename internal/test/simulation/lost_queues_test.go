@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"maps"
 	"path"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -157,4 +161,18 @@ func (w *world) forgetEnds(lost string, saved *ends.Table) {
 			}
 		}
 	}
+}
+
+// A light queue loses its first file, and a power cut has left no unit in the second one.
+func TestAQueueThatKeepsOnlyAFileWithoutUnits(t *testing.T) {
+	const seed = 8302141
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	steps := []step{
+		{0, &operation{name: "put delayed", run: func(w *world) { w.put(w.drawMessage(delayed)) }}, 13117381723639480380},
+		{1, &operation{name: "roll timers", run: (*world).rollTimers}, 3880091277752241687},
+		{2, &operation{name: "lose queues", run: (*world).loseQueues}, 10267547533392218863},
+	}
+	trace, v := run(t, seed, steps, nil)
+	require.Nil(t, v)
+	require.Contains(t, strings.Join(trace, "\n"), "the first file is lost after a power cut")
 }
