@@ -279,6 +279,9 @@ func (w *world) promoteFollower() {
 	if part := m.parts[lacking]; len(part) > 0 {
 		lacking = part[0]
 	}
+	if lacking.PhysicalOffset <= m.start { // only the bytes that it receives tell a store that it is a follower
+		return
+	}
 	var log []byte
 	for at := m.start; at < lacking.PhysicalOffset; at = m.start + int64(len(log)) {
 		err := w.store.ReadRaw(at, int(lacking.PhysicalOffset-at), func(b []byte) error { log = append(log, b...); return nil })
