@@ -73,7 +73,7 @@ type groupPastEnd struct {
 
 // warning says what was found, and what was done about it.
 func (g groupPastEnd) warning(file string) recovery.Warning {
-	outcome := "a follower may be ahead; any other store lowers the offset before its first put"
+	outcome := fmt.Sprintf("unless this is a follower that catches up, the group goes back to %d before the next message is stored", g.next)
 	switch {
 	case g.lowered:
 		outcome = fmt.Sprintf("no lost messages explain that, so the group continues at %d", g.next)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -23,11 +24,10 @@ func (s *opener) completeReport() {
 
 // lostLog returns where the log ended if all of it is gone, so that the store only looks new. Otherwise it returns 0.
 func (s *opener) lostLog() int64 {
-	h := s.shape.positions
-	if h == nil || s.report.LogEnd > 0 || s.refused {
+	if s.report.LogEnd > 0 || s.refused {
 		return 0
 	}
-	return max(h.LogEnd, h.Dispatched)
+	return derive.LogEndAt(s.lastStop)
 }
 
 func (s *opener) warned(kind string) bool {
@@ -44,7 +44,7 @@ var lossKinds = []string{
 func (s *Store) logWarnings() {
 	if i := slices.IndexFunc(s.report.Warnings, func(w recovery.Warning) bool { return w.Kind == recovery.KindOffsetPastEnd }); i >= 0 {
 		w := s.report.Warnings[i]
-		s.opts.Logger.Warn("a group's offset was past the end of its queue; Store.Report lists all warnings", "file", w.File, "text", w.Text)
+		s.opts.Logger.Warn("a group's offset was past the end of its queue", "file", w.File, "text", w.Text)
 	}
 	for _, w := range s.report.Warnings {
 		if slices.Contains(lossKinds, w.Kind) {

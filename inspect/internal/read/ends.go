@@ -80,9 +80,9 @@ func (o *Outlook) Outcome(offset, next int64) string {
 	case o.member:
 		return "a member gets the missing messages from its broker group"
 	case offset <= next:
-		return fmt.Sprintf("when rocketstore next opens the store, the queue continues at %d", next)
+		return fmt.Sprintf("before rocketstore stores another message, the queue continues at %d", next)
 	default:
-		return fmt.Sprintf("when rocketstore next opens the store, the group goes back to %d", next)
+		return fmt.Sprintf("before rocketstore stores another message, the group goes back to %d", next)
 	}
 }
 
@@ -120,12 +120,12 @@ func (d *Dir) isTroubled(ctx context.Context, segs []derive.Segment) bool {
 func (d *Dir) LostLog() int64 {
 	stop := d.Marker().Clean // first, because a running store may be storing its first message
 	segs, err := d.LogSegments(finding.Ignore)
-	if stop == nil || err != nil {
+	if err != nil {
 		return 0
 	}
 	hasLog := slices.ContainsFunc(segs, func(s derive.Segment) bool { return s.Start > 0 || d.beginsWithData(s) })
 	if hasLog {
 		return 0
 	}
-	return max(stop.LogEnd, stop.Dispatched, 0)
+	return derive.LogEndAt(stop)
 }

@@ -166,3 +166,11 @@ func IndexMark(x *index.Index) (*index.Mark, error) {
 	}
 	return x.Mark()
 }
+
+// LogEndAt returns how far the log reached at the last stop or checkpoint, or 0. stop comes from the marker, and may be nil.
+func LogEndAt(stop *config.CleanStop) int64 {
+	if stop == nil {
+		return 0
+	}
+	return max(stop.LogEnd, stop.Dispatched, 0)
+}

@@ -34,7 +34,8 @@ type WarningRow struct {
 
 // LostUnasked reports whether messages were lost other than by an --on-damage choice.
 func LostUnasked(lost []LostRow, warnings []WarningRow) bool {
-	return len(lost) > 0 && !slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == recovery.KindCut || w.Kind == recovery.KindSkipped })
+	missing := len(lost) > 0 || slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == recovery.KindMissing && w.File == recovery.CommitLogDir })
+	return missing && !slices.ContainsFunc(warnings, func(w WarningRow) bool { return w.Kind == recovery.KindCut || w.Kind == recovery.KindSkipped })
 }
 
 // Refusal describes why a store does not open, with the way out.

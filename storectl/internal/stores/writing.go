@@ -132,6 +132,9 @@ func (w *Writing) RequireStore(dir string) error {
 	if errors.Is(err, mappedfile.ErrCorrupt) {
 		return nil // opening the store reports the damage
 	}
+	if marker, failure := derive.LoadMarker(fsys); failure == nil && derive.LogEndAt(marker.Clean) > 0 {
+		return err // the store has lost its log, and opening says so
+	}
 	if err == nil && id.Empty && !errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) {
 		err = jobdir.WithStoreHint(dir, fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir))
 	}
