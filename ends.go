@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -44,7 +45,7 @@ func (s *Store) recordGaps() error {
 
 // finishEnds makes the files show where the queues continue after recovery. It is the step [postponed.Fillers].
 func (s *Store) finishEnds() error {
-	if err := s.writeFillers(s.report.Lost); err != nil {
+	if err := s.saveState(func() error { return s.writeFillers(s.report.Lost) }); err != nil {
 		return err
 	}
 	if err := s.recordGaps(); err != nil {
@@ -90,26 +91,19 @@ func (s *Store) raiseForGroups() (found []*groupPastEnd) {
 	losses := s.losses
 	losses.Copy = s.writer.IsCopy()
 	evidence := ends.NewEvidence(s.ends, losses)
-	all := s.ConsumerOffsets()
-	s.log.Hold(func() {
-		for _, p := range all {
-			end := max(ends.Assigned(s.queues.Lookup(p.Topic, p.QueueID)), s.ends.Next(p.Topic, p.QueueID))
-			if p.Offset > end && ends.Governs(p.Topic) {
-				evidence.AddRead(p.Topic, p.QueueID, p.Offset)
-				found = append(found, &groupPastEnd{ConsumerProgress: p, end: end})
-			}
+	endOf := func(p ConsumerProgress) int64 {
+		return max(s.nextOffset(names.Queue{Topic: p.Topic, ID: p.QueueID}), s.ends.Next(p.Topic, p.QueueID))
+	}
+	for _, p := range s.ConsumerOffsets() {
+		if end := endOf(p); p.Offset > end && ends.Governs(p.Topic) {
+			evidence.AddRead(p.Topic, p.QueueID, p.Offset)
+			found = append(found, &groupPastEnd{ConsumerProgress: p, end: end})
 		}
-		for _, g := range found {
-			first, stored := bounds(s.queues.Lookup(g.Topic, g.QueueID))
-			g.next = evidence.Next(g.Topic, g.QueueID, g.end, first == stored)
-			if g.next == g.end {
-				continue
-			}
-			if q, err := s.queues.Declare(g.Topic, g.QueueID); err == nil { // a put fails in the same way
-				ends.Raise(q, g.next)
-			}
-		}
-	})
+	}
+	s.log.Hold(func() { evidence.Raise(s.queues) })
+	for _, g := range found {
+		g.next = endOf(g.ConsumerProgress)
+	}
 	return found
 }
 

@@ -25,7 +25,7 @@ func (s *Store) ConsumerOffset(topic, group string, queueID int32) (int64, bool)
 // [Store.SaveConsumerOffsets], [Store.Checkpoint] and [Store.Close]. An open work queue of the group continues at the offset,
 // and forgets its jobs from the lower of the old and the new offset on. The offset may be [FromOldest] or [FromEnd].
 //
-// An offset past the end of the queue stays only until the next opening, which makes sure that the group skips no later message.
+// With an offset past the end of the queue, the group skips the messages up to it, unless the store is opened again before they arrive.
 //
 // It is a seek, and always sets. So a consumer that records its progress with it undoes a [ConsumerGroup.Reset]; use [Cursor.Commit] or
 // [Batch.SetOffset] for that. Unlike Reset, it does not end retries, and does not reach the running loops of cursors.

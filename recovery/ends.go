@@ -14,24 +14,17 @@ import (
 // queueEnds returns the table that says where the queues continue. It exists once planning has begun.
 func (p *Parts) queueEnds() *ends.Table { return derive.EndsOf(p.Derive) }
 
-// loadEnds reads the table unless a store has done so, and adds what a program has put into Deriver.Next.
+// loadEnds reads the table for a program. A store has set its own, and has no Deriver.Next.
 func (p *Parts) loadEnds() error {
-	if p.queueEnds() == nil {
-		table, err := ends.Load(p.FS)
-		if err != nil {
-			return err
-		}
-		derive.UseEnds(p.Derive, table)
-		if p.Derive.Next == nil {
-			p.Derive.Next = derive.NextOffsets{}
-		}
+	if p.queueEnds() != nil && p.Derive.Next == nil {
+		return nil
 	}
-	for topic, queues := range p.Derive.Next {
-		for id, next := range queues {
-			p.queueEnds().Raise(topic, id, next)
-		}
+	table, err := ends.Load(p.FS)
+	derive.UseEnds(p.Derive, table)
+	if p.Derive.Next == nil {
+		p.Derive.Next = derive.NextOffsets{}
 	}
-	return nil
+	return err
 }
 
 // publishEnds copies the table into a program's Deriver.Next. That of a store is nil.

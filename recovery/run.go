@@ -106,7 +106,7 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 	}
 	for q := range r.Queues.All() {
 		_, end := q.Bounds()
-		q.SetNext(max(end, r.queueEnds().Next(q.Topic(), q.ID())))
+		q.SetNext(max(end, r.queueEnds().Next(q.Topic(), q.ID()), r.Derive.Next[q.Topic()][q.ID()]))
 	}
 	r.publishEnds()
 	r.over = true

@@ -75,7 +75,7 @@ func (s *Session) begin(ctx context.Context) error {
 	if _, end := p.Log.Bounds(); s.live.Offset() < end { // the queues would give out their offsets twice
 		return fmt.Errorf("the replay stopped at %d of %d; make room and start again: %w", s.live.Offset(), end, syscall.ENOSPC)
 	}
-	if err := p.resumeEnds(); err != nil {
+	if err := p.resumeEnds(s.report); err != nil {
 		return err
 	}
 	if s.marker.RecordCRC {

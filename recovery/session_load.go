@@ -9,8 +9,10 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // loadMarker checks that a session can continue the directory with these parts. It returns the marker that describes them.
@@ -107,6 +109,7 @@ func (p *Parts) matchSizes(id *Identity, marker *config.Marker) (err error) {
 
 // loadStop reads what the last writer has left for recovery. levels is Options.DelayLevels.
 func (p *Parts) loadStop(marker *config.Marker, levels string) (err error) {
+	p.Derive.Next = derive.NextOffsets{} // recovery fills it from the saved ends
 	p.Hint = derive.PositionsOf(p.FS, marker.Clean)
 	if p.Checkpoint, p.Damaged, err = ReadCheckpoint(p.FS); err != nil {
 		return err
@@ -125,12 +128,25 @@ func (p *Parts) loadStop(marker *config.Marker, levels string) (err error) {
 }
 
 // resumeEnds makes each queue continue after the offsets that it has given out, even if their messages have expired or are lost.
-func (p *Parts) resumeEnds() error {
-	if err := p.queueEnds().Apply(p.Queues); err != nil {
+// After a loss that includes what groups have read, because the session's clean stop hides the loss from the next opening.
+func (p *Parts) resumeEnds(r *Report) error {
+	table := p.queueEnds()
+	if err := table.Apply(p.Queues); err != nil {
 		return err
 	}
-	gap, err := p.queueEnds().Record(p.Queues)
+	troubled := r.Unclean || len(r.Warnings) > 0
+	if troubled && r.LogEnd > 0 {
+		var offsets config.ConsumerOffsets
+		_, _ = config.Load[mappedfile.File](p.FS, &offsets) // a store reports a damaged file
+		evidence := ends.NewEvidence(table, ends.Losses{Troubled: true, LogGone: r.LogStart})
+		evidence.AddOffsets(&offsets)
+		evidence.Raise(p.Queues)
+	}
+	gap, err := table.Record(p.Queues)
 	if err != nil || !gap {
+		return err
+	}
+	if err := table.Save(p.FS); err != nil {
 		return err
 	}
 	return p.Log.LeaveFirstSegment()

@@ -136,3 +136,53 @@ func TestStartRefusesPartsThatDoNotFit(t *testing.T) {
 		require.Equal(t, before, disk.Steps(), want)
 	}
 }
+
+// crashWithGroupAt leaves a crashed store whose queue has five messages, and whose group has read further.
+func crashWithGroupAt(t *testing.T, offset int) mappedfile.FS {
+	t.Helper()
+	disk := crashfs.New(memfs.New())
+	p, s := startSession(t, disk)
+	require.NoError(t, appendMessages(t, p, 5))
+	require.NoError(t, s.Dispatch(t.Context()))
+	require.NoError(t, s.Checkpoint(t.Context()))
+	var offsets config.ConsumerOffsets
+	offsets.Set("T", "G", 0, int64(offset))
+	require.NoError(t, config.Save[mappedfile.File](disk, &offsets))
+	return disk.Image(1)
+}
+
+// The clean stop of a session hides the crash from the next opening. So the session itself must keep the offsets that were read.
+func TestASessionContinuesAQueueAfterTheLostMessagesThatAGroupHasRead(t *testing.T) {
+	disk := crashWithGroupAt(t, 8)
+	for range 2 {
+		p, s := startSession(t, disk)
+		require.EqualValues(t, 8, p.Queues.Lookup("T", 0).NextOffset())
+		require.NoError(t, s.Close(t.Context()))
+	}
+}
+
+func TestEachStartReadsTheSavedEndsAgain(t *testing.T) {
+	first, s := startSession(t, memfs.New())
+	require.NoError(t, s.Close(t.Context()))
+	require.NoError(t, config.SaveIdleQueues[mappedfile.File](first.FS, config.IdleQueues{"T@0": 8}))
+	second := partsOf(t, first.FS)
+	second.Derive = first.Derive
+	s, err := recovery.Start(t.Context(), second, nil)
+	require.NoError(t, err)
+	require.EqualValues(t, 8, second.Queues.Lookup("T", 0).NextOffset())
+	require.EqualValues(t, 8, second.Derive.Next["T"][0])
+	require.NoError(t, s.Close(t.Context()))
+}
+
+func TestRunHonoursTheNextOffsetsOfAProgramWithoutSavingThem(t *testing.T) {
+	p := partsOf(t, crashWithGroupAt(t, 0))
+	require.NoError(t, p.Queues.Load())
+	p.Unclean, p.Derive.Next = true, map[string]map[int32]int64{"T": {0: 1000}}
+	_, live, err := recovery.Run(t.Context(), p, nil)
+	require.NoError(t, err)
+	live.Close()
+	require.EqualValues(t, 1000, p.Queues.Lookup("T", 0).NextOffset())
+	saved, _, err := config.LoadIdleQueues[mappedfile.File](p.FS)
+	require.NoError(t, err)
+	require.Empty(t, saved)
+}

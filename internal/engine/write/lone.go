@@ -120,6 +120,9 @@ func (w *Writer) prepare(ctx context.Context, c *change.Change) error {
 			return err
 		}
 	}
+	if onlyConditions := c != ordinary && len(c.Runs) == 0; onlyConditions { // the log does not grow, so a follower stays one
+		return nil
+	}
 	if err := w.Postponed.RunThrough(postponed.Progress); err != nil {
 		return err
 	}

@@ -3,11 +3,13 @@ package cut
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -23,13 +25,14 @@ type trailer struct {
 func (p *Plan) planOffsets(context.Context) error {
 	expired := map[string]bool{}
 	kept, _ := compacted.Topics(p.Log.FS) // their messages do not expire; without the table, the plan only warns of more
+	saved, _ := ends.Load(p.Log.FS)
 	for _, t := range p.trailers {
 		for _, o := range t.offsets {
 			q := names.Queue{Topic: o.Topic, ID: o.QueueID}
 			if slices.Contains(kept, o.Topic) {
 				continue
 			}
-			if p.Log.Start() > 0 && o.Offset > max(0, o.Before) && !names.ReadByStore(o.Topic) && o.Offset <= p.Queues.Oldest(q) {
+			if p.Log.Start() > 0 && o.Offset > max(0, o.Before) && !names.ReadByStore(o.Topic) && p.hasExpired(q, o.Offset, saved) {
 				expired["group "+o.Group+" in "+q.String()] = true
 			}
 		}
@@ -41,6 +44,17 @@ func (p *Plan) planOffsets(context.Context) error {
 		return nil
 	}
 	return p.planUnreadableTrailers()
+}
+
+// hasExpired reports whether the messages of a queue before an offset have expired. If nothing shows the queue, the rule for a group
+// past the end decides whether it ever had them.
+func (p *Plan) hasExpired(q names.Queue, offset int64, saved *ends.Table) bool {
+	if oldest := p.Queues.Oldest(q); oldest != math.MaxInt64 {
+		return offset <= oldest
+	}
+	evidence := ends.NewEvidence(saved, ends.Losses{LogGone: p.Log.Start()})
+	evidence.AddRead(q.Topic, q.ID, offset)
+	return offset <= evidence.Next(q.Topic, q.ID, 0, true)
 }
 
 // planUnreadableTrailers sets each group back to its last batch that stays, if the saved offsets have batches that nobody can read.

@@ -9,9 +9,11 @@
 // # Invariants
 //
 //   - A queue continues after its last unit, or at its entry in the [Table], whichever is later. The offsets between are a gap.
-//   - The entry is saved before the units that show the same offset are removed.
+//   - The entry is saved before the units that show the same offset are removed. Only on a full disk does recovery cut first;
+//     the entry is then saved before the first put.
 //   - Only a cut that frees offsets, or a queue that begins again, lowers an entry.
-//   - After an opening, no group's offset lies past the end of its queue. So no group skips a message that is stored later.
+//   - An offset that opening finds past the end of its queue is no longer past it at the first put. So the group skips no message
+//     that is stored later. A member of a broker group is exempt, because it gets its lost messages back.
 //
 // The table is the only lasting copy. An open queue carries two figures for speed, and [Set] gives it both. NextOffset is the
 // counter that puts advance under the log's lock. Reserved is the end of a gap, which readers load without a lock.

@@ -1,10 +1,12 @@
 package ends
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -76,4 +78,24 @@ func (e *Evidence) Next(topic string, id int32, shown int64, empty bool) int64 {
 		}
 	}
 	return next
+}
+
+// Raise makes each queue that a group has read continue at [Evidence.Next], in memory. It adds the queues that have no files.
+// Nobody may put meanwhile.
+func (e *Evidence) Raise(queues *consumequeue.Table) {
+	for _, k := range slices.SortedFunc(maps.Keys(e.read), names.Queue.Compare) {
+		q := queues.Lookup(k.Topic, k.ID)
+		end, empty := max(Assigned(q), e.table.Next(k.Topic, k.ID)), true
+		if q != nil {
+			first, stored := q.Bounds()
+			empty = first == stored
+		}
+		next := e.Next(k.Topic, k.ID, end, empty)
+		if next == end {
+			continue
+		}
+		if q, err := queues.Declare(k.Topic, k.ID); err == nil { // otherwise a put fails in the same way
+			Raise(q, next)
+		}
+	}
 }

@@ -43,13 +43,14 @@ func unreadByG(t *testing.T, s *rocketstore.Store) (got []string) {
 }
 
 // textOfWarnings joins the warnings of one kind.
-func textOfWarnings(s *rocketstore.Store, kind string) (text string) {
+func textOfWarnings(s *rocketstore.Store, kind string) string {
+	var text strings.Builder
 	for _, w := range s.Report().Warnings {
 		if w.Kind == kind {
-			text += w.File + ": " + w.Text + "\n"
+			fmt.Fprintf(&text, "%s: %s\n", w.File, w.Text)
 		}
 	}
-	return text
+	return text.String()
 }
 
 // Each case begins with five messages, which the group has read.
@@ -83,8 +84,10 @@ func TestAGroupPastTheEndSkipsNoLaterMessage(t *testing.T) {
 			remove("consumequeue", "checkpoint", config.MarkerFile)(t, s)
 		}, 5, "up to 5, but the queue ends at 3; the messages between are lost, so the queue continues at 5"},
 		{"a lost log", false, remove("commitlog", "consumequeue", "index"), 5, "the queue continues at 5"},
-		{"only the files of config that RocketMQ has too", false, remove("commitlog", "consumequeue", "index", "checkpoint", config.MarkerFile),
-			0, "config/consumerOffset.json: group G has read T/0 up to 5, but the queue ends at 0; no lost messages explain that, so the group continues at 0"},
+		{
+			"only the files of config that RocketMQ has too", false, remove("commitlog", "consumequeue", "index", "checkpoint", config.MarkerFile),
+			0, "config/consumerOffset.json: group G has read T/0 up to 5, but the queue ends at 0; no lost messages explain that, so the group continues at 0",
+		},
 		{"offsets from another store", false, offsets(9), 5, "the group continues at 5"},
 		{"a wild offset after a crash", true, offsets(928803233967072000), 5, "the group continues at 5"},
 	} {
@@ -236,4 +239,43 @@ func followBehindGroup(t *testing.T, received int, stop string, promoted bool) {
 	if at, _ := s.ConsumerOffset("T", "G", 0); at != 5 {
 		require.True(t, promoted && received == 0, "the group is at %d; a client that runs on would skip messages", at)
 	}
+}
+
+func TestABatchWithoutRecordsDoesNotPromoteAFollower(t *testing.T) {
+	o := small()
+	o.FS, o.HoldDelayed = memfs.New(), true
+	s := open(t, "", o)
+	s.SetConsumerOffset("T", "G", 0, 5)
+	require.NoError(t, s.Close(t.Context()))
+	s = open(t, "", o)
+	_, err := s.NewBatch().Commit(t.Context())
+	require.NoError(t, err)
+	at, _ := s.ConsumerOffset("T", "G", 0)
+	require.EqualValues(t, 5, at)
+}
+
+// The group has read 30 messages, of which the log has kept 10. The fillers for RocketMQ need a new file of the queue.
+func TestTheFillersOfLostMessagesMayTakeTheReserve(t *testing.T) {
+	disk, o := memfs.New(), small()
+	o.FS, o.NoIndex = disk, true
+	disk.Limit(1 << 24)
+	s := open(t, "", o)
+	var put []rocketstore.PutResult
+	for range 6 {
+		put = append(put, putFive(t, s)...)
+	}
+	s.SetConsumerOffset("T", "G", 0, 30)
+	require.NoError(t, s.SaveConsumerOffsets())
+	require.NoError(t, s.Abandon())
+	f, err := disk.OpenFile("commitlog/"+mappedfile.SegmentName(0), os.O_RDWR, 0)
+	require.NoError(t, err)
+	_, err = f.WriteAt(make([]byte, 4000), put[10].PhysicalOffset)
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+	disk.Limit(disk.Used() - 3*mappedfile.PageSize) // so the room of the cut units does not help
+
+	s = open(t, "", o)
+	info, _ := s.Queue("T", 0)
+	require.EqualValues(t, 30, info.Max)
+	require.NoError(t, s.Close(t.Context()))
 }
