@@ -256,6 +256,13 @@ func TestABatchWithoutRecordsDoesNotPromoteAFollower(t *testing.T) {
 
 // The group has read 30 messages, of which the log has kept 10. The fillers for RocketMQ need a new file of the queue.
 func TestTheFillersOfLostMessagesMayTakeTheReserve(t *testing.T) {
+	for pages := range int64(12) {
+		loseReadMessagesOnAFullDisk(t, pages*mappedfile.PageSize)
+	}
+}
+
+// loseReadMessagesOnAFullDisk opens the store on a disk that is too small by some bytes, which offsets the room that recovery frees.
+func loseReadMessagesOnAFullDisk(t *testing.T, lacking int64) {
 	disk, o := memfs.New(), small()
 	o.FS, o.NoIndex = disk, true
 	disk.Limit(1 << 24)
@@ -272,7 +279,7 @@ func TestTheFillersOfLostMessagesMayTakeTheReserve(t *testing.T) {
 	_, err = f.WriteAt(make([]byte, 4000), put[10].PhysicalOffset)
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
-	disk.Limit(disk.Used() - 3*mappedfile.PageSize) // so the room of the cut units does not help
+	disk.Limit(disk.Used() - lacking)
 
 	s = open(t, "", o)
 	info, _ := s.Queue("T", 0)
