@@ -65,9 +65,6 @@ func (a *adopter) adopt() error {
 	if err := a.fillGaps(); err != nil {
 		return err
 	}
-	if err := a.keepEnds(); err != nil {
-		return err
-	}
 	if err := a.adoptStates(); err != nil {
 		return err
 	}

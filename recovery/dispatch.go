@@ -1,9 +1,11 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/bits"
 	"sync/atomic"
 
@@ -57,10 +59,10 @@ type Dispatcher struct {
 	batch   batch // the current batch
 	singly  int64 // after a failed batch, records before this physical offset go one at a time
 	count   int64
-	last    int64                 // physical offset of the last record, -1 before the first
-	time    atomic.Int64          // store time of the last record; stored by CatchUp
-	limit   atomic.Pointer[int64] // see SetLimit
-	obeyed  int64                 // see LastLimit
+	last    int64        // physical offset of the last record, -1 before the first
+	time    atomic.Int64 // store time of the last record; stored by CatchUp
+	limit   atomic.Int64 // see SetLimit
+	obeyed  int64        // see LastLimit
 	// visibility keeps half of an atomic batch from the readers. nil admits everything.
 	visibility gate
 	// progress is called periodically with the physical offset reached.
@@ -77,6 +79,7 @@ type stage struct {
 // NewDispatcher returns a dispatcher that starts at physical offset from.
 func NewDispatcher(log *commitlog.Log, derive *Deriver, from int64, sinks ...Sink) *Dispatcher {
 	d := &Dispatcher{log: log, reader: log.NewReader(from), derive: derive, sinks: sinks, last: -1}
+	d.SetLimit(math.MaxInt64)
 	for _, s := range sinks {
 		if b, ok := s.(batchSink); ok {
 			d.stages = append(d.stages, stage{batch: b})
@@ -132,7 +135,7 @@ func (d *Dispatcher) CatchUp(ctx context.Context) error {
 	}
 }
 
-// apply passes the current batch to all sinks.
+// apply passes the current batch to all sinks, and then lets the readers see it.
 func (d *Dispatcher) apply() error {
 	b := &d.batch
 	for i := range b.records {
@@ -154,7 +157,10 @@ func (d *Dispatcher) apply() error {
 			}
 		}
 	}
-	return d.publishVisible()
+	if d.visibility == nil {
+		return nil
+	}
+	return d.visibility.Pass(d.Offset())
 }
 
 func sinkError(s Sink, r *commitlog.Record, err error) error {
@@ -183,10 +189,7 @@ func (d *Dispatcher) announceBatch(ctx context.Context) error {
 	}
 	last := &b.records[n-1]
 	err := d.advance(ctx, n, last.PhysicalOffset, last.StoreTimestamp)
-	if fault == nil {
-		return err
-	}
-	return fault
+	return cmp.Or(fault, err)
 }
 
 // advance counts n more dispatched records and periodically reports progress.
@@ -247,8 +250,6 @@ type queueSink struct {
 	warn    func(Warning)
 	belongs func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool // whether a unit fits the record that it points to
 	ext     *derive.Extensions                                              // nil accepts every extension address
-	place   func(Placement) error                                           // putClaim; bound once, so that Apply allocates nothing
-	light   func(Placement) error                                           // holdClaim; bound once for applyBatch
 
 	recreated map[names.Queue]int64 // see ofDeletedTopic
 
@@ -263,13 +264,7 @@ type queueSink struct {
 // NewQueueSink returns the sink for consume queues. warn receives its repairs. When a record finds another unit at
 // its queue offset, that unit stays if belongs reports that it matches a record. belongs may be nil.
 func NewQueueSink(t *consumequeue.Table, d *Deriver, durable int64, warn func(Warning), belongs func(*consumequeue.Queue, int64, consumequeue.Unit) bool) Sink {
-	return newQueueSink(t, d, durable, warn, belongs)
-}
-
-func newQueueSink(t *consumequeue.Table, d *Deriver, durable int64, warn func(Warning), belongs func(*consumequeue.Queue, int64, consumequeue.Unit) bool) *queueSink {
-	s := &queueSink{table: t, derive: d, durable: durable, warn: warn, belongs: belongs}
-	s.place, s.light = s.putClaim, s.holdClaim
-	return s
+	return &queueSink{table: t, derive: d, durable: durable, warn: warn, belongs: belongs}
 }
 
 func (s *queueSink) Name() string   { return "consume queues" }
@@ -284,7 +279,7 @@ func (s *queueSink) Apply(r *commitlog.Record) error {
 	if err := s.put(x.Own(r), true); err != nil {
 		return err
 	}
-	return x.Light(r, s.place)
+	return x.Light(r, s.putClaim)
 }
 
 func (s *queueSink) Sync(context.Context) error { return s.table.Sync(0) }
@@ -303,7 +298,7 @@ func (s *queueSink) applyBatch(b *batch) error {
 		if err := s.hold(x.Own(&b.records[i]), true); err != nil {
 			return err
 		}
-		if err := x.Light(&b.records[i], s.light); err != nil {
+		if err := x.Light(&b.records[i], s.holdClaim); err != nil {
 			return err
 		}
 	}

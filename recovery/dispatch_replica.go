@@ -2,21 +2,15 @@ package recovery
 
 import (
 	"context"
-	"math"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 )
 
 // SetLimit makes CatchUp stop before the first record that ends after a physical offset. Any goroutine may call it.
-func (d *Dispatcher) SetLimit(offset int64) { d.limit.Store(&offset) }
+func (d *Dispatcher) SetLimit(offset int64) { d.limit.Store(offset) }
 
 // Limit returns the offset given to SetLimit, or math.MaxInt64. Any goroutine may call it.
-func (d *Dispatcher) Limit() int64 {
-	if limit := d.limit.Load(); limit != nil {
-		return *limit
-	}
-	return math.MaxInt64
-}
+func (d *Dispatcher) Limit() int64 { return d.limit.Load() }
 
 // Allowed returns how far CatchUp may go now: up to the limit, and up to the first record that still waits for its
 // sync. Any goroutine may call it.
@@ -57,13 +51,6 @@ func (d *Dispatcher) dropInvisible(n int) (admitted int, err error) {
 		d.reader.Unread(&d.records[admitted])
 	}
 	return admitted, err
-}
-
-func (d *Dispatcher) publishVisible() error {
-	if d.visibility == nil {
-		return nil
-	}
-	return d.visibility.Pass(d.Offset())
 }
 
 // LastLimit returns the limit that applied when CatchUp last returned.

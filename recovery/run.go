@@ -93,10 +93,9 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 		return nil, err
 	}
 	live, err := r.replay(ctx)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = r.setMinOffsets(r.d.LogStart)
 	}
-	err = r.setMinOffsets(r.d.LogStart)
 	if err == nil {
 		err = r.saveUndeleted(live)
 	}

@@ -141,6 +141,9 @@ func (r *runner) replayCached(ctx context.Context, live *Dispatcher, queues *que
 	if len(r.d.damaged) > 0 { // filler records were added after the walk
 		return nil
 	}
+	if i := slices.IndexFunc(all, func(k *segmentCache) bool { return k.full }); i >= 0 {
+		all = all[:i+1] // the dispatcher decodes the records after the first incomplete cache
+	}
 	digests := 0
 	for _, k := range all {
 		for _, c := range k.chunks {
@@ -194,9 +197,6 @@ func (r *runner) indexCached(ctx context.Context, all []*segmentCache) error {
 			}
 		}
 		all[i] = nil
-		if k.full {
-			return nil
-		}
 	}
 	return nil
 }
@@ -228,9 +228,6 @@ func (r *runner) queueCached(ctx context.Context, all []*segmentCache, live *Dis
 			}
 		}
 		all[i] = nil
-		if k.full {
-			return nil
-		}
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (r *runner) trackChanged(q *consumequeue.Queue, at int64) {
 }
 
 // fillGaps turns two kinds of units into fillers: those of skipped records, and those that planDanglingUnits found and the replay
-// has not repaired. It also renews the fillers next to changed units.
+// has not repaired. It also renews the fillers next to changed units, and adds those that end a rebuilt queue.
 //
 // These units are replaced in place. A rebuild would cut the good units after them, and those hold facts that the log lacks: the
 // delivery time of a delayed message, and the place of a record whose queue offset is damaged. A crash after the cut would lose both.
@@ -68,7 +68,7 @@ func (r *runner) fillGaps() error {
 			return err
 		}
 	}
-	return nil
+	return r.keepEnds()
 }
 
 // isUnmarkedFiller reports whether a unit is too short for a record, or repeats the unit of a record's own queue offset.

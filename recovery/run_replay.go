@@ -10,7 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
-// replay feeds the sinks the records that they lack.
+// replay feeds the sinks the records that they lack. It returns the dispatcher even after an error, and the caller must then close it.
 func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 	queues := r.newQueueSink()
 	sinks := []Sink{queues}
@@ -36,9 +36,6 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 	if err == nil {
 		err = r.fillGaps()
 	}
-	if err == nil {
-		err = r.keepEnds()
-	}
 	r.d.Dispatched = live.Count()
 	live.count = 0
 	if err == nil && r.d.rebuildStates {
@@ -47,23 +44,19 @@ func (r *runner) replay(ctx context.Context) (*Dispatcher, error) {
 	if err == nil && !r.d.Trusted {
 		err = r.syncAndCheckpoint(ctx, live)
 	}
-	if err != nil {
-		live.Close()
-		return nil, err
-	}
-	return live, nil
+	return live, err
 }
 
 // newQueueSink returns the sink that repairs the queues during a replay.
 func (r *runner) newQueueSink() *queueSink {
 	p := &queuePlanner{planning: &planning{Parts: r.Parts, d: r.d}}
-	queues := newQueueSink(r.Queues, r.Derive, r.d.replayFrom, r.warn, func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
+	isRight := func(q *consumequeue.Queue, at int64, u consumequeue.Unit) bool {
 		return p.compareUnit(q, at, u) == unitRight
-	})
-	queues.ext = &derive.Extensions{FS: r.FS}
-	queues.recreated = r.d.recreated
-	queues.skipped, queues.rewrote = r.trackSkipped, r.trackChanged
-	return queues
+	}
+	return &queueSink{
+		table: r.Queues, derive: r.Derive, durable: r.d.replayFrom, warn: r.warn, belongs: isRight,
+		ext: &derive.Extensions{FS: r.FS}, recreated: r.d.recreated, skipped: r.trackSkipped, rewrote: r.trackChanged,
+	}
 }
 
 // followReplay returns the function that reports the replay's progress and unmaps the segments that it has left.

@@ -44,14 +44,12 @@ func Start(ctx context.Context, p *Parts, o *Options) (*Session, error) {
 	}
 	s := &Session{parts: p, marker: marker}
 	s.report, s.live, err = Run(ctx, p, o)
-	if err == nil {
-		p.Derive.Levels, marker.DelayLevels = levels, levels.String() // the replay has used those of the stored messages
-		err = s.begin(ctx)
-	}
 	if err != nil {
-		if s.live != nil {
-			s.live.Close()
-		}
+		return nil, err
+	}
+	p.Derive.Levels, marker.DelayLevels = levels, levels.String() // the replay has used those of the stored messages
+	if err := s.begin(ctx); err != nil {
+		s.live.Close()
 		return nil, err
 	}
 	p.Log.Start()
