@@ -66,7 +66,7 @@ func (s *Store) close(caller context.Context) error {
 		return nil
 	}
 	if s.opts.ReadOnly {
-		return s.release()
+		return errors.Join(s.release(), s.unlock())
 	}
 	err := s.finishFiles(ctx)
 	s.finishBackup(caller)
@@ -159,7 +159,7 @@ func (s *Store) stopBackground() {
 	s.steps.Add()
 }
 
-// release closes the open files. If the background never started, it also calls unlock.
+// release closes the open files. The lock stays until unlock.
 func (s *Store) release() error {
 	if s.backup != nil {
 		s.backup.Detach()
@@ -170,23 +170,18 @@ func (s *Store) release() error {
 	}
 	parts := recovery.Parts{Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx}
 	errs = append(errs, parts.Close())
-	if s.stop == nil {
-		errs = append(errs, s.unlock())
-	}
 	return errors.Join(errs...)
 }
 
-// unlock releases the lock, and closes the file layer unless the options provided it.
+// unlock releases the lock, and closes the file layer unless the options provided it. Only the call that sets s.closed runs it.
 func (s *Store) unlock() (err error) {
 	if s.lock != nil {
 		if err = s.lock.Close(); err != nil {
 			err = fmt.Errorf("unlock: %w", err)
 		}
-		s.lock = nil
 	}
 	if s.ownFS != nil {
 		err = errors.Join(err, s.ownFS.Close())
-		s.ownFS = nil
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -67,11 +68,8 @@ func (s *Store) Expire(ctx context.Context, o ExpireOptions) (Expired, error) {
 		return Expired{}, mappedfile.ErrReadOnly
 	}
 	err := s.waitReadable(ctx) // a stalled dispatch must not prevent making room
-	if ctx.Err() != nil {
-		err = ctx.Err()
-	}
 	if ctx.Err() != nil || errors.Is(err, ErrClosed) {
-		return Expired{}, err
+		return Expired{}, cmp.Or(ctx.Err(), err)
 	}
 	r, err := s.retention.Expire(ctx, retention.Request(o))
 	done := Expired{LogStart: r.LogStart, Queues: r.Queues, Bytes: r.Bytes, Messages: r.Messages, Kept: owedOf(r.Kept), Dropped: owedOf(r.Dropped), KeptFor: r.KeptFor}

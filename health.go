@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -33,14 +34,8 @@ const watchEvery = 2 * time.Second
 // watchLog makes the log refuse puts once another program has removed a file that they go to. It also notices when a full
 // disk has room again.
 func (s *Store) watchLog(ctx context.Context) {
-	tick := time.NewTicker(watchEvery)
-	defer tick.Stop()
-	for _, from := s.log.Bounds(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	_, from := s.log.Bounds()
+	for wait.For(ctx, watchEvery) {
 		s.reserve.Check()
 		_, end := s.log.Bounds()
 		if s.log.Queue().VerifyFiles(from) != nil {

@@ -49,7 +49,7 @@ func (s *opener) makeLogDirs() error {
 	if s.logDir == nil {
 		return nil
 	}
-	return s.fsys.MkdirAll(recovery.CommitLogDir, 0o750)
+	return s.fsys.MkdirAll(recovery.CommitLogDir, dirPerm)
 }
 
 // logPlaces returns the log directories for the store's marker, or nil if the log is in the store's own folder.

@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -23,10 +24,7 @@ import (
 // openParts opens log, queues and index without repairing them.
 func (s *opener) openParts() error {
 	budget := mappedfile.FitBudget(s.opts.MaxMapped, s.opts.Logger)
-	flushEvery := s.opts.FlushEvery
-	if flushEvery == 0 {
-		flushEvery = time.Duration(s.dialect.AsyncFlushMillis) * time.Millisecond
-	}
+	flushEvery := cmp.Or(s.opts.FlushEvery, time.Duration(s.dialect.AsyncFlushMillis)*time.Millisecond)
 	var err error
 	s.log, err = commitlog.Open(s.fsys, &commitlog.Options{
 		SegmentSize: s.shape.segment, ReadOnly: s.opts.ReadOnly, Sync: s.opts.Sync, SyncTimeout: s.opts.SyncTimeout, FlushEvery: flushEvery, Write: s.opts.Write,

@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -153,19 +154,13 @@ func (o *Options) withDefaults() (Options, error) {
 	if c.StoreHost.IsZero() {
 		c.StoreHost = message.HostFrom(netip.MustParseAddrPort("127.0.0.1:10911"))
 	}
-	if c.CheckpointEvery == 0 {
-		c.CheckpointEvery = time.Minute
-	}
+	c.CheckpointEvery = cmp.Or(c.CheckpointEvery, time.Minute)
 	if c.Sync == commitlog.SyncGroup && c.Write == mappedfile.Mapped {
 		c.Write = mappedfile.Pwrite
 	}
-	if c.MaxMapped == 0 {
-		c.MaxMapped = 24576
-	}
+	c.MaxMapped = cmp.Or(c.MaxMapped, 24576)
 	c.Logger = badnews.Or(c.Logger)
-	if c.Recovery.Logger == nil {
-		c.Recovery.Logger = c.Logger
-	}
+	c.Recovery.Logger = cmp.Or(c.Recovery.Logger, c.Logger)
 	rules, errs := (*retention.Rules)(&c.Retention).WithDefaults()
 	if c.FS != nil && len(c.LogDirs)+len(c.ReadOnlyLogDirs) > 0 {
 		errs = append(errs, errors.New("rocketstore: LogDirs need a directory, not an FS"))

@@ -2,6 +2,7 @@ package rocketstore
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/recovery"
@@ -19,8 +20,8 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 		return nil, nil, err
 	}
 	s := newOpener(dir, opts, newLoneRole, &attempt{})
-	s.fsys, s.logDir, s.ownFS = home.FS, home.Log, home.OwnFS
-	defer func() { _ = s.release() }() // nothing was written
+	s.fsys, s.logDir = home.FS, home.Log
+	defer func() { _ = errors.Join(s.release(), home.Close()) }() // nothing was written
 	if err := s.checkPlaces(s.fsys); err != nil {
 		return nil, nil, err
 	}

@@ -5,17 +5,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // groupsStore is a store as the owner of consumer groups sees it.
-type groupsStore struct {
-	serviceStore
-	jobs.TableFiles
-}
+type groupsStore struct{ serviceStore }
 
 func (s groupsStore) SavedTable(t config.Table) error { return s.store.role.loadTable(t) }
 

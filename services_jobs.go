@@ -19,9 +19,10 @@ import (
 
 // createJobs creates the services behind work queues and consumer groups.
 func (s *Store) createJobs() {
-	s.groups = groups.New(groupsStore{serviceStore{s.writer, s}, jobsTables{s}}, s.topicTable, s.opts.Logger)
-	s.jobs = jobs.New(jobsStore{serviceStore{s.writer, s}}, s.batches, s.opts.Logger, jobs.Options{
-		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: jobsTables{s},
+	store := serviceStore{s.writer, s}
+	s.groups = groups.New(groupsStore{store}, s.topicTable, s.opts.Logger)
+	s.jobs = jobs.New(jobsStore{store}, s.batches, s.opts.Logger, jobs.Options{
+		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: store,
 		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Throttle: s.groups.Throttle, RealClock: s.opts.Now == nil, IsCopy: s.writer.IsCopy,
 		Advancing: s.advancing,
 	})
@@ -32,17 +33,15 @@ func (s *Store) createJobs() {
 	}
 }
 
-// jobsTables are the tables that a store saves for RocketMQ. Those of a member pass through its broker group.
-type jobsTables struct{ store *Store }
-
-func (t jobsTables) LoadTable(table config.Table) error {
-	if slices.ContainsFunc(t.store.opts.Tables, func(kept config.Table) bool { return kept.File() == table.File() }) {
+// LoadTable loads one of the tables that a store saves for RocketMQ. Those of a member pass through its broker group.
+func (s serviceStore) LoadTable(table config.Table) error {
+	if slices.ContainsFunc(s.store.opts.Tables, func(kept config.Table) bool { return kept.File() == table.File() }) {
 		return errors.ErrUnsupported
 	}
-	return t.store.role.loadTable(table)
+	return s.store.role.loadTable(table)
 }
 
-func (t jobsTables) SaveTable(table config.Table) error { return t.store.role.saveTable(table) }
+func (s serviceStore) SaveTable(table config.Table) error { return s.store.role.saveTable(table) }
 
 // jobsStore is a store as work queues see it.
 type jobsStore struct{ serviceStore }

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -98,17 +99,11 @@ func (m *StateMachine) Lead(ctx context.Context) {
 
 // State returns the state with which a store founds a group. Nothing may change the store meanwhile.
 func (s *Store) State() State {
-	next := map[string]map[int32]int64{}
-	set := func(topic string, id int32, end int64) {
-		if next[topic] == nil {
-			next[topic] = map[int32]int64{}
-		}
-		next[topic][id] = end
-	}
+	next := make(derive.NextOffsets)
 	s.log.Hold(func() { // no topic is shelved meanwhile
-		s.queues.VisitShelved(set)
+		s.queues.VisitShelved(next.Raise)
 		for q := range s.queues.All() {
-			set(q.Topic(), q.ID(), ends.Assigned(q))
+			next.Raise(q.Topic(), q.ID(), ends.Assigned(q))
 		}
 	})
 	if s.tx != nil {

@@ -55,15 +55,6 @@ func (c *truncation) takeBack() error {
 	return c.saveOffsets()
 }
 
-// endOf returns where a queue ends after the cut.
-func (c *truncation) endOf(topic string, id int32) int64 {
-	end, ok := c.unitEnds[names.Queue{Topic: topic, ID: id}]
-	if !ok {
-		_, end = c.reader.QueueBounds(topic, id)
-	}
-	return max(end, c.nextOf(names.Queue{Topic: topic, ID: id}))
-}
-
 // nextOf returns where a queue continues after the cut, whatever its units show.
 func (c *truncation) nextOf(q names.Queue) int64 {
 	if next, ok := c.firstCut[q]; ok {
@@ -79,7 +70,14 @@ type truncatedQueues struct {
 	err error
 }
 
-func (t *truncatedQueues) EndOf(q names.Queue) int64 { return t.of.endOf(q.Topic, q.ID) }
+// EndOf returns where a queue ends after the cut.
+func (t *truncatedQueues) EndOf(q names.Queue) int64 {
+	end, ok := t.of.unitEnds[q]
+	if !ok {
+		_, end = t.of.reader.QueueBounds(q.Topic, q.ID)
+	}
+	return max(end, t.of.nextOf(q))
+}
 
 func (t *truncatedQueues) Oldest(name names.Queue) int64 {
 	q := t.of.queues.Lookup(name.Topic, name.ID)

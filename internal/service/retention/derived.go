@@ -80,68 +80,63 @@ func (r *Retainer) indexLength() int64 {
 	return 0
 }
 
-// preview fills out with what a run would delete.
-func (r *Retainer) preview(ctx context.Context, run *expiry, out *Result) error {
-	add := func(files []mappedfile.SegmentInfo) {
-		for _, f := range files {
-			out.Files, out.Bytes = append(out.Files, File{f.Name, f.Length}), out.Bytes+f.Length
-		}
-	}
-	out.LogStart, _ = r.files.Log.Bounds()
+// preview fills the result of a run with what it would delete.
+func (r *Retainer) preview(ctx context.Context, run *expiry) error {
+	run.LogStart, _ = r.files.Log.Bounds()
 	err := r.dueFiles(ctx, run, func(f mappedfile.SegmentInfo, _ service.Deletion, counts service.Counts) error {
-		out.LogStart = f.Start + r.files.Log.SegmentSize()
-		out.Dropped.Add(counts)
-		add([]mappedfile.SegmentInfo{f})
+		run.LogStart = f.Start + r.files.Log.SegmentSize()
+		run.Dropped.Add(counts)
+		run.add(f)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
 	for _, f := range r.files.Log.Queue().Segments() { // skip a gap in the log
-		if f.Start >= out.LogStart {
-			out.LogStart = f.Start
+		if f.Start >= run.LogStart {
+			run.LogStart = f.Start
 			break
 		}
 	}
-	if err := r.previewQueues(run, out, add); err != nil {
+	if err := r.previewQueues(run); err != nil {
 		return err
 	}
 	if r.files.Index != nil {
-		for _, f := range r.files.Index.DeletableBefore(out.LogStart) {
-			add([]mappedfile.SegmentInfo{{Name: path.Join(recovery.IndexDir, f.Name), Length: f.Size()}})
+		for _, f := range r.files.Index.DeletableBefore(run.LogStart) {
+			run.add(mappedfile.SegmentInfo{Name: path.Join(recovery.IndexDir, f.Name), Length: f.Size()})
 		}
 	}
 	if r.files.Tx == nil {
 		return nil
 	}
 	for _, list := range []func(int64) ([]mappedfile.SegmentInfo, error){r.files.Tx.Redo.DeletableBefore, r.files.Tx.States.DeletableBefore} {
-		files, err := list(out.LogStart)
+		files, err := list(run.LogStart)
 		if err != nil {
 			return err
 		}
-		add(files)
+		run.add(files...)
 	}
 	return nil
 }
 
-func (r *Retainer) previewQueues(run *expiry, out *Result, add func([]mappedfile.SegmentInfo)) error {
+func (r *Retainer) previewQueues(run *expiry) error {
 	for q := range r.files.Queues.All() {
 		before, _ := r.store.InLog(q)
-		after, err := q.MinFor(out.LogStart)
+		after, err := q.MinFor(run.LogStart)
 		if err != nil {
 			return err
 		}
-		out.Messages += r.store.Unarchived(q, before, after)
-		if r.sweeps(run, q, out.LogStart) {
-			out.Queues = append(out.Queues, q.Dir())
-			add(q.Segments())
+		run.Messages += r.store.Unarchived(q, before, after)
+		if r.sweeps(run, q, run.LogStart) {
+			run.Queues = append(run.Queues, q.Dir())
+			run.add(q.Segments()...)
 			continue
 		}
-		files, err := q.DeletableBefore(out.LogStart)
+		files, err := q.DeletableBefore(run.LogStart)
 		if err != nil {
 			return err
 		}
-		add(files)
+		run.add(files...)
 	}
 	return nil
 }

@@ -127,7 +127,7 @@ type Retainer struct {
 	yielding  bool          // the log has said that pending messages keep a due segment
 }
 
-// New returns the retainer of a store that is being opened. Only Turn, Ends and Size work before [Retainer.Attach].
+// New returns the retainer of a store that is being opened. Only Turn and Size work before [Retainer.Attach].
 func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 	r := &Retainer{
 		Turn: service.NewTurn(), store: store, files: f, changed: make(chan struct{}, 1), logger: logger,
@@ -254,7 +254,7 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	r.keepUnconsumed(run)
 	if o.DryRun {
 		r.addDead(run)
-		err := r.preview(ctx, run, &run.Result)
+		err := r.preview(ctx, run)
 		return run.Result, err
 	}
 	err := r.store.TrimAged(ctx)

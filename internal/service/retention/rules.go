@@ -73,9 +73,7 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 			wrong("Hours has %d, want 0 to 23", h)
 		}
 	}
-	if c.Location == nil {
-		c.Location = time.Local
-	}
+	c.Location = cmp.Or(c.Location, time.Local)
 	low := 0.0
 	for _, ratio := range []struct {
 		name  string
@@ -89,9 +87,7 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 		}
 		low = ratio.value
 	}
-	if c.Every == 0 {
-		c.Every = 10 * time.Second
-	}
+	c.Every = cmp.Or(c.Every, 10*time.Second)
 	for _, n := range []struct {
 		name  string
 		value int64

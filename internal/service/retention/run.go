@@ -25,6 +25,14 @@ type Result struct {
 	KeptFor       string
 }
 
+// add counts files as deleted.
+func (r *Result) add(files ...mappedfile.SegmentInfo) {
+	for _, f := range files {
+		r.Files = append(r.Files, File{f.Name, f.Length})
+		r.Bytes += f.Length
+	}
+}
+
 // File is a deleted file.
 type File struct {
 	Name  string
@@ -265,14 +273,12 @@ func (r *Retainer) pause(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-r.engine.Dispatch.Done():
 		return mappedfile.ErrClosed
-	case <-timer.C:
+	case <-time.After(d):
 		return nil
 	}
 }
@@ -283,8 +289,7 @@ func (r *Retainer) recordDeleted(run *expiry, names []string, length int64) {
 		return
 	}
 	for _, n := range names {
-		run.Files = append(run.Files, File{n, length})
-		run.Bytes += length
+		run.add(mappedfile.SegmentInfo{Name: n, Length: length})
 	}
 	r.announce(names)
 }

@@ -100,7 +100,7 @@ func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 		run.Queues = append(run.Queues, q.Dir())
 		names := make([]string, 0, len(files)+1)
 		for _, f := range files {
-			run.Files, run.Bytes = append(run.Files, File{f.Name, f.Length}), run.Bytes+f.Length
+			run.add(f)
 			names = append(names, f.Name)
 		}
 		r.announce(append(names, q.Dir()))

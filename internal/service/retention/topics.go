@@ -51,10 +51,7 @@ func (r *Retainer) addSpent(run *expiry) bool {
 func (r *Retainer) addBefore(run *expiry, end int64) bool {
 	due, last := run.due, end-r.files.Log.SegmentSize()
 	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-		if f.Start <= last {
-			return max(service.Dead, due(f, total))
-		}
-		return due(f, total)
+		return max(service.Dead.When(f.Start <= last), due(f, total))
 	}
 	start, _ := r.files.Log.Bounds()
 	return start <= last
