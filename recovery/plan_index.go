@@ -188,7 +188,7 @@ func (p *indexPlanner) indexFits(h index.Header) bool {
 		return fits
 	}
 	at := func(offset, storeTime int64) bool {
-		if h.Keys() == 0 || offset < p.d.LogStart || offset >= p.w.end || p.inGap(offset) {
+		if h.Keys() == 0 || offset < p.d.LogStart || offset >= p.w.end || inGap(p.gaps(), offset) {
 			return true
 		}
 		r, err := p.Log.Peek(offset)
@@ -199,8 +199,8 @@ func (p *indexPlanner) indexFits(h index.Header) bool {
 }
 
 // inGap reports whether a physical offset lies between two segments.
-func (p *indexPlanner) inGap(offset int64) bool {
-	return slices.ContainsFunc(p.gaps(), func(g Gap) bool { return g.From <= offset && offset < g.To })
+func inGap(gaps []Gap, offset int64) bool {
+	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.From <= offset && offset < g.To })
 }
 
 // minIndexSearch is the smallest budget, in bytes of the log, of the search for missing index files.
@@ -210,7 +210,7 @@ const minIndexSearch = 64 << 20
 // file. Normally few records lie between index files. The search reads at most max(VerifyBytes, minIndexSearch)
 // bytes.
 func (p *indexPlanner) findUnindexed(start int64) {
-	if p.Index == nil || p.unindexed >= 0 {
+	if p.Index == nil {
 		return
 	}
 	from, budget := p.d.LogStart, max(p.opts.VerifyBytes, minIndexSearch)

@@ -176,7 +176,7 @@ type redoCheck struct {
 	end     bool  // the redo log is at its end
 	good    int64 // index after the last unit that matches or precedes the walk
 	missing int64 // physical offset of the first record that the redo log lacks, -1 none
-	collect bool  // fill lacking
+	collect bool  // fill lacking with the units that the replay will add
 	lacking []redolog.Unit
 	highest int64 // highest number of a prepared message, or -1
 	gaps    []Gap // units that point into these gaps stay valid
@@ -234,30 +234,22 @@ func (c *redoCheck) accept() {
 // acceptGaps accepts units that point into log gaps before an offset. A transaction stays ended even if its end record
 // is gone.
 func (c *redoCheck) acceptGaps(before int64) {
-	inGap := func(g Gap) bool { return g.From <= c.unit.PhysicalOffset && c.unit.PhysicalOffset < g.To }
-	for c.missing < 0 && c.peek() && c.unit.PhysicalOffset < before && slices.ContainsFunc(c.gaps, inGap) {
+	for c.peek() && c.unit.PhysicalOffset < before && inGap(c.gaps, c.unit.PhysicalOffset) {
 		c.accept()
 	}
 }
 
-// compare compares a record's event with the next unit.
+// compare compares a record's event with the next unit. The first mismatch ends the redo log, so it lacks all later events too.
 func (c *redoCheck) compare(u redolog.Unit) {
-	if c.missing >= 0 {
-		c.trackLacking(u)
-		return
-	}
 	c.acceptGaps(u.PhysicalOffset)
 	if c.peek() && c.unit.Unit == u {
 		c.accept()
 		return
 	}
-	c.missing = u.PhysicalOffset
-	c.end, c.have = true, false
-	c.trackLacking(u)
-}
-
-// trackLacking records a unit that the replay will add.
-func (c *redoCheck) trackLacking(u redolog.Unit) {
+	if c.missing < 0 {
+		c.missing = u.PhysicalOffset
+		c.end, c.have = true, false
+	}
 	if c.collect {
 		c.lacking = append(c.lacking, u)
 	}

@@ -14,7 +14,10 @@ type logPlanner struct {
 // prepareWalk tells a new walk what counts as damage, and where to stop.
 func (p *logPlanner) prepareWalk() {
 	p.w.skip, p.w.unclean = p.opts.OnDamage == Skip, p.Unclean
-	p.w.badBlanks, p.w.zeros, p.w.ownEnd = p.badBlanks, p.zeroRules(), p.ownEnd()
+	p.w.badBlanks, p.w.zeros = p.badBlanks, p.zeroRules()
+	if p.Hint != nil {
+		p.w.ownEnd = p.Hint.Dispatched
+	}
 	if p.d.batch != nil {
 		p.w.limit = p.d.batch.Start
 	}

@@ -97,9 +97,6 @@ func (p *logPlanner) findUnfinished() (*unfinishedBatch, error) {
 	if head < 0 {
 		head = p.headBefore(p.d.Start)
 	}
-	if head < 0 {
-		return nil, nil
-	}
 	if h, err := p.Log.Peek(head); err == nil && w.last < 0 { // the first record of the walk is torn
 		lastTime = h.StoreTimestamp
 	}

@@ -34,12 +34,9 @@ func (p *logPlanner) queueWithUnits() *consumequeue.Queue {
 	return nil
 }
 
-// queuePastFiles returns a queue whose units point past the last segment, or nil.
+// queuePastFiles returns a queue whose units point past the last segment, or nil. The log must not be empty.
 func (p *logPlanner) queuePastFiles() *consumequeue.Queue {
 	segments := p.Log.Queue().Segments()
-	if len(segments) == 0 {
-		return nil
-	}
 	end := segments[len(segments)-1].Start + p.Log.SegmentSize()
 	for q := range p.d.lacking {
 		if q.MaxPhysical() > end {
@@ -93,23 +90,15 @@ func (p *logPlanner) longerLogEvidence() string {
 
 // endsInside reports whether the log ends in a short segment, or exactly where a queue expects a record.
 func (p *logPlanner) endsInside() bool {
-	for _, n := range p.Log.Queue().Notices() {
-		if n.Kind == mappedfile.ShortSegment {
-			return true
-		}
-	}
-	return len(p.queuesExpectingRecord()) > 0
+	short := func(n mappedfile.Notice) bool { return n.Kind == mappedfile.ShortSegment }
+	return slices.ContainsFunc(p.Log.Queue().Notices(), short) || len(p.queuesExpectingRecord()) > 0
 }
 
 // queuesBehind reports whether a queue lacks units for records in the log. The queues then do not prove how long the
 // log was.
 func (p *logPlanner) queuesBehind() bool {
-	for k, sp := range p.w.queues {
-		q := p.Queues.Lookup(k.Topic, k.ID)
-		if q == nil {
-			return true
-		}
-		if _, end := q.Bounds(); end <= sp.last {
+	for k := range p.w.queues {
+		if p.queues.isBehind(k) {
 			return true
 		}
 	}

@@ -103,14 +103,6 @@ func (p *logPlanner) keepOlder() {
 	}
 }
 
-// ownEnd returns the physical offset up to which the marker shows that this library wrote or recovered the log.
-func (p *logPlanner) ownEnd() int64 {
-	if p.Hint == nil {
-		return 0
-	}
-	return p.Hint.Dispatched
-}
-
 // countPastEnd counts a record past the end as good or stale.
 func (w *walk) countPastEnd(r *commitlog.Record) {
 	older := ages.Earlier(r.StoreTimestamp, w.lastTime) && r.PhysicalOffset >= w.ownEnd

@@ -115,10 +115,8 @@ func (p *logPlanner) nearCheckpoint(segments []mappedfile.SegmentInfo, limit int
 
 // verifyStart goes back from the last segment as far as VerifyBytes reaches.
 func (p *logPlanner) verifyStart(segments []mappedfile.SegmentInfo) (int64, string) {
-	i := len(segments) - 1
-	for sum := p.Log.SegmentSize(); i > 0 && sum+p.Log.SegmentSize() <= p.opts.VerifyBytes; i-- {
-		sum += p.Log.SegmentSize()
-	}
+	wanted := max(1, p.opts.VerifyBytes/p.Log.SegmentSize())
+	i := max(0, int64(len(segments))-wanted)
 	for ; i > 0; i-- { // a segment that was prepared ahead does not show where the log ends
 		if _, err := p.Log.Peek(segments[i].Start); err == nil {
 			break
@@ -127,7 +125,7 @@ func (p *logPlanner) verifyStart(segments []mappedfile.SegmentInfo) (int64, stri
 	if i == 0 {
 		return segments[0].Start, "the whole log is compared with queues and index"
 	}
-	return segments[i].Start, fmt.Sprintf("the last %d segments are compared with queues and index", len(segments)-i)
+	return segments[i].Start, fmt.Sprintf("the last %d segments are compared with queues and index", len(segments[i:]))
 }
 
 // segmentBefore returns the last start of a segment before a physical offset, or else the start of the log.

@@ -59,9 +59,6 @@ func (p *queuePlanner) planQueues() error {
 		if pl.end, err = p.queueEnd(q, found); err != nil {
 			return err
 		}
-		if sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]; sp != nil {
-			pl.walkedEnd = sp.last + 1
-		}
 		stale := found
 		if l, ok := p.d.lacking[q]; ok {
 			stale = l.From // reportMissing covers the rest
@@ -70,11 +67,14 @@ func (p *queuePlanner) planQueues() error {
 			p.d.warn(Warning{Kind: KindStaleUnits, File: q.Dir(), From: pl.end, To: stale, Text: rangeWithVerb(
 				"unit", pl.end, stale-1, "fits", "fit") + " no record of the log; cut"})
 		}
-		if err := p.planRebuild(&pl, found); err != nil {
-			return err
-		}
-		if err := p.planDanglingUnits(&pl); err != nil {
-			return err
+		if sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]; sp != nil {
+			pl.walkedEnd = sp.last + 1
+			if err := p.planRebuild(&pl, sp, found); err != nil {
+				return err
+			}
+			if err := p.planDanglingUnits(&pl, sp); err != nil {
+				return err
+			}
 		}
 		pl.cut = p.needsTruncation(q, pl.end, found)
 		p.d.queues = append(p.d.queues, pl)
@@ -165,12 +165,8 @@ func (p *queuePlanner) queueEnd(q *consumequeue.Queue, found int64) (int64, erro
 // The log does not show the end of a queue whose last messages are lost. So that end is saved before the cut (saveLostEnds).
 // For example, a queue has the units 0 to 59 in three files, and the second file is gone. Message 59 was skipped as damaged.
 // Recovery saves 60, cuts the queue at 20, and replays the messages 20 to 58. After a crash in between, the queue is merely behind.
-func (p *queuePlanner) planRebuild(pl *queuePlan, found int64) error {
+func (p *queuePlanner) planRebuild(pl *queuePlan, sp *span, found int64) error {
 	q := pl.queue
-	sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]
-	if sp == nil {
-		return nil
-	}
 	warn := func(format string, args ...any) {
 		p.d.warn(Warning{Kind: KindQueueFileGone, File: q.Dir(), Text: fmt.Sprintf(format, args...)})
 	}
@@ -224,11 +220,11 @@ func (p *queuePlanner) skipLostUnits(q *consumequeue.Queue, end, found int64) in
 	}
 	for ; end < found; end++ {
 		u, err := q.Get(end)
-		inGap := func(g Gap) bool { return g.From <= u.PhysicalOffset && u.End() <= g.To }
+		holdsRecord := func(g Gap) bool { return g.From <= u.PhysicalOffset && u.End() <= g.To }
 		if err == nil && u.IsFiller() {
 			continue
 		}
-		if err != nil || !u.Valid() || u.PhysicalOffset < last || !slices.ContainsFunc(gaps, inGap) {
+		if err != nil || !u.Valid() || u.PhysicalOffset < last || !slices.ContainsFunc(gaps, holdsRecord) {
 			break
 		}
 		last = u.End()
@@ -253,12 +249,8 @@ func (p *queuePlanner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 }
 
 // planDanglingUnits finds the units in the middle of a queue whose records were overwritten.
-func (p *queuePlanner) planDanglingUnits(pl *queuePlan) error {
+func (p *queuePlanner) planDanglingUnits(pl *queuePlan, sp *span) error {
 	q := pl.queue
-	sp := p.w.queues[names.Queue{Topic: q.Topic(), ID: q.ID()}]
-	if sp == nil {
-		return nil
-	}
 	first, _ := q.Bounds()
 	pl.dangling = p.danglingBefore(q, min(sp.first, pl.end))
 	for _, run := range sp.missing {
@@ -358,17 +350,20 @@ func (p *Parts) isDangling(u consumequeue.Unit) bool {
 // warnOfGuessedLevels warns about each level whose missing units get guessed delivery times.
 func (p *queuePlanner) warnOfGuessedLevels() {
 	for _, k := range p.w.sortedQueues() {
-		if k.Topic != ScheduleTopic || !p.Derive.GuessesLevel(k.ID) {
-			continue
+		if k.Topic == ScheduleTopic && p.Derive.GuessesLevel(k.ID) && p.isBehind(k) {
+			p.d.warn(Warning{Kind: KindDelayLevels, File: path.Join(QueueDir, k.String()), Text: p.Derive.GuessText(k.ID)})
 		}
-		q := p.Queues.Lookup(k.Topic, k.ID)
-		if q != nil {
-			if _, end := q.Bounds(); end > p.w.queues[k].last {
-				continue
-			}
-		}
-		p.d.warn(Warning{Kind: KindDelayLevels, File: path.Join(QueueDir, k.String()), Text: p.Derive.GuessText(k.ID)})
 	}
+}
+
+// isBehind reports whether a walked queue is missing, or ends before its last walked record.
+func (p *queuePlanner) isBehind(k names.Queue) bool {
+	q := p.Queues.Lookup(k.Topic, k.ID)
+	if q == nil {
+		return true
+	}
+	_, end := q.Bounds()
+	return end <= p.w.queues[k].last
 }
 
 // verdict is the result of comparing a unit with the log.

@@ -50,24 +50,21 @@ func deletedSpanOf(r *commitlog.Record) deletedSpan {
 
 type deletedSpans map[names.Queue]deletedSpan
 
-func (all *deletedSpans) add(k names.Queue, sp deletedSpan) {
-	if *all == nil {
-		*all = deletedSpans{}
-	}
-	if old, ok := (*all)[k]; ok {
+func (all deletedSpans) add(k names.Queue, sp deletedSpan) {
+	if old, ok := all[k]; ok {
 		if sp.first <= old.last {
 			old.restart = sp.start
 		}
 		sp.records, sp.start, sp.first = old.records+sp.records, old.start, old.first
 		sp.restart, sp.newest = max(old.restart, sp.restart), max(old.newest, sp.newest)
 	}
-	(*all)[k] = sp
+	all[k] = sp
 }
 
 // byTopic returns the number of records of each topic.
-func (all *deletedSpans) byTopic() map[string]int64 {
+func (all deletedSpans) byTopic() map[string]int64 {
 	records := map[string]int64{}
-	for k, sp := range *all {
+	for k, sp := range all {
 		records[k.Topic] += sp.records
 	}
 	return records
@@ -80,7 +77,7 @@ func (p *queuePlanner) loadDeleted() error {
 		p.d.warn(Warning{Kind: KindDamagedTable, File: damage.File, Text: damage.Err.Error()})
 		err = nil
 	}
-	p.d.deleted = deletedTopics{rules: rules, before: rules}
+	p.d.deleted = deletedTopics{rules: rules, before: rules, earlier: deletedSpans{}}
 	return err
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -35,7 +34,7 @@ func (p *queuePlanner) resolveDoubts(ctx context.Context, start int64) (int64, s
 			}
 			k := names.Queue{Topic: q.Topic(), ID: q.ID()}
 			doubts[k] = append(doubts[k], d)
-			light = light || isLight(q)
+			light = light || names.IsLight(k.Topic)
 			all.to = max(all.to, min(d.to, start))
 			if d.from < all.from {
 				all.from, all.why = d.from, d.why
@@ -59,10 +58,6 @@ func (p *queuePlanner) resolveDoubts(ctx context.Context, start int64) (int64, s
 		}
 	}
 	return start, ""
-}
-
-func isLight(q *consumequeue.Queue) bool {
-	return strings.HasPrefix(q.Topic(), names.LightQueuePrefix)
 }
 
 // doubtsAbout returns the ranges of the log for which a queue may have lost whole files, or its last units.
@@ -129,7 +124,7 @@ const coverUnits = 4096
 func (p *queuePlanner) coverSegments(ctx context.Context, from, to int64) (map[int64]cover, error) {
 	covers, buffer := make(map[int64]cover), make([]byte, coverUnits*consumequeue.UnitSize)
 	for q := range p.Queues.All() {
-		if isLight(q) {
+		if names.IsLight(q.Topic()) {
 			continue // it repeats the units of other queues
 		}
 		at, err := q.MinFor(from)

@@ -146,11 +146,8 @@ func (p *queuePlanner) findLostIn(pl queuePlan, g Gap) error {
 	var failed error
 	search := func(bound int64) int64 {
 		return first + int64(sort.Search(int(end-first), func(i int) bool {
-			at := first + int64(i)
+			at := skipFillers(q, first+int64(i), end-1) // go by the next message
 			u, err := q.Get(at)
-			for ; err == nil && u.IsFiller() && at+1 < end; u, err = q.Get(at) { // go by the next message
-				at++
-			}
 			if errors.Is(err, mappedfile.ErrOutOfRange) { // between two files: use the next file
 				u, err = q.Get(fileStartAfter(q, at))
 			}

@@ -92,7 +92,7 @@ func (p *queuePlanner) idleNeeds(q *consumequeue.Queue, found int64) (int64, str
 	}
 	// Good units may follow an invalid one.
 	if last, err := q.FindEnd(false); err == nil && last > found {
-		if u, err := q.Peek(last - 1); err == nil && !u.IsFiller() && p.compareUnit(q, last-1, u) == unitRight {
+		if u, err := q.Peek(last - 1); err == nil && p.compareUnit(q, last-1, u) == unitRight {
 			return p.endOf(q, end), why
 		}
 	}
@@ -101,7 +101,7 @@ func (p *queuePlanner) idleNeeds(q *consumequeue.Queue, found int64) (int64, str
 
 // endOf returns where the record of the unit before end ends, or the start of the log if that is unknown.
 func (p *queuePlanner) endOf(q *consumequeue.Queue, end int64) int64 {
-	if u, err := q.Peek(end - 1); err == nil && !u.IsFiller() && p.compareUnit(q, end-1, u) == unitRight {
+	if u, err := q.Peek(end - 1); err == nil && p.compareUnit(q, end-1, u) == unitRight {
 		return u.End()
 	}
 	return p.d.LogStart
@@ -135,7 +135,7 @@ func (p *queuePlanner) lacksUnits(q *consumequeue.Queue, found, offset int64) (i
 		return p.d.LogStart, true
 	}
 	if u, err := q.Peek(end - 1); err == nil && !u.IsFiller() {
-		return u.PhysicalOffset + int64(u.Size), true
+		return u.End(), true
 	}
 	return p.d.LogStart, true
 }
@@ -212,7 +212,7 @@ func (p *queuePlanner) idleDoubt(q *consumequeue.Queue, end int64) (from int64, 
 	if p.Derive.ReadTo[q.Topic()][q.ID()] > max(end, p.queueEnds().Next(q.Topic(), q.ID())) {
 		return p.endOf(q, end), true
 	}
-	if p.countedAtCheckpoint() || isLight(q) { // only a walk finds the records of a light queue
+	if p.countedAtCheckpoint() || names.IsLight(q.Topic()) { // only a walk finds the records of a light queue
 		return 0, false
 	}
 	records := max(idleSearch, p.opts.VerifyBytes/512)

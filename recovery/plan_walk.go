@@ -62,7 +62,7 @@ type walk struct {
 	// unclean is true if a power cut may have left records with a missing sector.
 	unclean     bool
 	zeros       derive.ZeroRules
-	ownEnd      int64             // see logPlanner.ownEnd
+	ownEnd      int64             // the marker shows that this library wrote or recovered the log up to this physical offset
 	limit       int64             // physical offset of the record at which the walk stops early
 	badBlanks   map[int64]bool    // physical offsets of blanks that an earlier walk found to be damage
 	deletions   *derive.Deletions // may be nil
@@ -96,7 +96,7 @@ type walk struct {
 
 func newWalk(log *commitlog.Log, d *Deriver) *walk {
 	return &walk{
-		log: log, derive: d, queues: make(map[names.Queue]*span), limit: math.MaxInt64,
+		log: log, derive: d, queues: make(map[names.Queue]*span), deleted: deletedSpans{}, limit: math.MaxInt64,
 		last: -1, lastKeyed: -1, unindexed: -1, head: -1, headPastEnd: -1,
 	}
 }
@@ -156,11 +156,9 @@ func (w *walk) walkUntilStop(ctx context.Context, start int64) ([]mappedfile.Seg
 // startScans scans the segments in parallel, one per processor. Each result arrives on its own channel.
 func (w *walk) startScans(ctx context.Context, walkers *sync.WaitGroup, segments []mappedfile.SegmentInfo, start int64) []chan *segmentScan {
 	parts := make([]chan *segmentScan, len(segments))
-	for i := range parts {
-		parts[i] = make(chan *segmentScan, 1)
-	}
 	todo := make(chan int, len(segments))
 	for i := range segments {
+		parts[i] = make(chan *segmentScan, 1)
 		todo <- i
 	}
 	close(todo)
@@ -187,9 +185,7 @@ func (w *walk) merge(p *segmentScan) {
 	if p.last >= 0 {
 		w.last, w.lastTime = p.last, p.lastTime
 	}
-	if p.lastKeyed >= 0 {
-		w.lastKeyed = p.lastKeyed
-	}
+	w.lastKeyed = max(w.lastKeyed, p.lastKeyed)
 	if w.unindexed < 0 {
 		w.unindexed = p.unindexed
 	}
@@ -281,7 +277,7 @@ type segmentScan struct {
 // walkSegment scans the segment that starts at start, from offset on.
 func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentScan {
 	p := &segmentScan{
-		queues: make(map[names.Queue]*span), last: -1, lastKeyed: -1, unindexed: -1, number: -1, head: -1,
+		queues: make(map[names.Queue]*span), deleted: deletedSpans{}, last: -1, lastKeyed: -1, unindexed: -1, number: -1, head: -1,
 		index: w.index, cache: &segmentCache{cacheBudget: w.budget}, derive: w.derive, deletions: w.deletions,
 	}
 	v, err := w.log.Queue().ViewSegment(start)
