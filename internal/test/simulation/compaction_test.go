@@ -351,12 +351,15 @@ func (r reading) queryValue(want *record) {
 	}
 }
 
-// span checks the bounds of a compacted queue, and returns their distance.
+// span checks the bounds of a compacted queue, and returns how many messages Stats counts for it.
 func (r reading) span(q queue) int64 {
 	want, _ := r.served(q)
 	info, known := r.store.Queue(q.topic, q.id)
 	if n := len(want); n > 0 && r.healthy() && (!known || info.Min > want[0].QueueOffset || info.Max <= want[n-1].QueueOffset) {
 		fail("Queue returns %+v, %t for the compacted messages %v", info, known, numbers(want))
+	}
+	if !known { // the queue of a deleted topic has no messages, but a copy may show a gap in it
+		return 0
 	}
 	return info.Max - info.Min
 }
