@@ -6,12 +6,12 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
