@@ -120,6 +120,10 @@ func (s *Store) lowerGroups(found []*groupPastEnd) {
 
 // reviewGroups is the step [postponed.Groups]: it applies the rule before the first put of a store that opening had to spare.
 func (s *Store) reviewGroups() error {
+	if !s.writer.IsCopy() { // opening leaves this out if the replay is postponed
+		s.delays.LowerProgress()
+		s.progress.SaveBeforePut()
+	}
 	found := s.raiseForGroups()
 	s.lowerGroups(found)
 	for _, g := range found {

@@ -90,6 +90,7 @@ func (p *planner) decide(ctx context.Context) error {
 		return err
 	}
 	p.d.Start, p.d.Reason = p.log.chooseStart()
+	p.d.early = p.log.changed // after an interruption, the next opening must compare the whole log too
 	if err := p.index.proveIndex(); err != nil {
 		return err
 	}

@@ -142,6 +142,7 @@ func isOver(until, now int64) bool { return now >= until || until-now > retryAft
 func (s *Service) deliverDue(ctx context.Context, levels []*level) (time.Duration, error) {
 	reviewed, err := s.late.Finish(s.store, func(from int64) error {
 		err := s.review(ctx, from)
+		s.LowerProgress() // only now do the queues show their ends
 		for _, l := range levels {
 			l.resume()
 		}

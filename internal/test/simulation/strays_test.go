@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"runtime"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -327,4 +330,19 @@ func (w *world) promoteFollower() {
 		fail("a promoted follower continues %v at %d, which its master has never reached", q, res.QueueOffset)
 	}
 	w.checkReceived(s, q, stored)
+}
+
+// These seeds have endOperations, unlike those of TestHistoriesWithRareMeetings.
+func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
+	longtest.SkipUnderRace(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	for seed, meeting := range map[uint64]string{
+		8502213: "a copy, and a gap in the compacted queue of a deleted topic",
+		8600787: "a lost queue of delayed messages, and a replay that a full disk postpones",
+		8601909: "a crash while opening rebuilds an old queue that was lost after a clean stop",
+	} {
+		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
+			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
+		}
+	}
 }
