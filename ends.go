@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
@@ -153,4 +155,33 @@ func (s *Store) closeEnds() error {
 	}
 	s.raiseForGroups()
 	return s.recordGaps()
+}
+
+// endsHolder saves the ends of the store's own queues before their last records expire. Later records and the saved progress refer
+// to their offsets, so they must not begin again at 0 if their files are lost.
+type endsHolder struct {
+	service.NeedsNothing
+	store *Store
+}
+
+// Outlive deletes even if the ends cannot be saved, because a full disk needs that room.
+func (h endsHolder) Outlive(d service.Deletion, drop func() error) error {
+	s := h.store
+	for topic := range s.queues.Topics() {
+		if !names.OfStore(topic) {
+			continue
+		}
+		for q := range s.queues.Queues(topic) {
+			_, end := q.Bounds() // first, because dispatch may add a unit
+			if last := q.MaxPhysical(); last >= 0 && last <= d.Before {
+				s.ends.Raise(topic, q.ID(), end)
+			}
+		}
+	}
+	_ = s.saveEnds() // the second call tries again
+	err := drop()
+	if failure := s.saveEnds(); failure != nil {
+		s.opts.Logger.Warn("the ends of expired queues are not saved", "file", layout.Ends, "err", failure)
+	}
+	return err
 }

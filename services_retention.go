@@ -28,7 +28,7 @@ func (s *Store) attachRetention() {
 	for _, h := range s.services {
 		holders = append(holders, h)
 	}
-	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, logStartHolder{store: s})
+	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, logStartHolder{store: s}, endsHolder{store: s})
 	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Reserve: s.reserve, Holders: holders})
 }
 

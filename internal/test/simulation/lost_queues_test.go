@@ -130,15 +130,14 @@ func (w *world) removeTree(name string) {
 	}
 }
 
-// losesEndOfWork reports whether only the files in a folder show the end of a queue of timers or jobs. Retention saves an end only
+// losesEndOfWork reports whether only the files in a folder show the end of a queue of jobs. Retention saves such an end only
 // when it removes the queue's files. Without that end the queue begins again at 0, while later records still name its old offsets.
 // The store promises nothing for that case, so it is not drawn.
 func (m *model) losesEndOfWork(folder string, saved *ends.Table) bool {
 	hasJobs := slices.ContainsFunc(m.crews, func(c *crew) bool { return c.jobs != nil })
 	for q := range m.ends.given {
 		ofJobs := q.topic == jobTopic || strings.HasPrefix(q.topic, names.RetryPrefix)
-		ofWork := q.topic == names.TimerTopic || hasJobs && ofJobs
-		if ofWork && within(folderOf(q), folder) && len(m.storedIn(q)) == 0 && saved.Next(q.topic, q.id) < m.ends.least(q) {
+		if hasJobs && ofJobs && within(folderOf(q), folder) && len(m.storedIn(q)) == 0 && saved.Next(q.topic, q.id) < m.ends.least(q) {
 			return true
 		}
 	}

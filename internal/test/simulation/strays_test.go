@@ -340,6 +340,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		8502213: "a copy, and a gap in the compacted queue of a deleted topic",
 		8600787: "a lost queue of delayed messages, and a replay that a full disk postpones",
 		8601909: "a crash while opening rebuilds an old queue that was lost after a clean stop",
+		8700007: "the expired journal of jobs is lost with its folder, and the timers have a gap",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
