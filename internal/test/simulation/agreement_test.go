@@ -108,12 +108,13 @@ func (m *model) mayHaveTwinJobs() bool {
 	return twins
 }
 
-// lostWorkBefore reports whether a skip has taken a trailer, an op message, a delivery or a part of a job's batch before an offset.
-// A cut must suppose that an unreadable record is the missing one.
+// lostWorkBefore reports whether a skip has taken a trailer, an op message, a renewed half message, a delivery or a part of a job's
+// batch before an offset. A cut must suppose that an unreadable record is the missing one.
 func (m *model) lostWorkBefore(at int64) bool {
 	return m.ends.trailerGap || m.hasLost(func(r *record) bool {
 		b := m.batchOf(r)
-		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || string(r.Topic) == names.OpTopic ||
+		renewsHalf := string(r.Topic) == names.HalfTopic && message.Lookup(r.Properties, message.PropertyTransactionCheckTimes) != nil
+		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || renewsHalf || string(r.Topic) == names.OpTopic ||
 			!waits(r) && !isFirstDelivery(r) || b != nil && slices.ContainsFunc(b.records, isJobRecord))
 	})
 }
