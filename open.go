@@ -31,7 +31,7 @@ import (
 // # Invariants
 //
 //   - A refusal comes before the first write.
-//   - The abort file exists from the first write on, so an interrupted opening is recovered like a crash.
+//   - The abort file exists before the log or a derived file changes, so an interrupted opening is recovered like a crash.
 //   - No step appends a record. What a full disk has no room for is left to the first put; see package postponed.
 //   - A read-only store takes the same steps in memory, apart from 1 and 7. So it answers as a writer would.
 //

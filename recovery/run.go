@@ -82,6 +82,11 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 	if err := r.saveDeleted(); err != nil { // first, because the later steps destroy the evidence
 		return nil, err
 	}
+	if !r.Unclean { // once the abort file exists, the next opening no longer compares the files with the clean stop
+		if err := r.resetCheckpoint(); err != nil {
+			return nil, err
+		}
+	}
 	// The temporary files go even if the abort file does not fit, because that makes room for the next attempt.
 	if err := errors.Join(MarkOpen(r.FS, r.Derive.Dialect, filePerm), mappedfile.RemoveAside(r.FS)); err != nil {
 		return nil, err

@@ -341,6 +341,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		8600787: "a lost queue of delayed messages, and a replay that a full disk postpones",
 		8601909: "a crash while opening rebuilds an old queue that was lost after a clean stop",
 		8700007: "the expired journal of jobs is lost with its folder, and the timers have a gap",
+		9100795: "a queue is lost after a clean stop, and a crash follows the creation of the abort file",
 		9200905: "a skip has taken a renewed half message, and a cut follows",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
