@@ -154,6 +154,11 @@ func (m *model) checkBatchOffsets(s *rocketstore.Store) {
 // remembers reports whether a store with the present window must and may know one of some ids. The answers differ after
 // the clock has gone back, and after the store was allowed to delete the batch.
 func (w *world) remembers(m *model, ids []string) (must, may bool) {
+	return w.remembersFrom(m.start, m, ids)
+}
+
+// remembersFrom is remembers for a log that begins at a physical offset.
+func (w *world) remembersFrom(start int64, m *model, ids []string) (must, may bool) {
 	shares := func(b *batch) bool {
 		return slices.ContainsFunc(b.ids, func(id string) bool { return slices.Contains(ids, id) })
 	}
@@ -166,7 +171,7 @@ func (w *world) remembers(m *model, ids []string) (must, may bool) {
 			continue
 		}
 		may = may || young || !believed(b.last(), w.now())
-		if b.last().PhysicalOffset < m.start {
+		if b.last().PhysicalOffset < start {
 			window = b.window
 		} else if b.skew == w.skew.Load() && age < window.Milliseconds() { // whatever the clock has shown in between
 			must = must || !b.excused

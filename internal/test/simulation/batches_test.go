@@ -143,7 +143,8 @@ func (w *world) commitBatch() {
 func (w *world) commitIfNew(s *rocketstore.Store, m *model, b *batch) ([]rocketstore.PutResult, error) {
 	_, may := w.remembers(m, b.ids)
 	results, err := w.commit(s, b)
-	switch must, _ := w.remembers(m, b.ids); {
+	start, _ := s.Bounds() // retention may have run during the commit
+	switch must, _ := w.remembersFrom(max(start, m.start), m, b.ids); {
 	case must && (err == nil || errors.Is(err, rocketstore.ErrConflict)):
 		fail("the store has forgotten one of the ids %q", b.ids)
 	case !may && errors.Is(err, rocketstore.ErrDuplicate):

@@ -343,6 +343,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		8700007: "the expired journal of jobs is lost with its folder, and the timers have a gap",
 		9100795: "a queue is lost after a clean stop, and a crash follows the creation of the abort file",
 		9200905: "a skip has taken a renewed half message, and a cut follows",
+		9300929: "retention deletes an id that has left its writer's window, during a commit of that id",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
