@@ -20,19 +20,6 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Config holds the rules of an open group.
-type Config struct {
-	// MaxAttempts returns the present limit. The group is locked meanwhile.
-	MaxAttempts func() int
-	// FromEnd starts a new group at the end of the topic.
-	FromEnd bool
-	Ordered bool
-	// Cluster and Broker go into check points. Default: the names in the store.
-	Cluster, Broker string
-	// LongNames accepts a group whose retry topic would be too long for the dialect. Its jobs come again in place.
-	LongNames bool
-}
-
 // Queue is an open group. It outlives group tables.
 type Queue struct {
 	service  *Service
@@ -115,23 +102,6 @@ func (q *Queue) Deleted() bool {
 func (q *Queue) TakeChanged() bool {
 	g := q.group.Load()
 	return q.changed.Swap(false) || g == nil || g.recentlyActive.Load()
-}
-
-// Load returns the number of the group's jobs whose time runs, and of the messages and retries that a request has yet to look at.
-func (q *Queue) Load(r *Request) (jobs int, unread int64) {
-	g := q.group.Load()
-	if g == nil {
-		return 0, 0
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, gq := range g.groupQueues {
-		if gq.watched && r.reads(gq) {
-			first, end := g.store.Reader().QueueBounds(gq.topic, gq.ID)
-			unread += max(0, end-max(first, gq.next))
-		}
-	}
-	return len(g.timeline), unread
 }
 
 // RetryTopic returns the topic to which a group's retries go.
@@ -246,21 +216,7 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	}
 	q.names = s.readSetup(q)
 	s.audiences.join(q)
-	g.mu.Lock()
-	g.queue, g.damage, g.worked = q, s.untraced, true
-	g.markChanged()
-	g.dropTrimmed()
-	for id := range s.store.Progress().GroupOffsets(g.Topic, g.Name) {
-		g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: max(0, id)})
-	}
-	for _, gq := range g.groupQueues {
-		if gq.rewound || gq.next < gq.saved {
-			q.trackReset(gq.QueueKey, gq.next)
-		}
-	}
-	g.discover()
-	g.updateListing()
-	g.mu.Unlock()
+	g.attach(q)
 	q.group.Store(g)
 	g.wakeNow()
 	return nil
@@ -304,21 +260,6 @@ func (s *Service) AwaitLead(ctx context.Context) error {
 	return err
 }
 
-// discover starts to read the queues that are new, and reports whether there are any. The group must be open.
-func (g *group) discover() (found bool) {
-	rd := g.store.Reader()
-	for q := range rd.Queues(g.Topic) {
-		g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: q.ID()})
-	}
-	for _, gq := range g.groupQueues {
-		if !gq.watched && gq.IsRead() && rd.Queue(gq.topic, gq.ID) != nil {
-			gq.watched, found = true, true
-			go g.queue.watch(g.term, gq.topic, gq.ID)
-		}
-	}
-	return found
-}
-
 // Close records the open jobs and the offsets. A second call does nothing.
 func (q *Queue) Close(ctx context.Context) error { return q.service.CloseQueues(ctx, q) }
 
@@ -357,20 +298,6 @@ func (s *Service) detachAll(ctx context.Context, queues []*Queue) error {
 		return nil
 	}
 	return errors.Join(append(errs, s.saveOrders(closed), s.secureOffsets(closed))...)
-}
-
-// detach records all that an open group knows, and closes it. The caller holds the turn.
-func (g *group) detach(ctx context.Context) error {
-	g.outdated = g.outdated || g.Removals.DeletedAt(g.Topic) > 0
-	return g.exclusively(ctx, func() error {
-		defer func() { g.queue = nil }()
-		g.markChanged()
-		g.updateListing()
-		if err := g.flush(ctx, true); err != nil {
-			return fmt.Errorf("work queue %s: %w", g.Key, err)
-		}
-		return nil
-	})
 }
 
 // secureOffsets makes the offsets of closed groups durable. If the log has them, the file of all offsets can wait for the next

@@ -158,20 +158,3 @@ func (s *Service) Follow(ctx context.Context, key pops.GroupQueueKey, target int
 		})
 	}))
 }
-
-// startAtEnd gives a new group its offsets. Even a topic without queues gets one, so that the group is new only once.
-// The caller holds the turn.
-func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
-	err := s.jointly(ctx, []pops.Key{k}, reserve.Completing, func(j *joint) error {
-		if g := j.groups[0]; g.queue == nil && !g.unclean && s.store.Progress().GroupOffsets(k.Topic, k.Name) == nil {
-			for _, id := range slices.Compact(append([]int32{0}, j.view.QueueIDs(k.Topic)...)) {
-				j.edit(k).restart(g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: id}), s.store.NextOffset(k.Topic, id))
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return s.saveOffsets() // after a kill, RocketMQ would start at a later end
-}
