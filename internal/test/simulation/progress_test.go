@@ -195,7 +195,8 @@ func (w *world) finishWork(useRule bool) {
 	}
 	for _, q := range keyedQueues { // the log may not have their messages any more
 		if w.model.compacts(q) {
-			ends[q] = w.model.nextOffset(q)
+			info, _ := w.store.Queue(q.topic, q.id) // after a loss of the queue's files, only its copies may show the end
+			ends[q] = max(w.model.nextOffset(q), info.Max)
 		}
 	}
 	for _, q := range slices.SortedFunc(maps.Keys(ends), compareQueues) {
