@@ -138,11 +138,12 @@ func (q *queue) takeOver() (err error) {
 	return err
 }
 
-// Ends yields the compacted queues, each with the queue offset after its last copy.
+// Ends yields the compacted queues, each with the queue offset after its last copy, or after its trim if that is later.
+// A new message below either would be hidden.
 func (s *Service) Ends() iter.Seq2[*consumequeue.Queue, int64] {
 	return func(yield func(*consumequeue.Queue, int64) bool) {
 		for _, q := range s.compacted() {
-			if q.source() != nil && !yield(q.source(), q.copied()) {
+			if q.source() != nil && !yield(q.source(), max(q.copied(), q.floor())) {
 				return
 			}
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -72,6 +73,23 @@ func TestATrimHoldsIfItsQueueIsLostAfterAKill(t *testing.T) {
 	require.NoError(t, p.disk.Remove("consumequeue/Prices/0"))
 	p.kill()
 	require.Equal(t, []int64{1}, p.check())
+}
+
+// Only the trim still shows which queue offsets were given out. It would hide new messages that got them again.
+func TestALostQueueContinuesAfterItsTrim(t *testing.T) {
+	p := newPrices(t)
+	p.set("trimmed", "1")
+	p.set("trimmed", "2")
+	p.expireAll()
+	require.NoError(t, p.Trim(t.Context(), "Prices", 0, 2))
+	p.want["trimmed"] = ""
+	p.SetConsumerOffset("Prices", "G", 0, 1)
+	require.NoError(t, p.Close(t.Context()))
+	require.NoError(t, safefile.RemoveAll(p.disk, "consumequeue/Prices"))
+	p.kill() // the group brings the queue back, with an end of 1
+	p.kill()
+	p.set("new", "3")
+	require.Equal(t, []int64{2}, p.check())
 }
 
 func TestAnErasedCopyLosesTheChecksumOfItsText(t *testing.T) {
