@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -47,10 +48,9 @@ func (s *Store) recordGaps() error {
 
 // finishEnds makes the files show where the queues continue after recovery. It is the step [postponed.Fillers].
 func (s *Store) finishEnds() error {
-	if err := s.saveState(func() error { return s.writeFillers(s.report.Lost) }); err != nil {
-		return err
-	}
-	if err := s.recordGaps(); err != nil {
+	writeErr := s.saveState(func() error { return s.writeFillers(s.report.Lost) })
+	recordErr := s.recordGaps() // the queues need their bounds on a full disk too
+	if err := cmp.Or(recordErr, writeErr); err != nil {
 		return err
 	}
 	s.postponed.Done(postponed.Fillers)

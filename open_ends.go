@@ -19,11 +19,9 @@ func (s *opener) loadEnds() error {
 	if s.writer.Propose != nil { // a member's group says where the queues continue
 		return nil
 	}
+	s.ends.Apply(s.queues)
 	if s.opts.ReadOnly {
-		return s.queues.InMemory(func() error { return s.ends.Apply(s.queues) })
-	}
-	if err := s.ends.Apply(s.queues); err != nil {
-		return err
+		return s.queues.InMemory(s.recordGaps)
 	}
 	s.postponed.Add(postponed.Fillers)
 	if s.replayPostponed() { // a queue that looks short may only wait for its units

@@ -131,9 +131,7 @@ func (p *Parts) loadStop(marker *config.Marker, levels string) (err error) {
 // After a loss that includes what groups have read, because the session's clean stop hides the loss from the next opening.
 func (p *Parts) resumeEnds(r *Report) error {
 	table := p.queueEnds()
-	if err := table.Apply(p.Queues); err != nil {
-		return err
-	}
+	table.Apply(p.Queues)
 	troubled := r.Unclean || len(r.Warnings) > 0
 	if troubled && r.LogEnd > 0 {
 		var offsets config.ConsumerOffsets

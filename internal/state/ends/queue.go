@@ -39,44 +39,36 @@ func Assigned(q *consumequeue.Queue) int64 {
 // Raise is Set that only moves forward.
 func Raise(q *consumequeue.Queue, next int64) { Set(q, max(next, Assigned(q))) }
 
-// begin gives a queue that has neither files nor units the bounds of an empty queue at its next offset.
-func begin(q *consumequeue.Queue) error {
-	first, end := q.Bounds()
-	if len(q.Segments()) > 0 || first < end || q.NextOffset() <= end {
-		return nil
-	}
-	return q.Resume(q.NextOffset())
-}
 
 // Apply makes the queues continue where the table says, and adds those that have no files. Nobody may put meanwhile.
-func (t *Table) Apply(queues *consumequeue.Table) error {
+// The bounds stay as they are until [Table.Record], because a replay may still owe a queue its units.
+func (t *Table) Apply(queues *consumequeue.Table) {
 	all := t.All()
 	for _, k := range slices.SortedFunc(maps.Keys(all), names.Queue.Compare) {
-		q, err := queues.Declare(k.Topic, k.ID)
-		if err != nil {
-			continue // a put into this queue fails in the same way
-		}
-		Raise(q, all[k])
-		if err := begin(q); err != nil {
-			return err
+		if q, err := queues.Declare(k.Topic, k.ID); err == nil { // otherwise a put fails in the same way
+			Raise(q, all[k])
 		}
 	}
-	return nil
 }
 
-// Record is the reverse of Apply: it enters the queues that [Set] has given a gap at the end. The queues must have all their
-// units, and nobody may put meanwhile. Record reports whether the next message of any queue will follow fillers.
+// Record is the reverse of Apply: it enters the queues that [Set] has given a gap at the end. A queue without files gets the bounds
+// of an empty queue after its gap. The queues must have all their units, and nobody may put meanwhile.
+// Record reports whether the next message of any queue will follow fillers.
 func (t *Table) Record(queues *consumequeue.Table) (gap bool, _ error) {
 	for q := range queues.All() {
-		_, end := q.Bounds()
+		first, end := q.Bounds()
+		hasFiles := len(q.Segments()) > 0
 		if q.Reserved() <= end {
-			beginsLate := end > 0 && len(q.Segments()) == 0
+			beginsLate := end > 0 && !hasFiles
 			gap = gap || beginsLate
 			continue
 		}
 		gap = true
 		t.Raise(q.Topic(), q.ID(), q.Reserved())
-		if err := begin(q); err != nil {
+		if hasFiles || first < end { // a read-only store may have the units only in memory
+			continue
+		}
+		if err := q.Resume(q.NextOffset()); err != nil {
 			return gap, err
 		}
 	}

@@ -78,7 +78,7 @@ func TestAnEntryLastsUntilTheUnitsBeginAtIt(t *testing.T) {
 	table := new(ends.Table)
 	table.Raise("Short", 0, 4)
 	table.Raise("Idle", 0, 30)
-	require.NoError(t, table.Apply(queues))
+	table.Apply(queues)
 	idle := queues.Lookup("Idle", 0)
 	require.Equal(t, [2]int64{4, 30}, [2]int64{ends.Assigned(short), ends.Assigned(idle)})
 

@@ -344,6 +344,9 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9100795: "a queue is lost after a clean stop, and a crash follows the creation of the abort file",
 		9200905: "a skip has taken a renewed half message, and a cut follows",
 		9300929: "retention deletes an id that has left its writer's window, during a commit of that id",
+		9400707: "a compacted queue is lost after its messages have expired, and its copies fill the disk",
+		9500109: "a compacted queue is lost, and only a trim shows its end",
+		9500347: "a queue with a saved end is lost, and a full disk postpones the replay",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
