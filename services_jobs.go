@@ -46,7 +46,13 @@ func (s serviceStore) SaveTable(table config.Table) error { return s.store.role.
 // jobsStore is a store as work queues see it.
 type jobsStore struct{ serviceStore }
 
-func (s jobsStore) Topics() iter.Seq[string] { return s.store.queues.Topics() }
+func (s jobsStore) Topics(prefix string) iter.Seq[string] {
+	return s.store.queues.TopicsWithPrefix(prefix)
+}
+
+func (s jobsStore) QueuesBackward(topic string) iter.Seq[*consumequeue.Queue] {
+	return s.store.queues.QueuesBackward(topic)
+}
 
 func (s jobsStore) Refusal() error { return s.store.checkOpenForWriting() }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"iter"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -382,19 +383,25 @@ func (t *Table) All() iter.Seq[*Queue] {
 }
 
 // Topics yields the topics that have queues, sorted.
-func (t *Table) Topics() iter.Seq[string] {
+func (t *Table) Topics() iter.Seq[string] { return t.TopicsWithPrefix("") }
+
+// TopicsWithPrefix is [Table.Topics] for the names that begin with a prefix. It does not visit the other topics.
+func (t *Table) TopicsWithPrefix(prefix string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		order := t.snapshot()
-		for q, ok := order.Min(); ok; {
+		firstFrom := func(topic string) (first *Queue) {
+			order.AscendGreaterOrEqual(&Queue{topic: topic}, func(q *Queue) bool {
+				first = q
+				return false
+			})
+			return first
+		}
+		q := firstFrom(prefix)
+		for q != nil && strings.HasPrefix(q.topic, prefix) {
 			if !yield(q.topic) {
 				return
 			}
-			past := &Queue{topic: q.topic + "\x00"} // follows all queues of this topic
-			ok = false
-			order.AscendGreaterOrEqual(past, func(next *Queue) bool {
-				q, ok = next, true
-				return false
-			})
+			q = firstFrom(q.topic + "\x00") // follows all queues of this topic
 		}
 	}
 }
@@ -402,12 +409,25 @@ func (t *Table) Topics() iter.Seq[string] {
 // Queues yields the queues of a topic by id.
 func (t *Table) Queues(topic string) iter.Seq[*Queue] {
 	return func(yield func(*Queue) bool) {
-		t.mu.Lock()
-		t.unshelve(topic)
-		order := ordered.Clone(t.order)
-		t.mu.Unlock()
-		order.AscendRange(&Queue{topic: topic}, &Queue{topic: topic + "\x00"}, yield)
+		t.snapshotWith(topic).AscendRange(&Queue{topic: topic}, &Queue{topic: topic + "\x00"}, yield)
 	}
+}
+
+// QueuesBackward yields the queues of a topic by falling id.
+func (t *Table) QueuesBackward(topic string) iter.Seq[*Queue] {
+	return func(yield func(*Queue) bool) {
+		t.snapshotWith(topic).DescendLessOrEqual(&Queue{topic: topic, id: math.MaxInt32}, func(q *Queue) bool {
+			return q.topic == topic && yield(q)
+		})
+	}
+}
+
+// snapshotWith is snapshot that includes the shelved queues of a topic.
+func (t *Table) snapshotWith(topic string) ordered.Set[*Queue] {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unshelve(topic)
+	return ordered.Clone(t.order)
 }
 
 // snapshot returns a copy of the ordered registry.

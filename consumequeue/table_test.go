@@ -47,6 +47,12 @@ func TestTableListsQueuesInOrder(t *testing.T) {
 		}
 		require.Equal(t, []int32{0, 2, 10}, ids)
 		require.Empty(t, slices.Collect(table.Queues("c")))
+		require.Equal(t, []string{"a", "a.b"}, slices.Collect(table.TopicsWithPrefix("a")))
+		require.Empty(t, slices.Collect(table.TopicsWithPrefix("ab")))
+		backward := slices.Collect(table.QueuesBackward("b"))
+		slices.Reverse(backward)
+		require.Equal(t, slices.Collect(table.Queues("b")), backward)
+		require.Empty(t, slices.Collect(table.QueuesBackward("c")))
 		require.Equal(t, "b/10", strings.TrimPrefix(table.LookupBytes([]byte("b"), 10).Dir(), root+"/"))
 		require.Same(t, table.Lookup("b", 10), ensure(t, table, "b", 10))
 		require.Equal(t, 7, table.Stats().Queues)

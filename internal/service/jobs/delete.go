@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -36,7 +37,7 @@ func (s *Service) keysOf(name string) []pops.Key {
 			keys = append(keys, k)
 		}
 	}
-	for topic := range s.store.Topics() {
+	for topic := range s.store.Topics(names.RetryPrefix + name) {
 		if k, from := pops.KeyOf(topic, name); from != pops.FromTopic {
 			keys = append(keys, k)
 		}

@@ -60,9 +60,10 @@ func (s *Service) listingOf(k pops.Key, ordered bool) Listing {
 	rd := s.store.Reader()
 	exists := func(q *consumequeue.Queue) bool { return q != nil && !s.Removals.IsDeleted(q) }
 	l := Listing{Key: k, Ordered: ordered, Retries: exists(rd.Queue(k.TopicOf(pops.FromRetry), 0)), Dead: exists(rd.Queue(k.DeadLetters(), 0))}
-	for q := range rd.Queues(k.Topic) {
-		if q.ID() >= l.Queues && exists(q) {
-			l.Queues = max(q.ID(), q.ID()+1)
+	for q := range s.store.QueuesBackward(k.Topic) {
+		if exists(q) {
+			l.Queues = max(q.ID(), q.ID()+1) // the highest id must not overflow
+			break
 		}
 	}
 	return l

@@ -29,8 +29,10 @@ import (
 // Store is what the service needs of its store.
 type Store interface {
 	service.Store
-	// Topics yields the topics that have queues.
-	Topics() iter.Seq[string]
+	// Topics yields the topics that have queues, and whose names begin with a prefix.
+	Topics(prefix string) iter.Seq[string]
+	// QueuesBackward yields the queues of a topic by falling id.
+	QueuesBackward(topic string) iter.Seq[*consumequeue.Queue]
 	// Visible returns the bounds of a queue, which may be nil, without a batch that is only partly dispatched.
 	Visible(q *consumequeue.Queue) (first, end int64)
 	// NextOffset returns the queue offset of the next message.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -48,11 +47,9 @@ func (s source) Unit(topic string, id int32, at int64) (consumequeue.Unit, error
 func (s source) NextOffset(topic string, id int32) int64 { return s.store.NextOffset(topic, id) }
 
 func (s source) ReviveQueues() (all []names.Queue) {
-	for topic := range s.store.Topics() {
-		if strings.HasPrefix(topic, names.RevivePrefix) {
-			for q := range s.store.Reader().Queues(topic) {
-				all = append(all, names.Queue{Topic: topic, ID: q.ID()})
-			}
+	for topic := range s.store.Topics(names.RevivePrefix) {
+		for q := range s.store.Reader().Queues(topic) {
+			all = append(all, names.Queue{Topic: topic, ID: q.ID()})
 		}
 	}
 	return all

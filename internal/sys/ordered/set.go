@@ -16,6 +16,7 @@ type Set[T any] interface {
 	Ascend(visit btree.ItemIteratorG[T])
 	AscendGreaterOrEqual(from T, visit btree.ItemIteratorG[T])
 	AscendRange(from, end T, visit btree.ItemIteratorG[T])
+	DescendLessOrEqual(from T, visit btree.ItemIteratorG[T])
 
 	ReplaceOrInsert(item T) (T, bool)
 	Delete(item T) (T, bool)
