@@ -43,16 +43,28 @@ func (g *group) discover() (found bool) {
 
 // detach records all that an open group knows, and closes it. The caller holds the turn.
 func (g *group) detach(ctx context.Context) error {
-	g.outdated = g.outdated || g.Removals.DeletedAt(g.Topic) > 0
 	return g.exclusively(ctx, func() error {
-		defer func() { g.queue = nil }()
+		defer g.forgetQueue()
 		g.markChanged()
 		g.updateListing()
 		if err := g.flush(ctx, true); err != nil {
+			g.diverged = true
 			return fmt.Errorf("work queue %s: %w", g.Key, err)
 		}
 		return nil
 	})
+}
+
+// forgetQueue closes the group, and drops what only its Queue has needed. The next Queue may continue with this memory, and must
+// find it as the log has it. The caller holds mu.
+func (g *group) forgetQueue() {
+	g.queue, g.listed, g.takenOver, g.spares = nil, listed{}, 0, nil
+	for _, gq := range g.groupQueues {
+		gq.watched, gq.overtakers = false, nil
+		for _, j := range gq.jobs {
+			j.renewal = nil
+		}
+	}
 }
 
 // Load returns the number of the group's jobs whose time runs, and of the messages and retries that a request has yet to look at.

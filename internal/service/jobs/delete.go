@@ -101,8 +101,7 @@ func (e *edit) dissolve(v *backlog.View) {
 			q.close(fmt.Errorf("work queue %s: %w", q.key, ErrDeleted))
 			g.unregister(q)
 		}
-		g.queue, g.listed = nil, listed{}
-		g.unclean, g.announcedAt = false, -1
-		g.outdated = true
+		g.forgetQueue()
+		g.unclean, g.announcedAt, g.diverged = false, -1, false
 	})
 }

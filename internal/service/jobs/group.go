@@ -116,6 +116,7 @@ type group struct {
 	damage      error  // for the next Receive
 
 	asRead      bool  // it is unchanged since it was read from the log
+	diverged    bool  // it is closed, and the log may say something else; see groupToOpen
 	unlogged    bool  // an offset has moved without a batch
 	unclean     bool  // the log had limits when it was read
 	announcedAt int64 // physical offset of the last MarkLimit, or -1

@@ -77,38 +77,69 @@ func (t *groupTable) wakeReaders(topic string) {
 // groupToOpen returns a closed group as the log has it now. It reads the log only if the group table may differ from that.
 // The caller holds the turn.
 func (s *Service) groupToOpen(ctx context.Context, k pops.Key) (*group, error) {
-	if s.isTableCurrent() {
-		if g := s.groupsFor([]pops.Key{k})[0]; g.isAsRead() {
-			return g, s.store.WaitReadable(ctx)
-		}
-	}
-	found, err := s.refresh(ctx, k)
+	g, err := s.rememberedGroup(ctx, k)
 	if err != nil {
 		return nil, err
 	}
-	if lowered := s.lowerOffsets(); lowered { // a repair or an import has shortened the queues
+	if g == nil {
+		found, err := s.refresh(ctx, k)
+		if err != nil {
+			return nil, err
+		}
+		g = found.groups[k]
+	}
+	s.prepareTable()
+	return g, nil
+}
+
+// rememberedGroup returns a closed group if its memory is as good as the log, and otherwise nil. The caller holds the turn.
+//
+// Memory changes only after a batch is stored, and closing records the rest. So the two differ only if closing has failed, or if an
+// offset was set from outside. Only the marks tell which jobs such an offset has taken back.
+func (s *Service) rememberedGroup(ctx context.Context, k pops.Key) (*group, error) {
+	if !s.isTableCurrent() {
+		return nil, nil
+	}
+	if err := s.store.WaitReadable(ctx); err != nil {
+		return nil, err
+	}
+	g, matchesLog := s.groupsFor([]pops.Key{k})[0], false
+	err := g.exclusively(ctx, func() error {
+		err := g.followResets(ctx)
+		awaitsReset := slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return gq.rewound || gq.next < gq.saved })
+		changedBeforeReset := awaitsReset && !g.asRead // the reset at the opening would undo that change
+		matchesLog = !g.diverged && !changedBeforeReset
+		return err
+	})
+	if err != nil || !matchesLog {
+		return nil, err
+	}
+	return g, nil
+}
+
+// prepareTable lowers the store's own offsets before the first group of a term opens. A repair or an import may have shortened their
+// queues. The caller holds the turn.
+func (s *Service) prepareTable() {
+	t := s.table.Load()
+	if t.prepared {
+		return
+	}
+	t.prepared = true
+	lowered := s.lowerOffsets()
+	if lowered {
 		s.unsaved = true
 		s.complain(s.saveOffsets())
 	}
-	s.table.Load().prepared = true
-	return found.groups[k], nil
 }
 
-// isTableCurrent reports whether another reading of the log would leave the unchanged groups as they are. The caller holds the turn.
+// isTableCurrent reports whether another reading of the log would tell nothing new about the groups. The caller holds the turn.
 func (s *Service) isTableCurrent() bool {
 	t := s.table.Load()
-	if t == nil || !t.prepared {
+	if t == nil {
 		return false
 	}
 	allRestored := t.searched && !s.unrestored.Load()
-	return allRestored && s.leads() && !s.outdated && !s.IsCopy()
-}
-
-// isAsRead reports whether neither the group nor its offsets have changed since it was read from the log.
-func (g *group) isAsRead() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.asRead && !slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return g.storedOffset(gq) != gq.saved })
+	return allRestored && s.leads() && !s.IsCopy()
 }
 
 // leads reports whether the service may have a group table. The caller holds the turn.

@@ -324,6 +324,8 @@ func (g *group) followResets(ctx context.Context) error {
 		to := g.storedOffset(gq)
 		if q == nil {
 			if to != gq.saved {
+				isFirstOffset := gq.saved < 0 && len(gq.jobs) == 0 // it takes nothing back
+				g.diverged = g.diverged || !isFirstOffset
 				g.seek(gq, to) // a pull consumer may have the group now; the jobs with check points stay pending
 				for _, j := range gq.jobs {
 					if g.isPassed(j) {
