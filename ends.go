@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
@@ -93,9 +91,7 @@ func (s *Store) raiseForGroups() (found []*groupPastEnd) {
 	losses := s.losses
 	losses.Copy = s.writer.IsCopy()
 	evidence := ends.NewEvidence(s.ends, losses)
-	endOf := func(p ConsumerProgress) int64 {
-		return max(s.nextOffset(names.Queue{Topic: p.Topic, ID: p.QueueID}), s.ends.Next(p.Topic, p.QueueID))
-	}
+	endOf := func(p ConsumerProgress) int64 { return s.nextOffset(names.Queue{Topic: p.Topic, ID: p.QueueID}) }
 	for _, p := range s.ConsumerOffsets() {
 		if end := endOf(p); p.Offset > end && ends.Governs(p.Topic) {
 			evidence.AddRead(p.Topic, p.QueueID, p.Offset)
@@ -157,31 +153,19 @@ func (s *Store) closeEnds() error {
 	return s.recordGaps()
 }
 
-// endsHolder saves the ends of the store's own queues before their last records expire. Later records and the saved progress refer
-// to their offsets, so they must not begin again at 0 if their files are lost.
-type endsHolder struct {
-	service.NeedsNothing
-	store *Store
-}
-
-// Outlive deletes even if the ends cannot be saved, because a full disk needs that room.
-func (h endsHolder) Outlive(d service.Deletion, drop func() error) error {
-	s := h.store
+// saveExpiringEnds saves the ends of the store's own queues whose last records lie before a physical offset. Later records and the
+// saved progress refer to their offsets, so they must not begin again at 0 if their files are lost.
+func (s *Store) saveExpiringEnds(before int64) error {
 	for topic := range s.queues.Topics() {
 		if !names.OfStore(topic) {
 			continue
 		}
 		for q := range s.queues.Queues(topic) {
 			_, end := q.Bounds() // first, because dispatch may add a unit
-			if last := q.MaxPhysical(); last >= 0 && last <= d.Before {
+			if last := q.MaxPhysical(); last >= 0 && last <= before {
 				s.ends.Raise(topic, q.ID(), end)
 			}
 		}
 	}
-	_ = s.saveEnds() // the second call tries again
-	err := drop()
-	if failure := s.saveEnds(); failure != nil {
-		s.opts.Logger.Warn("the ends of expired queues are not saved", "file", layout.Ends, "err", failure)
-	}
-	return err
+	return s.saveEnds()
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
-	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -75,30 +74,16 @@ func (s *Store) boundLogStart(m *config.Marker) {
 	m.Log.StartsBy = new(max(start, s.checkpoints.startsBy))
 }
 
-// logStartHolder records the log's start before each deletion. After a crash, an unmounted disk then cannot pass for retention.
-type logStartHolder struct {
-	service.NeedsNothing
-	store *Store
-}
-
-// Outlive deletes even if the marker cannot be saved, because a full disk needs that room.
-func (h logStartHolder) Outlive(d service.Deletion, drop func() error) error {
-	s, c := h.store, h.store.checkpoints
-	save := func() error {
-		c.markerMu.Lock()
-		defer c.markerMu.Unlock()
-		listsDirs := c.latest != nil && c.latest.Log != nil
-		alreadySaved := c.startsBy >= d.Before && !c.behind
-		if !listsDirs || alreadySaved {
-			return nil
-		}
-		c.startsBy = max(c.startsBy, d.Before)
-		return s.writeMarker(c.latest)
+// saveLogStart records that the log may start at a physical offset. After a crash, an unmounted disk then cannot pass for retention.
+func (s *Store) saveLogStart(start int64) error {
+	c := s.checkpoints
+	c.markerMu.Lock()
+	defer c.markerMu.Unlock()
+	listsDirs := c.latest != nil && c.latest.Log != nil
+	alreadySaved := c.startsBy >= start && !c.behind
+	if !listsDirs || alreadySaved {
+		return nil
 	}
-	_ = save() // the second call tries again
-	err := drop()
-	if failure := save(); failure != nil {
-		s.opts.Logger.Warn("the start of the log is not noted", "file", config.MarkerFile, "err", failure)
-	}
-	return err
+	c.startsBy = max(c.startsBy, start)
+	return s.writeMarker(c.latest)
 }

@@ -115,14 +115,6 @@ func nameOption(option remedy.Phrase, err error) error {
 	return remedy.Errorf("%v: %w", option, err)
 }
 
-// makeStateDirs creates the folders of the state table, if the store has one.
-func (s *opener) makeStateDirs() error {
-	if s.tx == nil {
-		return nil
-	}
-	return derive.MakeStateDirs(s.fsys, dirPerm)
-}
-
 // loadConfig reads the files of config/. A damaged file without a backup is an error, because treating it as empty
 // would make every group start again.
 func (s *opener) loadConfig() error {

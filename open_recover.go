@@ -125,10 +125,10 @@ func (s *opener) markOpen() (err error) {
 	if begun.Index, err = s.resumedMark(s.parts.Hint); err != nil {
 		return err
 	}
-	if err := s.saveMarker(begun); err != nil {
+	if err := s.saveMarker(begun); err != nil || s.tx == nil {
 		return err
 	}
-	return s.makeStateDirs() // without the marker, these folders would identify the store as 3.1
+	return derive.MakeStateDirs(s.fsys, dirPerm) // without the marker, these folders would identify the store as 3.1
 }
 
 // resumedMark returns the mark of the last index file for the store's marker. After a trusted clean stop it reuses the

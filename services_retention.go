@@ -28,7 +28,7 @@ func (s *Store) attachRetention() {
 	for _, h := range s.services {
 		holders = append(holders, h)
 	}
-	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, logStartHolder{store: s}, endsHolder{store: s})
+	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, boundsHolder{store: s})
 	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Reserve: s.reserve, Holders: holders})
 }
 
@@ -143,4 +143,21 @@ func (t tieredHolder) Secure(context.Context, service.Deletion) error { return t
 
 func (t tieredHolder) Outlive(_ service.Deletion, drop func() error) error {
 	return errors.Join(drop(), t.storage.SaveFloors()) // even a partial deletion gives a full disk room for the save
+}
+
+// boundsHolder saves the start of the log and the ends of queues before each deletion.
+type boundsHolder struct {
+	service.NeedsNothing
+	store *Store
+}
+
+// Outlive deletes even if a save fails, because a full disk needs that room. The two saves do not depend on each other.
+func (h boundsHolder) Outlive(d service.Deletion, drop func() error) error {
+	save := func() error { return errors.Join(h.store.saveLogStart(d.Before), h.store.saveExpiringEnds(d.Before)) }
+	_ = save() // the second call tries again
+	err := drop()
+	if failure := save(); failure != nil {
+		h.store.opts.Logger.Warn("the start of the log or the ends of expired queues are not saved", "err", failure)
+	}
+	return err
 }

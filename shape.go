@@ -3,9 +3,7 @@ package rocketstore
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math/bits"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -53,9 +51,7 @@ func (s *opener) chooseShape() error {
 		return err
 	}
 	marker, err := derive.LoadMarker(s.fsys)
-	if errors.Is(err, fs.ErrNotExist) {
-		marker = &config.Marker{}
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	if marker.FormatVersion > compactor.FormatVersion {

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -201,40 +202,18 @@ func (a *adopter) hideUnfinished() error {
 // errNoBatch ends the search for an unfinished batch.
 var errNoBatch = errors.New("a record follows the last batch")
 
-// eachRecord visits the good records that start between two physical offsets, and steps over damage.
+// eachRecord visits the good records that start between two physical offsets, and steps over damage. An error of visit ends it.
 func (p *Parts) eachRecord(from, to int64, visit func(*commitlog.Record) error) error {
-	for _, seg := range p.Log.Queue().Segments() {
-		if from, to := max(from, seg.Start), min(to, seg.Start+seg.Length); from < to {
-			if err := p.eachRecordIn(seg.Start, from, to, visit); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// eachRecordIn is eachRecord within the segment that begins at start.
-func (p *Parts) eachRecordIn(start, from, to int64, visit func(*commitlog.Record) error) error {
-	v, err := p.Log.Queue().ViewSegment(start)
-	if errors.Is(err, mappedfile.ErrOutOfRange) { // deleted meanwhile
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer v.Release()
+	ctx, stop := context.WithCancelCause(context.Background())
+	defer stop(nil)
 	_, logEnd := p.Log.Bounds()
-	s := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
-	s.SeekTo(from)
-	return mappedfile.Guard(v.File(), func() error {
-		for r := range state.IntactRecords(s, to) {
-			if r.PhysicalOffset+int64(r.Size) > logEnd { // a refused log may end inside a stale record
-				break
-			}
-			if err := visit(r); err != nil {
-				return err
-			}
+	_, err := state.LogOf(p.FS, p.Log).Scan(ctx, from, to, func(r *commitlog.Record) {
+		if r.PhysicalOffset+int64(r.Size) > logEnd { // a refused log may end inside a stale record
+			return
 		}
-		return nil
+		if err := visit(r); err != nil {
+			stop(err)
+		}
 	})
+	return cmp.Or(context.Cause(ctx), err)
 }

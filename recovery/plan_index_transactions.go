@@ -91,10 +91,10 @@ func (p *indexPlanner) stateTableMismatch() (string, error) {
 			// RocketMQ stops here and reuses the later numbers.
 			return fmt.Sprintf("record %d cannot be right: %v", e.Number, err), nil
 		}
-		if e.State == txstate.Prepared {
-			continue // checked below
+		if e.State == txstate.Prepared || e.CommitOffset < p.d.Start {
+			continue // checked below, not walked, or deleted with its segment
 		}
-		if why := p.endedMismatch(e); why != "" {
+		if why := p.recordMismatch(e); why != "" {
 			return why, nil
 		}
 	}
@@ -108,7 +108,7 @@ func (p *indexPlanner) stateTableMismatch() (string, error) {
 		if !set.Has(e.CommitOffset) {
 			return fmt.Sprintf("record %d is open, but the redo log knows no open transaction at %d", e.Number, e.CommitOffset), nil
 		}
-		if why := p.openMismatch(e); why != "" {
+		if why := p.recordMismatch(e); why != "" {
 			return why, nil
 		}
 		open++
@@ -127,12 +127,9 @@ func (p *indexPlanner) stateTableMismatch() (string, error) {
 	return "", nil
 }
 
-// endedMismatch compares an ended transaction with its message, if that was walked. The number may differ, because
-// ended transactions are found by offset. A filler has no group.
-func (p *indexPlanner) endedMismatch(e txstate.Entry) string {
-	if e.CommitOffset < p.d.Start {
-		return "" // not walked, or deleted with its segment
-	}
+// recordMismatch compares a record of the state table with its message, and returns the difference or "". An ended transaction may have
+// another number, because it is found by offset. A filler has no group.
+func (p *indexPlanner) recordMismatch(e txstate.Entry) string {
 	r, v, err := p.Log.ReadCopy(e.CommitOffset)
 	if err != nil {
 		return fmt.Sprintf("record %d: %v", e.Number, err)
@@ -143,23 +140,10 @@ func (p *indexPlanner) endedMismatch(e txstate.Entry) string {
 	if e.GroupHash == 0 && e.State == txstate.RolledBack {
 		want.GroupHash = 0
 	}
-	if r.SysFlag.Transaction() != message.FlagPrepared || want != e.Record {
-		return fmt.Sprintf("record %d, of an ended transaction, does not fit its message at %d", e.Number, e.CommitOffset)
-	}
-	return ""
-}
-
-// openMismatch compares an open record with its message.
-func (p *indexPlanner) openMismatch(e txstate.Entry) string {
-	r, v, err := p.Log.ReadCopy(e.CommitOffset)
-	if err != nil {
-		return fmt.Sprintf("record %d: %v", e.Number, err)
-	}
-	defer v.Release()
-	switch want := derive.StateRecord(&r); {
+	switch {
 	case r.SysFlag.Transaction() != message.FlagPrepared:
 		return fmt.Sprintf("record %d points to a message at %d that is not a prepared one", e.Number, e.CommitOffset)
-	case r.QueueOffset != e.Number:
+	case e.State == txstate.Prepared && r.QueueOffset != e.Number:
 		return fmt.Sprintf("record %d holds the message at %d, which has number %d: the table was renumbered", e.Number, e.CommitOffset, r.QueueOffset)
 	case want != e.Record:
 		return fmt.Sprintf("record %d does not fit its message at %d", e.Number, e.CommitOffset)

@@ -48,7 +48,12 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	began := time.Now()
 	r := &runner{Parts: p, d: d, opts: o.withDefaults()}
 	live, err := r.run(ctx)
-	r.withdrawAfter(ctx, err)
+	// A failed recovery may have rebuilt files that the checkpoint covers, and lost their pages. The zeros matter only while the
+	// page cache lasts, so they need not be durable.
+	failed := err != nil && !errors.Is(err, ctx.Err())
+	if failed && !d.Trusted {
+		_ = r.withdrawCheckpoint() // the first failure is reported
+	}
 	d.omitBatchRecords()
 	d.Replaying = time.Since(began)
 	return &d.Report, live, err
@@ -82,8 +87,10 @@ func (r *runner) run(ctx context.Context) (*Dispatcher, error) {
 	if err := r.saveDeleted(); err != nil { // first, because the later steps destroy the evidence
 		return nil, err
 	}
-	if !r.Unclean { // once the abort file exists, the next opening no longer compares the files with the clean stop
-		if err := r.resetCheckpoint(); err != nil {
+	// A replay of records that the checkpoint covers may be interrupted, and leave short queues that the next opening would trust.
+	// This precedes the abort file, because with that file an opening no longer compares the files with the clean stop.
+	if r.d.early {
+		if err := r.withdrawCheckpoint(); err != nil {
 			return nil, err
 		}
 	}
@@ -123,9 +130,6 @@ func (r *runner) cut() error {
 		return r.Log.SetEnd(r.d.LogEnd, r.d.lastTime)
 	}
 	if err := r.saveIfRoom(); err != nil {
-		return err
-	}
-	if err := r.resetCheckpoint(); err != nil {
 		return err
 	}
 	if err := r.takeBack(); err != nil {
@@ -231,10 +235,9 @@ func (r *runner) dropAll() error {
 	return err
 }
 
-// resetCheckpoint zeroes the checkpoint before a replay of records that it covers. Otherwise an interrupted
-// recovery could leave short queues that the next opening would trust.
-func (r *runner) resetCheckpoint() error {
-	if !r.d.early || r.checkpointWithdrawn() {
+// withdrawCheckpoint zeroes the times in the checkpoint file, so that it vouches for no derived file.
+func (r *runner) withdrawCheckpoint() error {
+	if r.checkpointWithdrawn() {
 		return nil
 	}
 	c := r.Checkpoint

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"context"
-	"errors"
 	"path"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -67,17 +66,6 @@ func (r *runner) syncedUpTo() int64 {
 		from, _ = p.checkpointStart(segments)
 	}
 	return from
-}
-
-// withdrawAfter zeroes the checkpoint after a recovery that failed with cause. That recovery may have rebuilt files that
-// the checkpoint covers, and lost their pages. The zeros matter only while the page cache lasts, so they need not be durable.
-func (r *runner) withdrawAfter(ctx context.Context, cause error) {
-	if cause == nil || errors.Is(cause, ctx.Err()) || r.d.Trusted || r.checkpointWithdrawn() {
-		return
-	}
-	c := r.Checkpoint
-	c.Physic, c.Logics = 0, 0
-	_ = WriteCheckpoint(r.FS, c, filePerm) // the caller reports the first failure
 }
 
 // rewriteSegments writes the bytes [from, to) of a sequence of segments again.

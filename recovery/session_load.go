@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -25,9 +24,6 @@ func (p *Parts) loadMarker() (*config.Marker, error) {
 		return nil, err
 	}
 	marker, err := derive.LoadMarker(p.FS)
-	if errors.Is(err, fs.ErrNotExist) {
-		marker, err = &config.Marker{}, nil
-	}
 	if err != nil {
 		return nil, err
 	}

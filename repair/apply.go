@@ -70,7 +70,7 @@ func (j *Journal) stage(fsys mappedfile.FS, i int) error {
 		s.To = path.Join(j.Dir(), derive.AsideDir, s.File)
 	case Patch:
 		s.Saved = saved
-		if err := copyOut(fsys, s.File, s.Offset, s.Length, path.Join(j.Dir(), saved)); err != nil {
+		if err := copyRange(fsys, s.File, s.Offset, s.Length, fsys, path.Join(j.Dir(), saved)); err != nil {
 			return err
 		}
 		if s.content != nil {
@@ -98,22 +98,17 @@ func writeFile(fsys mappedfile.FS, name string, b []byte) error {
 }
 
 // copyFile copies a whole file of source, which may be another directory than fsys.
-func copyFile(source mappedfile.FS, name string, fsys mappedfile.FS, to string) (err error) {
-	src, err := source.OpenFile(name, os.O_RDONLY, 0)
+func copyFile(source mappedfile.FS, name string, fsys mappedfile.FS, to string) error {
+	size, err := safefile.Size(source, name)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, src.Close()) }()
-	size, err := src.Size()
-	if err != nil {
-		return err
-	}
-	return create(fsys, to, size, io.NewSectionReader(src, 0, size))
+	return copyRange(source, name, 0, size, fsys, to)
 }
 
-// copyOut copies a range of a store file. Bytes past the end of the file, which an earlier step pads, count as zeros.
-func copyOut(fsys mappedfile.FS, name string, off, n int64, to string) (err error) {
-	src, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+// copyRange copies a range of a file of source. Bytes past the end of the file, which an earlier step pads, count as zeros.
+func copyRange(source mappedfile.FS, name string, off, n int64, fsys mappedfile.FS, to string) (err error) {
+	src, err := source.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}

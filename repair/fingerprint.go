@@ -7,7 +7,6 @@ import (
 	"hash/fnv"
 	"io"
 	"io/fs"
-	"os"
 	"path"
 	"strings"
 
@@ -107,20 +106,15 @@ func fingerprint(fsys mappedfile.FS, ignores func(name string) bool) (string, er
 	return hex.EncodeToString(h.Sum(nil)), nil
 }
 
-func addFile(h io.Writer, fsys mappedfile.FS, name string) (err error) {
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+func addFile(h io.Writer, fsys mappedfile.FS, name string) error {
+	size, err := safefile.Size(fsys, name)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	size, err := f.Size()
-	if err != nil {
-		return err
+	var content []byte
+	if size <= smallFile {
+		content, err = safefile.ReadPrefix(fsys, name, size)
 	}
-	fmt.Fprintf(h, "%q %d\n", name, size)
-	if size > smallFile {
-		return nil
-	}
-	_, err = io.Copy(h, io.NewSectionReader(f, 0, size))
+	fmt.Fprintf(h, "%q %d\n%s", name, size, content)
 	return err
 }

@@ -44,35 +44,28 @@ var errDry = errors.New("opened for a dry run only")
 
 // Open locks a store for repairs. The error matches [mappedfile.ErrLocked] if another writer holds the lock, and
 // [inspect.ErrNoStore] if there is no store. RocketMQ 3.1 takes no lock: see [CheckUnused].
-func Open(fsys mappedfile.FS) (*Repair, error) {
-	dir, err := inspect.Open(readfs.Of(fsys))
-	if err != nil {
-		return nil, err
-	}
-	lock, err := fsys.Lock(recovery.LockFile)
-	if err != nil {
-		return nil, err
-	}
-	return &Repair{fsys: fsys, dir: dir, lock: lock}, nil
-}
+func Open(fsys mappedfile.FS) (*Repair, error) { return open(&Repair{fsys: fsys}, true) }
 
 // OpenDry is like [Open] but changes nothing, and creates no lock file. Every repair is a dry run; Finish and Undo
 // fail.
 func OpenDry(fsys mappedfile.FS) (*Repair, error) {
-	if hasLock, err := safefile.Exists(fsys, recovery.LockFile); err != nil {
-		return nil, err
-	} else if hasLock {
-		r, err := Open(fsys)
-		if err == nil {
-			r.DryRun, r.dry = true, true
-		}
-		return r, err
-	}
-	dir, err := inspect.Open(readfs.Of(fsys))
+	hasLock, err := safefile.Exists(fsys, recovery.LockFile)
 	if err != nil {
 		return nil, err
 	}
-	return &Repair{fsys: fsys, dir: dir, DryRun: true, dry: true}, nil
+	return open(&Repair{fsys: fsys, DryRun: true, dry: true}, hasLock)
+}
+
+// open opens the directory of r, and takes the writer's lock if asked to.
+func open(r *Repair, lock bool) (_ *Repair, err error) {
+	r.dir, err = inspect.Open(readfs.Of(r.fsys))
+	if err == nil && lock {
+		r.lock, err = r.fsys.Lock(recovery.LockFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
 }
 
 // ignore drops a finding. Reporting is the job of a check.

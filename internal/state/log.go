@@ -57,7 +57,7 @@ func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Rec
 			s := commitlog.NewScanner(seg.Name, seg.Start, f, seg.Length)
 			s.SeekTo(max(from, seg.Start))
 			for {
-				for r := range IntactRecords(s, min(to, seg.Start+seg.Length)) {
+				for r := range intactRecords(s, min(to, seg.Start+seg.Length)) {
 					if ctx.Err() != nil {
 						break
 					}
@@ -84,10 +84,10 @@ func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Rec
 	return unreadable + max(0, to-next), nil
 }
 
-// IntactRecords yields the intact records of a scanner's segment that start before a physical offset, and steps over damage. It
+// intactRecords yields the intact records of a scanner's segment that start before a physical offset, and steps over damage. It
 // stops at a blank and after a read error, and the scanner then shows which. It searches no further than to, because a hole in
 // a mapped file takes memory when it is read.
-func IntactRecords(s *commitlog.Scanner, to int64) iter.Seq[*commitlog.Record] {
+func intactRecords(s *commitlog.Scanner, to int64) iter.Seq[*commitlog.Record] {
 	return func(yield func(*commitlog.Record) bool) {
 		for {
 			intact := s.Next()

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -55,10 +56,7 @@ type summary struct {
 // save writes and syncs the summary. After a complete rebuild of the whole store, it removes the file instead.
 func (n *summary) save(to mappedfile.FS) error {
 	if n.all() && !n.Unfinished {
-		if err := to.Remove(SummaryFile); err != nil {
-			return err
-		}
-		return to.SyncDir(".")
+		return safefile.Remove(to, SummaryFile)
 	}
 	return writeJSON(to, SummaryFile, n)
 }

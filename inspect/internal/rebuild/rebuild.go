@@ -351,18 +351,6 @@ func (b *builder) close() error {
 	if b.releaseDelays != nil {
 		b.releaseDelays()
 	}
-	var errs []error
-	if b.queues != nil {
-		errs = append(errs, b.queues.Close())
-	}
-	if b.index != nil {
-		errs = append(errs, b.index.Close())
-	}
-	if b.states != nil {
-		errs = append(errs, b.states.Close())
-	}
-	if b.redo != nil {
-		errs = append(errs, b.redo.Close())
-	}
-	return errors.Join(errs...)
+	parts := recovery.Parts{Queues: b.queues, Index: b.index, Tx: &recovery.Transactions{States: b.states, Redo: b.redo}}
+	return parts.Close()
 }

@@ -72,9 +72,6 @@ func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ config.Marker, err 
 		return nil, config.Marker{}, err
 	}
 	marker, err := derive.LoadMarker(d.view.FS())
-	if errors.Is(err, fs.ErrNotExist) {
-		marker, err = new(config.Marker), nil
-	}
 	if began := time.Now(); err == nil && !began.Before(d.rested) {
 		if err = d.identify(*marker); err == nil && time.Since(began) > time.Second {
 			d.rested = began.Add(20 * time.Since(began))

@@ -35,7 +35,8 @@ func (d *Deriver) AppendUnit(q *consumequeue.Queue, at int64, u consumequeue.Uni
 
 // TailOf returns how a queue should end whose units are those before end. Its offsets before next were given out.
 func (d *Deriver) TailOf(q *consumequeue.Queue, end, next int64) (Tail, error) {
-	return ends.TailOf(q, end, next, d.ReadTo[q.Topic()][q.ID()], d.Shape())
+	from, before, err := ends.LastMessage(q, end)
+	return ends.FillerRun{Topic: q.Topic(), Before: before}.Tail(from, next, d.ReadTo[q.Topic()][q.ID()], d.Shape()), err
 }
 
 // KeepEnd extends a rebuilt queue towards the end that it had before, as far as [ends.KeptEnd] says.

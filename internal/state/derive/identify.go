@@ -1,7 +1,6 @@
 package derive
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -178,10 +176,4 @@ func (e *evidence) addIndexFile(fsys mappedfile.FS, name string, shape index.Sha
 		e.signedHash = err == nil && entry.KeyHash < 0
 	}
 	return nil
-}
-
-// contains reports whether the first megabyte of a file holds all texts.
-func contains(fsys mappedfile.FS, name string, texts ...string) (bool, error) {
-	b, err := safefile.ReadPrefix(fsys, name, 1<<20)
-	return !slices.ContainsFunc(texts, func(text string) bool { return !bytes.Contains(b, []byte(text)) }), err
 }

@@ -1,12 +1,14 @@
 package derive
 
 import (
+	"bytes"
 	"cmp"
 	"io/fs"
 	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -30,8 +32,8 @@ func QueueDatabase(id *Identity) string { return cmp.Or(id.queueDatabase, QueueD
 
 // isRocksDB reports whether a directory is a RocksDB database: its file CURRENT names a manifest.
 func isRocksDB(fsys mappedfile.FS, dir string) bool {
-	has, err := contains(fsys, path.Join(dir, "CURRENT"), "MANIFEST-")
-	return err == nil && has
+	text, err := safefile.ReadPrefix(fsys, path.Join(dir, "CURRENT"), 1<<20)
+	return err == nil && bytes.Contains(text, []byte("MANIFEST-"))
 }
 
 // WasWritten reports whether the RocksDB database in a folder may hold a key: it has a table, or an entry in a write-ahead log.

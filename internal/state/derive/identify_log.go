@@ -32,7 +32,7 @@ func (e *evidence) sampleLog(fsys mappedfile.FS) error {
 	}
 	for _, f := range files {
 		n := 0
-		err := scanSegment(fsys, f, func(r *commitlog.Record) bool {
+		err := scanSegment(fsys, f, f.Start, func(r *commitlog.Record) bool {
 			e.addRecord(r)
 			n++
 			return n < sampleRecords && r.PhysicalOffset-f.Start+int64(r.Size) < sampleBytes
@@ -48,7 +48,7 @@ func (e *evidence) sampleLog(fsys mappedfile.FS) error {
 func (e *evidence) searchLog(fsys mappedfile.FS) error {
 	files, err := segmentFiles(fsys, CommitLogDir)
 	for i := 0; i < len(files) && err == nil && !e.halves; i++ {
-		err = scanSegment(fsys, files[i], func(r *commitlog.Record) bool {
+		err = scanSegment(fsys, files[i], files[i].Start, func(r *commitlog.Record) bool {
 			firstPrepared := e.prepared == "" && r.SysFlag.Transaction() == message.FlagPrepared
 			if r.Magic == commitlog.MagicV2 || string(r.Topic) == names.HalfTopic || firstPrepared {
 				e.addRecord(r)
@@ -59,8 +59,9 @@ func (e *evidence) searchLog(fsys mappedfile.FS) error {
 	return err
 }
 
-// scanSegment visits the records of a segment, up to its first damage. It checks no body, because the evidence is elsewhere.
-func scanSegment(fsys mappedfile.FS, sf Segment, visit func(*commitlog.Record) bool) (err error) {
+// scanSegment visits the records of a segment from a physical offset on, up to the first damage.
+// It checks no body, because the evidence is elsewhere.
+func scanSegment(fsys mappedfile.FS, sf Segment, from int64, visit func(*commitlog.Record) bool) (err error) {
 	f, err := fsys.OpenFile(sf.File, os.O_RDONLY, 0)
 	if err != nil {
 		return err
@@ -68,7 +69,7 @@ func scanSegment(fsys mappedfile.FS, sf Segment, visit func(*commitlog.Record) b
 	defer func() { err = errors.Join(err, f.Close()) }()
 	s := commitlog.NewScanner(sf.File, sf.Start, f, sf.Length)
 	s.CheckCRC = false
-	for s.Next() {
+	for s.SeekTo(from); s.Next(); {
 		if !visit(s.Record()) {
 			break
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -57,9 +56,7 @@ func ParseLevelsOption(s string) (DelayLevels, error) {
 // DeliverAt returns the delivery time of a message stored at storeTime, both in milliseconds. As in RocketMQ, a
 // level that is too high counts as the last level, and a level below 1 as one second.
 func (d DelayLevels) DeliverAt(level int, storeTime int64) int64 {
-	if level > len(d) {
-		level = len(d)
-	}
+	level = min(level, len(d))
 	if level < 1 {
 		return storeTime + 1000
 	}
@@ -215,10 +212,7 @@ func (d *Deriver) LastShown(queueID int32, first, end int64, unit func(at int64)
 // StoredDelays returns the delay that the newest unit of each level shows.
 func (d *Deriver) StoredDelays(fsys mappedfile.FS, log *commitlog.Log, queues *consumequeue.Table) ([]ShownDelay, error) {
 	var shown []ShownDelay
-	for q := range queues.All() {
-		if q.Topic() != names.ScheduleTopic {
-			continue
-		}
+	for q := range queues.Queues(names.ScheduleTopic) {
 		end, err := q.FindEnd(false)
 		if err != nil {
 			return nil, err
@@ -240,6 +234,5 @@ func (d *Deriver) StoredDelays(fsys mappedfile.FS, log *commitlog.Log, queues *c
 			shown = append(shown, s)
 		}
 	}
-	slices.SortFunc(shown, func(a, b ShownDelay) int { return a.Level - b.Level })
 	return shown, nil
 }

@@ -2,7 +2,6 @@ package derive
 
 import (
 	"encoding/binary"
-	"os"
 	"path"
 	"strconv"
 
@@ -35,27 +34,15 @@ func (s Size) EndsBeforeLog(fsys mappedfile.FS) bool {
 		}
 		return r.QueueOffset == next && r.SysFlag.Queued() && dir == path.Join(QueueDir, string(r.Topic), strconv.Itoa(int(r.QueueID)))
 	}
+	found := false
 	segments, _ := segmentFiles(fsys, CommitLogDir)
 	for _, seg := range segments {
-		if seg.End() > from && hasRecord(fsys, seg, max(from, seg.Start), belongs) {
-			return true
+		if seg.End() > from && !found {
+			_ = scanSegment(fsys, seg, max(from, seg.Start), func(r *commitlog.Record) bool {
+				found = belongs(r)
+				return !found
+			})
 		}
 	}
-	return false
-}
-
-// hasRecord reports whether a segment has a matching record from a physical offset on.
-func hasRecord(fsys mappedfile.FS, seg Segment, from int64, matches func(*commitlog.Record) bool) bool {
-	f, err := fsys.OpenFile(seg.File, os.O_RDONLY, 0)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }() // only read
-	s := commitlog.NewScanner(seg.File, seg.Start, f, seg.Length)
-	for s.SeekTo(from); s.Next(); {
-		if matches(s.Record()) {
-			return true
-		}
-	}
-	return false
+	return found
 }

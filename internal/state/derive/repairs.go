@@ -102,8 +102,12 @@ func readJournalHead(fsys mappedfile.FS, dir string) (h journalHead) {
 
 // LoadMarker is [config.LoadMarker] for a reader of the log. A repair that cuts the log leaves the marker as it is, and so does RocketMQ.
 // So until the store writes its next marker, LoadMarker drops what the marker claims past such a cut.
+// A missing marker counts as empty.
 func LoadMarker(fsys mappedfile.FS) (*config.Marker, error) {
 	marker, err := config.LoadMarker[mappedfile.File](fsys)
+	if errors.Is(err, fs.ErrNotExist) {
+		return &config.Marker{}, nil
+	}
 	if err != nil || marker.Clean == nil {
 		return marker, err
 	}

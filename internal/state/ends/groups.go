@@ -81,11 +81,11 @@ func (e *Evidence) Next(topic string, id int32, shown int64, empty bool) int64 {
 }
 
 // Raise makes each queue that a group has read continue at [Evidence.Next], in memory. It adds the queues that have no files.
-// Nobody may put meanwhile.
+// Call it after [Table.Apply]. Nobody may put meanwhile.
 func (e *Evidence) Raise(queues *consumequeue.Table) {
 	for _, k := range slices.SortedFunc(maps.Keys(e.read), names.Queue.Compare) {
 		q := queues.Lookup(k.Topic, k.ID)
-		end, empty := max(Assigned(q), e.table.Next(k.Topic, k.ID)), true
+		end, empty := Assigned(q), true
 		if q != nil {
 			first, stored := q.Bounds()
 			empty = first == stored

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -19,9 +20,10 @@ type Table struct {
 
 	saveMu sync.Mutex // held while the file is written; taken before mu
 
-	mu      sync.Mutex // never held while waiting for the disk
-	next    map[names.Queue]int64
-	unsaved bool
+	mu   sync.Mutex // never held while waiting for the disk
+	next map[names.Queue]int64
+
+	unsaved atomic.Bool // set after each change; Save clears it before it reads the entries
 }
 
 // Load reads the table of a store. A missing or damaged file yields an empty table; see [Table.Damage].
@@ -76,7 +78,8 @@ func (t *Table) Raise(topic string, id int32, next int64) {
 	if t.next == nil {
 		t.next = map[names.Queue]int64{}
 	}
-	t.next[k], t.unsaved = next, true
+	t.next[k] = next
+	t.unsaved.Store(true)
 }
 
 // Lower lets a queue use the offsets from next on again. With 0 it removes the entry.
@@ -87,38 +90,29 @@ func (t *Table) Lower(topic string, id int32, next int64) {
 	if next >= t.next[k] {
 		return
 	}
-	t.next[k], t.unsaved = next, true
+	t.next[k] = next
+	t.unsaved.Store(true)
 	if next == 0 {
 		delete(t.next, k)
 	}
 }
 
 // Unsaved reports whether the table differs from what was loaded or last saved.
-func (t *Table) Unsaved() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.unsaved
-}
+func (t *Table) Unsaved() bool { return t.unsaved.Load() }
 
 // Save makes the changes durable, also those whose save has failed before. Without changes it writes nothing.
 func (t *Table) Save(fsys mappedfile.FS) error {
 	t.saveMu.Lock()
 	defer t.saveMu.Unlock()
-	if !t.setUnsaved(false) {
+	changed := t.unsaved.Swap(false)
+	if !changed {
 		return nil
 	}
 	err := t.SaveCopy(fsys)
 	if err != nil {
-		t.setUnsaved(true)
+		t.unsaved.Store(true)
 	}
 	return err
-}
-
-func (t *Table) setUnsaved(unsaved bool) (was bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	was, t.unsaved = t.unsaved, unsaved
-	return was
 }
 
 // SaveCopy writes the file into another directory than the store's, such as that of a backup.

@@ -22,12 +22,6 @@ type Tail struct {
 	Filler consumequeue.Unit
 }
 
-// TailOf returns how a queue should end whose units are those before end. next and readTo are as for [KeptEnd].
-func TailOf(q *consumequeue.Queue, end, next, readTo int64, log LogShape) (Tail, error) {
-	from, before, err := LastMessage(q, end)
-	return FillerRun{Topic: q.Topic(), Before: before}.Tail(from, next, readTo, log), err
-}
-
 // Tail returns how a queue should end with this gap, which begins at the queue offset from. next and readTo are as for [KeptEnd].
 func (g FillerRun) Tail(from, next, readTo int64, log LogShape) Tail {
 	filler, ok := g.Filler(log)
