@@ -1,12 +1,10 @@
 package recovery
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -248,105 +246,6 @@ func (p *queuePlanner) gapBetweenFiles(q *consumequeue.Queue) (from, to int64) {
 	return -1, -1
 }
 
-// planDanglingUnits finds the units in the middle of a queue whose records were overwritten.
-func (p *queuePlanner) planDanglingUnits(pl *queuePlan, sp *span) error {
-	q := pl.queue
-	first, _ := q.Bounds()
-	pl.dangling = p.danglingBefore(q, min(sp.first, pl.end))
-	for _, run := range sp.missing {
-		for at := max(run[0], first); at < min(run[1], pl.end); at++ {
-			u, err := q.Get(at)
-			if err != nil {
-				return err
-			}
-			if p.lacksRecord(at, u) {
-				pl.dangling = append(pl.dangling, at)
-			}
-		}
-	}
-	if len(pl.dangling) > 0 {
-		p.d.warn(Warning{Kind: KindHole, File: q.Dir(), Offset: pl.dangling[0] * consumequeue.UnitSize, Text: formatUnits(pl.dangling,
-			"points to no record and the log has none with its queue offset; it becomes a filler",
-			"point to no record and the log has none with their queue offsets; they become fillers")})
-	}
-	return nil
-}
-
-// danglingBefore returns the dangling units between a queue offset and the last message before it. An interrupted skip of a
-// queue's first records leaves them, and so does a power cut that takes fillers.
-func (p *queuePlanner) danglingBefore(q *consumequeue.Queue, end int64) []int64 {
-	var dangling, doubtful []int64 // doubtful: from the first invalid unit back, because its record may precede the walk
-	for !p.confirmed[unitPlace{q, end - 1}] {
-		at, u, err := beforeFillers(q, end)
-		danglesInWalk := u.Valid() && u.PhysicalOffset >= p.d.Start && p.lacksRecord(at, u)
-		takenByCrash := !u.Valid() && p.Unclean
-		mayBecomeFiller := danglesInWalk || takenByCrash
-		if err != nil || !mayBecomeFiller {
-			end = at + 1
-			break
-		}
-		end = at
-		if takenByCrash || doubtful != nil {
-			doubtful = append(doubtful, at)
-		} else {
-			dangling = append(dangling, at)
-		}
-	}
-	if doubtful != nil && p.d.Start <= p.endOf(q, end) {
-		dangling = append(dangling, doubtful...)
-	}
-	slices.Reverse(dangling)
-	return dangling
-}
-
-// lacksRecord reports whether the unit at a queue offset looks like that of a message, but has no record of its own.
-func (p *queuePlanner) lacksRecord(at int64, u consumequeue.Unit) bool {
-	return p.isDangling(u) || p.mayBeTornFiller(at, u)
-}
-
-// beforeFillers returns the last unit before end that is not a filler, and its queue offset. It fails if the files have none.
-func beforeFillers(q *consumequeue.Queue, end int64) (int64, consumequeue.Unit, error) {
-	at := end - 1
-	u, err := q.Peek(at) // most queues have no filler there, and stay unmapped
-	for err == nil && u.IsFiller() {
-		at--
-		u, err = q.Get(at)
-	}
-	return at, u, err
-}
-
-// sectorSize is the smallest unit that a disk writes atomically.
-const sectorSize = 512
-
-// mayBeTornFiller reports whether a power cut may have taken the tags code that marked a unit as a filler.
-func (p *queuePlanner) mayBeTornFiller(at int64, u consumequeue.Unit) bool {
-	const tagsCodeAt = 12
-	codeBeginsSector := (at*consumequeue.UnitSize%p.Queues.SegmentSize()+tagsCodeAt)%sectorSize == 0
-	if !p.Unclean || u.TagsCode != 0 || u.IsFiller() || !codeBeginsSector {
-		return false
-	}
-	r, err := p.Log.Peek(u.PhysicalOffset)
-	pointsToNeighbour := err == nil && r.QueueOffset != at
-	return u.Size < commitlog.MinRecordSize || pointsToNeighbour
-}
-
-// isDangling reports whether a unit points into the log but not at a message. A unit whose record claims another queue or
-// offset stays, because no checksum covers those fields.
-func (p *Parts) isDangling(u consumequeue.Unit) bool {
-	if !u.Valid() {
-		return true
-	}
-	if u.IsFiller() {
-		return false
-	}
-	r, v, err := p.Log.ReadCopy(u.PhysicalOffset)
-	if err == nil {
-		defer v.Release()
-		return derive.StandsForLoss(&r)
-	}
-	return errors.Is(err, commitlog.ErrMagic) || errors.Is(err, commitlog.ErrPlace)
-}
-
 // warnOfGuessedLevels warns about each level whose missing units get guessed delivery times.
 func (p *queuePlanner) warnOfGuessedLevels() {
 	for _, k := range p.w.sortedQueues() {
@@ -364,93 +263,6 @@ func (p *queuePlanner) isBehind(k names.Queue) bool {
 	}
 	_, end := q.Bounds()
 	return end <= p.w.queues[k].last
-}
-
-// verdict is the result of comparing a unit with the log.
-type verdict int
-
-const (
-	unitRight verdict = iota // the record exists and claims this queue offset
-	unitGone                 // its record is no longer in the log: deleted, or in a gap
-	unitWrong
-)
-
-// compareUnit compares the unit at a queue offset with the record that it points to.
-func (p *queuePlanner) compareUnit(q *consumequeue.Queue, at int64, u consumequeue.Unit) verdict {
-	if u.IsFiller() {
-		return unitGone
-	}
-	pastEnd := p.w != nil && u.PhysicalOffset >= p.w.end
-	if !u.Valid() || pastEnd {
-		return unitWrong
-	}
-	if slices.ContainsFunc(p.d.damaged, func(h damagedRange) bool { return h.from <= u.PhysicalOffset && u.End() <= h.to }) {
-		return unitGone
-	}
-	if p.confirmed[unitPlace{q, at}] {
-		return unitRight
-	}
-	r, v, err := p.Log.ReadCopy(u.PhysicalOffset)
-	if errors.Is(err, mappedfile.ErrOutOfRange) {
-		if _, end := p.Log.Bounds(); u.PhysicalOffset < end {
-			return unitGone
-		}
-		return unitWrong
-	}
-	if err != nil {
-		return unitWrong
-	}
-	defer v.Release()
-	if p.Derive.HasUnit(&r, q.Topic(), q.ID(), at, u) {
-		return unitRight
-	}
-	return unitWrong
-}
-
-// goodEnd returns the offset after the last unit before from that agrees with the log. Fillers agree if the unit before
-// them does.
-func (p *queuePlanner) goodEnd(q *consumequeue.Queue, from int64) (int64, error) {
-	first, end := q.Bounds()
-	good := first
-	for at := min(from, end); at > first; at-- {
-		u, err := q.Get(at - 1)
-		if errors.Is(err, mappedfile.ErrOutOfRange) { // between two files
-			at = max(first, min(at-1, fileEndBefore(q, at))) + 1
-			continue
-		}
-		if err != nil {
-			return 0, err
-		}
-		switch {
-		case u.IsFiller():
-			good = max(good, at)
-		case p.compareUnit(q, at-1, u) != unitWrong:
-			return max(good, at), nil
-		default:
-			good = first
-		}
-	}
-	return good, nil
-}
-
-// fileEndBefore returns the queue offset where the last file before at ends, or 0.
-func fileEndBefore(q *consumequeue.Queue, at int64) int64 {
-	for _, f := range slices.Backward(q.Segments()) {
-		if f.Start < (at-1)*consumequeue.UnitSize {
-			return (f.Start + f.Length) / consumequeue.UnitSize
-		}
-	}
-	return 0
-}
-
-// fileStartAfter returns the queue offset where the first file after at begins.
-func fileStartAfter(q *consumequeue.Queue, at int64) int64 {
-	for _, f := range q.Segments() {
-		if start := f.Start / consumequeue.UnitSize; start > at {
-			return start
-		}
-	}
-	return at
 }
 
 // offsetTaken reports whether a record before end already has the queue offset of pl.
