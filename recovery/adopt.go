@@ -21,7 +21,7 @@ import (
 // keys and transactions that the files lack from the log. If the store would be refused for writing, all records stay visible and
 // reading a damaged one fails. An atomic batch is visible whole or not at all.
 func Adopt(p *Parts, d *Decision) error {
-	a := &adopter{runner{Parts: p, d: d, opts: new(Options).withDefaults(), over: true}}
+	a := &adopter{runner{Parts: p, d: d, opts: new(Options).withDefaults(), over: true, changed: changedUnits{}}}
 	if err := p.Log.SetEnd(d.LogEnd, d.lastTime); err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // putClaim writes the unit that a record claims in another queue than its own, if the claim counts.
@@ -61,15 +60,8 @@ func (s *queueSink) reclaim(q *consumequeue.Queue, p Placement) (bool, error) {
 }
 
 // claimed implements Deriver.Claimed.
-func (p *Parts) claimed(q *consumequeue.Queue, u consumequeue.Unit) (claimed bool) {
-	r, v, err := p.Log.Read(u.PhysicalOffset)
+func (p *Parts) claimed(q *consumequeue.Queue, u consumequeue.Unit) bool {
+	r, v, err := p.Log.ReadCopy(u.PhysicalOffset)
 	defer v.Release()
-	if err != nil {
-		return false
-	}
-	fault := mappedfile.Guard(CommitLogDir, func() error {
-		claimed = derive.IsClaim(p.Derive, &r, q.Topic(), q.ID())
-		return nil
-	})
-	return fault == nil && claimed
+	return err == nil && derive.IsClaim(p.Derive, &r, q.Topic(), q.ID())
 }

@@ -104,3 +104,13 @@ func (p *Parts) readRecords(from, to int64, visit func(*commitlog.Record) bool) 
 	}
 	return fault
 }
+
+// readSegment calls read with the name and the bytes of the segment that begins at start. A fault of the mapping becomes an error.
+func readSegment(log *commitlog.Log, start int64, read func(file string, b []byte) error) error {
+	v, err := log.Queue().ViewSegment(start)
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	return mappedfile.Guard(v.File(), func() error { return read(v.File(), v.Bytes()) })
+}

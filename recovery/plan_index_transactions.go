@@ -200,13 +200,9 @@ func matchesRecord(log Records, u redolog.Unit) bool {
 // peek loads the next unit into c.unit. An invalid unit ends the redo log.
 func (c *redoCheck) peek() bool {
 	if !c.have && !c.end {
-		var err error
-		var ok bool
-		if c.unit, err, ok = c.next(); !ok || err != nil {
-			c.end = true
-			return false
-		}
-		c.have = true
+		unit, err, ok := c.next()
+		c.unit, c.have = unit, ok && err == nil
+		c.end = !c.have
 	}
 	return c.have
 }

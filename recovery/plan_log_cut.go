@@ -2,9 +2,7 @@ package recovery
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -164,11 +162,8 @@ func (r *runner) dropCaches() error {
 	if err == nil && r.d.staleCatalog {
 		err = safefile.Remove(r.FS, catalog.CacheFile)
 	}
-	if err == nil { // an interrupted recovery may have removed them
-		err = r.FS.SyncDir(path.Dir(timerindex.CacheFile))
+	if err != nil {
+		return err
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return derive.SyncDirs(r.FS, path.Dir(timerindex.CacheFile)) // an interrupted recovery may have removed them
 }

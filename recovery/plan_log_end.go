@@ -285,14 +285,9 @@ func (p *logPlanner) observeLoss(o *observations) error {
 func (p *logPlanner) endsAtUnwrittenSector() (bool, error) {
 	size := p.Log.SegmentSize()
 	start := p.w.end - p.w.end%size
-	v, err := p.Log.Queue().ViewSegment(start)
-	if err != nil {
-		return false, err
-	}
-	defer v.Release()
 	found := false
-	err = mappedfile.Guard(v.File(), func() error {
-		found = derive.HasUnwrittenSector(v.Bytes()[p.w.end-start:], p.w.end-start, p.w.beyond.First-start, int64(len(v.Bytes())))
+	err := readSegment(p.Log, start, func(_ string, b []byte) error {
+		found = derive.HasUnwrittenSector(b[p.w.end-start:], p.w.end-start, p.w.beyond.First-start, int64(len(b)))
 		return nil
 	})
 	return found, err

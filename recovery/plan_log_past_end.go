@@ -51,19 +51,13 @@ func (w *walk) scanRest(start, offset int64) error {
 	if err != nil || end == offset {
 		return err
 	}
-	v, err := w.log.Queue().ViewSegment(start)
-	if err != nil {
-		return err
-	}
-	defer v.Release()
-	return mappedfile.Guard(v.File(), func() error {
-		b := v.Bytes()
+	return readSegment(w.log, start, func(file string, b []byte) error {
 		w.beyond.NotZero = true
 		w.beyond.End = max(w.beyond.End, end)
 		if offset == start {
-			w.trackMisnamed(v.File(), b, start, end)
+			w.trackMisnamed(file, b, start, end)
 		}
-		s := commitlog.NewBytesScanner(v.File(), start, b)
+		s := commitlog.NewBytesScanner(file, start, b)
 		s.CheckTorn = w.unclean
 		s.SeekTo(offset)
 		for {

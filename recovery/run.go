@@ -46,7 +46,7 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 		ctx = context.WithoutCancel(ctx)
 	}
 	began := time.Now()
-	r := &runner{Parts: p, d: d, opts: o.withDefaults()}
+	r := &runner{Parts: p, d: d, opts: o.withDefaults(), changed: changedUnits{}}
 	live, err := r.run(ctx)
 	// A failed recovery may have rebuilt files that the checkpoint covers, and lost their pages. The zeros matter only while the
 	// page cache lasts, so they need not be durable.
@@ -71,8 +71,11 @@ type runner struct {
 	opts Options
 	over bool // Run has returned the report
 
-	changed map[*consumequeue.Queue][2]int64 // the first and the last unit that was replaced or lost
+	changed changedUnits
 }
+
+// changedUnits holds the first and the last unit of each queue that was replaced or lost.
+type changedUnits map[*consumequeue.Queue][2]int64
 
 // warn adds a sink's warning to the report, or logs it once recovery is over.
 func (r *runner) warn(w Warning) {
@@ -277,13 +280,8 @@ func (r *runner) saveCutBytes() error {
 // copyOut copies part of a segment to lost+found without losing an earlier copy. A partial copy of the same bytes is
 // merged; any other file keeps its name, and the new copy gets a numbered one.
 func (r *runner) copyOut(segment, from, to int64, name string) error {
-	v, err := r.Log.Queue().ViewSegment(segment)
-	if err != nil {
-		return err
-	}
-	defer v.Release()
-	return mappedfile.Guard(v.File(), func() error {
-		b := v.Bytes()[from-segment : to-segment]
+	return readSegment(r.Log, segment, func(_ string, whole []byte) error {
+		b := whole[from-segment : to-segment]
 		for n, free := 1, name; ; n++ {
 			if done, err := r.merge(b, free); done || err != nil {
 				return err

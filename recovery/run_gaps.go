@@ -20,9 +20,6 @@ func (r *runner) trackSkipped(l Lost) {
 
 // trackChanged records a unit that is replaced or lost. Fillers next to it may point to what it pointed to.
 func (r *runner) trackChanged(q *consumequeue.Queue, at int64) {
-	if r.changed == nil {
-		r.changed = make(map[*consumequeue.Queue][2]int64)
-	}
 	span, ok := r.changed[q]
 	if !ok {
 		span = [2]int64{at, at}

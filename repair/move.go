@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"io/fs"
 	"path"
 	"syscall"
 
@@ -64,10 +63,7 @@ func rename(fsys mappedfile.FS, from, to string) error {
 		return err
 	}
 	// Sync the new name first, so that a crash leaves two names instead of none.
-	if err := fsys.SyncDir(path.Dir(to)); err != nil {
-		return err
-	}
-	return fsys.SyncDir(path.Dir(from))
+	return derive.SyncDirs(fsys, path.Dir(to), path.Dir(from))
 }
 
 // endRename completes a rename whose target exists. A power cut may have left both names, and a kill may have left the
@@ -77,17 +73,15 @@ func endRename(fsys mappedfile.FS, from, to string, both bool) (err error) {
 		return err
 	}
 	if both {
-		if both, err = sameBytes(fsys, from, to); both {
-			err = fsys.Remove(from)
-		}
+		both, err = sameBytes(fsys, from, to)
 	}
-	if err == nil {
-		err = fsys.SyncDir(path.Dir(from))
+	if both {
+		err = fsys.Remove(from)
 	}
-	if errors.Is(err, fs.ErrNotExist) { // the store has removed the folder since
-		return nil
+	if err != nil {
+		return err
 	}
-	return err
+	return derive.SyncDirs(fsys, path.Dir(from)) // the store may have removed the folder since
 }
 
 // sameBytes reports whether two files are equal.
@@ -120,10 +114,7 @@ func moveAcross(fsys mappedfile.FS, from, to string) error {
 	if err := fsys.SyncDir(path.Dir(to)); err != nil {
 		return err
 	}
-	if err := fsys.Remove(from); err != nil {
-		return err
-	}
-	if err := fsys.SyncDir(path.Dir(from)); err != nil {
+	if err := safefile.Remove(fsys, from); err != nil {
 		return err
 	}
 	return endMove(fsys, from, to)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -33,11 +34,11 @@ type Source struct {
 	queues   map[names.Queue]*sourceQueue
 	files    unitfile.Pool
 	prepared bool
-	logOnly  bool      // the queue files do not count
-	tail     *tailScan // nil without a scan
-	start    int64     // of the log
-	dataEnd  int64     // see isPastEnd; 0 until it is needed
-	ends     *ends.Table
+	logOnly  bool               // the queue files do not count
+	tail     *tailScan          // nil without a scan
+	start    int64              // of the log
+	dataEnd  int64              // see isPastEnd; 0 until it is needed
+	ends     func() *ends.Table // the saved ends, loaded at the first call
 	record   LogRecord
 	err      error // the first failure to scan the log or to open a queue
 }
@@ -52,7 +53,7 @@ type sourceQueue struct {
 
 // Source returns a new source. It sees each queue as it is at its first use. Close it when done.
 func (d *Dir) Source() *Source {
-	return &Source{dir: d, Log: d.RecordReader(), queues: map[names.Queue]*sourceQueue{}}
+	return &Source{dir: d, Log: d.RecordReader(), ends: sync.OnceValue(d.Ends), queues: map[names.Queue]*sourceQueue{}}
 }
 
 // Prepare scans the part of the log that the queues may lack. The first read does that too, but cannot be cancelled.
@@ -111,20 +112,12 @@ func (s *Source) lacksEarlierUnits() bool {
 			if q.first == 0 {
 				continue
 			}
-			if u, _, err := s.dir.UnitAt(topic, id, q.first-1); err == nil && !u.Valid() && s.savedEnd(topic, id) != q.first {
+			if u, _, err := s.dir.UnitAt(topic, id, q.first-1); err == nil && !u.Valid() && s.ends().Next(topic, id) != q.first {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-// savedEnd returns the next offset that the store has saved for a queue without units, or 0.
-func (s *Source) savedEnd(topic string, id int32) int64 {
-	if s.ends == nil {
-		s.ends = s.dir.Ends()
-	}
-	return s.ends.Next(topic, id)
 }
 
 // Bounds implements state.Source. A queue that cannot be opened is empty, and [Source.Err] reports why.
@@ -272,7 +265,7 @@ func (s *Source) queue(topic string, id int32) *sourceQueue {
 	case t != nil:
 		q.first, q.end = min(q.first, t.first), max(q.end, t.end)
 	case q.end == 0 && !s.logOnly:
-		q.first = s.savedEnd(topic, id)
+		q.first = s.ends().Next(topic, id)
 		q.end = q.first
 	}
 	return q

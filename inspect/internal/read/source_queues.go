@@ -43,7 +43,7 @@ func (s *Source) QueuesOf(prefix string) (all []names.Queue, err error) {
 
 // NextOffset returns the queue offset that the next message will get.
 func (s *Source) NextOffset(topic string, id int32) int64 {
-	return max(s.queue(topic, id).end, s.savedEnd(topic, id))
+	return max(s.queue(topic, id).end, s.ends().Next(topic, id))
 }
 
 // ScannedIDs returns the ids of those queues of a topic that the scan has found. A crash may have taken their files.

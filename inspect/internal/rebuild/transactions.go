@@ -43,12 +43,10 @@ func events(ctx context.Context, d *read.Dir) iter.Seq2[redolog.Entry, error] {
 	return func(yield func(redolog.Entry, error) bool) {
 		n := int64(0)
 		for r, err := range d.Log(ctx, read.LogRange{}, finding.Ignore) {
-			var u redolog.Unit
-			if err == nil {
-				var ok bool
-				if u, ok = derive.Event(&r.Record); !ok || r.Damaged != "" {
-					continue
-				}
+			u, isEvent := derive.Event(&r.Record)
+			counts := isEvent && r.Damaged == ""
+			if err == nil && !counts {
+				continue
 			}
 			if !yield(redolog.Entry{Index: n, Unit: u}, err) {
 				return

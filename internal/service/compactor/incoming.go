@@ -92,10 +92,7 @@ func moveIn(fsys mappedfile.FS, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := fsys.SyncDir(compactlog.Root); err != nil {
-		return err
-	}
-	return fsys.SyncDir(path.Join(IncomingDir, compactlog.Root))
+	return derive.SyncDirs(fsys, compactlog.Root, path.Join(IncomingDir, compactlog.Root))
 }
 
 // removeOwn removes the store's compaction files, and then records that the received ones may move.

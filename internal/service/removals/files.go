@@ -3,8 +3,6 @@ package removals
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"path"
 	"slices"
 	"syscall"
 
@@ -26,24 +24,13 @@ func (k *Service) load() (*catalog.Table, error) {
 	}
 	k.cached = table.Last
 	if !cached && !k.opts.ReadOnly { // a cache of cut records would pass for valid once retention has passed it
-		err = k.removeCache()
+		err = safefile.Remove(k.opts.FS, catalog.CacheFile)
 	}
 	if k.unsaved && table.Last.At < start {
 		table = k.base.Clone()
 		table.Rewind(start)
 	}
 	return table, err
-}
-
-func (k *Service) removeCache() error {
-	err := k.opts.FS.Remove(catalog.CacheFile)
-	if err == nil {
-		err = k.opts.FS.SyncDir(path.Dir(catalog.CacheFile))
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }
 
 // snapshot returns a copy of the table, and reports whether it rests on all records.

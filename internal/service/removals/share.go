@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 )
 
 // Share returns the table for a copy of the log that starts at a physical offset. The own log must reach that far.
@@ -36,7 +37,8 @@ func (k *Service) Adopt(shared []byte) error {
 	table.Rewind(start)
 	k.saving.Lock()
 	k.base, k.unsaved = table, true
-	if err = k.removeCache(); err == nil {
+	err = safefile.Remove(k.opts.FS, catalog.CacheFile)
+	if err == nil {
 		err = k.saveBase()
 	}
 	k.saving.Unlock()

@@ -208,8 +208,5 @@ func EditDeletions(fsys mappedfile.FS, edit func(*Deletions) bool) error {
 	if edit(d) {
 		return d.Save(fsys)
 	}
-	if err := fsys.SyncDir(ConfigDir); !errors.Is(err, fs.ErrNotExist) { // an earlier call may have failed after its rename
-		return err
-	}
-	return nil
+	return SyncDirs(fsys, ConfigDir) // an earlier call may have failed after its rename
 }

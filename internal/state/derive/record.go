@@ -2,6 +2,7 @@ package derive
 
 import (
 	"bytes"
+	"cmp"
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -44,10 +45,7 @@ type Deriver struct {
 
 // New returns a Deriver. levels is the broker's messageDelayLevel, or "" for the dialect's default.
 func New(d *dialect.Dialect, levels string) (*Deriver, error) {
-	if levels == "" {
-		levels = d.DelayLevels
-	}
-	parsed, err := ParseDelayLevels(levels)
+	parsed, err := ParseDelayLevels(cmp.Or(levels, d.DelayLevels))
 	if err != nil {
 		return nil, err
 	}

@@ -146,12 +146,15 @@ func SyncErased(fsys mappedfile.FS) error {
 	if erasing, err := safefile.Exists(fsys, EraseJournal); !erasing || err != nil {
 		return err
 	}
-	err := fsys.SyncDir(CommitLogDir)
-	if err == nil {
-		err = fsys.SyncDir(IndexDir)
+	return SyncDirs(fsys, CommitLogDir, IndexDir)
+}
+
+// SyncDirs makes the entries of some folders durable. It skips those that are missing.
+func SyncDirs(fsys mappedfile.FS, dirs ...string) error {
+	for _, dir := range dirs {
+		if err := fsys.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return nil
 }

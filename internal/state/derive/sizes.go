@@ -135,10 +135,7 @@ func segmentFiles(fsys mappedfile.FS, dir string) ([]Segment, error) {
 // segmentSize infers the segment size of a directory.
 func segmentSize(fsys mappedfile.FS, dir string) (Size, error) {
 	files, err := segmentFiles(fsys, dir)
-	if err != nil {
-		return Size{}, err
-	}
-	return CommonSize(files), nil
+	return CommonSize(files), err
 }
 
 // CommonSize infers a size from the lengths and names of files, which are sorted within each folder. It prefers a length that

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -35,7 +36,8 @@ func (p *Plan) Apply(ctx context.Context) error {
 	if err := p.journal.save(p.fsys); err != nil {
 		return err
 	}
-	if err := p.syncFolders(); err != nil {
+	// A killed process may have renamed or removed files. A power cut could bring their text back.
+	if err := derive.SyncDirs(p.fsys, p.folders...); err != nil {
 		return err
 	}
 	if err := p.dropIndexChecksum(); err != nil {
@@ -55,20 +57,7 @@ func (p *Plan) Apply(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
-	if err := p.fsys.Remove(derive.EraseJournal); err != nil {
-		return err
-	}
-	return p.fsys.SyncDir(path.Dir(derive.EraseJournal))
-}
-
-// syncFolders makes durable what a killed process has renamed or removed. A power cut could bring the text back otherwise.
-func (p *Plan) syncFolders() error {
-	for _, dir := range p.folders {
-		if err := p.fsys.SyncDir(dir); err != nil {
-			return err
-		}
-	}
-	return nil
+	return safefile.Remove(p.fsys, derive.EraseJournal)
 }
 
 // dropIndexChecksum removes the checksum of the last index file from the store's marker.
@@ -134,10 +123,7 @@ func (p *Plan) replace(ctx context.Context, f *file, patch func([]byte, io.Write
 	if path.Base(from) == path.Base(next.Name()) { // that folder has gone with the rename
 		from = path.Dir(from)
 	}
-	if err := fsys.SyncDir(path.Dir(name)); err != nil {
-		return err
-	}
-	if err := fsys.SyncDir(from); err != nil {
+	if err := derive.SyncDirs(fsys, path.Dir(name), from); err != nil {
 		return err
 	}
 	if old == nil {
