@@ -39,7 +39,6 @@ func Assigned(q *consumequeue.Queue) int64 {
 // Raise is Set that only moves forward.
 func Raise(q *consumequeue.Queue, next int64) { Set(q, max(next, Assigned(q))) }
 
-
 // Apply makes the queues continue where the table says, and adds those that have no files. Nobody may put meanwhile.
 // The bounds stay as they are until [Table.Record], because a replay may still owe a queue its units.
 func (t *Table) Apply(queues *consumequeue.Table) {
