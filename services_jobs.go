@@ -58,22 +58,16 @@ func (s jobsStore) Refusal() error { return s.store.checkOpenForWriting() }
 
 func (s jobsStore) SaveOffsets() error { return s.store.saveOffsets() }
 
+func (s jobsStore) ShareOffsets() error { return s.store.role.shareOffsets() }
+
+func (s jobsStore) KeepsUnconsumed() bool { return s.store.retention.Rules().KeepUnconsumed }
+
 func (s jobsStore) SyncLog() error { return s.store.syncLog() }
 
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.inLog(q) }
 
 func (s jobsStore) NextOffset(topic string, id int32) int64 {
 	return s.store.nextOffset(names.Queue{Topic: topic, ID: id})
-}
-
-func (s jobsStore) Subscribe(topic, group string) error {
-	if !s.store.retention.Rules().KeepUnconsumed {
-		return nil
-	}
-	if len(s.store.GroupOffsets(topic, group)) == 0 {
-		s.store.progress.SetOffset(topic, group, 0, 0)
-	}
-	return errors.Join(s.SaveOffsets(), s.store.role.shareOffsets()) // either copy helps without the other
 }
 
 func (s jobsStore) WithTimers(ctx context.Context, f func(*timerindex.Index) error) error {

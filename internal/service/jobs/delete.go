@@ -21,21 +21,27 @@ func (s *Service) DeleteGroup(ctx context.Context, name string, stored func()) e
 		err := s.store.PauseDelays(ctx, func() error {
 			return s.jointly(ctx, keys, reserve.Removal, func(j *joint) error { return j.deleteGroup(ctx, name, stored) })
 		})
-		if err == nil {
-			s.forgetUnentered(name)
-			s.saveForRocketMQ(keys...)
+		if err != nil {
+			return err
 		}
-		return err
+		s.forgetUnentered(name)
+		s.pulled.Delete(name)
+		// RocketMQ learns of the deletion from these files. The log has it already, so a failure is only logged.
+		groups := s.groupsFor(keys)
+		s.complain(s.saveOrders(groups))
+		if s.isSaveCheap(0) {
+			s.complain(s.saveOffsets())
+		}
+		s.dropSpent(groups)
+		return nil
 	})
 }
 
 // keysOf returns the keys under which a group may have work. The caller holds the turn.
 func (s *Service) keysOf(name string) []pops.Key {
 	keys := []pops.Key{pops.Key{Name: name}.Pulled(), pops.Key{Name: name}.Scheduled()}
-	for k := range s.table.Load().all() {
-		if k.Name == name {
-			keys = append(keys, k)
-		}
+	for _, g := range s.table.Load().named(name) {
+		keys = append(keys, g.Key)
 	}
 	for topic := range s.store.Topics(names.RetryPrefix + name) {
 		if k, from := pops.KeyOf(topic, name); from != pops.FromTopic {

@@ -22,5 +22,8 @@ func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
 	if err != nil {
 		return err
 	}
-	return s.saveOffsets() // after a kill, RocketMQ would start at a later end
+	if s.isSaveCheap(len(s.offsetsOf(k))) {
+		return s.saveOffsets() // after a kill, RocketMQ would start at a later end
+	}
+	return s.store.SyncLog()
 }

@@ -19,13 +19,16 @@ type groupTable struct {
 	mu      sync.RWMutex
 	byKey   map[pops.Key]*group
 	byTopic map[string][]*group // see queueTopics
-	lent    bool                // somebody may be reading byKey without the lock
+	byName  map[string][]*group
+	lent    bool // somebody may be reading byKey without the lock
 
 	// The turn guards these.
 	restored []pops.Mark
-	searched bool // the losses that only a search finds are restored; see hiddenLosses
-	opening  bool // a group is about to be opened
-	prepared bool // a group was opened in this term
+	searched bool  // the losses that only a search finds are restored; see hiddenLosses
+	opening  bool  // a group is about to be opened
+	prepared bool  // a group was opened in this term
+	written  int64 // physical offset after the last record of the groups that were removed
+	checked  int   // the number of groups after the last search for spent ones
 }
 
 // group returns a group, or nil.
@@ -35,10 +38,12 @@ func (t *groupTable) group(k pops.Key) *group {
 	return t.byKey[k]
 }
 
-func (t *groupTable) isEmpty() bool {
+func (t *groupTable) isEmpty() bool { return t.size() == 0 }
+
+func (t *groupTable) size() int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return len(t.byKey) == 0
+	return len(t.byKey)
 }
 
 // all returns the present groups in a map that never changes.
@@ -56,13 +61,53 @@ func (t *groupTable) add(g *group) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.lent {
-		t.byKey, t.lent = maps.Clone(t.byKey), false
-	}
+	t.unshare()
 	t.byKey[g.Key] = g
+	t.byName[g.Name] = append(t.byName[g.Name], g)
 	for _, topic := range queueTopics(g.Key) {
 		t.byTopic[topic] = append(t.byTopic[topic], g)
 	}
+}
+
+// remove takes a closed group out of the table. The caller holds the turn.
+func (t *groupTable) remove(g *group) {
+	t.written = max(t.written, g.written)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unshare()
+	delete(t.byKey, g.Key)
+	removeFrom(t.byName, g.Name, g)
+	for _, topic := range queueTopics(g.Key) {
+		removeFrom(t.byTopic, topic, g)
+	}
+}
+
+// removeFrom takes a group out of one list of an index. The search begins with the newest groups, which are the most likely to go.
+func removeFrom(index map[string][]*group, key string, g *group) {
+	list := index[key]
+	for i, other := range slices.Backward(list) {
+		if other == g {
+			index[key] = slices.Delete(list, i, i+1)
+			break
+		}
+	}
+	if len(index[key]) == 0 {
+		delete(index, key)
+	}
+}
+
+// unshare lets the caller change byKey. It needs mu.
+func (t *groupTable) unshare() {
+	if t.lent {
+		t.byKey, t.lent = maps.Clone(t.byKey), false
+	}
+}
+
+// named returns the groups of one name in all topics.
+func (t *groupTable) named(name string) []*group {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Clone(t.byName[name])
 }
 
 // wakeReaders wakes the groups that read a topic.
@@ -142,6 +187,42 @@ func (s *Service) isTableCurrent() bool {
 	return allRestored && s.leads() && !s.IsCopy()
 }
 
+// dropSpent removes those of some groups from the group table of which nothing is left. The caller holds the turn.
+//
+// A deleted group stays while the log has its retries, because a new group of that name must skip them. Nothing reports when
+// retention takes those. So all groups are checked whenever their number has doubled, which costs each new group two checks.
+func (s *Service) dropSpent(groups []*group) {
+	t := s.table.Load()
+	checksAll := t.size() > 2*t.checked
+	if checksAll {
+		groups = slices.Collect(maps.Values(t.all()))
+	}
+	for _, g := range groups {
+		isLast := t.size() == 1 // the upkeep of the log needs a group; see restoreJobsOf
+		if !isLast && g.isSpent() {
+			t.remove(g)
+			s.agenda.remove(g)
+		}
+	}
+	if checksAll {
+		t.checked = t.size()
+	}
+}
+
+// isSpent reports whether a new group would serve as well as this one.
+func (g *group) isSpent() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.forgotten() || g.diverged || g.writes > 0 {
+		return false
+	}
+	// A new check point must differ from the old ones, or their acknowledgements would end it. So those keep the group until
+	// the next reading of the log misses them.
+	hadPoints := slices.ContainsFunc(g.groupQueues, func(gq *groupQueue) bool { return gq.maxPop > 0 })
+	hasWork := g.hasJobs() || g.hasUnreadCopies() || g.unmerged
+	return !hadPoints && !hasWork && len(g.validMarks()) == 0
+}
+
 // leads reports whether the service may have a group table. The caller holds the turn.
 func (s *Service) leads() bool {
 	return s.leading != nil && s.leading.Err() == nil && s.open.Err() == nil
@@ -178,7 +259,9 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 	for _, k := range add {
 		found.group(k)
 	}
-	t := &groupTable{byKey: map[pops.Key]*group{}, byTopic: map[string][]*group{}, restored: found.Restored, opening: len(add) > 0}
+	t := &groupTable{
+		byKey: map[pops.Key]*group{}, byTopic: map[string][]*group{}, byName: map[string][]*group{}, restored: found.Restored, opening: len(add) > 0,
+	}
 	old := s.table.Load()
 	if old == nil {
 		old = new(groupTable)
@@ -218,10 +301,11 @@ func (s *Service) refresh(ctx context.Context, add ...pops.Key) (*scan, error) {
 
 // awaitOwnRecords fails if the queues lack a record of a closed group. Reading that group from the log would lose jobs.
 func (s *Service) awaitOwnRecords(ctx context.Context) error {
-	t, written := s.table.Load(), int64(0)
+	t := s.table.Load()
 	if t == nil {
 		return nil
 	}
+	written := t.written
 	for _, g := range t.all() {
 		if g.queue == nil {
 			written = max(written, g.written)

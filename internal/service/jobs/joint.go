@@ -27,7 +27,7 @@ const maxJoint = 64 << 20
 
 // asLeader calls f with the turn held, once the service has a group table.
 func (s *Service) asLeader(ctx context.Context, f func() error) error {
-	defer signal(s.nudged)
+	defer s.nudgeIfIdle()
 	for {
 		err := s.turn.Do(ctx, func() (err error) {
 			if t := s.table.Load(); t == nil || t.term.Err() != nil || s.open.Err() != nil {
@@ -47,6 +47,14 @@ func (s *Service) asLeader(ctx context.Context, f func() error) error {
 		if err := s.AwaitLead(ctx); err != nil {
 			return err
 		}
+	}
+}
+
+// nudgeIfIdle wakes the upkeep, unless an active group brings its next step soon anyway. Each step visits all active groups.
+func (s *Service) nudgeIfIdle() {
+	active, _ := s.agenda.next()
+	if !active {
+		signal(s.nudged)
 	}
 }
 

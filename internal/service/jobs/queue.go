@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -297,16 +296,9 @@ func (s *Service) detachAll(ctx context.Context, queues []*Queue) error {
 	if len(closed) == 0 {
 		return nil
 	}
-	return errors.Join(append(errs, s.saveOrders(closed), s.secureOffsets(closed))...)
-}
-
-// secureOffsets makes the offsets of closed groups durable. If the log has them, the file of all offsets can wait for the next
-// tick. The caller holds the turn.
-func (s *Service) secureOffsets(closed []*group) error {
-	if s.unsaved && !slices.ContainsFunc(closed, func(g *group) bool { return g.unlogged }) {
-		return s.store.SyncLog()
-	}
-	return s.saveOffsets()
+	errs = append(errs, s.saveOrders(closed), s.secureOffsets(ctx, closed))
+	s.dropSpent(closed)
+	return errors.Join(errs...)
 }
 
 // unregister reports whether a queue has counted as open. The caller holds the turn.

@@ -442,7 +442,7 @@ func (q *Queue) subscribe() {
 	if q.config.FromEnd {
 		return
 	}
-	if err := q.service.store.Subscribe(q.key.Topic, q.key.Name); err != nil {
+	if err := q.service.subscribe(q.key); err != nil {
 		q.service.logger.Warn("retention may not know the new group before its first job", "topic", q.key.Topic, "group", q.key.Name, "err", err)
 	}
 }

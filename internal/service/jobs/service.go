@@ -51,8 +51,10 @@ type Store interface {
 	SaveOffsets() error
 	// SyncLog makes the stored batches durable, and so their offsets.
 	SyncLog() error
-	// Subscribe makes a group known to a retention that keeps unconsumed messages.
-	Subscribe(topic, group string) error
+	// ShareOffsets returns nil once any later leader would have the present offsets.
+	ShareOffsets() error
+	// KeepsUnconsumed reports whether retention keeps the messages that a group has not read.
+	KeepsUnconsumed() bool
 	// Refusal returns an error if the store is closed or read-only.
 	Refusal() error
 }

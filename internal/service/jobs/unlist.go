@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Unlist takes a topic and its retry topics from RocketMQ's table. The deletion of the topic must be durable, because RocketMQ
@@ -99,6 +101,74 @@ func (s *Service) unlist(topic string, all map[pops.Key]*group) error {
 		return nil
 	}
 	return s.Files.SaveTable(topics)
+}
+
+// UnlistRetries takes the retry topics of a deleted group from RocketMQ's table, which each new group would otherwise write again.
+// The deletion must be durable, because RocketMQ serves no retry topic that its table lacks. A failure is only logged.
+// It leaves a table alone that the program or a broker keeps.
+func (s *Service) UnlistRetries(ctx context.Context, name string) {
+	err := s.turn.Do(context.WithoutCancel(ctx), func() error { return s.unlistRetries(name) })
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		s.logger.Warn("the retry topics of a deleted group are still listed; delete the group again", "group", name, "file", layout.Topics, "err", err)
+	}
+}
+
+// unlistRetries edits the table, unless the group is in use again. The caller holds the turn.
+func (s *Service) unlistRetries(name string) error {
+	if s.lister.Load() != nil || s.table.Load() == nil || s.isKnown(name) {
+		return nil
+	}
+	if s.isInUse(pops.Key{Name: name}.DeadLetters()) { // a redrive makes retries of them
+		return nil
+	}
+	s.Tables.Lock()
+	defer s.Tables.Unlock()
+	header := config.Header{Line: s.store.Encoder().Dialect.Name}
+	topics, groups := &config.Topics{Header: header}, &config.SubscriptionGroups{Header: header}
+	if err := errors.Join(s.Files.LoadTable(topics), s.Files.LoadTable(groups)); err != nil {
+		return err
+	}
+	isOtherGroup := func(other string) bool {
+		_, listed := groups.Table.Get(other)
+		return other != name && (listed || s.isKnown(other))
+	}
+	removed := topics.Table.DeleteFunc(func(topic string) bool {
+		_, isOwn := names.CutPopRetry(topic, name)
+		if !isOwn || s.store.Encoder().Compacted.Has(topic) { // the entry of a compacted topic holds its policy
+			return false
+		}
+		return !slices.ContainsFunc(possibleOwners(topic), isOtherGroup)
+	})
+	if removed == 0 {
+		return nil
+	}
+	defer s.entries.Outdate()
+	return s.Files.SaveTable(topics)
+}
+
+// isKnown reports whether a group of that name is open, or has offsets or jobs. The caller holds the turn, and there is a group table.
+func (s *Service) isKnown(name string) bool {
+	for _, g := range s.table.Load().named(name) {
+		g.mu.Lock()
+		works := g.isWorking()
+		g.mu.Unlock()
+		if works {
+			return true
+		}
+	}
+	return len(s.store.Progress().Topics(name)) > 0
+}
+
+// possibleOwners returns the groups that may use a retry topic. For example, %RETRY%a_b serves the group a in the topic b, and the
+// pull consumers of the group a_b.
+func possibleOwners(retryTopic string) (groups []string) {
+	joined := strings.TrimPrefix(retryTopic, names.RetryPrefix)
+	for i, c := range joined {
+		if c == '_' || c == '+' {
+			groups = append(groups, joined[:i])
+		}
+	}
+	return append(groups, joined)
 }
 
 // isInUse reports whether a topic has had a message or a policy since it was last deleted.

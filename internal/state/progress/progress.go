@@ -241,16 +241,33 @@ func (p *Tables) GroupOffsets(topic, group string) map[int32]int64 {
 	return maps.Collect(offsets.All())
 }
 
+// HasMoreThan reports whether the groups have more than n offsets together. It stops counting there.
+func (p *Tables) HasMoreThan(n int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, offsets := range p.offsets.Table.All() {
+		n -= max(1, offsets.Len()) // an empty entry takes room in the file too
+		if n < 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // List returns the offsets of all groups in file order.
 func (p *Tables) List() []Offset {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.list()
+	return p.list(func(string, string) bool { return true })
 }
 
-func (p *Tables) list() (all []Offset) {
+// list returns the matching offsets. It needs mu.
+func (p *Tables) list(match func(topic, group string) bool) (all []Offset) {
 	for key, offsets := range p.offsets.Table.All() {
 		topic, group := config.SplitKey(key)
+		if !match(topic, group) {
+			continue
+		}
 		for id, offset := range offsets.All() {
 			all = append(all, Offset{topic, group, id, offset})
 		}
@@ -262,7 +279,13 @@ func (p *Tables) list() (all []Offset) {
 func (p *Tables) Removable(match func(topic, group string) bool) []Offset {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(append(p.list(), p.forgotten...), func(o Offset) bool { return !match(o.Topic, o.Group) })
+	all := p.list(match)
+	for _, o := range p.forgotten {
+		if match(o.Topic, o.Group) {
+			all = append(all, o)
+		}
+	}
+	return all
 }
 
 // Replace replaces the offsets of all groups.
