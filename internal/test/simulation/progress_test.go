@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 )
 
 var retentionPauses = []time.Duration{time.Second, 10 * time.Second}
@@ -216,7 +217,8 @@ func (w *world) whyStuck() string {
 	if limit := w.opts.Retention.MaxDisk; limit > 0 && w.taken() > limit {
 		return "the directory exceeds MaxDisk"
 	}
-	if err := w.store.Err(); err != nil {
+	// Err reports a failed mapping until a put succeeds, so the puts below decide about that.
+	if err := w.store.Err(); err != nil && !mapfail.Is(err) {
 		return "Err: " + err.Error()
 	}
 	for _, t := range w.model.waitingTimers() {

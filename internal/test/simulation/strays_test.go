@@ -347,6 +347,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9400707: "a compacted queue is lost after its messages have expired, and its copies fill the disk",
 		9500109: "a compacted queue is lost, and only a trim shows its end",
 		9500347: "a queue with a saved end is lost, and a full disk postpones the replay",
+		9521097: "the last put before the faults end cannot map its segment",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
