@@ -46,15 +46,18 @@ func (p *Plan) planOffsets(context.Context) error {
 	return p.planUnreadableTrailers()
 }
 
-// hasExpired reports whether the messages of a queue before an offset have expired. If nothing shows the queue, the rule for a group
-// past the end decides whether it ever had them.
+// hasExpired reports whether the messages of a queue before an offset have expired. If the log has none of the queue, the rule for
+// a group past the end decides whether it ever had them.
 func (p *Plan) hasExpired(q names.Queue, offset int64, saved *ends.Table) bool {
-	if oldest := p.Queues.Oldest(q); oldest != math.MaxInt64 {
+	oldest := p.Queues.Oldest(q)
+	_, end := p.Queues.Bounds(q.Topic, q.ID)
+	inLog := oldest < end || p.Queues.FirstCut(q) != math.MaxInt64
+	if inLog {
 		return offset <= oldest
 	}
 	evidence := ends.NewEvidence(saved, ends.Losses{LogGone: p.Log.Start()})
 	evidence.AddRead(q.Topic, q.ID, offset)
-	return offset <= evidence.Next(q.Topic, q.ID, 0, true)
+	return offset <= evidence.Next(q.Topic, q.ID, end, true)
 }
 
 // planUnreadableTrailers sets each group back to its last batch that stays, if the saved offsets have batches that nobody can read.

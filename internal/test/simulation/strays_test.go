@@ -348,6 +348,8 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9500109: "a compacted queue is lost, and only a trim shows its end",
 		9500347: "a queue with a saved end is lost, and a full disk postpones the replay",
 		9521097: "the last put before the faults end cannot map its segment",
+		9530571: "a cut takes back an offset in the gap after a queue's expired messages",
+		9530697: "a cut takes back an offset past the end of a queue whose messages have expired since",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)

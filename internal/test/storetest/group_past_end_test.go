@@ -286,3 +286,26 @@ func loseReadMessagesOnAFullDisk(t *testing.T, lacking int64) {
 	require.EqualValues(t, 30, info.Max)
 	require.NoError(t, s.Close(t.Context()))
 }
+
+// All messages of the queue have expired, and opening has moved its end to the group. No input of that batch is left.
+func TestTruncateRefusesToTakeBackWorkThatEndsInAGap(t *testing.T) {
+	o, dir := small(), golden.TempDir(t)
+	o.HoldDelayed, o.Retention.KeepQueues = true, true
+	s := open(t, dir, o)
+	putFive(t, s)
+	for range 5 {
+		_, err := s.Put(t.Context(), msg("Other", 0, strings.Repeat("x", int(o.SegmentSize/3)), "", ""))
+		require.NoError(t, err)
+	}
+	_, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
+	require.NoError(t, err)
+	_, cut := s.Bounds()
+	b := s.NewBatch()
+	b.SetOffset("T", "G", 0, 17)
+	_, err = b.Commit(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, s.Close(t.Context()))
+
+	s = open(t, dir, o)
+	require.ErrorContains(t, s.Truncate(t.Context(), cut), "the work of group G in T/0, whose input has expired")
+}
