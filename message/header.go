@@ -148,7 +148,7 @@ func systemProperty(name string) bool {
 		PropertyMultiQueueOffset, PropertyTransactionID, PropertyCRC32, PropertyStartDeliverTime,
 		"1ST_POP_TIME", "BORN_TIMESTAMP", "DLQ_ORIGIN_MESSAGE_ID", "DLQ_ORIGIN_TOPIC", "DUP_INFO", "ORIGIN_GROUP", "POP_CK",
 		"POP_CK_OFFSET", "POP_OWNER", "PROPERTY_FORWARD_QUEUE_ID", "REDIRECT", "TRACE_CONTEXT", "TRANS_OFFSET", "__BORNHOST",
-		PropertyLiteTopic, "__SHARDINGKEY":
+		PropertyLiteTopic, PropertyOrderKey:
 		return true
 	}
 	return hasAnyPrefix(name, "TIMER_", "_SYS_", "__RMQ.")

@@ -30,9 +30,6 @@ const (
 	recordOverhead = 256
 )
 
-// propertyShardingKey marks a message for a FIFO topic.
-const propertyShardingKey = "__SHARDINGKEY"
-
 // gatherable reports whether a message means the same to a broker in a batch as alone, if its properties allow that.
 func (r *prepared) gatherable() bool {
 	plain := r.sysFlag == 0 && r.kind == trace.Normal && !r.reply
@@ -51,7 +48,7 @@ func needsOwnRequest(name, value string) bool {
 		return value != "true" && value != "false"
 	case message.PropertyDelay, message.PropertyTransactionPrepared, "POP_CK":
 		return true
-	case propertyShardingKey:
+	case message.PropertyOrderKey:
 		return false
 	}
 	return name[0] == '_' || strings.HasPrefix(name, "INNER_") || strings.HasPrefix(name, "TIMER_")

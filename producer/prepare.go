@@ -156,7 +156,7 @@ func (p *Producer) encodeProperties(m *message.Message, r *prepared, add []strin
 			if strings.ContainsFunc(value, func(c rune) bool { return c > ' ' && !unicode.IsSpace(c) }) {
 				r.checks &^= checkKeyless
 			}
-		case propertyShardingKey:
+		case message.PropertyOrderKey:
 			r.checks |= checkSharded
 		case message.PropertyUniqueKey:
 			r.id = value // the last value wins

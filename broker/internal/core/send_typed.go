@@ -57,8 +57,8 @@ func (c *Sends) queueByPriority(s *SendRequest, p message.Properties, named int3
 		return named, nil
 	case level < 0:
 		return 0, refusal.IllegalMessage.Errorf("property %s: %.80q is not a priority: want a number from 0 up", message.PropertyPriority, text)
-	case m.Property("__SHARDINGKEY") != "":
-		return 0, refusal.IllegalMessage.Errorf("a priority would break the order of a message group: set %s or __SHARDINGKEY", message.PropertyPriority)
+	case m.OrderKey() != "":
+		return 0, refusal.IllegalMessage.Errorf("a priority would break the order of a message group: set %s or %s", message.PropertyPriority, message.PropertyOrderKey)
 	case !s.ranked:
 		c.warnOfPriority(s.Topic)
 	}

@@ -16,7 +16,6 @@ const (
 	maxBody           = 4 << 20
 	maxUserProperties = 128
 	maxUserBytes      = 16 << 10 // of the user's properties, the tag and the keys
-	maxMessageGroup   = 63
 	maxRecoveryTime   = time.Hour
 )
 
@@ -116,8 +115,8 @@ func checkTexts(p *pb.SystemProperties) error {
 	switch id, group := p.GetMessageId(), p.GetMessageGroup(); {
 	case id == "" || len(id) > maxMessageID || unreadable(id):
 		return refuse(pb.Code_ILLEGAL_MESSAGE_ID, "invalid message id %.80q: want 1 to %d bytes of visible text", id, maxMessageID)
-	case len(group) > maxMessageGroup || unreadable(group):
-		return refuse(pb.Code_ILLEGAL_MESSAGE_GROUP, "invalid message group %.80q: want 1 to %d bytes of visible text", group, maxMessageGroup)
+	case group != "" && !message.ValidOrderKey(group):
+		return refuse(pb.Code_ILLEGAL_MESSAGE_GROUP, "invalid message group %.80q: want 1 to %d bytes of visible text", group, message.MaxOrderKey)
 	case hasSeparator(p.GetBornHost()) || hasSeparator(p.GetTraceContext()):
 		return refuse(pb.Code_BAD_REQUEST, "the born host and the trace context cannot contain the bytes 1 and 2")
 	}

@@ -11,7 +11,7 @@ import (
 
 // The properties in which RocketMQ keeps the fields of a gRPC message.
 const (
-	propertyGroup       = "__SHARDINGKEY"
+	propertyGroup       = message.PropertyOrderKey
 	propertyBornHost    = "__BORNHOST"
 	propertyBornTime    = "BORN_TIMESTAMP"
 	propertyTrace       = "TRACE_CONTEXT"

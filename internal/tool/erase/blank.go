@@ -104,7 +104,7 @@ func blankProperties(properties []byte, keep string, keepKeys bool) {
 			if !keepKeys {
 				fill(value, keep+" \x01")
 			}
-		case "__SHARDINGKEY", "TRACE_CONTEXT", message.PropertyBuyerID, message.PropertyCorrelationID, message.PropertyExtendUniqueInfo:
+		case message.PropertyOrderKey, "TRACE_CONTEXT", message.PropertyBuyerID, message.PropertyCorrelationID, message.PropertyExtendUniqueInfo:
 			fill(value, keep)
 		default:
 			if !isSystem(name) {
