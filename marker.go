@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -15,6 +16,9 @@ import (
 
 // formatVersion returns the version that a reader of the store must know.
 func (s *Store) formatVersion() int {
+	if _, end := bounds(s.queues.Lookup(pops.VersionQueue.Topic, pops.VersionQueue.ID)); end > 0 {
+		return pops.FormatVersion
+	}
 	if s.encoder.Compacted.Any() {
 		return compactor.FormatVersion
 	}

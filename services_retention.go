@@ -64,6 +64,10 @@ func (r retainedStore) SpentEnd() int64 { return r.store.removals.SpentEnd(r.sto
 
 func (r retainedStore) FirstUnconsumed() (int64, string) { return r.store.removals.FirstUnconsumed() }
 
+func (r retainedStore) PassBlocked(ctx context.Context, before int64) {
+	r.store.jobs.PassBlocked(ctx, before)
+}
+
 func (r retainedStore) TrimAged(ctx context.Context) error {
 	s, rules := r.store, r.store.retention.Rules()
 	if rules.TopicAge == nil || s.followsMaster() || s.dispatch.HoldsBack() { // a copy gets its master's trims

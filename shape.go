@@ -12,9 +12,9 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -54,9 +54,9 @@ func (s *opener) chooseShape() error {
 	if err != nil {
 		return err
 	}
-	if marker.FormatVersion > compactor.FormatVersion {
+	if marker.FormatVersion > pops.FormatVersion {
 		return fmt.Errorf("%s: the store has format version %d, but this release knows only those up to %d; use a newer release",
-			config.MarkerFile, marker.FormatVersion, compactor.FormatVersion)
+			config.MarkerFile, marker.FormatVersion, pops.FormatVersion)
 	}
 	if err := s.chooseDialect(id, marker); err != nil {
 		return err

@@ -17,7 +17,8 @@ type Stats struct {
 	OldestTimer time.Duration
 	// TimerLag is how long the earliest timer is overdue, including those of work queues. It stays near 0 while delivery keeps up.
 	TimerLag time.Duration
-	// Jobs counts the jobs in flight, of all work queues and of RocketMQ's POP. It includes those whose retry is not due yet.
+	// Jobs counts the jobs in flight, of all work queues and of RocketMQ's POP. It includes those whose retry is not due yet,
+	// but not the messages that wait behind a key: those count as unread.
 	Jobs int64
 	// OldestJob is how long ago the oldest of them was handed out.
 	OldestJob time.Duration

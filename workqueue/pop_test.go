@@ -357,7 +357,7 @@ func TestARepeatedOrderedRequestGetsItsJobsAgain(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.openStore()
 		r.put(0, "a", "b")
-		q, err := inside.Of(r.store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 3 }, Ordered: true})
+		q, err := inside.Of(r.store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 3 }, Order: jobs.InRuns})
 		r.ok(err)
 		request := &jobs.Request{Max: 8, Invisible: time.Minute, AttemptID: "one"}
 		lost, err := q.Receive(r.ctx, request, nil)

@@ -43,8 +43,11 @@ type Options struct {
 	FromEnd bool
 	// Ordered hands out one job of each queue at a time. The next one follows when that job is acknowledged or a dead letter.
 	Ordered bool
+	// OrderByKey hands out one job of each key of a queue at a time, in order; see [message.Message.SetOrderKey]. A job that waits for
+	// its retry blocks only its key. Messages without a key are not ordered. It excludes Ordered and Priority.
+	OrderByKey bool
 	// Priority empties the queue with the highest id first; see [message.Message.SetPriority]. Retries come last. It excludes
-	// Ordered. Default: on if the topic has the attribute message.type=PRIORITY at Open.
+	// Ordered and OrderByKey. Default: on if the topic has the attribute message.type=PRIORITY at Open, and neither of those is set.
 	Priority bool
 	// Filter is a tag expression such as "paid || sent". The group passes over other messages for good. Default: all.
 	Filter string
@@ -54,6 +57,16 @@ type Options struct {
 	// Cluster and BrokerName are the names of a RocketMQ broker that may continue the store later. It ignores open jobs that
 	// carry other names. Default: the names that a broker has left in the store, else DefaultCluster and the host name.
 	Cluster, BrokerName string
+}
+
+func (o *Options) order() jobs.Order {
+	switch {
+	case o.Ordered:
+		return jobs.ByQueue
+	case o.OrderByKey:
+		return jobs.ByKey
+	}
+	return jobs.Unordered
 }
 
 // Queue is one consumer group's work on all queues of one topic.
@@ -82,6 +95,10 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 		return nil, fmt.Errorf("MaxAttempts is %d, want 0 or more", o.MaxAttempts)
 	case o.Priority && o.Ordered:
 		return nil, errors.New("the options Priority and Ordered exclude each other: an ordered group reads its queues in turn")
+	case o.Priority && o.OrderByKey:
+		return nil, errors.New("the options Priority and OrderByKey exclude each other: a priority would let a job overtake its key")
+	case o.Ordered && o.OrderByKey:
+		return nil, errors.New("the options Ordered and OrderByKey exclude each other: the first orders whole queues, the second only keys")
 	case len(tags) == 0 && !filter.AllTags(o.Filter):
 		return nil, fmt.Errorf("the Filter %q has no tag", o.Filter)
 	}
@@ -109,9 +126,9 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	}
 	attempts := cmp.Or(o.MaxAttempts, 17)
 	q.core, err = inside.Of(store).Jobs.Open(topic, group, jobs.Config{
-		MaxAttempts: func() int { return attempts }, FromEnd: o.FromEnd, Ordered: o.Ordered, Cluster: o.Cluster, Broker: o.BrokerName,
+		MaxAttempts: func() int { return attempts }, FromEnd: o.FromEnd, Order: o.order(), Cluster: o.Cluster, Broker: o.BrokerName,
 	})
-	if err == nil {
+	if err == nil && o.order() == jobs.Unordered {
 		q.request.Priority = inside.Of(store).Jobs.ListedPriority(topic, group, o.Priority)
 	}
 	return q, err

@@ -158,14 +158,16 @@ func TestOpenRefusesByName(t *testing.T) {
 			topic, group string
 			rules        workqueue.Options
 		}{
-			"already open":  {topic: topic, group: group},
-			"shorter names": {topic: strings.Repeat("t", 127), group: strings.Repeat("g", 121)},
-			"invalid topic": {topic: "a.b", group: group},
-			"reserved":      {topic: reviveTopic, group: group},
-			"another group": {topic: deadLetters, group: group},
-			"Invisible":     {"t", "g", workqueue.Options{Invisible: -1}},
-			"MaxAttempts":   {"t", "g", workqueue.Options{MaxAttempts: -1}},
-			"no tag":        {"t", "g", workqueue.Options{Filter: "||"}},
+			"already open":                    {topic: topic, group: group},
+			"shorter names":                   {topic: strings.Repeat("t", 127), group: strings.Repeat("g", 121)},
+			"invalid topic":                   {topic: "a.b", group: group},
+			"reserved":                        {topic: reviveTopic, group: group},
+			"another group":                   {topic: deadLetters, group: group},
+			"Invisible":                       {"t", "g", workqueue.Options{Invisible: -1}},
+			"MaxAttempts":                     {"t", "g", workqueue.Options{MaxAttempts: -1}},
+			"Ordered and OrderByKey exclude":  {"t", "g", workqueue.Options{Ordered: true, OrderByKey: true}},
+			"Priority and OrderByKey exclude": {"t", "g", workqueue.Options{Priority: true, OrderByKey: true}},
+			"no tag":                          {"t", "g", workqueue.Options{Filter: "||"}},
 		} {
 			_, err := workqueue.Open(r.store, c.topic, c.group, &c.rules)
 			require.ErrorContains(r, err, want)

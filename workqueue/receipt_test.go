@@ -21,7 +21,11 @@ type remote struct {
 
 func (r *rig) startRemote(bodies ...string) remote {
 	r.openStore()
-	q, err := inside.Of(r.store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }, Ordered: r.rules.Ordered})
+	order := jobs.Unordered
+	if r.rules.Ordered {
+		order = jobs.InRuns
+	}
+	q, err := inside.Of(r.store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }, Order: order})
 	r.ok(err)
 	r.put(0, bodies...)
 	return remote{r, q}
@@ -29,7 +33,7 @@ func (r *rig) startRemote(bodies ...string) remote {
 
 func (r remote) pop(want string) jobs.Receipt {
 	r.Helper()
-	got, err := r.Receive(r.ctx, &jobs.Request{Max: 1, Invisible: time.Minute, NoWait: true, Runs: r.rules.Ordered}, nil)
+	got, err := r.Receive(r.ctx, &jobs.Request{Max: 1, Invisible: time.Minute, NoWait: true}, nil)
 	r.ok(err)
 	require.Len(r, got, 1)
 	require.Equal(r, want, string(got[0].Message.Body))
@@ -100,7 +104,7 @@ func TestRetentionKeepsTheOrderOfAnAbandonedRun(t *testing.T) {
 			fill()
 			fill()
 		}
-		got, err := w.Receive(r.ctx, &jobs.Request{Max: 2, Runs: true, Invisible: time.Second}, nil)
+		got, err := w.Receive(r.ctx, &jobs.Request{Max: 2, Invisible: time.Second}, nil)
 		r.ok(err)
 		require.Len(r, got, 2)
 		r.ok(w.Close(r.ctx))

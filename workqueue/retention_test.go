@@ -180,11 +180,13 @@ func TestTheCheckPointsOfFinishedJobsKeepNoSegment(t *testing.T) {
 func TestRetentionLetsNoOrderedJobOvertake(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.rules.Ordered = true
-		r.start("first", "second")
+		w := r.startRemote("first", "second")
 		synctest.Wait() // for the first save of the offset
-		r.ok(r.expect("first", 1).Ack(r.ctx))
-		r.ok(r.expect("second", 1).Retry(r.ctx, 0))
-		r.kill() // loses the acknowledgement
+		r.ok(w.ack(w.pop("first")))
+		second, err := w.Find(r.ctx, w.pop("second"))
+		r.ok(err)
+		r.ok(second.Retry(r.ctx, 0))
+		r.kill() // loses the acknowledgement of the POP consumer
 		r.expect("first", 1)
 		r.ok(r.queue.Close(r.ctx))
 		r.expire()

@@ -69,6 +69,7 @@ type Pop struct {
 	wait      time.Duration
 	codes     filter.TagCodes
 	byGroup   bool
+	ordered   bool
 	queueID   int32 // negative: all
 	session   clients.Session
 	accessKey string
@@ -99,16 +100,17 @@ func (c *Pops) Pop(ctx context.Context, who *Caller, r *PopRequest) (*Pop, error
 		pops: c, key: pop.Key{Topic: strings.Clone(r.Topic), Group: strings.Clone(r.Group)},
 		wait: min(r.Wait, MaxWait), byGroup: r.ByGroup, queueID: r.QueueID, session: who.session, accessKey: strings.Clone(who.accessKey),
 		fromStart: r.FromStart,
-		request:   jobs.Request{Max: r.Count, MaxBytes: max(0, r.MaxBytes), Invisible: r.Invisible, Holder: r.Holder, Runs: r.Ordered},
+		request:   jobs.Request{Max: r.Count, MaxBytes: max(0, r.MaxBytes), Invisible: r.Invisible, Holder: r.Holder},
+		ordered:   r.Ordered,
 	}
 	p.request.Admit = p.check
 	if r.ByGroup {
-		p.request.Runs = g.Ordered
+		p.ordered = g.Ordered
 	}
 	if r.QueueID >= 0 {
 		p.request.FirstQueue, p.request.EndQueue, p.request.Picky = r.QueueID, r.QueueID+1, true
 	}
-	if p.request.Runs { // an abandoned pop with the same attempt id may still wait
+	if p.ordered { // an abandoned pop with the same attempt id may still wait
 		p.request.AttemptID, p.request.Picky = strings.Clone(r.AttemptID), true
 		if r.NoRuns {
 			p.request.Max = 1

@@ -17,13 +17,13 @@ import (
 func (p *Pop) queue(ctx context.Context) (*pop.Queue, error) {
 	c := p.pops
 	if q := c.popping.Use(p.key); q != nil {
-		if q.Ordered == p.request.Runs {
+		if q.Ordered == p.ordered {
 			return q, nil
 		}
 		q.Release()
 	}
 	defer c.uses.enter(p.key.Topic).RUnlock()
-	return c.popping.Open(p.key, p.request.Runs, func(k pop.Key) error { return c.begin(context.WithoutCancel(ctx), k, p.fromStart) })
+	return c.popping.Open(p.key, p.ordered, func(k pop.Key) error { return c.begin(context.WithoutCancel(ctx), k, p.fromStart) })
 }
 
 // queueOf begins a use of a receipt's work queue. After a restart, a receipt may come before any pop.

@@ -111,7 +111,10 @@ func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, erro
 	}
 	k, config := Key{strings.Clone(k.Topic), strings.Clone(k.Group)}, t.config // do not retain the request
 	q := &Queue{Key: k, Ordered: ordered}
-	config.Ordered, config.MaxAttempts = ordered, func() int {
+	if ordered {
+		config.Order = jobs.InRuns
+	}
+	config.MaxAttempts = func() int {
 		if q.Limited.Load() {
 			return t.limit(k.Group)
 		}

@@ -91,8 +91,8 @@ func afterOffset(l *GroupLag, q backlog.Span) int64 { return max(0, q.End-max(l.
 // countWork counts the open jobs, and adds the jobs and retries to the lags.
 func (s *counter) countWork(ctx context.Context) error {
 	return s.handleError(ctx, derive.QueueDir, timers.WithBacklog(ctx, s.dir, s.out.At, func(v *backlog.View) (err error) {
-		for gq := range v.Jobs.Open() {
-			if find.AllowsTopic(&s.o.Filter, gq.Topic) {
+		for gq, j := range v.Jobs.Open() {
+			if !gq.IsUnread(j) && find.AllowsTopic(&s.o.Filter, gq.Topic) {
 				s.out.Jobs++
 			}
 		}

@@ -42,6 +42,8 @@ func (w *tracer) isJob(r *read.LogRecord) bool {
 	return job != nil
 }
 
+const waitsInLine = "it is unread, and waits for an older job of its key"
+
 // checkGroups compares the stored group offsets with the record and the end of its queue.
 func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 	topic, jobs := string(r.Topic), w.history.jobs
@@ -57,6 +59,8 @@ func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 		next, ok := w.Offsets.At(topic, group, r.QueueID)
 		what := "group offset of " + group
 		switch job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset); {
+		case job != nil && job.InLine():
+			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: %s", next, waitsInLine)
 		case job != nil:
 			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s", next, finding.Time(job.Deadline))
 		case done:

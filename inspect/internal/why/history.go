@@ -131,7 +131,9 @@ func (w *tracer) tellPops(r *read.LogRecord, group string) {
 		if i > 0 {
 			text = fmt.Sprintf("group %s popped or postponed it at %s, check point %d of %d", group, finding.Time(p.Time), i+1, len(list))
 		}
-		if p.Deadline > 0 {
+		if p.InLine {
+			text = fmt.Sprintf("group %s found it behind an older job of its key at %s", group, finding.Time(p.Time))
+		} else if p.Deadline > 0 {
 			text += fmt.Sprintf(", invisible for %v", time.Duration(p.Deadline-p.Time)*time.Millisecond)
 		}
 		if i == 0 || i > len(list)-maxPops {

@@ -186,6 +186,10 @@ func (w *tracer) outcomeOf(r *read.LogRecord, group string) (StepState, string) 
 		return StepBroken, "but that copy was " + w.removals.DescribeRemoval(&r.Record)
 	case r.Damaged != "":
 		return StepBroken, "but the bytes of that copy do not match its CRC"
+	case job != nil && job.InLine() && pops.IsParked(&r.Record):
+		return StepWaiting, "and " + waitsInLine
+	case job != nil && job.InLine():
+		return StepWaiting, "and is not acknowledged; it waits for an older job of its key"
 	case job != nil:
 		return StepWaiting, "popped again but not acknowledged; it comes back at " + finding.Time(job.Deadline)
 	}

@@ -108,10 +108,11 @@ func (g *group) markChanged() {
 	g.keepActive()
 }
 
-// wakeNow keeps the group active after a change in the store. An open group is then polled without waiting for a tick.
+// wakeNow keeps the group active after a change in the store that may concern all of its queues. An open group is then polled without waiting for a tick.
 // The group may be nil.
 func (g *group) wakeNow() {
 	if g != nil {
+		g.news.all.Store(true)
 		g.woken.Store(true)
 		g.keepActive()
 	}

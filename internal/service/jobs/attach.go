@@ -13,7 +13,7 @@ func (g *group) attach(q *Queue) {
 	defer g.mu.Unlock()
 	g.queue, g.damage, g.worked = q, g.untraced, true
 	g.markChanged()
-	g.dropTrimmed()
+	g.beginOrder(q.config.Order)
 	for id := range g.store.Progress().GroupOffsets(g.Topic, g.Name) {
 		g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: max(0, id)})
 	}
@@ -22,23 +22,38 @@ func (g *group) attach(q *Queue) {
 			q.trackReset(gq.QueueKey, gq.next)
 		}
 	}
-	g.discover()
+	g.lookEverywhere()
+	g.dropTrimmed()
 	g.updateListing()
 }
 
-// discover starts to read the queues that are new, and reports whether there are any. The group must be open.
-func (g *group) discover() (found bool) {
-	rd := g.store.Reader()
-	for q := range rd.Queues(g.Topic) {
-		g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: q.ID()})
-	}
-	for _, gq := range g.groupQueues {
-		if !gq.watched && gq.IsRead() && rd.Queue(gq.topic, gq.ID) != nil {
-			gq.watched, found = true, true
-			go g.queue.watch(g.term, gq.topic, gq.ID)
+// beginOrder makes the jobs of a group that has just opened follow its order.
+func (g *group) beginOrder(o Order) {
+	g.order = o
+	for _, j := range g.selectJobs(func(*job) bool { return true }) {
+		if o != Unordered {
+			g.unlined = append(g.unlined, j)
+		}
+		hasFailedToMove := j.state == due // an open group can hand it out in place
+		mustMove := j.state == waiting && j.hasPoint() && g.needsCopy(j)
+		if hasFailedToMove || mustMove {
+			g.schedule(j, due, 0)
 		}
 	}
-	return found
+}
+
+// endOrder undoes beginOrder. The retry copies that the group has only lined up are unread again.
+func (g *group) endOrder() {
+	for _, gq := range g.groupQueues {
+		for _, j := range gq.sortedJobs() {
+			if j.isUntouched() && j.state == waiting && g.staysInPlace(j) {
+				gq.next = min(gq.next, j.offset)
+				g.remove(j)
+			}
+		}
+	}
+	g.dissolveLines(g.groupQueues)
+	g.order, g.unlined = Unordered, nil
 }
 
 // detach records all that an open group knows, and closes it. The caller holds the turn.
@@ -58,12 +73,13 @@ func (g *group) detach(ctx context.Context) error {
 // forgetQueue closes the group, and drops what only its Queue has needed. The next Queue may continue with this memory, and must
 // find it as the log has it. The caller holds mu.
 func (g *group) forgetQueue() {
-	g.queue, g.listed, g.takenOver, g.spares = nil, listed{}, 0, nil
+	g.endOrder()
+	g.queue, g.listed, g.takenOver, g.spares, g.keptEdit = nil, listed{}, 0, nil, nil
 	for _, gq := range g.groupQueues {
-		gq.watched, gq.overtakers = false, nil
-		for _, j := range gq.jobs {
-			j.renewal = nil
-		}
+		gq.watched = false
+	}
+	for j := range g.renewed {
+		g.endRenewal(j)
 	}
 }
 

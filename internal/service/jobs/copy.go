@@ -48,9 +48,11 @@ func (g *group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *con
 	}
 	if from == pops.FromTopic {
 		to.original = backlog.Original{QueueID: q.ID(), Offset: at, StoreTime: r.StoreTimestamp}
+		to.rank = rank{at, lastTie}
 		return nil
 	}
 	to.original, m.Properties = backlog.OriginalOf(&r), m.Properties.Delete(reserved.Original)
+	to.takeRank(at)
 	if u.PhysicalOffset < g.Removals.DeletedAt(g.Topic) {
 		return errRemoved
 	}
@@ -60,16 +62,31 @@ func (g *group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *con
 	if _, ok := m.Properties.Get(reserved.Owner); ok {
 		to.topic = g.Topic
 		m.QueueID, m.Properties = max(0, to.original.QueueID), m.Properties.Delete(reserved.Owner)
-		if _, to.inOrder = m.Properties.Get(reserved.InOrder); to.inOrder {
-			m.Properties = m.Properties.Delete(reserved.InOrder)
-		}
+		m.Properties = m.Properties.Delete(reserved.InOrder)
 	}
 	return nil
 }
 
+// takeRank finds the rank of the retry copy at a queue offset, and removes its property. A copy that does not name its original is
+// older than all messages of the topic.
+func (s *Stored) takeRank(at int64) {
+	s.rank = rank{s.original.Offset, lastTie}
+	if s.original.Offset < 0 {
+		s.rank = rankAt(-1, at)
+	}
+	text, named := s.Message.Properties.Get(reserved.Rank)
+	if !named {
+		return
+	}
+	s.Message.Properties = s.Message.Properties.Delete(reserved.Rank)
+	if r, ok := parseRank(text); ok {
+		s.rank = r
+	}
+}
+
 // readJob reads the message of a job.
 func (g *group) readJob(j *job, to *Stored) error {
-	if j.removed || g.isRemoved(j) {
+	if j.condition == removed || g.isRemoved(j) {
 		return errRemoved
 	}
 	if j.physical < 0 {
@@ -90,7 +107,7 @@ func (g *group) readJob(j *job, to *Stored) error {
 func (j *job) learn(u *consumequeue.Unit, m *message.Message) {
 	j.physical, j.size = u.PhysicalOffset, u.Size
 	if j.gq.From != pops.FromTopic {
-		j.earlier, j.origin = max(0, m.ReconsumeTimes), m.QueueID
+		j.earlier = max(0, m.ReconsumeTimes)
 	}
 }
 
@@ -136,9 +153,8 @@ func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, 
 func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error {
 	m := &read.Message
 	more := read.withOriginal(reserved.Owner, e.g.Name+" "+strconv.Itoa(int(m.QueueID)))
-	wasInOrder := j.marked || read.inOrder
-	if e.g.queue == nil && wasInOrder {
-		more = append(more, reserved.InOrder, "true")
+	if followsFromOriginal := read.rank.tie == lastTie; !followsFromOriginal {
+		more = append(more, reserved.Rank, read.rank.String())
 	}
 	if m.Property(reserved.FirstPop) == "" {
 		more = append(more, reserved.FirstPop, strconv.FormatInt(j.since, 10))
@@ -173,8 +189,13 @@ func (e *edit) move(j *job, reject bool) error {
 	var read Stored
 	g := e.g
 	err := g.readJob(j, &read)
-	j.lost = g.isLostCopy(j.gq, j.offset, err)
-	if j.lost && !reject {
+	isLost := g.isLostCopy(j.gq, j.offset, err)
+	if isLost {
+		j.condition = lost
+	} else if j.condition == lost {
+		j.condition = intact
+	}
+	if isLost && !reject {
 		if replaced, err := e.replaceCopy(j, err); err != nil {
 			return err
 		} else if replaced {
@@ -185,7 +206,7 @@ func (e *edit) move(j *job, reject bool) error {
 	switch {
 	case reader.IsGone(err):
 		e.finish(j)
-		mayBeGapOfCut := j.lost && j.size <= 0 && len(j.points) == 0 && !errors.Is(err, mappedfile.ErrCorrupt)
+		mayBeGapOfCut := isLost && j.size <= 0 && !j.hasPoint() && !errors.Is(err, mappedfile.ErrCorrupt)
 		if !mayBeGapOfCut {
 			e.then(func() { g.reportLoss(j.gq, j.offset, err) })
 		}
@@ -208,12 +229,7 @@ func (g *group) exhausted(j *job) bool {
 }
 
 // needsDeadLetter reports whether a job has used up its attempts, and is not known to be too large for a dead letter.
-func (g *group) needsDeadLetter(j *job) bool { return g.exhausted(j) && !j.unfit }
-
-// hasDue reports whether expire has work.
-func (g *group) hasDue(now int64) bool {
-	return len(g.timeline) > 0 && g.timeline[0].deadline <= now && !g.timeline[0].busy
-}
+func (g *group) needsDeadLetter(j *job) bool { return g.exhausted(j) && j.condition != oversized }
 
 // retryPause is the time after which a failed move is tried again, in ms.
 const retryPause = 1000
@@ -221,16 +237,16 @@ const retryPause = 1000
 // expire lets the jobs whose time is over come again, as many as fit into one edit.
 func (g *group) expire(ctx context.Context, now int64) error {
 	e := g.newEdit()
-	for g.hasDue(now) && !e.full() {
-		j := g.timeline[0]
-		if g.staysInPlace(j) && !g.exhausted(j) {
-			g.release(j)
+	for j := g.firstDue(now); j != nil && !e.full(); j = g.firstDue(now) {
+		if !g.needsCopy(j) && !g.exhausted(j) {
+			g.wait(j)
+			j.endReceipt(-1)
 			continue
 		}
-		g.unschedule(j)
+		g.beginMove(j)
 		if err := e.move(j, false); err != nil {
-			j.unfit = g.exhausted(j) && errors.Is(err, commitlog.ErrMessageIllegal)
-			if j.unfit {
+			if g.exhausted(j) && errors.Is(err, commitlog.ErrMessageIllegal) {
+				j.condition = oversized
 				g.logger.Error("a job is too large for a dead letter, so it comes again", "topic", g.Topic, "group", g.Name, "err", err)
 			}
 			g.keep(j, now)
@@ -238,7 +254,7 @@ func (g *group) expire(ctx context.Context, now int64) error {
 	}
 	err := e.commit(ctx)
 	for _, j := range e.jobs {
-		if !j.finished {
+		if j.state == moving {
 			g.keep(j, now)
 		}
 	}
@@ -247,10 +263,9 @@ func (g *group) expire(ctx context.Context, now int64) error {
 
 // keep handles a due job that could not be moved.
 func (g *group) keep(j *job, now int64) {
-	hasNoMessage := j.physical < 0 || j.lost
-	if g.queue == nil || hasNoMessage || g.needsDeadLetter(j) {
-		g.schedule(j, now+retryPause)
+	if g.queue == nil || !j.isReadable() || g.needsDeadLetter(j) {
+		g.schedule(j, due, now+retryPause)
 	} else {
-		g.release(j)
+		g.wait(j)
 	}
 }

@@ -69,7 +69,7 @@ func (j *joint) deleteGroup(ctx context.Context, name string, stored func()) err
 	j.draft.RemoveOffsets(func(_, group string) bool { return group == name })
 	j.edit(all.Pulled()).then(stored)
 	for _, g := range j.groups {
-		for _, open := range g.selectJobs(func(open *job) bool { return len(open.points) > 0 }) {
+		for _, open := range g.selectJobs(func(open *job) bool { return open.hasPoint() }) {
 			j.edit(g.Key).drop(open)
 			if err := j.makeRoom(ctx); err != nil {
 				return err
@@ -82,7 +82,7 @@ func (j *joint) deleteGroup(ctx context.Context, name string, stored func()) err
 // dissolve ends all of a group except its offsets and its check points.
 func (e *edit) dissolve(v *backlog.View) {
 	g := e.g
-	for _, j := range g.selectJobs(func(j *job) bool { return len(j.points) == 0 }) {
+	for _, j := range g.selectJobs(func(j *job) bool { return !j.hasPoint() }) {
 		e.drop(j)
 	}
 	for _, gq := range g.groupQueues {

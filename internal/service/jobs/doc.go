@@ -1,8 +1,37 @@
-// Package jobs is the service behind work queues, and RocketMQ's POP. Package workqueue is its public face, and has most of
-// its tests.
+// Package jobs is the service behind work queues, and RocketMQ's POP. Package workqueue is its public face, and tests it with a store.
 //
-// A job is a message that was handed out and is not finished. A worker in this process holds a Lease for it. The broker gives
+// A job is a message that a group has read and not finished. A worker in this process holds a Lease for it. The broker gives
 // its consumers a Receipt, and finds the lease again from that.
+//
+// # The states of a job
+//
+//	          an older job has its key
+//	fresh ------------------------------> waiting <--------------------+
+//	  |                                    |   ^                       |
+//	  |            Receive                 |   | Release, or the time  | no copy
+//	  +-----------------+------------------+   | is over and the job   | can be
+//	                    v                      | needs no copy         | stored
+//	refused <------> running ------------------+                       |
+//	   no room for     | |                     |                       |
+//	   its Ack         | +--- Retry ---> delayed                       |
+//	                   | |                     |                       |
+//	  Ack, AckIn,      | +---------------------+--- the time is ---> moving <--- due
+//	  Reject           |                            over               |
+//	                   v                                               |
+//	                finished <--- its retry copy or dead letter is stored
+//
+// A job is due when the service has found that it cannot be handed out: it is exhausted, or its record is gone. A reset or a trim can
+// finish a job in any state. A job that is read from the log starts in the state that the log implies. The table successors lists all
+// transitions, and any other one panics.
+//
+// Two facts go with the state. The type logged says what the log knows about the job, and so what a crash would leave of it. The type
+// condition says whether its record is still there.
+//
+// # Rules and records
+//
+// The rules need no store: job.go has the states, board.go changes them, and order.go decides which job of a key is next. The test
+// beside them compares them with a small model. All other files read or write the log, and then tell the board. A round (receive.go)
+// finds jobs, a lease (lease.go) settles one, and a tick (flush.go) records the slow ones. Each write is an edit (edit.go).
 //
 // # What is stored
 //
@@ -12,13 +41,16 @@
 //
 //   - A group's offset never passes a job, unless a check point for the job is in the log.
 //   - Each change is one atomic batch, such as a retry copy with the acknowledgement of its check point. A crash between
-//     those two would lose or double the job. Memory changes only after the batch is stored; see edit.go.
+//     those two would lose or double the job. Memory changes only after the batch is stored.
 //   - An offset that rests on records moves through a batch too. So a cut or a new leader never sees the offset without them.
 //
 // Marks hold what RocketMQ's records cannot say; see package pops. Ignoring them repeats jobs, but loses none.
 //
-// A job whose time is over moves to the group's retry topic as a copy. It is handed out again in place if its group is
-// ordered, if its process has died, or if the copy cannot be stored.
+// A message that waits behind its key is a job like any other, and 32 of them share a check point. A group that is ordered by queue
+// records its jobs by marks instead, until retention wants their segment; see blocked.go. For the acknowledgements of ordered jobs, see acks.go.
+//
+// A job whose time is over moves to the group's retry topic as a copy. It comes again from its own record if its group is
+// ordered, if its process has died, or if the copy cannot be stored. Retention moves jobs too; see roll.go.
 //
 // A reset, a redrive, a deletion and a move of retries change several groups in one batch; see joint.go. The retries of pull
 // consumers have groups too, which hold nothing but marks.
@@ -30,11 +62,13 @@
 // The group table holds all groups. It ends with the term or at a cut, because the log may then differ from it. The service
 // does not correct the table: it reads all groups from the log again, as after a restart.
 //
-// The service does not poll each queue or group, because a store may have thousands that rest. The store reports new messages,
-// offsets and removals, and only the groups that they concern wake up; see events.go. The upkeep visits only the groups that
-// have changed or have a due job; see agenda.go. While it waits for a deadline it reads the clock now and then, because the
-// clock may jump.
+// Cost follows the work that is due, because a store may have thousands of groups, queues and retries that rest:
 //
-// Lock order: Service.turn, the delivery of delays, Service.surveying, group.mu, group.reading.
-// No write holds group.mu; its jobs are busy instead.
+//   - The store reports new messages, offsets and removals, and only the groups that they concern wake up; see events.go and news.go.
+//   - The upkeep visits only the groups that have changed or have a due job; see agenda.go. While it waits for a deadline it reads
+//     the clock now and then, because the clock may jump.
+//   - A round looks only at the active queues. A tick looks only at the changed ones, and there only at the loose jobs.
+//
+// Lock order: Service.turn, the delivery of delays, Service.surveying, group.mu, group.reading, audiences.mu, news.mu.
+// No write holds group.mu; it claims its jobs instead.
 package jobs

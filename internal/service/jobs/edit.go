@@ -18,21 +18,31 @@ import (
 
 // edit is one atomic change of a group. Its methods need group.mu.
 type edit struct {
-	g                      *group
-	draft                  *batches.Draft
-	jobs                   []*job // busy until the edit ends
-	marks                  []pops.Mark
-	revives                []reviveRecord
+	g       *group
+	draft   *batches.Draft
+	jobs    []*job // claimed until the edit ends
+	marks   []pops.Mark
+	revives []reviveRecord
+	acks    []lazyAck
+	effects []func() // change the memory once the edit is stored
+	body    []byte   // room for a record of marks
+
 	bytes                  int         // of the copies
 	records, retries, dead bool        // what it adds; see Listing
+	keyed                  bool        // it has a check point that needs pops.FormatVersion
 	use                    reserve.Use // of the reserve, if it is more than reserve.Completing
-	issued                 int64       // ms: the time of a new receipt, which its check point needs too
-	effects                []func()    // change the memory once the edit is stored
+	limit                  reserve.Use // the most that it may use
+
+	lastPoint, lastAck int   // the numbers of the last check point and acknowledgement in revives, from 1; or 0
+	now                int64 // ms: the time of its check points for unread jobs, or 0
+	issued             int64 // ms: the time of a new receipt, which its check point needs too
+	succeeded          bool  // it is stored, or has had nothing to store
 }
 
 type reviveRecord struct {
 	*pops.Point
 	revive.Record
+	alone []*pops.Point // holds only Point; the jobs of a check point share it
 }
 
 // An edit of the service ends at these limits, so that it fits into a batch.
@@ -47,13 +57,27 @@ func (g *group) newEdit() *edit { return g.editIn(g.batches.NewDraft()) }
 // editIn starts an edit as a part of a draft. The caller must seal and end it.
 func (g *group) editIn(d *batches.Draft) *edit {
 	g.writes++
-	return &edit{g: g, draft: d}
+	return &edit{g: g, draft: d, limit: reserve.Removal}
 }
+
+// spareEdit is newEdit for a caller that gives the edit to keepEdit after its commit. It saves allocations.
+func (g *group) spareEdit() *edit {
+	e := g.keptEdit
+	if e == nil {
+		return g.newEdit()
+	}
+	g.keptEdit = nil
+	g.writes++
+	*e = edit{g: g, draft: g.batches.NewDraft(), limit: reserve.Removal, jobs: e.jobs[:0], marks: e.marks[:0], acks: e.acks[:0], body: e.body}
+	return e
+}
+
+func (g *group) keepEdit(e *edit) { g.keptEdit = e }
 
 func (e *edit) full() bool { return len(e.jobs) >= maxEditJobs || e.bytes >= maxEditBytes }
 
 func (e *edit) claim(j *job, effect func()) {
-	j.busy = true
+	j.claimed = true
 	e.jobs = append(e.jobs, j)
 	e.then(effect)
 }
@@ -69,9 +93,10 @@ func (e *edit) finish(j *job) {
 // leave makes sure that the job's present record does not come again.
 func (e *edit) leave(j *job) {
 	e.use = max(e.use, service.ReserveUse(e.g.store, j.physical))
-	if e.g.ordered() && j.gq.From != pops.FromTopic { // the jobs in the oldest segment wait for this one
+	if j.line != nil && j.gq.From != pops.FromTopic { // the jobs in the oldest segment may wait for this one
 		e.use = reserve.Freeing
 	}
+	e.addLastAck(j)
 	e.ackPoints(j)
 	if gq, at := j.gq, j.offset; gq.IsRead() && at >= gq.saved && j.physical >= 0 {
 		e.markDone(gq, at)
@@ -85,88 +110,137 @@ func (e *edit) markDone(gq *groupQueue, at int64) {
 
 func (e *edit) ackPoints(j *job) {
 	for _, p := range j.points {
-		if n := len(e.revives); n == 0 || e.revives[n-1].Point != p {
+		if e.lastAck == 0 || e.revives[e.lastAck-1].Point != p {
 			e.addRevive(p, revive.Record{})
+			e.lastAck = len(e.revives)
 		}
-		r := &e.revives[len(e.revives)-1]
+		r := &e.revives[e.lastAck-1]
 		r.Offsets = append(r.Offsets, j.offset)
 	}
 }
 
 func (e *edit) addRevive(p *pops.Point, r revive.Record) {
 	r.Pop, r.Invisible, r.Broker = p.Pop, p.Invisible, p.Broker
-	e.revives = append(e.revives, reviveRecord{p, r})
+	e.revives = append(e.revives, reviveRecord{Point: p, Record: r})
 }
 
-// record stores a job's attempts and a deadline.
-func (e *edit) record(j *job, deadline int64) {
-	var points []*pops.Point
+// record stores an attempt of a job, or that it waits. The job gets the attempt's values once the edit is stored.
+func (e *edit) record(j *job, a attemptRecord) {
 	if e.g.staysInPlace(j) {
-		e.marks = j.appendHeld(e.marks, deadline)
-		e.records = true
+		e.recordByMark(j, a)
 	} else {
-		points = []*pops.Point{e.addPoint(j, deadline)}
-		e.ackPoints(j)
+		e.recordByPoint(j, a)
 	}
+}
+
+func (e *edit) recordByMark(j *job, a attemptRecord) {
+	e.addLastAck(j)
+	e.marks = j.appendHeld(e.marks, a)
+	e.records = true
 	e.claim(j, func() {
-		j.points, j.marked, j.recorded = points, points == nil, true
-		e.g.schedule(j, deadline)
+		e.g.setLogged(j, held)
+		e.g.follow(j, a)
 	})
 }
 
-// recordAs is record with other values for two fields. The job gets them once the edit is stored.
-func (e *edit) recordAs(j *job, tries int32, failed bool, deadline int64) {
-	swap := func() { j.tries, tries, j.failed, failed = tries, j.tries, failed, j.failed }
-	swap()
-	e.record(j, deadline)
-	swap()
-	e.then(swap)
+func (e *edit) recordByPoint(j *job, a attemptRecord) {
+	e.addLastAck(j)
+	a = e.dateIfInLine(j, a)
+	points := e.addPoint(j, j.gq, j.offset, a)
+	e.ackPoints(j)
+	e.claim(j, func() {
+		j.points = points
+		e.g.setLogged(j, pointed)
+		e.g.follow(j, a)
+	})
 }
 
-// addPoint enters a job into the edit's last check point if it fits there, or else into a new one.
-func (e *edit) addPoint(j *job, deadline int64) *pops.Point {
-	gq := j.gq
-	pop := revive.Pop{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, StartOffset: j.offset, Time: max(j.since, gq.minPop, e.issued)}
+// dateIfInLine gives all jobs of an edit that only wait behind their keys the same times, so that they share check points.
+// Those are due at once, so RocketMQ delivers them without delay.
+func (e *edit) dateIfInLine(j *job, a attemptRecord) attemptRecord {
+	if j.inLine() {
+		e.now = cmp.Or(e.now, e.g.store.Now())
+		j.since, j.deadline, a.deadline = e.now, e.now, e.now
+	}
+	return a
+}
+
+// follow makes a job agree with a stored attempt.
+func (g *group) follow(j *job, a attemptRecord) {
+	j.tries = a.tries
+	switch {
+	case j.state == waiting && !g.needsCopy(j):
+	case !leased.has(j.state):
+		g.schedule(j, due, a.deadline)
+	case a.failed:
+		g.schedule(j, delayed, a.deadline)
+	case j.state == refused:
+		g.schedule(j, refused, a.deadline)
+	default:
+		g.schedule(j, running, a.deadline)
+	}
+}
+
+// addPoint enters a job's record, which lies at a queue offset, into the edit's last check point if it fits there, or else into a
+// new one. It returns the job's new list of points.
+func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) []*pops.Point {
+	pop := revive.Pop{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, StartOffset: offset, Time: max(j.since, gq.minPop, e.issued)}
 	for _, old := range j.points {
 		pop.Time = max(pop.Time, old.Time+1)
 	}
-	if n := len(e.revives); n > 0 {
-		r, p := &e.revives[n-1].Record, e.revives[n-1].Point
-		samePop := r.CheckPoint && r.Topic == gq.topic && r.QueueID == gq.ID && r.Time == pop.Time
-		sameAttempt := r.Time+r.Invisible == deadline && r.Failed == j.failed && r.Tries == j.tries
-		distance := j.offset - r.StartOffset
+	if e.lastPoint > 0 {
+		r := &e.revives[e.lastPoint-1]
+		samePop := r.Record.Topic == gq.topic && r.Record.QueueID == gq.ID && r.Record.Time == pop.Time
+		sameAttempt := r.Record.Time+r.Record.Invisible == a.deadline && r.Failed == a.failed && r.Tries == a.tries
+		distance := offset - r.Record.StartOffset
 		fits := len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32
 		if samePop && sameAttempt && fits {
-			r.Offsets = append(r.Offsets, j.offset)
-			return p
+			r.Offsets = append(r.Offsets, offset)
+			return r.alone
 		}
 	}
 	n := e.g.namesFor(j)
 	// Queue 0 is the only revive queue that every broker reads.
-	p := &pops.Point{Pop: pop, Invisible: deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
+	p := &pops.Point{Pop: pop, Invisible: a.deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
 	e.g.newest.Store(p)
 	gq.maxPop = max(gq.maxPop, pop.Time)
 	e.records = true
-	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{j.offset}, Tries: j.tries, Failed: j.failed})
-	return p
+	e.keyed = e.keyed || e.g.hasOwnKey(j)
+	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{offset}, Tries: a.tries, Failed: a.failed})
+	e.lastPoint = len(e.revives)
+	r := &e.revives[e.lastPoint-1]
+	r.alone = []*pops.Point{p}
+	return r.alone
 }
 
-// namesFor returns the names for a new check point. A closed group only replaces check points.
-func (g *group) namesFor(j *job) pointNames {
-	if g.queue != nil {
-		return g.queue.names
+// hasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, a mark shows that.
+func (g *group) hasOwnKey(j *job) bool {
+	if g.queue == nil {
+		return j.hasMark()
 	}
-	return pointNames{j.points[0].Place.Topic, j.points[0].Broker}
+	return j.line != nil && g.order.isOwn()
+}
+
+// namesFor returns the names for a new check point.
+func (g *group) namesFor(j *job) pointNames {
+	switch {
+	case g.queue != nil:
+		return g.queue.names
+	case j.hasPoint():
+		return pointNames{j.points[0].Place.Topic, j.points[0].Broker}
+	}
+	return g.chooseNames(Config{})
 }
 
 // countAttempt stores a job's attempts. After a crash the job returns at once, unless it has a check point.
 func (e *edit) countAttempt(j *job) {
-	if len(j.points) > 0 {
-		e.record(j, j.deadline)
+	if j.hasPoint() {
+		e.record(j, j.until(j.deadline))
 		return
 	}
-	e.marks = j.appendHeld(e.marks, 0)
-	e.claim(j, func() { j.marked = true })
+	e.addLastAck(j)
+	e.marks = j.appendHeld(e.marks, j.until(0))
+	e.claim(j, func() { e.g.setLogged(j, counted) })
 }
 
 // setOffset moves the group's offset in a queue, and adds the mark that says so.
@@ -209,11 +283,24 @@ func (e *edit) seal() error {
 		}
 	}
 	for marks := range slices.Chunk(e.marks, pops.MarksPerRecord) {
-		if err := e.draft.Add(&message.Message{Topic: names.JobsTopic, Body: pops.AppendMarks(nil, e.g.Key, marks)}, true); err != nil {
+		e.body = pops.AppendMarks(e.body[:0], e.g.Key, marks)
+		if err := e.draft.Add(&message.Message{Topic: names.JobsTopic, Body: e.body}, true); err != nil {
 			return err
 		}
 	}
+	if e.keyed {
+		return e.addVersion()
+	}
 	return nil
+}
+
+// addVersion raises the store to pops.FormatVersion, unless its queues show that already. A second such record does no harm.
+func (e *edit) addVersion() error {
+	q := pops.VersionQueue
+	if _, end := e.g.store.Reader().QueueBounds(q.Topic, q.ID); end > 0 {
+		return nil
+	}
+	return e.draft.Add(&message.Message{Topic: q.Topic, QueueID: q.ID, Body: pops.AppendMarks(nil, e.g.Key, nil)}, true)
 }
 
 // addTimer adds a revive record. Even one that is due goes through the timer, so that no acknowledgement overtakes its
@@ -237,12 +324,20 @@ func (e *edit) end() {
 	if stored {
 		e.g.written = max(e.g.written, e.draft.End())
 		_ = e.g.store.Reader().Unstage(e.draft.End() - 1) // after a failure the log refuses the next put
+		if e.retries {
+			e.g.copiedTo = e.draft.End()
+		}
+	}
+	e.succeeded = e.succeeded || stored
+	if e.succeeded {
 		for _, effect := range e.effects {
 			effect()
 		}
 	}
+	e.endAcks()
 	for _, j := range e.jobs {
-		j.busy = false
+		j.claimed = false
+		e.g.touch(j.gq)
 	}
 	e.g.writes--
 	e.g.broadcast()
@@ -254,6 +349,7 @@ func (e *edit) commit(ctx context.Context) error {
 	defer e.draft.Release()
 	defer e.end()
 	if len(e.marks)+len(e.revives)+e.bytes == 0 {
+		e.succeeded = true
 		return nil
 	}
 	e.addFirstOffset()
@@ -264,7 +360,7 @@ func (e *edit) commit(ctx context.Context) error {
 		return err
 	}
 	e.list()
-	e.draft.MayUse(cmp.Or(e.g.moving, max(e.use, reserve.Completing)))
+	e.draft.MayUse(cmp.Or(e.g.moving, min(e.limit, max(e.use, reserve.Completing))))
 	if e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
 	}
@@ -287,7 +383,7 @@ func (g *group) editEach(ctx context.Context, jobs []*job, f func(*edit, *job)) 
 	for len(jobs) > 0 {
 		e := g.newEdit()
 		for ; len(jobs) > 0 && !e.full(); jobs = jobs[1:] {
-			if !jobs[0].finished {
+			if jobs[0].state != finished {
 				f(e, jobs[0])
 			}
 		}

@@ -135,7 +135,7 @@ func (s *Service) editTables(files TableFiles, wanted []Listing) (entries, error
 	}
 	wanted = slices.Clone(wanted)
 	for k, q := range s.queues.Range {
-		wanted = append(wanted, s.listingOf(k.(pops.Key), q.(*Queue).config.Ordered))
+		wanted = append(wanted, s.listingOf(k.(pops.Key), q.(*Queue).config.Order.IsByQueue()))
 	}
 	slices.SortStableFunc(wanted, func(a, b Listing) int { return compareKeys(a.Key, b.Key) })
 	known, newTopics, newGroups := entriesOf(topics, groups), false, false

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"slices"
 	"strings"
 	"sync"
 
@@ -22,11 +23,17 @@ func (s *Service) TrackGrowth(topic string, id int32) {
 	}
 }
 
-// TrackOffset tells the service that an offset of a group was set or removed.
-func (s *Service) TrackOffset(topic, name string) {
-	if t := s.table.Load(); t != nil {
-		k, _ := pops.KeyOf(topic, name)
+// TrackOffset tells the service that an offset of a group was set or removed. A negative id stands for all queues.
+func (s *Service) TrackOffset(topic, name string, id int32) {
+	t := s.table.Load()
+	if t == nil {
+		return
+	}
+	k, from := pops.KeyOf(topic, name)
+	if id < 0 {
 		t.group(k).wakeNow()
+	} else {
+		t.group(k).notify(pops.QueueKey{From: from, ID: id})
 	}
 }
 
@@ -47,7 +54,7 @@ func (s *Service) wakeAll() {
 	}
 }
 
-// audiences finds the open groups that must learn of a topic's new queues, or of its new retries.
+// audiences finds the open groups that must learn of a topic's new messages. A group that is behind costs producers nothing.
 type audiences struct {
 	mu      sync.Mutex
 	byTopic map[string]*audience
@@ -55,7 +62,7 @@ type audiences struct {
 
 type audience struct {
 	members map[*Queue]struct{}
-	known   map[int32]bool // the queues of which all members have learned
+	known   map[int32]bool // the queues whose growth all members have learned of, and in which none has caught up since
 }
 
 // queueTopics returns the topics whose queues a group reads.
@@ -92,16 +99,28 @@ func (all *audiences) leave(q *Queue) {
 	}
 }
 
-// wakeMembers wakes the open groups of a topic if a queue is new to them. A queue of a retry topic wakes them each time.
+// wakeMembers tells the open groups of a topic that a queue has grown, unless they know. A queue of a retry topic wakes them each time.
 func (all *audiences) wakeMembers(topic string, id int32) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if a := all.byTopic[topic]; a != nil && !a.known[id] {
-		a.known[id] = !strings.HasPrefix(topic, names.RetryPrefix)
-		for q := range a.members {
-			q.group.Load().wakeNow()
-			q.wake() // a receiver finds a new queue sooner than the upkeep
-		}
+	a := all.byTopic[topic]
+	if a == nil || a.known[id] {
+		return
+	}
+	a.known[id] = !strings.HasPrefix(topic, names.RetryPrefix)
+	for q := range a.members {
+		from := slices.Index(q.read, topic) // in the order of pops.From; -1 for the retries of pull consumers
+		q.group.Load().notify(pops.QueueKey{From: pops.From(max(0, from)), ID: id})
+		q.wake()
+	}
+}
+
+// expect asks for news of a queue's next growth.
+func (all *audiences) expect(topic string, id int32) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if a := all.byTopic[topic]; a != nil {
+		a.known[id] = false
 	}
 }
 

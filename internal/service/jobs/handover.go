@@ -76,7 +76,7 @@ func (s *Service) Left(wanted func(pops.Key) bool) []pops.Key {
 
 func (g *group) hasUnreadCopies() bool {
 	for _, gq := range g.groupQueues {
-		if gq.From != pops.FromTopic && gq.IsRead() {
+		if gq.HasRetries() {
 			if first, end := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID)); max(first, gq.next) < end {
 				return true
 			}

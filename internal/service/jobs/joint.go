@@ -100,7 +100,10 @@ func (j *joint) catchUp(ctx context.Context) error {
 		err := g.exclusively(ctx, func() error {
 			defer func() { written = max(written, g.written) }()
 			g.dropTrimmed()
-			return g.followResets(ctx)
+			if err := g.followResets(ctx); err != nil {
+				return err
+			}
+			return g.writeAcks(ctx) // after the marks of a reset, they would hide messages
 		})
 		if err != nil {
 			return err
@@ -218,6 +221,7 @@ func (s *Service) passEnded(ctx context.Context, k pops.Key, from ...pops.From) 
 			for gq.next = next; gq.done[gq.next]; {
 				gq.next++
 			}
+			g.alert(gq)
 			e.setOffset(gq, pops.MarkPassed, gq.floor())
 		}
 		return e.commit(ctx)

@@ -32,7 +32,7 @@ type Stored struct {
 
 	topic    string           // for Request.Check
 	original backlog.Original // not set by readBulk
-	inOrder  bool             // the record has reserved.InOrder
+	rank     rank             // not set by readBulk
 }
 
 // Delivery is one attempt at a job.
@@ -96,7 +96,7 @@ func (l Lease) check(now int64) error {
 // admit waits until the jobs of some leases can be edited, and checks the leases at the time of the caller's request. The caller
 // holds mu.
 func (g *group) admit(ctx context.Context, now int64, leases ...Lease) error {
-	for g.pauses > 0 || slices.ContainsFunc(leases, func(l Lease) bool { return l.job.busy }) {
+	for g.pauses > 0 || slices.ContainsFunc(leases, func(l Lease) bool { return l.job.claimed }) {
 		if err := g.await(ctx); err != nil {
 			return err
 		}
@@ -128,7 +128,9 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 	if err := l.group.admit(ctx, now, l); err != nil {
 		return err
 	}
-	l.job.refused = false
+	if l.job.state == refused {
+		l.group.schedule(l.job, running, l.job.deadline)
+	}
 	return f(l.group, l.job)
 }
 
@@ -140,7 +142,7 @@ func (l Lease) outlast(ctx context.Context, answer func(context.Context) error) 
 	return grace.Do(ctx, l.group.Advancing, answer)
 }
 
-// Ack finishes the job. It writes only if the log knows the job, or the job overtakes another of its run.
+// Ack finishes the job. It writes only if the log knows the job, or if the order needs that.
 func (l Lease) Ack(ctx context.Context) error { return l.outlast(ctx, l.ackWithRoom) }
 
 func (l Lease) ackWithRoom(ctx context.Context) error {
@@ -165,20 +167,23 @@ func (l Lease) ackWithRoom(ctx context.Context) error {
 func (l Lease) ack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		overtakes := g.overtakes(j)
-		if !j.marked && len(j.points) == 0 && !overtakes {
-			g.remove(j)
-			if len(g.spares) < maxSpares {
-				g.spares = append(g.spares, j)
-			}
+		switch {
+		case j.logged != notLogged || overtakes:
+		case j.line != nil && g.order.isOwn():
+			return g.ackInOrder(ctx, j)
+		default:
+			g.finishInMemory(j)
 			return nil
 		}
 		e := g.newEdit()
 		e.finish(j)
 		if overtakes {
-			e.then(func() { j.gq.overtakers = append(j.gq.overtakers, j) })
+			e.rememberOvertaker(j)
 		}
 		err := e.commit(ctx)
-		j.refused = !overtakes && errors.Is(err, syscall.ENOSPC)
+		if errors.Is(err, syscall.ENOSPC) && !overtakes && leased.has(j.state) {
+			g.schedule(j, refused, j.deadline)
+		}
 		return err
 	})
 }
@@ -191,14 +196,14 @@ func (l Lease) Retry(ctx context.Context, after time.Duration) error {
 func (l Lease) retry(ctx context.Context, after time.Duration) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
-		copyIsDue := after == 0 && !g.staysInPlace(j)
+		copyIsDue := after == 0 && g.needsCopy(j)
 		moved := false
 		if g.exhausted(j) || copyIsDue {
 			moved = e.move(j, false) == nil
 		}
 		if !moved {
-			e.recordAs(j, j.tries, true, g.store.Now()+millis(after))
-			e.then(func() { j.lease, j.issued, j.attemptID, j.renewal = j.lease+1, -1, "", nil })
+			e.record(j, attemptRecord{j.tries, true, g.store.Now() + millis(after)})
+			e.then(func() { j.endReceipt(-1) })
 			e.then(l.queue.wake)
 		}
 		return e.commit(ctx)
@@ -210,17 +215,17 @@ func (l Lease) Release(ctx context.Context) error { return l.outlast(ctx, l.give
 
 func (l Lease) giveBack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
-		if !j.marked && len(j.points) == 0 {
+		if j.logged == notLogged {
 			j.tries--
 			g.handBack(j)
 			return nil
 		}
 		e := g.newEdit()
-		markMayCountAttempt := g.unclean || j.marked
+		markMayCountAttempt := g.unclean || j.hasMark()
 		if j.gq.IsRead() && markMayCountAttempt { // the higher count would hold
 			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkHeld, Queue: j.gq.QueueKey, Offset: j.offset, Tries: j.tries - 1, Since: j.since})
 		}
-		e.recordAs(j, j.tries-1, false, min(j.since, g.store.Now()))
+		e.record(j, attemptRecord{j.tries - 1, false, min(j.since, g.store.Now())})
 		e.then(func() { g.handBack(j) })
 		return e.commit(ctx)
 	})
@@ -228,16 +233,16 @@ func (l Lease) giveBack(ctx context.Context) error {
 
 // handBack lets a job come again at once, in place.
 func (g *group) handBack(j *job) {
-	g.release(j)
+	g.wait(j)
 	j.deadline = min(j.since, g.store.Now()) // or recording it would hide it
-	j.issued, j.attemptID, j.renewal = -1, "", nil
+	j.endReceipt(-1)
 }
 
 // Extend makes the lease end d from now.
 func (l Lease) Extend(ctx context.Context, d time.Duration) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
-		e.record(j, g.store.Now()+millis(d))
+		e.record(j, j.until(g.store.Now()+millis(d)))
 		return e.commit(ctx)
 	})
 }
@@ -302,7 +307,7 @@ func commitLeases(ctx context.Context, d *batches.Draft, leases []Lease) error {
 	e := g.editIn(d)
 	defer e.end()
 	for _, l := range leases[:n] {
-		if !l.job.busy { // else it is listed twice
+		if !l.job.claimed { // else it is listed twice
 			e.finish(l.job)
 		}
 	}

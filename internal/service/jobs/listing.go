@@ -51,7 +51,7 @@ type listed struct {
 
 // listing returns what the group needs so far. The caller holds mu.
 func (g *group) listing() Listing {
-	l := g.listingOf(g.Key, g.ordered())
+	l := g.listingOf(g.Key, g.order.IsByQueue())
 	l.Open, l.Urgent = g.queue != nil, g.listed.Urgent || g.hasJobs()
 	return l
 }

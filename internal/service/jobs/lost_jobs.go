@@ -245,11 +245,16 @@ func (g *group) isLostCopy(gq *groupQueue, at int64, err error) bool {
 	return at >= first || g.mayLackHeads()
 }
 
-// lostJob adds a job for a retry copy that damage has taken. It has no record, so it keeps no old segment.
-func (g *group) lostJob(gq *groupQueue, at int64) *job {
-	j := gq.job(at)
-	j.physical, j.since, j.lost = g.store.Reader().Dispatched(), g.store.Now(), true
+// addLostJob adds a job for a retry copy that damage has taken.
+func (g *group) addLostJob(gq *groupQueue, at int64) *job {
+	j := g.add(gq, at)
+	g.loseCopy(j)
 	return j
+}
+
+// loseCopy records that a job has no record, so that it keeps no old segment.
+func (g *group) loseCopy(j *job) {
+	j.physical, j.since, j.condition = g.store.Reader().Dispatched(), g.store.Now(), lost
 }
 
 // replaceOuterCopies replaces the unread copies that a repair has skipped at the ends of a retry queue. They have no unit that

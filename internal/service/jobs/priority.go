@@ -78,10 +78,6 @@ func nextLot(lot int32) int32 { return (lot + 61) % Always }
 
 // collectByPriority empties each queue before it looks at the next lower one.
 func (r *round) collectByPriority() {
-	if n := r.store.Reader().QueuesAdded(); n != r.known { // a new queue may be the highest
-		r.known = n
-		r.discover()
-	}
 	if len(r.ranked) != len(r.groupQueues) {
 		r.ranked = slices.Clone(r.groupQueues)
 		slices.SortStableFunc(r.ranked, func(a, b *groupQueue) int { return cmp.Compare(b.ID, a.ID) })
@@ -95,7 +91,7 @@ func (r *round) collectByPriority() {
 			if r.full() {
 				return
 			}
-			if retries == (gq.From != pops.FromTopic) && r.reads(gq) {
+			if retries == (gq.From != pops.FromTopic) && gq.active && r.reads(gq) {
 				r.takeFrom(gq)
 			}
 		}

@@ -31,8 +31,6 @@ type Queue struct {
 	group    atomic.Pointer[group]
 	woken    chan struct{} // capacity 1; each woken receiver wakes the next
 	wokenAll wait.Bell     // for the picky receivers
-	sleepers atomic.Int32
-	asleep   wait.Bell // rings when a receiver begins to sleep
 
 	resets    sync.Map // pops.QueueKey to the offset that was set from outside
 	hasResets atomic.Bool

@@ -27,7 +27,7 @@ var (
 
 // Handle returns the attempt's receipt.
 func (d *Delivery) Handle() Receipt {
-	return Receipt{int8(d.source), d.queue.config.Ordered, d.queueID, d.offset, d.since, d.deadline - d.since}
+	return Receipt{int8(d.source), d.queue.config.Order.IsByQueue(), d.queueID, d.offset, d.since, d.deadline - d.since}
 }
 
 // PhysicalOffset returns the place of the message, or of its retry copy, in the log.
@@ -40,6 +40,29 @@ func (d *Delivery) Size() int32 { return d.unit.Size }
 type position struct {
 	pops.QueueKey
 	offset int64
+}
+
+// rememberPlace lets the receipts of a job find it after it has left its present record.
+func (g *group) rememberPlace(j *job) {
+	if !leased.has(j.state) || j.issued < 0 {
+		return
+	}
+	if g.parked == nil {
+		g.parked, g.former = map[position]*job{}, map[*job][]position{}
+	}
+	at := position{j.gq.QueueKey, j.offset}
+	g.parked[at], g.former[j] = j, append(g.former[j], at)
+}
+
+// forgetPlaces undoes rememberPlace.
+func (g *group) forgetPlaces(j *job) {
+	for _, at := range g.former[j] {
+		delete(g.parked, at)
+	}
+	delete(g.former, j)
+	if len(g.former) == 0 {
+		g.parked, g.former = nil, nil
+	}
 }
 
 // Find returns the lease that a receipt stands for.
@@ -55,7 +78,7 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 	if gq != nil && gq.jobs[r.Offset] != nil {
 		j = gq.jobs[r.Offset]
 	}
-	if j != nil && j.index >= 0 && g.answersTo(j, r.Time) {
+	if j != nil && leased.has(j.state) && g.answersTo(j, r.Time) {
 		return Lease{q, g, j, r.Offset, j.lease, r.QueueID}, nil
 	}
 	first, end := g.store.Reader().QueueBounds(g.TopicOf(at.From), r.QueueID)
@@ -81,7 +104,7 @@ func (g *group) answersTo(j *job, time int64) bool {
 	if j.issued != 0 {
 		return time == j.issued
 	}
-	if len(j.points) == 0 || time >= j.since || time < j.since-maxDrift {
+	if !j.hasPoint() || time >= j.since || time < j.since-maxDrift {
 		return time == j.since
 	}
 	var read Stored // after a cut of the log, an old receipt names a newer message
@@ -93,14 +116,13 @@ func (g *group) answersTo(j *job, time int64) bool {
 func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err error) {
 	err = l.settle(ctx, func(g *group, j *job) error {
 		now, e := g.store.Now(), g.newEdit()
-		r = Receipt{int8(j.gq.From), g.ordered(), j.gq.ID, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
+		r = Receipt{int8(j.gq.From), g.order.IsByQueue(), j.gq.ID, j.offset, max(now, j.issued+1, j.since+1), millis(d)}
 		if g.staysInPlace(j) {
 			r.Time, r.Invisible = j.since, now+millis(d)-j.since
-			e.recordEarlier(j)
 		}
 		e.issued = r.Time
-		e.recordAs(j, j.tries, j.renewal != nil, now+millis(d)) // a worker whose time is renewed has no other reason
-		e.then(func() { j.lease, j.issued, j.attemptID, j.renewal = j.lease+1, r.Time, "", nil })
+		e.record(j, attemptRecord{j.tries, j.isRenewed(), now + millis(d)}) // a worker whose time is renewed has no other reason
+		e.then(func() { j.endReceipt(r.Time) })
 		e.then(l.queue.wake)
 		return e.commit(ctx)
 	})

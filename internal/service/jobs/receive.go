@@ -29,8 +29,6 @@ type Request struct {
 	Check func(topic string, p message.Properties) error
 	// AttemptID makes a request of an ordered group repeatable: the same id gets the same jobs while they are in flight.
 	AttemptID string
-	// Runs lets an ordered group hand out several jobs of a queue together. The queue then waits for all of them.
-	Runs bool
 	// The request reads the topic's queues with ids from FirstQueue up to, but without, EndQueue. EndQueue 0 means all.
 	// Retries go to any request.
 	FirstQueue, EndQueue int32
@@ -67,16 +65,19 @@ const (
 	maxSkips = 4096
 	// maxRoundBytes is the default of Request.MaxBytes.
 	maxRoundBytes = 64 << 20
+	// fewQueues is the number of queues up to which a group may visit all of them for one request or tick.
+	fewQueues = 128
 )
 
 // Receive waits for at least one job. The result uses the memory of room, which may be nil.
 func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]Delivery, error) {
-	for {
+	for foundNothing := false; ; {
 		g, err := q.current(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if req.Max > 1 || req.NoWait || req.Priority.Factor > 0 {
+		thorough := foundNothing || g.wantsAllPuts(req)
+		if thorough {
 			_ = g.store.WaitTopics(ctx, q.read) // what is in the queues stays readable
 		}
 		changed := g.Throttle.Changed()
@@ -95,13 +96,13 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 			q.holdBack(ctx, g, delay, changed)
 			continue
 		}
-		r, woken := round{group: g, Request: *req, got: room[:0]}, q.alarm(req)
+		r, woken := round{group: g, Request: *req, got: room[:0], thorough: thorough}, q.alarm(req)
 		r.Max = granted
 		g.lockSoon()
 		if !g.recentlyActive.Load() { // it may have had no tick for long
 			g.forgetDeletedLimit()
 		}
-		err = r.run(ctx, q)
+		err = r.search(ctx, q)
 		g.keepActive()
 		g.reading.RLock()
 		g.mu.Unlock()
@@ -123,10 +124,22 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		case r.again:
 		case !req.NoWait:
 			q.sleep(ctx, g, woken, changed)
+		case !thorough:
+			foundNothing = true
 		case len(failed) == 0:
 			return nil, nil
 		}
 	}
+}
+
+// wantsAllPuts reports whether a request should see each put that has returned, and not only those in the group's news. That
+// fills its answer, but costs a look at each queue.
+func (g *group) wantsAllPuts(req *Request) bool {
+	if req.Priority.Factor > 0 {
+		return true
+	}
+	wantsMore := req.Max > 1 || req.NoWait
+	return wantsMore && !g.manyQueues.Load()
 }
 
 // round is one search for jobs.
@@ -135,14 +148,17 @@ type round struct {
 	Request
 	now          int64
 	got          []Delivery
-	counted      []*job   // their attempts must be stored first
-	renewal      *renewal // of the Holder
+	counted      []*job // their attempts must be stored first
+	taker        *taker // of its jobs, or nil
+	run          run
+	thorough     bool // it does not rely on the news
+	stays        bool // the next round must begin with the present queue
 	bytes, skips int
 	again        bool  // the next round may find something without a wait
 	failure      error // of a queue that cannot be read now
 }
 
-func (r *round) run(ctx context.Context, q *Queue) error {
+func (r *round) search(ctx context.Context, q *Queue) error {
 	for r.pauses > 0 {
 		if err := r.await(ctx); err != nil {
 			return err
@@ -157,24 +173,27 @@ func (r *round) run(ctx context.Context, q *Queue) error {
 		return err
 	}
 	r.now = r.store.Now()
-	if r.hasDue(r.now) {
+	if r.firstDue(r.now) != nil {
 		r.again = true
 		_ = r.expire(ctx, r.now) // after a failure the jobs come again in place
 		return nil
 	}
-	if r.AttemptID != "" && r.ordered() {
+	if r.AttemptID != "" && r.order == InRuns {
 		r.repeat()
 		if len(r.got) > 0 {
 			return nil
 		}
 	}
-	if r.lot < r.Priority.Factor && !r.ordered() {
+	r.readNews()
+	if r.thorough {
+		r.findUnread()
+	}
+	switch {
+	case r.order != Unordered && !r.lineUp(ctx):
+	case r.order == Unordered && r.lot < r.Priority.Factor:
 		r.collectByPriority()
-	} else {
+	default:
 		r.collect()
-		if !r.full() && r.discover() {
-			r.collect()
-		}
 	}
 	if len(r.got) > 0 {
 		r.lot = nextLot(r.lot)
@@ -211,68 +230,59 @@ func (r *round) full() bool {
 	return len(r.got) >= r.Max || r.bytes >= cmp.Or(r.MaxBytes, maxRoundBytes) || r.skips >= maxSkips || r.damage != nil
 }
 
-// collect reads the group's queues in turn. An ordered group first finishes its retry copies, which are older than the rest.
+// collect reads the active queues in turn.
 func (r *round) collect() {
-	retriesFirst := r.ordered() && r.hasRetries()
-	for n := len(r.groupQueues); n > 0 && !r.full(); n-- {
-		gq := r.groupQueues[r.cursor]
-		r.cursor++
-		if r.cursor == len(r.groupQueues) {
-			r.cursor = 0
+	for n := r.activeQueues.len(); n > 0 && !r.full(); n-- {
+		if gq := r.activeQueues.first(); gq.active && r.reads(gq) {
+			r.takeFrom(gq)
 		}
-		waitsForRetries := retriesFirst && gq.From == pops.FromTopic
-		if waitsForRetries || !r.reads(gq) {
-			continue
+		if !r.stays {
+			r.rotate()
 		}
-		if r.Runs && r.ordered() {
-			if begun := r.beginRun(gq); !begun {
-				continue
-			}
-		}
-		r.takeFrom(gq)
-	}
-	if retriesFirst && !r.again {
-		r.again = !r.hasRetries() // the queues of the topic need not wait any longer
 	}
 }
 
+// takeFrom hands out the jobs of a queue. The queue stays active unless it has none left that could start.
 func (r *round) takeFrom(gq *groupQueue) {
+	if !gq.IsRead() { // only check points lead to its messages
+		r.takeReady(gq)
+		gq.active = gq.firstReady() != nil
+		return
+	}
+	if len(gq.overtakers) > 0 {
+		r.reviveOvertakers(gq)
+	}
 	r.takeReady(gq)
-	stuck := r.failure != nil && len(gq.ready) > 0
-	if gq.watched && !stuck { // an unreadable queue must not fill the memory
-		r.takeNew(gq)
+	if unreadable := r.failure != nil && gq.firstReady() != nil; unreadable { // it must not fill the memory
+		return
 	}
+	if leftToLineUp := r.order != Unordered && gq.From != pops.FromTopic; leftToLineUp {
+		gq.active = gq.firstReady() != nil || !r.hasCaughtUp(gq)
+		return
+	}
+	gq.active = !r.takeNew(gq) || gq.firstReady() != nil
 }
 
-// takeReady hands out the jobs that come again in place.
+// takeReady hands out the waiting jobs that have no key. One that cannot start now lets the others pass.
 func (r *round) takeReady(gq *groupQueue) {
-	for i := 0; i < len(gq.ready) && !r.full(); {
-		j := gq.ready[i]
-		ready := !j.finished && j.index < 0 && j.gq == gq
-		if ready {
-			ready = !r.takeAgain(j)
-		}
-		switch {
-		case ready && r.Runs && r.staysInPlace(j): // no later job of the run may overtake it
+	for n := gq.ready.len(); n > 0 && !r.full(); n-- {
+		j := gq.firstReady()
+		if j == nil {
 			return
-		case ready:
-			i++
-		case i == 0:
-			gq.ready = gq.ready[1:]
-		default:
-			gq.ready = slices.Delete(gq.ready, i, i+1)
+		}
+		if taken := r.takeAgain(j); !taken && !r.stays {
+			gq.ready.push(gq.ready.pop())
 		}
 	}
 }
 
-// takeAgain reports whether a ready job has left that state.
+// takeAgain reports whether a waiting job has left that state.
 func (r *round) takeAgain(j *job) bool {
-	aheadOfItsTurn := r.staysInPlace(j) && j.offset >= j.gq.next
-	if j.busy || aheadOfItsTurn {
+	if j.claimed {
 		return false
 	}
-	if j.alone && len(r.got) > 0 { // the next round starts with it, or it would starve and hold the group's offset back
-		r.Max, r.cursor = len(r.got), slices.Index(r.groupQueues, j.gq)
+	if j.comesAlone() && len(r.got) > 0 { // the next round starts with it, or it would starve and hold the group's offset back
+		r.Max, r.stays = len(r.got), true
 		return false
 	}
 	d := r.next()
@@ -283,45 +293,71 @@ func (r *round) takeAgain(j *job) bool {
 	switch {
 	case r.isLostCopy(j.gq, j.offset, err):
 		r.replaceSoon(j)
-	case reader.IsGone(err) && len(j.points) > 0:
-		r.schedule(j, r.now+retryPause) // its check point needs an acknowledgement
+	case reader.IsGone(err) && j.hasPoint():
+		j.condition = missing
+		r.endSoon(j)
 	case reader.IsGone(err):
 		r.reportLoss(j.gq, j.offset, err)
 		r.remove(j)
 	case err != nil:
 		r.failure = err
 		return false
+	case r.passesOver(j, &d.Message):
+		j.condition = removed
+		r.endSoon(j)
 	default:
-		r.handOut(j, d, true)
+		r.handOut(j, d, !j.inLine() || r.mayHaveRun(j))
 	}
 	return true
 }
 
-// takeNew hands out the messages from gq.next on.
-func (r *round) takeNew(gq *groupQueue) {
+// passesOver applies the request's filter to a message that retention has recorded behind a blocked job.
+func (r *round) passesOver(j *job, m *message.Message) bool {
+	isNew := j.inLine() && !j.gq.HasRetries()
+	return isNew && r.order == ByQueue && r.Match != nil && !r.Match(m)
+}
+
+// mayHaveRun is isSuspect for a job that has waited for its first attempt.
+func (g *group) mayHaveRun(j *job) bool {
+	if j.hasPoint() {
+		return g.unclean && j.physical < g.started.Load()
+	}
+	return j.hasMark() || g.isSuspect(j.gq, j.offset, j.physical)
+}
+
+// takeNew hands out the jobs of a queue's keys, and the messages from gq.next on. It reports whether it has left nothing that could
+// start. The queue is then activated again by its growth, or by the end of a job.
+func (r *round) takeNew(gq *groupQueue) (drained bool) {
 	q := r.store.Reader().Queue(gq.topic, gq.ID)
 	first, end := r.store.Visible(q)
 	if gq.next < first {
 		if err := r.store.Reader().RepairMin(q); err != nil {
 			r.failure = err
-			return
+			return false
 		}
 		first, end = r.store.Visible(q)
-		r.again = r.again || gq.next < first // an ordered job before first may be ready
 	}
+	r.touch(gq)
+	hasLines := r.order != Unordered && gq.From == pops.FromTopic
 	lostAt := int64(-2) // one search covers a run of lost copies
-	for gq.next = max(gq.next, first); gq.next < end && !r.full() && !r.blocked(gq); gq.next++ {
-		if gq.done[gq.next] || gq.jobs[gq.next] != nil {
-			r.again = true // an ordered job may be ready
+	for gq.next = max(gq.next, first); !r.full(); gq.next++ {
+		switch {
+		case hasLines && !r.takeLines(gq, end):
+			return false
+		case gq.next >= end:
+			return r.hasCaughtUp(gq)
+		case gq.done[gq.next] || gq.jobs[gq.next] != nil:
 			continue
+		case !r.mayRead(gq):
+			return r.order != ByKey // a crowded group has no event for the room that it gains
 		}
 		switch err := r.takeNext(gq, q); {
 		case err == nil:
 		case errors.Is(err, errFenced):
-			return
+			return false
 		case r.isLostCopy(gq, gq.next, err):
 			if lostAt != gq.next-1 {
-				r.replaceSoon(r.lostJob(gq, gq.next))
+				r.replaceSoon(r.addLostJob(gq, gq.next))
 			}
 			lostAt = gq.next
 		case errors.Is(err, mappedfile.ErrCorrupt):
@@ -330,84 +366,115 @@ func (r *round) takeNew(gq *groupQueue) {
 			r.skips++
 		default:
 			r.failure = err
-			return
+			return false
 		}
 	}
+	return false
 }
 
 // replaceSoon makes a job due whose retry copy is lost. The group's offset waits at it until it has a new copy.
 func (r *round) replaceSoon(j *job) {
-	j.lost = true
+	j.condition = lost
+	r.endSoon(j)
+}
+
+// endSoon leaves a job to the next round, which writes what ends it.
+func (r *round) endSoon(j *job) {
 	r.skips++
 	r.again = true
-	r.schedule(j, r.now)
+	r.schedule(j, due, r.now)
 }
 
 var errFenced = errors.New("retention may be deleting the message")
 
+// takeNext hands out the message at gq.next, or lets it wait in its line, or passes over it.
 func (r *round) takeNext(gq *groupQueue, q *consumequeue.Queue) error {
-	fresh := gq.From == pops.FromTopic
+	isCopy := gq.From != pops.FromTopic
 	u, err := unitAt(q, gq.next)
 	switch {
 	case err != nil:
 		return err
 	case u.Valid() && r.stopsAtFence(u.PhysicalOffset):
 		return errFenced
-	case fresh && r.Code != nil && u.Valid() && !r.Code(u.TagsCode):
+	case !isCopy && r.Code != nil && u.Valid() && !r.Code(u.TagsCode):
 		r.skips++
 		return nil
 	}
 	d := r.next()
 	d.unit = u
-	count := r.isSuspect(gq, u.PhysicalOffset)
-	needsContentNow := !fresh || r.Match != nil || count || r.Runs
+	count := r.isSuspect(gq, gq.next, u.PhysicalOffset)
+	needsContentNow := isCopy || r.Match != nil || count || r.order == InRuns || r.order == ByKey
 	if !needsContentNow && u.Valid() {
 		d.unread = q
 	} else if err := r.readUnit(gq.From, q, gq.next, &d.unit, &d.Stored); err != nil {
 		return err
-	} else if err := r.check(&d.Stored); err != nil {
-		return err
 	}
-	if fresh && r.Match != nil && !r.Match(&d.Message) {
+	linesUp := isCopy && r.order != Unordered // lineUp reads it, and takeAgain checks it
+	if d.unread == nil && !linesUp {
+		if err := r.check(&d.Stored); err != nil {
+			return err
+		}
+	}
+	if !isCopy && r.Match != nil && !r.Match(&d.Message) {
 		r.skips++
 		return nil
 	}
-	j := r.newJob(gq, gq.next)
+	j := r.add(gq, gq.next)
 	j.learn(&d.unit, &d.Message)
-	r.handOut(j, d, count)
+	if mayStart := r.joinNew(j, d); mayStart && !linesUp {
+		r.handOut(j, d, count)
+		return nil
+	}
+	j.since, j.deadline = r.now, r.now
+	r.wait(j)
+	r.skips++
 	return nil
 }
 
-// isSuspect reports whether a dead process may have worked on the next message of a queue, which lies at a physical offset.
-func (g *group) isSuspect(gq *groupQueue, physical int64) bool {
+// joinNew gives a fresh job its line, and reports whether the order lets it start.
+func (r *round) joinNew(j *job, d *Delivery) bool {
+	var l *line
+	place := j.rank()
+	switch {
+	case r.order == Unordered:
+	case d.unread != nil:
+		l = r.lines.lineOf(j.gq, 0)
+	default:
+		l, place = r.lineFor(&d.Stored), d.rank
+	}
+	if l != nil {
+		r.join(j, l, place)
+	}
+	return l.admits(place, r.runIn(l, j.gq))
+}
+
+// isSuspect reports whether a dead process may have worked on the message at a queue offset and a physical offset.
+func (g *group) isSuspect(gq *groupQueue, at, physical int64) bool {
 	switch {
 	case !g.unclean:
 		return false
 	case gq.From != pops.FromTopic:
 		return true
 	}
-	return gq.next < gq.suspect && physical < g.started.Load()
+	return at < gq.suspect && physical < g.started.Load()
 }
 
 // handOut starts the next attempt of a job, or makes an exhausted job due.
 func (r *round) handOut(j *job, d *Delivery, count bool) {
-	j.since, j.issued, j.renewal = r.now, r.now, nil
+	alone := j.comesAlone()
+	j.since, j.issued, j.taker = r.now, r.now, nil
 	if r.needsDeadLetter(j) {
-		r.schedule(j, r.now)
-		r.skips++
-		r.again = true
+		r.endSoon(j)
 		return
 	}
 	if count {
 		r.counted = append(r.counted, j)
 	}
-	if j.alone {
+	if alone {
 		r.Max = 1 // if it kills the process again, no other job of this call gets the blame
 	}
-	j.tries++
-	j.attemptID = r.AttemptID
-	j.recorded, j.slow, j.alone, j.adopted, j.refused, j.failed = false, false, false, false, false, false
-	r.schedule(j, r.now+millis(r.Invisible))
+	r.start(j, r.now+millis(r.Invisible))
+	r.extendRun(j)
 	r.deliver(j, d)
 }
 
@@ -415,10 +482,14 @@ func (r *round) deliver(j *job, d *Delivery) {
 	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.gq.ID}
 	d.source, d.since, d.deadline = j.gq.From, j.since, j.deadline
 	d.unit.PhysicalOffset, d.unit.Size = j.physical, j.size
-	if r.Holder != nil && r.renewal == nil {
-		r.renewal = &renewal{r.Holder, millis(r.Invisible)}
+	isRemote := r.Holder != nil || r.AttemptID != ""
+	if isRemote && r.taker == nil {
+		r.taker = &taker{r.AttemptID, r.Holder, millis(r.Invisible)}
 	}
-	j.renewal = r.renewal
+	j.taker = r.taker
+	if j.isRenewed() {
+		r.keepRenewed(j)
+	}
 	r.got = r.got[:len(r.got)+1]
 	r.bytes += int(j.size)
 }

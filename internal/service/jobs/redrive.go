@@ -58,6 +58,7 @@ func (j *joint) redriveLetter(e *edit, c backlog.Copy) error {
 			return e.addPulledCopy(read, 0)
 		}
 	}
+	read.rank = rankAt(g.store.NextOffset(g.Topic, m.QueueID), c.At) // the end of its key
 	err = e.addRetryCopy(&job{since: g.store.Now()}, read, 0, 0)
 	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.table.Load().all()) { // it has no room for more properties
 		err = e.addCopy(*m, g.TopicOf(pops.FromRetry), 0, 0)
@@ -81,6 +82,7 @@ func (j *joint) readCopy(q names.Queue, at int64, o backlog.Original) (*Stored, 
 		return nil, cmp.Or(err, mappedfile.ErrOutOfRange)
 	}
 	read := &Stored{Message: *r.Message(), original: o}
+	read.takeRank(at)
 	m := &read.Message
 	m.QueueID, m.Properties = max(0, o.QueueID), m.Properties.Delete(message.PropertyRetryTopic).Delete(reserved.Original)
 	if strings.HasPrefix(m.Property(message.PropertyRealTopic), names.RetryPrefix) {

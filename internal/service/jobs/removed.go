@@ -113,12 +113,12 @@ func (g *group) startOver() {
 // abandon ends a job without a message. It must not hide a later message at its offset, but its check points still need their
 // acknowledgement.
 func (g *group) abandon(j *job) {
-	j.removed = g.isRemoved(j)
-	g.remove(j)
-	if len(j.points) > 0 {
-		j.physical, j.finished = -1, false
-		g.schedule(j, 0)
+	j.condition = missing
+	if g.isRemoved(j) {
+		j.condition = removed
 	}
+	g.discard(j)
+	g.forgetPlaces(j)
 }
 
 // isDeleted reports whether a queue has had no message since its topic was deleted.
@@ -127,20 +127,22 @@ func (g *group) isDeleted(gq *groupQueue) bool {
 	return q != nil && g.Removals.IsDeleted(q)
 }
 
-// dropTrimmed ends the jobs below the floors that have risen. Their receipts expire, and an ordered group goes on.
+// dropTrimmed ends the jobs below the floors that have risen. Their receipts expire, and their keys go on.
 func (g *group) dropTrimmed() {
-	for _, gq := range g.groupQueues {
+	g.readNews()
+	for _, gq := range g.changedQueues {
 		floor := g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID))
 		if floor <= gq.trimmed {
 			continue
 		}
 		gq.trimmed = floor
 		for at, j := range gq.jobs {
-			if at < floor && j.busy {
-				gq.trimmed = 0 // look again
+			if at < floor && j.claimed {
+				gq.trimmed = 0 // look again; the end of the edit touches the queue
 			} else if at < floor {
 				g.abandon(j)
 			}
 		}
+		g.alert(gq)
 	}
 }

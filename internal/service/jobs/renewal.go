@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"errors"
+	"slices"
 )
 
 // Limits of a renewal, in ms.
@@ -14,35 +15,54 @@ const (
 // ErrInDoubt is the cause of a holder's end if the worker may or may not have its jobs. They keep their deadlines.
 var ErrInDoubt = errors.New("the connection to the worker is lost")
 
-// renewal keeps the jobs of one request invisible while their holder lives. It exists only in memory.
-type renewal struct {
-	holder    context.Context
-	invisible int64 // ms
+// keepRenewed has a job's deadline moved while its holder lives. That exists only in memory.
+func (g *group) keepRenewed(j *job) {
+	if g.renewed == nil {
+		g.renewed = map[*job]struct{}{}
+	}
+	g.renewed[j] = struct{}{}
 }
 
 // renew moves the deadlines of the jobs that have a holder. The caller has the group exclusively.
 func (g *group) renew(ctx context.Context) error {
 	now := g.store.Now()
-	due := g.selectJobs(func(j *job) bool {
-		if j.renewal == nil {
-			return false
-		}
-		timeIsOver := j.index < 0 || now-j.since >= maxRenewal
-		if timeIsOver || errors.Is(context.Cause(j.renewal.holder), ErrInDoubt) {
-			j.renewal = nil
-			return false
+	var ending []*job
+	for j := range g.renewed {
+		if !j.keepsRenewal(now) {
+			g.endRenewal(j)
+			continue
 		}
 		g.keepActive() // its holder may leave at any time
-		holderHasLeft := j.renewal.holder.Err() != nil
-		endsSoon := j.deadline-now < j.renewal.invisible/3
-		return holderHasLeft || endsSoon
-	})
-	return g.editEach(ctx, due, func(e *edit, j *job) {
-		if j.renewal.holder.Err() == nil {
-			e.record(j, now+j.renewal.invisible)
+		holderHasLeft := j.taker.holder.Err() != nil
+		endsSoon := j.deadline-now < j.taker.invisible/3
+		if holderHasLeft || endsSoon {
+			ending = append(ending, j)
+		}
+	}
+	slices.SortFunc(ending, comparePositions)
+	return g.editEach(ctx, ending, func(e *edit, j *job) {
+		if j.taker.holder.Err() == nil {
+			e.record(j, j.until(now+j.taker.invisible))
 		} else {
-			e.record(j, min(j.deadline, now+lastChance))
-			e.then(func() { j.renewal = nil })
+			e.record(j, j.until(min(j.deadline, now+lastChance)))
+			e.then(func() { g.endRenewal(j) })
 		}
 	})
+}
+
+func (j *job) keepsRenewal(now int64) bool {
+	if !j.isRenewed() || !leased.has(j.state) {
+		return false
+	}
+	return now-j.since < maxRenewal && !errors.Is(context.Cause(j.taker.holder), ErrInDoubt)
+}
+
+func (g *group) endRenewal(j *job) {
+	if j.isRenewed() {
+		j.taker = &taker{attemptID: j.taker.attemptID}
+	}
+	delete(g.renewed, j)
+	if len(g.renewed) == 0 {
+		g.renewed = nil
+	}
 }

@@ -2,8 +2,6 @@ package jobs
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
@@ -55,7 +53,7 @@ func (j *joint) endWork(w *backlog.Work) {
 		return
 	}
 	e := j.edit(w.Key)
-	if open := e.g.groupQueue(w.QueueKey).jobs[w.Offset]; open != nil && len(open.points) > 0 {
+	if open := e.g.groupQueue(w.QueueKey).jobs[w.Offset]; open != nil && open.hasPoint() {
 		e.drop(open)
 	}
 }
@@ -88,9 +86,9 @@ func (e *edit) moveQueue(m backlog.Move) {
 	}
 	var kept []*job
 	saved := next
-	for _, at := range slices.Sorted(maps.Keys(gq.jobs)) {
-		switch j := gq.jobs[at]; {
-		case len(j.points) > 0:
+	for _, j := range gq.sortedJobs() {
+		switch at := j.offset; {
+		case j.hasPoint():
 		case m.Skips || at >= m.To:
 			e.drop(j)
 		default:
@@ -110,7 +108,7 @@ func (e *edit) moveQueue(m backlog.Move) {
 		}
 	}
 	for _, j := range kept {
-		e.record(j, j.deadline)
+		e.record(j, j.until(j.deadline))
 	}
 }
 
@@ -125,7 +123,6 @@ func (g *group) forgetMarks(gq *groupQueue, saved int64) {
 	g.seek(gq, saved)
 	gq.minPop, gq.pendingBefore, gq.rewound, gq.overtakers = gq.maxPop+1, 0, false, nil
 	clear(gq.done)
-	g.queue.wake()
 }
 
 // addReset adds a mark that changes the pops.Resets of a group's queue.

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
-	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
@@ -21,7 +19,8 @@ type pending struct {
 	retries []unreadCopies
 }
 
-// unreadCopies are the copies in a retry queue that a group has not looked at, or the messages to which it has gone back.
+// unreadCopies are the copies in a retry queue that a group has not looked at, the messages to which it has gone back, or those
+// behind an ordered job.
 type unreadCopies struct {
 	queue    *consumequeue.Queue
 	from, to int64
@@ -62,6 +61,7 @@ func pendingOf(groups map[pops.Key]*group) (all, fixed pending) {
 	for _, g := range groups {
 		now := g.store.Now()
 		g.mu.Lock()
+		g.complain(g.joinAllLines())
 		for _, gq := range g.groupQueues {
 			for _, j := range gq.jobs {
 				if g.isRemoved(j) {
@@ -73,10 +73,10 @@ func pendingOf(groups map[pops.Key]*group) (all, fixed pending) {
 					fixed.jobs = append(fixed.jobs, u)
 				}
 			}
-			if gq.keepsUnread() {
+			if g.keepsUnread(gq) {
 				c := g.unreadCopies(gq)
 				all.retries = append(all.retries, c)
-				if g.ordered() || gq.From == pops.FromTopic {
+				if gq.From == pops.FromTopic && !g.isBlocked(gq) {
 					fixed.retries = append(fixed.retries, c)
 				}
 			}
@@ -87,16 +87,16 @@ func pendingOf(groups map[pops.Key]*group) (all, fixed pending) {
 }
 
 // keepsUnread reports whether retention keeps messages of the queue that are not jobs.
-func (gq *groupQueue) keepsUnread() bool {
+func (g *group) keepsUnread(gq *groupQueue) bool {
 	if gq.From == pops.FromTopic {
-		return gq.next < gq.pendingBefore
+		return gq.next < gq.pendingBefore || g.isHeldUp(gq)
 	}
 	return gq.IsRead() || gq.apart
 }
 
 func (g *group) unreadCopies(gq *groupQueue) unreadCopies {
 	c := unreadCopies{g.store.Reader().Queue(gq.topic, gq.ID), gq.next, math.MaxInt64, maps.Clone(gq.done)}
-	if gq.From == pops.FromTopic {
+	if gq.From == pops.FromTopic && !g.isHeldUp(gq) {
 		c.to = gq.pendingBefore
 	}
 	if g.queue == nil {
@@ -199,180 +199,6 @@ func (s *Service) unfence() {
 	}
 }
 
-func (s *Service) rollIsWorthIt(p pending, before int64) bool {
-	start, _ := s.store.Reader().Bounds()
-	n, bytes, err := p.within(start, before)
-	return err == nil && n > 0 && bytes+n*rollCost <= (before-start)/2
-}
-
-// canMove reports whether retention may move a job. An ordered job stays while its group is open or its time runs, because
-// the messages behind it wait for it. After a crash, some of those may be jobs too.
-func (g *group) canMove(j *job, now int64) bool {
-	if !g.staysInPlace(j) {
-		return true
-	}
-	if g.queue != nil {
-		return false
-	}
-	for at, other := range j.gq.jobs {
-		mustMoveToo := at <= j.offset || j.gq.From != pops.FromTopic // copies of ordered jobs move all together
-		if mustMoveToo && g.staysInPlace(other) && other.waits(now) {
-			return false
-		}
-	}
-	return true
-}
-
-func (j *job) waits(now int64) bool { return j.index >= 0 && j.deadline > now }
-
-// rollCost estimates the bytes that a moved job adds to the log besides its message.
-const rollCost = 128
-
-// worstRollCost is rollCost for a job with a check point and a mark of its own.
-const worstRollCost = 1 << 10
-
-// firstRollCost estimates the bytes of the queues and tables that a move creates if no group has stored a mark yet.
-const firstRollCost = 48 << 10
-
-func (s *Service) roll(ctx context.Context, d service.Deletion) error {
-	before, insist := d.Before, d.Asked || d.Urgency == service.Forced
-	if s.table.Load() == nil {
-		if _, err := s.refresh(ctx); err != nil {
-			return err
-		}
-	}
-	_ = s.store.WaitReadable(ctx) // for the newest copies; those that are missed keep their segment
-	groups := s.table.Load().all()
-	for _, g := range groups {
-		s.complain(g.exclusively(ctx, func() error { return g.finishRefused(ctx, cmp.Or(d.Tight, before)) }))
-	}
-	all, _ := pendingOf(groups)
-	if !s.rollIsWorthIt(all, before) {
-		return nil
-	}
-	if start, _ := s.store.Reader().Bounds(); start < s.vacated && !insist {
-		before = min(before, s.vacated)
-	}
-	if d.Tight > 0 && d.Urgency != service.Forced {
-		before = min(before, d.Tight)
-		if pops.Journal(s.source()).To == 0 && s.Reserve.Lacks(reserve.Freeing, firstRollCost) {
-			return nil
-		}
-		if n, bytes, _ := all.within(0, before); bytes+n*worstRollCost > d.Room { // half a move would take the room for acknowledgements
-			return nil
-		}
-	}
-	use := reserve.Completing // a move of many segments must leave the share of the oldest one
-	if d.Tight > 0 || d.Urgency == service.Forced {
-		use = reserve.Freeing
-	}
-	s.vacated = before
-	var err error
-	for _, g := range groups {
-		err = errors.Join(err, g.exclusively(ctx, func() error { return g.roll(ctx, before, use) }))
-	}
-	return err
-}
-
-// finishRefused stores the acknowledgements that have found no room, for the jobs before a physical offset. That takes much less
-// than moving them.
-func (g *group) finishRefused(ctx context.Context, before int64) error {
-	return g.editEach(ctx, g.selectJobs(func(j *job) bool { return j.refused && j.physical < before }), (*edit).finish)
-}
-
-// roll moves the group's pending messages out of the log before a physical offset.
-func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
-	g.moving = use
-	defer func() { g.moving = reserve.None }()
-	if err := g.followResets(ctx); err != nil {
-		return err
-	}
-	now, reach := g.store.Now(), map[*groupQueue]int64{}
-	for _, gq := range g.groupQueues {
-		reach[gq] = g.reach(gq, before)
-		if gq.From == pops.FromTopic || !gq.IsRead() || g.ordered() {
-			continue
-		}
-		unread := g.unreadCopies(gq)
-		take := func(at int64, u consumequeue.Unit) {
-			j := gq.job(at)
-			j.physical, j.size, j.since, j.deadline = u.PhysicalOffset, u.Size, now, now
-			gq.next = at + 1
-			g.release(j)
-		}
-		err := unread.each(0, reach[gq], func(at int64, u consumequeue.Unit) {
-			gap := max(gq.next, unread.from)
-			for unread.except[gap] {
-				gap++
-			}
-			if gap < at { // a repair may have skipped a copy there, which moving makes again
-				take(gap, consumequeue.Unit{PhysicalOffset: u.PhysicalOffset})
-			}
-			take(at, u)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	due := g.selectJobs(func(j *job) bool { return j.physical < reach[j.gq] && !j.waits(now) && g.canMove(j, now) })
-	err := g.editEach(ctx, due, func(e *edit, j *job) {
-		if j.physical >= reach[j.gq] {
-			return
-		}
-		if err := e.move(j, false); err != nil && j.marked { // a job that stays keeps its segment
-			reach[j.gq] = 0 // none may overtake it
-		}
-	})
-	if err == nil {
-		err = g.park(ctx, g.selectJobs(func(j *job) bool { return j.physical < before && j.waits(now) && g.canMove(j, now) }))
-	}
-	return cmp.Or(err, g.publish(ctx, false)) // even after a failure, the offsets may pass the jobs that have moved
-}
-
-// park gives jobs new records in the parking queue, and keeps their receipts and deadlines. The copies are stored first,
-// because a check point needs their offsets. A copy without a check point is never read.
-func (g *group) park(ctx context.Context, jobs []*job) error {
-	copies := map[*job]*job{}
-	err := g.editEach(ctx, jobs, func(e *edit, j *job) {
-		var read Stored
-		n := len(e.jobs)
-		err := g.readJob(j, &read)
-		if err == nil {
-			err = e.addRetryCopy(j, &read, pops.ParkingQueue, max(0, j.attempt()-1))
-		}
-		if err != nil {
-			return // the job stays, and keeps its segment
-		}
-		e.claim(j, func() {
-			results, _ := e.draft.Stored()
-			c := *j
-			c.gq = g.groupQueue(pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue})
-			c.offset, c.physical = results[n].QueueOffset, results[n].PhysicalOffset
-			c.earlier, c.tries = int32(max(0, j.attempt()-1)), int32(min(1, j.attempt()))
-			copies[j] = &c
-		})
-	})
-	if err != nil {
-		return err
-	}
-	if err := g.store.WaitReadable(ctx); err != nil {
-		return err
-	}
-	return g.editEach(ctx, jobs, func(e *edit, j *job) {
-		if c := copies[j]; c != nil {
-			c.points, c.marked, c.recorded = []*pops.Point{e.addPoint(c, j.deadline)}, false, true
-			e.leave(j)
-			e.claim(j, func() {
-				delete(j.gq.jobs, j.offset)
-				c.former = append(c.former, position{j.gq.QueueKey, j.offset})
-				g.parked[c.former[len(c.former)-1]] = j
-				c.index = j.index
-				*j, c.gq.jobs[c.offset] = *c, j
-			})
-		}
-	})
-}
-
 // FirstPending returns the queue offset of the first job or unread retry copy, for each queue that has one.
 func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int64, error) {
 	first := map[*consumequeue.Queue]int64{}
@@ -391,7 +217,7 @@ func (s *Service) FirstPending(ctx context.Context) (map[*consumequeue.Queue]int
 			for at := range gq.jobs {
 				lower(s.store.Reader().Queue(gq.topic, gq.ID), at)
 			}
-			if gq.keepsUnread() {
+			if g.keepsUnread(gq) {
 				c := g.unreadCopies(gq)
 				lower(c.queue, c.from)
 			}

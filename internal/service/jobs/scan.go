@@ -89,21 +89,45 @@ func (g *group) adopt(from *pops.GroupQueue) {
 		gq.minPop, gq.maxPop = from.LastPop+1, from.LastPop
 	}
 	for _, at := range slices.Sorted(maps.Keys(from.Jobs)) {
-		found, j := from.Jobs[at], gq.job(at)
-		j.physical, j.size, j.since, j.deadline, j.tries = max(0, found.Physical), found.Size, found.Since, found.Deadline, found.Tries
-		j.points, j.attemptID, j.failed = found.Points, found.AttemptID, found.Failed
-		j.marked, j.recorded, j.alone, j.adopted = found.Marked, found.Recorded, !found.Recorded, found.Adopted
-		switch {
-		case found.Physical < 0 && !found.Removed && gq.From != pops.FromTopic && at < pops.Resume(g.source(), gq.topic, gq.ID, at+1):
-			g.schedule(g.lostJob(gq, at), 0) // a repair has skipped the copy
-		case found.Physical < 0, found.Removed:
-			g.abandon(j)
-		case j.recorded:
-			g.schedule(j, j.deadline)
-		default:
-			g.release(j)
-		}
+		g.adoptJob(gq, from.Jobs[at])
 	}
+}
+
+func (g *group) adoptJob(gq *groupQueue, found *pops.Job) {
+	at := found.Offset
+	j := g.add(gq, at)
+	j.physical, j.size, j.since, j.deadline, j.tries = max(0, found.Physical), found.Size, found.Since, found.Deadline, found.Tries
+	j.points = found.Points
+	g.setLogged(j, loggedOf(found))
+	if found.AttemptID != "" {
+		j.taker = &taker{attemptID: found.AttemptID}
+	}
+	isCopy := gq.From != pops.FromTopic
+	switch {
+	case found.Physical < 0 && !found.Removed && isCopy && at < pops.Resume(g.source(), gq.topic, gq.ID, at+1):
+		g.loseCopy(j) // a repair has skipped it
+		g.schedule(j, due, 0)
+	case found.Physical < 0, found.Removed:
+		g.abandon(j)
+	case !found.Recorded, found.InLine():
+		g.wait(j)
+	case found.Failed:
+		g.schedule(j, delayed, j.deadline)
+	default:
+		g.schedule(j, running, j.deadline)
+	}
+}
+
+func loggedOf(found *pops.Job) logged {
+	switch {
+	case len(found.Points) > 0:
+		return pointed
+	case !found.Recorded:
+		return counted
+	case found.Adopted:
+		return adopted
+	}
+	return held
 }
 
 // addRetryTopics adds the groups that may have nothing but retry copies.

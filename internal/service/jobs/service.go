@@ -281,7 +281,7 @@ func (s *Service) Stats() (n int64, age time.Duration) {
 		g.mu.Lock()
 		for _, gq := range g.groupQueues {
 			for _, j := range gq.jobs {
-				if g.isOpen(j, start) {
+				if g.isOpen(j, start) && !j.isUnread() {
 					n, oldest = n+1, min(oldest, j.since)
 				}
 			}

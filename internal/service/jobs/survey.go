@@ -120,7 +120,8 @@ func (g *group) describe(to *pops.State) {
 		for at, j := range gq.jobs {
 			if g.isOpen(j, start) {
 				out.Jobs[at] = &pops.Job{
-					Offset: at, Since: j.since, Deadline: j.deadline, Tries: j.tries, Recorded: j.index >= 0, Failed: j.failed, Marked: g.staysInPlace(j),
+					Offset: at, Since: j.since, Deadline: j.deadline, Tries: j.tries,
+					Recorded: timed.has(j.state), Failed: j.until(0).failed, Marked: g.staysInPlace(j) || j.line != nil,
 				}
 			}
 		}

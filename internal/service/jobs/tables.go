@@ -21,7 +21,7 @@ type pointNames struct{ reviveTopic, broker string }
 
 // checkTakeover refuses a group whose state cannot be read.
 func (s *Service) checkTakeover(c Config) (err error) {
-	if err = pops.CheckTakeover(s.FS); err == nil && c.Ordered {
+	if err = pops.CheckTakeover(s.FS); err == nil && c.Order.IsByQueue() {
 		_, err = s.orders.Get()
 	}
 	return err
@@ -79,10 +79,16 @@ func (s *Service) readTable(t config.Table) error {
 func (s *Service) readSetup(q *Queue) pointNames {
 	found, err := s.setup.Get()
 	s.complain(err)
-	if k := q.key; found.types[k.Topic] == "FIFO" && !q.config.Ordered {
-		s.logger.Warn("the topic is FIFO, but the work queue is not Ordered, so its jobs have no order", "topic", k.Topic, "group", k.Name)
+	if k := q.key; found.types[k.Topic] == "FIFO" && q.config.Order == Unordered {
+		s.logger.Warn("the topic is FIFO, but the work queue has neither Ordered nor OrderByKey, so its jobs have no order", "topic", k.Topic, "group", k.Name)
 	}
 	s.warnOfClash(q.key)
+	return s.chooseNames(q.config)
+}
+
+// chooseNames returns the configured names for check points, or else those that the store has used.
+func (s *Service) chooseNames(c Config) pointNames {
+	found, _ := s.setup.Get() // readSetup logs a failure
 	choose := func(listed []string, used string) string {
 		if len(listed) == 0 || slices.Contains(listed, used) {
 			return used
@@ -91,8 +97,8 @@ func (s *Service) readSetup(q *Queue) pointNames {
 	}
 	used := cmp.Or(s.newest.Load(), new(pops.Point))
 	host, _ := os.Hostname() // RocketMQ has the same defaults
-	cluster := cmp.Or(q.config.Cluster, choose(found.clusters, strings.TrimPrefix(used.Place.Topic, names.RevivePrefix)), "DefaultCluster")
-	return pointNames{names.RevivePrefix + cluster, cmp.Or(q.config.Broker, choose(found.brokers, used.Broker), host, "DEFAULT_BROKER")}
+	cluster := cmp.Or(c.Cluster, choose(found.clusters, strings.TrimPrefix(used.Place.Topic, names.RevivePrefix)), "DefaultCluster")
+	return pointNames{names.RevivePrefix + cluster, cmp.Or(c.Broker, choose(found.brokers, used.Broker), host, "DEFAULT_BROKER")}
 }
 
 // warnOfClash looks for another group and topic that are spelled alike when they are joined.
@@ -133,9 +139,9 @@ func (g *group) updateOrders(orders revive.Orders) bool {
 	defer g.mu.Unlock()
 	queues := map[int32]revive.Order{}
 	for _, gq := range g.groupQueues {
-		if j := gq.jobs[gq.saved]; j != nil && j.marked && gq.From == pops.FromTopic {
-			id := j.attemptID
-			if id == "" && !j.adopted {
+		if j := gq.jobs[gq.saved]; j != nil && j.hasMark() && gq.From == pops.FromTopic {
+			id := j.attemptID()
+			if id == "" && j.logged != adopted {
 				id = pops.OwnAttempt
 			}
 			queues[gq.ID] = revive.Order{Time: j.since, AttemptID: id, Messages: []revive.Ordered{{Offset: j.offset, Deadline: j.deadline, Tries: j.tries}}}

@@ -33,7 +33,7 @@ func (g *group) isOpen(j *job, logStart int64) bool {
 	if g.isRemoved(j) || g.isPassed(j) {
 		return false
 	}
-	standsForLostCopy := j.lost && j.size <= 0
+	standsForLostCopy := j.condition == lost && j.size <= 0
 	return j.physical >= logStart && !standsForLostCopy
 }
 

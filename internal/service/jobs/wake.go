@@ -5,25 +5,6 @@ import (
 	"time"
 )
 
-// watch wakes a receiver whenever a queue grows. While none sleeps it rests, so a group that is behind costs producers nothing.
-func (q *Queue) watch(term context.Context, topic string, id int32) {
-	ctx, cancel := context.WithCancel(term)
-	defer cancel()
-	defer context.AfterFunc(q.open, cancel)()
-	for store := q.service.store; ctx.Err() == nil && store.Refusal() == nil; {
-		_, end := store.Visible(store.Reader().Queue(topic, id))
-		q.wake()
-		store.WaitQueue(ctx, topic, id, end)
-		asleep := q.asleep.Listen()
-		if q.sleepers.Load() == 0 {
-			select {
-			case <-asleep:
-			case <-ctx.Done():
-			}
-		}
-	}
-}
-
 // wake lets a receiver look for jobs. The queue may be nil.
 func (q *Queue) wake() {
 	if q != nil {
@@ -48,9 +29,6 @@ func signal(c chan<- struct{}) {
 }
 
 func (q *Queue) sleep(ctx context.Context, g *group, woken, changed <-chan struct{}) {
-	q.sleepers.Add(1)
-	defer q.sleepers.Add(-1)
-	q.asleep.Ring()
 	select {
 	case <-woken:
 	case <-changed:

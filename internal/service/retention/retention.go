@@ -43,6 +43,8 @@ type Store interface {
 	SpentEnd() int64
 	// FirstUnconsumed returns the physical offset of the oldest message that a group has yet to consume, with its topic@group.
 	FirstUnconsumed() (physical int64, consumer string)
+	// PassBlocked lets the offsets of ordered work queues pass their blocked jobs before a physical offset, which can then move.
+	PassBlocked(ctx context.Context, before int64)
 	// TrimAged applies Rules.TopicAge.
 	TrimAged(ctx context.Context) error
 
@@ -216,7 +218,7 @@ func (r *Retainer) round(ctx context.Context) error {
 	r.applyRefuseRatio()
 	defer r.applyRefuseRatio()
 	run := r.newRound(r.byRules(time.UnixMilli(r.store.Now())))
-	r.keepUnconsumed(run)
+	r.keepUnconsumed(ctx, run)
 	return errors.Join(r.store.TrimAged(ctx), r.expire(ctx, run)) // a trim needs room, which only the deletion may make
 }
 
@@ -251,7 +253,7 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 		return max(due, service.Forced.When(o.Force && due != service.NotDue))
 	}
 	r.measure(true)
-	r.keepUnconsumed(run)
+	r.keepUnconsumed(ctx, run)
 	if o.DryRun {
 		r.addDead(run)
 		err := r.preview(ctx, run)

@@ -101,7 +101,7 @@ func (r *Retainer) shrink(ctx context.Context) error {
 		r.store.Tidy()
 		run.sweep = !r.Rules().KeepQueues
 	}
-	r.keepUnconsumed(run)
+	r.keepUnconsumed(ctx, run)
 	start, _ := r.files.Log.Bounds()
 	before := r.engine.Writer.Urgent.Load()
 	err := r.expire(ctx, run)

@@ -58,12 +58,17 @@ func (r *Retainer) addBefore(run *expiry, end int64) bool {
 }
 
 // keepUnconsumed applies Rules.KeepUnconsumed to a run.
-func (r *Retainer) keepUnconsumed(run *expiry) {
+func (r *Retainer) keepUnconsumed(ctx context.Context, run *expiry) {
 	if !r.Rules().KeepUnconsumed {
 		return
 	}
 	due := run.due
-	run.unconsumed = sync.OnceValues(r.store.FirstUnconsumed)
+	run.unconsumed = sync.OnceValues(func() (int64, string) {
+		if !run.dry {
+			r.store.PassBlocked(ctx, r.agedEnd(due))
+		}
+		return r.store.FirstUnconsumed()
+	})
 	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
 		level := due(f, total)
 		if level != service.Aged {
@@ -76,6 +81,19 @@ func (r *Retainer) keepUnconsumed(run *expiry) {
 		run.KeptFor, run.keptForGroup = consumer, true
 		return service.NotDue
 	}
+}
+
+// agedEnd returns the physical offset before which all segments are due by their age.
+func (r *Retainer) agedEnd(due func(mappedfile.SegmentInfo, int64) service.Urgency) int64 {
+	end, logEnd := r.files.Log.Bounds()
+	for _, f := range r.files.Log.Queue().Segments() {
+		next := f.Start + r.files.Log.SegmentSize()
+		if next > logEnd || due(f, 0) < service.Aged {
+			break
+		}
+		end = next
+	}
+	return end
 }
 
 // logUnconsumed reports once which reader keeps old segments, and each time that the disk's limits take its messages.

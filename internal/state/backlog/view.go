@@ -44,7 +44,7 @@ type Stage int
 // The stages.
 const (
 	InFlight  Stage = iota // a job that a consumer holds
-	Released               // a job that was handed back before its first attempt
+	Released               // a job before its first attempt: it was handed back, or waits behind its key
 	Failed                 // any other open job
 	Copied                 // an unread retry of a job
 	Scheduled              // a retry of a pull consumer that waits in a delay level
@@ -101,7 +101,7 @@ func (v *View) OpenJobs(ctx context.Context, k pops.Key) (all []Work, _ error) {
 
 func (v *View) workOf(gq *pops.GroupQueue, j *pops.Job) (Work, error) {
 	w := Work{pops.Place{GroupQueueKey: gq.GroupQueueKey, Offset: j.Offset}, Failed, Original{gq.ID, j.Offset, 0}}
-	if j.Tries == 0 && gq.From == pops.FromTopic {
+	if released := j.Tries == 0 && gq.From == pops.FromTopic; released || gq.IsUnread(j) {
 		w.Stage = Released
 	} else if j.Recorded && !j.Failed && j.Deadline > v.Now {
 		w.Stage = InFlight

@@ -33,6 +33,7 @@ type Pop struct {
 	Group          string
 	Time, Deadline int64 // ms
 	Physical       int64 // of the check point
+	InLine         bool  // no worker had the message; see pops.Job.InLine
 	// Ended is the time of its acknowledgement in ms, or 0. A broker also writes one when it replaces the check point by another
 	// one or by a retry.
 	Ended   int64
@@ -58,7 +59,7 @@ func (s *Search) Pops(ctx context.Context, records []*commitlog.Record) ([][]Pop
 				p = Pop{Group: d.Group, Time: d.Time, Physical: stored.PhysicalOffset}
 			}
 			if d.CheckPoint {
-				p.Deadline = d.Time + d.Invisible
+				p.Deadline, p.InLine = d.Time+d.Invisible, (&pops.Job{Tries: d.Tries, Failed: d.Failed}).InLine()
 			} else if p.Ended == 0 {
 				p.Ended, p.EndedBy = stored.StoreTimestamp, stored.PhysicalOffset
 			}

@@ -78,6 +78,9 @@ type QueueKey struct {
 // IsRead reports whether the group has an offset in the queue. Of a retry topic, it reads only queue 0.
 func (q QueueKey) IsRead() bool { return q.From == FromTopic || q.ID == 0 }
 
+// HasRetries reports whether it is a queue of retries that the group reads, rather than one of messages or of parked jobs.
+func (q QueueKey) HasRetries() bool { return q.From != FromTopic && q.IsRead() }
+
 // GroupQueueKey names a group and one of the queues that it reads.
 type GroupQueueKey struct {
 	Key

@@ -46,7 +46,8 @@ var errMarks = errors.New("not a list of work queue marks")
 
 // AppendMarks appends the body of a record to b.
 func AppendMarks(b []byte, k Key, marks []Mark) []byte {
-	b = append(append(b, k.String()...), '\n')
+	b = append(append(b, k.Topic...), '@')
+	b = append(append(b, k.Name...), '\n')
 	for _, m := range marks {
 		for _, n := range [...]int64{int64(m.Kind), int64(m.Queue.From), int64(m.Queue.ID), m.Offset, int64(m.Tries), m.Since, m.Deadline} {
 			b = binary.AppendVarint(b, n)

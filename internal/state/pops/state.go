@@ -60,12 +60,18 @@ type Job struct {
 
 	Marked   bool // a mark or an ordered pop holds it, and no check point
 	Recorded bool // its deadline is known; otherwise a process has died during its last attempt
-	Failed   bool // its worker has asked for a retry
+	Failed   bool // its worker has asked for a retry; but see InLine
 	Adopted  bool // only revive.OrderFile knows its last attempt
 	Stored   bool // only kvStore holds it
 	Removed  bool // its message is trimmed, or deleted with its topic
 	Gone     bool // the log does not have its message
 }
+
+// InLine reports whether no worker has had the job's record, because it waits behind its key.
+func (j *Job) InLine() bool { return j.Tries == 0 && j.Failed }
+
+// IsUnread reports whether a job counts as an unread message, although the group's offset may have passed it.
+func (gq *GroupQueue) IsUnread(j *Job) bool { return j.InLine() && !gq.HasRetries() }
 
 // Point is a stored check point.
 type Point struct {

@@ -49,8 +49,8 @@ const SaveEvery = 10 * time.Second
 // Tables holds how far consumer groups have read and how far delay levels are delivered.
 // Lock order: saveMu before mu.
 type Tables struct {
-	// OnChange receives each group whose offset is set or removed. It must not wait, or call the tables. Set it before concurrent use.
-	OnChange func(topic, group string)
+	// OnChange receives each offset that is set or removed, with the id -1 for all queues of the topic. It must not wait, or call the tables. Set it before concurrent use.
+	OnChange func(topic, group string, id int32)
 	// Postponed receives the saves that must precede the next put. Set it before concurrent use.
 	Postponed *postponed.List
 
@@ -79,7 +79,7 @@ func New(line, offsetsFile string) *Tables {
 // Of returns tables that work on the given files.
 func Of(offsets *config.ConsumerOffsets, delayed *config.DelayOffsets) *Tables {
 	return &Tables{
-		OnChange: func(string, string) {}, Postponed: new(postponed.List),
+		OnChange: func(string, string, int32) {}, Postponed: new(postponed.List),
 		changed: make(chan struct{}, 1), offsets: offsets, delayed: delayed, deliveries: deliveries{All, All, All}, doubted: All,
 	}
 }
@@ -185,7 +185,7 @@ func (p *Tables) SetOffset(topic, group string, queueID int32, offset int64) {
 // set needs mu.
 func (p *Tables) set(topic, group string, queueID int32, offset int64) {
 	p.offsets.Set(topic, group, queueID, offset)
-	p.OnChange(topic, group)
+	p.OnChange(topic, group, queueID)
 }
 
 // deleteKeys removes the matching entries, and returns their number. It needs mu.
@@ -193,7 +193,8 @@ func (p *Tables) deleteKeys(match func(key string) bool) int {
 	return p.offsets.Table.DeleteFunc(func(key string) bool {
 		gone := match(key)
 		if gone {
-			p.OnChange(config.SplitKey(key))
+			topic, group := config.SplitKey(key)
+			p.OnChange(topic, group, -1)
 		}
 		return gone
 	})

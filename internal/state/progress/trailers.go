@@ -118,7 +118,7 @@ func (p *Tables) apply(o batchlog.Offset) {
 		p.set(o.Topic, o.Group, o.QueueID, o.Offset)
 		return
 	}
-	p.OnChange(o.Topic, o.Group)
+	p.OnChange(o.Topic, o.Group, o.QueueID)
 	key := o.Topic + "@" + o.Group
 	if queues, ok := p.offsets.Table.Get(key); ok {
 		queues.Delete(o.QueueID)

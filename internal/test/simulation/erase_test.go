@@ -98,6 +98,9 @@ func blankProperties(p message.Properties, keepKey bool) message.Properties {
 		for range message.Properties(item).Headers() {
 			items[i] = stars(name) + "\x01" + stars(value)
 		}
+		if name == message.PropertyOrderKey {
+			items[i] = name + "\x01" + stars(value)
+		}
 		if name == message.PropertyKeys && !keepKey {
 			keys := strings.Split(value, " ")
 			for k := range keys {

@@ -7,6 +7,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -94,12 +95,13 @@ func (m *model) redrive(c *crew, s *groupChange, records []*record) {
 		if i < 0 {
 			fail("#%d is redriven without a dead letter of its own", r.Flag)
 		}
-		// A reset may have replayed the message too. An ordered job comes in the order of its death.
-		twice := j.letter != letters[i] || c.Ordered || j.PhysicalOffset < m.deletedAt(jobTopic)
+		// A reset may have replayed the message too. A letter without room for more properties has lost its place.
+		unplaced := c.hasOrder() && (message.Lookup(r.Properties, reserved.Rank) == nil || message.Lookup(r.Properties, reserved.Original) == nil)
+		twice := j.letter != letters[i] || unplaced || j.PhysicalOffset < m.deletedAt(jobTopic)
 		was := j.save(s.end)
 		*j = job{
 			record: j.record, earlier: was, changedAt: j.changedAt, excused: j.excused, repeats: j.repeats || twice,
-			handouts: max(1, j.handouts), taken: fact(s.end), current: fact(s.end), latest: j.latest,
+			handouts: max(1, j.handouts), taken: fact(s.end), current: fact(s.end), latest: j.latest, redrivenAt: r.PhysicalOffset,
 		}
 		letters = slices.Delete(letters, i, i+1)
 	}

@@ -51,7 +51,8 @@ const inMemory fact = math.MaxInt64
 
 // job is what one group has done with one message.
 type job struct {
-	replayed int64 // a reset or a deletion has ended its copies before this physical offset
+	redrivenAt int64 // physical offset of the copy that its last redrive has made, or 0
+	replayed   int64 // a reset or a deletion has ended its copies before this physical offset
 
 	*record
 	handouts, attempt int
@@ -69,6 +70,7 @@ type job struct {
 	changedAt int64 // the physical offset after that change
 
 	mayBeAcked, mayBeRejected bool
+	ackedUnharmed             bool // no fault has kept its acknowledgement from the log
 	mayBeReserved             bool // by a Receive that could not read it
 	overtook                  bool // it was acknowledged before an earlier job of its run, so it may come again
 	dropped                   bool // it need not come again
@@ -135,7 +137,7 @@ func (m *model) jobFor(c *crew, number int32, body []byte, properties message.Pr
 	}
 	got, want := properties.Map(), message.Properties(all[i].Properties).Map()
 	for _, name := range []string{
-		message.PropertyCRC32, message.PropertyRetryTopic, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_IN_ORDER", "_SYS_ORIGINAL",
+		message.PropertyCRC32, message.PropertyRetryTopic, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_RANK", "_SYS_ORIGINAL",
 		message.PropertyMultiDispatch, message.PropertyMultiQueueOffset,
 	} {
 		delete(got, name)
@@ -166,6 +168,7 @@ func isJobRecord(r *record) bool {
 func (m *model) acceptJobCopy(r *record) {
 	c := m.crews[slices.IndexFunc(m.crews, func(c *crew) bool { return strings.Contains(string(r.Topic), c.name) })]
 	j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
+	waitsInLine := c.hasOrder() && !c.pops && r.QueueID == parkingQueue
 	switch dead := string(r.Topic) == names.DeadLetterPrefix+c.name; {
 	case j.erratic():
 		if dead {
@@ -173,7 +176,7 @@ func (m *model) acceptJobCopy(r *record) {
 		}
 	case j.PhysicalOffset < m.deletedAt(jobTopic):
 		fail("the job #%d is copied to %s after the deletion of its topic", r.Flag, r.Topic)
-	case !j.touched() && !c.receiving || j.finished():
+	case !j.touched() && !c.receiving && !waitsInLine || j.finished():
 		fail("the job #%d is copied to %s, although it is not open", r.Flag, r.Topic)
 	case dead && !j.mayBeRejected && j.handouts < c.MaxAttempts:
 		fail("the job #%d of %s is a dead letter after %d attempts", r.Flag, c.name, j.handouts)

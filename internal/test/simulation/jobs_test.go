@@ -166,28 +166,23 @@ func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, n
 	case j.current != 0 && got.Attempt != j.attempt+1:
 		fail("the job #%d of %s has the attempt %d after %d", j.Flag, c.name, got.Attempt, j.attempt)
 	}
-	for _, e := range w.model.jobsOf(c) {
-		staged := e.handouts >= c.MaxAttempts && !w.healthy() // its dead letter may not have reached the file
-		inRun := c.pops && slices.ContainsFunc(before, func(h *receipt) bool { return h.state == e })
-		if c.Ordered && !inRun && e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.isPending() && !e.repeats && !staged {
-			fail("the ordered job #%d overtakes #%d", j.Flag, e.Flag)
-		}
-	}
+	w.checkOrder(c, j, before)
 }
 
 // dueJob returns a job before a physical offset that a worker must get at a time, or nil.
 func (w *world) dueJob(c *crew, now, before int64) *job {
-	blocked := map[int32]bool{}
+	blocked := map[orderKey]bool{}
 	for _, j := range c.jobs {
-		if c.Ordered && (j.erratic() || !j.finished()) && j.dueAt() > now {
-			blocked[j.QueueID] = true
-			if j.erratic() || w.model.deletes || len(w.model.removals) > 0 {
-				return nil // a job that retention has moved blocks all queues
+		if c.hasOrder() && (j.erratic() || !j.finished()) && j.dueAt() > now {
+			blocked[c.keyOf(j)] = true
+			if j.erratic() {
+				return nil // its copy may have lost its key
 			}
 		}
 	}
+	delete(blocked, orderKey{})
 	for _, j := range w.model.jobsOf(c) {
-		if j.isPending() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[j.QueueID] {
+		if j.isPending() && j.dueAt() <= now && j.PhysicalOffset < before && !blocked[c.keyOf(j)] {
 			return j
 		}
 	}
@@ -250,7 +245,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	w.settle()
 	j, now := h.state, w.now()
 	overtakes := c.pops && c.Ordered && slices.ContainsFunc(w.model.jobsOf(c), func(e *job) bool {
-		return e.QueueID == j.QueueID && e.QueueOffset < j.QueueOffset && e.touched() && !e.finished() && !e.overtook
+		return e.QueueID == j.QueueID && e.age() < j.age() && e.touched() && !e.finished() && !e.overtook
 	})
 	stopping := w.stopping
 	if c.pops { // its context is that of a request, with which it first looks for the job
@@ -295,10 +290,11 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	h.ended = way != "Extend"
 	if way == "Ack" {
 		w.observe()
-		j.acked, j.overtook = inMemory, overtakes
+		j.acked, j.overtook, j.ackedUnharmed = inMemory, overtakes, w.unharmed()
 		if overtakes {
 			j.acked, j.dropped = 0, true
 		}
+		w.secureEarlierAcks(c, j)
 	} else {
 		w.settle()
 		if w.unharmed() {

@@ -92,6 +92,7 @@ func (w *world) drawMessageTo(k kind, q queue) *sent {
 		m.set(message.PropertyMultiQueueOffset, fmt.Sprint(len(w.model.queued()[queues[0]]), ",", m.Flag%5))
 	}
 	w.addLightQueues(m)
+	w.addOrderKey(m)
 	switch k {
 	case delayed:
 		m.level = 1 + w.rng.IntN(len(shortestDelays))

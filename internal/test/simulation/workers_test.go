@@ -31,7 +31,11 @@ type lease interface {
 
 func (c *crew) open(store *rocketstore.Store) error {
 	if c.pops {
-		q, err := inside.Of(store).Jobs.Open(jobTopic, c.name, jobs.Config{MaxAttempts: func() int { return c.MaxAttempts }, Ordered: c.Ordered, Cluster: c.Cluster, Broker: c.BrokerName})
+		order := jobs.Unordered
+		if c.Ordered {
+			order = jobs.InRuns
+		}
+		q, err := inside.Of(store).Jobs.Open(jobTopic, c.name, jobs.Config{MaxAttempts: func() int { return c.MaxAttempts }, Order: order, Cluster: c.Cluster, Broker: c.BrokerName})
 		if err == nil {
 			c.queue = popQueue{q, c}
 		}
@@ -67,7 +71,7 @@ func (q popQueue) take(ctx context.Context, n int) (list []*receipt, err error) 
 		priority.Factor = jobs.Always
 	}
 	got, err := q.Receive(ctx, &jobs.Request{
-		Max: n, Invisible: c.Invisible, Code: filter.ParseTags(c.Filter).Matches, Runs: c.Ordered, Picky: c.Ordered, Holder: c.holder, Priority: priority,
+		Max: n, Invisible: c.Invisible, Code: filter.ParseTags(c.Filter).Matches, Picky: c.Ordered, Holder: c.holder, Priority: priority,
 	}, nil)
 	for i := range got {
 		list = append(list, &receipt{lease: &popLease{crew: c, handle: got[i].Handle()}, Message: &got[i].Message, Attempt: got[i].Attempt})

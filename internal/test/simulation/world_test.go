@@ -39,9 +39,10 @@ type world struct {
 
 	offsite offsite
 
-	usesKeys  bool // the history has keyedTopic
-	usesLight bool
-	holds     bool // the next life must be able to truncate
+	usesKeys      bool // the history has keyedTopic
+	usesLight     bool
+	usesOrderKeys bool
+	holds         bool // the next life must be able to truncate
 
 	*life
 	whole  bool    // the last stop has lost nothing; a real group would bring back what a member loses
@@ -81,8 +82,12 @@ func newWorld(seed uint64, log io.Writer) *world {
 	w.model = newModel(&w.shape)
 	w.model.mayBeOld = w.mayBeOld
 	w.model.crews = pick(w, newCrews(), newCrews()[:1], newCrews()[:1], newCrews()[1:2], newCrews()[2:])
+	if ordersByKey(seed) {
+		w.usesOrderKeys = true
+		w.model.crews[0].Ordered, w.model.crews[0].OrderByKey = false, true
+	}
 	for _, c := range w.model.crews {
-		c.pops, c.releases, c.ranks = pops(seed), changesGroups(seed), usesPriorities(seed) && !c.Ordered
+		c.pops, c.releases, c.ranks = pops(seed), changesGroups(seed), usesPriorities(seed) && !c.hasOrder()
 	}
 	space := w.drawRoom(isSmall(seed))
 	w.disk = &disk{power: crashfs.New(space.files), room: space, rules: systemOf(seed), boot: w.rng.IntN(2), links: map[string]bool{}}

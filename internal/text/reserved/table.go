@@ -48,7 +48,9 @@ const (
 	Owner = "POP_OWNER"
 	// OriginGroup is RocketMQ's name for the group of a retry of POP.
 	OriginGroup = "ORIGIN_GROUP"
-	// InOrder marks the copy that retention has made of a job that should have kept its place.
+	// Rank holds the place of a copy among the jobs of its key, unless that is the place of its original.
+	Rank = "_SYS_POP_RANK"
+	// InOrder marks the copies of ordered jobs that v0.3.0 and v0.4.0 have moved. It has no effect.
 	InOrder = "_SYS_POP_IN_ORDER"
 	// Original holds the queue id, the queue offset and the store time of the message of which a job is a copy.
 	Original = "_SYS_ORIGINAL"
@@ -61,7 +63,7 @@ var Table = []Row{
 	// These describe a message, or say how it is delivered. They affect no other topic.
 	rowsOf(Property, Client, message.PropertyKeys, message.PropertyTags, message.PropertyUniqueKey, message.PropertyWait,
 		message.PropertyDelay, message.PropertyStartDeliverTime, message.PropertyTimerDelaySeconds, message.PropertyTimerDelayMillis,
-		message.PropertyTimerDeliverMillis, "TIMER_DELAY_LEVEL", "TIMER_DEL_UNIQKEY", "__SHARDINGKEY", "__BORNHOST", "BORN_TIMESTAMP",
+		message.PropertyTimerDeliverMillis, "TIMER_DELAY_LEVEL", "TIMER_DEL_UNIQKEY", message.PropertyOrderKey, "__BORNHOST", "BORN_TIMESTAMP",
 		"TRACE_CONTEXT", message.PropertyTransactionPrepared, message.PropertyProducerGroup, message.PropertyCheckImmunityTime,
 		message.PropertyTransactionID, "_SYS_SENDER", "_SYS_COMPRESSION", message.PropertyMessageType, message.PropertyCorrelationID,
 		message.PropertyReplyToClient, message.PropertyReplyTTL, message.PropertyPriority),
@@ -78,7 +80,7 @@ var Table = []Row{
 	// These name light queues. The broker checks the sender's rights on each.
 	rowsOf(Property, Client, message.PropertyMultiDispatch, message.PropertyLiteTopic),
 	// These say whose a copy is. In a send to a group's topic, the broker checks the first two and then sets them itself.
-	rowsOf(Property, Program, message.PropertyRetryTopic, Owner, FirstPop, OriginGroup, InOrder, Original, "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
+	rowsOf(Property, Program, message.PropertyRetryTopic, Owner, FirstPop, OriginGroup, Rank, InOrder, Original, "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
 	// These name other records or queue offsets.
 	rowsOf(Property, Program, message.PropertyInnerNum, message.PropertyInnerBase, "DUP_INFO",
 		"TRANS_OFFSET", Handle, "POP_CK_OFFSET"),

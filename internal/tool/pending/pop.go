@@ -52,7 +52,7 @@ func (l *lister) collectPops(ctx context.Context) {
 	l.jobs = jobs
 	for _, gq := range jobs.Queues {
 		for at, j := range gq.Jobs {
-			if !j.Removed && l.query.wantsGroup(gq.Name) {
+			if !j.Removed && !gq.IsUnread(j) && l.query.wantsGroup(gq.Name) {
 				l.addPop(gq.Name, gq.StoredTopic(), position{gq.ID, at}, j.Deadline)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/folders"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -165,7 +166,9 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 	case s.isDeleted(ctx, &r.Record):
 		return s.writeOrphan(ctx, r)
 	case string(r.Topic) == names.JobsTopic:
-		s.lastMarks = r.Clone()
+		if r.QueueID != pops.VersionQueue.ID {
+			s.lastMarks = r.Clone()
+		}
 		return s.w.writeBytes(&r.Record, r.AppendTo(nil), Marks{})
 	case !batchlog.IsTrailer(&r.Record):
 		return s.Write(ctx, r)

@@ -1,0 +1,11 @@
+package pops
+
+import "github.com/rocketstore/rocketstore/internal/text/names"
+
+// FormatVersion is the format version of a store in which a job with a key has had a check point. Earlier releases would let younger
+// jobs overtake it.
+const FormatVersion = 8
+
+// VersionQueue shows FormatVersion by having had a record. Such a record is an empty list of marks, in the batch of the first such check
+// point. So each copy of the log has the version too.
+var VersionQueue = names.Queue{Topic: names.JobsTopic, ID: 1}
