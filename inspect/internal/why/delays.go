@@ -48,7 +48,8 @@ func (w *tracer) followDelay(ctx context.Context) error {
 			}
 			queued, _ := index.Position()
 			// A timer waits after its delivery if its done list is lost.
-			mayBeDelivered := target != nil && (target.PhysicalOffset > r.PhysicalOffset || w.mayBeUndone(target))
+			rolled := message.Lookup(r.Properties, timerindex.PropertyRolls) != nil // its first record may precede the delivery
+			mayBeDelivered := target != nil && (target.PhysicalOffset > r.PhysicalOffset || rolled || w.mayBeUndone(target))
 			again := mayBeDelivered && index.Waits(r.QueueOffset)
 			if err := w.followTimer(r, index.Waits(r.QueueOffset) || r.QueueOffset >= queued, target != nil && !again); err != nil {
 				return err

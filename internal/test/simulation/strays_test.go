@@ -350,6 +350,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9521097: "the last put before the faults end cannot map its segment",
 		9530571: "a cut takes back an offset in the gap after a queue's expired messages",
 		9530697: "a cut takes back an offset past the end of a queue whose messages have expired since",
+		9544579: "a timer waits again after a skip of its done list, and retention moves it past its first delivery",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
