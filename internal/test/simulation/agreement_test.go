@@ -32,6 +32,7 @@ func (w *world) compareCuts() { w.keepForWays(true) }
 // keepForWays only copies the files. The ways have their own clocks, so they run when the history is over.
 func (w *world) keepForWays(cuts bool) {
 	defer w.open()
+	pastEnd := w.isStillPastEnd()
 	w.stop(alive)
 	live := w.model.live()
 	if !w.model.clean || len(live) < 2 {
@@ -87,6 +88,7 @@ func (w *world) keepForWays(cuts bool) {
 			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
 			way.Name == "export" && w.model.hasLost(w.model.isRollback),          // only a consumer offset may still know the end, and that is state
 			follows(&way) && w.model.hasLost(isKeyed),                            // the protocol carries only the commit log, where those bytes are gone
+			follows(&way) && pastEnd,                                             // a follower takes no offset past the end of its queue
 			way.Name == "why" && w.model.mayHaveTwinJobs():                       // it counts messages
 			continue
 		}

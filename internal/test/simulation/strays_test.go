@@ -64,6 +64,17 @@ func (w *world) reviewStrays(logEnd int64) {
 	}
 }
 
+// isStillPastEnd reports whether the store has left the group past the end of a queue, as a member does.
+func (w *world) isStillPastEnd() bool {
+	for q := range w.model.strays {
+		at, _ := w.store.ConsumerOffset(q.topic, strayGroup, q.id)
+		if info, _ := w.store.Queue(q.topic, q.id); at > info.Max {
+			return true
+		}
+	}
+	return false
+}
+
 // checkStrays checks that the group receives each message that was stored after the opening that found it.
 func (w *world) checkStrays() {
 	byName := func(a, b queue) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) }
@@ -351,6 +362,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9530571: "a cut takes back an offset in the gap after a queue's expired messages",
 		9530697: "a cut takes back an offset past the end of a queue whose messages have expired since",
 		9544579: "a timer waits again after a skip of its done list, and retention moves it past its first delivery",
+		9551935: "a member leaves a group past the end, and a follower copies its store",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
