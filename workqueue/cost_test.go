@@ -2,6 +2,7 @@ package workqueue_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -185,4 +186,55 @@ func TestGroupsWithoutJobsAreListedAMomentLater(t *testing.T) {
 		}
 		require.Equal(r, map[string]bool{group: true, "closed": true}, ordered)
 	})
+}
+
+// besideIdleWork prepares groups with n things that rest.
+var besideIdleWork = map[string]func(r *rig, n int){
+	"queues": func(r *rig, n int) {
+		for id := range int32(n) {
+			r.put(id, "x")
+		}
+		r.drain()
+	},
+	"queues of another group": func(r *rig, n int) { r.addOffsets(n) },
+	"retries": func(r *rig, n int) {
+		for range n {
+			r.put(0, "x")
+			r.ok(r.expect("x", 1).Retry(r.ctx, time.Hour))
+		}
+	},
+	"messages behind a key": func(r *rig, n int) {
+		r.putKeyed("x")
+		r.ok(r.expect("x", 1).Retry(r.ctx, time.Hour))
+		r.putKeyed(slices.Repeat([]string{"x"}, n)...)
+		r.drain()
+	},
+}
+
+func TestAJobCostsNoMoreBesideMoreIdleWork(t *testing.T) {
+	for name, prepare := range besideIdleWork {
+		t.Run(name, func(t *testing.T) {
+			cost := func(n int) (e effort) {
+				bubble(t, func(r *rig) {
+					r.rules.OrderByKey, r.options.SegmentSize = true, 8<<20
+					r.options.QueueSegmentSize = 2000
+					measure := r.watchEffort()
+					r.start()
+					synctest.Wait()
+					time.Sleep(time.Millisecond)
+					prepare(r, n)
+					e = measure(func() {
+						for range 4 { // between two of the saves that the store makes every five seconds
+							r.putKeyed("a")
+							r.ok(r.expect("a", 1).Retry(r.ctx, time.Second))
+							time.Sleep(time.Second)
+							r.ok(r.expect("a", 2).Ack(r.ctx))
+						}
+					})
+				})
+				return e
+			}
+			cost(4500).requireAtMost(t, 1.5, cost(1500))
+		})
+	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -87,6 +88,32 @@ func BenchmarkOrdered(b *testing.B) {
 			b.ReportAllocs()
 			b.ResetTimer()
 			finish(b, q, b.N, 1)
+		})
+	}
+}
+
+// The time is that for a put and its job, one at a time.
+func BenchmarkBesideIdleQueues(b *testing.B) {
+	for _, queues := range []int{100, 10_000} {
+		b.Run("queues="+strconv.Itoa(queues), func(b *testing.B) {
+			store, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 8 << 20, QueueSegmentSize: 4000, NoIndex: true})
+			require.NoError(b, err)
+			defer func() { require.NoError(b, store.Abandon()) }()
+			q, m := work(b, store, workqueue.Options{Ordered: true}), &message.Message{Topic: topic}
+			putAndFinish := func() {
+				m.QueueID = (m.QueueID + 7919) % int32(queues)
+				_, err := store.Put(b.Context(), m)
+				require.NoError(b, err)
+				jobs, err := q.Receive(b.Context(), 1)
+				require.NoError(b, err)
+				require.NoError(b, jobs[0].Ack(b.Context()))
+			}
+			for range queues {
+				putAndFinish()
+			}
+			for b.Loop() {
+				putAndFinish()
+			}
 		})
 	}
 }

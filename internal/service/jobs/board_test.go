@@ -243,3 +243,24 @@ func FuzzParseRank(f *testing.F) {
 		require.GreaterOrEqual(t, r.tie, int32(0))
 	})
 }
+
+func TestRoundsAndTicksFindOnlyTheQueuesAndJobsThatNeedThem(t *testing.T) {
+	tr := newTrial(t, 0)
+	blocker := tr.add(tr.topic, 0)
+	tr.join(blocker, tr.lines.lineOf(tr.topic, 1), blocker.rank())
+	tr.start(blocker, 100)
+	for at := int64(1); at <= 100; at++ {
+		j := tr.add(tr.topic, at)
+		tr.join(j, blocker.line, j.rank())
+		tr.wait(j)
+		tr.setLogged(j, pointed)
+	}
+	require.Zero(t, tr.activeQueues.len(), "a blocked key has no work for a receiver")
+	require.Equal(t, []*groupQueue{tr.topic}, tr.takeChanged())
+	require.Equal(t, []looseJob{{job: blocker}}, tr.topic.loose)
+	require.Empty(t, tr.takeChanged())
+
+	tr.finish(blocker)
+	require.Same(t, tr.topic, tr.activeQueues.first())
+	require.Equal(t, []*groupQueue{tr.topic}, tr.takeChanged())
+}

@@ -85,21 +85,21 @@ func (g *group) forgetDeletedLimit() {
 func (g *group) publish(ctx context.Context, queues []*groupQueue, allRecorded bool) (err error) {
 	endsLimits := allRecorded && g.hasLimits()
 	e := g.newEdit()
-	inLogOnly := g.manyQueues.Load() && !allRecorded // saving a large table at each tick would cost more than the jobs
+	inLogOnly := g.byBatch && !allRecorded
 	for _, gq := range queues {
 		floor, ok := g.advance(gq, inLogOnly)
 		needsBatch := floor != gq.saved || endsLimits // the members of a broker group learn the offsets of a batch at once
 		if ok && needsBatch {
 			e.setOffset(gq, pops.MarkPassed, floor)
-			g.unsaved = g.unsaved || !inLogOnly
+			g.unsaved, g.unsynced = g.unsaved || !inLogOnly, g.unsynced || inLogOnly
 		}
 		if len(e.marks) == pops.MarksPerRecord {
 			err = cmp.Or(err, e.commit(ctx))
 			e = g.newEdit()
 		}
 	}
-	if allRecorded && g.manyQueues.Load() { // the earlier batches must be synced too
-		g.unsaved = true
+	if allRecorded && g.unsynced {
+		g.unsaved, g.unsynced = true, false
 	}
 	if endsLimits {
 		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkClosed})

@@ -42,6 +42,7 @@ type group struct {
 	asRead      bool  // it is unchanged since it was read from the log
 	diverged    bool  // it is closed, and the log may say something else; see groupToOpen
 	unlogged    bool  // an offset has moved without a batch
+	unsynced    bool  // an offset has moved by a batch that no save has followed
 	unclean     bool  // the log had limits when it was read
 	announcedAt int64 // physical offset of the last MarkLimit, or -1
 	unmerged    bool  // some of its queues are apart; guarded by the turn

@@ -65,7 +65,7 @@ const (
 	maxSkips = 4096
 	// maxRoundBytes is the default of Request.MaxBytes.
 	maxRoundBytes = 64 << 20
-	// fewQueues is the number of queues up to which a group may visit all of them for one request or tick.
+	// fewQueues is the number of queues up to which a group may visit all of them for one request.
 	fewQueues = 128
 )
 

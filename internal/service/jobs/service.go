@@ -126,6 +126,7 @@ type Service struct {
 	queues   sync.Map // pops.Key to *Queue
 	opened   atomic.Int32
 	unsaved  bool
+	byBatch  bool      // the store has so many offsets that a tick moves them in the log, and leaves their file to the store's own saves
 	detached bool      // an open queue may lack its group
 	outdated bool      // the table may have closed groups of deleted topics
 	leftover []string  // deleted topics that Unlist has yet to take from the table

@@ -14,7 +14,7 @@ import (
 
 // The records about jobs pile up in the revive queues and in the journal of marks. This file lets the next reading skip the old ones.
 
-// sweep moves the offsets in the revive topics past the finished check points.
+// sweep moves the offsets in the revive topics past the finished check points. Growth of those topics asks for it.
 func (u *upkeep) sweep(ctx context.Context) error {
 	began := time.Now()
 	if began.Before(u.nextSweep) {
@@ -24,40 +24,50 @@ func (u *upkeep) sweep(ctx context.Context) error {
 		return nil
 	}
 	defer func() { u.nextSweep = began.Add(max(sweepEvery, 20*time.Since(began))) }()
-	if !u.outdated && !slices.ContainsFunc(pops.Unrevived(u.source()), u.mayPass) {
+	unrevived, total := u.countRevives()
+	if !u.outdated && !u.isSweepWorthIt(unrevived, total-u.swept) {
 		return nil
 	}
-	u.unswept.Store(true) // until a sweep finds nothing
 	found, err := u.refresh(ctx)
 	if err != nil || u.unrestored.Load() { // the offsets must not pass a lost record
+		u.unswept.Store(true)
 		return err
 	}
 	err = u.commitOffsets(ctx, found.ReviveOffsets()...)
-	return cmp.Or(err, found.dropFinished(ctx)) // those check points are in no revive queue, so the offsets do not concern them
+	err = cmp.Or(err, found.dropFinished(ctx)) // those check points are in no revive queue, so the offsets do not concern them
+	if err != nil {
+		u.unswept.Store(true)
+		return err
+	}
+	u.swept = total
+	return nil
 }
 
-// mayPass reports false if a sweep cannot move the offset in a revive queue, because its next record is the check point of an open
-// job. That spares a reading of all groups while messages wait behind a key. The job's acknowledgement brings the next sweep.
-func (u *upkeep) mayPass(unrevived pops.Range) bool {
-	if unrevived.From >= unrevived.To {
+// countRevives returns how many records of the revive queues their offsets have not passed, and how many those queues have ever had.
+func (s *Service) countRevives() (unrevived, total int64) {
+	for _, q := range pops.Unrevived(s.source()) {
+		unrevived, total = unrevived+max(0, q.To-q.From), total+q.To
+	}
+	return unrevived, total
+}
+
+// cheapSweep is the number of records up to which a sweep costs too little to put it off.
+const cheapSweep = 1024
+
+// isSweepWorthIt weighs the records that have come since the last sweep against what it must read, which is the state of all groups.
+// So each new record pays for reading at most four, however many retries and messages wait.
+func (u *upkeep) isSweepWorthIt(unrevived, added int64) bool {
+	if unrevived == 0 {
 		return false
 	}
-	src := u.source()
-	defer src.Release()
-	pop, offsets := pops.PointAt(src, unrevived.Queue, unrevived.From)
-	key := pops.QueueKeyOf(pop.Topic, pop.Group, pop.QueueID)
-	g := u.table.Load().group(key.Key)
-	if g == nil {
-		return true
+	toRead := unrevived
+	for _, g := range u.table.Load().all() {
+		g.mu.Lock()
+		toRead += int64(1 + len(g.timeline) + g.lines.waiting)
+		g.mu.Unlock()
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	gq := g.byKey[key.QueueKey]
-	isOpen := func(at int64) bool {
-		j := gq.jobs[at]
-		return j != nil && slices.ContainsFunc(j.points, func(p *pops.Point) bool { return p.Pop == pop })
-	}
-	return gq == nil || !slices.ContainsFunc(offsets, isOpen)
+	wasCut := added < 0
+	return toRead <= cheapSweep || 4*added >= toRead || wasCut
 }
 
 func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset) error {
@@ -66,7 +76,8 @@ func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset)
 	}
 	d := s.batches.NewDraft()
 	defer d.Release()
-	d.Offsets, s.unsaved = append(d.Offsets, offsets...), true
+	d.Offsets = append(d.Offsets, offsets...)
+	s.unsaved = s.unsaved || !s.byBatch
 	d.Admit() // deletion waits for the turn
 	return s.store.Commit(ctx, d)
 }

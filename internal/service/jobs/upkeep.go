@@ -17,6 +17,8 @@ const (
 	sweepEvery = 2 * time.Second
 	// maxJournal is the number of records with marks at which the valid marks are written again.
 	maxJournal = 4096
+	// offsetsPerBatch is how many offsets can be saved to their file for the cost of one batch.
+	offsetsPerBatch = 256
 )
 
 // upkeep is the service's own work during one term.
@@ -28,6 +30,7 @@ type upkeep struct {
 	nextUnlisting          time.Time
 	nextRestore, nextEntry time.Time
 	restated               int64 // records that the last compaction wrote
+	swept                  int64 // the total of countRevives at the last sweep
 	slept                  bool  // no tick was needed after the last step
 	failed                 bool  // the last tick has left work undone
 }
@@ -59,7 +62,11 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	}
 	u.listClosed(ctx, t)
 	tick := u.takeTick()
-	for _, g := range u.agenda.due(u.store.Now) {
+	active := u.agenda.due(u.store.Now)
+	if tick {
+		u.byBatch = u.store.Progress().HasMoreThan(offsetsPerBatch * max(1, len(active)))
+	}
+	for _, g := range active {
 		if t.group(g.Key) == g {
 			u.visit(ctx, g, tick)
 		} else {

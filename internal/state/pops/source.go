@@ -45,18 +45,6 @@ func Unrevived(src Source) (all []Range) {
 	return all
 }
 
-// PointAt returns the check point at a queue offset of a revive queue, with its messages. Any other record has none.
-func PointAt(src Source, q names.Queue, at int64) (_ revive.Pop, offsets []int64) {
-	stored, _ := src.Record(q.Topic, q.ID, at) // a Reader reports a failure
-	if stored == nil {
-		return revive.Pop{}, nil
-	}
-	r, ok := decodeRevive(stored)
-	if !ok || !r.CheckPoint {
-		return revive.Pop{}, nil
-	}
-	return r.Pop, r.Offsets
-}
 
 // Journal returns the records whose marks may be valid.
 func Journal(src Source) Range {
