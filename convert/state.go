@@ -60,6 +60,9 @@ func (c *conversion) reportWaiting(w *inspect.Waiting) {
 	if w.Timers > 0 {
 		report("messages that wait in the timer: %d; rocketstore and RocketMQ 5 deliver them, RocketMQ 4.9 never does", w.Timers)
 	}
+	if w.BehindKeys > 0 {
+		report("messages that wait behind a key of a work queue: %d; RocketMQ 4.9 never delivers them, and 5.x does so without order", w.BehindKeys)
+	}
 	if len(w.Popped) > 0 {
 		report("messages that POP consumers have not acknowledged: %d; RocketMQ 4.9 never delivers them again, but 5.x does", len(w.Popped))
 	}

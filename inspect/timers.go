@@ -22,6 +22,8 @@ func (d *Dir) FinishedTimers(ctx context.Context, from int64) (finished func(*co
 //	Timers int
 //	// Popped holds the open jobs of POP and of work queues, with the time (ms) when they come back.
 //	Popped map[PoppedMessage]int64
+//	// BehindKeys counts the unread messages that the offset of an ordered work queue has passed. Only check points lead to them.
+//	BehindKeys int
 //	// TimersInRocksDB is true if the timer keeps its state in rocksdbstore, as 5.5.0 can.
 //	TimersInRocksDB bool
 //	// RocksDBTransactions counts the open transactions in rocksdbstore.

@@ -23,7 +23,11 @@ func (m *Message) SetOrderKey(key string) error {
 		return nil
 	}
 	if !ValidOrderKey(key) {
-		return invalid("order key", key, fmt.Sprintf("it has %d bytes; want 1 to %d bytes of visible text", len(key), MaxOrderKey))
+		why := "it has a control character, or only spaces"
+		if len(key) > MaxOrderKey {
+			why = fmt.Sprintf("it has %d bytes", len(key))
+		}
+		return invalid("order key", key, fmt.Sprintf("%s; want 1 to %d bytes of visible text", why, MaxOrderKey))
 	}
 	return m.set(PropertyOrderKey, key)
 }

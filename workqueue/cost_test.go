@@ -220,11 +220,9 @@ func TestAJobCostsNoMoreBesideMoreIdleWork(t *testing.T) {
 					r.options.QueueSegmentSize = 2000
 					measure := r.watchEffort()
 					r.start()
-					synctest.Wait()
-					time.Sleep(time.Millisecond)
 					prepare(r, n)
 					e = measure(func() {
-						for range 4 { // between two of the saves that the store makes every five seconds
+						for range 4 {
 							r.putKeyed("a")
 							r.ok(r.expect("a", 1).Retry(r.ctx, time.Second))
 							time.Sleep(time.Second)
@@ -234,7 +232,10 @@ func TestAJobCostsNoMoreBesideMoreIdleWork(t *testing.T) {
 				})
 				return e
 			}
-			cost(4500).requireAtMost(t, 1.5, cost(1500))
+			const n, oneSave = 4500, 25 // bytes for each entry; the store saves its files every five seconds
+			few, many := cost(n/3), cost(n)
+			require.Less(t, many.allocations, few.allocations*3/2)
+			require.Less(t, many.configBytes, int64(n*oneSave))
 		})
 	}
 }

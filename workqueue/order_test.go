@@ -10,7 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -191,6 +193,7 @@ func TestTheOffsetPassesTheMessagesBehindAKey(t *testing.T) {
 		r.openQueue(topic, group)
 		r.ok(r.expect("a2", 1).Ack(r.ctx))
 		r.ok(r.expect("a3", 1).Ack(r.ctx))
+		require.Contains(r, r.logged(), "opened without OrderByKey")
 	})
 }
 
@@ -301,28 +304,70 @@ func TestReadingPausesAtTheLimitOfWaitingMessages(t *testing.T) {
 	})
 }
 
+// formatVersion restarts the store, so that its marker is up to date.
+func (r *rig) formatVersion() int {
+	r.restart()
+	marker, err := config.LoadMarker[mappedfile.File](r.disk)
+	r.ok(err)
+	return marker.FormatVersion
+}
+
+func TestTheCountedAttemptOfAnUnorderedJobRaisesNoFormatVersion(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.options.Retention = rocketstore.Retention{MaxAge: time.Hour, Hours: rocketstore.EveryHour(), KeepUnconsumed: true, Every: 24 * time.Hour}
+		r.start("a")
+		r.expect("a", 1)
+		r.kill()
+		r.expect("a", 1)
+		r.ok(r.store.Abandon())
+		r.openStore()
+		for range 6 {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment/2)})
+		}
+		time.Sleep(time.Second)
+		r.jump(24 * time.Hour)
+		_, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{})
+		r.ok(err)
+		require.Zero(r, r.formatVersion())
+	})
+}
+
 func TestOnlyACheckPointOfAJobWithAKeyRaisesTheFormatVersion(t *testing.T) {
 	inBothKinds(t, func(r *rig) {
-		version := func() int {
-			r.restart()
-			marker, err := config.LoadMarker[mappedfile.File](r.disk)
-			r.ok(err)
-			return marker.FormatVersion
-		}
 		r.start()
 		r.putKeyed("a1", "a2", "a3")
 		r.ok(r.expect("a1", 1).Reject(r.ctx))
 		r.redrive()
 		require.Equal(r, []string{"a2", "a3", "a1"}, r.drain())
-		require.Zero(r, version())
+		require.Zero(r, r.formatVersion())
 		r.putKeyed("a4")
 		r.ok(r.expect("a4", 1).Retry(r.ctx, time.Hour))
-		require.Equal(r, r.rules.OrderByKey, version() == 8)
+		require.Equal(r, r.rules.OrderByKey, r.formatVersion() == 8)
 		for range 3 {
 			r.expireAll()
-			require.Equal(r, 8, version())
+			require.Equal(r, 8, r.formatVersion())
 		}
 		interruptions["an export"](r)
-		require.Equal(r, 8, version())
+		require.Equal(r, 8, r.formatVersion())
+	})
+}
+
+func TestTheToolsCountAWaitingMessageAsUnreadAndNameItsKey(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.OrderByKey = true
+		r.start()
+		r.putKeyed("a1", "a2")
+		r.ok(r.expect("a1", 1).Retry(r.ctx, time.Hour))
+		require.Empty(r, r.drain())
+		r.ok(r.store.Close(r.ctx))
+		d, err := inspect.Open(readfs.Of(r.disk))
+		r.ok(err)
+		waiting, err := d.Waiting(r.ctx)
+		r.ok(err)
+		require.Len(r, waiting.Popped, 1)
+		require.Equal(r, 1, waiting.BehindKeys)
+		why, err := d.Why(r.ctx, inspect.WhyRequest{Topic: topic, QueueOffset: 1, Group: group, Now: r.now()}, func(inspect.Finding) {})
+		r.ok(err)
+		require.Contains(r, why.Steps[len(why.Steps)-1].Text, `it is unread, and waits for an older job of its key "a"`)
 	})
 }

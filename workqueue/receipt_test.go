@@ -1,10 +1,13 @@
 package workqueue_test
 
 import (
+	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -120,4 +123,45 @@ func TestRetentionKeepsTheOrderOfAnAbandonedRun(t *testing.T) {
 		r.openQueue(topic, group)
 		require.Equal(r, []string{"a", "b"}, strings.Fields(strings.Join(r.drain(), "")))
 	})
+}
+
+func TestAnOrderedPopDoesNotWaitForAJobThatWasPoppedWithoutOrder(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.startRemote("a", "b").pop("a")
+		r.ok(r.store.Close(r.ctx))
+		r.rules.Ordered = true
+		r.startRemote().pop("b")
+	})
+}
+
+// The filter holds the round while the next message arrives. It runs outside a bubble, because the round has a lock.
+func TestAMessageThatArrivesDuringAnEmptyRoundWakesItsReceiver(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	store := fill(t, 0, 0, nil)
+	q, err := inside.Of(store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }})
+	require.NoError(t, err)
+	put := func(body string) {
+		_, err := store.Put(ctx, &message.Message{Topic: topic, Body: []byte(body)})
+		assert.NoError(t, err)
+		time.Sleep(50 * time.Millisecond) // for dispatch
+	}
+	request := &jobs.Request{Max: 1, Invisible: time.Hour, Match: func(m *message.Message) bool {
+		if string(m.Body) == "skipped" {
+			put("wanted")
+		}
+		return string(m.Body) != "skipped"
+	}}
+	put("first")
+	_, err = q.Receive(ctx, request, nil)
+	require.NoError(t, err)
+	var putting sync.WaitGroup
+	defer putting.Wait()
+	putting.Go(func() {
+		time.Sleep(time.Second) // until the group rests
+		put("skipped")
+	})
+	got, err := q.Receive(ctx, request, nil)
+	require.NoError(t, err)
+	require.Equal(t, "wanted", string(got[0].Message.Body))
 }

@@ -16,6 +16,8 @@ type Waiting struct {
 	Timers int
 	// Popped holds the open jobs of POP and of work queues, with the time (ms) when they come back.
 	Popped map[PoppedMessage]int64
+	// BehindKeys counts the unread messages that the offset of an ordered work queue has passed. Only check points lead to them.
+	BehindKeys int
 	// TimersInRocksDB is true if the timer keeps its state in rocksdbstore, as 5.5.0 can.
 	TimersInRocksDB bool
 	// RocksDBTransactions counts the open transactions in rocksdbstore.
@@ -40,7 +42,11 @@ func ReadWaiting(ctx context.Context, d *read.Dir) (*Waiting, error) {
 			return err
 		}
 		for gq, j := range jobs.Open() {
-			w.Popped[PoppedMessage{gq.Name, gq.StoredTopic(), gq.ID, j.Offset}] = j.Deadline
+			if gq.IsUnread(j) {
+				w.BehindKeys++
+			} else {
+				w.Popped[PoppedMessage{gq.Name, gq.StoredTopic(), gq.ID, j.Offset}] = j.Deadline
+			}
 		}
 		for _, file := range jobs.UnreadableFiles() {
 			err = errors.Join(err, file)

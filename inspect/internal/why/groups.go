@@ -2,6 +2,7 @@ package why
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -10,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // checkSettings checks that the topic and group settings allow reading the record.
@@ -42,7 +44,14 @@ func (w *tracer) isJob(r *read.LogRecord) bool {
 	return job != nil
 }
 
-const waitsInLine = "it is unread, and waits for an older job of its key"
+// waitsInLine describes a job that waits behind its key.
+func waitsInLine(r *read.LogRecord) string {
+	key := "queue"
+	if name := message.Lookup(r.Properties, message.PropertyOrderKey); name != nil {
+		key = fmt.Sprintf("key %q", name)
+	}
+	return "waits for an older job of its " + key + "; `storectl pending` lists the open jobs"
+}
 
 // checkGroups compares the stored group offsets with the record and the end of its queue.
 func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
@@ -60,7 +69,7 @@ func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 		what := "group offset of " + group
 		switch job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset); {
 		case job != nil && job.InLine():
-			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: %s", next, waitsInLine)
+			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: it is unread, and %s", next, waitsInLine(r))
 		case job != nil:
 			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s", next, finding.Time(job.Deadline))
 		case done:

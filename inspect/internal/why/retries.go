@@ -187,9 +187,9 @@ func (w *tracer) outcomeOf(r *read.LogRecord, group string) (StepState, string) 
 	case r.Damaged != "":
 		return StepBroken, "but the bytes of that copy do not match its CRC"
 	case job != nil && job.InLine() && pops.IsParked(&r.Record):
-		return StepWaiting, "and " + waitsInLine
+		return StepWaiting, "and it is unread, and " + waitsInLine(r)
 	case job != nil && job.InLine():
-		return StepWaiting, "and is not acknowledged; it waits for an older job of its key"
+		return StepWaiting, "and it is not acknowledged, and " + waitsInLine(r)
 	case job != nil:
 		return StepWaiting, "popped again but not acknowledged; it comes back at " + finding.Time(job.Deadline)
 	}

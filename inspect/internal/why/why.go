@@ -259,7 +259,8 @@ func (w *tracer) explainAbsence(ctx context.Context, looked *find.Looked) error 
 	case ok && u.IsFiller():
 		return w.step("queue unit", StepBroken, u.File, u.Offset, "a filler: the queue has no message at this offset")
 	case ok && u.Valid() && u.PhysicalOffset < start:
-		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, but the log begins at %d: the record was removed", u.PhysicalOffset, start)
+		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, but the log begins at %d: the record was removed. "+
+			"If it was an open job, retention has moved it; ask by its key or id", u.PhysicalOffset, start)
 	case ok && u.Valid():
 		return w.step("record", StepBroken, u.File, u.Offset, "the unit points to %d, and no record of this queue can be read there", u.PhysicalOffset)
 	case first == end:

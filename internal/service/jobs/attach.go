@@ -30,7 +30,11 @@ func (g *group) attach(q *Queue) {
 // beginOrder makes the jobs of a group that has just opened follow its order.
 func (g *group) beginOrder(o Order) {
 	g.order = o
+	behindKeys := 0
 	for _, j := range g.selectJobs(func(*job) bool { return true }) {
+		if j.inLine() && j.hasPoint() {
+			behindKeys++
+		}
 		if o != Unordered {
 			g.unlined = append(g.unlined, j)
 		}
@@ -39,6 +43,10 @@ func (g *group) beginOrder(o Order) {
 		if hasFailedToMove || mustMove {
 			g.schedule(j, due, 0)
 		}
+	}
+	if behindKeys > 0 && o == Unordered {
+		g.logger.Error("messages wait behind their keys, but the work queue is opened without OrderByKey or Ordered, so they come in any order",
+			"topic", g.Topic, "group", g.Name, "messages", behindKeys)
 	}
 }
 

@@ -213,10 +213,11 @@ func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) [
 	return r.alone
 }
 
-// hasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, a mark shows that.
+// hasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, a mark with a deadline
+// shows that. Any group counts attempts by marks.
 func (g *group) hasOwnKey(j *job) bool {
 	if g.queue == nil {
-		return j.hasMark()
+		return j.hasMark() && j.isRecorded()
 	}
 	return j.line != nil && g.order.isOwn()
 }

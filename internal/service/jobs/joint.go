@@ -99,6 +99,7 @@ func (j *joint) catchUp(ctx context.Context) error {
 	for _, g := range j.groups {
 		err := g.exclusively(ctx, func() error {
 			defer func() { written = max(written, g.written) }()
+			g.readNews()
 			g.dropTrimmed()
 			if err := g.followResets(ctx); err != nil {
 				return err

@@ -109,6 +109,10 @@ func (g *group) joinLine(j *job) error {
 	if j.line != nil || j.gq.jobs[j.offset] != j {
 		return nil
 	}
+	wasPoppedWithoutOrder := j.gq.From == pops.FromTopic && j.hasPoint() && j.tries > 0
+	if g.order == InRuns && wasPoppedWithoutOrder { // RocketMQ's ordered pops do not wait for it
+		return nil
+	}
 	if j.gq.From == pops.FromTopic && g.order != ByKey {
 		g.join(j, g.lines.lineOf(j.gq, 0), rank{j.offset, lastTie})
 		return nil

@@ -30,7 +30,7 @@ type Request struct {
 	// AttemptID makes a request of an ordered group repeatable: the same id gets the same jobs while they are in flight.
 	AttemptID string
 	// The request reads the topic's queues with ids from FirstQueue up to, but without, EndQueue. EndQueue 0 means all.
-	// Retries go to any request.
+	// Retries go to any request. In an ordered group they belong to the queue of their original.
 	FirstQueue, EndQueue int32
 	// Priority sets the order of the queues.
 	Priority Priority
@@ -345,7 +345,9 @@ func (r *round) takeNew(gq *groupQueue) (drained bool) {
 		case hasLines && !r.takeLines(gq, end):
 			return false
 		case gq.next >= end:
-			return r.hasCaughtUp(gq)
+			drained = r.hasCaughtUp(gq)
+			r.again = r.again || !drained // the queue has grown before the group has asked for news of it
+			return drained
 		case gq.done[gq.next] || gq.jobs[gq.next] != nil:
 			continue
 		case !r.mayRead(gq):

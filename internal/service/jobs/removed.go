@@ -128,8 +128,8 @@ func (g *group) isDeleted(gq *groupQueue) bool {
 }
 
 // dropTrimmed ends the jobs below the floors that have risen. Their receipts expire, and their keys go on.
+// It looks at the changed queues, so the caller has read the news.
 func (g *group) dropTrimmed() {
-	g.readNews()
 	for _, gq := range g.changedQueues {
 		floor := g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID))
 		if floor <= gq.trimmed {

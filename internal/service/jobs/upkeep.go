@@ -184,6 +184,8 @@ func (g *group) poll(ctx context.Context) (err error) {
 	defer g.mu.Unlock()
 	if g.queue == nil {
 		err = g.followResets(ctx)
+	} else {
+		g.readNews()
 	}
 	g.dropTrimmed()
 	for now, n := g.store.Now(), 0; n < 64 && err == nil && g.firstDue(now) != nil; n++ { // a flood must not delay the ticks

@@ -3,7 +3,6 @@ package simulation
 import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
-	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
@@ -22,14 +21,8 @@ func (w *world) checkPending(d *inspect.Dir) {
 	store := must(rocketstore.Open("", &rocketstore.Options{FS: w.disk.power, ReadOnly: true}))
 	open, popped := store.Stats().Jobs, len(must(d.Waiting(w.ctx)).Popped)
 	check(store.Close(w.ctx))
-	unread := 0 // they wait behind their keys
-	for gq, j := range must(popstate.Of(w.ctx, d, popstate.InQueues)).Open() {
-		if gq.IsUnread(j) {
-			unread++
-		}
-	}
-	if jobs != popped-unread || int64(jobs) != open {
-		fail("pending lists %d jobs, convert counts %d with %d unread ones, and the store %d", jobs, popped, unread, open)
+	if jobs != popped || int64(jobs) != open {
+		fail("pending lists %d jobs, convert counts %d, and the store %d", jobs, popped, open)
 	}
 	for _, t := range w.model.timers() {
 		want := 0
