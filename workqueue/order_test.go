@@ -371,3 +371,20 @@ func TestTheToolsCountAWaitingMessageAsUnreadAndNameItsKey(t *testing.T) {
 		require.Contains(r, why.Steps[len(why.Steps)-1].Text, `it is unread, and waits for an older job of its key "a"`)
 	})
 }
+
+func TestRetentionKeepsTheMessagesBehindACopyThatNoWorkerHasLookedAt(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Ordered = true
+		r.start("a1")
+		r.ok(r.expect("a1", 1).Reject(r.ctx))
+		r.redrive()
+		r.put(0, "a2")
+		for range 2 {
+			r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+		}
+		done, err := r.store.Expire(r.ctx, rocketstore.ExpireOptions{MaxBytes: 1})
+		r.ok(err)
+		require.Positive(r, done.LogStart)
+		require.Equal(r, []string{"a1", "a2"}, r.drain())
+	})
+}

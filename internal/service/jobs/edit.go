@@ -295,10 +295,14 @@ func (e *edit) seal() error {
 	return nil
 }
 
-// addVersion raises the store to pops.FormatVersion, unless its queues show that already. A second such record does no harm.
+// addVersion raises the store to pops.FormatVersion. It does so once in each segment, so that the record outlasts the job's message.
+// A second such record does no harm.
 func (e *edit) addVersion() error {
-	q := pops.VersionQueue
-	if _, end := e.g.store.Reader().QueueBounds(q.Topic, q.ID); end > 0 {
+	rd, q := e.g.store.Reader(), pops.VersionQueue
+	_, logEnd := rd.Bounds()
+	_, end := rd.QueueBounds(q.Topic, q.ID)
+	last, err := unitAt(rd.Queue(q.Topic, q.ID), end-1)
+	if err == nil && last.PhysicalOffset >= logEnd-logEnd%rd.SegmentSize() {
 		return nil
 	}
 	return e.draft.Add(&message.Message{Topic: q.Topic, QueueID: q.ID, Body: pops.AppendMarks(nil, e.g.Key, nil)}, true)

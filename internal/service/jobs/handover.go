@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -75,14 +76,10 @@ func (s *Service) Left(wanted func(pops.Key) bool) []pops.Key {
 }
 
 func (g *group) hasUnreadCopies() bool {
-	for _, gq := range g.groupQueues {
-		if gq.HasRetries() {
-			if first, end := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID)); max(first, gq.next) < end {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(g.retryQueues(), func(gq *groupQueue) bool {
+		first, end := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID))
+		return max(first, gq.next) < end
+	})
 }
 
 // HandOver gives the due retries of a closed group to its pull consumers.

@@ -103,13 +103,8 @@ func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 		return err
 	}
 	now := g.store.Now()
-	for _, gq := range g.groupQueues {
-		if !gq.HasRetries() && !g.isBlocked(gq) {
-			continue
-		}
-		if err := g.addUnread(gq, before, now); err != nil {
-			return err
-		}
+	if err := g.addPending(before, now); err != nil {
+		return err
 	}
 	var over, parked []*job
 	for _, j := range g.selectJobs(func(j *job) bool { return j.physical < before && g.canMove(j, now) }) {

@@ -6,6 +6,6 @@ import "github.com/rocketstore/rocketstore/internal/text/names"
 // jobs overtake it.
 const FormatVersion = 8
 
-// VersionQueue shows FormatVersion by having had a record. Such a record is an empty list of marks, in the batch of the first such check
-// point. So each copy of the log has the version too.
+// VersionQueue shows FormatVersion by having had a record. Such a record is an empty list of marks, in the first batch of each segment
+// with such a check point. So a copy of the log has the version too.
 var VersionQueue = names.Queue{Topic: names.JobsTopic, ID: 1}
