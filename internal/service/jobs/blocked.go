@@ -95,7 +95,9 @@ func (g *group) passBlocked(ctx context.Context, before int64) error {
 			return err
 		}
 	}
-	old := g.selectJobs(func(j *job) bool { return j.physical < before && g.hasOwnKey(j) && g.staysInPlace(j) && g.canMove(j, now) })
+	old := g.selectJobs(func(j *job) bool {
+		return j.physical < before && g.hasOwnKey(j) && g.staysInPlace(j) && g.canMove(j, now)
+	})
 	err := g.editEach(ctx, old, func(e *edit, j *job) { e.recordByPoint(j, j.until(j.deadline)) })
 	return cmp.Or(err, g.publish(ctx, g.groupQueues, false))
 }

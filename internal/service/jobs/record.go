@@ -1,0 +1,174 @@
+package jobs
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// This file is the part of an edit that tells the log about open jobs, by marks or by check points.
+
+// record stores an attempt of a job, or that it waits. The job gets the attempt's values once the edit is stored.
+func (e *edit) record(j *job, a attemptRecord) {
+	if e.g.staysInPlace(j) {
+		e.recordByMark(j, a)
+	} else {
+		e.recordByPoint(j, a)
+	}
+}
+
+func (e *edit) recordByMark(j *job, a attemptRecord) {
+	e.addLastAck(j)
+	e.marks = j.appendHeld(e.marks, a)
+	e.records = true
+	e.claim(j, func() {
+		e.g.setLogged(j, held)
+		e.g.follow(j, a)
+	})
+}
+
+func (e *edit) recordByPoint(j *job, a attemptRecord) {
+	e.addLastAck(j)
+	a = e.dateIfInLine(j, a)
+	points := e.addPoint(j, j.gq, j.offset, a)
+	e.ackPoints(j)
+	e.claim(j, func() {
+		j.points = points
+		e.g.setLogged(j, pointed)
+		e.g.follow(j, a)
+	})
+}
+
+// dateIfInLine gives all jobs of an edit that only wait behind their keys the same times, so that they share check points.
+// Those are due at once, so RocketMQ delivers them without delay.
+func (e *edit) dateIfInLine(j *job, a attemptRecord) attemptRecord {
+	if j.inLine() {
+		e.now = cmp.Or(e.now, e.g.store.Now())
+		j.since, j.deadline, a.deadline = e.now, e.now, e.now
+	}
+	return a
+}
+
+// follow makes a job agree with a stored attempt.
+func (g *group) follow(j *job, a attemptRecord) {
+	j.tries = a.tries
+	switch {
+	case j.state == waiting && !g.needsCopy(j):
+	case !leased.has(j.state):
+		g.schedule(j, due, a.deadline)
+	case a.failed:
+		g.schedule(j, delayed, a.deadline)
+	case j.state == refused:
+		g.schedule(j, refused, a.deadline)
+	default:
+		g.schedule(j, running, a.deadline)
+	}
+}
+
+// countAttempt stores a job's attempts. After a crash the job returns at once, unless it has a check point.
+func (e *edit) countAttempt(j *job) {
+	if j.hasPoint() {
+		e.record(j, j.until(j.deadline))
+		return
+	}
+	e.addLastAck(j)
+	e.marks = j.appendHeld(e.marks, j.until(0))
+	e.claim(j, func() { e.g.setLogged(j, counted) })
+}
+
+// addPoint enters a job's record, which lies at a queue offset, into the edit's last check point if it fits there, or else into a
+// new one. It returns the job's new list of points.
+func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) []*pops.Point {
+	pop := revive.Pop{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, StartOffset: offset, Time: max(j.since, gq.minPop, e.issued)}
+	for _, old := range j.points {
+		pop.Time = max(pop.Time, old.Time+1)
+	}
+	if e.lastPoint > 0 {
+		r := &e.revives[e.lastPoint-1]
+		samePop := r.Record.Topic == gq.topic && r.Record.QueueID == gq.ID && r.Record.Time == pop.Time
+		sameAttempt := r.Record.Time+r.Record.Invisible == a.deadline && r.Failed == a.failed && r.Tries == a.tries
+		distance := offset - r.Record.StartOffset
+		fits := len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32
+		if samePop && sameAttempt && fits {
+			r.Offsets = append(r.Offsets, offset)
+			return r.alone
+		}
+	}
+	n := e.g.namesFor(j)
+	// Queue 0 is the only revive queue that every broker reads.
+	p := &pops.Point{Pop: pop, Invisible: a.deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
+	e.g.newest.Store(p)
+	gq.maxPop = max(gq.maxPop, pop.Time)
+	e.records = true
+	e.keyed = e.keyed || e.g.hasOwnKey(j)
+	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{offset}, Tries: a.tries, Failed: a.failed})
+	e.lastPoint = len(e.revives)
+	r := &e.revives[e.lastPoint-1]
+	r.alone = []*pops.Point{p}
+	return r.alone
+}
+
+func (e *edit) ackPoints(j *job) {
+	for _, p := range j.points {
+		if e.lastAck == 0 || e.revives[e.lastAck-1].Point != p {
+			e.addRevive(p, revive.Record{})
+			e.lastAck = len(e.revives)
+		}
+		r := &e.revives[e.lastAck-1]
+		r.Offsets = append(r.Offsets, j.offset)
+	}
+}
+
+func (e *edit) addRevive(p *pops.Point, r revive.Record) {
+	r.Pop, r.Invisible, r.Broker = p.Pop, p.Invisible, p.Broker
+	e.revives = append(e.revives, reviveRecord{Point: p, Record: r})
+}
+
+// namesFor returns the names for a new check point.
+func (g *group) namesFor(j *job) pointNames {
+	switch {
+	case g.queue != nil:
+		return g.queue.names
+	case j.hasPoint():
+		return pointNames{j.points[0].Place.Topic, j.points[0].Broker}
+	}
+	return g.chooseNames(Config{})
+}
+
+// hasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, a mark with a deadline
+// shows that. Any group counts attempts by marks.
+func (g *group) hasOwnKey(j *job) bool {
+	if g.queue == nil {
+		return j.hasMark() && j.isRecorded()
+	}
+	return j.line != nil && g.order.isOwn()
+}
+
+// addVersion raises the store to pops.FormatVersion. It does so once in each segment, so that the record outlasts the job's message.
+// A second such record does no harm.
+func (e *edit) addVersion() error {
+	rd, q := e.g.store.Reader(), pops.VersionQueue
+	_, logEnd := rd.Bounds()
+	_, end := rd.QueueBounds(q.Topic, q.ID)
+	last, err := unitAt(rd.Queue(q.Topic, q.ID), end-1)
+	if err == nil && last.PhysicalOffset >= logEnd-logEnd%rd.SegmentSize() {
+		return nil
+	}
+	return e.draft.Add(&message.Message{Topic: q.Topic, QueueID: q.ID, Body: pops.AppendMarks(nil, e.g.Key, nil)}, true)
+}
+
+// addTimer adds a revive record. Even one that is due goes through the timer, so that no acknowledgement overtakes its
+// check point.
+func (e *edit) addTimer(r *revive.Record, to names.Queue) error {
+	encoder, pairs := e.g.store.Encoder(), pops.TimerProperties(r, to)
+	properties, err := encoder.WithProperties("", pairs[:]...)
+	if err != nil {
+		return err
+	}
+	m := message.Message{Topic: names.TimerTopic, BornTimestamp: e.g.store.Now(), BornHost: encoder.Host, Body: r.AppendTo(nil), Properties: properties}
+	return e.draft.Add(&m, true)
+}
