@@ -88,7 +88,7 @@ func (w *world) keepForWays(cuts bool) {
 			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
 			way.Name == "export" && w.model.hasLost(w.model.isRollback),          // only a consumer offset may still know the end, and that is state
 			follows(&way) && w.model.hasLost(isKeyed),                            // the protocol carries only the commit log, where those bytes are gone
-			follows(&way) && pastEnd,                                             // a follower takes no offset past the end of its queue
+			movesGroups(&way) && pastEnd,                                         // a follower lowers the group, and a backup opens as after a crash, which moves the queue
 			way.Name == "why" && w.model.mayHaveTwinJobs():                       // it counts messages
 			continue
 		}
@@ -128,6 +128,12 @@ func (m *model) lostMarksFrom(at int64) bool {
 
 func follows(w *agreement.Way) bool {
 	return strings.HasPrefix(w.Name, "follow") || w.Name == "cut-back"
+}
+
+// movesGroups reports whether a way makes a store that treats a group past the end by its own state.
+func movesGroups(w *agreement.Way) bool {
+	copies := w.Kind == agreement.Copy && w.Name != "original"
+	return copies || follows(w)
 }
 
 func isKeyed(r *record) bool { return string(r.Topic) == keyedTopic }
