@@ -2,8 +2,11 @@ package replicated
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/test/ordertest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -96,4 +100,82 @@ func TestEachJobEndsOnceWhileLeadersDie(t *testing.T) {
 			g.requireEqual(0, 1, 2)
 		})
 	}
+}
+
+// workInOrder lets four workers use the leader until they have reached a number of jobs, or its term ends. It kills the leader while
+// they work, and returns which member that was.
+func (g *group) workInOrder(rules *workqueue.Options, history *ordertest.History, until int) int {
+	leader, term := g.term()
+	member := g.members[leader]
+	q, err := workqueue.Open(term.Store(), "Jobs", "workers", rules)
+	require.NoError(g, err)
+	ctx, cancel := context.WithCancel(g.Context())
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	defer cancel()
+	for range 4 {
+		workers.Go(func() {
+			defer cancel()
+			for job, err := range q.Jobs(ctx) {
+				if err != nil || member.term.Load() != term {
+					return
+				}
+				if err := ordertest.Work(ctx, job, rand.Int(), history.Record); err != nil {
+					return
+				}
+			}
+		})
+	}
+	g.await("finished jobs", func() bool {
+		done, err := history.Progress()
+		require.NoError(g, err)
+		return done >= until || ctx.Err() != nil || member.term.Load() != term
+	})
+	g.kill(leader)
+	return leader
+}
+
+func TestANewLeaderKeepsTheOrderAndRepeatsAtMostOneJobOfAKey(t *testing.T) {
+	t.Parallel()
+	const keys, perRound = 5, 20
+	for name, rules := range ordertest.Kinds() {
+		t.Run(name, func(t *testing.T) {
+			if rules.Ordered {
+				longtest.Only(t)
+			}
+			g, rounds := newTimedGroup(t).startAll(), longtest.Size(3, 8)
+			var history ordertest.History
+			for round, done := 0, 0; done < keys*perRound*rounds; round++ {
+				until := keys * perRound * rounds
+				if round < rounds { // new jobs, so that a late kill still leaves work
+					g.storeOnce(ordertest.Messages("Jobs", &rules, keys, round*perRound, (round+1)*perRound))
+				}
+				if round < rounds-1 {
+					until = keys*perRound*round + keys*perRound/2
+				}
+				killed := g.workInOrder(&rules, &history, until)
+				history.Crash()
+				g.now.Add(hour)
+				g.start(killed)
+				g.awaitVoters(killed)
+				var err error
+				done, err = history.Progress()
+				require.NoError(t, err)
+			}
+		})
+	}
+}
+
+// storeOnce stores messages exactly once, even if an election comes in between.
+func (g *group) storeOnce(messages []*message.Message) {
+	g.await("the messages", func() bool {
+		_, term := g.term()
+		b := term.Store().NewBatch()
+		b.IfNew(string(messages[0].Body))
+		for _, m := range messages {
+			b.Put(m)
+		}
+		_, err := b.Commit(g.Context())
+		return err == nil || errors.Is(err, rocketstore.ErrDuplicate)
+	})
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/test/ordertest"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -144,6 +146,70 @@ func TestAckInIsExactlyOnceAcrossPowerCutsAndRestarts(t *testing.T) {
 			r.jump(time.Hour)
 			require.ElementsMatch(r, numbers(150), append(r.drain(), r.bodies("Results")...), "seed %d", seed)
 		})
+	}
+}
+
+// workInOrder runs four workers until no job comes or the power is off. Some jobs are slow, so that ticks come in between.
+func (r *rig) workInOrder(disk *crashfs.FS, random *rand.Rand, history *ordertest.History) {
+	isOn := func() bool {
+		_, err := disk.ReadDir(".")
+		return err == nil
+	}
+	record := func(event, body string) {
+		if isOn() { // else the process is gone
+			history.Record(event, body)
+		}
+	}
+	var workers sync.WaitGroup
+	for range 4 {
+		own := rand.New(rand.NewPCG(random.Uint64(), 0))
+		workers.Go(func() {
+			for isOn() {
+				ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
+				jobs, err := r.queue.Receive(ctx, 1)
+				cancel()
+				if err != nil {
+					return
+				}
+				time.Sleep([]time.Duration{0, 0, 0, 0, 50, 100, 200, 900}[own.IntN(8)] * time.Millisecond)
+				_ = ordertest.Work(r.ctx, jobs[0], own.Int(), record) // fails when the power goes off
+			}
+		})
+	}
+	workers.Wait()
+}
+
+func TestAPowerCutKeepsTheOrderAndRepeatsAtMostOneJobOfAKey(t *testing.T) {
+	const keys, perRound, cuts = 5, 10, 8
+	for name, rules := range ordertest.Kinds() {
+		for seed := range longtest.Size[uint64](2, 30) {
+			t.Run(name+"/"+strconv.FormatUint(seed, 10), func(t *testing.T) {
+				bubble(t, func(r *rig) {
+					random, disk := rand.New(rand.NewPCG(seed, 0)), crashfs.New(r.disk)
+					r.options.FS, r.options.Sync, r.rules = disk, rocketstore.SyncGroup, rules
+					r.start()
+					var history ordertest.History
+					for round := range cuts {
+						for _, m := range ordertest.Messages(topic, &rules, keys, round*perRound, (round+1)*perRound) {
+							r.send(m)
+						}
+						disk.CrashAfter(disk.Steps() + random.IntN(150))
+						r.workInOrder(disk, random, &history)
+						_ = r.store.Abandon()
+						history.Crash()
+						disk = crashfs.New(disk.Image(random.Uint64()))
+						r.options.FS = disk
+						r.jump(time.Hour)
+						r.start()
+					}
+					r.workInOrder(disk, random, &history)
+					done, err := history.Progress()
+					r.ok(err)
+					require.Equal(r, keys*perRound*cuts, done)
+					r.finished()
+				})
+			})
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/test/ordertest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -25,6 +26,7 @@ type workers struct {
 	Count  int
 	Fickle bool   // they retry and extend some jobs
 	Poison string // the body of a job that kills the process
+	Acking bool   // they copy nothing, and work as package ordertest does
 }
 
 // options moves the clock by a day in each round, so that the jobs of the last process are due.
@@ -58,6 +60,11 @@ func (w *workers) run(s *rocketstore.Store, l *ledger) error {
 
 func (w *workers) handle(s *rocketstore.Store, l *ledger, job *workqueue.Job) error {
 	ctx, body := context.Background(), string(job.Message.Body)
+	if w.Acking {
+		var lost error
+		err := ordertest.Work(ctx, job, rand.Int(), func(event, body string) { lost = errors.Join(lost, l.record(entry{What: event, Body: body})) })
+		return errors.Join(err, lost)
+	}
 	if err := l.record(entry{What: "job", Offset: int64(job.Attempt), Body: body}); err != nil {
 		return err
 	}
@@ -147,6 +154,44 @@ func TestKilledWorkersStoreEachResultExactlyOnce(t *testing.T) {
 					slices.Sort(want)
 				}
 				require.Equal(t, want, got)
+			}
+		})
+	}
+}
+
+func TestKilledWorkersKeepTheOrderAndRepeatAtMostOneJobOfAKey(t *testing.T) {
+	t.Parallel()
+	const keys, perRound = 6, 100
+	for name, rules := range ordertest.Kinds() {
+		t.Run(name, func(t *testing.T) {
+			v := &victim{Dir: golden.TempDir(t), Work: &workers{Options: rules, Count: 4, Acking: true}}
+			var history ordertest.History
+			for ; v.Round < longtest.Size(4, 20); v.Round++ {
+				s := open(t, v.Dir, v.options())
+				for _, m := range ordertest.Messages("In", &rules, keys, v.Round*perRound, (v.Round+1)*perRound) {
+					_, err := s.Put(t.Context(), m)
+					require.NoError(t, err)
+				}
+				require.NoError(t, s.Abandon())
+				for _, e := range v.kill(t, 2+rand.IntN(keys*perRound)) {
+					history.Record(e.What, e.Body)
+				}
+				history.Crash()
+			}
+			s := open(t, v.Dir, v.options())
+			q, err := workqueue.Open(s, "In", "workers", &rules)
+			require.NoError(t, err)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			for {
+				done, err := history.Progress()
+				require.NoError(t, err)
+				if done == keys*perRound*v.Round {
+					break
+				}
+				jobs, err := q.Receive(ctx, 1)
+				require.NoError(t, err)
+				require.NoError(t, ordertest.Work(ctx, jobs[0], rand.Int(), history.Record))
 			}
 		})
 	}

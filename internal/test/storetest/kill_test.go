@@ -91,7 +91,7 @@ func TestMain(m *testing.M) {
 // entry is a line of the ledger, which is kept outside the store. It records a put's result or the start of a
 // transaction's end.
 type entry struct {
-	What     string // "open", "put", "prepare", "ending", "ended", "moved", "job" or "idle"
+	What     string // "open", "put", "prepare", "ending", "ended", "moved", "job", "idle" or an event of ordertest
 	Queue    int32
 	Offset   int64 // queue offset, or number of the transaction
 	Physical int64
