@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/ordertest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -175,4 +176,26 @@ func TestWhichMessagesKVStoreShowsAsReceived(t *testing.T) {
 		require.Empty(t, jobs.Unreadable)
 		require.Equal(t, tt.want, jobs.Queues[pops.QueueKeyOf("Jobs", "workers", 0)].Popped, name)
 	}
+}
+
+func TestMessagesBehindAKeyAreListedAsLostFor49(t *testing.T) {
+	source := golden.TempDir(t)
+	synctest.Test(t, func(t *testing.T) {
+		s, err := rocketstore.Open(source, &rocketstore.Options{Dialect: "5.3", SegmentSize: 1 << 16, QueueSegmentSize: 2000, NoIndex: true})
+		require.NoError(t, err)
+		rules := &workqueue.Options{OrderByKey: true}
+		for _, m := range ordertest.Messages("Jobs", rules, 2, 0, 4) {
+			_, err = s.Put(t.Context(), m)
+			require.NoError(t, err)
+		}
+		q, err := workqueue.Open(s, "Jobs", "workers", rules)
+		require.NoError(t, err)
+		jobs, err := q.Receive(t.Context(), 8)
+		require.NoError(t, err)
+		require.Len(t, jobs, 2)
+		require.NoError(t, s.Close(t.Context()))
+	})
+	_, report := run(t, source, convert.Options{Dialect: "4.9"})
+	require.Contains(t, fmt.Sprint(report.Lost), "have not acknowledged: 2;")
+	require.Contains(t, fmt.Sprint(report.Lost), "wait behind a key of a work queue: 6;")
 }

@@ -67,6 +67,9 @@ func apart(list, other string) string {
 			words = slices.Delete(words, i, i+1)
 		}
 	}
+	if len(words) == 0 && len(list) == len(other) { // only the order differs
+		return list
+	}
 	return strings.Join(append(words, "…"), " ")
 }
 

@@ -12,8 +12,11 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -46,7 +49,7 @@ func questions() []question {
 		{writing, (*consumer).tryIDs},           // ids, which the store remembers
 		{writing, (*consumer).compact},
 		{later, (*consumer).commitAll},
-		{later, (*consumer).workOffJobs},  // works: the jobs that a crew gets, with their attempts
+		{later, (*consumer).workOffJobs},  // works: the jobs that a crew gets, with their attempts; order, within each key
 		{later, (*consumer).readArrivals}, // arrives; delays, which are among them; dies, for dead letters
 		{later, (*consumer).putNext},
 	}
@@ -69,10 +72,22 @@ type consumer struct {
 func (x *trial) consume(h *home) {
 	c := &consumer{trial: x, home: h}
 	o := x.held(h)
+	stated := hasKeyedFormat(h)
 	c.visit(o, reading, writing)
+	if hasKeyedFormat(h) {
+		x.facts.setCount("format", pops.FormatVersion)
+		if !stated {
+			x.facts["wrong format"] = "only a later opening states the version"
+		}
+	}
 	x.checkFiles(h, "wrong files")
 	o.HoldDelayed, o.Now = false, running(x.Now+afterAllDeadlines.Milliseconds())
 	c.visit(o, later)
+}
+
+// hasKeyedFormat reports whether a store's marker keeps out the releases that know no order keys.
+func hasKeyedFormat(h *home) bool {
+	return must(config.LoadMarker[mappedfile.File](mappedfile.IOFS(h.files()))).FormatVersion >= pops.FormatVersion
 }
 
 // checkFiles adds a fact with a name if a check finds an error.
@@ -278,10 +293,14 @@ func (c *consumer) workOffJobs() {
 		check(c.store.ConsumerGroup(crew.Group).Resume(c.ctx))
 		q := must(workqueue.Open(c.store, crew.Topic, crew.Group, &crew.Options))
 		var got, levels []string
+		byKey := map[string][]string{}
 		for jobs := receive(c.ctx, q, 64); len(jobs) > 0; jobs = receive(c.ctx, q, 64) {
 			for _, j := range jobs {
 				check(j.Ack(c.ctx))
 				got = append(got, labelOfJob(j)+"@"+strconv.Itoa(j.Attempt))
+				if key := c.orderKeyOf(&crew, j); key != "" {
+					byKey[key] = append(byKey[key], labelOfJob(j))
+				}
 				if crew.Options.Priority && j.Attempt == 1 {
 					levels = append(levels, strconv.Itoa(int(j.Message.QueueID)))
 				}
@@ -289,10 +308,26 @@ func (c *consumer) workOffJobs() {
 		}
 		check(q.Close(c.ctx))
 		c.facts.setSorted("works "+crew.Group, got)
+		for key, labels := range byKey {
+			c.facts.setList("order "+crew.Group+" "+key, labels)
+		}
 		if len(levels) > 0 {
 			c.facts["works "+crew.Group] += " in the order of the levels " + strings.Join(levels, " ")
 		}
 	}
+}
+
+// orderKeyOf returns the key of a job, or "" if it has none. Messages that have arrived since the close have no promised order.
+func (c *consumer) orderKeyOf(crew *Crew, j *workqueue.Job) string {
+	q := names.Queue{Topic: crew.Topic, ID: j.Message.QueueID}
+	switch key := j.Message.OrderKey(); {
+	case j.Offset >= c.ends[q]:
+	case crew.Options.Ordered:
+		return q.String()
+	case crew.Options.OrderByKey && key != "":
+		return q.String() + " " + key
+	}
+	return ""
 }
 
 func labelOfJob(j *workqueue.Job) string {

@@ -23,6 +23,7 @@ func (p *player) steps() map[string]func(a []string) {
 	return map[string]func(a []string){
 		"put QUEUE MESSAGE...":       func(a []string) { p.put(p.message(a)) },
 		"repeat QUEUE MESSAGE COUNT": p.repeat,
+		"put-keyed QUEUE MESSAGE...": p.putKeyed,
 		"light QUEUE,QUEUE":          func(a []string) { p.light = strings.Split(a[0], ",") }, // for all later messages
 
 		"delay QUEUE MESSAGE TIME": p.delay,
@@ -53,6 +54,7 @@ func (p *player) steps() map[string]func(a []string) {
 
 		"crew TOPIC GROUP":         func(a []string) { p.hire(a, workqueue.Options{}) },
 		"ordered-crew TOPIC GROUP": func(a []string) { p.hire(a, workqueue.Options{Ordered: true}) },
+		"keyed-crew TOPIC GROUP":   func(a []string) { p.hire(a, workqueue.Options{OrderByKey: true}) },
 		"ranked-crew TOPIC GROUP":  func(a []string) { p.hire(a, workqueue.Options{Priority: true}) },
 		"receive GROUP MESSAGE...": p.receive,
 		"ack GROUP MESSAGE...":     func(a []string) { check(p.job(a).Ack(p.ctx)) },
@@ -191,6 +193,13 @@ func (p *player) put(m *message.Message) (physicalOffset int64) {
 	at := must(p.store.Put(p.ctx, m)).PhysicalOffset
 	p.places[label(0, []byte(m.Properties), m.Body)] = at
 	return at
+}
+
+// putKeyed puts a message whose first letter is its order key.
+func (p *player) putKeyed(a []string) {
+	m := p.message(a)
+	check(m.SetOrderKey(a[1][:1]))
+	p.put(m)
 }
 
 func (p *player) repeat(a []string) {
