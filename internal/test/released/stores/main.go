@@ -1,6 +1,6 @@
 // Stores writes small store directories as this commit leaves them, each with an account of what is in it. The tests of later
-// releases open them and compare. The stores in the folder "features" use format versions 3 to 7, and each has its backup beside
-// it. Their tests state what they hold, and list the releases that have them.
+// releases open them and compare. The stores in the folder "features" use format versions 3 to 7, and most have a backup beside
+// them. Their tests state what they hold, and list the releases that have them.
 //
 //	go run ./internal/test/released/stores testdata/stores/rocketstore-VERSION
 //
@@ -34,6 +34,8 @@ type recipe struct {
 	features  bool // it uses every feature, and has a backup instead of an account
 	sparse    bool // Retention.MaxDisk chooses the sizes of its files, which stay almost empty
 	encrypted bool // its backup needs a key
+
+	ordered bool // it has only the open jobs of ordered work queues
 }
 
 func recipes() []recipe {
@@ -51,6 +53,8 @@ func recipes() []recipe {
 		{name: "features/4.9-format7-killed", dialect: "4.9", features: true, killed: true},
 		{name: "features/5.3-format7-clean", dialect: "5.3", features: true, sparse: true},
 		{name: "features/5.3-format7-killed", dialect: "5.3", features: true, killed: true, sparse: true, encrypted: true},
+		{name: "features/ordered-clean", dialect: "5.3", ordered: true},
+		{name: "features/ordered-killed", dialect: "5.3", ordered: true, killed: true},
 	}
 }
 
@@ -77,6 +81,9 @@ func run(ctx context.Context, args []string) error {
 		for _, r := range recipes() {
 			if r.name == args[0] && r.features {
 				return writeFeatures(ctx, &r, args[1])
+			}
+			if r.name == args[0] && r.ordered {
+				return writeOrdered(ctx, &r, args[1])
 			}
 			if r.name == args[0] {
 				return write(ctx, &r, args[1])

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+func TestOrderedJobsOfEarlierReleasesGoOnInOrder(t *testing.T) {
+	const v03, v04 = "rocketstore-c1eb98c2", "rocketstore-2b2160f4"
+	for _, release := range []string{v03, v04} {
+		for _, end := range []string{"clean", "killed"} {
+			for _, expire := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s/%s/expire=%t", release, end, expire), func(t *testing.T) {
+					dir := golden.Unpack(t, release+"/features/ordered-"+end)
+					requireHealthy(t, dir)
+					synctest.Test(t, func(t *testing.T) { requireOrder(t, dir, release != v03, expire) })
+					requireHealthy(t, dir)
+				})
+			}
+		}
+	}
+}
+
+// requireOrder finishes the jobs of writeOrdered, and a new one of each topic. With expire, retention moves them first.
+func requireOrder(t *testing.T, dir string, redriven, expire bool) {
+	time.Sleep(time.Until(time.UnixMilli(writtenAt).Add(2 * time.Minute)))
+	s, ordered := open(t, dir, nil), &workqueue.Options{Ordered: true}
+	w := &writer{Store: s}
+	want := map[string][]string{
+		"Moved":    {"1, attempt 2", "2, attempt 1", "3, attempt 1", "new, attempt 1"},
+		"Blocked":  {"1, attempt 2", "2, attempt 1", "3, attempt 1", "new, attempt 1"},
+		"Redriven": {"0, attempt 1", "1, attempt 2", "2, attempt 1", "new, attempt 1"}, // a letter of v0.4.0 has the rank of its original
+	}
+	if !redriven {
+		want["Redriven"] = want["Redriven"][1:]
+	}
+	var queues []*workqueue.Queue
+	for topic := range want {
+		w.put(t.Context(), topic, 0, "new")
+		q, err := workqueue.Open(s, topic, topic, ordered)
+		require.NoError(t, err)
+		queues = append(queues, q)
+	}
+	if expire {
+		w.expireAll(t.Context())
+	}
+	for _, q := range queues {
+		w.keep(q.Close(t.Context()))
+	}
+	require.NoError(t, w.err)
+	require.Empty(t, finishJobs(t, s, "Blocked", "Blocked", ordered))
+	time.Sleep(time.Hour)
+	for topic, jobs := range want {
+		require.Equal(t, jobs, finishJobs(t, s, topic, topic, ordered), topic)
+	}
+	require.NoError(t, s.Close(t.Context()))
+}
