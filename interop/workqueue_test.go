@@ -105,7 +105,7 @@ func (s *shifts) popInOrder() (bodies []string) {
 			"bornTime="+strconv.FormatInt(time.Now().UnixMilli(), 10), nil)
 		if err != nil {
 			require.NotNil(s.t, resp, "%v", err)
-			require.EqualValues(s.t, remoting.PollingTimeout, resp.Code, resp.Remark)
+			require.Equal(s.t, remoting.PollingTimeout, resp.Code, resp.Remark)
 			misses++
 			time.Sleep(100 * time.Millisecond)
 			continue
