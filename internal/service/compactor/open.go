@@ -229,7 +229,10 @@ func (c *comparison) check(e *compactlog.Entry) {
 	if e.QueueOffset >= c.end {
 		tornTail := e.Err != nil && c.unclean && c.matched
 		c.differs = c.differs || tornTail
-		c.test(c.end-1, func(last *compactlog.Entry) bool { return !c.matched && c.good < c.end && last.StoreTime > e.StoreTime })
+		c.test(c.end-1, func(last *compactlog.Entry) bool {
+			looksRestarted := !c.matched && c.good < c.end && last.StoreTime > e.StoreTime
+			return looksRestarted && !c.awaitsUnitsFrom(c.end)
+		})
 		return
 	}
 	c.test(e.QueueOffset, func(original *compactlog.Entry) bool {

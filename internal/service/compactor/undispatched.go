@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
 // RepairUndispatched repairs the torn copies of the records between two physical offsets. Call it after [Service.Open] if a full
@@ -23,6 +24,19 @@ func (s *Service) RepairUndispatched(from, to int64) (failure error) {
 		}
 	})
 	return errors.Join(err, failure)
+}
+
+// awaitsUnitsFrom reports whether a postponed replay will add a unit at or after a queue offset. The queue's end proves nothing then.
+func (q *queue) awaitsUnitsFrom(at int64) (awaits bool) {
+	rd := q.store.Reader()
+	_, end := rd.Bounds()
+	_, err := q.store.Log().Scan(context.Background(), rd.Dispatched(), end, func(r *commitlog.Record) {
+		ofQueue := r.SysFlag.Queued() && derive.IsOwn(r, q.name.Topic, q.name.QueueID)
+		if ofQueue && r.QueueOffset >= at {
+			awaits = true
+		}
+	})
+	return awaits || err != nil // in doubt, the copies stay
 }
 
 // repairIfTorn compares the copy at a queue offset with its original. If a torn one cannot be repaired, the copies end before it.

@@ -363,6 +363,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9530697: "a cut takes back an offset past the end of a queue whose messages have expired since",
 		9544579: "a timer waits again after a skip of its done list, and retention moves it past its first delivery",
 		9551935: "a member leaves a group past the end, and a follower copies its store",
+		9563949: "a full disk postpones the rebuild of a compacted queue, and the clock has gone back",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)

@@ -20,6 +20,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -27,6 +28,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -90,6 +92,31 @@ func TestALostQueueContinuesAfterItsTrim(t *testing.T) {
 	p.kill()
 	p.set("new", "3")
 	require.Equal(t, []int64{2}, p.check())
+}
+
+// The replay stops after the queue's first file. Its last unit is then newer than the only copy, as if the queue had begun again.
+func TestAPostponedReplayLeavesTheCopiesOfALostQueue(t *testing.T) {
+	p := newPrices(t)
+	perFile := p.opts.QueueSegmentSize / consumequeue.UnitSize
+	for range perFile {
+		p.set("a", "old")
+	}
+	p.clock.Add(-time.Hour.Milliseconds())
+	p.set("a", "new")
+	p.compact()
+	require.NoError(t, p.Close(t.Context()))
+	require.NoError(t, safefile.RemoveAll(p.disk, "consumequeue/Prices"))
+
+	o, disk := *p.opts, crashfs.New(p.disk)
+	o.FS = disk
+	secondFile := mappedfile.SegmentName(o.QueueSegmentSize)
+	disk.Fail(crashfs.OpCreate, "*.Prices.0."+secondFile, syscall.ENOSPC)
+	disk.Fail(crashfs.OpCreate, "consumequeue/Prices/0/"+secondFile, syscall.ENOSPC)
+	s, err := rocketstore.Open("", &o)
+	require.NoError(t, err)
+	defer func() { _ = s.Abandon() }()
+	require.Zero(t, s.Report().Dispatched, "the replay is postponed")
+	require.Empty(t, textOfWarnings(s, recovery.KindCompaction))
 }
 
 func TestAnErasedCopyLosesTheChecksumOfItsText(t *testing.T) {
