@@ -184,7 +184,13 @@ func TestOpenRefusesByName(t *testing.T) {
 
 func TestPromptJobsCostAlmostNoRecords(t *testing.T) {
 	longtest.Only(t)
-	for n, pause := range map[int]time.Duration{5000: 0, 60: 700 * time.Millisecond} {
+	for _, c := range []struct {
+		n     int
+		pause time.Duration
+		// With an order, acknowledgements are written too: several in one batch, or each at its tick, before the offset.
+		mostInOrder int
+	}{{5000, 0, 5000 / 4}, {60, 700 * time.Millisecond, 60 * 6}} {
+		n, pause := c.n, c.pause
 		inBothOrders(t, func(r *rig) {
 			r.start()
 			for i := range n {
@@ -200,7 +206,11 @@ func TestPromptJobsCostAlmostNoRecords(t *testing.T) {
 				r.ok(err)
 				records++
 			}
-			require.LessOrEqual(r, records-n, n/10)
+			most := n / 10
+			if r.rules.Ordered {
+				most = c.mostInOrder
+			}
+			require.LessOrEqual(r, records-n, most)
 		})
 	}
 }

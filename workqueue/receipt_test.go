@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
@@ -143,7 +142,9 @@ func TestAMessageThatArrivesDuringAnEmptyRoundWakesItsReceiver(t *testing.T) {
 	require.NoError(t, err)
 	put := func(body string) {
 		_, err := store.Put(ctx, &message.Message{Topic: topic, Body: []byte(body)})
-		assert.NoError(t, err)
+		if err != nil {
+			t.Error(err)
+		}
 		time.Sleep(50 * time.Millisecond) // for dispatch
 	}
 	request := &jobs.Request{Max: 1, Invisible: time.Hour, Match: func(m *message.Message) bool {
