@@ -117,7 +117,9 @@ func (q *queue) open(unclean bool) (string, error) {
 			return "", err
 		}
 	}
-	if end := q.floor(); q.copied() > end && q.endsWithDeletion() && q.opts.Member == nil {
+	end := q.floor()
+	looksDeleted := q.copied() > end && q.endsWithDeletion() && q.opts.Member == nil
+	if looksDeleted && !q.awaitsUnits(end, q.opts.Removals.DeletedAt(q.name.Topic)) {
 		return q.startAgain(end) // the deletion was interrupted
 	}
 	return q.reconcile(unclean)
@@ -231,7 +233,7 @@ func (c *comparison) check(e *compactlog.Entry) {
 		c.differs = c.differs || tornTail
 		c.test(c.end-1, func(last *compactlog.Entry) bool {
 			looksRestarted := !c.matched && c.good < c.end && last.StoreTime > e.StoreTime
-			return looksRestarted && !c.awaitsUnitsFrom(c.end)
+			return looksRestarted && !c.awaitsUnits(c.end, 0)
 		})
 		return
 	}

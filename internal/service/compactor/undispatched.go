@@ -26,13 +26,14 @@ func (s *Service) RepairUndispatched(from, to int64) (failure error) {
 	return errors.Join(err, failure)
 }
 
-// awaitsUnitsFrom reports whether a postponed replay will add a unit at or after a queue offset. The queue's end proves nothing then.
-func (q *queue) awaitsUnitsFrom(at int64) (awaits bool) {
+// awaitsUnits reports whether a postponed replay will add a unit at or after a queue offset, for a record past a physical offset.
+// The queue's end proves nothing then.
+func (q *queue) awaitsUnits(at, physical int64) (awaits bool) {
 	rd := q.store.Reader()
 	_, end := rd.Bounds()
 	_, err := q.store.Log().Scan(context.Background(), rd.Dispatched(), end, func(r *commitlog.Record) {
 		ofQueue := r.SysFlag.Queued() && derive.IsOwn(r, q.name.Topic, q.name.QueueID)
-		if ofQueue && r.QueueOffset >= at {
+		if ofQueue && r.QueueOffset >= at && r.PhysicalOffset >= physical {
 			awaits = true
 		}
 	})

@@ -364,6 +364,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9544579: "a timer waits again after a skip of its done list, and retention moves it past its first delivery",
 		9551935: "a member leaves a group past the end, and a follower copies its store",
 		9563949: "a full disk postpones the rebuild of a compacted queue, and the clock has gone back",
+		9570465: "a full disk postpones the rebuild of a compacted queue whose topic was deleted and made again",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)

@@ -103,15 +103,31 @@ func TestAPostponedReplayLeavesTheCopiesOfALostQueue(t *testing.T) {
 	}
 	p.clock.Add(-time.Hour.Milliseconds())
 	p.set("a", "new")
+	p.checkPostponedRebuild(p.opts.QueueSegmentSize)
+}
+
+// Without units, the queue looks as if the deletion had followed its last message.
+func TestAPostponedReplayLeavesTheCopiesOfARecreatedTopic(t *testing.T) {
+	p := newPrices(t)
+	p.set("a", "deleted")
+	require.NoError(t, p.DeleteTopic(t.Context(), "Prices"))
+	require.NoError(t, p.SetCompacted("Prices"))
+	p.set("a", "new")
+	p.checkPostponedRebuild(0)
+}
+
+// checkPostponedRebuild loses the queue, and opens the store without room for the queue's file that begins at a byte.
+func (p *prices) checkPostponedRebuild(start int64) {
+	t := p.t
 	p.compact()
 	require.NoError(t, p.Close(t.Context()))
 	require.NoError(t, safefile.RemoveAll(p.disk, "consumequeue/Prices"))
 
 	o, disk := *p.opts, crashfs.New(p.disk)
 	o.FS = disk
-	secondFile := mappedfile.SegmentName(o.QueueSegmentSize)
-	disk.Fail(crashfs.OpCreate, "*.Prices.0."+secondFile, syscall.ENOSPC)
-	disk.Fail(crashfs.OpCreate, "consumequeue/Prices/0/"+secondFile, syscall.ENOSPC)
+	file := mappedfile.SegmentName(start)
+	disk.Fail(crashfs.OpCreate, "*.Prices.0."+file, syscall.ENOSPC)
+	disk.Fail(crashfs.OpCreate, "consumequeue/Prices/0/"+file, syscall.ENOSPC)
 	s, err := rocketstore.Open("", &o)
 	require.NoError(t, err)
 	defer func() { _ = s.Abandon() }()
