@@ -55,7 +55,7 @@ func (s *Service) countRevives() (unrevived, total int64) {
 const cheapSweep = 1024
 
 // isSweepWorthIt weighs the records that have come since the last sweep against what it must read, which is the state of all groups.
-// So each new record pays for reading at most four, however many retries and messages wait.
+// So each new record pays for reading at most four, however many queues, retries and messages wait.
 func (u *upkeep) isSweepWorthIt(unrevived, added int64) bool {
 	if unrevived == 0 {
 		return false
@@ -63,7 +63,7 @@ func (u *upkeep) isSweepWorthIt(unrevived, added int64) bool {
 	toRead := unrevived
 	for _, g := range u.table.Load().all() {
 		g.mu.Lock()
-		toRead += int64(1 + len(g.timeline) + g.lines.waiting)
+		toRead += int64(len(g.groupQueues) + len(g.timeline) + g.lines.waiting)
 		g.mu.Unlock()
 	}
 	wasCut := added < 0

@@ -20,7 +20,8 @@ type comparison struct {
 	subject agreement.Subject
 	ways    []agreement.Way
 	// lostJobs is set after a skip of a record about jobs. An export may then ask that the source restores them first.
-	lostJobs bool
+	lostJobs   bool
+	hasExpired bool // retention has deleted a segment
 }
 
 // compareCopies keeps a closed store for the ways to ask and to copy.
@@ -39,7 +40,7 @@ func (w *world) keepForWays(cuts bool) {
 		return
 	}
 	c := comparison{subject: agreement.Subject{Files: copyFiles(w.disk.power), Options: w.shape, Now: w.now(), IDs: batchIDs}}
-	c.lostJobs = w.model.hasLost(isJobRecord)
+	c.lostJobs, c.hasExpired = w.model.hasLost(isJobRecord), w.model.start > 0
 	s := &c.subject
 	s.Options.DelayLevels, s.Options.DedupWindow = w.opts.DelayLevels, w.opts.DedupWindow
 	if slices.ContainsFunc(w.model.batches, func(b *batch) bool { return len(b.ids) > 0 && !believed(b.last(), w.now()) }) {
@@ -157,6 +158,9 @@ func compare(t *testing.T, comparisons []comparison) *violation {
 			got, err := way.Run(t, &c.subject)
 			if c.lostJobs && err != nil && strings.Contains(err.Error(), "which only the source can trace") {
 				continue
+			}
+			if c.hasExpired { // a copy of the log has the version only while a record needs it
+				delete(got, "format")
 			}
 			if want == nil {
 				first, want = got, got.AsWanted()

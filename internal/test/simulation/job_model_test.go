@@ -240,6 +240,13 @@ func (m *model) holdsJobState(r *record) bool {
 
 // repeatJobs records a lost record about jobs. It may have ended an attempt from before a reset, whose time then holds again.
 func (m *model) repeatJobs() {
+	for _, c := range m.crews {
+		if c.hasOrder() && !c.pops { // the record may have held messages that only waited behind their key
+			for _, j := range m.jobsOf(c) {
+				j.repeats = j.repeats || c.OrderByKey || m.deletes || m.start > 0
+			}
+		}
+	}
 	m.eachJob(func(j *job) {
 		for state := j; state != nil; state = state.earlier {
 			j.repeats, j.latest = j.repeats || state.touched(), max(j.latest, state.latest)

@@ -46,6 +46,11 @@ func TestAWaitingReceiveRestsWhileDispatchIsStalledInABatch(t *testing.T) {
 		failures.Store(giveUp)
 		jobs, err := q.Receive(t.Context(), 10)
 		require.NoError(t, err)
+		if len(jobs) == 1 { // the batch has appeared between the looks at its two queues
+			more, err := q.Receive(t.Context(), 10)
+			require.NoError(t, err)
+			jobs = append(jobs, more...)
+		}
 		require.Len(t, jobs, 2)
 		require.NoError(t, s.Close(t.Context()))
 	})
