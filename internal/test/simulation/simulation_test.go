@@ -332,4 +332,6 @@ var rareMeetings = map[uint64]string{
 	308490052: "a cut of the only timer while the clock shows 1970",
 	308492360: "a broken batch, and a group that later passes the gap of a cut",
 	323380420: "a topic gains a queue after a work queue has listed it, and a copy follows",
+	30000382:  "a copy of a log whose last check point of a job with a key has expired",
+	30000484:  "a cut of the whole log, and a group that has read from it",
 }
