@@ -232,7 +232,7 @@ func (e *queueEditor) keepTail(end int64) {
 	if emptied {
 		shown = 0
 	}
-	keepEnd(e.saved, queueOf(e.last), next, shown)
+	keepEnd(e.saved, queueOf(e.last), given, shown)
 	if emptied && tail.HasAnchor() {
 		e.anchor(path.Dir(e.gap[0].file), tail)
 	}

@@ -365,6 +365,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9551935: "a member leaves a group past the end, and a follower copies its store",
 		9563949: "a full disk postpones the rebuild of a compacted queue, and the clock has gone back",
 		9570465: "a full disk postpones the rebuild of a compacted queue whose topic was deleted and made again",
+		9585399: "a cut takes the whole log, of which a group has read a message",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)

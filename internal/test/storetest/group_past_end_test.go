@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/repair"
 )
 
 // putSeven puts seven messages into T/0, and returns their bodies.
@@ -308,4 +309,23 @@ func TestTruncateRefusesToTakeBackWorkThatEndsInAGap(t *testing.T) {
 
 	s = open(t, dir, o)
 	require.ErrorContains(t, s.Truncate(t.Context(), cut), "the work of group G in T/0, whose input has expired")
+}
+
+// An empty log has nothing for a filler to point to, so only the saved end keeps the offsets that the group has read.
+func TestACutOfTheWholeLogKeepsTheOffsetsThatAGroupHasRead(t *testing.T) {
+	fsys, o := memfs.New(), small()
+	o.FS = fsys
+	s := open(t, "", o)
+	putFive(t, s)
+	s.SetConsumerOffset("T", "G", 0, 3)
+	require.NoError(t, s.Close(t.Context()))
+	r, err := repair.Open(fsys)
+	require.NoError(t, err)
+	_, err = r.Cut(t.Context(), 0)
+	require.NoError(t, err)
+	require.NoError(t, r.Close())
+
+	put, err := open(t, "", o).Put(t.Context(), msg("T", 0, "next", "", ""))
+	require.NoError(t, err)
+	require.EqualValues(t, 3, put.QueueOffset)
 }
