@@ -30,7 +30,9 @@ func (c *Counter) Before(table *consumequeue.Table, physical int64, logEnd func(
 			continue
 		}
 		_, at := q.Bounds()
-		if c.counted[q] != at && logEnd() > physical {
+		if q.Reserved() > at && len(q.Segments()) == 0 { // its bounds wait for a postponed replay, and recovery counts its saved end
+			at = q.Reserved()
+		} else if c.counted[q] != at && logEnd() > physical {
 			if at, err = q.MinFor(physical); err != nil {
 				return 0, err
 			}

@@ -366,6 +366,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9563949: "a full disk postpones the rebuild of a compacted queue, and the clock has gone back",
 		9570465: "a full disk postpones the rebuild of a compacted queue whose topic was deleted and made again",
 		9585399: "a cut takes the whole log, of which a group has read a message",
+		9586367: "a checkpoint follows a postponed replay while a queue has only a saved end, and a unit is zeroed",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
