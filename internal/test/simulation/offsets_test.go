@@ -191,12 +191,9 @@ func (o offsets) possible(q queue) (list []int64) {
 
 // loaded checks the offsets of a store.
 func (o offsets) loaded(s *rocketstore.Store) {
-	_, logEnd := s.Bounds()
 	for _, q := range distinctQueues {
 		got := s.Cursor(q.topic, consumerGroup, q.id).Offset()
-		// An empty log is a new one, whose queues begin at 0. So a group goes back there after a cut of the whole log, and skips nothing.
-		beginsAgain := logEnd == 0 && got == 0
-		if len(o[q]) > 0 && !slices.Contains(o.possible(q), got) && !beginsAgain {
+		if len(o[q]) > 0 && !slices.Contains(o.possible(q), got) {
 			fail("the group's offset in %v is %d, want one of %v", q, got, o.possible(q))
 		}
 		o[q] = []move{{offset: got}}
