@@ -159,7 +159,7 @@ func (d *disk) space() (r room) {
 }
 
 // restart replaces the files with those that a power cut has left. Deleted files may be back, and holes are filled. Neither
-// takes the blocks of the reserve, and the holes of the log do not take those of lost queues.
+// takes the blocks of the reserve, and the holes of the logs do not take those of lost queues.
 func (d *disk) restart(image mappedfile.FS) {
 	r := d.room
 	had, before := r.reserveLeft(), r.segmentBlocks()
@@ -172,12 +172,18 @@ func (d *disk) restart(image mappedfile.FS) {
 	r.fit(had)
 }
 
-// segmentBlocks returns the bytes that each file of the log takes.
+// segmentBlocks returns the bytes that each file of the commit log and of the compaction logs takes.
 func (r *room) segmentBlocks() map[string]int64 {
 	all := map[string]int64{}
-	entries, _ := r.files.ReadDir(layout.CommitLog) // a new store has no such folder
-	for _, e := range entries {
-		all[e.Name()] = fileinfo.EntryBlocks(e)
+	for dirs := []string{layout.CommitLog, layout.Compaction}; len(dirs) > 0; dirs = dirs[1:] {
+		entries, _ := r.files.ReadDir(dirs[0]) // a new store has no such folder
+		for _, e := range entries {
+			if name := path.Join(dirs[0], e.Name()); e.IsDir() {
+				dirs = append(dirs, name)
+			} else {
+				all[name] = fileinfo.EntryBlocks(e)
+			}
+		}
 	}
 	return all
 }

@@ -365,6 +365,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9551935: "a member leaves a group past the end, and a follower copies its store",
 		9563949: "a full disk postpones the rebuild of a compacted queue, and the clock has gone back",
 		9570465: "a full disk postpones the rebuild of a compacted queue whose topic was deleted and made again",
+		9584577: "a power cut fills the holes of the compaction logs while the queues are lost",
 		9585399: "a cut takes the whole log, of which a group has read a message",
 		9586367: "a checkpoint follows a postponed replay while a queue has only a saved end, and a unit is zeroed",
 	} {
