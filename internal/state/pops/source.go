@@ -45,7 +45,6 @@ func Unrevived(src Source) (all []Range) {
 	return all
 }
 
-
 // Journal returns the records whose marks may be valid.
 func Journal(src Source) Range {
 	first, end := src.Bounds(names.JobsTopic, 0)
