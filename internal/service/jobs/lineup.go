@@ -106,7 +106,8 @@ func (g *group) joinAllLines() error { return g.joinLines(math.MaxInt) }
 
 // joinLine gives a job its line. One whose record is gone gets none: the attempt to hand it out deals with that.
 func (g *group) joinLine(j *job) error {
-	if j.line != nil || j.gq.jobs[j.offset] != j {
+	logStart, _ := g.store.Reader().Bounds()
+	if j.line != nil || j.gq.jobs[j.offset] != j || j.physical < logStart {
 		return nil
 	}
 	wasPoppedWithoutOrder := j.gq.From == pops.FromTopic && j.hasPoint() && j.tries > 0
