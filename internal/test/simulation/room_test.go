@@ -178,7 +178,8 @@ func (r *room) segmentBlocks() map[string]int64 {
 	for dirs := []string{layout.CommitLog, layout.Compaction}; len(dirs) > 0; dirs = dirs[1:] {
 		entries, _ := r.files.ReadDir(dirs[0]) // a new store has no such folder
 		for _, e := range entries {
-			if name := path.Join(dirs[0], e.Name()); e.IsDir() {
+			name := path.Join(dirs[0], e.Name())
+			if e.IsDir() {
 				dirs = append(dirs, name)
 			} else {
 				all[name] = fileinfo.EntryBlocks(e)

@@ -334,5 +334,5 @@ var rareMeetings = map[uint64]string{
 	323380420: "a topic gains a queue after a work queue has listed it, and a copy follows",
 	30000382:  "a copy of a log whose last check point of a job with a key has expired",
 	30000484:  "a cut of the whole log, and a group that has read from it",
-	30100480: "an export, and an ordered job whose message was deleted by force",
+	30100480:  "an export, and an ordered job whose message was deleted by force",
 }
