@@ -208,7 +208,7 @@ func (e *edit) commit(ctx context.Context) error {
 		e.draft.Hurry() // deletion may wait for the edit
 	}
 	e.g.mu.Unlock()
-	defer e.g.mu.Lock()
+	defer e.g.lockSoon()
 	return e.g.store.Commit(ctx, e.draft)
 }
 
