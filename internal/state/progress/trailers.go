@@ -97,10 +97,12 @@ func (p *Tables) SignNext() {
 	p.MarkUnsaved()
 }
 
-// UndoTrailer takes back an offset of a batch that is cut.
+// UndoTrailer takes back an offset of a batch that is cut. If the cut is interrupted, the file lacks a trailer that stays in the log.
+// So the next save signs the file, and [Tables.Replay] does not take this change for that of another program.
 func (p *Tables) UndoTrailer(o batchlog.Offset) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.offsets.Sign = true
 	at, ok := p.offsets.At(o.Topic, o.Group, o.QueueID)
 	setBack := at < o.Before && at != o.Offset
 	overruled := !ok || setBack // since the batch
