@@ -3,6 +3,7 @@ package simulation
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +23,8 @@ type comparison struct {
 	// lostJobs is set after a skip of a record about jobs. An export may then ask that the source restores them first.
 	lostJobs   bool
 	hasExpired bool // retention has deleted a segment
+	// pastEnd lists the queues in which strayGroup is still past the end.
+	pastEnd []names.Queue
 }
 
 // compareCopies keeps a closed store for the ways to ask and to copy.
@@ -33,14 +36,14 @@ func (w *world) compareCuts() { w.keepForWays(true) }
 // keepForWays only copies the files. The ways have their own clocks, so they run when the history is over.
 func (w *world) keepForWays(cuts bool) {
 	defer w.open()
-	pastEnd := w.isStillPastEnd()
+	pastEnd := w.stillPastEnd()
 	w.stop(alive)
 	live := w.model.live()
 	if !w.model.clean || len(live) < 2 {
 		return
 	}
 	c := comparison{subject: agreement.Subject{Files: copyFiles(w.disk.power), Options: w.shape, Now: w.now(), IDs: batchIDs}}
-	c.lostJobs, c.hasExpired = w.model.hasLost(isJobRecord), w.model.start > 0
+	c.lostJobs, c.hasExpired, c.pastEnd = w.model.hasLost(isJobRecord), w.model.start > 0, pastEnd
 	s := &c.subject
 	s.Options.DelayLevels, s.Options.DedupWindow = w.opts.DelayLevels, w.opts.DedupWindow
 	if slices.ContainsFunc(w.model.batches, func(b *batch) bool { return len(b.ids) > 0 && !believed(b.last(), w.now()) }) {
@@ -89,7 +92,6 @@ func (w *world) keepForWays(cuts bool) {
 			strings.HasPrefix(way.Name, "export") && w.model.keyed.gaveUp,        // it finds values in the commit log that a cut gave up
 			way.Name == "export" && w.model.hasLost(w.model.isRollback),          // only a consumer offset may still know the end, and that is state
 			follows(&way) && w.model.hasLost(isKeyed),                            // the protocol carries only the commit log, where those bytes are gone
-			movesGroups(&way) && pastEnd,                                         // a follower lowers the group, and a backup opens as after a crash, which moves the queue
 			way.Name == "why" && w.model.mayHaveTwinJobs():                       // it counts messages
 			continue
 		}
@@ -150,6 +152,25 @@ func (m *model) hasLost(is func(*record) bool) bool {
 	return m.skipped && slices.ContainsFunc(m.ends.numbered, func(r *record) bool { return !names.IsLight(string(r.Topic)) && is(r) && !slices.Contains(m.log, r) })
 }
 
+// comparable returns the facts that a way must share with the others. Where strayGroup is past the end, a follower lowers the
+// group. A backup opens as after a crash, which moves the end of the queue instead.
+func (c *comparison) comparable(way *agreement.Way, facts agreement.Facts) agreement.Facts {
+	if !movesGroups(way) {
+		return facts
+	}
+	facts = maps.Clone(facts)
+	for _, q := range c.pastEnd {
+		delete(facts, "end "+q.String())
+		delete(facts, "offset "+q.String()+" "+strayGroup)
+		for name, value := range facts {
+			if strings.HasPrefix(name, "offset "+q.String()+" ") {
+				facts[name], _, _ = strings.Cut(value, " of ") // the end of the queue follows
+			}
+		}
+	}
+	return facts
+}
+
 // compare returns the first way that disagrees with the first way of its comparison, or nil.
 func compare(t *testing.T, comparisons []comparison) *violation {
 	for i, c := range comparisons {
@@ -165,7 +186,7 @@ func compare(t *testing.T, comparisons []comparison) *violation {
 			if want == nil {
 				first, want = got, got.AsWanted()
 			}
-			wrong := way.Differences(want, got)
+			wrong := way.Differences(c.comparable(&way, want), c.comparable(&way, got))
 			if err != nil {
 				wrong = err.Error()
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -64,15 +65,15 @@ func (w *world) reviewStrays(logEnd int64) {
 	}
 }
 
-// isStillPastEnd reports whether the store has left the group past the end of a queue, as a member does.
-func (w *world) isStillPastEnd() bool {
+// stillPastEnd returns the queues past whose end the store has left the group, as a member does.
+func (w *world) stillPastEnd() (all []names.Queue) {
 	for q := range w.model.strays {
 		at, _ := w.store.ConsumerOffset(q.topic, strayGroup, q.id)
 		if info, _ := w.store.Queue(q.topic, q.id); at > info.Max {
-			return true
+			all = append(all, names.Queue{Topic: q.topic, ID: q.id})
 		}
 	}
-	return false
+	return all
 }
 
 // checkStrays checks that the group receives each message that was stored after the opening that found it.
@@ -368,6 +369,8 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9584577: "a power cut fills the holes of the compaction logs while the queues are lost",
 		9585399: "a cut takes the whole log, of which a group has read a message",
 		9586367: "a checkpoint follows a postponed replay while a queue has only a saved end, and a unit is zeroed",
+
+		31100473: "an edit of the offsets file, and a Truncate across a topic's deletion that is killed before it cuts",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
