@@ -136,7 +136,7 @@ func follows(w *agreement.Way) bool {
 // movesGroups reports whether a way makes a store that treats a group past the end by its own state.
 func movesGroups(w *agreement.Way) bool {
 	copies := w.Kind == agreement.Copy && w.Name != "original"
-	return copies || follows(w)
+	return copies || follows(w) || w.Name == "restore"
 }
 
 func isKeyed(r *record) bool { return string(r.Topic) == keyedTopic }

@@ -371,6 +371,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		9586367: "a checkpoint follows a postponed replay while a queue has only a saved end, and a unit is zeroed",
 
 		31100473: "an edit of the offsets file, and a Truncate across a topic's deletion that is killed before it cuts",
+		32101373: "a member leaves a group past the end, and an earlier backup is restored",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
