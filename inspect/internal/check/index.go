@@ -29,21 +29,13 @@ type indexChecker struct {
 	started    bool // an entry has matched a record
 	unread     bool // a file was unreadable, so missing keys are not reported
 	// Runs of records without entries: between two entries, before the first, and after the last.
-	missing, before, after *keysMissing
+	missing, before, after *absence
 	want                   []int32 // key hashes of the current record that are not matched yet
 	wanted                 []int32 // backing array of want
 	current                *read.LogRecord
 	warmed                 int32 // keeps the compiler from removing the reads in warm
 	bases                  [256]topicBase
 	each                   func(*indexItem) // compares an entry with the current record
-}
-
-// keysMissing is a run of records whose keys have no entries.
-type keysMissing struct {
-	from, to      int64 // physical offsets
-	records, keys int64
-	file          string // the index file where the first entry should be
-	offset        int64
 }
 
 // indexItem is an index entry. Number 0 marks the end of its file.
@@ -317,15 +309,15 @@ func (c *indexChecker) addMissing(r *read.LogRecord) error {
 		into = &c.before
 	}
 	if *into == nil {
-		*into = &keysMissing{from: r.PhysicalOffset}
+		*into = &absence{From: r.PhysicalOffset}
 		if next != nil {
-			(*into).file, (*into).offset = next.file.name, next.file.pos(next.number)
+			(*into).File, (*into).Offset = next.file.name, next.file.pos(next.number)
 		}
 	}
 	m := *into
-	m.to = r.PhysicalOffset + int64(r.Size)
-	m.records++
-	m.keys += int64(len(c.want))
+	m.To = r.PhysicalOffset + int64(r.Size)
+	m.Records++
+	m.Keys += int64(len(c.want))
 	return nil
 }
 
@@ -337,8 +329,8 @@ func (c *indexChecker) closeMissing() {
 		return
 	}
 	c.out.report(finding.Finding{
-		Kind: finding.MissingKeys, Severity: finding.Warning, File: m.file, Offset: m.offset, From: m.from, To: m.to,
-		Text: fmt.Sprintf("%s of %s from %d on are not in the index", finding.Count(m.keys, "key", "keys"), finding.Count(m.records, "record", "records"), m.from),
+		Kind: finding.MissingKeys, Severity: finding.Warning, File: m.File, Offset: m.Offset, From: m.From, To: m.To,
+		Text: fmt.Sprintf("%s of %s from %d on are not in the index", finding.Count(m.Keys, "key", "keys"), finding.Count(m.Records, "record", "records"), m.From),
 	})
 }
 
@@ -354,8 +346,8 @@ func (c *indexChecker) finish(ctx context.Context) error {
 	}
 	if m := c.before; m != nil {
 		c.out.report(finding.Finding{
-			Kind: finding.MissingKeys, Severity: finding.Warning, File: m.file, From: m.from, To: m.to,
-			Text: fmt.Sprintf("the index starts after %s with keys; %s", finding.Count(m.records, "record", "records"), finding.Count(m.keys, "key is not found", "keys are not found")),
+			Kind: finding.MissingKeys, Severity: finding.Warning, File: m.File, From: m.From, To: m.To,
+			Text: fmt.Sprintf("the index starts after %s with keys; %s", finding.Count(m.Records, "record", "records"), finding.Count(m.Keys, "key is not found", "keys are not found")),
 		})
 	}
 	if m := c.after; m != nil {
@@ -364,8 +356,8 @@ func (c *indexChecker) finish(ctx context.Context) error {
 			severity = finding.Info
 		}
 		c.out.report(finding.Finding{
-			Kind: finding.IndexBehind, Severity: severity, File: derive.IndexDir, From: m.from, To: m.to,
-			Text: fmt.Sprintf("%s of %s at the end of the log are not in the index", finding.Count(m.keys, "key", "keys"), finding.Count(m.records, "record", "records")),
+			Kind: finding.IndexBehind, Severity: severity, File: derive.IndexDir, From: m.From, To: m.To,
+			Text: fmt.Sprintf("%s of %s at the end of the log are not in the index", finding.Count(m.Keys, "key", "keys"), finding.Count(m.Records, "record", "records")),
 		})
 	}
 	return nil

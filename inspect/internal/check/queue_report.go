@@ -41,7 +41,7 @@ func (c *queueChecker) spans() map[names.Queue]queueSpan {
 	spans := make(map[names.Queue]queueSpan, c.log.stats.Queues)
 	for topic, ids := range c.absent {
 		for id, a := range ids {
-			spans[names.Queue{Topic: topic, ID: id}] = queueSpan{end: a.to}
+			spans[names.Queue{Topic: topic, ID: id}] = queueSpan{end: a.To}
 		}
 	}
 	for topic, ids := range c.byTopic {
@@ -90,12 +90,12 @@ func (c *queueChecker) reportAbsent(indexed bool) {
 		recreation := c.recreation(topic)
 		for _, id := range slices.Sorted(maps.Keys(c.absent[topic])) {
 			a := c.absent[topic][id]
-			if c.deleted().HasAbsent(names.Queue{Topic: topic, ID: id}, a.last, recreation) {
+			if c.deleted().HasAbsent(names.Queue{Topic: topic, ID: id}, a.Last, recreation) {
 				continue
 			}
 			c.out.report(finding.Finding{
-				Kind: finding.MissingQueue, Severity: severity, File: path.Join(derive.QueueDir, topic, strconv.Itoa(int(id))), From: a.from, To: a.to,
-				Text: fmt.Sprintf("the log has %s of %s/%d, but the queue has no files; the first is in %s at %d", finding.Count(a.records, "record", "records"), topic, id, a.file, a.offset),
+				Kind: finding.MissingQueue, Severity: severity, File: path.Join(derive.QueueDir, topic, strconv.Itoa(int(id))), From: a.From, To: a.To,
+				Text: fmt.Sprintf("the log has %s of %s/%d, but the queue has no files; the first is in %s at %d", finding.Count(a.Records, "record", "records"), topic, id, a.File, a.Offset),
 			})
 		}
 	}
@@ -114,21 +114,21 @@ func (c *queueChecker) checkpointCoversQueues() bool {
 func (c *queueChecker) finishQueue(ctx context.Context, q *checkedQueue) error {
 	c.reportRecreated(q)
 	if a := q.before; a != nil {
-		c.out.report(c.atUnit(q, a.from, finding.Finding{
-			Kind: finding.MissingUnits, Severity: finding.Error, From: a.from, To: a.to,
-			Text: fmt.Sprintf("the log has %s of %s before the queue's first file; the first is in %s at %d", finding.Count(a.records, "record", "records"), read.QueueName(q.QueueFiles), a.file, a.offset),
+		c.out.report(c.atUnit(q, a.From, finding.Finding{
+			Kind: finding.MissingUnits, Severity: finding.Error, From: a.From, To: a.To,
+			Text: fmt.Sprintf("the log has %s of %s before the queue's first file; the first is in %s at %d", finding.Count(a.Records, "record", "records"), read.QueueName(q.QueueFiles), a.File, a.Offset),
 		}))
 	}
 	if a := q.blank; a != nil {
-		c.out.report(c.atUnit(q, a.from, finding.Finding{
-			Kind: finding.MissingUnits, Severity: finding.Error, From: a.from, To: a.to, Found: "a filler",
-			Text: fmt.Sprintf("the log has %s of %s with a filler instead of a unit; the first is in %s at %d", finding.Count(a.records, "record", "records"), read.QueueName(q.QueueFiles), a.file, a.offset),
+		c.out.report(c.atUnit(q, a.From, finding.Finding{
+			Kind: finding.MissingUnits, Severity: finding.Error, From: a.From, To: a.To, Found: "a filler",
+			Text: fmt.Sprintf("the log has %s of %s with a filler instead of a unit; the first is in %s at %d", finding.Count(a.Records, "record", "records"), read.QueueName(q.QueueFiles), a.File, a.Offset),
 		}))
 	}
 	if a := q.late; a != nil {
-		c.out.report(c.atUnit(q, a.from, finding.Finding{
-			Kind: finding.QueueBehind, Severity: c.log.stats.lagSeverity(), From: a.from, To: a.to,
-			Text: fmt.Sprintf("the log has %s of %s after the last unit; the first is in %s at %d", finding.Count(a.records, "record", "records"), read.QueueName(q.QueueFiles), a.file, a.offset),
+		c.out.report(c.atUnit(q, a.From, finding.Finding{
+			Kind: finding.QueueBehind, Severity: c.log.stats.lagSeverity(), From: a.From, To: a.To,
+			Text: fmt.Sprintf("the log has %s of %s after the last unit; the first is in %s at %d", finding.Count(a.Records, "record", "records"), read.QueueName(q.QueueFiles), a.File, a.Offset),
 		}))
 	}
 	if q.batch != nil {

@@ -66,23 +66,34 @@ type checkedQueue struct {
 	delays     delayRule // used only in the delay topic
 }
 
-// absence is a run of records without a unit.
+// absence is a run of records that lack their queue units, redo units or index entries. It is part of the saved state.
 type absence struct {
-	file     string // position of the first record
-	offset   int64
-	from, to int64 // queue offsets
-	records  int64
-	last     int64 // physical offset of the last record
+	// File and Offset are the position of the first record, or where its redo unit or index entry should be.
+	File   string `json:"file"`
+	Offset int64  `json:"offset"`
+	// From and To are queue offsets for the units of a queue, and physical offsets otherwise.
+	From    int64 `json:"from"`
+	To      int64 `json:"to"`
+	Records int64 `json:"records"`
+	Keys    int64 `json:"keys,omitempty"` // only for the index
+	Last    int64 `json:"last,omitempty"` // physical offset of the last record; only from add
+}
+
+func (a *absence) clone() *absence {
+	if a == nil {
+		return nil
+	}
+	return new(*a)
 }
 
 func (a *absence) add(r *read.LogRecord, queueOffset int64) *absence {
 	if a == nil {
-		a = &absence{from: queueOffset, to: queueOffset + 1}
-		a.file, a.offset = read.PlaceOf(r)
+		a = &absence{From: queueOffset, To: queueOffset + 1}
+		a.File, a.Offset = read.PlaceOf(r)
 	}
-	a.from, a.to = min(a.from, queueOffset), max(a.to, queueOffset+1)
-	a.records++
-	a.last = r.PhysicalOffset
+	a.From, a.To = min(a.From, queueOffset), max(a.To, queueOffset+1)
+	a.Records++
+	a.Last = r.PhysicalOffset
 	return a
 }
 

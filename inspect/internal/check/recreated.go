@@ -45,7 +45,7 @@ func (c *queueChecker) reportRecreated(q *checkedQueue) {
 	if a := q.deleted; a != nil {
 		c.out.report(finding.Finding{
 			Kind: finding.DeletedTopic, Severity: finding.Info, File: q.Dir,
-			Text: fmt.Sprintf("the log has %s of %s from before the topic was deleted and created again", finding.Count(a.records, "record", "records"), read.QueueName(q.QueueFiles)),
+			Text: fmt.Sprintf("the log has %s of %s from before the topic was deleted and created again", finding.Count(a.Records, "record", "records"), read.QueueName(q.QueueFiles)),
 		})
 	}
 }

@@ -26,33 +26,22 @@ type State struct {
 
 // queueState is the saved state of a queue. A queue without files has only Absent.
 type queueState struct {
-	Topic  string                   `json:"topic"`
-	Queue  int32                    `json:"queue"`
-	Absent *absenceState            `json:"absent,omitempty"`
-	Runs   [][2]int64               `json:"runs,omitempty"`
-	Full   bool                     `json:"full,omitempty"`
-	LogEnd int64                    `json:"logEnd"`
-	Logged bool                     `json:"logged"`
-	Delay  *int64                   `json:"delay,omitempty"`
-	Parts  map[string]*absenceState `json:"parts,omitempty"` // late, blank, before, deleted
-}
-
-// absenceState is a saved absence or keysMissing.
-type absenceState struct {
-	File    string `json:"file"`
-	Offset  int64  `json:"offset"`
-	From    int64  `json:"from"`
-	To      int64  `json:"to"`
-	Records int64  `json:"records"`
-	Keys    int64  `json:"keys,omitempty"`
-	Last    int64  `json:"last,omitempty"`
+	Topic  string              `json:"topic"`
+	Queue  int32               `json:"queue"`
+	Absent *absence            `json:"absent,omitempty"`
+	Runs   [][2]int64          `json:"runs,omitempty"`
+	Full   bool                `json:"full,omitempty"`
+	LogEnd int64               `json:"logEnd"`
+	Logged bool                `json:"logged"`
+	Delay  *int64              `json:"delay,omitempty"`
+	Parts  map[string]*absence `json:"parts,omitempty"` // late, blank, before, deleted
 }
 
 // indexState is the saved state of the index comparison.
 type indexState struct {
-	Consumed int64                    `json:"consumed"` // entries and end marks
-	Started  bool                     `json:"started"`
-	Parts    map[string]*absenceState `json:"parts,omitempty"` // missing, before, behind
+	Consumed int64               `json:"consumed"` // entries and end marks
+	Started  bool                `json:"started"`
+	Parts    map[string]*absence `json:"parts,omitempty"` // missing, before, behind
 	// File is the partly compared index file. Marks holds the offsets and times of its first and last compared entry.
 	File  string   `json:"file,omitempty"`
 	Marks [5]int64 `json:"marks"`
@@ -81,35 +70,21 @@ func (c *checker) save(next int64) {
 	}
 	for topic, ids := range c.queues.absent {
 		for id, a := range ids {
-			s.Queues = append(s.Queues, queueState{Topic: topic, Queue: id, Absent: a.save()})
+			s.Queues = append(s.Queues, queueState{Topic: topic, Queue: id, Absent: a.clone()})
 		}
 	}
 	s.Index = c.index.save()
 	c.o.Save(s)
 }
 
-func (a *absence) save() *absenceState {
-	if a == nil {
-		return nil
-	}
-	return &absenceState{File: a.file, Offset: a.offset, From: a.from, To: a.to, Records: a.records, Last: a.last}
-}
-
-func (s *absenceState) load() *absence {
-	if s == nil {
-		return nil
-	}
-	return &absence{file: s.File, offset: s.Offset, from: s.From, to: s.To, records: s.Records, last: s.Last}
-}
-
 func (q *checkedQueue) save(topic string, id int32) queueState {
-	s := queueState{Topic: topic, Queue: id, Full: q.found.full, LogEnd: q.logEnd, Logged: q.logged, Parts: map[string]*absenceState{}}
+	s := queueState{Topic: topic, Queue: id, Full: q.found.full, LogEnd: q.logEnd, Logged: q.logged, Parts: map[string]*absence{}}
 	for _, r := range q.found.list {
 		s.Runs = append(s.Runs, [2]int64{r.from, r.to})
 	}
 	for name, a := range map[string]*absence{"late": q.late, "blank": q.blank, "before": q.before, "deleted": q.deleted} {
 		if a != nil {
-			s.Parts[name] = a.save()
+			s.Parts[name] = a.clone()
 		}
 	}
 	if q.delays.known {
@@ -124,32 +99,18 @@ func (q *checkedQueue) load(s queueState) {
 		q.found.list = append(q.found.list, run{r[0], r[1]})
 	}
 	q.logEnd, q.logged = s.LogEnd, s.Logged
-	q.late, q.blank, q.before = s.Parts["late"].load(), s.Parts["blank"].load(), s.Parts["before"].load()
-	q.deleted = s.Parts["deleted"].load()
+	q.late, q.blank, q.before = s.Parts["late"].clone(), s.Parts["blank"].clone(), s.Parts["before"].clone()
+	q.deleted = s.Parts["deleted"].clone()
 	if s.Delay != nil {
 		q.delays = delayRule{true, *s.Delay}
 	}
 }
 
-func (m *keysMissing) save() *absenceState {
-	if m == nil {
-		return nil
-	}
-	return &absenceState{File: m.file, Offset: m.offset, From: m.from, To: m.to, Records: m.records, Keys: m.keys}
-}
-
-func (s *absenceState) keys() *keysMissing {
-	if s == nil {
-		return nil
-	}
-	return &keysMissing{from: s.From, to: s.To, records: s.Records, keys: s.Keys, file: s.File, offset: s.Offset}
-}
-
 func (c *indexChecker) save() indexState {
-	s := indexState{Consumed: c.entries.dropped, Started: c.started, Parts: map[string]*absenceState{}}
-	for name, m := range map[string]*keysMissing{"missing": c.missing, "before": c.before, "behind": c.after} {
+	s := indexState{Consumed: c.entries.dropped, Started: c.started, Parts: map[string]*absence{}}
+	for name, m := range map[string]*absence{"missing": c.missing, "before": c.before, "behind": c.after} {
 		if m != nil {
-			s.Parts[name] = m.save()
+			s.Parts[name] = m.clone()
 		}
 	}
 	if len(c.entries.window) > 0 {
@@ -183,7 +144,7 @@ func (c *indexChecker) load(ctx context.Context, s *indexState, next int64) erro
 		}
 	}
 	c.started = s.Started
-	c.missing, c.before, c.after = s.Parts["missing"].keys(), s.Parts["before"].keys(), s.Parts["behind"].keys()
+	c.missing, c.before, c.after = s.Parts["missing"].clone(), s.Parts["before"].clone(), s.Parts["behind"].clone()
 	if len(c.entries.window) > 0 && c.entries.window[0].file.name == s.File {
 		f := c.entries.window[0].file
 		f.begin, f.firstOff, f.firstTime, f.lastOff, f.lastTime = s.Marks[0], s.Marks[1], s.Marks[2], s.Marks[3], s.Marks[4]
@@ -212,7 +173,7 @@ func (c *checker) resume(ctx context.Context) error {
 			if c.queues.absent[q.Topic] == nil {
 				c.queues.absent[q.Topic] = make(map[int32]*absence)
 			}
-			c.queues.absent[q.Topic][q.Queue] = q.Absent.load()
+			c.queues.absent[q.Topic][q.Queue] = q.Absent.clone()
 		case known != nil:
 			known.load(q)
 		}

@@ -236,10 +236,10 @@ func (c *transactionChecker) compareRedo(r *read.LogRecord) error {
 		c.redoLate = c.redoLate.add(r, r.PhysicalOffset)
 	default:
 		if c.noRedo == nil {
-			c.noRedo = &absence{from: r.PhysicalOffset, file: next.File, offset: next.Offset}
+			c.noRedo = &absence{From: r.PhysicalOffset, File: next.File, Offset: next.Offset}
 		}
-		c.noRedo.to = r.PhysicalOffset + int64(r.Size)
-		c.noRedo.records++
+		c.noRedo.To = r.PhysicalOffset + int64(r.Size)
+		c.noRedo.Records++
 	}
 	return err
 }
@@ -252,8 +252,8 @@ func (c *transactionChecker) closeNoRedo() {
 		return
 	}
 	c.out.report(finding.Finding{
-		Kind: finding.MissingRedo, Severity: finding.Error, File: a.file, Offset: a.offset, From: a.from, To: a.to,
-		Text: fmt.Sprintf("the redo log has no unit for %s of transactions, starting at %d", finding.Count(a.records, "record", "records"), a.from),
+		Kind: finding.MissingRedo, Severity: finding.Error, File: a.File, Offset: a.Offset, From: a.From, To: a.To,
+		Text: fmt.Sprintf("the redo log has no unit for %s of transactions, starting at %d", finding.Count(a.Records, "record", "records"), a.From),
 	})
 }
 
@@ -298,8 +298,8 @@ func (c *transactionChecker) finish(ctx context.Context) error {
 			what = "in the log, and there is no redo log"
 		}
 		c.out.report(finding.Finding{
-			Kind: finding.MissingRedo, Severity: c.log.stats.lagSeverity(), File: derive.RedoLogDir, From: a.from, To: a.to,
-			Text: fmt.Sprintf("%s of transactions %s; the first is in %s at %d", finding.Count(a.records, "record", "records"), what, a.file, a.offset),
+			Kind: finding.MissingRedo, Severity: c.log.stats.lagSeverity(), File: derive.RedoLogDir, From: a.From, To: a.To,
+			Text: fmt.Sprintf("%s of transactions %s; the first is in %s at %d", finding.Count(a.Records, "record", "records"), what, a.File, a.Offset),
 		})
 	}
 	for s, err := range transactions.StateTable(ctx, c.dir, c.out.report) {

@@ -18,31 +18,29 @@ import (
 // and why agree with opening.
 //
 // Opening learns of damage from recovery, which inspect does not run. After a clean stop recovery mends only the log's end, so
-// Outlook reads that end itself. It does so only if the answer depends on it. It misses other signs of a loss, such as units
+// Outlook reads that end itself. It does so only if a group is past the end. It misses other signs of a loss, such as units
 // past a sound end of the log: opening then moves the queue instead of the group.
 type Outlook struct {
-	table           *ends.Table
-	whole, troubled *ends.Evidence // the same offsets, without and with [ends.Losses].Troubled
-	member          bool
-	isTroubled      func() bool
-	deletions       func() *derive.Deletions
+	table     *ends.Table
+	readTo    derive.NextOffsets
+	member    bool
+	evidence  func() *ends.Evidence
+	deletions func() *derive.Deletions
 }
 
 // Outlook returns the outlook for the offsets of the groups. They should include those that batches have set.
 func (d *Dir) Outlook(ctx context.Context, offsets *config.ConsumerOffsets) *Outlook {
-	segs, _ := d.LogSegments(finding.Ignore) // the caller's own pass reports errors
-	gone := d.LostLog()
-	if len(segs) > 0 {
-		gone = max(gone, segs[0].Start)
-	}
-	o := &Outlook{table: d.Ends(), member: d.Exists(layout.MemberIdentity)}
-	o.whole = ends.NewEvidence(o.table, ends.Losses{LogGone: gone})
-	o.troubled = ends.NewEvidence(o.table, ends.Losses{LogGone: gone, Troubled: true})
-	if !o.member { // its lost messages come back with their old offsets
-		o.whole.AddOffsets(offsets)
-		o.troubled.AddOffsets(offsets)
-	}
-	o.isTroubled = sync.OnceValue(func() bool { return d.isTroubled(ctx, segs) })
+	o := &Outlook{table: d.Ends(), readTo: derive.ReadOffsets(offsets), member: d.Exists(layout.MemberIdentity)}
+	o.evidence = sync.OnceValue(func() *ends.Evidence {
+		segs, _ := d.LogSegments(finding.Ignore) // the caller's own pass reports errors
+		losses := ends.Losses{LogGone: d.LostLog(), Troubled: d.isTroubled(ctx, segs)}
+		if len(segs) > 0 {
+			losses.LogGone = max(losses.LogGone, segs[0].Start)
+		}
+		evidence := ends.NewEvidence(o.table, losses)
+		evidence.AddOffsets(offsets)
+		return evidence
+	})
 	o.deletions = sync.OnceValue(func() *derive.Deletions { return d.Deleted(finding.Ignore).Rules })
 	return o
 }
@@ -55,18 +53,13 @@ func (o *Outlook) End(topic string, id int32, shown int64) int64 {
 // Next is [ends.Evidence.Next] for the next opening.
 func (o *Outlook) Next(topic string, id int32, shown int64, empty bool) int64 {
 	end := o.End(topic, id, shown)
-	ifTroubled := o.troubled.Next(topic, id, shown, empty)
-	if ifTroubled == end {
+	if o.readTo[topic][id] <= end || o.member { // a member's lost messages come back with their old offsets
 		return end
 	}
 	if end == 0 && o.deletedByRocketMQ(topic, id) {
 		return 0 // RocketMQ 4.9 keeps the offsets of a topic that it deletes
 	}
-	ifWhole := o.whole.Next(topic, id, shown, empty)
-	if ifWhole == ifTroubled || !o.isTroubled() {
-		return ifWhole
-	}
-	return ifTroubled
+	return o.evidence().Next(topic, id, shown, empty)
 }
 
 func (o *Outlook) deletedByRocketMQ(topic string, id int32) bool {
