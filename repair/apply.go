@@ -123,20 +123,30 @@ func copyRange(source mappedfile.FS, name string, off, n int64, fsys mappedfile.
 
 // create writes and syncs a new file of size bytes that begins with src. Zeros become holes where the file system supports
 // them. The caller syncs the folder.
-func create(fsys mappedfile.FS, name string, size int64, src *io.SectionReader) (err error) {
-	dst, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
+func create(fsys mappedfile.FS, name string, size int64, src *io.SectionReader) error {
+	return editFile(fsys, name, os.O_CREATE|os.O_TRUNC, func(dst mappedfile.File) error {
+		if err := dst.Truncate(size); err != nil {
+			return err
+		}
+		copied, err := sparse.Copy(dst, src)
+		if copied.Length < src.Size() {
+			return cmp.Or(err, io.ErrUnexpectedEOF)
+		}
+		return err
+	})
+}
+
+// editFile opens a file for writing, with further flags. It lets edit change the file, and syncs it.
+func editFile(fsys mappedfile.FS, name string, flag int, edit func(mappedfile.File) error) error {
+	f, err := fsys.OpenFile(name, os.O_RDWR|flag, filePerm)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, dst.Close()) }()
-	if err := dst.Truncate(size); err != nil {
-		return err
+	err = edit(f)
+	if err == nil {
+		err = f.Sync()
 	}
-	copied, err := sparse.Copy(dst, src)
-	if err != nil || copied.Length < src.Size() {
-		return cmp.Or(err, io.ErrUnexpectedEOF)
-	}
-	return dst.Sync()
+	return errors.Join(err, f.Close())
 }
 
 // applyAll applies all steps, including those that ran before a crash.
@@ -207,12 +217,7 @@ func (j *Journal) revertStep(fsys mappedfile.FS, s *Step) error {
 }
 
 // overwrite fills the step's range with the content of the file from, or with zeros if from is "".
-func overwrite(fsys mappedfile.FS, s *Step, from string) (err error) {
-	dst, err := fsys.OpenFile(s.File, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, dst.Close()) }()
+func overwrite(fsys mappedfile.FS, s *Step, from string) error {
 	var src io.ReaderAt
 	if from != "" {
 		f, err := fsys.OpenFile(from, os.O_RDONLY, 0)
@@ -223,29 +228,22 @@ func overwrite(fsys mappedfile.FS, s *Step, from string) (err error) {
 		src = f
 	}
 	b := make([]byte, min(s.Length, chunk))
-	for at := int64(0); at < s.Length; {
-		part := b[:min(int64(len(b)), s.Length-at)]
-		if src != nil {
-			if got, err := src.ReadAt(part, at); got < len(part) {
-				return errors.Join(io.ErrUnexpectedEOF, err)
+	return editFile(fsys, s.File, 0, func(dst mappedfile.File) error {
+		for at := int64(0); at < s.Length; at += chunk {
+			part := b[:min(chunk, s.Length-at)]
+			if src != nil {
+				if got, err := src.ReadAt(part, at); got < len(part) {
+					return errors.Join(io.ErrUnexpectedEOF, err)
+				}
+			}
+			if _, err := dst.WriteAt(part, s.Offset+at); err != nil {
+				return err
 			}
 		}
-		if _, err := dst.WriteAt(part, s.Offset+at); err != nil {
-			return err
-		}
-		at += int64(len(part))
-	}
-	return dst.Sync()
+		return nil
+	})
 }
 
-func resize(fsys mappedfile.FS, name string, size int64) (err error) {
-	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := f.Truncate(size); err != nil {
-		return err
-	}
-	return f.Sync()
+func resize(fsys mappedfile.FS, name string, size int64) error {
+	return editFile(fsys, name, 0, func(f mappedfile.File) error { return f.Truncate(size) })
 }

@@ -1,16 +1,17 @@
 package repair
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -169,29 +170,16 @@ func (p *plan) zeroRest(file string, from int64, why string) {
 
 // nonzeroEnd returns the offset after the last nonzero byte of a file, or from if that is later.
 func nonzeroEnd(fsys mappedfile.FS, file string, from int64) (int64, error) {
-	f, err := fsys.OpenFile(file, os.O_RDONLY, 0)
-	if err != nil {
-		return from, err
-	}
-	defer func() { _ = f.Close() }() // it was only read
-	to, err := f.Size()
-	if err != nil {
-		return from, fmt.Errorf("%s: %w", file, err)
-	}
+	to, err := safefile.Size(fsys, file)
 	b := make([]byte, min(chunk, max(to-from, 0)))
-	for to > from {
-		part := b[:min(int64(len(b)), to-from)]
-		if n, err := f.ReadAt(part, to-int64(len(part))); n < len(part) {
-			return from, fmt.Errorf("%s: %w", file, err)
+	for ; err == nil && to > from; to -= chunk {
+		at := max(from, to-chunk)
+		err = derive.ReadPadded(fsys, file, b[:to-at], at)
+		if data := bytes.TrimRight(b[:to-at], "\x00"); len(data) > 0 {
+			return at + int64(len(data)), err
 		}
-		for i, c := range slices.Backward(part) {
-			if c != 0 {
-				return to - int64(len(part)) + int64(i) + 1, nil
-			}
-		}
-		to -= int64(len(part))
 	}
-	return from, nil
+	return from, err
 }
 
 // moveAside adds a step that moves a file aside, if the file exists.
@@ -243,15 +231,9 @@ func (p *plan) cutStates(ctx context.Context, at int64) error {
 		}
 		keep = keep && s.CommitOffset < at
 	}
-	// The cut may remove only the end of a transaction. The redo log shows that.
-	last := int64(0)
-	for u, err := range p.dir.RedoLog(ctx, ignore) {
-		if err != nil {
-			return err
-		}
-		last = max(last, u.PhysicalOffset)
-	}
-	if keep && last < at {
+	// The cut may remove only the end of a transaction. The steps of cutRedo show that.
+	cutsRedo := slices.ContainsFunc(p.steps, func(s Step) bool { return path.Dir(s.File) == recovery.RedoLogDir })
+	if keep && !cutsRedo {
 		return nil
 	}
 	for _, file := range all {

@@ -72,18 +72,12 @@ func (p *RebuiltPart) Tree() string {
 // ReadPart returns the part that a rebuilt directory covers. The error matches [ErrInterrupted] if the rebuild
 // did not finish, and [mappedfile.ErrCorrupt] if its summary is invalid.
 func ReadPart(fsys fs.FS) (p RebuiltPart, err error) {
-	f, err := fsys.Open(SummaryFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return p, nil
-	}
-	if err != nil {
+	b, err := safefile.ReadPrefix(mappedfile.IOFS(fsys), SummaryFile, 4096) // longer than any summary
+	if b == nil || err != nil {
 		return p, err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	var b [4096]byte // larger than any summary
-	n, _ := f.Read(b[:])
 	var saved summary
-	err = json.Unmarshal(b[:n], &saved)
+	err = json.Unmarshal(b, &saved)
 	p = saved.RebuiltPart
 	switch {
 	case err != nil:
