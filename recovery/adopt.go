@@ -47,14 +47,8 @@ func (a *adopter) adopt() error {
 		return err
 	}
 	a.publishEnds()
-	for _, pl := range a.d.queues {
-		endAt := pl.queue.SetMax
-		if pl.rebuild { // the end may lie before the first file
-			endAt = pl.queue.TruncateAfter
-		}
-		if err := endAt(pl.end); err != nil {
-			return err
-		}
+	if err := a.cutQueues(); err != nil {
+		return err
 	}
 	end := a.d.LogEnd
 	if a.d.batch != nil {

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/index"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
@@ -55,17 +54,6 @@ type queuePlan struct {
 	walkedEnd int64   // after the last unit that the replay writes or confirms
 	formerEnd int64   // where a rebuilt queue continues, if the log does not show that; otherwise 0
 	dangling  []int64 // units that become fillers because the log has no record for them
-}
-
-// readKept is readRecords for the walked records that stay in the log. If visit returns false, it goes on after the next damage.
-func (d *Decision) readKept(p *Parts, from int64, visit func(*commitlog.Record) bool) error {
-	for _, h := range d.damaged {
-		if err := p.readRecords(from, h.from, visit); err != nil {
-			return err
-		}
-		from = max(from, h.to)
-	}
-	return p.readRecords(from, d.LogEnd, visit)
 }
 
 // skippedRanges returns the ranges of the log whose damage is skipped.

@@ -312,9 +312,6 @@ func (s *queueSink) applyBatch(b *batch) error {
 
 // hold writes a unit, or buffers it until the batch ends. own is false for a claim.
 func (s *queueSink) hold(p Placement, own bool) error {
-	if s.ofDeletedTopic(&p) {
-		return nil
-	}
 	slot := consumequeue.Slot(p.Topic, p.QueueID, recentQueues)
 	u := &s.recent[slot]
 	if u.Queue == nil || u.Queue.ID() != p.QueueID || u.Queue.Topic() != string(p.Topic) || u.Queue.Removed() {
@@ -337,9 +334,6 @@ func (s *queueSink) hold(p Placement, own bool) error {
 }
 
 func (s *queueSink) put(p Placement, own bool) error {
-	if s.ofDeletedTopic(&p) {
-		return nil
-	}
 	q, err := s.find(p)
 	if q == nil {
 		return err
@@ -347,9 +341,12 @@ func (s *queueSink) put(p Placement, own bool) error {
 	return s.putIn(q, p, own)
 }
 
-// find returns the queue of a placement, creating it if necessary. For an unsafe topic name it warns and returns
-// nil.
+// find returns the queue of a placement, creating it if necessary. It returns nil for a record of a deleted topic, and with a
+// warning for an unsafe topic name.
 func (s *queueSink) find(p Placement) (*consumequeue.Queue, error) {
+	if s.ofDeletedTopic(&p) {
+		return nil, nil
+	}
 	if q := s.table.LookupBytes(p.Topic, p.QueueID); q != nil {
 		return q, nil
 	}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"log/slog"
 )
 
@@ -52,14 +53,8 @@ func (o *Options) withDefaults() Options {
 	if o != nil {
 		c = *o
 	}
-	if c.ReplayMemory == 0 {
-		c.ReplayMemory = 128 << 20
-	}
-	if c.VerifyBytes == 0 {
-		c.VerifyBytes = 1 << 30
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.ReplayMemory = cmp.Or(c.ReplayMemory, 128<<20)
+	c.VerifyBytes = cmp.Or(c.VerifyBytes, 1<<30)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }

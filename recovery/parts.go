@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -72,9 +73,7 @@ func (p *Parts) checkpointed() int64 {
 	return p.Hint.Dispatched
 }
 
-// gaps returns the gaps between the log's segments.
-func (p *Parts) gaps() []Gap { return gapsOf(p.Log) }
-
+// gapsOf returns the gaps between the segments of a log.
 func gapsOf(log *commitlog.Log) []Gap {
 	var gaps []Gap
 	segments := log.Queue().Segments()
@@ -86,23 +85,10 @@ func gapsOf(log *commitlog.Log) []Gap {
 	return gaps
 }
 
-// readRecords visits the records that start between two physical offsets, until visit returns false or a record is invalid. A record
-// must start at from. It checks no CRC, and its only error is a fault of a mapping.
-func (p *Parts) readRecords(from, to int64, visit func(*commitlog.Record) bool) (fault error) {
-	reader := p.Log.NewReader(from)
-	defer reader.Close()
-	reader.TrustCRC = true
-	for more := true; more && fault == nil && reader.Offset() < to; {
-		r, err := reader.Next()
-		if err != nil || r == nil || r.PhysicalOffset >= to {
-			break
-		}
-		fault = reader.Guard(func() error {
-			more = visit(r)
-			return nil
-		})
-	}
-	return fault
+// placeOf returns the segment that holds a physical offset, and the position in that file.
+func (p *Parts) placeOf(physical int64) (file string, at int64) {
+	at = physical % p.Log.SegmentSize()
+	return path.Join(CommitLogDir, mappedfile.SegmentName(physical-at)), at
 }
 
 // readSegment calls read with the name and the bytes of the segment that begins at start. A fault of the mapping becomes an error.

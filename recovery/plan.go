@@ -82,6 +82,7 @@ func newPlanner(parts *Parts, o *Options, replay bool) *planner {
 // decide walks the log, finds its end, and plans the derived files.
 func (p *planner) decide(ctx context.Context) error {
 	p.d.LogStart, _ = p.Log.Bounds()
+	p.d.Gaps = gapsOf(p.Log)
 	if len(p.opts.Undelete) == 0 && p.log.trusted() {
 		p.log.planTrusted()
 		return p.queues.planTrusted()

@@ -3,8 +3,8 @@ package recovery
 import (
 	"slices"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // indexPlanner decides what the index and the transaction files need. Both follow the order of the log, so each is cut at
@@ -23,7 +23,7 @@ func (p *indexPlanner) prepareWalk() {
 		p.w.index = p.indexFiles()
 	}
 	if p.Tx != nil {
-		p.w.redo = newRedoCheck(p.Tx.Redo, p.Log, p.d.Start, p.gaps())
+		p.w.redo = newRedoCheck(p.Tx.Redo, p.Log, p.d.Start, p.d.Gaps)
 		p.w.redo.collect = !p.replay
 	}
 }
@@ -188,7 +188,7 @@ func (p *indexPlanner) indexFits(h index.Header) bool {
 		return fits
 	}
 	at := func(offset, storeTime int64) bool {
-		if h.Keys() == 0 || offset < p.d.LogStart || offset >= p.w.end || inGap(p.gaps(), offset) {
+		if h.Keys() == 0 || offset < p.d.LogStart || offset >= p.w.end || inGap(p.d.Gaps, offset) {
 			return true
 		}
 		r, err := p.Log.Peek(offset)
@@ -232,15 +232,24 @@ func (p *indexPlanner) findUnindexed(start int64) {
 	}
 }
 
-// firstKeyed returns the offset of the first record with keys in a range, or -1. A record must start at from.
+// firstKeyed returns the offset of the first record with keys in a range, or -1. A record must start at from. An unreadable
+// record ends the search, because it proves no missing file.
 func (p *indexPlanner) firstKeyed(from, to int64) int64 {
+	reader := p.Log.NewReader(from)
+	defer reader.Close()
+	reader.TrustCRC = true
 	found := int64(-1)
-	_ = p.readRecords(from, to, func(r *commitlog.Record) bool { // an unreadable record proves no missing file
-		unique, keys := p.Derive.Keys(r)
-		if len(unique)+len(keys) > 0 {
-			found = r.PhysicalOffset
+	_ = mappedfile.Guard(CommitLogDir, func() error {
+		for found < 0 && reader.Offset() < to {
+			r, err := reader.Next()
+			if r == nil || r.PhysicalOffset >= to {
+				return err
+			}
+			if unique, keys := p.Derive.Keys(r); len(unique)+len(keys) > 0 {
+				found = r.PhysicalOffset
+			}
 		}
-		return found < 0
+		return nil
 	})
 	return found
 }

@@ -296,8 +296,8 @@ func (p *indexPlanner) warnOfOtherEngine() {
 	}
 	if open := p.openPrepared(); len(open) > 0 {
 		first := slices.Min(slices.Collect(maps.Keys(open)))
-		at := first % p.Log.SegmentSize()
-		p.d.warn(Warning{Kind: KindOtherEngine, File: path.Join(CommitLogDir, mappedfile.SegmentName(first-at)), Offset: at, Text: fmt.Sprintf(
+		file, at := p.placeOf(first)
+		p.d.warn(Warning{Kind: KindOtherEngine, File: file, Offset: at, Text: fmt.Sprintf(
 			"the log has %s of a state table, but this store uses half messages and never asks their producers; %s lists them",
 			countOf(int64(len(open)), "open transaction", "open transactions"), remedy.Run("pending").TextFor(remedy.Store{}))})
 	}
@@ -309,14 +309,14 @@ func (p *indexPlanner) openPrepared() map[int64]bool {
 	if len(p.w.prepared) == 0 {
 		return open
 	}
-	_ = p.d.readKept(p.Parts, p.w.prepared[0], func(r *commitlog.Record) bool { // the replay reports a fault
+	_ = p.eachRecord(p.w.prepared[0], p.d.LogEnd, func(r *commitlog.Record) error { // the replay reports a failure
 		u, ok := derive.Event(r)
 		if ok && u.TagsCode == redolog.Prepared {
 			open[u.PhysicalOffset] = true
 		} else if ok {
 			delete(open, u.TagsCode)
 		}
-		return true
+		return nil
 	})
 	return open
 }

@@ -45,6 +45,6 @@ func (p *logPlanner) planEnd(beforeBatch *walk) error {
 // trackWalk copies the results of the walk into the decision.
 func (p *logPlanner) trackWalk() {
 	p.d.damaged, p.d.caches = p.w.damaged, p.w.caches
-	p.d.Records, p.d.Bytes, p.d.Gaps = p.w.records, p.w.bytes, p.w.gaps
+	p.d.Records, p.d.Bytes = p.w.records, p.w.bytes
 	p.d.LogEnd, p.d.lastTime, p.d.LastRecord, p.d.replayFrom = p.w.end, p.w.lastTime, p.w.last, p.d.Start
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -147,9 +146,9 @@ func (p *logPlanner) planBatchCut(kept *walk) error {
 	}
 	p.d.keep.Records += int64(b.Found) + 1
 	p.d.keep.Bytes += b.End - b.Start
-	at := b.Start % p.Log.SegmentSize()
+	file, at := p.placeOf(b.Start)
 	p.d.warn(Warning{
-		Kind: KindUnfinishedBatch, File: path.Join(CommitLogDir, mappedfile.SegmentName(b.Start-at)), Offset: at, From: b.Start, To: end, Text: text,
+		Kind: KindUnfinishedBatch, File: file, Offset: at, From: b.Start, To: end, Text: text,
 	})
 	return nil
 }

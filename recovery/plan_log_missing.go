@@ -3,7 +3,6 @@ package recovery
 import (
 	"fmt"
 	"os"
-	"path"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -16,11 +15,10 @@ import (
 // endsWithFile reports whether data reaches the end of the last segment. A whole segment ends with a blank or with
 // zeros.
 func (p *logPlanner) endsWithFile() bool {
-	r, v, err := p.Log.ReadCopy(p.w.last)
+	r, err := p.Log.Peek(p.w.last)
 	if err != nil {
 		return false
 	}
-	v.Release()
 	return p.w.beyond.NotZero || (p.w.last+int64(r.Size))%p.Log.SegmentSize() == 0
 }
 
@@ -114,7 +112,7 @@ func partOfLog(format string, args ...any) *RefusedError {
 // refuseSeveralGaps refuses a log that looks like one of several log directories: queues point into several gaps, or into
 // a gap that no record follows. A single gap in the middle is just a lost file. The marker remembers accepted gaps.
 func (p *logPlanner) refuseSeveralGaps(gapsWithUnits int) {
-	gaps, last := p.gaps(), p.w.last
+	gaps, last := p.d.Gaps, p.w.last
 	if p.d.batch != nil {
 		last = p.d.batch.Start
 	}
@@ -200,15 +198,14 @@ func (p *logPlanner) continuesLog(folder string) bool {
 // writerWentOn reports whether a running writer has appended to the log since the walk. The units past its end are then new,
 // and not those of lost messages.
 func (p *logPlanner) writerWentOn() bool {
-	start := p.w.end - p.w.end%p.Log.SegmentSize()
-	name := path.Join(CommitLogDir, mappedfile.SegmentName(start))
+	name, at := p.placeOf(p.w.end)
 	f, err := p.FS.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = f.Close() }() // only read
 	size, _ := f.Size()              // an unreadable file shows no record
-	s := commitlog.NewScanner(name, start, f, size)
+	s := commitlog.NewScanner(name, p.w.end-at, f, size)
 	s.CheckTorn = true
 	s.SeekTo(p.w.end)
 	if !p.Unclean || p.w.beyond.Records > 0 {

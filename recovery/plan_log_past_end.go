@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"path"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
@@ -231,13 +230,13 @@ func (p *logPlanner) warnOfZeros() {
 		return
 	}
 	first, last := p.w.zeroed[0], p.w.zeroed[len(p.w.zeroed)-1]
-	at := first % p.Log.SegmentSize()
+	file, at := p.placeOf(first)
 	text := fmt.Sprintf("the record at %d has", first)
 	if len(p.w.zeroed) > 1 {
 		text = fmt.Sprintf("%d records at %d to %d have", len(p.w.zeroed), first, last)
 	}
 	p.d.warn(Warning{
-		Kind: KindZeros, File: path.Join(CommitLogDir, mappedfile.SegmentName(first-at)), Offset: at, From: first, To: last,
+		Kind: KindZeros, File: file, Offset: at, From: first, To: last,
 		Text: text + " zero bytes in the properties, where no checksum covers them; a power cut does not explain the zeros, so they are kept",
 	})
 }

@@ -212,7 +212,7 @@ func (p *queuePlanner) skipLostUnits(q *consumequeue.Queue, end, found int64) in
 	if end >= found {
 		return end
 	}
-	gaps, last := append(p.gaps(), p.d.skippedRanges()...), int64(0)
+	gaps, last := slices.Concat(p.d.Gaps, p.d.skippedRanges()), int64(0)
 	if u, err := q.Get(end - 1); err == nil && u.Valid() && !u.IsFiller() {
 		last = u.End()
 	}

@@ -83,7 +83,7 @@ func (p *queuePlanner) missingText() string {
 // gapText counts the messages in gaps of the log, which are lost in addition to those past its end.
 func (p *queuePlanner) gapText() string {
 	scratch := &queuePlanner{planning: &planning{Parts: p.Parts, d: &Decision{}}}
-	for _, g := range p.gaps() {
+	for _, g := range p.d.Gaps {
 		for q := range p.Queues.All() {
 			_, end := q.Bounds()
 			if scratch.findLostIn(queuePlan{queue: q, end: end}, g) != nil {
@@ -123,7 +123,6 @@ func (p *queuePlanner) reportMissing() {
 
 // findLost finds the queue offsets whose records lie in gaps of the log or in skipped damage. It counts the gaps that have some.
 func (p *queuePlanner) findLost() (gapsWithUnits int, _ error) {
-	p.d.Gaps = p.gaps()
 	for i, g := range slices.Concat(p.d.Gaps, p.d.skippedRanges()) {
 		before := len(p.d.Lost)
 		for _, q := range p.d.queues {

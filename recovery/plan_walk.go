@@ -80,7 +80,6 @@ type walk struct {
 	lastKeyed int64 // physical offset of the last record with keys, -1 none
 	unindexed int64 // physical offset of the first record with keys that lies between two index files, -1 none
 	end       int64 // where the log ends
-	gaps      []Gap
 	damaged   []damagedRange
 	hidden    []*hiddenRecords // records after blanks
 	zeroed    []int64          // records that zeros has accepted
@@ -132,9 +131,6 @@ func (w *walk) walkUntilStop(ctx context.Context, start int64) ([]mappedfile.Seg
 	defer cancel()
 	parts := w.startScans(ctx, &walkers, segments, start)
 	for i, s := range segments {
-		if i > 0 && s.Start != segments[i-1].Start+size {
-			w.gaps = append(w.gaps, Gap{From: segments[i-1].Start + size, To: s.Start})
-		}
 		p := <-parts[i]
 		if p.err != nil {
 			return nil, p.err
@@ -280,49 +276,39 @@ func (w *walk) walkSegment(ctx context.Context, start, offset int64) *segmentSca
 		queues: make(map[names.Queue]*span), deleted: deletedSpans{}, last: -1, lastKeyed: -1, unindexed: -1, number: -1, head: -1,
 		index: w.index, cache: &segmentCache{cacheBudget: w.budget}, derive: w.derive, deletions: w.deletions,
 	}
-	v, err := w.log.Queue().ViewSegment(start)
-	if err != nil {
-		p.err = err
-		return p
-	}
-	defer v.Release()
-	s := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
+	p.err = readSegment(w.log, start, func(file string, b []byte) error { return w.scanRecords(ctx, p, file, b, start, offset) })
+	return p
+}
+
+// scanRecords fills p from b, the segment that starts at start, from offset on.
+func (w *walk) scanRecords(ctx context.Context, p *segmentScan, file string, b []byte, start, offset int64) error {
+	s := commitlog.NewBytesScanner(file, start, b)
 	s.CheckTorn = w.unclean
 	s.SeekTo(offset)
-	p.err = mappedfile.Guard(v.File(), func() error {
-		for w.zeros.Next(s) && s.Offset() < w.limit {
-			if s.Err() != nil {
-				p.zeroed = append(p.zeroed, s.Offset())
-			}
-			p.addRecord(s.Record(), w.redo != nil)
-			if p.records%4096 == 0 && ctx.Err() != nil {
-				return ctx.Err()
-			}
+	for w.zeros.Next(s) && s.Offset() < w.limit {
+		if s.Err() != nil {
+			p.zeroed = append(p.zeroed, s.Offset())
 		}
-		return nil
-	})
-	if p.err != nil {
-		return p
+		p.addRecord(s.Record(), w.redo != nil)
+		if p.records%4096 == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
 	}
-	whole := int64(len(v.Bytes())) == w.log.SegmentSize()
+	p.end = s.Offset()
+	whole := int64(len(b)) == w.log.SegmentSize()
 	switch end := s.Ending(); {
 	case s.Offset() >= w.limit:
 	case end == commitlog.EndBlank, end == commitlog.EndOfSegment && whole:
 		p.end, p.continues = start+w.log.SegmentSize(), true
 		if end == commitlog.EndBlank {
-			p.err = mappedfile.Guard(v.File(), func() error {
-				w.scanAfterBlank(p, v.File(), v.Bytes(), start, s.Offset())
-				return nil
-			})
+			w.scanAfterBlank(p, file, b, start, s.Offset())
 		}
-		return p
 	case end == commitlog.EndDamage && !errors.Is(s.Err(), mappedfile.ErrCorrupt):
-		p.err = s.Err()
+		return s.Err()
 	case end == commitlog.EndDamage:
 		p.stop = s.Err()
 	}
-	p.end = s.Offset()
-	return p
+	return nil
 }
 
 // addRecord takes in one good record.

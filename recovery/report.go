@@ -327,11 +327,8 @@ func (d *Decision) unitChanges(ctx context.Context, p *Parts, add func(file, for
 		}
 		return nil
 	}
-	fault := d.readKept(p, d.replayFrom, func(r *commitlog.Record) bool {
-		_ = p.Derive.Units(r, compare) // compare never fails
-		return ctx.Err() == nil
-	})
-	if err := cmp.Or(ctx.Err(), fault); err != nil {
+	err := p.eachRecord(d.replayFrom, d.LogEnd, func(r *commitlog.Record) error { return cmp.Or(ctx.Err(), p.Derive.Units(r, compare)) })
+	if err != nil {
 		return err
 	}
 	if len(d.damaged) > 0 {

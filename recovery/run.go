@@ -38,8 +38,8 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	if err != nil {
 		return nil, nil, err
 	}
+	defer d.omitBatchRecords()
 	if d.Refused != nil {
-		d.omitBatchRecords()
 		return &d.Report, nil, d.Refused
 	}
 	if d.Trusted || d.LogEnd == 0 { // little is left to do, and an interruption would leave the store unclean
@@ -54,7 +54,6 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	if failed && !d.Trusted {
 		_ = r.withdrawCheckpoint() // the first failure is reported
 	}
-	d.omitBatchRecords()
 	d.Replaying = time.Since(began)
 	return &d.Report, live, err
 }
@@ -369,25 +368,20 @@ func (r *runner) fillDamage() error {
 // page cache only, and the next recovery would find nothing to repair.
 func (r *runner) overwriteLog(b []byte, offset int64) error {
 	q := r.Log.Queue()
-	v, err := q.View(offset, len(b))
-	if err != nil {
+	old := make([]byte, len(b))
+	if err := q.ReadAt(old, offset); err != nil {
 		return err
 	}
-	file, old := v.File(), make([]byte, len(b))
-	err = mappedfile.Guard(file, func() error { copy(old, v.Bytes()); return nil })
-	v.Release()
-	if err != nil {
-		return err
-	}
-	err = q.WriteAt(b, offset)
+	err := q.WriteAt(b, offset)
 	if err == nil {
 		err = q.Sync(0)
 	}
 	if err == nil {
 		return nil
 	}
+	file, at := r.placeOf(offset)
 	if f, openErr := r.FS.OpenFile(file, os.O_RDWR, 0); openErr == nil { // after a failed sync, the queue refuses writes
-		_, _ = f.WriteAt(old, offset%r.Log.SegmentSize()) // the caller reports the first failure
+		_, _ = f.WriteAt(old, at) // the caller reports the first failure
 		_ = f.Close()
 	}
 	return err

@@ -1,7 +1,6 @@
 package derive
 
 import (
-	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -41,24 +40,13 @@ func (e *Extensions) tagsCode(topic string, id int32, address int64) (int64, boo
 	offset := consumequeue.ExtOffset(address)
 	for _, f := range slices.Backward(e.files) {
 		if f.Start <= offset {
-			return e.read(f.File, offset-f.Start)
+			b := make([]byte, consumequeue.ExtUnitMin)
+			err := ReadPadded(e.FS, f.File, b, offset-f.Start)
+			code, ok := consumequeue.ExtTagsCode(b)
+			return code, ok && err == nil && offset+consumequeue.ExtUnitMin <= f.End()
 		}
 	}
 	return 0, false
-}
-
-// read returns the tags code of the unit at byte at of a file.
-func (e *Extensions) read(file string, at int64) (int64, bool) {
-	f, err := e.FS.OpenFile(file, os.O_RDONLY, 0)
-	if err != nil {
-		return 0, false
-	}
-	defer func() { _ = f.Close() }() // read only
-	b := make([]byte, consumequeue.ExtUnitMin)
-	if n, _ := f.ReadAt(b, at); n < len(b) {
-		return 0, false
-	}
-	return consumequeue.ExtTagsCode(b)
 }
 
 // SameUnit reports whether the existing unit have is as good as the derived unit want. Extension addresses are

@@ -1,10 +1,9 @@
 package derive
 
 import (
+	"cmp"
 	"errors"
-	"io"
 	"io/fs"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -153,25 +152,16 @@ func IndexLength(fsys mappedfile.FS) (length int64, file string) {
 }
 
 // addIndexFile reads the header and the first entries of an index file.
-func (e *evidence) addIndexFile(fsys mappedfile.FS, name string, shape index.Shape) (err error) {
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	var head [index.HeaderSize]byte
-	if _, err := f.ReadAt(head[:], 0); err == nil {
-		h, err := index.DecodeHeader(head[:])
-		if err == nil && h.SlotCount > 0 && int64(h.SlotCount) < int64(h.Keys()) {
-			e.sharedSlots = true
-		}
-	}
+func (e *evidence) addIndexFile(fsys mappedfile.FS, name string, shape index.Shape) error {
+	head := make([]byte, index.HeaderSize)
 	b := make([]byte, min(sampleRecords, int64(shape.Entries))*index.EntrySize)
-	n, err := f.ReadAt(b, index.HeaderSize+int64(shape.Slots)*index.SlotSize)
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err := cmp.Or(ReadPadded(fsys, name, head, 0), ReadPadded(fsys, name, b, index.HeaderSize+int64(shape.Slots)*index.SlotSize)); err != nil {
 		return err
 	}
-	for b = b[:n]; len(b) >= index.EntrySize && !e.signedHash; b = b[index.EntrySize:] {
+	if h, err := index.DecodeHeader(head); err == nil && h.SlotCount > 0 && int64(h.SlotCount) < int64(h.Keys()) {
+		e.sharedSlots = true
+	}
+	for ; len(b) > 0 && !e.signedHash; b = b[index.EntrySize:] {
 		entry, err := index.DecodeEntry(b)
 		e.signedHash = err == nil && entry.KeyHash < 0
 	}
