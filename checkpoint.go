@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
@@ -13,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -83,16 +83,9 @@ func (c *checkpointer) writeFile(next recovery.Checkpoint, resumed int64, staleM
 
 // run writes a checkpoint at each interval until ctx ends.
 func (c *checkpointer) run(ctx context.Context) {
-	tick := time.NewTicker(c.store.opts.CheckpointEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			if err := c.write(ctx); err != nil && ctx.Err() == nil {
-				c.store.opts.Logger.Error("checkpoint not written", "err", err)
-			}
+	for wait.For(ctx, c.store.opts.CheckpointEvery) {
+		if err := c.write(ctx); err != nil && ctx.Err() == nil {
+			c.store.opts.Logger.Error("checkpoint not written", "err", err)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (s *Store) close(caller context.Context) error {
 		return nil
 	}
 	if s.opts.ReadOnly {
-		return errors.Join(s.release(), s.unlock())
+		return errors.Join(s.release(), s.home.Close())
 	}
 	err := s.finishFiles(ctx)
 	s.finishBackup(caller)
@@ -74,7 +74,7 @@ func (s *Store) close(caller context.Context) error {
 	if err == nil {
 		err = recovery.MarkClosed(s.fsys)
 	}
-	return errors.Join(unrecorded, err, s.unlock())
+	return errors.Join(unrecorded, err, s.home.Close())
 }
 
 // finishFiles stops the background work, and makes all files complete and durable.
@@ -144,7 +144,7 @@ func (s *Store) Abandon() error {
 	if s.tx != nil {
 		errs = append(errs, s.tx.States.Abandon(), s.tx.Redo.Abandon())
 	}
-	return errors.Join(append(errs, s.unlock())...)
+	return errors.Join(append(errs, s.home.Close())...)
 }
 
 // stopBackground stops the store's goroutines and waits for them.
@@ -159,7 +159,7 @@ func (s *Store) stopBackground() {
 	s.steps.Add()
 }
 
-// release closes the open files. The lock stays until unlock.
+// release closes the open files. The lock stays until the call that has set s.closed closes s.home.
 func (s *Store) release() error {
 	if s.backup != nil {
 		s.backup.Detach()
@@ -171,17 +171,4 @@ func (s *Store) release() error {
 	parts := recovery.Parts{Log: s.log, Queues: s.queues, Index: s.index, Tx: s.tx}
 	errs = append(errs, parts.Close())
 	return errors.Join(errs...)
-}
-
-// unlock releases the lock, and closes the file layer unless the options provided it. Only the call that sets s.closed runs it.
-func (s *Store) unlock() (err error) {
-	if s.lock != nil {
-		if err = s.lock.Close(); err != nil {
-			err = fmt.Errorf("unlock: %w", err)
-		}
-	}
-	if s.ownFS != nil {
-		err = errors.Join(err, s.ownFS.Close())
-	}
-	return err
 }

@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
@@ -13,9 +14,7 @@ import (
 // OpenDir opens the file system of the store in dir as [Open] does. The log appears under commitlog, wherever it is
 // kept. Only ReadOnly, LogDirs and ReadOnlyLogDirs of the options apply. The result is also an io.Closer.
 func OpenDir(dir string, o *Options) (mappedfile.FS, error) {
-	if o == nil {
-		o = &Options{}
-	}
+	o = cmp.Or(o, &Options{})
 	d, err := storedir.Place{Dir: dir, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs}.Open(o.ReadOnly)
 	if err != nil {
 		return nil, err
@@ -27,9 +26,7 @@ func OpenDir(dir string, o *Options) (mappedfile.FS, error) {
 // It returns nil if the log is in the store's own folder, even if that is a mount or a symbolic link. It fails if a
 // directory is missing, or if part of the log is in an unlisted directory.
 func FindLog(dir string, o *Options) ([]string, error) {
-	if o == nil {
-		o = &Options{}
-	}
+	o = cmp.Or(o, &Options{})
 	log, err := logdirs.Find(dir, o.LogDirs, o.ReadOnlyLogDirs)
 	if err != nil || logdirs.Places(dir, log) == nil {
 		return nil, err

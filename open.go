@@ -80,7 +80,7 @@ func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store
 	if err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
-	s.lock, s.ownFS = d.Lock, d.OwnFS
+	s.home = d
 	return s, nil
 }
 

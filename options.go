@@ -174,7 +174,7 @@ func (o *Options) withDefaults() (Options, error) {
 	if _, err := c.Compaction.sizes(); err != nil {
 		errs = append(errs, fmt.Errorf("rocketstore: %w", compactor.WrongSizes(err)))
 	}
-	c.Retention, errs = Retention(rules), append(errs, c.Checks.validate()...)
+	c.Retention = Retention(rules)
 	errs = append(errs, c.checkNumbers()...)
 	return c, remedy.WrongOptions(errors.Join(errs...))
 }
@@ -199,6 +199,10 @@ func (o *Options) checkNumbers() (errs []error) {
 		{"SyncTimeout", int64(o.SyncTimeout)},
 		{"FlushEvery", int64(o.FlushEvery)},
 		{"CheckpointEvery", int64(o.CheckpointEvery)},
+		{"Checks.Every", int64(o.Checks.Every)},
+		{"Checks.MinAge", int64(o.Checks.MinAge)},
+		{"Checks.MaxAge", int64(o.Checks.MaxAge)},
+		{"Checks.InFlight", int64(o.Checks.InFlight)},
 	} {
 		if s.value < 0 {
 			errs = append(errs, remedy.Errorf("rocketstore: %v is %d, want 0 or more", remedy.Option(s.name), s.value))

@@ -54,16 +54,12 @@ func (s *opener) pastUnits(p ConsumerProgress) bool {
 }
 
 // foreseeGroups returns the warnings of groups past the end. It opens the store for reading, which applies the rule in memory.
-func foreseeGroups(ctx context.Context, dir string, opts Options) (warnings []recovery.Warning, _ error) {
+func foreseeGroups(ctx context.Context, dir string, opts Options) ([]recovery.Warning, error) {
 	opts.ReadOnly, opts.Recovery.Progress = true, nil
 	s, err := openWith(ctx, dir, opts, newLoneRole)
 	if err != nil {
 		return nil, err
 	}
-	for _, w := range s.report.Warnings {
-		if w.Kind == recovery.KindOffsetPastEnd {
-			warnings = append(warnings, w)
-		}
-	}
-	return warnings, s.Close(ctx)
+	isOther := func(w recovery.Warning) bool { return w.Kind != recovery.KindOffsetPastEnd }
+	return slices.DeleteFunc(s.report.Warnings, isOther), s.Close(ctx)
 }

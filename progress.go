@@ -134,5 +134,6 @@ func (s *Store) saveOrPostponeProgress() error {
 	if err := s.saveOffsets(); !errors.Is(err, ErrDiskFull) {
 		return err
 	}
-	return s.progress.SaveOrPostpone(s.fsys, s.log)
+	s.progress.SaveBeforePut()
+	return nil
 }

@@ -2,7 +2,6 @@ package rocketstore
 
 import (
 	"context"
-	"io"
 	"io/fs"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -58,9 +58,8 @@ type Store struct {
 	// The files.
 	dir    string
 	fsys   mappedfile.FS
-	ownFS  io.Closer          // fsys, if Open made it
+	home   *storedir.Dir      // holds the lock, and fsys if Open made it
 	logDir *mappedfile.Folder // nil when the log is in the store's own folder
-	lock   io.Closer          // nil when read-only
 	log    *commitlog.Log
 	queues *consumequeue.Table
 	ends   *ends.Table

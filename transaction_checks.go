@@ -3,7 +3,6 @@ package rocketstore
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -127,17 +126,4 @@ func (c *Checks) options(d *dialect.Dialect, logger *slog.Logger) transaction.Ch
 		}
 	}
 	return o
-}
-
-func (c *Checks) validate() []error {
-	var errs []error
-	for _, v := range []struct {
-		name  string
-		value int64
-	}{{"Every", int64(c.Every)}, {"MinAge", int64(c.MinAge)}, {"MaxAge", int64(c.MaxAge)}, {"InFlight", int64(c.InFlight)}} {
-		if v.value < 0 {
-			errs = append(errs, fmt.Errorf("rocketstore: Checks.%s is %d, want 0 or more", v.name, v.value))
-		}
-	}
-	return errs
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
@@ -229,12 +230,8 @@ func (c *truncation) findQueueEnds() error {
 		if end < stored {
 			c.firstCut[name] = end
 		}
-		for ; end > first; end-- { // RocketMQ misreads a queue that ends with a filler
-			if u, err := q.Get(end - 1); err != nil || !u.IsFiller() {
-				break
-			}
-		}
-		c.unitEnds[name] = end
+		afterMessage, _, _ := ends.LastMessage(q, end) // RocketMQ misreads a queue that ends with a filler
+		c.unitEnds[name] = max(first, afterMessage)
 	}
 	return nil
 }

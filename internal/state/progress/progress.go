@@ -12,13 +12,11 @@ package progress
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -140,15 +138,6 @@ func (p *Tables) SaveChanges(ctx context.Context, save func() error, logger *slo
 
 // Unsaved reports whether a save was asked for since the last one.
 func (p *Tables) Unsaved() bool { return p.unsaved.Load() }
-
-// SaveOrPostpone is Save for a caller that must go on when the disk is full. The files must then be saved before the next put.
-func (p *Tables) SaveOrPostpone(fsys mappedfile.FS, log *commitlog.Log) error {
-	if err := p.Save(fsys, log); !errors.Is(err, syscall.ENOSPC) {
-		return err
-	}
-	p.Postponed.Add(postponed.Progress)
-	return nil
-}
 
 // SaveBeforePut makes the next put wait for a save of the present progress.
 func (p *Tables) SaveBeforePut() {
