@@ -201,7 +201,9 @@ func (p *Parts) eachRecord(from, to int64, visit func(*commitlog.Record) error) 
 	ctx, stop := context.WithCancelCause(context.Background())
 	defer stop(nil)
 	_, logEnd := p.Log.Bounds()
-	_, err := state.LogOf(p.FS, p.Log).Scan(ctx, from, to, func(r *commitlog.Record) {
+	log := state.LogOf(p.FS, p.Log)
+	log.Mapped = p.Log.Queue()
+	_, err := log.Scan(ctx, from, to, func(r *commitlog.Record) {
 		if r.PhysicalOffset+int64(r.Size) > logEnd { // a refused log may end inside a stale record
 			return
 		}

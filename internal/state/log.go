@@ -20,11 +20,13 @@ type Log struct {
 	FS          mappedfile.FS
 	Segments    []mappedfile.SegmentInfo
 	SegmentSize int64
+	// Mapped, if set, lets Scan read the mappings of the open log. That saves a copy of each byte.
+	Mapped *mappedfile.Queue
 }
 
 // LogOf returns the files of an open log. They lack what is still staged.
 func LogOf(fsys mappedfile.FS, log *commitlog.Log) Log {
-	return Log{fsys, log.Queue().Segments(), log.SegmentSize()}
+	return Log{FS: fsys, Segments: log.Queue().Segments(), SegmentSize: log.SegmentSize()}
 }
 
 // Start returns the physical offset at which the log begins.
@@ -53,8 +55,7 @@ func (l Log) Scan(ctx context.Context, from, to int64, visit func(*commitlog.Rec
 		if seg.Start+seg.Length <= from || seg.Start >= to {
 			continue
 		}
-		err := l.withFile(seg, func(f mappedfile.File) error {
-			s := commitlog.NewScanner(seg.Name, seg.Start, f, seg.Length)
+		err := l.withScanner(seg, func(s *commitlog.Scanner) error {
 			s.SeekTo(max(from, seg.Start))
 			for {
 				for r := range intactRecords(s, min(to, seg.Start+seg.Length)) {
@@ -131,6 +132,22 @@ func (l Log) RecordAt(physical int64) (r *commitlog.Record, err error) {
 		return readError(s)
 	})
 	return r, err
+}
+
+// withScanner calls use with a scanner of a segment, unless that is deleted.
+func (l Log) withScanner(seg mappedfile.SegmentInfo, use func(*commitlog.Scanner) error) error {
+	if l.Mapped == nil {
+		return l.withFile(seg, func(f mappedfile.File) error { return use(commitlog.NewScanner(seg.Name, seg.Start, f, seg.Length)) })
+	}
+	v, err := l.Mapped.ViewSegment(seg.Start)
+	if errors.Is(err, mappedfile.ErrOutOfRange) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	return mappedfile.Guard(seg.Name, func() error { return use(commitlog.NewBytesScanner(seg.Name, seg.Start, v.Bytes())) })
 }
 
 func (l Log) withFile(seg mappedfile.SegmentInfo, use func(mappedfile.File) error) error {
