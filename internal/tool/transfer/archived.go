@@ -11,6 +11,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -47,8 +48,14 @@ func (q *archivedQueue) before(other *archivedQueue) bool {
 }
 
 // isOlderThan reports whether the queue's next record was stored before a record of the log.
+// An export begins with the entries that have outlived their records. They remove none of its messages, whatever the times say.
 func (q *archivedQueue) isOlderThan(r *Record) bool {
-	return q.runs[0].storeTime < r.StoreTimestamp && q.runs[0].after <= r.PhysicalOffset
+	next := &q.runs[0]
+	isOutlived := catalog.Is(&r.Record) && r.StoreHost.Addr.IsUnspecified() && r.StoreHost.Port == 0 // see Exporter.writeOutlived
+	if isOutlived && r.inFile < next.from {
+		return false
+	}
+	return next.storeTime < r.StoreTimestamp && next.after <= r.PhysicalOffset
 }
 
 // precedesInQueue reports whether the queue's next record must come before r, which belongs to the same queue.

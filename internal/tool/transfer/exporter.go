@@ -234,6 +234,7 @@ func (x *Exporter) queueEnds(e catalog.Entry) (trims []catalog.Entry) {
 }
 
 // writeOutlived makes records for the entries whose own records are gone: retention, damage or a cut has taken them.
+// Import knows such a record by its lack of a store host.
 func (x *Exporter) writeOutlived(ctx context.Context) error {
 	var first inspect.LogRecord
 	for r, err := range x.dir.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
