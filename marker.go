@@ -60,6 +60,19 @@ func (s *Store) rewriteMarker() error {
 	return s.writeMarker(c.latest)
 }
 
+// saveVersion raises the format version in the marker without waiting for the next checkpoint.
+func (s *Store) saveVersion() error {
+	c := s.checkpoints
+	c.markerMu.Lock()
+	defer c.markerMu.Unlock()
+	m := *c.latest
+	m.FormatVersion = s.formatVersion()
+	if m.FormatVersion <= c.latest.FormatVersion {
+		return nil
+	}
+	return s.writeMarker(&m)
+}
+
 // keepOldMarker goes on without saving m.
 func (s *Store) keepOldMarker(m *config.Marker, cause error) {
 	if !s.postponed.Has(postponed.Marker) {

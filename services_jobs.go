@@ -62,6 +62,12 @@ func (s jobsStore) ShareOffsets() error { return s.store.role.shareOffsets() }
 
 func (s jobsStore) KeepsUnconsumed() bool { return s.store.retention.Rules().KeepUnconsumed }
 
+func (s jobsStore) Durably(ctx context.Context, write func() error) error {
+	return s.store.durably(ctx, write)
+}
+
+func (s jobsStore) SaveVersion() error { return s.store.saveVersion() }
+
 func (s jobsStore) SyncLog() error { return s.store.syncLog() }
 
 func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.inLog(q) }

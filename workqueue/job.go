@@ -9,28 +9,44 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// Job is one attempt at a message. Ack, AckIn, Retry, Release or Reject settles it; after that its methods return [ErrExpired].
+// Job is one attempt at a message. Ack, AckIn, Fail, Retry, Postpone, Release or Reject settles it; after that its methods
+// return [ErrExpired].
 //
 // After any other error the job is still open. As with a put, the call may have taken effect if only the wait for the disk
 // failed, or if a group reports replicated.ErrUnknownOutcome.
 //
-// Ack, Retry, Release and a batch with AckIn work even if ctx has ended, so a worker can finish its job after SIGTERM. They then give
-// up after five seconds in which the store has made no progress. Extend and Reject fail with the error of ctx.
+// Extend and Reject fail once ctx has ended. The other answers and a batch with AckIn still work then, so a worker can finish its job
+// after SIGTERM. They give up after five seconds in which the store has made no progress.
 type Job struct {
 	// Message is the worker's own copy. It names the queue's topic in every attempt.
 	Message *message.Message
 	// Attempt counts from 1.
 	Attempt int
-	// Receipt names this attempt, for example in logs. Its form may change.
+	// LastError is the text that the last [Job.Fail] has given, or "". Other answers, timeouts and redrives leave it as it is.
+	// A job of a dead-letter topic begins with the text that the letter has.
+	LastError string
+	// Receipt names this attempt for [Queue.Resume]. It has only letters, digits, "-" and "_". Its form may change with the release.
 	Receipt string
 	// Offset is the queue offset of the original message in the queue Message.QueueID, and StoreTime is when that was stored.
 	// A retry that RocketMQ or an earlier release has made has the Offset -1, and the time of its first attempt.
 	Offset    int64
 	StoreTime time.Time
 
+	id      ID
 	lease   jobs.Lease
 	message message.Message
 }
+
+// set makes j the job of a delivery.
+func (j *Job) set(d *jobs.Delivery, receipt string) {
+	original := d.Original()
+	j.id, j.lease, j.message = ID(original.ID()), d.Lease, d.Message
+	j.Message, j.Attempt, j.LastError, j.Receipt = &j.message, d.Attempt, d.LastError(), receipt
+	j.Offset, j.StoreTime = original.Offset, time.UnixMilli(original.StoreTime)
+}
+
+// ID returns the id that the job has in all its attempts.
+func (j *Job) ID() ID { return j.id }
 
 // Ack finishes the job. A crash within the next second may still repeat it; [Job.AckIn] prevents that.
 func (j *Job) Ack(ctx context.Context) error { return j.lease.Ack(ctx) }
@@ -41,15 +57,33 @@ func (j *Job) AckIn(b *rocketstore.Batch) { j.lease.AckIn(b) }
 
 // Retry gives the job back. It comes again after the given time, or at once if that is not positive. After its last attempt it
 // becomes a dead letter at once.
-func (j *Job) Retry(ctx context.Context, after time.Duration) error {
+func (j *Job) Retry(ctx context.Context, after time.Duration) error { return j.Fail(ctx, nil, after) }
+
+// Fail is Retry that keeps the text of cause as the job's LastError, also in its dead letter. The text is cut to 1,024 bytes.
+// Invalid UTF-8 becomes U+FFFD, and so do control characters other than tabs and line ends. A message that leaves no room for the
+// text in its copy loses it.
+func (j *Job) Fail(ctx context.Context, cause error, after time.Duration) error {
 	after = max(0, after)
 	if err := checkDuration("the time until the retry", after); err != nil {
 		return err
 	}
-	return j.lease.Retry(ctx, after)
+	return j.lease.Retry(ctx, after, cause)
 }
 
-// Release gives the job back without using an attempt. It comes again at once. Use it for a job that a shutdown has interrupted.
+// Postpone gives the job back without using an attempt, for example at a rate limit. It comes again after d, and keeps its key
+// back meanwhile. Without a positive d, it is Release.
+func (j *Job) Postpone(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return j.Release(ctx)
+	}
+	if err := checkDuration("the time until the job comes again", d); err != nil {
+		return err
+	}
+	return j.lease.Postpone(ctx, d)
+}
+
+// Release gives the job back without using an attempt. It comes again at once, in turns with the other jobs. Use it for a job
+// that a shutdown has interrupted, and Postpone for one that cannot start yet.
 func (j *Job) Release(ctx context.Context) error { return j.lease.Release(ctx) }
 
 // Extend makes the invisible time end d from now. The attempt and the receipt stay the same.

@@ -364,7 +364,7 @@ func TestARepeatedOrderedRequestGetsItsJobsAgain(t *testing.T) {
 		r.ok(err)
 		again, err := q.Receive(r.ctx, request, nil)
 		r.ok(err)
-		require.Equal(r, lost[0].Receipt(), again[0].Receipt())
+		require.Equal(r, lost[0].Handle(), again[0].Handle())
 		request.AttemptID = "two"
 		later, err := q.Receive(r.ctx, request, nil)
 		r.ok(err)

@@ -1,6 +1,9 @@
 // Package workqueue hands the messages of a topic to workers, who acknowledge them singly and in any order. A job that is not
 // acknowledged always comes again, also after a crash or a change of leader, until it becomes a dead letter.
 //
+// [Queue.Run] calls a handler for each job. [Queue.List], [Queue.Cancel] and [Queue.RetryNow] serve an admin page. [Queue.Receive],
+// [Queue.TryReceive] and [Queue.Resume] are for programs that pass jobs on, such as brokers.
+//
 // Any number of goroutines may share a [Queue] and its jobs. The state on disk is that of RocketMQ 5's POP consumption.
 // docs/embed/workqueues.md says what is durable when.
 package workqueue
@@ -10,10 +13,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
+	"log/slog"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -26,7 +27,8 @@ import (
 // Errors to test for with errors.Is.
 var (
 	// ErrExpired reports that a job's receipt has ended, and that the call has changed nothing. A receipt ends with its
-	// invisible time, when the job is settled, when the queue closes, and at a change of leader, a truncation, a trim or a reset.
+	// invisible time, when the job is settled or cancelled, when the queue closes, and at a change of leader, a truncation, a trim or
+	// a reset.
 	ErrExpired = jobs.ErrExpired
 	// ErrInUse reports that the store already has an open queue for this topic and group.
 	ErrInUse = jobs.ErrInUse
@@ -35,6 +37,7 @@ var (
 // Options configure a [Queue]. The zero value, and nil, mean the defaults below.
 type Options struct {
 	// Invisible is how long a worker has for a job, by the store's clock. Then the job comes again. Default 30 s.
+	// [Queue.Run] extends it while a handler runs; it then only says how long a job waits after a crash.
 	Invisible time.Duration
 	// MaxAttempts is how often a job is handed out before it goes to the topic "%DLQ%" + group. Default 17, as in RocketMQ.
 	// Use math.MaxInt for no limit.
@@ -71,8 +74,10 @@ func (o *Options) order() jobs.Order {
 
 // Queue is one consumer group's work on all queues of one topic.
 type Queue struct {
-	core    *jobs.Queue
-	request jobs.Request
+	core     *jobs.Queue
+	request  jobs.Request
+	attempts int
+	logger   *slog.Logger // names the topic and the group
 }
 
 // Open starts or continues the work of a group. A new group starts at the oldest message, and the topic need not exist yet.
@@ -105,7 +110,11 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	if err := checkDuration("Invisible", o.Invisible); err != nil {
 		return nil, err
 	}
-	q = &Queue{request: jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second)}}
+	q = &Queue{
+		request:  jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second), Resumable: true},
+		attempts: cmp.Or(o.MaxAttempts, 17),
+		logger:   inside.Of(store).Jobs.Logger().With("topic", topic, "group", group),
+	}
 	if len(tags) > 0 {
 		q.request.Code = filter.ParseTags(o.Filter).Matches
 		q.request.Match = func(m *message.Message) bool { return slices.Contains(tags, m.Tag()) }
@@ -116,7 +125,7 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 			return nil, err
 		}
 		if warning := s.Warning(); warning != "" {
-			inside.Of(store).Jobs.Logger().Warn("a part of a filter has no effect", "topic", topic, "group", group, "reason", warning)
+			q.logger.Warn("a part of a filter has no effect", "reason", warning)
 		}
 		byTag := q.request.Match
 		q.request.Match = func(m *message.Message) bool {
@@ -124,9 +133,8 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 			return tagMatches && s.Matches(m.Properties)
 		}
 	}
-	attempts := cmp.Or(o.MaxAttempts, 17)
 	q.core, err = inside.Of(store).Jobs.Open(topic, group, jobs.Config{
-		MaxAttempts: func() int { return attempts }, FromEnd: o.FromEnd, Order: o.order(), Cluster: o.Cluster, Broker: o.BrokerName,
+		MaxAttempts: func() int { return q.attempts }, FromEnd: o.FromEnd, Order: o.order(), Cluster: o.Cluster, Broker: o.BrokerName,
 	})
 	if err == nil && o.order() == jobs.Unordered {
 		q.request.Priority = inside.Of(store).Jobs.ListedPriority(topic, group, o.Priority)
@@ -134,67 +142,16 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	return q, err
 }
 
+const maxDuration = 3653 * 24 * time.Hour
+
 func checkDuration(what string, d time.Duration) error {
-	if d < 0 || d > 3653*24*time.Hour {
+	if d < 0 || d > maxDuration {
 		return fmt.Errorf("%s is %v, want 0 to ten years", what, d)
 	}
 	return nil
 }
 
-var rooms = sync.Pool{New: func() any { return new([]jobs.Delivery) }}
-
-// Receive waits for at least one job, and returns at most n. It returns jobs or an error, never both.
-// It also waits while the [rocketstore.ConsumerGroup] is paused or over its rate.
-//
-// An error that matches [rocketstore.ErrCorrupt] reports a damaged message, and the next call continues after it. A closed
-// queue or store returns [rocketstore.ErrClosed]. A member of a group returns replicated.ErrNotLeader unless it leads.
-func (q *Queue) Receive(ctx context.Context, n int) ([]*Job, error) {
-	if n < 1 {
-		return nil, fmt.Errorf("receive %d jobs: want 1 or more", n)
-	}
-	request := q.request
-	request.Max = n
-	room := rooms.Get().(*[]jobs.Delivery)
-	defer rooms.Put(room)
-	got, err := q.core.Receive(ctx, &request, *room)
-	if err != nil {
-		return nil, err
-	}
-	list := make([]*Job, len(got))
-	var receipts strings.Builder
-	for i := range got {
-		d, j := &got[i], new(Job) // in one slice, a kept job would keep the bodies of all
-		receipt, from := d.Receipt(), receipts.Len()
-		receipts.Grow(len(receipt) * (len(got) - i))
-		receipts.Write(receipt[:])
-		original := d.Original()
-		j.message, j.lease, j.Offset, j.StoreTime = d.Message, d.Lease, original.Offset, time.UnixMilli(original.StoreTime)
-		j.Message, j.Attempt, j.Receipt, list[i] = &j.message, d.Attempt, receipts.String()[from:], j
-	}
-	clear(got)
-	*room = got
-	return list, nil
-}
-
-// Jobs yields jobs one at a time, so that no invisible time runs before the loop has its job. It continues after an error
-// that matches [rocketstore.ErrCorrupt]. Any other error of [Queue.Receive] is the last value.
-func (q *Queue) Jobs(ctx context.Context) iter.Seq2[*Job, error] {
-	return func(yield func(*Job, error) bool) {
-		for {
-			var job *Job
-			got, err := q.Receive(ctx, 1)
-			if err == nil {
-				job = got[0]
-			}
-			final := err != nil && !errors.Is(err, rocketstore.ErrCorrupt)
-			if !yield(job, err) || final {
-				return
-			}
-		}
-	}
-}
-
-// Close ends all receipts and saves the group's progress. Once ctx has ended, it gives up after five seconds without progress.
+// Close ends all Job values and saves the group's progress. Once ctx has ended, it gives up after five seconds without progress.
 // Jobs in flight come again when their invisible time is over. After an error the queue is closed too, and acknowledged jobs may repeat.
 // A second call does nothing. [rocketstore.Store.Close] closes the store's queues.
 func (q *Queue) Close(ctx context.Context) error { return q.core.Close(ctx) }

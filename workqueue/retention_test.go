@@ -185,7 +185,7 @@ func TestRetentionLetsNoOrderedJobOvertake(t *testing.T) {
 		r.ok(w.ack(w.pop("first")))
 		second, err := w.Find(r.ctx, w.pop("second"))
 		r.ok(err)
-		r.ok(second.Retry(r.ctx, 0))
+		r.ok(second.Retry(r.ctx, 0, nil))
 		r.kill() // loses the acknowledgement of the POP consumer
 		r.expect("first", 1)
 		r.ok(r.queue.Close(r.ctx))

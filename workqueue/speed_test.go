@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -79,6 +80,22 @@ func BenchmarkReceiveAndAck(b *testing.B) {
 			finish(b, q, b.N, atOnce)
 		})
 	}
+}
+
+// Compare it with BenchmarkReceiveAndAck/1.
+func BenchmarkRun(b *testing.B) {
+	q := backlog(b, b.N, 1024)
+	ctx, stop := context.WithCancel(b.Context())
+	defer stop()
+	var handled atomic.Int64
+	b.ReportAllocs()
+	b.ResetTimer()
+	require.NoError(b, q.Run(ctx, &workqueue.RunOptions{Workers: workers}, func(context.Context, *workqueue.Job) error {
+		if n := handled.Add(1); n == int64(b.N) {
+			stop()
+		}
+		return nil
+	}))
 }
 
 func BenchmarkOrdered(b *testing.B) {

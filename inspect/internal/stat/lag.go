@@ -135,8 +135,8 @@ func (s *counter) countDeadLetters(ctx context.Context, v *backlog.View) error {
 		}
 	}
 	for _, gq := range v.Jobs.Queues {
-		if gq.Redriven > 0 && counts[gq.Name] > 0 {
-			n, err := v.Redriven(ctx, gq.Key)
+		if gq.HasEndedLetters() && counts[gq.Name] > 0 {
+			n, err := v.EndedLetters(ctx, gq.Key)
 			counts[gq.Name] -= n
 			if err != nil {
 				return err

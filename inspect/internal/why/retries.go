@@ -2,6 +2,7 @@ package why
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -106,15 +107,25 @@ func (w *tracer) followCopies(ctx context.Context, target *read.LogRecord) error
 }
 
 func (w *tracer) tellDeadLetter(r *read.LogRecord, group string) {
-	where, next := archived.Describe(&r.Record), w.nextFor(r, group)
+	where, next, reason := archived.Describe(&r.Record), w.nextFor(r, group), lastErrorText(pops.LastErrorOf(&r.Record))
 	switch standing, _ := w.standingOf(r, group); {
 	case standing == consumption.Redriven:
-		_ = w.stepAt(r, "retry", StepOK, "group %s gave up on it, and it was redriven: %s", group, where)
+		_ = w.stepAt(r, "retry", StepOK, "group %s gave up on it, and it was redriven: %s%s", group, where, reason)
+	case standing == consumption.Cancelled:
+		_ = w.stepAt(r, "retry", StepOK, "group %s gave up on it, and it was cancelled: %s%s", group, where, reason)
 	case next != nil:
-		_ = w.stepAt(r, "retry", StepOK, "group %s gave up on it: %s, after %d attempts; a later copy follows", group, where, r.ReconsumeTimes)
+		_ = w.stepAt(r, "retry", StepOK, "group %s gave up on it: %s, after %d attempts%s; a later copy follows", group, where, r.ReconsumeTimes, reason)
 	default:
-		_ = w.stepAt(r, "retry", StepBroken, "group %s gave up on it: %s, after %d attempts", group, where, r.ReconsumeTimes)
+		_ = w.stepAt(r, "retry", StepBroken, "group %s gave up on it: %s, after %d attempts%s", group, where, r.ReconsumeTimes, reason)
 	}
+}
+
+// lastErrorText returns the end of a sentence that quotes the failure of a job, or "" if there is none.
+func lastErrorText(text string) string {
+	if text == "" {
+		return ""
+	}
+	return fmt.Sprintf("; last error: %q", text)
 }
 
 // tellScheduled adds a step for a retry that has not left its delay level.
@@ -143,13 +154,19 @@ func (w *tracer) tellRetry(r *read.LogRecord, group string, afterDeath bool) {
 		cause = fmt.Sprintf("group %s sent it back (%d times)", group, r.ReconsumeTimes)
 	case consumption.Unacknowledged:
 		cause = fmt.Sprintf("group %s did not acknowledge it (%d times)", group, r.ReconsumeTimes)
+	case consumption.Postponed:
+		cause = fmt.Sprintf("group %s put it off", group)
 	case consumption.Moved:
 		cause = "retention moved the open job of group " + group
 	case consumption.SentAgain:
 		what, cause = "sent again", fmt.Sprintf("to group %s at %s", group, finding.Time(r.StoreTimestamp))
 	}
 	state, outcome := w.outcomeOf(r, group)
-	_ = w.stepAt(r, what, state, "%s: %s, %s", cause, archived.Describe(&r.Record), outcome)
+	lastError := pops.LastErrorOf(&r.Record)
+	if _, job := w.standingOf(r, group); job != nil {
+		lastError = cmp.Or(job.LastError, lastError)
+	}
+	_ = w.stepAt(r, what, state, "%s: %s, %s%s", cause, archived.Describe(&r.Record), outcome, lastErrorText(lastError))
 }
 
 // tellTopicCopy adds the steps for another record of the message in an ordinary topic. It holds up only the groups that had
@@ -182,6 +199,8 @@ func (w *tracer) outcomeOf(r *read.LogRecord, group string) (StepState, string) 
 		return StepOK, "and the group has read it again"
 	case standing == consumption.Finished:
 		return StepOK, "and the group has consumed it"
+	case standing == consumption.Cancelled:
+		return StepOK, "and it was cancelled"
 	case w.removals.DescribeRemoval(&r.Record) != "":
 		return StepBroken, "but that copy was " + w.removals.DescribeRemoval(&r.Record)
 	case r.Damaged != "":

@@ -38,9 +38,12 @@ type Pop struct {
 //	all    bn           Broker; may be missing
 //	ck     it           Invisible
 //	ck     n d bm       count, distances from so (default 0 to n-1), bits of those that are acknowledged
-//	ck     tries        Tries; RocketMQ ignores it
-//	ck     waits        Failed; RocketMQ ignores it
 //	ck     sp           Suspended
+//	ck     tries        Tries; RocketMQ ignores this member and the next four
+//	ck     waits        Failed
+//	ck     since        Since
+//	ck     keyed        Keyed
+//	ck     error        LastError
 //	ack    ao           queue offset
 //	bAck   aol          queue offsets
 type Record struct {
@@ -52,6 +55,9 @@ type Record struct {
 	Tries      int32   // how often these very records were handed out; default 1
 	Failed     bool    // their workers have asked for a retry
 	Suspended  bool    // RocketMQ 5.5 does not count the attempt; Tries is then 0
+	Since      int64   // ms: the time of the attempt if that is not the time of the pop, or 0
+	Keyed      bool    // younger jobs of their keys wait for them
+	LastError  string  // the text of their last failure
 }
 
 // Decode reads the body of a record with a tag.
@@ -80,6 +86,12 @@ func Decode(tag string, body []byte) (Record, error) {
 			r.Tries = in.Int32()
 		case "waits":
 			r.Failed = in.Bool()
+		case "since":
+			r.Since = in.Int64()
+		case "keyed":
+			r.Keyed = in.Bool()
+		case "error":
+			r.LastError = in.Clone()
 		case "sp":
 			if r.Suspended = in.Bool(); r.Suspended {
 				r.Tries = 0
@@ -119,6 +131,9 @@ func Decode(tag string, body []byte) (Record, error) {
 	}
 	return r, nil
 }
+
+// InLine reports whether the messages of a check point only wait behind their keys.
+func (r *Record) InLine() bool { return r.Failed && r.Tries == 0 && !r.Suspended }
 
 // Tag returns the tag of the record.
 func (r *Record) Tag() string {
@@ -182,6 +197,15 @@ func (r *Record) AppendTo(b []byte) []byte {
 	}
 	if r.Failed {
 		o.Bool("waits", true)
+	}
+	if r.Since != 0 {
+		o.Int("since", r.Since)
+	}
+	if r.Keyed {
+		o.Bool("keyed", true)
+	}
+	if r.LastError != "" {
+		o.Text("error", r.LastError)
 	}
 	return o.Close()
 }

@@ -137,7 +137,7 @@ func (s *Service) Keys(ctx context.Context) (keys []pops.Key, _ error) {
 	return keys, err
 }
 
-// Redriven returns, by group, how many records among its dead letters were redriven.
+// Redriven returns, by group, how many records among its dead letters were redriven or cancelled.
 func (s *Service) Redriven(ctx context.Context) (map[string]int64, error) {
 	counts := map[string]int64{}
 	return counts, s.survey(ctx, func(survey *jobs.Survey) error {
@@ -146,7 +146,7 @@ func (s *Service) Redriven(ctx context.Context) (map[string]int64, error) {
 			if err != nil {
 				return err
 			}
-			n, err := v.Redriven(ctx, k)
+			n, err := v.EndedLetters(ctx, k)
 			counts[k.Name] += n
 			if err != nil {
 				return err

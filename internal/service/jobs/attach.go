@@ -81,8 +81,10 @@ func (g *group) detach(ctx context.Context) error {
 // forgetQueue closes the group, and drops what only its Queue has needed. The next Queue may continue with this memory, and must
 // find it as the log has it. The caller holds mu.
 func (g *group) forgetQueue() {
+	g.interruptHandlers(errQueueClosed)
+	g.finishCancelled()
 	g.endOrder()
-	g.queue, g.listed, g.takenOver, g.spares, g.keptEdit = nil, listed{}, 0, nil, nil
+	g.queue, g.listed, g.takenOver, g.spares, g.keptEdit, g.copyIndex = nil, listed{}, 0, nil, nil, nil
 	for _, gq := range g.groupQueues {
 		gq.watched = false
 	}

@@ -51,6 +51,22 @@ func (b *board) add(gq *groupQueue, offset int64) *job {
 // start begins the next attempt of a job. Whatever the log knows is now about an earlier one.
 func (b *board) start(j *job, deadline int64) {
 	j.tries++
+	keepsOffsetBack := j.logged == counted // if each attempt were new to the ticks, it could do so for good
+	j.outdate()
+	if !keepsOffsetBack {
+		j.gq.loose[j.looseIndex].slow = false
+	}
+	b.schedule(j, running, deadline)
+}
+
+// prolong moves the deadline of a leased job, and leaves it to a tick to tell the log.
+func (b *board) prolong(j *job, deadline int64) {
+	j.outdate()
+	b.schedule(j, j.state, deadline)
+}
+
+// outdate records that the log lacks the job's present deadline.
+func (j *job) outdate() {
 	switch {
 	case j.hasPoint():
 		j.logged = outdated
@@ -58,8 +74,12 @@ func (b *board) start(j *job, deadline int64) {
 		j.logged = counted
 	}
 	j.gq.file(j)
-	j.gq.loose[j.looseIndex].slow = false
-	b.schedule(j, running, deadline)
+}
+
+// cancel frees the offset of a job that a worker has. The job keeps its key back until it is finished.
+func (b *board) cancel(j *job, deadline int64) {
+	b.schedule(j, cancelled, deadline)
+	j.gq.leave(j)
 }
 
 // schedule gives a job one of the timed states. Its lease goes on.
@@ -88,14 +108,14 @@ func (b *board) firstDue(now int64) *job {
 // beginMove ends the lease of a timed job. The job still keeps its key back.
 func (b *board) beginMove(j *job) {
 	b.lift(j)
-	j.lease++
+	j.endLease()
 	b.set(j, moving)
 }
 
 // wait ends the lease of a job, and lets it be handed out from its present record.
 func (b *board) wait(j *job) {
 	b.lift(j)
-	j.lease++
+	j.endLease()
 	b.set(j, waiting)
 	b.enqueue(j)
 }
@@ -115,7 +135,7 @@ func (b *board) enqueue(j *job) {
 // finish ends a job.
 func (b *board) finish(j *job) {
 	b.lift(j)
-	j.lease++
+	j.endLease()
 	b.set(j, finished)
 	b.disown(j)
 }
@@ -133,7 +153,7 @@ func (b *board) discard(j *job) {
 		b.finish(j)
 		return
 	}
-	j.lease++
+	j.endLease()
 	j.physical = -1
 	b.schedule(j, due, 0)
 	b.disown(j)

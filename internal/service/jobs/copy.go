@@ -49,10 +49,13 @@ func (g *group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *con
 	if from == pops.FromTopic {
 		to.original = backlog.Original{QueueID: q.ID(), Offset: at, StoreTime: r.StoreTimestamp}
 		to.rank = rank{at, lastTie}
+		if g.readsLetters() {
+			to.lastError = pops.LastErrorOf(&r)
+		}
 		return nil
 	}
-	to.original, m.Properties = backlog.OriginalOf(&r), m.Properties.Delete(reserved.Original)
-	to.takeRank(at)
+	to.original = backlog.OriginalOf(&r)
+	to.takeHistory(at)
 	if u.PhysicalOffset < g.Removals.DeletedAt(g.Topic) {
 		return errRemoved
 	}
@@ -65,6 +68,14 @@ func (g *group) readUnit(from pops.From, q *consumequeue.Queue, at int64, u *con
 		m.Properties = m.Properties.Delete(reserved.InOrder)
 	}
 	return nil
+}
+
+// takeHistory removes the properties that tell of a job's past from the copy at a queue offset. The caller has set s.original.
+func (s *Stored) takeHistory(at int64) {
+	p := &s.Message.Properties
+	s.lastError, _ = p.Get(reserved.LastError)
+	*p = p.Delete(reserved.Original).Delete(reserved.StandIn).Delete(reserved.LastError)
+	s.takeRank(at)
 }
 
 // takeRank finds the rank of the retry copy at a queue offset, and removes its property. A copy that does not name its original is
@@ -84,6 +95,16 @@ func (s *Stored) takeRank(at int64) {
 	}
 }
 
+// readAt reads the message at a queue offset of one of the group's queues. It does not need mu.
+func (g *group) readAt(k pops.QueueKey, at int64, to *Stored) error {
+	q := g.store.Reader().Queue(g.TopicOf(k.From), k.ID)
+	u, err := unitAt(q, at)
+	if err != nil {
+		return err
+	}
+	return g.readUnit(k.From, q, at, &u, to)
+}
+
 // readJob reads the message of a job.
 func (g *group) readJob(j *job, to *Stored) error {
 	if j.condition == removed || g.isRemoved(j) {
@@ -99,6 +120,7 @@ func (g *group) readJob(j *job, to *Stored) error {
 	}
 	if err = g.readUnit(j.gq.From, q, j.offset, &u, to); err == nil {
 		j.learn(&u, &to.Message)
+		to.lastError = cmp.Or(g.lastErrors[j], to.lastError)
 	}
 	return err
 }
@@ -159,13 +181,24 @@ func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error 
 	if m.Property(reserved.FirstPop) == "" {
 		more = append(more, reserved.FirstPop, strconv.FormatInt(j.since, 10))
 	}
-	return e.addCopy(*m, e.g.TopicOf(pops.FromRetry), id, attempts, more...)
+	return e.addCopyWithError(read, e.g.TopicOf(pops.FromRetry), id, attempts, more)
 }
 
-// withOriginal adds the property that names the original, if that is known.
+// addCopyWithError is addCopy with the job's last error, if the copy has room for that.
+func (e *edit) addCopyWithError(read *Stored, topic string, id int32, attempts int, more []string) error {
+	if read.lastError != "" {
+		err := e.addCopy(read.Message, topic, id, attempts, append(more, reserved.LastError, read.lastError)...)
+		if !errors.Is(err, commitlog.ErrMessageIllegal) {
+			return err
+		}
+	}
+	return e.addCopy(read.Message, topic, id, attempts, more...)
+}
+
+// withOriginal adds the property that names the original, or else its stand-in.
 func (s *Stored) withOriginal(namesAndValues ...string) []string {
 	if s.original.Offset < 0 {
-		return namesAndValues
+		return append(namesAndValues, reserved.StandIn, strconv.FormatInt(s.original.StandIn, 10))
 	}
 	return append(namesAndValues, reserved.Original, s.original.String())
 }
@@ -173,7 +206,7 @@ func (s *Stored) withOriginal(namesAndValues ...string) []string {
 // addDeadLetter leaves out as many of the store's properties as it must. The put has left room for the rest.
 func (e *edit) addDeadLetter(read *Stored, attempts int) error {
 	g, m := e.g, read.Message
-	if e.addCopy(m, g.DeadLetters(), 0, attempts, read.withOriginal(message.PropertyRetryTopic, g.Topic)...) == nil {
+	if e.addCopyWithError(read, g.DeadLetters(), 0, attempts, read.withOriginal(message.PropertyRetryTopic, g.Topic)) == nil {
 		return nil
 	}
 	m.Properties = m.Properties.Delete(reserved.Original).Delete(reserved.FirstPop).Delete(message.PropertyRetryTopic)
@@ -184,11 +217,12 @@ func (e *edit) addDeadLetter(read *Stored, attempts int) error {
 }
 
 // move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.
-// After an error the job is still open.
-func (e *edit) move(j *job, reject bool) error {
+// lastError is that of a failure that the log has yet to learn, or "". After an error the job is still open.
+func (e *edit) move(j *job, reject bool, lastError string) error {
 	var read Stored
 	g := e.g
 	err := g.readJob(j, &read)
+	read.lastError = cmp.Or(lastError, read.lastError)
 	isLost := g.isLostCopy(j.gq, j.offset, err)
 	if isLost {
 		j.condition = lost
@@ -238,18 +272,16 @@ const retryPause = 1000
 func (g *group) expire(ctx context.Context, now int64) error {
 	e := g.newEdit()
 	for j := g.firstDue(now); j != nil && !e.full(); j = g.firstDue(now) {
-		if !g.needsCopy(j) && !g.exhausted(j) {
+		switch {
+		case j.state == cancelled:
+			g.finish(j)
+		case j.hasHandler():
+			g.prolong(j, now+j.taker.invisible)
+		case g.needsCopy(j) || g.exhausted(j):
+			e.moveDue(j, now)
+		default:
 			g.wait(j)
 			j.endReceipt(-1)
-			continue
-		}
-		g.beginMove(j)
-		if err := e.move(j, false); err != nil {
-			if g.exhausted(j) && errors.Is(err, commitlog.ErrMessageIllegal) {
-				j.condition = oversized
-				g.logger.Error("a job is too large for a dead letter, so it comes again", "topic", g.Topic, "group", g.Name, "err", err)
-			}
-			g.keep(j, now)
 		}
 	}
 	err := e.commit(ctx)
@@ -259,6 +291,21 @@ func (g *group) expire(ctx context.Context, now int64) error {
 		}
 	}
 	return err
+}
+
+// moveDue moves a job whose time is over, or keeps it.
+func (e *edit) moveDue(j *job, now int64) {
+	g := e.g
+	g.beginMove(j)
+	err := e.move(j, false, "")
+	if err == nil {
+		return
+	}
+	if g.exhausted(j) && errors.Is(err, commitlog.ErrMessageIllegal) {
+		j.condition = oversized
+		g.logger.Error("a job is too large for a dead letter, so it comes again", "topic", g.Topic, "group", g.Name, "err", err)
+	}
+	g.keep(j, now)
 }
 
 // keep handles a due job that could not be moved.

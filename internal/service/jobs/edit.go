@@ -3,7 +3,6 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
@@ -12,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -26,9 +26,9 @@ type edit struct {
 	effects []func() // change the memory once the edit is stored
 	body    []byte   // room for a record of marks
 
-	bytes                  int         // of the copies
+	bytes                  int         // of the copies and the texts of errors
 	records, retries, dead bool        // what it adds; see Listing
-	keyed                  bool        // it has a check point that needs pops.FormatVersion
+	needsVersion           bool        // it has a record that needs pops.FormatVersion
 	use                    reserve.Use // of the reserve, if it is more than reserve.Completing
 	limit                  reserve.Use // the most that it may use
 
@@ -146,16 +146,28 @@ func (e *edit) seal() error {
 			return err
 		}
 	}
-	for marks := range slices.Chunk(e.marks, pops.MarksPerRecord) {
-		e.body = pops.AppendMarks(e.body[:0], e.g.Key, marks)
-		if err := e.draft.Add(&message.Message{Topic: names.JobsTopic, Body: e.body}, true); err != nil {
+	for marks, rest := pops.CutRecord(e.marks); len(marks) > 0; marks, rest = pops.CutRecord(rest) {
+		if err := e.addMarks(marks); err != nil {
 			return err
 		}
 	}
-	if e.keyed {
+	if e.needsVersion {
 		return e.addVersion()
 	}
 	return nil
+}
+
+// addMarks adds one record of marks to the draft.
+func (e *edit) addMarks(marks []pops.Mark) (err error) {
+	e.body = pops.AppendMarks(e.body[:0], e.g.Key, marks)
+	m := message.Message{Topic: names.JobsTopic, Body: e.body}
+	if text := marks[0].LastError; text != "" {
+		m.Properties, err = e.g.store.Encoder().WithProperties("", reserved.LastError, text)
+	}
+	if err != nil {
+		return err
+	}
+	return e.draft.Add(&m, true)
 }
 
 // end applies a stored edit to the memory, and frees its jobs.

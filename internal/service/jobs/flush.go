@@ -38,6 +38,7 @@ func (g *group) flush(ctx context.Context, closing bool) error {
 		}
 	}
 	g.lines.byKey = shrunk(g.lines.byKey, &g.lines.most)
+	g.dropStaleIndex()
 	return err
 }
 
@@ -141,11 +142,10 @@ func (g *group) ownsOffset(gq *groupQueue, floor int64) bool {
 }
 
 // advanceAll moves the offsets that need no batch, before the memory of an open group ends.
-func (g *group) advanceAll() error {
+func (g *group) advanceAll() {
 	if g.queue != nil && !g.queue.hasResets.Load() {
 		for _, gq := range g.groupQueues {
 			g.advance(gq, false)
 		}
 	}
-	return nil
 }

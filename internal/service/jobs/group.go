@@ -23,17 +23,20 @@ type group struct {
 
 	mu sync.Mutex
 	board
-	queue       *Queue // nil unless the group is open
-	order       Order  // Unordered unless the group is open
-	groupQueues []*groupQueue
-	byKey       map[pops.QueueKey]*groupQueue
-	parked      map[position]*job   // by the places that receipts may still name
-	former      map[*job][]position // the keys of parked
-	renewed     map[*job]struct{}   // the jobs with a holder; it may list others
-	ranked      []*groupQueue       // groupQueues by falling id; see collectByPriority
-	known       int64               // QueuesAdded when it last looked for new queues
-	lot         int32               // decides whether the next answer goes by priority
-	damage      error               // for the next Receive
+	queue        *Queue // nil unless the group is open
+	order        Order  // Unordered unless the group is open
+	groupQueues  []*groupQueue
+	byKey        map[pops.QueueKey]*groupQueue
+	parked       map[position]*job   // by the places that receipts may still name
+	former       map[*job][]position // the keys of parked
+	renewed      map[*job]struct{}   // the jobs with a holder; it may list others
+	lastErrors   map[*job]string     // those that are newer than the records of their jobs
+	copyIndex    *copyIndex          // or nil
+	tookReturned bool                // see turns.go
+	ranked       []*groupQueue       // groupQueues by falling id; see collectByPriority
+	known        int64               // QueuesAdded when it last looked for new queues
+	lot          int32               // decides whether the next answer goes by priority
+	damage       error               // for the next Receive
 
 	unlined       []*job // of an ordered group: the jobs whose keys are not read yet
 	copiedTo      int64  // physical offset after its last retry copies, until a round has looked at them; or 0
@@ -97,6 +100,7 @@ func (g *group) seek(gq *groupQueue, saved int64) {
 	gq.saved, gq.next = saved, max(gq.Ended, pops.Resume(g.source(), gq.topic, gq.ID, saved))
 	gq.limit, gq.suspect = gq.next+window, gq.next+window
 	g.lines.forgetAcks(gq)
+	g.copyIndex = nil
 	g.touch(gq)
 	g.alert(gq)
 }
@@ -104,7 +108,13 @@ func (g *group) seek(gq *groupQueue, saved int64) {
 // remove finishes a job in the memory.
 func (g *group) remove(j *job) {
 	g.finish(j)
+	g.forgetJob(j)
+}
+
+// forgetJob drops what the group knows about a job besides the board.
+func (g *group) forgetJob(j *job) {
 	g.forgetPlaces(j)
+	g.forgetLastError(j)
 }
 
 // finishInMemory is remove for a job that no record and no edit knows.

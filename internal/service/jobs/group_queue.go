@@ -18,6 +18,8 @@ type groupQueue struct {
 	jobs  map[int64]*job // after a restart, some may be at or after next
 	done  map[int64]bool // finished jobs that have a mark
 
+	cancelled pops.OffsetSet // those of done that the group has not read
+
 	loose      []looseJob  // the jobs that are not pointed, in no order; a tick looks at no others
 	ready      fifo[*job]  // the waiting jobs without a key; it may list jobs that have left that state
 	free       fifo[*line] // the lines of this queue's keys in which a job may start
@@ -74,6 +76,12 @@ func (gq *groupQueue) restsOnRecords(floor int64) bool {
 func (gq *groupQueue) dropDoneBefore(offset int64) {
 	gq.mostDone = max(gq.mostDone, len(gq.done))
 	maps.DeleteFunc(gq.done, func(at int64, _ bool) bool { return at < offset })
+	maps.DeleteFunc(gq.cancelled, func(at int64, _ bool) bool { return at < offset })
+}
+
+func (gq *groupQueue) clearDone() {
+	clear(gq.done)
+	gq.cancelled = nil
 }
 
 // sortedJobs returns the queue's jobs by offset.

@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -233,7 +234,11 @@ func (s *Service) dropTable(cause error) {
 	if t := s.table.Swap(nil); t != nil {
 		t.end(cause)
 		for _, g := range t.all() {
-			_ = g.exclusively(context.Background(), g.advanceAll) // it cannot fail
+			_ = g.exclusively(context.Background(), func() error { // it cannot fail
+				g.interruptHandlers(fmt.Errorf("%w: %w", ErrExpired, cause))
+				g.advanceAll()
+				return nil
+			})
 			g.awaitReads()
 		}
 		s.agenda.reset()

@@ -109,7 +109,7 @@ func (j *joint) copyRetries(ctx context.Context, k pops.Key, work []backlog.Work
 // moveRetries replaces retries by the copies that add makes. One that is too large for its copy stays, and is logged.
 func (j *joint) moveRetries(ctx context.Context, work []backlog.Work, add func(read *Stored, attempts int) error) error {
 	for i, w := range work {
-		read, err := j.readCopy(names.Queue{Topic: w.StoredTopic(), ID: w.ID}, w.Offset, w.Original)
+		read, err := j.readCopy(j.view, names.Queue{Topic: w.StoredTopic(), ID: w.ID}, w.Offset, w.Original)
 		if err != nil {
 			return err
 		}

@@ -11,22 +11,23 @@ import (
 type jobState uint8
 
 const (
-	fresh   jobState = iota // it was just found in a queue or in the log
-	waiting                 // it can be handed out, once it is the oldest of its key
-	running                 // a worker has it until the deadline
-	refused                 // like running, but its acknowledgement has found no room on the disk
-	delayed                 // its worker has asked for a retry at the deadline
-	due                     // at the deadline the service must copy it, or end it
-	moving                  // the service is writing that
+	fresh     jobState = iota // it was just found in a queue or in the log
+	waiting                   // it can be handed out, once it is the oldest of its key
+	running                   // a worker has it until the deadline
+	refused                   // like running, but its acknowledgement has found no room on the disk
+	delayed                   // its worker has asked for a retry at the deadline
+	cancelled                 // the log has it as finished, but its worker may still run; it keeps its key until the deadline
+	due                       // at the deadline the service must copy it, or end it
+	moving                    // the service is writing that
 	finished
 )
 
-var stateNames = [...]string{"fresh", "waiting", "running", "refused", "delayed", "due", "moving", "finished"}
+var stateNames = [...]string{"fresh", "waiting", "running", "refused", "delayed", "cancelled", "due", "moving", "finished"}
 
 func (s jobState) String() string { return stateNames[s] }
 
 // stateSet holds one bit for each state.
-type stateSet uint8
+type stateSet uint16
 
 func (set stateSet) has(s jobState) bool { return set&(1<<s) != 0 }
 
@@ -34,21 +35,22 @@ const (
 	// leased are the states in which a lease or a receipt may stand for the job.
 	leased stateSet = 1<<running | 1<<refused | 1<<delayed
 	// timed are the states with a deadline.
-	timed = leased | 1<<due
+	timed = leased | 1<<cancelled | 1<<due
 	// out are the states in which a job keeps all others of its key back.
 	out = timed | 1<<moving
 )
 
 // successors lists the states that can follow each state. A reset or a trim can finish any job, or make it due.
 var successors = [...]stateSet{
-	fresh:    1<<waiting | 1<<running | 1<<delayed | 1<<due | 1<<finished,
-	waiting:  1<<running | 1<<due | 1<<finished,
-	running:  out | 1<<waiting | 1<<finished,
-	refused:  out | 1<<waiting | 1<<finished,
-	delayed:  out | 1<<waiting | 1<<finished,
-	due:      1<<waiting | 1<<due | 1<<moving | 1<<finished,
-	moving:   1<<waiting | 1<<due | 1<<finished,
-	finished: 0,
+	fresh:     1<<waiting | 1<<running | 1<<delayed | 1<<due | 1<<finished,
+	waiting:   1<<running | 1<<due | 1<<finished,
+	running:   out | 1<<waiting | 1<<finished,
+	refused:   out | 1<<waiting | 1<<finished,
+	delayed:   out&^(1<<cancelled) | 1<<waiting | 1<<finished,
+	cancelled: 1 << finished,
+	due:       1<<waiting | 1<<due | 1<<moving | 1<<finished,
+	moving:    1<<waiting | 1<<due | 1<<finished,
+	finished:  0,
 }
 
 // logged is what the log knows about a job.
@@ -98,11 +100,14 @@ type job struct {
 	claimed   bool // an edit is being written; this is a lock, and no part of the state
 }
 
-// taker is what the jobs of one request of a POP consumer share. It never changes.
+// taker is what the jobs of one request share, if that is of a POP consumer or of a handler. Only answering changes.
 type taker struct {
 	attemptID string
 	holder    context.Context // the jobs are renewed while it lives; may be nil
 	invisible int64           // ms
+
+	interrupt func(why error) // see Request.Interrupt; may be nil
+	answering bool            // the handler itself is ending the lease
 }
 
 // become changes the job's state.
@@ -147,7 +152,9 @@ func (j *job) comesAlone() bool { return j.logged == counted && j.issued == 0 }
 func (j *job) isReadable() bool { return j.condition <= oversized }
 
 // hasTime reports whether the job's deadline is still to come.
-func (j *job) hasTime(now int64) bool { return timed.has(j.state) && j.deadline > now }
+func (j *job) hasTime(now int64) bool { return timed.has(j.state) && j.endsAfter(now) }
+
+func (j *job) endsAfter(now int64) bool { return j.deadline > now || j.hasHandler() }
 
 func (j *job) attemptID() string {
 	if j.taker == nil {
@@ -160,27 +167,59 @@ func (j *job) isRenewed() bool { return j.taker != nil && j.taker.holder != nil 
 
 // endReceipt ends the job's lease and its renewal. issued is the time of the next receipt, or -1.
 func (j *job) endReceipt(issued int64) {
-	j.lease++
+	j.endLease()
 	j.issued, j.taker = issued, nil
 }
 
+func (j *job) endLease() {
+	j.lease++
+	j.interruptHandler(errTaken)
+}
+
+// isReturned reports whether a waiting job has come back from a worker of this process.
+func (j *job) isReturned() bool { return j.issued < 0 }
+
+// waitKind says why a job that no worker has cannot start.
+type waitKind uint8
+
+const (
+	noWait    waitKind = iota
+	forRetry           // its worker has given it back until the deadline
+	behindKey          // no worker has had its record
+)
+
 // attemptRecord is what the log is told about an attempt.
 type attemptRecord struct {
-	tries    int32
-	failed   bool  // the worker has asked for a retry; without tries, the job waits behind its key
-	deadline int64 // ms; in a mark, 0 lets the job return at once after a crash
+	tries     int32
+	waits     waitKind
+	deadline  int64  // ms; in a mark, 0 lets the job return at once after a crash
+	lastError string // of a failure that the log has yet to learn
 }
+
+// isPostponed reports whether the job waits for a retry, although it has used no attempt with its record.
+func (a attemptRecord) isPostponed() bool { return a.waits == forRetry && a.tries == 0 }
 
 // until returns the job's present attempt with a deadline.
 func (j *job) until(deadline int64) attemptRecord {
-	return attemptRecord{j.tries, j.state == delayed || j.inLine(), deadline}
+	a := attemptRecord{tries: j.tries, deadline: deadline}
+	switch {
+	case j.state == delayed:
+		a.waits = forRetry
+	case j.inLine():
+		a.waits = behindKey
+	}
+	return a
 }
 
 // appendHeld appends the marks of a job that keeps its place.
 func (j *job) appendHeld(marks []pops.Mark, a attemptRecord) []pops.Mark {
-	marks = append(marks, pops.Mark{Kind: pops.MarkHeld, Queue: j.gq.QueueKey, Offset: j.offset, Tries: a.tries, Since: j.since, Deadline: a.deadline})
-	if a.failed {
-		marks = append(marks, pops.Mark{Kind: pops.MarkFailed, Queue: j.gq.QueueKey, Offset: j.offset})
+	q := j.gq.QueueKey
+	marks = append(marks, pops.Mark{Kind: pops.MarkHeld, Queue: q, Offset: j.offset, Tries: a.tries, Since: j.since, Deadline: a.deadline, LastError: a.lastError})
+	switch {
+	case a.isPostponed():
+		return append(marks, pops.Mark{Kind: pops.MarkPostponed, Queue: q, Offset: j.offset})
+	case a.waits != noWait:
+		return append(marks, pops.Mark{Kind: pops.MarkFailed, Queue: q, Offset: j.offset})
 	}
 	return marks
 }

@@ -73,6 +73,16 @@ func (s *Service) groupsFor(keys []pops.Key) (groups []*group) {
 
 // jointly lets f change some groups, and stores what it leaves. The caller holds the turn.
 func (s *Service) jointly(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*joint) error) error {
+	return s.jointlyUnseen(ctx, keys, use, func(j *joint) error {
+		for _, g := range j.groups {
+			g.describe(j.view.Jobs)
+		}
+		return f(j)
+	})
+}
+
+// jointlyUnseen is jointly with a view that lacks the groups. So its cost does not grow with their jobs.
+func (s *Service) jointlyUnseen(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*joint) error) error {
 	return s.withCopies(ctx, func(src source) error {
 		j := &joint{Service: s, view: src.newView(), groups: s.groupsFor(keys), use: use, draft: s.batches.NewDraft()}
 		return whilePaused(ctx, j.groups, func() error {
@@ -82,9 +92,6 @@ func (s *Service) jointly(ctx context.Context, keys []pops.Key, use reserve.Use,
 			j.lock()
 			defer j.unlock()
 			defer j.end()
-			for _, g := range j.groups {
-				g.describe(j.view.Jobs)
-			}
 			if err := f(j); err != nil {
 				return err
 			}

@@ -3,8 +3,6 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,10 +28,14 @@ type Stored struct {
 	Message        message.Message
 	StoreTimestamp int64 // ms
 
-	topic    string           // for Request.Check
-	original backlog.Original // not set by readBulk
-	rank     rank             // not set by readBulk
+	topic     string           // for Request.Check
+	original  backlog.Original // not set by readBulk
+	rank      rank             // not set by readBulk
+	lastError string
 }
+
+// LastError returns the text of the job's last failure, or "".
+func (s *Stored) LastError() string { return s.lastError }
 
 // Delivery is one attempt at a job.
 type Delivery struct {
@@ -65,17 +67,6 @@ type Lease struct {
 	queueID int32
 }
 
-// Receipt names the attempt by queue offset, time, queue id, number and source.
-func (d *Delivery) Receipt() (text [32]byte) {
-	var b [24]byte
-	binary.BigEndian.PutUint64(b[0:], uint64(d.offset))
-	binary.BigEndian.PutUint64(b[8:], uint64(d.since))
-	binary.BigEndian.PutUint32(b[16:], uint32(d.queueID))
-	binary.BigEndian.PutUint32(b[20:], uint32(d.Attempt)<<2|uint32(d.source))
-	base64.RawURLEncoding.Encode(text[:], b[:])
-	return text
-}
-
 // check returns an error unless the lease holds. The caller holds group.mu.
 func (l Lease) check(now int64) error {
 	g, j := l.group, l.job
@@ -85,8 +76,10 @@ func (l Lease) check(now int64) error {
 		why = context.Cause(l.queue.open)
 	case g.term.Err() != nil:
 		why = context.Cause(g.term)
-	case j.lease != l.number || j.deadline <= now:
-		why = errors.New("its invisible time is over, it was settled before, or a reset or trim has taken the job")
+	case j.lease != l.number || !j.endsAfter(now):
+		why = errLeaseOver
+	case j.state == cancelled:
+		why = errWasCancelled
 	default:
 		return nil
 	}
@@ -109,10 +102,18 @@ func (g *group) admit(ctx context.Context, now int64, leases ...Lease) error {
 	return nil
 }
 
-var errNoLease = errors.New("the job was not received from a work queue of this store")
+var (
+	errNoLease   = errors.New("the job was not received from a work queue of this store")
+	errLeaseOver = errors.New("its invisible time is over, it was settled or cancelled before, or a reset or trim has taken the job")
+)
 
-// settle calls f with group.mu held, if the lease holds.
+// settle is use for an answer, with which the worker ends the lease.
 func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
+	return l.use(ctx, true, f)
+}
+
+// use calls f with group.mu held, if the lease holds.
+func (l Lease) use(ctx context.Context, isAnswer bool, f func(*group, *job) error) error {
 	if l.group == nil {
 		return errNoLease
 	}
@@ -126,7 +127,14 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 	l.group.lockSoon()
 	defer l.group.mu.Unlock()
 	if err := l.group.admit(ctx, now, l); err != nil {
+		if isAnswer {
+			l.freeKey()
+		}
 		return err
+	}
+	if isAnswer {
+		l.setAnswering(true)
+		defer l.setAnswering(false)
 	}
 	if l.job.state == refused {
 		l.group.schedule(l.job, running, l.job.deadline)
@@ -188,26 +196,52 @@ func (l Lease) ack(ctx context.Context) error {
 	})
 }
 
-// Retry ends the lease, and lets the job come again after a time. An exhausted job becomes a dead letter at once.
-func (l Lease) Retry(ctx context.Context, after time.Duration) error {
-	return l.outlast(ctx, func(ctx context.Context) error { return l.retry(ctx, after) })
+// Retry ends the lease, and lets the job come again after a time. An exhausted job becomes a dead letter at once. cause may be nil.
+func (l Lease) Retry(ctx context.Context, after time.Duration, cause error) error {
+	lastError := errorText(cause)
+	return l.outlast(ctx, func(ctx context.Context) error { return l.retry(ctx, after, lastError) })
 }
 
-func (l Lease) retry(ctx context.Context, after time.Duration) error {
+func (l Lease) retry(ctx context.Context, after time.Duration, lastError string) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
 		copyIsDue := after == 0 && g.needsCopy(j)
 		moved := false
 		if g.exhausted(j) || copyIsDue {
-			moved = e.move(j, false) == nil
+			moved = e.move(j, false, lastError) == nil
 		}
 		if !moved {
-			e.record(j, attemptRecord{j.tries, true, g.store.Now() + millis(after)})
-			e.then(func() { j.endReceipt(-1) })
-			e.then(l.queue.wake)
+			e.delay(j, attemptRecord{j.tries, forRetry, g.store.Now() + millis(after), lastError})
 		}
 		return e.commit(ctx)
 	})
+}
+
+// delay ends a job's lease, and lets it wait for a retry.
+func (e *edit) delay(j *job, a attemptRecord) {
+	e.record(j, a)
+	e.then(func() { j.endReceipt(-1) })
+	e.then(e.g.queue.wake)
+}
+
+// Postpone ends the lease, and takes its attempt back. The job comes again after a time.
+func (l Lease) Postpone(ctx context.Context, after time.Duration) error {
+	return l.outlast(ctx, func(ctx context.Context) error {
+		return l.settle(ctx, func(g *group, j *job) error {
+			e := g.newEdit()
+			e.uncount(j)
+			e.delay(j, attemptRecord{tries: j.tries - 1, waits: forRetry, deadline: g.store.Now() + millis(after)})
+			return e.commit(ctx)
+		})
+	})
+}
+
+// uncount prepares the log for a record with one attempt less. The higher count of a mark would otherwise hold.
+func (e *edit) uncount(j *job) {
+	markMayCountAttempt := e.g.unclean || j.hasMark()
+	if j.gq.IsRead() && markMayCountAttempt {
+		e.marks = j.appendHeld(e.marks, attemptRecord{tries: j.tries - 1})
+	}
 }
 
 // Release ends the lease, and takes its attempt back. The job comes again at once. It writes only if the log knows the job.
@@ -221,11 +255,8 @@ func (l Lease) giveBack(ctx context.Context) error {
 			return nil
 		}
 		e := g.newEdit()
-		markMayCountAttempt := g.unclean || j.hasMark()
-		if j.gq.IsRead() && markMayCountAttempt { // the higher count would hold
-			e.marks = append(e.marks, pops.Mark{Kind: pops.MarkHeld, Queue: j.gq.QueueKey, Offset: j.offset, Tries: j.tries - 1, Since: j.since})
-		}
-		e.record(j, attemptRecord{j.tries - 1, false, min(j.since, g.store.Now())})
+		e.uncount(j)
+		e.record(j, attemptRecord{tries: j.tries - 1, deadline: min(j.since, g.store.Now())})
 		e.then(func() { g.handBack(j) })
 		return e.commit(ctx)
 	})
@@ -240,7 +271,7 @@ func (g *group) handBack(j *job) {
 
 // Extend makes the lease end d from now.
 func (l Lease) Extend(ctx context.Context, d time.Duration) error {
-	return l.settle(ctx, func(g *group, j *job) error {
+	return l.use(ctx, false, func(g *group, j *job) error {
 		e := g.newEdit()
 		e.record(j, j.until(g.store.Now()+millis(d)))
 		return e.commit(ctx)
@@ -251,7 +282,7 @@ func (l Lease) Extend(ctx context.Context, d time.Duration) error {
 func (l Lease) Reject(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
-		err := e.move(j, true)
+		err := e.move(j, true, "")
 		return cmp.Or(err, e.commit(ctx)) // after a failure, commit only ends the empty edit
 	})
 }
@@ -302,8 +333,13 @@ func commitLeases(ctx context.Context, d *batches.Draft, leases []Lease) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := g.admit(ctx, g.store.Now(), leases[:n]...); err != nil {
+		for _, l := range leases[:n] {
+			l.freeKey()
+		}
 		return err
 	}
+	setAnswering(leases[:n], true)
+	defer setAnswering(leases[:n], false)
 	e := g.editIn(d)
 	defer e.end()
 	for _, l := range leases[:n] {

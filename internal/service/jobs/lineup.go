@@ -110,7 +110,7 @@ func (g *group) joinLine(j *job) error {
 	if j.line != nil || j.gq.jobs[j.offset] != j || j.physical < logStart {
 		return nil
 	}
-	wasPoppedWithoutOrder := j.gq.From == pops.FromTopic && j.hasPoint() && j.tries > 0
+	wasPoppedWithoutOrder := j.gq.From == pops.FromTopic && j.hasPoint() && j.tries > 0 && !j.hasKeyedPoint()
 	if g.order == InRuns && wasPoppedWithoutOrder { // RocketMQ's ordered pops do not wait for it
 		return nil
 	}
@@ -138,12 +138,13 @@ func (r *round) takeLines(gq *groupQueue, end int64) bool {
 		if j == nil {
 			j = r.nextInLine(gq, end)
 		}
-		if j == nil {
+		if j == nil || r.yieldsAt(j) {
 			return true
 		}
 		if !r.takeAgain(j) {
 			return false
 		}
+		gq.dropBusyLine()
 	}
 	return false
 }

@@ -197,7 +197,7 @@ func (e *edit) bringBack(p pops.Place) error {
 		e.setOffset(gq, pops.MarkReset, min(p.Offset, max(0, gq.saved)))
 		e.then(func() {
 			g.seek(gq, gq.saved)
-			clear(gq.done)
+			gq.clearDone()
 			g.queue.wake()
 		})
 	case !reader.IsGone(err):

@@ -165,6 +165,13 @@ func (b *board) nextInLine(gq *groupQueue, end int64) *job {
 	return nil
 }
 
+// dropBusyLine takes the first of the free lines from that list if it has a job out. It then joins the end when it is free again.
+func (gq *groupQueue) dropBusyLine() {
+	if gq.free.len() > 0 && gq.free.first().out > 0 {
+		gq.free.pop().listed = false
+	}
+}
+
 // isUnread reports whether the group has yet to read a message before a place, in a queue that ends at end.
 func (gq *groupQueue) isUnread(place, end int64) bool { return gq.next < min(place, end) }
 

@@ -26,6 +26,7 @@ type Queue struct {
 	read     []string // the topics that it reads
 	config   Config
 	names    pointNames
+	seal     [sealSize]byte  // see ticket.go
 	open     context.Context // ends when the queue closes
 	close    context.CancelCauseFunc
 	group    atomic.Pointer[group]
@@ -40,7 +41,7 @@ type Queue struct {
 // Open opens a group.
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q := &Queue{service: s, key: pops.Key{Topic: topic, Name: name}, config: c, woken: make(chan struct{}, 1)}
-	q.read = queueTopics(q.key)
+	q.read, q.seal = queueTopics(q.key), sealOf(q.key)
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
 		if err := s.store.Refusal(); err != nil {

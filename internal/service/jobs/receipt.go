@@ -97,6 +97,7 @@ func (g *group) expired(queueID int32, offset int64, why error) error {
 }
 
 // maxDrift is how far a check point's time may be after its receipt's, in ms. Each renewal adds one.
+// The check points of RocketMQ, v0.3.0 and v0.4.0 do not state the receipt's time.
 const maxDrift = 500
 
 // answersTo reports whether a receipt of some time is the job's present one.
@@ -121,7 +122,11 @@ func (l Lease) Change(ctx context.Context, d time.Duration) (r Receipt, err erro
 			r.Time, r.Invisible = j.since, now+millis(d)-j.since
 		}
 		e.issued = r.Time
-		e.record(j, attemptRecord{j.tries, j.isRenewed(), now + millis(d)}) // a worker whose time is renewed has no other reason
+		a := attemptRecord{tries: j.tries, deadline: now + millis(d)}
+		if j.isRenewed() { // such a worker has no other reason
+			a.waits = forRetry
+		}
+		e.record(j, a)
 		e.then(func() { j.endReceipt(r.Time) })
 		e.then(l.queue.wake)
 		return e.commit(ctx)
@@ -136,6 +141,7 @@ func (l Lease) Undo() {
 	defer g.mu.Unlock()
 	if g.admit(g.term, 0, l) == nil { // else it is settled, or comes again at its time
 		j.tries--
+		j.taker = nil // no handler has begun
 		g.handBack(j)
 	}
 }

@@ -34,8 +34,14 @@ type Request struct {
 	MaxBytes int
 	// NoWait returns no jobs if there are none now.
 	NoWait bool
+	// Thorough looks at all queues, however many they are. It also waits while retention keeps messages back.
+	Thorough bool
 	// Holder, if set, has the invisible time renewed until it ends, for up to three hours.
 	Holder context.Context
+	// Interrupt, if set, is for a handler in this process; see handler.go. It must not block. It needs a Holder, and a Max of 1.
+	Interrupt func(why error)
+	// Resumable gives each attempt a time of its own, for Delivery.Ticket.
+	Resumable bool
 	// Picky must be set if other waiting requests may read other queues. Every change then wakes this one.
 	Picky bool
 }
@@ -120,6 +126,8 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		case r.again:
 		case !req.NoWait:
 			q.sleep(ctx, g, woken, changed)
+		case r.fenced && req.Thorough:
+			time.Sleep(time.Millisecond)
 		case !thorough:
 			foundNothing = true
 		case len(failed) == 0:
@@ -128,10 +136,17 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 	}
 }
 
+// WaitWritten waits until the group's queues have each put that has returned, also one in the write buffer.
+func (q *Queue) WaitWritten(ctx context.Context) error {
+	store := q.service.store
+	_, end := store.Reader().Bounds()
+	return cmp.Or(store.Reader().Unstage(end), store.WaitTopics(ctx, q.read))
+}
+
 // wantsAllPuts reports whether a request should see each put that has returned, and not only those in the group's news. That
 // fills its answer, but costs a look at each queue.
 func (g *group) wantsAllPuts(req *Request) bool {
-	if req.Priority.Factor > 0 {
+	if req.Priority.Factor > 0 || req.Thorough {
 		return true
 	}
 	wantsMore := req.Max > 1 || req.NoWait
@@ -142,16 +157,18 @@ func (g *group) wantsAllPuts(req *Request) bool {
 type round struct {
 	*group
 	Request
-	now          int64
-	got          []Delivery
-	counted      []*job // their attempts must be stored first
-	taker        *taker // of its jobs, or nil
-	run          run
-	thorough     bool // it does not rely on the news
-	stays        bool // the next round must begin with the present queue
-	bytes, skips int
-	again        bool  // the next round may find something without a wait
-	failure      error // of a queue that cannot be read now
+	now             int64
+	got             []Delivery
+	counted         []*job // their attempts must be stored first
+	taker           *taker // of its jobs, or nil
+	run             run
+	thorough        bool // it does not rely on the news
+	stays           bool // the next round must begin with the present queue
+	yields, yielded bool // see turns.go
+	fenced          bool // it has stopped at the fence
+	bytes, skips    int
+	again           bool  // the next round may find something without a wait
+	failure         error // of a queue that cannot be read now
 }
 
 func (r *round) search(ctx context.Context, q *Queue) error {
@@ -184,12 +201,8 @@ func (r *round) search(ctx context.Context, q *Queue) error {
 	if r.thorough {
 		r.findUnread()
 	}
-	switch {
-	case r.order != Unordered && !r.lineUp(ctx):
-	case r.order == Unordered && r.lot < r.Priority.Factor:
-		r.collectByPriority()
-	default:
-		r.collect()
+	if linedUp := r.order == Unordered || r.lineUp(ctx); linedUp {
+		r.collectInTurns()
 	}
 	if len(r.got) > 0 {
 		r.lot = nextLot(r.lot)
@@ -229,7 +242,9 @@ func (r *round) full() bool {
 // handOut starts the next attempt of a job, or makes an exhausted job due.
 func (r *round) handOut(j *job, d *Delivery, count bool) {
 	alone := j.comesAlone()
-	j.since, j.issued, j.taker = r.now, r.now, nil
+	r.tookReturned = r.tookReturned || j.isReturned()
+	j.since = r.timeOfAttempt(j)
+	j.issued, j.taker = j.since, nil
 	if r.needsDeadLetter(j) {
 		r.endSoon(j)
 		return
@@ -249,12 +264,13 @@ func (r *round) deliver(j *job, d *Delivery) {
 	d.Attempt, d.Lease = j.attempt(), Lease{r.queue, r.group, j, j.offset, j.lease, j.gq.ID}
 	d.source, d.since, d.deadline = j.gq.From, j.since, j.deadline
 	d.unit.PhysicalOffset, d.unit.Size = j.physical, j.size
-	isRemote := r.Holder != nil || r.AttemptID != ""
-	if isRemote && r.taker == nil {
-		r.taker = &taker{r.AttemptID, r.Holder, millis(r.Invisible)}
+	d.lastError = cmp.Or(r.lastErrors[j], d.lastError)
+	needsTaker := r.Holder != nil || r.AttemptID != ""
+	if needsTaker && r.taker == nil {
+		r.taker = &taker{attemptID: r.AttemptID, holder: r.Holder, invisible: millis(r.Invisible), interrupt: r.Interrupt}
 	}
 	j.taker = r.taker
-	if j.isRenewed() {
+	if j.isRenewed() && !j.hasHandler() { // most handlers are done before the log knows their jobs
 		r.keepRenewed(j)
 	}
 	r.got = r.got[:len(r.got)+1]

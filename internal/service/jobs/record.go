@@ -19,6 +19,7 @@ func (e *edit) record(j *job, a attemptRecord) {
 	} else {
 		e.recordByPoint(j, a)
 	}
+	e.bytes += len(a.lastError)
 }
 
 func (e *edit) recordByMark(j *job, a attemptRecord) {
@@ -56,11 +57,15 @@ func (e *edit) dateIfInLine(j *job, a attemptRecord) attemptRecord {
 // follow makes a job agree with a stored attempt.
 func (g *group) follow(j *job, a attemptRecord) {
 	j.tries = a.tries
+	g.setLastError(j, a.lastError)
+	if j.hasHandler() {
+		g.keepRenewed(j)
+	}
 	switch {
 	case j.state == waiting && !g.needsCopy(j):
 	case !leased.has(j.state):
 		g.schedule(j, due, a.deadline)
-	case a.failed:
+	case a.waits != noWait:
 		g.schedule(j, delayed, a.deadline)
 	case j.state == refused:
 		g.schedule(j, refused, a.deadline)
@@ -83,33 +88,56 @@ func (e *edit) countAttempt(j *job) {
 // addPoint enters a job's record, which lies at a queue offset, into the edit's last check point if it fits there, or else into a
 // new one. It returns the job's new list of points.
 func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) []*pops.Point {
-	pop := revive.Pop{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, StartOffset: offset, Time: max(j.since, gq.minPop, e.issued)}
-	for _, old := range j.points {
-		pop.Time = max(pop.Time, old.Time+1)
-	}
+	point := e.checkPointOf(j, gq, a)
 	if e.lastPoint > 0 {
 		r := &e.revives[e.lastPoint-1]
-		samePop := r.Record.Topic == gq.topic && r.Record.QueueID == gq.ID && r.Record.Time == pop.Time
-		sameAttempt := r.Record.Time+r.Record.Invisible == a.deadline && r.Failed == a.failed && r.Tries == a.tries
 		distance := offset - r.Record.StartOffset
 		fits := len(r.Offsets) < revive.MaxOffsets && distance > 0 && distance <= math.MaxInt32
-		if samePop && sameAttempt && fits {
+		if fits && isSameAttempt(&r.Record, &point) {
 			r.Offsets = append(r.Offsets, offset)
 			return r.alone
 		}
 	}
+	point.StartOffset, point.Offsets = offset, []int64{offset}
 	n := e.g.namesFor(j)
 	// Queue 0 is the only revive queue that every broker reads.
-	p := &pops.Point{Pop: pop, Invisible: a.deadline - pop.Time, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}}
+	p := &pops.Point{Pop: point.Pop, Invisible: point.Invisible, Broker: n.broker, Place: names.Queue{Topic: n.reviveTopic}, Keyed: point.Keyed}
 	e.g.newest.Store(p)
-	gq.maxPop = max(gq.maxPop, pop.Time)
+	gq.maxPop = max(gq.maxPop, p.Time)
 	e.records = true
-	e.keyed = e.keyed || e.g.hasOwnKey(j)
-	e.addRevive(p, revive.Record{CheckPoint: true, Offsets: []int64{offset}, Tries: a.tries, Failed: a.failed})
+	e.needsVersion = e.needsVersion || p.Keyed
+	e.addRevive(p, point)
 	e.lastPoint = len(e.revives)
 	r := &e.revives[e.lastPoint-1]
 	r.alone = []*pops.Point{p}
 	return r.alone
+}
+
+// checkPointOf returns the check point for an attempt, without offsets. Its time differs from that of the job's earlier check points,
+// or their acknowledgements would end it too.
+func (e *edit) checkPointOf(j *job, gq *groupQueue, a attemptRecord) revive.Record {
+	r := revive.Record{
+		Pop:        revive.Pop{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, Time: max(j.since, gq.minPop, e.issued)},
+		CheckPoint: true, Tries: a.tries, Failed: a.waits != noWait, Suspended: a.isPostponed(),
+		Keyed: e.g.hasOwnKey(j), LastError: cmp.Or(a.lastError, e.g.lastErrors[j]),
+	}
+	for _, old := range j.points {
+		r.Time = max(r.Time, old.Time+1)
+	}
+	r.Invisible = a.deadline - r.Time
+	inReceipt := cmp.Or(e.issued, max(0, j.issued), j.since)
+	if mayHaveReceipt := a.waits == noWait && leased.has(j.state); mayHaveReceipt && inReceipt != r.Time {
+		r.Since = inReceipt
+	}
+	return r
+}
+
+// isSameAttempt reports whether two check points differ only in their offsets.
+func isSameAttempt(a, b *revive.Record) bool {
+	samePop := a.Topic == b.Topic && a.QueueID == b.QueueID && a.Time == b.Time
+	sameTimes := a.Invisible == b.Invisible && a.Since == b.Since
+	sameOutcome := a.Tries == b.Tries && a.Failed == b.Failed && a.Suspended == b.Suspended && a.LastError == b.LastError
+	return samePop && sameTimes && sameOutcome && a.Keyed == b.Keyed
 }
 
 func (e *edit) ackPoints(j *job) {
@@ -139,14 +167,19 @@ func (g *group) namesFor(j *job) pointNames {
 	return g.chooseNames(Config{})
 }
 
-// hasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, a mark with a deadline
-// shows that. Any group counts attempts by marks.
+// hasOwnKey reports whether a job follows an order that RocketMQ's check points do not have. In a closed group, its check point or
+// a mark with a deadline shows that. Any group counts attempts by marks.
 func (g *group) hasOwnKey(j *job) bool {
-	if g.queue == nil {
-		return j.hasMark() && j.isRecorded()
+	switch {
+	case g.queue == nil:
+		return j.hasKeyedPoint() || j.hasMark() && j.isRecorded()
+	case g.order == InRuns:
+		return j.hasKeyedPoint()
 	}
-	return j.line != nil && g.order.isOwn()
+	return j.line != nil
 }
+
+func (j *job) hasKeyedPoint() bool { return len(j.points) > 0 && j.points[0].Keyed }
 
 // addVersion raises the store to pops.FormatVersion. It does so once in each segment, so that the record outlasts the job's message.
 // A second such record does no harm.

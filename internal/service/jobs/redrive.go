@@ -25,14 +25,10 @@ func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, err error) 
 			e, added := j.edit(k), 0
 			for ; added < len(letters) && !j.full(); added++ {
 				if err := j.redriveLetter(e, letters[added]); err != nil {
-					return fmt.Errorf("the dead letter at offset %d of %s: %w", letters[added].At, k.DeadLetters(), err)
+					return err
 				}
 			}
-			retries := e.g.groupQueue(pops.QueueKey{From: pops.FromRetry})
-			if e.retries && !e.g.hasOffsets() { // or retention would take the group for forgotten
-				e.setOffset(retries, pops.MarkPassed, retries.floor())
-			}
-			e.addReset(retries, pops.Mark{Kind: pops.MarkRedriven, Offset: letters[added-1].At + 1})
+			e.endLetters(pops.MarkRedriven, letters[added-1].At+1)
 			e.then(func() { n += int64(added) })
 			letters = letters[added:]
 			err = j.commit(ctx)
@@ -43,10 +39,27 @@ func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, err error) 
 	return n, err
 }
 
+// endLetters adds a mark about dead letters, after the copies that they have become.
+func (e *edit) endLetters(kind pops.MarkKind, offset int64) {
+	retries := e.g.retryQueues()[0]
+	if e.retries && !e.g.hasOffsets() { // or retention would take the group for forgotten
+		e.setOffset(retries, pops.MarkPassed, retries.floor())
+	}
+	e.addReset(retries, pops.Mark{Kind: kind, Offset: offset})
+	e.needsVersion = e.needsVersion || kind != pops.MarkRedriven
+}
+
 // redriveLetter gives a dead letter back in the way that the group has last consumed.
 func (j *joint) redriveLetter(e *edit, c backlog.Copy) error {
+	if err := j.copyLetter(e, c); err != nil {
+		return fmt.Errorf("the dead letter at offset %d of %s: %w", c.At, e.g.DeadLetters(), err)
+	}
+	return nil
+}
+
+func (j *joint) copyLetter(e *edit, c backlog.Copy) error {
 	g := e.g
-	read, err := j.readCopy(names.Queue{Topic: g.DeadLetters()}, c.At, c.Original)
+	read, err := j.readCopy(j.view, names.Queue{Topic: g.DeadLetters()}, c.At, c.Original)
 	if err != nil {
 		return err
 	}
@@ -75,16 +88,16 @@ func (g *group) onlyPulls() bool {
 }
 
 // readCopy reads a retry or a dead letter, without the properties that have led it to its queue.
-func (j *joint) readCopy(q names.Queue, at int64, o backlog.Original) (*Stored, error) {
-	r, err := j.view.Record(q.Topic, q.ID, at)
+func (s *Service) readCopy(src backlog.Source, q names.Queue, at int64, o backlog.Original) (*Stored, error) {
+	r, err := src.Record(q.Topic, q.ID, at)
 	if r == nil {
-		j.staleCopies.Store(true) // the next try leaves it out
+		s.staleCopies.Store(true) // the next try leaves it out
 		return nil, cmp.Or(err, mappedfile.ErrOutOfRange)
 	}
-	read := &Stored{Message: *r.Message(), original: o}
-	read.takeRank(at)
+	read := &Stored{Message: *r.Message(), StoreTimestamp: r.StoreTimestamp, original: o}
+	read.takeHistory(at)
 	m := &read.Message
-	m.QueueID, m.Properties = max(0, o.QueueID), m.Properties.Delete(message.PropertyRetryTopic).Delete(reserved.Original)
+	m.QueueID, m.Properties = max(0, o.QueueID), m.Properties.Delete(message.PropertyRetryTopic)
 	if strings.HasPrefix(m.Property(message.PropertyRealTopic), names.RetryPrefix) {
 		m.Properties = m.Properties.Delete(message.PropertyDelay).Delete(message.PropertyRealTopic).Delete(message.PropertyRealQueueID)
 	}

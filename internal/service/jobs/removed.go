@@ -100,9 +100,9 @@ func (g *group) startOver() {
 		g.abandon(j)
 	}
 	for _, gq := range g.groupQueues {
-		gq.Resets = pops.Resets{Redriven: gq.Redriven}
+		gq.Resets = gq.OfLetters()
 		g.seek(gq, g.storedOffset(gq))
-		clear(gq.done)
+		gq.clearDone()
 	}
 	g.unclean, g.announcedAt, g.outdated = false, -1, true
 	if g.queue != nil {
@@ -118,7 +118,7 @@ func (g *group) abandon(j *job) {
 		j.condition = removed
 	}
 	g.discard(j)
-	g.forgetPlaces(j)
+	g.forgetJob(j)
 }
 
 // isDeleted reports whether a queue has had no message since its topic was deleted.

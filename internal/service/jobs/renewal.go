@@ -54,6 +54,9 @@ func (j *job) keepsRenewal(now int64) bool {
 	if !j.isRenewed() || !leased.has(j.state) {
 		return false
 	}
+	if j.hasHandler() {
+		return true
+	}
 	return now-j.since < maxRenewal && !errors.Is(context.Cause(j.taker.holder), ErrInDoubt)
 }
 

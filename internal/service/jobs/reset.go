@@ -122,7 +122,7 @@ func (e *edit) restart(gq *groupQueue, offset int64) {
 func (g *group) forgetMarks(gq *groupQueue, saved int64) {
 	g.seek(gq, saved)
 	gq.minPop, gq.pendingBefore, gq.rewound, gq.overtakers = gq.maxPop+1, 0, false, nil
-	clear(gq.done)
+	gq.clearDone()
 }
 
 // addReset adds a mark that changes the pops.Resets of a group's queue.

@@ -114,7 +114,7 @@ func (g *group) roll(ctx context.Context, before int64, use reserve.Use) error {
 			over = append(over, j)
 		}
 	}
-	err := g.editEach(ctx, over, func(e *edit, j *job) { _ = e.move(j, false) }) // a job that stays keeps its segment
+	err := g.editEach(ctx, over, func(e *edit, j *job) { _ = e.move(j, false, "") }) // a job that stays keeps its segment
 	if err == nil {
 		err = g.park(ctx, parked)
 	}
@@ -209,7 +209,7 @@ func (j *job) parkedTries() int32 {
 // pointTo makes a parked copy the record of its job.
 func (e *edit) pointTo(j *job, c parkedCopy) {
 	g := e.g
-	parking := g.groupQueue(pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue})
+	parking := g.groupQueue(parkingQueue)
 	a := e.dateIfInLine(j, j.until(j.deadline))
 	a.tries = j.parkedTries()
 	points := e.addPoint(j, parking, c.offset, a)

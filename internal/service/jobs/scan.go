@@ -85,6 +85,7 @@ func (g *group) adopt(from *pops.GroupQueue) {
 	gq.Resets = from.Resets
 	g.seek(gq, from.Saved)
 	gq.done, gq.pendingBefore, gq.suspect, gq.rewound = from.Done, from.PendingBefore, max(gq.suspect, from.Limit), from.Rewound
+	gq.cancelled = from.Cancelled
 	if from.LastPop > 0 {
 		gq.minPop, gq.maxPop = from.LastPop+1, from.LastPop
 	}
@@ -99,6 +100,7 @@ func (g *group) adoptJob(gq *groupQueue, found *pops.Job) {
 	j.physical, j.size, j.since, j.deadline, j.tries = max(0, found.Physical), found.Size, found.Since, found.Deadline, found.Tries
 	j.points = found.Points
 	g.setLogged(j, loggedOf(found))
+	g.setLastError(j, found.LastError)
 	if found.AttemptID != "" {
 		j.taker = &taker{attemptID: found.AttemptID}
 	}

@@ -36,8 +36,7 @@ func (g *group) findSeparateRetries() {
 				continue
 			}
 			if !known { // a kill may have lost the offset, or the queue holds only parked jobs or those of another group
-				u, err := unitAt(q, at)
-				known = err == nil && !g.IsParking(q) && g.readUnit(from, q, at, &u, new(Stored)) == nil
+				known = !g.IsParking(q) && g.readAt(k, at, new(Stored)) == nil
 			}
 			if known {
 				g.groupQueue(k).apart, g.unmerged = true, true

@@ -112,20 +112,29 @@ func (g *group) describe(to *pops.State) {
 	start, _ := g.store.Reader().Bounds()
 	for _, gq := range g.groupQueues {
 		out := &pops.GroupQueue{
-			GroupQueueKey: g.Queue(gq.From, gq.ID), Next: gq.next, Jobs: make(map[int64]*pops.Job, len(gq.jobs)), Done: maps.Clone(gq.done), Resets: gq.Resets,
+			GroupQueueKey: g.Queue(gq.From, gq.ID), Next: gq.next, Jobs: make(map[int64]*pops.Job, len(gq.jobs)),
+			Done: maps.Clone(gq.done), Cancelled: maps.Clone(gq.cancelled), Resets: gq.Clone(),
 		}
 		if stored := g.storedOffset(gq); stored != gq.saved {
 			out.Next = max(stored, gq.Ended)
 		}
 		for at, j := range gq.jobs {
 			if g.isOpen(j, start) {
-				out.Jobs[at] = &pops.Job{
-					Offset: at, Since: j.since, Deadline: j.deadline, Tries: j.tries,
-					Recorded: timed.has(j.state), Failed: j.until(0).failed, Marked: g.staysInPlace(j) || j.line != nil,
-				}
+				out.Jobs[at] = g.describeJob(j)
 			}
 		}
 		to.Queues[out.GroupQueueKey] = out
+	}
+}
+
+func (g *group) describeJob(j *job) *pops.Job {
+	a := j.until(j.deadline)
+	if j.hasHandler() {
+		a.deadline = max(a.deadline, g.store.Now()+j.taker.invisible)
+	}
+	return &pops.Job{
+		Offset: j.offset, Since: j.since, Deadline: a.deadline, Tries: j.tries, LastError: g.lastErrors[j],
+		Recorded: timed.has(j.state), Failed: a.waits != noWait, Postponed: a.isPostponed(), Marked: g.staysInPlace(j) || j.line != nil,
 	}
 }
 

@@ -119,12 +119,18 @@ func (g *group) validMarks() (marks []pops.Mark) {
 		}
 		for _, at := range slices.Sorted(maps.Keys(gq.done)) {
 			marks = append(marks, pops.Mark{Kind: pops.MarkDone, Queue: gq.QueueKey, Offset: at})
+			if gq.cancelled[at] {
+				marks = append(marks, pops.Mark{Kind: pops.MarkCancelled, Queue: gq.QueueKey, Offset: at})
+			}
 		}
 		for _, j := range gq.loose {
+			a := j.until(j.deadline)
+			a.lastError = g.lastErrors[j.job]
 			if j.logged == counted {
-				marks = j.appendHeld(marks, j.until(0))
-			} else if j.hasMark() {
-				marks = j.appendHeld(marks, j.until(j.deadline))
+				a.deadline = 0
+			}
+			if j.hasMark() {
+				marks = j.appendHeld(marks, a)
 			}
 		}
 	}

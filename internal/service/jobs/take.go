@@ -42,17 +42,22 @@ func (r *round) takeFrom(gq *groupQueue) {
 		gq.active = gq.firstReady() != nil || !r.hasCaughtUp(gq)
 		return
 	}
-	gq.active = !r.takeNew(gq) || gq.firstReady() != nil
+	drained := r.takeNew(gq)
+	hasYieldedLine := r.yielded && gq.free.len() > 0
+	gq.active = !drained || gq.firstReady() != nil || hasYieldedLine
 }
 
 // takeReady hands out the waiting jobs that have no key. One that cannot start now lets the others pass.
 func (r *round) takeReady(gq *groupQueue) {
 	for n := gq.ready.len(); n > 0 && !r.full(); n-- {
 		j := gq.firstReady()
-		if j == nil {
+		if j == nil || r.yieldsAt(j) {
 			return
 		}
-		if taken := r.takeAgain(j); !taken && !r.stays {
+		switch taken := r.takeAgain(j); {
+		case taken:
+			gq.ready.pop() // if it comes back, it joins the end
+		case !r.stays:
 			gq.ready.push(gq.ready.pop())
 		}
 	}
@@ -130,6 +135,7 @@ func (r *round) takeNew(gq *groupQueue) (drained bool) {
 		switch err := r.takeNext(gq, q); {
 		case err == nil:
 		case errors.Is(err, errFenced):
+			r.fenced = true
 			return false
 		case r.isLostCopy(gq, gq.next, err):
 			if lostAt != gq.next-1 {
@@ -166,7 +172,7 @@ func (r *round) takeNext(gq *groupQueue, q *consumequeue.Queue) error {
 	d := r.next()
 	d.unit = u
 	count := r.isSuspect(gq, gq.next, u.PhysicalOffset)
-	needsContentNow := isCopy || r.Match != nil || count || r.order == InRuns || r.order == ByKey
+	needsContentNow := isCopy || r.Match != nil || count || r.order == InRuns || r.order == ByKey || r.readsLetters()
 	if !needsContentNow && u.Valid() {
 		d.unread = q
 	} else if err := r.readUnit(gq.From, q, gq.next, &d.unit, &d.Stored); err != nil {

@@ -114,16 +114,37 @@ func ownerOf(r *commitlog.Record, q windowKey) (k pops.Key, ok bool) {
 	return k, true
 }
 
-// DeadLetters returns the dead letters of a group and topic that were not redriven, in their order. A message without room for
-// more properties names no topic. It counts if the group reads no other topic.
+// DeadLetters returns the dead letters of a group and topic that were neither redriven nor cancelled, in their order. The list
+// never changes.
 func (v *View) DeadLetters(ctx context.Context, k pops.Key) ([]Copy, error) {
+	list, err := v.lettersSinceRedrive(ctx, k)
+	if ended := v.Jobs.Letters(k).Letters; len(ended) > 0 {
+		list = slices.DeleteFunc(slices.Clone(list), func(c Copy) bool { return ended[c.At] != 0 })
+	}
+	return list, err
+}
+
+// DeadLettersOf is DeadLetters for one job. It can have several after a rewind.
+func (v *View) DeadLettersOf(ctx context.Context, k pops.Key, id ID) (found []Copy, _ error) {
+	list, err := v.lettersSinceRedrive(ctx, k)
+	for i := range list {
+		if list[i].Original.ID() == id && v.Jobs.Letters(k).EndOfLetter(list[i].At) == 0 {
+			found = append(found, list[i])
+		}
+	}
+	return found, err
+}
+
+// lettersSinceRedrive returns the dead letters after the last redrive of all. A message without room for more properties names no
+// topic. It counts if the group reads no other topic.
+func (v *View) lettersSinceRedrive(ctx context.Context, k pops.Key) ([]Copy, error) {
 	all, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: k.DeadLetters()}, k.Name}, 0)
 	list := all[k]
 	if nameless := all[pops.Key{Name: k.Name}]; len(nameless) > 0 && slices.Equal(Topics(k.Name, v.OffsetTopics(k.Name)), []string{k.Topic}) {
 		list = slices.Concat(list, nameless)
 		slices.SortFunc(list, func(a, b Copy) int { return int(a.At - b.At) })
 	}
-	return since(list, v.Jobs.Redriven(k)), err
+	return since(list, v.Jobs.Letters(k).Redriven), err
 }
 
 // DeadTopics returns the topics that the dead letters of a group name, in no order.
@@ -137,14 +158,19 @@ func (v *View) DeadTopics(ctx context.Context, group string) (topics []string, _
 	return topics, err
 }
 
-// Redriven returns how many dead letters of a group and topic were redriven, and are still in their queue.
-func (v *View) Redriven(ctx context.Context, k pops.Key) (int64, error) {
-	upTo := v.Jobs.Redriven(k)
-	if upTo == 0 {
+// EndedLetters returns how many dead letters of a group and topic were redriven or cancelled, and are still in their queue.
+func (v *View) EndedLetters(ctx context.Context, k pops.Key) (n int64, _ error) {
+	letters := v.Jobs.Letters(k)
+	if !letters.HasEndedLetters() {
 		return 0, nil
 	}
 	all, err := v.Copies.read(ctx, v.Source, windowKey{names.Queue{Topic: k.DeadLetters()}, k.Name}, 0)
-	return int64(len(all[k]) - len(since(all[k], upTo))), err
+	for _, c := range all[k] {
+		if letters.EndOfLetter(c.At) != 0 {
+			n++
+		}
+	}
+	return n, err
 }
 
 // Topics returns the sorted topics that a group consumes, given those in which it has offsets.

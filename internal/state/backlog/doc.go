@@ -9,7 +9,7 @@
 //	a delay level, %RETRY%GROUP     the retry of a pull    the same
 //
 // Other topics or groups may share the last three. So a reset ends single records there, with marks. The dead letters of a topic
-// are those in %DLQ%GROUP after the mark of its last redrive.
+// are those in %DLQ%GROUP after the mark of its last redrive, except those that a mark has ended singly.
 //
 // No type is safe for concurrent use.
 package backlog

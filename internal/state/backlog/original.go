@@ -14,6 +14,22 @@ type Original struct {
 	QueueID   int32 // -1 if unknown
 	Offset    int64 // queue offset; -1 if unknown
 	StoreTime int64 // ms; without an Offset, a time at which the message was stored already
+	// StandIn tells the jobs without an Offset apart. It is the physical offset of the first copy, which later copies repeat.
+	StandIn int64
+}
+
+// ID names a job, whichever record it has now.
+type ID struct {
+	QueueID int32 // -1 if Offset is an Original.StandIn
+	Offset  int64
+}
+
+// ID returns the id of the job.
+func (o Original) ID() ID {
+	if o.Offset < 0 {
+		return ID{-1, o.StandIn}
+	}
+	return ID{o.QueueID, o.Offset}
 }
 
 // String returns the value of the property reserved.Original.
@@ -27,12 +43,15 @@ func (o Original) String() string {
 func OriginalOf(r *commitlog.Record) Original {
 	id, rest, _ := strings.Cut(property(r, reserved.Original), " ")
 	offset, stored, _ := strings.Cut(rest, " ")
-	o := Original{int32(number(id, 31)), number(offset, 63), number(stored, 63)}
+	o := Original{QueueID: int32(number(id, 31)), Offset: number(offset, 63), StoreTime: number(stored, 63)}
 	if o.QueueID >= 0 && o.Offset >= 0 && o.StoreTime >= 0 {
 		return o
 	}
 	_, id, _ = strings.Cut(property(r, reserved.Owner), " ")
-	o = Original{int32(number(id, 31)), -1, r.StoreTimestamp}
+	o = Original{int32(number(id, 31)), -1, r.StoreTimestamp, number(property(r, reserved.StandIn), 63)}
+	if o.StandIn < 0 {
+		o.StandIn = r.PhysicalOffset
+	}
 	if popped := number(property(r, reserved.FirstPop), 63); popped > 0 {
 		o.StoreTime = min(o.StoreTime, popped)
 	}
@@ -52,7 +71,7 @@ func findOriginal(src Source, topic string, r *commitlog.Record) Original {
 	}
 	crc, born := r.BodyCRC, r.BornTimestamp
 	if first := src.RecordAt(at); first != nil && string(first.Topic) == topic && first.BodyCRC == crc && first.BornTimestamp == born {
-		return Original{first.QueueID, first.QueueOffset, first.StoreTimestamp}
+		return Original{QueueID: first.QueueID, Offset: first.QueueOffset, StoreTime: first.StoreTimestamp}
 	}
 	return o
 }

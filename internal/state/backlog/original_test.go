@@ -23,7 +23,7 @@ func FuzzOriginalOf(f *testing.F) {
 	})
 }
 
-func TestARetryOfRocketMQHasOnlyATime(t *testing.T) {
-	r := commitlog.Record{StoreTimestamp: 9, Properties: []byte("1ST_POP_TIME\x017\x02")}
-	require.Equal(t, Original{-1, -1, 7}, OriginalOf(&r))
+func TestARetryOfRocketMQHasOnlyATimeAndItsPlace(t *testing.T) {
+	r := commitlog.Record{PhysicalOffset: 4096, StoreTimestamp: 9, Properties: []byte("1ST_POP_TIME\x017\x02")}
+	require.Equal(t, Original{-1, -1, 7, 4096}, OriginalOf(&r))
 }

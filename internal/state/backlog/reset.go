@@ -86,7 +86,9 @@ func (v *View) position(k pops.Key, span Span) (from int64, begun bool) {
 		from = max(from, at+1)
 	}
 	for at := range gq.Done {
-		from = max(from, at+1)
+		if !gq.Cancelled[at] {
+			from = max(from, at+1)
+		}
 	}
 	_, begun = v.Offset(k.Topic, k.Name, span.ID)
 	return min(max(from, span.First), span.End), begun || from > 0

@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -76,6 +77,19 @@ func (v *View) Sum(k pops.Key, spans []Span, work []Work) (s Sum) {
 		}
 	}
 	return s
+}
+
+// Unread yields the queue offsets of the messages that Sum counts as unread, apart from the work of the stage Released. The result
+// outlasts the view's source.
+func (v *View) Unread(k pops.Key, span Span) iter.Seq[int64] {
+	gq := v.groupQueue(k.Queue(pops.FromTopic, span.ID))
+	return func(yield func(int64) bool) {
+		for at := max(gq.Next, span.First); at < span.End; at++ {
+			if isUnread := !gq.Done[at] && gq.Jobs[at] == nil; isUnread && !yield(at) {
+				return
+			}
+		}
+	}
 }
 
 func (v *View) unread(k pops.Key, span Span) Queue {

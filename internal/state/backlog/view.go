@@ -99,18 +99,27 @@ func (v *View) OpenJobs(ctx context.Context, k pops.Key) (all []Work, _ error) {
 	return append(all, copied...), err
 }
 
-func (v *View) workOf(gq *pops.GroupQueue, j *pops.Job) (Work, error) {
-	w := Work{pops.Place{GroupQueueKey: gq.GroupQueueKey, Offset: j.Offset}, Failed, Original{gq.ID, j.Offset, 0}}
-	if released := j.Tries == 0 && gq.From == pops.FromTopic; released || gq.IsUnread(j) {
-		w.Stage = Released
-	} else if j.Recorded && !j.Failed && j.Deadline > v.Now {
-		w.Stage = InFlight
+// StageOf returns the stage of an open job in a queue at a time, in ms.
+func StageOf(q pops.QueueKey, j *pops.Job, now int64) Stage {
+	hasTime := j.Recorded && j.Deadline > now
+	switch {
+	case j.Postponed && hasTime:
+		return Failed
+	case j.Tries == 0 && q.From == pops.FromTopic, j.InLine() && !q.HasRetries():
+		return Released
+	case hasTime && !j.Failed:
+		return InFlight
 	}
+	return Failed
+}
+
+func (v *View) workOf(gq *pops.GroupQueue, j *pops.Job) (Work, error) {
+	w := Work{pops.Place{GroupQueueKey: gq.GroupQueueKey, Offset: j.Offset}, StageOf(gq.QueueKey, j, v.Now), Original{QueueID: gq.ID, Offset: j.Offset}}
 	if gq.From == pops.FromTopic {
 		return w, nil
 	}
 	r, err := state.Intact(v, gq.StoredTopic(), gq.ID, j.Offset)
-	w.Original = Original{-1, -1, j.Since}
+	w.Original = Original{QueueID: -1, Offset: -1, StoreTime: j.Since}
 	if r != nil {
 		w.Original = OriginalOf(r)
 	}

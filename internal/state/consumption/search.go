@@ -59,7 +59,7 @@ func (s *Search) Pops(ctx context.Context, records []*commitlog.Record) ([][]Pop
 				p = Pop{Group: d.Group, Time: d.Time, Physical: stored.PhysicalOffset}
 			}
 			if d.CheckPoint {
-				p.Deadline, p.InLine = d.Time+d.Invisible, (&pops.Job{Tries: d.Tries, Failed: d.Failed}).InLine()
+				p.Deadline, p.InLine = d.Time+d.Invisible, d.InLine()
 			} else if p.Ended == 0 {
 				p.Ended, p.EndedBy = stored.StoreTimestamp, stored.PhysicalOffset
 			}

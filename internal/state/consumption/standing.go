@@ -20,26 +20,37 @@ const (
 	Popped            // an open job
 	Finished          // the group's offset or a mark has passed it
 	Dead
-	Redriven // a dead letter that was given back
+	Redriven  // a dead letter that was given back
+	Cancelled // a dead letter or an unread message that a program has cancelled
 )
 
 // StandingOf returns the standing of a record of a topic, a retry topic or a dead-letter topic. The job is nil unless it is popped.
 func StandingOf(r *commitlog.Record, group string, offsets *config.ConsumerOffsets, jobs *pops.State) (Standing, *pops.Job) {
 	topic := string(r.Topic)
 	if owner, dead := strings.CutPrefix(topic, names.DeadLetterPrefix); dead && owner == group {
-		if k, _ := pops.KeyOf(property(r, message.PropertyRetryTopic), group); r.QueueID == 0 && r.QueueOffset < jobs.Redriven(k) {
-			return Redriven, nil
-		}
-		return Dead, nil
+		return standingOfLetter(r, group, jobs), nil
 	}
 	next, _ := offsets.At(topic, group, r.QueueID)
 	switch job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset); {
 	case job != nil:
 		return Popped, job
+	case done && jobs.Queues[pops.QueueKeyOf(topic, group, r.QueueID)].Cancelled[r.QueueOffset]:
+		return Cancelled, nil
 	case done, r.QueueOffset < next, pops.IsParked(r):
 		return Finished, nil
 	}
 	return Unread, nil
+}
+
+func standingOfLetter(r *commitlog.Record, group string, jobs *pops.State) Standing {
+	k, _ := pops.KeyOf(property(r, message.PropertyRetryTopic), group)
+	switch end := jobs.Letters(k).EndOfLetter(r.QueueOffset); {
+	case end == 0 || r.QueueID != 0:
+		return Dead
+	case end == pops.MarkLetterCancelled:
+		return Cancelled
+	}
+	return Redriven
 }
 
 // Cause says why a record is in a retry topic.
@@ -51,6 +62,7 @@ const (
 	Unacknowledged              // after a pop
 	Moved                       // by retention, as an open job
 	SentAgain                   // by a resend or a redrive
+	Postponed                   // by its worker, before its first attempt
 )
 
 // CauseOf returns the cause of a record in a group's retry topic. afterDeath says that the group's previous copy is a dead letter.
@@ -63,6 +75,8 @@ func CauseOf(r *commitlog.Record, group string, afterDeath bool) Cause {
 		return Moved
 	case r.ReconsumeTimes == 0 && startsOver:
 		return SentAgain
+	case r.ReconsumeTimes == 0 && popped && property(r, reserved.Owner) != "" && property(r, reserved.Rank) == "":
+		return Postponed
 	case popped:
 		return Unacknowledged
 	}

@@ -14,19 +14,23 @@ type MarkKind int64
 
 // The kinds of marks.
 const (
-	MarkLimit    MarkKind = iota + 1 // unrecorded jobs may reach Offset in this queue, and a window past the group's offset in any queue
-	MarkClosed                       // all jobs are recorded, which ends the limits
-	MarkHeld                         // the job was handed out Tries times; Deadline 0 means that it returns at once
-	MarkDone                         // the job is finished, although the group's offset has not passed it
-	MarkPassed                       // the group's offset has reached Offset, which ends the marks before it
-	MarkReset                        // the group's offset was set from outside, which ends the marks of the queue's jobs
-	MarkRestored                     // the jobs of a lost record are pending again, in all groups; see [LostRecords.Mark]
-	MarkPending                      // the unread messages before Offset may be the jobs of a lost check point
-	MarkFailed                       // the held job waits for its retry
-	MarkEnded                        // the retries before Offset belong to a deleted group
-	MarkRedriven                     // the topic's dead letters before Offset were redriven
-	MarkMoved                        // the group was reset to Offset at the time Since, and its pull consumers must follow
-	MarkFollowed                     // they need not follow any more
+	MarkLimit           MarkKind = iota + 1 // unrecorded jobs may reach Offset in this queue, and a window past the group's offset in any queue
+	MarkClosed                              // all jobs are recorded, which ends the limits
+	MarkHeld                                // the job was handed out Tries times; Deadline 0 means that it returns at once
+	MarkDone                                // the job is finished, although the group's offset has not passed it
+	MarkPassed                              // the group's offset has reached Offset, which ends the marks before it
+	MarkReset                               // the group's offset was set from outside, which ends the marks of the queue's jobs
+	MarkRestored                            // the jobs of a lost record are pending again, in all groups; see [LostRecords.Mark]
+	MarkPending                             // the unread messages before Offset may be the jobs of a lost check point
+	MarkFailed                              // the held job waits for its retry
+	MarkEnded                               // the retries before Offset belong to a deleted group
+	MarkRedriven                            // the topic's dead letters before Offset were redriven
+	MarkMoved                               // the group was reset to Offset at the time Since, and its pull consumers must follow
+	MarkFollowed                            // they need not follow any more
+	MarkPostponed                           // like MarkFailed, for a job that has used no attempt with this record
+	MarkCancelled                           // follows the MarkDone of a message that the group has not read
+	MarkLetterRedriven                      // the dead letter at Offset was redriven alone
+	MarkLetterCancelled                     // the dead letter at Offset was cancelled
 )
 
 // Mark is one fact about a group. The body of a record in names.JobsTopic is "topic@group\n" and a list of marks. Each mark
@@ -37,10 +41,27 @@ type Mark struct {
 	Offset          int64
 	Tries           int32
 	Since, Deadline int64 // ms
+	// LastError is the text of a held job's last failure. It is stored as a property of the record that begins with the mark, so
+	// that the body keeps the layout that all releases read.
+	LastError string
+}
+
+// isAboutLetters reports whether a mark concerns dead letters, which outlive their topic.
+func (m Mark) isAboutLetters() bool {
+	return m.Kind == MarkRedriven || m.Kind == MarkLetterRedriven || m.Kind == MarkLetterCancelled
 }
 
 // MarksPerRecord keeps a record small enough for any segment.
 const MarksPerRecord = 32
+
+// CutRecord splits off the marks that the next record holds.
+func CutRecord(marks []Mark) (record, rest []Mark) {
+	n := min(1, len(marks))
+	for n < min(MarksPerRecord, len(marks)) && marks[n].LastError == "" {
+		n++
+	}
+	return marks[:n], marks[n:]
+}
 
 var errMarks = errors.New("not a list of work queue marks")
 

@@ -7,7 +7,7 @@ import (
 )
 
 func TestMarksKeepTheirLayout(t *testing.T) {
-	body := AppendMarks(nil, Key{"T", "G"}, []Mark{{MarkHeld, QueueKey{FromRetry, 2}, 4, 5, 6, 7}})
+	body := AppendMarks(nil, Key{"T", "G"}, []Mark{{MarkHeld, QueueKey{FromRetry, 2}, 4, 5, 6, 7, "not in the body"}})
 	require.Equal(t, "T@G\n\x06\x02\x04\x08\x0a\x0c\x0e", string(body))
 }
 
@@ -20,4 +20,16 @@ func FuzzDecodeMarks(f *testing.F) {
 			require.Equal(t, marks, again)
 		}
 	})
+}
+
+func TestAMarkWithAnErrorBeginsARecord(t *testing.T) {
+	marks := make([]Mark, 40)
+	marks[0].LastError, marks[3].LastError = "a", "b"
+	var sizes []int
+	for len(marks) > 0 {
+		var record []Mark
+		record, marks = CutRecord(marks)
+		sizes = append(sizes, len(record))
+	}
+	require.Equal(t, []int{3, MarksPerRecord, 5}, sizes)
 }

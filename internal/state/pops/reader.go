@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -33,11 +34,18 @@ type Reader struct {
 // pop joins a check point with its acknowledgements.
 type pop struct {
 	point       *Point // nil if only acknowledgements were found
-	tries       int32
-	failed      bool
+	attempt     attempt
 	open, acked []int64
 	timers      []int64 // queue offsets of its records that wait in the timer
 	first, last int64   // offsets in the revive queue: of any of its records, and of the check point; notQueued for none
+}
+
+// attempt is what a check point says about its jobs.
+type attempt struct {
+	since             int64 // ms
+	tries             int32
+	failed, postponed bool
+	lastError         string
 }
 
 const notQueued = math.MaxInt64
@@ -104,7 +112,7 @@ func (r *Reader) add(record *commitlog.Record, q names.Queue, at int64) {
 	if place, ok := revivePlace(record); ok {
 		err = r.addRevive(record, place, at)
 	} else if q.Topic == names.JobsTopic {
-		err = r.addMarks(record.Body, record.PhysicalOffset)
+		err = r.addMarks(record)
 	}
 	if err == nil {
 		return
@@ -115,6 +123,11 @@ func (r *Reader) add(record *commitlog.Record, q names.Queue, at int64) {
 	} else {
 		r.lose(q, at, err)
 	}
+}
+
+// LastErrorOf returns the text of the last failure that a retry copy or a dead letter holds, or "".
+func LastErrorOf(r *commitlog.Record) string {
+	return string(message.Lookup(r.Properties, reserved.LastError))
 }
 
 func tagOf(r *commitlog.Record) string {
@@ -191,7 +204,8 @@ func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64
 		p.acked = append(p.acked, decoded.Offsets...)
 		return nil
 	}
-	p.point, p.tries, p.failed, p.last = &Point{decoded.Pop, decoded.Invisible, decoded.Broker, place}, decoded.Tries, decoded.Failed, at
+	p.point, p.last = &Point{decoded.Pop, decoded.Invisible, decoded.Broker, place, decoded.Keyed}, at
+	p.attempt = attempt{cmp.Or(decoded.Since, decoded.Time), decoded.Tries, decoded.Failed, decoded.Failed && decoded.Suspended, decoded.LastError}
 	p.open = append(p.open, decoded.Offsets...)
 	if stored.PhysicalOffset >= r.newest {
 		r.newest, r.state.Newest = stored.PhysicalOffset, p.point
@@ -199,13 +213,17 @@ func (r *Reader) addRevive(stored *commitlog.Record, place names.Queue, at int64
 	return nil
 }
 
-func (r *Reader) addMarks(body []byte, physical int64) error {
-	k, marks, err := DecodeMarks(body)
+func (r *Reader) addMarks(record *commitlog.Record) error {
+	k, marks, err := DecodeMarks(record.Body)
+	if len(marks) > 0 {
+		marks[0].LastError = LastErrorOf(record)
+	}
+	physical := record.PhysicalOffset
 	deleted := physical < r.src.DeletedAt(k.Topic)
 	for _, m := range marks {
 		if m.Kind == MarkRestored {
 			r.state.Restored = append(r.state.Restored, m)
-		} else if !deleted || m.Kind == MarkRedriven { // dead letters outlive their topic
+		} else if !deleted || m.isAboutLetters() {
 			r.addMark(r.groupQueue(GroupQueueKey{k, m.Queue}), m, physical)
 		}
 	}
@@ -225,8 +243,12 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 		}
 	case MarkDone:
 		delete(gq.Jobs, m.Offset)
-		if m.Offset >= gq.Next && r.precedes(gq, m.Offset, physical) {
+		if m.Offset >= gq.Next && r.precedes(names.Queue{Topic: gq.StoredTopic(), ID: gq.ID}, m.Offset, physical) {
 			gq.Done[m.Offset] = true
+		}
+	case MarkCancelled:
+		if gq.Done[m.Offset] {
+			gq.Cancelled.Add(m.Offset)
 		}
 	case MarkPassed:
 		gq.Rewound = gq.Saved < m.Offset
@@ -237,14 +259,15 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 		gq.PendingBefore = 0
 		r.resets[gq.GroupQueueKey] = physical
 		clear(gq.Done)
+		clear(gq.Cancelled)
 		clear(gq.Jobs)
 	case MarkPending:
 		gq.PendingBefore = max(gq.PendingBefore, m.Offset)
-	case MarkFailed:
+	case MarkFailed, MarkPostponed:
 		if j := gq.Jobs[m.Offset]; j != nil {
-			j.Failed = true
+			j.Failed, j.Postponed = true, m.Kind == MarkPostponed
 		}
-	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed:
+	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed, MarkLetterRedriven, MarkLetterCancelled:
 		r.addReset(gq, m, physical)
 	case MarkRestored: // it belongs to no queue of a group
 	}
@@ -252,18 +275,18 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 
 // precedes reports whether the message at a queue offset may lie before a physical offset. A repair can make a queue use the
 // offsets of deleted messages again, and their marks must not hide the new ones.
-func (r *Reader) precedes(gq *GroupQueue, at, physical int64) bool {
-	topic := gq.StoredTopic()
-	if u, err := r.src.Unit(topic, gq.ID, at); err == nil {
+func (r *Reader) precedes(q names.Queue, at, physical int64) bool {
+	if u, err := r.src.Unit(q.Topic, q.ID, at); err == nil {
 		return u.PhysicalOffset < physical
 	}
-	_, end := r.src.Bounds(topic, gq.ID)
+	_, end := r.src.Bounds(q.Topic, q.ID)
 	return at < end
 }
 
 func (j *Job) hold(m Mark) {
 	j.Tries, j.Since, j.Deadline = m.Tries, m.Since, cmp.Or(m.Deadline, m.Since)
-	j.Marked, j.Recorded, j.Failed = true, m.Deadline != 0, false
+	j.Marked, j.Recorded, j.Failed, j.Postponed = true, m.Deadline != 0, false, false
+	j.LastError = cmp.Or(m.LastError, j.LastError)
 }
 
 // Finish reads the ordered pops from a store's files, and returns the result.
@@ -315,10 +338,12 @@ func (r *Reader) addPoints() {
 		p.open = slices.DeleteFunc(slices.Compact(p.open), func(at int64) bool { return slices.Contains(p.acked, at) })
 		for _, at := range p.open {
 			j := gq.job(at)
-			if len(j.Points) == 0 || id.Time > j.Since {
-				j.Since, j.Deadline, j.Failed = id.Time, id.Time+p.point.Invisible, p.failed
+			isNewest := !slices.ContainsFunc(j.Points, func(other *Point) bool { return other.Time >= id.Time })
+			if a := p.attempt; isNewest {
+				j.Since, j.Deadline, j.Failed, j.Postponed = a.since, id.Time+p.point.Invisible, a.failed, a.postponed
+				j.LastError = cmp.Or(a.lastError, j.LastError)
 			}
-			j.Points, j.Tries = append(j.Points, p.point), max(j.Tries, p.tries)
+			j.Points, j.Tries = append(j.Points, p.point), max(j.Tries, p.attempt.tries)
 			j.Marked, j.Recorded, j.Stored = false, true, false
 		}
 	}

@@ -42,11 +42,23 @@ type GroupQueue struct {
 	Next          int64          // where the group goes on; it is below Saved in a queue that has become shorter
 	Jobs          map[int64]*Job // some may be at or after Next
 	Done          map[int64]bool // the finished jobs from Next on
+	Cancelled     OffsetSet      // those of Done that the group has never read
 	Limit         int64          // a dead process may have worked on the messages before it
 	PendingBefore int64          // the unread messages before it may be the jobs of a lost check point or mark
 	LastPop       int64          // ms: the latest time of a check point or an acknowledgement
 	Popped        int64          // kvStore shows that the group has received the messages before it, although its offset is lower; or 0
 	Rewound       bool           // the offset was set back while the group was closed
+}
+
+// OffsetSet is a set of queue offsets. The zero value is empty.
+type OffsetSet map[int64]bool
+
+// Add adds a queue offset.
+func (s *OffsetSet) Add(at int64) {
+	if *s == nil {
+		*s = OffsetSet{}
+	}
+	(*s)[at] = true
 }
 
 // Job is a message that was handed out and is not finished.
@@ -56,19 +68,21 @@ type Job struct {
 	Since, Deadline int64 // ms
 	Points          []*Point
 	AttemptID       string
+	LastError       string // of its last failure, unless only its record has that
 	Size, Tries     int32
 
-	Marked   bool // a mark or an ordered pop holds it, and no check point
-	Recorded bool // its deadline is known; otherwise a process has died during its last attempt
-	Failed   bool // its worker has asked for a retry; but see InLine
-	Adopted  bool // only revive.OrderFile knows its last attempt
-	Stored   bool // only kvStore holds it
-	Removed  bool // its message is trimmed, or deleted with its topic
-	Gone     bool // the log does not have its message
+	Marked    bool // a mark or an ordered pop holds it, and no check point
+	Recorded  bool // its deadline is known; otherwise a process has died during its last attempt
+	Failed    bool // its worker has asked for a retry; but see InLine
+	Postponed bool // it is Failed, but has used no attempt with this record
+	Adopted   bool // only revive.OrderFile knows its last attempt
+	Stored    bool // only kvStore holds it
+	Removed   bool // its message is trimmed, or deleted with its topic
+	Gone      bool // the log does not have its message
 }
 
 // InLine reports whether no worker has had the job's record, because it waits behind its key.
-func (j *Job) InLine() bool { return j.Tries == 0 && j.Failed }
+func (j *Job) InLine() bool { return j.Tries == 0 && j.Failed && !j.Postponed }
 
 // IsUnread reports whether a job counts as an unread message, although the group's offset may have passed it.
 func (gq *GroupQueue) IsUnread(j *Job) bool { return j.InLine() && !gq.HasRetries() }
@@ -79,6 +93,7 @@ type Point struct {
 	Invisible int64 // ms
 	Broker    string
 	Place     names.Queue // its revive queue
+	Keyed     bool        // younger jobs of their keys wait for its jobs
 }
 
 // Open yields the jobs that will come again, in no order.

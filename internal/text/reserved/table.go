@@ -54,6 +54,10 @@ const (
 	InOrder = "_SYS_POP_IN_ORDER"
 	// Original holds the queue id, the queue offset and the store time of the message of which a job is a copy.
 	Original = "_SYS_ORIGINAL"
+	// StandIn holds the number that identifies the job of a copy without an Original.
+	StandIn = "_SYS_POP_ID"
+	// LastError holds the text of the last failure of the job of a copy, or of the first mark of a record of marks.
+	LastError = "_SYS_LAST_ERROR"
 	// Handle holds the receipt handle of a popped retry. For a message without it, the client builds the handle.
 	Handle = "POP_CK"
 )
@@ -80,7 +84,8 @@ var Table = []Row{
 	// These name light queues. The broker checks the sender's rights on each.
 	rowsOf(Property, Client, message.PropertyMultiDispatch, message.PropertyLiteTopic),
 	// These say whose a copy is. In a send to a group's topic, the broker checks the first two and then sets them itself.
-	rowsOf(Property, Program, message.PropertyRetryTopic, Owner, FirstPop, OriginGroup, Rank, InOrder, Original, "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
+	rowsOf(Property, Program, message.PropertyRetryTopic, Owner, FirstPop, OriginGroup, Rank, InOrder, Original, StandIn, LastError,
+		"DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID"),
 	// These name other records or queue offsets.
 	rowsOf(Property, Program, message.PropertyInnerNum, message.PropertyInnerBase, "DUP_INFO",
 		"TRANS_OFFSET", Handle, "POP_CK_OFFSET"),

@@ -45,12 +45,12 @@ func (l *Lister) Undecoded() error {
 	return fmt.Errorf("bodies that could not be decoded and are printed as bytes: %d; %w", l.undecoded, l.firstUndecoded)
 }
 
-// Heads returns the headings for [Lister.AddCells].
-func Heads() []string {
-	return []string{
+// Heads returns the headings for [Lister.AddCells], given those of the chosen columns.
+func Heads(chosen []string) []string {
+	return append([]string{
 		"offset", "topic", "queue", "queueOffset", "stored", "born", "bornHost", "storeHost",
 		"id", "tag", "keys", "retries", "state", "properties", "body",
-	}
+	}, chosen...)
 }
 
 // AddCells adds a message to the current row of a sheet. The caller ends the row.

@@ -2,6 +2,7 @@ package listing
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -19,6 +20,7 @@ type PendingRow struct {
 	Tag            string   `json:"tag,omitempty"`
 	Due            int64    `json:"due,omitempty"` // ms
 	ReconsumeTimes int32    `json:"reconsumeTimes"`
+	LastError      string   `json:"lastError,omitempty"`
 	UniqueKey      string   `json:"uniqKey,omitempty"`
 	MsgID          string   `json:"msgId"`
 	PhysicalOffset int64    `json:"physicalOffset"`
@@ -44,7 +46,7 @@ func PendingRowOf(it *pending.Item) PendingRow {
 		Kind: it.Kind, Topic: names.Show(it.Topic), QueueID: it.QueueID, Group: names.Show(it.Group), Keys: append([]string{}, m.Keys()...),
 		Tag: m.Tag(), Due: it.Due, ReconsumeTimes: r.ReconsumeTimes, UniqueKey: m.Property(message.PropertyUniqueKey), MsgID: r.ID(),
 		PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp, StoredTopic: names.Show(string(r.Topic)), StoredQueueID: r.QueueID,
-		QueueOffset: r.QueueOffset,
+		QueueOffset: r.QueueOffset, LastError: it.LastError,
 	}
 }
 
@@ -59,9 +61,9 @@ func (l *Lister) PendingRow(it *pending.Item) PendingRow {
 	return row
 }
 
-// PendingHeads returns the headings for [Lister.AddPendingCells].
-func PendingHeads() []string {
-	return append([]string{"kind", "due", "group", "storedTopic", "storedQueue"}, Heads()...)
+// PendingHeads is [Heads] for [Lister.AddPendingCells].
+func PendingHeads(chosen []string) []string {
+	return slices.Concat([]string{"kind", "due", "group", "storedTopic", "storedQueue"}, Heads(chosen), []string{"lastError"})
 }
 
 // AddPendingCells is [Lister.AddCells] for a pending message, under the topic that its producer named. Leave Removals nil for it.
@@ -74,7 +76,11 @@ func (l *Lister) AddPendingCells(w *Sheet, it *pending.Item) error {
 		w.Text([]byte(cell))
 	}
 	w.Number(int64(r.QueueID))
-	return l.AddCells(w, new(AsSent(it)), inspect.Batch{})
+	if err := l.AddCells(w, new(AsSent(it)), inspect.Batch{}); err != nil {
+		return err
+	}
+	w.Text([]byte(it.LastError))
+	return nil
 }
 
 // AsSent returns a pending message under the topic and the queue that its producer named.

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -46,6 +47,8 @@ type Item struct {
 	// Due is when the message is delivered or comes back, in ms. It is 0 for dead letters and transactions.
 	Due            int64
 	PhysicalOffset int64
+	// LastError is the text of the last failure of a job, if its worker has given one.
+	LastError string
 	// Record is the message as stored. Its slices are valid until the next step of the iteration.
 	Record inspect.LogRecord
 }
@@ -194,6 +197,9 @@ func (l *lister) emit(it Item, r *inspect.LogRecord) error {
 	}
 	it.Keys = slices.AppendSeq([]string{}, message.Keys(property(r, message.PropertyKeys)))
 	it.Tag, it.PhysicalOffset, it.Record = property(r, message.PropertyTags), r.PhysicalOffset, *r
+	if names.OfGroup(r.Topic) {
+		it.LastError = cmp.Or(it.LastError, pops.LastErrorOf(&r.Record))
+	}
 	if !l.yield(it, nil) {
 		return errStopped
 	}

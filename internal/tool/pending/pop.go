@@ -53,7 +53,7 @@ func (l *lister) collectPops(ctx context.Context) {
 	for _, gq := range jobs.Queues {
 		for at, j := range gq.Jobs {
 			if !j.Removed && !gq.IsUnread(j) && l.query.wantsGroup(gq.Name) {
-				l.addPop(gq.Name, gq.StoredTopic(), position{gq.ID, at}, j.Deadline)
+				l.addPop(gq.Name, gq.StoredTopic(), position{gq.ID, at}, j)
 			}
 		}
 	}
@@ -67,14 +67,14 @@ func (l *lister) hasPopFiles() bool {
 	})
 }
 
-func (l *lister) addPop(group, topic string, at position, due int64) {
+func (l *lister) addPop(group, topic string, at position, j *pops.Job) {
 	if l.popped[topic] == nil {
-		l.popped[topic] = map[position]map[string]int64{}
+		l.popped[topic] = map[position]map[string]*pops.Job{}
 	}
 	if l.popped[topic][at] == nil {
-		l.popped[topic][at] = map[string]int64{}
+		l.popped[topic][at] = map[string]*pops.Job{}
 	}
-	l.popped[topic][at][group] = due
+	l.popped[topic][at][group] = j
 }
 
 // visitPopped yields a message once for each group that has it open, and forgets these pops.
@@ -96,7 +96,7 @@ func (l *lister) visitPopped(r *inspect.LogRecord) error {
 	delete(open, at)
 	it := l.Origin(r)
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
-		it.Kind, it.Group, it.Due = Unacknowledged, group, groups[group]
+		it.Kind, it.Group, it.Due, it.LastError = Unacknowledged, group, groups[group].Deadline, groups[group].LastError
 		it.Topic = cmp.Or(poppedTopic(string(r.Topic), group), it.Topic)
 		if err := l.emit(it, r); err != nil {
 			return err

@@ -32,13 +32,13 @@ type state struct {
 
 	hasJobRecords bool // the log has marks, check points or acknowledgements
 	jobs          *pops.State
-	popped        map[string]map[position]map[string]int64 // due times by topic, position and group
+	popped        map[string]map[position]map[string]*pops.Job // by topic, position and group
 }
 
 func (l *lister) readState(ctx context.Context) (err error) {
 	l.state = state{
 		Tables: LoadTables(l.dir, l.report), transactions: map[int64]bool{},
-		jobs: new(pops.State), popped: map[string]map[position]map[string]int64{},
+		jobs: new(pops.State), popped: map[string]map[position]map[string]*pops.Job{},
 	}
 	deleted := l.dir.DeletedByRocketMQ(l.report)
 	l.deleted = func(r *commitlog.Record) bool { return deleted(ctx, r) }

@@ -30,7 +30,7 @@ func withoutHistory(p message.Properties) message.Properties {
 		message.PropertyRetryTopic, message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes, message.PropertyOriginMessageID,
 		message.PropertyConsumeStartTime, message.PropertyMinOffset, message.PropertyMaxOffset, message.PropertyWait,
 		message.PropertyStartDeliverTime, message.PropertyInnerNum, message.PropertyInnerBase,
-		reserved.FirstPop, reserved.OriginGroup, reserved.Owner, reserved.Original, reserved.Handle)
+		reserved.FirstPop, reserved.OriginGroup, reserved.Owner, reserved.Original, reserved.StandIn, reserved.LastError, reserved.Handle)
 }
 
 func without(p message.Properties, names ...string) message.Properties {

@@ -25,9 +25,10 @@ func NewPendingPrinter(a *cli.App, dir *inspect.Dir, format, form string, d *fla
 	}
 	columns := []cli.Column{
 		cli.Left("KIND", 14), cli.Left("DUE", 24), cli.Left("TOPIC", 20), cli.Left("GROUP", 20), cli.Right("OFFSET", 12), cli.Left("KEYS", 20),
+		cli.Left("ERROR", 20),
 	}
 	p.Dir = dir
-	return &PendingPrinter{p}, p.begin(format, d, columns, listing.PendingHeads())
+	return &PendingPrinter{p}, p.begin(format, d, columns, listing.PendingHeads)
 }
 
 // PrintItem prints a pending message in the chosen format.
@@ -43,7 +44,7 @@ func (p *PendingPrinter) PrintItem(it *pending.Item) error {
 	case p.app.JSON:
 		return p.app.Line(p.PendingRow(it))
 	}
-	cells := []any{it.Kind, cli.Clock(it.Due), it.Topic, it.Group, OffsetCell(&it.Record), strings.Join(it.Keys, " ")}
+	cells := []any{it.Kind, cli.Clock(it.Due), it.Topic, it.Group, OffsetCell(&it.Record), strings.Join(it.Keys, " "), it.LastError}
 	return p.table.Row(nil, p.withContent(cells, new(listing.AsSent(it)))...)
 }
 

@@ -26,6 +26,7 @@ const pendingHelp = `List the messages that are not finished, in log order.
   dead             is a dead letter of its group
   transaction      is neither committed nor rolled back
 
+ERROR is the text with which a worker of package workqueue has last failed the job.
 The list and the filters use the topic that the producer named. --since and --until go by the store
 time of the listed record. A running broker saves its progress every few seconds, so the list can
 have messages that it has just finished.`

@@ -1,0 +1,164 @@
+package jobs
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// ticket is the receipt of package workqueue. Unlike a [Receipt], it need not have RocketMQ's form. It comes from a client, so Resume
+// compares each of its fields with the job.
+type ticket struct {
+	position // of the record when the job was handed out
+	id       backlog.ID
+	since    int64 // ms
+	attempt  uint32
+	seal     [sealSize]byte // of the topic and the group
+}
+
+const (
+	sealSize    = 5
+	ticketBytes = 1 + 4 + 8 + 4 + 8 + 8 + 4 + sealSize
+	// TicketSize is the length of a ticket's text. All its bits count, so no two texts stand for one ticket.
+	TicketSize = ticketBytes / 3 * 4
+)
+
+func sealOf(k pops.Key) [sealSize]byte {
+	return [sealSize]byte(binary.BigEndian.AppendUint64(nil, xxhash.Sum64String(k.String())))
+}
+
+// Ticket returns the text that names the attempt. The request must have been Resumable.
+func (d *Delivery) Ticket() [TicketSize]byte {
+	at := position{pops.QueueKey{From: d.source, ID: d.queueID}, d.offset}
+	return ticket{at, d.Original().ID(), d.since, uint32(d.Attempt), d.queue.seal}.text()
+}
+
+func (t ticket) text() (text [TicketSize]byte) {
+	var b [ticketBytes]byte
+	b[0] = byte(t.From)
+	binary.BigEndian.PutUint32(b[1:], uint32(t.ID))
+	binary.BigEndian.PutUint64(b[5:], uint64(t.offset))
+	binary.BigEndian.PutUint32(b[13:], uint32(t.id.QueueID))
+	binary.BigEndian.PutUint64(b[17:], uint64(t.id.Offset))
+	binary.BigEndian.PutUint64(b[25:], uint64(t.since))
+	binary.BigEndian.PutUint32(b[33:], t.attempt)
+	copy(b[37:], t.seal[:])
+	base64.RawURLEncoding.Encode(text[:], b[:])
+	return text
+}
+
+func parseTicket(text string) (t ticket, ok bool) {
+	if len(text) != TicketSize {
+		return t, false
+	}
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(b) != ticketBytes { // the decoder skips line ends
+		return t, false
+	}
+	t.From = pops.From(b[0])
+	t.ID = int32(binary.BigEndian.Uint32(b[1:]))
+	t.offset = int64(binary.BigEndian.Uint64(b[5:]))
+	t.id.QueueID = int32(binary.BigEndian.Uint32(b[13:]))
+	t.id.Offset = int64(binary.BigEndian.Uint64(b[17:]))
+	t.since = int64(binary.BigEndian.Uint64(b[25:]))
+	t.attempt = binary.BigEndian.Uint32(b[33:])
+	t.seal = [sealSize]byte(b[37:])
+	return t, true
+}
+
+// timeOfAttempt returns the time of a job's next attempt. A release or a reset can repeat an attempt's number within a millisecond,
+// and then only the time tells the tickets apart.
+func (r *round) timeOfAttempt(j *job) int64 {
+	wasHandedOut := j.state == waiting && !j.inLine()
+	switch {
+	case !r.Resumable:
+		return r.now
+	case wasHandedOut && r.now <= j.since:
+		return j.since + 1
+	case r.now == j.gq.ResetAt:
+		return r.now + 1
+	}
+	return r.now
+}
+
+// Resume returns the attempt that the text of a ticket names, while its time runs.
+func (q *Queue) Resume(ctx context.Context, text string) (*Delivery, error) {
+	g, err := q.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t, ok := parseTicket(text)
+	if !ok || t.seal != q.seal {
+		return nil, fmt.Errorf("%w: %.80q is not a receipt of topic %s and group %s", ErrExpired, text, g.Topic, g.Name)
+	}
+	g.lockSoon()
+	d, err := g.resumeAt(q, t, t.position)
+	mayBeParked := g.hasParkedJobs()
+	g.mu.Unlock()
+	if d == nil && err == nil && mayBeParked {
+		d, err = g.resumeParked(ctx, q, t)
+	}
+	if d == nil && err == nil {
+		err = g.expired(t.id.QueueID, t.id.Offset, errLeaseOver)
+	}
+	return d, err
+}
+
+var parkingQueue = pops.QueueKey{From: pops.FromRetry, ID: pops.ParkingQueue}
+
+func (g *group) hasParkedJobs() bool {
+	gq := g.byKey[parkingQueue]
+	return gq != nil && len(gq.jobs) > 0
+}
+
+// resumeParked looks for the job of a ticket among those that retention has moved.
+func (g *group) resumeParked(ctx context.Context, q *Queue, t ticket) (d *Delivery, err error) {
+	err = g.turn.Do(ctx, func() error {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		places, err := g.copiesOf(t.id)
+		for _, at := range places {
+			if at.QueueKey == parkingQueue && d == nil && err == nil {
+				d, err = g.resumeAt(q, t, at)
+			}
+		}
+		return err
+	})
+	return d, err
+}
+
+// resumeAt returns nil unless the job at a place has the ticket. The caller holds mu.
+func (g *group) resumeAt(q *Queue, t ticket, at position) (*Delivery, error) {
+	gq := g.byKey[at.QueueKey]
+	if gq == nil || g.queue != q || g.term.Err() != nil {
+		return nil, nil
+	}
+	j := gq.jobs[at.offset]
+	if j == nil || !j.isWithWorker(g.store.Now()) || j.since != t.since {
+		return nil, nil
+	}
+	d := &Delivery{Lease: Lease{q, g, j, j.offset, j.lease, gq.ID}, source: gq.From, since: j.since, deadline: j.deadline}
+	switch err := g.readJob(j, &d.Stored); {
+	case reader.IsGone(err):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	d.Attempt = j.attempt()
+	if d.Original().ID() != t.id || uint32(d.Attempt) != t.attempt {
+		return nil, nil
+	}
+	return d, nil
+}
+
+// isWithWorker reports whether a worker may be at a job.
+func (j *job) isWithWorker(now int64) bool {
+	return (j.state == running || j.state == refused) && j.endsAfter(now)
+}

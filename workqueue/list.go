@@ -1,0 +1,80 @@
+package workqueue
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// State is where an unfinished job is. [rocketstore.ConsumerGroup.Status] counts the same four.
+type State int
+
+// The states.
+const (
+	// Unread jobs have had no attempt, or wait behind their keys. They include the messages that a filter has yet to pass over.
+	Unread = State(jobs.Unread)
+	// Running jobs are with a worker, or were at a crash, and their invisible time is not over.
+	Running = State(jobs.Running)
+	// Retrying jobs have failed, timed out or were given back, and wait for their time or for a worker.
+	Retrying = State(jobs.Retrying)
+	// Dead jobs are the dead letters that were neither redriven nor cancelled.
+	Dead = State(jobs.Dead)
+)
+
+var stateNames = [...]string{Unread: "unread", Running: "running", Retrying: "retrying", Dead: "dead"}
+
+func (s State) isValid() bool { return s >= 0 && int(s) < len(stateNames) }
+
+// String returns the name of the state in small letters.
+func (s State) String() string {
+	if !s.isValid() {
+		return fmt.Sprintf("State(%d)", int(s))
+	}
+	return stateNames[s]
+}
+
+// Info describes a job in a list.
+type Info struct {
+	ID ID
+	// Attempt is the number of attempts that the job has begun.
+	Attempt int
+	// Due is when a retry comes, or when the invisible time of a running job ends. It is zero for unread and dead jobs.
+	Due time.Time
+	// LastError and Message are as in [Job].
+	LastError string
+	Message   *message.Message
+}
+
+// List yields the jobs that are in a state when the loop begins. It reads one message at a time, and the loop holds nothing up,
+// so it may call Cancel and RetryNow. A job that retention moves or deletes meanwhile may be missing.
+//
+// List continues after an error that matches [rocketstore.ErrCorrupt]. Any other error is the last value.
+func (q *Queue) List(ctx context.Context, s State) iter.Seq2[Info, error] {
+	return func(yield func(Info, error) bool) {
+		if !s.isValid() {
+			yield(Info{}, fmt.Errorf("list jobs: unknown %v, want Unread, Running, Retrying or Dead", s))
+			return
+		}
+		for listed, err := range q.core.List(ctx, jobs.Standing(s)) {
+			if !yield(infoOf(listed), err) {
+				return
+			}
+		}
+	}
+}
+
+// infoOf converts a listed job, which may be nil.
+func infoOf(l *jobs.Listed) (info Info) {
+	if l == nil {
+		return info
+	}
+	info = Info{ID: ID(l.ID), Attempt: l.Attempts, LastError: l.LastError(), Message: &l.Message}
+	if l.Due != 0 {
+		info.Due = time.UnixMilli(l.Due)
+	}
+	return info
+}

@@ -1,0 +1,121 @@
+package workqueue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
+)
+
+// worker is one goroutine of Run. It takes one job at a time, so that no job waits behind a slow handler.
+type worker struct {
+	*runner
+	request jobs.Request
+	room    []jobs.Delivery
+
+	mu sync.Mutex // guards request.Interrupt against the end of the grace
+}
+
+// troublePause is the time after which a worker asks again for a job that it could not get.
+const troublePause = 100 * time.Millisecond
+
+func (r *runner) startWorker() {
+	w := &worker{runner: r, request: r.queue.request}
+	w.request.Max, w.request.Holder = 1, context.Background()
+	r.workers.Go(w.work)
+}
+
+func (w *worker) work() {
+	unwatch := context.AfterFunc(w.handling, w.endGrace) // cheaper than making each job's context a child
+	defer unwatch()
+	for values := context.WithoutCancel(w.handling); ; {
+		err := w.workOnce(values)
+		switch {
+		case w.taking.Err() != nil:
+			return
+		case err == nil, errors.Is(err, jobs.ErrSkipped): // the store has logged the damage
+		case errors.Is(err, rocketstore.ErrClosed):
+			w.closed.Store(new(err))
+			return
+		default:
+			w.complain("a work queue hands out no jobs now; its workers keep asking", err)
+			sleep(w.taking, troublePause)
+		}
+	}
+}
+
+func (w *worker) endGrace() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if interrupt := w.request.Interrupt; interrupt != nil {
+		interrupt(errStopping)
+	}
+}
+
+// workOnce waits for a job, and handles it.
+func (w *worker) workOnce(parent context.Context) error {
+	ctx, interrupt := context.WithCancelCause(parent)
+	defer interrupt(nil)
+	w.mu.Lock()
+	w.request.Interrupt = interrupt
+	w.mu.Unlock()
+	got, err := w.queue.core.Receive(w.taking, &w.request, w.room)
+	if err != nil {
+		return err
+	}
+	job, receipt := new(Job), got[0].Ticket()
+	job.set(&got[0], string(receipt[:]))
+	clear(got)
+	w.room = got
+	w.handle(ctx, job)
+	return nil
+}
+
+var errGoexit = errors.New("the handler has called runtime.Goexit")
+
+// handle calls the handler and settles the job, however the handler ends.
+func (w *worker) handle(ctx context.Context, job *Job) {
+	attempt, result := job.Attempt, errGoexit // the handler may change the fields of its job
+	defer func() {
+		if value := recover(); value != nil {
+			result = fmt.Errorf("panic: %v", value)
+			w.queue.logger.Error("the handler of a job has panicked", "job", job.ID().String(), "panic", value, "stack", string(debug.Stack()))
+		}
+		w.settle(job, attempt, result)
+		if errors.Is(result, errGoexit) {
+			w.startWorker() // this goroutine ends
+		}
+	}()
+	if w.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, w.Timeout)
+		defer cancel()
+	}
+	result = w.handler(ctx, job)
+}
+
+// settle turns the result of a handler into the answer for its job.
+func (w *worker) settle(job *Job, attempt int, result error) {
+	var err error
+	switch {
+	case result == nil:
+		err = job.Ack(w.handling)
+	case w.handling.Err() != nil:
+		err = job.Release(w.handling)
+	default:
+		err = job.Fail(w.handling, result, min(w.Backoff(attempt), maxDuration))
+		if err == nil && attempt >= w.queue.attempts {
+			w.queue.logger.Warn("a job has failed its last attempt, and is a dead letter", "job", job.ID().String(), "err", result)
+		}
+	}
+	if err == nil || errors.Is(err, ErrExpired) { // which means that the handler has settled the job, or was interrupted
+		return
+	}
+	job.lease.Leave()
+	w.complain("the result of a job is not stored, so the job may come again", err)
+}
