@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -22,10 +23,16 @@ import (
 // errForeign reports a retry copy of another group. For this group the message does not exist.
 var errForeign = fmt.Errorf("the copy belongs to another group: %w", mappedfile.ErrOutOfRange)
 
-// unitAt returns the unit of a message. If there is none, the error matches mappedfile.ErrOutOfRange.
+// errNotQueued reports a copy that is in the log, but not in its queue yet. A dispatch limit or a full disk holds it back.
+var errNotQueued = errors.New("the message of a job has not reached its queue yet")
+
+// unitAt returns the unit of a message. If there is none and none will come, the error matches mappedfile.ErrOutOfRange.
 func unitAt(q *consumequeue.Queue, at int64) (consumequeue.Unit, error) {
 	if q == nil {
 		return consumequeue.Unit{}, mappedfile.ErrOutOfRange
+	}
+	if _, end := q.Bounds(); ends.Of(q, end) <= at && at < q.NextOffset() {
+		return consumequeue.Unit{}, errNotQueued
 	}
 	u, err := q.Get(at)
 	if err == nil && u.IsFiller() {
