@@ -35,18 +35,14 @@ func run(ctx context.Context, store *rocketstore.Store, backups string) error {
 	if err != nil {
 		return err
 	}
-	cook := func(m *message.Message) error {
-		_, err := fmt.Printf("making %s\n", m.Body)
-		return err
-	}
 	coffee, tea := newMessage("orders.created", map[string][]byte{"TTL": {0, 1}}, "coffee"), newMessage("orders.created", nil, "tea")
 	for _, step := range []func() error{
 		func() error { return publish(ctx, store, coffee, tea) },
 		func() error { return connect(ctx, store, "till-1", []byte("qos=1")) },
 		func() error { return listSessions(ctx, store) },
 		func() error { return deliverSome(ctx, store, 3, group, orders, clients) },
-		func() error { return work(ctx, q, cook) },
-		func() error { return work(ctx, q, cook) },
+		func() error { return passOn(ctx, q) },
+		func() error { return cookOne(ctx, q) },
 		func() error { return transact(ctx, store, "paid", func() error { return nil }) },
 		func() error { return showNewest(ctx, store, "Payments") },
 		func() error { return keepNewest(ctx, store, orders, 1) },
@@ -77,4 +73,28 @@ func deliverSome(ctx context.Context, store *rocketstore.Store, n int, group str
 		return nil
 	}
 	return err
+}
+
+// cookOne handles the other job, and then stops the workers as SIGTERM would.
+func cookOne(ctx context.Context, q *workqueue.Queue) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	return work(ctx, q, func(m *message.Message) error {
+		stop()
+		_, err := fmt.Printf("making %s\n", m.Body)
+		return err
+	})
+}
+
+// passOn stands for a client that fetches one job, and acknowledges it by its receipt.
+func passOn(ctx context.Context, q *workqueue.Queue) error {
+	var last string
+	err := fetch(ctx, q, 1, func(receipt string, m *message.Message) {
+		fmt.Printf("making %s\n", m.Body)
+		last = receipt
+	})
+	if err != nil {
+		return err
+	}
+	return acknowledge(ctx, q, last)
 }

@@ -122,14 +122,25 @@ func showNewest(ctx context.Context, store *rocketstore.Store, topic string) err
 }
 
 func work(ctx context.Context, q *workqueue.Queue, handle func(*message.Message) error) error {
-	jobs, err := q.Receive(ctx, 1) // the invisible time of each job starts now, so take only what you begin at once
+	return q.Run(ctx, &workqueue.RunOptions{Workers: 8}, func(_ context.Context, job *workqueue.Job) error {
+		return handle(job.Message) // nil acknowledges; after an error the job comes again
+	})
+}
+
+func fetch(ctx context.Context, q *workqueue.Queue, n int, send func(receipt string, m *message.Message)) error {
+	jobs, err := q.TryReceive(ctx, n) // it does not wait; Receive does
+	for _, job := range jobs {
+		send(job.Receipt, job.Message)
+	}
+	return err
+}
+
+func acknowledge(ctx context.Context, q *workqueue.Queue, receipt string) error {
+	job, err := q.Resume(ctx, receipt) // ErrExpired: too late, or no receipt of this queue
 	if err != nil {
 		return err
 	}
-	if handle(jobs[0].Message) != nil {
-		return jobs[0].Retry(ctx, 10*time.Second)
-	}
-	return jobs[0].Ack(ctx)
+	return job.Ack(ctx)
 }
 
 func keepNewest(ctx context.Context, store *rocketstore.Store, topic string, n int64) error {

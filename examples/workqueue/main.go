@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -47,30 +46,23 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 
-	var workers sync.WaitGroup
-	defer workers.Wait()
 	working, stop := context.WithTimeout(ctx, 2*time.Minute)
 	defer stop()
-	for range 4 {
-		workers.Go(func() {
-			for job, err := range queue.Jobs(working) {
-				if err == nil {
-					err = work(working, store, job)
-				}
-				if err != nil && !errors.Is(err, working.Err()) {
-					log.Print(err) // a job that is not settled comes again
-				}
-			}
-		})
-	}
-	return report(working, store)
+	reported := make(chan error, 1)
+	go func() {
+		reported <- report(working, store)
+		stop()
+	}()
+	options := &workqueue.RunOptions{Workers: 4, Backoff: func(int) time.Duration { return 100 * time.Millisecond }}
+	err = queue.Run(working, options, func(ctx context.Context, job *workqueue.Job) error { return work(ctx, store, job) })
+	return errors.Join(err, <-reported)
 }
 
 // work stands for your own code.
 func work(ctx context.Context, store *rocketstore.Store, job *workqueue.Job) error {
 	name := string(job.Message.Body)
 	if name == "broken" || name == "flaky" && job.Attempt == 1 {
-		return job.Retry(ctx, time.Duration(job.Attempt)*100*time.Millisecond)
+		return errors.New("the printer has no paper")
 	}
 	batch := store.NewBatch()
 	batch.Put(&message.Message{Topic: resultTopic, Body: fmt.Appendf(nil, "%s: done at try %d", name, job.Attempt)})
@@ -98,6 +90,6 @@ func report(ctx context.Context, store *rocketstore.Store) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%s: dead letter after %d tries\n", dead[0].Message.Body, dead[0].Message.ReconsumeTimes)
+	fmt.Printf("%s: dead letter after %d tries: %s\n", dead[0].Message.Body, dead[0].Message.ReconsumeTimes, dead[0].LastError)
 	return dead[0].Ack(ctx)
 }

@@ -5,5 +5,5 @@ func Example() {
 	// Unordered output:
 	// easy: done at try 1
 	// flaky: done at try 2
-	// broken: dead letter after 3 tries
+	// broken: dead letter after 3 tries: the printer has no paper
 }

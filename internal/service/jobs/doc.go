@@ -1,7 +1,7 @@
 // Package jobs is the service behind work queues, and RocketMQ's POP. Package workqueue is its public face, and tests it with a store.
 //
 // A job is a message that a group has read and not finished. A worker in this process holds a Lease for it. The broker gives
-// its consumers a Receipt, and finds the lease again from that.
+// its consumers a Receipt, and finds the lease again from that. A ticket does the same for package workqueue.
 //
 // # The states of a job
 //
@@ -20,6 +20,7 @@
 //	                   v                                               |
 //	                finished <--- its retry copy or dead letter is stored
 //
+// Postpone leads to delayed, as Retry does. Cancel finishes a job; a running one with a key is first cancelled, until its worker answers.
 // A job is due when the service has found that it cannot be handed out: it is exhausted, or its record is gone. A reset or a trim can
 // finish a job in any state. A job that is read from the log starts in the state that the log implies. The table successors lists all
 // transitions, and any other one panics.
@@ -32,6 +33,7 @@
 // The rules need no store: job.go has the states, board.go changes them, and order.go decides which job of a key is next. The test
 // beside them compares them with a small model. All other files read or write the log, and then tell the board. A round (receive.go)
 // finds jobs, a lease (lease.go) settles one, and a tick (flush.go) records the slow ones. Each write is an edit (edit.go).
+// The job of a handler does not run out of time (handler.go). An operator lists jobs (browse.go), and changes one by its id (single.go).
 //
 // # What is stored
 //

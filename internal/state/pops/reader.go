@@ -339,7 +339,8 @@ func (r *Reader) addPoints() {
 		for _, at := range p.open {
 			j := gq.job(at)
 			isNewest := !slices.ContainsFunc(j.Points, func(other *Point) bool { return other.Time >= id.Time })
-			if a := p.attempt; isNewest {
+			if isNewest {
+				a := &p.attempt
 				j.Since, j.Deadline, j.Failed, j.Postponed = a.since, id.Time+p.point.Invisible, a.failed, a.postponed
 				j.LastError = cmp.Or(a.lastError, j.LastError)
 			}

@@ -3,9 +3,11 @@ package contexts_test
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 var jobRows = []row{
@@ -15,6 +17,41 @@ var jobRows = []row{
 	})},
 	{"workqueue.Queue.Jobs", refuses, inShop(func(s *shop) trial {
 		return does(yields(s.openJobs().Jobs).call, func() bool { return s.status().InFlight > 0 })
+	})},
+	{"workqueue.Queue.TryReceive", refuses, inShop(func(s *shop) trial {
+		q := s.openJobs()
+		return does(func(ctx context.Context) error { return errOf(q.TryReceive(ctx, 1)) }, func() bool { return s.status().InFlight > 0 })
+	})},
+	{"workqueue.Queue.Run", ends, inShop(func(s *shop) trial {
+		q := s.openJobs()
+		run := func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			return q.Run(ctx, nil, func(context.Context, *workqueue.Job) error { return nil })
+		}
+		return does(run, func() bool { return s.status().Unread == 0 })
+	})},
+	{"workqueue.Queue.Resume", refuses, inShop(func(s *shop) trial {
+		q, job := s.takeJob()
+		var again *workqueue.Job
+		resume := func(ctx context.Context) (err error) {
+			again, err = q.Resume(ctx, job.Receipt)
+			return err
+		}
+		return does(resume, func() bool { return again != nil })
+	})},
+	{"workqueue.Queue.List", refuses, inShop(func(s *shop) trial {
+		q := s.openJobs()
+		return yields(func(ctx context.Context) iter.Seq2[workqueue.Info, error] { return q.List(ctx, workqueue.Unread) })
+	})},
+	{"workqueue.Queue.Cancel", refuses, inShop(func(s *shop) trial {
+		q, job := s.takeJob()
+		return does(func(ctx context.Context) error { return q.Cancel(ctx, job.ID()) }, func() bool { return s.status().InFlight == 0 })
+	})},
+	{"workqueue.Queue.RetryNow", refuses, inShop(func(s *shop) trial {
+		q, job := s.takeJob()
+		s.must(job.Reject(s.t.Context()))
+		return does(func(ctx context.Context) error { return q.RetryNow(ctx, job.ID()) }, func() bool { return s.status().DeadLetters == 0 })
 	})},
 	{"workqueue.Queue.Close", records, inShop(func(s *shop) trial {
 		q, job := s.takeJob()
@@ -39,6 +76,16 @@ var jobRows = []row{
 		_, job := s.takeJob()
 		retry := func(ctx context.Context) error { return job.Retry(ctx, time.Hour) }
 		return does(retry, func() bool { return s.jobsAfterRestart(time.Minute, "b c")() && s.status().Retrying == 1 })
+	}, syncEachPut)},
+	{"workqueue.Job.Fail", records, inShop(func(s *shop) trial {
+		_, job := s.takeJob()
+		fail := func(ctx context.Context) error { return job.Fail(ctx, ctx.Err(), time.Hour) }
+		return does(fail, func() bool { return s.jobsAfterRestart(time.Minute, "b c")() && s.status().Retrying == 1 })
+	}, syncEachPut)},
+	{"workqueue.Job.Postpone", records, inShop(func(s *shop) trial {
+		_, job := s.takeJob()
+		postpone := func(ctx context.Context) error { return job.Postpone(ctx, time.Hour) }
+		return does(postpone, func() bool { return s.jobsAfterRestart(time.Minute, "b c")() && s.status().Retrying == 1 })
 	}, syncEachPut)},
 	{"workqueue.Job.Release", records, inShop(func(s *shop) trial {
 		_, job := s.takeJob()

@@ -13,7 +13,10 @@ import (
 )
 
 // readsOn matches a line that reads for as long as a program runs. Store.Messages only lists what there is.
-var readsOn = regexp.MustCompile(`range .*\.(Tail|Jobs|PollCursors)\(|range [^s].*\.Messages\(|\.(Receive|Poll)\(`)
+var readsOn = regexp.MustCompile(`range .*\.(Tail|Jobs|PollCursors)\(|range [^s].*\.Messages\(|\.(Receive|TryReceive|Poll)\(|(q|queue)\.Run\(`)
+
+// workerCount matches an option that the events set by themselves.
+var workerCount = regexp.MustCompile(`Workers: \d+`)
 
 // notPrograms lists the reads that no service repeats, by file and beginning, with the reason.
 var notPrograms = map[string]string{
@@ -69,7 +72,7 @@ func isExcused(place string) bool {
 	return false
 }
 
-// loopsIn returns each for statement that reads on. For another statement, it returns the rest of its block.
+// loopsIn returns each for statement that reads on, and each call of Run. For another statement, it returns the rest of its block.
 func loopsIn(text string) (loops []string) {
 	depth := func(line string) int { return len(line) - len(strings.TrimLeft(line, "\t")) }
 	lines := strings.Split(text, "\n")
@@ -77,16 +80,23 @@ func loopsIn(text string) (loops []string) {
 		if !readsOn.MatchString(first) {
 			continue
 		}
-		isFor := strings.HasPrefix(strings.TrimSpace(first), "for ")
+		isRun := strings.Contains(first, ".Run(")
+		if isRun && !strings.HasSuffix(first, "{") {
+			loops = append(loops, words(first))
+			continue
+		}
+		endsWithBrace := isRun || strings.HasPrefix(strings.TrimSpace(first), "for ")
 		n := 1 + slices.IndexFunc(lines[i+1:], func(line string) bool {
-			return line != "" && (depth(line) < depth(first) || isFor && depth(line) == depth(first))
+			return line != "" && (depth(line) < depth(first) || endsWithBrace && depth(line) == depth(first))
 		})
-		if isFor {
-			n++ // its closing brace
+		if endsWithBrace {
+			n++
 		}
 		loops = append(loops, words(strings.Join(lines[i:i+n], "\n")))
 	}
 	return loops
 }
 
-func words(text string) string { return strings.Join(strings.Fields(text), " ") }
+func words(text string) string {
+	return workerCount.ReplaceAllString(strings.Join(strings.Fields(text), " "), "Workers")
+}

@@ -44,18 +44,23 @@ const (
 	anyKind   = grouped | plain
 )
 
+// webhooks is the program whose queue has OrderByKey.
+const webhooks = "examples webhooks"
+
 var programs = []program{
 	{"batches.md", cursor, true, bill},
 	{"embedding.md deliver", cursor, false, deliver},
 	{"ExampleCursor", cursor, false, commitEach},
 	{"embedding.md work", worker, false, work},
+	{"embedding.md fetch", worker, false, passOn},
+	{webhooks, worker, false, postEvents},
 	{"workqueues.md", worker, false, printJobs},
 	{"examples workqueue", worker, true, storeResults},
 	{"examples eventlog", plain, false, streamEvents},
 	{"clients.md", client, false, consume},
 }
 
-// The loops below are those of the manual, word for word. Variables named fmt and log turn their output into reports.
+// The loops below are those of the manual, word for word, except that each Run has one worker. Variables named fmt and log turn their output into reports.
 
 func bill(ctx context.Context, s *service) error {
 	store := s.store
@@ -123,47 +128,76 @@ func work(ctx context.Context, s *service) error {
 		s.handle(m.Body)
 		return nil
 	}
-	jobs, err := q.Receive(ctx, 1) // the invisible time of each job starts now, so take only what you begin at once
-	if err != nil {
+	return q.Run(ctx, &workqueue.RunOptions{Workers: 1}, func(_ context.Context, job *workqueue.Job) error {
+		return handle(job.Message) // nil acknowledges; after an error the job comes again
+	})
+}
+
+func passOn(ctx context.Context, s *service) error {
+	q, n, result := s.queue, 1, errCaughtUp
+	var receipts []string
+	var bodies [][]byte
+	send := func(receipt string, m *message.Message) {
+		receipts, bodies = append(receipts, receipt), append(bodies, m.Body)
+	}
+	fetch := func() error {
+		jobs, err := q.TryReceive(ctx, n) // it does not wait; Receive does
+		for _, job := range jobs {
+			send(job.Receipt, job.Message)
+		}
 		return err
 	}
-	if handle(jobs[0].Message) != nil {
-		return jobs[0].Retry(ctx, 10*time.Second)
+	if err := fetch(); err != nil {
+		return err
 	}
-	return jobs[0].Ack(ctx)
+	for i, receipt := range receipts {
+		s.handle(bodies[i])
+		job, err := q.Resume(context.WithoutCancel(ctx), receipt) // with the context of the client's request
+		if err != nil {
+			return err
+		}
+		result = job.Ack(ctx)
+	}
+	return result
 }
 
-func printJobs(ctx context.Context, s *service) error {
-	q, fmt, log := s.queue, output{s}, output{s}
-	jobs, err := q.Receive(ctx, 1) // waits for a job
-	if err != nil {
-		log.Fatal(err)
-	}
-	for _, job := range jobs {
-		fmt.Println(job.Attempt, string(job.Message.Body), job.Ack(ctx))
-	}
-	return nil
+func printJobs(ctx context.Context, s *service) (err error) {
+	q, fmt, stop := s.queue, output{s}, func() {}
+	err = q.Run(ctx, &workqueue.RunOptions{Workers: 1}, func(ctx context.Context, job *workqueue.Job) error {
+		fmt.Println(job.Attempt, string(job.Message.Body))
+		stop() // a service leaves this line out, and runs until SIGTERM
+		return nil
+	})
+	return err
 }
 
-func storeResults(working context.Context, s *service) error {
-	store, queue, log := s.store, s.queue, output{s}
+func storeResults(working context.Context, s *service) (err error) {
+	store, queue, options := s.store, s.queue, &workqueue.RunOptions{}
 	work := func(ctx context.Context, store *rocketstore.Store, job *workqueue.Job) error {
 		s.handle(job.Message.Body)
 		batch := store.NewBatch()
 		batch.Put(&message.Message{Topic: resultTopic, Body: job.Message.Body})
 		job.AckIn(batch)
 		_, err := batch.Commit(ctx)
+		s.complain(err)
 		return err
 	}
-	for job, err := range queue.Jobs(working) {
-		if err == nil {
-			err = work(working, store, job)
-		}
-		if err != nil && !errors.Is(err, working.Err()) {
-			log.Print(err) // a job that is not settled comes again
-		}
-	}
-	return errCaughtUp
+	err = queue.Run(working, options, func(ctx context.Context, job *workqueue.Job) error { return work(ctx, store, job) })
+	return err
+}
+
+func postEvents(ctx context.Context, of *service) (err error) {
+	queue, s := of.queue, hookSender{of}
+	err = queue.Run(ctx, &workqueue.RunOptions{Workers: 1, Timeout: time.Minute}, s.handle)
+	return err
+}
+
+// hookSender stands for a request to a receiver, which has its effect even if the sender gives up.
+type hookSender struct{ service *service }
+
+func (h hookSender) handle(ctx context.Context, job *workqueue.Job) error {
+	h.service.handle(job.Message.Body)
+	return ctx.Err()
 }
 
 func streamEvents(ctx context.Context, s *service) error {

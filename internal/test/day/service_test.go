@@ -112,7 +112,7 @@ func (s *service) open(ctx context.Context, tb testing.TB, k kind, o rocketstore
 	}
 	s.store, err = rocketstore.OpenContext(ctx, s.Dir, &o)
 	if err == nil && k == worker && !s.Off {
-		s.queue, err = workqueue.Open(s.store, topic, group, nil)
+		s.queue, err = workqueue.Open(s.store, topic, group, &workqueue.Options{OrderByKey: s.Program == webhooks})
 	}
 	return s.store.Close, err
 }
@@ -175,7 +175,11 @@ func (s *service) command(ctx context.Context, verb string, n int) (answer int64
 	case "put": // the body of a message is its queue offset
 		info, _ := s.store.Queue(topic, 0)
 		for i := 0; i < n && err == nil; i++ {
-			_, err = s.store.Put(ctx, &message.Message{Topic: topic, Body: fmt.Append(nil, info.Max+int64(i))})
+			m := &message.Message{Topic: topic, Body: fmt.Append(nil, info.Max+int64(i))}
+			if s.Program == webhooks {
+				_ = m.SetOrderKey(string(m.Body)) // any number is a valid key
+			}
+			_, err = s.store.Put(ctx, m)
 		}
 	case "fill": // ends the present segment
 		for i := 0; i < 3 && err == nil; i++ {

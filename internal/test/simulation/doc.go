@@ -32,6 +32,7 @@
 // In one of three, the calls that record finished work get an ended context: -sim.from=1 -sim.stride=3.
 // Every eleventh changes retention in the open store: -sim.from=6 -sim.stride=11.
 // In every thirteenth, workers go by priority: -sim.from=8 -sim.stride=13.
+// In one of 31, they use Run, Fail, Postpone, TryReceive and Resume, and single jobs are listed, cancelled and retried: -sim.from=3 -sim.stride=31.
 //
 // One seed in 17 also puts its messages into light queues: -sim.from=4 -sim.stride=17.
 //

@@ -45,7 +45,7 @@ func (m *model) acceptGroupChange(records []*record) {
 			continue
 		}
 		c.asked, s.end = nil, endOf(records[len(records)-1])
-		if s.kind == popstate.MarkRedriven {
+		if s.kind == popstate.MarkRedriven || s.kind == popstate.MarkLetterRedriven {
 			m.redrive(c, s, records)
 		} else {
 			m.move(c, s)
@@ -107,7 +107,7 @@ func (m *model) redrive(c *crew, s *groupChange, records []*record) {
 	}
 }
 
-// lettersOf returns the dead letters of a group that the log has, and that were not redriven.
+// lettersOf returns the dead letters of a group that the log has, and that were neither redriven nor cancelled.
 func (m *model) lettersOf(c *crew) (letters []*record) {
 	for _, r := range m.live() {
 		if string(r.Topic) == names.DeadLetterPrefix+c.name && !m.hides(r) {
@@ -115,6 +115,9 @@ func (m *model) lettersOf(c *crew) (letters []*record) {
 		}
 		for _, mark := range marksOf(r, c, popstate.MarkRedriven) {
 			letters = slices.DeleteFunc(letters, func(letter *record) bool { return letter.QueueOffset < mark.Offset })
+		}
+		for _, mark := range append(marksOf(r, c, popstate.MarkLetterRedriven), marksOf(r, c, popstate.MarkLetterCancelled)...) {
+			letters = slices.DeleteFunc(letters, func(letter *record) bool { return letter.QueueOffset == mark.Offset })
 		}
 	}
 	return letters

@@ -226,17 +226,19 @@ func (w *world) checkStatus() {
 	}
 }
 
-// release gives a job back, whose attempt must then not count.
-func (w *world) release(c *crew, h *receipt) {
+// release gives a job back for a time, which may be 0. Its attempt must then not count.
+func (w *world) release(c *crew, h *receipt, d time.Duration) {
 	w.settle()
-	j, err := h.state, h.lease.(*workqueue.Job).Release(w.stopping)
-	w.say("%s: Release #%d: %v", c.name, j.Flag, err)
+	began := w.now()
+	j, err := h.state, h.lease.(*workqueue.Job).Postpone(w.stopping, d)
+	w.say("%s: Release #%d for %v: %v", c.name, j.Flag, d, err)
 	if errors.Is(err, workqueue.ErrExpired) {
 		return
 	}
 	w.catchUp()
+	j.latest = max(j.latest, w.now()+d.Milliseconds())
 	if w.ok("Release", err) {
-		j.attempt, j.deadline, j.current, h.ended = j.attempt-1, w.now(), inMemory, true
+		j.attempt, j.deadline, j.current, h.ended = j.attempt-1, began+d.Milliseconds(), inMemory, true
 	} else {
 		j.current, h.unsure = 0, true
 	}

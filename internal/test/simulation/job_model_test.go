@@ -30,6 +30,8 @@ type crew struct {
 	// receiving is set while the model has yet to learn of a handout. Retention may move the job before that.
 	receiving bool
 
+	handles  bool         // see usesHandles
+	resumes  bool         // its workers find their jobs by the text of their receipts
 	releases bool         // its workers use Release
 	limited  bool         // it may have a pause or a rate
 	asked    *groupChange // whose batch has not appeared, or nil
@@ -61,10 +63,14 @@ type job struct {
 	taken   fact // retention must keep it
 	current fact // attempt and deadline
 	acked   fact
+	failed  fact     // with lastError
 	removed fact     // a trim or a deletion has ended it
 	results []*batch // that were to finish it
 	source  *record  // from which its lost retry copy can be made again, or nil
 	letter  *record  // its dead letter, if the log still has that
+
+	lastError     string
+	keyTakenUntil int64 // ms: it was cancelled, and its worker may keep its key back
 
 	earlier   *job  // its state before the last change of its group, or nil
 	changedAt int64 // the physical offset after that change
@@ -137,7 +143,7 @@ func (m *model) jobFor(c *crew, number int32, body []byte, properties message.Pr
 	}
 	got, want := properties.Map(), message.Properties(all[i].Properties).Map()
 	for _, name := range []string{
-		message.PropertyCRC32, message.PropertyRetryTopic, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_RANK", "_SYS_ORIGINAL",
+		message.PropertyCRC32, message.PropertyRetryTopic, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_RANK", "_SYS_ORIGINAL", "_SYS_POP_ID", "_SYS_LAST_ERROR",
 		message.PropertyMultiDispatch, message.PropertyMultiQueueOffset,
 	} {
 		delete(got, name)
@@ -188,20 +194,21 @@ func (m *model) acceptJobCopy(r *record) {
 // secure records that the log up to an offset holds all that the store knows about a job.
 func (j *job) secure(end int64) {
 	j.taken, j.current, j.acked = min(j.taken, fact(end)), min(j.current, fact(end)), min(j.acked, fact(end))
+	j.failed = min(j.failed, fact(end))
 }
 
 // forget ends a group's receipts, and the facts that the log up to an offset does not hold.
 func (c *crew) forget(end int64) {
 	for _, h := range c.held {
-		h.ended = !c.pops
-		if c.pops { // the log may know the receipt
+		h.ended = !c.pops && !c.resumes
+		if !h.ended { // the log may know the receipt
 			h.unsure, h.until = true, math.MaxInt64
 		}
 	}
 	for _, j := range c.jobs {
 		j.restore(end)
 		j.overtook = false
-		for _, f := range []*fact{&j.taken, &j.current, &j.acked, &j.removed} {
+		for _, f := range []*fact{&j.taken, &j.current, &j.acked, &j.failed, &j.removed} {
 			if *f > fact(end) {
 				*f = 0
 			}

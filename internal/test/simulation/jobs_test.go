@@ -20,6 +20,7 @@ type receipt struct {
 	state   *job
 	until   int64 // ms
 	ended   bool
+	missed  bool // by TryReceive
 	undone  bool // its attempt counts only if a crash has taken the undo
 	unsure  bool // a call has failed, or the clock has been past its time
 }
@@ -128,6 +129,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 			}
 			w.checkHandout(c, j, handed, got, now)
 			w.checkPriority(c, j, end)
+			w.checkHandle(c, j, handed, end)
 		}
 		if j.taken == 0 || j.mayBeAcked {
 			j.taken, j.mayBeAcked = inMemory, false
@@ -173,6 +175,9 @@ func (w *world) checkHandout(c *crew, j *job, got *receipt, before []*receipt, n
 func (w *world) dueJob(c *crew, now, before int64) *job {
 	blocked := map[orderKey]bool{}
 	for _, j := range c.jobs {
+		if j.keyTakenUntil > now {
+			blocked[c.keyOf(j)] = true
+		}
 		if c.hasOrder() && (j.erratic() || !j.finished()) && j.dueAt() > now {
 			blocked[c.keyOf(j)] = true
 			if j.erratic() {
@@ -235,8 +240,13 @@ func (w *world) settleJob(c *crew, h *receipt) {
 			return
 		}
 	} else if c.releases && w.oneIn(8) {
-		w.release(c, h)
+		w.release(c, h, 0)
 		return
+	} else if c.handles && w.oneIn(5) {
+		w.release(c, h, pick(w, 0, 100*time.Millisecond, time.Minute))
+		return
+	} else if c.handles && w.oneIn(3) {
+		way = "Fail"
 	}
 	w.useReceipt(c, h, way, pick(w, 0, 0, 100*time.Millisecond, 3*time.Second, time.Minute, 400*day))
 }
@@ -252,16 +262,25 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		stopping = w.ctx
 	}
 	var err error
-	switch way {
-	case "Ack":
+	if c.resumes {
+		if !w.openQueue(c) {
+			return
+		}
+		err = w.resume(c, h)
+	}
+	switch {
+	case err != nil:
+	case way == "Ack":
 		err = h.Ack(stopping)
-	case "AckIn":
+	case way == "AckIn":
 		err = w.ackIn(h)
-	case "Retry":
+	case way == "Retry":
 		err = h.Retry(stopping, d)
-	case "Extend":
+	case way == "Fail":
+		err = w.failJob(h, d)
+	case way == "Extend":
 		err = h.Extend(w.ctx, d)
-	case "Reject":
+	case way == "Reject":
 		err = h.Reject(w.ctx)
 	}
 	w.say("%s: %s #%d, %v: %v", c.name, way, j.Flag, d, err)
@@ -274,7 +293,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		return
 	}
 	j.mayBeAcked, j.mayBeRejected = j.mayBeAcked || way == "Ack", j.mayBeRejected || way == "Reject"
-	if way == "Retry" || way == "Extend" {
+	if way == "Retry" || way == "Fail" || way == "Extend" {
 		j.deadline, j.current = now+d.Milliseconds(), inMemory
 		if h.undone {
 			j.current = 0

@@ -43,6 +43,7 @@ var excuses = map[string]shortage{
 	"Ack": noPayments, "Retry": noPayments, "Extend": noPayments, "Reject": noPayments, "Receive": noPayments, "Queue.Close": noPayments,
 	"EndTransaction": noPayments, "CancelTimer": noPayments, "Expire": noPayments,
 	"a removal": noRemovals, "Reset": noRemovals, "Delete": noRemovals, "Redrive": noPuts, "Release": noPayments, "FromEnd": noPayments,
+	"Fail": noPayments, "Cancel": noRemovals, "RetryNow": noPuts,
 }
 
 // room is the space of a disk. Its limit binds only the calls of the store and its tools. The disk's mutex guards it.

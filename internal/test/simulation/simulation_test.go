@@ -69,6 +69,9 @@ func drawHistory(seed uint64) []step {
 	if changesGroups(seed) {
 		all = append(all, groupOperations()...)
 	}
+	if usesHandles(seed) {
+		all = append(all, handleOperations()...)
+	}
 	if usesLight(seed) {
 		all = append(all, lightOperations()...)
 	}

@@ -44,7 +44,11 @@ func (c *crew) open(store *rocketstore.Store) error {
 	o := c.Options
 	o.Priority = c.ranks
 	q, err := workqueue.Open(store, jobTopic, c.name, &o)
-	if err == nil {
+	switch {
+	case err != nil:
+	case c.handles:
+		c.queue = tryingQueue{localQueue{q}}
+	default:
 		c.queue = localQueue{q}
 	}
 	return err
@@ -52,12 +56,9 @@ func (c *crew) open(store *rocketstore.Store) error {
 
 type localQueue struct{ *workqueue.Queue }
 
-func (q localQueue) take(ctx context.Context, n int) (list []*receipt, err error) {
+func (q localQueue) take(ctx context.Context, n int) ([]*receipt, error) {
 	got, err := q.Receive(ctx, n)
-	for _, j := range got {
-		list = append(list, &receipt{lease: j, Message: j.Message, Attempt: j.Attempt})
-	}
-	return list, err
+	return receiptsOf(got), err
 }
 
 type popQueue struct {

@@ -87,6 +87,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 		w.model.crews[0].Ordered, w.model.crews[0].OrderByKey = false, true
 	}
 	for _, c := range w.model.crews {
+		c.handles, c.resumes = usesHandles(seed), usesHandles(seed) && seed%3 != 0
 		c.pops, c.releases, c.ranks = pops(seed), changesGroups(seed), usesPriorities(seed) && !c.hasOrder()
 	}
 	space := w.drawRoom(isSmall(seed))

@@ -45,17 +45,23 @@ func (l *Lister) Undecoded() error {
 	return fmt.Errorf("bodies that could not be decoded and are printed as bytes: %d; %w", l.undecoded, l.firstUndecoded)
 }
 
-// Heads returns the headings for [Lister.AddCells], given those of the chosen columns.
-func Heads(chosen []string) []string {
-	return append([]string{
+// Heads returns the headings for [Lister.AddCells].
+func Heads() []string {
+	return []string{
 		"offset", "topic", "queue", "queueOffset", "stored", "born", "bornHost", "storeHost",
 		"id", "tag", "keys", "retries", "state", "properties", "body",
-	}, chosen...)
+	}
 }
 
 // AddCells adds a message to the current row of a sheet. The caller ends the row.
 func (l *Lister) AddCells(w *Sheet, r *inspect.LogRecord, batch inspect.Batch) error {
 	properties := l.Properties(r)
+	l.addHeaderCells(w, r, batch, properties)
+	return l.addContentCells(w, r, properties)
+}
+
+// addHeaderCells adds the cells up to "state".
+func (l *Lister) addHeaderCells(w *Sheet, r *inspect.LogRecord, batch inspect.Batch, properties map[string]string) {
 	texts := func(cells ...string) {
 		for _, cell := range cells {
 			w.Text([]byte(cell))
@@ -73,6 +79,10 @@ func (l *Lister) AddCells(w *Sheet, r *inspect.LogRecord, batch inspect.Batch) e
 		cmp.Or(properties[message.PropertyUniqueKey], r.ID()), properties[message.PropertyTags], properties[message.PropertyKeys])
 	w.Number(int64(r.ReconsumeTimes))
 	texts(names.ShowAll(l.States(r, batch)))
+}
+
+// addContentCells adds the cells from "properties" on. It changes the map.
+func (l *Lister) addContentCells(w *Sheet, r *inspect.LogRecord, properties map[string]string) error {
 	for _, shown := range []string{message.PropertyUniqueKey, message.PropertyTags, message.PropertyKeys} {
 		delete(properties, shown)
 	}

@@ -61,9 +61,10 @@ func (l *Lister) PendingRow(it *pending.Item) PendingRow {
 	return row
 }
 
-// PendingHeads is [Heads] for [Lister.AddPendingCells].
-func PendingHeads(chosen []string) []string {
-	return slices.Concat([]string{"kind", "due", "group", "storedTopic", "storedQueue"}, Heads(chosen), []string{"lastError"})
+// PendingHeads returns the headings for [Lister.AddPendingCells].
+func PendingHeads() []string {
+	heads := append([]string{"kind", "due", "group", "storedTopic", "storedQueue"}, Heads()...)
+	return slices.Insert(heads, slices.Index(heads, "properties"), "lastError")
 }
 
 // AddPendingCells is [Lister.AddCells] for a pending message, under the topic that its producer named. Leave Removals nil for it.
@@ -76,11 +77,11 @@ func (l *Lister) AddPendingCells(w *Sheet, it *pending.Item) error {
 		w.Text([]byte(cell))
 	}
 	w.Number(int64(r.QueueID))
-	if err := l.AddCells(w, new(AsSent(it)), inspect.Batch{}); err != nil {
-		return err
-	}
+	sent := AsSent(it)
+	properties := l.Properties(&sent)
+	l.addHeaderCells(w, &sent, inspect.Batch{}, properties)
 	w.Text([]byte(it.LastError))
-	return nil
+	return l.addContentCells(w, &sent, properties)
 }
 
 // AsSent returns a pending message under the topic and the queue that its producer named.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/inspect"
@@ -25,7 +26,7 @@ type download struct {
 }
 
 // handleDownloads adds the addresses that send all rows of a list as JSON lines and as CSV.
-func (s *Server) handleDownloads(list string, heads func(chosen []string) []string, write func(context.Context, *form, *download) error) {
+func (s *Server) handleDownloads(list string, heads []string, write func(context.Context, *form, *download) error) {
 	for suffix, kind := range map[string]string{".jsonl": "application/x-ndjson", ".csv": "text/csv; charset=utf-8"} {
 		s.mux.HandleFunc("GET /"+list+suffix, func(w http.ResponseWriter, r *http.Request) {
 			f := s.readForm(r)
@@ -50,7 +51,7 @@ func (s *Server) handleDownloads(list string, heads func(chosen []string) []stri
 			defer d.batches.Close()
 			d.lines.SetEscapeHTML(false)
 			if suffix == ".csv" {
-				d.sheet, _ = listing.NewSheet(out, heads(f.Columns.Names())...) // Flush repeats the error
+				d.sheet, _ = listing.NewSheet(out, slices.Concat(heads, f.Columns.Names())...) // Flush repeats the error
 			}
 			// The rows before a failure are sent too.
 			if cmp.Or(write(ctx, f, d), context.Cause(ctx), out.Flush()) != nil {

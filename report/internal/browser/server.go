@@ -65,8 +65,8 @@ func New(d *inspect.Dir, name, more string) (*Server, error) {
 		s.Handle(path, f)
 	}
 	s.mux.HandleFunc("GET /body", s.sendBody)
-	s.handleDownloads("messages", listing.Heads, s.sendMessages)
-	s.handleDownloads("pending", listing.PendingHeads, s.sendPending)
+	s.handleDownloads("messages", listing.Heads(), s.sendMessages)
+	s.handleDownloads("pending", listing.PendingHeads(), s.sendPending)
 	return s, nil
 }
 

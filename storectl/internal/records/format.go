@@ -54,18 +54,18 @@ func NewPrinter(a *cli.App, dir *inspect.Dir, format, form string, d *flags.Deco
 	if err != nil {
 		return nil, err
 	}
-	return p, p.begin(format, d, recordColumns(), listing.Heads)
+	return p, p.begin(format, d, recordColumns(), listing.Heads())
 }
 
 // begin sets the format, and the leading columns of a table and of CSV.
-func (p *Printer) begin(format string, d *flags.Decoding, columns []cli.Column, heads func(chosen []string) []string) (err error) {
+func (p *Printer) begin(format string, d *flags.Decoding, columns []cli.Column, heads []string) (err error) {
 	p.format, p.Bodies = format, d.Decoder.NewReader()
 	if err := p.chooseColumns(d); err != nil {
 		return err
 	}
 	p.makeTable(columns)
 	if format == "csv" {
-		p.sheet, err = listing.NewSheet(p.app.Out, heads(p.Columns.Names())...)
+		p.sheet, err = listing.NewSheet(p.app.Out, append(heads, p.Columns.Names()...)...)
 	}
 	return err
 }

@@ -28,7 +28,7 @@ func NewPendingPrinter(a *cli.App, dir *inspect.Dir, format, form string, d *fla
 		cli.Left("ERROR", 20),
 	}
 	p.Dir = dir
-	return &PendingPrinter{p}, p.begin(format, d, columns, listing.PendingHeads)
+	return &PendingPrinter{p}, p.begin(format, d, columns, listing.PendingHeads())
 }
 
 // PrintItem prints a pending message in the chosen format.
