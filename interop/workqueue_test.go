@@ -3,6 +3,7 @@
 package interop_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -227,7 +228,7 @@ func leaveOrderedJobs(t *testing.T, store *rocketstore.Store, o workqueue.Option
 	return slices.Concat(series("a", 0, 2*movedJobs), series("b", 1, 4), series("c", 0, 2))
 }
 
-// leaveJobs brings jobs into every state, and returns the bodies of those that are not finished.
+// leaveJobs brings jobs into every state, and returns the bodies of those that RocketMQ must deliver.
 func leaveJobs(t *testing.T, store *rocketstore.Store, brokerName string) (open []string) {
 	ctx := t.Context()
 	q, err := workqueue.Open(store, "Jobs", "kitchen", &workqueue.Options{Invisible: invisible, BrokerName: brokerName})
@@ -243,7 +244,8 @@ func leaveJobs(t *testing.T, store *rocketstore.Store, brokerName string) (open 
 	}
 	var slow []*workqueue.Job
 	for round := range 2 { // the first round becomes old enough for check points
-		for _, steps := range []string{"hold", "ack", "later", "extend", "reject", "batch", "extend-ack", "again", "again-ack", "again-later", "slow"} {
+		for _, steps := range []string{"hold", "ack", "later", "extend", "reject", "batch", "extend-ack", "again", "again-ack", "again-later", "slow",
+			"fail", "postpone", "again-fail", "cancel", "later-cancel"} {
 			body, finished := steps+strconv.Itoa(round), false
 			put(body)
 			job := receive()
@@ -262,10 +264,16 @@ func leaveJobs(t *testing.T, store *rocketstore.Store, brokerName string) (open 
 					finished, slow = true, append(slow, job)
 				case "later":
 					err = job.Retry(ctx, invisible)
+				case "fail":
+					err = job.Fail(ctx, errors.New("no \"paper\"\n"), invisible)
+				case "postpone":
+					err = job.Postpone(ctx, invisible)
+				case "cancel":
+					finished, err = true, q.Cancel(ctx, job.ID())
 				case "extend":
 					err = job.Extend(ctx, invisible+time.Second)
 				case "again":
-					require.NoError(t, job.Retry(ctx, 0))
+					require.NoError(t, job.Fail(ctx, errors.New("again"), 0))
 					job = receive()
 				}
 				require.NoError(t, err)
@@ -280,5 +288,12 @@ func leaveJobs(t *testing.T, store *rocketstore.Store, brokerName string) (open 
 		require.NoError(t, job.Ack(ctx))
 	}
 	put("unreceived")
-	return append(open, "unreceived")
+	put("cancelled unread")
+	for info, err := range q.List(ctx, workqueue.Unread) {
+		require.NoError(t, err)
+		if string(info.Message.Body) == "cancelled unread" {
+			require.NoError(t, q.Cancel(ctx, info.ID))
+		}
+	}
+	return append(open, "unreceived", "cancelled unread") // RocketMQ reads no marks
 }

@@ -1,7 +1,10 @@
 package replicated
 
 import (
+	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,6 +61,40 @@ func TestAWorkQueueForgetsWhatItKnewInAnEarlierTerm(t *testing.T) {
 	require.ElementsMatch(t, bodies["Jobs"], bodies["Results"])
 	_, err := queues[(g.leader()+1)%3].Receive(ctx, 1)
 	require.ErrorIs(t, err, ErrNotLeader)
+}
+
+func TestRunFollowsTheLeader(t *testing.T) {
+	g := startGroup(t, func(_ int, o *Options) { o.ElectionTimeout = 0 })
+	g.put("Jobs", 1)
+	ctx, stop := context.WithCancel(t.Context())
+	var runs sync.WaitGroup
+	defer runs.Wait()
+	defer stop()
+	var holder atomic.Int64 // the member whose handler has a job, from 1
+	var lost, failed atomic.Bool
+	for i, q := range g.openWorkers() {
+		runs.Go(func() {
+			err := q.Run(ctx, &workqueue.RunOptions{Grace: time.Nanosecond}, func(ctx context.Context, _ *workqueue.Job) error {
+				holder.Store(int64(i) + 1)
+				<-ctx.Done()
+				lost.CompareAndSwap(false, errors.Is(context.Cause(ctx), workqueue.ErrExpired))
+				return ctx.Err()
+			})
+			failed.CompareAndSwap(false, err != nil)
+		})
+	}
+	leaderHasJob := func() bool { return holder.Load() == int64(g.leader())+1 }
+	first := g.leader()
+	for _, next := range []int{(first + 1) % 3, first} {
+		g.await("a handler at the leader", leaderHasJob)
+		lost.Store(false)
+		g.transfer(next)
+		g.await("the end of the old handler's context", lost.Load)
+	}
+	g.await("a handler at the first leader again", leaderHasJob)
+	stop()
+	runs.Wait()
+	require.False(t, failed.Load())
 }
 
 // openWorkers opens the same work queue at each member.

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -87,4 +90,34 @@ func TestWhyStopsAtARetryThatWaitsInADelayLevel(t *testing.T) {
 	s.stop()
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "config", "consumerOffset.json"), []byte(`{"offsetTable":{"T@g":{0:1}}}`), 0o600))
 	require.Regexp(t, "=> waiting +retry +group g sent it back.*due", output(t, cli.StatusFindings, "why", s.dir, "id"))
+}
+
+func TestPendingAndWhyShowTheErrorOfAJobAsText(t *testing.T) {
+	t.Parallel()
+	s, ctx := openTiny(t).add("T", 2, ""), t.Context()
+	s.stop()
+	store, err := rocketstore.Open(s.dir, nil)
+	require.NoError(t, err)
+	q, err := workqueue.Open(store, "T", "g", &workqueue.Options{MaxAttempts: 2})
+	require.NoError(t, err)
+	cause := errors.New("=1+1\n\"down\"")
+	for _, after := range []time.Duration{time.Hour, 0, 0} {
+		jobs, err := q.Receive(ctx, 1)
+		require.NoError(t, err)
+		require.NoError(t, jobs[0].Fail(ctx, cause, after))
+	}
+	unread, err := store.Put(ctx, &message.Message{Topic: "T"})
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(q.Cancel(ctx, workqueue.ID{Offset: unread.QueueOffset}), store.Close(ctx)))
+	require.Contains(t, succeed(t, "why", s.dir, "T", "0", "2"), "cancelled before the group read it")
+
+	found, _, _ := rows[listing.PendingRow](t, "pending", s.dir)
+	require.Equal(t, []string{"unacknowledged", cause.Error(), "dead", cause.Error()}, []string{found[0].Kind, found[0].LastError, found[1].Kind, found[1].LastError})
+	require.Equal(t, 2, strings.Count(succeed(t, "pending", s.dir), `=1+1\n"down"`))
+	sheet, err := csv.NewReader(strings.NewReader(succeed(t, "pending", s.dir, "--format=csv"))).ReadAll()
+	require.NoError(t, err)
+	require.Equal(t, "'"+cause.Error(), sheet[1][slices.Index(sheet[0], "lastError")])
+	for _, offset := range []string{"0", "1"} {
+		require.Regexp(t, "last error: .=1\\+1.*down", output(t, cli.StatusFindings, "why", s.dir, "T", "0", offset))
+	}
 }

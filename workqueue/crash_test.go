@@ -327,3 +327,31 @@ func TestTruncateBringsBackTheJobsOfATrimThatItCuts(t *testing.T) {
 		require.Equal(r, []string{"a", "b", "c"}, r.drain())
 	})
 }
+
+func TestACancelAndARetryOutlastAPowerCut(t *testing.T) {
+	for seed := range uint64(3) {
+		inAllKinds(t, func(r *rig) {
+			disk := crashfs.New(r.disk)
+			r.options.FS = disk
+			cutPower := func() {
+				disk.CrashAfter(disk.Steps())
+				_ = r.store.Abandon()
+				disk = crashfs.New(disk.Image(seed))
+				r.options.FS = disk
+				r.start()
+			}
+			ids := r.leaveEachState()
+			r.leaveLast(ids)
+			for _, body := range []string{"held", "unread", "comes now", "postponed", "broke twice"} {
+				r.ok(r.queue.Cancel(r.ctx, ids[body]))
+				cutPower()
+			}
+			for _, body := range []string{"delayed", "dead"} {
+				r.ok(r.queue.RetryNow(r.ctx, ids[body]))
+				cutPower()
+			}
+			require.ElementsMatch(r, []string{"delayed", "e"}, r.drain())
+			r.status(0, 0, 0, 0)
+		})
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -386,5 +387,32 @@ func TestRetentionKeepsTheMessagesBehindACopyThatNoWorkerHasLookedAt(t *testing.
 		r.ok(err)
 		require.Positive(r, done.LogStart)
 		require.Equal(r, []string{"a1", "a2"}, r.drain())
+	})
+}
+
+func TestAJobWithAKeyRaisesTheFormatVersionBesideOneWithout(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.OrderByKey = true
+		r.start("no key")
+		r.putKeyed("a")
+		require.Len(r, r.receive(2), 2)
+		require.Equal(r, 8, r.formatVersion())
+	})
+}
+
+func TestAnOrderedPopWaitsForAJobThatRetentionHasGivenACheckPoint(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.Ordered = true
+		popper := r.startRemote("a1")
+		popper.pop("a1")
+		r.ok(popper.Close(r.ctx))
+		_, end := r.store.Bounds()
+		inside.Of(r.store).Jobs.PassBlocked(r.ctx, end+segment)
+		require.Len(r, r.records(isCheckPoint), 1)
+		r.ok(r.store.Close(r.ctx))
+		popper = r.startRemote("a2")
+		got, err := popper.Receive(r.ctx, &jobs.Request{Max: 1, Invisible: time.Minute, NoWait: true}, nil)
+		r.ok(err)
+		require.Empty(r, got)
 	})
 }

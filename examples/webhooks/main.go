@@ -111,7 +111,7 @@ func (s *service) handle(ctx context.Context, job *workqueue.Job) error {
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
+	_ = answer.Body.Close() // only the status counts
 	switch {
 	case answer.StatusCode == http.StatusTooManyRequests:
 		return job.Postpone(ctx, time.Minute)

@@ -141,7 +141,7 @@ func (q *handlingQueue) take(ctx context.Context, _ int) ([]*receipt, error) {
 	case j := <-got:
 		q.stop = func() {
 			close(leave)
-			<-done
+			<-done //nolint:errcheck // Run fails only if the store has died
 		}
 		return receiptsOf([]*workqueue.Job{j}), nil
 	}
