@@ -269,10 +269,8 @@ func (c *checker) scanLog(ctx context.Context) error {
 	}
 	c.log.complete = true
 	for _, f := range c.log.pending {
-		if err := f(); err != nil {
-			if err := c.out.handleError(ctx, err); err != nil {
-				return err
-			}
+		if err := c.out.handleError(ctx, f()); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -335,10 +335,8 @@ func (c *indexChecker) closeMissing() {
 }
 
 func (c *indexChecker) finish(ctx context.Context) error {
-	if err := c.entries.drain(); err != nil {
-		if err := c.out.handleError(ctx, err); err != nil {
-			return err
-		}
+	if err := c.out.handleError(ctx, c.entries.drain()); err != nil {
+		return err
 	}
 	c.closeMissing()
 	if c.unread {

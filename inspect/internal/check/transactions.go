@@ -286,10 +286,8 @@ func (c *transactionChecker) checkStrayRedo(u transactions.RedoUnit) error {
 
 // finish checks every state record, and reports the transactions that lack a state record or a redo unit.
 func (c *transactionChecker) finish(ctx context.Context) error {
-	if err := c.redo.drain(); err != nil { // also reports foreign files in an otherwise empty folder
-		if err := c.out.handleError(ctx, err); err != nil {
-			return err
-		}
+	if err := c.out.handleError(ctx, c.redo.drain()); err != nil { // also reports foreign files in an otherwise empty folder
+		return err
 	}
 	c.closeNoRedo()
 	if a := c.redoLate; a != nil && !c.unreadRedo {
@@ -303,17 +301,12 @@ func (c *transactionChecker) finish(ctx context.Context) error {
 		})
 	}
 	for s, err := range transactions.StateTable(ctx, c.dir, c.out.report) {
-		if err == nil && c.out.stopped {
-			err = finding.ErrStop
-		}
-		if err == nil {
+		if err == nil && !c.out.stopped {
 			c.log.stats.StateRecords++
 			err = c.compareState(&s)
 		}
-		if err != nil {
-			if err := c.out.handleError(ctx, err); err != nil {
-				return err
-			}
+		if err := c.out.handleError(ctx, err); err != nil {
+			return err
 		}
 	}
 	c.reportUntracked()

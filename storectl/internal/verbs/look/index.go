@@ -48,11 +48,7 @@ its number.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return stores.ReadDerived(a, &r, args[0], func(d *inspect.Dir) error {
 				stores.RemarkOnArchives(a, d, &flags.Queues{}, "this index leads into the commit log; get --key also searches %s")
-				for x, err := range d.IndexFiles(cmd.Context(), a.Finding) {
-					if err != nil {
-						a.Trouble(err)
-						continue
-					}
+				for x := range readable(a, d.IndexFiles(cmd.Context(), a.Finding)) {
 					if err := indexFile(a, x); err != nil {
 						return err
 					}

@@ -139,11 +139,7 @@ func describeUnit(u *inspect.QueueUnit, removed bool) string {
 func printExtensions(a *cli.App, cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFilter) error {
 	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("EXTOFFSET", 10), cli.Right("SIZE", 5),
 		cli.Right("TAGSCODE", 12), cli.Left("STORED", 24), cli.Left("BITMAP", 0))
-	for u, err := range inPlaces(cmd.Context(), d.Extensions, places, a.Finding) {
-		if err != nil {
-			a.Trouble(err)
-			continue
-		}
+	for u := range readable(a, inPlaces(cmd.Context(), d.Extensions, places, a.Finding)) {
 		row := extRow{u.Topic, u.QueueID, u.Offset, u.End, u.Size, u.TagsCode, u.StoreTime, hex.EncodeToString(u.Bitmap)}
 		bitmap := row.Bitmap
 		if u.End {
@@ -167,6 +163,19 @@ func inPlaces[U any](ctx context.Context, walk queueWalk[U], places []inspect.Qu
 				if !yield(u, err) {
 					return
 				}
+			}
+		}
+	}
+}
+
+// readable yields the items of a list, and prints its errors.
+func readable[T any](a *cli.App, list iter.Seq2[T, error]) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for item, err := range list {
+			if err != nil {
+				a.Trouble(err)
+			} else if !yield(item) {
+				return
 			}
 		}
 	}

@@ -115,11 +115,7 @@ func printTransactions(a *cli.App, cmd *cobra.Command, d *inspect.Dir, onlyOpen 
 
 // eachTransaction prints a list of transactions.
 func eachTransaction(a *cli.App, list iter.Seq2[inspect.Transaction, error], half bool, row func(inspect.Transaction, bool) error) error {
-	for tx, err := range list {
-		if err != nil {
-			a.Trouble(err)
-			continue
-		}
+	for tx := range readable(a, list) {
 		if err := row(tx, half); err != nil {
 			return err
 		}
@@ -129,11 +125,7 @@ func eachTransaction(a *cli.App, list iter.Seq2[inspect.Transaction, error], hal
 
 func printRedoUnits(a *cli.App, cmd *cobra.Command, d *inspect.Dir) error {
 	t := a.Table(cli.Right("INDEX", 9), cli.Right("OFFSET", 14), cli.Right("SIZE", 7), cli.Right("TAGSCODE", 14), cli.Left("", 0))
-	for u, err := range d.RedoUnits(cmd.Context(), a.Finding) {
-		if err != nil {
-			a.Trouble(err)
-			continue
-		}
+	for u := range readable(a, d.RedoUnits(cmd.Context(), a.Finding)) {
 		what := "prepared"
 		if at, ends := u.Resolves(); ends {
 			what = fmt.Sprintf("ends %d", at)
