@@ -287,7 +287,7 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	switch expired := errors.Is(err, workqueue.ErrExpired); {
 	case err == nil && (h.ended || h.until <= now):
 		fail("%s accepts an expired receipt", way)
-	case expired && !h.ended && !h.unsure && h.until > w.now() && !j.mayBeGone() && !j.repeats && w.healthy():
+	case expired && !h.ended && !h.unsure && h.until > w.now() && !j.mayBeGone() && !j.erratic() && w.healthy():
 		fail("%s refuses a valid receipt: %v", way, err)
 	case expired, errors.Is(err, rocketstore.ErrDuplicate), errors.Is(err, rocketstore.ErrMessageIllegal) && (way == "AckIn" || w.mayBeTooLarge(j)):
 		return
