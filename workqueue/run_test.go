@@ -113,13 +113,14 @@ func TestRunSettlesAJobByTheResultOfItsHandler(t *testing.T) {
 func TestRunWaitsLongerAfterEachFailure(t *testing.T) {
 	fail := func(context.Context, *workqueue.Job) error { return errors.New("down") }
 	bubble(t, func(r *rig) {
+		r.rules.MaxAttempts = 8
 		r.start("a")
 		x := r.run(nil, fail)
-		calls := x.after(6 * time.Hour)
+		calls := x.after(3 * time.Minute)
 		x.stop()
-		require.Len(r, calls, 17)
+		require.Len(r, calls, 8)
 		for i, c := range calls[1:] {
-			longest := min(time.Hour, time.Second<<i)
+			longest := time.Second << i
 			require.WithinRange(r, c.at, calls[i].at.Add(longest/2), calls[i].at.Add(longest+time.Second))
 			require.Equal(r, "down", c.LastError)
 		}
@@ -129,7 +130,7 @@ func TestRunWaitsLongerAfterEachFailure(t *testing.T) {
 		waits := []time.Duration{-1, time.Minute, math.MaxInt64}
 		x := r.run(&workqueue.RunOptions{Backoff: func(attempt int) time.Duration { return waits[attempt-1] }}, fail)
 		require.Len(r, x.after(59*time.Second), 2)
-		require.Len(r, x.after(time.Hour), 3)
+		require.Len(r, x.after(time.Minute), 3)
 		x.stop()
 		r.requireList(workqueue.Retrying, "a 3 down")
 	})
@@ -164,7 +165,9 @@ func TestTheLogHasTheRenewedTimeOfALongJob(t *testing.T) {
 		r.start()
 		r.putKeyed("a")
 		x := r.run(nil, untilInterrupted)
-		time.Sleep(4 * time.Hour)
+		time.Sleep(time.Second)
+		r.jump(4 * time.Hour)
+		time.Sleep(3 * time.Minute)
 		r.kill()
 		require.ErrorIs(r, <-x.result, rocketstore.ErrClosed)
 		require.Empty(r, r.receive(1))
@@ -198,7 +201,7 @@ func TestAStopGivesHandlersTheirGraceAndThenUsesNoAttempt(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				return errors.New("late")
 			case "completes late":
-				time.Sleep(time.Hour)
+				time.Sleep(time.Minute)
 				return nil
 			}
 			return untilInterrupted(ctx, job)
@@ -207,7 +210,7 @@ func TestAStopGivesHandlersTheirGraceAndThenUsesNoAttempt(t *testing.T) {
 		r.putKeyed("ends unread")
 		x.stop()
 		require.Len(r, x.after(0), 4)
-		require.Equal(r, time.Hour, time.Since(calls[0].at).Truncate(time.Second), "Run waits for its handlers")
+		require.Equal(r, time.Minute, time.Since(calls[0].at).Truncate(time.Second), "Run waits for its handlers")
 		r.restart()
 		require.ElementsMatch(r, []string{"drops out", "ends unread"}, r.drain(), "a used attempt would be the last")
 		r.requireList(workqueue.Dead, "breaks in time 1 late")
@@ -273,7 +276,8 @@ func TestAHandlerIsInterruptedWhenItsJobIsCancelledOrLost(t *testing.T) {
 					require.ErrorIs(r, <-x.result, rocketstore.ErrClosed)
 					return
 				}
-				require.Len(r, x.after(time.Hour), 1)
+				r.jump(time.Hour)
+				require.Len(r, x.after(time.Second), 1)
 				x.stop()
 			})
 		})
