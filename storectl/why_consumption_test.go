@@ -17,7 +17,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -106,10 +105,7 @@ func TestPendingAndWhyShowTheErrorOfAJobAsText(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, jobs[0].Fail(ctx, cause, after))
 	}
-	unread, err := store.Put(ctx, &message.Message{Topic: "T"})
-	require.NoError(t, err)
-	require.NoError(t, errors.Join(q.Cancel(ctx, workqueue.ID{Offset: unread.QueueOffset}), store.Close(ctx)))
-	require.Contains(t, succeed(t, "why", s.dir, "T", "0", "2"), "cancelled before the group read it")
+	require.NoError(t, store.Close(ctx))
 
 	found, _, _ := rows[listing.PendingRow](t, "pending", s.dir)
 	require.Equal(t, []string{"unacknowledged", cause.Error(), "dead", cause.Error()}, []string{found[0].Kind, found[0].LastError, found[1].Kind, found[1].LastError})
@@ -119,5 +115,27 @@ func TestPendingAndWhyShowTheErrorOfAJobAsText(t *testing.T) {
 	require.Equal(t, "'"+cause.Error(), sheet[1][slices.Index(sheet[0], "lastError")])
 	for _, offset := range []string{"0", "1"} {
 		require.Regexp(t, "last error: .=1\\+1.*down", output(t, cli.StatusFindings, "why", s.dir, "T", "0", offset))
+	}
+}
+
+func TestWhyTellsACancelledJobFromAFinishedOne(t *testing.T) {
+	t.Parallel()
+	s, ctx := openTiny(t).add("T", 6, ""), t.Context()
+	s.stop()
+	store, err := rocketstore.Open(s.dir, nil)
+	require.NoError(t, err)
+	q, err := workqueue.Open(store, "T", "g", nil)
+	require.NoError(t, err)
+	jobs, err := q.Receive(ctx, 5) // the last of these runs, and the sixth is unread
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(jobs[0].Ack(ctx), jobs[1].Retry(ctx, time.Hour), jobs[2].Retry(ctx, 0), jobs[3].Reject(ctx)))
+	for at := range int64(5) {
+		require.NoError(t, q.Cancel(ctx, workqueue.ID{Offset: at + 1}))
+	}
+	require.NoError(t, store.Close(ctx))
+	for at := range 6 {
+		text := succeed(t, "why", s.dir, "T", "0", fmt.Sprint(at))
+		require.Equal(t, at > 0, strings.Contains(text, "was cancelled"), text)
+		require.NotRegexp(t, "acknowledged it|consumed it", text)
 	}
 }

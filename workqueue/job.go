@@ -97,3 +97,6 @@ func (j *Job) Extend(ctx context.Context, d time.Duration) error {
 // Reject moves the job to the dead letters, in queue 0 of the topic "%DLQ%" + group. It fails once ctx has ended, because the
 // stop itself may have made the handler fail.
 func (j *Job) Reject(ctx context.Context) error { return j.lease.Reject(ctx) }
+
+// RejectFor is Reject that keeps the text of cause in the dead letter, as [Job.Fail] does.
+func (j *Job) RejectFor(ctx context.Context, cause error) error { return j.lease.RejectFor(ctx, cause) }

@@ -40,7 +40,7 @@ func (s State) String() string {
 // Info describes a job in a list.
 type Info struct {
 	ID ID
-	// Attempt is the number of attempts that the job has begun.
+	// Attempt is the number of attempts that the job has used, including one that runs.
 	Attempt int
 	// Due is when a retry comes, or when the invisible time of a running job ends. It is zero for unread and dead jobs.
 	Due time.Time

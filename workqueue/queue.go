@@ -32,6 +32,8 @@ var (
 	ErrExpired = jobs.ErrExpired
 	// ErrInUse reports that the store already has an open queue for this topic and group.
 	ErrInUse = jobs.ErrInUse
+	// ErrNotWaiting reports that [Queue.RetryNow] has found its job unread or running.
+	ErrNotWaiting = jobs.ErrNotWaiting
 )
 
 // Options configure a [Queue]. The zero value, and nil, mean the defaults below.

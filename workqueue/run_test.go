@@ -95,7 +95,7 @@ func TestRunSettlesAJobByTheResultOfItsHandler(t *testing.T) {
 			case "exits":
 				runtime.Goexit()
 			case "rejects":
-				return errors.Join(job.Reject(ctx), ctx.Err(), errors.New("ignored"))
+				return errors.Join(job.RejectFor(ctx, errors.New("no such address")), ctx.Err(), errors.New("ignored"))
 			case "postpones":
 				return job.Postpone(ctx, time.Hour)
 			}
@@ -104,7 +104,7 @@ func TestRunSettlesAJobByTheResultOfItsHandler(t *testing.T) {
 		require.ElementsMatch(r, strings.Fields("acks1 breaks1 crashes1 exits1 rejects1 postpones1 breaks2 crashes2 exits2"), x.attempts(time.Minute))
 		x.stop()
 		r.requireList(workqueue.Retrying, "postpones 0")
-		r.requireList(workqueue.Dead, "breaks 2 no paper", "crashes 2 panic: on fire", "exits 2 the handler has called runtime.Goexit", "rejects 1")
+		r.requireList(workqueue.Dead, "breaks 2 no paper", "crashes 2 panic: on fire", "exits 2 the handler has called runtime.Goexit", "rejects 1 no such address")
 		require.Contains(r, r.logged(), "run_test.go", "the stack of the panic")
 		require.Contains(r, r.logged(), "is a dead letter")
 	})

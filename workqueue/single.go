@@ -48,7 +48,7 @@ func (q *Queue) Cancel(ctx context.Context, id ID) error {
 // RetryNow lets a job that is [Retrying] come at once. A [Dead] job comes again with the attempt 1, as the last of its key. The
 // change is atomic, and durable when RetryNow returns.
 //
-// An unknown or finished job gives [rocketstore.ErrNotFound]. One that is only [Unread] or [Running] gives another error.
+// An unknown or finished job gives [rocketstore.ErrNotFound]. One that is only [Unread] or [Running] gives [ErrNotWaiting].
 func (q *Queue) RetryNow(ctx context.Context, id ID) error {
 	if err := q.core.RetryNow(ctx, backlog.ID(id)); err != nil {
 		return fmt.Errorf("retry job %v: %w", id, err)

@@ -169,7 +169,7 @@ func TestRetryNowEndsAWaitOrRedrivesOneLetter(t *testing.T) {
 		ids := r.leaveEachState()
 		interrupt()
 		r.leaveLast(ids)
-		require.ErrorContains(r, r.queue.RetryNow(r.ctx, ids["held"]), "is running")
+		require.ErrorIs(r, r.queue.RetryNow(r.ctx, ids["held"]), workqueue.ErrNotWaiting)
 		require.ErrorContains(r, r.queue.RetryNow(r.ctx, ids["unread"]), "is unread")
 		for _, body := range []string{"broke twice", "postponed", "comes now", "dead", "dead"} {
 			r.ok(r.queue.RetryNow(r.ctx, ids[body]))

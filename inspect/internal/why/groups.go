@@ -8,7 +8,6 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
-	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -68,14 +67,11 @@ func (w *tracer) checkGroups(ctx context.Context, r *read.LogRecord) error {
 		w.tellPops(r, group)
 		next, ok := w.Offsets.At(topic, group, r.QueueID)
 		what := "group offset of " + group
-		standing, _ := w.standingOf(r, group)
 		switch job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset); {
 		case job != nil && job.InLine():
 			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: it is unread, and %s", next, waitsInLine(r))
 		case job != nil:
 			err = w.step(what, StepWaiting, w.Offsets.File(), 0, "%d: popped but not acknowledged; it comes back at %s%s", next, finding.Time(job.Deadline), lastErrorText(job.LastError))
-		case standing == consumption.Cancelled:
-			err = w.step(what, StepOK, w.Offsets.File(), 0, "%d: the message was cancelled before the group read it", next)
 		case done:
 			err = w.step(what, StepOK, w.Offsets.File(), 0, "%d: the group has finished with the message, ahead of its offset", next)
 		case !ok && w.q.Group == "":

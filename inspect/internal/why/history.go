@@ -22,9 +22,10 @@ import (
 
 // history is what the groups have done with the message.
 type history struct {
-	jobs *pops.State
-	pops map[position][]consumption.Pop
-	cut  []string // see consumption.Search
+	jobs      *pops.State
+	pops      map[position][]consumption.Pop
+	cancelled map[position]map[string]int64 // see consumption.Search.Cancellations
+	cut       []string                      // see consumption.Search
 }
 
 // position is the place of a record in a queue.
@@ -62,12 +63,14 @@ func (w *tracer) readHistory(ctx context.Context, r *read.LogRecord) error {
 		for i := range places {
 			records[i] = &places[i].Record
 		}
-		found, err := search.Pops(ctx, records)
-		w.history = &history{v.Jobs, map[position][]consumption.Pop{}, search.Cut}
+		found, err1 := search.Pops(ctx, records)
+		cancelled, err2 := search.Cancellations(ctx, records)
+		w.history = &history{v.Jobs, map[position][]consumption.Pop{}, map[position]map[string]int64{}, search.Cut}
 		for i := range found {
-			w.history.pops[positionOf(&places[i])] = found[i]
+			at := positionOf(&places[i])
+			w.history.pops[at], w.history.cancelled[at] = found[i], cancelled[i]
 		}
-		return err
+		return cmp.Or(err1, err2)
 	})
 }
 
@@ -129,16 +132,21 @@ func (w *tracer) tellPops(r *read.LogRecord, group string) {
 	for i, p := range list {
 		text := fmt.Sprintf("group %s popped %s/%d/%d at %s", group, r.Topic, r.QueueID, r.QueueOffset, finding.Time(p.Time))
 		if i > 0 {
+			p.Time = max(p.Time, p.Stored) // our later check points count on from the time of the first
 			text = fmt.Sprintf("group %s popped or postponed it at %s, check point %d of %d", group, finding.Time(p.Time), i+1, len(list))
 		}
 		if p.InLine {
 			text = fmt.Sprintf("group %s found it behind an older job of its key at %s", group, finding.Time(p.Time))
 		} else if p.Deadline > 0 {
-			text += fmt.Sprintf(", invisible for %v", time.Duration(p.Deadline-p.Time)*time.Millisecond)
+			text += fmt.Sprintf(", invisible for %v", time.Duration(max(0, p.Deadline-p.Time))*time.Millisecond)
 		}
 		if i == 0 || i > len(list)-maxPops {
 			w.stepAtOffset(p.Physical, "pop", text)
 		}
+	}
+	if mark := w.cancellationOf(r, group); mark > 0 {
+		w.stepAtOffset(mark, "cancellation", "the job of group "+group+" was cancelled")
+		return
 	}
 	if standing, _ := w.standingOf(r, group); len(list) == 0 || standing == consumption.Popped || w.hasFailed(r, group) {
 		return
@@ -146,6 +154,11 @@ func (w *tracer) tellPops(r *read.LogRecord, group string) {
 	if last := list[len(list)-1]; last.Ended > 0 {
 		w.stepAtOffset(last.EndedBy, "acknowledgement", fmt.Sprintf("group %s acknowledged it at %s", group, finding.Time(last.Ended)))
 	}
+}
+
+// cancellationOf returns the physical offset of the mark that has cancelled a record for a group, or 0.
+func (w *tracer) cancellationOf(r *read.LogRecord, group string) int64 {
+	return w.history.cancelled[positionOf(r)][group]
 }
 
 func (w *tracer) stepAtOffset(physical int64, what, text string) {

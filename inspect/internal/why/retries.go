@@ -195,12 +195,12 @@ func (w *tracer) tellTopicCopy(r, target *read.LogRecord, dead map[string]bool) 
 // outcomeOf describes what a group has done with a copy.
 func (w *tracer) outcomeOf(r *read.LogRecord, group string) (StepState, string) {
 	switch standing, job := w.standingOf(r, group); {
+	case standing == consumption.Finished && w.cancellationOf(r, group) > 0:
+		return StepOK, "and no worker has finished it"
 	case standing == consumption.Finished && w.hasFailed(r, group):
 		return StepOK, "and the group has read it again"
 	case standing == consumption.Finished:
 		return StepOK, "and the group has consumed it"
-	case standing == consumption.Cancelled:
-		return StepOK, "and it was cancelled"
 	case w.removals.DescribeRemoval(&r.Record) != "":
 		return StepBroken, "but that copy was " + w.removals.DescribeRemoval(&r.Record)
 	case r.Damaged != "":

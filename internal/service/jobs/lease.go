@@ -279,10 +279,14 @@ func (l Lease) Extend(ctx context.Context, d time.Duration) error {
 }
 
 // Reject makes the job a dead letter.
-func (l Lease) Reject(ctx context.Context) error {
+func (l Lease) Reject(ctx context.Context) error { return l.RejectFor(ctx, nil) }
+
+// RejectFor is Reject with a cause, which may be nil.
+func (l Lease) RejectFor(ctx context.Context, cause error) error {
+	lastError := errorText(cause)
 	return l.settle(ctx, func(g *group, j *job) error {
 		e := g.newEdit()
-		err := e.move(j, true, "")
+		err := e.move(j, true, lastError)
 		return cmp.Or(err, e.commit(ctx)) // after a failure, commit only ends the empty edit
 	})
 }

@@ -54,6 +54,7 @@ func (e *edit) cancel(j *job) error {
 		}
 	}
 	e.leave(j)
+	e.markCancelled(j.gq, j.offset, 1)
 	e.claim(j, func() {
 		j.interruptHandler(errCancelled)
 		if isWithWorker && j.line != nil {
@@ -69,11 +70,18 @@ func (e *edit) cancel(j *job) error {
 // cancelUnread lets the group pass over a record.
 func (e *edit) cancelUnread(gq *groupQueue, at int64) {
 	e.markDone(gq, at)
-	if gq.From == pops.FromTopic {
-		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkCancelled, Queue: gq.QueueKey, Offset: at})
-		e.then(func() { gq.cancelled.Add(at) })
-		e.needsVersion = true
+	if gq.From != pops.FromTopic {
+		e.markCancelled(gq, at, 1)
+		return
 	}
+	e.markCancelled(gq, at, 0)
+	e.then(func() { gq.cancelled.Add(at) })
+	e.needsVersion = true
+}
+
+// markCancelled lets the tools tell a cancelled job from an acknowledged one.
+func (e *edit) markCancelled(gq *groupQueue, at int64, tries int32) {
+	e.marks = append(e.marks, pops.Mark{Kind: pops.MarkCancelled, Queue: gq.QueueKey, Offset: at, Tries: tries})
 }
 
 // freeKey follows a worker's answer. If its job was cancelled, the next job of the key may start. The caller holds group.mu.
@@ -92,15 +100,18 @@ func (g *group) finishCancelled() {
 	}
 }
 
+// ErrNotWaiting is documented in package workqueue.
+var ErrNotWaiting = errors.New("the job waits for no retry")
+
 // RetryNow ends the wait of a job for its retry. Without such a wait, it redrives the job's oldest dead letter.
 func (q *Queue) RetryNow(ctx context.Context, id backlog.ID) error {
 	return q.changeJob(ctx, id, func(j *joint, e *edit, w *whereabouts) error {
 		isRetrying := slices.ContainsFunc(w.unread, func(at position) bool { return at.From != pops.FromTopic })
-		refusal := errors.New("the job is unread, so it waits for no retry")
+		refusal := fmt.Errorf("%w: it is unread", ErrNotWaiting)
 		for _, open := range w.jobs {
 			stage := backlog.StageOf(open.gq.QueueKey, e.g.describeJob(open), j.view.Now)
 			if stage == backlog.InFlight {
-				refusal = errors.New("the job is running, so it waits for no retry")
+				refusal = fmt.Errorf("%w: it is running", ErrNotWaiting)
 			}
 			isRetrying = isRetrying || stage == backlog.Failed
 			if open.state == delayed && open.deadline > j.view.Now {

@@ -30,10 +30,10 @@ type Search struct {
 
 // Pop is one check point of a message. A change of the invisible time writes a new one.
 type Pop struct {
-	Group          string
-	Time, Deadline int64 // ms
-	Physical       int64 // of the check point
-	InLine         bool  // no worker had the message; see pops.Job.InLine
+	Group            string
+	Time, Deadline   int64 // ms
+	Physical, Stored int64 // of the check point: its physical offset and its store time
+	InLine           bool  // no worker had the message; see pops.Job.InLine
 	// Ended is the time of its acknowledgement in ms, or 0. A broker also writes one when it replaces the check point by another
 	// one or by a retry.
 	Ended   int64
@@ -56,7 +56,7 @@ func (s *Search) Pops(ctx context.Context, records []*commitlog.Record) ([][]Pop
 			}
 			p, seen := found[i][d.Pop]
 			if !seen {
-				p = Pop{Group: d.Group, Time: d.Time, Physical: stored.PhysicalOffset}
+				p = Pop{Group: d.Group, Time: d.Time, Physical: stored.PhysicalOffset, Stored: stored.StoreTimestamp}
 			}
 			if d.CheckPoint {
 				p.Deadline, p.InLine = d.Time+d.Invisible, d.InLine()
@@ -73,6 +73,30 @@ func (s *Search) Pops(ctx context.Context, records []*commitlog.Record) ([][]Pop
 		})
 	}
 	return all, err
+}
+
+// Cancellations returns, for some records by their index, the physical offset of the mark with which a group has cancelled each.
+// It leaves out those that a rewind has taken back.
+func (s *Search) Cancellations(ctx context.Context, records []*commitlog.Record) ([]map[string]int64, error) {
+	from, found := int64(math.MaxInt64), make([]map[string]int64, len(records))
+	for i, r := range records {
+		from, found[i] = min(from, r.PhysicalOffset), map[string]int64{}
+	}
+	err := s.walk(ctx, []names.Queue{{Topic: names.JobsTopic}}, from, func(stored *commitlog.Record) {
+		k, marks, _ := pops.DecodeMarks(stored.Body) // an invalid body has no marks
+		for _, m := range marks {
+			for i, r := range records {
+				switch {
+				case m.Queue.ID != r.QueueID || k.TopicOf(m.Queue.From) != string(r.Topic):
+				case m.Kind == pops.MarkCancelled && m.Offset == r.QueueOffset:
+					found[i][k.Name] = cmp.Or(found[i][k.Name], stored.PhysicalOffset)
+				case m.Kind == pops.MarkReset && m.Offset <= r.QueueOffset:
+					delete(found[i], k.Name)
+				}
+			}
+		}
+	})
+	return found, err
 }
 
 func decodeRevive(r *commitlog.Record) (revive.Record, bool) {

@@ -21,7 +21,7 @@ const (
 	Finished          // the group's offset or a mark has passed it
 	Dead
 	Redriven  // a dead letter that was given back
-	Cancelled // a dead letter or an unread message that a program has cancelled
+	Cancelled // a dead letter that a program has cancelled
 )
 
 // StandingOf returns the standing of a record of a topic, a retry topic or a dead-letter topic. The job is nil unless it is popped.
@@ -34,8 +34,6 @@ func StandingOf(r *commitlog.Record, group string, offsets *config.ConsumerOffse
 	switch job, done := jobs.At(topic, group, r.QueueID, r.QueueOffset); {
 	case job != nil:
 		return Popped, job
-	case done && jobs.Queues[pops.QueueKeyOf(topic, group, r.QueueID)].Cancelled[r.QueueOffset]:
-		return Cancelled, nil
 	case done, r.QueueOffset < next, pops.IsParked(r):
 		return Finished, nil
 	}

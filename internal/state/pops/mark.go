@@ -28,7 +28,7 @@ const (
 	MarkMoved                               // the group was reset to Offset at the time Since, and its pull consumers must follow
 	MarkFollowed                            // they need not follow any more
 	MarkPostponed                           // like MarkFailed, for a job that has used no attempt with this record
-	MarkCancelled                           // follows the MarkDone of a message that the group has not read
+	MarkCancelled                           // the job was cancelled, which other records before it carry out; Tries is 0 for an unread message
 	MarkLetterRedriven                      // the dead letter at Offset was redriven alone
 	MarkLetterCancelled                     // the dead letter at Offset was cancelled
 )

@@ -247,7 +247,7 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 			gq.Done[m.Offset] = true
 		}
 	case MarkCancelled:
-		if gq.Done[m.Offset] {
+		if m.Tries == 0 && gq.Done[m.Offset] {
 			gq.Cancelled.Add(m.Offset)
 		}
 	case MarkPassed:

@@ -5,7 +5,7 @@ import "github.com/rocketstore/rocketstore/internal/text/names"
 // FormatVersion is the format version of a store that has had one of these records:
 //
 //   - A check point for a job with a key. Earlier releases would let younger jobs overtake it.
-//   - A MarkCancelled. Their resets would take the messages before it for read.
+//   - The MarkCancelled of an unread message. Their resets would take the messages before it for read.
 //   - A mark about a single dead letter. They would redrive that letter.
 const FormatVersion = 8
 

@@ -99,6 +99,10 @@ var jobRows = []row{
 			return s.status().InFlight == 0
 		})
 	})},
+	{"workqueue.Job.RejectFor", refuses, inShop(func(s *shop) trial {
+		_, job := s.takeJob()
+		return does(func(ctx context.Context) error { return job.RejectFor(ctx, errors.ErrUnsupported) }, s.has("%DLQ%g", "a"))
+	})},
 	{"workqueue.Job.Reject", refuses, inShop(func(s *shop) trial {
 		_, job := s.takeJob()
 		return does(job.Reject, s.has("%DLQ%g", "a"))

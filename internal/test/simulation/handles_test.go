@@ -251,7 +251,7 @@ func (w *world) retryNow() {
 	w.say("%s: the job is #%d", c.name, j.Flag)
 	done := w.changeGroup(c, "RetryNow", groupChange{kind: popstate.MarkLetterRedriven}, func() error {
 		err := c.local().RetryNow(w.ctx, j.id())
-		if errors.Is(err, rocketstore.ErrNotFound) || err != nil && strings.Contains(err.Error(), "waits for no retry") {
+		if errors.Is(err, rocketstore.ErrNotFound) || errors.Is(err, workqueue.ErrNotWaiting) {
 			refusal, err = err, nil
 		}
 		waits = refusal == nil
