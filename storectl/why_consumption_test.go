@@ -109,6 +109,7 @@ func TestPendingAndWhyShowTheErrorOfAJobAsText(t *testing.T) {
 
 	found, _, _ := rows[listing.PendingRow](t, "pending", s.dir)
 	require.Equal(t, []string{"unacknowledged", cause.Error(), "dead", cause.Error()}, []string{found[0].Kind, found[0].LastError, found[1].Kind, found[1].LastError})
+	require.Equal(t, []string{"0:0", "0:1"}, []string{found[0].JobID, found[1].JobID})
 	require.Equal(t, 2, strings.Count(succeed(t, "pending", s.dir), `=1+1\n"down"`))
 	sheet, err := csv.NewReader(strings.NewReader(succeed(t, "pending", s.dir, "--format=csv"))).ReadAll()
 	require.NoError(t, err)

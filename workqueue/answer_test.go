@@ -182,3 +182,17 @@ func TestAJobThatIsReleasedAgainAndAgainDoesNotHoldTheOffsetBack(t *testing.T) {
 		require.Equal(r, []string{"blocked"}, r.drain())
 	})
 }
+
+func TestAJobThatARewindKeepsKeepsItsReason(t *testing.T) {
+	inAllKinds(t, func(r *rig) {
+		r.start()
+		r.putKeyed("a")
+		r.ok(r.expect("a", 1).Fail(r.ctx, errors.New("down"), time.Hour))
+		middle := r.moment()
+		r.putKeyed("b")
+		r.drain()
+		r.ok(r.group().Reset(r.ctx, topic, middle))
+		r.restart()
+		r.requireList(workqueue.Retrying, "a 1 down")
+	})
+}

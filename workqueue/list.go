@@ -15,11 +15,13 @@ type State int
 
 // The states.
 const (
-	// Unread jobs have had no attempt, or wait behind their keys. They include the messages that a filter has yet to pass over.
+	// Unread jobs have used no attempt, and wait only for a worker or behind their keys. They include the messages that a
+	// filter has yet to pass over.
 	Unread = State(jobs.Unread)
 	// Running jobs are with a worker, or were at a crash, and their invisible time is not over.
 	Running = State(jobs.Running)
-	// Retrying jobs have failed, timed out or were given back, and wait for their time or for a worker.
+	// Retrying jobs have failed or timed out, or wait for the end of a Postpone. Without an order, a job that was given back
+	// may stay Retrying until a worker takes it.
 	Retrying = State(jobs.Retrying)
 	// Dead jobs are the dead letters that were neither redriven nor cancelled.
 	Dead = State(jobs.Dead)
@@ -49,8 +51,9 @@ type Info struct {
 	Message   *message.Message
 }
 
-// List yields the jobs that are in a state when the loop begins. It reads one message at a time, and the loop holds nothing up,
-// so it may call Cancel and RetryNow. A job that retention moves or deletes meanwhile may be missing.
+// List yields the jobs that are in a state when the loop begins. Workers pause only while it notes the places of the open jobs,
+// as for a status. It then reads one message at a time, and the loop may call Cancel and RetryNow.
+// A job that retention moves or deletes meanwhile may be missing.
 //
 // List continues after an error that matches [rocketstore.ErrCorrupt]. Any other error is the last value.
 func (q *Queue) List(ctx context.Context, s State) iter.Seq2[Info, error] {

@@ -122,3 +122,18 @@ func TestAChangedOrForeignReceiptChangesNothing(t *testing.T) {
 		r.ok(jobs[0].Ack(r.ctx))
 	})
 }
+
+func TestAResumedJobKeepsItsKeyInItsCheckPoint(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules.OrderByKey = true
+		r.start()
+		r.putKeyed("a")
+		receipt := r.expect("a", 1).Receipt
+		r.restart()
+		job, err := r.queue.Resume(r.ctx, receipt)
+		r.ok(err)
+		r.ok(job.Retry(r.ctx, time.Hour))
+		points := r.records(isCheckPoint)
+		require.Contains(r, string(points[len(points)-1].Body), `"keyed":true`)
+	})
+}

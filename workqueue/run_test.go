@@ -3,6 +3,7 @@ package workqueue_test
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"math"
 	"runtime"
 	"strconv"
@@ -85,7 +86,7 @@ func TestRunSettlesAJobByTheResultOfItsHandler(t *testing.T) {
 	inAllKinds(t, func(r *rig) {
 		r.rules.MaxAttempts = 2
 		r.start()
-		r.putKeyed("acks", "breaks", "crashes", "exits", "rejects", "postpones")
+		r.putKeyed("acks", "breaks", "crashes", "exits", "nil", "rejects", "postpones")
 		x := r.run(nil, func(ctx context.Context, job *workqueue.Job) error {
 			switch string(job.Message.Body) {
 			case "breaks":
@@ -94,6 +95,8 @@ func TestRunSettlesAJobByTheResultOfItsHandler(t *testing.T) {
 				panic("on fire")
 			case "exits":
 				runtime.Goexit()
+			case "nil":
+				return (*fs.PathError)(nil)
 			case "rejects":
 				return errors.Join(job.RejectFor(ctx, errors.New("no such address")), ctx.Err(), errors.New("ignored"))
 			case "postpones":
@@ -101,10 +104,11 @@ func TestRunSettlesAJobByTheResultOfItsHandler(t *testing.T) {
 			}
 			return nil
 		})
-		require.ElementsMatch(r, strings.Fields("acks1 breaks1 crashes1 exits1 rejects1 postpones1 breaks2 crashes2 exits2"), x.attempts(time.Minute))
+		require.ElementsMatch(r, strings.Fields("acks1 breaks1 crashes1 exits1 rejects1 postpones1 breaks2 crashes2 exits2 nil1 nil2"), x.attempts(time.Minute))
 		x.stop()
 		r.requireList(workqueue.Retrying, "postpones 0")
-		r.requireList(workqueue.Dead, "breaks 2 no paper", "crashes 2 panic: on fire", "exits 2 the handler has called runtime.Goexit", "rejects 1 no such address")
+		r.requireList(workqueue.Dead, "breaks 2 no paper", "crashes 2 panic: on fire", "exits 2 the handler has called runtime.Goexit",
+			"nil 2 <nil>", "rejects 1 no such address")
 		require.Contains(r, r.logged(), "run_test.go", "the stack of the panic")
 		require.Contains(r, r.logged(), "is a dead letter")
 	})

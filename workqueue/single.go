@@ -20,7 +20,7 @@ type ID struct {
 }
 
 // String returns the form QUEUE:OFFSET, which [ParseID] reads.
-func (id ID) String() string { return fmt.Sprintf("%d:%d", id.QueueID, id.Offset) }
+func (id ID) String() string { return backlog.ID(id).String() }
 
 // ParseID reads a text of [ID.String].
 func ParseID(text string) (ID, error) {
@@ -37,7 +37,7 @@ func ParseID(text string) (ID, error) {
 // [rocketstore.ErrNotFound]. A rewind of the group brings a cancelled job back, like a finished one.
 //
 // If a worker has the job, its answer gives [ErrExpired], and the context of a handler of [Queue.Run] ends. The next job of its key
-// waits for that answer, or until the invisible time is over.
+// waits for that answer, or until the invisible time is over. [Queue.Resume] refuses its receipt, and is no answer.
 func (q *Queue) Cancel(ctx context.Context, id ID) error {
 	if err := q.core.Cancel(ctx, backlog.ID(id)); err != nil {
 		return fmt.Errorf("cancel job %v: %w", id, err)

@@ -274,20 +274,46 @@ func TestCancelEndsAJobThatARewindHasMadeBothDeadAndUnread(t *testing.T) {
 	})
 }
 
-func TestACancelledMessageFarAheadDoesNotTurnASkipIntoARewind(t *testing.T) {
-	for name, interrupt := range map[string]func(*rig){"nothing": func(*rig) {}, "a kill": (*rig).kill} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, func(r *rig) {
-				r.start("a", "b")
-				middle := r.moment()
-				r.put(0, "c", "d")
-				r.ok(r.queue.Cancel(r.ctx, workqueue.ID{Offset: 3}))
-				interrupt(r)
-				r.ok(r.group().Reset(r.ctx, topic, middle))
-				require.Equal(r, "c", r.drain()[0])
+func TestOnlyARewindBringsACancelledMessageBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		move func(r *rig, middle time.Time)
+		want []string
+	}{
+		"a skip":    {func(r *rig, middle time.Time) { r.ok(r.group().Reset(r.ctx, topic, middle)) }, []string{"c"}},
+		"an offset": {func(r *rig, _ time.Time) { r.store.SetConsumerOffset(topic, group, 0, 2) }, []string{"c"}},
+		"a rewind":  {func(r *rig, _ time.Time) { r.ok(r.group().Reset(r.ctx, topic, time.Time{})) }, []string{"a", "b", "c", "d"}},
+	} {
+		for _, interrupt := range []string{"nothing", "a kill"} {
+			t.Run(name+" and "+interrupt, func(t *testing.T) {
+				bubble(t, func(r *rig) {
+					r.start("a", "b")
+					r.ok(r.expect("a", 1).Ack(r.ctx))
+					middle := r.moment()
+					r.put(0, "c", "d")
+					r.ok(r.queue.Cancel(r.ctx, workqueue.ID{Offset: 3}))
+					interruptions[interrupt](r)
+					c.move(r, middle)
+					interruptions[interrupt](r)
+					require.Equal(r, c.want, r.drain())
+				})
 			})
-		})
+		}
 	}
+}
+
+func TestAHandlerMayCancelItsOwnJob(t *testing.T) {
+	inAllKinds(t, func(r *rig) {
+		r.start()
+		r.putKeyed("a")
+		result := make(chan error, 1)
+		x := r.run(nil, func(ctx context.Context, job *workqueue.Job) error {
+			result <- r.queue.Cancel(ctx, job.ID())
+			return nil
+		})
+		r.ok(<-result)
+		x.stop()
+		r.finished()
+	})
 }
 
 func TestOnlyRecordsThatEarlierReleasesMisreadRaiseTheVersionAtOnce(t *testing.T) {

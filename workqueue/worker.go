@@ -18,7 +18,8 @@ type worker struct {
 	request jobs.Request
 	room    []jobs.Delivery
 
-	mu sync.Mutex // guards request.Interrupt against the end of the grace
+	mu     sync.Mutex
+	cancel context.CancelCauseFunc // of the context for its present or next job
 }
 
 // troublePause is the time after which a worker asks again for a job that it could not get.
@@ -26,12 +27,12 @@ const troublePause = 100 * time.Millisecond
 
 func (r *runner) startWorker() {
 	w := &worker{runner: r, request: r.queue.request}
-	w.request.Max, w.request.Holder = 1, context.Background()
+	w.request.Max, w.request.Handler = 1, jobs.NewHandler(w.request.Invisible, w.interrupt)
 	r.workers.Go(w.work)
 }
 
 func (w *worker) work() {
-	unwatch := context.AfterFunc(w.handling, w.endGrace) // cheaper than making each job's context a child
+	unwatch := context.AfterFunc(w.handling, func() { w.interrupt(errStopping) }) // cheaper than making each job's context a child
 	defer unwatch()
 	for values := context.WithoutCancel(w.handling); ; {
 		err := w.workOnce(values)
@@ -49,20 +50,20 @@ func (w *worker) work() {
 	}
 }
 
-func (w *worker) endGrace() {
+func (w *worker) interrupt(why error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if interrupt := w.request.Interrupt; interrupt != nil {
-		interrupt(errStopping)
+	if w.cancel != nil {
+		w.cancel(why)
 	}
 }
 
 // workOnce waits for a job, and handles it.
 func (w *worker) workOnce(parent context.Context) error {
-	ctx, interrupt := context.WithCancelCause(parent)
-	defer interrupt(nil)
+	ctx, cancel := context.WithCancelCause(parent)
+	defer cancel(nil)
 	w.mu.Lock()
-	w.request.Interrupt = interrupt
+	w.cancel = cancel
 	w.mu.Unlock()
 	got, err := w.queue.core.Receive(w.taking, &w.request, w.room)
 	if err != nil {
@@ -80,16 +81,19 @@ var errGoexit = errors.New("the handler has called runtime.Goexit")
 
 // handle calls the handler and settles the job, however the handler ends.
 func (w *worker) handle(ctx context.Context, job *Job) {
-	attempt, result := job.Attempt, errGoexit // the handler may change the fields of its job
+	attempt := job.Attempt // the handler may change the fields of its job
+	var result error
+	returned := false
 	defer func() {
-		if value := recover(); value != nil {
+		switch value := recover(); {
+		case value != nil:
 			result = fmt.Errorf("panic: %v", value)
 			w.queue.logger.Error("the handler of a job has panicked", "job", job.ID().String(), "panic", value, "stack", string(debug.Stack()))
+		case !returned:
+			result = errGoexit
+			defer w.startWorker() // this goroutine ends
 		}
 		w.settle(job, attempt, result)
-		if errors.Is(result, errGoexit) {
-			w.startWorker() // this goroutine ends
-		}
 	}()
 	if w.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -97,6 +101,7 @@ func (w *worker) handle(ctx context.Context, job *Job) {
 		defer cancel()
 	}
 	result = w.handler(ctx, job)
+	returned = true
 }
 
 // settle turns the result of a handler into the answer for its job.
@@ -113,9 +118,11 @@ func (w *worker) settle(job *Job, attempt int, result error) {
 			w.queue.logger.Warn("a job has failed its last attempt, and is a dead letter", "job", job.ID().String(), "err", result)
 		}
 	}
-	if err == nil || errors.Is(err, ErrExpired) { // which means that the handler has settled the job, or was interrupted
+	if err == nil {
 		return
 	}
 	job.lease.Leave()
-	w.complain("the result of a job is not stored, so the job may come again", err)
+	if !errors.Is(err, ErrExpired) { // which means that the handler has settled the job, or was interrupted
+		w.complain("the result of a job is not stored, so the job may come again", err)
+	}
 }

@@ -24,7 +24,8 @@ func (s *service) routes() http.Handler {
 var page = template.Must(template.New("").Parse(`<!doctype html><title>Webhooks</title>
 {{range $state, $jobs := .}}<h2>{{$state}}</h2><form method="post"><ul>
 {{range $jobs}}<li>{{.ID}} for {{.Message.OrderKey}}, attempt {{.Attempt}}{{if not .Due.IsZero}}, until {{.Due.Format "15:04:05 MST"}}{{end}}: {{.LastError}}
-<button formaction="/jobs/{{.ID}}/retry">retry now</button> <button formaction="/jobs/{{.ID}}/cancel">cancel</button>
+<button formaction="/jobs/{{.ID}}/cancel">cancel</button>
+{{if eq $state.String "retrying" "dead"}}<button formaction="/jobs/{{.ID}}/retry">retry now</button>{{end}}
 {{end}}</ul></form>{{else}}All jobs are done.{{end}}`))
 
 // showJobs lists the first hundred jobs of each state.

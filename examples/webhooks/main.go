@@ -24,6 +24,9 @@ import (
 
 const topic, group, nightlyTag = "Hooks", "sender", "nightly"
 
+// poster follows no redirect, because that would turn a POST into a GET.
+var poster = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+
 type service struct {
 	store    *rocketstore.Store
 	queue    *workqueue.Queue
@@ -107,7 +110,7 @@ func (s *service) handle(ctx context.Context, job *workqueue.Job) error {
 	}
 	request.Header.Set("Customer", job.Message.OrderKey())
 	request.Header.Set("Idempotency-Key", job.ID().String()) // after a crash, a finished job may come again
-	answer, err := http.DefaultClient.Do(request)
+	answer, err := poster.Do(request)
 	if err != nil {
 		return err
 	}

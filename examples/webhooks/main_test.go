@@ -60,7 +60,7 @@ func TestEventsArriveOnceAndInOrderAcrossARestart(t *testing.T) {
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch body, _ := io.ReadAll(r.Body); {
 		case string(body) == "bad":
-			w.WriteHeader(http.StatusBadGateway)
+			http.Redirect(w, r, "/elsewhere", http.StatusFound)
 		case string(body) == "created" && limited.Load():
 			w.WriteHeader(http.StatusTooManyRequests)
 		default:
@@ -76,7 +76,7 @@ func TestEventsArriveOnceAndInOrderAcrossARestart(t *testing.T) {
 	bad := c.call(http.MethodPost, "/events/%3Cb%3E", "bad")
 	c.call(http.MethodPost, "/events/bob", "created too")
 	require.Equal(t, "bob created too", <-arrived)
-	c.awaitPage("the receiver answers 502 Bad Gateway")
+	c.awaitPage("the receiver answers 302 Found")
 	c.awaitPage("for &lt;b&gt;")
 	c.awaitPage("for ann, attempt 0, until")
 	c.stop()

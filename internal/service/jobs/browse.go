@@ -111,7 +111,7 @@ func (b *browser) run(ctx context.Context, q *Queue) (err error) {
 }
 
 func (b *browser) findPlaces(ctx context.Context, s *Survey) error {
-	v, err := s.View(ctx, b.Key)
+	v, err := s.view(ctx, b.Key, b.standing != Dead)
 	if err != nil {
 		return err
 	}

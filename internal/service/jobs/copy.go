@@ -186,7 +186,7 @@ func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error 
 		more = append(more, reserved.Rank, read.rank.String())
 	}
 	if m.Property(reserved.FirstPop) == "" {
-		more = append(more, reserved.FirstPop, strconv.FormatInt(j.since, 10))
+		more = append(more, reserved.FirstPop, strconv.FormatInt(min(j.since, e.g.store.Now()), 10))
 	}
 	return e.addCopyWithError(read, e.g.TopicOf(pops.FromRetry), id, attempts, more)
 }

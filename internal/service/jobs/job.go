@@ -106,7 +106,7 @@ type taker struct {
 	holder    context.Context // the jobs are renewed while it lives; may be nil
 	invisible int64           // ms
 
-	interrupt func(why error) // see Request.Interrupt; may be nil
+	interrupt func(why error) // nil unless it is a Handler
 	answering bool            // the handler itself is ending the lease
 }
 

@@ -57,6 +57,9 @@ func (g *group) isPassed(j *job) bool {
 func (g *group) reset(ctx context.Context, gq *groupQueue, to int64) error {
 	e, from := g.newEdit(), min(gq.saved, to)
 	e.restart(gq, to)
+	if goesBack := to < gq.next || gq.rewound; !goesBack {
+		e.keepCancelled(gq, to)
+	}
 	if err := e.commit(ctx); err != nil {
 		return err
 	}

@@ -38,8 +38,8 @@ type Request struct {
 	Thorough bool
 	// Holder, if set, has the invisible time renewed until it ends, for up to three hours.
 	Holder context.Context
-	// Interrupt, if set, is for a handler in this process; see handler.go. It must not block. It needs a Holder, and a Max of 1.
-	Interrupt func(why error)
+	// Handler, if set, gets the job. Max must be 1.
+	Handler *Handler
 	// Resumable gives each attempt a time of its own, for Delivery.Ticket.
 	Resumable bool
 	// Picky must be set if other waiting requests may read other queues. Every change then wakes this one.
@@ -265,16 +265,24 @@ func (r *round) deliver(j *job, d *Delivery) {
 	d.source, d.since, d.deadline = j.gq.From, j.since, j.deadline
 	d.unit.PhysicalOffset, d.unit.Size = j.physical, j.size
 	d.lastError = cmp.Or(r.lastErrors[j], d.lastError)
-	needsTaker := r.Holder != nil || r.AttemptID != ""
-	if needsTaker && r.taker == nil {
-		r.taker = &taker{attemptID: r.AttemptID, holder: r.Holder, invisible: millis(r.Invisible), interrupt: r.Interrupt}
-	}
-	j.taker = r.taker
-	if j.isRenewed() && !j.hasHandler() { // most handlers are done before the log knows their jobs
+	j.taker = r.takerOfJobs()
+	if r.Holder != nil {
 		r.keepRenewed(j)
 	}
 	r.got = r.got[:len(r.got)+1]
 	r.bytes += int(j.size)
+}
+
+// takerOfJobs returns the taker of the round's jobs, or nil.
+func (r *round) takerOfJobs() *taker {
+	isRemote := r.Holder != nil || r.AttemptID != ""
+	switch {
+	case r.Handler != nil:
+		return (*taker)(r.Handler)
+	case isRemote && r.taker == nil:
+		r.taker = &taker{attemptID: r.AttemptID, holder: r.Holder, invisible: millis(r.Invisible)}
+	}
+	return r.taker
 }
 
 // announce stores what lets the next process count the attempts of the round's jobs. A failure only loses that count, so the

@@ -58,7 +58,7 @@ func (e *edit) dateIfInLine(j *job, a attemptRecord) attemptRecord {
 func (g *group) follow(j *job, a attemptRecord) {
 	j.tries = a.tries
 	g.setLastError(j, a.lastError)
-	if j.hasHandler() {
+	if j.hasHandler() { // most handlers are done before this
 		g.keepRenewed(j)
 	}
 	switch {
@@ -173,10 +173,11 @@ func (g *group) hasOwnKey(j *job) bool {
 	switch {
 	case g.queue == nil:
 		return j.hasKeyedPoint() || j.hasMark() && j.isRecorded()
-	case g.order == InRuns:
-		return j.hasKeyedPoint()
+	case g.order == Unordered:
+		return false
 	}
-	return j.line != nil
+	isInOwnLine := j.line != nil && g.order.isOwn() // after an opening, a job gets its line only at the first round
+	return isInOwnLine || j.hasKeyedPoint()
 }
 
 func (j *job) hasKeyedPoint() bool { return len(j.points) > 0 && j.points[0].Keyed }

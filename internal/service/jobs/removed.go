@@ -22,12 +22,22 @@ type Removals interface {
 	IsDeleted(q *consumequeue.Queue) bool
 }
 
-// isRemoved reports whether the message of a job is removed. A retry copy goes with the group's topic.
-func (g *group) isRemoved(j *job) bool {
-	if j.offset < g.Removals.Floor(g.store.Reader().Queue(j.gq.topic, j.gq.ID)) {
-		return true
-	}
-	return j.physical > 0 && j.physical < g.Removals.DeletedAt(g.Topic)
+// isRemoved reports whether the message of a job is removed.
+func (g *group) isRemoved(j *job) bool { return g.removedIn(j.gq).has(j) }
+
+// removedPart describes the removed messages of a queue. A retry copy goes with the group's topic.
+type removedPart struct {
+	floor     int64 // queue offset
+	deletedAt int64 // physical offset
+}
+
+func (g *group) removedIn(gq *groupQueue) removedPart {
+	return removedPart{g.Removals.Floor(g.store.Reader().Queue(gq.topic, gq.ID)), g.Removals.DeletedAt(g.Topic)}
+}
+
+func (r removedPart) has(j *job) bool {
+	deletedWithTopic := j.physical > 0 && j.physical < r.deletedAt
+	return j.offset < r.floor || deletedWithTopic
 }
 
 // DeleteTopic calls remove while the groups of a topic stand still, and then ends their jobs. remove receives the topic and

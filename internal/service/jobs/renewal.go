@@ -41,9 +41,11 @@ func (g *group) renew(ctx context.Context) error {
 	}
 	slices.SortFunc(ending, comparePositions)
 	return g.editEach(ctx, ending, func(e *edit, j *job) {
-		if j.taker.holder.Err() == nil {
+		switch {
+		case !j.isRenewed(): // its handler has left it during an earlier edit
+		case j.taker.holder.Err() == nil:
 			e.record(j, j.until(now+j.taker.invisible))
-		} else {
+		default:
 			e.record(j, j.until(min(j.deadline, now+lastChance)))
 			e.then(func() { g.endRenewal(j) })
 		}

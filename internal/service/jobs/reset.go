@@ -2,6 +2,8 @@ package jobs
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
@@ -107,8 +109,22 @@ func (e *edit) moveQueue(m backlog.Move) {
 			e.markDone(gq, at)
 		}
 	}
+	if goesBack := m.To < m.From; !goesBack {
+		e.keepCancelled(gq, m.To)
+	}
 	for _, j := range kept {
-		e.record(j, j.until(j.deadline))
+		a := j.until(j.deadline)
+		a.lastError = g.lastErrors[j] // the restart has ended the mark that had it
+		e.record(j, a)
+	}
+}
+
+// keepCancelled cancels the unread messages from a queue offset on again, after a restart.
+func (e *edit) keepCancelled(gq *groupQueue, from int64) {
+	for _, at := range slices.Sorted(maps.Keys(gq.cancelled)) {
+		if at >= from && gq.done[at] {
+			e.cancelUnread(gq, at)
+		}
 	}
 }
 

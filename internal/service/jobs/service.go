@@ -281,12 +281,11 @@ func (s *Service) Stats() (n int64, age time.Duration) {
 	oldest := now
 	groups, err := s.groups(context.Background())
 	s.complain(err)
-	start, _ := s.store.Reader().Bounds()
 	for _, g := range groups {
 		g.mu.Lock()
 		for _, gq := range g.groupQueues {
-			for _, j := range gq.jobs {
-				if g.isOpen(j, start) && !j.isUnread() {
+			for j := range g.openJobs(gq) {
+				if !j.isUnread() {
 					n, oldest = n+1, min(oldest, j.since)
 				}
 			}

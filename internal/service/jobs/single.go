@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 )
 
 // This file changes one job, which its id names. Each change is one batch, during which the group stands still.
@@ -47,7 +48,7 @@ func (q *Queue) Cancel(ctx context.Context, id backlog.ID) error {
 // cancel finishes a job in the log. If a worker has it, its key stays taken until the worker answers or its time is over.
 func (e *edit) cancel(j *job) error {
 	g, now := e.g, e.g.store.Now()
-	isWithWorker, deadline := j.isWithWorker(now), g.describeJob(j).Deadline
+	isWithWorker, deadline := j.isWithWorker(now), g.snapshotOf(j).deadline
 	if isWithWorker && g.order != Unordered {
 		if err := g.joinLine(j); err != nil {
 			return err
@@ -109,7 +110,7 @@ func (q *Queue) RetryNow(ctx context.Context, id backlog.ID) error {
 		isRetrying := slices.ContainsFunc(w.unread, func(at position) bool { return at.From != pops.FromTopic })
 		refusal := fmt.Errorf("%w: it is unread", ErrNotWaiting)
 		for _, open := range w.jobs {
-			stage := backlog.StageOf(open.gq.QueueKey, e.g.describeJob(open), j.view.Now)
+			stage := backlog.StageOf(open.gq.QueueKey, e.g.snapshotOf(open).job(), j.view.Now)
 			if stage == backlog.InFlight {
 				refusal = fmt.Errorf("%w: it is running", ErrNotWaiting)
 			}
@@ -152,15 +153,19 @@ func (q *Queue) changeJob(ctx context.Context, id backlog.ID, f func(*joint, *ed
 	if _, err := q.current(ctx); err != nil {
 		return err
 	}
-	err := s.store.Durably(ctx, func() error {
+	write := func() error {
 		return s.asLeader(ctx, func() error {
 			return s.store.PauseDelays(ctx, func() error { return s.jointlyUnseen(ctx, partsOf(q.key), reserve.Completing, change) })
 		})
-	})
-	if err == nil && needsVersion { // the next checkpoint would state the version too, so a failure is only logged
-		s.complain(errors.Join(s.store.WaitReadable(ctx), s.store.SaveVersion()))
 	}
-	return err
+	// A handler that cancels its own job thereby ends ctx, so the wait for the disk must outlast that.
+	return grace.Do(ctx, s.Advancing, func(ctx context.Context) error {
+		err := s.store.Durably(ctx, write)
+		if err == nil && needsVersion { // the next checkpoint would state the version too, so a failure is only logged
+			s.complain(errors.Join(s.store.WaitReadable(ctx), s.store.SaveVersion()))
+		}
+		return err
+	})
 }
 
 // find returns the whereabouts of a job, or an error if it has none.

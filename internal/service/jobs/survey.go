@@ -77,14 +77,20 @@ func (v *Survey) Marked() []pops.Key { return slices.Collect(maps.Keys(v.groups)
 
 // View returns the present state of one group.
 func (v *Survey) View(ctx context.Context, k pops.Key) (*backlog.View, error) {
+	return v.view(ctx, k, true)
+}
+
+// view is View that may leave the open jobs out.
+func (v *Survey) view(ctx context.Context, k pops.Key, withJobs bool) (*backlog.View, error) {
 	view := v.src.newView()
 	for _, part := range partsOf(k) {
 		g := v.groups[part]
 		if g == nil {
 			continue
 		}
+		var copied snapshot
 		err := g.exclusively(ctx, func() error {
-			g.describe(view.Jobs)
+			copied = g.snapshot(withJobs)
 			if part == k {
 				_, view.End = g.store.Reader().Bounds()
 			}
@@ -93,6 +99,7 @@ func (v *Survey) View(ctx context.Context, k pops.Key) (*backlog.View, error) {
 		if err != nil {
 			return nil, err
 		}
+		copied.addTo(view.Jobs)
 	}
 	if view.End > 0 {
 		_ = v.src.store.WaitReadable(ctx) // on a full disk the newest retries are missing
@@ -105,37 +112,6 @@ func partsOf(k pops.Key) []pops.Key { return []pops.Key{k, k.Pulled(), k.Schedul
 
 func (s source) newView() *backlog.View {
 	return &backlog.View{Source: s, Jobs: &pops.State{Queues: map[pops.GroupQueueKey]*pops.GroupQueue{}}, Copies: &s.copies, Now: s.store.Now()}
-}
-
-// describe adds copies of the group's queues to a state. The caller holds mu.
-func (g *group) describe(to *pops.State) {
-	start, _ := g.store.Reader().Bounds()
-	for _, gq := range g.groupQueues {
-		out := &pops.GroupQueue{
-			GroupQueueKey: g.Queue(gq.From, gq.ID), Next: gq.next, Jobs: make(map[int64]*pops.Job, len(gq.jobs)),
-			Done: maps.Clone(gq.done), Cancelled: maps.Clone(gq.cancelled), Resets: gq.Clone(),
-		}
-		if stored := g.storedOffset(gq); stored != gq.saved {
-			out.Next = max(stored, gq.Ended)
-		}
-		for at, j := range gq.jobs {
-			if g.isOpen(j, start) {
-				out.Jobs[at] = g.describeJob(j)
-			}
-		}
-		to.Queues[out.GroupQueueKey] = out
-	}
-}
-
-func (g *group) describeJob(j *job) *pops.Job {
-	a := j.until(j.deadline)
-	if j.hasHandler() {
-		a.deadline = max(a.deadline, g.store.Now()+j.taker.invisible)
-	}
-	return &pops.Job{
-		Offset: j.offset, Since: j.since, Deadline: a.deadline, Tries: j.tries, LastError: g.lastErrors[j],
-		Recorded: timed.has(j.state), Failed: a.waits != noWait, Postponed: a.isPostponed(), Marked: g.staysInPlace(j) || j.line != nil,
-	}
 }
 
 // MayKnow reports false if a group is sure to have neither jobs, nor their retries, nor marks.

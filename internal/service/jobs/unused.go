@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"fmt"
+	"iter"
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
@@ -28,13 +29,22 @@ func (s *Service) CheckUnused(ctx context.Context, topic string) error {
 	})
 }
 
-// isOpen reports whether a job still has its message in a log that starts at a physical offset. The caller holds mu.
-func (g *group) isOpen(j *job, logStart int64) bool {
-	if g.isRemoved(j) || g.isPassed(j) {
-		return false
+// openJobs yields the jobs of a queue that still have their messages, in no order. The caller holds mu.
+func (g *group) openJobs(gq *groupQueue) iter.Seq[*job] {
+	return func(yield func(*job) bool) {
+		if len(gq.jobs) == 0 {
+			return
+		}
+		logStart, _ := g.store.Reader().Bounds()
+		removed := g.removedIn(gq)
+		for _, j := range gq.jobs {
+			standsForLostCopy := j.condition == lost && j.size <= 0
+			isGone := j.physical < logStart || standsForLostCopy || removed.has(j) || g.isPassed(j)
+			if !isGone && !yield(j) {
+				return
+			}
+		}
 	}
-	standsForLostCopy := j.condition == lost && j.size <= 0
-	return j.physical >= logStart && !standsForLostCopy
 }
 
 // unfinished counts the open jobs, and the retry copies that the group has yet to read.
@@ -42,12 +52,9 @@ func (g *group) unfinished() (n int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	rd := g.store.Reader()
-	start, _ := rd.Bounds()
 	for _, gq := range g.groupQueues {
-		for _, j := range gq.jobs {
-			if g.isOpen(j, start) {
-				n++
-			}
+		for range g.openJobs(gq) {
+			n++
 		}
 		if gq.From == pops.FromTopic || gq.ID == pops.ParkingQueue {
 			continue

@@ -1,6 +1,7 @@
 package backlog
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -23,6 +24,9 @@ type ID struct {
 	QueueID int32 // -1 if Offset is an Original.StandIn
 	Offset  int64
 }
+
+// String returns the form QUEUE:OFFSET.
+func (id ID) String() string { return fmt.Sprintf("%d:%d", id.QueueID, id.Offset) }
 
 // ID returns the id of the job.
 func (o Original) ID() ID {

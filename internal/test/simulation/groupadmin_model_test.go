@@ -75,6 +75,9 @@ func (m *model) move(c *crew, s *groupChange) {
 			unsure := !s.sure || m.segmentAt(j.PhysicalOffset).bytes != nil // if its deletion came first, its retry stays
 			*j = job{record: j.record, earlier: was, changedAt: j.changedAt, excused: j.excused, repeats: j.repeats || unsure && j.touched()}
 			j.replayed = s.end
+			if mayStayCancelled := was.cancelledUnread && s.kind == popstate.MarkMoved; mayStayCancelled {
+				j.cancelledUnread, j.mayBeAcked = true, true
+			}
 		case ends:
 			j.acked, j.mayBeReserved = fact(s.end), true
 		default: // only the store knows how far the group had read

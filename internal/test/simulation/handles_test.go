@@ -228,6 +228,7 @@ func (w *world) cancelJob() {
 			h.unsure = true
 		}
 	}
+	j.cancelledUnread = j.cancelledUnread || j.taken == 0 || j.erratic()
 	j.mayBeAcked, j.mayBeReserved, j.keyTakenUntil = true, true, j.latest
 	switch must, _ := w.isKnown(c, j); {
 	case !cancelled, j.excused, w.mayLackRoomForHistory(j): // another record may have the job's number, or lack its id

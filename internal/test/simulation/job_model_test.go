@@ -69,8 +69,9 @@ type job struct {
 	source  *record  // from which its lost retry copy can be made again, or nil
 	letter  *record  // its dead letter, if the log still has that
 
-	lastError     string
-	keyTakenUntil int64 // ms: it was cancelled, and its worker may keep its key back
+	lastError       string
+	cancelledUnread bool  // only a reset that moves its queue back lets it come again
+	keyTakenUntil   int64 // ms: it was cancelled, and its worker may keep its key back
 
 	earlier   *job  // its state before the last change of its group, or nil
 	changedAt int64 // the physical offset after that change

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/message"
@@ -20,6 +21,7 @@ type PendingRow struct {
 	Tag            string   `json:"tag,omitempty"`
 	Due            int64    `json:"due,omitempty"` // ms
 	ReconsumeTimes int32    `json:"reconsumeTimes"`
+	JobID          string   `json:"jobId,omitempty"` // as in package workqueue
 	LastError      string   `json:"lastError,omitempty"`
 	UniqueKey      string   `json:"uniqKey,omitempty"`
 	MsgID          string   `json:"msgId"`
@@ -46,8 +48,23 @@ func PendingRowOf(it *pending.Item) PendingRow {
 		Kind: it.Kind, Topic: names.Show(it.Topic), QueueID: it.QueueID, Group: names.Show(it.Group), Keys: append([]string{}, m.Keys()...),
 		Tag: m.Tag(), Due: it.Due, ReconsumeTimes: r.ReconsumeTimes, UniqueKey: m.Property(message.PropertyUniqueKey), MsgID: r.ID(),
 		PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp, StoredTopic: names.Show(string(r.Topic)), StoredQueueID: r.QueueID,
-		QueueOffset: r.QueueOffset, LastError: it.LastError,
+		QueueOffset: r.QueueOffset, JobID: jobIDOf(it), LastError: it.LastError,
 	}
+}
+
+// jobIDOf returns the id of an item's job, or "" if the item is no job or does not name its original.
+func jobIDOf(it *pending.Item) string {
+	r := &it.Record
+	original := backlog.Original{QueueID: r.QueueID, Offset: r.QueueOffset}
+	if names.OfGroup(r.Topic) && string(r.Topic) != it.Topic {
+		original = backlog.OriginalOf(&r.Record)
+	} else if it.Kind != pending.Unacknowledged {
+		return ""
+	}
+	if original.Offset < 0 {
+		return ""
+	}
+	return original.ID().String()
 }
 
 // PendingRow is [PendingRowOf] with the body in the chosen form.
