@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/test/agreement"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -25,6 +26,8 @@ type comparison struct {
 	hasExpired bool // retention has deleted a segment
 	// pastEnd lists the queues in which strayGroup is still past the end.
 	pastEnd []names.Queue
+	// trimmedPastEnd lists the queues that have lost their files, and with them an offset that a trim still names.
+	trimmedPastEnd []names.Queue
 }
 
 // compareCopies keeps a closed store for the ways to ask and to copy.
@@ -55,6 +58,9 @@ func (w *world) keepForWays(cuts bool) {
 	for _, q := range distinctQueues {
 		name := names.Queue{Topic: q.topic, ID: q.id}
 		s.Queues = append(s.Queues, name)
+		if w.model.isTrimmedPastEnd(q) {
+			c.trimmedPastEnd = append(c.trimmedPastEnd, name)
+		}
 		s.Readers = append(s.Readers, agreement.Reader{Queue: name, Group: consumerGroup}, agreement.Reader{Queue: name, Group: batchGroup})
 	}
 	for _, q := range lightQueues {
@@ -106,6 +112,14 @@ func (w *world) keepForWays(cuts bool) {
 	w.comparisons = append(w.comparisons, c)
 }
 
+// isTrimmedPastEnd reports whether a trim names an offset that a queue has forgotten, and has not given out again.
+func (m *model) isTrimmedPastEnd(q queue) bool {
+	forgot := slices.ContainsFunc(m.ends.numbered, func(r *record) bool { return queueOf(r) == q && m.ends.forgotten[r] })
+	return forgot && slices.ContainsFunc(m.removals, func(e entry) bool {
+		return e.Kind == catalog.Trim && e.Name == q.topic && e.QueueID == q.id && e.Before > m.nextOffset(q)
+	})
+}
+
 // mayHaveTwinJobs reports whether one message may be two jobs of a group: after damage, or after both a reset and a redrive.
 func (m *model) mayHaveTwinJobs() bool {
 	twins := m.hasLost(isJobRecord)
@@ -153,22 +167,31 @@ func (m *model) hasLost(is func(*record) bool) bool {
 }
 
 // comparable returns the facts that a way must share with the others. Where strayGroup is past the end, a follower lowers the
-// group. A backup opens as after a crash, which moves the end of the queue instead.
+// group. A backup opens as after a crash, which moves the end of the queue instead. An import continues an empty queue at its trim.
 func (c *comparison) comparable(way *agreement.Way, facts agreement.Facts) agreement.Facts {
-	if !movesGroups(way) {
-		return facts
-	}
 	facts = maps.Clone(facts)
-	for _, q := range c.pastEnd {
-		delete(facts, "end "+q.String())
-		delete(facts, "offset "+q.String()+" "+strayGroup)
-		for name, value := range facts {
-			if strings.HasPrefix(name, "offset "+q.String()+" ") {
-				facts[name], _, _ = strings.Cut(value, " of ") // the end of the queue follows
-			}
+	if movesGroups(way) {
+		for _, q := range c.pastEnd {
+			delete(facts, "offset "+q.String()+" "+strayGroup)
+			dropEnd(facts, q)
+		}
+	}
+	if strings.HasPrefix(way.Name, "export") {
+		for _, q := range c.trimmedPastEnd {
+			dropEnd(facts, q)
 		}
 	}
 	return facts
+}
+
+// dropEnd removes the end of a queue from the facts.
+func dropEnd(facts agreement.Facts, q names.Queue) {
+	delete(facts, "end "+q.String())
+	for name, value := range facts {
+		if strings.HasPrefix(name, "offset "+q.String()+" ") {
+			facts[name], _, _ = strings.Cut(value, " of ") // the end of the queue follows
+		}
+	}
 }
 
 // compare returns the first way that disagrees with the first way of its comparison, or nil.
