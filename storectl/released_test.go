@@ -38,7 +38,7 @@ func interfaceOf(verb *cobra.Command) []string {
 	verb.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		line := fmt.Sprintf("%s --%s: %s, default %q", verb.CommandPath(), f.Name, f.Value.Type(), f.DefValue)
 		if f.Shorthand != "" {
-			line += ", short -" + f.Shorthand
+			line += released.Shorthand + f.Shorthand
 		}
 		lines = append(lines, line)
 	})

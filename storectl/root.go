@@ -45,9 +45,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		Long: `Inspect, repair and serve RocketMQ store directories.
 
 DIR is the broker's storePathRootDir, the folder that holds commitlog. Read-only verbs also accept a
-zip, tar or tar.gz archive of it; see --max-unpacked. If the commit log is elsewhere, name it
-with --commitlog. A store remembers that place once it has been opened for writing. Name tiered
-storage outside DIR with --tiered.
+zip or tar archive of it, also with gzip, bzip2 or zstd; see --max-unpacked. If the commit log is
+elsewhere, name it with --commitlog. A store remembers that place once it has been opened for
+writing. Name tiered storage outside DIR with --tiered.
 
 Topics and groups may have any name, such as orders.created/eu. The store keeps such a name escaped.
 All verbs show the original and accept both forms.
@@ -64,6 +64,9 @@ that file.`,
 	defer func() { release() }()
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		a.Verb = cmd
+		if cmd.Name() == cobra.ShellCompRequestCmd { // its arguments are a command line that is not finished
+			return nil
+		}
 		release = guardOutput(a, cmd, stdout)
 		return errors.Join(refuseURL(cmd), flags.Check(a, cmd, args))
 	}
@@ -81,6 +84,7 @@ that file.`,
 		}
 		root.AddCommand(g.verbs...)
 	}
+	root.AddCommand(versionVerb(a))
 	verb, err := root.ExecuteContextC(inside.ObeyMarker(ctx, true))
 	if err != nil && verb == root {
 		err = suggestVerb(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // version describes this build. In a checkout, Go derives the module version from the commit.
@@ -22,6 +23,19 @@ func version() string {
 		module = info.Main.Version
 	}
 	return fmt.Sprintf("%s %s %s/%s", cmp.Or(module, "(devel)"), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+}
+
+func versionVerb(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Print the version of this program", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			if a.JSON {
+				return a.Line(map[string]string{"version": version()})
+			}
+			_, err := fmt.Fprintln(a.Out, "storectl version", version())
+			return err
+		},
+	}
 }
 
 // suggestVerb puts cobra's list of similar verbs on one line. Without such a list, it points to the help.

@@ -162,7 +162,8 @@ func (a *bundle) zip(r io.ReaderAt, size int64) error {
 		return err
 	}
 	for _, f := range z.File {
-		e := &member{name: f.Name, dir: f.FileInfo().IsDir(), size: int64(f.UncompressedSize64), modified: f.Modified}
+		name := strings.ReplaceAll(f.Name, `\`, "/") // some tools of Windows write these, and no file of a store has one
+		e := &member{name: name, dir: f.FileInfo().IsDir() || strings.HasSuffix(name, "/"), size: int64(f.UncompressedSize64), modified: f.Modified}
 		switch mode := f.Mode(); {
 		case !mode.IsRegular() && !mode.IsDir():
 			continue

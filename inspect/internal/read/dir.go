@@ -2,7 +2,9 @@ package read
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/dledger"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -55,6 +58,9 @@ func Open(fsys fs.FS) (*Dir, error) {
 	if !slices.ContainsFunc(entries, marksStore) {
 		return nil, ErrNoStore
 	}
+	if below := storeBelow(fsys, entries); below != "" {
+		return nil, aboveError(below)
+	}
 	d.line, d.keepsStates = sync.OnceValues(d.findLine), sync.OnceValue(d.findKeepsStates)
 	d.openDLedger, d.logFolders = sync.OnceValues(d.findDLedger), d.findLogFolders(entries)
 	if err := d.findPushdown(); err != nil {
@@ -62,6 +68,34 @@ func Open(fsys fs.FS) (*Dir, error) {
 	}
 	d.FS = newPlainView(d.WithFS(fsys))
 	return d, nil
+}
+
+// aboveError is an ErrNoStore. It names the folder that holds the store.
+type aboveError string
+
+func (e aboveError) Error() string {
+	return fmt.Sprintf("not a store directory: it has neither a commit log nor queues, but its folder %q has a commit log", string(e))
+}
+
+func (aboveError) Is(target error) bool { return target == ErrNoStore }
+
+// storeBelow returns a folder with a commit log in a directory that has only names such as "config", which many directories have.
+func storeBelow(fsys fs.FS, entries []fs.DirEntry) (below string) {
+	for _, e := range entries {
+		switch name := e.Name(); {
+		case name == derive.ConfigDir, name == derive.IndexDir:
+		case marksStore(e):
+			return ""
+		case below == "" && hasLog(fsys, name):
+			below = name
+		}
+	}
+	return below
+}
+
+func hasLog(fsys fs.FS, dir string) bool {
+	_, err := fs.Stat(fsys, path.Join(dir, derive.CommitLogDir))
+	return err == nil && dir != layout.LostAndFound
 }
 
 // marksStore reports whether a top-level entry shows that its directory is a store.

@@ -54,6 +54,11 @@ func (r *Reader) toUTF8(b []byte) ([]byte, bool) {
 	return b, valid
 }
 
+// IsUTF8 reports whether Decode takes a text for UTF-8.
+func (r *Reader) IsUTF8(b []byte) bool {
+	return utf8.Valid(b) && (r.opts.charset == nil || !r.opts.mayPassAsUTF8(b))
+}
+
 // mayPassAsUTF8 reports whether b, which is valid UTF-8, may be so by accident. A store often mixes character sets, so
 // other UTF-8 stays as it is.
 func (d *Decoder) mayPassAsUTF8(b []byte) bool {

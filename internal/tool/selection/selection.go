@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
@@ -30,7 +29,8 @@ type Selection struct {
 	Warnings []string    // about values that are valid, but probably not meant
 
 	bodies *body.Decoder
-	flags  []string // the flag of each list in Filter.OneOf
+	flags  []string        // the flag of each list in Filter.OneOf
+	unmet  map[string]bool // see CountKeys
 }
 
 // Compile checks the values and reads the files of keys. A nil decoder guesses. Each error is an [*Error].
@@ -68,7 +68,7 @@ func (s *Selection) Bind(d *inspect.Dir, report func(inspect.Finding)) {
 // Clone returns the same selection with its own counts of skipped messages.
 func (s *Selection) Clone() *Selection {
 	c := *s
-	c.Filter.Where, c.Warnings = nil, nil
+	c.Filter.Where, c.Warnings, c.unmet = nil, nil, nil
 	_ = c.addContent() // it has compiled before
 	if s.Expr != nil {
 		c.Expr.PopTopic = s.Expr.PopTopic
@@ -232,7 +232,7 @@ func hasText(text string, bodies *body.Reader) func(*commitlog.Record) bool {
 		if namedByID || bytes.Contains(r.Properties, want) {
 			return true
 		}
-		if bytes.HasPrefix(r.Body, []byte(`{"`)) && utf8.Valid(r.Body) { // decoding would only validate it
+		if bytes.HasPrefix(r.Body, []byte(`{"`)) && bodies.IsUTF8(r.Body) { // decoding would only validate it
 			return inJSON(r.Body)
 		}
 		decoded, _ := bodies.Decode(r) // what it could not decode is empty

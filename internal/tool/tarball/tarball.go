@@ -1,4 +1,4 @@
-// Package tarball gives random access to a tar archive that is compressed with gzip.
+// Package tarball gives random access to a tar archive that is compressed with gzip, bzip2 or zstd.
 //
 // It unpacks the archive into one temporary file, without the zeros that fill most of a store. No member's name becomes a path,
 // and outside Windows the file has no name, so that even a kill leaves nothing behind.
@@ -30,10 +30,7 @@ const (
 	partCost = 100
 )
 
-// IsCompressed reports whether a file starts like gzip.
-func IsCompressed(r io.ReaderAt) bool { return hasAt(r, 0, "\x1f\x8b") }
-
-// IsArchive reports whether a file starts like a zip, tar or tar.gz archive.
+// IsArchive reports whether a file starts like a zip archive, or a tar archive that may be compressed.
 func IsArchive(r io.ReaderAt) bool {
 	return IsCompressed(r) || hasAt(r, 0, "PK\x03\x04") || hasAt(r, 257, "ustar")
 }
@@ -53,7 +50,7 @@ func Unpack(ctx context.Context, packed io.Reader, limit int64) (*Spool, error) 
 	}
 	err = rewrite(ctx, s, packed, limit)
 	if _, ofFile := errors.AsType[*fs.PathError](err); err != nil && !ofFile && ctx.Err() == nil && !isRefusal(err) {
-		err = fmt.Errorf("not a whole tar.gz archive (%w): copy it again, or save what is left with tar -xzf", err)
+		err = fmt.Errorf("not a whole tar.gz, tar.bz2 or tar.zst archive (%w): copy it again, or save what is left with tar -xf", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -81,10 +78,11 @@ func (padding) Write(b []byte) (int, error) {
 }
 
 func rewrite(ctx context.Context, s *Spool, packed io.Reader, limit int64) error {
-	z, err := gzip.NewReader(bufio.NewReaderSize(packed, 64<<10))
+	z, err := decompress(bufio.NewReaderSize(packed, 64<<10))
 	if err != nil {
 		return err
 	}
+	defer func() { _ = z.Close() }() // it repeats the error of a read
 	plain := &bounded{z, limit, ctx.Err}
 	in, out, buf, headers := tar.NewReader(plain), tar.NewWriter(s), make([]byte, 32<<10), 0
 	for {

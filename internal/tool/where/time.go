@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +13,7 @@ import (
 )
 
 // TimeForms lists the accepted forms of a time, for help texts and errors.
-const TimeForms = `"2h ago", yesterday, today, "2026-11-29 20:35" in local time, RFC 3339, or seconds or ms since 1970`
+const TimeForms = `"2h ago", yesterday, today, "2026-11-29 20:35" or 20261129203500 in local time, RFC 3339, or seconds or ms since 1970`
 
 // ParseUntil is [ParseTime] for an inclusive upper bound. "today" and "yesterday" then exclude the day that they name,
 // so that the range from yesterday until today is exactly one day.
@@ -41,6 +42,17 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
+// CheckForChange refuses a number that ParseTime has taken for a time far in the future. Such a number is mostly a date in a form
+// that is not known, such as 2026112920. A search can show that mistake, but a change cannot be taken back.
+func CheckForChange(s string, t, now time.Time) error {
+	s = normalTime(s)
+	_, isDate := parseDigits(s, now.Location())
+	if _, err := strconv.ParseFloat(s, 64); err != nil || isDate || t.Before(now.AddDate(1, 0, 0)) {
+		return nil
+	}
+	return fmt.Errorf("as a number since 1970 that is %s, more than a year ahead; use %s", t.UTC().Format(time.RFC3339), TimeForms)
+}
+
 // CheckTimeZone returns an error if package time has silently replaced the zone in TZ with UTC.
 func CheckTimeZone() error {
 	tz := strings.TrimPrefix(os.Getenv("TZ"), ":")
@@ -56,6 +68,12 @@ const maxSeconds = 1e11
 
 // parseAnyTime parses a time in upper case.
 func parseAnyTime(s string, now time.Time) (time.Time, bool) {
+	if printed, _, ok := strings.Cut(s, " ("); ok && strings.HasSuffix(s, ")") { // the tools print a time with another form of it
+		s = printed
+	}
+	if t, ok := parseDigits(s, now.Location()); ok {
+		return t, true
+	}
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil && n >= maxSeconds {
 		return time.UnixMilli(n), true
 	}
@@ -72,7 +90,11 @@ func parseAnyTime(s string, now time.Time) (time.Time, bool) {
 			s = time.Date(year, month, day-back, 0, 0, 0, 0, time.UTC).Format(time.DateOnly) + rest
 		}
 	}
-	for _, timeOfDay := range []string{"T15:04:05", " 15:04:05", "T15:04", " 15:04", ""} {
+	s = ofMqadmin.ReplaceAllString(strings.Replace(s, "#", " ", 1), "$1.$2")
+	if rest, ok := strings.CutSuffix(s, " UTC"); ok {
+		s = rest + "Z"
+	}
+	for _, timeOfDay := range []string{"T15:04:05", " 15:04:05", "T15:04", " 15:04", "T15", ""} {
 		for _, zone := range []string{"", "Z07:00", "Z0700", " Z07:00", " Z0700"} {
 			if t, err := time.ParseInLocation(time.DateOnly+timeOfDay+zone, s, now.Location()); err == nil {
 				return t, true
@@ -80,6 +102,21 @@ func parseAnyTime(s string, now time.Time) (time.Time, bool) {
 		}
 	}
 	return now, s == "NOW"
+}
+
+// ofMqadmin matches the end of yyyy-MM-dd#HH:mm:ss:SSS.
+var ofMqadmin = regexp.MustCompile(`(\d\d:\d\d:\d\d):(\d{3})$`)
+
+// parseDigits parses yyyyMMddHHmmss, with or without the milliseconds that the names of index files have.
+func parseDigits(s string, zone *time.Location) (time.Time, bool) {
+	const layout = "20060102150405"
+	if len(s) == len(layout)+3 {
+		s = s[:len(layout)] + "." + s[len(layout):]
+	} else if len(s) != len(layout) {
+		return time.Time{}, false
+	}
+	t, err := time.ParseInLocation(layout, s, zone)
+	return t, err == nil && t.Year() >= 2000
 }
 
 // ParseDuration is like time.ParseDuration, but also accepts days, spaces and spelled-out units.

@@ -12,22 +12,31 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
-// Check runs before each verb. It warns of times that cannot match, refuses contradicting repeats of a flag, and turns
+// Check runs before each verb. It warns of times that cannot match, confirms those of a change, refuses contradicting repeats of a flag, and turns
 // the values of --topic and --group into stored names. args is the whole command line.
 func Check(a *cli.App, cmd *cobra.Command, args []string) error {
 	warnOfFutureStart(a, cmd)
 	warnOfEmptyRange(a, cmd)
-	return errors.Join(checkRepeats(a, cmd, args), parseNames(cmd))
+	err := checkRepeats(a, cmd, args)
+	if err == nil {
+		err = eachValue(cmd, args, func(f *pflag.Flag, value string) error { return confirmTime(a, cmd, f, value) })
+	}
+	return errors.Join(err, parseNames(cmd))
+}
+
+// eachValue visits the flags of a command line with their values as they were typed.
+func eachValue(cmd *cobra.Command, args []string, visit func(f *pflag.Flag, value string) error) error {
+	set := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	set.AddFlagSet(cmd.Flags())
+	return set.ParseAll(args, visit)
 }
 
 // checkRepeats looks for flags that hold one value but were given different ones. It refuses a flag that names data. For a
 // setting, the last value overrides the others, which wrapper scripts rely on. It also refuses an empty value in a list.
 func checkRepeats(a *cli.App, cmd *cobra.Command, args []string) error {
-	set := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
-	set.SetOutput(io.Discard)
-	set.AddFlagSet(cmd.Flags())
 	seen := make(map[string]string)
-	return set.ParseAll(args, func(f *pflag.Flag, value string) error {
+	return eachValue(cmd, args, func(f *pflag.Flag, value string) error {
 		_, several := f.Value.(*Several[string])
 		needsValue := several || f.Name == "topic" && cmd.Name() == "trace"
 		if needsValue && value == "" {

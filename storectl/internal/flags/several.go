@@ -13,7 +13,11 @@ type Several[T string | int32 | int64] []T
 
 // AddSeveral adds a flag that may be repeated.
 func AddSeveral[T string | int32 | int64](cmd *cobra.Command, s *Several[T], name, usage string) {
-	cmd.Flags().Var(s, name, usage+"; may be repeated")
+	short := ""
+	if name == "topic" {
+		short = "t"
+	}
+	cmd.Flags().VarP(s, name, short, usage+"; may be repeated")
 }
 
 // String implements pflag.Value.

@@ -1,13 +1,17 @@
 package jobdir
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -43,6 +47,11 @@ func WithStoreHint(path string, err error) error {
 		return fmt.Errorf("%s holds an unfinished %s: repeat that command to complete it", path, job)
 	}
 	candidates := []string{filepath.Join(path, "store")}
+	entries, _ := os.ReadDir(path) // it may be a file
+	for _, e := range entries {
+		candidates = append(candidates, filepath.Join(path, e.Name()))
+	}
+	given := path
 	for range 4 { // the depth of consumequeue/TOPIC/QUEUE/FILE
 		path = filepath.Join(path, "..")
 		candidates = append(candidates, path)
@@ -52,5 +61,25 @@ func WithStoreHint(path string, err error) error {
 			return fmt.Errorf("%w\n%s: %s", err, hint, dir)
 		}
 	}
+	if beginsWithRecord(given) {
+		return fmt.Errorf("%s is one file of a commit log, not a store: %s; put it into a folder of that name, "+
+			"under its name of 20 digits, or read it with: storectl carve %s", given, hint, remedy.Quote(given))
+	}
 	return err
+}
+
+// beginsWithRecord reports whether a path names a file that begins as a segment of a commit log does.
+func beginsWithRecord(name string) bool {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }() // read-only
+	var head [8]byte
+	_, err = io.ReadFull(f, head[:])
+	magic := binary.BigEndian.Uint32(head[4:])
+	return err == nil && (magic == commitlog.MagicV1 || magic == commitlog.MagicV2)
 }

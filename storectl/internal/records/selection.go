@@ -102,6 +102,7 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 			break
 		}
 		if s.selects(d, &r) {
+			s.countKeys(d, &r)
 			s.trimToLimit(n)
 			if err := f(&r, batch); err == nil {
 				n += s.rows()
@@ -124,10 +125,24 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 	if finishedOrInterrupted && s.Cursor != "" {
 		failed = cli.JoinOnce(failed, s.saveCursor(a, next, true))
 	}
-	if failed == nil {
-		s.conclude(ctx, a, d, n > 0, held)
+	if failed != nil {
+		return failed
 	}
-	return failed
+	s.conclude(ctx, a, d, n > 0, held)
+	if hasSeenAll := s.Cursor == "" && (s.Limit <= 0 || n < s.Limit); hasSeenAll {
+		a.Remarks(s.Chosen.UnmetKeys())
+	}
+	return nil
+}
+
+// countKeys takes in a selected record, and the messages in it if it is a batch of 5.x.
+func (s *Selection) countKeys(d *inspect.Dir, r *inspect.LogRecord) {
+	s.Chosen.CountKeys(&r.Record)
+	if len(s.Chosen.AllKeys) > 1 && r.SysFlag.Has(message.FlagInnerBatch) {
+		for _, m := range d.Messages(&s.Filter, r) {
+			s.Chosen.CountKeys(&m.Record)
+		}
+	}
 }
 
 // conclude ends a walk. A call that continues at a cursor needs no reason for finding nothing new.

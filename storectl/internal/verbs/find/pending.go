@@ -75,6 +75,7 @@ func printPending(ctx context.Context, a *cli.App, p *records.PendingPrinter, s 
 	var n int64
 	for it, err := range pending.List(ctx, p.Dir, q, a.Finding) {
 		if err == nil {
+			s.Chosen.CountKeys(&it.Record.Record)
 			err = p.PrintItem(&it)
 		}
 		n++
@@ -82,6 +83,7 @@ func printPending(ctx context.Context, a *cli.App, p *records.PendingPrinter, s 
 			return err
 		}
 	}
+	a.Remarks(s.Chosen.UnmetKeys())
 	if s.Given() != nil {
 		defer s.Conclude(ctx, a, p.Dir, n > 0, nil)
 	}

@@ -62,7 +62,7 @@ counts messages. --topic names the topic of the traces, so choose a topic with -
 	n.AddTo(cmd)
 	flags.AddLogDirs(cmd, &r.LogDirs)
 	f := cmd.Flags()
-	f.StringVar(&topic, "topic", trace.Topic, "the topic of trace messages")
+	f.StringVarP(&topic, "topic", "t", trace.Topic, "the topic of trace messages")
 	f.IntVar(&limit, "limit", 64, "maximum trace messages per broker")
 	f.Var((*flags.Age)(&since), "since", "only traces of this recent period, such as 24h, or since a time")
 	chosen.AddTo(cmd)

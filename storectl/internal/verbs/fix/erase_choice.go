@@ -37,7 +37,11 @@ func (e *erasing) options(dir string, d *inspect.Dir) erase.Options {
 		f, m := s.Bounded(), inspect.LogRecord{InBatch: true} // erase unpacks batches itself
 		return func(r *commitlog.Record) bool {
 			m.Record = *r
-			return d.Match(&f, &m)
+			matches := d.Match(&f, &m)
+			if matches {
+				s.CountKeys(r)
+			}
+			return matches
 		}
 	}
 	s, probe := e.Chosen, e.Chosen.Clone()
@@ -99,6 +103,7 @@ func (e *erasing) reportDoubts(ctx context.Context, a *cli.App, d *inspect.Dir, 
 	}
 	if len(p.Records) > 0 {
 		a.Remarks(e.Chosen.UnknownTopics(ctx, d))
+		a.Remarks(e.Chosen.UnmetKeys())
 	} else if absent == nil {
 		a.Remarks(e.Chosen.Explain(ctx, d))
 	}

@@ -125,6 +125,6 @@ func partFlags(cmd *cobra.Command, p *inspect.RebuiltPart) *int32 {
 	f := cmd.Flags()
 	f.Int64Var(&p.From, "from", 0, "rebuild only the queue units of records from this physical offset on")
 	f.Int64Var(&p.To, "until", 0, "rebuild only the queue units of records before this physical offset (0: to the end)")
-	f.StringVar(&p.Topic, "topic", "", "rebuild only the queues of this topic")
+	f.StringVarP(&p.Topic, "topic", "t", "", "rebuild only the queues of this topic")
 	return f.Int32("queue", -1, "with --topic: this queue only")
 }

@@ -52,7 +52,7 @@ program, and are gone then. Go tests can use the package rocketstoretest instead
 	set.IntVar(&o.Broker.Port, "broker-port", 0, "port of the broker (default: a free one)")
 	set.StringVar(&o.Broker.BindAddress, "bind", "127.0.0.1", "listen on this address")
 	set.StringVar(&o.Broker.AdvertisedIP, "advertise", "", "address at which clients reach the broker (default: the address of --bind)")
-	set.StringSliceVar(&o.Topics, "topic", nil, "create this topic at the start; may be repeated (other topics are created by their first message)")
+	set.StringSliceVarP(&o.Topics, "topic", "t", nil, "create this topic at the start; may be repeated (other topics are created by their first message)")
 	set.StringVar(&o.Broker.Store.DelayLevels, "delay-levels", "", `delays of the levels, separated by spaces; "1s" makes every retry quick`)
 	set.StringVar(&logLevel, "log-level", "warn", "debug, info, warn or error")
 	return cmd

@@ -53,7 +53,7 @@ other files is refused.`,
 	w.AddTo(cmd)
 	headers.add(cmd)
 	f := cmd.Flags()
-	f.StringVar(&m.Topic, "topic", "", "topic of the message")
+	f.StringVarP(&m.Topic, "topic", "t", "", "topic of the message")
 	f.Int32Var(&m.QueueID, "queue", 0, "queue id")
 	f.StringVar(&body, "body", "", "body of the message")
 	f.StringVar(&key, "key", "", "message keys, separated by spaces")
