@@ -132,3 +132,24 @@ func TestEachTopicFlagHasItsLetter(t *testing.T) {
 		check(s.verbs)
 	}
 }
+
+func TestACopyThatLacksItsLastSegmentAndItsQueuesIsCalledIncomplete(t *testing.T) {
+	t.Parallel()
+	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
+	for _, name := range []string{"commitlog/00000000000000524288", "config", "consumequeue", "index"} {
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))
+	}
+	for _, verb := range []string{"cat", "export", "pending"} {
+		require.Contains(t, printed(t, cli.StatusFindings, verb, dir), "copy the log files again", verb)
+	}
+	text := printed(t, cli.StatusFindings, "check", dir)
+	require.Contains(t, text, "if the log was copied incompletely, copy it again")
+	require.NotContains(t, text, "storectl rebuild")
+}
+
+func TestAQueueThatNoReplayBringsBackIsNotHealthyAfterAKill(t *testing.T) {
+	t.Parallel()
+	dir := golden.Unpack(t, "rocketmq-4.9.7/abort")
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue", "GoldenNormal")))
+	require.Regexp(t, "(?s)queue without files.*storectl rebuild.*not healthy", printed(t, cli.StatusFindings, "check", dir))
+}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -135,7 +136,7 @@ func TestWhyTellsACancelledJobFromAFinishedOne(t *testing.T) {
 	}
 	require.NoError(t, store.Close(ctx))
 	for at := range 6 {
-		text := succeed(t, "why", s.dir, "T", "0", fmt.Sprint(at))
+		text := succeed(t, "why", s.dir, "T", "0", strconv.Itoa(at))
 		require.Equal(t, at > 0, strings.Contains(text, "was cancelled"), text)
 		require.NotRegexp(t, "acknowledged it|consumed it", text)
 	}

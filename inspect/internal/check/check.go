@@ -146,6 +146,7 @@ func (c *checker) run(ctx context.Context) error {
 	if err := c.out.handleError(ctx, checkModes(ctx, c.dir, c.out.report)); err != nil {
 		return err
 	}
+	c.checkEndWithoutQueues(ctx)
 	if err := c.out.handleError(ctx, checkCheckpoint(c.dir, c.out, c.log, c.rules)); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/dialect"
@@ -9,6 +10,20 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
+
+// checkEndWithoutQueues reports a log that has lost its end, in a store without a unit that could show that.
+func (c *checker) checkEndWithoutQueues(ctx context.Context) {
+	segs, _, err := c.dir.Segments(finding.Ignore)
+	if err != nil || len(segs) == 0 || c.stats.Units > 0 || !c.stats.Clean {
+		return
+	}
+	report := func(f finding.Finding) {
+		if f.Kind == finding.LostEnd { // the scan has reported the others
+			c.out.report(f)
+		}
+	}
+	c.dir.ReadLog(ctx, read.LogRange{From: segs[len(segs)-1].Start}, report, func(*read.LogRecord, error) bool { return ctx.Err() == nil })
+}
 
 // checkCheckpoint compares the checkpoint with the log.
 func checkCheckpoint(d *read.Dir, out *reporter, log *checkedLog, rules *dialect.Dialect) error {

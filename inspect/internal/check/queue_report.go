@@ -82,7 +82,10 @@ func (c *queueChecker) reportAbsent(indexed bool) {
 	if !c.dir.Exists(derive.QueueDir) && (indexed || c.checkpointCoversQueues()) {
 		severity = finding.Warning
 	}
-	folderless := c.reportFolderless()
+	folderless, replayed := c.reportFolderless(), ""
+	if severity == finding.Info && len(c.absent) > 0 {
+		replayed = c.firstReplayed()
+	}
 	for _, topic := range slices.Sorted(maps.Keys(c.absent)) {
 		if folderless[topic] {
 			continue
@@ -93,12 +96,29 @@ func (c *queueChecker) reportAbsent(indexed bool) {
 			if c.deleted().HasAbsent(names.Queue{Topic: topic, ID: id}, a.Last, recreation) {
 				continue
 			}
-			c.out.report(finding.Finding{
+			f := finding.Finding{
 				Kind: finding.MissingQueue, Severity: severity, File: path.Join(derive.QueueDir, topic, strconv.Itoa(int(id))), From: a.From, To: a.To,
 				Text: fmt.Sprintf("the log has %s of %s/%d, but the queue has no files; the first is in %s at %d", finding.Count(a.Records, "record", "records"), topic, id, a.File, a.Offset),
-			})
+			}
+			if staysLost := path.Base(a.File) < replayed; staysLost && !c.dir.Exists(f.File) { // a running broker may have made it since
+				f.Severity = finding.Warning
+			}
+			c.out.report(f)
 		}
 	}
+}
+
+// firstReplayed returns the name of the segment at which RocketMQ begins after a crash, or "". That is the last one whose first record
+// the checkpoint covers. It makes no units for earlier records.
+func (c *queueChecker) firstReplayed() string {
+	p, _, _ := recovery.ReadCheckpoint(c.dir.Mapped()) // an unreadable one covers nothing
+	segs, _, _ := c.dir.Segments(finding.Ignore)       // the scan has reported a failure
+	for _, s := range slices.Backward(segs) {
+		if r, _ := c.log.recordAt(s.Start); r != nil && r.StoreTimestamp <= min(p.Physic, p.Logics) {
+			return path.Base(s.File)
+		}
+	}
+	return ""
 }
 
 // checkpointCoversQueues reports whether the checkpoint may have recorded a sync of the queues.

@@ -59,6 +59,11 @@ func (d *Dir) ReadLog(ctx context.Context, r LogRange, report func(finding.Findi
 		// Units alone prove nothing: a crash, or a cut by RocketMQ, leaves some past the end.
 		why = d.unitPast(ctx, end.offset)
 	}
+	// The last segment is closed only for a record that begins the next one. A part of a backup shows no last time.
+	lacksSegment := end.boundary && d.Clean() && d.pushdown == nil
+	if why == "" && lacksSegment && lastTime > 0 && max(checkpoint.Physic, checkpoint.Logics) > lastTime {
+		why = "its last file is full, and the checkpoint covers later records"
+	}
 	if why != "" {
 		report(finding.Finding{Kind: finding.LostEnd, Severity: finding.Error, File: derive.CommitLogDir, From: end.offset, Text: fmt.Sprintf(
 			"the log ends at %d, but %s; copy the log files again, or name their other directories with --commitlog", end.offset, why)})
