@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -55,8 +54,10 @@ type runner struct {
 	handling context.Context // ends Grace later
 	workers  sync.WaitGroup
 
-	closed     atomic.Pointer[error] // with which a worker has ended early
-	complained atomic.Int64          // time of the last logged trouble, s
+	mu           sync.Mutex
+	closed       error  // with which a worker has ended early
+	complaint    string // the last logged trouble
+	complainedAt time.Time
 }
 
 // maxWorkers keeps a wrong number from taking all memory.
@@ -100,19 +101,27 @@ func (r *runner) run(ctx context.Context) error {
 		r.startWorker()
 	}
 	r.workers.Wait()
-	if err := r.closed.Load(); err != nil {
-		return *err
-	}
-	return nil
+	return r.closed
 }
 
-// complain logs trouble that Run outlasts, at most once a minute.
+// stopFor makes Run return an error.
+func (r *runner) stopFor(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closed = err
+}
+
+// complain logs trouble that Run outlasts, at most once a minute. Trouble that stays the same is logged once an hour, because a
+// member of a broker group may follow for months.
 func (r *runner) complain(text string, err error) {
-	now, last := time.Now().Unix(), r.complained.Load()
-	if now-last < 60 {
-		return
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	pause := time.Minute
+	if err.Error() == r.complaint {
+		pause = time.Hour
 	}
-	if isFirst := r.complained.CompareAndSwap(last, now); isFirst {
+	if time.Since(r.complainedAt) >= pause {
+		r.complaint, r.complainedAt = err.Error(), time.Now()
 		r.queue.logger.Warn(text, "err", err)
 	}
 }

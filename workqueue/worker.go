@@ -18,8 +18,8 @@ type worker struct {
 	request jobs.Request
 	room    []jobs.Delivery
 
-	mu     sync.Mutex
-	cancel context.CancelCauseFunc // of the context for its present or next job
+	cancelMu sync.Mutex
+	cancel   context.CancelCauseFunc // of the context for its present or next job
 }
 
 // troublePause is the time after which a worker asks again for a job that it could not get.
@@ -41,7 +41,7 @@ func (w *worker) work() {
 			return
 		case err == nil, errors.Is(err, jobs.ErrSkipped): // the store has logged the damage
 		case errors.Is(err, rocketstore.ErrClosed):
-			w.closed.Store(new(err))
+			w.stopFor(err)
 			return
 		default:
 			w.complain("a work queue hands out no jobs now; its workers keep asking", err)
@@ -51,8 +51,8 @@ func (w *worker) work() {
 }
 
 func (w *worker) interrupt(why error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.cancelMu.Lock()
+	defer w.cancelMu.Unlock()
 	if w.cancel != nil {
 		w.cancel(why)
 	}
@@ -62,9 +62,9 @@ func (w *worker) interrupt(why error) {
 func (w *worker) workOnce(parent context.Context) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
-	w.mu.Lock()
+	w.cancelMu.Lock()
 	w.cancel = cancel
-	w.mu.Unlock()
+	w.cancelMu.Unlock()
 	got, err := w.queue.core.Receive(w.taking, &w.request, w.room)
 	if err != nil {
 		return err
