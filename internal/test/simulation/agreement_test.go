@@ -133,8 +133,9 @@ func (m *model) lostWorkBefore(at int64) bool {
 	return m.ends.trailerGap || m.hasLost(func(r *record) bool {
 		b := m.batchOf(r)
 		renewsHalf := string(r.Topic) == names.HalfTopic && message.Lookup(r.Properties, message.PropertyTransactionCheckTimes) != nil
+		mayBeOfJobs := b != nil && (slices.ContainsFunc(b.records, isJobRecord) || catalog.Is(r)) // nothing else shows what a batch of the catalog was
 		return r.PhysicalOffset < at && (batchlog.IsTrailer(r) || renewsHalf || string(r.Topic) == names.OpTopic ||
-			!waits(r) && !isFirstDelivery(r) || b != nil && slices.ContainsFunc(b.records, isJobRecord))
+			!waits(r) && !isFirstDelivery(r) || mayBeOfJobs)
 	})
 }
 

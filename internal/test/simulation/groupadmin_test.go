@@ -63,14 +63,10 @@ func (w *world) resetGroup() {
 		return
 	}
 	s, at := groupChange{kind: popstate.MarkMoved, targets: map[int32]int64{}}, time.Time{}
-	switch all := w.model.jobsOf(c); {
+	all := w.model.jobsOf(c)
+	switch {
 	case w.oneIn(3):
 		s.toEnd, at = true, time.UnixMilli(w.now()).Add(day)
-		if w.model.deletedAt(jobTopic) > 0 && !slices.ContainsFunc(all, w.model.canReplay) { // without a queue, no mark shows the reset
-			for _, j := range all {
-				j.dropped = true
-			}
-		}
 	case len(all) > 0 && !w.oneIn(3):
 		at = time.UnixMilli(min(pick(w, all...).StoreTimestamp, w.now()))
 		for _, j := range all {
@@ -79,6 +75,12 @@ func (w *world) resetGroup() {
 			if err != nil || at.UnixMilli() <= 0 {
 				return
 			}
+		}
+	}
+	unmarked := w.model.deletedAt(jobTopic) > 0 && !slices.ContainsFunc(all, w.model.canReplay) // without a queue, no mark shows the reset
+	if unmarked && !at.IsZero() {
+		for _, j := range all {
+			j.dropped = true
 		}
 	}
 	w.changeGroup(c, "Reset", s, func() error { return g.Reset(w.ctx, jobTopic, at) })
