@@ -195,6 +195,41 @@ func TestTheOnlyCheckPointIsLost(t *testing.T) {
 	}
 }
 
+func TestRetentionKeepsTheOriginalOfASkippedCopy(t *testing.T) {
+	for _, hold := range []bool{true, false} { // only a store without the hold can make the copy again
+		t.Run(fmt.Sprint("hold ", hold), func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				fill := func() {
+					for range 4 {
+						r.send(&message.Message{Topic: "Filler", Body: make([]byte, segment*2/3)})
+					}
+				}
+				r.start("a", "b", "c")
+				jobs := r.receive(3)
+				fill()
+				for _, j := range jobs {
+					r.ok(j.Retry(r.ctx, 0))
+				}
+				r.ok(r.queue.Close(r.ctx))
+				time.Sleep(3 * time.Second)
+				fill()
+				copies := r.records(func(c *commitlog.Record) bool { return string(c.Topic) == retryTopic })
+				r.ok(r.store.Close(r.ctx))
+				harms["repair skip"](r, &copies[1])
+				r.options.HoldDelayed = hold
+				r.openStore()
+				time.Sleep(time.Second)
+				r.expire()
+				r.ok(r.store.Close(r.ctx))
+				r.options.HoldDelayed = false
+				r.start()
+				r.jump(time.Minute)
+				require.ElementsMatch(r, []string{"a", "b", "c"}, r.drain())
+			})
+		})
+	}
+}
+
 func TestAParkedJobOutlivesTheLossOfItsCheckPoint(t *testing.T) {
 	for _, how := range []string{"repair skip", "recover skip"} {
 		bubble(t, func(r *rig) {

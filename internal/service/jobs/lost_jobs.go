@@ -31,7 +31,7 @@ func (s *Service) restoreLostJobs(ctx context.Context, t *groupTable, found *sca
 		losses = append(losses, hidden...)
 		for _, k := range slices.SortedFunc(maps.Keys(t.all()), compareKeys) {
 			g := t.group(k)
-			if err := g.exclusively(ctx, func() error { return g.replaceOuterCopies(ctx) }); err != nil {
+			if err := g.exclusively(ctx, func() error { return g.replaceSkippedCopies(ctx) }); err != nil {
 				return err
 			}
 		}
@@ -65,6 +65,9 @@ func (s *Service) atRisk(ctx context.Context, found *scan) (all []pops.Place, _ 
 	}
 	src := s.source()
 	defer src.Release()
+	if all, err = found.LostCopies(ctx, src); err != nil {
+		return nil, err
+	}
 	for _, lost := range slices.DeleteFunc(append(hidden, found.Lost...), found.IsRestored) {
 		loss, err := pops.Trace(ctx, src, lost)
 		if err != nil {
@@ -257,9 +260,9 @@ func (g *group) loseCopy(j *job) {
 	j.physical, j.since, j.condition = g.store.Reader().Dispatched(), g.store.Now(), lost
 }
 
-// replaceOuterCopies replaces the unread copies that a repair has skipped at the ends of a retry queue. They have no unit that
-// a worker could meet. The caller has the group exclusively.
-func (g *group) replaceOuterCopies(ctx context.Context) error {
+// replaceSkippedCopies replaces the unread copies that a repair has skipped. It cannot wait for a worker: at the ends of the queue
+// they have no unit that one could meet, and retention does not keep their originals. The caller has the group exclusively.
+func (g *group) replaceSkippedCopies(ctx context.Context) error {
 	gq, src := g.groupQueue(pops.QueueKey{From: pops.FromRetry}), g.source()
 	from, next := max(gq.next, src.Floor(gq.topic, gq.ID)), src.NextOffset(gq.topic, gq.ID)
 	_, logEnd := g.store.Reader().Bounds()
@@ -273,10 +276,23 @@ func (g *group) replaceOuterCopies(ctx context.Context) error {
 	if from < first && g.mayLackHeads() {
 		err = g.replaceRun(ctx, gq, from, first)
 	}
+	for at := max(from, first); at < end && err == nil; at++ {
+		gap := at
+		for at < end && isSkipped(src, gq, at) {
+			at++
+		}
+		err = g.replaceRun(ctx, gq, gap, at)
+	}
 	if err == nil && dispatched {
 		err = g.replaceRun(ctx, gq, max(from, end), next)
 	}
 	return err
+}
+
+// isSkipped reports whether a queue has a filler at an offset.
+func isSkipped(src source, gq *groupQueue, at int64) bool {
+	_, err := src.Unit(gq.topic, gq.ID, at)
+	return errors.Is(err, mappedfile.ErrOutOfRange)
 }
 
 // replaceRun replaces the lost copies between two queue offsets.
