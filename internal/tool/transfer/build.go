@@ -140,6 +140,7 @@ type builder struct {
 	topics      map[string]bool
 	prepared    map[int64]preparedPlace // by the old physical offset
 	halves      map[int64]int64         // the new physical offsets of the half messages, by the old ones
+	halvesAt    []int64                 // the new ones, ascending
 	nextNumber  int64                   // of a prepared message
 }
 
@@ -237,9 +238,17 @@ func (b *builder) place(ctx context.Context, r *Record) error {
 func (b *builder) linkHalf(r *Record) {
 	if halves.Is(&r.Record) {
 		b.halves[r.PhysicalOffset] = b.End
-	} else if at, ok := b.halves[r.PreparedTransactionOffset]; ok && halves.IsOutcome(&r.Record) {
+		b.halvesAt = append(b.halvesAt, b.End)
+		return
+	}
+	if !halves.IsOutcome(&r.Record) {
+		return
+	}
+	if at, ok := b.halves[r.PreparedTransactionOffset]; ok {
 		delete(b.halves, r.PreparedTransactionOffset)
 		r.PreparedTransactionOffset = at
+	} else if _, taken := slices.BinarySearch(b.halvesAt, r.PreparedTransactionOffset); taken {
+		r.PreparedTransactionOffset = b.End // its half message has expired, and another one now has that place
 	}
 }
 

@@ -107,3 +107,24 @@ func TestACommitWithoutItsOpMessageDoesNotReopenInAnImport(t *testing.T) {
 		})
 	}
 }
+
+func TestTheCommitOfAnExpiredHalfMessageEndsNoOtherInAnImport(t *testing.T) {
+	from := golden.TempDir(t)
+	using(t, from, func(s *rocketstore.Store) {
+		for _, body := range []string{"expired", "open"} {
+			_, err := s.Put(t.Context(), &message.Message{Topic: "T", BornTimestamp: 1, Body: []byte(body), Properties: "TRAN_MSG\x01true\x02PGROUP\x01shop\x02"})
+			require.NoError(t, err)
+		}
+		_, err := s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "shop", PreparedOffset: 0, Commit: true})
+		require.NoError(t, err)
+	})
+	lines, _ := exportOf(t, from, false)
+	using(t, imported(t, lines[1:3]), func(s *rocketstore.Store) { // the open one moves to the offset 0
+		open := 0
+		for _, err := range s.OpenTransactions(t.Context()) {
+			require.NoError(t, err)
+			open++
+		}
+		require.Equal(t, 1, open)
+	})
+}
