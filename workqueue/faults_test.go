@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 func TestAnAttemptWithAShortInvisibleTimeCountsAfterAKill(t *testing.T) {
@@ -148,5 +149,21 @@ func TestAnOldMarkHidesNoMessageInAQueueThatStartsAgain(t *testing.T) {
 		r.ok(r.disk.Remove("config/rocketstoreQueues.json"))
 		r.start("new")
 		r.expect("new", 1)
+	})
+}
+
+func TestAShortAttemptOfAJobThatHasWaitedInLineCountsAfterAKill(t *testing.T) {
+	bubble(t, func(r *rig) {
+		r.rules = workqueue.Options{OrderByKey: true, Invisible: 100 * time.Millisecond}
+		r.start()
+		r.putKeyed("a1", "a2")
+		first := r.receive(2)[0]
+		r.ok(first.Extend(r.ctx, time.Hour))
+		time.Sleep(2 * time.Second)
+		r.ok(first.Ack(r.ctx))
+		r.expect("a2", 1)
+		time.Sleep(2 * time.Second)
+		r.kill()
+		r.expect("a2", 2)
 	})
 }

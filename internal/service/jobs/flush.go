@@ -68,7 +68,7 @@ func (g *group) lacksRecord(j *job, closing bool) bool {
 		return false
 	case j.isUntouched() && inPlace: // the group's offset waits at it
 		return false
-	case closing, j.state != waiting, j.logged == notLogged:
+	case closing, j.state != waiting, j.logged == notLogged, j.logged == outdated:
 		return true
 	}
 	return lacksPoint && !j.comesAlone() // without a check point it would hold the offset back

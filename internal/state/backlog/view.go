@@ -101,13 +101,12 @@ func (v *View) OpenJobs(ctx context.Context, k pops.Key) (all []Work, _ error) {
 
 // StageOf returns the stage of an open job in a queue at a time, in ms.
 func StageOf(q pops.QueueKey, j *pops.Job, now int64) Stage {
-	hasTime := j.Recorded && j.Deadline > now
 	switch {
-	case j.Postponed && hasTime:
+	case j.Postponed:
 		return Failed
 	case j.Tries == 0 && q.From == pops.FromTopic, j.InLine() && !q.HasRetries():
 		return Released
-	case hasTime && !j.Failed:
+	case j.Recorded && !j.Failed && j.Deadline > now:
 		return InFlight
 	}
 	return Failed
