@@ -340,4 +340,5 @@ var rareMeetings = map[uint64]string{
 	30100480:  "an export, and an ordered job whose message was deleted by force",
 	32501278:  "a skip takes a record of the catalog, and a later recovery cuts a timer",
 	32501326:  "a reset to a time ends a job that was redriven after the deletion of its topic",
+	32600326:  "an ordered job with a check point runs out of time before its second tick, and the power is cut",
 }
