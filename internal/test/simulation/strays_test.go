@@ -376,6 +376,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		32300555: "a topic is deleted while a worker has a job whose message was deleted by force",
 		32403485: "an export of a queue that has lost its folder, and whose end only a trim still names",
 		32501575: "a skip takes a retry copy between two others, and TopicAge reaches its original before a worker comes",
+		32700055: "a deleted topic that had only a timer loses its folder, and another spelling of its name takes it",
 		32103791: "retention moves a job under a dispatch limit, and the job's time ends before its copy has a unit",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {

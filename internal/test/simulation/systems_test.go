@@ -48,7 +48,12 @@ func (w *world) putFolderless() {
 		topics = append(topics, "a|b", "NUL")
 	}
 	for _, r := range w.model.live() {
-		if s := w.model.sent[r.Flag]; s != nil && s.kind != recall && s.Topic != droppedQueue.topic {
+		s := w.model.sent[r.Flag]
+		if s == nil || s.kind == recall || s.Topic == droppedQueue.topic {
+			continue
+		}
+		mayBeFree := w.model.ends.unitsLost && r.PhysicalOffset < w.model.deletedAt(s.Topic) // a deleted topic needs no new folder
+		if !mayBeFree {
 			topics = append(topics, strings.ToUpper(s.Topic))
 		}
 	}
