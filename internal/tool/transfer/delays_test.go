@@ -111,20 +111,22 @@ func TestACommitWithoutItsOpMessageDoesNotReopenInAnImport(t *testing.T) {
 func TestTheCommitOfAnExpiredHalfMessageEndsNoOtherInAnImport(t *testing.T) {
 	from := golden.TempDir(t)
 	using(t, from, func(s *rocketstore.Store) {
-		for _, body := range []string{"expired", "open"} {
-			_, err := s.Put(t.Context(), &message.Message{Topic: "T", BornTimestamp: 1, Body: []byte(body), Properties: "TRAN_MSG\x01true\x02PGROUP\x01shop\x02"})
+		var places []int64
+		for _, body := range []string{"first", "expired", "moved"} {
+			half, err := s.Put(t.Context(), &message.Message{Topic: "T", BornTimestamp: 1, Body: []byte(body), Properties: "TRAN_MSG\x01true\x02PGROUP\x01shop\x02"})
 			require.NoError(t, err)
+			places = append(places, half.PhysicalOffset)
 		}
-		_, err := s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "shop", PreparedOffset: 0, Commit: true})
+		_, err := s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "shop", PreparedOffset: places[1], Number: 1, Commit: true})
 		require.NoError(t, err)
 	})
 	lines, _ := exportOf(t, from, false)
-	using(t, imported(t, lines[1:3]), func(s *rocketstore.Store) { // the open one moves to the offset 0
+	using(t, imported(t, []string{lines[0], lines[2], lines[3]}), func(s *rocketstore.Store) { // the third takes the place of the second
 		open := 0
 		for _, err := range s.OpenTransactions(t.Context()) {
 			require.NoError(t, err)
 			open++
 		}
-		require.Equal(t, 1, open)
+		require.Equal(t, 2, open)
 	})
 }
