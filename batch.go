@@ -247,10 +247,12 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 	if err := d.CheckAgain(b.rules); err != nil {
 		return nil, fmt.Errorf("a message of the batch: %w", err)
 	}
-	if err := b.admit(ctx, d); err != nil {
+	claim, err := b.admit(ctx, d)
+	defer s.retention.Size.Release(claim)
+	if err != nil {
 		return nil, err
 	}
-	err := s.removals.WithValues(ctx, d, b.values, func() error { return s.jobs.Commit(ctx, d, b.jobAcks) })
+	err = s.removals.WithValues(ctx, d, b.values, func() error { return s.jobs.Commit(ctx, d, b.jobAcks) })
 	stored, ok := d.Stored()
 	if !ok {
 		return nil, err
@@ -265,29 +267,62 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 	return results, err
 }
 
-// admit lets a batch that only acknowledges or deletes pass where a put is refused for lack of room.
-func (b *Batch) admit(ctx context.Context, d *batches.Draft) error {
+// admit lets a batch that only acknowledges or deletes pass where a put is refused for lack of room. It returns the room that it
+// has claimed, also with an error.
+func (b *Batch) admit(ctx context.Context, d *batches.Draft) (claim int64, err error) {
 	s, check := b.store, (*Store).checkAcceptsPuts
 	adds := b.puts+len(d.IDs) > 0 || slices.ContainsFunc(b.values, func(e catalog.Entry) bool { return e.Kind == catalog.SetValue })
 	if !adds {
 		check = (*Store).checkWritable
 		d.MayUse(reserve.Completing)
 	}
-	if err := check(s); err != nil {
-		return err
+	err = check(s)
+	if err == nil && adds {
+		claim, err = b.awaitRoom(ctx, d)
 	}
-	// Deletion waits for the jobs that a batch has claimed, and for a batch that writes values. So such a batch waits for room first.
-	holdsUpDeletion := jobs.HasAcks(b.jobAcks) || len(b.values) > 0
-	if adds && holdsUpDeletion {
-		if err := s.writer.AwaitRoom(ctx); err != nil {
-			return err
-		}
-		d.Admit()
+	if err != nil {
+		return claim, err
 	}
 	if ctx.Err() == nil && len(d.IDs) > 0 && s.writer.Uncounted() {
-		return s.waitReadable(ctx) // the ids in another log's records are known only from dispatch
+		return claim, s.waitReadable(ctx) // the ids in another log's records are known only from dispatch
 	}
-	return ctx.Err()
+	return claim, ctx.Err()
+}
+
+// awaitRoom admits a batch that deletion may wait for, before it claims its jobs or writes its values. It also lets a group pass
+// that fills the store: if the results of its work were refused, it could never catch up.
+func (b *Batch) awaitRoom(ctx context.Context, d *batches.Draft) (claim int64, err error) {
+	if len(b.values)+len(d.Offsets) == 0 && !jobs.HasAcks(b.jobAcks) {
+		if len(d.IDs) > 0 { // another batch may wait for these ids while it has room. A refusal comes later, because ErrDuplicate outranks it
+			claim, _ = b.store.writer.AwaitRoom(ctx, d.Change(), 0)
+		}
+		return claim, nil
+	}
+	if !b.advancesHolder(d) {
+		values := int64(0)
+		for i := range b.values {
+			values += b.values[i].Size()
+		}
+		claim, err = b.store.writer.AwaitRoom(ctx, d.Change(), values)
+	}
+	if err != nil && !b.advancesHolder(d) {
+		return 0, err
+	}
+	d.Admit()
+	return claim, nil
+}
+
+// advancesHolder reports whether the batch finishes a message of a group for which puts are refused.
+func (b *Batch) advancesHolder(d *batches.Draft) bool {
+	size := &b.store.retention.Size
+	if size.Err() == nil {
+		return false
+	}
+	advances := func(o batchlog.Offset) bool {
+		at, _ := b.store.progress.Offset(o.Topic, o.Group, o.QueueID)
+		return o.Offset > at && size.IsHeldBy(o.Topic+"@"+o.Group)
+	}
+	return slices.ContainsFunc(d.Offsets, advances) || jobs.Finishes(b.jobAcks, size.IsHeldBy)
 }
 
 // checkPlace refuses a queue offset that no message can have.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -51,6 +52,7 @@ func (s *Store) DeleteTopic(ctx context.Context, topic string) error {
 	}
 	err := s.compactor.Delete(ctx, topic, func() error { return s.remove(ctx, checkPlace(topic, 0, 0), topic, write) })
 	if err == nil {
+		s.groups.Missed.Forget(func(k pops.Key) bool { return k.Topic == topic })
 		err = s.jobs.Unlist(ctx, topic)
 	}
 	if err != nil {

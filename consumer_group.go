@@ -37,6 +37,9 @@ type GroupStatus struct {
 	Paused bool
 	Rate   float64 // messages per second; 0 is no limit
 	Queues []GroupQueue
+	// Missed counts the messages that retention took before the group had finished them. It only grows, until the group or the topic
+	// is deleted. Messages that [Store.Trim] or compaction has removed do not count, and neither do dead letters.
+	Missed int64
 }
 
 // GroupQueue is a group's place in one queue.
@@ -60,7 +63,7 @@ func (g ConsumerGroup) Status(ctx context.Context, topic string) (GroupStatus, e
 	}
 	s := &all[0]
 	rules, err := owner.Rules(g.name)
-	status := GroupStatus{s.Unread, s.InFlight, s.Retrying, s.DeadLetters, s.Oldest, rules.Paused, rules.Rate, nil}
+	status := GroupStatus{s.Unread, s.InFlight, s.Retrying, s.DeadLetters, s.Oldest, rules.Paused, rules.Rate, nil, s.Missed}
 	for _, q := range s.Queues {
 		status.Queues = append(status.Queues, GroupQueue{q.ID, q.Unfinished})
 	}

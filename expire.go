@@ -20,7 +20,7 @@ type ExpireOptions struct {
 	// Files limits the number of commit log segments to delete. Default: no limit.
 	Files int
 	// Force also deletes segments with delayed messages that still wait, or with open transactions. Those messages are lost.
-	// So are, at the next opening, the ids of batches in the deleted segments.
+	// So are, at the next opening, the ids of batches that cannot move. It also overrides KeepUnconsumed and RefuseWhenFull.
 	Force bool
 	// DryRun only reports what would be deleted. It also works on a read-only store. It does not foresee the trims of
 	// Retention.TopicAge.
@@ -44,7 +44,7 @@ type Owed struct {
 	Delayed      int64 // they wait for a delay level, or in the timer, as the check points of jobs do too
 	Transactions int64 // they are neither committed nor rolled back
 	IDs          int64 // of [Batch.IfNew], within [Options].DedupWindow
-	Jobs         int64 // of work queues and POP: in flight, or waiting for another attempt
+	Jobs         int64 // of work queues and POP: in flight, waiting for another attempt, or dead under [Retention].RefuseWhenFull
 }
 
 // ExpiredFile is one deleted file.
@@ -56,7 +56,7 @@ type ExpiredFile struct {
 // Expire deletes the oldest commit log segments, at any hour, and stops at the first segment that is not due or has
 // [Owed] messages. Then it deletes the queue, index and transaction files that refer only to deleted records, and removes
 // empty queues. A segment that removals have emptied is always due, and [Retention].TopicAge and KeepUnconsumed apply.
-// Waiting timers, open jobs and values are first written again at the end of the log, unless the store has [Options].HoldDelayed.
+// Timers, jobs, ids and values are first written again at the end of the log, unless the store has [Options].HoldDelayed.
 //
 // The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until
 // they are released. A crash at any point is safe. If ctx ends, the result lists what was deleted so far.

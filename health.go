@@ -24,8 +24,8 @@ func (s *Store) Err() error {
 	if err := s.log.Queue().Err(); err != nil {
 		return err
 	}
-	err := cmp.Or(s.checkRefuseRatio(), s.reserve.Err(), s.retention.Size.Err(s.log.Queue().Written()))
-	return cmp.Or(s.retention.Explain(err), s.writer.MappingErr())
+	err := cmp.Or(s.checkRefuseRatio(), s.reserve.Err())
+	return cmp.Or(s.retention.Explain(err), s.retention.Size.Err(), s.writer.MappingErr())
 }
 
 // watchEvery is the interval at which the store looks for its newest log files.
@@ -53,9 +53,6 @@ func (s *Store) checkAcceptsPuts() error {
 	}
 	if err := s.reserve.Admit(); err != nil && s.writer.Propose == nil { // a group decides by its majority
 		return s.retention.Explain(err)
-	}
-	if s.retention.Rules().MaxDisk > 0 {
-		s.retention.AwaitNewQueues()
 	}
 	return nil
 }

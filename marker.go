@@ -33,7 +33,8 @@ func (s *Store) formatVersion() int {
 // is appended until it succeeds. The caller holds checkpointer.markerMu.
 func (s *Store) writeMarker(m *config.Marker) error {
 	s.checkpoints.latest, s.checkpoints.behind = m, true
-	m.KeepUnconsumed = s.retention.Rules().KeepUnconsumed
+	rules := s.retention.Rules()
+	m.KeepUnconsumed, m.RefuseWhenFull = rules.KeepUnconsumed, rules.RefuseWhenFull
 	s.boundLogStart(m)
 	err := s.saveState(func() error { return config.SaveMarker[mappedfile.File](s.fsys, m) })
 	if errors.Is(err, ErrDiskFull) {

@@ -150,6 +150,7 @@ func (s *opener) review(ctx context.Context) error {
 	if err := s.reviewEnds(); err != nil {
 		return err
 	}
+	s.reviewMissed()
 	if err := s.services.review(ctx, s.unsettled()); err != nil || s.opts.ReadOnly {
 		return err
 	}

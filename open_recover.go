@@ -103,7 +103,7 @@ func (s *opener) createWriter() {
 	s.progress.Postponed = &s.postponed
 	s.writer = &write.Writer{
 		Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress,
-		Reserve: s.reserve, Size: &s.retention.Size, Postponed: &s.postponed, Logger: s.opts.Logger,
+		Reserve: s.reserve, Size: &s.retention.Size, Postponed: &s.postponed, Logger: s.opts.Logger, MakesRoom: s.deletesKeys,
 	}
 	s.maxMessageSize.Store(s.opts.MaxMessageSize)
 	s.role.configure(s.writer)

@@ -45,7 +45,8 @@ type Options struct {
 	// The sizes are fixed when a store is created. Zero means the size of the existing files, or RocketMQ's default
 	// for a new store. A size that contradicts the files is an error that matches [ErrOptions].
 
-	// SegmentSize is the length of a commit log segment in bytes. Default 1 GiB. Java: mapedFileSizeCommitLog.
+	// SegmentSize is the length of a commit log segment in bytes. Default 1 GiB, or less under [Retention].MaxDisk and on a
+	// volume of less than 2 GiB. Java: mapedFileSizeCommitLog.
 	SegmentSize int64
 	// QueueSegmentSize is the length of a consume queue file in bytes, rounded up to a multiple of 20. Default 6,000,000.
 	QueueSegmentSize int64

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -84,11 +86,31 @@ func (s *Store) GroupOffsets(topic, group string) map[int32]int64 {
 	return s.progress.GroupOffsets(topic, group)
 }
 
-// ForgetConsumerOffsets removes the offsets for which forget returns true, except the store's own.
+// ForgetConsumerOffsets removes the offsets for which forget returns true, except the store's own. A group's offsets in its retry
+// topics go with those in their topic, so that they keep nothing from retention.
 // The change is saved like one made by [Store.SetConsumerOffset]. forget may call the store. [ConsumerGroup.Delete] also ends
 // jobs and retries.
 func (s *Store) ForgetConsumerOffsets(forget func(topic, group string) bool) {
-	s.progress.Forget(forget)
+	gone := map[pops.Key]bool{}
+	s.progress.Forget(func(topic, group string) bool {
+		k := pops.Key{Topic: topic, Name: group}
+		gone[k] = forget(topic, group)
+		return gone[k]
+	})
+	s.groups.Missed.Forget(func(k pops.Key) bool { return gone[k] })
+	keepsTopic, losesTopic := map[string]bool{}, map[string]bool{}
+	for k, forgotten := range gone {
+		if !strings.HasPrefix(k.Topic, names.RetryPrefix) {
+			keepsTopic[k.Name], losesTopic[k.Name] = keepsTopic[k.Name] || !forgotten, losesTopic[k.Name] || forgotten
+		}
+	}
+	s.progress.Forget(func(topic, group string) bool {
+		k, from := pops.KeyOf(topic, group)
+		if from != pops.FromTopic {
+			return gone[k]
+		}
+		return k == k.Pulled() && losesTopic[group] && !keepsTopic[group] // pull consumers have one retry topic for all
+	})
 }
 
 // DelayOffsets returns, for each delay level, the queue offset in the schedule topic up to which it is delivered.
@@ -126,6 +148,7 @@ func (s *Store) saveProgress() error {
 
 // saveOffsets saves the progress as it is.
 func (s *Store) saveOffsets() error {
+	s.saveMissed() // first, because an offset that has read on no longer shows a loss
 	return s.saveState(func() error { return s.progress.Save(s.fsys, s.log) })
 }
 

@@ -3,10 +3,8 @@ package rocketstore
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -138,31 +136,5 @@ func (s *Store) put(ctx context.Context, m *message.Message, a *putProperties, r
 		}
 		m = &waiting
 	}
-	err := s.writer.Put(ctx, m, a.waits(), (*change.Result)(res))
-	if err != nil && errors.Is(err, change.ErrMaxDisk) && s.deletesKey(ctx, m) {
-		return s.putDeletion(ctx, m, a.waits(), res)
-	}
-	return err
-}
-
-// deletesKey reports whether a message deletes a key that a compacted topic has.
-func (s *Store) deletesKey(ctx context.Context, m *message.Message) bool {
-	if len(m.Body) > 0 || !s.compactor.Has(m.Topic) {
-		return false
-	}
-	last, ok, _ := s.Last(ctx, m.Topic, m.QueueID, m.Property(message.PropertyKeys)) // after a failure the refusal stands
-	return ok && len(last.Body) > 0
-}
-
-// putDeletion stores such a message even at MaxDisk, because it makes room.
-func (s *Store) putDeletion(ctx context.Context, m *message.Message, wait bool, res *PutResult) error {
-	c := s.encoder.NewChange()
-	defer c.Release()
-	if err := c.Add(s.encoder.WithoutTransaction(m), s.queues.Lookup(m.Topic, m.QueueID)); err != nil {
-		return err
-	}
-	c.Wait, c.Reserve = wait, reserve.Completing
-	err := s.writer.Apply(ctx, c)
-	*res = PutResult(c.Result(0))
-	return err
+	return s.writer.Put(ctx, m, a.waits(), (*change.Result)(res))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/timer"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -129,4 +130,25 @@ func (s *Store) setLimits(ctx context.Context, l inside.Limits) {
 	s.maxMessageSize.Store(l.MessageSize)
 	_ = s.waitWritten(ctx) // while dispatch is stalled, the last transactions count as new
 	s.engine.SetLimits(l.Checks)
+}
+
+// deletesKeys reports whether a change only deletes keys of compacted topics, and at least one that exists. That makes room.
+func (s *Store) deletesKeys(ctx context.Context, c *change.Change) bool {
+	found := false
+	for rest := c.Records; len(rest) > 0; rest = rest[change.RecordSize(rest):] {
+		r, err := commitlog.Decode(rest)
+		topic := string(r.Topic)
+		if topic == names.BatchTopic {
+			continue
+		}
+		if err != nil || len(r.Body) > 0 || !s.compactor.Has(topic) {
+			return false
+		}
+		if !found {
+			key := message.Lookup(r.Properties, message.PropertyKeys)
+			last, ok, _ := s.Last(ctx, topic, r.QueueID, string(key)) // after a failure the refusal stands
+			found = ok && len(last.Body) > 0
+		}
+	}
+	return found
 }

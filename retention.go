@@ -20,7 +20,8 @@ import (
 // the segment that is being written.
 //
 // It also stops at a segment with anything [Owed], such as a delayed message that still waits, and logs that once.
-// Only ForceRatio overrides this. Waiting timers are written again at the end of the log instead.
+// Only ForceRatio overrides this. Timers, jobs and the ids of batches are written again at the end of the log instead,
+// unless they fill most of it.
 type Retention struct {
 	// MaxAge is how long a segment is kept after the store time of its youngest record, whatever the date of the file.
 	// 0 means no limit. Java: fileReservedTime, 72 h.
@@ -35,6 +36,8 @@ type Retention struct {
 	MaxBytes int64
 	// MaxDisk limits the disk space of the whole directory, in bytes. 0 means no limit. It deletes what MaxBytes may, at once and
 	// at any pace. If that is not enough, puts fail with [ErrDiskFull]; what is [Owed] is still delivered.
+	// No put is refused while timers, jobs, ids, values, compacted topics and the files of queues take at most a third of it, unless
+	// something that cannot move holds the oldest segment. [Store.Err] names that.
 	//
 	// A new store chooses the sizes of its files to fit, unless the options give them. A segment then has up to a sixteenth of
 	// the limit, and a message must fit into one. Open refuses a limit that the sizes cannot meet, and names the smallest.
@@ -45,9 +48,15 @@ type Retention struct {
 	// [Store.Value]. It is not asked about compacted topics. It runs under retention's lock, so it must not change or close the store.
 	TopicAge func(topic string) time.Duration
 	// KeepUnconsumed keeps a message past MaxAge and TopicAge until every group with an offset in its topic has passed it.
-	// MaxBytes, MaxDisk and the ratios still delete it, and log that.
+	// MaxBytes, MaxDisk and the ratios still delete it, unless RefuseWhenFull is set. [GroupStatus].Missed counts those messages.
 	// Opening for writing records the value in the store, and storectl obeys it.
 	KeepUnconsumed bool
+	// RefuseWhenFull gives back pressure. MaxBytes, MaxDisk and DiskRatio then keep a message until every group with an offset in
+	// its topic has finished it. At MaxBytes or MaxDisk, puts fail with [ErrDiskFull] instead, and [Store.Err] names the groups.
+	// A [Batch] that finishes a message of such a group is still stored. Only ForceRatio and ExpireOptions.Force override it.
+	// Dead letters stay too, until they are redriven, cancelled or older than MaxAge; retention writes them again as it does jobs.
+	// It implies KeepUnconsumed, and is recorded in the same way.
+	RefuseWhenFull bool
 	// IgnoreUploads lets the rules delete messages that RocketMQ has yet to upload to tiered storage. Set it once RocketMQ will
 	// not return: it destroys the tiered copy of a queue whose next message is gone.
 	IgnoreUploads bool
@@ -72,7 +81,8 @@ type Retention struct {
 	// Interval is the pause between deleting two segments. Default 100 ms. Java: deleteCommitLogFilesInterval.
 	Interval time.Duration
 	// KeepQueues keeps the last file of a queue whose records are all deleted. By default such queues are removed once an
-	// hour, and those of deleted topics at once. They continue at their old offset with the next message. A real broker
+	// hour, or when MaxDisk needs the room, and those of deleted topics at once.
+	// They continue at their old offset with the next message. A real broker
 	// restarts them at 0, as it does after its own cleanup.
 	KeepQueues bool
 	// OnDelete receives the deleted files and folders after each step, as paths in the store.
@@ -114,7 +124,7 @@ func (s *Store) SetRetention(ctx context.Context, r Retention) error {
 		if s.closed.Load() {
 			return ErrClosed
 		}
-		if rules.KeepUnconsumed != old.KeepUnconsumed {
+		if rules.KeepUnconsumed != old.KeepUnconsumed || rules.RefuseWhenFull != old.RefuseWhenFull {
 			if err := s.jobs.SubscribeAll(ctx); err != nil {
 				return err
 			}

@@ -22,6 +22,8 @@ type role interface {
 	shareOffsets() error
 	// sharesTables reports whether others than the store may write the tables of config/.
 	sharesTables() bool
+	// choosesSizes reports whether a new store may fit its files to its own volume.
+	choosesSizes() bool
 	// membership returns nil unless a group decides which topics are compacted.
 	membership() *compactor.Membership
 	// allowExpiry returns nil once the log before a physical offset may be deleted.

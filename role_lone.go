@@ -74,6 +74,8 @@ func (r loneRole) shareOffsets() error { return nil }
 
 func (r loneRole) sharesTables() bool { return len(r.store.opts.Tables) > 0 }
 
+func (r loneRole) choosesSizes() bool { return true }
+
 func (r loneRole) allowExpiry(int64) error { return nil }
 
 func (r loneRole) configure(w *write.Writer) {

@@ -80,6 +80,8 @@ func (r *memberRole) leads() bool { return r.leading.Load() }
 
 func (r *memberRole) checkDir(mappedfile.FS) error { return nil }
 
+func (r *memberRole) choosesSizes() bool { return false }
+
 func (r *memberRole) allowExpiry(before int64) error {
 	if err := r.replicator.Expire(before); err != nil {
 		return err

@@ -29,16 +29,18 @@ func (s *opener) createServices() error {
 	s.delays = delay.New(store, delay.Options{
 		Deriver: s.deriver, Hold: s.opts.HoldDelayed, Refusal: s.checkWritable, Ended: s.hasEnded, Logger: s.opts.Logger,
 	})
-	s.batches = batches.New(store, s.opts.DedupWindow, s.opts.Logger)
+	holds := func() bool { return s.opts.HoldDelayed || s.followsMaster() }
+	s.batches = batches.New(store, batches.Options{Window: s.opts.DedupWindow, Hold: holds, Refusal: s.checkWritable, Sync: s.syncLog, Logger: s.opts.Logger})
 	s.removals = removals.New(store, removals.Options{
 		FS: s.fsys, Batches: s.batches, ReadOnly: s.opts.ReadOnly, Widen: s.widen, OffsetAt: s.offsetAt, Logger: s.opts.Logger,
-		Reserve: s.reserve, Refusal: s.checkWritable, Hold: func() bool { return s.opts.HoldDelayed || s.followsMaster() },
+		Reserve: s.reserve, Refusal: s.checkWritable, Hold: holds,
 	})
 	s.dispatch.Visibility.OnTrailer, s.dispatch.Visibility.OnPass = s.batches.CatchUp, s.removals.CatchUp
 	last, _ := s.log.Peek(s.report.LastRecord) // without it, the timers search the log
 	s.timers = timer.New(store, timer.Options{
 		FS: s.fsys, Batches: s.batches, Hold: s.opts.HoldDelayed, Refusal: s.checkWritable, Copies: s.writer.IsCopy,
-		Sync: s.syncLog, LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
+		AwaitDeletion: s.retention.Size.AwaitDeletion, Sync: s.syncLog,
+		LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
 	if s.tx == nil {
 		halves := halftx.New(store, halftx.Options{Checks: checks, ReadOnly: s.opts.ReadOnly, Hold: s.opts.HoldDelayed})

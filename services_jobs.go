@@ -5,9 +5,11 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
 	"github.com/rocketstore/rocketstore/internal/service/groups"
@@ -26,8 +28,12 @@ func (s *Store) createJobs() {
 		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Throttle: s.groups.Throttle, RealClock: s.opts.Now == nil, IsCopy: s.writer.IsCopy,
 		Advancing: s.advancing,
 	})
-	s.dispatch.Tails.OnGrowth, s.progress.OnChange, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackOffset, s.jobs.TrackRemoval
-	s.groups.Jobs = s.jobs
+	s.dispatch.Tails.OnGrowth, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackRemoval
+	s.progress.OnChange = func(topic, group string, id int32) {
+		s.jobs.TrackOffset(topic, group, id)
+		s.retention.Size.Doubt()
+	}
+	s.groups.Jobs, s.groups.Missed = s.jobs, s.loadMissed()
 	if s.role.sharesTables() { // the consumers of any other store can read all queues
 		s.encoder.Reroute = s.groups.ReadQueue
 	}
@@ -67,6 +73,15 @@ func (s jobsStore) Durably(ctx context.Context, write func() error) error {
 }
 
 func (s jobsStore) SaveVersion() error { return s.store.saveVersion() }
+
+func (s jobsStore) AwaitRoom(ctx context.Context, short *change.RoomError) error {
+	return s.store.retention.Size.AwaitRoomFor(ctx, short)
+}
+
+func (s jobsStore) KeepsLetters() (keeps bool, maxAge time.Duration) {
+	rules := s.store.retention.Rules()
+	return rules.RefuseWhenFull, rules.MaxAge
+}
 
 func (s jobsStore) SyncLog() error { return s.store.syncLog() }
 

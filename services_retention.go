@@ -28,7 +28,7 @@ func (s *Store) attachRetention() {
 	for _, h := range s.services {
 		holders = append(holders, h)
 	}
-	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, boundsHolder{store: s})
+	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, boundsHolder{store: s}, &missedHolder{store: s})
 	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Reserve: s.reserve, Holders: holders})
 }
 
@@ -64,6 +64,10 @@ func (r retainedStore) SpentEnd() int64 { return r.store.removals.SpentEnd(r.sto
 
 func (r retainedStore) FirstUnconsumed() (int64, string) { return r.store.removals.FirstUnconsumed() }
 
+func (r retainedStore) Laggards(before int64) []string { return r.store.removals.Laggards(before) }
+
+func (r retainedStore) PublishOffsets(ctx context.Context) { r.store.jobs.PublishOffsets(ctx) }
+
 func (r retainedStore) PassBlocked(ctx context.Context, before int64) {
 	r.store.jobs.PassBlocked(ctx, before)
 }
@@ -90,7 +94,7 @@ func (r retainedStore) TrimAged(ctx context.Context) error {
 			limit = min(limit, u.Offset)
 		}
 		return limit
-	})
+	}, s.countTrims)
 }
 
 func (r retainedStore) InLog(q *consumequeue.Queue) (first, end int64) { return r.store.inLog(q) }

@@ -62,7 +62,7 @@ func (s *opener) chooseShape() error {
 		return err
 	}
 	if id.Empty { // a store without messages may change its sizes
-		if err := s.fitSizes(); err != nil {
+		if err := s.fitSizes(marker); err != nil {
 			return err
 		}
 		o := &s.opts
@@ -83,6 +83,7 @@ func (s *opener) chooseShape() error {
 	}
 	if s.obeysMarker && marker.KeepUnconsumed {
 		s.opts.Retention.KeepUnconsumed = true
+		s.opts.Retention.RefuseWhenFull = s.opts.Retention.RefuseWhenFull || marker.RefuseWhenFull
 	}
 	s.lastStop, s.shape.positions = marker.Clean, derive.PositionsOf(s.fsys, marker.Clean)
 	if s.shape.positions != nil && s.ignoreIndexMark {

@@ -1,25 +1,43 @@
 package rocketstore
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// fitSizes chooses the sizes that the options leave open, so that a new store fits into [Retention].MaxDisk.
-func (s *opener) fitSizes() error {
+// fitSizes chooses the sizes that the options leave open, so that a new store fits into [Retention].MaxDisk or a small volume.
+func (s *opener) fitSizes(marker *config.Marker) error {
 	o := &s.opts
-	if o.Retention.MaxDisk == 0 {
-		return nil
-	}
 	given := s.withUses(retention.Sizes{
 		Segment: o.SegmentSize, Queue: o.QueueSegmentSize, State: o.StateSegmentSize, Redo: o.RedoSegmentSize, IndexSlots: o.IndexSlots, IndexEntries: o.IndexEntries,
 	})
-	z := given.Fit(o.Retention.MaxDisk)
+	z := given
+	if o.Retention.MaxDisk > 0 {
+		z = given.Fit(o.Retention.MaxDisk)
+	} else if volume, small := s.smallVolume(marker); small {
+		z = given.FitVolume(volume, int64(cmp.Or(o.MaxMessageSize, s.dialect.MaxMessageSize)))
+	}
 	o.SegmentSize, o.QueueSegmentSize, o.StateSegmentSize, o.RedoSegmentSize, o.IndexSlots, o.IndexEntries = z.Segment, z.Queue, z.State, z.Redo, z.IndexSlots, z.IndexEntries
 	return s.checkLimit(given)
+}
+
+// smallVolume returns the size of the log's volume, if that should decide the sizes of a new store. A copy and a member of a group
+// must have the sizes of the others.
+func (s *opener) smallVolume(marker *config.Marker) (bytes int64, small bool) {
+	o := &s.opts
+	hasSize := o.SegmentSize != 0 || marker.SegmentSize != 0
+	if hasSize || o.ReadOnly || o.HoldDelayed || !s.role.choosesSizes() {
+		return 0, false
+	}
+	u, err := mappedfile.FolderUsage(s.fsys, recovery.CommitLogDir)
+	return u.Total, err == nil && u.Total < 2*defaultSegment
 }
 
 // compactionSegment is the default length of a compaction log's file.
@@ -52,7 +70,7 @@ func (s *Store) withUses(z retention.Sizes) retention.Sizes {
 }
 
 func (s *opener) checkLimit(z retention.Sizes) error {
-	if s.opts.ReadOnly {
+	if s.opts.ReadOnly || s.opts.Retention.MaxDisk == 0 {
 		return nil
 	}
 	return checkMaxDisk(s.opts.Retention.MaxDisk, z)

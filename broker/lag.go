@@ -23,6 +23,8 @@ type Lag struct {
 type Backlog struct {
 	Lag
 	Unread, InFlight, Retrying int64
+	// Missed is no part of the lag: retention has taken those messages.
+	Missed int64
 }
 
 // Backlogs returns the backlog of each group on each topic for which it has offsets or jobs. The error is the context's or
@@ -34,7 +36,7 @@ func (b *Broker) Backlogs(ctx context.Context) ([]Backlog, error) {
 	}
 	var list []Backlog
 	for _, s := range all {
-		list = append(list, Backlog{Lag{s.Name, s.Topic, s.Lag(), s.Oldest}, s.Unread, s.InFlight, s.Retrying})
+		list = append(list, Backlog{Lag{s.Name, s.Topic, s.Lag(), s.Oldest}, s.Unread, s.InFlight, s.Retrying, s.Missed})
 	}
 	return list, nil
 }

@@ -81,9 +81,17 @@ func TestMaxDiskLetsTheStoreChooseTheSizesThatAreNotSet(t *testing.T) {
 func TestOnlyTheSettingChangesTheRecordedKeepUnconsumedUnderStorectl(t *testing.T) {
 	base := small("4.9")
 	for _, step := range []struct {
-		text string
-		want bool
-	}{{"keepUnconsumed=true", true}, {"", true}, {"keepUnconsumed=false", false}, {"", false}} {
+		text          string
+		want, refuses bool
+	}{
+		{"keepUnconsumed=true", true, false},
+		{"", true, false},
+		{"keepUnconsumed=false", false, false},
+		{"", false, false},
+		{"refuseWhenFull=true", true, true},
+		{"", true, true},
+		{"keepUnconsumed=true", true, false},
+	} {
 		o := base
 		_, err := o.SetProperties(step.text)
 		require.NoError(t, err)
@@ -93,5 +101,6 @@ func TestOnlyTheSettingChangesTheRecordedKeepUnconsumedUnderStorectl(t *testing.
 		marker, err := config.LoadMarker[mappedfile.File](o.Store.FS)
 		require.NoError(t, err)
 		require.Equal(t, step.want, marker.KeepUnconsumed, step.text)
+		require.Equal(t, step.refuses, marker.RefuseWhenFull, step.text)
 	}
 }

@@ -71,10 +71,11 @@ func fillRatios(r *rocketstore.Retention) {
 // keepUnconsumedSetting returns keepUnconsumed. An empty value leaves the rule to the store's marker, if storectl runs the broker.
 func keepUnconsumedSetting() setting {
 	return setting{Name: "keepUnconsumed", Get: func(o *Options) string {
-		if !o.keepNamed && !o.Store.Retention.KeepUnconsumed {
+		keeps := o.Store.Retention.KeepUnconsumed || o.Store.Retention.RefuseWhenFull
+		if !o.keepNamed && !keeps {
 			return ""
 		}
-		return strconv.FormatBool(o.Store.Retention.KeepUnconsumed)
+		return strconv.FormatBool(keeps)
 	}, Set: func(o *Options, v string) (err error) {
 		if o.keepNamed = v != ""; o.keepNamed {
 			o.Store.Retention.KeepUnconsumed, err = properties.ParseSwitch(v)

@@ -208,6 +208,7 @@ func storeSettings() []setting {
 		properties.Time("deleteCommitLogFilesInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Interval }),
 		properties.Time("cleanResourceInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.Store.Retention.Every }),
 		keepUnconsumedSetting(),
+		properties.Bool("refuseWhenFull", false, func(o *Options) *bool { return &o.Store.Retention.RefuseWhenFull }),
 		properties.Number("maxDisk", 1, maxInt64, func(o *Options) *int64 { return &o.Store.Retention.MaxDisk }),
 		properties.Number("deleteFileBatchMax", 1, maxInt32, func(o *Options) *int { return &o.Store.Retention.FilesPerRound }),
 	}

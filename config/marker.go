@@ -36,6 +36,8 @@ type Marker struct {
 
 	// KeepUnconsumed is that rule of retention, as the store's program has last set it. Tools obey it.
 	KeepUnconsumed bool `json:"keepUnconsumed,omitempty"`
+	// RefuseWhenFull is recorded in the same way.
+	RefuseWhenFull bool `json:"refuseWhenFull,omitempty"`
 
 	// The lengths in bytes that were chosen for the files of compaction logs, or 0. Existing files may have the default lengths instead.
 	CompactionLogSize   int64 `json:"compactionLogSize,omitempty"`

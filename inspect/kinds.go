@@ -110,6 +110,8 @@ const (
 	// OffsetBeyond: the stored offset of a group or delay level is past the end of its queue. For a group, the text
 	// says what the next opening does. The offsets of a follower may rightly be ahead.
 	OffsetBeyond Kind = finding.OffsetBeyond
+	// MissedMessages: retention has deleted messages before a group had finished them.
+	MissedMessages Kind = finding.MissedMessages
 	// OffsetBefore: a stored offset is before the queue's first record.
 	OffsetBefore Kind = finding.OffsetBefore
 	// MissingConfig: a broker wrote the store, but config or its topics.json is missing.

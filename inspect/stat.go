@@ -89,6 +89,8 @@ type IndexUse = stat.IndexUse
 //	Lag      int64
 //	InFlight int64
 //	Retrying int64
+//	// Missed counts the messages that retention took before the group had finished them. They are no part of Lag.
+//	Missed int64
 type GroupLag = stat.GroupLag
 
 // Stat describes what uses the space in a store. Topics, ByQueue and Tags are sorted by bytes, largest first.

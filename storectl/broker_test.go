@@ -69,6 +69,7 @@ func TestBrokerServesAndStopsOnSIGTERM(t *testing.T) {
 	require.Equal(t, "ok\n", http.get("/readyz"))
 	metrics := http.get("/metrics")
 	require.Contains(t, metrics, "\nrocketstore_broker_consumer_lag_messages{group=\"CG\",topic=\"T\"} 1\n")
+	require.Contains(t, metrics, "\nrocketstore_broker_consumer_missed_messages_total{group=\"CG\",topic=\"T\"} 0\n")
 	require.Contains(t, metrics, "\nrocketstore_broker_consumer_oldest_seconds{group=\"CG\",topic=\"T\"} ")
 	require.Contains(t, metrics, "\nrocketstore_broker_messages_sent_total 1\n")
 	require.Contains(t, metrics, "\nrocketstore_broker_put_seconds_count 1\n")

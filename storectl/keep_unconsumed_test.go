@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -61,6 +62,43 @@ func TestExpireObeysTheRecordedKeepUnconsumed(t *testing.T) {
 	require.Contains(t, expire("snapshot", "--force"), "the log begins at 8192")
 	withProgram(t, at("store"), false)
 	require.Contains(t, expire("store"), "the log begins at 8192")
+}
+
+func TestExpireObeysTheRecordedRefuseWhenFull(t *testing.T) {
+	dir := golden.TempDir(t)
+	withProgram(t, dir, true)
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Retention: rocketstore.Retention{RefuseWhenFull: true}})
+	require.NoError(t, err)
+	require.NoError(t, s.Close(t.Context()))
+	for range 2 {
+		require.Contains(t, exits(t, 0, "expire", dir, "--max-bytes=1"), "stay until T@slow has consumed them")
+	}
+	require.Contains(t, exits(t, 0, "expire", dir, "--max-bytes=1", "--force"), "the log begins at 8192")
+}
+
+func TestEachVerbShowsTheMessagesThatAGroupHasMissed(t *testing.T) {
+	for name, remove := range map[string]func(dir string){
+		"by retention": func(dir string) { exits(t, 0, "expire", dir, "--older-than=1h") },
+		"by hand": func(dir string) {
+			for _, start := range []int64{0, 4096} {
+				require.NoError(t, os.Remove(filepath.Join(dir, "commitlog", mappedfile.SegmentName(start))))
+			}
+		},
+	} {
+		dir := golden.TempDir(t)
+		withProgram(t, dir, false)
+		remove(dir)
+		for range 2 {
+			require.Contains(t, exits(t, 0, "check", dir, "--all"), "group slow has missed 4 messages of T", name)
+			require.Contains(t, exits(t, 0, "group", "status", dir, "--group", "slow"), "slow has missed 4 messages of T", name)
+			require.Regexp(t, `MISSED\nslow +T .* 4\n`, exits(t, 0, "top", dir, "--by", "lag"), name)
+			require.Regexp(t, `"missed": ?4`, exits(t, 0, "stat", dir, "--json"), name)
+			s, err := rocketstore.Open(dir, nil)
+			require.NoError(t, err)
+			s.SetConsumerOffset("T", "slow", 0, 6)
+			require.NoError(t, s.Close(t.Context()))
+		}
+	}
 }
 
 func TestIdentifyNamesTheSettingThatTheOffsetsNeed(t *testing.T) {

@@ -23,7 +23,7 @@ func open(ctx context.Context, dir string) (*rocketstore.Store, error) {
 		SegmentSize: 16 << 20,    // the unit in which the disk is freed
 		NoIndex:     true,        // unless you search by key
 		LockWait:    time.Minute, // in a deployment, the old process may still be stopping
-		Retention:   rocketstore.Retention{MaxAge: 72 * time.Hour, MaxBytes: 10 << 30, KeepUnconsumed: true},
+		Retention:   rocketstore.Retention{MaxAge: 72 * time.Hour, MaxDisk: 10 << 30, RefuseWhenFull: true},
 	})
 }
 

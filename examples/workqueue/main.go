@@ -31,7 +31,9 @@ func main() {
 }
 
 func run(ctx context.Context) (err error) {
-	store, err := rocketstore.Open("", &rocketstore.Options{FS: memfs.New(), SegmentSize: 1 << 20, NoIndex: true})
+	store, err := rocketstore.Open("", &rocketstore.Options{
+		FS: memfs.New(), NoIndex: true, Retention: rocketstore.Retention{MaxDisk: 16 << 20, RefuseWhenFull: true},
+	})
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 )
@@ -10,7 +11,8 @@ import (
 // has yet to fetch. Retention knows no service by name, so it asks the holders: each service, the backup, tiered storage, and the
 // connected live copies.
 //
-// One run of retention calls BeginRun and Pending once. For each segment it calls Keeps, the [Pending] function, Move, Secure and
+// One pass of retention calls BeginRun and Pending once; if moves do not seem to pay, an empty pass of BeginRun comes first.
+// For each segment it calls Keeps, the [Pending] function, Move, Secure and
 // Outlive, until one of them stops it. Runs never overlap.
 //
 // One suite tests every service against this contract. For a new service, add an entry to holders in
@@ -22,9 +24,12 @@ type Holder interface {
 	// Pending returns what the holder still needs of the dispatched log. It changes nothing. In a dry run it leaves out what
 	// BeginRun would have moved.
 	Pending(d Deletion) (Pending, error)
+	// Weigh estimates the bytes that the holder would write to move all that it needs before a physical offset. It may be called at
+	// any time, also during a run.
+	Weigh(before int64) Weight
 	// Keeps returns why the log before d.Before must stay, if that cannot be counted. A [Wait] is no failure.
 	Keeps(d Deletion) error
-	// Move writes what Pending counts as Movable or Values again at the end of the log. It may be called again after a failure.
+	// Move writes what Pending counts as movable again at the end of the log. It may be called again after a failure.
 	Move(ctx context.Context, d Deletion) error
 	// Secure saves what must outlive the log before d.Before. The deletion may still fail, or be refused by a broker group.
 	Secure(ctx context.Context, d Deletion) error
@@ -34,15 +39,17 @@ type Holder interface {
 
 // Deletion describes what retention is about to do.
 type Deletion struct {
-	Before  int64 // physical offset at which the log will start
-	Tight   int64 // on a full disk: the end of the oldest segment, past which nothing should move yet; otherwise 0
-	Room    int64 // for BeginRun with Tight: about the bytes that still fit into the log
-	Urgency Urgency
-	Later   bool // the run has deleted a segment already, so what was settled before it began is secure
-	Asked   bool // a call of Expire waits for it
-	Agreed  bool // the leader of a broker group has dealt with the pending messages
-	Dry     bool // nothing will be deleted
-	MayMove bool // records may be written again at the end of the log
+	Before      int64         // physical offset at which the log will start
+	Tight       int64         // on a full disk: the end of the oldest segment, past which nothing should move yet; otherwise 0
+	Room        int64         // for BeginRun with Tight: about the bytes that still fit into the log
+	MaxAge      time.Duration // of the rules or the request, or 0
+	Urgency     Urgency
+	Later       bool // the run has deleted a segment already, so what was settled before it began is secure
+	Asked       bool // a call of Expire waits for it
+	Agreed      bool // the leader of a broker group has dealt with the pending messages
+	Dry         bool // nothing will be deleted
+	MayMove     bool // records may be written again at the end of the log
+	MayMoveJobs bool // that includes jobs; see package retention
 
 	OverMaxDisk bool // for Keeps: if the segment stays, MaxDisk refuses puts
 }
@@ -85,6 +92,15 @@ func (w Wait) Error() string { return "old segments stay for " + string(w) }
 // holder completed before that moment is in the log, but may not be durable yet.
 type Pending func(from, to int64, n *Counts) error
 
+// Weight is the bytes that moves would write.
+type Weight struct {
+	Jobs   int64 // they need Deletion.MayMoveJobs
+	Others int64
+}
+
+// Sum returns all bytes.
+func (w Weight) Sum() int64 { return w.Jobs + w.Others }
+
 // Counts counts what keeps a part of the log from deletion. The root package's Owed explains the first four fields.
 type Counts struct {
 	Delayed      int64
@@ -92,6 +108,8 @@ type Counts struct {
 	IDs          int64
 	Jobs         int64
 	Movable      int64 // those of Delayed that Move takes away
+	MovableIDs   int64 // the same for IDs
+	MovableJobs  int64 // the same for Jobs: the dead letters
 	Values       int64 // Move takes them away too, but even force does not lose them
 }
 
@@ -102,13 +120,14 @@ func (o *Counts) Add(more Counts) {
 	o.IDs += more.IDs
 	o.Jobs += more.Jobs
 	o.Movable += more.Movable
+	o.MovableIDs += more.MovableIDs
+	o.MovableJobs += more.MovableJobs
 	o.Values += more.Values
 }
 
 // Fixed returns what is left after Move.
 func (o Counts) Fixed() Counts {
-	o.Delayed, o.Movable, o.Values = o.Delayed-o.Movable, 0, 0
-	return o
+	return Counts{Delayed: o.Delayed - o.Movable, Transactions: o.Transactions, IDs: o.IDs - o.MovableIDs, Jobs: o.Jobs - o.MovableJobs}
 }
 
 // NeedsNothing gives a holder that embeds it the methods for which it has no work.
@@ -121,6 +140,9 @@ func (NeedsNothing) BeginRun(context.Context, Deletion) (end func()) { return fu
 func (NeedsNothing) Pending(Deletion) (Pending, error) {
 	return func(int64, int64, *Counts) error { return nil }, nil
 }
+
+// Weigh returns nothing.
+func (NeedsNothing) Weigh(int64) Weight { return Weight{} }
 
 // Keeps returns nil.
 func (NeedsNothing) Keeps(Deletion) error { return nil }

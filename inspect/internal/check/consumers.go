@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -81,6 +82,7 @@ func (c *configChecker) compareGroup(ctx context.Context, group string, q names.
 // slowest group in each queue.
 func (c *configChecker) compareOffsets(ctx context.Context, queues map[names.Queue]queueSpan) map[names.Queue]int64 {
 	slowest := make(map[names.Queue]int64)
+	c.reportMissed(queues)
 	for key, offsets := range c.Offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		unread := false
@@ -106,6 +108,21 @@ func (c *configChecker) compareOffsets(ctx context.Context, queues map[names.Que
 		}
 	}
 	return slowest
+}
+
+// reportMissed reports the messages that retention has taken from each group. The store is sound all the same.
+func (c *configChecker) reportMissed(queues map[names.Queue]queueSpan) {
+	losses, err := c.dir.Missed(&c.Offsets, func(q names.Queue) int64 { return queues[q].floor })
+	if err != nil {
+		c.out.report(finding.Finding{Kind: finding.MissedMessages, Severity: finding.Info, File: layout.Missed, Text: "the counts begin again: " + err.Error()})
+	}
+	for key := range c.Offsets.Table.All() {
+		topic, group := config.SplitKey(key)
+		if n := losses.Of(pops.Key{Topic: topic, Name: group}); n > 0 {
+			text := fmt.Sprintf("group %s has missed %d messages of %s, because they were deleted before it had finished them", group, n, topic)
+			c.reportAtKey(key, finding.Finding{Kind: finding.MissedMessages, Severity: finding.Info, File: c.Offsets.File(), Text: text})
+		}
+	}
 }
 
 // checkGroup checks that a group with unread messages in a topic may consume them.

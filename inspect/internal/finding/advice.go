@@ -190,6 +190,7 @@ var remedyByKind = map[Kind]remedy.Remedy{
 	BackupInUse:      by("changes since the backup are lost", remedy.RestoreConfig),
 	OffsetBeyond: byHand("the consumer may skip new messages: rocketstore prevents that before it stores one, but RocketMQ moves neither queue nor offset when it starts",
 		"for rocketstore, or on a follower that is catching up, nothing; for RocketMQ, or to choose the place, stop the broker and set the offset in this file to the end of the queue, or lower; the verb group reset also does that"),
+	MissedMessages:   byHand("the group will never get those messages", doNothing),
 	OffsetBefore:     byHand("messages that the consumer had not read are removed", doNothing),
 	WrongState:       by("the answer of a producer does not find its transaction", remedy.Rebuild),
 	StateBehind:      by("a check-back asks for a transaction that is ended, or never asks for one that is open", remedy.Rebuild),

@@ -37,6 +37,7 @@ const (
 	NoCheckpoint     Kind = "no checkpoint"
 	BackupInUse      Kind = "backup used"
 	OffsetBeyond     Kind = "stored offset beyond the end of its queue"
+	MissedMessages   Kind = "messages that a group has missed"
 	OffsetBefore     Kind = "stored offset before the start of its queue"
 	MissingConfig    Kind = "broker settings missing"
 	MissingTopic     Kind = "topic missing from the settings"

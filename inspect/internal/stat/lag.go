@@ -35,6 +35,10 @@ func (s *counter) computeLags(ctx context.Context) error {
 			return err
 		}
 	}
+	losses, _ := s.dir.Missed(offsets, func(q names.Queue) int64 { return s.removals.Floors(q.Topic)[q.ID] }) // check reports damage
+	for i, l := range s.out.Lags {
+		s.out.Lags[i].Missed = losses.In(pops.Key{Topic: l.Topic, Name: l.Group}, l.QueueID).Messages
+	}
 	return nil
 }
 

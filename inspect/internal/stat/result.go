@@ -59,6 +59,8 @@ type GroupLag struct {
 	Lag      int64 `json:"lag"`
 	InFlight int64 `json:"inFlight,omitempty"`
 	Retrying int64 `json:"retrying,omitempty"`
+	// Missed counts the messages that retention took before the group had finished them. They are no part of Lag.
+	Missed int64 `json:"missed,omitempty"`
 }
 
 // Result describes what uses the space in a store. Topics, ByQueue and Tags are sorted by bytes, largest first.

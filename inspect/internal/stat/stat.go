@@ -394,7 +394,7 @@ func (s *counter) sort() {
 	for _, shares := range [][]Share{s.out.Topics, s.out.ByQueue, s.out.Tags} {
 		slices.SortFunc(shares, byBytes)
 	}
-	slices.SortStableFunc(s.out.Lags, func(a, b GroupLag) int { return cmp.Compare(b.Lag, a.Lag) })
+	slices.SortStableFunc(s.out.Lags, func(a, b GroupLag) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(b.Missed, a.Missed)) })
 	slices.SortFunc(s.out.Hours, func(a, b Share) int { return cmp.Compare(a.Name, b.Name) })
 }
 

@@ -35,9 +35,12 @@ type Change struct {
 	Wait bool
 	// Urgent keeps the change from waiting for deletion, because deletion may wait for the change.
 	Urgent bool
-	// Admitted exempts the change from the size limits of retention. Its writer holds something that deletion waits for, so a wait
-	// for deletion would only end with its timeout.
+	// Admitted exempts the change from the size limits of retention. Its writer has asked for room before, or writes only progress.
 	Admitted bool
+	// Replaces says that the change turns as many bytes into garbage as it adds. So it may pass a limit, unless a group fills the store.
+	Replaces bool
+	// Moves marks the copies that retention makes.
+	Moves bool
 	// Reserve says how much of the reserve the change may take on a full disk. Any use also exempts it from a limit on the directory.
 	Reserve reserve.Use
 	// Results receives one result for each run that was stored, even if the change fails.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"strings"
-	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
@@ -29,9 +28,6 @@ type Encoder struct {
 
 	// Reroute decides for ArrivalQueue, and must not keep the topic. It may be nil.
 	Reroute func(topic string, id int32) int32
-
-	// NewQueues counts the queues that were created. Their files follow at dispatch.
-	NewQueues atomic.Int64
 }
 
 // Queue returns a consume queue, creating it if needed.
@@ -48,7 +44,6 @@ func (e *Encoder) Queue(topic string, id int32) (*consumequeue.Queue, error) {
 	if e.Compacted.Has(topic) && e.Compacted.BeforeQueue != nil {
 		e.Compacted.BeforeQueue(topic, id)
 	}
-	e.NewQueues.Add(1)
 	return e.Queues.Ensure(topic, id)
 }
 

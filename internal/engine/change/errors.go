@@ -1,6 +1,25 @@
 package change
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+	"syscall"
+)
 
-// ErrMaxDisk is part of the error for a change that the limit on the store's directory refuses.
-var ErrMaxDisk = errors.New("the store has reached Retention.MaxDisk")
+// ErrLimit is part of the error for a change that a limit of retention refuses.
+var ErrLimit = errors.New("the store has reached its limit")
+
+// ErrNeverFits is part of the error for a change that is too large for that limit.
+var ErrNeverFits = fmt.Errorf("%w for one write: %w", ErrLimit, syscall.ENOSPC)
+
+// RoomError is the error of an urgent change that would have to wait for deletion. Its writer lets go of what it holds, waits for
+// room, and tries again.
+type RoomError struct {
+	Size     int64 // bytes
+	Replaces bool  // as in the change
+}
+
+func (e *RoomError) Error() string { return fmt.Sprintf("%d bytes must wait for room", e.Size) }
+
+// Unwrap makes the error match that of a full disk.
+func (e *RoomError) Unwrap() error { return syscall.ENOSPC }

@@ -64,8 +64,9 @@ func (a *SegmentAges) summarize(start int64, s *ages.Summary) error {
 			scan := commitlog.NewBytesScanner(v.File(), start, v.Bytes())
 			scan.CheckCRC = false // the CRC does not cover the time
 			if len(v.Bytes()) > readWhole {
-				v.Load(len(v.Bytes())-2*probeSize, 2*probeSize, nil) // a page fault would read far more
-				last := a.log.last(start, v.Bytes())
+				written := a.written(start, v.Bytes())
+				v.Load(max(0, len(written)-2*probeSize), 2*probeSize, nil) // a page fault would read far more
+				last := a.log.last(start, written)
 				if enough, err := s.Sample(a.log.first, start, last+1); enough && err == nil {
 					scan.SeekTo(last)
 				}
@@ -79,6 +80,21 @@ func (a *SegmentAges) summarize(start int64, s *ages.Summary) error {
 		return nil
 	}
 	return err
+}
+
+// written returns a segment without the hole that follows its records if the log has left it early. On tmpfs, reading a hole through
+// the mapping takes blocks, and faults if the disk is full.
+func (a *SegmentAges) written(start int64, segment []byte) []byte {
+	tail := max(start, start+int64(len(segment))-readWhole)
+	end, err := a.log.Queue().NonZeroEnd(start, tail)
+	if err == nil && end == tail {
+		end, err = a.log.Queue().NonZeroEnd(start, start)
+	}
+	if err != nil {
+		return segment
+	}
+	const zeroTail = 8 // a record may end with the lengths of empty fields
+	return segment[:min(end-start+zeroTail, int64(len(segment)))]
 }
 
 // addRecords adds the rest of a segment to s.

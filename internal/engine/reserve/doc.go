@@ -37,8 +37,8 @@
 //     but holds 3 MiB of timers. Retention writes them again as Freeing, which still has 8 MiB, and deletes the segment.
 //  4. [Reserve.Check] makes the reserve whole from the freed room, and the next put succeeds.
 //
-// Retention never deletes the last segment. If that is the only one and it is due, a store that writes its own log first begins a
-// second segment, as a Removal.
+// Retention never deletes the last segment. If that is the only one, and is due or must grow old, a store that writes its own log first
+// begins a second segment, as a Removal.
 // If no rule selects a segment, puts keep failing, and their error says why. Each put tries to make the reserve whole, and the store
 // calls Check every two seconds. So the store also notices room that another program has freed, and need not be opened again.
 //

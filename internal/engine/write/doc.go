@@ -15,8 +15,8 @@
 //
 //  1. Store.Put admits the message: the store is writable, the disk has room, and the message is legal. It reads the properties
 //     that control a put. For a delay, a timer or a transaction, a service turns the message into a record that waits.
-//  2. [Writer.Put] finds the queue, and Writer.prepare holds the put back if others must go first. It waits if retention is far
-//     behind, and fails if that does not help ([SizeWatch]). It makes the saves that a full disk has postponed, and waits if dispatch
+//  2. [Writer.Put] finds the queue, and holds the put back if others must go first. It waits if retention is far behind,
+//     and fails if that does not help ([SizeWatch]). Writer.prepare makes the saves that a full disk has postponed, and waits if dispatch
 //     is two segments behind.
 //  3. [commitlog.Log.Put] computes the body's CRC. Then it takes the append lock, assigns the offsets and the store time, and
 //     encodes the record: in place on prepared pages, and otherwise through a buffer.

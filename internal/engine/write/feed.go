@@ -37,8 +37,8 @@ func (w *Writer) IsCopy() bool { return w.feed.copied.Load() }
 func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if w.Propose == nil { // a member must not wait for deletion, because deletion waits for these bytes
 		w.feed.copied.Store(true)
-		w.Postponed.Add(postponed.Groups) // their offsets may arrive before their messages
-		if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary); err != nil {
+		w.Postponed.Add(postponed.Groups)                   // their offsets may arrive before their messages
+		if _, err := w.AwaitRoom(ctx, nil, 0); err != nil { // the master has decided what one write may hold
 			return err
 		}
 	}

@@ -25,6 +25,7 @@ func (w *Writer) appendLight(ctx context.Context, c *change.Change) error {
 	if err != nil {
 		return err
 	}
+	w.chargeLight(c)
 	turn := w.lightTurns.Join(keys)
 	defer turn.Release()
 	turn.Await()
@@ -45,6 +46,7 @@ func (w *Writer) proposeLight(ctx context.Context, c *change.Change) error {
 	if err != nil {
 		return err
 	}
+	w.chargeLight(c)
 	defer w.locks.Unlock(w.locks.Lock(c))
 	if err := w.checkEnds(ctx, c); err != nil {
 		return err

@@ -112,9 +112,6 @@ func (w *Writer) withRoom(c *change.Change, try func() (stored bool, err error))
 
 // prepare blocks until a new record can be appended.
 func (w *Writer) prepare(ctx context.Context, c *change.Change) error {
-	if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
-		return err
-	}
 	if w.Uncounted() {
 		if err := w.continueFeed(ctx); err != nil {
 			return err

@@ -8,9 +8,6 @@ import (
 )
 
 func (w *Writer) applyAsMember(ctx context.Context, c *change.Change) error {
-	if err := w.Size.keepUp(ctx, w.Log.Queue().Written(), c); err != nil {
-		return err
-	}
 	if err := w.Postponed.RunThrough(postponed.Progress); err != nil {
 		return err
 	}

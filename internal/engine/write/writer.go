@@ -32,12 +32,13 @@ type Writer struct {
 	Size      *SizeWatch
 	Postponed *postponed.List
 	Logger    *slog.Logger
+	// MakesRoom reports whether a change that a limit refuses would free more than it takes.
+	MakesRoom func(context.Context, *change.Change) bool
 	// Propose returns once a broker group has stored the change on this member, with AppendRaw. It is nil for a lone store.
 	Propose func(context.Context, *change.Change) error
 
 	Numbers    commitlog.Counter // for the prepared messages of a state table
 	LeaveFirst atomic.Bool       // the next put follows a gap in queue offsets; see commitlog.Log.LeaveFirstSegment
-	Urgent     atomic.Int64      // bytes of the urgent changes stored so far, which include all rolls
 	Spanning   sync.RWMutex      // held while a batch of several segments is written
 
 	feed       feed
@@ -48,14 +49,20 @@ type Writer struct {
 
 // Apply stores the records of a change, and then its progress. After an error, c.Results shows which runs are stored: a lone log
 // may keep the first ones of a change that is not Whole.
-func (w *Writer) Apply(ctx context.Context, c *change.Change) (err error) {
+func (w *Writer) Apply(ctx context.Context, c *change.Change) error {
+	claim, err := w.admit(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer w.Size.Release(claim)
+	end := w.Log.Queue().Written()
 	if w.Propose != nil {
 		err = w.applyAsMember(ctx, c)
 	} else {
 		err = w.applyAlone(ctx, c)
 	}
-	if c.Urgent && len(c.Results) > 0 {
-		w.Urgent.Add(int64(len(c.Records)))
+	if c.Moves && len(c.Results) > 0 {
+		w.countMove(c, end)
 	}
 	return err
 }
@@ -71,10 +78,16 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 		return err
 	}
 	m = w.Encoder.WithoutTransaction(m)
-	if w.Propose != nil || len(m.Body) > longBody || names.IsLight(m.Topic) || !w.Encoder.EncodesPlainly(m.Properties) {
+	mayDeleteKey := len(m.Body) == 0 && w.Encoder.Compacted.Has(m.Topic) // see MakesRoom
+	if w.Propose != nil || mayDeleteKey || len(m.Body) > longBody || names.IsLight(m.Topic) || !w.Encoder.EncodesPlainly(m.Properties) {
 		*res, err = w.Encoder.Append(ctx, w, m, queue, wait)
 		return err
 	}
+	claim, err := w.admitPlain(ctx, m, queue)
+	if err != nil {
+		return err
+	}
+	defer w.Size.Release(claim)
 	if err := w.prepare(ctx, ordinary); err != nil {
 		return err
 	}
@@ -92,8 +105,3 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 
 // ordinary stands for a change without privileges. It is only read.
 var ordinary = new(change.Change)
-
-// AwaitRoom waits for deletion as a put does. A change may then be stored as [change.Change].Admitted.
-func (w *Writer) AwaitRoom(ctx context.Context) error {
-	return w.Size.keepUp(ctx, w.Log.Queue().Written(), ordinary)
-}

@@ -88,6 +88,7 @@ const (
 	TimerSource   = TimerCheckpoint + ".source"
 	Beginnings    = Config + "/rocketstoreCompacted"
 	Losses        = Config + "/rocketstoreLost.txt"
+	Missed        = Config + "/rocketstoreMissed.json"
 	PartialCopy   = Config + "/rocketstorePartial.txt"
 	TieredFloors  = Config + "/rocketstoreTiered.json"
 	DeletedTopics = Config + "/rocketstoreDeleted.json"

@@ -104,15 +104,15 @@ func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 		if len(trailer.IDs) == 0 {
 			continue
 		}
-		if now.Believes(trailer.storeTime) {
-			youngest = max(youngest, trailer.storeTime)
-			trailer.storeTime = youngest
+		if now.Believes(trailer.committed) && !trailer.moved {
+			youngest = max(youngest, trailer.committed)
+			trailer.committed = youngest
 		}
-		if now.Now()-rd.TimeOf(now, trailer.physical, trailer.storeTime) >= l.ids.window {
+		if now.Now()-rd.TimeOf(now, trailer.physical, trailer.committed) >= l.ids.window {
 			continue
 		}
 		for _, id := range trailer.IDs {
-			l.ids.add(l.ids.key(id), trailer.physical, trailer.storeTime)
+			l.ids.add(l.ids.key(id), trailer.physical, trailer.committed)
 		}
 	}
 	return ctx.Err()

@@ -41,7 +41,7 @@ func (l *Service) Resume() error {
 	}
 	if next := progress.NextTrailer(); next > end {
 		if start, _ := rd.Bounds(); end > 0 || start == 0 { // else retention may have taken them all
-			l.logger.Error("the log has lost batches whose consumer offsets were saved; their groups may be ahead", "batches", next-end)
+			l.opts.Logger.Error("the log has lost batches whose consumer offsets were saved; their groups may be ahead", "batches", next-end)
 		}
 		progress.ApplyTrailer(next, end, nil)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -20,12 +21,27 @@ import (
 
 const defaultWindow = 10 * time.Minute
 
+// Options configure a [Service].
+type Options struct {
+	// Window is how long ids are remembered; 0 means the default.
+	Window time.Duration
+	// Hold reports whether the store must not append by itself.
+	Hold func() bool
+	// Refusal returns why the store accepts no records at present, or nil.
+	Refusal func() error
+	// Sync makes the log durable.
+	Sync   func() error
+	Logger *slog.Logger
+}
+
 // Service implements [service.Service]. Lock order: committing before mu.
 type Service struct {
 	service.Passive
-	store  service.Store
-	logger *slog.Logger
-	asked  int64 // the window in the store's options, ms; 0 for the default
+	store service.Store
+	opts  Options
+	asked int64 // the window in the store's options, ms; 0 for the default
+
+	movedTo atomic.Int64 // queue offset of the first trailer whose ids have no copy, as far as is known
 
 	// committing is held for reading during a commit. Restore waits for it, so that no test of a condition outlives a
 	// change of leader.
@@ -39,11 +55,11 @@ type Service struct {
 	released sync.Cond      // on mu: claims have ended
 }
 
-// New returns the service of a store. It remembers ids for the window; 0 means the default.
-func New(store service.Store, window time.Duration, logger *slog.Logger) *Service {
-	l := &Service{store: store, logger: logger, read: -1, claimed: map[idKey]bool{}}
-	if window > 0 {
-		l.asked = max(1, window.Milliseconds())
+// New returns the service of a store.
+func New(store service.Store, o Options) *Service {
+	l := &Service{store: store, opts: o, read: -1, claimed: map[idKey]bool{}}
+	if o.Window > 0 {
+		l.asked = max(1, o.Window.Milliseconds())
 	}
 	timeOf := func(c ages.Clock, offset, storeTime int64) int64 { return store.Reader().TimeOf(c, offset, storeTime) }
 	l.ids, l.released.L = newIDSet(cmp.Or(l.asked, defaultWindow.Milliseconds()), timeOf), &l.mu
@@ -64,54 +80,10 @@ func (l *Service) Restore() error {
 	defer l.committing.Unlock()
 	l.mu.Lock()
 	l.ids.parts, l.read = nil, -1
+	l.movedTo.Store(0)
 	l.store.Reader().ForgetTimes()
 	l.mu.Unlock()
 	return l.CatchUp()
-}
-
-// Pending counts the ids that are within the window. Without a window in the options, that of their writer applies, so that a
-// tool does not delete what the store's program still needs.
-func (l *Service) Pending(service.Deletion) (service.Pending, error) {
-	q, now := l.trailers(), l.store.Now()
-	return func(from, to int64, n *service.Counts) error {
-		if q == nil {
-			return nil
-		}
-		first, err1 := q.MinFor(from)
-		end, err2 := q.MinFor(to)
-		if err := errors.Join(err1, err2); err != nil {
-			return err
-		}
-		ids, err := l.countIDs(q, first, end, now)
-		n.IDs += ids
-		return err
-	}, nil
-}
-
-// countIDs counts the ids within the window, in the trailers between two queue offsets.
-func (l *Service) countIDs(q *consumequeue.Queue, first, end, now int64) (ids int64, err error) {
-	rd, window := l.store.Reader(), l.asked
-	for at := end - 1; at >= first && window == 0; at-- {
-		trailer, err := l.trailerAt(q, at, rd.RecordOf)
-		if err != nil {
-			return 0, err
-		}
-		window = trailer.Window
-	}
-	young := ages.Younger(window, now)
-	if first, err = young.First(rd.Times(q, young.Clock), first, end); err != nil {
-		return 0, err
-	}
-	for at := first; at < end; at++ {
-		trailer, err := l.trailerAt(q, at, rd.RecordOf)
-		if err != nil {
-			return 0, err
-		}
-		if len(trailer.IDs) > 0 && now-rd.TimeOf(young.Clock, trailer.physical, trailer.storeTime) < cmp.Or(l.asked, trailer.Window) {
-			ids += int64(len(trailer.IDs))
-		}
-	}
-	return ids, nil
 }
 
 // Secure saves the consumer offsets of batches, which only the log may hold so far.
@@ -138,11 +110,14 @@ func (l *Service) trailers() *consumequeue.Queue {
 // storedTrailer is a trailer from the log.
 type storedTrailer struct {
 	batchlog.Trailer
-	number, physical, storeTime int64 // queue offset; physical offset; ms
+	number, physical, size int64 // queue offset; physical offset; bytes of the body
+	committed              int64 // ms; the store time, unless retention has moved the ids
+	moved                  bool
 }
 
 func decode(r *commitlog.Record) (n storedTrailer, err error) {
-	n.number, n.physical, n.storeTime = r.QueueOffset, r.PhysicalOffset, r.StoreTimestamp
+	n.number, n.physical, n.size = r.QueueOffset, r.PhysicalOffset, int64(len(r.Body))
+	n.committed, n.moved = batchlog.CommitTime(r)
 	n.Trailer, err = batchlog.DecodeTrailer(r.Body)
 	return n, err
 }
@@ -171,6 +146,6 @@ func (l *Service) skipDamage(offset int64, err error) error {
 	if !errors.Is(err, mappedfile.ErrCorrupt) && !errors.Is(err, batchlog.ErrTrailer) {
 		return err
 	}
-	l.logger.Error("the offsets and ids of a batch are unreadable, so messages may be handled twice", "offset", offset, "err", err)
+	l.opts.Logger.Error("the offsets and ids of a batch are unreadable, so messages may be handled twice", "offset", offset, "err", err)
 	return nil
 }

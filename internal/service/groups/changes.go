@@ -85,6 +85,7 @@ func (s *Service) Delete(ctx context.Context, group string) error {
 	if err := s.move(ctx, moved, jobs.ErrDeleted, func(stored func()) error { return s.Jobs.DeleteGroup(ctx, group, stored) }); err != nil {
 		return err
 	}
+	s.Missed.Forget(func(k pops.Key) bool { return k.Name == group })
 	s.Jobs.UnlistRetries(ctx, group)
 	err := s.editTable(context.WithoutCancel(ctx), func(t *config.SubscriptionGroups) bool {
 		_, known := t.Table.Get(group)

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/service/throttle"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
+	"github.com/rocketstore/rocketstore/internal/state/missed"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/lazy"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -47,8 +48,9 @@ type Store interface {
 // Service is safe for concurrent use.
 type Service struct {
 	Throttle *throttle.Throttle
-	// Jobs must be set before the first use.
-	Jobs *jobs.Service
+	// Jobs and Missed must be set before the first use.
+	Jobs   *jobs.Service
+	Missed *missed.Table
 
 	store   Store
 	logger  *slog.Logger

@@ -20,6 +20,7 @@ type Status struct {
 	pops.Key
 	backlog.Sum
 	DeadLetters int64
+	Missed      int64
 	Oldest      time.Time // the store time of the oldest unfinished message, or zero
 }
 
@@ -49,7 +50,7 @@ func (s *Service) Statuses(ctx context.Context, d Depth, keys ...pops.Key) ([]St
 	all := make([]Status, len(keys))
 	err := s.survey(ctx, func(survey *jobs.Survey) (err error) {
 		for i := 0; i < len(keys) && err == nil; i++ {
-			all[i].Key = keys[i]
+			all[i].Key, all[i].Missed = keys[i], s.Missed.Of(keys[i])
 			if _, from := pops.KeyOf(keys[i].Topic, keys[i].Name); from == pops.FromTopic {
 				err = cmp.Or(s.fill(ctx, survey, d, &all[i]), ctx.Err())
 			}

@@ -52,7 +52,7 @@ func (g *group) addPending(before, now int64) error {
 }
 
 // PassBlocked lets the offsets of ordered groups pass the jobs before a physical offset, and the messages behind them. A retention that
-// keeps unconsumed messages goes by those offsets. It does nothing for a group whose messages are too many to be moved.
+// keeps unconsumed messages goes by those offsets.
 func (s *Service) PassBlocked(ctx context.Context, before int64) {
 	if s.Hold {
 		return
@@ -62,11 +62,8 @@ func (s *Service) PassBlocked(ctx context.Context, before int64) {
 		if t == nil {
 			return nil
 		}
-		for k, g := range t.all() {
-			if !g.holdsOffset() {
-				continue
-			}
-			if all, _ := pendingOf(map[pops.Key]*group{k: g}); s.rollIsWorthIt(all, before) {
+		for _, g := range t.all() {
+			if g.holdsOffset() {
 				err = cmp.Or(err, g.exclusively(ctx, func() error { return g.passBlocked(ctx, before) }))
 			}
 		}

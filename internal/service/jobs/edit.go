@@ -73,7 +73,11 @@ func (g *group) spareEdit() *edit {
 
 func (g *group) keepEdit(e *edit) { g.keptEdit = e }
 
-func (e *edit) full() bool { return len(e.jobs) >= maxEditJobs || e.bytes >= maxEditBytes }
+func (e *edit) full() bool {
+	// A batch that does not fit leaves the rest of its segment empty, which would waste much of what a move frees.
+	fillsSegments := e.g.moving != reserve.None && int64(e.bytes) >= e.g.store.Encoder().MaxRun/8
+	return len(e.jobs) >= maxEditJobs || e.bytes >= maxEditBytes || fillsSegments
+}
 
 func (e *edit) claim(j *job, effect func()) {
 	j.claimed = true
@@ -216,7 +220,9 @@ func (e *edit) commit(ctx context.Context) error {
 	}
 	e.list()
 	e.draft.MayUse(cmp.Or(e.g.moving, min(e.limit, max(e.use, reserve.Completing))))
-	if e.g.fence.Load() > 0 {
+	if e.g.moving != reserve.None {
+		e.draft.Move()
+	} else if e.g.fence.Load() > 0 {
 		e.draft.Hurry() // deletion may wait for the edit
 	}
 	e.g.mu.Unlock()

@@ -154,7 +154,11 @@ func (j *joint) full() bool {
 	for _, e := range j.edits {
 		size += e.bytes + len(e.revives)*worstRollCost + (len(e.marks)+len(e.jobs))*markSize
 	}
-	return int64(size) >= min(maxJoint, j.store.Encoder().MaxBatch/2)
+	most := min(maxJoint, j.store.Encoder().MaxBatch/2)
+	if j.use == reserve.None || j.use == reserve.Freeing { // it must fit under any limit on the disk, and waste little of a segment
+		most = min(most, j.store.Encoder().MaxRun/8)
+	}
+	return int64(size) >= most
 }
 
 // makeRoom begins another batch if the present one is full.
@@ -191,6 +195,12 @@ func (j *joint) commit(ctx context.Context) error {
 	}
 	j.draft.MayUse(j.use)
 	j.draft.Hurry() // deletion may wait for the turn
+	if j.use == reserve.Freeing {
+		j.draft.Move()
+	}
+	if keeps, _ := j.store.KeepsLetters(); keeps { // a redrive must work in a store that is full of dead letters
+		j.draft.Change().Replaces = true
+	}
 	j.unsaved = true
 	return j.store.Commit(ctx, j.draft)
 }

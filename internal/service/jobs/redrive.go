@@ -35,7 +35,9 @@ func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, err error) 
 		}
 		return err
 	}
-	err = s.asLeader(ctx, func() error { return s.jointly(ctx, []pops.Key{k}, reserve.None, redrive) })
+	err = s.withRoom(ctx, func() error {
+		return s.asLeader(ctx, func() error { return s.jointly(ctx, []pops.Key{k}, reserve.None, redrive) })
+	})
 	return n, err
 }
 
@@ -71,7 +73,7 @@ func (j *joint) copyLetter(e *edit, c backlog.Copy) error {
 			return e.addPulledCopy(read, 0)
 		}
 	}
-	read.rank = rankAt(g.store.NextOffset(g.Topic, m.QueueID), c.At) // the end of its key
+	read.rank = rankAt(g.store.NextOffset(g.Topic, m.QueueID), c.First.At) // the end of its key
 	err = e.addRetryCopy(&job{since: g.store.Now()}, read, 0, 0)
 	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.table.Load().all()) { // it has no room for more properties
 		err = e.addCopy(*m, g.TopicOf(pops.FromRetry), 0, 0)

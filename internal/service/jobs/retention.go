@@ -1,10 +1,12 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"math"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
@@ -136,32 +138,48 @@ func (p pending) within(from, to int64) (n, bytes int64, err error) {
 	return n, bytes, err
 }
 
-// Pending counts the jobs and the retry copies that wait for a worker.
+// Pending counts the jobs and the retry copies that wait for a worker, and the dead letters that must stay.
 func (s *Service) Pending(d service.Deletion) (service.Pending, error) {
 	if err := pops.CheckTakeover(s.FS); err != nil && d.Urgency != service.Forced { // any message may be a job
 		return nil, err
 	}
-	all, fixed, err := s.pendingJobs(context.Background())
-	if d.Dry && !s.Hold && s.rollIsWorthIt(all, d.Before) {
-		return fixed.count, err
+	jobs, fixed, err := s.pendingJobs(context.Background())
+	if d.Dry && d.MayMoveJobs && !s.Hold {
+		jobs = fixed
 	}
-	return all.count, err
+	letters, failure := s.keptLetters(context.Background(), d.Before, d.MaxAge)
+	if d.Urgency != service.Forced {
+		err = cmp.Or(err, failure)
+	}
+	return func(from, to int64, counts *service.Counts) error {
+		n, _, err := jobs.within(from, to)
+		dead, _ := letters.within(from, to)
+		counts.Jobs += n + dead
+		if !s.Hold {
+			counts.MovableJobs += dead
+		}
+		return err
+	}, err
 }
 
-func (p pending) count(from, to int64, counts *service.Counts) error {
-	n, _, err := p.within(from, to)
-	counts.Jobs += n
-	return err
+// Weigh estimates the copies of the pending messages before a physical offset.
+func (s *Service) Weigh(before int64) service.Weight {
+	all, _, _ := s.pendingJobs(context.Background()) // Pending reports a failure
+	n, bytes, _ := all.within(0, before)
+	_, maxAge := s.store.KeepsLetters()
+	letters, _ := s.keptLetters(context.Background(), before, maxAge)
+	dead, deadBytes := letters.within(0, before)
+	return service.Weight{Jobs: bytes + n*rollCost, Others: deadBytes + dead*rollCost}
 }
 
-// BeginRun keeps the messages before d.Before from becoming jobs. It writes the pending ones again at the end of the log, if that
-// frees at least half of the space.
+// BeginRun keeps the messages before d.Before from becoming jobs. It writes the pending ones again at the end of the log, if retention
+// allows that.
 //
 // In the background they move on only after deletion has used the last move. Something else may keep the oldest segment, and
 // each run would then add another copy to the log.
 func (s *Service) BeginRun(ctx context.Context, d service.Deletion) (end func()) {
 	s.fence.Store(d.Before)
-	if d.MayMove && !s.Hold {
+	if !s.Hold {
 		s.complain(s.turn.Do(ctx, func() error { return s.roll(ctx, d) }))
 	}
 	s.dropFinished(ctx)
@@ -271,4 +289,36 @@ func (q *Queue) subscribe() {
 	if err := q.service.subscribe(q.key); err != nil {
 		q.service.logger.Warn("retention may not know the new group before its first job", "topic", q.key.Topic, "group", q.key.Name, "err", err)
 	}
+}
+
+// Finishes reports whether a batch finishes a job of a group whose topic@group matches.
+func Finishes(a Acks, match func(consumer string) bool) bool {
+	return slices.ContainsFunc(a.leases, func(l Lease) bool { return l.group != nil && match(l.group.String()) })
+}
+
+// PublishOffsets moves the offsets of the open groups past the jobs that are finished, ahead of the next tick.
+func (s *Service) PublishOffsets(ctx context.Context) {
+	s.complain(s.turn.Do(ctx, func() (err error) {
+		for _, q := range s.queues.Range {
+			if g := q.(*Queue).group.Load(); g != nil {
+				err = cmp.Or(err, g.exclusively(ctx, func() error { return g.publishNow(ctx) }))
+			}
+		}
+		return err
+	}))
+}
+
+func (g *group) publishNow(ctx context.Context) error {
+	if err := g.followResets(ctx); err != nil {
+		return err
+	}
+	return g.publish(ctx, g.changedQueues, false)
+}
+
+// OpenKeys returns the groups that have an open work queue.
+func (s *Service) OpenKeys() (keys []pops.Key) {
+	for _, q := range s.queues.Range {
+		keys = append(keys, q.(*Queue).key)
+	}
+	return keys
 }

@@ -23,12 +23,6 @@ const worstRollCost = 1 << 10
 // firstRollCost estimates the bytes of the queues and tables that a move creates if no group has stored a mark yet.
 const firstRollCost = 48 << 10
 
-func (s *Service) rollIsWorthIt(p pending, before int64) bool {
-	start, _ := s.store.Reader().Bounds()
-	n, bytes, err := p.within(start, before)
-	return err == nil && n > 0 && bytes+n*rollCost <= (before-start)/2
-}
-
 func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	before, insist := d.Before, d.Asked || d.Urgency == service.Forced
 	if s.table.Load() == nil {
@@ -41,9 +35,12 @@ func (s *Service) roll(ctx context.Context, d service.Deletion) error {
 	for _, g := range groups {
 		s.complain(g.exclusively(ctx, func() error { return g.finishRefused(ctx, cmp.Or(d.Tight, before)) }))
 	}
-	all, _ := pendingOf(groups)
-	if !s.rollIsWorthIt(all, before) {
+	if !d.MayMoveJobs {
 		return nil
+	}
+	all, _ := pendingOf(groups)
+	if n, _, err := all.within(0, before); n == 0 || err != nil {
+		return err
 	}
 	if start, _ := s.store.Reader().Bounds(); start < s.vacated && !insist {
 		before = min(before, s.vacated)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -59,6 +60,10 @@ type Store interface {
 	ShareOffsets() error
 	// KeepsUnconsumed reports whether retention keeps the messages that a group has not read.
 	KeepsUnconsumed() bool
+	// KeepsLetters reports whether retention keeps dead letters, and up to which age unless that is 0.
+	KeepsLetters() (keeps bool, maxAge time.Duration)
+	// AwaitRoom waits until retention has made room for a change, as a put does.
+	AwaitRoom(ctx context.Context, short *change.RoomError) error
 	// Refusal returns an error if the store is closed or read-only.
 	Refusal() error
 }

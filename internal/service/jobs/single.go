@@ -160,7 +160,7 @@ func (q *Queue) changeJob(ctx context.Context, id backlog.ID, f func(*joint, *ed
 	}
 	// A handler that cancels its own job thereby ends ctx, so the wait for the disk must outlast that.
 	return grace.Do(ctx, s.Advancing, func(ctx context.Context) error {
-		err := s.store.Durably(ctx, write)
+		err := s.store.Durably(ctx, func() error { return s.withRoom(ctx, write) })
 		if err == nil && needsVersion { // the next checkpoint would state the version too, so a failure is only logged
 			s.complain(errors.Join(s.store.WaitReadable(ctx), s.store.SaveVersion()))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -20,10 +21,21 @@ type Unread struct {
 	Group  string
 }
 
-// Unconsumed returns the slowest group of each queue. A group with an offset in one queue of a topic reads all of them.
-// Retry topics are the exception, because work queues park jobs in a queue that nobody reads.
+// Unconsumed returns the slowest group of each queue.
 func (k *Service) Unconsumed() map[*consumequeue.Queue]Unread {
-	slowest, seen := map[*consumequeue.Queue]Unread{}, map[[2]string]bool{}
+	slowest := map[*consumequeue.Queue]Unread{}
+	k.eachReader(func(q *consumequeue.Queue, u Unread) {
+		if other, ok := slowest[q]; !ok || u.Offset < other.Offset {
+			slowest[q] = u
+		}
+	})
+	return slowest
+}
+
+// eachReader visits each group in each queue that it reads. A group with an offset in one queue of a topic reads all of them.
+// Retry topics are the exception, because work queues park jobs in a queue that nobody reads.
+func (k *Service) eachReader(visit func(*consumequeue.Queue, Unread)) {
+	seen := map[[2]string]bool{}
 	for _, o := range k.store.Progress().List() {
 		if names.OfStore(o.Topic) || seen[[2]string{o.Topic, o.Group}] {
 			continue
@@ -31,16 +43,11 @@ func (k *Service) Unconsumed() map[*consumequeue.Queue]Unread {
 		seen[[2]string{o.Topic, o.Group}] = true
 		offsets := k.store.Progress().GroupOffsets(o.Topic, o.Group)
 		for q := range k.store.Reader().Queues(o.Topic) {
-			at, reads := offsets[q.ID()]
-			if !reads && isRetry(q) {
-				continue
-			}
-			if other, ok := slowest[q]; !ok || at < other.Offset {
-				slowest[q] = Unread{at, o.Group}
+			if at, reads := offsets[q.ID()]; reads || !isRetry(q) {
+				visit(q, Unread{at, o.Group})
 			}
 		}
 	}
-	return slowest
 }
 
 func isRetry(q *consumequeue.Queue) bool { return strings.HasPrefix(q.Topic(), names.RetryPrefix) }
@@ -58,6 +65,19 @@ func (k *Service) FirstUnconsumed() (physical int64, consumer string) {
 		}
 	}
 	return physical, consumer
+}
+
+// Laggards returns each topic@group that has yet to consume a message before a physical offset, in order. A retry of a job counts
+// for its topic.
+func (k *Service) Laggards(before int64) (consumers []string) {
+	k.eachReader(func(q *consumequeue.Queue, u Unread) {
+		if !k.store.Encoder().Compacted.Has(q.Topic()) && k.firstFrom(q, u.Offset) < before {
+			key, _ := pops.KeyOf(q.Topic(), u.Group)
+			consumers = append(consumers, key.String())
+		}
+	})
+	slices.Sort(consumers)
+	return slices.Compact(consumers)
 }
 
 // DeadEnd returns a physical offset before which consumers need nothing of the log, because of removals. Retry copies count as dead
@@ -122,8 +142,11 @@ func (k *Service) firstFrom(q *consumequeue.Queue, from int64) int64 {
 const maxTrims = 4096
 
 // TrimAged trims the messages that have reached the age of their topic. limit returns the queue offset from which a queue's
-// messages must stay. A queue or a batch that fails does not stop the others.
-func (k *Service) TrimAged(ctx context.Context, ageOf func(topic string) time.Duration, limit func(*consumequeue.Queue) int64) (err error) {
+// messages must stay. announce precedes each batch, and its result follows one that is stored.
+// A queue or a batch that fails does not stop the others.
+func (k *Service) TrimAged(ctx context.Context, ageOf func(topic string) time.Duration, limit func(*consumequeue.Queue) int64,
+	announce func(context.Context, []catalog.Entry) (stored func()),
+) (err error) {
 	var trims []catalog.Entry
 	rd, now := k.store.Reader(), k.store.Now()
 	for topic := range k.store.Encoder().Queues.Topics() {
@@ -148,7 +171,12 @@ func (k *Service) TrimAged(ctx context.Context, ageOf func(topic string) time.Du
 		}
 	}
 	for part := range slices.Chunk(trims, maxTrims) {
+		stored := announce(ctx, part)
 		err = cmp.Or(err, k.Trim(ctx, part...))
+		last := part[len(part)-1]
+		if k.Floor(rd.Queue(last.Name, last.QueueID)) >= last.Before { // also after a failed wait for the disk
+			stored()
+		}
 	}
 	return err
 }

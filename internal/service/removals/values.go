@@ -114,6 +114,14 @@ func (k *Service) Pending(service.Deletion) (service.Pending, error) {
 	}, nil
 }
 
+// Weigh returns the size of the values before a physical offset.
+func (k *Service) Weigh(before int64) (w service.Weight) {
+	for _, e := range k.valuesBefore(before) {
+		w.Others += e.Size()
+	}
+	return w
+}
+
 // Move writes the values before d.Before again at the end of the log. A new copy of the log has no other source for them.
 func (k *Service) Move(ctx context.Context, d service.Deletion) error {
 	if k.opts.Hold() || len(k.valuesBefore(d.Before)) == 0 {
@@ -153,6 +161,7 @@ func (k *Service) roll(ctx context.Context, before int64) error {
 func (k *Service) restate(ctx context.Context, values []catalog.Entry, next int64) (int64, error) {
 	d := k.opts.Batches.NewDraft()
 	defer d.Release()
+	d.Move()
 	d.IfEnd(change.End{Topic: names.CatalogTopic, Next: next})
 	err := k.addEntries(d, values, false)
 	if err == nil {

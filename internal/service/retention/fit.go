@@ -37,6 +37,14 @@ func (s Sizes) Fit(limit int64) Sizes {
 	return s
 }
 
+// FitVolume is Fit for a small volume without a limit. A segment keeps room for the largest message, with its properties and copies.
+func (s Sizes) FitVolume(volume, largestMessage int64) Sizes {
+	const besideBody = 128 << 10
+	s = s.Fit(volume)
+	s.Segment = max(s.Segment, min(int64(1)<<bits.Len64(uint64(largestMessage+besideBody-1)), derive.DefaultLogSize))
+	return s
+}
+
 // need returns the disk space that a busy store with one queue takes, even after deleting all that it can.
 func (s Sizes) need() int64 {
 	const smallFiles = 256 << 10

@@ -2,37 +2,48 @@ package retention
 
 import (
 	"context"
-	"fmt"
 	"io/fs"
-	"math"
 	"path"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/fileinfo"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// gauge knows how much disk the files beside the log take.
+// gauge keeps a running total of the disk that the files beside the log take. Writes charge the queues that they begin, and a sweep
+// takes off those that it removes. A walk of the directory corrects the total now and then, but never inside a put.
 type gauge struct {
-	others atomic.Int64 // bytes
-	queues atomic.Int64 // Encoder.NewQueues when AwaitNewQueues last measured
+	others  atomic.Int64 // bytes, without the charges from charged on
+	charged atomic.Int64 // the part of SizeWatch.Charged that the last walk has seen as files
 
-	mu    sync.Mutex // held during a measurement
+	mu    sync.Mutex // held during a walk
 	state [3]int64   // bounds of the log and Unix time in steps of idleMeasure, at the last one
-	rest  time.Time  // no measurement before then
+	rest  time.Time  // no walk before then
 }
 
 const (
-	// restFactor keeps the measurements of a large directory to a small share of one processor.
+	// restFactor keeps work that repeats, such as the walks of a large directory, to a small share of one processor.
 	restFactor = 20
-	// idleMeasure is the time between two measurements while the log stands still.
+	// idleMeasure is the time between two walks while the log stands still.
 	idleMeasure = 10 * time.Second
+	// firstQueueBlocks is how many bytes of its file a queue takes at first.
+	firstQueueBlocks = 16 << 10
 )
+
+// others returns the bytes of all files but the log.
+func (r *Retainer) others() int64 { return r.gauge.others.Load() + r.unmeasured() }
+
+// unmeasured returns the part of others that is only an estimate.
+func (r *Retainer) unmeasured() int64 { return r.Size.Charged.Load() - r.gauge.charged.Load() }
+
+// queueCost estimates the disk that a short queue takes, with its folder and that of its topic.
+func (r *Retainer) queueCost() int64 {
+	const page = mappedfile.PageSize
+	return (min(r.files.Queues.SegmentSize(), firstQueueBlocks)+page-1)/page*page + 2*page
+}
 
 // measure walks the directory if MaxDisk is set. Unless the caller insists, it skips a walk that would come too soon.
 func (r *Retainer) measure(insist bool) {
@@ -42,34 +53,34 @@ func (r *Retainer) measure(insist bool) {
 	g := &r.gauge
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	began := time.Now()
+	began, charged := time.Now(), r.Size.Charged.Load()
 	start, end := r.files.Log.Bounds()
 	state := [...]int64{start, end, began.UnixNano() / int64(idleMeasure)}
-	if !insist {
-		if began.Before(g.rest) {
-			return
-		}
-		if state == g.state && !r.overBudget() {
-			return
-		}
+	unchanged := state == g.state && charged == g.charged.Load() && !r.overBudget()
+	mayRest := began.Before(g.rest) || unchanged
+	if mayRest && !insist {
+		return
+	}
+	if r.engine.Dispatch != nil && r.engine.Dispatch.Offset.Load() < end { // the files of the newest queues may not exist yet
+		charged = g.charged.Load()
 	}
 	g.others.Store(taken(r.files.FS, ".", 0))
+	g.charged.Store(charged)
 	g.state, g.rest = state, time.Now().Add(restFactor*time.Since(began))
 }
 
-// AwaitNewQueues precedes a put under MaxDisk. Each time that new queues may take a thirty-second of the limit, it measures their files.
-// A burst of small messages to new topics would otherwise pass the limit unseen.
-func (r *Retainer) AwaitNewQueues() {
-	made, each := r.engine.Writer.Encoder.NewQueues.Load(), r.files.Queues.SegmentSize()+2*mappedfile.PageSize
-	if (made-r.gauge.queues.Load())*each < r.Rules().MaxDisk/32 {
+// confirmCharges replaces a large estimate by a walk, before messages are deleted or refused for it.
+func (r *Retainer) confirmCharges(ctx context.Context) {
+	if r.Rules().MaxDisk == 0 || r.unmeasured() < r.slack() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // the disk may hang
+	charged := r.Size.Charged.Load()
+	ctx, cancel := context.WithTimeout(ctx, longestTidying) // the disk may hang
 	defer cancel()
-	_ = r.engine.Dispatch.WaitAllowed(ctx, r.files.Log.Queue().Written())
-	if r.gauge.queues.Swap(made) != made && !r.lacksRoom() {
-		r.measure(true)
-		r.ArmSizeWatch(r.store.Leads())
+	err := r.engine.Dispatch.WaitAllowed(ctx, r.files.Log.Queue().Written())
+	r.measure(true)
+	if err == nil && charged > r.gauge.charged.Load() {
+		r.gauge.charged.Store(charged)
 	}
 }
 
@@ -88,26 +99,4 @@ func taken(fsys mappedfile.FS, dir string, depth int) (bytes int64) {
 		}
 	}
 	return bytes
-}
-
-// logBudget returns the bytes that MaxDisk leaves for the log's segments. Two more must fit: the one that puts begin while the
-// oldest is deleted, and the one that is made ahead.
-func (r *Retainer) logBudget() int64 {
-	limit := r.Rules().MaxDisk
-	if limit == 0 {
-		return math.MaxInt64
-	}
-	segment := r.files.Log.SegmentSize()
-	blocks := (segment + mappedfile.PageSize - 1) / mappedfile.PageSize * mappedfile.PageSize
-	return ((limit-r.gauge.others.Load())/blocks - 2) * segment
-}
-
-// overBudget reports whether MaxDisk calls for a deletion.
-func (r *Retainer) overBudget() bool {
-	return r.Rules().MaxDisk > 0 && r.files.Log.Queue().Written() > r.endWithin(r.logBudget())
-}
-
-func (r *Retainer) errMaxDisk() error {
-	return fmt.Errorf("puts are refused, because %w of %d bytes, of which %d are outside the log: %w",
-		change.ErrMaxDisk, r.Rules().MaxDisk, r.gauge.others.Load(), syscall.ENOSPC)
 }

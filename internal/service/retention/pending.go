@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"syscall"
-	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -19,7 +18,10 @@ type allPending struct {
 
 // deletion describes a run to the holders.
 func (run *expiry) deletion(before int64, due service.Urgency) service.Deletion {
-	return service.Deletion{Before: before, Urgency: due, Tight: run.tight, Asked: run.asked, Agreed: run.agreed, Dry: run.dry, MayMove: run.rolls}
+	return service.Deletion{
+		Before: before, MaxAge: run.maxAge, Urgency: due, Tight: run.tight,
+		Asked: run.asked, Agreed: run.agreed, Dry: run.dry, MayMove: run.moves, MayMoveJobs: run.movesJobs,
+	}
 }
 
 // beginRun announces a run to the holders, and returns what is pending then. For a deletion that the group agreed on, the leader
@@ -39,11 +41,9 @@ func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion
 		d.Room = r.engine.Reserve.Room(reserve.Freeing)
 	}
 	if !d.Dry {
-		r.countRolled(run, func() {
-			for _, h := range holders {
-				ends = append(ends, h.BeginRun(ctx, d))
-			}
-		})
+		for _, h := range holders {
+			ends = append(ends, h.BeginRun(ctx, d))
+		}
 	}
 	all := &allPending{upTo: r.engine.Dispatch.Offset.Load()}
 	if r.engine.Dispatch.TornAfter(all.upTo) {
@@ -59,13 +59,12 @@ func (r *Retainer) beginRun(ctx context.Context, run *expiry, d service.Deletion
 	return all, end, nil
 }
 
-// keeps asks the holders whether a segment must stay for a reason that is not counted. total is the length of the log
-// with that segment.
-func (r *Retainer) keeps(run *expiry, d service.Deletion, total int64) (stays bool, _ error) {
+// keeps asks the holders whether a segment must stay for a reason that is not counted.
+func (r *Retainer) keeps(run *expiry, d service.Deletion) (stays bool, _ error) {
 	if d.Urgency == service.Forced || d.Agreed {
 		return false, nil
 	}
-	d.OverMaxDisk = total > r.logBudget()
+	d.OverMaxDisk = r.passesMark(d.Before - r.files.Log.SegmentSize())
 	for _, h := range r.engine.Holders {
 		err := h.Keeps(d)
 		if reader, ok := errors.AsType[service.Wait](err); ok {
@@ -77,9 +76,6 @@ func (r *Retainer) keeps(run *expiry, d service.Deletion, total int64) (stays bo
 	}
 	return false, nil
 }
-
-// moveCost is how many bytes a dead segment must free for each message that it moves.
-const moveCost = 2 << 10
 
 // settle returns what keeps a due segment, or is lost with it. If all of that can move, it moves it first.
 func (r *Retainer) settle(ctx context.Context, run *expiry, all *allPending, f mappedfile.SegmentInfo, d service.Deletion) (service.Counts, error) {
@@ -95,8 +91,6 @@ func (r *Retainer) settle(ctx context.Context, run *expiry, all *allPending, f m
 	keptEarlier := run.Kept != (service.Counts{})
 	staysAnyway := left != (service.Counts{}) && !forced
 	switch {
-	case d.Urgency == service.Dead && !r.lacksRoom() && counts.Movable*moveCost > f.Length: // they are live, and too many to copy without need
-		return counts, nil
 	case d.Dry || keptEarlier || staysAnyway:
 		return left, nil
 	case !d.MayMove && !forced:
@@ -106,10 +100,9 @@ func (r *Retainer) settle(ctx context.Context, run *expiry, all *allPending, f m
 		if share == share.Fixed() {
 			continue
 		}
-		var err error
-		r.countRolled(run, func() { err = r.engine.Holders[i].Move(ctx, d) })
+		err := r.engine.Holders[i].Move(ctx, d)
 		if forced && errors.Is(err, syscall.ENOSPC) {
-			left.Delayed += share.Movable
+			left.Add(service.Counts{Delayed: share.Movable, IDs: share.MovableIDs, Jobs: share.MovableJobs})
 		} else if err != nil {
 			return counts, err
 		}
@@ -151,41 +144,4 @@ func (r *Retainer) drop(ctx context.Context, d service.Deletion) (names []string
 	err = drop()
 	r.engine.Reserve.Check() // before anything else takes the room
 	return names, err
-}
-
-func (r *Retainer) countRolled(run *expiry, roll func()) {
-	before := r.engine.Writer.Urgent.Load()
-	roll()
-	run.rolled += r.engine.Writer.Urgent.Load() - before
-}
-
-// An idle store tries again after the longest pause. One that refuses puts begins with the shortest, and doubles it each time.
-const (
-	shortestRollPause = 5 * time.Second
-	longestRollPause  = 15 * time.Minute
-)
-
-// pauseRolling follows a run. If that has written more than half of what it freed, the next roll waits until others have written
-// as much. A store with more timers and jobs than its limit allows would otherwise copy them without end.
-func (r *Retainer) pauseRolling(run *expiry) {
-	if run.rolled > run.Bytes/2 {
-		r.rolledTo.Store(r.files.Log.Queue().Written())
-		r.rollFrom, r.rolledAt = r.rolledTo.Load()+run.rolled, time.Now()
-		r.rollPause = min(max(shortestRollPause, 2*r.rollPause), longestRollPause)
-	} else if len(run.Files) > 0 {
-		r.rollPause = 0
-	}
-}
-
-// mayRoll reports whether a round that starts at a segment may roll. Age always allows it, since a copy is young again.
-func (r *Retainer) mayRoll(f mappedfile.SegmentInfo) bool {
-	rested := time.Since(r.rolledAt)
-	pauseIsOver := r.files.Log.Queue().Written() >= r.rollFrom || rested > longestRollPause
-	if pauseIsOver {
-		return true
-	}
-	if rested > r.rollPause && r.lacksRoom() {
-		return true
-	}
-	return r.Rules().MaxAge > 0 && r.hasAge(f, time.UnixMilli(r.store.Now()), r.Rules().MaxAge)
 }

@@ -1,7 +1,3 @@
-// Package retention deletes the oldest segments of an open store, with the files that depend on them.
-//
-// [Rules] say which segments are due. Whatever still needs a segment is a [service.Holder]; the package knows none by name.
-// It changes derived files only through the dispatcher.
 package retention
 
 import (
@@ -43,6 +39,10 @@ type Store interface {
 	SpentEnd() int64
 	// FirstUnconsumed returns the physical offset of the oldest message that a group has yet to consume, with its topic@group.
 	FirstUnconsumed() (physical int64, consumer string)
+	// Laggards returns each topic@group that has yet to consume a message before a physical offset.
+	Laggards(before int64) []string
+	// PublishOffsets brings the offsets of work queues up to date.
+	PublishOffsets(ctx context.Context)
 	// PassBlocked lets the offsets of ordered work queues pass their blocked jobs before a physical offset, which can then move.
 	PassBlocked(ctx context.Context, before int64)
 	// TrimAged applies Rules.TopicAge.
@@ -104,16 +104,16 @@ type Retainer struct {
 	// Reclaims is false for a tool or a backup: a store that delivers nothing, has no rules, and has removed nothing itself.
 	Reclaims atomic.Bool
 
-	store    Store
-	files    Files
-	engine   Engine
-	rules    atomic.Pointer[Rules]
-	changed  chan struct{} // starts a round; capacity 1
-	logger   *slog.Logger
-	full     atomic.Pointer[Full]     // set while RefuseRatio refuses puts
-	blocked  atomic.Pointer[obstacle] // what has ended the last deletion, or nil
-	rolledTo atomic.Int64             // the end of the log after the last run that has mostly copied
-	gauge    gauge
+	store   Store
+	files   Files
+	engine  Engine
+	rules   atomic.Pointer[Rules]
+	changed chan struct{} // starts a round; capacity 1
+	logger  *slog.Logger
+	full    atomic.Pointer[Full]     // set while RefuseRatio refuses puts
+	blocked atomic.Pointer[obstacle] // what has ended the last deletion, or nil
+	live    atomic.Int64             // bytes that the whole log would have to move, when it was last weighed
+	gauge   gauge
 
 	unfinished atomic.Bool // the last run has met a file in use
 
@@ -122,22 +122,24 @@ type Retainer struct {
 	trimmedTo int64     // log start to which the derived files were last trimmed, or -1
 	swept     time.Time // last removal of emptied queues
 	ages      *reader.SegmentAges
-	rollFrom  int64         // physical offset that ends the pause of pauseRolling
-	rolledAt  time.Time     // when that pause began
-	rollPause time.Duration // its length while puts are refused
-	keptFor   string        // the last Result.KeptFor that was logged
-	yielding  bool          // the log has said that pending messages keep a due segment
+	sweptTo   int64   // log start at which a limit last removed them, or -1
+	leftAt    int64   // end of the log after the last run that has left its only segment
+	weighedAt int64   // end of the log when live was stored
+	lap       *lap    // or nil
+	packing   float64 // bytes of the log for each weighed byte; 1 unless a lap has shown that the estimates are too low
+	keptFor   string  // the last Result.KeptFor that was logged
+	yielding  bool    // the log has said that pending messages keep a due segment
 }
 
 // New returns the retainer of a store that is being opened. Only Turn and Size work before [Retainer.Attach].
 func New(store Store, f Files, rules *Rules, logger *slog.Logger) *Retainer {
 	r := &Retainer{
 		Turn: service.NewTurn(), store: store, files: f, changed: make(chan struct{}, 1), logger: logger,
-		trimmedTo: -1, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
+		trimmedTo: -1, sweptTo: -1, packing: 1, swept: time.Now(), ages: reader.NewSegmentAges(f.Log, f.Queues),
 	}
 	r.rules.Store(rules)
+	r.Size.Exceeded, r.Size.End = make(chan struct{}, 1), f.Log.Queue().Written
 	r.measure(true)
-	r.Size.Exceeded = make(chan struct{}, 1)
 	r.Size.Set(write.NoLimits())
 	return r
 }
@@ -201,6 +203,7 @@ func (r *Retainer) Run(ctx context.Context) {
 			return
 		case err == nil:
 			last = ""
+		case errors.Is(err, mappedfile.ErrClosed): // Close has begun during a move, and ctx ends next
 		case err.Error() != last:
 			last = err.Error()
 			r.logger.Error("old messages not deleted", "err", err)
@@ -244,10 +247,10 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	defer r.Unlock()
 	o.OlderThan, o.MaxBytes = cmp.Or(o.OlderThan, r.Rules().MaxAge), cmp.Or(o.MaxBytes, r.Rules().MaxBytes)
 	_, pause := r.Rules().Pace()
-	run := &expiry{files: o.Files, pause: pause, sweep: !r.Rules().KeepQueues, asked: true, dry: o.DryRun}
+	run := &expiry{files: o.Files, pause: pause, sweep: !r.Rules().KeepQueues, asked: true, dry: o.DryRun, maxAge: o.OlderThan}
 	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
 		overMaxBytes := o.MaxBytes > 0 && total > o.MaxBytes
-		tooBig := overMaxBytes || total > r.logBudget()
+		tooBig := overMaxBytes || r.passesMark(f.Start)
 		old := o.OlderThan > 0 && r.hasAge(f, now, o.OlderThan)
 		due := max(service.TooBig.When(tooBig), service.Aged.When(old))
 		return max(due, service.Forced.When(o.Force && due != service.NotDue))
@@ -263,7 +266,7 @@ func (r *Retainer) Expire(ctx context.Context, o Request) (Result, error) {
 	r.addDead(run)
 	err = cmp.Or(r.expire(ctx, run), err)
 	r.applyRefuseRatio()
-	if r.Rules().MaxDisk > 0 {
+	if r.Rules().refuses() {
 		r.ArmSizeWatch(true)
 	}
 	return run.Result, err
@@ -275,7 +278,7 @@ func (r *Retainer) ExpireAgreed(ctx context.Context, before int64) error {
 	defer r.Unlock()
 	run := r.newRound(func(f mappedfile.SegmentInfo, _ int64) service.Urgency { return service.TooBig.When(f.Start < before) })
 	run.agreed = true
-	if r.watchesSize() || r.Rules().MaxDisk > 0 {
+	if r.watchesSize() || r.Rules().refuses() {
 		run.files = 0 // a follower must keep up with its leader
 	}
 	return r.expire(ctx, run)

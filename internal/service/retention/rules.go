@@ -19,6 +19,7 @@ type Rules struct {
 	MaxDisk        int64
 	TopicAge       func(topic string) time.Duration
 	KeepUnconsumed bool
+	RefuseWhenFull bool
 	IgnoreUploads  bool
 	DiskRatio      float64
 	ForceRatio     float64
@@ -50,6 +51,11 @@ func (r *Rules) Automatic() bool {
 	return r.MaxAge > 0 || r.MaxBytes > 0 || r.MaxDisk > 0 || r.byDisk() || r.TopicAge != nil
 }
 
+// refuses reports whether a limit on size may refuse puts.
+func (r *Rules) refuses() bool { return r.MaxDisk > 0 || r.refusesAtMaxBytes() }
+
+func (r *Rules) refusesAtMaxBytes() bool { return r.RefuseWhenFull && r.MaxBytes > 0 }
+
 // Garbage returns how many bytes of replaced messages the compacted topics may keep, or 0 for any number.
 func (r *Rules) Garbage() int64 { return r.MaxDisk / 16 }
 
@@ -73,6 +79,7 @@ func (r *Rules) WithDefaults() (Rules, []error) {
 			wrong("Hours has %d, want 0 to 23", h)
 		}
 	}
+	c.KeepUnconsumed = c.KeepUnconsumed || c.RefuseWhenFull
 	c.Location = cmp.Or(c.Location, time.Local)
 	low := 0.0
 	for _, ratio := range []struct {

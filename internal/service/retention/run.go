@@ -41,30 +41,41 @@ type File struct {
 
 // expiry is one run of deletion.
 type expiry struct {
-	due    func(f mappedfile.SegmentInfo, total int64) service.Urgency // total is the length of f and all later segments
-	files  int                                                         // limit on log segments, or 0
-	pause  time.Duration                                               // between two segments
-	sweep  bool                                                        // also remove the empty queues of live topics
-	asked  bool                                                        // by Store.Expire: trim and count completely
-	dry    bool                                                        // change nothing
-	agreed bool                                                        // the group has already agreed on the deletion
-	frugal bool                                                        // delete only what needs no copy
-	rolls  bool                                                        // timers and jobs may be written again at the end of the log
-	tight  int64                                                       // see service.Deletion
-	rolled int64                                                       // bytes that this has taken
+	due       func(f mappedfile.SegmentInfo, total int64) service.Urgency // total is the length of f and all later segments
+	files     int                                                         // limit on log segments, or 0
+	step      int                                                         // the same, for a run that also moves nothing from later segments
+	pause     time.Duration                                               // between two segments
+	sweep     bool                                                        // also remove the empty queues of live topics
+	asked     bool                                                        // by Store.Expire: trim and count completely
+	dry       bool                                                        // change nothing
+	agreed    bool                                                        // the group has already agreed on the deletion
+	frugal    bool                                                        // delete only what needs no copy
+	moves     bool                                                        // what is pending may be written again at the end of the log
+	movesJobs bool                                                        // that includes jobs
+	maxAge    time.Duration                                               // 0 for that of the rules
+	left      bool                                                        // the log has left its only segment for this run
+	paused    bool                                                        // the last pass over the segments has ended early, to move only a part at a time
+	tight     int64                                                       // see service.Deletion
+	moved     int64                                                       // SizeWatch.Moved before the run
 
-	keptForGroup bool                                     // KeptFor names a consumer group
-	unconsumed   func() (physical int64, consumer string) // Store.FirstUnconsumed before the run; nil without the rule
+	caughtUp     bool            // no group needs the segment for which the run has stopped any more
+	keptForGroup bool            // KeptFor names a consumer group
+	unconsumed   *unconsumedMark // nil without the rule
 	Result
 }
+
+func nothingDue(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }
 
 // expire performs a run. The caller holds the turn.
 func (r *Retainer) expire(ctx context.Context, run *expiry) (err error) {
 	defer func() { r.unfinished.Store(inuse.Is(err)) }()
-	full := r.isFull()
+	full := r.lacksRoom()
 	errs := []error{r.deleteLog(ctx, run)}
 	if full && len(run.Files) > 0 && !r.Rules().KeepQueues {
 		run.sweep = true
+	}
+	if run.left && len(run.Files) > 0 {
+		r.leftAt = r.files.Log.Queue().Written()
 	}
 	run.LogStart, _ = r.files.Log.Bounds()
 	// A segment that could not be removed returns at the next opening, and then needs its units and keys.
@@ -95,22 +106,17 @@ func (r *Retainer) finish(ctx context.Context) error {
 	}
 	r.Lock()
 	defer r.Unlock()
-	return r.expire(ctx, &expiry{agreed: true, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }})
+	return r.expire(ctx, &expiry{agreed: true, due: nothingDue})
 }
 
 // dueFiles yields the log segments to delete, oldest first, each with the pending messages that are lost with it. It yields
 // only dispatched segments, and never the one that is being written.
 func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedfile.SegmentInfo, service.Deletion, service.Counts) error) error {
-	_, end := r.files.Log.Bounds()
-	files := slices.DeleteFunc(r.files.Log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
-	total := int64(0)
-	for _, f := range files {
-		total += f.Length
-	}
+	files, total := r.segments()
 	var pending *allPending
 	var dueEnd int64
 	limit := run.files - len(run.Files)
-	run.tight = 0
+	run.tight, run.paused, run.maxAge = 0, false, cmp.Or(run.maxAge, r.Rules().MaxAge)
 	if len(files) > 0 && r.isFull() {
 		run.tight = files[0].Start + r.files.Log.SegmentSize()
 	}
@@ -121,12 +127,11 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 			break
 		}
 		end := f.Start + r.files.Log.SegmentSize()
-		if stays, err := r.keeps(run, run.deletion(end, due), total); stays {
+		if stays, err := r.keeps(run, run.deletion(end, due)); stays {
 			return err
 		}
 		if pending == nil {
-			dueEnd = r.dueEnd(run, files, total)
-			run.rolls = r.rolls(run, f, due)
+			dueEnd = r.planMoves(ctx, run, f, due, r.dueEnd(run, files, total))
 			all, endRun, err := r.beginRun(ctx, run, run.deletion(dueEnd, due))
 			defer endRun()
 			pending = all
@@ -163,17 +168,14 @@ func (r *Retainer) dueFiles(ctx context.Context, run *expiry, yield func(mappedf
 	return nil
 }
 
-// rolls reports whether a run that starts at a due segment may write timers and jobs again at the end of the log.
-func (r *Retainer) rolls(run *expiry, f mappedfile.SegmentInfo, due service.Urgency) bool {
-	switch {
-	case run.frugal:
-		return false
-	case run.asked, due == service.Forced:
-		return true
-	case due == service.Dead && r.lacksRoom():
-		return true
+// segments returns the segments that hold records, and their total length.
+func (r *Retainer) segments() (files []mappedfile.SegmentInfo, total int64) {
+	_, end := r.files.Log.Bounds()
+	files = slices.DeleteFunc(r.files.Log.Queue().Segments(), func(f mappedfile.SegmentInfo) bool { return f.Start >= end })
+	for _, f := range files {
+		total += f.Length
 	}
-	return r.mayRoll(f)
+	return files, total
 }
 
 // errStopDeleting ends dueFiles early.
@@ -183,7 +185,7 @@ var errStopDeleting = errors.New("no more segments can be deleted")
 func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 	defer r.logPending(run)
 	defer r.logUnconsumed(run)
-	defer r.pauseRolling(run)
+	run.moved = r.Size.Moved.Load()
 	defer func() { r.recordBlocked(run, failure) }()
 	if err := r.leaveOnlySegment(ctx, run); err != nil {
 		return err
@@ -195,7 +197,8 @@ func (r *Retainer) deleteLog(ctx context.Context, run *expiry) (failure error) {
 		start, _ := r.files.Log.Bounds()
 		keptOnFullDisk := run.tight != 0 && run.Kept != (service.Counts{})
 		madeRoom := len(run.Files) != before
-		if err != nil || !keptOnFullDisk || !madeRoom || start >= end {
+		goesOn := keptOnFullDisk || run.paused
+		if err != nil || !goesOn || !madeRoom || start >= end {
 			return err
 		}
 		run.Kept = service.Counts{}
@@ -210,7 +213,7 @@ func (r *Retainer) deleteDue(ctx context.Context, run *expiry) error {
 		case !later:
 			err = r.syncDerived(ctx)
 			if run.unconsumed != nil {
-				run.unconsumed() // while the messages are there
+				run.unconsumed.get() // while the messages are there
 			}
 		case r.Rules().Interval == 0 && r.tooLong(), r.overBudget(): // puts wait, so there is no pause
 			err = ctx.Err()
@@ -250,7 +253,7 @@ func (r *Retainer) logPending(run *expiry) {
 	switch kept := run.Kept != (service.Counts{}); {
 	case kept && !r.yielding:
 		start, _ := r.files.Log.Bounds()
-		log.Warn("retention keeps old segments, even above MaxBytes, because delayed messages, open transactions, jobs, values or ids of batches wait in them",
+		log.Warn("retention keeps old segments that are due, because delayed messages, open transactions, jobs, values or ids of batches wait in them",
 			"offset", start, "delayed", run.Kept.Delayed, "transactions", run.Kept.Transactions, "ids", run.Kept.IDs, "jobs", run.Kept.Jobs,
 			"values", run.Kept.Values)
 		r.yielding = true
@@ -303,8 +306,9 @@ func (r *Retainer) announce(names []string) {
 
 // dueEnd returns the physical offset up to which a run wants to delete. total is the length of all files.
 func (r *Retainer) dueEnd(run *expiry, files []mappedfile.SegmentInfo, total int64) (end int64) {
-	for _, f := range files[:max(0, len(files)-1)] {
-		if run.due(f, total) == service.NotDue {
+	for n, f := range files[:max(0, len(files)-1)] {
+		atLimit := run.step > 0 && n >= run.step
+		if atLimit || run.due(f, total) == service.NotDue {
 			break
 		}
 		end, total = f.Start+r.files.Log.SegmentSize(), total-f.Length

@@ -2,7 +2,7 @@ package retention
 
 import (
 	"context"
-	"math"
+	"errors"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/engine/write"
@@ -10,23 +10,16 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// watchesSize reports whether MaxBytes acts at once, instead of in rounds.
-func (r *Retainer) watchesSize() bool { return r.Rules().MaxBytes > 0 && r.Rules().FilesPerRound == 0 }
+// watchesSize reports whether MaxBytes acts at once, instead of in rounds, and refuses no put.
+func (r *Retainer) watchesSize() bool {
+	return r.Rules().MaxBytes > 0 && r.Rules().FilesPerRound == 0 && !r.Rules().RefuseWhenFull
+}
 
 // sizeLimit returns the greatest end at which the log is within MaxBytes. Its last segment counts in full.
 func (r *Retainer) sizeLimit() int64 {
-	return r.endWithin(max(r.Rules().MaxBytes, r.files.Log.SegmentSize()))
-}
-
-// endWithin returns the greatest end at which the log's segments have at most some bytes. Without room for one, it lies before
-// the log.
-func (r *Retainer) endWithin(bytes int64) int64 {
 	start, _ := r.files.Log.Bounds()
 	segment := r.files.Log.SegmentSize()
-	if bytes < segment {
-		return -1
-	}
-	return start + min(bytes/segment*segment, math.MaxInt64/2)
+	return start + min(max(1, r.Rules().MaxBytes/segment)*segment, unlimited)
 }
 
 // tooLong reports whether the log exceeds a MaxBytes that acts at once.
@@ -39,13 +32,21 @@ func (r *Retainer) exceedsSize() bool { return r.tooLong() || r.overBudget() }
 
 // ArmSizeWatch sets the limits for the log's present start. Puts wait only while deletion works, so they never wait for
 // pending messages, for a pause that the options ask for, or after a failure.
-func (r *Retainer) ArmSizeWatch(works bool) { r.armAt(r.files.Log.Queue().Written(), works) }
+func (r *Retainer) ArmSizeWatch(works bool) { r.arm(works, r.beginLook()) }
 
-// armAt is ArmSizeWatch for an end of the log.
-func (r *Retainer) armAt(end int64, works bool) {
+// look is the beginning of the work that ends with new limits.
+type look struct {
+	number int64
+	began  time.Time
+}
+
+func (r *Retainer) beginLook() look { return look{r.Size.BeginLook(), time.Now()} }
+
+// arm is ArmSizeWatch after a run.
+func (r *Retainer) arm(works bool, since look) {
 	r.limiting.Lock()
 	defer r.limiting.Unlock()
-	l, segment := write.NoLimits(), r.files.Log.SegmentSize()
+	l, segment, end := write.NoLimits(), r.files.Log.SegmentSize(), r.files.Log.Queue().Written()
 	nextSegment := end - end%segment + segment
 	switch limit := r.sizeLimit(); {
 	case !r.watchesSize():
@@ -56,21 +57,48 @@ func (r *Retainer) armAt(end int64, works bool) {
 	default:
 		l.Wake, l.Stall = limit, limit+max(2*segment, r.Rules().MaxBytes/8)
 	}
-	if r.Rules().MaxDisk > 0 {
-		limit := r.endWithin(r.logBudget())
-		l.Stop, l.Full = r.endWithin(r.logBudget()+segment), r.errMaxDisk()
-		l.Stuck = end > l.Stop && !works // the first put past it waits for one more try
-		if works || end <= limit {
-			l.Wake = min(l.Wake, limit)
-		}
-		l.Wake = min(l.Wake, end+segment/2) // the other files grow too
+	l.Charged = r.Size.Charged.Load()
+	if r.Rules().refuses() {
+		r.addStop(&l, end, works, since)
 	}
 	r.Size.Set(l)
 }
 
+// shortestRefusal is how long puts are refused without another look, at least.
+const shortestRefusal = 10 * time.Millisecond
+
+// addStop adds the limits that refuse puts.
+func (r *Retainer) addStop(l *write.Limits, end int64, works bool, since look) {
+	start, _ := r.files.Log.Bounds()
+	l.Slack, l.Advance, l.Largest, l.Full = r.slack(), r.step(), r.largestWrite(), r.errLimit()
+	if r.Rules().MaxDisk > 0 {
+		l.QueueCost = r.queueCost()
+		l.Charged += l.QueueCost + r.diskRoom() - r.room() // the latter is what MaxBytes leaves unused
+	}
+	l.Stop = start + r.room() - l.Slack
+	l.Overrun = l.Stop
+	l.Look = end + max(r.files.Log.SegmentSize(), (l.Stop-end)/3) // a record may take twice its size in other files
+	l.Wake = min(l.Wake, end+l.Slack)
+	if mark := start + r.mark(); works || end <= mark {
+		l.Wake = min(l.Wake, mark)
+	}
+	l.Stuck = !works && end+r.Size.Wanted.Load() > l.Stop // else the first put past it waits for one more try
+	if !l.Stuck {
+		return
+	}
+	l.Overrun = max(l.Stop, end+l.Slack)
+	took := time.Since(since.began)
+	l.Full, l.Number = r.Explain(l.Full), since.number
+	l.Until = time.Now().Add(min(max(shortestRefusal, restFactor*took), time.Second))
+	l.Rested = time.Now().Add(min(took, time.Second))
+	if blocked := r.blocked.Load(); blocked != nil {
+		l.HeldBy = blocked.groups
+	}
+}
+
 // nextLook returns the time after which the sizes need another look, without a put or a round.
 func (r *Retainer) nextLook() (pause time.Duration, needed bool) {
-	if r.Rules().MaxDisk > 0 || r.isFull() {
+	if r.Rules().refuses() || r.isFull() {
 		return min(r.Rules().Every, time.Second), true
 	}
 	return r.Rules().Every, r.tooLong()
@@ -78,8 +106,12 @@ func (r *Retainer) nextLook() (pause time.Duration, needed bool) {
 
 // shrink deletes what exceeds MaxBytes or MaxDisk.
 func (r *Retainer) shrink(ctx context.Context) error {
+	since := r.beginLook()
 	r.measure(false)
 	leads := r.store.Leads()
+	if leads {
+		r.weighNowAndThen()
+	}
 	if !leads || !r.exceedsSize() {
 		r.ArmSizeWatch(leads) // puts may have passed the limit by now, which is no failure of deletion
 		return nil
@@ -92,33 +124,75 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	}
 	r.Lock()
 	defer r.Unlock()
-	run := &expiry{pause: r.Rules().Interval}
-	run.due = func(_ mappedfile.SegmentInfo, total int64) service.Urgency {
-		overMaxBytes := r.watchesSize() && total > r.Rules().MaxBytes
-		return service.TooBig.When(overMaxBytes || total > r.logBudget())
-	}
-	if r.Size.Err(r.files.Log.Queue().Written()) != nil { // the last run was not enough
-		r.store.Tidy()
-		run.sweep = !r.Rules().KeepQueues
-	}
-	r.keepUnconsumed(ctx, run)
-	start, _ := r.files.Log.Bounds()
-	before := r.engine.Writer.Urgent.Load()
-	err := r.expire(ctx, run)
-	// Rolled records may fill as many segments as they have left. They must not start the next run, or it would never end.
-	futile := 3*(r.engine.Writer.Urgent.Load()-before) > run.LogStart-start
-	if futile && len(r.Size.Exceeded) > 0 {
-		<-r.Size.Exceeded // only this goroutine receives
-	}
-	unhindered := err == nil && run.Kept == service.Counts{} && !futile
-	works := unhindered && len(run.Files) > 0
-	if !works && r.overBudget() && !r.lacksRoom() {
+	moved := r.Size.Moved.Load()
+	works, err := r.clean(ctx)
+	if !works && r.passesStop() && !r.lacksRoom() {
 		r.awaitTidying(ctx)
 	}
-	end := r.files.Log.Queue().Written()
+	unhindered := err == nil && !r.isKept() && r.Size.Moved.Load() == moved
 	missedASegment := unhindered && r.lastSegment() > last // the run may not have seen the one that puts have just left
-	r.armAt(end, works || missedASegment)
+	r.arm(works || missedASegment, since)
 	return err
+}
+
+// weighNowAndThen keeps the mark up to date while the log approaches it.
+func (r *Retainer) weighNowAndThen() {
+	start, end := r.files.Log.Bounds()
+	if !r.Rules().refuses() || !r.TryLock() {
+		return
+	}
+	defer r.Unlock()
+	matters := end-start > r.room()/2 || r.live.Load() > 0
+	if matters && max(end-r.weighedAt, r.weighedAt-end) >= r.step() {
+		r.weighLog()
+	}
+}
+
+// clean deletes segments step by step, until the log is short enough or a lap is over. It reports whether deletion works.
+func (r *Retainer) clean(ctx context.Context) (works bool, err error) {
+	r.confirmCharges(ctx)
+	if r.lacksRoom() {
+		r.store.Tidy()
+	}
+	sweepErr := r.sweepForRoom(ctx)
+	r.continueLap()
+	for tries := 0; r.exceedsSize(); {
+		start, _ := r.files.Log.Bounds()
+		run := r.newStep(ctx)
+		err = r.expire(ctx, run)
+		if err == nil && run.LogStart == start && run.caughtUp && tries < 3 {
+			tries++
+			continue
+		}
+		if err != nil || run.LogStart == start {
+			return false, errors.Join(sweepErr, err)
+		}
+		over, futile := r.endLap()
+		if over && r.exceedsSize() {
+			return !futile, sweepErr
+		}
+		r.continueLap()
+		r.ArmSizeWatch(true)
+		if !r.Rules().refuses() && run.Kept != (service.Counts{}) {
+			return false, nil
+		}
+	}
+	r.lap, r.packing = nil, 1
+	return true, sweepErr
+}
+
+// newStep returns a run that deletes the next segments that a size makes due.
+func (r *Retainer) newStep(ctx context.Context) *expiry {
+	run := &expiry{pause: r.Rules().Interval}
+	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
+		overMaxBytes := r.watchesSize() && total > r.Rules().MaxBytes
+		return service.TooBig.When(overMaxBytes || r.passesMark(f.Start))
+	}
+	if r.overBudget() {
+		run.step, run.sweep = int(r.step()/r.files.Log.SegmentSize()), r.sweepsForRoom()
+	}
+	r.keepUnconsumed(ctx, run)
+	return run
 }
 
 // lastSegment returns the physical offset at which the segment of the last record begins.
@@ -126,14 +200,17 @@ func (r *Retainer) lastSegment() int64 {
 	return max(0, r.files.Log.Queue().Written()-1) / r.files.Log.SegmentSize() * r.files.Log.SegmentSize()
 }
 
+// longestTidying is how long retention waits for others, before it refuses puts.
+const longestTidying = 5 * time.Second
+
 // awaitTidying precedes the refusal of puts at MaxDisk. Fast puts can outrun compaction, and should wait for it instead.
 func (r *Retainer) awaitTidying(ctx context.Context) {
-	const step, longest = 10 * time.Millisecond, 5 * time.Second
-	for waited := time.Duration(0); waited < longest && r.store.IsTidying(); waited += step {
+	const step = 10 * time.Millisecond
+	for waited := time.Duration(0); waited < longestTidying && r.store.IsTidying(); waited += step {
 		r.store.Tidy()
 		if r.pause(ctx, step) != nil {
 			return
 		}
 	}
-	r.measure(r.files.Log.Queue().Written() > r.endWithin(r.logBudget()+r.files.Log.SegmentSize()))
+	r.measure(true)
 }

@@ -42,6 +42,18 @@ func (r *Retainer) tidy(ctx context.Context) error {
 	return r.sweep(ctx, run)
 }
 
+// sweepsForRoom reports whether emptied queues go as soon as a limit needs their room.
+func (r *Retainer) sweepsForRoom() bool { return r.Rules().MaxDisk > 0 && !r.Rules().KeepQueues }
+
+// sweepForRoom removes the queues that other rules have emptied, before a limit takes any message. The caller holds the turn.
+func (r *Retainer) sweepForRoom(ctx context.Context) error {
+	start, _ := r.files.Log.Bounds()
+	if !r.sweepsForRoom() || !r.overBudget() || start == r.sweptTo {
+		return nil
+	}
+	return r.expire(ctx, &expiry{agreed: true, sweep: true, due: nothingDue})
+}
+
 // shelve frees the memory of the deleted topics that have neither files nor records. No cut can bring them back.
 func (r *Retainer) shelve(ctx context.Context, start int64) error {
 	var topics []string
@@ -63,7 +75,11 @@ func (r *Retainer) sweep(ctx context.Context, run *expiry) error {
 	if !run.sweep && !r.store.HasDeletedTopics() {
 		return nil
 	}
-	return errors.Join(r.removeEmptied(ctx, run), r.shelve(ctx, run.LogStart)) // shelve skips the queues that still have files
+	err := r.removeEmptied(ctx, run)
+	if err == nil && run.sweep {
+		r.sweptTo = run.LogStart
+	}
+	return errors.Join(err, r.shelve(ctx, run.LogStart)) // shelve skips the queues that still have files
 }
 
 // removeEmptied removes the emptied queues, after saving their next offsets.
@@ -98,6 +114,7 @@ func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 			continue
 		}
 		run.Queues = append(run.Queues, q.Dir())
+		r.gauge.others.Add(-r.queueCost())
 		names := make([]string, 0, len(files)+1)
 		for _, f := range files {
 			run.add(f)

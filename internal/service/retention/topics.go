@@ -3,7 +3,6 @@ package retention
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/service"
@@ -23,7 +22,7 @@ func (r *Retainer) reclaim(ctx context.Context) error {
 	if err := r.leaveDeadSegment(ctx); err != nil {
 		return err
 	}
-	run := &expiry{files: r.Rules().FilesPerRound, pause: r.Rules().Interval, due: func(mappedfile.SegmentInfo, int64) service.Urgency { return service.NotDue }}
+	run := &expiry{files: r.Rules().FilesPerRound, pause: r.Rules().Interval, due: nothingDue}
 	var err error
 	if !r.addDead(run) {
 		err = r.moveLeftovers(ctx)
@@ -55,62 +54,4 @@ func (r *Retainer) addBefore(run *expiry, end int64) bool {
 	}
 	start, _ := r.files.Log.Bounds()
 	return start <= last
-}
-
-// keepUnconsumed applies Rules.KeepUnconsumed to a run.
-func (r *Retainer) keepUnconsumed(ctx context.Context, run *expiry) {
-	if !r.Rules().KeepUnconsumed {
-		return
-	}
-	due := run.due
-	run.unconsumed = sync.OnceValues(func() (int64, string) {
-		if !run.dry {
-			r.store.PassBlocked(ctx, r.agedEnd(due))
-		}
-		return r.store.FirstUnconsumed()
-	})
-	run.due = func(f mappedfile.SegmentInfo, total int64) service.Urgency {
-		level := due(f, total)
-		if level != service.Aged {
-			return level
-		}
-		first, consumer := run.unconsumed()
-		if f.Start+r.files.Log.SegmentSize() <= first {
-			return level
-		}
-		run.KeptFor, run.keptForGroup = consumer, true
-		return service.NotDue
-	}
-}
-
-// agedEnd returns the physical offset before which all segments are due by their age.
-func (r *Retainer) agedEnd(due func(mappedfile.SegmentInfo, int64) service.Urgency) int64 {
-	end, logEnd := r.files.Log.Bounds()
-	for _, f := range r.files.Log.Queue().Segments() {
-		next := f.Start + r.files.Log.SegmentSize()
-		if next > logEnd || due(f, 0) < service.Aged {
-			break
-		}
-		end = next
-	}
-	return end
-}
-
-// logUnconsumed reports once which reader keeps old segments, and each time that the disk's limits take its messages.
-func (r *Retainer) logUnconsumed(run *expiry) {
-	if run.KeptFor != "" && run.KeptFor != r.keptFor {
-		r.keptFor = run.KeptFor
-		if run.keptForGroup { // its messages have waited for longer than MaxAge
-			r.logger.Error("retention keeps old segments, because a group has not consumed them", "consumer", run.KeptFor)
-		} else {
-			r.logger.Warn("retention keeps old segments, because a copy or the backup has not fetched them", "consumer", run.KeptFor)
-		}
-	}
-	if run.unconsumed == nil || len(run.Files) == 0 {
-		return
-	}
-	start, _ := r.files.Log.Bounds()
-	if first, consumer := run.unconsumed(); first < start && consumer != "" {
-		r.logger.Error("unconsumed messages deleted to stay within the limits", "consumer", consumer)
-	}
 }

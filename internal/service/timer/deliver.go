@@ -34,6 +34,9 @@ func (s *Service) Lead(ctx context.Context) {
 	tasks.Go(func() { s.exportChanges(ctx) })
 	d := delivery{Service: s, retried: time.Now()}
 	for failing := false; ctx.Err() == nil; {
+		if s.opts.AwaitDeletion != nil && d.nextDue <= d.now() { // outside the turn, which deletion needs
+			s.opts.AwaitDeletion(ctx)
+		}
 		err := s.update(ctx, func() error { return d.step(ctx) })
 		switch {
 		case ctx.Err() != nil, errors.Is(err, mappedfile.ErrClosed):

@@ -53,6 +53,7 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 	p.draft.MayUse(reserve.Completing)
 	if p.moving {
 		p.draft.MayUse(reserve.Freeing)
+		p.draft.Move()
 	}
 	err := p.draft.Commit(ctx)
 	if _, stored := p.draft.Stored(); !stored {
@@ -71,7 +72,7 @@ func (p *pass) fits(r *commitlog.Record) bool {
 	if p.size == 0 { // the first timer may have any size
 		return true
 	}
-	room := min(maxPass, p.store.Encoder().MaxRun/4) - p.size
+	room := min(maxPass, p.store.Encoder().MaxRun/8) - p.size
 	if room <= 0 {
 		return false
 	}

@@ -41,6 +41,28 @@ func (s *Service) Pending(service.Deletion) (service.Pending, error) {
 	}, err
 }
 
+// rollCost estimates the bytes that a moved timer adds to the log besides its record.
+const rollCost = 16
+
+// Weigh estimates the copies of the waiting timers before a physical offset.
+func (s *Service) Weigh(before int64) (w service.Weight) {
+	if s.opts.Hold || s.unused() {
+		return w
+	}
+	var waiting timerindex.Set
+	_ = s.updateSwept(context.Background(), func() error { // Pending reports a failure
+		waiting = s.index.Waiting(timerindex.Any)
+		return nil
+	})
+	timers, _ := s.within(waiting, 0, before)
+	q := s.store.Reader().Queue(names.TimerTopic, 0)
+	for at := range timers {
+		u, _ := q.Peek(at)
+		w.Others += int64(u.Size) + rollCost
+	}
+	return w
+}
+
 // isPending reports whether a timer can still be read, and is due after a time.
 func isPending(src *reader.Source, at, after int64) bool {
 	r, err := src.Record(names.TimerTopic, 0, at)

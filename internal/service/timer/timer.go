@@ -30,6 +30,8 @@ type Options struct {
 	LastStoreTime int64
 	// Refusal returns why the store accepts no messages at present, or nil.
 	Refusal func() error
+	// AwaitDeletion waits a moment if deliveries outrun retention. It may be nil.
+	AwaitDeletion func(context.Context)
 	// Copies reports whether the store has received records of another log.
 	Copies func() bool
 	// Sync makes the log durable.

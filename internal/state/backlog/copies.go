@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -11,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -18,6 +20,28 @@ import (
 type Copy struct {
 	At, Physical int64 // its queue offset and its physical offset
 	Original     Original
+	Size         int32 // bytes
+	First        FirstLetter
+}
+
+// FirstLetter is the record of a dead letter before retention has moved it.
+type FirstLetter struct {
+	Time int64 // its store time, ms
+	At   int64 // its queue offset
+}
+
+// String returns the value of the property reserved.FirstLetter.
+func (f FirstLetter) String() string {
+	return strconv.FormatInt(f.Time, 10) + " " + strconv.FormatInt(f.At, 10)
+}
+
+// FirstLetterOf returns the first record of a dead letter, and whether that is another one than r.
+func FirstLetterOf(r *commitlog.Record) (_ FirstLetter, moved bool) {
+	time, at, _ := strings.Cut(property(r, reserved.FirstLetter), " ")
+	if f := (FirstLetter{number(time, 63), number(at, 63)}); f.Time >= 0 && f.At >= 0 {
+		return f, true
+	}
+	return FirstLetter{r.StoreTimestamp, r.QueueOffset}, false
 }
 
 // Copies remembers whose the records of some queues are, so that each is read once. The zero value is ready to use.
@@ -60,8 +84,10 @@ func (c *Copies) read(ctx context.Context, src Source, q windowKey, from int64) 
 			continue
 		}
 		if k, ok := ownerOf(r, q); ok {
-			physical := r.PhysicalOffset
-			w.copies[k] = append(w.copies[k], Copy{w.to, physical, findOriginal(src, k.Topic, r)})
+			c := Copy{At: w.to, Physical: r.PhysicalOffset, Size: r.Size}
+			c.First, _ = FirstLetterOf(r)
+			c.Original = findOriginal(src, k.Topic, r)
+			w.copies[k] = append(w.copies[k], c)
 		}
 	}
 	return w.copies, ctx.Err()
@@ -158,7 +184,7 @@ func (v *View) DeadTopics(ctx context.Context, group string) (topics []string, _
 	return topics, err
 }
 
-// EndedLetters returns how many dead letters of a group and topic were redriven or cancelled, and are still in their queue.
+// EndedLetters returns how many dead letters of a group and topic were redriven, cancelled or moved, and are still in their queue.
 func (v *View) EndedLetters(ctx context.Context, k pops.Key) (n int64, _ error) {
 	letters := v.Jobs.Letters(k)
 	if !letters.HasEndedLetters() {

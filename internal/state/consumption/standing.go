@@ -45,6 +45,8 @@ func standingOfLetter(r *commitlog.Record, group string, jobs *pops.State) Stand
 	switch end := jobs.Letters(k).EndOfLetter(r.QueueOffset); {
 	case end == 0 || r.QueueID != 0:
 		return Dead
+	case end == pops.MarkLetterMoved: // a later record is the letter now
+		return Finished
 	case end == pops.MarkLetterCancelled:
 		return Cancelled
 	}

@@ -1,6 +1,7 @@
 package cut
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -42,12 +44,14 @@ type Plan struct {
 	// Gone names what the cut loses for good, because the earlier state is gone.
 	Gone []string
 
-	unreadable int64                 // bytes that go, and that are damaged or were skipped as damage
-	firsts     map[names.Queue]int64 // the first queue offset among the readable records that go
-	removals   []catalog.Entry       // that go
-	trailers   []trailer             // that go
-	commits    int                   // that go, and whose prepared messages have expired
-	doneTimers []int64               // the cut done lists end these
+	unreadable   int64                 // bytes that go, and that are damaged or were skipped as damage
+	firsts       map[names.Queue]int64 // the first queue offset among the readable records that go
+	removals     []catalog.Entry       // that go
+	trailers     []trailer             // that go
+	commits      int                   // that go, and whose prepared messages have expired
+	movedIDs     int                   // ids of batches that go as copies
+	movedLetters int                   // the same for dead letters
+	doneTimers   []int64               // the cut done lists end these
 
 	delays   delays.Undo
 	halves   halves.Undo
@@ -77,7 +81,17 @@ func New(ctx context.Context, req Request) (*Plan, error) {
 			return nil, err
 		}
 	}
+	if p.movedIDs > 0 && p.Log.Start() > 0 {
+		p.gonef("ids of batches whose first records have expired (%d)", p.movedIDs)
+	}
+	if p.movedLetters > 0 && p.Log.Start() > 0 {
+		p.gonef("dead letters whose first records have expired (%d)", p.movedLetters)
+	}
 	return p, nil
+}
+
+func isMovedLetter(r *commitlog.Record) bool {
+	return bytes.HasPrefix(r.Topic, []byte(names.DeadLetterPrefix)) && message.Lookup(r.Properties, reserved.FirstLetter) != nil
 }
 
 // add takes in a record that goes.
@@ -96,6 +110,11 @@ func (p *Plan) add(r *commitlog.Record) {
 	case batchlog.IsTrailer(r):
 		t, _ := batchlog.DecodeTrailer(r.Body)
 		p.trailers = append(p.trailers, trailer{r.QueueOffset, t.Offsets})
+		if _, moved := batchlog.CommitTime(r); moved {
+			p.movedIDs += len(t.IDs)
+		}
+	case isMovedLetter(r):
+		p.movedLetters++
 	case catalog.Is(r):
 		decoded, _ := catalog.Decode(r)
 		p.removals = append(p.removals, slices.DeleteFunc(decoded.Entries, func(e catalog.Entry) bool { return !e.IsRemoval() })...)

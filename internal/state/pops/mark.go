@@ -31,6 +31,7 @@ const (
 	MarkCancelled                           // the job was cancelled, which other records before it carry out; Tries is 0 for an unread message
 	MarkLetterRedriven                      // the dead letter at Offset was redriven alone
 	MarkLetterCancelled                     // the dead letter at Offset was cancelled
+	MarkLetterMoved                         // retention has written the dead letter at Offset again
 )
 
 // Mark is one fact about a group. The body of a record in names.JobsTopic is "topic@group\n" and a list of marks. Each mark
@@ -48,7 +49,7 @@ type Mark struct {
 
 // isAboutLetters reports whether a mark concerns dead letters, which outlive their topic.
 func (m Mark) isAboutLetters() bool {
-	return m.Kind == MarkRedriven || m.Kind == MarkLetterRedriven || m.Kind == MarkLetterCancelled
+	return m.Kind == MarkRedriven || m.Kind == MarkLetterRedriven || m.Kind == MarkLetterCancelled || m.Kind == MarkLetterMoved
 }
 
 // MarksPerRecord keeps a record small enough for any segment.

@@ -267,7 +267,7 @@ func (r *Reader) addMark(gq *GroupQueue, m Mark, physical int64) {
 		if j := gq.Jobs[m.Offset]; j != nil {
 			j.Failed, j.Postponed = true, m.Kind == MarkPostponed
 		}
-	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed, MarkLetterRedriven, MarkLetterCancelled:
+	case MarkEnded, MarkRedriven, MarkMoved, MarkFollowed, MarkLetterRedriven, MarkLetterCancelled, MarkLetterMoved:
 		r.addReset(gq, m, physical)
 	case MarkRestored: // it belongs to no queue of a group
 	}

@@ -35,10 +35,10 @@ func (s *Resets) Clone() Resets {
 // OfLetters returns the part of s that outlives the group's topic.
 func (s *Resets) OfLetters() Resets { return Resets{Redriven: s.Redriven, Letters: s.Letters} }
 
-// HasEndedLetters reports whether any dead letter was redriven or cancelled.
+// HasEndedLetters reports whether any dead letter was redriven, cancelled or moved.
 func (s *Resets) HasEndedLetters() bool { return s.Redriven > 0 || len(s.Letters) > 0 }
 
-// EndOfLetter returns MarkLetterRedriven or MarkLetterCancelled for the dead letter at a queue offset, or 0 if it is still dead.
+// EndOfLetter returns how the dead letter at a queue offset has ended, as the kind of a single mark, or 0 if it is still dead.
 func (s *Resets) EndOfLetter(at int64) MarkKind {
 	kind := s.Letters[at]
 	if kind == 0 && at < s.Redriven {
@@ -54,7 +54,7 @@ func (s *Resets) Apply(m Mark) {
 		s.Ended = m.Offset
 	case MarkRedriven:
 		s.Redriven = m.Offset
-	case MarkLetterRedriven, MarkLetterCancelled:
+	case MarkLetterRedriven, MarkLetterCancelled, MarkLetterMoved:
 		if s.Letters == nil {
 			s.Letters = map[int64]MarkKind{}
 		}

@@ -9,10 +9,13 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // trimAny trims a queue anywhere, or tries that past its end.
@@ -154,6 +157,63 @@ func (w *world) limitsSize() bool {
 	return r.MaxBytes > 0 || r.MaxDisk > 0 || r.DiskRatio > 0 || r.ForceRatio > 0 || w.expiring.MaxBytes > 0 || w.expiring.Force
 }
 
+// overridesGroups reports whether a rule or a call may delete what KeepUnconsumed keeps.
+func (w *world) overridesGroups() bool {
+	if r := &w.opts.Retention; r.RefuseWhenFull {
+		return r.ForceRatio > 0 || w.expiring.Force
+	}
+	return w.limitsSize()
+}
+
+// keepLetters runs f, which ends no dead letter. Under RefuseWhenFull and without an age, retention must keep them all.
+func (w *world) keepLetters(f func()) {
+	rules, m := &w.opts.Retention, w.model
+	keeps := rules.RefuseWhenFull && rules.MaxAge == 0 && rules.TopicAge == nil && w.expiring.OlderThan == 0 && !w.overridesGroups() && !w.inDeletion()
+	before := map[*crew][]*record{}
+	for _, c := range m.crews {
+		if keeps && c.asked == nil && !m.skipped {
+			before[c] = slices.DeleteFunc(m.lettersOf(c), func(r *record) bool { return message.Lookup(r.Properties, message.PropertyRetryTopic) == nil })
+		}
+	}
+	f()
+	for c, letters := range before {
+		for _, r := range letters {
+			if !slices.ContainsFunc(m.lettersOf(c), func(now *record) bool { return now.Flag == r.Flag }) {
+				fail("retention has taken the dead letter #%d of %s at %d", r.Flag, c.name, r.PhysicalOffset)
+			}
+		}
+	}
+}
+
+// countMissed runs f, which moves no offset. Each unread message that retention takes meanwhile must count as missed.
+func (w *world) countMissed(f func()) {
+	parts, m := inside.Of(w.store), w.model
+	table := parts.Groups.Missed
+	unread, before := map[popstate.Key][]*record{}, map[popstate.Key]int64{}
+	for _, r := range m.readable() {
+		k := popstate.Key{Topic: string(r.Topic), Name: batchGroup}
+		offsets := w.store.GroupOffsets(k.Topic, k.Name)
+		if isMessage(r) && k.Topic != keyedTopic && !m.drops.has(r) && len(offsets) > 0 && offsets[r.QueueID] <= r.QueueOffset {
+			unread[k], before[k] = append(unread[k], r), table.Of(k)
+		}
+	}
+	start, _ := w.store.Bounds()
+	for k := range unread { // the model may have yet to see what is counted already
+		unread[k] = slices.DeleteFunc(unread[k], func(r *record) bool {
+			q := parts.Reader.Queue(k.Topic, r.QueueID)
+			return r.PhysicalOffset < start || r.QueueOffset < parts.Removals.Floor(q)
+		})
+	}
+	wasDeleting := w.inDeletion() || len(m.asked) > 0
+	f()
+	for k, list := range unread {
+		gone := slices.DeleteFunc(list, func(r *record) bool { return r.PhysicalOffset >= m.start && !m.hides(r) })
+		if n := table.Of(k) - before[k]; n < int64(len(gone)) && w.unharmed() && !wasDeleting && !m.skipped {
+			fail("retention has taken %v from %v, but %d count as missed", numbers(gone), k, n)
+		}
+	}
+}
+
 // inDeletion reports whether retention may be pausing between two segments.
 func (w *world) inDeletion() bool { return time.Since(w.deleting) <= 100*time.Millisecond }
 
@@ -161,7 +221,7 @@ func (w *world) inDeletion() bool { return time.Since(w.deleting) <= 100*time.Mi
 func (w *world) keepUnconsumed(f func()) {
 	var unread []*record
 	// A run that is under way has read the offsets before its first deletion.
-	if w.opts.Retention.KeepUnconsumed && !w.limitsSize() && len(w.model.asked) == 0 && !w.inDeletion() {
+	if w.opts.Retention.KeepUnconsumed && !w.overridesGroups() && len(w.model.asked) == 0 && !w.inDeletion() {
 		unread = slices.DeleteFunc(w.model.readable(), func(r *record) bool {
 			return !isMessage(r) || w.model.compacts(queueOf(r)) || !slices.ContainsFunc([]string{consumerGroup, batchGroup}, func(group string) bool {
 				offsets := w.store.GroupOffsets(string(r.Topic), group)
@@ -169,7 +229,7 @@ func (w *world) keepUnconsumed(f func()) {
 			})
 		})
 	}
-	f()
+	w.keepLetters(func() { w.countMissed(f) })
 	for _, r := range unread {
 		copied := w.model.compacts(queue{topic: string(r.Topic)}) // the model of compaction checks what is served
 		if r.PhysicalOffset < w.model.start && !copied || w.model.hides(r) {

@@ -208,6 +208,11 @@ func (m *model) isGone(s *sent, at int64) bool {
 func (m *model) undo(at int64, gone []string) {
 	m.undoJobs(at)
 	m.strays.excuse()
+	for _, r := range m.log {
+		if r.PhysicalOffset >= at && says(gone, "ids of batches") {
+			m.loseMovedIDs(r)
+		}
+	}
 	if !says(gone, "compacted") {
 		m.undoUpdates(at)
 	}

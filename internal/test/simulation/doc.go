@@ -23,6 +23,7 @@
 //
 // Every fifth seed has a small disk that another program shares, Retention.MaxDisk, or both. A refusal for lack of room excuses
 // only the calls whose share of the reserve is gone. Once the faults end and consumers catch up, puts must work again.
+// MaxDisk must refuse no put while nothing holds a segment, and what must stay takes at most a third of it.
 // -sim.from=2 -sim.stride=5 runs only those histories.
 //
 // Every third seed has a compacted topic. Its model does not know when rounds run. It accepts any part of the queue that gives each

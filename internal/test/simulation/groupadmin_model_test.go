@@ -3,6 +3,7 @@ package simulation
 import (
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
@@ -110,6 +111,27 @@ func (m *model) redrive(c *crew, s *groupChange, records []*record) {
 	}
 }
 
+// movesLetter reports whether a dead letter is a copy that retention has made. Its batch must end an earlier letter of the same job.
+func (m *model) movesLetter(c *crew, r *record) bool {
+	var marks []popstate.Mark
+	for _, other := range m.batchOf(r).records {
+		marks = append(marks, marksOf(other, c, popstate.MarkLetterMoved)...)
+	}
+	if len(marks) == 0 {
+		return false
+	}
+	first, moved := backlog.FirstLetterOf(r)
+	isReplaced := func(old *record) bool {
+		was, _ := backlog.FirstLetterOf(old)
+		return string(old.Topic) == string(r.Topic) && old.Flag == r.Flag && (was == first || !moved) &&
+			slices.ContainsFunc(marks, func(mark popstate.Mark) bool { return mark.Offset == old.QueueOffset })
+	}
+	if !slices.ContainsFunc(m.log, isReplaced) {
+		fail("the dead letter #%d at %d replaces none", r.Flag, r.PhysicalOffset)
+	}
+	return true
+}
+
 // lettersOf returns the dead letters of a group that the log has, and that were neither redriven nor cancelled.
 func (m *model) lettersOf(c *crew) (letters []*record) {
 	for _, r := range m.live() {
@@ -119,7 +141,8 @@ func (m *model) lettersOf(c *crew) (letters []*record) {
 		for _, mark := range marksOf(r, c, popstate.MarkRedriven) {
 			letters = slices.DeleteFunc(letters, func(letter *record) bool { return letter.QueueOffset < mark.Offset })
 		}
-		for _, mark := range append(marksOf(r, c, popstate.MarkLetterRedriven), marksOf(r, c, popstate.MarkLetterCancelled)...) {
+		for _, mark := range slices.Concat(marksOf(r, c, popstate.MarkLetterRedriven), marksOf(r, c, popstate.MarkLetterCancelled),
+			marksOf(r, c, popstate.MarkLetterMoved)) {
 			letters = slices.DeleteFunc(letters, func(letter *record) bool { return letter.QueueOffset == mark.Offset })
 		}
 	}

@@ -145,7 +145,7 @@ func (m *model) jobFor(c *crew, number int32, body []byte, properties message.Pr
 	got, want := properties.Map(), message.Properties(all[i].Properties).Map()
 	for _, name := range []string{
 		message.PropertyCRC32, message.PropertyRetryTopic, "1ST_POP_TIME", "POP_OWNER", "_SYS_POP_RANK", "_SYS_ORIGINAL", "_SYS_POP_ID", "_SYS_LAST_ERROR",
-		message.PropertyMultiDispatch, message.PropertyMultiQueueOffset,
+		"_SYS_FIRST_LETTER", message.PropertyMultiDispatch, message.PropertyMultiQueueOffset,
 	} {
 		delete(got, name)
 		delete(want, name)
@@ -177,6 +177,10 @@ func (m *model) acceptJobCopy(r *record) {
 	j := m.jobFor(c, r.Flag, r.Body, message.Properties(r.Properties))
 	waitsInLine := c.hasOrder() && !c.pops && r.QueueID == parkingQueue
 	switch dead := string(r.Topic) == names.DeadLetterPrefix+c.name; {
+	case dead && m.movesLetter(c, r):
+		if j.letter != nil {
+			j.letter = r
+		}
 	case j.erratic():
 		if dead {
 			j.letter = r

@@ -234,7 +234,7 @@ func (w *world) flood() {
 	}
 	w.sleep(pause)
 	r, m := &w.opts.Retention, w.model
-	holdsSegments := pending || w.opts.Backup != nil || slices.ContainsFunc(m.live(), waits) || m.valueBytes() > w.shape.SegmentSize/3
+	holdsSegments := pending || r.RefuseWhenFull || w.opts.Backup != nil || slices.ContainsFunc(m.live(), waits) || m.valueBytes() > w.shape.SegmentSize/3
 	if r.MaxBytes > 0 && r.FilesPerRound == 0 && !holdsSegments && w.healthy() && !w.faulty && !w.refusing && w.opts.MaxMessageSize == 0 && m.end-m.start > r.MaxBytes+2*w.shape.SegmentSize {
 		fail("the log has %d bytes, and MaxBytes is %d", m.end-m.start, r.MaxBytes)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/mapfail"
 )
@@ -169,6 +170,7 @@ func (w *world) checkProgress() {
 
 // finishWork ends the open transactions, acknowledges the jobs that come, and removes all messages by trims or by a rule.
 func (w *world) finishWork(useRule bool) {
+	useRule = useRule && !w.opts.Retention.RefuseWhenFull // no rule takes what a group has not read
 	w.sync()
 	for _, r := range w.model.openTransactions() {
 		w.end(r)
@@ -243,6 +245,9 @@ func (w *world) hasTooMuchPending(pending int64) bool {
 		return false
 	}
 	health := w.store.Err()
+	if errors.Is(health, change.ErrLimit) && w.owesRoom() {
+		return false
+	}
 	filled := w.model.pendingBytes() > (w.model.end-w.model.start)*2/3 // no deletion can help
 	return health != nil && (filled || strings.Contains(health.Error(), "still owes"))
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
@@ -95,7 +96,8 @@ func (r *room) small() bool { return r.size > 0 || r.maxDisk > 0 }
 func (w *world) drawMaxDisk(r *rocketstore.Retention) {
 	if limit := w.disk.room.maxDisk; limit > 0 && !w.model.ending && !w.oneIn(5) {
 		r.MaxDisk, r.Every = limit, cmp.Or(r.Every, pick(w, retentionPauses...))
-		w.say("MaxDisk %d", limit)
+		r.RefuseWhenFull = r.KeepUnconsumed && w.backPressure
+		w.say("MaxDisk %d, refuse when full %t", limit, r.RefuseWhenFull)
 	}
 }
 
@@ -284,11 +286,12 @@ func (w *world) lacksRoom(what string, err error) bool {
 	if what == "Close" && strings.HasPrefix(err.Error(), "work queue ") { // it passes on the error of Queue.Close
 		need = excuses["Queue.Close"]
 	}
-	switch limit := w.opts.Retention.MaxDisk; {
+	switch {
 	case !errors.Is(err, rocketstore.ErrDiskFull) || r.strict:
 		return false
-	case need == noPuts && limit > 0 && r.peak+3*w.shape.SegmentSize > limit:
-		return true
+	case errors.Is(err, change.ErrLimit):
+		w.promise.refusal = err
+		return need == noPuts && w.isNearLimit()
 	case w.group != nil: // the group writes the log and the tables, and has no reserve
 		return r.inLife >= noPuts
 	case w.usesKeys && slices.Contains([]string{"Checkpoint", "Close", "DropQueue"}, what): // they wait for the copies
@@ -297,6 +300,13 @@ func (w *world) lacksRoom(what string, err error) bool {
 		return r.inLife >= need
 	}
 	return r.inStep >= need
+}
+
+// isNearLimit reports whether the store has come close to a limit that may refuse puts.
+func (w *world) isNearLimit() bool {
+	rules, segment := &w.opts.Retention, w.shape.SegmentSize
+	nearMaxBytes := rules.RefuseWhenFull && rules.MaxBytes > 0
+	return nearMaxBytes || rules.MaxDisk > 0 && w.disk.space().peak+4*segment+rules.MaxDisk/32 > rules.MaxDisk
 }
 
 // taken returns the bytes of the blocks of all files.

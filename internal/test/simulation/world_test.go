@@ -23,7 +23,9 @@ import (
 
 // world is a store with its disk, its clock and its model. It lives in a synctest bubble.
 type world struct {
-	peakPending int64 // the most bytes that have been pending since its reserve was whole
+	backPressure bool // KeepUnconsumed comes with RefuseWhenFull under MaxDisk
+	promise      promise
+	peakPending  int64 // the most bytes that have been pending since its reserve was whole
 
 	ctx context.Context
 	// stopping is for the calls that record finished work. In one history of three it has ended, as after SIGTERM.
@@ -73,6 +75,7 @@ type life struct {
 func newWorld(seed uint64, log io.Writer) *world {
 	w := &world{ctx: context.Background(), rng: rand.New(rand.NewPCG(seed, 2)), log: log, life: &life{}, whole: true, usesKeys: usesKeys(seed)}
 	w.stopping = w.ctx
+	w.backPressure = seed%4 != 0
 	if seed%3 == 1 {
 		ended, cancel := context.WithCancel(w.ctx)
 		cancel()
@@ -166,6 +169,7 @@ func (w *world) do(s step) {
 	w.beginStep()
 	s.op.run(w)
 	w.settle()
+	w.checkPromise()
 	if h := w.disk.state(); w.store == nil || h.death != alive || h.lasting && w.oneIn(3) {
 		w.stop(pick(w, killed, alive))
 		w.open()

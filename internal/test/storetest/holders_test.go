@@ -165,7 +165,7 @@ func holders() []holder {
 		{name: "timer", leavePending: waiting(func(m *message.Message) { m.SetDeliverAt(time.Now().Add(3 * time.Minute)) }), settle: delayed},
 		{name: "half message", leavePending: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
 		{name: "state table", dialect: "3.1", leavePending: prepare, counted: rocketstore.Owed{Transactions: 1}, settle: commit},
-		{name: "id", leavePending: leaveID, counted: rocketstore.Owed{IDs: 1}, settle: settleID},
+		{name: "id", leavePending: leaveID, settle: settleID},
 		{name: "offset", leavePending: leaveOffset, settle: settleOffset},
 		{name: "job", leavePending: leaveJob, settle: settleJob},
 		{name: "value", leavePending: leaveValue, settle: settleValue},

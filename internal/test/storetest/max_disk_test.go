@@ -21,6 +21,14 @@ func limitedTo(limit int64, dialect string) func(*rocketstore.Options) {
 	}
 }
 
+// refusingAt is limitedTo with back pressure.
+func refusingAt(limit int64) func(*rocketstore.Options) {
+	return func(o *rocketstore.Options) {
+		limitedTo(limit, "")(o)
+		o.Retention.RefuseWhenFull = true
+	}
+}
+
 func TestMaxDiskLimitsAllFiles(t *testing.T) {
 	const limit = 2 << 20
 	for _, dialect := range []string{"3.1", "4.9", "5.3"} {
@@ -55,7 +63,7 @@ func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsPending(t *testing.T) {
 			err = d.tryPut()
 		}
 		require.ErrorIs(d, err, rocketstore.ErrDiskFull)
-		require.LessOrEqual(d, d.disk.Used(), int64(limit+limit/8))
+		require.LessOrEqual(d, d.disk.Used(), limit+d.Layout().SegmentSize)
 		require.ErrorContains(d, d.Err(), "MaxDisk")
 		require.ErrorContains(d, d.Err(), "delayed or timed messages: 1")
 		require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.SetOffset("Busy", "g", 0, 1) }))
@@ -102,19 +110,32 @@ func TestATooSmallMaxDiskIsRefusedWithTheSmallestThatWorks(t *testing.T) {
 	}
 }
 
+// fillWithTopics gives a group one unread message in each of as many topics as fit, and returns their number.
+func fillWithTopics(d *depot) (topics int) {
+	for err := error(nil); err == nil; topics++ {
+		d.SetConsumerOffset("T"+strconv.Itoa(topics), "g", 0, 0)
+		_, err = d.Put(d.Context(), &message.Message{Topic: "T" + strconv.Itoa(topics)})
+	}
+	require.ErrorIs(d, d.Err(), rocketstore.ErrDiskFull)
+	require.Zero(d, d.start())
+	return topics
+}
+
 func TestDeletingTopicsEndsMaxDiskEvenIfTheLogHasOneSegment(t *testing.T) {
-	inDepot(t, limitedTo(2<<20, ""), func(d *depot) {
-		topics := 0
-		for err := error(nil); err == nil; topics++ {
-			_, err = d.Put(d.Context(), &message.Message{Topic: "T" + strconv.Itoa(topics)})
-			time.Sleep(100 * time.Millisecond)
-		}
-		require.ErrorIs(d, d.Err(), rocketstore.ErrDiskFull)
-		require.Zero(d, d.start())
-		for i := range topics {
+	inDepot(t, refusingAt(2<<20), func(d *depot) {
+		for i := range fillWithTopics(d) {
 			require.NoError(d, d.DeleteTopic(d.Context(), "T"+strconv.Itoa(i)))
 		}
 		time.Sleep(5 * time.Second)
+		require.NoError(d, d.tryPut())
+	})
+}
+
+func TestTheOnlySegmentGoesWithItsQueuesOnceTheyAreRead(t *testing.T) {
+	inDepot(t, refusingAt(2<<20), func(d *depot) {
+		for i := range fillWithTopics(d) {
+			d.SetConsumerOffset("T"+strconv.Itoa(i), "g", 0, 1)
+		}
 		require.NoError(d, d.tryPut())
 	})
 }
@@ -162,9 +183,11 @@ func TestDeletedKeysAndValuesEndMaxDisk(t *testing.T) {
 func TestABurstOfNewTopicsStaysWithinMaxDisk(t *testing.T) {
 	const limit = 2 << 20
 	inDepot(t, limitedTo(limit, ""), func(d *depot) {
-		for i, err := 0, error(nil); err == nil; i++ {
-			_, err = d.Put(d.Context(), &message.Message{Topic: "T" + strconv.Itoa(i)})
-			require.Less(d, i*4096, limit, "each queue takes a block")
+		for _, round := range []string{"new", "removed"} {
+			for i := range 1000 {
+				d.put(&message.Message{Topic: "T" + strconv.Itoa(i)})
+				require.LessOrEqual(d, d.disk.Used(), limit+d.Layout().SegmentSize, "%s queue %d", round, i)
+			}
 		}
 	})
 }

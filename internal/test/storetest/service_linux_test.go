@@ -28,18 +28,30 @@ import (
 
 var serviceFor = flag.Duration("service.for", 0, "run the small service on the real clock for this long, with a MaxDisk of 128 MiB")
 
-// A service with every kind of message stays within MaxDisk, and its memory and descriptors stop growing. The full test is
+// A service with every kind of message stays within MaxDisk, and its memory and descriptors stop growing. A third of the limit is
+// retries and timers that wait. No put is refused, and the log gets at most three times the bytes. The full test is
 //
 //	go test ./internal/test/storetest -run SmallService -v -timeout 0 -service.for=1h
 func TestASmallServiceNeedsNoOperator(t *testing.T) {
-	if *serviceFor > 0 {
-		runService(t, *serviceFor, 128<<20)
-		return
-	}
 	longtest.SkipUnderRace(t)
-	length := longtest.Size(20*time.Second, 5*time.Minute)
-	synctest.Test(t, func(t *testing.T) { runService(t, length, 6<<20) })
+	length, limit := longtest.Size(20*time.Second, 5*time.Minute), int64(6<<20)
+	var limited written
+	if *serviceFor > 0 {
+		length, limit = *serviceFor, 128<<20
+		limited = runService(t, length, limit, limit/3)
+	} else {
+		synctest.Test(t, func(t *testing.T) { limited = runService(t, length, limit, limit/3) })
+	}
+	sample := length / 10
+	var free written
+	synctest.Test(t, func(t *testing.T) { free = runService(t, sample, 0, 0) })
+	unlimited := limited.waiting + free.later*int64(length/sample)
+	t.Logf("the log has got %d bytes, and would get %d without a limit", limited.waiting+limited.later, unlimited)
+	require.LessOrEqual(t, limited.waiting+limited.later, 3*unlimited)
 }
+
+// written is the bytes that a log has got for the waiting work, and after it.
+type written struct{ waiting, later int64 }
 
 const (
 	jobsPerSecond = 500
@@ -55,12 +67,13 @@ type service struct {
 	done    atomic.Int64
 }
 
-func runService(t *testing.T, length time.Duration, limit int64) {
+func runService(t *testing.T, length time.Duration, limit, waiting int64) (log written) {
 	dir := golden.TempDir(t)
 	store, err := rocketstore.Open(dir, &rocketstore.Options{Retention: rocketstore.Retention{MaxDisk: limit}})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, store.Close(context.Background())) }()
 	require.NoError(t, store.SetCompacted("Prices"))
+	log.waiting = leaveWaiting(t, store, waiting, 1000)
 	jobs, err := workqueue.Open(store, "Jobs", "workers", nil)
 	require.NoError(t, err)
 	s := &service{T: t, Store: store, handled: make([]atomic.Int32, int(length.Seconds())*jobsPerSecond)}
@@ -86,14 +99,19 @@ func runService(t *testing.T, length time.Duration, limit int64) {
 			t.Fatalf("job %d of %d was handled %d times", i, len(s.handled), n)
 		}
 	}
-	start, _ := s.Bounds()
-	require.Positive(t, start, "the limit was reached")
+	start, end := s.Bounds()
+	log.later = end - log.waiting
+	if limit == 0 {
+		return log
+	}
+	require.Greater(t, start, log.waiting, "the waiting work has moved")
 	n := len(samples)
 	all, third, last := peakOf(samples), peakOf(samples[n/2:n*3/4]), peakOf(samples[n*3/4:])
 	t.Logf("%d jobs; peaks %+v; in the third quarter %+v, in the last %+v", len(s.handled), all, third, last)
-	require.LessOrEqual(t, all.blocks, limit+limit/4)
+	require.LessOrEqual(t, all.blocks, limit+s.Layout().SegmentSize)
 	require.LessOrEqual(t, last.descriptors, third.descriptors+third.descriptors/5+10)
 	require.LessOrEqual(t, last.heap, third.heap+third.heap/10+1<<20)
+	return log
 }
 
 // fails reports an error from any goroutine, and whether there is one.

@@ -61,6 +61,7 @@ type Backlog struct {
 	InFlight    *int64  `json:"inFlight"`
 	Retrying    *int64  `json:"retrying"`
 	DeadLetters *int64  `json:"deadLetters"`
+	Missed      int64   `json:"missed,omitempty"`
 	Oldest      int64   `json:"oldest,omitempty"` // ms
 	Queues      []Queue `json:"queues"`
 }

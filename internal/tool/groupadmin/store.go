@@ -104,7 +104,7 @@ func inTopics(ctx context.Context, owner *groups.Service, r *Request, topics []s
 }
 
 func backlogOf(s *groups.Status) *Backlog {
-	b := &Backlog{Unread: s.Unread, InFlight: &s.InFlight, Retrying: &s.Retrying, DeadLetters: &s.DeadLetters, Queues: []Queue{}}
+	b := &Backlog{Unread: s.Unread, InFlight: &s.InFlight, Retrying: &s.Retrying, DeadLetters: &s.DeadLetters, Missed: s.Missed, Queues: []Queue{}}
 	if !s.Oldest.IsZero() {
 		b.Oldest = s.Oldest.UnixMilli()
 	}

@@ -136,6 +136,7 @@ func (s *stateExporter) begin(ctx context.Context) error {
 		line.Transactions = marker.TransactionEngine
 	}
 	line.KeepUnconsumed = err == nil && marker.KeepUnconsumed
+	line.RefuseWhenFull = err == nil && marker.RefuseWhenFull
 	return s.w.State(line)
 }
 

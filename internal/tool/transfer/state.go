@@ -20,7 +20,7 @@ import (
 // StateLine is a line of an export that holds no record. Names are spelled as the store has them.
 //
 //	State   other fields
-//	begin   Dialect, DelayLevels, Transactions, File (of the consumer offsets), KeepUnconsumed
+//	begin   Dialect, DelayLevels, Transactions, File (of the consumer offsets), KeepUnconsumed, RefuseWhenFull
 //	file    File, Text: a table of settings
 //	queue   Topic, QueueID, Offset: where the queue ends
 //	offset  Topic, QueueID, Group, Offset: what the group reads next
@@ -38,6 +38,7 @@ type StateLine struct {
 	Offset       *int64 `json:"offset,omitempty"` // a queue offset
 
 	KeepUnconsumed bool `json:"keepUnconsumed,omitempty"` // the rule of retention that the store has recorded
+	RefuseWhenFull bool `json:"refuseWhenFull,omitempty"` // likewise
 }
 
 // The values of StateLine.State.
@@ -206,4 +207,5 @@ func (s *sourceState) configure(o *rocketstore.Options) {
 	o.Recovery.DelayLevels = cmp.Or(o.Recovery.DelayLevels, o.DelayLevels, s.begin.DelayLevels)
 	o.ConsumerOffsetsFile = cmp.Or(o.ConsumerOffsetsFile, s.begin.File)
 	o.Retention.KeepUnconsumed = o.Retention.KeepUnconsumed || s.begin.KeepUnconsumed
+	o.Retention.RefuseWhenFull = o.Retention.RefuseWhenFull || s.begin.RefuseWhenFull
 }

@@ -37,10 +37,16 @@ func deadLettersDesc() *prometheus.Desc {
 	return prometheus.NewDesc(brokerPrefix+"dead_letters", "Dead letters of a consumer group that were not redriven.", []string{"group"}, nil)
 }
 
+func missedDesc() *prometheus.Desc {
+	return prometheus.NewDesc(brokerPrefix+"consumer_missed_messages_total", "Messages that retention took before the group had finished them.",
+		[]string{"group", "topic"}, nil)
+}
+
 func describeLags(descs chan<- *prometheus.Desc) {
 	for _, m := range lagMetrics() {
 		descs <- m.desc
 	}
+	descs <- missedDesc()
 	descs <- deadLettersDesc()
 }
 
@@ -59,6 +65,10 @@ func collectLags(b *broker.Broker, metrics chan<- prometheus.Metric) {
 		for i := range lags {
 			metrics <- prometheus.MustNewConstMetric(m.desc, prometheus.GaugeValue, m.of(&lags[i]), label(lags[i].Group), label(lags[i].Topic))
 		}
+	}
+	missed := missedDesc()
+	for i := range lags {
+		metrics <- prometheus.MustNewConstMetric(missed, prometheus.CounterValue, float64(lags[i].Missed), label(lags[i].Group), label(lags[i].Topic))
 	}
 	letters, err := b.DeadLetters(ctx)
 	if err != nil {

@@ -66,6 +66,7 @@ how many. The same holds for the ids of atomic batches that the store still reme
 
 If the store's program has set KeepUnconsumed, --older-than also stops at a message that a consumer
 group has yet to read. --force overrides that, and so does --max-bytes, as in the program.
+With RefuseWhenFull, only --force takes such a message or a dead letter.
 
 Queue, index, state table and redo log files that refer only to deleted messages are deleted too.
 Without either flag, expire deletes only such files.

@@ -175,10 +175,16 @@ func printShares(a *cli.App, head string, shares []inspect.Share, n int, all int
 
 // printLags prints the first n lags, or all if n is 0.
 func printLags(a *cli.App, lags []inspect.GroupLag, n int) error {
-	t := a.Table(cli.Left("GROUP", 28), cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("OFFSET", 10),
-		cli.Right("END", 10), cli.Right("LAG", 10))
+	columns := []cli.Column{
+		cli.Left("GROUP", 28), cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("OFFSET", 10), cli.Right("END", 10), cli.Right("LAG", 10),
+	}
+	if slices.ContainsFunc(lags, func(l inspect.GroupLag) bool { return l.Missed > 0 }) {
+		columns = append(columns, cli.Right("MISSED", 10))
+	}
+	t := a.Table(columns...)
 	for l := range firstRows(a, lags, n) {
-		if err := t.Row(l, l.Group, l.Topic, l.QueueID, l.Offset, l.End, l.Lag); err != nil {
+		cells := []any{l.Group, l.Topic, l.QueueID, l.Offset, l.End, l.Lag, l.Missed}
+		if err := t.Row(l, cells[:len(columns)]...); err != nil {
 			return err
 		}
 	}

@@ -27,6 +27,11 @@ func printGroups(a *cli.App, r *groupadmin.Request, rows []groupadmin.Row) error
 			return err
 		}
 	}
+	for _, row := range rows {
+		if row.Backlog != nil && row.Missed > 0 && !a.JSON {
+			fmt.Fprintf(a.Out, "%s has missed %d messages of %s: retention deleted them first\n", row.Group, row.Missed, row.Topic)
+		}
+	}
 	return nil
 }
 
