@@ -24,6 +24,7 @@ type queueEnds struct {
 	zeroed   bool            // the next opening finds a zeroed unit
 
 	unitsLost bool             // files of queues were removed, and no opening has rebuilt them yet
+	everLost  bool             // that has happened in this history
 	forgotten map[*record]bool // numbered records that neither the log nor a queue shows any more
 }
 

@@ -61,6 +61,7 @@ func (w *world) loseQueues() {
 		w.remove(recovery.CheckpointFile)
 	}
 	m.troubles++
+	m.ends.everLost = true
 	m.ends.unitsLost, w.whole, w.offsite.edited = true, false, true
 	if w.openUnkindly() && mustWarn && len(w.store.Report().Warnings) == 0 {
 		fail("opening does not warn of the lost %s", name)

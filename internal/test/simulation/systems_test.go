@@ -52,7 +52,7 @@ func (w *world) putFolderless() {
 		if s == nil || s.kind == recall || s.Topic == droppedQueue.topic {
 			continue
 		}
-		mayBeFree := w.model.ends.unitsLost && r.PhysicalOffset < w.model.deletedAt(s.Topic) // a deleted topic needs no new folder
+		mayBeFree := w.model.ends.everLost && r.PhysicalOffset < w.model.deletedAt(s.Topic) // a deleted topic needs no new folder
 		if !mayBeFree {
 			topics = append(topics, strings.ToUpper(s.Topic))
 		}
