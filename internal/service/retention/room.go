@@ -3,7 +3,6 @@ package retention
 import (
 	"fmt"
 	"math"
-	"syscall"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -89,8 +88,8 @@ func (r *Retainer) largestWrite() int64 {
 // errLimit returns the error for a put at the limit.
 func (r *Retainer) errLimit() error {
 	if r.bytesRoom() < r.diskRoom() {
-		return fmt.Errorf("puts are refused, because %w, Retention.MaxBytes of %d bytes: %w", change.ErrLimit, r.Rules().MaxBytes, syscall.ENOSPC)
+		return fmt.Errorf("puts are refused, because %w, Retention.MaxBytes of %d bytes", change.ErrLimit, r.Rules().MaxBytes)
 	}
-	return fmt.Errorf("puts are refused, because %w, Retention.MaxDisk of %d bytes, of which %d are outside the log: %w",
-		change.ErrLimit, r.Rules().MaxDisk, r.others(), syscall.ENOSPC)
+	return fmt.Errorf("puts are refused, because %w, Retention.MaxDisk of %d bytes, of which %d are outside the log",
+		change.ErrLimit, r.Rules().MaxDisk, r.others())
 }

@@ -58,6 +58,8 @@ func TestRefuseWhenFullLosesNoJob(t *testing.T) {
 					require.LessOrEqual(d, d.end()-d.start(), int64(limit))
 					require.ErrorContains(d, d.Err(), name)
 					require.ErrorContains(d, d.Err(), "Jobs@g")
+					require.ErrorIs(d, d.Err(), rocketstore.ErrDiskFull)
+					require.NotContains(d, d.Err().Error(), rocketstore.ErrDiskFull.Error(), "the device has room")
 					require.Equal(d, accepted, d.finishAll(receive, accepted, d.ack))
 					time.Sleep(20 * time.Millisecond)
 				}
