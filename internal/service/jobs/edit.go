@@ -95,7 +95,9 @@ func (e *edit) finish(j *job) {
 
 // leave makes sure that the job's present record does not come again.
 func (e *edit) leave(j *job) {
-	e.use = max(e.use, service.ReserveUse(e.g.store, j.physical))
+	if j.physical >= 0 { // a job whose record is gone holds no segment, and must not spend the share of the oldest one
+		e.use = max(e.use, service.ReserveUse(e.g.store, j.physical))
+	}
 	if j.line != nil && j.gq.From != pops.FromTopic { // the jobs in the oldest segment may wait for this one
 		e.use = reserve.Freeing
 	}
