@@ -39,13 +39,17 @@ func (s *groupChange) shows(c *crew, r *record) bool {
 }
 
 // acceptGroupChange applies the change that a batch holds, if any. All of the change must be in that batch.
+// Only a redrive may take several, each with the mark that ends its letters.
 func (m *model) acceptGroupChange(records []*record) {
 	for _, c := range m.crews {
 		s := c.asked
 		if s == nil || slices.ContainsFunc(records, catalog.Is) || !slices.ContainsFunc(records, func(r *record) bool { return s.shows(c, r) }) {
 			continue
 		}
-		c.asked, s.end = nil, endOf(records[len(records)-1])
+		s.end = endOf(records[len(records)-1])
+		if s.kind != popstate.MarkRedriven {
+			c.asked = nil
+		}
 		if s.kind == popstate.MarkRedriven || s.kind == popstate.MarkLetterRedriven {
 			m.redrive(c, s, records)
 		} else {
