@@ -318,6 +318,7 @@ var rareMeetings = map[uint64]string{
 	224760479: "an export sets an offset back over finished jobs",
 	193771367: "IfEnd, and a timer that a corrected clock has made due",
 	3692:      "many trimmed jobs end on a full disk, while a delayed message holds the oldest segment",
+	610081:    "a cursor passes trimmed messages, and a skip then takes the record of the trim",
 	82832582:  "Stats, while a forced deletion pauses between two segments",
 	89760021:  "a cut takes back a round, after a skip has taken the first message of the queue",
 	125340192: "a full disk while a compaction log begins a file, and a cut of the record that needed it",

@@ -82,8 +82,14 @@ func (w *world) checkStrays() {
 	for _, q := range slices.SortedFunc(maps.Keys(w.model.strays), byName) {
 		want := slices.DeleteFunc(w.offered(q), func(r *record) bool { return r.PhysicalOffset < w.model.strays[q] })
 		want = slices.DeleteFunc(want, reading{w, w.store, w.model}.awaitsFailedSync)
-		if len(want) > 0 {
-			w.checkReceived(w.store, q, want)
+		if len(want) == 0 {
+			continue
+		}
+		first := want[0]
+		before, _ := w.store.ConsumerOffset(q.topic, strayGroup, q.id)
+		w.checkReceived(w.store, q, want)
+		if after, _ := w.store.ConsumerOffset(q.topic, strayGroup, q.id); after > before {
+			w.model.strays[q] = first.PhysicalOffset // the cursor has passed removed messages, which a repair may bring back
 		}
 	}
 }
