@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -107,7 +108,9 @@ func TestListShowsEachJobInItsState(t *testing.T) {
 	})
 }
 
+// pending reads the files as the tool does. The store rests meanwhile: on a disk in memory, a read beside a write is a data race.
 func (r *rig) pending() (all []string) {
+	synctest.Wait()
 	dir, err := inspect.Open(readfs.Of(r.disk))
 	r.ok(err)
 	for it, err := range pending.List(r.ctx, dir, pending.Query{}, func(inspect.Finding) {}) {
