@@ -180,8 +180,10 @@ func TestRetryNowEndsAWaitOrRedrivesOneLetter(t *testing.T) {
 		r.kill()
 		r.redrive()
 		got := map[string]int{}
-		for _, job := range r.receive(32) {
-			got[string(job.Message.Body)+job.LastError] += job.Attempt
+		for jobs := r.receive(32); len(jobs) > 0; jobs = r.receive(32) { // the timers bring theirs in the background
+			for _, job := range jobs {
+				got[string(job.Message.Body)+job.LastError] += job.Attempt
+			}
 		}
 		require.Equal(r, map[string]int{"broke twicetwo": 3, "postponed": 1, "comes now": 3, "e": 1, "unread": 1}, got)
 	})
