@@ -38,7 +38,7 @@ func (a *App) Show(f inspect.Finding) {
 		}{f})
 		return
 	}
-	fmt.Fprintln(a.Err, Printable(f.String()))
+	fmt.Fprintln(a.Err, a.paintLead(a.ErrTerminal, Printable(f.String())))
 }
 
 // Found raises the exit status for a finding: to 2 for an unreadable file, otherwise to 1.
@@ -67,7 +67,7 @@ func (a *App) Remark(text string) {
 		a.RemarkJSON(map[string]map[string]string{"remark": {"text": text}})
 		return
 	}
-	fmt.Fprintln(a.Err, "storectl:", Printable(text))
+	fmt.Fprintln(a.Err, "storectl:", a.paintLead(a.ErrTerminal, Printable(text)))
 }
 
 // Remarks prints several hints.
@@ -112,6 +112,6 @@ func (a *App) Complain(err error) {
 		return
 	}
 	for line := range strings.SplitSeq(p.Text, "\n") {
-		fmt.Fprintln(a.Err, "storectl:", Printable(line))
+		fmt.Fprintln(a.Err, a.paint(a.ErrTerminal, inspect.Error, "storectl:"), Printable(line))
 	}
 }

@@ -7,9 +7,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 )
 
-// Labeled prints one line of a summary: a label, and a text in the column after it.
+// Labeled prints one line of a summary: a label, and a text in the column after it. A label such as "warning" or "lost" has a colour.
 func (a *App) Labeled(label, format string, args ...any) {
-	fmt.Fprintf(a.Out, "%-12s %s\n", label, Printable(fmt.Sprintf(format, args...)))
+	label = a.paintLead(a.OutTerminal, fmt.Sprintf("%-12s ", label))
+	fmt.Fprintln(a.Out, label+Printable(fmt.Sprintf(format, args...)))
 }
 
 // Printable prepares a sentence for a terminal, with the original names of topics and groups.

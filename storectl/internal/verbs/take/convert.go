@@ -69,10 +69,10 @@ func convertVerb(a *cli.App) *cobra.Command {
 }
 
 func printConversion(a *cli.App, dir string, report *convert.Report) error {
-	verdict := "compared with the source, nothing is missing"
+	verdict := a.Colour(cli.Good, "compared with the source, nothing is missing")
 	if len(report.Lost) > 0 {
 		a.Raise(cli.StatusFindings)
-		verdict = "incomplete, keep the source"
+		verdict = a.Colour(inspect.Error, "incomplete, keep the source")
 	}
 	if a.JSON {
 		return a.Line(report)
@@ -81,7 +81,7 @@ func printConversion(a *cli.App, dir string, report *convert.Report) error {
 		fmt.Fprintln(a.Out, "note:", cli.Printable(text))
 	}
 	for _, text := range report.Lost {
-		fmt.Fprintln(a.Out, "lost:", cli.Printable(text))
+		fmt.Fprintln(a.Out, a.Colour(inspect.Error, "lost")+":", cli.Printable(text))
 	}
 	_, err := fmt.Fprintf(a.Out, "%s: a plain %s store with %d records in %d queues; %s\n",
 		cli.Printable(dir), report.Dialect, report.Records, report.Queues, verdict)
