@@ -85,25 +85,15 @@ func fresh(t *testing.T, kind, name string) {
 // head -N" or "| tail -N".
 func transcript(t *testing.T, command string) (lines []string) {
 	t.Helper()
-	command, filter, piped := strings.Cut(command, " | ")
-	args := regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`).FindAllString(command, -1)
-	file, redirected := args[len(args)-1], slices.Contains(args, ">")
-	if redirected {
-		args = args[:len(args)-2]
-	}
-	for i := range args {
-		if quote := args[i][:1]; quote == "'" || quote == `"` {
-			args[i] = strings.Trim(args[i], quote)
-		}
-	}
+	args, file, filter := splitCommand(command)
 	status, out, errOut := call(t, args...)
 	require.NotEqual(t, cli.StatusTrouble, status, errOut)
 	errOut = withoutProcesses(errOut)
-	if redirected {
+	if file != "" {
 		require.NoError(t, os.WriteFile(file, []byte(out), 0o600))
 		out = ""
 	}
-	if piped {
+	if filter != "" {
 		out, status = headOrTail(t, filter, out), cli.StatusFine
 	}
 	text := regexp.MustCompile(`looked at [\d-]+T[\d:]+`).ReplaceAllString(errOut+out, "looked at 2026-11-30T09:00:00")
@@ -114,6 +104,21 @@ func transcript(t *testing.T, command string) (lines []string) {
 		lines = append(lines, fmt.Sprintf("(exit status %d)", status))
 	}
 	return lines
+}
+
+// splitCommand reads a command as a shell does. It returns the arguments, the file after ">" and the filter after "|".
+func splitCommand(command string) (args []string, file, filter string) {
+	command, filter, _ = strings.Cut(command, " | ")
+	args = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`).FindAllString(command, -1)
+	if at := slices.Index(args, ">"); at >= 0 {
+		args, file = args[:at], args[at+1]
+	}
+	for i := range args {
+		if quote := args[i][:1]; quote == "'" || quote == `"` {
+			args[i] = strings.Trim(args[i], quote)
+		}
+	}
+	return args, file, filter
 }
 
 func headOrTail(t *testing.T, filter, text string) string {

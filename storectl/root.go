@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/help"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/find"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/fix"
@@ -85,6 +86,7 @@ that file.`,
 		root.AddCommand(g.verbs...)
 	}
 	root.AddCommand(versionVerb(a))
+	help.Install(root)
 	verb, err := root.ExecuteContextC(inside.ObeyMarker(ctx, true))
 	if err != nil && verb == root {
 		err = suggestVerb(err)

@@ -67,8 +67,6 @@ could not judge some messages, or names a field that no message has.
 At the end it searches the backups that the store has recorded or --backup names. It does not change them.
 
 ` + eraseRunning + "\n" + eraseMember,
-		Example: `  storectl erase store --where 'body.customer == "c-1042"'
-  storectl erase store --where 'body.customer == "c-1042"' --yes --json > receipt.json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch err := runErase(cmd.Context(), a, args[0], &e); {

@@ -35,8 +35,6 @@ port is taken, a free one is used and printed.
 
 Nothing is written to disk. Messages stay in memory until SIGINT or SIGTERM stops the
 program, and are gone then. Go tests can use the package rocketstoretest instead.`,
-		Example: `  storectl dev --topic Orders
-  storectl dev --port 0 --json`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if o.Broker.Logger, err = cli.NewLogger(a.Err, logLevel, "text"); err != nil {
 				return err

@@ -40,9 +40,7 @@ func backupVerb(a *cli.App) *cobra.Command {
 		Use:   "backup DIR URL [--follow]",
 		Short: "Copy a store to object storage; list, verify and prune such a backup",
 		Long:  backupHelp,
-		Example: `  storectl backup store file:///mnt/backup/shop
-  storectl backup store s3://archive/shop --follow`,
-		Args: cobra.ExactArgs(2),
+		Args:  cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range []string{"http", "report-every", "backup-interval"} {
 				if !f.follow && cmd.Flags().Changed(name) {

@@ -24,11 +24,10 @@ func restoreVerb(a *cli.App) *cobra.Command {
 	var at backup.Point
 	var times inspect.Filter
 	cmd := &cobra.Command{
-		Use:     "restore URL NEW [--until TIME | --to OFFSET]",
-		Short:   "Make a store from a backup in object storage, as it was at any moment",
-		Long:    restoreHelp,
-		Example: `  storectl restore s3://archive/shop new --until "2026-11-29 20:35"`,
-		Args:    cobra.ExactArgs(2),
+		Use:   "restore URL NEW [--until TIME | --to OFFSET]",
+		Short: "Make a store from a backup in object storage, as it was at any moment",
+		Long:  restoreHelp,
+		Args:  cobra.ExactArgs(2),
 	}
 	flags.AddTimeRange(cmd, &times.Since, &times.Until)
 	cmd.Flag("since").Usage = "start the log with the segment of this time (default: where the store's log then started)"
