@@ -27,6 +27,8 @@ const (
 //	// Max limits the listed differences of each kind. A finding of kind [finding.More] counts the rest. Default 1000; negative
 //	// means 1048576.
 //	Max int
+//	// FingerprintsOnly skips the search for the single items that differ. They are then neither reported nor counted as findings.
+//	FingerprintsOnly bool
 type DiffOptions = diff.Options
 
 // Fingerprint summarizes the content of one queue. Equal fingerprints mean equal content.

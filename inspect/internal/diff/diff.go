@@ -38,6 +38,8 @@ type Options struct {
 	// Max limits the listed differences of each kind. A finding of kind [finding.More] counts the rest. Default 1000; negative
 	// means 1048576.
 	Max int
+	// FingerprintsOnly skips the search for the single items that differ. They are then neither reported nor counted as findings.
+	FingerprintsOnly bool
 }
 
 // Fingerprint summarizes the content of one queue. Equal fingerprints mean equal content.
@@ -216,7 +218,7 @@ func (d *differ) compare(ctx context.Context, s structure) error {
 		differ[name] = true
 		d.out.Different = append(d.out.Different, pair)
 	}
-	if len(differ) == 0 {
+	if len(differ) == 0 || d.o.FingerprintsOnly {
 		return nil
 	}
 	suspect := func(i *item) bool {

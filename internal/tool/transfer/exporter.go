@@ -49,6 +49,7 @@ type Exporter struct {
 	commits       *removedCommits
 	hasReadDelays bool
 	hasReadTimers bool
+	timersFrom    int64           // physical offset from which the timers were read
 	hasSkipped    bool            // a repair has taken records out of the log
 	marked        map[string]bool // the compacted topics that have a line
 	hidden        map[string]bool // the topics and light queues from which a written record is removed
@@ -131,8 +132,8 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 			return ErrLeftOut
 		}
 	case topic == names.TimerTopic && x.needsTimerState(r):
-		if !x.hasReadTimers {
-			x.hasReadTimers = true
+		if !x.hasReadTimers || r.PhysicalOffset < x.timersFrom { // a caller may walk the log several times
+			x.hasReadTimers, x.timersFrom = true, r.PhysicalOffset
 			x.timers.has, x.timers.err = x.dir.FinishedTimers(ctx, r.PhysicalOffset)
 		}
 		if marks.Timer, err = x.stateOf(ctx, r, &x.timers, "timers"); marks.Timer == TimerFinished && x.w.Raw != nil {

@@ -54,7 +54,7 @@ The exit status is 1 if no record was found, or if some were damaged.`,
 			defer p.Warn()
 			c := &carving{app: a, table: p, o: o, topics: topics.OrZero()}
 			if export != "" {
-				c.export = exportWriter(a, "stored", export)
+				c.export = records.ExportWriter(a, "stored", export)
 			}
 			for _, name := range args {
 				if err := c.file(cmd, name); err != nil {

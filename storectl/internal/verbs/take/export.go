@@ -133,7 +133,7 @@ func (x *exporting) run(ctx context.Context) error {
 	a, s := x.app, x.chosen
 	removals := stores.Catalog(ctx, a, x.dir)
 	s.HasCatalog = removals.Last.Next > 0
-	e := transfer.NewExporter(x.dir, removals, exportWriter(a, x.body, x.format), transfer.ExportOptions{
+	e := transfer.NewExporter(x.dir, removals, records.ExportWriter(a, x.body, x.format), transfer.ExportOptions{
 		Filter: s.Filter, Topics: s.Topics, Range: s.Range, Incremental: s.Cursor != "", WithRemoved: x.withRemoved, Trouble: a.Trouble,
 	})
 	defer e.Close()
@@ -157,7 +157,7 @@ func (x *exporting) run(ctx context.Context) error {
 func (x *exporting) runWithState(ctx context.Context) error {
 	a := x.app
 	stores.ReportOmitted(ctx, a, x.dir, &x.chosen.Queues, 0, 0)
-	w := exportWriter(a, x.body, x.format)
+	w := records.ExportWriter(a, x.body, x.format)
 	w.State = func(l transfer.StateLine) error { return a.ASCIILine(stateLine{l}) }
 	lacks, err := transfer.Export(ctx, x.dir, w, a.Finding)
 	if err == nil {
@@ -209,22 +209,6 @@ func (x *exporting) list(ctx context.Context, hasBodyFlag bool) error {
 		return x.chosen.Print(r, batch)
 	})
 }
-
-// exportWriter returns a writer to standard output, in the format "lines" or "raw".
-func exportWriter(a *cli.App, body, format string) *transfer.Writer {
-	// Only ASCII survives every shell and editor. A tag garbled by a code page would look like an edit to import.
-	w := &transfer.Writer{Body: body, Warn: a.Missing, Line: func(l transfer.Line) error { return a.ASCIILine(exportLine{l}) }}
-	if format == "raw" {
-		w.Raw = a.Out
-	}
-	return w
-}
-
-// exportLine is a line of an export as a JSON row.
-type exportLine struct{ transfer.Line }
-
-// ExactBytes implements [cli.UserData].
-func (exportLine) ExactBytes() string { return `the field "record" keeps them for import` }
 
 // stateLine is a line of state as a JSON row.
 type stateLine struct{ transfer.StateLine }

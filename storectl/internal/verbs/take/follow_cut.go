@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/replica"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/records"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -89,7 +90,7 @@ func exportTail(a *cli.App, s *rocketstore.Store, file string, account volume.Ow
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	to := cli.New(f, a.Err)
-	w := exportWriter(to, "stored", "lines")
+	w := records.ExportWriter(to, "stored", "lines")
 	for r, err := range s.Records(from) {
 		if err != nil {
 			return err
