@@ -16,6 +16,8 @@ import (
 //	LogOnly bool
 //	// Producers and Keys ask for those fields of [Result].
 //	Producers, Keys bool
+//	// Visit, if not nil, receives each record that Filter selects. It must not keep or change the record.
+//	Visit func(*LogRecord)
 //	// Progress, if not nil, is called periodically with the read and total bytes of the commit log.
 //	Progress func(done, total int64)
 type StatOptions = stat.Options

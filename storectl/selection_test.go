@@ -176,6 +176,37 @@ func TestGetNamesTheListedKeysWithoutAMatch(t *testing.T) {
 	require.Equal(t, 2*selection.FewKeys, strings.Count(errOut, "no such record"))
 }
 
+func TestEachVerbNamesTheKeysWithoutAMatch(t *testing.T) {
+	t.Parallel()
+	for verb := range choosingVerbs {
+		dir, all := sixMessages(t, map[string]string{"pending": names.DeadLetterPrefix}[verb])
+		for _, more := range [][]string{nil, {"--id=id1", "--id=id4"}, {"--keys-from", listFile(t, absentKeys())}} {
+			chosen, errOut := chosenBy(t, verb, dir, all, append(more, "--key=m-1", "--key=typo", "--key=id4")...)
+			require.Equal(t, "14", chosen, "%s %s", verb, more)
+			require.Equal(t, 1, strings.Count(errOut, "typo"), "%s %s: %s", verb, more, errOut)
+			require.NotRegexp(t, "m-1|id4", errOut, "%s %s", verb, more)
+		}
+	}
+}
+
+func TestAVerbThatStopsEarlyCallsNoKeyUnmatched(t *testing.T) {
+	t.Parallel()
+	dir, _ := sixMessages(t, "")
+	cursor := filepath.Join(golden.TempDir(t), "cursor")
+	for _, line := range []string{"tail -n=1", "get --limit=1 --id=id1 --id=id4", "resend --in-place --limit=1 --cursor=CURSOR", "resend --in-place --cursor=CURSOR"} {
+		args := strings.Fields(line)
+		args[len(args)-1] = strings.Replace(args[len(args)-1], "CURSOR", cursor, 1)
+		require.NotContains(t, printed(t, cli.StatusFine, append(args, dir, "--key=m-1", "--key=m-4")...), "match no", line)
+	}
+}
+
+func TestAProducersIDInABatchCountsAsAMatchedKey(t *testing.T) {
+	t.Parallel()
+	s := openTiny(t).add("T", 1, "UNIQ_KEY\x01own\x02UNIQ_KEY\x01batch\x02")
+	s.stop()
+	require.Equal(t, "1\n", printed(t, cli.StatusFine, "cat", s.dir, "--count", "--key=own", "--key=batch"))
+}
+
 func TestCatCountsWhatItWouldList(t *testing.T) {
 	t.Parallel()
 	dir, _ := sixMessages(t, "")

@@ -91,6 +91,9 @@ func (s *counter) rank(r *read.LogRecord) bool {
 	case s.o.Keys:
 		s.countKeys(r)
 	}
+	if s.o.Visit != nil {
+		s.o.Visit(new(*r)) // passing r on would move each record of the walk to the heap
+	}
 	if s.o.Producers {
 		var address [64]byte
 		s.producers.add(r.BornHost.Addr.Unmap().AppendTo(address[:0]), s.out.Records+1, r)

@@ -104,6 +104,7 @@ func (s *side) yieldMessages(ctx context.Context, f *inspect.Filter, r *inspect.
 	}
 	inner := s.Dir.Messages(f, r)
 	if len(inner) == 1 && !inner[0].InBatch { // the id of a batch selects all its messages
+		s.chosen.CountKeys(&r.Record)
 		inner = s.Dir.Messages(&inspect.Filter{}, r)
 	}
 	for i := range inner {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -19,11 +20,30 @@ func (s *Selection) CountKeys(r *commitlog.Record) {
 			s.unmet[key] = true
 		}
 	}
-	for key := range message.Keys(string(message.Lookup(r.Properties, message.PropertyKeys))) {
-		delete(s.unmet, key)
+	for name, value := range message.Properties(r.Properties).All() { // a message that was sent in a batch has two unique keys
+		switch name {
+		case message.PropertyKeys:
+			for key := range message.Keys(value) {
+				delete(s.unmet, key)
+			}
+		case message.PropertyUniqueKey:
+			delete(s.unmet, value)
+		}
 	}
-	delete(s.unmet, string(message.Lookup(r.Properties, message.PropertyUniqueKey)))
 }
+
+// CountKeysIn is CountKeys for a chosen record of d. It also takes in the chosen messages inside a batch of 5.x.
+func (s *Selection) CountKeysIn(d *inspect.Dir, r *inspect.LogRecord) {
+	s.CountKeys(&r.Record)
+	if len(s.AllKeys) > 1 && r.SysFlag.Has(message.FlagInnerBatch) {
+		for _, m := range d.Messages(&s.Filter, r) {
+			s.CountKeys(&m.Record)
+		}
+	}
+}
+
+// IsMet reports whether a counted message has had a key of the list.
+func (s *Selection) IsMet(key string) bool { return s.unmet != nil && !s.unmet[key] }
 
 // UnmetKeys returns sentences that name each key which no chosen message has had. It returns nil if no message was chosen, because
 // Explain then gives the reason.

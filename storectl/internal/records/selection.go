@@ -102,7 +102,7 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 			break
 		}
 		if s.selects(d, &r) {
-			s.countKeys(d, &r)
+			s.Chosen.CountKeysIn(d, &r)
 			s.trimToLimit(n)
 			if err := f(&r, batch); err == nil {
 				n += s.rows()
@@ -129,19 +129,14 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 		return failed
 	}
 	s.conclude(ctx, a, d, n > 0, held)
-	if hasSeenAll := s.Cursor == "" && (s.Limit <= 0 || n < s.Limit); hasSeenAll {
-		a.Remarks(s.Chosen.UnmetKeys())
-	}
+	s.remarkOnKeys(a, n)
 	return nil
 }
 
-// countKeys takes in a selected record, and the messages in it if it is a batch of 5.x.
-func (s *Selection) countKeys(d *inspect.Dir, r *inspect.LogRecord) {
-	s.Chosen.CountKeys(&r.Record)
-	if len(s.Chosen.AllKeys) > 1 && r.SysFlag.Has(message.FlagInnerBatch) {
-		for _, m := range d.Messages(&s.Filter, r) {
-			s.Chosen.CountKeys(&m.Record)
-		}
+// remarkOnKeys names the keys without a match after n rows, unless a cursor or --limit has hidden a part of the log.
+func (s *Selection) remarkOnKeys(a *cli.App, n int64) {
+	if hasSeenAll := s.Cursor == "" && (s.Limit <= 0 || n < s.Limit); hasSeenAll {
+		a.Remarks(s.Chosen.UnmetKeys())
 	}
 }
 

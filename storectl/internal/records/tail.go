@@ -49,6 +49,10 @@ func (s *Selection) Tail(ctx context.Context, a *cli.App, d *inspect.Dir, last i
 	if err == nil && at.surplus >= 0 {
 		s.conclude(ctx, a, d, n > 0 || last <= 0, held)
 	}
+	beganEarlyEnough := s.Range.From > 0 || at.surplus < 0 // otherwise there may be earlier matches
+	if err == nil && !follow && beganEarlyEnough {
+		s.remarkOnKeys(a, n)
+	}
 	return err
 }
 
@@ -163,6 +167,7 @@ func (s *Selection) printTail(ctx context.Context, a *cli.App, d *inspect.Dir, o
 			continue
 		}
 		if s.selects(d, &r) {
+			s.Chosen.CountKeysIn(d, &r)
 			if r.PhysicalOffset == o.From && 0 < surplus && surplus < s.rows() {
 				s.inner = s.inner[surplus:]
 			}

@@ -140,7 +140,7 @@ func (f *finder) search(ctx context.Context, a *cli.App, d *inspect.Dir, keep fu
 			file                        string
 			physicalOffset, queueOffset int64
 		}
-		seen, keys, lookups := map[place]bool{}, f.listedKeys(), f.lookups(ctx, a, d)
+		seen, lookups := map[place]bool{}, f.lookups(ctx, a, d)
 		for _, l := range lookups {
 			empty := true
 			for _, search := range l.searches {
@@ -157,7 +157,7 @@ func (f *finder) search(ctx context.Context, a *cli.App, d *inspect.Dir, keep fu
 						}
 						seen[at] = true
 					}
-					keys.strike(&r)
+					f.Chosen.CountKeysIn(d, &r)
 					if !yield(r, err) {
 						return
 					}
@@ -170,38 +170,22 @@ func (f *finder) search(ctx context.Context, a *cli.App, d *inspect.Dir, keep fu
 				a.Missing(fmt.Errorf("%s: %w", l.name, errNoRecord))
 			}
 		}
+		f.reportUnmetKeys(a)
+	}
+}
+
+// reportUnmetKeys names the keys without a match at the end of a search.
+func (f *finder) reportUnmetKeys(a *cli.App) {
+	switch f.way() {
+	case "key": // each has had its own lookup
+	case "":
 		for _, key := range f.Chosen.AllKeys {
-			if keys[key] {
+			if !f.Chosen.IsMet(key) {
 				a.Missing(fmt.Errorf("--key %s: %w", key, errNoRecord))
 			}
 		}
-	}
-}
-
-// openKeys holds the keys without a match so far.
-type openKeys map[string]bool
-
-// listedKeys returns the keys for which one walk over the log searches together.
-func (f *finder) listedKeys() openKeys {
-	keys := openKeys{}
-	if f.way() == "" {
-		for _, key := range f.Chosen.AllKeys {
-			keys[key] = true
-		}
-	}
-	return keys
-}
-
-func (k openKeys) strike(r *inspect.LogRecord) {
-	if len(k) == 0 {
-		return
-	}
-	for name, value := range message.Properties(r.Properties).All() {
-		if name == message.PropertyKeys || name == message.PropertyUniqueKey {
-			for key := range message.Keys(value) {
-				delete(k, key)
-			}
-		}
+	default: // the keys only narrow what another flag has found
+		a.Remarks(f.Chosen.UnmetKeys())
 	}
 }
 

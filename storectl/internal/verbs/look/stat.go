@@ -19,6 +19,9 @@ import (
 func readStat(a *cli.App, cmd *cobra.Command, d *inspect.Dir, c *flags.Choice, o inspect.StatOptions) (*inspect.Stat, error) {
 	bar := a.Progress()
 	o.Filter, o.Progress = c.Chosen.Bounded(), bar.Update
+	if len(c.Chosen.AllKeys) > 1 {
+		o.Visit = func(r *inspect.LogRecord) { c.Chosen.CountKeysIn(d, r) }
+	}
 	s, err := d.Stat(cmd.Context(), o, func(f inspect.Finding) {
 		bar.Clear()
 		a.Finding(f)
@@ -26,6 +29,7 @@ func readStat(a *cli.App, cmd *cobra.Command, d *inspect.Dir, c *flags.Choice, o
 	bar.Clear()
 	if err == nil && c.Given() != nil {
 		c.Conclude(cmd.Context(), a, d, s.Records > 0, c.Chosen.Elsewhere(cmd.Context(), d))
+		a.Remarks(c.Chosen.UnmetKeys())
 	}
 	return s, err
 }

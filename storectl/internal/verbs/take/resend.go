@@ -229,6 +229,11 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j rese
 	s, c := &r.selection, r.cursor.Cursor
 	j.DeadOf, j.Filter, j.Range, j.Limit, j.InPlace = r.groups, s.Filter, s.Range, s.Limit, r.inPlace
 	j.ToGroup, j.ToTopic, j.Report = r.toGroup, r.toTopic, a.Finding
+	send := j.Send
+	j.Send = func(ctx context.Context, from *pending.Item, m *message.Message) error {
+		s.Chosen.CountKeys(&from.Record.Record)
+		return send(ctx, from, m)
+	}
 	if r.brokers.keepGoing {
 		j.Skip = a.Missing
 	}
@@ -260,6 +265,9 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j rese
 				elsewhere = s.Chosen.Elsewhere(ctx, d)
 			}
 			s.Conclude(ctx, a, d, totals.Sent+totals.Failed > 0 || len(totals.LeftOut) > 0, elsewhere)
+			if s.Limit == 0 || totals.Sent < s.Limit {
+				a.Remarks(s.Chosen.UnmetKeys())
+			}
 		}
 		if totals.Guessed {
 			a.Remark("the store does not show how group " + r.toGroup + " consumes: push consumers and work queues read " +
