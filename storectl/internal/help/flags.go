@@ -11,7 +11,7 @@ import (
 // sharedFlags, such as --to for a directory, belongs here or in ownFlags.
 var commonFlags = map[string]string{
 	"check":   "all max",
-	"diff":    "topic key since until max",
+	"diff":    "topic key since until export details max",
 	"plan":    "on-damage",
 	"queues":  "topic queue ext",
 	"report":  "output",
