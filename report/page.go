@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
@@ -112,6 +113,16 @@ func (s *summary) MoreFindings() int64 { return max(0, s.Errs()+s.Warnings()-int
 
 // OpenMore returns how many open transactions are not shown.
 func (s *summary) OpenMore() int64 { return s.OpenAll - int64(len(s.Open)) }
+
+// moveHours names the hours by their beginnings in a zone.
+func (s *summary) moveHours(zone *time.Location) {
+	for i, h := range s.Hours {
+		t, err := time.Parse("2006-01-02T15Z", h.Name)
+		if err == nil && zone != time.UTC {
+			s.Hours[i].Name = t.In(zone).Format("2006-01-02 15:04Z07:00")
+		}
+	}
+}
 
 // shares returns the first rows of a table.
 func shares(all []inspect.Share) []share {

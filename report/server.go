@@ -87,6 +87,7 @@ func (s *Server) report(r *http.Request) (*browser.View, error) {
 		data, err := s.data.Get(ctx, r.URL.Query().Get("again") != "", func() (*Data, error) { return Collect(ctx, s.dir, s.name) })
 		if err == nil {
 			content := newSummary(data, true)
+			content.moveHours(out.Zone)
 			content.Commands = map[string]browser.Command{
 				"sound": s.pages.Command("check"), "behind": s.pages.Command("top", "--by", "lag"), "stuck": s.pages.Command("pending"),
 			}

@@ -129,7 +129,7 @@ func TestPagesInABrowser(t *testing.T) {
 		require.NoError(t, chromedp.Run(ctx,
 			chromedp.Navigate(live.URL), chromedp.WaitVisible("#main"), chromedp.KeyEvent(kb.Tab),
 			chromedp.Evaluate(`document.activeElement.textContent`, &first),
-			chromedp.KeyEvent(kb.Tab+kb.Tab+kb.Tab+kb.Tab),
+			chromedp.KeyEvent(strings.Repeat(kb.Tab, 5)),
 			chromedp.Evaluate(`getComputedStyle(document.activeElement).outlineStyle`, &outline)))
 		t.Log(first, outline)
 		_, err := chromedp.RunResponse(ctx, chromedp.KeyEvent(kb.Enter))
@@ -157,6 +157,7 @@ func TestPagesInABrowser(t *testing.T) {
 		require.Equal(t, "Not healthy: 1 error, 0 warnings.", page.text(".verdict"))
 	})
 	t.Run("columns, open rows and downloads", func(t *testing.T) { checkResults(tab{t, ctx}, day.URL) })
+	t.Run("local time is a choice that is remembered", func(t *testing.T) { checkZone(tab{t, ctx}, day.URL) })
 	t.Run("the live page follows a writer", func(t *testing.T) { checkLive(tab{t, ctx}) })
 	shop := reporttest.ShopStore(t)
 	t.Run("search", func(t *testing.T) { checkSearch(tab{t, ctx}, shop) })

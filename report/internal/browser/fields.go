@@ -27,11 +27,12 @@ func selectionFields(s *selection.Spec, now time.Time) []field {
 	rare := func(name, label, hint string, set func(string) error) field {
 		return field{Name: name, Label: label, Hint: hint, Rare: true, set: set}
 	}
+	zone := " (" + now.Location().String() + ")"
 	return []field{
 		{Name: "topic", Label: "Topic", Hint: "all", set: several(&s.Topics, storedName)},
 		{Name: "tag", Label: "Tag", Hint: "all, or A || B", set: several(&s.Tags, asTyped)},
-		{Name: "since", Label: "Since (UTC)", Hint: "2h ago, today", set: once(&s.Since, timeParser(where.ParseTime, now))},
-		{Name: "until", Label: "Until (UTC)", Hint: "date and time", set: once(&s.Until, timeParser(where.ParseUntil, now))},
+		{Name: "since", Label: "Since" + zone, Hint: "2h ago, today", set: once(&s.Since, timeParser(where.ParseTime, now))},
+		{Name: "until", Label: "Until" + zone, Hint: "date and time", set: once(&s.Until, timeParser(where.ParseUntil, now))},
 		rare("queue", "Queue", "", several(&s.Queues, natural[int32])),
 		rare("key", "Keys", "paste one or more", func(text string) error {
 			s.Keys = append(s.Keys, strings.Fields(text)...)
@@ -81,13 +82,13 @@ func natural[T int32 | int64](text string) (T, error) {
 	return T(n), nil
 }
 
-// timeParser reads times in UTC, and returns ms.
+// timeParser reads times in the zone of now, and returns ms.
 func timeParser(parse func(string, time.Time) (time.Time, error), now time.Time) func(string) (int64, error) {
 	return func(text string) (int64, error) {
 		if text == "0" {
 			return 0, nil
 		}
-		t, err := parse(text, now.UTC())
+		t, err := parse(text, now)
 		if err == nil && (t.UTC().Year() < 2000 || t.UTC().Year() > 9999) {
 			err = fmt.Errorf("%q must be in the years 2000 to 9999", text)
 		}

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,12 +43,14 @@ type form struct {
 
 // readForm parses a request.
 func (s *Server) readForm(r *http.Request) *form {
-	f := parseForm(r.URL.Path, r.URL.Query(), s.bodies, time.Now())
+	zone, _ := zoneOf(r)
+	f := parseForm(r.URL.Path, r.URL.Query(), s.bodies, time.Now().In(zone))
 	f.Topics = s.topicNames()
 	return f
 }
 
 // parseForm sets Wrong if a parameter is invalid. A browser sends empty inputs too, so they choose nothing.
+// Times are read and shown in the zone of now.
 func parseForm(path string, given url.Values, bodies *body.Decoder, now time.Time) *form {
 	f := &form{Path: path, values: url.Values{}, After: given.Get("after")}
 	var spec selection.Spec
@@ -78,7 +81,7 @@ func parseForm(path string, given url.Values, bodies *body.Decoder, now time.Tim
 	}
 	f.compile(spec, bodies)
 	f.readPosition()
-	f.show(fields)
+	f.show(fields, map[string]string{"since": timeInput(spec.Since, now.Location()), "until": timeInput(spec.Until, now.Location())})
 	return f
 }
 
@@ -141,15 +144,15 @@ func (f *form) readPosition() {
 	f.Address = f.after(f.query.After)
 }
 
-// show makes an input for each value. A rare one that has a value is not hidden.
-func (f *form) show(fields []field) {
+// show makes an input for each value. A rare one that has a value is not hidden. understood replaces the values as typed.
+func (f *form) show(fields []field, understood map[string]string) {
 	for _, in := range fields {
 		in.ID, in.Invalid = in.Name, in.Name == f.Wrong
 		if !f.values.Has(in.Name) {
 			f.Fields = append(f.Fields, in)
 		}
 		for i, text := range f.values[in.Name] {
-			in.Value, in.Rare = text, false
+			in.Value, in.Rare = cmp.Or(understood[in.Name], text), false
 			if in.Name == "topic" || in.Name == "group" {
 				in.Value = names.Show(text)
 			}

@@ -153,7 +153,7 @@ type chart struct {
 type bar struct {
 	X, Y               int
 	Since, Until, Link string
-	Count              int64
+	From, Count        int64
 	Unread             bool
 }
 
@@ -172,7 +172,7 @@ func newChart(r *Result, f *form) *chart {
 	c.Wider = f.With("since", timeField(max(h.Start-length, earliest)), "until", timeField(h.End()+length))
 	for i, n := range h.Counts {
 		from := h.Start + int64(i)*h.Width
-		b := bar{X: 10 * i, Y: 100, Count: n, Since: timeField(from), Until: timeField(from + h.Width - 1)}
+		b := bar{X: 10 * i, Y: 100, From: from, Count: n, Since: timeField(from), Until: timeField(from + h.Width - 1)}
 		b.Link = f.With("since", b.Since, "until", b.Until)
 		if n > 0 {
 			b.Y -= max(3, int(100*n/c.Peak))

@@ -72,7 +72,8 @@ func (s *Server) record(r *http.Request) (*View, error) {
 	rows := s.newRowMaker(r.Context(), nil)
 	defer rows.batches.Close()
 	p := &recordPage{Damaged: rec.Damaged != "", Link: at.link("/record"), Download: at.link("/body"), AskedHex: r.URL.Query().Get("body") == "hex"}
-	p.addFields(rec)
+	zone, _ := zoneOf(r)
+	p.addFields(rec, zone)
 	if err := p.addRelations(rec, rows); err != nil {
 		return nil, err
 	}
@@ -105,7 +106,7 @@ func (p *recordPage) add(name string, value any, link string) {
 	p.Fields = append(p.Fields, named{name, names.EscapeControls(fmt.Sprint(value)), link})
 }
 
-func (p *recordPage) addFields(rec *inspect.LogRecord) {
+func (p *recordPage) addFields(rec *inspect.LogRecord, zone *time.Location) {
 	topic := string(rec.Topic)
 	p.add("Topic", names.Show(topic), page.Link("/messages", "topic", topic))
 	if tag := string(message.Lookup(rec.Properties, message.PropertyTags)); tag != "" {
@@ -116,8 +117,8 @@ func (p *recordPage) addFields(rec *inspect.LogRecord) {
 	}
 	p.add("Queue", rec.QueueID, page.Link("/queue", "topic", topic, "id", max(rec.QueueID, 0), "from", max(rec.QueueOffset, 0)))
 	p.add("Queue offset", rec.QueueOffset, "")
-	p.add("Born", page.Clock(rec.BornTimestamp)+" at "+fmt.Sprint(rec.BornHost), "")
-	p.add("Stored", page.Clock(rec.StoreTimestamp)+" at "+fmt.Sprint(rec.StoreHost), "")
+	p.add("Born", page.Clock(rec.BornTimestamp, zone)+" at "+fmt.Sprint(rec.BornHost), "")
+	p.add("Stored", page.Clock(rec.StoreTimestamp, zone)+" at "+fmt.Sprint(rec.StoreHost), "")
 	p.add("Reconsume count", rec.ReconsumeTimes, "")
 	p.add("Flags", fmt.Sprintf("flag %d, sys flag %d", rec.Flag, rec.SysFlag), "")
 	if rec.Archive != "" {

@@ -34,8 +34,9 @@ type Server struct {
 	dir      *inspect.Dir
 	name     string
 	bodies   *body.Decoder
-	decoding body.Options // of bodies
-	pages    *template.Template
+	decoding body.Options       // of bodies
+	pages    *template.Template // for UTC
+	unused   *template.Template // a copy of pages for other zones: only a template that has never run can be cloned
 	mux      *http.ServeMux
 	policy   string // Content-Security-Policy
 	stat     *Cache[counted]
@@ -45,6 +46,7 @@ type Server struct {
 func New(d *inspect.Dir, name, more string) (*Server, error) {
 	t, err := page.New().Funcs(template.FuncMap{
 		"relative": relative, "evidence": evidenceLink,
+		"times":        func(text string) string { return text },
 		"browserstyle": func() template.CSS { return template.CSS(style) }, //nolint:gosec // it is a file of this package
 		"script":       func() template.JS { return template.JS(script) },  //nolint:gosec // it is a file of this package
 	}).ParseFS(templates, "assets/*.html")
@@ -54,7 +56,11 @@ func New(d *inspect.Dir, name, more string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: d, name: name, pages: t, mux: http.NewServeMux(), stat: NewCache[counted]()}
+	unused, err := t.Clone()
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{dir: d, name: name, pages: t, unused: unused, mux: http.NewServeMux(), stat: NewCache[counted]()}
 	s.policy = "default-src 'none'; style-src " + hash(page.Style+style) + "; script-src " + hash(script) +
 		"; require-trusted-types-for 'script'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 	for path, f := range map[string]func(*http.Request) (*View, error){

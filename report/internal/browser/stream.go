@@ -34,6 +34,8 @@ type View struct {
 
 // Stream writes the parts of a page.
 type Stream struct {
+	Zone *time.Location // in which the page shows times
+
 	w      http.ResponseWriter
 	pages  *template.Template
 	cancel context.CancelCauseFunc
@@ -46,6 +48,12 @@ type tab struct{ Name, Path, Detail string }
 
 // answer writes a page.
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, v *View) {
+	zone, unknownZone := zoneOf(r)
+	pages, err := s.pagesIn(zone)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(cmp.Or(v.status, http.StatusOK))
 	if r.Method == http.MethodHead {
@@ -53,8 +61,8 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, v *View) {
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	out := &Stream{w: w, pages: s.pages, cancel: cancel}
-	out.Write("head", map[string]any{"Title": v.Title, "Store": s.name, "Query": v.query, "Path": r.URL.Path, "Tabs": []tab{
+	out := &Stream{Zone: zone, w: w, pages: pages, cancel: cancel}
+	tabs := []tab{
 		{"Overview", "/", ""},
 		{"Messages", "/messages", "/record"},
 		{"Live", "/live", ""},
@@ -65,12 +73,14 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, v *View) {
 		{"Queues", "/queues", "/queue"},
 		{"Transactions", "/transactions", ""},
 		{"Bytes", "/hex", ""},
-	}})
+	}
+	out.Write("head", map[string]any{
+		"Title": v.Title, "Store": s.name, "Query": v.query, "Path": r.URL.Path, "Tabs": tabs, "Zone": zone.String(), "UnknownZone": unknownZone,
+	})
 	out.Show(v.commands...)
 	if v.template != "" {
 		out.Write(v.template, v.content)
 	}
-	var err error
 	if v.Rest != nil {
 		out.Write("busy", v.Doing)
 		out.flush()
@@ -79,7 +89,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, v *View) {
 	if err = cmp.Or(context.Cause(ctx), err); err != nil {
 		out.Write("wrong", err.Error())
 	}
-	out.Write("foot", out.damage)
+	out.Write("foot", map[string]any{"Findings": out.damage.Findings, "More": out.damage.More, "Zone": zone.String()})
 }
 
 // Write renders a template. A failure ends the context of the page.

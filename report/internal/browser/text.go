@@ -33,12 +33,15 @@ func relative(ms int64) string {
 	return period(-ahead) + " ago"
 }
 
-// timeField formats a time for an address or a form. 0 becomes empty.
-func timeField(ms int64) string {
+// timeField formats a time for an address. That is in UTC for everybody. 0 becomes empty.
+func timeField(ms int64) string { return timeInput(ms, time.UTC) }
+
+// timeInput formats a time for an input of a form. 0 becomes empty.
+func timeInput(ms int64, zone *time.Location) string {
 	if ms == 0 {
 		return ""
 	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.999Z")
+	return time.UnixMilli(ms).In(zone).Format("2006-01-02T15:04:05.999Z07:00")
 }
 
 // clip returns about limit bytes of a text. It cuts between characters, and marks the cut.

@@ -28,8 +28,9 @@ var Style string
 // New returns an empty template with the shared functions.
 func New() *template.Template {
 	return template.New("").Funcs(template.FuncMap{
-		"time": Clock, "bytes": Bytes, "percent": percent, "ratio": ratio, "names": names.ShowAll, "link": Link, "hexlink": HexLink,
+		"bytes": Bytes, "percent": percent, "ratio": ratio, "names": names.ShowAll, "link": Link, "hexlink": HexLink,
 		"count": Count, "counted": counted, "name": names.Show,
+		"time":        func(ms int64) string { return Clock(ms, time.UTC) },
 		"recordlink":  func(off int64) string { return Link("/record", "offset", off) },
 		"recordslink": func(off int64) string { return Link("/records", "from", off) },
 		"style":       func() template.CSS { return template.CSS(Style) }, //nolint:gosec // it is a file of this package
@@ -80,15 +81,15 @@ func Render(w io.Writer, t *template.Template, name string, v any) error {
 	return err
 }
 
-// Clock formats a time in milliseconds, in UTC.
-func Clock(ms int64) string {
+// Clock formats a time in milliseconds, with its offset from UTC.
+func Clock(ms int64, zone *time.Location) string {
 	if ms == 0 {
 		return "-"
 	}
 	if ms < 0 || ms > 253402300799999 {
 		return strconv.FormatInt(ms, 10)
 	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05.000Z")
+	return time.UnixMilli(ms).In(zone).Format("2006-01-02 15:04:05.000Z07:00")
 }
 
 // Bytes formats a number of bytes for people.

@@ -30,9 +30,20 @@ function toggle(row) {
   detail.hidden = !detail.hidden;
 }
 
+// offerLocalZone adds the browser's time zone to the choice. The cookie holds for all ports of the host.
+function offerLocalZone(choice) {
+  const local = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  if (local && ![...choice.options].some((option) => option.value === local)) choice.add(new Option(local));
+  choice.onchange = () => {
+    document.cookie = `rocketstore-zone=${choice.value}; path=/; max-age=${400 * 86400}; samesite=lax`;
+    location.reload();
+  };
+}
+
 function arrive(node, data) {
   if (raised.has(node)) return;
   if (node.matches("#live > tbody")) raise(node, byId("live"));
+  if (node.id === "main") offerLocalZone(byId("zone"));
   if (data.address) history.replaceState(null, "", data.address);
   if (data.resume) Object.assign(byId("resume"), { href: data.resume, textContent: "Continue" });
   if (data.total) {
