@@ -21,6 +21,7 @@ type Status struct {
 	backlog.Sum
 	DeadLetters int64
 	Missed      int64
+	BlockedKeys []backlog.BlockedKey
 	Oldest      time.Time // the store time of the oldest unfinished message, or zero
 }
 
@@ -30,8 +31,9 @@ type Depth int
 // The depths.
 const (
 	JobsOnly    Depth = iota // without the retries of pull consumers, and without Oldest
-	WithRetries              // all but DeadLetters
-	Whole
+	WithRetries              // without DeadLetters
+	Whole                    // without BlockedKeys
+	WithKeys
 )
 
 // survey waits for earlier puts. A full disk may keep the newest out of their queues.
@@ -81,6 +83,10 @@ func (s *Service) fill(ctx context.Context, survey *jobs.Survey, d Depth, to *St
 	}
 	letters, err := v.DeadLetters(ctx, to.Key)
 	to.DeadLetters = int64(len(letters))
+	if err != nil || d == Whole {
+		return err
+	}
+	to.BlockedKeys, err = v.BlockedKeys(ctx, work)
 	return err
 }
 

@@ -64,6 +64,18 @@ type Backlog struct {
 	Missed      int64   `json:"missed,omitempty"`
 	Oldest      int64   `json:"oldest,omitempty"` // ms
 	Queues      []Queue `json:"queues"`
+
+	BlockedKeys []BlockedKey `json:"blockedKeys,omitempty"`
+}
+
+// maxBlockedKeys keeps a status short. The keys with the most waiting messages stay.
+const maxBlockedKeys = 5
+
+// BlockedKey is an order key whose messages wait for an older job. Waiting is a lower bound.
+type BlockedKey struct {
+	Key     string `json:"key"`
+	QueueID int32  `json:"queueId"`
+	Waiting int64  `json:"waiting"`
 }
 
 // Queue is a group's place in one queue.

@@ -83,7 +83,11 @@ func inTopics(ctx context.Context, owner *groups.Service, r *Request, topics []s
 	for _, topic := range topics {
 		keys = append(keys, pops.Key{Topic: topic, Name: r.Group})
 	}
-	all, err := owner.Statuses(ctx, groups.Whole, keys...)
+	depth := groups.Whole
+	if r.Verb == Status {
+		depth = groups.WithKeys
+	}
+	all, err := owner.Statuses(ctx, depth, keys...)
 	for i := 0; i < len(all) && err == nil; i++ {
 		s := &all[i]
 		row := Row{Group: s.Name, Topic: s.Topic}
@@ -110,6 +114,9 @@ func backlogOf(s *groups.Status) *Backlog {
 	}
 	for _, q := range s.Queues {
 		b.Queues = append(b.Queues, Queue{q.ID, q.Unfinished, q.End})
+	}
+	for _, k := range s.BlockedKeys[:min(len(s.BlockedKeys), maxBlockedKeys)] {
+		b.BlockedKeys = append(b.BlockedKeys, BlockedKey(k))
 	}
 	return b
 }

@@ -14,6 +14,7 @@ import (
 // PendingRow is a message of pending or resend in JSON.
 type PendingRow struct {
 	Kind           string   `json:"kind,omitempty"`
+	Retrying       bool     `json:"retrying,omitempty"`
 	Topic          string   `json:"topic"`
 	QueueID        int32    `json:"queueId"`
 	Group          string   `json:"group,omitempty"`
@@ -48,7 +49,7 @@ func PendingRowOf(it *pending.Item) PendingRow {
 		Kind: it.Kind, Topic: names.Show(it.Topic), QueueID: it.QueueID, Group: names.Show(it.Group), Keys: append([]string{}, m.Keys()...),
 		Tag: m.Tag(), Due: it.Due, ReconsumeTimes: r.ReconsumeTimes, UniqueKey: m.Property(message.PropertyUniqueKey), MsgID: r.ID(),
 		PhysicalOffset: r.PhysicalOffset, StoreTimestamp: r.StoreTimestamp, StoredTopic: names.Show(string(r.Topic)), StoredQueueID: r.QueueID,
-		QueueOffset: r.QueueOffset, JobID: jobIDOf(it), LastError: it.LastError,
+		QueueOffset: r.QueueOffset, JobID: jobIDOf(it), LastError: it.LastError, Retrying: it.Retrying,
 	}
 }
 

@@ -30,12 +30,17 @@ const (
 	Transaction    = "transaction"
 )
 
+// Retrying is not the kind of any item. In a query it selects the items with [Item.Retrying], and tables show it for them.
+const Retrying = "retrying"
+
 // Kinds returns all kinds of items.
 func Kinds() []string { return []string{Timer, Delay, Unacknowledged, Retry, Dead, Transaction} }
 
 // Item is one unfinished message. Names are in their stored form.
 type Item struct {
 	Kind string
+	// Retrying marks an Unacknowledged job that no worker has, because the last one has failed or postponed it.
+	Retrying bool
 	// Topic is the topic that the producer named. If the store does not tell, it is the retry or dead-letter topic.
 	Topic string
 	// QueueID is the queue in Topic. Most retries and dead letters do not record it, and have their own queue here.
@@ -51,6 +56,14 @@ type Item struct {
 	LastError string
 	// Record is the message as stored. Its slices are valid until the next step of the iteration.
 	Record inspect.LogRecord
+}
+
+// Label returns the kind of an item for people.
+func (it *Item) Label() string {
+	if it.Retrying {
+		return Retrying
+	}
+	return it.Kind
 }
 
 // Query selects items. The zero value selects all.
@@ -98,7 +111,7 @@ type lister struct {
 
 func (l *lister) run(ctx context.Context) error {
 	for _, kind := range l.query.Kinds {
-		if !slices.Contains(Kinds(), kind) {
+		if kind != Retrying && !slices.Contains(Kinds(), kind) {
 			return fmt.Errorf("unknown kind %q: use one of %s", kind, strings.Join(Kinds(), ", "))
 		}
 	}
@@ -175,7 +188,7 @@ func WalkOver(ctx context.Context, d *inspect.Dir, records iter.Seq2[inspect.Log
 // emit completes an item and yields it, if the query selects it.
 func (l *lister) emit(it Item, r *inspect.LogRecord) error {
 	q := &l.query
-	wanted := q.wants(it.Kind) && q.wantsGroup(it.Group)
+	wanted := q.wants(it.Kind, it.Label()) && q.wantsGroup(it.Group)
 	archivedCopy := r.Archive != "" && names.OfGroup(r.Topic) // records has selected those by the range
 	early := max(0, r.PhysicalOffset) < q.Range.From && !archivedCopy
 	late := q.Range.To > 0 && r.PhysicalOffset >= q.Range.To

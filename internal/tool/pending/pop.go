@@ -96,7 +96,9 @@ func (l *lister) visitPopped(r *inspect.LogRecord) error {
 	delete(open, at)
 	it := l.Origin(r)
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
-		it.Kind, it.Group, it.Due, it.LastError = Unacknowledged, group, groups[group].Deadline, groups[group].LastError
+		j := groups[group]
+		it.Kind, it.Group, it.Due, it.LastError = Unacknowledged, group, j.Deadline, j.LastError
+		it.Retrying = j.Failed && !j.InLine()
 		it.Topic = cmp.Or(poppedTopic(string(r.Topic), group), it.Topic)
 		if err := l.emit(it, r); err != nil {
 			return err
@@ -107,7 +109,7 @@ func (l *lister) visitPopped(r *inspect.LogRecord) error {
 
 // visitUnseenPops handles the pops whose messages the second pass has not met.
 func (l *lister) visitUnseenPops(ctx context.Context) error {
-	if !l.query.wants(Unacknowledged) {
+	if !l.query.wants(Unacknowledged, Retrying) {
 		return nil
 	}
 	for _, topic := range slices.Sorted(maps.Keys(l.popped)) {

@@ -57,7 +57,7 @@ func (l *lister) readState(ctx context.Context) (err error) {
 		return err
 	}
 	needsRedrives := l.query.wants(Dead) && l.hasJobRecords
-	if l.query.wants(Unacknowledged, Retry) || needsRedrives {
+	if l.query.wants(Unacknowledged, Retrying, Retry) || needsRedrives {
 		l.collectPops(ctx)
 	}
 	if len(l.popped) > 0 {

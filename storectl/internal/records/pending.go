@@ -44,7 +44,7 @@ func (p *PendingPrinter) PrintItem(it *pending.Item) error {
 	case p.app.JSON:
 		return p.app.Line(p.PendingRow(it))
 	}
-	cells := []any{it.Kind, cli.Clock(it.Due), it.Topic, it.Group, OffsetCell(&it.Record), strings.Join(it.Keys, " "), it.LastError}
+	cells := []any{it.Label(), cli.Clock(it.Due), it.Topic, it.Group, OffsetCell(&it.Record), strings.Join(it.Keys, " "), it.LastError}
 	return p.table.Row(nil, p.withContent(cells, new(listing.AsSent(it)))...)
 }
 

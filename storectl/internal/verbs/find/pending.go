@@ -22,7 +22,9 @@ const pendingHelp = `List the messages that are not finished, in log order.
   timer            waits for its delivery time
   delay            waits for its delay level
   unacknowledged   was popped or handed to a worker, and comes back when due
-  retry            waits for another attempt of its group
+  retrying         is such a job that its worker has failed or postponed; JSON, CSV and
+                   --kind unacknowledged count it as unacknowledged
+  retry            is a copy that waits for another attempt of its group
   dead             is a dead letter of its group
   transaction      is neither committed nor rolled back
 
@@ -64,7 +66,7 @@ func pendingVerb(a *cli.App) *cobra.Command {
 	s.AddTo(cmd)
 	cmd.Flag("cursor").Hidden = true
 	flags.AddSeveral(cmd, &groups, "group", "only messages of this consumer group, or transactions of this producer group")
-	flags.AddSeveral(cmd, &kinds, "kind", "only this kind: "+strings.Join(pending.Kinds(), ", "))
+	flags.AddSeveral(cmd, &kinds, "kind", "only this kind: "+strings.Join(append(pending.Kinds(), pending.Retrying), ", "))
 	records.AddBodyFlag(cmd, &body)
 	records.AddColumnFlag(cmd)
 	records.AddFormatFlag(cmd, &format)

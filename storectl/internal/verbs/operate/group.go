@@ -38,7 +38,10 @@ func groupVerb(a *cli.App) *cobra.Command {
 	}
 	for _, v := range []struct{ verb, usage, short, more string }{
 		{groupadmin.List, "", "List the groups with their topics, pauses and rates", ""},
-		{groupadmin.Status, " --group G [--topic T]", "Count the unread, in-flight, retrying and dead messages", "--json adds the first unfinished offset of each queue."},
+		{
+			groupadmin.Status, " --group G [--topic T]", "Count the unread, in-flight, retrying and dead messages",
+			"It names up to five blocked keys of a work queue. --json adds the first unfinished offset of each queue.",
+		},
 		{
 			groupadmin.Reset, " --group G --topic T --to start|end|TIME [--dry-run]", "Replay or skip messages",
 			"The jobs and retries of those messages end. A rewind keeps the unfinished work before its target.",

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -28,11 +29,25 @@ func printGroups(a *cli.App, r *groupadmin.Request, rows []groupadmin.Row) error
 		}
 	}
 	for _, row := range rows {
-		if row.Backlog != nil && row.Missed > 0 && !a.JSON {
-			fmt.Fprintf(a.Out, "%s has missed %d messages of %s: retention deleted them first\n", row.Group, row.Missed, row.Topic)
+		if row.Backlog != nil && !a.JSON {
+			explainBacklog(a, &row)
 		}
 	}
 	return nil
+}
+
+// explainBacklog prints what the columns of a status do not show.
+func explainBacklog(a *cli.App, row *groupadmin.Row) {
+	if row.Missed > 0 {
+		fmt.Fprintf(a.Out, "%s has missed %d messages of %s: retention deleted them first\n", row.Group, row.Missed, row.Topic)
+	}
+	place := cli.Printable(row.Topic)
+	if row.Broker != "" {
+		place += "/" + cli.Printable(row.Broker)
+	}
+	for _, k := range row.BlockedKeys {
+		fmt.Fprintf(a.Out, "the key %q is blocked in %s/%d, with at least %s behind an older job\n", k.Key, place, k.QueueID, words.Count(k.Waiting, "message"))
+	}
 }
 
 // groupColumns returns the columns after the group's name, and their cells.
