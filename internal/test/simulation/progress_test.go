@@ -252,9 +252,25 @@ func (w *world) hasTooMuchPending(pending int64) bool {
 	return health != nil && (filled || strings.Contains(health.Error(), "still owes"))
 }
 
+// fillsMaxBytes reports whether back pressure refuses puts because timers and jobs take more than two thirds of the log's limit.
+func (w *world) fillsMaxBytes(health error) bool {
+	rules := &w.opts.Retention
+	if !rules.RefuseWhenFull || rules.MaxBytes == 0 || !errors.Is(health, change.ErrLimit) {
+		return false
+	}
+	limit := max(rules.MaxBytes, 2*w.shape.SegmentSize)
+	return 3*w.liveBytes() > 2*limit && strings.Contains(health.Error(), "still owes")
+}
+
 // followAdvice gives more room to such a store. Nothing else may be stuck.
 func (w *world) followAdvice(why string, pending int64) {
 	r, health := w.disk.space(), w.store.Err()
+	if w.fillsMaxBytes(health) {
+		w.say("what the store owes fills MaxBytes, which is raised")
+		w.opts.Retention.MaxBytes += 3 * w.liveBytes()
+		w.ok("SetRetention", w.store.SetRetention(w.ctx, w.opts.Retention))
+		return
+	}
 	if !w.hasTooMuchPending(pending) {
 		fail("the store is stuck: %s\nErr: %v\nit has %d bytes pending, has the log from %d to %d, and %v", why, health, pending, w.model.start, w.model.end, w.usage())
 	}
