@@ -306,7 +306,8 @@ func (w *world) lacksRoom(what string, err error) bool {
 func (w *world) isNearLimit() bool {
 	rules, segment := &w.opts.Retention, w.shape.SegmentSize
 	nearMaxBytes := rules.RefuseWhenFull && rules.MaxBytes > 0
-	return nearMaxBytes || rules.MaxDisk > 0 && w.disk.space().peak+4*segment+rules.MaxDisk/32 > rules.MaxDisk
+	newQueue := w.shape.QueueSegmentSize + 3*mappedfile.PageSize // the store keeps room for its file and two folders
+	return nearMaxBytes || rules.MaxDisk > 0 && w.disk.space().peak+4*segment+newQueue+rules.MaxDisk/32 > rules.MaxDisk
 }
 
 // taken returns the bytes of the blocks of all files.
