@@ -53,7 +53,54 @@ type CheckOptions = check.Options
 //	Findings map[Severity]int64
 //	// LastStoreTime is the latest store time in the log in ms, or 0 if the log is empty.
 //	LastStoreTime int64
+//	// Loss is set at the end of a check.
+//	Loss Loss
 type CheckStats = check.Stats
+
+// Loss counts the messages that consumers do not get. Removed messages do not count, nor do those that the next opening gives
+// their units after a crash.
+//
+// Its fields:
+//
+//	Topics []TopicLoss
+//	Groups []GroupLoss
+//	// Unknown lists why more messages may be destroyed than are counted. If it is empty, the counts are exact.
+//	Unknown []string
+//	// IndexDamaged means that queries by key may miss more messages than NotIndexed counts.
+//	IndexDamaged bool
+type Loss = check.Loss
+
+// TopicLoss is the part of a [Loss] in one topic. A message in a light queue counts there, and in its own topic.
+//
+// Its fields:
+//
+//	Topic      string
+//	Destroyed  int64       // the log has no good record for them
+//	NotQueued  int64       // the log has them, but their queue does not lead there
+//	NotIndexed int64       // the log has them, but a query for one of their keys misses them
+//	Ranges     []LostRange // of the destroyed messages
+type TopicLoss = check.TopicLoss
+
+// LostRange is a range of queue offsets whose messages are destroyed.
+//
+// Its fields:
+//
+//	QueueID int32
+//	From    int64 // the first queue offset
+//	To      int64 // the last one
+//	NoUnits bool  // their units are gone too; other records or the offset of a group show them
+type LostRange = check.LostRange
+
+// GroupLoss is the part of a [Loss] that one group had not read in one topic, by its saved offsets.
+//
+// Its fields:
+//
+//	Group     string
+//	Topic     string
+//	Destroyed int64
+//	NotQueued int64
+//	Deleted   int64 // retention or an operator has deleted their segments
+type GroupLoss = check.GroupLoss
 
 // Check compares the whole directory with the commit log, in one pass over the log. It covers consume queues, batch
 // queues, extensions, the index, the checkpoint, the files under config, and the 3.1 state table and redo log. It
@@ -85,4 +132,6 @@ func (d *Dir) Check(ctx context.Context, o CheckOptions) iter.Seq2[Finding, erro
 //	Damaged   []Finding
 //	Queues    []queueState
 //	Index     indexState
+//	Loss      tallyState
+//	Faults    map[Kind]bool
 type CheckState = check.State

@@ -148,6 +148,7 @@ func TestCheckOfCases(t *testing.T) {
 		"foreign-file-in-commitlog": {"foreign file|consumequeue/TopicA/.DS_Store|0", "foreign file|commitlog/.DS_Store|0", "foreign file|commitlog/00000000000000000000.bak|0", "foreign file|commitlog/the-bad-empty-file|0"},
 		"ipv6-hosts":                {"queue without files|consumequeue/TopicA/0|0"},
 		"log-gap-in-the-middle":     {"gap|commitlog/00000000000000008192|0", "checkpoint beyond the log|checkpoint|0", "checkpoint beyond the log|checkpoint|8"},
+		"clock-went-back":           {"queue behind the log|consumequeue/TopicA/0/00000000000000000000|240"}, // RocketMQ would begin too late
 		"offset-beyond-end":         {"stored offset beyond the end of its queue|config/consumerOffset.json|18"},
 		"torn-tail-crc":             {"lengths do not add up|" + log0 + "|2604"},
 		"transaction-redo-replay":   {"queue without files|consumequeue/TopicT/0|0"},

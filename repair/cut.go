@@ -67,7 +67,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 
 // firstDamage returns the physical offset of the first damage in the log.
 func (p *plan) firstDamage(ctx context.Context) (int64, error) {
-	damage, err := p.findDamage(ctx)
+	damage, err := p.findDamage(ctx, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -87,10 +87,10 @@ func (p *plan) firstDamage(ctx context.Context) (int64, error) {
 	return damage[0].From, nil
 }
 
-// findDamage returns the damaged ranges of the log, in order.
-func (r *Repair) findDamage(ctx context.Context) ([]inspect.Finding, error) {
+// findDamage returns the damaged ranges of the log, in order. It fills stats, which may be nil.
+func (r *Repair) findDamage(ctx context.Context, stats *inspect.CheckStats) ([]inspect.Finding, error) {
 	var found []inspect.Finding
-	for f, err := range r.dir.Check(ctx, inspect.CheckOptions{Max: -1}) {
+	for f, err := range r.dir.Check(ctx, inspect.CheckOptions{Max: -1, Stats: stats}) {
 		if err != nil {
 			return nil, err
 		}

@@ -85,7 +85,7 @@ type Journal struct {
 	// LogEnd is the physical offset at which a cut ends the log. It outranks the end in that marker.
 	LogEnd *int64 `json:"logEnd,omitempty"`
 	Steps  []Step `json:"steps"`
-	// Lost lists the messages that their queues had before the repair and lack after it, by topic, queue and offset.
+	// Lost lists the messages that the repair gives up, by topic, queue and offset.
 	Lost []Lost `json:"lost,omitempty"`
 	// LostPrepared lists the physical offsets of the prepared messages of 3.1 that were lost while their transactions were open.
 	LostPrepared []int64 `json:"lostPrepared,omitempty"`

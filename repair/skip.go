@@ -25,7 +25,8 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	damage, err := r.findDamage(ctx)
+	var checked inspect.CheckStats
+	damage, err := r.findDamage(ctx, &checked)
 	if err != nil {
 		return nil, err
 	}
@@ -69,6 +70,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		p.moveAside(recovery.CheckpointFile, "the next opening then finds the commits that have lost their op messages")
 	}
 	if len(damaged) > 0 {
+		p.addUnitless(checked.Loss)
 		p.replace(layout.Skipped, derive.SkipSign(p.segs[len(p.segs)-1].End()), "the store must look for the jobs of skipped records")
 		p.dropTimerCache()
 		p.markUnclean()
@@ -91,6 +93,20 @@ func (p *plan) skipUnits(ctx context.Context, damaged []inspect.Finding) error {
 	return p.removeUnits(ctx, loss{
 		logEnd: damaged[0].To, keepsOffsets: true, why: "the records are skipped",
 		covers: func(physical int64) bool { return inDamage(damaged, physical) },
+	})
+}
+
+// addUnitless adds the destroyed messages that have lost their units too, so that the journal names the same ones as a check.
+func (p *plan) addUnitless(loss inspect.Loss) {
+	for _, topic := range loss.Topics {
+		for _, r := range topic.Ranges {
+			if r.NoUnits {
+				p.lost = append(p.lost, Lost{Topic: topic.Topic, QueueID: r.QueueID, From: r.From, To: r.To, NextReadable: r.To + 1})
+			}
+		}
+	}
+	slices.SortStableFunc(p.lost, func(a, b Lost) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.QueueID, b.QueueID), cmp.Compare(a.From, b.From))
 	})
 }
 

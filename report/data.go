@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 )
 
 // Limits of what a page shows.
@@ -48,7 +50,8 @@ type Data struct {
 	Errors   []string              // what could not be read
 
 	todo       []inspect.Problem // covers the findings that are not listed too
-	unfinished *unfinished       // nil if the data is not from Collect
+	store      advice.Store
+	unfinished *unfinished // nil if the data is not from Collect
 }
 
 // Collect reads a store. Data.Errors lists what could not be read; Collect itself fails only if ctx ends.
@@ -72,9 +75,9 @@ func Collect(ctx context.Context, d *inspect.Dir, name string) (*Data, error) {
 		}
 	}
 	data.Findings = append(data.Findings, warnings[:min(len(warnings), maxFindings-len(data.Findings))]...)
-	store := d.Store
-	store.Dir = cmp.Or(store.Dir, name)
-	data.todo = all.Problems(store)
+	data.store = d.Store
+	data.store.Dir = cmp.Or(d.Store.Dir, name)
+	data.todo = all.Problems(data.store)
 	stat, err := d.Stat(ctx, inspect.StatOptions{}, func(f inspect.Finding) {
 		if f.Kind == inspect.Unreadable {
 			data.addError(errors.New(f.Text))
@@ -91,6 +94,20 @@ func Collect(ctx context.Context, d *inspect.Dir, name string) (*Data, error) {
 	data.collectTransactions(ctx, d)
 	data.collectUnfinished(ctx, d, time.Now())
 	return data, ctx.Err()
+}
+
+// verdict returns the result of the check in words.
+func (data *Data) verdict() *verdict.Verdict {
+	problems, store := data.todo, data.store
+	if problems == nil { // the data is not from Collect
+		var all inspect.Summary
+		for _, f := range data.Findings {
+			all.Add(f)
+		}
+		store = advice.Store{Dir: data.Dir}
+		problems = all.Problems(store)
+	}
+	return verdict.Of(&data.Check, problems, len(data.Errors) > 0, store)
 }
 
 func (data *Data) addError(err error) {

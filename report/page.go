@@ -4,10 +4,11 @@ import (
 	_ "embed"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/report/internal/browser"
 	"github.com/rocketstore/rocketstore/report/internal/page"
 )
@@ -28,7 +29,7 @@ func Write(w io.Writer, data *Data) error {
 type summary struct {
 	*Data
 	Live           bool
-	Todo           []inspect.Problem
+	Verdict        *verdict.Verdict
 	Timeline       []bar
 	TimelineHeight int
 	From, Until    int64 // store times in milliseconds
@@ -56,14 +57,7 @@ type share struct {
 
 func newSummary(data *Data, live bool) *summary {
 	s := &summary{Data: data, Live: live, Topics: shares(data.Stat.Topics), Hours: shares(data.Stat.Hours), Lags: data.Stat.Lags}
-	if s.Todo = data.todo; s.Todo == nil { // the data is not from Collect
-		var all inspect.Summary
-		for _, f := range data.Findings {
-			all.Add(f)
-		}
-		s.Todo = all.Problems(advice.Store{Dir: data.Dir})
-	}
-	s.Todo = slices.DeleteFunc(slices.Clone(s.Todo), func(p inspect.Problem) bool { return p.Severity == inspect.Info })
+	s.Verdict = data.verdict()
 	s.Behind = slices.DeleteFunc(browser.Groups(data.Stat), func(g *browser.Group) bool { return g.Lag == 0 })
 	s.Unfinished = data.unfinished
 	s.Lags = s.Lags[:min(len(s.Lags), maxRows)]
@@ -95,11 +89,14 @@ func newSummary(data *Data, live bool) *summary {
 }
 
 // Healthy reports whether everything was read and there are neither errors nor warnings.
-func (s *summary) Healthy() bool { return s.Errs()+s.Warnings() == 0 && len(s.Errors) == 0 }
+func (s *summary) Healthy() bool { return s.Verdict.State == verdict.Healthy }
 
 // Unsure reports whether a part of the store was not read, while the rest has no fault.
-func (s *summary) Unsure() bool {
-	return !s.Healthy() && s.Errs() == 0 && !slices.ContainsFunc(s.Todo, func(p inspect.Problem) bool { return p.Kind != inspect.NotRead })
+func (s *summary) Unsure() bool { return s.Verdict.State == verdict.Unknown }
+
+// Worst returns the gravest part of the loss as a sentence.
+func (s *summary) Worst() string {
+	return strings.ToUpper(s.Verdict.Worst[:1]) + s.Verdict.Worst[1:] + "."
 }
 
 // Errs returns the number of errors.

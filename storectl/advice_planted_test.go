@@ -66,15 +66,19 @@ func agreedAdvice(t *testing.T, dir string, faults []inspect.Finding) (todo []st
 		own = append(own, advice.Fill(text, dir))
 	}
 	for _, p := range problemsOfCheck(t, dir) {
-		todo = append(todo, p.Todo)
+		if !slices.Contains(todo, p.Todo) {
+			todo = append(todo, p.Todo)
+		}
 		if !strings.HasPrefix(p.Todo, "follow the advice above") {
 			require.Contains(t, own, p.Todo)
 		}
 	}
 	for _, out := range []string{mustWork(t, "check", dir), html.UnescapeString(mustWork(t, "report", dir, "-o", "-"))} {
 		var shown []string
-		for _, m := range regexp.MustCompile(`to do: ([^<\n]*)`).FindAllStringSubmatch(out, -1) {
-			shown = append(shown, m[1])
+		for _, m := range regexp.MustCompile(`to do: +(?:\d+\. )?([^<\n]*)`).FindAllStringSubmatch(out, -1) {
+			if !strings.HasPrefix(m[1], "keep this result") {
+				shown = append(shown, m[1])
+			}
 		}
 		require.Equal(t, todo, shown)
 	}

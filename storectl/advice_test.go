@@ -204,7 +204,7 @@ func TestAnArchiveIsUnpackedBeforeARepair(t *testing.T) {
 	require.NoError(t, os.WriteFile(archive, packed.Bytes(), 0o600))
 	for _, verb := range [][]string{{"check"}, {"report", "-o", "-"}} {
 		_, out, _ := call(t, append(verb, archive)...)
-		require.Contains(t, out, "to do: unpack")
+		require.Regexp(t, "to do: +(1. )?unpack", out)
 		require.NotRegexp(t, "storectl (repair|recover)", out)
 	}
 }

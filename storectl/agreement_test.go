@@ -33,25 +33,30 @@ func TestCheckNamesTheCauseWhereverOpeningRefuses(t *testing.T) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 0))
 			dir := someStore(t, rnd)
-			if rnd.IntN(2) == 0 {
-				require.NoError(t, os.WriteFile(filepath.Join(dir, "abort"), nil, 0o600))
-			}
-			for _, name := range []string{"checkpoint", "config/rocketstore.json", "index", "consumequeue"} {
-				if rnd.IntN(4) == 0 {
-					t.Log("removed", name)
-					require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))
-				}
-			}
-			if rnd.IntN(2) == 0 {
-				damageRecord(t, rnd, dir)
-			} else {
-				damageFile(t, rnd, dir)
-			}
-			if exists(filepath.Join(dir, "commitlog")) || exists(filepath.Join(dir, "consumequeue")) { // otherwise no store is left
+			if damageStore(t, rnd, dir) {
 				requireAgreement(t, dir)
 			}
 		})
 	}
+}
+
+// damageStore removes some derived files, and damages a record or a file. It returns false if no store is left.
+func damageStore(t *testing.T, rnd *rand.Rand, dir string) bool {
+	if rnd.IntN(2) == 0 {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "abort"), nil, 0o600))
+	}
+	for _, name := range []string{"checkpoint", "config/rocketstore.json", "index", "consumequeue"} {
+		if rnd.IntN(4) == 0 {
+			t.Log("removed", name)
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))
+		}
+	}
+	if rnd.IntN(2) == 0 {
+		damageRecord(t, rnd, dir)
+	} else {
+		damageFile(t, rnd, dir)
+	}
+	return exists(filepath.Join(dir, "commitlog")) || exists(filepath.Join(dir, "consumequeue"))
 }
 
 // requireAgreement reports whether opening refuses a store, and then requires check to name the cause.

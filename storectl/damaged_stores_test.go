@@ -45,7 +45,7 @@ func TestALogThatIsGoneIsAnErrorOfItsOwn(t *testing.T) {
 		status, out, _ := call(t, "check", dir)
 		require.Equal(t, cli.StatusFindings, status)
 		require.Regexp(t, `(?m)^error: commitlog: offset 0: empty commit log: the log is empty, but queues, index or redo log refer to records up to \d+$`, out)
-		require.Regexp(t, `to do: start no broker; bring the log back.*; if it is gone for good, see the flag --start-anew of recover\n`, out)
+		require.Regexp(t, `the commit log is missing(?s:.*)to do: +2. start no broker; bring the log back.*; if it is gone for good, see the flag --start-anew of recover\n`, out)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Options configure [Run].
@@ -56,6 +57,8 @@ type Stats struct {
 	Findings map[finding.Severity]int64 `json:"findings"`
 	// LastStoreTime is the latest store time in the log in ms, or 0 if the log is empty.
 	LastStoreTime int64 `json:"lastStoreTime"`
+	// Loss is set at the end of a check.
+	Loss Loss `json:"loss"`
 }
 
 // lagSeverity is the severity of a structure that lags the log. Lag is normal unless the store stopped cleanly.
@@ -93,8 +96,8 @@ func Run(ctx context.Context, d *read.Dir, o Options) iter.Seq2[finding.Finding,
 func checkOnce(ctx context.Context, d *read.Dir, o Options, yield func(finding.Finding, error) bool) error {
 	out := newReporter(withCircumstances(ctx, d, yield), o.Max, o.Stats.Findings)
 	dir := reportingLinks(d, out.report)
-	c := &checker{dir: dir, o: o, stats: o.Stats, out: out, log: &checkedLog{records: dir.RecordReader(), stats: o.Stats}}
-	c.batches = dir.BatchFinder()
+	c := &checker{dir: dir, o: o, stats: o.Stats, out: out, log: &checkedLog{dir: dir, records: dir.RecordReader(), stats: o.Stats}}
+	c.batches, c.loss = dir.BatchFinder(), newTally()
 	defer c.close()
 	if err := c.run(ctx); !errors.Is(err, finding.ErrStop) && !out.stopped {
 		return err
@@ -110,6 +113,7 @@ type checker struct {
 	rules *dialect.Dialect
 	out   *reporter
 	log   *checkedLog
+	loss  *tally
 
 	queues  *queueChecker
 	index   *indexChecker
@@ -157,14 +161,25 @@ func (c *checker) run(ctx context.Context) error {
 	if err := c.out.handleError(ctx, c.checkCatalog(ctx, spans)); err != nil {
 		return err
 	}
-	if err := newConfigChecker(c.dir, c.out).run(ctx, spans, c.queues.samples); err != nil {
+	settings := newConfigChecker(c.dir, c.out, c.loss)
+	if err := settings.run(ctx, spans, c.queues.samples); err != nil {
 		return err
 	}
 	if err := c.out.handleError(ctx, timers.Check(ctx, c.dir, c.out.report)); err != nil {
 		return err
 	}
 	c.out.finish()
+	c.sumUpLoss(spans, settings)
 	return nil
+}
+
+// sumUpLoss sets the loss in the statistics.
+func (c *checker) sumUpLoss(spans map[names.Queue]queueSpan, settings *configChecker) {
+	l := &c.stats.Loss
+	l.Topics = c.loss.topics(spans)
+	l.Groups = c.loss.groups(&settings.Offsets, spans, settings.missed)
+	l.Unknown = c.unknownLosses()
+	l.IndexDamaged = c.out.hasFault(damagedIndex...)
 }
 
 // createParts detects which line wrote the store and sets up the parts with its rules.
@@ -187,8 +202,12 @@ func (c *checker) createParts(ctx context.Context) error {
 	}
 	derive.UseEnds(deriver, c.dir.Ends())
 	c.stats.Line, c.stats.Clean = read.LineName(id.Line), c.dir.Clean()
-	c.queues = newQueueChecker(c.dir, c.out, c.log, deriver, delayTolerance{timeSlack(c.rules), c.o.DelayLevels == ""})
-	c.index = newIndexChecker(c.dir, c.out, c.log, timeSlack(c.rules))
+	c.log.afterRocketMQ = func() bool { return !c.dir.Exists(config.MarkerFile) || c.queues.deleted().AfterRocketMQ() }
+	if !c.stats.Clean {
+		c.log.replayed = c.log.firstReplayed()
+	}
+	c.queues = newQueueChecker(c.dir, c.out, c.log, c.loss, deriver, delayTolerance{timeSlack(c.rules), c.o.DelayLevels == ""})
+	c.index = newIndexChecker(c.dir, c.out, c.log, c.loss, timeSlack(c.rules))
 	c.states = newTransactionChecker(c.dir, c.out, c.log, c.queues.loggedEnd)
 	return nil
 }
@@ -221,13 +240,14 @@ func (c *checker) scanLog(ctx context.Context) error {
 		c.log.unread = true
 		return c.out.handleError(ctx, err)
 	}
+	c.log.segmentSize = size
 	var total, done int64
 	starts := make(map[string]int64, len(segs))
 	for i, s := range segs {
 		starts[s.File] = total
 		total += s.Length
 		if i > 0 && segs[i-1].End() < s.Start && i < finding.MaxKept && c.from == 0 { // a gap counts as damage
-			c.log.damaged = append(c.log.damaged, finding.Finding{From: segs[i-1].End(), To: s.Start})
+			c.log.damaged = append(c.log.damaged, finding.Finding{Severity: finding.Error, From: segs[i-1].End(), To: s.Start})
 		}
 	}
 	if len(segs) > 0 && c.from == 0 {
@@ -313,6 +333,7 @@ func (c *checker) record(r *read.LogRecord) error {
 	c.stats.LogEnd = r.PhysicalOffset + int64(r.Size)
 	if r.Damaged != "" {
 		c.stats.Damaged++
+		c.queues.suspectDamaged(r)
 		return nil
 	}
 	c.goodEnd = c.stats.LogEnd

@@ -47,6 +47,7 @@ func (c *queueChecker) reportHidden(r *read.LogRecord, q *checkedQueue, at int64
 		hidden = other != nil && derive.IsClaim(c.deriver, other, q.Topic, q.QueueID)
 	}
 	if hidden {
+		c.countNotQueued(q, at)
 		c.out.report(c.atUnit(q, at, finding.Finding{
 			Kind: finding.HiddenByClaim, Severity: finding.Error, From: at, To: at + 1,
 			Text: fmt.Sprintf("the message at queue offset %d of %s is hidden: a record of another topic claims that offset or a later one with %s",

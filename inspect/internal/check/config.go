@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/storefs"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/missed"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -28,10 +29,15 @@ type configChecker struct {
 	loaded  map[storefs.Table]bool      // the tables that exist and are usable
 	keys    map[string]map[string]int64 // keyOffsets by file, filled on demand
 	outlook *read.Outlook
+	loss    *tally
+	missed  *missed.Table // what retention has taken from the groups
 }
 
-func newConfigChecker(d *read.Dir, out *reporter) *configChecker {
-	return &configChecker{dir: d, out: out, loaded: make(map[storefs.Table]bool), keys: make(map[string]map[string]int64)}
+func newConfigChecker(d *read.Dir, out *reporter, loss *tally) *configChecker {
+	return &configChecker{
+		dir: d, out: out, loss: loss, missed: &missed.Table{},
+		loaded: make(map[storefs.Table]bool), keys: make(map[string]map[string]int64),
+	}
 }
 
 // run performs the checks. Queues is nil if the queues could not be read.

@@ -74,6 +74,9 @@ func (c *configChecker) compareGroup(ctx context.Context, group string, q names.
 	if offset > end && ends.Governs(q.Topic) {
 		next := c.outlook.Next(q.Topic, q.ID, end, !span.logged)
 		f.Text += fmt.Sprintf(", but the queue ends at %d; %s", end, c.outlook.Outcome(offset, next))
+		if span.logged { // otherwise the messages may have expired
+			c.loss.countReadPastEnd(q, end, next)
+		}
 	}
 	return f, true
 }
@@ -116,6 +119,7 @@ func (c *configChecker) reportMissed(queues map[names.Queue]queueSpan) {
 	if err != nil {
 		c.out.report(finding.Finding{Kind: finding.MissedMessages, Severity: finding.Info, File: layout.Missed, Text: "the counts begin again: " + err.Error()})
 	}
+	c.missed = losses
 	for key := range c.Offsets.Table.All() {
 		topic, group := config.SplitKey(key)
 		if n := losses.Of(pops.Key{Topic: topic, Name: group}); n > 0 {

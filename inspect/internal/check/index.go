@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // indexChecker compares the key index with the log. Entries are in log order, so both are read once.
@@ -21,6 +22,7 @@ type indexChecker struct {
 	dir   *read.Dir
 	out   *reporter
 	log   *checkedLog
+	loss  *tally
 	slack int64 // see timeSlack
 
 	lastOffset int64 // highest physical offset in any header
@@ -65,8 +67,8 @@ type checkedIndexFile struct {
 // maxSlots is the largest slot count for which chains are checked. Each slot takes 4 bytes of memory.
 const maxSlots = 1 << 24
 
-func newIndexChecker(d *read.Dir, out *reporter, log *checkedLog, slack int64) *indexChecker {
-	x := &indexChecker{dir: d, out: out, log: log, slack: slack}
+func newIndexChecker(d *read.Dir, out *reporter, log *checkedLog, loss *tally, slack int64) *indexChecker {
+	x := &indexChecker{dir: d, out: out, log: log, loss: loss, slack: slack}
 	x.each = func(i *indexItem) { x.compare(x.current, i) }
 	x.readHeaders()
 	x.entries = followBatches(x.items, func(i *indexItem) int64 {
@@ -244,6 +246,7 @@ func (c *indexChecker) compare(r *read.LogRecord, i *indexItem) {
 		if len(c.want) > 0 {
 			f.Expected, hash = hashText(c.want[0]), c.want[0]
 			c.want = slices.Delete(c.want, 0, 1)
+			c.loss.countNotIndexed(map[string]int64{string(r.Topic): 1})
 		}
 		c.out.report(f)
 	}
@@ -312,12 +315,15 @@ func (c *indexChecker) addMissing(r *read.LogRecord) error {
 		*into = &absence{From: r.PhysicalOffset}
 		if next != nil {
 			(*into).File, (*into).Offset = next.file.name, next.file.pos(next.number)
+		} else {
+			(*into).File = r.File
 		}
 	}
 	m := *into
 	m.To = r.PhysicalOffset + int64(r.Size)
 	m.Records++
 	m.Keys += int64(len(c.want))
+	m.countTopic(r.Topic)
 	return nil
 }
 
@@ -328,6 +334,7 @@ func (c *indexChecker) closeMissing() {
 	if m == nil || c.unread {
 		return
 	}
+	c.loss.countNotIndexed(m.Topics)
 	c.out.report(finding.Finding{
 		Kind: finding.MissingKeys, Severity: finding.Warning, File: m.File, Offset: m.Offset, From: m.From, To: m.To,
 		Text: fmt.Sprintf("%s of %s from %d on are not in the index", finding.Count(m.Keys, "key", "keys"), finding.Count(m.Records, "record", "records"), m.From),
@@ -343,15 +350,16 @@ func (c *indexChecker) finish(ctx context.Context) error {
 		return nil
 	}
 	if m := c.before; m != nil {
+		c.loss.countNotIndexed(m.Topics)
 		c.out.report(finding.Finding{
 			Kind: finding.MissingKeys, Severity: finding.Warning, File: m.File, From: m.From, To: m.To,
 			Text: fmt.Sprintf("the index starts after %s with keys; %s", finding.Count(m.Records, "record", "records"), finding.Count(m.Keys, "key is not found", "keys are not found")),
 		})
 	}
 	if m := c.after; m != nil {
-		severity := c.log.stats.lagSeverity()
-		if c.files == 0 {
-			severity = finding.Info
+		severity := c.severityOfLag(m)
+		if severity != finding.Info {
+			c.loss.countNotIndexed(m.Topics)
 		}
 		c.out.report(finding.Finding{
 			Kind: finding.IndexBehind, Severity: severity, File: derive.IndexDir, From: m.From, To: m.To,
@@ -359,6 +367,17 @@ func (c *indexChecker) finish(ctx context.Context) error {
 		})
 	}
 	return nil
+}
+
+// severityOfLag returns the severity of the records after the last entry.
+func (c *indexChecker) severityOfLag(m *absence) finding.Severity {
+	if c.files == 0 {
+		p, _, _ := recovery.ReadCheckpoint(c.dir.Mapped()) // an unreadable one shows no index
+		if p.Index == 0 || !c.log.afterRocketMQ() {
+			return finding.Info // the index may be switched off
+		}
+	}
+	return c.log.lagSeverity(m.File)
 }
 
 func (c *indexChecker) close() { c.entries.stop() }

@@ -144,8 +144,10 @@ func (c *queueChecker) compareBatch(q *checkedQueue, r *read.LogRecord) error {
 	}
 	if r.QueueOffset >= q.end {
 		q.late = q.late.add(r, r.QueueOffset)
+		c.loss.of(q.name()).lagging.addRange(r.QueueOffset, r.QueueOffset+int64(want.BatchSize))
 		return nil
 	}
+	c.loss.of(q.name()).notQueued.addRange(r.QueueOffset, r.QueueOffset+int64(want.BatchSize))
 	f := finding.Finding{
 		Kind: finding.MissingUnits, Severity: finding.Error, File: q.Dir, From: r.QueueOffset, To: r.QueueOffset + int64(want.BatchSize),
 		Expected: batchText(want),
@@ -178,6 +180,10 @@ func (c *queueChecker) checkStrayBatch(u read.QueueUnit) error {
 		f.Kind, f.Severity, f.Text = finding.UnitBeyond, finding.Warning, fmt.Sprintf("points to %d, past the end of the log", at)
 	default:
 		f.Text = fmt.Sprintf("unit %d of batch queue %s/%d points to %d, where no record of this queue starts", u.Index, u.Topic, u.QueueID, at)
+	}
+	if f.Kind != finding.WrongUnit && c.log.complete {
+		b := u.Batch
+		c.countDestroyed(names.Queue{Topic: u.Topic, ID: u.QueueID}, b.BaseOffset, b.BaseOffset+int64(b.BatchSize), u.Unit)
 	}
 	c.out.report(f)
 	return nil

@@ -62,7 +62,7 @@ func (q *checkedQueue) readGap(from int64) (gap ends.FillerRun, kinds []consumeq
 
 // harmOf returns what goes wrong in RocketMQ because of the fillers of a gap, or "".
 func (c *queueChecker) harmOf(q *checkedQueue, gap ends.FillerRun, kinds []consumequeue.Unit, from, end int64) string {
-	log := ends.LogShape{Start: c.log.stats.LogStart, End: c.log.stats.LogEnd, SegmentSize: c.logSegmentSize()}
+	log := ends.LogShape{Start: c.log.stats.LogStart, End: c.log.stats.LogEnd, SegmentSize: c.log.segmentSize}
 	pointsPastLog := gap.After.End() > log.End || gap.Before.End() > log.End
 	invalidUnitFollows := !gap.After.Valid() && end < q.end
 	if pointsPastLog || invalidUnitFollows {
@@ -107,14 +107,6 @@ func (q *checkedQueue) javaMinimum(logStart int64) int64 {
 		}
 	}
 	return low + 1
-}
-
-// logSegmentSize returns the size of the log's segments, or 0 if it is unknown.
-func (c *queueChecker) logSegmentSize() int64 {
-	if c.segmentSize == 0 {
-		_, c.segmentSize, _ = c.dir.Segments(finding.Ignore) // the check of the log reports errors
-	}
-	return c.segmentSize
 }
 
 // inRocksDB reports whether the queues are only shown as files. Their fillers then exist nowhere.

@@ -30,6 +30,7 @@ func (c *queueChecker) finish(ctx context.Context) error {
 			}
 		}
 	}
+	c.judgeSuspects()
 	return nil
 }
 
@@ -82,43 +83,36 @@ func (c *queueChecker) reportAbsent(indexed bool) {
 	if !c.dir.Exists(derive.QueueDir) && (indexed || c.checkpointCoversQueues()) {
 		severity = finding.Warning
 	}
-	folderless, replayed := c.reportFolderless(), ""
-	if severity == finding.Info && len(c.absent) > 0 {
-		replayed = c.firstReplayed()
-	}
+	folderless := c.reportFolderless()
 	for _, topic := range slices.Sorted(maps.Keys(c.absent)) {
-		if folderless[topic] {
-			continue
-		}
 		recreation := c.recreation(topic)
 		for _, id := range slices.Sorted(maps.Keys(c.absent[topic])) {
-			a := c.absent[topic][id]
-			if c.deleted().HasAbsent(names.Queue{Topic: topic, ID: id}, a.Last, recreation) {
+			a, queue := c.absent[topic][id], names.Queue{Topic: topic, ID: id}
+			if folderless[topic] {
+				c.loss.confirmLag(queue)
+				continue
+			}
+			if c.deleted().HasAbsent(queue, a.Last, recreation) {
 				continue
 			}
 			f := finding.Finding{
 				Kind: finding.MissingQueue, Severity: severity, File: path.Join(derive.QueueDir, topic, strconv.Itoa(int(id))), From: a.From, To: a.To,
 				Text: fmt.Sprintf("the log has %s of %s/%d, but the queue has no files; the first is in %s at %d", finding.Count(a.Records, "record", "records"), topic, id, a.File, a.Offset),
 			}
-			if staysLost := path.Base(a.File) < replayed; staysLost && !c.dir.Exists(f.File) { // a running broker may have made it since
+			if !c.log.isReplayed(a.File) {
 				f.Severity = finding.Warning
 			}
-			c.out.report(f)
+			c.reportLag(queue, f)
 		}
 	}
 }
 
-// firstReplayed returns the name of the segment at which RocketMQ begins after a crash, or "". That is the last one whose first record
-// the checkpoint covers. It makes no units for earlier records.
-func (c *queueChecker) firstReplayed() string {
-	p, _, _ := recovery.ReadCheckpoint(c.dir.Mapped()) // an unreadable one covers nothing
-	segs, _, _ := c.dir.Segments(finding.Ignore)       // the scan has reported a failure
-	for _, s := range slices.Backward(segs) {
-		if r, _ := c.log.recordAt(s.Start); r != nil && r.StoreTimestamp <= min(p.Physic, p.Logics) {
-			return path.Base(s.File)
-		}
+// reportLag reports records that have no units yet. Unless that is normal, they count as not queued.
+func (c *queueChecker) reportLag(q names.Queue, f finding.Finding) {
+	if f.Severity != finding.Info {
+		c.loss.confirmLag(q)
 	}
-	return ""
+	c.out.report(f)
 }
 
 // checkpointCoversQueues reports whether the checkpoint may have recorded a sync of the queues.
@@ -146,8 +140,8 @@ func (c *queueChecker) finishQueue(ctx context.Context, q *checkedQueue) error {
 		}))
 	}
 	if a := q.late; a != nil {
-		c.out.report(c.atUnit(q, a.From, finding.Finding{
-			Kind: finding.QueueBehind, Severity: c.log.stats.lagSeverity(), From: a.From, To: a.To,
+		c.reportLag(q.name(), c.atUnit(q, a.From, finding.Finding{
+			Kind: finding.QueueBehind, Severity: c.log.lagSeverity(a.File), From: a.From, To: a.To,
 			Text: fmt.Sprintf("the log has %s of %s after the last unit; the first is in %s at %d", finding.Count(a.Records, "record", "records"), read.QueueName(q.QueueFiles), a.File, a.Offset),
 		}))
 	}
@@ -189,13 +183,21 @@ func (c *queueChecker) checkUnmatched(q *checkedQueue, index int64, u consumeque
 		return nil // its record was removed
 	}
 	owned, err := c.belongs(q, index, u)
+	if owned && c.log.hides(u.PhysicalOffset) {
+		owned = false
+	}
 	switch {
 	case err != nil || owned: // written meanwhile, or dropped from found at maxRuns
 	case c.log.inDamage(u.PhysicalOffset):
+		c.countDestroyed(q.name(), index, index+1, u)
 		at(finding.UnitOfDamage, finding.Info, fmt.Sprintf("points to %d, where the log is damaged", u.PhysicalOffset))
 	case u.PhysicalOffset >= c.log.stats.LogEnd:
+		c.countDestroyed(q.name(), index, index+1, u)
 		at(finding.UnitBeyond, finding.Warning, fmt.Sprintf("points to %d, but the log ends at %d", u.PhysicalOffset, c.log.stats.LogEnd))
 	default:
+		if c.showsDestroyed(u) {
+			c.countDestroyed(q.name(), index, index+1, u)
+		}
 		return c.reportStray(q, u, at)
 	}
 	return err

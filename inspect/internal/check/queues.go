@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -23,6 +24,7 @@ type queueChecker struct {
 	dir       *read.Dir
 	out       *reporter
 	log       *checkedLog
+	loss      *tally
 	deriver   *derive.Deriver
 	tolerance delayTolerance
 
@@ -36,8 +38,6 @@ type queueChecker struct {
 	unitEnd  int64                         // end of the last record that a unit points to
 	pool     unitfile.Pool
 	cache    [1 << 15]*checkedQueue // see find
-
-	segmentSize int64 // see logSegmentSize
 
 	current *read.LogRecord
 	derived derive.Derived               // from the current record
@@ -77,13 +77,26 @@ type absence struct {
 	Records int64 `json:"records"`
 	Keys    int64 `json:"keys,omitempty"` // only for the index
 	Last    int64 `json:"last,omitempty"` // physical offset of the last record; only from add
+	// Topics counts the records by topic; only for the index.
+	Topics map[string]int64 `json:"topics,omitempty"`
 }
 
 func (a *absence) clone() *absence {
 	if a == nil {
 		return nil
 	}
-	return new(*a)
+	c := *a
+	c.Topics = maps.Clone(a.Topics)
+	return &c
+}
+
+func (a *absence) countTopic(topic []byte) {
+	if a.Topics == nil {
+		a.Topics = map[string]int64{}
+	}
+	if len(a.Topics) < finding.MaxKept || a.Topics[string(topic)] > 0 {
+		a.Topics[string(topic)]++
+	}
 }
 
 func (a *absence) add(r *read.LogRecord, queueOffset int64) *absence {
@@ -97,9 +110,9 @@ func (a *absence) add(r *read.LogRecord, queueOffset int64) *absence {
 	return a
 }
 
-func newQueueChecker(d *read.Dir, out *reporter, log *checkedLog, deriver *derive.Deriver, tolerance delayTolerance) *queueChecker {
+func newQueueChecker(d *read.Dir, out *reporter, log *checkedLog, loss *tally, deriver *derive.Deriver, tolerance delayTolerance) *queueChecker {
 	q := &queueChecker{
-		dir: d, out: out, log: log, deriver: deriver, tolerance: tolerance,
+		dir: d, out: out, log: log, loss: loss, deriver: deriver, tolerance: tolerance,
 		byTopic: make(map[string]map[int32]*checkedQueue), absent: make(map[string]map[int32]*absence),
 		awaited: map[string]bool{}, merged: map[string]bool{},
 	}
@@ -185,6 +198,7 @@ func (c *queueChecker) compareUnit(r *read.LogRecord, p derive.Placement) error 
 	}
 	logged, logEnd, recordEnd := q.logged, q.logEnd, q.recordEnd
 	q.logged, q.logEnd, q.recordEnd = true, max(q.logEnd, i+1), r.PhysicalOffset+int64(r.Size)
+	c.suspectJump(p, logEnd, recordEnd)
 	u, ok, err := q.units.Unit(i)
 	unwritten := !ok || u == consumequeue.Unit{}
 	if err == nil && unwritten && i >= q.end { // a running store may have written it since
@@ -200,20 +214,25 @@ func (c *queueChecker) compareUnit(r *read.LogRecord, p derive.Placement) error 
 	switch {
 	case len(q.Segments) > 0 && unitfile.Pos(i) < q.Segments[0].Start:
 		q.before = q.before.add(r, i)
+		c.countNotQueued(q, i)
 	case !ok || u == consumequeue.Unit{}:
 		switch {
 		case i < q.end: // scan has reported the missing unit
+			c.countNotQueued(q, i)
 		case logged && !c.deriver.Believes(p, logEnd, recordEnd):
 			q.logEnd = logEnd
+			c.countNotQueued(q, i)
 			c.out.report(wrongField(r, "queue offset in "+read.QueueName(q.QueueFiles), fmt.Sprintf("about %d", logEnd), i))
 		default:
 			q.late = q.late.add(r, i)
+			c.loss.of(q.name()).lagging.add(i)
 		}
 	case q.found.has(i):
 		c.reportDuplicate(r, q, i)
 	case u.IsFiller():
 		q.found.add(i)
 		q.blank = q.blank.add(r, i)
+		c.countNotQueued(q, i)
 	case u.PhysicalOffset == p.Unit.PhysicalOffset && u.Size == p.Unit.Size:
 		q.found.add(i)
 		return c.compareTagsCode(r, q, p, u)
@@ -233,6 +252,7 @@ func (c *queueChecker) reportMismatch(r *read.LogRecord, q *checkedQueue, p deri
 		c.reportDuplicate(r, q, p.QueueOffset)
 		return nil
 	}
+	c.countNotQueued(q, p.QueueOffset)
 	if !u.Valid() {
 		return nil // scan has reported the unit
 	}
@@ -254,6 +274,7 @@ func (c *queueChecker) belongs(q *checkedQueue, index int64, u consumequeue.Unit
 }
 
 func (c *queueChecker) reportDuplicate(r *read.LogRecord, q *checkedQueue, index int64) {
+	c.countNotQueued(q, index)
 	file, off := read.PlaceOf(r)
 	c.out.report(finding.Finding{
 		Kind: finding.OffsetTwice, Severity: finding.Warning, File: file, Offset: off, From: index, To: index + 1,
@@ -277,7 +298,10 @@ func (c *queueChecker) addAbsent(r *read.LogRecord, p derive.Placement) {
 	}
 	hasRoom := len(c.absent) <= finding.MaxKept && len(ids) <= finding.MaxKept
 	if a := ids[p.QueueID]; a != nil || hasRoom {
+		c.countAbsent(p, a)
 		ids[p.QueueID] = a.add(r, p.QueueOffset)
+	} else {
+		c.loss.overflow = true
 	}
 }
 

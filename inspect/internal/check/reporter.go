@@ -15,7 +15,8 @@ type reporter struct {
 	limit      int64 // findings per kind and file; negative means no limit
 	bySeverity map[finding.Severity]int64
 	byPlace    map[kindIn]int64
-	errorsSeen map[string]bool // at most finding.MaxKept
+	faults     map[finding.Kind]bool // the kinds of the warnings and errors
+	errorsSeen map[string]bool       // at most finding.MaxKept
 	// misplaced holds the top-level names of the wrong file type. Each has a finding, so its read errors are dropped.
 	misplaced map[string]bool
 
@@ -27,7 +28,7 @@ type reporter struct {
 
 func newReporter(yield func(finding.Finding, error) bool, limit int, bySeverity map[finding.Severity]int64) *reporter {
 	return &reporter{
-		yield: yield, limit: int64(limit), bySeverity: bySeverity,
+		yield: yield, limit: int64(limit), bySeverity: bySeverity, faults: make(map[finding.Kind]bool),
 		byPlace: make(map[kindIn]int64), errorsSeen: make(map[string]bool), misplaced: make(map[string]bool),
 	}
 }
@@ -45,6 +46,7 @@ func merges(k finding.Kind) bool {
 
 // report accepts a finding. It holds back a finding that may be merged with the next.
 func (r *reporter) report(f finding.Finding) {
+	r.faults[f.Kind] = r.faults[f.Kind] || f.Severity != finding.Info
 	if r.held != nil && r.held.Kind == f.Kind && r.held.File == f.File && r.held.Severity == f.Severity {
 		r.heldMore++
 		return

@@ -16,12 +16,14 @@ type State struct {
 	Next  int64 `json:"next"`
 	Stats Stats `json:"stats"`
 
-	GoodEnd   int64             `json:"goodEnd"`
-	QueuedEnd int64             `json:"queuedEnd"`
-	Leftover  bool              `json:"leftover,omitempty"`
-	Damaged   []finding.Finding `json:"damaged,omitempty"`
-	Queues    []queueState      `json:"queues,omitempty"`
-	Index     indexState        `json:"index"`
+	GoodEnd   int64                 `json:"goodEnd"`
+	QueuedEnd int64                 `json:"queuedEnd"`
+	Leftover  bool                  `json:"leftover,omitempty"`
+	Damaged   []finding.Finding     `json:"damaged,omitempty"`
+	Queues    []queueState          `json:"queues,omitempty"`
+	Index     indexState            `json:"index"`
+	Loss      tallyState            `json:"loss"`
+	Faults    map[finding.Kind]bool `json:"faults,omitempty"`
 }
 
 // queueState is the saved state of a queue. A queue without files has only Absent.
@@ -33,6 +35,7 @@ type queueState struct {
 	Full   bool                `json:"full,omitempty"`
 	LogEnd int64               `json:"logEnd"`
 	Logged bool                `json:"logged"`
+	Last   int64               `json:"last,omitempty"` // physical end of the last record
 	Delay  *int64              `json:"delay,omitempty"`
 	Parts  map[string]*absence `json:"parts,omitempty"` // late, blank, before, deleted
 }
@@ -73,15 +76,14 @@ func (c *checker) save(next int64) {
 			s.Queues = append(s.Queues, queueState{Topic: topic, Queue: id, Absent: a.clone()})
 		}
 	}
-	s.Index = c.index.save()
+	s.Index, s.Loss = c.index.save(), c.loss.save()
+	s.Faults = maps.Clone(c.out.faults)
 	c.o.Save(s)
 }
 
 func (q *checkedQueue) save(topic string, id int32) queueState {
-	s := queueState{Topic: topic, Queue: id, Full: q.found.full, LogEnd: q.logEnd, Logged: q.logged, Parts: map[string]*absence{}}
-	for _, r := range q.found.list {
-		s.Runs = append(s.Runs, [2]int64{r.from, r.to})
-	}
+	s := queueState{Topic: topic, Queue: id, Runs: q.found.pairs(), Full: q.found.full, Parts: map[string]*absence{}}
+	s.LogEnd, s.Logged, s.Last = q.logEnd, q.logged, q.recordEnd
 	for name, a := range map[string]*absence{"late": q.late, "blank": q.blank, "before": q.before, "deleted": q.deleted} {
 		if a != nil {
 			s.Parts[name] = a.clone()
@@ -94,11 +96,9 @@ func (q *checkedQueue) save(topic string, id int32) queueState {
 }
 
 func (q *checkedQueue) load(s queueState) {
-	q.found = runs{full: s.Full}
-	for _, r := range s.Runs[:min(len(s.Runs), maxRuns)] {
-		q.found.list = append(q.found.list, run{r[0], r[1]})
-	}
-	q.logEnd, q.logged = s.LogEnd, s.Logged
+	q.found = runsOf(s.Runs)
+	q.found.full = s.Full
+	q.logEnd, q.logged, q.recordEnd = s.LogEnd, s.Logged, s.Last
 	q.late, q.blank, q.before = s.Parts["late"].clone(), s.Parts["blank"].clone(), s.Parts["before"].clone()
 	q.deleted = s.Parts["deleted"].clone()
 	if s.Delay != nil {
@@ -179,6 +179,8 @@ func (c *checker) resume(ctx context.Context) error {
 		}
 	}
 	c.log.damaged = slices.Clone(s.Damaged)
+	c.loss.load(&s.Loss)
+	maps.Copy(c.out.faults, s.Faults)
 	if err := c.index.load(ctx, &s.Index, s.Next); err != nil {
 		return err
 	}

@@ -48,6 +48,40 @@ func (r *runs) add(i int64) {
 	}
 }
 
+// addRange adds the numbers in [from, to).
+func (r *runs) addRange(from, to int64) {
+	if len(r.list) == 0 && from < to {
+		r.list = append(r.list, run{from, to})
+		return
+	}
+	for i := from; i < to; i++ {
+		r.add(i)
+	}
+}
+
+// countFrom returns how many numbers are at least i.
+func (r *runs) countFrom(i int64) (n int64) {
+	for _, part := range r.list[r.find(i):] {
+		n += part.to - max(i, part.from)
+	}
+	return n
+}
+
+// pairs returns the runs in the form in which they are saved.
+func (r *runs) pairs() (all [][2]int64) {
+	for _, part := range r.list {
+		all = append(all, [2]int64{part.from, part.to})
+	}
+	return all
+}
+
+func runsOf(pairs [][2]int64) (r runs) {
+	for _, p := range pairs[:min(len(pairs), maxRuns)] {
+		r.list = append(r.list, run{p[0], p[1]})
+	}
+	return r
+}
+
 // run is the range [from, to).
 type run struct{ from, to int64 }
 

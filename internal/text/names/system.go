@@ -75,6 +75,10 @@ func Added(topic string) bool {
 	return topic == BatchTopic || topic == TimerDoneTopic || topic == JobsTopic || topic == CatalogTopic
 }
 
+// CountsInTotal reports whether a sum of messages includes those of a topic. A light queue repeats the messages of other topics,
+// and the store's bookkeeping has none.
+func CountsInTotal(topic string) bool { return !IsLight(topic) && !Added(topic) }
+
 // OfStore reports whether the store's services decide how long the records of the topic are needed.
 func OfStore(topic string) bool { return ReadByStore(topic) || OfTimers(topic) }
 

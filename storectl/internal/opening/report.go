@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -110,6 +111,19 @@ func PrintLost(a *cli.App, label string, lost []LostRow) {
 	}
 }
 
+// PrintTotal prints how many messages the ranges hold, as check counts them. A single message needs no sum.
+func PrintTotal(a *cli.App, label string, lost []LostRow) {
+	total := int64(0)
+	for _, l := range lost {
+		if names.CountsInTotal(l.Topic) {
+			total += l.ToOffset - l.FromOffset + 1
+		}
+	}
+	if total > 1 {
+		a.Labeled(label, "%d messages in all", total)
+	}
+}
+
 // OffsetsOf formats an inclusive range of queue offsets.
 func OffsetsOf(from, to int64) string {
 	if from == to {
@@ -120,6 +134,7 @@ func OffsetsOf(from, to int64) string {
 
 func printLosses(a *cli.App, lost []LostRow, warnings []WarningRow) {
 	PrintLost(a, "lost", lost)
+	PrintTotal(a, "lost", lost)
 	for _, w := range warnings {
 		a.Labeled("warning", "%s: %s: offset %d: %s", w.Kind, w.File, w.Offset, w.Text)
 	}

@@ -158,13 +158,18 @@ func printJournal(a *cli.App, j *repair.Journal, dry bool) error {
 
 // printGivenUp lists the messages that a repair loses.
 func printGivenUp(a *cli.App, label string, j *repair.Journal) {
+	var lost []opening.LostRow
 	for _, l := range j.Lost {
-		if j.Kind == "cut" { // it leaves no next message, and new ones may take these offsets
-			a.Labeled(label, "%s/%d: %s", l.Topic, l.QueueID, opening.OffsetsOf(l.From, l.To))
-			continue
-		}
-		opening.PrintLost(a, label, []opening.LostRow{{Topic: l.Topic, QueueID: l.QueueID, FromOffset: l.From, ToOffset: l.To, NextReadable: l.NextReadable}})
+		lost = append(lost, opening.LostRow{Topic: l.Topic, QueueID: l.QueueID, FromOffset: l.From, ToOffset: l.To, NextReadable: l.NextReadable})
 	}
+	if j.Kind == "cut" { // it leaves no next message, and new ones may take these offsets
+		for _, l := range lost {
+			a.Labeled(label, "%s/%d: %s", l.Topic, l.QueueID, opening.OffsetsOf(l.FromOffset, l.ToOffset))
+		}
+	} else {
+		opening.PrintLost(a, label, lost)
+	}
+	opening.PrintTotal(a, label, lost)
 	for _, at := range j.LostPrepared {
 		a.Labeled(label, "the prepared message at %d, whose transaction was open", at)
 	}
