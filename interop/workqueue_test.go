@@ -244,8 +244,10 @@ func leaveJobs(t *testing.T, store *rocketstore.Store, brokerName string) (open 
 	}
 	var slow []*workqueue.Job
 	for round := range 2 { // the first round becomes old enough for check points
-		for _, steps := range []string{"hold", "ack", "later", "extend", "reject", "batch", "extend-ack", "again", "again-ack", "again-later", "slow",
-			"fail", "postpone", "again-fail", "cancel", "later-cancel"} {
+		for _, steps := range []string{
+			"hold", "ack", "later", "extend", "reject", "batch", "extend-ack", "again", "again-ack", "again-later", "slow",
+			"fail", "postpone", "again-fail", "cancel", "later-cancel",
+		} {
 			body, finished := steps+strconv.Itoa(round), false
 			put(body)
 			job := receive()

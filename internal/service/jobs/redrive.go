@@ -22,15 +22,18 @@ func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, err error) 
 	redrive := func(j *joint) error {
 		letters, err := j.view.DeadLetters(ctx, k)
 		for len(letters) > 0 && err == nil {
-			e, added := j.edit(k), 0
-			for ; added < len(letters) && !j.full(); added++ {
-				if err := j.redriveLetter(e, letters[added]); err != nil {
+			e, taken, added := j.edit(k), 0, int64(0)
+			for ; taken < len(letters) && !j.full(); taken++ {
+				err := j.redriveLetter(e, letters[taken])
+				if err == nil {
+					added++
+				} else if !errors.Is(err, mappedfile.ErrOutOfRange) || !s.hasExpired(letters[taken]) {
 					return err
 				}
 			}
-			e.endLetters(pops.MarkRedriven, letters[added-1].At+1)
-			e.then(func() { n += int64(added) })
-			letters = letters[added:]
+			e.endLetters(pops.MarkRedriven, letters[taken-1].At+1)
+			e.then(func() { n += added })
+			letters = letters[taken:]
 			err = j.commit(ctx)
 		}
 		return err
@@ -39,6 +42,12 @@ func (s *Service) Redrive(ctx context.Context, k pops.Key) (n int64, err error) 
 		return s.asLeader(ctx, func() error { return s.jointly(ctx, []pops.Key{k}, reserve.None, redrive) })
 	})
 	return n, err
+}
+
+// hasExpired reports whether retention has deleted a dead letter since it was listed.
+func (s *Service) hasExpired(c backlog.Copy) bool {
+	start, _ := s.store.Reader().Bounds()
+	return c.Physical < start
 }
 
 // endLetters adds a mark about dead letters, after the copies that they have become.

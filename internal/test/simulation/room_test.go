@@ -291,7 +291,7 @@ func (w *world) lacksRoom(what string, err error) bool {
 		return false
 	case errors.Is(err, change.ErrLimit):
 		w.promise.refusal = err
-		return need == noPuts && w.isNearLimit()
+		return need == noPuts && w.isNearLimit(what)
 	case w.group != nil: // the group writes the log and the tables, and has no reserve
 		return r.inLife >= noPuts
 	case w.usesKeys && slices.Contains([]string{"Checkpoint", "Close", "DropQueue"}, what): // they wait for the copies
@@ -303,10 +303,14 @@ func (w *world) lacksRoom(what string, err error) bool {
 }
 
 // isNearLimit reports whether the store has come close to a limit that may refuse puts.
-func (w *world) isNearLimit() bool {
-	rules, segment := &w.opts.Retention, w.shape.SegmentSize
+func (w *world) isNearLimit(what string) bool {
+	const page = mappedfile.PageSize
+	rules, segment := &w.opts.Retention, (w.shape.SegmentSize+page-1)/page*page
 	nearMaxBytes := rules.RefuseWhenFull && rules.MaxBytes > 0
-	newQueue := w.shape.QueueSegmentSize + 3*mappedfile.PageSize // the store keeps room for its file and two folders
+	newQueue := w.shape.QueueSegmentSize + 3*page // the store keeps room for its file and two folders
+	if what == "Batch.Commit" {                   // it may begin several
+		newQueue *= 4
+	}
 	return nearMaxBytes || rules.MaxDisk > 0 && w.disk.space().peak+4*segment+newQueue+rules.MaxDisk/32 > rules.MaxDisk
 }
 
