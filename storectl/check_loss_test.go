@@ -140,7 +140,9 @@ func requireLossIsWhatConsumersMiss(t *testing.T, dir string, before map[place]r
 	missed := map[place]bool{}
 	for p, r := range before {
 		looksExpired := r.physical < stats.LogStart
-		if after[p].body != r.body && !looksExpired {
+		got, ok := after[p]
+		isSame := ok && got.body == r.body
+		if !isSame && !looksExpired {
 			missed[p] = true
 		}
 	}

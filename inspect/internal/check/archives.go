@@ -42,6 +42,13 @@ func (c *checker) checkArchives(ctx context.Context, spans map[names.Queue]queue
 			}
 		}
 	}
+	for n, copied := range compacted.Spans {
+		key := names.Queue{Topic: n.Topic, ID: n.QueueID}
+		if s, ok := spans[key]; ok {
+			s.copiedTo = copied.End
+			spans[key] = s
+		}
+	}
 	return errors.Join(err, tieredErr)
 }
 

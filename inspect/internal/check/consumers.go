@@ -24,9 +24,13 @@ import (
 type queueSpan struct {
 	first, end int64
 	floor      int64 // the messages below it are removed
+	copiedTo   int64 // a compaction log serves the messages below it
 	hasFiles   bool
 	logged     bool // the log holds records of the queue
 }
+
+// firstAtRisk returns the first queue offset whose message consumers miss if the commit log loses it.
+func (s queueSpan) firstAtRisk() int64 { return max(s.floor, s.copiedTo) }
 
 // unreadFrom reports whether a reader at the given offset still has messages to read.
 func (s queueSpan) unreadFrom(offset int64) bool { return s.logged && max(offset, s.floor) < s.end }

@@ -134,12 +134,12 @@ func (t *tally) topics(spans map[names.Queue]queueSpan) []TopicLoss {
 		byTopic[topic] = TopicLoss{Topic: topic, NotIndexed: n}
 	}
 	for _, q := range slices.SortedFunc(maps.Keys(t.queues), names.Queue.Compare) {
-		part, floor, sum := t.queues[q], spans[q].floor, byTopic[q.Topic]
+		part, span, sum := t.queues[q], spans[q], byTopic[q.Topic]
 		t.overflow = t.overflow || part.destroyed.full || part.unitless.full || part.notQueued.full
 		sum.Topic = q.Topic
-		sum.Destroyed += part.destroyedFrom(floor)
-		sum.NotQueued += part.notQueued.countFrom(floor)
-		sum.Ranges = append(sum.Ranges, part.ranges(q.ID, floor)...)
+		sum.Destroyed += part.destroyedFrom(span.firstAtRisk())
+		sum.NotQueued += part.notQueued.countFrom(span.floor)
+		sum.Ranges = append(sum.Ranges, part.ranges(q.ID, span.firstAtRisk())...)
 		if sum.Destroyed+sum.NotQueued > 0 {
 			byTopic[q.Topic] = sum
 		}
@@ -177,9 +177,8 @@ func (t *tally) groups(offsets *config.ConsumerOffsets, spans map[names.Queue]qu
 		for _, id := range ids[topic] {
 			q := names.Queue{Topic: topic, ID: id}
 			offset, _ := saved.Get(id) // without one, the group has read nothing there
-			from := max(offset, spans[q].floor)
-			g.Destroyed += t.queues[q].destroyedFrom(from)
-			g.NotQueued += t.queues[q].notQueued.countFrom(from)
+			g.Destroyed += t.queues[q].destroyedFrom(max(offset, spans[q].firstAtRisk()))
+			g.NotQueued += t.queues[q].notQueued.countFrom(max(offset, spans[q].floor))
 		}
 		if g.Destroyed+g.NotQueued+g.Deleted > 0 {
 			all = append(all, g)

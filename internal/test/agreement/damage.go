@@ -57,6 +57,19 @@ func (s *Subject) Victims(t *testing.T) (victims []Victim, err error) {
 	return victims, err
 }
 
+// Loss returns what a check says of the subject with its record at Damaged damaged.
+func (s *Subject) Loss(t *testing.T) (inspect.Loss, error) {
+	var stats inspect.CheckStats
+	err := attempt(t, t, s, nil, false, func(x *trial) {
+		h := x.inMemory()
+		x.damage(h.memory, x.Damaged)
+		for _, err := range must(inspect.Open(h.files())).Check(x.ctx, inspect.CheckOptions{Stats: &stats}) {
+			check(err)
+		}
+	})
+	return stats.Loss, err
+}
+
 // shortLabel is labelOf, but it does not show the bodies that the store writes for itself.
 func shortLabel(r *inspect.LogRecord) string {
 	const longest = 12

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/test/agreement"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Each record of each case is damaged in turn. The quick run gives each case one dialect.
@@ -50,6 +52,7 @@ func damageEachRecord(t *testing.T, file, dialect string) {
 	for _, victim := range victims {
 		subject.Damaged = victim.PhysicalOffset
 		facts := skipInAllWays(t, subject, victim.Name)
+		requireCheckNamesTheLoss(t, subject, undamaged, facts, victim.Name)
 		got.AfterDamage += fmt.Sprintf("without %s\n%s", victim.Name, changes(got.Outcome, withoutBytes(facts)))
 	}
 	if *update {
@@ -72,6 +75,30 @@ func skipInAllWays(t *testing.T, subject *agreement.Subject, victim string) (fir
 		}
 	}
 	return first
+}
+
+// requireCheckNamesTheLoss compares the destroyed messages of a check with those that consumers get before the damage, but not after it.
+func requireCheckNamesTheLoss(t *testing.T, subject *agreement.Subject, before, after agreement.Facts, victim string) {
+	var missed, destroyed []string
+	for name, list := range before {
+		queue, ok := strings.CutPrefix(name, "messages ")
+		for _, m := range strings.Fields(list) {
+			if offset, _, _ := strings.Cut(m, ":"); ok && !slices.Contains(strings.Fields(after[name]), m) {
+				missed = append(missed, queue+" "+offset)
+			}
+		}
+	}
+	loss, err := subject.Loss(t)
+	require.NoError(t, err)
+	for _, topic := range loss.Topics {
+		for _, r := range topic.Ranges {
+			queue := names.Queue{Topic: topic.Topic, ID: r.QueueID}
+			for offset := r.From; offset <= r.To && slices.Contains(subject.Queues, queue); offset++ {
+				destroyed = append(destroyed, fmt.Sprint(queue, " ", offset))
+			}
+		}
+	}
+	require.ElementsMatch(t, missed, destroyed, "without %s", victim)
 }
 
 // withoutBytes returns the facts that are the same in all dialects.
