@@ -140,7 +140,7 @@ func (m *model) acceptMovedIDs(records []*record) bool {
 	return true
 }
 
-// loseMovedIDs excuses the ids of a copy that damage or a cut takes.
+// loseMovedIDs excuses the ids of a copy that damage, a cut or force takes.
 func (m *model) loseMovedIDs(r *record) {
 	ids, _ := movedIDs(r)
 	for _, b := range m.batches {

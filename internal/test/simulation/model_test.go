@@ -185,6 +185,9 @@ func (m *model) deleted(start int64) {
 		}
 		forced := m.segmentAt(at).forced
 		m.dropJobs(r, forced)
+		if forced {
+			m.loseMovedIDs(r)
+		}
 		if forced && m.sent[r.Flag] != nil && m.sent[r.Flag].kind != timed {
 			m.sent[r.Flag].excused = true
 		}
