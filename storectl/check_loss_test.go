@@ -192,7 +192,7 @@ func TestCheckBeginsWithTheVerdictAndTheLoss(t *testing.T) {
 		"healthy": {planted.Store49, func(*planted.Harm) {}, cli.StatusFine, []string{"healthy: every message is reachable", "store .*"}},
 		"zeros in the log": {store53, func(h *planted.Harm) { zeroMiddle(h); setOffsets(h, "{0:12,1:99}") }, cli.StatusFindings, []string{
 			"not healthy: 23 messages are destroyed", "destroyed +23 messages, .*",
-			` +topic GoldenNormal: 23 \(queue 0: 9 to 18, queue 1: 15 to 27\)`, " +group GoldenNormalGroup had not read 7 of them in GoldenNormal",
+			` +topic GoldenNormal: 23 \(queue 0: offsets 9 to 18; queue 1: offsets 15 to 27\)`, " +group GoldenNormalGroup had not read 7 of them in GoldenNormal",
 			"to do: +1. keep this result.*", "to do: +2. .*repair .*", ".*for: .*", "error .*",
 		}},
 		"zeros in the log, and no queues": {store53, func(h *planted.Harm) { zeroMiddle(h); h.Remove("consumequeue") }, cli.StatusFindings, []string{

@@ -153,16 +153,16 @@ func largest(all []detail, rest string) (texts []string) {
 func rangesOf(l inspect.TopicLoss) string {
 	var parts []string
 	for _, r := range l.Ranges[:min(len(l.Ranges), maxRanges)] {
-		part := fmt.Sprintf("queue %d: %d", r.QueueID, r.From)
+		part := fmt.Sprintf("queue %d: offset %d", r.QueueID, r.From)
 		if r.To > r.From {
-			part += fmt.Sprintf(" to %d", r.To)
+			part = fmt.Sprintf("queue %d: offsets %d to %d", r.QueueID, r.From, r.To)
 		}
 		parts = append(parts, part)
 	}
 	if len(l.Ranges) > maxRanges {
 		parts = append(parts, "and "+words.Count(int64(len(l.Ranges)-maxRanges), "more range"))
 	}
-	return " (" + strings.Join(parts, ", ") + ")"
+	return " (" + strings.Join(parts, "; ") + ")"
 }
 
 func messages(n int64, atLeast bool) string {
