@@ -277,7 +277,8 @@ func (w *world) followAdvice(why string, pending int64) {
 	w.say("the store has %d bytes pending, and gets more room", pending)
 	w.disk.locked(func() {
 		r := w.disk.room
-		r.size, r.maxDisk = r.size+min(r.size, pending), r.maxDisk+min(r.maxDisk, pending)
+		spent := r.reserve - r.reserveLeft() // new room goes to the reserve first
+		r.size, r.maxDisk = r.size+min(r.size, pending+spent), r.maxDisk+min(r.maxDisk, pending)
 	})
 	if r.maxDisk > 0 {
 		w.stop(alive)
