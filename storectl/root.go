@@ -7,12 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/help"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/find"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/fix"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/look"
@@ -46,7 +44,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		Long: `Inspect, repair and serve RocketMQ store directories.
 
 DIR is the broker's storePathRootDir, the folder that holds commitlog. Read-only verbs also accept a
-zip or tar archive of it, also with gzip, bzip2 or zstd; see --max-unpacked. If the commit log is
+zip or tar archive of it, also with gzip, bzip2, xz or zstd; see --max-unpacked. If the commit log is
 elsewhere, name it with --commitlog. A store remembers that place once it has been opened for
 writing. Name tiered storage outside DIR with --tiered.
 
@@ -80,7 +78,7 @@ that file.`,
 		for _, verb := range g.verbs {
 			verb.GroupID = g.id
 			explainArguments(verb)
-			handleArchives(a, verb)
+			recogniseInput(a, verb, args)
 			flags.AddTiered(a, verb)
 		}
 		root.AddCommand(g.verbs...)
@@ -90,9 +88,6 @@ that file.`,
 	verb, err := root.ExecuteContextC(inside.ObeyMarker(ctx, true))
 	if err != nil && verb == root {
 		err = suggestVerb(err)
-	}
-	if errors.Is(err, inspect.ErrNoStore) && verb.Flags().NArg() > 0 {
-		err = jobdir.WithStoreHint(verb.Flags().Arg(0), err)
 	}
 	if err = cli.JoinOnce(err, a.Out.Flush()); err != nil {
 		a.Trouble(err)

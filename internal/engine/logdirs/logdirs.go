@@ -30,6 +30,9 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 		if saved.Store == resolved(dir) {
 			log.Dirs, log.ReadOnly = saved.Dirs, saved.ReadOnly
 		} else if files, err := logFiles(own); err != nil || len(files) == 0 { // else it is a copy with a log of its own
+			if errors.Is(err, fs.ErrNotExist) {
+				err = nil
+			}
 			return nil, errors.Join(err, wrongDirs("the log was in %v before the store was moved or copied from %s: name the directories (%v)",
 				saved.Dirs, saved.Store, remedy.LogDirs))
 		}

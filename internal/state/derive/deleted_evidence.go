@@ -122,5 +122,5 @@ func hasRecordAt(fsys mappedfile.FS, physical, segmentSize int64) bool {
 	if err := ReadPadded(fsys, file, b, physical%segmentSize); err != nil {
 		return false
 	}
-	return beginsRecord(b) || commitlog.IsBlank(b)
+	return BeginsRecord(b) || commitlog.IsBlank(b)
 }

@@ -94,11 +94,14 @@ func infoOf(entries []fs.DirEntry, name string) fs.FileInfo {
 
 func beginsWithRecord(fsys mappedfile.FS, f Segment) bool {
 	b, _ := safefile.ReadPrefix(fsys, f.File, commitlog.BlankSize)
-	return len(b) == commitlog.BlankSize && beginsRecord(b)
+	return BeginsRecord(b)
 }
 
-// beginsRecord reports whether 8 bytes have the magic number of a record.
-func beginsRecord(b []byte) bool {
+// BeginsRecord reports whether bytes begin with a size and the magic number of a record.
+func BeginsRecord(b []byte) bool {
+	if len(b) < commitlog.BlankSize {
+		return false
+	}
 	magic := binary.BigEndian.Uint32(b[4:])
 	return magic == commitlog.MagicV1 || magic == commitlog.MagicV2
 }

@@ -279,7 +279,7 @@ func ReadLogEnd(fsys mappedfile.FS, name string) LogEnd {
 	case commitlog.EndDamage: // a wrong size field can point past the end too, but then the file ends with zeros
 		_, _ = f.ReadAt(tail[:], length-commitlog.BlankSize)
 		dataReachesEnd := length-at < commitlog.MinRecordSize || !mappedfile.AllZero(tail[:])
-		return LogEnd{Cut: beginsRecord(head[:]) && at+size > length && dataReachesEnd}
+		return LogEnd{Cut: BeginsRecord(head[:]) && at+size > length && dataReachesEnd}
 	}
 	return LogEnd{}
 }

@@ -43,6 +43,7 @@ var libraries = map[string]string{
 	"github.com/cespare/xxhash/v2":        ". internal index recovery inspect _test",
 	"github.com/klauspost/compress":       "internal/format internal/tool producer broker _test",
 	"github.com/pierrec/lz4/v4":           "internal/format producer _test",
+	"github.com/ulikunitz/xz":             "internal/tool/tarball _test",
 	"golang.org/x/text":                   "internal/tool",
 	"github.com/expr-lang/expr":           "internal/tool report",
 	"github.com/hashicorp":                "replicated",

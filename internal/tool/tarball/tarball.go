@@ -1,4 +1,4 @@
-// Package tarball gives random access to a tar archive that is compressed with gzip, bzip2 or zstd.
+// Package tarball gives random access to a tar archive that is compressed with gzip, bzip2, xz or zstd.
 //
 // It unpacks the archive into one temporary file, without the zeros that fill most of a store. No member's name becomes a path,
 // and outside Windows the file has no name, so that even a kill leaves nothing behind.
@@ -50,7 +50,7 @@ func Unpack(ctx context.Context, packed io.Reader, limit int64) (*Spool, error) 
 	}
 	err = rewrite(ctx, s, packed, limit)
 	if _, ofFile := errors.AsType[*fs.PathError](err); err != nil && !ofFile && ctx.Err() == nil && !isRefusal(err) {
-		err = fmt.Errorf("not a whole tar.gz, tar.bz2 or tar.zst archive (%w): copy it again, or save what is left with tar -xf", err)
+		err = fmt.Errorf("not a whole tar.gz, tar.bz2, tar.xz or tar.zst archive (%w): copy it again, or save what is left with tar -xf", err)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())

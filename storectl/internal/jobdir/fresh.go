@@ -2,21 +2,15 @@ package jobdir
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
-	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 )
 
 // Fresh records the state of a directory before a store is created in it, so that the creation can be undone.
@@ -27,12 +21,7 @@ type Fresh struct {
 	logs []string // log directories that did not exist
 }
 
-// emptyStoreNames returns the names that an empty store may have in its root.
-func emptyStoreNames() []string {
-	return []string{recovery.LockFile, recovery.AbortFile, recovery.CheckpointFile, derive.ConfigDir, layout.Reserve}
-}
-
-// FreshAt examines a directory. It refuses one that has files but no store, because the path is probably a mistake.
+// FreshAt examines a directory.
 func FreshAt(dir string, logDirs []string) (*Fresh, error) {
 	n := &Fresh{dir: filepath.Clean(dir)}
 	for _, d := range logDirs {
@@ -48,33 +37,8 @@ func FreshAt(dir string, logDirs []string) (*Fresh, error) {
 		}
 		return n, err
 	}
-	if err != nil || len(entries) == 0 {
-		return n, err
-	}
-	n.held = true
-	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: logDirs})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = fsys.(io.Closer).Close() }() // only read
-	id, err := recovery.Identify(fsys)
-	if errors.Is(err, mappedfile.ErrCorrupt) {
-		return n, nil // opening the store reports the damage
-	}
-	if err != nil || !id.Empty {
-		return n, err
-	}
-	for _, e := range entries {
-		if e.Name() == recovery.IndexDir {
-			if files, err := fsys.ReadDir(e.Name()); err == nil && len(files) == 0 {
-				continue // a volume of its own
-			}
-		}
-		if !slices.Contains(emptyStoreNames(), e.Name()) && !strings.HasPrefix(e.Name(), recovery.LostAndFound) {
-			return nil, WithStoreHint(dir, fmt.Errorf("%s holds other files (%s) but no store: give an empty or new directory", dir, e.Name()))
-		}
-	}
-	return n, nil
+	n.held = len(entries) > 0
+	return n, err
 }
 
 // Undo removes the store if the directory was empty or missing before. The store must be closed.
@@ -83,7 +47,7 @@ func (n *Fresh) Undo() error {
 		return nil
 	}
 	var errs []error
-	for _, name := range append(emptyStoreNames(), recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, derive.TransactionDir) {
+	for _, name := range append(input.EmptyStoreNames(), recovery.CommitLogDir, recovery.QueueDir, recovery.IndexDir, derive.TransactionDir) {
 		errs = append(errs, os.RemoveAll(filepath.Join(n.dir, name)))
 	}
 	for _, dir := range n.logs {

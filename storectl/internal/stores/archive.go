@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/tool/tarball"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 )
 
 const (
@@ -25,19 +24,6 @@ func AddUnpackLimit(cmd *cobra.Command) {
 	if cmd.Flags().Lookup(limitFlag) == nil {
 		cmd.Flags().Int64(limitFlag, defaultLimit, "refuse an archive that unpacks to more than this many bytes")
 	}
-}
-
-// IsArchive reports whether a path names a zip, tar or tar.gz file.
-func IsArchive(name string) bool {
-	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	f, err := os.Open(name)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }() // read-only
-	return tarball.IsArchive(f)
 }
 
 // withArchive calls f with the store in an archive.
@@ -64,7 +50,7 @@ func withArchive(a *cli.App, name string, f func(fs.FS) error) (err error) {
 	}
 	fsys, err := inspect.OpenArchive(plain, plain.Size())
 	if err != nil {
-		return jobdir.WithStoreHint(name, fmt.Errorf("%s: %w", name, err))
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	return f(fsys)
 }

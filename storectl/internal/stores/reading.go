@@ -23,7 +23,7 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 )
 
 // Reading holds the flags that the read-only verbs share: the log's directories and the expected file sizes.
@@ -102,9 +102,9 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) er
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	use := func(fsys fs.FS) error {
-		d, err := inspect.Open(withLogs(fsys, logs))
+		d, err := inspect.Open(input.WithLogs(fsys, logs))
 		if err != nil {
-			return jobdir.WithStoreHint(name, fmt.Errorf("%s: %w", name, err))
+			return fmt.Errorf("%s: %w", name, err)
 		}
 		if err := d.Require(r.Sizes); err != nil {
 			return err
@@ -138,14 +138,6 @@ func (r *Reading) Logs(name string) ([]string, error) {
 		return r.LogDirs, nil
 	}
 	return rocketstore.FindLog(name, &rocketstore.Options{LogDirs: r.LogDirs})
-}
-
-func withLogs(fsys fs.FS, dirs []string) fs.FS {
-	logs := make([]fs.FS, len(dirs))
-	for i, dir := range dirs {
-		logs[i] = os.DirFS(dir)
-	}
-	return inspect.WithLog(fsys, logs...)
 }
 
 // Catalog reads the trims, deleted topics and values of a store, and reports what it cannot read.

@@ -7,9 +7,11 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 )
 
 // Repair locks an unused store and calls f with it. If f finds nothing to repair, that is printed and is not an error.
@@ -30,10 +32,22 @@ func Repair(a *cli.App, dir string, o *rocketstore.Options, dry bool, f func(*re
 	}
 	defer func() { err = errors.Join(err, r.Close(), fsys.(io.Closer).Close()) }()
 	if err = f(r); errors.Is(err, repair.ErrNothing) {
-		fmt.Fprintln(a.Err, "storectl:", a.ErrorText(err))
-		return nil
+		return reportNothing(a, dir, o, err)
 	}
 	return err
+}
+
+// reportNothing prints why a repair had nothing to do. It reports an incomplete log first, so that the store does not look sound.
+func reportNothing(a *cli.App, dir string, o *rocketstore.Options, why error) error {
+	return WithDir(a, &Reading{LogDirs: o.LogDirs}, dir, func(d *inspect.Dir) error {
+		if f, missing := input.MissingLog(a.Verb.Context(), d); missing {
+			a.Finding(f)
+			return nil
+		}
+		input.ReportIncomplete(a, d, 0)
+		fmt.Fprintln(a.Err, "storectl:", a.ErrorText(why))
+		return nil
+	})
 }
 
 // Lock opens the files of a store for a repair, or for its dry run. The caller closes the repair, and then the files.

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 )
 
 // IsRebuilt reports whether a directory holds nothing but files that rebuild writes.
@@ -25,12 +26,22 @@ func IsRebuilt(d *inspect.Dir) bool {
 }
 
 func reportMissingLog(a *cli.App, d *inspect.Dir, name string) {
-	if f, missing := d.MissingLog(a.Verb.Context()); missing {
+	if f, missing := input.MissingLog(a.Verb.Context(), d); missing {
 		if a.Verb.Name() == "diff" {
 			f.Text = name + ": " + f.Text
 		}
 		a.Finding(f)
 	}
+}
+
+// WithLog is [WithDir] for a verb that changes a store. It refuses one whose log is missing.
+func WithLog(a *cli.App, logDirs []string, dir string, f func(*inspect.Dir) error) error {
+	return WithDir(a, &Reading{LogDirs: logDirs}, dir, func(d *inspect.Dir) error {
+		if lack, missing := input.MissingLog(a.Verb.Context(), d); missing {
+			return fmt.Errorf("%s: %s", dir, lack.Text)
+		}
+		return f(d)
+	})
 }
 
 // WarnOfUnread warns of the unread parts that concern a topic and queue, and reports whether a broker may serve such messages from

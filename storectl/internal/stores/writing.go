@@ -5,16 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -22,7 +19,6 @@ import (
 	"github.com/rocketstore/rocketstore/replicated"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 )
 
 // Writing holds the store options that the writing verbs share.
@@ -113,32 +109,6 @@ func (o *onDamage) Set(s string) error {
 	}
 	*o = onDamage(i)
 	return nil
-}
-
-// RequireStore returns an error unless dir holds a store. It keeps repairing verbs from creating one.
-func (w *Writing) RequireStore(dir string) error {
-	if _, err := os.Stat(dir); err != nil {
-		return err
-	}
-	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: w.Options.LogDirs})
-	if errors.Is(err, mappedfile.ErrCorrupt) || isContradiction(err) {
-		return nil // opening the store reports the missing log
-	}
-	if err != nil {
-		return jobdir.WithStoreHint(dir, err)
-	}
-	defer func() { _ = fsys.(io.Closer).Close() }() // only read
-	id, err := recovery.Identify(fsys)
-	if errors.Is(err, mappedfile.ErrCorrupt) {
-		return nil // opening the store reports the damage
-	}
-	if marker, failure := derive.LoadMarker(fsys); failure == nil && derive.LogEndAt(marker.Clean) > 0 {
-		return err // the store has lost its log, and opening says so
-	}
-	if err == nil && id.Empty && !errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) {
-		err = jobdir.WithStoreHint(dir, fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir))
-	}
-	return err
 }
 
 // IsRefusal reports whether opening failed because of the store's content.

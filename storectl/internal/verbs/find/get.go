@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/where"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -56,6 +57,7 @@ The exit status is 1 if no record matches, or none for one of several keys, ids 
 				return err
 			}
 			return stores.Ask(a, &r, args[0], func(d *inspect.Dir) error {
+				input.ReportIncomplete(a, d, 0)
 				p, err := records.NewPrinter(a, d, format, body, &g.Decoding)
 				if err != nil {
 					return err

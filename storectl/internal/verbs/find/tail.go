@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -30,6 +31,7 @@ starts at a physical offset, and --cursor starts where the previous call ended.`
 				return err
 			}
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+				input.ReportIncomplete(a, d, s.Range.From)
 				p, err := s.NewPrinter(a, d, format, body)
 				if err != nil {
 					return err

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 	"github.com/rocketstore/rocketstore/trace"
 )
@@ -155,6 +156,7 @@ func traceStore(a *cli.App, r *stores.Reading, chosen *finder, args []string, to
 	}
 	ctx := a.Verb.Context()
 	return stores.Read(a, r, args[0], func(d *inspect.Dir) error {
+		input.ReportIncomplete(a, d, 0)
 		defer stores.PrintReadTime(a, d, time.Now())
 		if chosen.Given() == nil {
 			stores.WarnOfUnread(a, d, "", nil)

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -54,6 +55,7 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 				return err
 			}
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+				input.ReportIncomplete(a, d, 0)
 				ctx := cmd.Context()
 				if chosen.Given() == nil {
 					stores.WarnOfUnread(a, d, q.Topic, chosen.named.Queue)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -96,10 +96,8 @@ func runErase(ctx context.Context, a *cli.App, dir string, e *erasing) error {
 	if err := checkErasable(a, dir, e.logDirs); err != nil {
 		return err
 	}
-	return stores.WithDir(a, &stores.Reading{LogDirs: e.logDirs}, dir, func(d *inspect.Dir) error {
-		if f, missing := d.MissingLog(ctx); missing {
-			return fmt.Errorf("%s: %s", dir, f.Text)
-		}
+	return stores.WithLog(a, e.logDirs, dir, func(d *inspect.Dir) error {
+		input.ReportIncomplete(a, d, 0)
 		return eraseIn(ctx, a, dir, d, e)
 	})
 }
@@ -157,12 +155,7 @@ func eraseLocked(ctx context.Context, a *cli.App, dir string, e *erasing, o eras
 
 // checkErasable refuses an archive, a member and a running store.
 func checkErasable(a *cli.App, dir string, logDirs []string) error {
-	switch info, err := os.Stat(dir); {
-	case err != nil:
-		return err
-	case !info.IsDir():
-		return fmt.Errorf("%s is not a directory: unpack an archive, erase there, and pack it again", dir)
-	case replicated.IsMember(dir):
+	if replicated.IsMember(dir) {
 		return fmt.Errorf("%s belongs to a member of a group, and the other members would restore the messages\n%s", dir, eraseMember)
 	}
 	return stores.CheckNoWriter(a, dir, &rocketstore.Options{LogDirs: logDirs})

@@ -75,9 +75,6 @@ Without either flag, expire deletes only such files.
 old offset, but RocketMQ restarts it at 0.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := w.RequireStore(args[0]); err != nil {
-				return err
-			}
 			w.Options.HoldDelayed, w.Options.ReadOnly, w.Options.Retention.KeepQueues = true, o.DryRun, !queues
 			done, err := expireStore(cmd.Context(), a, args[0], &w.Options, o)
 			if err != nil && len(done.Files) > 0 {

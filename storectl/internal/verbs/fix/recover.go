@@ -27,9 +27,6 @@ The output ends with the messages that are lost, by topic, queue and queue offse
 The exit status is 1 if the store was refused or messages are missing, and otherwise 0.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := w.RequireStore(args[0]); err != nil {
-				return err
-			}
 			w.Options.HoldDelayed = true
 			out, err := opening.Recover(cmd.Context(), a, args[0], &w.Options, count)
 			if err != nil {

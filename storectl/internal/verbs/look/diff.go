@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -73,6 +74,7 @@ func diffVerb(a *cli.App) *cobra.Command {
 			if err := c.prepare(cmd); err != nil {
 				return err
 			}
+			second.LogDirs = input.UseMovedLog(a, args[1]) // --commitlog refers to the first
 			return stores.ReadDerived(a, &first, args[0], func(d1 *inspect.Dir) error {
 				return stores.ReadDerived(a, &second, args[1], func(d2 *inspect.Dir) error {
 					c.dirs = [2]*inspect.Dir{d1, d2}

@@ -25,9 +25,6 @@ show only during the recovery itself. "storectl check DIR" reads everything and 
 Plan takes no lock. Beside a running writer it shows what opening would do if that writer were killed.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := w.RequireStore(args[0]); err != nil {
-				return err
-			}
 			bar := cli.WatchRecovery(a, &w.Options)
 			w.Options.TieredDir = a.Tiered
 			d, changes, err := rocketstore.Plan(cmd.Context(), args[0], &w.Options)

@@ -56,9 +56,6 @@ exit status is 1.`,
 
 // moveTransactions reads the open transactions of one store and puts them into another.
 func moveTransactions(ctx context.Context, a *cli.App, from, to string, w *stores.Writing, dryRun bool) (rows []transfer.CopiedTransaction, err error) {
-	if err := w.RequireStore(from); err != nil {
-		return nil, err
-	}
 	if d, _, err := rocketstore.Plan(ctx, from, &rocketstore.Options{LogDirs: w.Options.LogDirs}); err != nil {
 		return nil, err
 	} else if d.Refused != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -35,6 +36,7 @@ begin with it. OFFSET is the physical offset of the record that last wrote the v
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+				input.ReportIncomplete(a, d, 0)
 				defer stores.PrintReadTime(a, d, time.Now())
 				c, err := d.Catalog(cmd.Context(), a.Finding)
 				if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -117,7 +118,7 @@ func readWorkload(ctx context.Context, a *cli.App, f *trafficFlags) (p *workload
 		return p, nil, err
 	}
 	err = stores.WithDir(a, &f.reading, f.like, func(d *inspect.Dir) (err error) {
-		if missing, ok := d.MissingLog(ctx); ok {
+		if missing, ok := input.MissingLog(ctx, d); ok {
 			return fmt.Errorf("--like %s: %s", f.like, missing.Text)
 		}
 		if p, notes, err = workload.Sample(ctx, d); err != nil {

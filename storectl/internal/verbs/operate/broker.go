@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/metrics"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -109,6 +110,9 @@ func runBroker(a *cli.App, cmd *cobra.Command, f *brokerFlags) error {
 	}
 	if o.Dir == "" {
 		return errors.New("no store directory is named: want --store DIR, or storePathRootDir in the file of --config")
+	}
+	if err := input.Admit(a, o.Dir, input.Serve, o.Store.LogDirs); err != nil {
+		return err
 	}
 	if err := f.addBackup(cmd, o); err != nil {
 		return err

@@ -142,9 +142,6 @@ func (s *groupFlags) prepare(cmd *cobra.Command) error {
 }
 
 func (s *groupFlags) onStore(ctx context.Context, dir string) ([]groupadmin.Row, error) {
-	if err := s.store.RequireStore(dir); err != nil {
-		return nil, err
-	}
 	o := &s.store.Options
 	o.ReadOnly, o.HoldDelayed = !s.request.Writes(), true
 	store, err := stores.Open(ctx, s.app, dir, o)

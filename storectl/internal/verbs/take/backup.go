@@ -9,9 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/metrics"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -86,8 +88,13 @@ func runBackup(ctx context.Context, a *cli.App, f *backupFlags, dir, url string)
 	s := b.Status()
 	if s.Incomplete {
 		a.Raise(cli.StatusFindings)
+	} else if !f.follow {
+		err = stores.Read(a, &stores.Reading{LogDirs: f.LogDirs}, dir, func(d *inspect.Dir) error {
+			input.ReportIncomplete(a, d, s.Uploaded) // the backup may have the segments of an earlier gap
+			return nil
+		})
 	}
-	return printBackupStatus(a, s)
+	return errors.Join(err, printBackupStatus(a, s))
 }
 
 func uploadOnce(ctx context.Context, a *cli.App, b *backup.Backup, dir string) error {

@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -171,9 +172,6 @@ func resendDry(ctx context.Context, a *cli.App, r *resending, dir string) error 
 
 func resendInPlace(ctx context.Context, a *cli.App, r *resending, dir string) error {
 	w := stores.Writing{Options: rocketstore.Options{LogDirs: r.reading.LogDirs, HoldDelayed: true}}
-	if err := w.RequireStore(dir); err != nil {
-		return err
-	}
 	s, err := stores.Open(ctx, a, dir, &w.Options)
 	if err != nil {
 		return err
@@ -243,6 +241,7 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j rese
 		a.Remark("resuming with the --since and --until of the first call")
 	}
 	return stores.Read(a, &r.reading, dir, func(d *inspect.Dir) error {
+		input.ReportIncomplete(a, d, s.Range.From)
 		if len(r.groups) == 0 {
 			stores.ReportOmitted(ctx, a, d, &s.Queues, s.Range.From, s.Filter.Since)
 		} else {

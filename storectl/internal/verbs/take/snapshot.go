@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -57,6 +58,9 @@ open the backup, use --share clone or --share copy.`,
 				})
 				if err != nil {
 					return fmt.Errorf("snapshot of %s: %w", args[0], err)
+				}
+				if a.Status() == cli.StatusFine { // the snapshot reports what the queues show
+					input.ReportIncomplete(a, d, 0)
 				}
 				return a.Table(cli.Right("LOG END", 14), cli.Right("SHARED", 8), cli.Right("COPIED", 8),
 					cli.Right("BYTES", 14), cli.Right("LEFT OUT", 10), cli.Left("LOOKED AT", 0)).

@@ -1,0 +1,101 @@
+package input
+
+import (
+	"context"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/sparse"
+	"github.com/rocketstore/rocketstore/internal/tool/selection"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+)
+
+func ignore(inspect.Finding) {}
+
+// MissingLog is [inspect.Dir.MissingLog] that also knows a store which lacks its queues and its index too. Only a store that has
+// run, and never had a message, may be without a folder for its log.
+func MissingLog(ctx context.Context, d *inspect.Dir) (inspect.Finding, bool) {
+	if f, missing := d.MissingLog(ctx); missing {
+		return f, true
+	}
+	has := func(name string) bool {
+		_, err := fs.Stat(d.FS(), name)
+		return err == nil
+	}
+	files := mappedfile.IOFS(d.FS())
+	why := "this is only a part of a store"
+	if marker, err := derive.LoadMarker(files); err == nil && marker.Clean != nil && derive.LogEndAt(marker.Clean) > 0 {
+		why = "the store has had messages"
+	} else if checkpoint, _, _ := recovery.ReadCheckpoint(files); checkpoint.Physic > 0 && !has(layout.Marker) { // an unreadable one claims nothing
+		why = "the checkpoint covers records"
+	} else if has(layout.Checkpoint) || has(layout.Abort) || has(layout.Marker) {
+		return inspect.Finding{}, false
+	}
+	// The log is listed last, because a running broker may store its first message meanwhile.
+	if segments, _, err := d.Segments(ignore); err != nil || len(segments) > 0 || has(layout.CommitLog) {
+		return inspect.Finding{}, false
+	}
+	return inspect.Finding{
+		Kind: inspect.EmptyLog, Severity: inspect.Error, File: layout.CommitLog,
+		Text: "the log is missing (there is no such folder), and " + why + "; copy it again, or name its directory with --commitlog",
+	}, true
+}
+
+// ReportIncomplete reports the parts that the log lacks after a physical offset, for a verb that does not walk all of it.
+// A walk reports the same findings. It reads the last segment only if that is full or short, as it is after an interrupted copy.
+func ReportIncomplete(a *cli.App, d *inspect.Dir, from int64) {
+	if selection.IsBackup(d) { // each read is a download, and "backup verify" finds its gaps
+		return
+	}
+	report := func(f inspect.Finding) {
+		cutShort := f.Kind == inspect.ShortSegment && d.Clean() // a running broker may still be allocating the file
+		if cutShort || f.Kind == inspect.Gap && f.To > from || f.Kind == recovery.KindMissing {
+			a.Finding(f)
+		}
+	}
+	segments, size, _ := d.Segments(report) // the verb meets the error too
+	for _, last := range slices.Backward(segments) {
+		if !hasData(d, last, 0, 8) {
+			continue
+		}
+		if last.Length < size || hasData(d, last, max(0, last.Length-fullSegmentSlack), last.Length) {
+			ctx := context.WithoutCancel(a.Verb.Context()) // the verb may have done its work, and must not end as if the log were whole
+			for _, err := range d.Log(ctx, inspect.LogRange{From: last.Start}, report) {
+				if err != nil {
+					break
+				}
+			}
+		}
+		return
+	}
+}
+
+// fullSegmentSlack is the most that a full segment leaves unused, if messages have up to twice their default limit of 4 MiB.
+const fullSegmentSlack = 8 << 20
+
+// hasData reports whether a segment has other bytes than zeros between two offsets. It reports true if it cannot tell.
+func hasData(d *inspect.Dir, s inspect.Segment, from, to int64) bool {
+	f, err := d.FS().Open(s.File)
+	if err != nil {
+		return true
+	}
+	defer func() { _ = f.Close() }() // read-only
+	file, ok := f.(io.ReaderAt)
+	if !ok {
+		return true
+	}
+	piece := make([]byte, min(to-from, 64<<10))
+	for at := from; at < min(to, s.Length); at += int64(len(piece)) {
+		n, err := file.ReadAt(piece, at)
+		if !sparse.AllZero(piece[:n]) || err != nil && n == 0 {
+			return true
+		}
+	}
+	return false
+}
