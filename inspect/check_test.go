@@ -144,7 +144,7 @@ func TestCheckOfCases(t *testing.T) {
 	more := map[string][]string{
 		"checkpoint-empty-file":     {"queue without files|consumequeue/TopicA/0|0", "damaged file|checkpoint|0"},
 		"clean-exit-queue-behind":   {"queue behind the log|" + queue + "|120"},
-		"config-json-nul":           {"damaged file|config/topics.json|106", "backup used|config/consumerOffset.json|0", "damaged file|config/delayOffset.json|26", "stored offset beyond the end of its queue|config/consumerOffset.json|0", "stored offset beyond the end of its queue|config/consumerOffset.json|0"},
+		"config-json-nul":           {"damaged file|config/topics.json|106", "empty commit log|commitlog|0", "backup used|config/consumerOffset.json|0", "damaged file|config/delayOffset.json|26", "stored offset beyond the end of its queue|config/consumerOffset.json|0", "stored offset beyond the end of its queue|config/consumerOffset.json|0"},
 		"foreign-file-in-commitlog": {"foreign file|consumequeue/TopicA/.DS_Store|0", "foreign file|commitlog/.DS_Store|0", "foreign file|commitlog/00000000000000000000.bak|0", "foreign file|commitlog/the-bad-empty-file|0"},
 		"ipv6-hosts":                {"queue without files|consumequeue/TopicA/0|0"},
 		"log-gap-in-the-middle":     {"gap|commitlog/00000000000000008192|0", "checkpoint beyond the log|checkpoint|0", "checkpoint beyond the log|checkpoint|8"},

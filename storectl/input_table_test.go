@@ -236,6 +236,7 @@ func TestEachVerbRecognisesEachKindOfInput(t *testing.T) {
 		if o.use == readsLog || takesLog {
 			require.NotZero(t, o.status, "%s: %s", o.call, o.text)
 			require.Regexp(t, in.says+"|not healthy", o.text, o.call)
+			require.NotRegexp(t, `(?m)^verdict +healthy`, o.text, o.call)
 		}
 		if o.use == readsLog {
 			require.False(t, o.changed, o.call)
@@ -256,7 +257,11 @@ func TestEachVerbRecognisesEachKindOfInput(t *testing.T) {
 	b.each(t, map[string]dirInput{
 		"without its log":            {without("commitlog"), "the log is missing"},
 		"without its log and queues": {without("commitlog", "consumequeue", "index"), "the log is missing|neither a commit log nor a queue"},
-		"only its config and lock":   {without("commitlog", "consumequeue", "index", "checkpoint"), "the log is missing|neither a commit log"},
+		"a copy that has only begun": {
+			without("commitlog/00000000000000000000", "commitlog/00000000000000262144", last, "config", "consumequeue", "index"),
+			"the log is missing|neither a commit log",
+		},
+		"only its config and lock": {without("commitlog", "consumequeue", "index", "checkpoint"), "the log is missing|neither a commit log"},
 	}, []dirUse{readsLog, changes}, func(t *testing.T, in dirInput, o dirOutcome) {
 		incomplete(t, in, o)
 		require.NotZero(t, o.status, "%s: %s", o.call, o.text)

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 	"github.com/rocketstore/rocketstore/inspect/internal/timers"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -392,5 +393,14 @@ func (c *checker) checkEmptyLog(ctx context.Context) {
 			Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir, To: end,
 			Text: fmt.Sprintf("the log is empty, but %s shows that it reached offset %d%s", config.MarkerFile, end, c.dir.MisplacedLogHint("")),
 		})
+	} else if why := lostlog.Evidence(c.dir.FS); why != "" && c.lacksSegments() {
+		c.out.report(finding.Finding{
+			Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir, Text: "the log is empty, but " + why + c.dir.MisplacedLogHint(""),
+		})
 	}
+}
+
+func (c *checker) lacksSegments() bool {
+	segments, err := c.dir.LogSegments(finding.Ignore)
+	return err == nil && len(segments) == 0
 }

@@ -2,6 +2,7 @@ package input
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -76,7 +78,7 @@ func Admit(a *cli.App, path string, need Need, logDirs []string) error {
 	case need == Put && (in.kind == store || in.kind == otherFolder):
 		return refuseOtherFiles(path, logDirs)
 	case in.kind == store && need == Open:
-		return requireContent(path, logDirs)
+		return requireContent(a.Verb.Context(), path, logDirs)
 	case in.kind == store, in.kind == absent && makesStore:
 		return nil
 	case in.kind == absent && need != Open && !exists(path): // the verb reports that, after the mistakes in its flags
@@ -156,7 +158,7 @@ func fileRefusal(path string, need Need) error {
 }
 
 // requireContent returns an error for a store that has neither a log nor a queue, unless opening it reports their loss.
-func requireContent(dir string, logDirs []string) error {
+func requireContent(ctx context.Context, dir string, logDirs []string) error {
 	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: logDirs})
 	_, contradicts := errors.AsType[*remedy.ContradictionError](err)
 	if errors.Is(err, mappedfile.ErrCorrupt) || contradicts {
@@ -176,7 +178,25 @@ func requireContent(dir string, logDirs []string) error {
 	if err == nil && id.Empty && !errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) {
 		return fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return refuseLostLog(ctx, dir, fsys)
+}
+
+// refuseLostLog refuses a store whose checkpoint is all that shows a lost log. Opening would take it for new, and overwrite that.
+func refuseLostLog(ctx context.Context, dir string, fsys mappedfile.FS) error {
+	d, err := inspect.Open(readfs.Of(fsys))
+	if err != nil {
+		return nil //nolint:nilerr // opening the store reports it
+	}
+	if _, queuesShowIt := d.MissingLog(ctx); queuesShowIt { // opening refuses that, and offers --start-anew
+		return nil
+	}
+	if f, lost := lostWithQueues(d); lost {
+		return fmt.Errorf("%s: %s", dir, f.Text)
+	}
+	return nil
 }
 
 // EmptyStoreNames returns the names that a store without messages may have in its root.

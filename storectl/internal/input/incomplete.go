@@ -3,47 +3,41 @@ package input
 import (
 	"context"
 	"io"
-	"io/fs"
 	"slices"
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
-	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 func ignore(inspect.Finding) {}
 
-// MissingLog is [inspect.Dir.MissingLog] that also knows a store which lacks its queues and its index too. Only a store that has
-// run, and never had a message, may be without a folder for its log.
+// MissingLog is [inspect.Dir.MissingLog] that also knows a store which lacks its queues and its index too. Only a store that never
+// had a message may be without segments.
 func MissingLog(ctx context.Context, d *inspect.Dir) (inspect.Finding, bool) {
 	if f, missing := d.MissingLog(ctx); missing {
 		return f, true
 	}
-	has := func(name string) bool {
-		_, err := fs.Stat(d.FS(), name)
-		return err == nil
-	}
-	files := mappedfile.IOFS(d.FS())
-	why := "this is only a part of a store"
-	if marker, err := derive.LoadMarker(files); err == nil && marker.Clean != nil && derive.LogEndAt(marker.Clean) > 0 {
-		why = "the store has had messages"
-	} else if checkpoint, _, _ := recovery.ReadCheckpoint(files); checkpoint.Physic > 0 && !has(layout.Marker) { // an unreadable one claims nothing
-		why = "the checkpoint covers records"
-	} else if has(layout.Checkpoint) || has(layout.Abort) || has(layout.Marker) {
+	return lostWithQueues(d)
+}
+
+// lostWithQueues returns a finding for a store without segments whose remaining files show that it had some.
+func lostWithQueues(d *inspect.Dir) (inspect.Finding, bool) {
+	why := lostlog.Evidence(d.FS())
+	if why == "" {
 		return inspect.Finding{}, false
 	}
 	// The log is listed last, because a running broker may store its first message meanwhile.
-	if segments, _, err := d.Segments(ignore); err != nil || len(segments) > 0 || has(layout.CommitLog) {
+	if segments, _, err := d.Segments(ignore); err != nil || len(segments) > 0 {
 		return inspect.Finding{}, false
 	}
 	return inspect.Finding{
-		Kind: inspect.EmptyLog, Severity: inspect.Error, File: layout.CommitLog,
-		Text: "the log is missing (there is no such folder), and " + why + "; copy it again, or name its directory with --commitlog",
+		Kind: inspect.EmptyLog, Severity: inspect.Warning, File: layout.CommitLog,
+		Text: "the log is missing (it has no segment), but " + why + "; copy it again, or name its directory with --commitlog",
 	}, true
 }
 
