@@ -83,7 +83,8 @@ func requireCheckNamesTheLoss(t *testing.T, subject *agreement.Subject, before, 
 	for name, list := range before {
 		queue, ok := strings.CutPrefix(name, "messages ")
 		for _, m := range strings.Fields(list) {
-			if offset, _, _ := strings.Cut(m, ":"); ok && !slices.Contains(strings.Fields(after[name]), m) {
+			offset, _, _ := strings.Cut(m, ":")
+			if ok && !slices.Contains(strings.Fields(after[name]), m) {
 				missed = append(missed, queue+" "+offset)
 			}
 		}

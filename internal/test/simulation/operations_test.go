@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -328,14 +329,19 @@ func (w *world) expireWith(o rocketstore.ExpireOptions) {
 	end, now := w.model.end, w.now()
 	w.expiring = o
 	var done rocketstore.Expired
+	isComplete := true
 	w.keepUnconsumed(func() {
 		var err error
 		done, err = w.store.Expire(w.ctx, o)
+		if w.opts.Backup != nil && inuse.Is(err) { // an upload has the segment open, so a later round removes it
+			w.say("Expire: %v", err)
+			isComplete, err = false, nil
+		}
 		w.ok("Expire", err)
 		w.observe()
 	})
 	w.expiring = (rocketstore.ExpireOptions{})
-	if !o.DryRun {
+	if !o.DryRun && isComplete {
 		w.checkTrimmedByAge(end, now)
 		w.checkExpiredByAge(o, done, end, now)
 	}
