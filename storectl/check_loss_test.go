@@ -169,10 +169,12 @@ func TestTheLossOfCheckIsWhatConsumersMissAfterTheRepair(t *testing.T) {
 }
 
 // zeroMiddle destroys GoldenNormal/0 9 to 18 and GoldenNormal/1 15 to 27 in the clean store of 5.3.
-func zeroMiddle(h *planted.Harm) {
-	log := []byte(h.Read(planted.Log0))
-	clear(log[1<<16 : 2<<16])
-	h.Write(planted.Log0, string(log))
+func zeroMiddle(h *planted.Harm) { zero(h, planted.Log0, 1<<16, 1<<16) }
+
+func zero(h *planted.Harm, file string, at, bytes int) {
+	content := []byte(h.Read(file))
+	clear(content[at : at+bytes])
+	h.Write(file, string(content))
 }
 
 const store53 = "rocketmq-5.3.3/clean"
@@ -222,6 +224,16 @@ func TestCheckBeginsWithTheVerdictAndTheLoss(t *testing.T) {
 		"the index is gone": {planted.Store49, func(h *planted.Harm) { h.Remove("index") }, cli.StatusFindings, []string{
 			`not healthy: \d+ messages are not reachable by key, and none is destroyed`, "not indexed .*", " +topic GoldenNormal: 170",
 		}},
+		"the last record of 3.1 is a rollback": {"rocketmq-3.1.4/clean", func(h *planted.Harm) { zero(h, planted.Log1, 15955, 100) }, cli.StatusFindings, []string{
+			"not healthy: messages may be lost", "unknown .*", "to do: +1. keep this result.*",
+		}},
+		"delayed messages": {planted.Store49, func(h *planted.Harm) { zero(h, planted.Log2, 0, 12288) }, cli.StatusFindings, []string{
+			"(?s:.*)topic SCHEDULE_TOPIC_XXXX: .*meant for other topics.*",
+		}},
+		"the offsets are gone": {planted.Store49, func(h *planted.Harm) {
+			h.Remove("config/consumerOffset.json")
+			h.Remove("config/consumerOffset.json.bak")
+		}, cli.StatusFindings, []string{"not healthy: no message is destroyed", "to do: +1. copy the config folder.*"}},
 		"deleted before they were read": {planted.Store49, func(h *planted.Harm) { h.Remove(planted.Log0); setOffsets(h, "{0:5,1:10}") }, cli.StatusFine, []string{
 			"healthy: every message that is left is reachable, but some were deleted unread", "deleted +groups have missed 76 messages.*",
 		}},
@@ -246,6 +258,8 @@ func TestRepairAndPlanCountAsCheckDoes(t *testing.T) {
 	require.Contains(t, mustWork(t, "repair", dir, "skip", "--dry-run"), " 23 messages in all")
 	planted.New(t, dir).Remove("consumequeue")
 	require.Contains(t, mustWork(t, "repair", dir, "skip", "--dry-run"), " 23 messages in all")
+	dir = plantedStore(t, "rocketmq-5.3.3/abort", func(h *planted.Harm) { zero(h, planted.Log2, 119760, 100) }) // only in its properties
+	require.Equal(t, 1, strings.Count(mustWork(t, "repair", dir, "skip", "--dry-run"), "would lose"))
 	dir = plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove(planted.Log2) })
 	require.Contains(t, mustWork(t, "plan", dir, "--on-damage", "skip"), " 85 messages in all")
 }

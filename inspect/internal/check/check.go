@@ -370,7 +370,8 @@ func (c *checker) isLeftover(f finding.Finding) bool {
 			return false
 		}
 		// The marker counts too, because a dropped queue has left no units.
-		return f.From >= c.goodEnd && f.From >= c.indexedUpTo() && f.From >= c.dir.MarkerEnd()
+		// A prepared message or a rollback of 3.1 has only a redo unit.
+		return f.From >= c.goodEnd && f.From >= c.index.lastOffset && f.From > c.states.lastOffset && f.From >= c.dir.MarkerEnd()
 	}
 	return false
 }

@@ -54,6 +54,7 @@ func (c *configChecker) run(ctx context.Context, queues map[names.Queue]queueSpa
 		})
 	}
 	c.checkTopicFields(&c.Topics)
+	c.checkOffsetsExist()
 	if err := c.checkOtherFiles(ctx); err != nil || queues == nil {
 		return err
 	}
@@ -96,6 +97,17 @@ func (c *configChecker) reportAtKey(key string, f finding.Finding) {
 	}
 	f.Offset = c.keys[f.File][key]
 	c.out.report(f)
+}
+
+// checkOffsetsExist reports that the groups have lost their places. RocketMQ writes that file at each clean stop, even without a group.
+func (c *configChecker) checkOffsetsExist() {
+	file := c.Offsets.File()
+	byBroker := c.dir.Exists(c.Topics.File()) && c.dir.Exists(c.Groups.File()) && !c.dir.Exists(config.MarkerFile)
+	if byBroker && c.dir.Clean() && !c.dir.Exists(file) && !c.dir.Exists(file+".bak") {
+		c.out.report(finding.Finding{
+			Kind: finding.MissingConfig, Severity: finding.Warning, File: file, Text: "a broker has stopped cleanly, but the offsets of its groups are missing",
+		})
+	}
 }
 
 // checkTopicFields reports impossible topic settings.

@@ -18,7 +18,7 @@ func (c *checker) unknownLosses() (reasons []string) {
 	}
 	unitsComplete := c.stats.Clean && c.stats.Units > 0 && !c.out.hasFault(lacksUnits...)
 	unexplained, doubtful := c.log.coverage().open(0, math.MaxInt64)
-	if !unitsComplete {
+	if !unitsComplete || c.states.hasRedo { // prepared messages and rollbacks of 3.1 have no units
 		unexplained += doubtful
 	}
 	add(unexplained > 0, fmt.Sprintf("no queue tells what %d damaged or missing bytes of the log held", unexplained))

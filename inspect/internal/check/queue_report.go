@@ -183,7 +183,7 @@ func (c *queueChecker) checkUnmatched(q *checkedQueue, index int64, u consumeque
 		return nil // its record was removed
 	}
 	owned, err := c.belongs(q, index, u)
-	if owned && c.log.hides(u.PhysicalOffset) {
+	if owned && (c.log.hides(u.PhysicalOffset) || c.log.inDamage(u.PhysicalOffset)) { // the record only looks whole
 		owned = false
 	}
 	switch {

@@ -162,7 +162,11 @@ func rangesOf(l inspect.TopicLoss) string {
 	if len(l.Ranges) > maxRanges {
 		parts = append(parts, "and "+words.Count(int64(len(l.Ranges)-maxRanges), "more range"))
 	}
-	return " (" + strings.Join(parts, "; ") + ")"
+	text := " (" + strings.Join(parts, "; ") + ")"
+	if names.IsHolding([]byte(l.Topic)) {
+		text += "; they were meant for other topics, whose groups miss those that had not been delivered yet"
+	}
+	return text
 }
 
 func messages(n int64, atLeast bool) string {
