@@ -409,13 +409,25 @@ func (s *queueSink) putIn(q *consumequeue.Queue, p Placement, own bool) error {
 		return nil
 	}
 	if !have.IsFiller() && have != (consumequeue.Unit{}) {
-		w.Text = fmt.Sprintf("unit %d pointed to %d, its record is at %d; rewritten", p.QueueOffset, have.PhysicalOffset, p.Unit.PhysicalOffset)
+		w.Text = fmt.Sprintf("unit %d %s; rewritten", p.QueueOffset, describeDifference(have, p.Unit))
 		s.warn(w)
 	}
 	if s.rewrote != nil {
 		s.rewrote(q, p.QueueOffset)
 	}
 	return q.Set(p.QueueOffset, p.Unit)
+}
+
+// describeDifference names the first field in which a unit differs from the one that its record needs.
+func describeDifference(have, want consumequeue.Unit) string {
+	switch {
+	case have.PhysicalOffset != want.PhysicalOffset:
+		return fmt.Sprintf("pointed to %d, its record is at %d", have.PhysicalOffset, want.PhysicalOffset)
+	case have.Size != want.Size:
+		return fmt.Sprintf("had the size %d, its record at %d has %d bytes", have.Size, want.PhysicalOffset, want.Size)
+	default:
+		return fmt.Sprintf("had the tags code %d, its record at %d gives %d", have.TagsCode, want.PhysicalOffset, want.TagsCode)
+	}
 }
 
 // putInRun buffers a unit that continues its queue, up to long units. It flushes the buffer before writing any other unit.

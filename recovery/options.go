@@ -40,7 +40,7 @@ type Options struct {
 	// Undelete names topics that RocketMQ has deleted. Their queues are rebuilt from the whole log. Opening is refused if such a
 	// topic has had messages since.
 	Undelete []string
-	// Foresee makes [Plan] include the warnings of the replay, as far as they can be predicted.
+	// Foresee makes [Plan] include the warnings and the losses of the replay, as far as they can be predicted.
 	Foresee bool
 	// Progress is called periodically with the bytes done and the total of the phase "check" or "replay".
 	Progress func(phase string, done, total int64)

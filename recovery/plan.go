@@ -135,12 +135,13 @@ func (p *planner) planDerived() error {
 	return p.log.keepPlaceOfHead()
 }
 
-// predictWarnings adds the warnings of the replay, as far as they can be predicted.
+// predictWarnings adds the warnings and the losses of the replay, as far as they can be predicted.
 func (p *planner) predictWarnings(ctx context.Context) error {
 	if p.d.Refused != nil || p.d.Trusted || p.d.dropDerived || p.w == nil {
 		return nil
 	}
 	p.queues.predictWarnings()
+	p.queues.predictLost()
 	return p.index.predictWarnings(ctx)
 }
 

@@ -78,6 +78,7 @@ func (p *queuePlanner) planQueues() error {
 		p.d.queues = append(p.d.queues, pl)
 	}
 	p.d.lacksUnits = p.firstLacking()
+	p.d.LackedUnits = p.d.lacksUnits < p.d.LogEnd
 	p.trackAddedUnits()
 	p.warnOfGuessedLevels()
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -165,7 +166,7 @@ func (p *queuePlanner) findLostIn(pl queuePlan, g Gap) error {
 	to := next - 1
 	from, next = skipFillers(q, from, end), skipFillers(q, next, end)
 	lost := Lost{Topic: q.Topic(), QueueID: q.ID(), From: from, To: to, NextReadable: next}
-	if g.To-g.From < p.Log.SegmentSize() {
+	if p.d.inDamage(g.From) {
 		p.d.Lost = append(p.d.Lost, withoutFillers(q, lost)...)
 	} else { // every opening reports a missing segment, and must not read all its units
 		p.d.Lost = append(p.d.Lost, lost)
@@ -174,6 +175,38 @@ func (p *queuePlanner) findLostIn(pl queuePlan, g Gap) error {
 		"%s between %d and %d; the next one that can be read is %d",
 		rangeWithVerb("queue offset", from, to, "is lost: its record was", "are lost: their records were"), g.From, g.To, next)})
 	return nil
+}
+
+// predictLost lists the queue offsets that the replay will pass over, because both their records and their units are lost.
+func (p *queuePlanner) predictLost() {
+	ends := make(map[*consumequeue.Queue]int64, len(p.d.queues))
+	for _, pl := range p.d.queues {
+		ends[pl.queue] = pl.end
+	}
+	for _, k := range p.w.sortedQueues() {
+		if consumequeue.CheckName(k.Topic, k.ID) != nil {
+			continue // in no queue
+		}
+		q, sp := p.Queues.Lookup(k.Topic, k.ID), p.w.queues[k]
+		end, runs := ends[q], sp.missing
+		if p.continuesAfterGap(q, end, sp) {
+			runs = slices.Concat([][2]int64{{end, sp.first}}, runs)
+		}
+		for _, run := range runs {
+			if from := max(run[0], end); from < run[1] {
+				p.d.trackSkipped(Lost{Topic: k.Topic, QueueID: k.ID, From: from, To: run[1] - 1, NextReadable: run[1]})
+			}
+		}
+	}
+}
+
+// continuesAfterGap reports whether a queue keeps units up to end, and its first walked record has a later, plausible queue offset.
+func (p *queuePlanner) continuesAfterGap(q *consumequeue.Queue, end int64, sp *span) bool {
+	if q == nil || sp.first <= end {
+		return false
+	}
+	u, err := q.Get(end - 1)
+	return err == nil && derive.FillerRunFits(sp.first-end, u.PhysicalOffset, sp.firstPhysical)
 }
 
 // skipFillers returns the first queue offset in [at, end) whose unit is not a filler, or end.

@@ -216,7 +216,8 @@ func (w *walk) merge(p *segmentScan) {
 }
 
 // skipDamage records the damage up to the next good record or the end of the segment, and returns where the walk
-// continues. It returns false if the damage is not to be skipped.
+// continues. It returns false if the damage is not to be skipped. Damage that goes on in the next segment stops the walk
+// again there, so each segment gets a range of its own.
 func (w *walk) skipDamage(s mappedfile.SegmentInfo) (int64, bool) {
 	if !w.skip || w.beyond.Records == 0 || !w.canSkip() {
 		return 0, false
@@ -224,15 +225,15 @@ func (w *walk) skipDamage(s mappedfile.SegmentInfo) (int64, bool) {
 	to := min(w.beyond.First, s.Start+w.log.SegmentSize())
 	why := w.stop.(*mappedfile.CorruptError) //nolint:errorlint // the walk creates it unwrapped
 	w.damaged = append(w.damaged, damagedRange{w.end, to, why, w.lastTime})
-	next := w.beyond.First
 	w.beyond, w.stop = Beyond{}, nil
-	return next, true
+	return to, true
 }
 
 // canSkip reports whether a blank or a filler record fits the damage at the end of the walk.
 func (w *walk) canSkip() bool {
 	size := w.log.SegmentSize()
-	return w.beyond.First > w.end-w.end%size+size || w.beyond.First-w.end >= commitlog.MinRecordSize
+	reachesSegmentEnd := w.beyond.First >= w.end-w.end%size+size
+	return reachesSegmentEnd || w.beyond.First-w.end >= commitlog.MinRecordSize
 }
 
 // sortedQueues returns the walked queues, sorted by topic and id.

@@ -154,6 +154,7 @@ type Report struct {
 	CutBytes    int64  // from TruncatedAt to the last nonzero byte
 	Gaps        []Gap
 	Lost        []Lost
+	LackedUnits bool // the queues lacked units of walked records, so they may not show all lost messages
 	Warnings    []Warning
 	Planning    time.Duration // walk and decision
 	Replaying   time.Duration // cuts and replay

@@ -54,6 +54,9 @@ func Run(ctx context.Context, p *Parts, o *Options) (*Report, *Dispatcher, error
 	if failed && !d.Trusted {
 		_ = r.withdrawCheckpoint() // the first failure is reported
 	}
+	if errors.Is(err, mappedfile.ErrCorrupt) { // callers know this error from planning, which changes nothing
+		err = fmt.Errorf("recovery stopped halfway, and has changed the store: %w", err)
+	}
 	d.Replaying = time.Since(began)
 	return &d.Report, live, err
 }
@@ -348,9 +351,10 @@ func (r *runner) fillDamage() error {
 	}
 	for _, h := range r.d.damaged {
 		segmentEnd := h.from - h.from%r.Log.SegmentSize() + r.Log.SegmentSize()
-		b := Fillers(h.from, h.to, h.timeBefore)
-		if h.to == segmentEnd {
-			b = nil
+		var b []byte
+		if h.to < segmentEnd {
+			b = Fillers(h.from, h.to, h.timeBefore)
+		} else {
 			// A blank alone would leave a batch that looks unfinished. A filler breaks it.
 			if to := h.to - commitlog.BlankSize; to-h.from >= commitlog.MinRecordSize && max(r.d.lastHead, r.headBefore(h.from)) >= 0 {
 				b = Fillers(h.from, min(to, h.from+fillerBody), h.timeBefore)

@@ -7,14 +7,14 @@ import (
 	"github.com/rocketstore/rocketstore/consumequeue"
 )
 
-// trackSkipped reports queue offsets that the replay found neither in the log nor in their queue. They count as lost if
+// trackSkipped reports queue offsets that are neither in the log nor in their queue. They count as lost if
 // damage was skipped. Otherwise an earlier repair has reported them, or they never had a message.
-func (r *runner) trackSkipped(l Lost) {
+func (d *Decision) trackSkipped(l Lost) {
 	known := func(k Lost) bool {
 		return k.Topic == l.Topic && k.QueueID == l.QueueID && k.From <= l.To && l.From <= k.To
 	}
-	if len(r.d.damaged) > 0 && !slices.ContainsFunc(r.d.Lost, known) {
-		r.d.Lost = append(r.d.Lost, l)
+	if len(d.damaged) > 0 && !slices.ContainsFunc(d.Lost, known) {
+		d.Lost = append(d.Lost, l)
 	}
 }
 

@@ -55,7 +55,7 @@ func (r *runner) newQueueSink() *queueSink {
 	}
 	return &queueSink{
 		table: r.Queues, derive: r.Derive, durable: r.d.replayFrom, warn: r.warn, belongs: isRight,
-		ext: &derive.Extensions{FS: r.FS}, recreated: r.d.recreated, skipped: r.trackSkipped, rewrote: r.trackChanged,
+		ext: &derive.Extensions{FS: r.FS}, recreated: r.d.recreated, skipped: r.d.trackSkipped, rewrote: r.trackChanged,
 	}
 }
 

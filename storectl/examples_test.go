@@ -17,7 +17,7 @@ import (
 
 // examplePreparations lists, by verb, the commands that an operator has run before its examples.
 var examplePreparations = map[string][]string{
-	"diff":          {"snapshot store --to copy"},
+	"diff":          {"snapshot store --to copy", "export store -t Orders > orders.jsonl", "import partial orders.jsonl"},
 	"swap":          {"rebuild store --to rebuilt"},
 	"import":        {"export store -t Orders > orders.jsonl"},
 	"restore":       {"backup store s3://archive/shop"},
@@ -81,7 +81,11 @@ func (s *scene) runExample(command string) {
 	if runsUntilInterrupted(args) {
 		stdout = io.MultiWriter(out, interrupter(cancel))
 	}
-	require.Equal(s.t, cli.StatusFine, run(ctx, args, stdout, errOut), "%s\n%s%s", command, out, errOut)
+	status := cli.StatusFine
+	if args[0] == "diff" && slices.Contains(args, "--export") { // only stores that differ give a result
+		status = cli.StatusFindings
+	}
+	require.Equal(s.t, status, run(ctx, args, stdout, errOut), "%s\n%s%s", command, out, errOut)
 	result := out.String()
 	if at := max(slices.Index(args, "-o"), slices.Index(args, "--save-workload")); at >= 0 {
 		text, err := os.ReadFile(args[at+1])

@@ -50,8 +50,8 @@ type Options struct {
 	MaxUnmatched int
 }
 
-// Run compares the messages that two stores serve. It leaves out damaged records, removed messages, and the records that rocketstore
-// adds for its own use.
+// Run compares the messages that two stores serve. It leaves out damaged records, the fillers that replace them, removed messages,
+// and the records that rocketstore adds for its own use.
 func Run(ctx context.Context, first, second Store, o Options) (summaries [2]Summary, err error) {
 	o.MaxUnmatched = cmp.Or(o.MaxUnmatched, 1<<20)
 	c := &comparison{Options: o}

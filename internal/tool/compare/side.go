@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -96,7 +97,8 @@ func (s *side) walk(ctx context.Context) iter.Seq2[entry, error] {
 
 func (s *side) yieldMessages(ctx context.Context, f *inspect.Filter, r *inspect.LogRecord, yield func(entry, error) bool) bool {
 	s.surveyRecord(r)
-	if names.Added(string(r.Topic)) || s.deleted(ctx, &r.Record) || transfer.IsGone(s.Removals.RemovalOf, &r.Record, s.chosen.Topics) {
+	isOwn := names.Added(string(r.Topic)) || derive.StandsForLoss(&r.Record)
+	if isOwn || s.deleted(ctx, &r.Record) || transfer.IsGone(s.Removals.RemovalOf, &r.Record, s.chosen.Topics) {
 		return true
 	}
 	if !r.SysFlag.Has(message.FlagInnerBatch) {

@@ -34,6 +34,8 @@ type Outcome struct {
 	NextStateTableIndex *int64               `json:"nextStateTableIndex,omitempty"` // 3.1
 	RedoLogUnits        *int64               `json:"redoLogUnits,omitempty"`        // 3.1
 	Error               *WarningRow          `json:"error"`
+
+	lackedUnits bool
 }
 
 // QueueRow holds the bounds of a queue.
@@ -62,7 +64,7 @@ func Recover(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options
 func (out *Outcome) report(r *recovery.Report, store remedy.Store) {
 	out.Unclean, out.Start, out.Reason = r.Unclean, r.Start, r.Reason
 	out.LogStart, out.LogEnd, out.CutBytes, out.Replayed = r.LogStart, r.LogEnd, r.CutBytes, r.Dispatched
-	out.Believed = unseen(r)
+	out.Believed, out.lackedUnits = unseen(r), r.LackedUnits
 	if r.TruncatedAt >= 0 {
 		out.TruncatedAt = &r.TruncatedAt
 	}
@@ -136,11 +138,11 @@ func PrintOutcome(a *cli.App, out *Outcome) {
 		a.Labeled("messages", "%d", *out.Messages)
 	}
 	a.Labeled("open", "%d transactions", len(out.OpenTransactions))
-	defer PrintLost(a, "lost", out.Lost)
+	defer printLosses(a, out.Lost, out.Believed, out.lackedUnits)
 	if len(out.Queues) <= screenLines {
-		printLosses(a, nil, out.Warnings)
+		printWarnings(a, out.Warnings)
 	} else {
-		defer printLosses(a, nil, out.Warnings)
+		defer printWarnings(a, out.Warnings)
 	}
 	for _, name := range slices.Sorted(maps.Keys(out.Queues)) {
 		q := out.Queues[name]

@@ -25,6 +25,8 @@ type Plan struct {
 	Warnings    []WarningRow `json:"warnings"`
 	EstimateMs  int64        `json:"estimateMs"` // how long opening takes
 	Error       *WarningRow  `json:"error"`
+
+	lackedUnits bool
 }
 
 // ChangeRow is a file that opening would change.
@@ -43,7 +45,7 @@ func PlanOf(a *cli.App, d *recovery.Decision, changes []recovery.Change, err err
 	var out Outcome
 	out.report(&d.Report, a.Store())
 	p.Unclean, p.Start, p.Reason, p.LogStart, p.LogEnd = d.Unclean, d.Start, d.Reason, d.LogStart, d.LogEnd
-	p.Believed = unseen(&d.Report)
+	p.Believed, p.lackedUnits = unseen(&d.Report), d.LackedUnits
 	p.Records, p.Lost, p.Warnings = d.Records, out.Lost, append(p.Warnings, out.Warnings...)
 	if d.Refused != nil { // nothing is cut or changed
 		p.Open, p.Error = "refuse", Refusal(a, d.Refused)
@@ -91,7 +93,8 @@ func PrintPlan(a *cli.App, p *Plan) {
 	for _, c := range p.Changes {
 		a.Labeled("change", "%s: %s", c.File, c.What)
 	}
-	printLosses(a, p.Lost, p.Warnings)
+	printLosses(a, p.Lost, p.Believed, p.lackedUnits)
+	printWarnings(a, p.Warnings)
 	if p.Error != nil {
 		a.Labeled("refused", "%s", p.Error.Text)
 		return

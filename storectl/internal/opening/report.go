@@ -113,6 +113,10 @@ func PrintLost(a *cli.App, label string, lost []LostRow) {
 
 // PrintTotal prints how many messages the ranges hold, as check counts them. A single message needs no sum.
 func PrintTotal(a *cli.App, label string, lost []LostRow) {
+	printSum(a, label, lost, "%d messages in all")
+}
+
+func printSum(a *cli.App, label string, lost []LostRow, format string) {
 	total := int64(0)
 	for _, l := range lost {
 		if names.CountsInTotal(l.Topic) {
@@ -120,7 +124,7 @@ func PrintTotal(a *cli.App, label string, lost []LostRow) {
 		}
 	}
 	if total > 1 {
-		a.Labeled(label, "%d messages in all", total)
+		a.Labeled(label, format, total)
 	}
 }
 
@@ -132,9 +136,21 @@ func OffsetsOf(from, to int64) string {
 	return fmt.Sprintf("queue offsets %d to %d", from, to)
 }
 
-func printLosses(a *cli.App, lost []LostRow, warnings []WarningRow) {
+// printLosses prints what an opening loses, and the sum. The sum is complete only if the opening has read the whole log,
+// and the queues had all their units.
+func printLosses(a *cli.App, lost []LostRow, unread int64, lackedUnits bool) {
 	PrintLost(a, "lost", lost)
-	PrintTotal(a, "lost", lost)
+	switch {
+	case unread > 0:
+		printSum(a, "lost", lost, "at least %d messages; the believed part of the log may hide more")
+	case lackedUnits:
+		printSum(a, "lost", lost, "at least %d messages; the queues lacked units, so they may not show all")
+	default:
+		PrintTotal(a, "lost", lost)
+	}
+}
+
+func printWarnings(a *cli.App, warnings []WarningRow) {
 	for _, w := range warnings {
 		a.Labeled("warning", "%s: %s: offset %d: %s", w.Kind, w.File, w.Offset, w.Text)
 	}
