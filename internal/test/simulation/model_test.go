@@ -414,6 +414,7 @@ func (m *model) openTransactions() (open []*record) {
 		case topic == names.HalfTopic:
 			halves[strconv.FormatInt(r.QueueOffset, 10)] = number
 		case topic == names.GiveUpTopic && namesTransaction(r):
+		case topic == names.GiveUpTopic && len(open) > 0 && open[0].Flag == number && open[0].PhysicalOffset == r.PreparedTransactionOffset:
 		case r.SysFlag.Transaction() == 0:
 			continue
 		}
