@@ -32,6 +32,7 @@ no message bodies. The exit status is the same as for check.`,
 				}
 				if len(data.Findings) > 0 {
 					a.Raise(cli.StatusFindings)
+					a.Remark("the store is not healthy, and the page says why; its first finding is " + data.Findings[0].String())
 				}
 				for _, text := range data.Errors {
 					a.Trouble(errors.New(text))
