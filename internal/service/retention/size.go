@@ -118,7 +118,11 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	}
 	// Only dispatched segments can be deleted. A stalled dispatch must not prevent making room.
 	last := r.lastSegment()
-	_ = r.engine.Dispatch.WaitAllowed(ctx, last)
+	upTo := last
+	if r.passesStop() { // the newest records may end a transaction that keeps the oldest segment
+		upTo = r.files.Log.Queue().Written()
+	}
+	_ = r.engine.Dispatch.WaitAllowed(ctx, upTo)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
