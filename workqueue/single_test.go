@@ -211,6 +211,19 @@ func TestSingleLettersAndARedriveOfAllAgree(t *testing.T) {
 	})
 }
 
+func TestARewoundJobWaitsForTheWorkerOfItsCancelledAttempt(t *testing.T) {
+	inBothKinds(t, func(r *rig) {
+		r.start()
+		r.putKeyed("a1", "a2")
+		job := r.expect("a1", 1)
+		r.ok(r.queue.Cancel(r.ctx, job.ID()))
+		r.ok(r.group().Reset(r.ctx, topic, time.Time{}))
+		require.Empty(r, r.receive(1))
+		require.ErrorIs(r, job.Ack(r.ctx), workqueue.ErrExpired)
+		require.Equal(r, []string{"a1", "a2"}, r.drain())
+	})
+}
+
 func TestTheKeyOfACancelledJobIsFreeWhenItsWorkerAnswersOrItsTimeEnds(t *testing.T) {
 	for name, end := range map[string]func(*rig, *workqueue.Job){
 		"Ack":   func(r *rig, job *workqueue.Job) { require.ErrorIs(r, job.Ack(r.ctx), workqueue.ErrExpired) },

@@ -82,7 +82,7 @@ func requireCheckNamesTheLoss(t *testing.T, subject *agreement.Subject, before, 
 	var missed, destroyed []string
 	for name, list := range before {
 		queue, ok := strings.CutPrefix(name, "messages ")
-		for _, m := range strings.Fields(list) {
+		for m := range strings.FieldsSeq(list) {
 			offset, _, _ := strings.Cut(m, ":")
 			if ok && !slices.Contains(strings.Fields(after[name]), m) {
 				missed = append(missed, queue+" "+offset)

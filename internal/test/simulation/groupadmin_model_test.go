@@ -79,7 +79,7 @@ func (m *model) move(c *crew, s *groupChange) {
 		case replays:
 			unsure := !s.sure || m.segmentAt(j.PhysicalOffset).bytes != nil // if its deletion came first, its retry stays
 			*j = job{record: j.record, earlier: was, changedAt: j.changedAt, excused: j.excused, repeats: j.repeats || unsure && j.touched()}
-			j.replayed = s.end
+			j.replayed, j.keyTakenUntil = s.end, was.keyTakenUntil // the worker of a cancelled job may still run
 			if mayStayCancelled := was.cancelledUnread && s.kind == popstate.MarkMoved; mayStayCancelled {
 				j.cancelledUnread, j.mayBeAcked = true, true
 			}
@@ -111,6 +111,7 @@ func (m *model) redrive(c *crew, s *groupChange, records []*record) {
 			record: j.record, earlier: was, changedAt: j.changedAt, excused: j.excused, repeats: j.repeats || twice,
 			handouts: max(1, j.handouts), taken: fact(s.end), current: fact(s.end), latest: j.latest, redrivenAt: r.PhysicalOffset,
 		}
+		j.keyTakenUntil = was.keyTakenUntil
 		letters = slices.Delete(letters, i, i+1)
 	}
 }
