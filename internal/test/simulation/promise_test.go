@@ -34,10 +34,7 @@ func (w *world) checkPromise() {
 // owesRoom reports whether the conditions of the promise hold, and nothing new since the last step may have broken them meanwhile.
 func (w *world) owesRoom() bool {
 	rules, m := &w.opts.Retention, w.model
-	if rules.MaxDisk == 0 || w.store == nil || w.opts.HoldDelayed || !w.unharmed() || w.disk.space().inLife > plenty || m.skipped {
-		return false
-	}
-	if rules.RefuseWhenFull && (rules.MaxBytes > 0 || w.hasGroups()) {
+	if !w.optionsPromiseRoom() || !w.unharmed() || w.disk.space().inLife > plenty || m.skipped {
 		return false
 	}
 	held := len(m.openTransactions())+len(m.waitingDelays()) > 0
@@ -60,6 +57,16 @@ func (w *world) owesRoom() bool {
 	usage := w.usage()
 	files := usage[layout.Queues] + usage[layout.Compaction] + usage[layout.Config] + usage[layout.LostAndFound]
 	return !held && 3*(w.liveBytes()+passing+files) <= rules.MaxDisk
+}
+
+// optionsPromiseRoom reports whether the open store has options under which the promise holds. One step may open it with several.
+func (w *world) optionsPromiseRoom() bool {
+	rules := &w.opts.Retention
+	if rules.MaxDisk == 0 || w.store == nil || w.opts.HoldDelayed {
+		return false
+	}
+	hasBackPressure := rules.RefuseWhenFull && (rules.MaxBytes > 0 || w.hasGroups())
+	return !hasBackPressure
 }
 
 // hasGroups reports whether a consumer group has an offset.

@@ -290,7 +290,9 @@ func (w *world) lacksRoom(what string, err error) bool {
 	case !errors.Is(err, rocketstore.ErrDiskFull) || r.strict:
 		return false
 	case errors.Is(err, change.ErrLimit):
-		w.promise.refusal = err
+		if w.optionsPromiseRoom() {
+			w.promise.refusal = err
+		}
 		return need == noPuts && w.isNearLimit(what)
 	case w.group != nil: // the group writes the log and the tables, and has no reserve
 		return r.inLife >= noPuts
