@@ -258,7 +258,7 @@ func (w *world) fillsMaxBytes(health error) bool {
 	if !rules.RefuseWhenFull || rules.MaxBytes == 0 || !errors.Is(health, change.ErrLimit) {
 		return false
 	}
-	limit := max(rules.MaxBytes, 2*w.shape.SegmentSize)
+	limit := max(rules.MaxBytes, 2*w.shape.SegmentSize) - w.shape.SegmentSize/2 // puts stop that much earlier
 	return 3*w.liveBytes() > 2*limit && strings.Contains(health.Error(), "still owes")
 }
 
