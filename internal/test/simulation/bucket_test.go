@@ -105,8 +105,8 @@ func (w *world) flush() bool {
 	start, end := w.model.start, w.model.end
 	err := b.backup.Flush(w.ctx)
 	startsInCut := slices.ContainsFunc(b.cuts, func(cut [2]int64) bool { return cut[0] <= start && start < cut[1] })
-	if errors.Is(err, continuous.ErrOtherStore) && startsInCut && b.pressed && !b.emptied {
-		w.say("no record from before the cut is left, so the operator allows a new history")
+	if errors.Is(err, continuous.ErrOtherStore) && (startsInCut || w.bucketHasOnlyDropped()) && b.pressed && !b.emptied {
+		w.say("nothing of the backup is left in the store, so the operator allows a new history")
 		b.emptied = true
 		w.stop(alive)
 		w.open()
@@ -124,6 +124,12 @@ func (w *world) flush() bool {
 		fail("retention has not waited for the upload: %s", status.Warning)
 	}
 	return w.healthy() && start == w.model.start && end == w.model.end && len(w.model.live()) > 0
+}
+
+// bucketHasOnlyDropped reports whether all records in the bucket have expired, and their queues were dropped.
+func (w *world) bucketHasOnlyDropped() bool {
+	m, end := w.model, history.Newest(must(history.List(w.ctx, w.offsite.bucket.Clone(), nil)).Packs).To
+	return end <= m.start && !slices.ContainsFunc(m.log, func(r *record) bool { return r.PhysicalOffset < end && !m.drops.has(r) })
 }
 
 // restore checks that the bucket gives the present store, and still has the log of the last restore.

@@ -262,6 +262,17 @@ func (w *world) fillsMaxBytes(health error) bool {
 	return 3*w.liveBytes() > 2*limit && strings.Contains(health.Error(), "still owes")
 }
 
+// fillsMaxDisk reports whether puts are refused because the other files leave timers and jobs no room to move. The promise of MaxDisk
+// does not hold then.
+func (w *world) fillsMaxDisk(why string) bool {
+	limit, live := w.opts.Retention.MaxDisk, w.liveBytes()
+	if limit == 0 || live == 0 || w.owesRoom() || !strings.Contains(why, "still owes") {
+		return false
+	}
+	others := w.taken() - w.usage()[layout.CommitLog]
+	return others+w.newQueueBytes()+3*live+2*w.shape.SegmentSize > limit
+}
+
 // followAdvice gives more room to such a store. Nothing else may be stuck.
 func (w *world) followAdvice(why string, pending int64) {
 	r, health := w.disk.space(), w.store.Err()
@@ -271,7 +282,7 @@ func (w *world) followAdvice(why string, pending int64) {
 		w.ok("SetRetention", w.store.SetRetention(w.ctx, w.opts.Retention))
 		return
 	}
-	if !w.hasTooMuchPending(pending) {
+	if !w.hasTooMuchPending(pending) && !w.fillsMaxDisk(why) {
 		fail("the store is stuck: %s\nErr: %v\nit has %d bytes pending, has the log from %d to %d, and %v", why, health, pending, w.model.start, w.model.end, w.usage())
 	}
 	w.say("the store has %d bytes pending, and gets more room", pending)

@@ -309,12 +309,15 @@ func (w *world) isNearLimit(what string) bool {
 	const page = mappedfile.PageSize
 	rules, segment := &w.opts.Retention, (w.shape.SegmentSize+page-1)/page*page
 	nearMaxBytes := rules.RefuseWhenFull && rules.MaxBytes > 0
-	newQueue := w.shape.QueueSegmentSize + 3*page // the store keeps room for its file and two folders
-	if what == "Batch.Commit" {                   // it may begin several
+	newQueue := w.newQueueBytes()
+	if what == "Batch.Commit" { // it may begin several
 		newQueue *= 4
 	}
 	return nearMaxBytes || rules.MaxDisk > 0 && w.disk.space().peak+4*segment+newQueue+rules.MaxDisk/32 > rules.MaxDisk
 }
+
+// newQueueBytes returns the room that MaxDisk keeps for the file and the two folders of a new queue.
+func (w *world) newQueueBytes() int64 { return w.shape.QueueSegmentSize + 3*mappedfile.PageSize }
 
 // taken returns the bytes of the blocks of all files.
 func (w *world) taken() int64 { return w.disk.space().files.Used() }

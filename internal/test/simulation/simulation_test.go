@@ -277,6 +277,7 @@ var rareMeetings = map[uint64]string{
 	33070524: "a rewind brings back a cancelled job whose worker still has its key",
 	33080557: "back pressure refuses a put, and the same step opens the store without it",
 	33090762: "three timers take two of the three segments of MaxBytes",
+	33091051: "force deletes the log of a dropped queue, which is all that the backup has",
 	33321785: "a power cut takes some fillers of a gap, and leaves the plain ones after them",
 	38132247: "a member's disk fills between a commit and its op message",
 	50250071: "a reset to the end, and a Truncate that fails before it cuts",
