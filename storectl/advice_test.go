@@ -236,6 +236,7 @@ func TestEveryQuotedCommandIsComplete(t *testing.T) {
 		require.Empty(t, inError.FindString(ofStores), "%s: use remedy.Errorf and remedy.Run, or DIR stays in the message", source)
 		for _, m := range onStore.FindAllStringSubmatch(value.ReplaceAllStringFunc(string(text), spell), -1) {
 			program := &cobra.Command{}
+			program.PersistentFlags().Bool("json", false, "")
 			for _, g := range sections(cli.New(io.Discard, io.Discard)) {
 				program.AddCommand(g.verbs...)
 			}

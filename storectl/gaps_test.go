@@ -94,6 +94,8 @@ func TestRepairsEndWithTheLostMessages(t *testing.T) {
 			}
 			require.ElementsMatch(t, missingMessages(t, had, s), listedMessages(out.Lost))
 			lines := strings.Split(strings.TrimSpace(text), "\n")
+			require.Regexp(t, `^(lost|would lose) +(at least )?\d+ messages`, lines[len(lines)-1])
+			lines = lines[:len(lines)-1]
 			for i, line := range lines[len(lines)-len(out.Lost):] {
 				l := out.Lost[i]
 				offsets := "queue offsets " + itoa(l.FromOffset) + " to " + itoa(l.ToOffset)

@@ -101,7 +101,7 @@ func TestEveryVerbSaysThatTheLogIsMissing(t *testing.T) {
 		if name != "broken link" {
 			_, out, _ := call(t, "check", dir)
 			require.Regexp(t, `(?m)^error: commitlog: .*empty commit log`, out)
-			require.Empty(t, commandsIn(t, out), "no repair helps")
+			require.Equal(t, [][]string{{"check", dir, "--json"}}, commandsIn(t, out), "no repair helps")
 		}
 	}
 }

@@ -86,6 +86,16 @@ func (c *queueChecker) showsDestroyed(u consumequeue.Unit) bool {
 	return !found || own.PhysicalOffset != u.PhysicalOffset
 }
 
+// hasFiller reports whether a suspect's queue has a filler at a queue offset. That message was given up earlier, or never existed.
+func (c *queueChecker) hasFiller(s suspect, offset int64) bool {
+	q := c.byTopic[s.Topic][s.QueueID]
+	if q == nil || offset >= q.end {
+		return false
+	}
+	u, found, _ := q.units.Unit(offset) // the scan has reported errors
+	return found && u.IsFiller()
+}
+
 // judgeSuspects counts the suspects that lie in damage for which the units do not account.
 func (c *queueChecker) judgeSuspects() {
 	damage := c.log.coverage()
@@ -95,6 +105,9 @@ func (c *queueChecker) judgeSuspects() {
 		}
 		part := c.loss.of(names.Queue{Topic: s.Topic, ID: s.QueueID})
 		for i := s.From; i < s.To; i++ {
+			if c.hasFiller(s, i) {
+				continue
+			}
 			isNew := part.addUnitless(i)
 			if isNew && s.Whole {
 				damage.add(s.After, int32(s.Before-s.After))
