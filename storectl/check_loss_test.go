@@ -169,13 +169,7 @@ func TestTheLossOfCheckIsWhatConsumersMissAfterTheRepair(t *testing.T) {
 }
 
 // zeroMiddle destroys GoldenNormal/0 9 to 18 and GoldenNormal/1 15 to 27 in the clean store of 5.3.
-func zeroMiddle(h *planted.Harm) { zero(h, planted.Log0, 1<<16, 1<<16) }
-
-func zero(h *planted.Harm, file string, at, bytes int) {
-	content := []byte(h.Read(file))
-	clear(content[at : at+bytes])
-	h.Write(file, string(content))
-}
+func zeroMiddle(h *planted.Harm) { h.Zero(planted.Log0, 1<<16, 1<<16) }
 
 const store53 = "rocketmq-5.3.3/clean"
 
@@ -224,10 +218,10 @@ func TestCheckBeginsWithTheVerdictAndTheLoss(t *testing.T) {
 		"the index is gone": {planted.Store49, func(h *planted.Harm) { h.Remove("index") }, cli.StatusFindings, []string{
 			`not healthy: \d+ messages are not reachable by key, and none is destroyed`, "not indexed .*", " +topic GoldenNormal: 170",
 		}},
-		"the last record of 3.1 is a rollback": {"rocketmq-3.1.4/clean", func(h *planted.Harm) { zero(h, planted.Log1, 15955, 100) }, cli.StatusFindings, []string{
+		"the last record of 3.1 is a rollback": {"rocketmq-3.1.4/clean", func(h *planted.Harm) { h.Zero(planted.Log1, 15955, 100) }, cli.StatusFindings, []string{
 			"not healthy: messages may be lost", "unknown .*", "to do: +1. keep this result.*",
 		}},
-		"delayed messages": {planted.Store49, func(h *planted.Harm) { zero(h, planted.Log2, 0, 12288) }, cli.StatusFindings, []string{
+		"delayed messages": {planted.Store49, func(h *planted.Harm) { h.Zero(planted.Log2, 0, 12288) }, cli.StatusFindings, []string{
 			"(?s:.*)topic SCHEDULE_TOPIC_XXXX: .*meant for other topics.*",
 		}},
 		"the offsets are gone": {planted.Store49, func(h *planted.Harm) {
@@ -258,7 +252,7 @@ func TestRepairAndPlanCountAsCheckDoes(t *testing.T) {
 	require.Contains(t, mustWork(t, "repair", dir, "skip", "--dry-run"), " 23 messages in all")
 	planted.New(t, dir).Remove("consumequeue")
 	require.Contains(t, mustWork(t, "repair", dir, "skip", "--dry-run"), " 23 messages in all")
-	dir = plantedStore(t, "rocketmq-5.3.3/abort", func(h *planted.Harm) { zero(h, planted.Log2, 119760, 100) }) // only in its properties
+	dir = plantedStore(t, "rocketmq-5.3.3/abort", func(h *planted.Harm) { h.Zero(planted.Log2, 119760, 100) }) // only in its properties
 	require.Equal(t, 1, strings.Count(mustWork(t, "repair", dir, "skip", "--dry-run"), "would lose"))
 	dir = plantedStore(t, planted.Store49, func(h *planted.Harm) { h.Remove(planted.Log2) })
 	require.Contains(t, mustWork(t, "plan", dir, "--on-damage", "skip"), " 85 messages in all")

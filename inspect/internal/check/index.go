@@ -246,7 +246,7 @@ func (c *indexChecker) compare(r *read.LogRecord, i *indexItem) {
 		if len(c.want) > 0 {
 			f.Expected, hash = hashText(c.want[0]), c.want[0]
 			c.want = slices.Delete(c.want, 0, 1)
-			c.loss.countNotIndexed(map[string]int64{string(r.Topic): 1})
+			c.loss.notIndexed[string(r.Topic)]++
 		}
 		c.out.report(f)
 	}

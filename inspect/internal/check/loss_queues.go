@@ -96,8 +96,8 @@ func (c *queueChecker) hasFiller(s suspect, offset int64) bool {
 	return found && u.IsFiller()
 }
 
-// judgeSuspects counts the suspects that lie in damage for which the units do not account.
-func (c *queueChecker) judgeSuspects() {
+// countSuspects counts the suspects that lie in damage for which the units do not account.
+func (c *queueChecker) countSuspects() {
 	damage := c.log.coverage()
 	for _, s := range c.loss.suspects {
 		if unexplained, doubtful := damage.open(s.After, s.Before); unexplained+doubtful == 0 {

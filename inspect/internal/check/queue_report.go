@@ -30,7 +30,7 @@ func (c *queueChecker) finish(ctx context.Context) error {
 			}
 		}
 	}
-	c.judgeSuspects()
+	c.countSuspects()
 	return nil
 }
 
@@ -183,14 +183,12 @@ func (c *queueChecker) checkUnmatched(q *checkedQueue, index int64, u consumeque
 		return nil // its record was removed
 	}
 	owned, err := c.belongs(q, index, u)
-	if owned && (c.log.hides(u.PhysicalOffset) || c.log.inDamage(u.PhysicalOffset)) { // the record only looks whole
-		owned = false
-	}
 	switch {
-	case err != nil || owned: // written meanwhile, or dropped from found at maxRuns
-	case c.log.inDamage(u.PhysicalOffset):
+	case err != nil:
+	case c.log.inDamage(u.PhysicalOffset): // even if the record looks whole
 		c.countDestroyed(q.name(), index, index+1, u)
 		at(finding.UnitOfDamage, finding.Info, fmt.Sprintf("points to %d, where the log is damaged", u.PhysicalOffset))
+	case owned && !c.log.hides(u.PhysicalOffset): // written meanwhile, or dropped from found at maxRuns
 	case u.PhysicalOffset >= c.log.stats.LogEnd:
 		c.countDestroyed(q.name(), index, index+1, u)
 		at(finding.UnitBeyond, finding.Warning, fmt.Sprintf("points to %d, but the log ends at %d", u.PhysicalOffset, c.log.stats.LogEnd))
