@@ -11,6 +11,7 @@ import "github.com/rocketstore/rocketstore/internal/backup/bucket"
 // Its methods:
 //
 //	// Put stores an object, whole or not at all. It is durable when Put returns nil. Put does not keep data.
+//	// It replaces an object of the same name.
 //	Put(ctx context.Context, name string, data []byte) error
 //	// Get returns exactly n bytes from position at, or all the rest if n is negative. The caller owns them.
 //	// The error matches [fs.ErrNotExist] for a missing object, and [ErrShort] if the object ends too early.

@@ -14,6 +14,8 @@ import (
 	"unicode"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 )
 
 // refusal is an error whose text is safe to show.
@@ -32,6 +34,8 @@ var (
 	errLength  = &refusal{"the answer has no length, or one above 1 GiB", fs.ErrInvalid}
 	errPages   = &refusal{"the listing is broken: a page is cut off, repeats an object or has a foreign one", nil}
 	errNoPage  = &refusal{"the answer is not a listing: check that the endpoint is the S3 port of the service", nil}
+
+	errBareNotFound = &refusal{"the answer is a 404 without an error code of S3: check the endpoint, the bucket's name and any proxy", fs.ErrInvalid}
 )
 
 // explain names the request and its cause. It never passes on the text of the client or the service, because those
@@ -82,15 +86,15 @@ func refusalOf(answer minio.ErrorResponse) *refusal {
 	switch {
 	case status == 0: // the client has rejected the answer
 		return &refusal{"the service's answer is incomplete", nil}
-	case code == minio.NoSuchKey:
+	case code == minio.NoSuchKey && status == http.StatusNotFound:
 		return &refusal{"the object does not exist", fs.ErrNotExist}
 	case code == minio.NoSuchBucket:
 		return &refusal{"the bucket does not exist: create it, or correct its name or the endpoint", fs.ErrInvalid}
 	case code == "InvalidObjectState":
-		return &refusal{"the object is in an archive class: thaw it, and exempt the backup from lifecycle rules", fs.ErrPermission}
+		return &refusal{bucket.ErrFrozen.Error(), bucket.ErrFrozen}
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return &refusal{text + ": check the credentials, their rights and this machine's clock", fs.ErrPermission}
-	case status < http.StatusBadRequest || code == minio.AuthorizationHeaderMalformed || code == minio.InvalidRegion:
+	case status < http.StatusBadRequest || status == http.StatusNotFound || code == minio.AuthorizationHeaderMalformed || code == minio.InvalidRegion:
 		return &refusal{text + ": check the endpoint and the region", fs.ErrInvalid}
 	}
 	return &refusal{text, nil}

@@ -91,7 +91,7 @@ func (o *Options) client() (*minio.Core, error) {
 	if err != nil {
 		return nil, err
 	}
-	settings.Transport = pageChecker{transport}
+	settings.Transport = checker{transport}
 	client, err := minio.NewCore(u.Host, settings)
 	if err != nil {
 		return nil, errEndpoint

@@ -113,6 +113,7 @@ func TestAllBucketsKeepOneContract(t *testing.T) {
 				require.ElementsMatch(t, want, got)
 			}
 			lists("")
+			require.NoError(t, b.Put(ctx, "log/ab", []byte("is replaced")))
 			for range 2 {
 				require.NoError(t, b.Put(ctx, "log/ab", []byte("01234")))
 				require.NoError(t, b.Put(ctx, "file/empty", nil))
@@ -253,6 +254,41 @@ func TestErrorsNameTheObjectButNoEndpointOrCredentials(t *testing.T) {
 			require.NotRegexp(t, `hush|127\.0`, fmt.Sprintf("%+v %+v", err, b))
 		})
 	}
+}
+
+func TestOnlyNoSuchKeyMeansThatAnObjectIsMissing(t *testing.T) {
+	for body, want := range map[string]error{
+		"<Error><Code>NoSuchKey</Code></Error>":    fs.ErrNotExist,
+		"<Error><Code>NoSuchBucket</Code></Error>": fs.ErrInvalid,
+		"<Error><Code>NoRoute</Code></Error>":      fs.ErrInvalid,
+		"<html>Not Found</html>":                   fs.ErrInvalid,
+		"":                                         fs.ErrInvalid,
+	} {
+		b := serve(t, answer(404, body)).open(t, "s3://archive/p")
+		for _, n := range []int64{-1, 0, 1} {
+			_, err := b.Get(t.Context(), "log/a", 0, n)
+			require.ErrorIs(t, err, want, body)
+		}
+	}
+}
+
+func TestAFrozenObjectIsNamedByAListingAndByARead(t *testing.T) {
+	const page = `<ListBucketResult>
+		<Contents><Key>p/a</Key><StorageClass>GLACIER</StorageClass></Contents>
+		<Contents><Key>p/b</Key><StorageClass>GLACIER_IR</StorageClass></Contents>
+		<Contents><Key>p/c</Key><StorageClass>DEEP_ARCHIVE</StorageClass>
+			<RestoreStatus><IsRestoreInProgress>true</IsRestoreInProgress></RestoreStatus></Contents>
+		<Contents><Key>p/d</Key><StorageClass>GLACIER</StorageClass>
+			<RestoreStatus><IsRestoreInProgress>false</IsRestoreInProgress></RestoreStatus></Contents></ListBucketResult>`
+	var frozen []string
+	ctx := bucket.OnFrozen(t.Context(), func(name string) { frozen = append(frozen, name) })
+	all, err := list(ctx, bucket.Patient(serve(t, answer(200, page)).open(t, "s3://archive/p")), "")
+	require.NoError(t, err)
+	require.Len(t, all, 4)
+	require.Equal(t, []string{"a", "c"}, frozen)
+
+	_, err = serve(t, answer(403, "<Error><Code>InvalidObjectState</Code></Error>")).open(t, "s3://archive/p").Get(ctx, "a", 0, -1)
+	require.ErrorIs(t, err, bucket.ErrFrozen)
 }
 
 func TestTheEnvironmentFillsWhatOptionsLeaveOut(t *testing.T) {

@@ -1,8 +1,8 @@
 package s3
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -43,7 +43,7 @@ func (s *service) Put(ctx context.Context, name string, data []byte) error {
 	sum := md5.Sum(data)
 	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(data), int64(len(data)),
 		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true}) // else it sends chunks
-	if err != nil || s.proven.Load() {
+	if err != nil || s.proven.Load() || name == bucket.ClaimName { // another writer may replace the claim at any moment
 		return s.explain(ctx, "put", name, err)
 	}
 	if err = s.readBack(ctx, name, sum[:]); errors.Is(err, errAltered) { // a later run would trust its name
@@ -82,6 +82,10 @@ func (s *service) Get(ctx context.Context, name string, at, n int64) ([]byte, er
 	}
 	// HTTP has no empty range, so the size decides.
 	info, err := s.client.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
+	if minio.ToErrorResponse(err).StatusCode == http.StatusNotFound { // the answer to HEAD does not say what is missing
+		_, err = s.read(ctx, name, 0, 1)
+		err = cmp.Or(err, error(errBareNotFound))
+	}
 	if err != nil {
 		return nil, s.explain(ctx, "get", name, err)
 	}
@@ -125,8 +129,11 @@ func (s *service) List(ctx context.Context, prefix string) iter.Seq2[bucket.Obje
 	return func(yield func(bucket.Object, error) bool) {
 		fail := func(err error) { yield(bucket.Object{}, s.explain(ctx, "list", prefix, err)) }
 		seen := map[string]bool{}
-		o := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true, FetchOwner: new(false)}
+		o := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true, FetchOwner: new(false), WithRestoreStatus: true}
 		for info := range s.client.ListObjectsIter(ctx, s.bucket, o) {
+			if isFrozen(info) {
+				bucket.NoteFrozen(ctx, strings.TrimPrefix(info.Key, s.prefix))
+			}
 			switch {
 			case info.Err != nil:
 				fail(info.Err)
@@ -146,6 +153,13 @@ func (s *service) List(ctx context.Context, prefix string) iter.Seq2[bucket.Obje
 	}
 }
 
+// isFrozen reports whether a listed object must be thawed before a read.
+func isFrozen(info minio.ObjectInfo) bool {
+	archived := info.StorageClass == "GLACIER" || info.StorageClass == "DEEP_ARCHIVE"
+	thawed := info.Restore != nil && !info.Restore.OngoingRestore
+	return archived && !thawed
+}
+
 func (s *service) Delete(ctx context.Context, name string) error {
 	if err := bucket.CheckName(name); err != nil {
 		return err
@@ -155,25 +169,4 @@ func (s *service) Delete(ctx context.Context, name string) error {
 		return nil
 	}
 	return s.explain(ctx, "delete", name, err)
-}
-
-// pageChecker refuses an answer to a listing that is not a page. The client would read any XML or HTML as an empty last page.
-type pageChecker struct{ next http.RoundTripper }
-
-func (c pageChecker) RoundTrip(r *http.Request) (*http.Response, error) {
-	const maxPage = 16 << 20
-	answer, err := c.next.RoundTrip(r)
-	if err != nil || answer.StatusCode != http.StatusOK || !r.URL.Query().Has("list-type") {
-		return answer, err
-	}
-	page := bufio.NewReader(io.LimitReader(answer.Body, maxPage))
-	if start, _ := page.Peek(512); !bytes.Contains(start, []byte("<List")) { // services differ in the rest of the element's name
-		_ = answer.Body.Close()
-		return nil, errNoPage
-	}
-	answer.Body = struct {
-		io.Reader
-		io.Closer
-	}{page, answer.Body}
-	return answer, nil
 }
