@@ -70,6 +70,7 @@ func listOnce(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, 
 			return nil, err
 		}
 		switch name, err := keys.ParseName(o.Name); {
+		case o.Name == bucket.ClaimName: // it belongs to the uploaders, and holds nothing to restore
 		case errors.Is(err, pack.ErrName):
 			l.Foreign = append(l.Foreign, o.Name)
 		case err != nil:

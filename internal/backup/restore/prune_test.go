@@ -2,12 +2,14 @@ package restore_test
 
 import (
 	"context"
+	"io/fs"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 )
 
@@ -123,5 +125,22 @@ func TestOldStatesThinOutToOneAnHour(t *testing.T) {
 		require.Empty(t, s.prune(0, false).Deleted)
 		time.Sleep(24 * time.Hour)
 		require.Equal(t, []string{states[1], states[2], states[4]}, s.prune(0, false).Deleted)
+	})
+}
+
+func TestTheClaimIsNeitherForeignNorABackup(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.put("a")
+		s.upload()
+		require.NoError(t, s.bucket.Put(s.ctx, bucket.ClaimName, []byte("any")))
+		v, err := s.backup.Verify(s.ctx, nil)
+		require.NoError(t, err)
+		require.Empty(t, v.Warnings)
+		require.Empty(t, s.prune(time.Nanosecond, false).Deleted)
+
+		s = s.without(s.bucket.Names("tail/")[0], s.bucket.Names("state/")[0])
+		require.Equal(t, []string{bucket.ClaimName}, s.bucket.Names(""))
+		require.Empty(t, s.histories())
+		require.ErrorIs(t, s.refusal(backup.Point{}), fs.ErrNotExist)
 	})
 }
