@@ -27,11 +27,14 @@ const (
 
 // Encode returns the bytes of a state. Numbers are unsigned varints, and a text follows its length.
 //
-//	version, LogStart, LogEnd, SegmentSize, Digest as a text, Previous, 1 for Rewound or else 0
+//	version, LogStart, LogEnd, SegmentSize, Digest and Writer as one text, Previous, 1 for Rewound or else 0
 //	for each file, up to the end: Name, 1 for a folder or else 0, Size, the number of parts
 //	    for each part: At, Length, Object, and Data if Object is empty
+//
+// v0.4.0 reads only the digest of that text, so the writer needs no new version.
 func (s *State) Encode() []byte {
-	b := appendText(appendNumbers(nil, version, s.LogStart, s.LogEnd, s.SegmentSize), string(s.Digest[:]))
+	b := appendNumbers(nil, version, s.LogStart, s.LogEnd, s.SegmentSize)
+	b = appendText(b, string(s.Digest[:])+s.Writer.encode(maxName-len(s.Digest)))
 	b = appendNumbers(appendText(b, s.Previous), numberOf(s.Rewound))
 	for _, f := range s.Files {
 		b = appendNumbers(appendText(b, f.Name), numberOf(f.Folder), f.Size, int64(len(f.Parts)))
@@ -69,7 +72,9 @@ func Decode(b []byte) (*State, error) {
 	s.LogStart = d.number("the start of the log", 0, maxOffset)
 	s.LogEnd = d.number("the end of the log", s.LogStart, maxOffset)
 	s.SegmentSize = d.number("the segment size", 1, maxSegment)
-	copy(s.Digest[:], d.text())
+	signed := d.text()
+	digestSize := copy(s.Digest[:], signed)
+	s.Writer = decodeAuthor(signed[digestSize:])
 	s.Previous, s.Rewound = d.text(), d.number("the flag of a rewound log", 0, 1) == 1
 	for last := ""; d.err == nil && d.at < len(b); {
 		f := d.file()

@@ -107,3 +107,20 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestAStateNamesItsAuthor(t *testing.T) {
+	s := sample()
+	_, named := s.Author()
+	require.False(t, named)
+
+	s.Writer = saved.Author{Store: "ABCDEFGHIJ", Place: "host:/my store"}
+	decoded, err := saved.Decode(s.Encode())
+	require.NoError(t, err)
+	require.Equal(t, s, decoded)
+	require.Equal(t, "store ABCDEFGH (host:/my store)", decoded.Writer.String())
+
+	s.Writer.Place = string(bytes.Repeat([]byte("/long"), 1000))
+	decoded, err = saved.Decode(s.Encode())
+	require.NoError(t, err)
+	require.Equal(t, s.Writer.Store, decoded.Writer.Store)
+}

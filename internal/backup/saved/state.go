@@ -21,6 +21,8 @@ type State struct {
 	SegmentSize      int64 // bytes
 	// Digest is equal for two states that differ only in what an idle broker rewrites.
 	Digest [sha256.Size]byte
+	// Writer is zero in the states of v0.4.0.
+	Writer Author
 	// Previous names the newest state that the uploader knew to be stored, or is empty.
 	Previous string
 	// Rewound means that the store has gone back behind an earlier state, and that its log has not grown since.
