@@ -121,6 +121,7 @@ func (r *Retainer) shrink(ctx context.Context) error {
 	upTo := last
 	if r.passesStop() { // the newest records may end a transaction that keeps the oldest segment
 		upTo = r.files.Log.Queue().Written()
+		_ = r.engine.Reader.Unstage(upTo - 1) // after a failure the log refuses the next put
 	}
 	_ = r.engine.Dispatch.WaitAllowed(ctx, upTo)
 	if ctx.Err() != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -75,6 +76,32 @@ func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsPending(t *testing.T) {
 		require.NoError(d, d.Err())
 		require.NoError(d, d.tryPut())
 	})
+}
+
+func TestAPutAtMaxDiskWorksRightAfterTheCommitThatFreesRoom(t *testing.T) {
+	for _, dialect := range []string{"3.1", "5.3"} {
+		for _, mode := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Staged} {
+			configure := func(o *rocketstore.Options) {
+				limitedTo(2<<20, dialect)(o)
+				o.Write, o.FlushEvery = mode, time.Hour
+			}
+			inDepot(t, configure, func(d *depot) {
+				m := &message.Message{Topic: "T", SysFlag: message.FlagPrepared, Properties: message.Properties("TRAN_MSG\x01true\x02PGROUP\x01producers\x02")}
+				prepared := d.put(m)
+				err := d.tryPut()
+				for err == nil {
+					err = d.tryPut()
+				}
+				require.ErrorContains(d, err, "open transactions: 1")
+
+				_, err = d.EndTransaction(d.Context(), rocketstore.TransactionEnd{
+					ProducerGroup: "producers", PreparedOffset: prepared.PhysicalOffset, Number: prepared.QueueOffset, Commit: true,
+				})
+				require.NoError(d, err)
+				require.NoError(d, d.tryPut(), "dialect %s, write mode %v", dialect, mode)
+			})
+		}
+	}
 }
 
 func TestATooSmallMaxDiskIsRefusedWithTheSmallestThatWorks(t *testing.T) {
