@@ -74,6 +74,7 @@ func (w *world) commit(s *rocketstore.Store, b *batch) ([]rocketstore.PutResult,
 // answeredBatch gives the model the answer to a commit. The caller judges the conditions.
 func (w *world) answeredBatch(b *batch, results []rocketstore.PutResult, err error) {
 	w.say("%v: %v", b, err)
+	w.write.answered = true
 	w.catchUp()
 	if errors.Is(err, rocketstore.ErrDuplicate) && len(b.ids) > 0 || errors.Is(err, rocketstore.ErrConflict) && b.ifEnd != nil ||
 		errors.Is(err, rocketstore.ErrMessageIllegal) && b.tight {

@@ -42,7 +42,7 @@
 //
 // Odd seeds set a group past the end of a queue, remove files and folders of queues, and promote a follower whose offsets are ahead
 // of its log: -sim.from=1 -sim.stride=2. That group must receive each message that is stored after the next opening.
-// The seeds in rareMeetings lack these operations. loseQueues names the two losses that it leaves out.
+// The seeds in earlyMeetings lack these operations. loseQueues names the two losses that it leaves out.
 //
 // Of 23 seeds, two have the file rules of Windows and one those of macOS; see memfs.Rules. -sim.windows gives the former to all.
 //

@@ -58,6 +58,7 @@ var distinctQueues = slices.Compact(slices.Concat(queues, keyedQueues))
 func (w *world) newMessage(k kind, q queue) *sent {
 	m := &sent{Message: &message.Message{Topic: q.topic, QueueID: q.id, Flag: int32(len(w.model.sent) + 1)}, kind: k}
 	w.model.sent[m.Flag] = m
+	w.write.add(m)
 	return m
 }
 

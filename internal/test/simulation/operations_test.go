@@ -122,6 +122,7 @@ func (w *world) waits(m *sent) bool {
 
 // answered gives the model the answer to a put.
 func (w *world) answered(m *sent, res rocketstore.PutResult, err error) {
+	w.write.answered = true
 	if errors.Is(err, rocketstore.ErrMessageIllegal) && m.tight {
 		m.refused = true
 		w.say("refused: %v", err)

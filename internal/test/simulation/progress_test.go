@@ -239,51 +239,36 @@ func (w *world) whyStuck() string {
 	return ""
 }
 
-// hasTooMuchPending reports whether a store has had more pending than its reserve can move, and says so.
+// hasTooMuchPending reports whether a store on a full disk has had more pending than its reserve can move, and says so.
 func (w *world) hasTooMuchPending(pending int64) bool {
-	if w.store == nil || pending < w.disk.space().reserve/2 {
+	if r := w.disk.space(); w.store == nil || r.size == 0 || pending < r.reserve/2 {
 		return false
 	}
 	health := w.store.Err()
-	if errors.Is(health, change.ErrLimit) && w.owesRoom() {
+	if health == nil || errors.Is(health, change.ErrLimit) {
 		return false
 	}
 	filled := w.model.pendingBytes() > (w.model.end-w.model.start)*2/3 // no deletion can help
-	return health != nil && (filled || strings.Contains(health.Error(), "still owes"))
+	return filled || saysOwed(health.Error())
 }
 
-// fillsMaxBytes reports whether back pressure refuses puts because timers and jobs take more than two thirds of the log's limit.
-func (w *world) fillsMaxBytes(health error) bool {
-	rules := &w.opts.Retention
-	if !rules.RefuseWhenFull || rules.MaxBytes == 0 || !errors.Is(health, change.ErrLimit) {
-		return false
-	}
-	limit := max(rules.MaxBytes, 2*w.shape.SegmentSize) - w.shape.SegmentSize/2 // puts stop that much earlier
-	return 3*w.liveBytes() > 2*limit && strings.Contains(health.Error(), "still owes")
-}
-
-// fillsMaxDisk reports whether puts are refused because the other files leave timers and jobs no room to move. The promise of MaxDisk
-// does not hold then.
-func (w *world) fillsMaxDisk(why string) bool {
-	limit, live := w.opts.Retention.MaxDisk, w.liveBytes()
-	if limit == 0 || live == 0 || w.owesRoom() || !strings.Contains(why, "still owes") {
-		return false
-	}
-	others := w.taken() - w.usage()[layout.CommitLog]
-	return others+w.newQueueBytes()+3*live+2*w.shape.SegmentSize > limit
-}
-
-// followAdvice gives more room to such a store. Nothing else may be stuck.
+// followAdvice gives more room to a store that is full of what it owes. Nothing else may be stuck.
 func (w *world) followAdvice(why string, pending int64) {
 	r, health := w.disk.space(), w.store.Err()
-	if w.fillsMaxBytes(health) {
+	refusal := why
+	if health != nil {
+		refusal = health.Error()
+	}
+	fillsLimit := w.fillsLimit(refusal)
+	if fillsLimit && namesMaxBytes(refusal) {
 		w.say("what the store owes fills MaxBytes, which is raised")
 		w.opts.Retention.MaxBytes += 3 * w.liveBytes()
 		w.ok("SetRetention", w.store.SetRetention(w.ctx, w.opts.Retention))
 		return
 	}
-	if !w.hasTooMuchPending(pending) && !w.fillsMaxDisk(why) {
-		fail("the store is stuck: %s\nErr: %v\nit has %d bytes pending, has the log from %d to %d, and %v", why, health, pending, w.model.start, w.model.end, w.usage())
+	if !fillsLimit && !w.hasTooMuchPending(pending) {
+		fail("the store is stuck: %s\nErr: %v\nit has %d bytes pending and %d live, has the log from %d to %d, and %v",
+			why, health, pending, w.liveBytes(), w.model.start, w.model.end, w.usage())
 	}
 	w.say("the store has %d bytes pending, and gets more room", pending)
 	w.disk.locked(func() {

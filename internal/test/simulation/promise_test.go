@@ -3,12 +3,21 @@ package simulation
 import (
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
 )
+
+// This file says when MaxDisk, or MaxBytes under back pressure, may refuse a write. A full disk has its rules in room_test.go.
+//
+//   - Never, unless the write would come near the limit: isNearLimit.
+//   - Not for a moment while the promise of MaxDisk applies: checkPromise.
+//   - Not for good, once the faults are over and all work is done, unless timers and jobs fill the log's room: fillsLimit.
 
 // promise follows the promise of MaxDisk: no put is refused while nothing holds a segment, and what must stay takes at most a third
 // of the limit. The model knows that only between two steps, so it judges a refusal after its step.
@@ -33,7 +42,7 @@ func (w *world) checkPromise() {
 
 // owesRoom reports whether the conditions of the promise hold, and nothing new since the last step may have broken them meanwhile.
 func (w *world) owesRoom() bool {
-	rules, m := &w.opts.Retention, w.model
+	m := w.model
 	if !w.optionsPromiseRoom() || !w.unharmed() || w.disk.space().inLife > plenty || m.skipped {
 		return false
 	}
@@ -54,9 +63,82 @@ func (w *world) owesRoom() bool {
 			held = held || isNew || r.PhysicalOffset >= m.start && !m.wasFinished(r)
 		}
 	}
+	return !held && w.fitsPromise(passing)
+}
+
+// fitsPromise reports whether what must stay, and some more bytes, take at most a third of MaxDisk.
+func (w *world) fitsPromise(more int64) bool {
 	usage := w.usage()
 	files := usage[layout.Queues] + usage[layout.Compaction] + usage[layout.Config] + usage[layout.LostAndFound]
-	return !held && 3*(w.liveBytes()+passing+files) <= rules.MaxDisk
+	return 3*(w.liveBytes()+files+more) <= w.opts.Retention.MaxDisk
+}
+
+// write holds the messages of the last call, or of the calls that ran at once.
+type write struct {
+	messages []*sent
+	answered bool // the next message begins another write
+}
+
+func (c *write) add(m *sent) {
+	if c.answered {
+		*c = write{}
+	}
+	c.messages = append(c.messages, m)
+}
+
+// cost returns the bytes of the messages, and the number of queues that they may begin.
+func (c *write) cost() (bytes, queues int64) {
+	begun := map[queue]bool{}
+	for _, m := range c.messages {
+		q := queue{m.Topic, m.QueueID}
+		if m.kind != plain { // it waits in a queue of the store
+			q = queue{strconv.Itoa(int(m.kind)), int32(m.level)}
+		}
+		begun[q] = true
+		bytes += int64(len(m.Body) + len(m.Properties))
+		queues += int64(strings.Count(string(m.Properties), names.LightQueuePrefix))
+	}
+	return bytes, queues + int64(len(begun))
+}
+
+// newQueueBytes returns the room that MaxDisk keeps for the file and the two folders of a new queue.
+func (w *world) newQueueBytes() int64 { return w.shape.QueueSegmentSize + 3*mappedfile.PageSize }
+
+// namesMaxBytes reports whether the text of a refusal blames MaxBytes.
+func namesMaxBytes(refusal string) bool { return strings.Contains(refusal, "Retention.MaxBytes") }
+
+// saysOwed reports whether the text of a refusal blames what the store must still deliver or move.
+func saysOwed(refusal string) bool { return strings.Contains(refusal, "still owes") }
+
+// isNearLimit reports whether the last write would have brought the store close to the limit that has refused it.
+func (w *world) isNearLimit(what string, refusal error) bool {
+	const page = mappedfile.PageSize
+	rules, segment := &w.opts.Retention, (w.shape.SegmentSize+page-1)/page*page
+	if namesMaxBytes(refusal.Error()) { // it is drawn as three segments at most, which is always close
+		return rules.RefuseWhenFull && rules.MaxBytes > 0
+	}
+	bytes, queues := w.write.cost()
+	if what == "Batch.Commit" || what == "AckIn" {
+		queues += 3 // for its head, its trailer and its values
+	}
+	kept := 4*segment + rules.MaxDisk/32 // for the next segment and the copies of a step
+	return rules.MaxDisk > 0 && w.disk.space().peak+bytes+max(1, queues)*w.newQueueBytes()+kept > rules.MaxDisk
+}
+
+// fillsLimit reports whether timers and jobs leave no room under the limit that a refusal names, and the refusal says so.
+// An earlier fault is no excuse.
+func (w *world) fillsLimit(refusal string) bool {
+	rules, segment, live := &w.opts.Retention, w.shape.SegmentSize, w.liveBytes()
+	if !strings.Contains(refusal, change.ErrLimit.Error()) || !saysOwed(refusal) || live == 0 {
+		return false
+	}
+	if namesMaxBytes(refusal) {
+		room := max(rules.MaxBytes, 2*segment) - segment/2 // puts stop that much earlier
+		return 3*live > 2*room
+	}
+	others := w.taken() - w.usage()[layout.CommitLog]
+	room := rules.MaxDisk - others - w.newQueueBytes() - 2*segment
+	return !w.fitsPromise(0) && 3*live > room
 }
 
 // optionsPromiseRoom reports whether the open store has options under which the promise holds. One step may open it with several.

@@ -94,6 +94,9 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 	if r.model.compacts(q) {
 		same = sameMessage
 	}
+	got = slices.DeleteFunc(got, func(rec *record) bool {
+		return !slices.ContainsFunc(want, func(e *record) bool { return same(e, rec) }) && r.awaitsRemoval(rec)
+	})
 	due := slices.DeleteFunc(slices.Clone(want), func(e *record) bool {
 		return r.awaitsFailedSync(e) && !slices.ContainsFunc(got, func(rec *record) bool { return same(e, rec) })
 	})
@@ -110,6 +113,16 @@ func (r reading) expect(what string, q queue, records iter.Seq2[record, error], 
 // awaitsFailedSync reports whether the store must hold a record back, because its put or an earlier one has failed to sync.
 func (r reading) awaitsFailedSync(rec *record) bool {
 	return r.store == r.world.store && r.opts.Sync == rocketstore.SyncGroup && endOf(rec) > r.world.model.durableEnd && r.disk.state().unsynced
+}
+
+// awaitsRemoval reports whether a fault has stopped dispatch before all removals of a record. Their calls have failed.
+func (r reading) awaitsRemoval(rec *record) bool {
+	if r.store != r.world.store || r.healthy() || !r.model.hides(rec) {
+		return false
+	}
+	_, end := r.store.Bounds()
+	applied := entriesBefore(r.model.removals, end-r.store.Stats().Undispatched)
+	return !slices.ContainsFunc(applied, func(e entry) bool { return removes(e, rec) })
 }
 
 func (r reading) queue(q queue, want []*record) {

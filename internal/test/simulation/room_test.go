@@ -231,6 +231,7 @@ func (d *disk) useTools(on bool) {
 
 // beginStep lets a greedy program take what is free.
 func (w *world) beginStep() {
+	w.write = write{}
 	w.disk.locked(func() {
 		r := w.disk.room
 		r.inStep, r.starved = plenty, 0
@@ -293,7 +294,7 @@ func (w *world) lacksRoom(what string, err error) bool {
 		if w.optionsPromiseRoom() {
 			w.promise.refusal = err
 		}
-		return need == noPuts && w.isNearLimit(what)
+		return need == noPuts && w.isNearLimit(what, err)
 	case w.group != nil: // the group writes the log and the tables, and has no reserve
 		return r.inLife >= noPuts
 	case w.usesKeys && slices.Contains([]string{"Checkpoint", "Close", "DropQueue"}, what): // they wait for the copies
@@ -303,21 +304,6 @@ func (w *world) lacksRoom(what string, err error) bool {
 	}
 	return r.inStep >= need
 }
-
-// isNearLimit reports whether the store has come close to a limit that may refuse puts.
-func (w *world) isNearLimit(what string) bool {
-	const page = mappedfile.PageSize
-	rules, segment := &w.opts.Retention, (w.shape.SegmentSize+page-1)/page*page
-	nearMaxBytes := rules.RefuseWhenFull && rules.MaxBytes > 0
-	newQueue := w.newQueueBytes()
-	if what == "Batch.Commit" { // it may begin several
-		newQueue *= 4
-	}
-	return nearMaxBytes || rules.MaxDisk > 0 && w.disk.space().peak+4*segment+newQueue+rules.MaxDisk/32 > rules.MaxDisk
-}
-
-// newQueueBytes returns the room that MaxDisk keeps for the file and the two folders of a new queue.
-func (w *world) newQueueBytes() int64 { return w.shape.QueueSegmentSize + 3*mappedfile.PageSize }
 
 // taken returns the bytes of the blocks of all files.
 func (w *world) taken() int64 { return w.disk.space().files.Used() }

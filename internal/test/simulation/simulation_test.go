@@ -215,15 +215,36 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for seed, meeting := range rareMeetings {
-		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
-			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
+	for _, meetings := range []map[uint64]string{rareMeetings, earlyMeetings} {
+		for seed, meeting := range meetings {
+			if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
+				t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
+			}
 		}
 	}
 }
 
-// rareMeetings holds seeds without endOperations.
+// rareMeetings takes the seed of each new finding.
 var rareMeetings = map[uint64]string{
+	610081:   "a cursor passes trimmed messages, and a skip then takes the record of the trim",
+	33000037: "two large timers fill MaxBytes under back pressure",
+	33001587: "the room for one new queue decides at MaxDisk",
+	33003252: "a batch that would begin several queues at MaxDisk",
+	33004521: "retention deletes a dead letter during its redrive",
+	33010781: "force deletes the copy of a moved id",
+	33020552: "delayed jobs fill the disk, and the new room must restore the reserve too",
+	33030707: "on Windows, an upload has an expired segment open",
+	33040840: "a cut takes the op message of a give-up, whose half message is the first record",
+	33062287: "a put at MaxDisk right after the commit that frees the oldest segment",
+	33070524: "a rewind brings back a cancelled job whose worker still has its key",
+	33080557: "back pressure refuses a put, and the same step opens the store without it",
+	33090762: "three timers take two of the three segments of MaxBytes",
+	33091051: "force deletes the log of a dropped queue, which is all that the backup has",
+	33100173: "a trim is in the log, and its dispatch fails",
+}
+
+// earlyMeetings holds seeds whose histories lack endOperations. Add none: an entry here changes what an odd seed draws.
+var earlyMeetings = map[uint64]string{
 	514:    "an export, and the light queues of a topic that RocketMQ has deleted",
 	1019:   "a job that retention has moved is released after a crash",
 	1377:   "a full disk, and the first move of jobs needs new files",
@@ -265,19 +286,6 @@ var rareMeetings = map[uint64]string{
 	25120117: "the copies that deletion makes after the last trim fill the disk",
 	26780002: "delayed messages fill the disk, and their new queues take the reserve",
 	26780160: "reading the groups after a cut keeps failing",
-	33000037: "two large timers fill MaxBytes under back pressure",
-	33001587: "the room for one new queue decides at MaxDisk",
-	33003252: "a batch that would begin several queues at MaxDisk",
-	33004521: "retention deletes a dead letter during its redrive",
-	33010781: "force deletes the copy of a moved id",
-	33020552: "delayed jobs fill the disk, and the new room must restore the reserve too",
-	33030707: "on Windows, an upload has an expired segment open",
-	33040840: "a cut takes the op message of a give-up, whose half message is the first record",
-	33062287: "a put at MaxDisk right after the commit that frees the oldest segment",
-	33070524: "a rewind brings back a cancelled job whose worker still has its key",
-	33080557: "back pressure refuses a put, and the same step opens the store without it",
-	33090762: "three timers take two of the three segments of MaxBytes",
-	33091051: "force deletes the log of a dropped queue, which is all that the backup has",
 	33321785: "a power cut takes some fillers of a gap, and leaves the plain ones after them",
 	38132247: "a member's disk fills between a commit and its op message",
 	50250071: "a reset to the end, and a Truncate that fails before it cuts",
@@ -331,7 +339,6 @@ var rareMeetings = map[uint64]string{
 	224760479: "an export sets an offset back over finished jobs",
 	193771367: "IfEnd, and a timer that a corrected clock has made due",
 	3692:      "many trimmed jobs end on a full disk, while a delayed message holds the oldest segment",
-	610081:    "a cursor passes trimmed messages, and a skip then takes the record of the trim",
 	82832582:  "Stats, while a forced deletion pauses between two segments",
 	89760021:  "a cut takes back a round, after a skip has taken the first message of the queue",
 	125340192: "a full disk while a compaction log begins a file, and a cut of the record that needed it",

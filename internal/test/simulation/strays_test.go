@@ -23,7 +23,7 @@ import (
 )
 
 // movesEnds reports whether a history has offsets past the end, and loses queues. The older pinned seeds keep their histories.
-func movesEnds(seed uint64) bool { return seed%2 == 1 && rareMeetings[seed] == "" }
+func movesEnds(seed uint64) bool { return seed%2 == 1 && earlyMeetings[seed] == "" }
 
 func endOperations() []operation {
 	return []operation{

@@ -25,6 +25,7 @@ import (
 type world struct {
 	backPressure bool // KeepUnconsumed comes with RefuseWhenFull under MaxDisk
 	promise      promise
+	write        write
 	peakPending  int64 // the most bytes that have been pending since its reserve was whole
 
 	ctx context.Context
