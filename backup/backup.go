@@ -36,14 +36,15 @@ type Options struct {
 	// LogDirs and TieredDir are those of rocketstore.Options, for [Backup.Upload] and [Backup.Follow].
 	LogDirs   []string
 	TieredDir string
-	// Logger receives failures, gaps and files that are left out. Default: that of the store, or else only errors, to [slog.Default].
+	// Logger receives failures, waits for the bucket, gaps and files that are left out. Default: that of the store, or else only errors, to [slog.Default].
 	Logger *slog.Logger
 }
 
 // Backup is the backup of one store in a bucket. Its methods may be called from many goroutines.
 type Backup struct {
 	plug
-	bucket   Bucket
+	bucket   Bucket // with the quick tries of an uploader
+	given    Bucket
 	opts     Options
 	uploader atomic.Pointer[upload.Uploader] // of the latest store or directory
 }
@@ -53,9 +54,18 @@ type plug = offsite.Hook
 
 // New returns the backup in a bucket. It makes no request.
 func New(to Bucket, o *Options) *Backup {
-	b := &Backup{bucket: bucket.Patient(to), opts: *cmp.Or(o, &Options{})}
+	b := &Backup{bucket: bucket.Patient(to), given: to, opts: *cmp.Or(o, &Options{})}
 	b.plug = func(s offsite.Store, logger *slog.Logger) offsite.Uploader { return b.attach(s, logger) }
 	return b
+}
+
+// persistent returns the bucket for one job that waits out an outage.
+func (b *Backup) persistent() Bucket {
+	var tell func(string)
+	if logger := b.opts.Logger; logger != nil {
+		tell = func(text string) { logger.Warn("the backup waits for its bucket", "reason", text) }
+	}
+	return bucket.Persistent(b.given, tell)
 }
 
 func (b *Backup) attach(s offsite.Store, logger *slog.Logger) *upload.Uploader {
@@ -70,7 +80,10 @@ func (b *Backup) attach(s offsite.Store, logger *slog.Logger) *upload.Uploader {
 // Upload copies what the bucket lacks of the store in dir. A broker may be running there; the directory is only read.
 // For a DLedger log or batch queues, the error matches errors.ErrUnsupported. A gap is not an error: see [Backup.Status].
 func (b *Backup) Upload(ctx context.Context, dir string) error {
-	return b.read(ctx, dir, (*upload.Uploader).Flush)
+	return b.read(ctx, dir, func(u *upload.Uploader, ctx context.Context) error {
+		uploaded := func() int64 { return u.Status().Uploaded }
+		return bucket.WhileBusy(ctx, b.persistent(), uploaded, func() error { return u.Flush(ctx) })
+	})
 }
 
 // Follow is [Backup.Upload] at each interval, and goes on after outages. When ctx ends, it uploads the rest for at most 20 seconds,

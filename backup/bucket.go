@@ -6,7 +6,8 @@ import "github.com/rocketstore/rocketstore/internal/backup/bucket"
 // safe for concurrent use.
 //
 // A backup adds deadlines. It repeats a failed request, unless the error matches fs.ErrNotExist, fs.ErrPermission or
-// fs.ErrInvalid. An optional String method returns the bucket's URL for logs and records, without credentials.
+// fs.ErrInvalid: an upload does so for seconds, and a restore or another reader for five minutes.
+// An optional String method returns the bucket's URL for logs and records, without credentials.
 //
 // Its methods:
 //

@@ -37,7 +37,7 @@ func rangeOf(s history.Span, partial bool) Range {
 }
 
 func (b *Backup) list(ctx context.Context) (*history.Listing, error) {
-	return history.List(ctx, b.bucket, (*pack.Keys)(b.opts.Keys))
+	return history.List(ctx, b.persistent(), (*pack.Keys)(b.opts.Keys))
 }
 
 // Histories returns what can be restored, the history with the latest upload first. Only [Backup.Verify] finds damaged objects.

@@ -27,6 +27,7 @@ type fakeS3 struct {
 	target  string // a URL with its flags, between spaces
 	host    string
 	refuses atomic.Bool
+	busy    atomic.Bool  // answers the next request with 503
 	packs   atomic.Int64 // requests for full packs until the victim is killed
 	victim  chan *process
 }
@@ -38,6 +39,11 @@ func startS3(t *testing.T) *fakeS3 {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/log/") && s.packs.Add(-1) == 0 {
 			_ = (<-s.victim).Process.Kill()
+		}
+		if s.busy.Load() {
+			s.busy.Store(false)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
 		}
 		if s.refuses.Load() {
 			http.Error(w, r.Host+r.Header.Get("Authorization"), http.StatusForbidden)
@@ -99,6 +105,19 @@ func TestAKilledUploadAndAKilledRestoreContinue(t *testing.T) {
 	require.NoDirExists(t, restored+".partial")
 	succeeds(t, "check", restored)
 	require.Equal(t, succeeds(t, "export", store), succeeds(t, "export", restored))
+}
+
+func TestAReaderOfABackupSaysThatItWaits(t *testing.T) {
+	t.Parallel()
+	s, store := startS3(t), golden.TempDir(t)
+	putOrders(t, store, 1)
+	succeeds(t, strings.Fields("backup "+store+s.target)...)
+	for verb, want := range map[string]string{"cat": "storectl: ", "backup list --json": `{"remark":{"text":"`} {
+		s.busy.Store(true)
+		status, _, errOut := call(t, strings.Fields(verb+s.target)...)
+		require.Equal(t, cli.StatusFine, status, errOut)
+		require.Contains(t, errOut, want+"list s3://archive/shop/: the service answers 503 Service Unavailable; trying again")
+	}
 }
 
 func TestAFollowingBackupOutlastsAnOutageAndUploadsTheRestAtASignal(t *testing.T) {

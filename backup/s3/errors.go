@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"syscall"
+	"time"
 	"unicode"
 
 	"github.com/minio/minio-go/v7"
@@ -21,7 +22,7 @@ import (
 // refusal is an error whose text is safe to show.
 type refusal struct {
 	text  string
-	class error // tells whether the error is final; may be nil
+	class error // tells whether and how long the request is repeated; may be nil
 }
 
 func (r *refusal) Error() string { return r.text }
@@ -32,10 +33,13 @@ var (
 	errAltered = &refusal{"the service returns other bytes than it received: check it and any proxy before it", fs.ErrInvalid}
 	errRange   = &refusal{"the service does not return the requested range of bytes", fs.ErrInvalid}
 	errLength  = &refusal{"the answer has no length, or one above 1 GiB", fs.ErrInvalid}
-	errPages   = &refusal{"the listing is broken: a page is cut off, repeats an object or has a foreign one", nil}
+	errCutOff  = &refusal{"a page of the listing is cut off", nil}
+	errRepeats = &refusal{"the listing is broken: it repeats an object or a page", bucket.ErrLasting}
+	errForeign = &refusal{"the listing is broken: it has an object that was not asked for", bucket.ErrLasting}
 	errNoPage  = &refusal{"the answer is not a listing: check that the endpoint is the S3 port of the service", nil}
 
 	errBareNotFound = &refusal{"the answer is a 404 without an error code of S3: check the endpoint, the bucket's name and any proxy", fs.ErrInvalid}
+	errPathStyle    = &refusal{"the service wants the bucket's name in the host name: set --s3-virtual-host, in Go Options.VirtualHost", fs.ErrInvalid}
 )
 
 // explain names the request and its cause. It never passes on the text of the client or the service, because those
@@ -44,25 +48,32 @@ func (s *service) explain(ctx context.Context, verb, name string, err error) err
 	if err == nil {
 		return nil
 	}
-	cause := ctx.Err()
-	if cause == nil {
+	var cause error
+	answer, isAnswer := errors.AsType[minio.ErrorResponse](err)
+	switch {
+	case ctx.Err() != nil:
+		cause = ctx.Err()
+	case isAnswer:
+		cause = s.refusalOf(verb, answer, exchangeOf(ctx).retryAfter)
+	default:
 		cause = causeOf(err)
+	}
+	if !s.answered.Load() {
+		cause = &refusal{cause.Error(), errors.Join(cause, bucket.ErrLasting)}
 	}
 	return fmt.Errorf("%s %s/%s: %w", verb, s, name, cause)
 }
 
+// causeOf explains an error that is not an answer of the service.
 func causeOf(err error) error {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
-	}
-	if answer, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		return refusalOf(answer)
 	}
 	var errno syscall.Errno
 	var network net.Error
 	switch {
 	case errors.As(err, new(*xml.SyntaxError)):
-		return errPages
+		return errCutOff
 	case errors.As(err, new(*net.DNSError)):
 		return errors.New("the endpoint's host name does not resolve")
 	case errors.As(err, new(*tls.CertificateVerificationError)):
@@ -77,25 +88,86 @@ func causeOf(err error) error {
 	return errors.New("the connection broke, or the answer is invalid")
 }
 
-func refusalOf(answer minio.ErrorResponse) *refusal {
+func (s *service) refusalOf(verb string, answer minio.ErrorResponse, retryAfter time.Duration) *refusal {
 	status, code := answer.StatusCode, answer.Code
-	if len(code) > 64 || strings.ContainsFunc(code, func(r rune) bool { return !unicode.IsLetter(r) }) {
+	if !isWord(code, ".") {
 		code = http.StatusText(status)
 	}
 	text := fmt.Sprintf("the service answers %d %s", status, code)
+	switch code {
+	case minio.NoSuchKey:
+		if verb == "put" || verb == "list" { // the service has taken the bucket's name for a part of the key
+			return errPathStyle
+		}
+		if status == http.StatusNotFound {
+			return &refusal{"the object does not exist", fs.ErrNotExist}
+		}
+	case minio.NoSuchBucket:
+		return &refusal{"the bucket does not exist: create it, or correct its name or the endpoint", fs.ErrInvalid}
+	case "InvalidObjectState":
+		return &refusal{bucket.ErrFrozen.Error(), bucket.ErrFrozen}
+	case "PathStyleDomainForbidden", "VirtualHostDomainRequired", "SecondLevelDomainForbidden": // Tencent, Huawei, Alibaba
+		return errPathStyle
+	case "InvalidStorageClass":
+		return &refusal{text + ": choose a storage class that it has", fs.ErrInvalid}
+	case "ExpiredToken", "TokenRefreshRequired":
+		return s.expired(text)
+	case "SlowDown", "Throttling", "RequestLimitExceeded", "RequestTimeout", "OperationAborted", "KMS.ThrottlingException":
+		return &refusal{text, &bucket.BusyError{RetryAfter: retryAfter}}
+	case minio.AuthorizationHeaderMalformed, minio.InvalidRegion:
+		return wrongPlace(text, answer.Region)
+	}
 	switch {
 	case status == 0: // the client has rejected the answer
-		return &refusal{"the service's answer is incomplete", nil}
-	case code == minio.NoSuchKey && status == http.StatusNotFound:
-		return &refusal{"the object does not exist", fs.ErrNotExist}
-	case code == minio.NoSuchBucket:
-		return &refusal{"the bucket does not exist: create it, or correct its name or the endpoint", fs.ErrInvalid}
-	case code == "InvalidObjectState":
-		return &refusal{bucket.ErrFrozen.Error(), bucket.ErrFrozen}
+		return &refusal{"the service's answer is incomplete", bucket.ErrLasting}
+	case isBusy(status):
+		return &refusal{text, &bucket.BusyError{RetryAfter: retryAfter}}
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		return &refusal{text + ": check the credentials, their rights and this machine's clock", fs.ErrPermission}
-	case status < http.StatusBadRequest || status == http.StatusNotFound || code == minio.AuthorizationHeaderMalformed || code == minio.InvalidRegion:
-		return &refusal{text + ": check the endpoint and the region", fs.ErrInvalid}
+		return s.denied(verb, code, text)
+	case status < http.StatusBadRequest || status == http.StatusNotFound:
+		return wrongPlace(text, answer.Region)
+	case verb == "put" && (s.encryption != nil || s.class != ""):
+		text += ": check that it has this server-side encryption, KMS key and storage class"
 	}
-	return &refusal{text, nil}
+	return &refusal{text, bucket.ErrLasting}
+}
+
+func (s *service) expired(text string) *refusal {
+	if !s.keys.renewed {
+		return &refusal{text + ": the temporary keys have expired; keys in AWS_SHARED_CREDENTIALS_FILE can be renewed without a restart", fs.ErrPermission}
+	}
+	s.keys.Expire()
+	return &refusal{text + ": " + s.keys.name + " have expired", nil}
+}
+
+func (s *service) denied(verb, code, text string) *refusal {
+	text += ": check " + s.keys.name + ", their rights and this machine's clock"
+	if verb == "put" && code == minio.AccessDenied {
+		text += "; a policy may also demand --s3-sse or --s3-kms-key"
+	}
+	return &refusal{text, fs.ErrPermission}
+}
+
+func wrongPlace(text, region string) *refusal {
+	text += ": check the endpoint and the region"
+	if regionName.MatchString(region) {
+		text += "; the service names " + region
+	}
+	return &refusal{text, fs.ErrInvalid}
+}
+
+// isBusy reports whether a status stands for trouble that passes.
+func isBusy(status int) bool {
+	switch status {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests:
+		return true
+	case http.StatusNotImplemented, http.StatusHTTPVersionNotSupported, http.StatusInsufficientStorage:
+		return false
+	}
+	return status >= http.StatusInternalServerError
+}
+
+// isWord reports whether a text is short, and has only letters and the extra characters.
+func isWord(text, extra string) bool {
+	return len(text) <= 64 && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !strings.ContainsRune(extra, r) })
 }

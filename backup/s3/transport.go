@@ -3,23 +3,65 @@ package s3
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/xml"
+	"errors"
 	"io"
 	"net/http"
+	"strconv"
+	"sync/atomic"
+	"time"
 )
 
-// checker refuses the answers that the client would misread.
-type checker struct{ next http.RoundTripper }
+// exchange carries what the client does not pass on between a call and its HTTP requests. They run in turn.
+type exchange struct {
+	alive      func()        // is called whenever bytes of an answer arrive
+	retryAfter time.Duration // of the latest answer
+	page       string        // the query of the latest page of a listing
+}
+
+type exchangeKey struct{}
+
+// watch returns the context for one call.
+func watch(ctx context.Context, alive func()) context.Context {
+	return context.WithValue(ctx, exchangeKey{}, &exchange{alive: alive})
+}
+
+func exchangeOf(ctx context.Context) *exchange {
+	if e, ok := ctx.Value(exchangeKey{}).(*exchange); ok {
+		return e
+	}
+	return &exchange{alive: func() {}} // a request for keys
+}
+
+// checker fills in the exchange, and refuses the answers that the client would misread.
+type checker struct {
+	next     http.RoundTripper
+	answered *atomic.Bool
+}
 
 func (c checker) RoundTrip(r *http.Request) (*http.Response, error) {
+	e := exchangeOf(r.Context())
+	isListing := r.URL.Query().Has("prefix")
+	if isListing && r.URL.RawQuery == e.page { // the client would ask for this page for ever
+		return nil, errRepeats
+	}
 	answer, err := c.next.RoundTrip(r)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case answer.StatusCode == http.StatusOK && r.URL.Query().Has("prefix"):
+	}
+	e.retryAfter = retryAfter(answer.Header)
+	replaceBody(answer, watchedReader{answer.Body, e.alive})
+	switch {
+	case answer.StatusCode == http.StatusOK && isListing:
+		e.page = r.URL.RawQuery
 		err = checkPage(answer)
 	case answer.StatusCode == http.StatusNotFound && r.Method != http.MethodHead:
 		err = checkNotFound(answer)
+	}
+	isService := answer.StatusCode < http.StatusMultipleChoices || isBusy(answer.StatusCode)
+	if isService && !errors.Is(err, errNoPage) {
+		c.answered.Store(true)
 	}
 	if err != nil {
 		_ = answer.Body.Close()
@@ -28,11 +70,45 @@ func (c checker) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, nil
 }
 
+// retryAfter returns the pause that an answer asks for, or 0. A date counts from the service's own clock.
+func retryAfter(h http.Header) time.Duration {
+	text := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	then, err := http.ParseTime(text)
+	if err != nil {
+		return 0
+	}
+	now, err := http.ParseTime(h.Get("Date"))
+	if err != nil {
+		now = time.Now()
+	}
+	return max(0, then.Sub(now))
+}
+
+type watchedReader struct {
+	io.Reader
+	alive func()
+}
+
+func (r watchedReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	if n > 0 {
+		r.alive()
+	}
+	return n, err
+}
+
 // checkPage refuses an answer to a listing that is not a page. The client would read any XML or HTML as an empty last page.
 func checkPage(answer *http.Response) error {
 	const maxPage = 16 << 20
 	page := bufio.NewReader(io.LimitReader(answer.Body, maxPage))
-	if start, _ := page.Peek(512); !bytes.Contains(start, []byte("<List")) { // services differ in the rest of the element's name
+	start, err := page.Peek(512)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return errCutOff
+	}
+	if !bytes.Contains(start, []byte("<List")) { // services differ in the rest of the element's name
 		return errNoPage
 	}
 	replaceBody(answer, page)

@@ -104,3 +104,51 @@ func TestPatientGivesUp(t *testing.T) {
 		require.Equal(t, buckettest.Counts{Puts: bucket.Attempts, Deletes: 1}, m.Counts())
 	})
 }
+
+func TestPersistentWaitsOutAnOutageAndSaysSo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, back := buckettest.New(), time.Now().Add(4*time.Minute)
+		require.NoError(t, m.Put(t.Context(), "a", []byte("x")))
+		m.SetHook(func(context.Context, buckettest.Op, string) error {
+			if time.Now().Before(back) {
+				return buckettest.ErrLostAnswer
+			}
+			return nil
+		})
+		var told []string
+		b := bucket.Persistent(m, func(text string) { told = append(told, text) })
+		require.ErrorContains(t, bucket.Patient(b).Put(t.Context(), "b", nil), "tried 4 times")
+		require.Empty(t, told)
+		got, err := bucket.Persistent(b, nil).Get(t.Context(), "a", 0, -1)
+		require.NoError(t, err)
+		require.Equal(t, "x", string(got))
+		require.Equal(t, "get a: the test lost the answer; trying again in 100ms, and for up to 5m0s", told[0])
+		require.Less(t, len(told), m.Counts().Gets-1)
+	})
+}
+
+func TestPersistentWaitsOnlyOnceForABucketThatStaysAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := buckettest.New()
+		b := bucket.Persistent(m, nil)
+		for range 2 {
+			m.SetHook(func(context.Context, buckettest.Op, string) error { return buckettest.ErrLostAnswer })
+			require.ErrorContains(t, b.Delete(t.Context(), "a"), " times in 5m0s)")
+			m.Reset()
+			require.ErrorIs(t, b.Delete(t.Context(), "b"), buckettest.ErrLostAnswer)
+			require.Equal(t, 1, m.Counts().Deletes)
+			m.SetHook(nil)
+			require.NoError(t, b.Delete(t.Context(), "c"))
+		}
+	})
+}
+
+func TestPersistentStopsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := buckettest.New()
+		m.SetHook(func(context.Context, buckettest.Op, string) error { return &bucket.BusyError{RetryAfter: time.Hour} })
+		ctx, cancel := context.WithCancel(t.Context())
+		require.ErrorIs(t, bucket.Persistent(m, func(string) { cancel() }).Delete(ctx, "a"), context.Canceled)
+		require.Equal(t, 1, m.Counts().Deletes)
+	})
+}

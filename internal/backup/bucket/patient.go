@@ -2,104 +2,112 @@ package bucket
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
 	"time"
-
-	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
-
-// Attempts is how often [Patient] sends a request before it returns the error.
-const Attempts = 4
 
 const (
-	firstPause  = 100 * time.Millisecond // each further pause is four times as long
-	answerTime  = 30 * time.Second       // the deadline of a request without data, and of each page of a listing
-	slowestRate = 128 << 10              // bytes a second; data extends the deadline at this rate
-	usualSize   = 64 << 20               // bytes that a read of unknown length is given time for
+	answerTime  = 30 * time.Second // the deadline of a request without data, and the longest silence within a read or a listing
+	slowestRate = 128 << 10        // bytes a second; where progress cannot be seen, data extends the deadline at this rate
+	usualSize   = 64 << 20         // bytes that such a read of unknown length is given time for
 )
 
-// Patient gives each request a deadline, and repeats it unless its error is final. A listing starts again from its
-// beginning, and yields nothing until it is complete.
-func Patient(b Bucket) Bucket {
-	if _, ok := b.(patient); ok {
-		return b
+// Patient gives each request a deadline, and tries it [Attempts] times within seconds, unless its error is final. That suits
+// an uploader, which has a next round and must warn soon. A listing yields nothing until it is complete.
+func Patient(b Bucket) Bucket { return patient{b: unwrap(b).b} }
+
+// Persistent is [Patient] for a job that has no next round, such as a restore. It tries each request for minutes.
+// Now and then it passes a sentence about that to tell, from any goroutine. A nil tell keeps that of a persistent b.
+// Each job takes its own, because one request that runs out of patience shortens the next ones.
+func Persistent(b Bucket, tell func(text string)) Bucket {
+	p := unwrap(b)
+	if _, local := p.b.(*dir); local { // a failing disk does not recover by waiting
+		return patient{b: p.b}
 	}
-	return patient{b}
+	if tell == nil && p.outage != nil {
+		tell = p.outage.tell
+	}
+	return patient{p.b, &outage{tell: tell}}
 }
 
-type patient struct{ b Bucket }
+// Resumer is a bucket that can continue a read or a listing where it broke off. Any other bucket starts them again.
+type Resumer interface {
+	ResumableGet(name string, at, n int64) Transfer[byte]
+	ResumableList(prefix string) Transfer[Object]
+}
+
+// Transfer continues a read or a listing, and calls alive whenever bytes arrive. It returns all that it has so far, also
+// with an error.
+type Transfer[T any] func(ctx context.Context, alive func()) ([]T, error)
+
+type patient struct {
+	b      Bucket
+	outage *outage // nil unless it is persistent
+}
+
+func unwrap(b Bucket) patient {
+	if p, ok := b.(patient); ok {
+		return p
+	}
+	return patient{b: b}
+}
 
 func (p patient) String() string { return URL(p.b) }
 
 func (p patient) Put(ctx context.Context, name string, data []byte) error {
-	return repeat(ctx, "put "+name, int64(len(data)), func(ctx context.Context, _ *time.Timer) error { return p.b.Put(ctx, name, data) })
+	_, err := repeat(ctx, p.outage, "put "+name, int64(len(data)), func(ctx context.Context, _ func()) ([]byte, error) {
+		return nil, p.b.Put(ctx, name, data)
+	})
+	return err
 }
 
-func (p patient) Get(ctx context.Context, name string, at, n int64) (data []byte, err error) {
+func (p patient) Get(ctx context.Context, name string, at, n int64) ([]byte, error) {
+	if r, ok := p.b.(Resumer); ok {
+		return repeat(ctx, p.outage, "get "+name, 0, r.ResumableGet(name, at, n))
+	}
 	size := n
 	if n < 0 {
 		size = usualSize
 	}
-	err = repeat(ctx, "get "+name, size, func(ctx context.Context, _ *time.Timer) (err error) {
-		if data, err = p.b.Get(ctx, name, at, n); err == nil && n >= 0 && int64(len(data)) != n {
-			data, err = nil, fmt.Errorf("%s: %w: got %d bytes from position %d, expected %d", name, ErrShort, len(data), at, n)
+	return repeat(ctx, p.outage, "get "+name, size, func(ctx context.Context, _ func()) ([]byte, error) {
+		data, err := p.b.Get(ctx, name, at, n)
+		if err != nil {
+			return nil, err
 		}
-		return err
+		if n >= 0 && int64(len(data)) != n {
+			return nil, fmt.Errorf("%s: %w: got %d bytes from position %d, expected %d", name, ErrShort, len(data), at, n)
+		}
+		return data, nil
 	})
-	return data, err
 }
 
 func (p patient) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
-	return listing(func() (all []Object, err error) {
-		err = repeat(ctx, "list the bucket", 0, func(ctx context.Context, deadline *time.Timer) error {
-			all = all[:0]
-			for o, err := range p.b.List(ctx, prefix) {
-				if err != nil {
-					return err
-				}
-				all = append(all, o)
-				deadline.Reset(answerTime)
+	return listing(func() ([]Object, error) { return repeat(ctx, p.outage, "list the bucket", 0, p.lister(prefix)) })
+}
+
+func (p patient) lister(prefix string) Transfer[Object] {
+	if r, ok := p.b.(Resumer); ok {
+		return r.ResumableList(prefix)
+	}
+	return func(ctx context.Context, alive func()) (all []Object, _ error) {
+		for o, err := range p.b.List(ctx, prefix) {
+			if err != nil {
+				return nil, err
 			}
-			return ctx.Err() // some clients end a canceled listing as if it were complete
-		})
-		return all, err
-	})
-}
-
-func (p patient) Delete(ctx context.Context, name string) error {
-	return repeat(ctx, "delete "+name, 0, func(ctx context.Context, _ *time.Timer) error { return p.b.Delete(ctx, name) })
-}
-
-// repeat sends a request that moves size bytes. The request may extend its deadline.
-func repeat(ctx context.Context, what string, size int64, request func(ctx context.Context, deadline *time.Timer) error) error {
-	limit := answerTime + time.Duration(size/slowestRate)*time.Second
-	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, 4*pause {
-		bounded, cancel := context.WithCancel(ctx)
-		deadline := time.AfterFunc(limit, cancel)
-		err := request(bounded, deadline)
-		deadline.Stop()
-		late := bounded.Err() != nil
-		cancel()
-		switch {
-		case err == nil || isFinal(err):
-			return err
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case late:
-			err = fmt.Errorf("%s: no answer within %v", what, limit)
+			all = append(all, o)
+			alive()
 		}
-		if attempt == Attempts {
-			return fmt.Errorf("%w (tried %d times)", err, Attempts)
+		if err := ctx.Err(); err != nil { // some clients end a canceled listing as if it were complete
+			return nil, err
 		}
-		if !wait.For(ctx, pause) {
-			return ctx.Err()
-		}
+		return all, nil
 	}
 }
 
-func isFinal(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrInvalid) || errors.Is(err, ErrShort)
+func (p patient) Delete(ctx context.Context, name string) error {
+	_, err := repeat(ctx, p.outage, "delete "+name, 0, func(ctx context.Context, _ func()) ([]byte, error) {
+		return nil, p.b.Delete(ctx, name)
+	})
+	return err
 }

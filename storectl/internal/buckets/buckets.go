@@ -4,6 +4,7 @@ package buckets
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/backup/s3"
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // Help describes the URL of a backup.
@@ -30,6 +32,7 @@ func IsURL(arg string) bool {
 
 // Flags say how to reach and decrypt a backup.
 type Flags struct {
+	verb    *cobra.Command
 	set     *pflag.FlagSet
 	s3      s3.Options
 	keyFile string
@@ -37,17 +40,22 @@ type Flags struct {
 
 // AddTo adds the flags to a verb.
 func (f *Flags) AddTo(cmd *cobra.Command) {
-	f.set = cmd.Flags()
+	f.verb, f.set = cmd, cmd.Flags()
 	f.set.StringVar(&f.keyFile, keyFlag, "", "encrypt and decrypt the backup with the keys in this file")
 	f.set.StringVar(&f.s3.Endpoint, "s3-endpoint", "", "https://HOST[:PORT] of the S3 service (default: $AWS_ENDPOINT_URL)")
-	f.set.StringVar(&f.s3.Region, "s3-region", "", "the bucket's region (default: $AWS_REGION)")
+	f.set.StringVar(&f.s3.Region, "s3-region", "", "the bucket's region (default: that in Amazon's endpoint, or $AWS_REGION)")
 	f.set.StringVar(&f.s3.AccessKey, "s3-access-key", "", "sign S3 requests with this key (default: $AWS_ACCESS_KEY_ID)")
 	f.set.StringVar(&f.s3.SecretKey, "s3-secret-key", "", "that key's secret (default: $AWS_SECRET_ACCESS_KEY, which ps does not show)")
 	f.set.BoolVar(&f.s3.InstanceRole, "s3-instance-role", false, "get the S3 keys from the metadata service of the machine or pod")
 	f.set.BoolVar(&f.s3.VirtualHost, "s3-virtual-host", false, "put the bucket's name into the host name instead of the path")
+	f.set.StringVar(&f.s3.CredentialsFile, "s3-credentials-file", "", "read the S3 keys from this file for each request, so they can be renewed")
+	// Only an upload uses these. The other verbs accept them, so that a script can pass the same flags to all.
+	f.set.StringVar(&f.s3.SSE, "s3-sse", "", "ask for server-side encryption: AES256 or aws:kms")
+	f.set.StringVar(&f.s3.KMSKey, "s3-kms-key", "", "ask for server-side encryption with the KMS key of this id")
+	f.set.StringVar(&f.s3.StorageClass, "s3-storage-class", "", "store new objects in this class, such as STANDARD_IA")
 }
 
-// Open returns the bucket at a URL, with deadlines and retries, and its keys or nil. It makes no request. A URL that
+// Open returns the bucket at a URL, with deadlines and minutes of retries, and its keys or nil. It makes no request. A URL that
 // Open accepts holds no secret.
 func (f *Flags) Open(url string) (b bucket.Bucket, keys *pack.Keys, err error) {
 	if dir := Dir(url); dir != "" {
@@ -61,7 +69,17 @@ func (f *Flags) Open(url string) (b bucket.Bucket, keys *pack.Keys, err error) {
 	if keys, err = f.keys(); err != nil {
 		return nil, nil, fmt.Errorf("--%s: %w", keyFlag, err)
 	}
-	return bucket.Patient(b), keys, nil
+	return bucket.Persistent(b, f.tell), keys, nil
+}
+
+// tell shows that a request is repeated. It runs beside the verb's own output, so it takes a console of its own.
+func (f *Flags) tell(text string) {
+	a := cli.New(io.Discard, f.verb.ErrOrStderr())
+	a.JSON, _ = f.set.GetBool("json")
+	if a.ErrTerminal {
+		fmt.Fprint(a.Err, "\r\033[K") // a progress bar may be on the line
+	}
+	a.Remark(text)
 }
 
 func (f *Flags) keys() (*pack.Keys, error) {

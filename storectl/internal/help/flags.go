@@ -104,7 +104,8 @@ var sharedFlags = []struct{ title, names string }{
 	{"Connect", "namesrv broker timeout access-key secret-key tls-trust ha-addr ha-secret-file ha-tls-dir"},
 	{"Start, stop and watch", "start-time grace http log-level log-format report-every lag-every"},
 	{"Reach a backup", "backup backup-interval history new-history backup-key-file " +
-		"s3-endpoint s3-region s3-access-key s3-secret-key s3-instance-role s3-virtual-host"},
+		"s3-endpoint s3-region s3-access-key s3-secret-key s3-credentials-file s3-instance-role s3-virtual-host " +
+		"s3-sse s3-kms-key s3-storage-class"},
 	{"Find the store's files", "commitlog tiered max-unpacked"},
 	{"Store format", "dialect delay-levels segment-size queue-segment-size index-slots index-entries " +
 		"state-segment-size redo-segment-size max-message-size"},
