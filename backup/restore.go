@@ -12,6 +12,7 @@ import (
 // Point selects a moment of a backup. The zero value is the newest.
 type Point struct {
 	// History is a [History].ID. Default: the newest history, if the others ended before it began; see [ErrAmbiguous].
+	// With Until, the default is the history that was live then.
 	History string
 	// Since starts the log with the segment of that time. Default: where the store's log then started. An earlier time brings
 	// back expired messages. A later one leaves out all that the older segments hold, also timers and values.

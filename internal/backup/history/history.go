@@ -16,8 +16,9 @@ type History struct {
 	Fetched func(p Pack, log []byte) error
 
 	*Listing
-	others  []*History
-	updated int64 // the time of its last state, if there are others
+	others    []*History
+	updated   int64  // the time of its last state, if there are others
+	chosenFor string // why it was chosen, unless it has the latest upload
 }
 
 // Span is a range of a log.
@@ -99,17 +100,34 @@ func (h *History) Read(ctx context.Context, p Pack) ([]byte, error) {
 // Holds reports whether the log at the end of an object is that of the history. It may fetch a pack.
 func (h *History) Holds(ctx context.Context, o Object) (bool, error) { return h.passes(ctx, o.end()) }
 
+// seemsToHold is Holds, but lets the times decide if the pack there is unreadable, so that the rest of the backup stays usable.
+func (h *History) seemsToHold(ctx context.Context, o Object) (bool, error) {
+	held, err := h.Holds(ctx, o)
+	if h.doWithout(err) {
+		unread, _ := Lost(err)
+		return o.Time <= unread.Time || !o.IsPack(), nil
+	}
+	return held, err
+}
+
+// holdTest is Holds or seemsToHold.
+type holdTest func(*History, context.Context, Object) (bool, error)
+
 // Owns is Holds for a state, but trusts the names unless another history has other packs there.
 func (h *History) Owns(ctx context.Context, state Object) (bool, error) {
+	if h.ownsByName(state) {
+		return true, nil
+	}
+	return h.Holds(ctx, state)
+}
+
+func (h *History) ownsByName(state Object) bool {
 	p, ok := h.PackAt(state.To - 1)
 	forked := slices.ContainsFunc(h.others, func(other *History) bool {
 		q, ok := other.PackAt(state.To - 1)
 		return ok && q != p
 	})
-	if ok && state.To < p.To && !forked {
-		return true, nil
-	}
-	return h.Holds(ctx, state)
+	return ok && state.To < p.To && !forked
 }
 
 func (h *History) passes(ctx context.Context, at place) (bool, error) {
@@ -125,6 +143,9 @@ func (h *History) passes(ctx context.Context, at place) (bool, error) {
 	}
 	if sum, known := h.sums[inside{p.Hash, at.offset}]; known {
 		return sum == at.sum, nil
+	}
+	if err := h.unreadable[p.Name]; err != nil {
+		return false, err
 	}
 	log, err := h.Read(ctx, p)
 	return err == nil && p.Before.Extend(log[:at.offset-p.From]) == at.sum, err

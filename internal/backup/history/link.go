@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"slices"
 	"strings"
 
@@ -20,16 +21,12 @@ var errNoBackup = fmt.Errorf("there is no backup at this address: %w", fs.ErrNot
 const idFormat = "%d-%016x"
 
 // Histories links the packs, and returns the history with the newest state first. It fetches each pack in which another ends.
-func (l *Listing) Histories(ctx context.Context) ([]*History, error) { return l.link(ctx, false) }
+func (l *Listing) Histories(ctx context.Context) ([]*History, error) { return l.link(ctx, allTimes) }
 
 // Choose returns the history with an id. For "" it returns the newest, if the others ended before that began.
 // If there is none, the error matches fs.ErrNotExist.
 func (l *Listing) Choose(ctx context.Context, id string) (*History, error) {
-	all, err := l.link(ctx, id == "")
-	if err != nil {
-		return nil, err
-	}
-	return choose(ctx, all, id)
+	return l.ChooseAt(ctx, id, Latest)
 }
 
 func choose(ctx context.Context, all []*History, id string) (_ *History, err error) {
@@ -61,7 +58,21 @@ func choose(ctx context.Context, all []*History, id string) (_ *History, err err
 	case 1:
 		return fit[0], nil
 	}
-	return nil, fmt.Errorf("%w; choose one with --history: %s", ErrAmbiguous, describe(fit))
+	return nil, ambiguous(ctx, fit)
+}
+
+// ambiguous returns the error that asks for one of some histories.
+func ambiguous(ctx context.Context, fit []*History) error {
+	var texts []string
+	for _, h := range fit {
+		text := describe([]*History{h})
+		writers, _ := h.lastWriters(ctx, 1) // the choice is needed all the same
+		if len(writers) > 0 && writers[0].Store != "" {
+			text += " written by " + writers[0].String()
+		}
+		texts = append(texts, text)
+	}
+	return fmt.Errorf("%w; choose one with --history: %s", ErrAmbiguous, strings.Join(texts, ", and "))
 }
 
 func describe(all []*History) string {
@@ -72,9 +83,12 @@ func describe(all []*History) string {
 	return strings.Join(texts, ", and ")
 }
 
-// link returns the histories. Each start of an uploader leaves tail packs, and telling those from a fork costs a whole pack.
-// With recentOnly, tail packs that a history has left far behind count as left over.
-func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ error) {
+// allTimes makes link return every history.
+const allTimes = math.MinInt64
+
+// link returns the histories that may matter at a time in ms. Each start of an uploader leaves tail packs, and telling those from
+// a fork costs a whole pack. So tail packs that a history has left far behind count as left over, unless they are of that time.
+func (l *Listing) link(ctx context.Context, time int64) (all []*History, _ error) {
 	ending, continued := map[place]Pack{}, map[place]bool{}
 	for _, p := range l.Packs {
 		q, ok := ending[p.end()]
@@ -84,14 +98,15 @@ func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ 
 		}
 		continued[p.start()] = true
 	}
+	ends := slices.DeleteFunc(slices.Clone(l.Packs), func(p Pack) bool { return continued[p.end()] || ending[p.end()] != p })
 	current := Newest(l.States).To
-	for _, last := range slices.Backward(l.Packs) {
-		endsChain := !continued[last.end()] && ending[last.end()] == last
-		if !endsChain {
-			continue
-		}
-		leftOver := recentOnly && last.To < current && isFarBehind(all, last)
-		if leftOver {
+	isLeftOver := func(last Pack) bool {
+		return time != allTimes && last.To < current && slices.ContainsFunc(all, func(h *History) bool {
+			return h.isFarAhead(last) && !h.mayDifferAt(time, last, ending)
+		})
+	}
+	for i, last := range slices.Backward(ends) {
+		if isLeftOver(last) {
 			continue
 		}
 		if held, err := seemsHeld(ctx, all, last); err != nil {
@@ -100,6 +115,13 @@ func (l *Listing) link(ctx context.Context, recentOnly bool) (all []*History, _ 
 			continue
 		}
 		all = append(all, &History{Listing: l, Packs: chainTo(ending, last.end())})
+		if len(all) > 1 {
+			continue
+		}
+		// Each further end is compared with this history first.
+		if err := l.learnSums(ctx, all[0].packsAround(slices.DeleteFunc(slices.Clone(ends[:i]), isLeftOver))); err != nil {
+			return nil, err
+		}
 	}
 	if len(all) == 0 && len(l.States) > 0 {
 		all = append(all, &History{Listing: l})
@@ -125,22 +147,28 @@ func chainTo(ending map[place]Pack, end place) (packs []Pack) {
 	return packs
 }
 
-func isFarBehind(all []*History, tail Pack) bool {
-	return tail.Kind == pack.Tail && slices.ContainsFunc(all, func(h *History) bool {
-		p, ok := h.PackAt(tail.To)
-		return ok && p.Kind == pack.Full && p.Time >= tail.Time && SpanOf(h.Packs).To-tail.To > pack.FullSize
-	})
+func (h *History) isFarAhead(tail Pack) bool {
+	p, ok := h.PackAt(tail.To)
+	return tail.Kind == pack.Tail && ok && p.Kind == pack.Full && p.Time >= tail.Time && SpanOf(h.Packs).To-tail.To > pack.FullSize
 }
 
-// seemsHeld reports whether a history holds the end of an object. If the pack there is lost, the times decide, so that the
-// rest of the backup stays usable.
+// mayDifferAt reports whether the packs that lead to a tail may have been another, live history at a time.
+func (h *History) mayDifferAt(time int64, tail Pack, ending map[place]Pack) bool {
+	if passed, _ := h.PackAt(tail.To); time > passed.Time {
+		return false
+	}
+	for p, ok := tail, true; ok && !h.has(p); p, ok = ending[p.start()] {
+		if p.Oldest <= time {
+			return true
+		}
+	}
+	return false
+}
+
+// seemsHeld reports whether one of some histories seems to hold the end of an object.
 func seemsHeld(ctx context.Context, all []*History, o Object) (bool, error) {
 	for _, h := range all {
-		held, err := h.Holds(ctx, o)
-		if lost, ok := Lost(err); ok {
-			held, err = o.Time <= lost.Time || !o.IsPack(), nil
-		}
-		if held || err != nil {
+		if held, err := h.seemsToHold(ctx, o); held || err != nil {
 			return held, err
 		}
 	}

@@ -39,15 +39,27 @@ type Listing struct {
 	Packs, States, Files []Object
 	// Foreign names the objects that no backup has written.
 	Foreign []string
+	// Locked holds the objects whose key is missing, sorted like the others. Only [ListReadable] allows any.
+	Locked []Object
 
+	archived map[string]bool // the names that the bucket has listed as frozen
+	doubt    error
 	reader
 }
 
 // maxListings limits the listings of a bucket that keeps changing.
 const maxListings = 5
 
-// List lists a whole bucket, and fetches no object. An incomplete listing is an error.
+// List lists a whole bucket, and fetches no object. An incomplete listing is an error, and so is a missing key.
 func List(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, error) {
+	l, err := list(ctx, b, keys)
+	if err == nil && len(l.Locked) > 0 {
+		return nil, fmt.Errorf("list the backup: %w", KeyError(l.Locked))
+	}
+	return l, err
+}
+
+func list(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, error) {
 	// An uploader may merge tail packs between two pages, so that a listing has neither them nor the new pack.
 	var before []int64
 	for n := 1; ; n++ {
@@ -64,7 +76,9 @@ func List(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, erro
 }
 
 func listOnce(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, error) {
-	l := &Listing{Bucket: b, Keys: keys}
+	l := &Listing{Bucket: b, Keys: keys, archived: map[string]bool{}}
+	l.unreadable = map[pack.Name]error{}
+	ctx = bucket.OnFrozen(ctx, func(name string) { l.archived[name] = true })
 	for o, err := range b.List(ctx, "") {
 		if err != nil {
 			return nil, err
@@ -73,6 +87,8 @@ func listOnce(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, 
 		case o.Name == bucket.ClaimName: // it belongs to the uploaders, and holds nothing to restore
 		case errors.Is(err, pack.ErrName):
 			l.Foreign = append(l.Foreign, o.Name)
+		case err != nil && keys != nil && name.KeyID != "":
+			l.Locked = append(l.Locked, Object{name, o.Size})
 		case err != nil:
 			return nil, err
 		case name.IsPack():
@@ -83,7 +99,7 @@ func listOnce(ctx context.Context, b bucket.Bucket, keys *pack.Keys) (*Listing, 
 			l.Files = append(l.Files, Object{name, o.Size})
 		}
 	}
-	for _, list := range []*[]Object{&l.Packs, &l.States, &l.Files} {
+	for _, list := range []*[]Object{&l.Packs, &l.States, &l.Files, &l.Locked} {
 		slices.SortFunc(*list, byEnd)
 		*list = slices.Compact(*list) // pages may overlap
 	}

@@ -10,7 +10,7 @@ import (
 func order(ctx context.Context, all []*History) error {
 	for _, h := range all {
 		for states := h.StatesIn(SpanOf(h.Packs)); len(all) > 1 && len(states) > 0 && h.updated == 0; states = states[:len(states)-1] {
-			if held, err := seemsHeld(ctx, []*History{h}, states[len(states)-1]); err != nil {
+			if held, err := h.seemsToHold(ctx, states[len(states)-1]); err != nil {
 				return err
 			} else if held {
 				h.updated = states[len(states)-1].Time
@@ -34,7 +34,7 @@ func (l *Listing) addRewound(ctx context.Context, all []*History, ending map[pla
 		return all, nil
 	}
 	s, err := l.State(ctx, o)
-	if _, lost := Lost(err); lost { // verify reports it
+	if l.doWithout(err) { // verify reports it
 		return all, nil
 	} else if err != nil || !s.Rewound {
 		return all, err
@@ -66,10 +66,10 @@ func (h *History) rivals(ctx context.Context, newest *History) (bool, error) {
 		if !ok || h.has(p) || tooCostly {
 			continue
 		}
-		own, err := seemsHeld(ctx, []*History{newest}, o)
+		own, err := newest.seemsToHold(ctx, o)
 		shared := true
 		if own {
-			shared, err = seemsHeld(ctx, []*History{h}, o)
+			shared, err = h.seemsToHold(ctx, o)
 		}
 		if err != nil || !shared {
 			return true, err
@@ -81,13 +81,17 @@ func (h *History) rivals(ctx context.Context, newest *History) (bool, error) {
 // Wrote is Holds for a state, but also refuses one that came when the history had gone further. That state is of another copy of
 // the store, whose consumers may have read more.
 func (h *History) Wrote(ctx context.Context, state Object) (bool, error) {
-	if held, err := h.Holds(ctx, state); !held {
+	return h.wrote(ctx, state, (*History).Holds)
+}
+
+func (h *History) wrote(ctx context.Context, state Object, holds holdTest) (bool, error) {
+	if held, err := holds(h, ctx, state); !held {
 		return false, err
 	}
 	further := slices.Clone(endingIn(h.States, state.To, h.end().offset))
 	further = slices.DeleteFunc(further, func(o Object) bool { return o.Time >= state.Time })
 	for _, o := range further[:min(len(further), maxExamined)] {
-		if held, err := seemsHeld(ctx, []*History{h}, o); held || err != nil {
+		if held, err := h.seemsToHold(ctx, o); held || err != nil {
 			return false, err
 		}
 	}
@@ -99,5 +103,5 @@ func (h *History) Alternatives() string {
 	if len(h.others) == 0 {
 		return ""
 	}
-	return "this is the history of the latest upload; --history can choose " + describe(h.others)
+	return "this is the history " + cmp.Or(h.chosenFor, "of the latest upload") + "; --history can choose " + describe(h.others)
 }

@@ -38,15 +38,11 @@ func (l *Listing) Prune(ctx context.Context, now time.Time, maxAge time.Duration
 		return nil, fmt.Errorf("nothing was deleted: %w", err)
 	}
 	done := &Pruned{Others: p.others}
-	for i, o := range unneeded {
-		if !opts.DryRun {
-			err = l.Bucket.Delete(ctx, o.String())
-		}
-		if err != nil { // the object may need the next ones
-			done.Warnings = append(done.Warnings, fmt.Sprintf("the bucket did not delete %s, so %d unneeded objects stay: %v", o, len(unneeded)-i, err))
-			return done, ctx.Err()
-		}
-		done.Deleted, done.Bytes = append(done.Deleted, o.String()), done.Bytes+o.Size
+	if !opts.DryRun {
+		return done, l.deleteAll(ctx, unneeded, done)
+	}
+	for _, o := range slices.Concat(unneeded...) {
+		done.add(o)
 	}
 	return done, nil
 }
@@ -61,8 +57,11 @@ type pruner struct {
 	filesBefore int64           // a later file may belong to a state that is on its way
 }
 
-// plan returns the unneeded objects. Each comes before those that it needs, so an interruption leaves a sound backup.
-func (p *pruner) plan(ctx context.Context, id string) ([]Object, error) {
+// plan returns the unneeded objects in groups. Each comes before those that it needs, so an interruption leaves a sound backup.
+func (p *pruner) plan(ctx context.Context, id string) ([][]Object, error) {
+	if err := KeyError(p.Locked); err != nil {
+		return nil, err
+	}
 	all, err := p.Histories(ctx)
 	if err != nil {
 		return nil, err
@@ -86,7 +85,7 @@ func (p *pruner) plan(ctx context.Context, id string) ([]Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	var spare, branches, oldest []Object
+	var unlinked, branches, oldest []Object
 	for _, o := range p.Packs {
 		switch keep, linked := p.keep[o]; {
 		case keep:
@@ -95,22 +94,25 @@ func (p *pruner) plan(ctx context.Context, id string) ([]Object, error) {
 		case linked:
 			branches = append(branches, o)
 		default:
-			if goes, err := p.isSpare(ctx, all, o); err != nil {
-				return nil, err
-			} else if goes {
-				spare = append(spare, o)
-			}
+			unlinked = append(unlinked, o)
 		}
 	}
-	slices.Reverse(branches)
+	spare, err := p.spareOf(ctx, all, unlinked)
+	if err != nil {
+		return nil, err
+	}
 	files := slices.DeleteFunc(slices.Clone(p.Files), func(o Object) bool { return p.named[o.String()] || o.Time >= p.filesBefore })
-	return slices.Concat(states, files, spare, branches, oldest), nil
+	groups := [][]Object{states, files, spare}
+	for _, o := range slices.Backward(branches) { // one by one, because the packs after a hole could seem to continue a live history
+		groups = append(groups, []Object{o})
+	}
+	return append(groups, oldest), p.Doubt()
 }
 
 // planHistory marks what a history needs, and reports whether it stays.
 func (p *pruner) planHistory(ctx context.Context, h *History, wanted bool) (stays bool, _ error) {
 	span := SpanOf(h.Packs)
-	states, err := h.ownStates(ctx, span)
+	states, err := h.ownStates(ctx, span, (*History).Holds)
 	if err != nil {
 		return false, err
 	}
@@ -128,6 +130,7 @@ func (p *pruner) planHistory(ctx context.Context, h *History, wanted bool) (stay
 	} else {
 		p.filesBefore = min(p.filesBefore, max(states[0].Time, states[len(states)-1].Time-day))
 	}
+	defer p.FetchAhead(ctx, states)()
 	for _, o := range states {
 		start, err := p.keepState(ctx, o)
 		if err != nil {
@@ -182,28 +185,60 @@ func (p *pruner) keepState(ctx context.Context, o Object) (int64, error) {
 // planStrays decides about the states whose packs are missing, and returns all states that go.
 func (p *pruner) planStrays(ctx context.Context) (unneeded []Object, _ error) {
 	newest := newestTime(p.States)
+	var kept []Object
 	for _, o := range p.States {
 		keep, linked := p.keep[o]
 		if !linked && (o.Time >= p.cutoff || o.Time == newest) {
-			if _, err := p.keepState(ctx, o); err != nil {
-				return nil, err
-			}
+			kept = append(kept, o)
 		} else if !keep {
 			unneeded = append(unneeded, o)
+		}
+	}
+	defer p.FetchAhead(ctx, kept)()
+	for _, o := range kept {
+		if _, err := p.keepState(ctx, o); err != nil {
+			return nil, err
 		}
 	}
 	return unneeded, nil
 }
 
-// isSpare reports whether a pack can go that no history uses. A running uploader may continue it until a full pack covers it.
+// spareOf returns those packs that can go, of some that no history uses.
+func (p *pruner) spareOf(ctx context.Context, all []*History, unlinked []Pack) (spare []Pack, _ error) {
+	var covers []Pack
+	for _, o := range unlinked {
+		if cover, ok := p.coverOf(all[0], o); ok && p.keep[cover] {
+			covers = append(covers, cover)
+		}
+	}
+	if err := p.learnSums(ctx, covers); err != nil {
+		return nil, err
+	}
+	for _, o := range unlinked {
+		if goes, err := p.isSpare(ctx, all, o); err != nil {
+			return nil, err
+		} else if goes {
+			spare = append(spare, o)
+		}
+	}
+	return spare, nil
+}
+
+// coverOf returns the pack of a history that makes an unused one needless, if their bytes agree. A running uploader may continue
+// a tail pack until a full pack covers it.
+func (p *pruner) coverOf(h *History, o Pack) (Pack, bool) {
+	cover, ok := h.PackAt(o.To - 1)
+	replacesTail := !isFull(o) && isFull(cover) && cover.From <= o.From
+	return cover, ok && (replacesTail || !p.keep[cover])
+}
+
 func (p *pruner) isSpare(ctx context.Context, all []*History, o Pack) (bool, error) {
 	for _, h := range all {
-		cover, ok := h.PackAt(o.To - 1)
-		replacesTail := !isFull(o) && isFull(cover) && cover.From <= o.From
-		if !ok || p.keep[cover] && !replacesTail {
+		cover, ok := p.coverOf(h, o)
+		if !ok {
 			continue
 		}
-		if _, sound := p.sums[inside{cover.Hash, cover.To}]; !sound && p.keep[cover] {
+		if p.keep[cover] && !p.isSound(cover) {
 			if _, err := p.Read(ctx, cover); err != nil {
 				return false, err
 			}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"io/fs"
 	"iter"
 	"runtime/debug"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -23,41 +25,14 @@ type reader struct {
 	segmentSize int64
 	fetched     int64               // bytes since the last collection
 	sums        map[inside]pack.Sum // at the ends of all objects inside the packs that were read
+	unreadable  map[pack.Name]error // the packs and states whose last read has failed for good
+	ahead       *window
 }
 
 // inside is a physical offset in a pack.
 type inside struct {
 	pack   pack.Hash
 	offset int64
-}
-
-// ObjectError says which object could not be read.
-type ObjectError struct {
-	Name pack.Name
-	Err  error
-}
-
-func (e *ObjectError) Error() string {
-	n, cause := e.Name, e.Err
-	if damage, ok := errors.AsType[*mappedfile.CorruptError](cause); ok {
-		cause = damage.Err // without the name
-	}
-	if !n.IsPack() {
-		return fmt.Sprintf("%s, of %s: %v", n, TimeText(n.Time), cause)
-	}
-	return fmt.Sprintf("%s, with %v: %v", n, Span{n.From, n.To, n.Oldest, n.Time}, cause)
-}
-
-// Unwrap returns the cause.
-func (e *ObjectError) Unwrap() error { return e.Err }
-
-// Lost returns the object that an error shows to be damaged, missing or frozen. A second try would not help.
-func Lost(err error) (name pack.Name, lost bool) {
-	e, ok := errors.AsType[*ObjectError](err)
-	if !ok {
-		return name, false
-	}
-	return e.Name, errors.Is(e, mappedfile.ErrCorrupt) || errors.Is(e, fs.ErrNotExist) || errors.Is(e, fs.ErrPermission) || errors.Is(e, fs.ErrInvalid)
 }
 
 // Read returns the log that a pack holds. The bytes are valid until the listing reads another pack. If an uploader has merged
@@ -68,13 +43,28 @@ func (l *Listing) Read(ctx context.Context, p Pack) ([]byte, error) {
 		err = l.loadMerged(ctx, p)
 	}
 	if err != nil {
-		return nil, &ObjectError{p.Name, err}
+		return nil, l.failed(p, err)
 	}
 	log := l.log[p.From-l.last.From : p.To-l.last.From]
-	if _, known := l.sums[inside{p.Hash, p.To}]; !known {
+	if !l.isSound(p) {
 		l.recordSums(p, log)
 	}
 	return log, nil
+}
+
+// isSound reports whether a pack has been read.
+func (l *Listing) isSound(p Pack) bool {
+	_, known := l.sums[inside{p.Hash, p.To}]
+	return known
+}
+
+// failed returns the error for an object, and remembers a lasting one.
+func (l *Listing) failed(o Object, cause error) error {
+	err := &ObjectError{o.Name, cause}
+	if Unreadable(err) {
+		l.unreadable[o.Name] = err
+	}
+	return err
 }
 
 // SegmentSize returns the size of the segments, as the pack that was read last states it.
@@ -105,16 +95,24 @@ func (l *Listing) loadMerged(ctx context.Context, tail Pack) error {
 	if loaded() {
 		return nil
 	}
-	now, err := List(ctx, l.Bucket, l.Keys)
+	now, err := list(ctx, l.Bucket, l.Keys)
 	if err != nil {
-		return err
+		return fmt.Errorf("find the pack that has replaced it: %v", err) //nolint:errorlint // a missing bucket is not a missing pack
 	}
-	for _, p := range now.Packs {
-		if spans(p) && l.load(ctx, p) == nil && loaded() {
+	failure := errMissing
+	for _, p := range slices.Concat(now.Packs, now.Locked) {
+		if !p.IsPack() || !spans(p) {
+			continue
+		}
+		err := l.load(ctx, p)
+		if err == nil && loaded() {
 			return nil
 		}
+		if _, lost := Lost(&ObjectError{p.Name, err}); err != nil && !lost {
+			failure = fmt.Errorf("%s may have replaced it: %w", p, err)
+		}
 	}
-	return errors.Join(ctx.Err(), errMissing)
+	return cmp.Or(ctx.Err(), failure)
 }
 
 var errMissing = fmt.Errorf("the object is missing: %w", fs.ErrNotExist)
@@ -131,9 +129,12 @@ func (l *Listing) fetch(ctx context.Context, o Object) ([]byte, error) {
 		debug.FreeOSMemory() // the next object may not fit where the last one was
 		l.fetched = 0
 	}
-	object, err := l.Bucket.Get(ctx, o.String(), 0, -1)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = errMissing
+	object, err := l.get(ctx, o)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, errMissing
+	case err == nil && int64(len(object)) < o.Size && o.Check(object) != nil: // the answer may have been cut on its way
+		return nil, fmt.Errorf("the bucket lists %d bytes, but has sent %d; try again", o.Size, len(object))
 	}
 	return object, err
 }

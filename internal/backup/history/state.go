@@ -2,9 +2,11 @@ package history
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/backup/saved"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -21,7 +23,7 @@ func (l *Listing) State(ctx context.Context, o Object) (*saved.State, error) {
 		err = &mappedfile.CorruptError{File: o.String(), Err: fmt.Errorf("it ends the log at %d, unlike its name", s.LogEnd)}
 	}
 	if err != nil {
-		return nil, &ObjectError{o.Name, err}
+		return nil, l.failed(o, err)
 	}
 	return s, nil
 }
@@ -29,16 +31,22 @@ func (l *Listing) State(ctx context.Context, o Object) (*saved.State, error) {
 // Fetch returns the function with which the files of a state read their objects.
 func (l *Listing) Fetch(ctx context.Context) saved.Fetch {
 	return func(object string) ([]byte, error) {
-		name, err := l.Keys.ParseName(object)
+		o, err := l.File(object)
 		if err != nil {
 			return nil, err
 		}
-		o := Object{Name: name} // a listing may lack a file that was stored during it
-		if i, found := slices.BinarySearchFunc(l.Files, o, byEnd); found {
-			o.Size = l.Files[i].Size
-		}
 		return l.open(ctx, o)
 	}
+}
+
+// File returns the object that a state names.
+func (l *Listing) File(object string) (Object, error) {
+	name, err := l.Keys.ParseName(object)
+	o := Object{Name: name} // a listing may lack a file that was stored during it
+	if i, found := slices.BinarySearchFunc(l.Files, o, byEnd); found {
+		o.Size = l.Files[i].Size
+	}
+	return o, err
 }
 
 func (l *Listing) open(ctx context.Context, o Object) ([]byte, error) {
@@ -47,7 +55,7 @@ func (l *Listing) open(ctx context.Context, o Object) ([]byte, error) {
 		b, err = l.Keys.Open(o.Name, b)
 	}
 	if err != nil {
-		return nil, &ObjectError{o.Name, err}
+		return nil, l.failed(o, err)
 	}
 	return b, nil
 }
@@ -56,9 +64,16 @@ func (l *Listing) open(ctx context.Context, o Object) ([]byte, error) {
 func (l *Listing) StatesIn(s Span) []Object { return endingIn(l.States, s.From-1, s.To) }
 
 // ownStates returns the history's states in a range.
-func (h *History) ownStates(ctx context.Context, s Span) (own []Object, _ error) {
+func (h *History) ownStates(ctx context.Context, s Span, holds holdTest) (own []Object, err error) {
+	if err := h.learnSums(ctx, h.packsAround(slices.DeleteFunc(slices.Clone(h.StatesIn(s)), h.ownsByName))); err != nil {
+		return nil, err
+	}
 	for _, o := range h.StatesIn(s) {
-		if owns, err := h.Owns(ctx, o); err != nil {
+		owns := h.ownsByName(o)
+		if !owns {
+			owns, err = holds(h, ctx, o)
+		}
+		if err != nil {
 			return nil, err
 		} else if owns {
 			own = append(own, o)
@@ -116,12 +131,16 @@ func (h *History) Ranges(ctx context.Context) (ranges []Range, _ error) {
 
 // wholePart returns the part of a run whose states need no older packs.
 func (h *History) wholePart(ctx context.Context, run Span) (whole Span, ok bool, _ error) {
-	states, err := h.ownStates(ctx, run)
+	states, err := h.ownStates(ctx, run, (*History).seemsToHold)
 	for low, high, i := 0, len(states), 0; low < high; i = (low + high) / 2 { // the first state usually decides
 		s, err := h.State(ctx, states[i])
-		if _, lost := Lost(err); err != nil && !lost {
+		frozen := errors.Is(err, bucket.ErrFrozen)
+		if frozen && run.From == h.Packs[0].From { // nothing shows that it needs more
+			s, err = &saved.State{LogStart: run.From}, nil
+		}
+		if _, lost := Lost(err); err != nil && !lost && !frozen {
 			return Span{}, false, err
-		} else if lost || s.LogStart < run.From {
+		} else if err != nil || s.LogStart < run.From {
 			low = i + 1
 			continue
 		}

@@ -1,16 +1,17 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/backup/saved"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -27,6 +28,7 @@ type Verified struct {
 	Objects            int
 	Bytes              int64
 	Problems, Warnings []string
+	Unchecked          []string
 }
 
 // verifier is one run of Verify.
@@ -35,23 +37,41 @@ type verifier struct {
 	Verified
 	total    int64
 	progress func(done, total int64)
-	starts   map[Object]int64 // where each readable state needs the log from
-	named    map[string]bool  // the files of those states
-	previous []pack.Name      // the states that those name
-	gone     int              // listed objects that were deleted before their turn
+	starts   map[Object]int64     // where each readable state needs the log from
+	neededBy map[Object]Object    // the files of those states, each with the first state that names it
+	previous map[Object]pack.Name // the states that those name
+	gone     int                  // listed objects that were deleted before their turn
+	failure  error                // why the first unchecked object could not be read
+	outage   int                  // failed reads in a row that may work later
 }
 
-// Verify fetches each object once, and looks for the missing ones that the others reveal. An error means that it could not finish.
+// maxOutage is how many reads in a row may fail before Verify gives up. Each has been tried for minutes, both at the same time.
+const maxOutage = 2
+
+// Verify fetches each object once, and looks for the missing ones that the others reveal. An error means that it could not check
+// everything. The result then has what it found nevertheless.
 func (l *Listing) Verify(ctx context.Context, o VerifyOptions) (*Verified, error) {
-	v := &verifier{Listing: l, progress: o.Progress, starts: map[Object]int64{}, named: map[string]bool{}}
-	if err := v.readAll(ctx); err != nil {
-		return nil, err
+	v := &verifier{Listing: l, progress: o.Progress, starts: map[Object]int64{}, neededBy: map[Object]Object{}, previous: map[Object]pack.Name{}}
+	err := v.readAll(ctx)
+	if err == nil {
+		err = v.checkAll(ctx, o.Store)
 	}
-	all, err := l.Histories(ctx)
+	for _, locked := range l.Locked {
+		v.recordUnchecked(&ObjectError{locked.Name, fmt.Errorf("the key with the id %s is missing", locked.KeyID)})
+	}
+	if cause := cmp.Or(KeyError(l.Locked), v.failure); err == nil && cause != nil {
+		err = fmt.Errorf("could not check %d of the objects, which may well be sound: %w", len(v.Unchecked), cause)
+	}
+	return &v.Verified, err
+}
+
+// checkAll looks at how the objects fit together.
+func (v *verifier) checkAll(ctx context.Context, store fs.FS) error {
+	all, err := v.Histories(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	} else if len(all) == 0 {
-		return nil, errNoBackup
+		return errNoBackup
 	}
 	for _, h := range all {
 		if err = v.checkHistory(ctx, h, h == all[0]); err != nil {
@@ -61,21 +81,21 @@ func (l *Listing) Verify(ctx context.Context, o VerifyOptions) (*Verified, error
 	if err == nil {
 		err = v.checkStrays(ctx, all)
 	}
-	if err == nil && o.Store != nil && l.segmentSize > 0 {
-		err = v.compare(ctx, all, mappedfile.IOFS(o.Store))
+	if err == nil && store != nil && v.segmentSize > 0 {
+		err = v.compare(ctx, all, mappedfile.IOFS(store))
 	}
 	if len(all) > 1 {
 		v.warnf("%v: %s", ErrAmbiguous, describe(all))
 	} else if err == nil {
 		err = v.checkPrevious(ctx, all)
 	}
-	if len(l.Foreign) > 0 {
-		v.warnf("objects that are not part of a backup: %d, such as %.300q", len(l.Foreign), l.Foreign[0])
+	if len(v.Foreign) > 0 {
+		v.warnf("objects that are not part of a backup: %d, such as %.300q", len(v.Foreign), v.Foreign[0])
 	}
 	if v.gone > 0 {
 		v.warnf("objects were deleted during the check: %d; if prune has run meanwhile, verify again", v.gone)
 	}
-	return &v.Verified, err
+	return err
 }
 
 func (v *verifier) problemf(format string, args ...any) {
@@ -87,32 +107,35 @@ func (v *verifier) warnf(format string, args ...any) {
 }
 
 func (v *verifier) readAll(ctx context.Context) error {
-	objects := slices.Concat(v.States, v.Files, v.Packs)
-	for _, o := range objects {
+	for _, o := range slices.Concat(v.States, v.Files, v.Packs) {
 		v.total += o.Size
 	}
-	for _, o := range objects {
-		err := v.read(ctx, o)
-		if errors.Is(err, fs.ErrNotExist) {
-			v.gone++
-		}
-		if err := v.recordLoss(err); err != nil {
-			return err
-		}
-		v.Objects, v.Bytes = v.Objects+1, v.Bytes+o.Size
-		if v.progress != nil {
-			v.progress(v.Bytes, v.total)
-		}
-	}
-	return nil
-}
-
-// recordLoss records a lost object as a problem, and returns any other error.
-func (v *verifier) recordLoss(err error) error {
-	if _, lost := Lost(err); !lost {
+	if err := v.readEach(ctx, v.States); err != nil {
 		return err
 	}
-	v.problemf("%v; to replace it, delete it and start the upload again while the store has that part", err)
+	files := slices.AppendSeq(slices.Clone(v.Files), maps.Keys(v.neededBy))
+	slices.SortFunc(files, byEnd)
+	knowsAllStates := len(v.Unchecked) == 0 && len(v.Locked) == 0
+	for _, o := range v.Files {
+		if _, named := v.neededBy[o]; !named && knowsAllStates {
+			v.warnf("no state names %s: its upload was interrupted or goes on, or that state is missing", o)
+		}
+	}
+	return v.readEach(ctx, slices.Concat(slices.Compact(files), v.Packs))
+}
+
+func (v *verifier) readEach(ctx context.Context, objects []Object) error {
+	defer v.FetchAhead(ctx, objects)()
+	for _, o := range objects {
+		err := v.read(ctx, o)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		v.record(o, err)
+		if v.outage == maxOutage {
+			return fmt.Errorf("could not check the rest of the backup: %w", err)
+		}
+	}
 	return nil
 }
 
@@ -121,42 +144,85 @@ func (v *verifier) read(ctx context.Context, o Object) (err error) {
 	case o.IsPack():
 		_, err = v.Read(ctx, o)
 	case o.Kind == pack.State:
-		var s *saved.State
-		if s, err = v.State(ctx, o); err == nil {
-			v.starts[o], err = s.LogStart, v.readFiles(ctx, o, s)
-			if name, err := v.Keys.ParseName(s.Previous); err == nil {
-				v.previous = append(v.previous, name)
-			}
-		}
-	case !v.named[o.String()]:
-		v.warnf("no state names %s: its upload was interrupted or goes on, or that state is missing", o)
+		err = v.readState(ctx, o)
+	default:
 		_, err = v.open(ctx, o)
+	}
+	if state, named := v.neededBy[o]; named && err != nil {
+		return fmt.Errorf("%w; %s needs it", err, state)
 	}
 	return err
 }
 
-func (v *verifier) readFiles(ctx context.Context, o Object, s *saved.State) error {
+func (v *verifier) readState(ctx context.Context, o Object) error {
+	s, err := v.State(ctx, o)
+	if err != nil {
+		return err
+	}
+	v.starts[o] = s.LogStart
+	if name, err := v.Keys.ParseName(s.Previous); err == nil {
+		v.previous[o] = name
+	}
 	for name := range s.Objects() {
-		if v.named[name] {
-			continue
+		file, err := v.File(name)
+		isLocked := errors.Is(err, pack.ErrKey) && len(v.Locked) > 0
+		if errors.Is(err, pack.ErrName) {
+			return &ObjectError{o.Name, err}
 		}
-		v.named[name] = true
-		if _, err := v.Fetch(ctx)(name); err != nil && v.recordLoss(fmt.Errorf("%w; %s needs it", err, o)) != nil {
-			return err
+		if _, named := v.neededBy[file]; !named && !isLocked {
+			v.neededBy[file] = o
 		}
 	}
 	return nil
 }
 
+// record files the result of a read. Only proof makes an object a problem: the advice would destroy a sound one.
+func (v *verifier) record(o Object, err error) {
+	v.outage++
+	if err == nil || Unreadable(err) {
+		v.outage = 0
+	}
+	isListed := o.Kind != pack.File || o.Size > 0
+	switch _, lost := Lost(err); {
+	case errors.Is(err, fs.ErrNotExist):
+		v.problemf("%v; to replace it, start the upload again while the store has that part", err)
+		if isListed {
+			v.gone++
+		}
+	case lost:
+		v.problemf("%v; to replace it, delete it and start the upload again while the store has that part", err)
+	case err != nil:
+		v.recordUnchecked(err)
+	}
+	if isListed {
+		v.Objects, v.Bytes = v.Objects+1, v.Bytes+o.Size
+	}
+	if v.progress != nil {
+		v.progress(v.Bytes, v.total)
+	}
+}
+
+func (v *verifier) recordUnchecked(err error) {
+	v.Unchecked, v.failure = append(v.Unchecked, "could not check "+err.Error()), cmp.Or(v.failure, err)
+}
+
 // checkHistory looks for gaps, and for a missing start.
 func (v *verifier) checkHistory(ctx context.Context, h *History, newest bool) error {
 	for _, gap := range h.Gaps() {
-		v.problemf("history %s lacks %v: a pack is missing, or the store deleted that part before its upload", h.ID, gap)
+		switch pruned, err := h.IsPruned(ctx, gap); {
+		case err != nil:
+			return err
+		case v.Hides(gap.From, gap.To):
+		case pruned:
+			v.warnf("history %s lacks %v, which no state needs: if prune was interrupted, run it again", h.ID, gap)
+		default:
+			v.problemf("history %s lacks %v: a pack is missing, or the store deleted that part before its upload", h.ID, gap)
+		}
 	}
 	span := SpanOf(h.Packs)
 	start, hasState := span.From, false
 	for _, o := range h.StatesIn(span) {
-		held, err := seemsHeld(ctx, []*History{h}, o)
+		held, err := h.seemsToHold(ctx, o)
 		if err != nil {
 			return err
 		}
@@ -165,7 +231,9 @@ func (v *verifier) checkHistory(ctx context.Context, h *History, newest bool) er
 		}
 		hasState = hasState || held
 	}
+	hasLockedState := slices.ContainsFunc(v.Locked, func(o Object) bool { return o.Kind == pack.State && o.To >= span.From })
 	switch {
+	case !hasState && hasLockedState, v.Hides(start, span.From):
 	case !hasState && !newest:
 		v.warnf("the earlier history %s has no state: it is missing, or prune was interrupted", h.ID)
 	case !hasState:
@@ -173,7 +241,7 @@ func (v *verifier) checkHistory(ctx context.Context, h *History, newest bool) er
 	case start < span.From:
 		v.problemf("history %s lacks offsets %d to %d (before %s), which a state needs: its first packs are missing",
 			h.ID, start, span.From, TimeText(span.Oldest))
-	case newest && len(h.StatesIn(Span{From: span.To, To: span.To})) == 0:
+	case newest && !hasLockedState && len(h.StatesIn(Span{From: span.To, To: span.To})) == 0:
 		v.warnf("no state follows the last pack of history %s: its upload was interrupted or goes on, or that state is missing", h.ID)
 	}
 	return nil
@@ -185,7 +253,7 @@ func (v *verifier) checkStrays(ctx context.Context, all []*History) error {
 	for _, o := range v.States {
 		if held, err := seemsHeld(ctx, all, o); err != nil {
 			return err
-		} else if !held && v.starts[o] < o.To {
+		} else if !held && v.starts[o] < o.To && !v.Hides(o.To-1, o.To) {
 			strays = append(strays, o)
 		}
 	}
@@ -198,14 +266,19 @@ func (v *verifier) checkStrays(ctx context.Context, all []*History) error {
 
 // checkPrevious looks for the states that later ones name, and that prune cannot have deleted.
 func (v *verifier) checkPrevious(ctx context.Context, all []*History) error {
-	for _, name := range v.previous {
+	for _, o := range v.States {
+		name := v.previous[o]
+		_, wasPruned := v.previous[v.States[0]]
 		i, listed := slices.BinarySearchFunc(v.States, Object{Name: name}, byEnd)
 		if listed || i == 0 || name.Time < time.Now().UnixMilli()-day {
 			continue
 		}
-		if held, err := seemsHeld(ctx, all, Object{Name: name}); err != nil {
+		switch held, err := seemsHeld(ctx, all, Object{Name: name}); {
+		case err != nil:
 			return err
-		} else if held {
+		case held && wasPruned && i < maxRequests: // see deleteAll
+			v.warnf("%v; if prune was interrupted, run it again", &ObjectError{name, errMissing})
+		case held:
 			v.problemf("%v; a restore to that time takes an earlier state", &ObjectError{name, errMissing})
 		}
 	}
@@ -230,11 +303,14 @@ func (v *verifier) compare(ctx context.Context, all []*History, store mappedfile
 	for _, p := range fewest {
 		v.problemf("%v", &ObjectError{p.Name, errDiffers})
 	}
-	if most == 0 && len(fewest) == 0 {
+	if most == 0 && len(fewest) == 0 && len(v.Locked) == 0 {
 		v.problemf("the store has none of the backup's segments, so nothing was compared")
 	}
 	const advice = "another copy of the store has uploaded last; stop that, and start this store's upload again"
 	start := v.starts[Newest(v.States)]
+	if len(v.Locked) > 0 || v.Doubt() != nil { // what a restore would take is not known
+		return nil
+	}
 	if best != all[0] {
 		v.problemf("the store has history %s, but a restore takes %s: %s", best.ID, all[0].ID, advice)
 	} else if start >= v.segmentSize && v.hasRecordAt(store, start-v.segmentSize) {

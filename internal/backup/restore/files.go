@@ -68,10 +68,22 @@ func (r *restorer) fetchAll(ctx context.Context, end int64) error {
 	for _, f := range r.state.Files {
 		total += f.Size
 	}
+	var lacking []history.Pack
 	for _, p := range slices.Backward(packs) { // a running uploader soon replaces the last ones
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		if present, err := r.hasPack(p); err != nil {
+			return err
+		} else if !present {
+			lacking = append(lacking, p)
+			continue
+		}
+		done += p.To - p.From
+		r.Progress("fetch", done, total)
+	}
+	defer r.h.FetchAhead(ctx, slices.Concat(lacking, r.fileObjects()))()
+	for _, p := range lacking {
 		if err := r.fetchPack(ctx, p); err != nil {
 			return err
 		}
@@ -94,8 +106,19 @@ func (r *restorer) fetchAll(ctx context.Context, end int64) error {
 	return safefile.Replace(r.to, layout.Abort, nil, filePerm)
 }
 
-func (r *restorer) fetchPack(ctx context.Context, p history.Pack) error {
-	size, present := r.state.SegmentSize, false
+// fileObjects returns the objects of the state's files, in the order of their use.
+func (r *restorer) fileObjects() (objects []history.Object) {
+	for name := range r.state.Objects() {
+		if o, err := r.h.File(name); err == nil { // the fetch reports a bad name
+			objects = append(objects, o)
+		}
+	}
+	return objects
+}
+
+// hasPack reports whether the plan or an earlier run has written a pack.
+func (r *restorer) hasPack(p history.Pack) (present bool, _ error) {
+	size := r.state.SegmentSize
 	err := r.withFile(history.SegmentFile(p.From, size), func(f mappedfile.File) (err error) {
 		present, err = history.InSegment(p, f, size)
 		return err
@@ -103,10 +126,15 @@ func (r *restorer) fetchPack(ctx context.Context, p history.Pack) error {
 	if present && !r.fetched[p] {
 		r.result.Reused += p.To - p.From
 	}
-	if err != nil || present {
+	return present, err
+}
+
+func (r *restorer) fetchPack(ctx context.Context, p history.Pack) error {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if _, err = r.h.Read(ctx, p); err == nil && r.h.SegmentSize() != size {
+	_, err := r.h.Read(ctx, p)
+	if size := r.state.SegmentSize; err == nil && r.h.SegmentSize() != size {
 		return fmt.Errorf("%s has segments of %d bytes, but the state has %d: verify the backup", p, r.h.SegmentSize(), size)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -173,12 +174,9 @@ func (s *site) damaged(name string) *site {
 
 // refuse fails the requests of one kind after the first n.
 func (s *site) refuse(kind buckettest.Op, n int) {
+	var count atomic.Int64
 	s.bucket.SetHook(func(_ context.Context, op buckettest.Op, _ string) error {
-		if op != kind {
-			return nil
-		}
-		n--
-		if n >= 0 {
+		if op != kind || count.Add(1) <= int64(n) {
 			return nil
 		}
 		return buckettest.ErrRefused

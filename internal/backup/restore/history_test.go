@@ -1,7 +1,6 @@
 package restore_test
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
@@ -107,12 +107,8 @@ func TestAfterLifecycleRulesARestoreNamesTheRangesThatWork(t *testing.T) {
 		s.consume(3)
 		s.upload()
 		packs := s.bucket.Names("log/")
-		frozen := s.cloned()
-		frozen.bucket.SetHook(func(_ context.Context, _ buckettest.Op, name string) error {
-			return map[string]error{packs[1]: buckettest.ErrRefused}[name]
-		})
-		for _, s := range []*site{frozen, s.without(packs[1])} {
-			require.Contains(t, s.problems(), "offsets 4096 to 8192 (2000-")
+		require.Contains(t, s.without(packs[1]).problems(), "offsets 4096 to 8192 (2000-")
+		for _, s := range []*site{s.failing(bucket.ErrFrozen, packs[1]), s.without(packs[1])} {
 			require.Regexp(t, `offsets 4096 to 8192 \(2000-.*in offsets 0 to 4096 .*in offsets 8192 to .* with --since`, s.refusal(backup.Point{}))
 		}
 		for _, name := range slices.Concat(packs, s.bucket.Names("tail/"), s.bucket.Names("state/")) {
@@ -223,7 +219,7 @@ func TestAWrongClockDoesNotChooseTheHistory(t *testing.T) {
 		r.put("X")
 		r.upload()
 		require.Equal(t, "abX", s.restore(backup.Point{}).letters())
-		require.Contains(t, s.restore(backup.Point{Until: moment}).result.Warnings[0], "clock went back")
+		require.Contains(t, s.restore(backup.Point{Until: moment, History: s.histories()[0].ID}).result.Warnings[0], "clock went back")
 	})
 }
 

@@ -14,9 +14,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/saved"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 )
 
@@ -39,6 +41,13 @@ func (p Point) check() error {
 	return nil
 }
 
+func (p Point) untilMillis() int64 {
+	if p.Until.IsZero() {
+		return history.Latest
+	}
+	return p.Until.UnixMilli()
+}
+
 // plan says what makes up the store of a point.
 type plan struct {
 	Point
@@ -55,11 +64,8 @@ type plan struct {
 var errLacks = errors.New("the backup lacks")
 
 func newPlan(ctx context.Context, h *history.History, at Point) (*plan, error) {
-	p := &plan{Point: at, h: h, until: math.MaxInt64}
-	if !at.Until.IsZero() {
-		p.until = at.Until.UnixMilli()
-	}
-	for _, step := range []func(context.Context) error{p.findEnd, p.checkEnd, p.keepBatchWhole, p.findState, p.findStart} {
+	p := &plan{Point: at, h: h, until: at.untilMillis()}
+	for _, step := range []func(context.Context) error{p.findEnd, p.checkEnd, p.keepBatchWhole, p.findState, p.findStart, p.checkLocked} {
 		if err := step(ctx); err != nil {
 			return nil, explain(ctx, h, err)
 		}
@@ -67,16 +73,25 @@ func newPlan(ctx context.Context, h *history.History, at Point) (*plan, error) {
 	if note := h.Alternatives(); note != "" && at.History == "" {
 		p.warnf("%s", note)
 	}
+	if err := h.Doubt(); err != nil {
+		p.warnf("%v", err)
+	}
 	return p, nil
 }
 
 // explain adds what can be restored to an error about a missing part.
 func explain(ctx context.Context, h *history.History, err error) error {
 	name, lost := history.Lost(err)
-	if lost && !name.IsPack() {
+	if errors.Is(err, bucket.ErrFrozen) {
+		err, lost = fmt.Errorf("%w; backup list names all such objects", err), true // what works without it is the same
+	}
+	switch {
+	case lost && !name.IsPack():
 		return fmt.Errorf("%w; to use an earlier state, restore with --until %s", err, history.TimeText(name.Time-1))
-	} else if !lost && !errors.Is(err, errLacks) {
+	case !lost && !errors.Is(err, errLacks):
 		return err
+	case !lost && len(h.Locked) > 0 && !errors.Is(err, pack.ErrKey):
+		err = fmt.Errorf("with these keys, %w; %w", err, history.KeyError(h.Locked))
 	}
 	ranges, failure := h.Without(name).Ranges(ctx)
 	if len(ranges) == 0 {
@@ -280,6 +295,37 @@ func settingsOnly(ctx context.Context, h *history.History) (*saved.State, error)
 		})
 	}
 	return bare, err
+}
+
+// checkLocked refuses a moment that objects without a key show to be later than the plan. Their names do not show the times of
+// single records, so a locked pack that reaches across the moment gives only a warning.
+func (p *plan) checkLocked(context.Context) error {
+	var needed, doubtful []history.Object
+	for _, o := range p.h.Locked {
+		isOther := p.History != "" && o.To < p.state.LogEnd
+		if o.Time <= p.stateTime || isOther {
+			continue
+		}
+		hasMore := o.IsPack() && o.To > p.end && p.To == 0
+		isInTime := o.Time <= p.until
+		switch {
+		case o.Kind == pack.State && p.To > 0 && o.To <= p.end:
+			doubtful = append(doubtful, o)
+		case o.Kind == pack.State && p.To == 0 && isInTime, hasMore && isInTime:
+			needed = append(needed, o)
+		case hasMore && o.Oldest <= p.until && o.From >= p.end:
+			needed = append(needed, o)
+		case hasMore && o.Oldest <= p.until && p.end == p.run.To:
+			doubtful = append(doubtful, o)
+		}
+	}
+	if len(needed) > 0 {
+		return fmt.Errorf("with these keys, %w this moment: %w", errLacks, history.KeyError(needed))
+	}
+	if len(doubtful) > 0 {
+		p.warnf("the store may lack what happened after %s: %v", history.TimeText(p.stateTime), history.KeyError(doubtful))
+	}
+	return nil
 }
 
 // findStart starts the log where the store's log then started, or with the segment of Since.

@@ -72,11 +72,13 @@ func TestAKilledPruneLeavesASoundBackup(t *testing.T) {
 		for n := range all {
 			s := s.cloned()
 			s.refuse(buckettest.Delete, n)
-			require.Contains(t, s.prune(time.Minute, false).Warnings[0], all[n])
+			first := s.prune(time.Minute, false)
+			require.Len(t, first.Deleted, n)
+			require.Contains(t, first.Warnings[0], "did not delete")
 			s.bucket.SetHook(nil)
 			require.Empty(t, s.problems(), all[n])
 			require.Equal(t, s.letters(), s.restore(backup.Point{}).letters())
-			require.Equal(t, all[n:], s.prune(time.Minute, false).Deleted)
+			require.ElementsMatch(t, all, append(first.Deleted, s.prune(time.Minute, false).Deleted...))
 		}
 	})
 }

@@ -203,11 +203,9 @@ func TestAnInterruptedRestoreContinues(t *testing.T) {
 		s.prune(0, false)
 		for want, at := range map[string]backup.Point{long: {}, long[:25]: {Until: moment}} {
 			dir := newPath(t)
-			s.refuse(buckettest.Get, 4)
-			_, err := s.backup.Restore(s.ctx, dir, backup.Point{}, nil)
+			_, err := s.failing(buckettest.ErrRefused, s.bucket.Names("log/")[0]).backup.Restore(s.ctx, dir, backup.Point{}, nil)
 			require.ErrorContains(t, err, "resume")
 			require.NoDirExists(t, dir)
-			s.bucket.SetHook(nil)
 			r := s.restoreIn(dir, at)
 			require.Equal(t, want, r.letters())
 			require.GreaterOrEqual(t, r.result.Reused, int64(segmentSize))

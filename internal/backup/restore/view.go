@@ -33,7 +33,7 @@ func choose(ctx context.Context, l *history.Listing, at Point) (*history.History
 	if err := at.check(); err != nil {
 		return nil, err
 	}
-	return l.Choose(ctx, at.History)
+	return l.ChooseAt(ctx, at.History, at.untilMillis())
 }
 
 // Whole is [FS] for all packs of a history, and its newest state. Gaps are zeros or missing segments.

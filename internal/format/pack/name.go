@@ -145,6 +145,7 @@ func (n Name) valid() bool {
 }
 
 // ParseName parses a name in the bucket. The error matches [ErrName] for a foreign object, or else [ErrKey].
+// With ErrKey it also returns the name, whose sums then mean nothing.
 func (k *Keys) ParseName(text string) (Name, error) {
 	kind, rest, _ := strings.Cut(text, "/")
 	rest, id, _ := strings.Cut(rest, ".")
@@ -175,7 +176,7 @@ func (k *Keys) ParseName(text string) (Name, error) {
 	}
 	key, err := k.keyOf(n)
 	if err != nil {
-		return Name{}, err
+		return n, err
 	}
 	key.mask(&n, true)
 	n.Before, n.After = n.Before^n.beforeMask, n.After^n.afterMask

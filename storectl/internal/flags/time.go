@@ -18,6 +18,18 @@ func AddTimeRange(cmd *cobra.Command, since, until *int64) {
 	cmd.Flags().Var(endTime{(*Time)(until)}, "until", "only records stored at or before this time; today and yesterday end the range before that day")
 }
 
+// TimeRange returns the values of a verb's --since and --until. Each is 0 if it is not given, or if the verb has no such flag.
+func TimeRange(cmd *cobra.Command) (since, until int64) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if t, ok := f.Value.(*Time); ok && f.Name == "since" {
+			since = int64(*t)
+		} else if t, ok := f.Value.(endTime); ok && f.Name == "until" {
+			until = int64(*t.Time)
+		}
+	})
+	return since, until
+}
+
 // Time is a flag value that holds a time in ms since 1970. The default, 0, means no limit.
 type Time int64
 

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 )
 
 // AskingHelp is the help text for verbs that also read a backup.
@@ -72,20 +73,44 @@ func (r *Asking) open(a *cli.App, url string) (*inspect.Dir, error) {
 		return nil, err
 	}
 	ctx := a.Verb.Context()
-	listing, err := history.List(ctx, b, keys)
+	listing, err := history.ListReadable(ctx, b, keys)
 	if err != nil {
 		return nil, err
 	}
-	h, err := listing.Choose(ctx, r.history)
+	since, until := flags.TimeRange(a.Verb)
+	until = cmp.Or(until, history.Latest)
+	h, err := listing.ChooseAt(ctx, r.history, until)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
 	}
 	if note := h.Alternatives(); note != "" && r.history == "" {
 		a.Remark(note)
 	}
+	if err := h.Doubt(); err != nil {
+		a.Remark(err.Error())
+	}
+	if err := reportLocked(a, h, since, until); err != nil {
+		return nil, fmt.Errorf("%s: %w", url, err)
+	}
 	log, err := ask.Open(ctx, h)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
 	}
 	return inspect.Open(log)
+}
+
+// reportLocked says which of the wanted records need a missing key. The verb goes on with the others, unless its cursor
+// would pass the locked ones for good.
+func reportLocked(a *cli.App, h *history.History, since, until int64) error {
+	for _, part := range h.LockedParts() {
+		switch maybe, surely := part.Touches(since, until); {
+		case maybe && a.Verb.Flags().Changed("cursor") && part.From < history.SpanOf(h.Packs).To:
+			return part.Err()
+		case surely:
+			a.Trouble(part.Err())
+		case maybe:
+			a.Remark("the last records may be missing: " + part.Err().Error())
+		}
+	}
+	return nil
 }

@@ -40,6 +40,15 @@ type rangeRow struct {
 	Until   int64  `json:"until"`
 	From    int64  `json:"from"`
 	To      int64  `json:"to"`
+	// Writers are those of the whole history, the newest first.
+	Writers []writerRow `json:"writers"`
+}
+
+type writerRow struct {
+	Store string `json:"store"`
+	Place string `json:"place"`
+	Since int64  `json:"since"`
+	Until int64  `json:"until"`
 }
 
 func backupListVerb(a *cli.App) *cobra.Command {
@@ -51,8 +60,10 @@ func backupListVerb(a *cli.App) *cobra.Command {
   whole    restore gives the store as it was
   partial  the bucket lacks older parts of that store, so restore needs --since
   gap      the bucket lacks these records
+  locked   the key file lacks the key of these records
 
-The exit status is 1 for a gap, or if URL has no backup. Only verify finds damaged objects.`,
+WRITER is the store that has uploaded the history last. The exit status is 1 for a gap, or if URL has
+no backup. It is 2 if a key is missing, or if objects must be thawed. Only verify finds damaged objects.`,
 		Args: cobra.ExactArgs(1),
 	}
 	return onBackup(cmd, &backup.Options{}, func(b *backup.Backup) error {
@@ -63,33 +74,80 @@ The exit status is 1 for a gap, or if URL has no backup. Only verify finds damag
 		if len(histories) == 0 {
 			a.Missing(fmt.Errorf("%s has no backup", cmd.Flags().Arg(0)))
 		}
-		t := a.Table(cli.Left("KIND", 7), cli.Left("SINCE", 24), cli.Left("UNTIL", 24), cli.Right("FROM", 14), cli.Right("TO", 14), cli.Left("HISTORY", 0))
-		for _, h := range histories {
-			if len(h.Gaps) > 0 {
-				a.Raise(cli.StatusFindings)
-			}
-			for _, r := range rangeRows(h) {
-				if err := t.Row(r, r.Kind, cli.Clock(r.Since), cli.Clock(r.Until), r.From, r.To, r.History); err != nil {
-					return err
-				}
-			}
+		if err := printRanges(a, histories); err != nil {
+			return err
 		}
+		reportHistories(a, histories)
 		return nil
 	})
 }
 
-func rangeRows(h backup.History) (rows []rangeRow) {
-	for i, r := range slices.Concat(h.Ranges, h.Gaps) {
-		kind := "whole"
-		if i >= len(h.Ranges) {
-			kind = "gap"
-		} else if r.Partial {
-			kind = "partial"
+func printRanges(a *cli.App, histories []backup.History) error {
+	idWidth := len("HISTORY")
+	for _, h := range histories {
+		idWidth = max(idWidth, len(h.ID))
+	}
+	t := a.Table(cli.Left("KIND", 7), cli.Left("SINCE", 24), cli.Left("UNTIL", 24), cli.Right("FROM", 14), cli.Right("TO", 14),
+		cli.Left("HISTORY", idWidth), cli.Left("WRITER", 0))
+	for _, h := range histories {
+		var writer backup.Writer
+		if len(h.Writers) > 0 {
+			writer = h.Writers[0]
 		}
-		rows = append(rows, rangeRow{h.ID, kind, millisOf(r.Since), millisOf(r.Until), r.From, r.To})
+		for _, r := range rangeRows(h) {
+			if err := t.Row(r, r.Kind, cli.Clock(r.Since), cli.Clock(r.Until), r.From, r.To, r.History, writer); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func rangeRows(h backup.History) (rows []rangeRow) {
+	writers := []writerRow{}
+	for _, w := range h.Writers {
+		writers = append(writers, writerRow{w.Store, w.Place, millisOf(w.Since), millisOf(w.Until)})
+	}
+	add := func(kind string, r backup.Range) {
+		rows = append(rows, rangeRow{h.ID, kind, millisOf(r.Since), millisOf(r.Until), r.From, r.To, writers})
+	}
+	for _, r := range h.Ranges {
+		if r.Partial {
+			add("partial", r)
+		} else {
+			add("whole", r)
+		}
+	}
+	for _, r := range h.Gaps {
+		add("gap", r)
+	}
+	for _, part := range h.Locked {
+		add("locked", part.Range)
 	}
 	slices.SortStableFunc(rows, func(a, b rangeRow) int { return cmp.Compare(a.From, b.From) })
 	return rows
+}
+
+// reportHistories prints what the table does not show, and sets the exit status.
+func reportHistories(a *cli.App, histories []backup.History) {
+	var frozen []string
+	for _, h := range histories {
+		for i := 1; i < len(h.Writers); i++ {
+			a.Remark(fmt.Sprintf("the writer of history %s changed at %s from %v to %v",
+				h.ID, cli.Clock(millisOf(h.Writers[i-1].Since)), h.Writers[i], h.Writers[i-1]))
+		}
+		if len(h.Gaps) > 0 {
+			a.Raise(cli.StatusFindings)
+		}
+		for _, part := range h.Locked {
+			a.Trouble(part.Err)
+		}
+		frozen = append(frozen, h.Frozen...)
+	}
+	slices.Sort(frozen)
+	for _, name := range slices.Compact(frozen) {
+		a.Trouble(fmt.Errorf("%s is in an archive class: thaw it before a restore that needs it", name))
+	}
 }
 
 func backupVerifyVerb(a *cli.App) *cobra.Command {
@@ -98,6 +156,7 @@ func backupVerifyVerb(a *cli.App) *cobra.Command {
 		Use:   "verify URL [--store STORE]",
 		Short: "Fetch and check every object",
 		Long: `Fetch and check every object of a backup. The exit status is 1 if one is changed or missing.
+It is 2 if one could not be checked, as without the right to read it, its key, or a thaw.
 --store also compares the backup with a store's log. That finds repairs, which an upload does not notice.`,
 		Args: cobra.ExactArgs(1),
 	}
@@ -122,7 +181,7 @@ func verifyBackup(a *cli.App, b *backup.Backup, o backup.VerifyOptions) error {
 	if errors.Is(err, fs.ErrNotExist) { // all objects are missing
 		a.Missing(err)
 		return nil
-	} else if err != nil {
+	} else if v == nil || a.Verb.Context().Err() != nil {
 		return err
 	}
 	for _, text := range v.Warnings {
@@ -130,6 +189,12 @@ func verifyBackup(a *cli.App, b *backup.Backup, o backup.VerifyOptions) error {
 	}
 	for _, text := range v.Problems {
 		a.Missing(errors.New(text))
+	}
+	for _, text := range v.Unchecked {
+		a.Trouble(errors.New(text))
+	}
+	if err != nil { // a summary without problems would look like a sound backup
+		return err
 	}
 	if a.JSON {
 		return a.Line(map[string]any{"objects": v.Objects, "bytes": v.Bytes, "problems": len(v.Problems)})
