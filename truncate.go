@@ -192,6 +192,9 @@ func (c *truncation) applyAlone(ctx context.Context) error {
 	c.cuts.Lock()
 	defer c.cuts.Unlock()
 	err := c.dispatch.RunIdleJob(ctx, func() error {
+		if err := c.recordPostponedGaps(); err != nil {
+			return err
+		}
 		if err := c.makePlan(ctx); err != nil {
 			return err
 		}
@@ -213,6 +216,15 @@ func (c *truncation) applyAlone(ctx context.Context) error {
 		return err
 	}
 	return c.services.review(context.WithoutCancel(ctx), *c.checkpoints.settled)
+}
+
+// recordPostponedGaps enters the gaps into the table that an opening on a full disk has left in memory. The cut goes by the table.
+func (c *truncation) recordPostponedGaps() error {
+	_, end := c.log.Bounds()
+	if !c.postponed.Has(postponed.Fillers) || c.dispatch.Live.Offset() < end {
+		return nil
+	}
+	return c.recordGaps()
 }
 
 func (c *truncation) findQueueEnds() error {

@@ -241,6 +241,7 @@ var rareMeetings = map[uint64]string{
 	33090762: "three timers take two of the three segments of MaxBytes",
 	33091051: "force deletes the log of a dropped queue, which is all that the backup has",
 	33100173: "a trim is in the log, and its dispatch fails",
+	33203627: "a full disk postpones the replay of lost queues, and Truncate comes before the first put",
 }
 
 // earlyMeetings holds seeds whose histories lack endOperations. Add none: an entry here changes what an odd seed draws.

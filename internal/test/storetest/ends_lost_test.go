@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -210,4 +213,36 @@ func TestAFullDiskThatPostponesTheReplayKeepsTheOffsetsOfLostMessages(t *testing
 	o.FS = disk.Image(0)
 	require.NoError(t, s.Abandon())
 	requireWritersEnd(t, open(t, "", o), 5)
+}
+
+func TestTruncateAfterAPostponedReplayKeepsTheOffsetsThatAGroupHasRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys, o := memfs.New(), small()
+		o.FS, o.HoldDelayed = fsys, true
+		s := open(t, "", o)
+		var last rocketstore.PutResult
+		for range 2 {
+			var err error
+			last, err = s.Put(t.Context(), msg("Other", 0, "body", "", ""))
+			require.NoError(t, err)
+		}
+		s.SetConsumerOffset("Lost", "g", 0, 5)
+		require.NoError(t, s.Close(t.Context()))
+		require.NoError(t, safefile.RemoveAll(fsys, recovery.QueueDir))
+
+		disk := crashfs.New(fsys)
+		disk.Fail(crashfs.OpTruncate, "", syscall.ENOSPC)
+		o.FS = disk
+		s = open(t, "", o)
+		require.Zero(t, s.Report().Dispatched, "the replay is postponed")
+		disk.Fail(crashfs.OpTruncate, "", nil)
+		time.Sleep(5 * time.Second)
+
+		require.NoError(t, s.Truncate(t.Context(), last.PhysicalOffset))
+		offset, _ := s.ConsumerOffset("Lost", "g", 0)
+		require.EqualValues(t, 5, offset)
+		put, err := s.Put(t.Context(), msg("Lost", 0, "next", "", ""))
+		require.NoError(t, err)
+		require.EqualValues(t, 5, put.QueueOffset)
+	})
 }
