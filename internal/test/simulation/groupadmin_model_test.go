@@ -167,7 +167,8 @@ func (j *job) restore(end int64) {
 		now := *j
 		*j = *j.earlier
 		j.handouts, j.latest, j.current = j.handouts+now.handouts, max(j.latest, now.latest), 0
-		j.repeats, j.excused = j.repeats || j.touched() || now.touched(), j.excused || now.excused
+		j.repeats = j.repeats || j.touched() || now.touched() || now.repeats // the damage may lie before the cut
+		j.excused = j.excused || now.excused
 		j.mayBeAcked = j.mayBeAcked || now.mayBeAcked
 	}
 }
