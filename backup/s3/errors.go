@@ -90,7 +90,7 @@ func causeOf(err error) error {
 
 func (s *service) refusalOf(verb string, answer minio.ErrorResponse, retryAfter time.Duration) *refusal {
 	status, code := answer.StatusCode, answer.Code
-	if !isWord(code, ".") {
+	if !isWord(code, ".:") {
 		code = http.StatusText(status)
 	}
 	text := fmt.Sprintf("the service answers %d %s", status, code)
@@ -112,7 +112,7 @@ func (s *service) refusalOf(verb string, answer minio.ErrorResponse, retryAfter 
 		return &refusal{text + ": choose a storage class that it has", fs.ErrInvalid}
 	case "ExpiredToken", "TokenRefreshRequired":
 		return s.expired(text)
-	case "SlowDown", "Throttling", "RequestLimitExceeded", "RequestTimeout", "OperationAborted", "KMS.ThrottlingException":
+	case "SlowDown", "Throttling", "RequestLimitExceeded", "RequestTimeout", "OperationAborted", "KMS.ThrottlingException", "KMS.KMSInternalException":
 		return &refusal{text, &bucket.BusyError{RetryAfter: retryAfter}}
 	case minio.AuthorizationHeaderMalformed, minio.InvalidRegion:
 		return wrongPlace(text, answer.Region)
@@ -122,12 +122,16 @@ func (s *service) refusalOf(verb string, answer minio.ErrorResponse, retryAfter 
 		return &refusal{"the service's answer is incomplete", bucket.ErrLasting}
 	case isBusy(status):
 		return &refusal{text, &bucket.BusyError{RetryAfter: retryAfter}}
+	case strings.HasPrefix(strings.ToUpper(code), "KMS"):
+		return &refusal{text + ": check the KMS key, and the rights to use it", fs.ErrPermission}
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return s.denied(verb, code, text)
 	case status < http.StatusBadRequest || status == http.StatusNotFound:
 		return wrongPlace(text, answer.Region)
 	case verb == "put" && (s.encryption != nil || s.class != ""):
 		text += ": check that it has this server-side encryption, KMS key and storage class"
+	case verb == "list":
+		text += ": check that the endpoint is the S3 port of the service"
 	}
 	return &refusal{text, bucket.ErrLasting}
 }

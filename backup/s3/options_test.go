@@ -49,7 +49,9 @@ func TestARefusedPutNamesTheSetting(t *testing.T) {
 		{refuse(404, "NoSuchKey"), "--s3-virtual-host"},
 		{refuse(403, "AccessDenied"), "--s3-sse"},
 		{refuse(400, "InvalidStorageClass"), "choose a storage class"},
-		{refuse(400, "KMS.NotFoundException"), "KMS.NotFoundException: check that it has this server-side encryption"},
+		{refuse(400, "KMS.NotFoundException"), "check the KMS key"},
+		{refuse(404, "kms:KeyNotFound"), "check the KMS key"},
+		{refuse(501, "NotImplemented"), "check that it has this server-side encryption"},
 		{refuse(400, "ExpiredToken"), "AWS_SHARED_CREDENTIALS_FILE"},
 		{answer(301, "<Error><Code>PermanentRedirect</Code><Region>eu-west-1</Region></Error>"), "the service names eu-west-1"},
 	} {

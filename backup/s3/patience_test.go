@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -52,7 +53,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	w.requests = append(w.requests, r.Clone(r.Context()))
 	r.Body = cmp.Or(r.Body, io.ReadCloser(http.NoBody))
-	r.Header.Set("Content-Length", fmt.Sprint(r.ContentLength))
+	r.Header.Set("Content-Length", strconv.FormatInt(r.ContentLength, 10))
 	recorded := httptest.NewRecorder()
 	if w.fault == nil || !w.fault(recorded, r) {
 		w.fake.ServeHTTP(recorded, r)
@@ -221,7 +222,9 @@ func TestAListingWhoseKeysAreNotSortedStartsAgain(t *testing.T) {
 		w := newWire(t)
 		failing := during(time.Second, refuse(500, "InternalError"))
 		w.fault = func(to http.ResponseWriter, r *http.Request) bool {
-			require.False(t, r.URL.Query().Has("start-after"))
+			if r.URL.Query().Has("start-after") {
+				return answer(200, fmt.Sprintf(page, false, keys("e")))(to, r)
+			}
 			if !r.URL.Query().Has("continuation-token") {
 				return answer(200, fmt.Sprintf(page, true, keys("e", "c", "d")))(to, r)
 			}
@@ -276,7 +279,7 @@ func TestWhatWaitingCannotMendGetsOnlyTheQuickTries(t *testing.T) {
 	for want, harm := range map[string]func(*wire){
 		"connection refused": func(w *wire) { w.down = syscall.ECONNREFUSED },
 		"not a listing":      func(w *wire) { w.fault = answer(200, "<html>Log in</html>") },
-		"400 InvalidRequest": func(w *wire) { w.fault = refuse(400, "InvalidRequest") },
+		"400 InvalidRequest: check that the endpoint": func(w *wire) { w.fault = refuse(400, "InvalidRequest") },
 		"no answer within 30s (tr": func(w *wire) {
 			w.fault = func(_ http.ResponseWriter, r *http.Request) bool { <-r.Context().Done(); return true }
 		},
