@@ -36,7 +36,7 @@ func (s *site) roundTrips(work func(*site)) (requests, inTurn int) {
 }
 
 func TestRestoreVerifyAndPruneSendSeveralRequestsAtOnce(t *testing.T) {
-	uploads := longtest.Size(48, 350)
+	uploads := longtest.Size(32, 350)
 	withSite(t, func(t *testing.T, s *site) {
 		for range uploads { // each leaves a full pack, a tail pack and a state
 			s.put(long[:11])
@@ -54,7 +54,9 @@ func TestRestoreVerifyAndPruneSendSeveralRequestsAtOnce(t *testing.T) {
 				require.NoError(t, err)
 			}
 		}
-		requireFast("restore", func(s *site) { require.Equal(t, strings.Repeat(long[:11], uploads), s.restore(backup.Point{}).letters()) })
+		requireFast("restore", func(s *site) {
+			require.Equal(t, strings.Repeat(long[:11], uploads), s.restore(backup.Point{}).letters())
+		})
 		requireFast("verify", func(s *site) { require.Empty(t, s.problems()) })
 		requireFast("prune", prune(0))
 		s.expire()

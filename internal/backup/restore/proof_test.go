@@ -41,11 +41,11 @@ func (s *site) objects() []string {
 
 // keyed returns the site with one key for each digit.
 func (s *site) keyed(digits string) *site {
-	var file string
+	var file []byte
 	for _, digit := range digits {
-		file += strings.Repeat(string(digit), 64) + "\n"
+		file = append(file, strings.Repeat(string(digit), 64)+"\n"...)
 	}
-	keys, err := backup.ParseKeys([]byte(file))
+	keys, err := backup.ParseKeys(file)
 	require.NoError(s.t, err)
 	c := *s
 	c.backup = backup.New(s.bucket, &backup.Options{Keys: keys})
