@@ -6,6 +6,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -26,6 +27,8 @@ type role interface {
 	choosesSizes() bool
 	// membership returns nil unless a group decides which topics are compacted.
 	membership() *compactor.Membership
+	// brokerGroup returns nil for a lone store.
+	brokerGroup() offsite.BrokerGroup
 	// allowExpiry returns nil once the log before a physical offset may be deleted.
 	allowExpiry(before int64) error
 	// leads reports whether the store decides by itself what to deliver, check and delete.

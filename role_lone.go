@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -69,6 +70,8 @@ func (r loneRole) saveTable(t config.Table) error {
 }
 
 func (r loneRole) membership() *compactor.Membership { return nil }
+
+func (r loneRole) brokerGroup() offsite.BrokerGroup { return nil }
 
 func (r loneRole) shareOffsets() error { return nil }
 

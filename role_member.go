@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -94,6 +95,13 @@ func (r *memberRole) membership() *compactor.Membership {
 		return group.Membership()
 	}
 	return nil
+}
+
+func (r *memberRole) brokerGroup() offsite.BrokerGroup {
+	if group, ok := r.replicator.(offsite.BrokerGroup); ok {
+		return group
+	}
+	return offsite.AnyGroup{}
 }
 
 func (r *memberRole) loadTable(t config.Table) error {

@@ -23,15 +23,22 @@ import (
 // has lost its files, and should be restored. See [Options].NewHistory.
 var ErrOtherStore = upload.ErrOtherStore
 
+// ErrOtherWriter refuses an upload, because another store writes to the bucket, or has written there since this one was restored.
+// Usually a copy for tests has been started with the original's settings. See [Options].NewHistory.
+var ErrOtherWriter = upload.ErrOtherWriter
+
 // Options configure a [Backup]. The zero value, and nil, mean the defaults.
 type Options struct {
 	// Interval is the time between two uploads of new records. Default 10 s.
 	Interval time.Duration
-	// MaxAge is how much of the past [Backup.Prune] keeps. Default: everything. An upload never prunes.
+	// MaxAge is how much of the past [Backup.Prune] keeps. Default: everything.
 	MaxAge time.Duration
+	// Keep makes the upload itself prune what is older, as [Backup.Prune] would. Default: an upload never prunes.
+	Keep time.Duration
 	// Keys encrypt and decrypt the objects. Default: no encryption.
 	Keys *Keys
-	// NewHistory uploads a store in spite of [ErrOtherStore]. The other log stays in the bucket, as a history of its own.
+	// NewHistory uploads a store in spite of [ErrOtherStore] or [ErrOtherWriter], as soon as no other uploader is at work. The other
+	// log stays in the bucket, as a history of its own. Set it for one start only: it takes the protection away from copies too.
 	NewHistory bool
 	// LogDirs and TieredDir are those of rocketstore.Options, for [Backup.Upload] and [Backup.Follow].
 	LogDirs   []string
@@ -71,7 +78,8 @@ func (b *Backup) persistent() Bucket {
 func (b *Backup) attach(s offsite.Store, logger *slog.Logger) *upload.Uploader {
 	o := &b.opts
 	u := upload.New(s, upload.Options{
-		Bucket: b.bucket, Keys: (*pack.Keys)(o.Keys), Interval: o.Interval, NewHistory: o.NewHistory, Logger: cmp.Or(o.Logger, logger),
+		Bucket: b.bucket, Keys: (*pack.Keys)(o.Keys), Interval: o.Interval, NewHistory: o.NewHistory, Keep: o.Keep,
+		Logger: cmp.Or(o.Logger, logger),
 	})
 	b.uploader.Store(u)
 	return u
@@ -79,10 +87,11 @@ func (b *Backup) attach(s offsite.Store, logger *slog.Logger) *upload.Uploader {
 
 // Upload copies what the bucket lacks of the store in dir. A broker may be running there; the directory is only read.
 // For a DLedger log or batch queues, the error matches errors.ErrUnsupported. A gap is not an error: see [Backup.Status].
+// If another uploader has not stopped cleanly, Upload first watches its claim, by default for 90 seconds.
 func (b *Backup) Upload(ctx context.Context, dir string) error {
 	return b.read(ctx, dir, func(u *upload.Uploader, ctx context.Context) error {
 		uploaded := func() int64 { return u.Status().Uploaded }
-		return bucket.WhileBusy(ctx, b.persistent(), uploaded, func() error { return u.Flush(ctx) })
+		return bucket.WhileBusy(ctx, b.persistent(), uploaded, func() error { return u.Once(ctx) })
 	})
 }
 

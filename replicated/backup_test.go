@@ -1,6 +1,8 @@
 package replicated
 
 import (
+	"context"
+	"errors"
 	"path/filepath"
 	"testing"
 	"time"
@@ -20,7 +22,11 @@ func TestTheNextLeaderContinuesTheBackup(t *testing.T) {
 		backups[i] = backup.New(bucket, &backup.Options{Interval: time.Hour})
 		o.Store.Backup = backups[i]
 	})
-	flush := func() { g.await("an upload", func() bool { return backups[g.leader()].Flush(t.Context()) == nil }) }
+	flush := func() {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute) // less than the term of the claim
+		defer cancel()
+		g.await("an upload", func() bool { return backups[g.leader()].Flush(ctx) == nil })
+	}
 	g.put("T", 20)
 	flush()
 	g.await("a follower that does not upload", func() bool {
@@ -40,4 +46,27 @@ func TestTheNextLeaderContinuesTheBackup(t *testing.T) {
 	require.NoError(t, err)
 	g.requireAcked(s)
 	require.NoError(t, s.Close(t.Context()))
+}
+
+func TestEveryLeaderKnowsThatTheGroupHasMetAnotherWriter(t *testing.T) {
+	bucket, quick := buckettest.New(), &backup.Options{Interval: 100 * time.Millisecond}
+	upload := backup.New(bucket, quick)
+	production, err := rocketstore.Open(golden.TempDir(t), &rocketstore.Options{
+		Backup: upload, SegmentSize: 1 << 20, QueueSegmentSize: 2000, IndexSlots: 16, IndexEntries: 100,
+	})
+	require.NoError(t, err)
+	require.NoError(t, upload.Flush(t.Context()))
+	var backups [3]*backup.Backup
+	g := startGroup(t, func(i int, o *Options) {
+		backups[i] = backup.New(bucket, quick)
+		o.Store.Backup = backups[i]
+	})
+	refused := func() bool { return errors.Is(backups[g.leader()].Flush(t.Context()), backup.ErrOtherWriter) }
+	g.await("a refusal", refused)
+	require.NoError(t, production.Close(t.Context()))
+	names := bucket.Names("")
+	g.kill(g.leader())
+	g.put("T", 1)
+	g.await("a refusal of the next leader", refused)
+	require.Equal(t, names, bucket.Names(""))
 }

@@ -145,8 +145,12 @@ func (m *Member) writeTables() error {
 		delete(tables, topicsFile())
 	}
 	m.mu.Unlock()
+	files := []string{layout.Identity}
 	for _, t := range brokerTables() {
-		if name := t.File(); tables[name] != nil && !bytes.Equal(tables[name], m.written[name]) {
+		files = append(files, t.File())
+	}
+	for _, name := range files {
+		if tables[name] != nil && !bytes.Equal(tables[name], m.written[name]) {
 			if err := safefile.WriteFile(filepath.Join(m.opts.Dir, name), tables[name], filePerm); err != nil {
 				return err
 			}

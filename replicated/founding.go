@@ -114,6 +114,7 @@ const firstSnapshot = 2
 func (m *Member) found() (err error) {
 	o := m.opts.Store
 	o.HoldDelayed, o.Checks, o.Retention, o.Tables = true, rocketstore.Checks{}, rocketstore.Retention{}, brokerTables()
+	o.Backup = nil                                   // the first leader uploads
 	_ = m.withFiles(func(fsys mappedfile.FS) error { // opening reports a failure
 		if segments, _ := fsys.ReadDir(recovery.CommitLogDir); len(segments) == 0 {
 			o.Retention.MaxDisk = m.opts.Store.Retention.MaxDisk // it chooses the group's sizes, and has nothing to delete
@@ -190,6 +191,9 @@ func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*s
 		if s.Tables[t.File()], err = config.Text(t); err != nil {
 			return nil, err
 		}
+	}
+	if err := m.foundIdentity(s); err != nil {
+		return nil, err
 	}
 	if err := m.foundPolicy(s, store, tables[0].(*config.Topics)); err != nil {
 		return nil, err

@@ -58,14 +58,14 @@ func TestVerifyTellsAStoreThatARestoreWouldGiveItsCopy(t *testing.T) {
 			s.upload()
 			c := s.restore(backup.Point{})
 			differ(s, c)
-			c.upload()
+			c.takeOver()
 			problems := func() string {
 				v, err := s.backup.Verify(s.ctx, &backup.VerifyOptions{Store: os.DirFS(s.dir)})
 				require.NoError(t, err)
 				return strings.Join(v.Problems, "\n")
 			}
 			require.Contains(t, problems(), want)
-			s.upload()
+			s.takeOver()
 			require.Empty(t, problems())
 			require.Equal(t, s.letters(), s.restore(backup.Point{}).letters())
 		})

@@ -106,6 +106,12 @@ func (s *site) upload() time.Time {
 	return time.Now()
 }
 
+// takeOver is upload for a store that another has replaced.
+func (s *site) takeOver() time.Time {
+	s.backup = backup.New(s.bucket, &backup.Options{NewHistory: true})
+	return s.upload()
+}
+
 // expire leaves only the last segment.
 func (s *site) expire() {
 	_, err := s.Expire(s.ctx, rocketstore.ExpireOptions{MaxBytes: 1})

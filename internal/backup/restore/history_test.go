@@ -42,7 +42,7 @@ func TestARestoredStoreThatUploadsAgainStartsANewHistory(t *testing.T) {
 		}
 
 		s.put("3") // the original goes on
-		s.upload()
+		s.takeOver()
 		require.ErrorIs(t, s.refusal(backup.Point{}), backup.ErrAmbiguous)
 		_, err := s.backup.Prune(s.ctx, nil)
 		require.ErrorIs(t, err, backup.ErrAmbiguous)
@@ -72,8 +72,8 @@ func TestVerifyFindsEachChangedOrMissingObject(t *testing.T) {
 		require.Len(t, s.bucket.Names("file/"), 1)
 		s.bucket.Reset()
 		require.Empty(t, s.problems())
-		require.Equal(t, len(s.bucket.Names("")), s.bucket.Counts().Gets)
-		for _, name := range s.bucket.Names("") {
+		require.Equal(t, len(s.objects()), s.bucket.Counts().Gets)
+		for _, name := range s.objects() {
 			require.Contains(t, s.damaged(name).problems(), name)
 			require.ErrorContains(t, s.damaged(name).refusal(backup.Point{}), name)
 			require.Contains(t, s.without(name).problems(), "missing", name)

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -98,9 +99,22 @@ func Into(ctx context.Context, l *history.Listing, to mappedfile.FS, at Point, o
 	if err := r.complete(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.saveIdentity(l); err != nil {
+		return nil, err
+	}
 	r.result.History, r.result.Warnings = h.ID, r.warnings
 	if r.stateTime > 0 {
 		r.result.StateTime = time.UnixMilli(r.stateTime)
 	}
 	return &r.result, newdir.Finish(to, ".", func() error { return nil })
+}
+
+// saveIdentity makes the store a new one. It may continue the backup only while no other store has uploaded since.
+func (r *restorer) saveIdentity(l *history.Listing) error {
+	id := offsite.NewIdentity()
+	id.RestoredAt = max(1, history.Newest(l.States).Time)
+	if err := r.to.MkdirAll(layout.Config, dirPerm); err != nil {
+		return err
+	}
+	return id.Save(r.to)
 }

@@ -187,7 +187,7 @@ func TestEachPackIsFetchedOnce(t *testing.T) {
 			left := map[string]int64{}
 			_, err := s.backup.Restore(s.ctx, newPath(t), at, &backup.RestoreOptions{Progress: func(phase string, done, total int64) { left[phase] = total - done }})
 			require.NoError(t, err)
-			require.Equal(t, len(s.bucket.Names(""))+1, s.bucket.Counts().Requests())
+			require.Equal(t, len(s.objects())+1, s.bucket.Counts().Requests())
 			require.Subset(t, left, map[string]int64{"fetch": 0})
 		}
 	})

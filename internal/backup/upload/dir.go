@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
@@ -24,6 +25,7 @@ import (
 // Dir is the offsite.Store for a directory that is stopped, or that another process writes. It changes nothing there.
 type Dir struct {
 	Files     fs.FS
+	Path      string // may be empty
 	TieredDir string
 
 	dir    *inspect.Dir // of the current round, as view is
@@ -39,7 +41,7 @@ func OpenDir(path string, logDirs []string, tieredDir string) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{Files: mappedfile.ReadFS(path, layout.Queues), TieredDir: tieredDir}
+	d := &Dir{Files: mappedfile.ReadFS(path, layout.Queues), Path: path, TieredDir: tieredDir}
 	if logdirs.Places(path, log) != nil {
 		var logs []fs.FS
 		for _, dir := range slices.Concat(log.Dirs, log.ReadOnly) {
@@ -58,6 +60,20 @@ func (d *Dir) Cuts() int { return 0 }
 
 // Leads implements offsite.Store.
 func (d *Dir) Leads() bool { return true }
+
+// Home implements offsite.Store.
+func (d *Dir) Home() offsite.Home {
+	recorded, _ := offsite.Recorded(mappedfile.IOFS(d.Files)) // only a warning depends on it
+	return offsite.Home{Dir: d.Path, Recorded: recorded}
+}
+
+// Identity implements offsite.Store.
+func (d *Dir) Identity() (offsite.Identity, error) {
+	return offsite.LoadIdentity(mappedfile.IOFS(d.Files))
+}
+
+// SaveIdentity implements offsite.Store. The uploader remembers the change only for its run.
+func (d *Dir) SaveIdentity(offsite.Identity) error { return nil }
 
 // Look implements offsite.Store.
 func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ config.Marker, err error) {

@@ -18,12 +18,24 @@
 // (survey.findBase). Without such a pack, it starts with the log's first byte, or refuses an unrelated log with [ErrOtherStore].
 // [Uploader.Needs] asks retention to keep the log of the last full pack, so that the next uploader can compare the two.
 //
+// # One writer
+//
+// An uploader changes the bucket only while it holds the claim; package claim says when that is vacant. But a vacant claim is not
+// enough. A copy for tests would find it so during the original's restart, and its consumer offsets would become the newest state.
+// So Uploader.admit also asks whether the store has ever met another writer there (checkRival), and whether it would hide what
+// another has uploaded (checkRight). Only Options.NewHistory overrules these two.
+//
+// # The audit
+//
+// A bucket may lose objects, to a lifecycle rule or to a person. So the uploader lists it again after each failure, at a clean stop
+// and by the clock. If the present cannot be restored, it continues as after a restart, and so sends what is missing.
+//
 // # Two uploaders
 //
-// Two uploaders may write to one bucket, such as an old leader and a new one. Each deletes its tail packs as soon as it has
-// replaced them. A pack that continued another uploader's tail pack could thus lose its predecessor at any time. So an uploader
-// builds only on full packs and on its own tail packs, and deletes only its own. Neither can break the other's history. Pruning
-// removes the tail packs that a stopped uploader has left.
+// For a moment, two uploaders may still write to one bucket, such as an old leader and a new one. Each deletes its tail packs as
+// soon as it has replaced them. A pack that continued another uploader's tail pack could thus lose its predecessor at any time. So
+// an uploader builds only on full packs and on its own tail packs, and deletes only its own. Neither can break the other's history.
+// Pruning removes the tail packs that a stopped uploader has left.
 //
 // # A cut of the log
 //

@@ -29,7 +29,7 @@ func (s *survey) checkFork(ctx context.Context) error {
 		return err
 	}
 	if len(s.patches) > 0 {
-		s.reportNotice(fmt.Sprintf("the store's log is damaged at offset %d, but the backup keeps the good records: check the store, or restore it",
+		s.notices = append(s.notices, fmt.Sprintf("the store's log is damaged at offset %d, but the backup keeps the good records: check the store, or restore it",
 			s.patches[0].at))
 		if err := s.findBase(ctx); err != nil {
 			return err
@@ -38,7 +38,8 @@ func (s *survey) checkFork(ctx context.Context) error {
 			return err
 		}
 	}
-	s.reportNotice(fmt.Sprintf("the backup reached offset %d, but the store's log ends at %d or differs, so a new history starts after %d; "+
+	s.forked = true
+	s.notices = append(s.notices, fmt.Sprintf("the backup reached offset %d, but the store's log ends at %d or differs, so a new history starts after %d; "+
 		"unless you have cut, repaired, erased or restored it, restore the earlier history", last.offset, s.end, s.base.offset))
 	return nil
 }

@@ -63,10 +63,14 @@ func (r *rig) openWithBackup(o *backup.Options) {
 }
 
 // beside returns an uploader that reads the directory from outside.
-func (r *rig) beside(fullSize int64) *upload.Uploader {
+func (r *rig) beside(fullSize int64) *upload.Uploader { return r.besideTo(r.bucket, fullSize) }
+
+func (r *rig) besideTo(b backup.Bucket, fullSize int64) *upload.Uploader {
 	d, err := upload.OpenDir(r.dir, nil, "")
 	require.NoError(r, err)
-	return upload.New(d, upload.Options{Bucket: r.bucket, FullSize: fullSize})
+	u := upload.New(d, upload.Options{Bucket: b, FullSize: fullSize})
+	r.Cleanup(u.Detach)
+	return u
 }
 
 // put stores messages of about 200 bytes, and returns the new end of the log.

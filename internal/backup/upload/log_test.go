@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -33,11 +34,32 @@ func TestTailsAreMergedAndGiveWayToTheFullPack(t *testing.T) {
 	})
 }
 
+// unaware is the bucket for an uploader that sees only its own claim, as in a race or in v0.4.0.
+type unaware struct {
+	backup.Bucket
+	claims backup.Bucket
+}
+
+func (u unaware) of(name string) backup.Bucket {
+	if name == bucket.ClaimName {
+		return u.claims
+	}
+	return u.Bucket
+}
+
+func (u unaware) Put(ctx context.Context, name string, data []byte) error {
+	return u.of(name).Put(ctx, name, data)
+}
+
+func (u unaware) Get(ctx context.Context, name string, at, n int64) ([]byte, error) {
+	return u.of(name).Get(ctx, name, at, n)
+}
+
 func TestTwoWritersOfOneLogOnlyWasteBytes(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.open()
 		r.put("T", 1)
-		a, b := r.beside(5000), r.beside(5000)
+		a, b := r.beside(5000), r.besideTo(unaware{r.bucket, buckettest.New()}, 5000)
 		for i := range 10 {
 			r.put("T", 13)
 			r.flush(a)
@@ -57,7 +79,9 @@ func TestTwoWritersOfOtherLogsLeaveTwoWholeHistories(t *testing.T) {
 		r.flush(r.backup)
 		twin := newRig(r.T, r.bucket)
 		twin.dir = golden.Copy(r, r.dir)
-		twin.openWithBackup(nil)
+		twin.backup = backup.New(unaware{r.bucket, buckettest.New()}, nil)
+		twin.opts.Backup = twin.backup
+		twin.open()
 		twin.put("Twin", 3)
 		twin.flush(twin.backup)
 		r.put("T", 100)
@@ -125,7 +149,7 @@ func TestAnUploaderContinuesAfterAKillAtAnyRequest(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.open()
 		r.put("T", 200)
-		for allowed := range 4 {
+		for allowed := range 5 { // the claim, three packs and the state
 			r.bucket = buckettest.New()
 			left := allowed
 			r.on(buckettest.Put, "", func(ctx context.Context) error {
@@ -139,7 +163,7 @@ func TestAnUploaderContinuesAfterAKillAtAnyRequest(t *testing.T) {
 			require.Empty(r, r.bucket.Names("state/"), "the state comes last")
 			r.bucket = r.bucket.Clone()
 			r.flush(r.beside(0))
-			require.Equal(r, 4-allowed, r.bucket.Counts().Puts)
+			require.Equal(r, 5-max(0, allowed-1), r.bucket.Counts().Puts)
 			r.requireHistories(r.log())
 		}
 	})
@@ -249,7 +273,7 @@ func TestDamageAndAMissingSegmentDoNotStopTheUpload(t *testing.T) {
 	})
 }
 
-func TestARefusedDeleteIsAWarning(t *testing.T) {
+func TestKeysThatCannotDeleteRaiseNoWarning(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.on(buckettest.Delete, "", refuse)
 		r.openWithBackup(nil)
@@ -257,7 +281,8 @@ func TestARefusedDeleteIsAWarning(t *testing.T) {
 			r.put("T", 50)
 			r.flush(r.backup)
 		}
-		require.Contains(r, r.backup.Status().Warning, "cannot delete")
+		require.Positive(r, r.bucket.Counts().Deletes)
+		require.Empty(r, r.backup.Status().Warning)
 		r.requireHistories(r.log())
 	})
 }

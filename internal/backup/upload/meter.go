@@ -26,7 +26,10 @@ type meter struct {
 	noTiered         error  // of the last state
 	notice           string // the last fork or damage
 	noticed          time.Time
-	undeleted        error // of the last deletion
+	waits            *watching // the last round did nothing else
+	loss             string    // as of the last audit
+	undeleted        bool      // the last deletion has failed
+	unpruned         error
 }
 
 func (m *meter) update(f func()) {
@@ -45,14 +48,21 @@ func (m *meter) measure() func(*error) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.running = false
+		waited := m.waits != nil
+		m.waits, _ = errors.AsType[*watching](*err)
 		switch {
 		case errors.Is(*err, context.Canceled):
+			return
+		case m.waits != nil:
+			if !waited {
+				m.logger.Warn(m.waits.Error())
+			}
 			return
 		case *err != nil:
 			m.failures++
 		default:
 			m.complete = began
-			if m.failure != nil {
+			if m.failure != nil || waited {
 				m.logger.Info("the backup works again")
 			}
 		}
@@ -74,19 +84,40 @@ func (m *meter) reportNotice(text string) {
 	m.logger.Warn(text)
 }
 
+// reportLoss sets or clears the warning about objects that cannot be sent again.
+func (m *meter) reportLoss(text string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if text != "" && text != m.loss {
+		m.logger.Error(text)
+	}
+	m.loss = text
+}
+
+// reportDeletion raises no warning. The backup is whole, and keys that cannot delete protect it from an intruder.
 func (m *meter) reportDeletion(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err != nil && m.undeleted == nil {
+	if err != nil && !m.undeleted {
 		m.logger.Warn("replaced tail packs stay in the bucket until it is pruned", "err", err)
 	}
-	m.undeleted = err
+	m.undeleted = err != nil
+}
+
+func (m *meter) reportPruning(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err != nil && m.unpruned == nil {
+		m.logger.Error("the backup is not pruned", "err", err)
+	}
+	m.unpruned = err
 }
 
 func (m *meter) counters() offsite.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return offsite.Status{Uploaded: m.uploaded, Failures: m.failures, Missed: m.missed, Incomplete: m.missed > 0 || m.noTiered != nil}
+	incomplete := m.missed > 0 || m.noTiered != nil || m.loss != ""
+	return offsite.Status{Uploaded: m.uploaded, Failures: m.failures, Missed: m.missed, Incomplete: incomplete}
 }
 
 func (m *meter) status() offsite.Status {
@@ -94,10 +125,12 @@ func (m *meter) status() offsite.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.Behind = max(0, m.end-s.Uploaded)
-	if m.running || m.failure != nil {
+	if m.running || m.failure != nil || m.waits != nil {
 		s.Lag = time.Since(m.complete)
 	}
 	switch {
+	case m.waits != nil:
+		s.Warning = m.waits.Error()
 	case m.failure != nil:
 		s.Warning = fmt.Sprintf("the backup fails: %v", m.failure)
 	case s.Lag >= m.maxLag:
@@ -108,8 +141,10 @@ func (m *meter) status() offsite.Status {
 		s.Warning = m.notice
 	case m.gap != "":
 		s.Warning = m.gap
-	case m.undeleted != nil:
-		s.Warning = fmt.Sprintf("the backup cannot delete replaced tail packs: %v", m.undeleted)
+	case m.loss != "":
+		s.Warning = m.loss
+	case m.unpruned != nil:
+		s.Warning = fmt.Sprintf("the backup is not pruned: %v", m.unpruned)
 	}
 	return s
 }

@@ -65,6 +65,17 @@ func (p *parts) flush(ctx context.Context) error {
 	return nil
 }
 
+// stored returns the names of the parts that have been uploaded.
+func (p *parts) stored() map[string]bool {
+	names := map[string]bool{}
+	for _, part := range p.byHash {
+		if part.object == nil {
+			names[part.name] = true
+		}
+	}
+	return names
+}
+
 // keep forgets the parts that some states do not use, because pruning may delete those.
 func (p *parts) keep(states ...*saved.State) {
 	used := objectsOf(states...)

@@ -8,7 +8,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"time"
 
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
@@ -27,6 +26,10 @@ type survey struct {
 	start, end int64          // of the log
 	unreadable bool           // the log has no record where it was compared; a member may still repair that
 	starts     map[int64]bool // the offsets before which the store has no byte
+
+	forked  bool     // the log does not lead to the newest state
+	notices []string // about forks and damage
+	loss    string   // see findLosses
 }
 
 func (l *logCopy) survey(ctx context.Context) (*survey, error) {
@@ -44,36 +47,42 @@ func (l *logCopy) survey(ctx context.Context) (*survey, error) {
 }
 
 // resume finds where the upload continues.
-func (u *Uploader) resume(ctx context.Context, source *snapshot.View, segmentSize int64, cuts int) error {
+func (u *Uploader) resume(ctx context.Context, source *snapshot.View, segmentSize int64, cuts int) (*survey, error) {
+	u.log = nil
 	u.needs.Store(0)
 	u.cuts.Store(int64(cuts))
 	l := &logCopy{Uploader: u, source: source, segmentSize: segmentSize, present: map[span]bool{}}
 	l.encoder.Keys, l.encoder.Uploader = u.opts.Keys, rand.Uint64()
 	s, err := l.survey(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if s.end, err = u.store.End(ctx, s.start); err != nil {
-		return err
+		return nil, err
+	}
+	if u.state, err = resumeState(ctx, &u.opts, s.listing); err != nil {
+		return nil, err
 	}
 	if err := s.findBase(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	if err := s.checkFork(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	if err := s.findTails(); err != nil {
-		return err
+		return nil, err
+	}
+	if err := s.findLosses(ctx); err != nil {
+		return nil, err
 	}
 	for _, p := range s.listing.Packs {
 		if p.Kind == pack.Full && p.From >= l.base.offset {
 			l.present[spanOf(p.Name)] = true
 		}
 	}
-	if u.state, err = resumeState(ctx, &u.opts, s.listing, l.at); err == nil {
-		u.log, u.listed = l, time.Now()
-	}
-	return err
+	u.state.continueAt(l.at)
+	u.log = l
+	return s, nil
 }
 
 // linked returns the packs before which the bucket lacks nothing that the store has. They may be of any history.
@@ -142,8 +151,7 @@ func (s *survey) placeBeforeLog() place {
 			ends[at] = true
 		}
 	}
-	startsNewHistory := s.opts.NewHistory && s.listed.IsZero()
-	if len(ends) != 1 || startsNewHistory {
+	if len(ends) != 1 || s.takesOver() {
 		return place{offset: s.start}
 	}
 	return at
@@ -192,20 +200,22 @@ func (s *survey) sharesRecord(ctx context.Context, p history.Pack) (bool, error)
 	return false, err
 }
 
-// checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap, or the accepted store has cut it.
+// checkNotWiped refuses an unrelated log, unless that may continue the backup after a gap, or is known to be of the same store.
 func (s *survey) checkNotWiped(ctx context.Context) error {
-	accepted := !s.listed.IsZero()
-	cutByStore := accepted && s.cuts.Load() > 0
+	cutByStore := s.admitted && s.cuts.Load() > 0
+	knownByPlace := s.upgraded && !s.home.Inside // so it may be a new store in the same directory
+	sameStore := s.state.author.Store == s.identity.ID && !knownByPlace
+	outgrewBackup := sameStore && s.start > 0 // a store that has lost its log starts again at 0
 	last := history.Newest(s.listing.Packs)
 	bucketHasRecords := last.Time != 0
-	if s.opts.NewHistory || cutByStore || !bucketHasRecords {
+	if s.opts.NewHistory || cutByStore || outgrewBackup || !bucketHasRecords {
 		return nil
 	}
 	if state := history.Newest(s.listing.States); state.To > 0 {
 		last = state
 	}
 	if last.To <= s.start {
-		if continues, err := s.continuesQueues(ctx); continues || accepted || err != nil {
+		if continues, err := s.continuesQueues(ctx); continues || s.admitted || err != nil {
 			return err
 		}
 	}
@@ -266,18 +276,4 @@ func (s *survey) findTails() error {
 		}
 	}
 	return nil
-}
-
-// audit starts again if the bucket has lost an object that a restore of the present needs, as under a lifecycle rule.
-func (u *Uploader) audit(ctx context.Context) error {
-	s, err := u.log.survey(ctx)
-	if err != nil {
-		return err
-	}
-	u.listed = time.Now()
-	whole := slices.ContainsFunc(s.linked(true), func(p history.Pack) bool { return spanOf(p.Name).to == s.at })
-	if (whole || s.at.offset <= s.start) && u.state.isListed(s.listing) {
-		return nil
-	}
-	return errLost
 }

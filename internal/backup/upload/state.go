@@ -31,9 +31,10 @@ type stateCopy struct {
 
 	last     *saved.State // the newest state in the bucket, or nil if the next one must be stored
 	lastName pack.Name
-	stored   string // the name of the last state that is known to be stored
-	rewound  bool   // as in the state of lastName
-	member   bool   // of a group, whose log never goes back
+	stored   string       // the name of the last state that is known to be stored
+	author   saved.Author // of the newest state at the last listing; zero if that names none
+	rewound  bool         // as in the state of lastName
+	member   bool         // of a group, whose log never goes back
 
 	// The last successful read.
 	files    *saved.Writer
@@ -44,7 +45,7 @@ type stateCopy struct {
 }
 
 // resumeState takes over the newest state of a listing, so that unchanged files are not uploaded again.
-func resumeState(ctx context.Context, o *Options, l *history.Listing, at place) (*stateCopy, error) {
+func resumeState(ctx context.Context, o *Options, l *history.Listing) (*stateCopy, error) {
 	c := &stateCopy{opts: o, parts: parts{opts: o, byHash: map[pack.Hash]*part{}}, warned: map[string]bool{}}
 	if len(l.States) == 0 {
 		return c, nil
@@ -58,23 +59,36 @@ func resumeState(ctx context.Context, o *Options, l *history.Listing, at place) 
 	} else if err != nil {
 		return nil, err
 	}
-	c.stored, c.rewound = object.String(), last.Rewound
+	c.stored, c.rewound, c.author = object.String(), last.Rewound, last.Writer
 	c.parts.adopt(l.Files, last)
-	c.last = last
-	if spanOf(object.Name).to != at || object.KeyID != o.Keys.ID() || !c.isListed(l) {
-		c.last = nil
+	if object.KeyID == o.Keys.ID() && listsAll(l, objectsOf(last)) {
+		c.last = last
 	}
 	return c, nil
 }
 
-// isListed reports whether the bucket has the last state with all its parts.
-func (c *stateCopy) isListed(l *history.Listing) bool {
-	missing := objectsOf(c.last)
-	missing[c.lastName.String()] = true
-	for _, o := range slices.Concat(l.Files, l.States) {
-		delete(missing, o.String())
+// continueAt gives up the last state, unless that ends where the upload of the log continues.
+func (c *stateCopy) continueAt(at place) {
+	if spanOf(c.lastName).to != at {
+		c.last = nil
 	}
-	return len(missing) == 0
+}
+
+// isStored reports whether the bucket has every object that the next state may rely on.
+func (c *stateCopy) isStored(l *history.Listing) bool {
+	names := c.parts.stored()
+	if c.stored != "" {
+		names[c.stored] = true
+	}
+	return listsAll(l, names)
+}
+
+// listsAll reports whether a listing has some states and parts. It consumes names.
+func listsAll(l *history.Listing, names map[string]bool) bool {
+	for _, o := range slices.Concat(l.Files, l.States) {
+		delete(names, o.String())
+	}
+	return len(names) == 0
 }
 
 // read reads the state. The archives are large, and the log has all that they gain. So it reads them, and the ends of expired
@@ -197,9 +211,9 @@ func addFile(files *saved.Writer, name string, save func(mappedfile.FS) error) e
 	return files.WriteFile(name, content)
 }
 
-// store uploads the state that was read last, if its digest has changed or the log has grown. Only a state shows that the last
-// pack is missing.
-func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64) error {
+// store uploads the state that was read last, if its digest or its author has changed, or the log has grown. Only a state
+// shows that the last pack is missing.
+func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64, author saved.Author) error {
 	c.deleted.Limit(c.logStart, at.offset)
 	if c.deleted.Inferred() { // the evidence is in the queues
 		if err := addFile(c.files, layout.DeletedTopics, c.deleted.Save); err != nil {
@@ -207,7 +221,8 @@ func (c *stateCopy) store(ctx context.Context, at place, segmentSize int64) erro
 		}
 	}
 	state := c.files.State(c.logStart, at.offset, segmentSize)
-	if c.last != nil && c.last.Digest == state.Digest && c.last.LogEnd == state.LogEnd {
+	state.Writer = author
+	if c.last != nil && c.last.Digest == state.Digest && c.last.LogEnd == state.LogEnd && c.last.Writer.Store == author.Store {
 		return nil
 	}
 	wentBack := at.offset < c.lastName.To

@@ -21,7 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-func TestAnIdleStoreMakesNoRequest(t *testing.T) {
+func TestAnIdleStoreOnlyRenewsItsClaim(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.opts.HoldDelayed = false
 		r.openWithBackup(nil)
@@ -37,7 +37,9 @@ func TestAnIdleStoreMakesNoRequest(t *testing.T) {
 			r.store.SetConsumerOffset("C", "g", 0, 7)
 			time.Sleep(15 * time.Second)
 		}
-		require.Zero(r, r.bucket.Counts())
+		const renewals = 5
+		require.Equal(r, renewals, r.bucket.Counts().Puts)
+		require.Equal(r, 2*renewals, r.bucket.Counts().Requests())
 		r.requireRestorable()
 	})
 }
@@ -65,8 +67,12 @@ func TestAnIdleJavaBrokerThatRewritesItsFilesCausesNoRequest(t *testing.T) {
 			r.flush(u)
 		}
 		require.Zero(r, r.bucket.Counts())
-		r.flush(r.beside(0))
-		require.Zero(r, r.bucket.Counts().Puts, "after a restart")
+		names := r.bucket.Names("")
+		u.Detach()
+		u = r.beside(0)
+		r.flush(u)
+		require.Equal(r, names, r.bucket.Names(""), "after a restart")
+		r.bucket.Reset()
 		write(layout.ConsumerOffsets, offsets(10, 2))
 		r.flush(u)
 		require.Equal(r, 2, r.bucket.Counts().Puts)

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
+	"github.com/rocketstore/rocketstore/internal/backup/claim"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
@@ -19,8 +21,6 @@ import (
 
 const (
 	defaultInterval = 10 * time.Second
-	finishWithin    = 20 * time.Second // also in the comment of Store.Close
-	auditEvery      = time.Hour
 	maxAttempts     = 3 // of a round during which the log changes
 )
 
@@ -31,7 +31,6 @@ var (
 	ErrInactive = errors.New("the backup has no store that is open and leads")
 
 	errChanged   = errors.New("the log was cut or changed during its upload")
-	errLost      = errors.New("the bucket has lost objects of the backup; check its lifecycle rules")
 	errOvertaken = errors.New("retention deletes the log faster than it is uploaded")
 )
 
@@ -41,38 +40,60 @@ type Options struct {
 	Keys       *pack.Keys
 	Interval   time.Duration
 	NewHistory bool
+	Keep       time.Duration
 	Logger     *slog.Logger
 	FullSize   int64 // for tests; default pack.FullSize
 }
 
 // Uploader implements offsite.Uploader. Its methods may be called from many goroutines.
 type Uploader struct {
-	opts  Options
+	opts  Options // its bucket changes only while the claim is held
 	store offsite.Store
+	home  offsite.Home
+	name  string // of the URL in the store's records
+	place string
+	claim *claim.Holder
 	meter
 	needs    atomic.Int64
 	cuts     atomic.Int64              // of the store, when the upload was last resumed
 	resigned atomic.Pointer[time.Time] // the end of the last term, or nil
 	stale    atomic.Bool               // another leader may have gone on
+	current  atomic.Bool               // the last round has succeeded
 	detached context.Context           // ends the rounds of all callers
 	detach   context.CancelFunc
 
-	turn    service.Turn // held during a round; guards the fields below
-	log     *logCopy     // nil until the bucket is listed, and after the log has changed
-	state   *stateCopy   // set together with log
-	listed  time.Time    // zero until the bucket has accepted the store
-	refusal error        // it would cost a pack to find it again
+	turn        service.Turn // held during a round; guards the fields below
+	log         *logCopy     // nil until the bucket is listed, and after the log has changed
+	state       *stateCopy   // set together with log
+	auditAt     time.Time
+	identity    offsite.Identity
+	unsaved     bool  // the identity has changed
+	upgraded    bool  // the store had no identity
+	awaitsClaim bool  // nothing else keeps the store from uploading
+	admitted    bool  // this run has held the claim
+	refusal     error // it lasts for the run, or for the term of a leader
 }
 
 // New returns an uploader. It makes no request.
 func New(store offsite.Store, o Options) *Uploader {
 	o.Interval, o.FullSize = cmp.Or(o.Interval, defaultInterval), cmp.Or(o.FullSize, pack.FullSize)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	u := &Uploader{opts: o, store: store, turn: service.NewTurn()}
+	u := &Uploader{opts: o, store: store, home: store.Home(), turn: service.NewTurn()}
+	u.name = cmp.Or(u.URL(), offsite.Unnamed)
 	u.logger, u.maxLag, u.complete = o.Logger, max(time.Minute, 6*o.Interval), time.Now()
 	u.detached, u.detach = context.WithCancel(context.Background())
+
+	run := claim.Options{Interval: o.Interval, Dir: u.home.Dir, Inside: u.home.Inside, Member: u.isMember()}
+	run.Seat, u.place = seatOf(u.home)
+	if o.Keys == nil {
+		run.Place = u.place
+	}
+	u.claim = claim.New(o.Bucket, run)
+	u.opts.Bucket = u.claim.Guard(o.Bucket)
 	return u
 }
+
+func (u *Uploader) isMember() bool { return u.home.GroupID != "" }
 
 // URL implements offsite.Uploader.
 func (u *Uploader) URL() string { return bucket.URL(u.opts.Bucket) }
@@ -102,6 +123,9 @@ func (u *Uploader) Lead(ctx context.Context) {
 	u.update(func() { u.complete = time.Now() })
 	u.stale.Store(u.resigned.Load() != nil)
 	_ = u.repeat(ctx, func(error) bool { return false }) // each round logs its failure
+	if u.isMember() {
+		u.claim.Resigned()
+	}
 	u.resigned.Store(new(time.Now()))
 }
 
@@ -114,9 +138,40 @@ func (u *Uploader) Follow(ctx context.Context) error {
 		return refusedAtStart || errors.Is(err, ErrOtherStore)
 	})
 	if err != nil {
+		u.free(ctx, abortWithin)
 		return err
 	}
 	return u.uploadRest(context.WithoutCancel(ctx))
+}
+
+// Once uploads what the bucket lacks, prunes if the options say so, and frees the claim.
+func (u *Uploader) Once(ctx context.Context) error {
+	if err := u.Flush(ctx); err != nil {
+		u.free(ctx, abortWithin)
+		return err
+	}
+	defer u.free(ctx, freeWithin)
+	if u.opts.Keep == 0 {
+		return nil
+	}
+	defer beside(ctx, u.keepClaim)()
+	if err := u.prune(ctx); err != nil {
+		return fmt.Errorf("the upload is complete, but pruning failed: %w", err)
+	}
+	return nil
+}
+
+// beside runs tasks until ctx ends or its result is called, which waits for them.
+func beside(ctx context.Context, tasks ...func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	for _, task := range tasks {
+		running.Go(func() { task(ctx) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 func isFinal(err error) bool {
@@ -129,9 +184,13 @@ func isFinal(err error) bool {
 }
 
 func (u *Uploader) repeat(ctx context.Context, ends func(error) bool) error {
+	defer beside(ctx, u.keepClaim)()
+	if u.opts.Keep > 0 {
+		defer beside(ctx, u.keepPruning)()
+	}
 	for failed := false; ; {
 		began := time.Now()
-		err := u.run(ctx)
+		err := u.awaitAndRun(ctx)
 		if ends(err) {
 			return err
 		}
@@ -145,106 +204,39 @@ func (u *Uploader) repeat(ctx context.Context, ends func(error) bool) error {
 	}
 }
 
-// Finish implements offsite.Uploader. A member's term ends just before its store closes.
-func (u *Uploader) Finish(ctx context.Context) {
-	if at := u.resigned.Load(); at == nil || time.Since(*at) > finishWithin {
-		return
-	}
-	if err := u.uploadRest(ctx); err != nil {
-		u.logger.Error("the backup lacks the end of the log until the next upload", "uploaded", u.counters().Uploaded, "err", err)
-	}
-}
-
-func (u *Uploader) uploadRest(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, finishWithin)
-	defer cancel()
-	return u.run(ctx)
-}
-
 // Detach implements offsite.Uploader.
 func (u *Uploader) Detach() {
 	u.detach()
 	u.turn.Lock()
 	defer u.turn.Unlock()
 	u.log, u.state = nil, nil
+	u.claim.Close()
 }
 
-// Flush runs one round now.
+// Flush runs one round now. It waits for one term at most, if the URL has another's claim.
 func (u *Uploader) Flush(ctx context.Context) error {
 	if !u.store.Leads() {
 		return ErrInactive
 	}
-	return u.run(ctx)
+	defer beside(ctx, u.keepClaim)()
+	return u.awaitAndRun(ctx)
 }
 
-// run runs a round, and again if the log has changed under it.
-func (u *Uploader) run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(u.detached, cancel)()
-	return u.turn.Do(ctx, func() (err error) {
-		if u.detached.Err() != nil {
-			return ErrInactive
-		}
-		if u.opts.Interval < 0 {
-			u.refusal = fmt.Errorf("%w: the interval of the backup is %v, want 0 or more", fs.ErrInvalid, u.opts.Interval)
-		}
-		defer u.measure()(&err)
-		for range maxAttempts {
-			if err = cmp.Or(u.refusal, ctx.Err()); err != nil {
-				return err
-			}
-			if err = u.round(ctx); errors.Is(err, errChanged) || errors.Is(err, errLost) {
-				u.logger.Warn("the backup continues after its last full pack that equals the log", "reason", err)
-				u.log = nil
-			} else if !errors.Is(err, errOvertaken) {
-				break
-			}
-		}
-		return err
-	})
-}
-
-func (u *Uploader) round(ctx context.Context) error {
-	cuts := u.store.Cuts()
-	view, marker, err := u.store.Look(ctx)
-	if err != nil {
-		return err
-	}
-	if u.stale.Swap(false) || u.log == nil {
-		u.log = nil
-		if err := u.resume(ctx, view, marker.SegmentSize, cuts); err != nil {
+// awaitAndRun is run, but first watches a claim until it has changed or lapsed.
+func (u *Uploader) awaitAndRun(ctx context.Context) error {
+	var last *watching
+	for {
+		err := u.run(ctx, false)
+		w, waits := errors.AsType[*watching](err)
+		if !waits {
 			return err
 		}
+		if last != nil && w.left > last.left { // yet another run has written the claim
+			return fmt.Errorf("%w: %s has just begun to upload there", ErrOtherWriter, w.owner)
+		}
+		last = w
+		if !wait.For(ctx, w.pause()) {
+			return ctx.Err()
+		}
 	}
-	log, from := u.log, u.log.at.offset
-	log.source, log.segmentSize = view, marker.SegmentSize
-	if err := log.checkUnchanged(); err != nil {
-		return err
-	}
-	stateErr := u.state.read(ctx, view, marker) // the log goes up even without a state
-	end, err := u.store.End(ctx, from)
-	if err != nil {
-		return err
-	}
-	u.update(func() { u.end, u.noTiered = end, u.state.noTiered })
-	if err := log.uploadTo(ctx, end); err != nil {
-		return err
-	}
-	if err := log.checkUnchanged(); err != nil {
-		return err
-	}
-	if stateErr != nil {
-		return stateErr
-	}
-	if u.state.logStart < log.afterGap {
-		return errOvertaken
-	}
-	if err := u.state.store(ctx, log.at, marker.SegmentSize); err != nil {
-		return err
-	}
-	if end == from || time.Since(u.listed) < auditEvery {
-		return nil
-	}
-	return u.audit(ctx)
 }

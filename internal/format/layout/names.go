@@ -96,6 +96,7 @@ const (
 	Moved         = Config + "/rocketstoreMoved"
 	EraseJournal  = Config + "/rocketstoreErase"
 	Backups       = Config + "/rocketstoreBackups.txt"
+	Identity      = Config + "/rocketstoreIdentity.json"
 	AccessRules   = Config + "/rocketstoreAcl.yml"
 )
 

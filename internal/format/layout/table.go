@@ -87,6 +87,7 @@ var table = []File{
 	{Name: Moved, Owner: Ours, Traits: Offsets},
 	{Name: AccessRules, Owner: Ours, Limit: 16 << 20, What: "accounts and rights from ACL 2.0"},
 	{Name: Backups, Owner: Ours, Traits: Transient, Limit: 1 << 20},
+	{Name: Identity, Owner: Ours, Traits: Transient, Limit: 1 << 20},
 	{Name: EraseJournal, Owner: Ours, Limit: 1 << 30},
 
 	{Name: LostAndFound, Owner: Ours, Traits: Folder | Unsent},

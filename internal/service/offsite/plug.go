@@ -22,6 +22,12 @@ type Store interface {
 	Cuts() int
 	// Leads reports whether the store may upload now.
 	Leads() bool
+	// Home says where the store is. It does not change.
+	Home() Home
+	// Identity returns the saved identity, which is zero if there is none.
+	Identity() (Identity, error)
+	// SaveIdentity makes an identity durable, unless the store is only read.
+	SaveIdentity(id Identity) error
 }
 
 // Uploader copies one store to a bucket.

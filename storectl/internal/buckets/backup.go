@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 )
 
 // Backup returns the backup at a URL. It adds the keys to the options.
@@ -32,7 +33,8 @@ type Upload struct {
 func (u *Upload) AddTo(cmd *cobra.Command) {
 	u.Flags.AddTo(cmd)
 	u.set.DurationVar(&u.Interval, "backup-interval", 0, "time between two uploads of new records (default 10s)")
-	u.set.BoolVar(&u.NewHistory, "new-history", false, "upload even if the URL holds the backup of another log, and keep both")
+	u.set.BoolVar(&u.NewHistory, "new-history", false, "take over a URL that holds the backup of another store, and keep both logs")
+	u.set.Var((*flags.Age)(&u.Keep), "backup-keep", "prune the moments before this age, such as 30d (default: keep all)")
 }
 
 // CheckUnused refuses the flags in a run that has no URL.
@@ -44,6 +46,9 @@ func (u *Upload) CheckUnused() error {
 func (u *Upload) Target(url, dir string) (*backup.Backup, error) {
 	if u.Interval < 0 {
 		return nil, errors.New("--backup-interval must be positive")
+	}
+	if u.set.Changed("backup-keep") && u.Keep <= 0 {
+		return nil, errors.New("--backup-keep must be a positive age, such as 30d")
 	}
 	if to := Dir(url); to != "" {
 		store := append([]string{dir, filepath.Join(dir, layout.CommitLog)}, u.LogDirs...)

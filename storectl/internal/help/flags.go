@@ -78,7 +78,7 @@ var ownFlags = map[string]string{
 	"get":     "scan",
 	"tail":    "cursor",
 	"why":     "now scan",
-	"backup":  "new-history backup-interval",
+	"backup":  "new-history backup-interval backup-keep",
 	"carve":   "max-record",
 	"convert": "uncommitted broker-name",
 	"export":  "removed cursor append",

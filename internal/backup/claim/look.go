@@ -1,0 +1,112 @@
+package claim
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
+	"github.com/rocketstore/rocketstore/internal/sys/presence"
+)
+
+// State says what a claim means for the uploader that has read it.
+type State int
+
+// The states of a claim.
+const (
+	Vacant  State = iota // it is missing, free, lapsed, this run's own, or that of an earlier run of this store
+	Watched              // it has not changed yet, and its term is not over
+	Live                 // it has changed within its term
+)
+
+// Sight is the result of one look at the claim.
+type Sight struct {
+	Claim // zero if there is none
+	State State
+	Left  time.Duration // of its term
+	// Ours means that it names this store and this seat. Moved means that it names this store and another seat.
+	Ours, Moved bool
+	// Renewed means that the same run has written it since the last look, if only to free it.
+	Renewed bool
+	// Twin means that another run has taken this one for dead, or the other way round.
+	Twin bool
+}
+
+// Look reads the claim on behalf of the store with an identity.
+func (h *Holder) Look(ctx context.Context, store string) (sight Sight, _ error) {
+	err := h.turn.Do(ctx, func() error {
+		h.self.Store = store
+		err := h.look(ctx)
+		sight = h.sight
+		return err
+	})
+	return sight, err
+}
+
+func (h *Holder) look(ctx context.Context) error {
+	asked := time.Now()
+	content, err := h.read(ctx)
+	if err != nil {
+		return err
+	}
+	c, err := Decode(content)
+	if err != nil {
+		return err
+	}
+	s := Sight{Claim: c}
+	if h.since.IsZero() || !bytes.Equal(content, h.seen) {
+		s.Renewed = c.Run != 0 && c.Run == h.sight.Run && c.Run != h.self.Run
+		h.seen, h.since, h.changed = content, time.Now(), s.Renewed
+	}
+	s.Left = c.Term() - asked.Sub(h.since)
+	if c.Store == h.self.Store {
+		s.Ours = c.Seat == h.self.Seat
+		s.Moved = !s.Ours
+		s.Twin = c.Disputed || c.Follows == h.self.Run
+	}
+	switch {
+	case content == nil, c.Free, c.Run == h.self.Run, s.Left <= 0, h.inherits(s):
+		s.State = Vacant
+	case h.changed:
+		s.State = Live
+	default:
+		s.State = Watched
+	}
+	h.sight = s
+	return nil
+}
+
+// inherits reports whether a claim is that of an earlier run of this store, which has ended.
+func (h *Holder) inherits(s Sight) bool {
+	if !s.Ours || !h.heir.Load() {
+		return false
+	}
+	lockProvesIt := h.opts.Inside && s.Inside
+	return h.opts.Member || lockProvesIt || presence.Gone(h.opts.Dir, s.Run)
+}
+
+// read returns nil if there is no claim.
+func (h *Holder) read(ctx context.Context) ([]byte, error) {
+	content, err := h.bucket.Get(ctx, bucket.ClaimName, 0, -1)
+	switch {
+	case err == nil:
+		return append([]byte{}, content...), nil
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case errors.Is(err, fs.ErrPermission) && h.isUnlisted(ctx): // Amazon answers so if the keys may list only a prefix
+		return nil, nil
+	}
+	return nil, fmt.Errorf("read the claim: %w", err)
+}
+
+func (h *Holder) isUnlisted(ctx context.Context) bool {
+	for o, err := range h.bucket.List(ctx, bucket.ClaimName) {
+		if err != nil || o.Name == bucket.ClaimName {
+			return false
+		}
+	}
+	return true
+}
