@@ -91,7 +91,8 @@ func (b *Backup) attach(s offsite.Store, logger *slog.Logger) *upload.Uploader {
 func (b *Backup) Upload(ctx context.Context, dir string) error {
 	return b.read(ctx, dir, func(u *upload.Uploader, ctx context.Context) error {
 		uploaded := func() int64 { return u.Status().Uploaded }
-		return bucket.WhileBusy(ctx, b.persistent(), uploaded, func() error { return u.Once(ctx) })
+		err := bucket.WhileBusy(ctx, b.persistent(), uploaded, func() error { return u.Flush(ctx) })
+		return u.EndSingle(ctx, err)
 	})
 }
 

@@ -20,7 +20,7 @@ func (r *rig) lose(prefix string) {
 	names := r.bucket.Names(prefix)
 	require.NotEmpty(r, names)
 	for _, name := range names {
-		require.NoError(r, r.bucket.Delete(r.Context(), name))
+		r.bucket.Lose(name)
 	}
 }
 

@@ -3,6 +3,7 @@ package upload
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -23,6 +24,23 @@ func (u *Uploader) Finish(ctx context.Context) {
 	if err != nil && !nextLeaderUploads {
 		u.logger.Error("the backup lacks the end of the log until the next upload", "uploaded", u.counters().Uploaded, "err", err)
 	}
+}
+
+// EndSingle ends a run that has only called [Uploader.Flush], with its result. It prunes if the options say so, and frees the claim.
+func (u *Uploader) EndSingle(ctx context.Context, flushed error) error {
+	if flushed != nil {
+		u.free(ctx, abortWithin)
+		return flushed
+	}
+	defer u.free(ctx, freeWithin)
+	if u.opts.Keep == 0 {
+		return nil
+	}
+	defer beside(ctx, u.keepClaim)()
+	if err := u.prune(ctx); err != nil {
+		return fmt.Errorf("the upload is complete, but pruning failed: %w", err)
+	}
+	return nil
 }
 
 // uploadRest ends a run: it uploads the rest, audits the bucket, and frees the claim.

@@ -144,23 +144,6 @@ func (u *Uploader) Follow(ctx context.Context) error {
 	return u.uploadRest(context.WithoutCancel(ctx))
 }
 
-// Once uploads what the bucket lacks, prunes if the options say so, and frees the claim.
-func (u *Uploader) Once(ctx context.Context) error {
-	if err := u.Flush(ctx); err != nil {
-		u.free(ctx, abortWithin)
-		return err
-	}
-	defer u.free(ctx, freeWithin)
-	if u.opts.Keep == 0 {
-		return nil
-	}
-	defer beside(ctx, u.keepClaim)()
-	if err := u.prune(ctx); err != nil {
-		return fmt.Errorf("the upload is complete, but pruning failed: %w", err)
-	}
-	return nil
-}
-
 // beside runs tasks until ctx ends or its result is called, which waits for them.
 func beside(ctx context.Context, tasks ...func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -92,6 +92,13 @@ func (b *Bucket) Names(prefix string) []string {
 	return b.names(prefix)
 }
 
+// Lose removes an object. It is not a request.
+func (b *Bucket) Lose(name string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.objects, name)
+}
+
 func (b *Bucket) names(prefix string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.objects)), func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }

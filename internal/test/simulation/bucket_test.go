@@ -36,8 +36,9 @@ type offsite struct {
 	fault    atomic.Pointer[func() error] // decides each request
 	edited   bool                         // records were changed in place; the bucket keeps what it has
 	emptied  bool                         // a cut has left no record, so the store looks wiped
-	cuts     [][2]int64                   // the physical offsets between which Truncate was to cut
 	pressed  bool                         // retention has had a reason not to wait
+	robbed   bool                         // the bucket has lost objects
+	keep     time.Duration                // the uploader prunes
 	restored *restoredPoint               // the last one
 }
 
@@ -48,7 +49,9 @@ type restoredPoint struct {
 }
 
 func (w *world) newBucket() {
+	replaces := w.offsite.bucket != nil
 	w.offsite.bucket, w.offsite.edited, w.offsite.restored = buckettest.New(), false, nil
+	w.offsite.robbed = w.offsite.robbed || replaces // the store takes it for the old one
 	w.offsite.bucket.SetHook(func(context.Context, buckettest.Op, string) error {
 		if w.disk.state().death != alive {
 			return buckettest.ErrRefused
@@ -61,7 +64,9 @@ func (w *world) newBucket() {
 
 func (w *world) drawBackup(o *rocketstore.Options) {
 	if b := &w.offsite; b.bucket != nil {
-		b.backup = continuous.New(b.bucket, &continuous.Options{Interval: pick(w, time.Second, 5*time.Second, 0), NewHistory: b.edited || b.emptied})
+		b.backup = continuous.New(b.bucket, &continuous.Options{
+			Interval: pick(w, time.Second, 5*time.Second, 0), NewHistory: b.edited || b.emptied, Keep: b.keep,
+		})
 		o.Backup = b.backup
 	}
 }
@@ -104,14 +109,6 @@ func (w *world) flush() bool {
 	}
 	start, end := w.model.start, w.model.end
 	err := b.backup.Flush(w.ctx)
-	startsInCut := slices.ContainsFunc(b.cuts, func(cut [2]int64) bool { return cut[0] <= start && start < cut[1] })
-	if errors.Is(err, continuous.ErrOtherStore) && (startsInCut || w.bucketHasOnlyDropped()) && b.pressed && !b.emptied {
-		w.say("nothing of the backup is left in the store, so the operator allows a new history")
-		b.emptied = true
-		w.stop(alive)
-		w.open()
-		return w.flush()
-	}
 	if errors.Is(err, rocketstore.ErrDiskFull) || !w.ok("Flush", err) {
 		return false
 	}
@@ -120,16 +117,11 @@ func (w *world) flush() bool {
 	if status.Uploaded < end {
 		fail("after Flush the bucket ends at %d, and the log at %d", status.Uploaded, end)
 	}
+	w.checkNoFalseAlarm(status.Warning)
 	if status.Missed > 0 && !b.pressed && !w.disk.room.small() {
 		fail("retention has not waited for the upload: %s", status.Warning)
 	}
 	return w.healthy() && start == w.model.start && end == w.model.end && len(w.model.live()) > 0
-}
-
-// bucketHasOnlyDropped reports whether all records in the bucket have expired, and their queues were dropped.
-func (w *world) bucketHasOnlyDropped() bool {
-	m, end := w.model, history.Newest(must(history.List(w.ctx, w.offsite.bucket.Clone(), nil)).Packs).To
-	return end <= m.start && !slices.ContainsFunc(m.log, func(r *record) bool { return r.PhysicalOffset < end && !m.drops.has(r) })
 }
 
 // restore checks that the bucket gives the present store, and still has the log of the last restore.
@@ -139,7 +131,7 @@ func (w *world) restore() {
 		return
 	}
 	l := must(history.List(w.ctx, b.bucket.Clone(), nil))
-	if b.restored != nil && w.historyWith(l, b.restored) == nil {
+	if b.restored != nil && b.keep == 0 && w.historyWith(l, b.restored) == nil {
 		fail("the bucket has lost the log that it held from %d", b.restored.start)
 	}
 	state := slices.MaxFunc(l.States, func(a, b history.Object) int { return cmp.Compare(a.Time, b.Time) })

@@ -55,7 +55,6 @@ func (w *world) truncate() {
 	}
 	uncut := maps.Clone(m.offsets)
 	w.offsite.emptied = w.offsite.emptied || at == 0
-	w.offsite.cuts = append(w.offsite.cuts, [2]int64{at, m.end})
 	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
 	if errors.Is(err, mappedfile.ErrOutOfRange) || m.mayRefuseCut(at, err) {
 		w.say("refused: %v", err) // or retention came first

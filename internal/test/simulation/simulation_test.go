@@ -81,6 +81,9 @@ func drawHistory(seed uint64) []step {
 	if uploads(seed) {
 		all = append(all, bucketOperations()...)
 	}
+	if sharesBucket(seed) {
+		all = append(all, sharedBucketOperations()...)
+	}
 	if movesEnds(seed) {
 		all = append(all, endOperations()...)
 	}

@@ -108,6 +108,7 @@ func newWorld(seed uint64, log io.Writer) *world {
 	}
 	if uploads(seed) {
 		w.newBucket()
+		w.offsite.keep = keepOf(seed)
 	}
 	w.say("store: dialect %s, engine %v, segments of %d, no index %t", w.shape.Dialect, w.shape.Transactions, w.shape.SegmentSize, w.shape.NoIndex)
 	return w
