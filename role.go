@@ -27,7 +27,7 @@ type role interface {
 	choosesSizes() bool
 	// membership returns nil unless a group decides which topics are compacted.
 	membership() *compactor.Membership
-	// brokerGroup returns nil for a lone store.
+	// brokerGroup returns nil unless a group keeps the identity of the store.
 	brokerGroup() offsite.BrokerGroup
 	// allowExpiry returns nil once the log before a physical offset may be deleted.
 	allowExpiry(before int64) error

@@ -98,10 +98,8 @@ func (r *memberRole) membership() *compactor.Membership {
 }
 
 func (r *memberRole) brokerGroup() offsite.BrokerGroup {
-	if group, ok := r.replicator.(offsite.BrokerGroup); ok {
-		return group
-	}
-	return offsite.AnyGroup{}
+	group, _ := r.replicator.(offsite.BrokerGroup)
+	return group
 }
 
 func (r *memberRole) loadTable(t config.Table) error {

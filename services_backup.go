@@ -34,6 +34,8 @@ func (u uploadedStore) Home() offsite.Home {
 	home.Recorded, _ = offsite.Recorded(u.store.fsys) // recordBackup reports a failure
 	if group := u.store.role.brokerGroup(); group != nil {
 		home.GroupID, home.GroupName = group.Group()
+	} else if u.store.writer.Propose != nil { // the members of any other Replicator can only take each other on trust
+		home.GroupID, home.GroupName = "unnamed", "without a name"
 	}
 	return home
 }

@@ -25,8 +25,9 @@ const (
 type Claim struct {
 	Version int    `json:"version"`
 	Store   string `json:"store"`           // the identity
-	Seat    string `json:"seat"`            // a hash of the host and directory, or of the group
-	Place   string `json:"place,omitempty"` // the seat for people; an encrypted backup does not show it
+	Seat    string `json:"seat"`            // a hash of the host and directory
+	Group   string `json:"group,omitempty"` // the id of a broker group
+	Place   string `json:"place,omitempty"` // the seat or the group for people; an encrypted backup does not show it
 	Inside  bool   `json:"inside"`          // the run holds the store's lock
 	Run     int64  `json:"run"`             // random
 	Follows int64  `json:"follows,omitempty"`

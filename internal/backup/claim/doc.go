@@ -11,8 +11,8 @@
 // # Successors
 //
 // A restart should not wait for a term. So a run takes the claim of its own store at once, if it has the same seat and knows that the
-// earlier run has ended. The seat is the host and the directory, or the broker group. The knowledge comes from the store's lock, from
-// package presence, or from an election.
+// earlier run has ended. The seat is the host and the directory. The knowledge comes from the store's lock, or from package presence.
+// A group's new leader also takes the claim of its group at once.
 //
 // A clone of a whole machine passes that test too. So the successor names the run that it follows. If that run still lives, it finds its
 // name there and marks the claim as disputed. Both then stop, because neither can tell which is the original.

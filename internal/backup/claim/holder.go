@@ -21,11 +21,11 @@ var ErrLost = errors.New("the claim on the backup has changed")
 // Options describe one run of an uploader.
 type Options struct {
 	Interval time.Duration
-	Seat     string // the host and directory, or the group's id
+	Seat     string // the host and directory
 	Place    string // may be empty
-	Dir      string // of a lone store, or empty
+	Dir      string // may be empty
 	Inside   bool   // the run holds the store's lock
-	Member   bool   // of a broker group
+	Group    string // the id of the broker group, or empty
 }
 
 // Holder watches, takes and renews the claim for one run. Its methods may be called from many goroutines.
@@ -55,7 +55,7 @@ func New(b bucket.Bucket, o Options) *Holder {
 	seat := sha256.Sum256([]byte(o.Seat))
 	const maxRun = 1 << 52 // every reader of JSON keeps it exactly
 	h.self = Claim{
-		Version: version, Seat: hex.EncodeToString(seat[:16]), Place: o.Place, Inside: o.Inside,
+		Version: version, Seat: hex.EncodeToString(seat[:16]), Group: o.Group, Place: o.Place, Inside: o.Inside,
 		Run: 1 + rand.Int64N(maxRun), TermMs: max(renewalsPerTerm*h.every, minTerm).Milliseconds(),
 	}
 	h.heir.Store(true)
@@ -87,7 +87,7 @@ func (h *Holder) Take(ctx context.Context) error {
 			return ErrLost
 		}
 		takenForDead := !s.Free && s.Left > 0 && s.Run != h.self.Run
-		if takenForDead && !h.opts.Member {
+		if takenForDead && !h.isOfGroup(s.Claim) {
 			h.self.Follows = s.Run
 		}
 		if h.unmark == nil {

@@ -27,7 +27,7 @@ type Sight struct {
 	Claim // zero if there is none
 	State State
 	Left  time.Duration // of its term
-	// Ours means that it names this store and this seat. Moved means that it names this store and another seat.
+	// Ours means that it names this store in this seat, or this group. Moved means that it names this store elsewhere.
 	Ours, Moved bool
 	// Renewed means that the same run has written it since the last look, if only to free it.
 	Renewed bool
@@ -62,11 +62,12 @@ func (h *Holder) look(ctx context.Context) error {
 		h.seen, h.since, h.changed = content, time.Now(), s.Renewed
 	}
 	s.Left = c.Term() - asked.Sub(h.since)
-	if c.Store == h.self.Store {
-		s.Ours = c.Seat == h.self.Seat
-		s.Moved = !s.Ours
-		s.Twin = c.Disputed || c.Follows == h.self.Run
-	}
+	sameStore := c.Store == h.self.Store
+	inSameSeat := sameStore && c.Seat == h.self.Seat
+	s.Ours = inSameSeat || h.isOfGroup(c)
+	s.Moved = sameStore && !s.Ours
+	disputed := c.Disputed || c.Follows == h.self.Run
+	s.Twin = sameStore && disputed
 	switch {
 	case content == nil, c.Free, c.Run == h.self.Run, s.Left <= 0, h.inherits(s):
 		s.State = Vacant
@@ -79,13 +80,15 @@ func (h *Holder) look(ctx context.Context) error {
 	return nil
 }
 
+func (h *Holder) isOfGroup(c Claim) bool { return c.Group != "" && c.Group == h.self.Group }
+
 // inherits reports whether a claim is that of an earlier run of this store, which has ended.
 func (h *Holder) inherits(s Sight) bool {
 	if !s.Ours || !h.heir.Load() {
 		return false
 	}
 	lockProvesIt := h.opts.Inside && s.Inside
-	return h.opts.Member || lockProvesIt || presence.Gone(h.opts.Dir, s.Run)
+	return h.isOfGroup(s.Claim) || lockProvesIt || presence.Gone(h.opts.Dir, s.Run)
 }
 
 // read returns nil if there is no claim.

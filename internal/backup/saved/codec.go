@@ -124,7 +124,9 @@ func (d *decoder) file() File {
 func validName(name string) bool {
 	portable := fs.ValidPath(name) && !strings.ContainsAny(name, "\\\x00")
 	inside := name != "." && filepath.IsLocal(name)
-	return portable && inside && layout.InState(name)
+	copiedByOlderRelease := name == layout.Identity // v0.4.0 does not know the file; a restore replaces it
+	allowed := layout.InState(name) || copiedByOlderRelease
+	return portable && inside && allowed
 }
 
 func (d *decoder) number(what string, least, most int64) int64 {

@@ -48,6 +48,11 @@ func TestNoNameLeavesTheStoreOrReplacesItsLog(t *testing.T) {
 	}
 }
 
+func TestAStateOfAnOlderReleaseMayHoldAnIdentity(t *testing.T) {
+	_, err := saved.Decode((&saved.State{SegmentSize: 4096, Files: []saved.File{{Name: "config/rocketstoreIdentity.json"}}}).Encode())
+	require.NoError(t, err)
+}
+
 func TestDecodeRejects(t *testing.T) {
 	for want, harm := range map[string]func(*saved.State){
 		"the end of the log":   func(s *saved.State) { s.LogEnd = 1 },

@@ -83,7 +83,7 @@ func New(store offsite.Store, o Options) *Uploader {
 	u.logger, u.maxLag, u.complete = o.Logger, max(time.Minute, 6*o.Interval), time.Now()
 	u.detached, u.detach = context.WithCancel(context.Background())
 
-	run := claim.Options{Interval: o.Interval, Dir: u.home.Dir, Inside: u.home.Inside, Member: u.isMember()}
+	run := claim.Options{Interval: o.Interval, Dir: u.home.Dir, Inside: u.home.Inside, Group: u.home.GroupID}
 	run.Seat, u.place = seatOf(u.home)
 	if o.Keys == nil {
 		run.Place = u.place

@@ -37,12 +37,12 @@ func (w *watching) pause() time.Duration { return min(max(w.left, time.Milliseco
 
 // seatOf returns what tells an uploader's place from all others, and a text for people.
 func seatOf(home offsite.Home) (seat, place string) {
-	if home.GroupID != "" {
-		return "group " + home.GroupID, "group " + home.GroupName
-	}
 	host, _ := os.Hostname() // the directory alone will do
-	place = host + ":" + realPath(home.Dir)
-	return place, place
+	seat = host + ":" + realPath(home.Dir)
+	if home.GroupID != "" {
+		return seat, "group " + home.GroupName
+	}
+	return seat, seat
 }
 
 func realPath(dir string) string {

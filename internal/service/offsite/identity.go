@@ -103,15 +103,3 @@ type BrokerGroup interface {
 	// ShareIdentity returns once the group has agreed on a new content.
 	ShareIdentity(content []byte) error
 }
-
-// AnyGroup stands for a Replicator that is not a [BrokerGroup]. All its members have the same identity, and it records nothing.
-type AnyGroup struct{}
-
-// Group implements [BrokerGroup].
-func (AnyGroup) Group() (id, name string) { return "unnamed", "without a name" }
-
-// Identity implements [BrokerGroup].
-func (AnyGroup) Identity() []byte { return Identity{ID: "unnamed"}.Encode() }
-
-// ShareIdentity implements [BrokerGroup].
-func (AnyGroup) ShareIdentity([]byte) error { return nil }

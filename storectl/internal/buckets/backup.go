@@ -35,6 +35,7 @@ func (u *Upload) AddTo(cmd *cobra.Command) {
 	u.set.DurationVar(&u.Interval, "backup-interval", 0, "time between two uploads of new records (default 10s)")
 	u.set.BoolVar(&u.NewHistory, "new-history", false, "take over a URL that holds the backup of another store, and keep both logs")
 	u.set.Var((*flags.Age)(&u.Keep), "backup-keep", "prune the moments before this age, such as 30d (default: keep all)")
+	u.set.Lookup("backup-keep").DefValue = "0" // or the help would add "(default 0s)"
 }
 
 // CheckUnused refuses the flags in a run that has no URL.

@@ -32,7 +32,9 @@ With --follow it goes on, and outlasts outages of the bucket. A signal makes it 
 at most 20 seconds. The broker's retention does not wait for this command, as it does with
 "storectl broker --backup URL". After a gap, or if tiered storage is not found, the exit status is 1.
 
-Give each store its own URL. The members of a group share one. See also "storectl help restore".
+A URL has one writer: a store, or the members of a group. Beside another one, the command changes
+nothing. If that one has not stopped cleanly, the command first watches it, by default for 90 seconds.
+See also "storectl help restore".
 
 ` + buckets.Help
 
