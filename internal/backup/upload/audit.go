@@ -68,7 +68,7 @@ func (s *survey) findLosses(ctx context.Context) error {
 			break
 		}
 		state, err := s.listing.State(ctx, states[first])
-		if _, lost := history.Lost(err); lost || isFinal(err) { // it may just have been pruned; verify judges states
+		if history.Unreadable(err) { // it may just have been pruned; verify judges states
 			continue
 		} else if err != nil {
 			return err

@@ -25,7 +25,7 @@ func (s *survey) checkFork(ctx context.Context) error {
 		return err
 	}
 	err := s.findDamage(ctx)
-	if _, lost := history.Lost(err); err != nil && !lost {
+	if err != nil && !history.Unreadable(err) {
 		return err
 	}
 	if len(s.patches) > 0 {

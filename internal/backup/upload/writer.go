@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -167,7 +168,8 @@ func (u *Uploader) checkRival(ctx context.Context, sight claim.Sight) error {
 // checkRight refuses a store that would hide a newer upload of another one. The first case that fits decides.
 func (u *Uploader) checkRight(sight claim.Sight, found *survey) error {
 	newest := history.Newest(found.listing.States)
-	author := u.state.author
+	lastHolder := saved.Author{Store: sight.Store, Place: sight.Place}
+	author := cmp.Or(u.state.author, lastHolder) // the state may be unreadable
 	own := author.Store == u.identity.ID
 	var reason string
 	switch {

@@ -171,9 +171,22 @@ func TestAStoreThatWasRestoredAfterADisasterContinuesAfterOneTerm(t *testing.T) 
 		require.Equal(r, backup.Status{Active: true, Uploaded: next.store.Stats().LogEnd}, next.backup.Status())
 		require.NotEqual(r, before, r.author())
 		next.requireHistories(next.log())
+		histories, err := next.backup.Histories(r.Context())
+		require.NoError(r, err)
+		var writers []string
+		for _, w := range histories[0].Writers {
+			writers = append(writers, w.Store)
+		}
+		require.ElementsMatch(r, []string{before, r.author()}, writers)
 
 		next.stop()
 		r.openWithBackup(nil) // its disk has come back
+		r.requireRefused("has taken over")
+
+		r.stop()
+		newest := history.Newest(r.list().States).String()
+		require.NoError(r, r.bucket.Put(r.Context(), newest, []byte("damaged")))
+		r.openWithBackup(nil)
 		r.requireRefused("has taken over")
 	})
 }

@@ -25,7 +25,7 @@ func gone(dir string, token int64) bool {
 	if err != nil {
 		return false
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // it was only read
 	lock := unix.Flock_t{Type: unix.F_WRLCK, Start: token, Len: 1}
 	err = unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock)
 	return err == nil && lock.Type == unix.F_UNLCK
