@@ -260,6 +260,19 @@ func TestAListingThatNeverAdvancesEnds(t *testing.T) {
 	require.ErrorContains(t, err, "repeats an object or a page")
 }
 
+func TestASuccessThatDoesNotFitTheRequestIsAnError(t *testing.T) {
+	for _, status := range []int{202, 206} {
+		w := newWire(t)
+		w.fault = answer(status, "<Queued/>")
+		b := w.open(t, s3.Options{})
+		_, err := list(t.Context(), b, "")
+		require.ErrorContains(t, err, "does not fit the request")
+		_, err = b.Get(t.Context(), "a", 0, -1)
+		require.ErrorContains(t, err, "does not fit the request")
+		require.ErrorContains(t, b.Put(t.Context(), bucket.ClaimName, nil), "does not fit the request")
+	}
+}
+
 func TestAReaderComesBackWhenTheServiceAsks(t *testing.T) {
 	for _, after := range []string{"90", "Mon, 02 Jan 2006 15:01:30 GMT"} {
 		synctest.Test(t, func(t *testing.T) {

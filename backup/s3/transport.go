@@ -6,11 +6,14 @@ import (
 	"context"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 )
 
 // exchange carries what the client does not pass on between a call and its HTTP requests. They run in turn.
@@ -58,6 +61,8 @@ func (c checker) RoundTrip(r *http.Request) (*http.Response, error) {
 		err = checkPage(answer)
 	case answer.StatusCode == http.StatusNotFound && r.Method != http.MethodHead:
 		err = checkNotFound(answer)
+	case isOddSuccess(r, answer.StatusCode):
+		err = &refusal{fmt.Sprintf("the answer %d does not fit the request: check the endpoint and any proxy", answer.StatusCode), bucket.ErrLasting}
 	}
 	isService := answer.StatusCode < http.StatusMultipleChoices || isBusy(answer.StatusCode)
 	if isService && !errors.Is(err, errNoPage) {
@@ -68,6 +73,13 @@ func (c checker) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	return answer, nil
+}
+
+// isOddSuccess reports whether a status of 2xx is not the one for the request. The client may return neither a result nor an
+// error then, so a listing would seem empty and a put done.
+func isOddSuccess(r *http.Request, status int) bool {
+	isRange := status == http.StatusPartialContent && r.Header.Get("Range") != ""
+	return status > http.StatusOK && status < http.StatusMultipleChoices && r.Method != http.MethodDelete && !isRange
 }
 
 // retryAfter returns the pause that an answer asks for, or 0. A date counts from the service's own clock.
