@@ -45,6 +45,7 @@ type Restored struct {
 }
 
 // Restore makes a store in dir that this library and RocketMQ can open. Consumers may get a message again, but skip none.
+// For RocketMQ, that holds only if they have stopped, and their groups have offsets.
 // The store does not inherit the backup's address.
 //
 // If dir exists, the error matches fs.ErrExist. It appears only when the store is complete and durable. Until then the work is in

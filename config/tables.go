@@ -7,7 +7,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 )
 
-// Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets], [*RequestModes] or [*QueueLocks].
+// Table is one of the files: a [*Topics], [*SubscriptionGroups], [*ConsumerOffsets], [*DelayOffsets], [*RequestModes], [*QueueLocks]
+// or [*Restored].
 type Table interface {
 	// File returns the table's slash-separated path inside the store directory.
 	File() string

@@ -71,6 +71,7 @@ func (c *conversion) copySetting(ctx context.Context, name string, isDir bool) e
 	case f.Name == layout.Marker, f.Name == layout.DeletedTopics, f.Name == layout.TimerCache, f.Name == layout.TimerSource, f.Is(layout.Transient):
 	case f.Name == layout.TimerCheckpoint && (c.hasTimers() || !c.targetIs5()):
 	case f.Is(layout.Cache) && (hasStaleOffsets || newerThanTarget):
+	case f.Name == layout.Restored && hasStaleOffsets:
 	case c.uses(name):
 	case isAccess(f):
 	case name == moved.File && c.report.Moved:

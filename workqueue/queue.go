@@ -45,6 +45,7 @@ type Options struct {
 	// Use math.MaxInt for no limit.
 	MaxAttempts int
 	// FromEnd starts a new group after the messages that the topic has at Open. A group that exists continues where it was.
+	// Shortly after a restore from a backup, a group begins at the restored end, because the backup may have missed it.
 	FromEnd bool
 	// Ordered hands out one job of each queue at a time. The next one follows when that job is acknowledged or a dead letter.
 	Ordered bool

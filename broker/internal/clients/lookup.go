@@ -74,6 +74,20 @@ func (r *Registry) Subscription(group, topic string) (s *Subscription, broadcast
 	return g.subscriptions[topic], g.model == "BROADCASTING", true
 }
 
+// ConsumerID returns the client id of a group's member on a connection, and whether the group broadcasts.
+func (r *Registry) ConsumerID(group string, c Session) (id string, broadcast, known bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	g := r.consumers[group]
+	if g == nil {
+		return "", false, false
+	}
+	if m := g.members[c]; m != nil {
+		id, known = m.ID, true
+	}
+	return id, g.model == "BROADCASTING", known
+}
+
 // MaySubscribe reports whether a group subscribes to a topic, or has subscriptions that are unknown.
 func (r *Registry) MaySubscribe(group, topic string) bool {
 	r.mu.RLock()

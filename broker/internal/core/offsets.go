@@ -8,9 +8,11 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/format/access"
+	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -100,17 +102,26 @@ func (c *Offsets) Commit(ctx context.Context, who *Caller, r CommitRequest) erro
 	return nil
 }
 
-// commit stores the offset of a pull consumer. As in RocketMQ 5, a position from before a reset is dropped without an error.
+// commit stores the offset of a pull consumer. As in RocketMQ 5, a position from before a reset or a restore is dropped without an error.
 func (c *state) commit(ctx context.Context, who *Caller, group string, q names.Queue, offset int64) error {
 	offset, err := c.checkMove(ctx, who, group, q, offset)
 	if err != nil {
 		return err
 	}
-	stored, err := c.owner.Commit(ctx, queueKeyOf(group, q), offset)
+	stored, err := c.owner.Commit(ctx, queueKeyOf(group, q), offset, func() groups.Client { return c.clientOf(who.session, group) })
 	if !stored && err == nil {
-		c.log.Debug("commit dropped, because the group was reset", "group", group, "topic", q.Topic, "queue", q.ID, "offset", offset)
+		c.log.Debug("commit dropped, because the group was reset or the store restored", "group", group, "topic", q.Topic, "queue", q.ID, "offset", offset)
 	}
 	return err
+}
+
+// clientOf describes the client of a group on a connection.
+func (c *state) clientOf(s clients.Session, group string) groups.Client {
+	id, broadcasts, member := c.clients.ConsumerID(group, s)
+	if !member && s != nil {
+		id = s.RemoteAddr()
+	}
+	return groups.Client{ID: id, Member: member, Broadcasts: broadcasts}
 }
 
 // secureOffsets makes the offsets outlast a crash or a change of leader, unless the disk is full.

@@ -57,6 +57,9 @@ func (c *Pops) begin(ctx context.Context, k pop.Key, fromStart bool) (err error)
 		if offsets[id], err = c.beginning(ctx, k.Topic, id, fromStart); err != nil {
 			return err
 		}
+		if offsets[id], err = c.owner.Start(queueKeyOf(k.Group, names.Queue{Topic: k.Topic, ID: id}), offsets[id]); err != nil {
+			return err
+		}
 	}
 	for id := range t.ReadQueues {
 		inside.Of(c.store).SetOffset(k.Topic, k.Group, id, offsets[id])

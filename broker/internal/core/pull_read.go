@@ -204,7 +204,7 @@ func (p *Pull) deliver(ctx context.Context, s *originFilter, all *rocketstore.Ge
 func (p *Pull) countPulled(n, size int, next int64) {
 	c, topic := p.reads, p.wish.Topic
 	p.granted -= n
-	c.owner.Served(p.queueKey(), p.asked, next)
+	c.owner.Served(p.queueKey(), p.asked, next, p.client)
 	if strings.HasPrefix(topic, names.RetryPrefix) {
 		c.owner.Jobs.RecordPulledRetries(p.group)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -64,7 +65,7 @@ func (p *Pull) Wait(ctx context.Context) bool {
 	}
 }
 
-// check applies the present rights and settings. It returns where the consumer must read, which a reset may have changed.
+// check applies the present rights and settings. It returns where the consumer must read, which a reset or a restore may have changed.
 func (p *Pull) check(ctx context.Context) (_ *acl.Account, to int64, _ error) {
 	c := p.reads
 	p.changed = c.owner.Throttle.Changed()
@@ -75,7 +76,7 @@ func (p *Pull) check(ctx context.Context) (_ *acl.Account, to int64, _ error) {
 	if _, err := c.checkReadable(p.group, p.Queue()); err != nil {
 		return nil, 0, err
 	}
-	to, err = c.owner.Redirect(ctx, p.queueKey(), p.asked)
+	to, err = c.owner.Redirect(ctx, p.queueKey(), p.asked, p.client)
 	return account, to, err
 }
 
@@ -103,7 +104,7 @@ func (p *Pull) Read(ctx context.Context, buffer []byte) (Pulled, error) {
 	pulled, err := p.read(ctx, account, buffer)
 	p.due = false
 	if err == nil && pulled.Status != Found {
-		owner.Served(p.queueKey(), p.asked, pulled.Next)
+		owner.Served(p.queueKey(), p.asked, pulled.Next, p.client)
 	}
 	return pulled, err
 }
@@ -114,6 +115,8 @@ func (p *Pull) withoutRecords(ctx context.Context, s PullStatus, reason string, 
 }
 
 func (p *Pull) queueKey() pops.GroupQueueKey { return queueKeyOf(p.group, p.Queue()) }
+
+func (p *Pull) client() groups.Client { return p.reads.clientOf(p.session, p.group) }
 
 func queueKeyOf(group string, q names.Queue) pops.GroupQueueKey {
 	return pops.Key{Topic: q.Topic, Name: group}.Queue(pops.FromTopic, q.ID)

@@ -47,11 +47,14 @@ func (r *restorer) complete(ctx context.Context) error {
 		if err := r.completeTimers(ctx, false); err != nil {
 			r.warnf("RocketMQ's timer wheel is missing, so rebuild it after the repair: %v", err)
 		}
-		return ctx.Err()
+		return r.recordRestore(ctx)
 	} else if err != nil {
 		return err
 	}
 	if err := r.addLaterTopics(ctx); err != nil {
+		return err
+	}
+	if err := r.recordRestore(ctx); err != nil {
 		return err
 	}
 	return r.completeTimers(ctx, mayWait)

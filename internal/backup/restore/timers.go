@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 	"io"
-	"time"
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -26,10 +25,7 @@ func (r *restorer) completeTimers(ctx context.Context, waiting bool) error {
 	if err != nil || !waiting {
 		return err
 	}
-	now := time.Now().UnixMilli()
-	if r.Store.Now != nil {
-		now = r.Store.Now()
-	}
+	now := r.now()
 	for timer, err := range pending.List(ctx, d, pending.Query{Kinds: []string{pending.Timer}}, func(inspect.Finding) {}) {
 		if err != nil {
 			return err

@@ -89,6 +89,7 @@ const (
 	Beginnings    = Config + "/rocketstoreCompacted"
 	Losses        = Config + "/rocketstoreLost.txt"
 	Missed        = Config + "/rocketstoreMissed.json"
+	Restored      = Config + "/rocketstoreRestored.json"
 	PartialCopy   = Config + "/rocketstorePartial.txt"
 	TieredFloors  = Config + "/rocketstoreTiered.json"
 	DeletedTopics = Config + "/rocketstoreDeleted.json"

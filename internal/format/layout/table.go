@@ -80,6 +80,7 @@ var table = []File{
 	{Name: Beginnings, Owner: Ours, Traits: Archive, Limit: MaxSettings},
 	{Name: Losses, Owner: Ours, Limit: MaxSettings},
 	{Name: Missed, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
+	{Name: Restored, Owner: Ours, Traits: Offsets, Limit: MaxSettings},
 	{Name: PartialCopy, Owner: Ours, Limit: MaxSettings},
 	{Name: TieredFloors, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
 	{Name: DeletedTopics, Owner: Ours, Traits: Offsets, Limit: MaxSettings},

@@ -58,12 +58,15 @@ type Service struct {
 	keeper  atomic.Pointer[Keeper]
 	shapes  lazy.Value[map[string]shape]
 	readers readers
+
+	restored lazy.Value[*restore]
 }
 
 // New returns the service of a store. editing is the lock of the tables in config/.
 func New(store Store, editing service.Turn, logger *slog.Logger) *Service {
 	s := &Service{store: store, logger: logger, editing: editing}
 	s.Throttle, s.shapes.Load = throttle.New(s.loadRules), s.loadShapes
+	s.restored.Load = s.loadRestore
 	s.readers.cursors, s.readers.pulls = map[pops.GroupQueueKey]*cursor{}, map[pops.GroupQueueKey]*followed{}
 	s.readers.changed.L = &s.readers.mu
 	return s
@@ -75,6 +78,7 @@ func (s *Service) Restart() {
 	clear(s.readers.pulls)
 	s.readers.mu.Unlock()
 	s.shapes.Outdate()
+	s.restored.Outdate()
 	s.Throttle.Reload()
 }
 

@@ -14,7 +14,12 @@ func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
 	err := s.jointly(ctx, []pops.Key{k}, reserve.Completing, func(j *joint) error {
 		if g := j.groups[0]; g.queue == nil && !g.unclean && s.store.Progress().GroupOffsets(k.Topic, k.Name) == nil {
 			for _, id := range slices.Compact(append([]int32{0}, j.view.QueueIDs(k.Topic)...)) {
-				j.edit(k).restart(g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: id}), s.store.NextOffset(k.Topic, id))
+				key := k.Queue(pops.FromTopic, id)
+				at, err := s.startOf(key)
+				if err != nil {
+					return err
+				}
+				j.edit(k).restart(g.groupQueue(key.QueueKey), at)
 			}
 		}
 		return nil
@@ -26,4 +31,13 @@ func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
 		return s.saveOffsets() // after a kill, RocketMQ would start at a later end
 	}
 	return s.store.SyncLog()
+}
+
+// startOf returns where a new group begins that asks for the end of a queue.
+func (s *Service) startOf(key pops.GroupQueueKey) (int64, error) {
+	end := s.store.NextOffset(key.Topic, key.ID)
+	if s.Start == nil {
+		return end, nil
+	}
+	return s.Start(key, end)
 }

@@ -82,6 +82,8 @@ type Options struct {
 	IsCopy func() bool
 	// CheckInLog returns an error if only tiered storage has messages from a group's offsets on.
 	CheckInLog func(topic string, from map[int32]int64) error
+	// Start may move the start of a new group back from the end of a queue. It may be nil.
+	Start func(key pops.GroupQueueKey, end int64) (int64, error)
 	// Advancing shows whether the store makes progress.
 	Advancing grace.Progress
 	// Tables is held while the table of topics is edited.

@@ -29,6 +29,8 @@
 //	15               may be a follower, and has taken no put    nothing changes yet, because 10 to 14 may still arrive
 //	9,000,000        any                                        no loss explains that; the group continues at 10
 //
+// A restore from a backup leaves no such evidence. The broker sends its consumers back instead; see [RestoreWindow].
+//
 // # Gaps and RocketMQ
 //
 // RocketMQ ignores the table, and continues where the files end. So [Table.WriteFillers] ends a queue with fillers as far as a

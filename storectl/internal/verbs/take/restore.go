@@ -14,8 +14,11 @@ import (
 )
 
 const restoreHelp = `Make a store in the directory NEW from a backup, as it was at the newest or a chosen moment.
-"storectl backup list URL" shows the choices. A broker of either kind can open NEW. Consumers may get
-a message again, but skip none. NEW does not inherit the URL, so a trial cannot change the backup.
+"storectl backup list URL" shows the choices. NEW does not inherit the URL, so a trial cannot change
+the backup.
+
+A broker of either kind can open NEW. With ours, consumers may get a message again, but skip none.
+Before RocketMQ serves NEW, stop all consumers: a running one would skip new messages.
 
 NEW appears only when it is complete. An interruption leaves NEW.partial, and the same command
 resumes it. The exit status is 1 if NEW needs a repair, because the original store was damaged.`
@@ -79,6 +82,8 @@ func printRestored(a *cli.App, r *backup.Restored, dir string) error {
 	if r.OverdueTimers > 0 {
 		a.Labeled("overdue", "timed messages that are delivered as soon as a broker starts: %d", r.OverdueTimers)
 	}
+	a.Labeled("consumers", "storectl broker sends running consumers back, so they skip nothing")
+	a.Labeled("RocketMQ", "before it serves this store, stop all consumers; then reset groups without offsets to the time of the state")
 	return nil
 }
 
