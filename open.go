@@ -6,10 +6,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/badnews"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -56,10 +59,16 @@ import (
 func Open(dir string, o *Options) (*Store, error) { return OpenContext(context.Background(), dir, o) }
 
 // OpenContext is Open with a context that can end the wait for the lock, and cancel recovery. The next Open completes a
-// cancelled recovery.
+// cancelled recovery. The same holds for the restore of a backup with RestoreIfEmpty, and its wait for the bucket.
 func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 	opts, err := o.withDefaults()
 	if err != nil {
+		return nil, err
+	}
+	start := offsite.Start{Backup: opts.Backup, Waiter: opts.waiter(dir)}
+	err = start.Fill(ctx)
+	if err != nil {
+		badnews.Flush(opts.Logger)
 		return nil, err
 	}
 	return openWith(ctx, dir, opts, newLoneRole)
@@ -86,11 +95,15 @@ func openWith(ctx context.Context, dir string, opts Options, newRole func(*Store
 
 // openDir opens the directory. Unless the store is read-only, it takes the writer's lock.
 func (s *opener) openDir(ctx context.Context) (*storedir.Dir, error) {
-	place := s.opts.place(s.dir)
+	w := s.opts.waiter(s.dir)
 	if s.opts.ReadOnly {
-		return place.Open(true)
+		return w.Open(true)
 	}
-	return storedir.Waiter{Place: place, Wait: s.opts.LockWait, Logger: s.opts.Logger}.Lock(ctx, s.checkPlaces)
+	return w.Lock(ctx, s.checkPlaces)
+}
+
+func (o *Options) waiter(dir string) storedir.Waiter {
+	return storedir.Waiter{Place: o.place(dir), Wait: o.LockWait, Logger: o.Logger}
 }
 
 // opener is a store that is being opened, with the state that only opening needs.
@@ -139,6 +152,9 @@ func (s *opener) open(ctx context.Context) error {
 
 // identify finds out what the directory holds, and checks the options against it.
 func (s *opener) identify() error {
+	if restoring, _ := safefile.Exists(s.fsys, layout.Restore); restoring { // checkPlaces refuses only a writer
+		return derive.ErrRestoreUnfinished
+	}
 	if err := s.chooseShape(); err != nil {
 		return err
 	}

@@ -40,6 +40,12 @@ type Options struct {
 	// NewHistory uploads a store in spite of [ErrOtherStore] or [ErrOtherWriter], as soon as no other uploader is at work. The other
 	// log stays in the bucket, as a history of its own. Set it for one start only: it takes the protection away from copies too.
 	NewHistory bool
+	// RestoreIfEmpty makes rocketstore.Open, a broker or the founder of a group first restore the newest moment, if its directory has
+	// no record and no sign of expired ones. The start waits for the bucket until its context ends, and the next start continues an
+	// interrupted restore. A bucket without a backup gives a new store.
+	//
+	// Without this option or NewHistory, a broker or a founder refuses such a directory with [ErrOtherStore] if the bucket has records.
+	RestoreIfEmpty bool
 	// LogDirs and TieredDir are those of rocketstore.Options, for [Backup.Upload] and [Backup.Follow].
 	LogDirs   []string
 	TieredDir string
@@ -50,6 +56,7 @@ type Options struct {
 // Backup is the backup of one store in a bucket. Its methods may be called from many goroutines.
 type Backup struct {
 	plug
+	sourceHook
 	bucket   Bucket // with the quick tries of an uploader
 	given    Bucket
 	opts     Options
@@ -63,6 +70,7 @@ type plug = offsite.Hook
 func New(to Bucket, o *Options) *Backup {
 	b := &Backup{bucket: bucket.Patient(to), given: to, opts: *cmp.Or(o, &Options{})}
 	b.plug = func(s offsite.Store, logger *slog.Logger) offsite.Uploader { return b.attach(s, logger) }
+	b.sourceHook = b.asSource
 	return b
 }
 

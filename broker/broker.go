@@ -61,6 +61,9 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.prepareEmpty(ctx); err != nil {
+		return nil, err
+	}
 	b, err := newBroker(ctx, o)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -98,4 +100,21 @@ func (o *Options) awaitStore(ctx context.Context) (*Options, error) {
 	rest := *o
 	rest.Store.LockWait = max(w.Wait-time.Since(began), time.Millisecond)
 	return &rest, nil
+}
+
+// prepareEmpty restores the backup into a directory without a record, or refuses to begin a log that could not be uploaded.
+// Opening the store would restore too late: the broker has read the access rules by then.
+func (o *Options) prepareEmpty(ctx context.Context) error {
+	if o == nil || o.Store.Backup == nil || o.Store.ReadOnly || len(o.Peers) > 0 {
+		return nil
+	}
+	d := *o
+	d.ACLFile = cmp.Or(d.ACLFile, layout.AccessRules) // the backup may bring the rules
+	d, err := d.withDefaults()
+	if err != nil {
+		return err
+	}
+	s := &d.Store
+	place := storedir.Place{Dir: d.Dir, FS: s.FS, LogDirs: s.LogDirs, ReadOnlyLogDirs: s.ReadOnlyLogDirs}
+	return offsite.Start{Backup: s.Backup, Waiter: storedir.Waiter{Place: place, Wait: s.LockWait, Logger: d.Logger}}.Prepare(ctx)
 }

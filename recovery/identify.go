@@ -118,6 +118,8 @@ func checkPlace(fsys mappedfile.FS, name string, kind fs.FileMode, files []strin
 	switch {
 	case name == derive.ImportDir:
 		return &mappedfile.CorruptError{File: name, Err: derive.ErrImportUnfinished}
+	case name == layout.Restore:
+		return &mappedfile.CorruptError{File: name, Err: derive.ErrRestoreUnfinished}
 	case kind&fs.ModeSymlink != 0 && mayBeLink:
 		return checkLink(fsys, name, isFolder)
 	case isFolder && !kind.IsDir():

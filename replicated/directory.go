@@ -109,24 +109,30 @@ func (m *Member) withFiles(f func(mappedfile.FS) error) error {
 // examineDirectory reads the member file, or else finds out whether the directory has messages or topics.
 func (m *Member) examineDirectory() (err error) {
 	o := &m.opts
+	if exists(filepath.Join(o.Dir, layout.Restore)) { // its files will be completed or removed
+		return nil
+	}
 	m.identity, err = readIdentity(o.Dir)
 	switch id := &m.identity; {
 	case errors.Is(err, fs.ErrNotExist):
-		return m.withFiles(func(fsys mappedfile.FS) error {
-			if err := tiered.CheckUnused(fsys, o.Store.TieredDir); err != nil {
-				return fmt.Errorf("a group cannot share tiered storage: %w; export the store and import it into a new one, or trim those messages", err)
-			}
-			found, err := recovery.Identify(fsys)
-			hasLog := err == nil && !found.Empty
-			m.hasData = hasLog || exists(filepath.Join(o.Dir, new(config.Topics).File()))
-			return err
-		})
+		return m.withFiles(m.examineStore)
 	case err != nil:
 		return err
 	case id.Name != o.Name || id.Addr != o.Self:
 		return fmt.Errorf("%s belongs to member %s of group %s, not to %s of %s: use those, or an empty directory", o.Dir, id.Addr, id.Name, o.Self, o.Name)
 	}
 	return nil
+}
+
+// examineStore finds out whether a directory without a group has messages or topics.
+func (m *Member) examineStore(fsys mappedfile.FS) error {
+	if err := tiered.CheckUnused(fsys, m.opts.Store.TieredDir); err != nil {
+		return fmt.Errorf("a group cannot share tiered storage: %w; export the store and import it into a new one, or trim those messages", err)
+	}
+	found, err := recovery.Identify(fsys)
+	hasLog := err == nil && !found.Empty
+	m.hasData.Store(hasLog || exists(filepath.Join(m.opts.Dir, new(config.Topics).File())))
+	return err
 }
 
 // brokerTables returns the tables that a group keeps, the topics first. A member of an older release carries

@@ -24,6 +24,7 @@ import (
 
 // enterGroup gives a directory its raft files: as the founder, or as a member that waits for the leader's call.
 func (m *Member) enterGroup() error {
+	prepared := m.opts.Store.Backup == nil
 	for peers := m.opts.Peers; ; {
 		answers := m.survey(m.ctx, peers)
 		for addr, s := range answers {
@@ -42,8 +43,15 @@ func (m *Member) enterGroup() error {
 			return err
 		}
 		m.setWaiting(waiting)
-		if waiting == "" {
+		if waiting == "" && prepared {
 			return m.found()
+		}
+		if waiting == "" { // a restore may take hours, so the members are asked again afterwards
+			if err := m.prepareToFound(); err != nil {
+				return err
+			}
+			prepared = true
+			continue
 		}
 		if !wait.For(m.ctx, m.pollEvery()) {
 			return context.Cause(m.ctx)
@@ -83,7 +91,10 @@ func (m *Member) obstacleToFounding(answers map[string]Status) (string, error) {
 
 // join prepares an empty directory for the leader's group.
 func (m *Member) join(leader *Status) error {
-	if m.hasData {
+	if err := m.clearForCopy(); err != nil {
+		return err
+	}
+	if m.hasData.Load() {
 		return fmt.Errorf("%s has data, but group %s already exists: a new member needs an empty directory", m.opts.Dir, m.opts.Name)
 	}
 	o, err := leader.Layout.fill(m.opts.Store)

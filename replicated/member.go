@@ -25,7 +25,7 @@ type Member struct {
 	opts     Options
 	from     *caller // its side of the connections that it opens
 	guard    guard
-	hasData  bool // the directory had messages or topics, but no group
+	hasData  atomic.Bool // the directory had messages or topics, but no group
 	ctx      context.Context
 	stop     context.CancelCauseFunc
 	tasks    sync.WaitGroup
@@ -71,6 +71,9 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 	}
 	m := newMember(context.WithoutCancel(ctx), opts)
 	if err := m.examineDirectory(); err != nil {
+		return nil, err
+	}
+	if err := m.dropEmptyStore(ctx); err != nil {
 		return nil, err
 	}
 	if err := m.loadProtection(); err != nil {
@@ -159,6 +162,9 @@ func (m *Member) fail(err error) {
 
 // run is the member's life. It returns the reason for its end.
 func (m *Member) run() error {
+	if err := m.leaveEmptyGroup(); err != nil {
+		return err
+	}
 	if m.identity.ID == "" {
 		if err := m.enterGroup(); err != nil {
 			return err

@@ -105,7 +105,7 @@ func (m *Member) Status() Status {
 		}
 	}
 	s.Mended = m.peerRepairs.count.Load()
-	s.HasData = m.hasData || s.LogEnd > 0
+	s.HasData = m.hasData.Load() || s.LogEnd > 0
 	if r := m.raft.Load(); r != nil {
 		leader, _ := r.LeaderWithID()
 		s.Role, s.Term, s.Leader, s.Committed = Role(strings.ToLower(r.State().String())), r.CurrentTerm(), hostPort(leader), r.CommitIndex()

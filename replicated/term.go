@@ -141,6 +141,9 @@ func (t *Term) serve(ctx, term context.Context) error {
 	if !t.awaitVoters(ctx) {
 		return nil
 	}
+	if err := t.member.checkBackupIsEmpty(ctx); err != nil {
+		return err
+	}
 	working, endWork := context.WithCancel(term)
 	var tasks sync.WaitGroup
 	t.serving.Store(true)

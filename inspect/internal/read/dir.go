@@ -54,6 +54,9 @@ func Open(fsys fs.FS) (*Dir, error) {
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == derive.ImportDir }) {
 		return nil, derive.ErrImportUnfinished
 	}
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == layout.Restore }) {
+		return nil, derive.ErrRestoreUnfinished
+	}
 	d := &Dir{Tree: storefs.Tree{FS: fsys}}
 	if !slices.ContainsFunc(entries, marksStore) {
 		return nil, ErrNoStore

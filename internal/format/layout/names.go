@@ -28,6 +28,7 @@ const (
 	AbortBackup   = Abort + Backup
 	Lock          = "lock"
 	Reserve       = "rocketstore.reserve"
+	Restore       = "restore.partial"
 	TimerWheel    = "timerwheel"
 	DLedgerPrefix = "dledger-"
 	// AsidePrefix starts the name of a segment that is being created. Such a file may also lie in a top-level folder, or

@@ -95,6 +95,7 @@ var table = []File{
 	{Name: OwnLostAndFound, Owner: Ours, Traits: Folder | Unsent},
 	{Name: Import, Owner: Ours, Traits: Folder | Unsent},
 	{Name: Import + ".done", Owner: Ours, Traits: Folder | Transient},
+	{Name: Restore, Owner: Ours, Traits: Unsent},
 	{Name: AsidePrefix + "*", Owner: Ours, Traits: Transient},
 
 	{Name: Raft, Owner: Ours, Traits: Folder | Listed | Member},

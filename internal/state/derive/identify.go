@@ -30,6 +30,10 @@ const (
 // ErrImportUnfinished means that a directory contains [ImportDir].
 var ErrImportUnfinished = errors.New("an import into this directory did not finish: run the same import again")
 
+// ErrRestoreUnfinished means that a directory contains [layout.Restore].
+var ErrRestoreUnfinished = errors.New("a restore into this directory did not finish: " +
+	"start again with --restore-if-empty (Options.RestoreIfEmpty) to continue it, or empty the directory")
+
 // Identity describes a store directory: which RocketMQ line wrote it and how large its files are.
 type Identity struct {
 	Empty                              bool   // there is no store here

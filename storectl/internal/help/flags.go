@@ -103,7 +103,7 @@ var sharedFlags = []struct{ title, names string }{
 	{"Replicate", "peers self election-timeout"},
 	{"Connect", "namesrv broker timeout access-key secret-key tls-trust ha-addr ha-secret-file ha-tls-dir"},
 	{"Start, stop and watch", "start-time grace http log-level log-format report-every lag-every"},
-	{"Reach a backup", "backup backup-interval backup-keep history new-history backup-key-file " +
+	{"Reach a backup", "backup backup-interval backup-keep history new-history restore-if-empty backup-key-file " +
 		"s3-endpoint s3-region s3-access-key s3-secret-key s3-credentials-file s3-instance-role s3-virtual-host " +
 		"s3-sse s3-kms-key s3-storage-class"},
 	{"Find the store's files", "commitlog tiered max-unpacked"},

@@ -75,6 +75,8 @@ func Admit(a *cli.App, path string, need Need, logDirs []string) error {
 		return fmt.Errorf("%s lies inside the store %s: name a new directory outside it", path, in.places[0])
 	case need == Create, in.kind == otherFolder && need == Serve:
 		return nil
+	case need == Put && exists(filepath.Join(path, layout.Restore)):
+		return fmt.Errorf("%s: %w", path, derive.ErrRestoreUnfinished)
 	case need == Put && (in.kind == store || in.kind == otherFolder):
 		return refuseOtherFiles(path, logDirs)
 	case in.kind == store && need == Open:

@@ -124,7 +124,7 @@ func isSurelyStore(dir string) bool {
 	entries, _ := os.ReadDir(dir) // recogniseFolder meets the error again
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		switch e.Name() {
-		case layout.CommitLog, layout.Queues, layout.BatchQueues, layout.Extensions, layout.Import:
+		case layout.CommitLog, layout.Queues, layout.BatchQueues, layout.Extensions, layout.Import, layout.Restore:
 			return true
 		case layout.Checkpoint, layout.Abort:
 			return !e.IsDir()

@@ -13,10 +13,14 @@ import (
 
 // Broker exports a broker's metrics to Prometheus once the broker has started.
 type Broker struct {
-	Backup // nil without a backup; it gives the warning of the probes
-	broker atomic.Pointer[broker.Broker]
-	member atomic.Pointer[broker.Member] // set instead of broker if the broker is replicated
+	Backup  // nil without a backup; it gives the warning of the probes
+	broker  atomic.Pointer[broker.Broker]
+	member  atomic.Pointer[broker.Member] // set instead of broker if the broker is replicated
+	waiting atomic.Pointer[string]
 }
+
+// SetWaiting names what a broker waits for before it starts, or "".
+func (c *Broker) SetWaiting(what string) { c.waiting.Store(&what) }
 
 // SetBroker names the started broker.
 func (c *Broker) SetBroker(b *broker.Broker) { c.broker.Store(b) }
@@ -26,6 +30,9 @@ func (c *Broker) SetMember(m *broker.Member) { c.member.Store(m) }
 
 // Problem returns why the broker is not ready, or "". A follower can be ready, so that a rolling restart can wait for it.
 func (c *Broker) Problem() string {
+	if what := c.waiting.Load(); what != nil && *what != "" {
+		return "waits for " + *what
+	}
 	b := c.broker.Load()
 	if m := c.member.Load(); m != nil {
 		if s := m.Status(); s.Problem() != "" || s.Role != replicated.Leader {

@@ -13,6 +13,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -76,6 +79,8 @@ accepts writes. A send succeeds once most of them have it on disk. Give each the
 
 --backup copies the store to object storage while the broker runs. Sends never wait for the bucket,
 but retention does. Give all members of a group the same URL. See "storectl help backup".
+If the URL holds messages and the store is empty, the broker does not start: choose
+--restore-if-empty, which also waits for the bucket, or --new-history, which starts empty.
 
 On SIGTERM, SIGINT or SIGHUP the broker unregisters, finishes pending requests, closes the store and
 exits with status 0. --http serves /metrics (Prometheus), /healthz and /readyz. /readyz fails
@@ -92,6 +97,7 @@ is stuck, or lacks a leader or voters.`,
 	set.StringVar(&f.tiered, "tiered", "", "also serve the tiered storage in this folder (tieredStoreFilePath)")
 	set.StringVar(&f.backupURL, "backup", "", "keep a backup at this URL: s3://BUCKET/PREFIX or file:///PATH")
 	f.upload.AddTo(cmd)
+	set.BoolVar(&f.upload.RestoreIfEmpty, "restore-if-empty", false, "if the store has no record, first restore it from the URL of --backup")
 	for _, s := range settingFlags() {
 		set.StringP(s.flag, s.letter, "", s.help)
 	}
@@ -135,6 +141,9 @@ func runBroker(a *cli.App, cmd *cobra.Command, f *brokerFlags) error {
 // addBackup applies --backup. An empty URL is an error, so that an unset shell variable does not turn the backup off.
 func (f *brokerFlags) addBackup(cmd *cobra.Command, o *broker.Options) (err error) {
 	if !cmd.Flags().Changed("backup") {
+		if f.upload.RestoreIfEmpty {
+			return errors.New("--restore-if-empty goes with --backup URL")
+		}
 		return f.upload.CheckUnused()
 	}
 	f.upload.LogDirs = o.Store.LogDirs
@@ -201,9 +210,7 @@ func serveBroker(ctx context.Context, a *cli.App, o *broker.Options, f *brokerFl
 	if err != nil {
 		return err
 	}
-	starting, cancel := context.WithTimeout(ctx, f.startTime)
-	b, err := startBrokerService(starting, o, collector)
-	cancel()
+	b, err := startBrokerService(ctx, o, f.startTime, collector)
 	if err != nil {
 		return errors.Join(unlessStopped(ctx, err), probes.Stop(context.WithoutCancel(ctx)))
 	}
@@ -243,7 +250,12 @@ func (singleBroker) Done() <-chan struct{} { return nil }
 
 func (singleBroker) Err() error { return nil }
 
-func startBrokerService(ctx context.Context, o *broker.Options, collector *metrics.Broker) (brokerService, error) {
+func startBrokerService(ctx context.Context, o *broker.Options, limit time.Duration, collector *metrics.Broker) (brokerService, error) {
+	if err := restoreIfEmpty(ctx, o, collector); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	if len(o.Peers) > 0 {
 		m, err := broker.StartMember(ctx, o)
 		collector.SetMember(m)
@@ -252,4 +264,20 @@ func startBrokerService(ctx context.Context, o *broker.Options, collector *metri
 	b, err := broker.Start(ctx, o)
 	collector.SetBroker(b)
 	return singleBroker{b}, err
+}
+
+// restoreIfEmpty does what the start of a single broker would do first. Here --start-time does not limit it, /readyz can follow it,
+// and the ports stay closed meanwhile. A member restores in the background.
+func restoreIfEmpty(ctx context.Context, o *broker.Options, collector *metrics.Broker) error {
+	place := storedir.Place{Dir: o.Dir, LogDirs: o.Store.LogDirs, ReadOnlyLogDirs: o.Store.ReadOnlyLogDirs}
+	start := offsite.Start{Backup: o.Store.Backup, Waiter: storedir.Waiter{Place: place, Wait: o.Store.LockWait, Logger: o.Logger}, Report: collector.SetWaiting}
+	if !start.Restores() || len(o.Peers) > 0 {
+		return nil
+	}
+	checked := *o
+	checked.ACLFile = cmp.Or(o.ACLFile, layout.AccessRules) // the backup may bring the rules
+	if _, err := checked.Properties(); err != nil {         // a wrong setting must not show only after hours
+		return err
+	}
+	return start.Fill(ctx)
 }

@@ -1,0 +1,46 @@
+package offsite
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// Holding says what a bucket has of a store.
+type Holding int
+
+// The holdings, in ascending order.
+const (
+	Nothing  Holding = iota
+	Settings         // of a store that has never had a record
+	Records
+)
+
+// ErrNoAnswer marks the failure of a request that may succeed later.
+var ErrNoAnswer = errors.New("the bucket does not answer")
+
+// Source is a backup as a [Start] sees it. The errors of its functions may match [ErrNoAnswer].
+type Source struct {
+	URL                        string
+	RestoreIfEmpty, NewHistory bool
+	ErrOtherStore              error
+	// Look finds out what the bucket holds, and fetches no object.
+	Look func(context.Context) (Holding, error)
+	// Restore writes the newest moment into a file layer, and continues the work of an earlier call.
+	Restore func(ctx context.Context, to mappedfile.FS, logger *slog.Logger, progress func(phase string, done, total int64)) error
+}
+
+// SourceHook is embedded in backup.Backup, and adds nothing to its API. It makes no request.
+type SourceHook func() *Source
+
+func (h SourceHook) source() *Source { return h() }
+
+// sourceOf returns nil for a plug that only uploads, and for none.
+func sourceOf(p Plug) *Source {
+	if h, ok := p.(interface{ source() *Source }); ok {
+		return h.source()
+	}
+	return nil
+}
