@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -107,7 +108,7 @@ func (c *conversion) readPending(ctx context.Context, s *side) error {
 		for id, at := range offsets.All() {
 			queue := names.Queue{Topic: topic, ID: id}
 			if s.dir == c.source {
-				at = c.lowered(queue, at)
+				at = c.lowered(queue, at+revive.Behind(group)) - revive.Behind(group)
 			}
 			s.addUnread(group, queue, at)
 		}

@@ -13,6 +13,14 @@ import (
 // Group holds the progress in the revive topic. Its offset is the last finished record, not the next one.
 const Group = names.ReviveGroup
 
+// Behind returns how far the stored offset of a group lies before the next record that it reads: 1 for [Group], and otherwise 0.
+func Behind(group string) int64 {
+	if group == Group {
+		return 1
+	}
+	return 0
+}
+
 // The tags of revive records.
 const (
 	TagCheckPoint = "ck"

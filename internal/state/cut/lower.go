@@ -10,10 +10,7 @@ import (
 // endOf returns that end for a group, or for a level if group is "". at is where the reader stands. Lower reports whether any has moved.
 func Lower(t *progress.Tables, endOf func(group string, q names.Queue, at int64) int64) (moved bool) {
 	for _, o := range t.List() {
-		behind := int64(0)
-		if o.Group == revive.Group {
-			behind = 1 // its offset names the last finished record
-		}
+		behind := revive.Behind(o.Group)
 		if end := endOf(o.Group, names.Queue{Topic: o.Topic, ID: o.QueueID}, o.Offset+behind) - behind; o.Offset > end {
 			t.SetOffset(o.Topic, o.Group, o.QueueID, end)
 			moved = true

@@ -3,6 +3,7 @@ package derive
 import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 )
 
@@ -27,13 +28,13 @@ func (n NextOffsets) Raise(topic string, queueID int32, offset int64) {
 	n[topic][queueID] = max(n[topic][queueID], offset)
 }
 
-// ReadOffsets returns the highest offset that any group has stored for each queue.
+// ReadOffsets returns, for each queue, the offset after the last record that any group has read.
 func ReadOffsets(stored *config.ConsumerOffsets) NextOffsets {
 	read := make(NextOffsets)
 	for key, offsets := range stored.Table.All() {
-		topic, _ := config.SplitKey(key)
+		topic, group := config.SplitKey(key)
 		for id, offset := range offsets.All() {
-			read.Raise(topic, id, offset)
+			read.Raise(topic, id, offset+revive.Behind(group))
 		}
 	}
 	return read
