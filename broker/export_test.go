@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Internals exported for tests.
@@ -17,12 +17,12 @@ func (b *Broker) LockTime() time.Duration { return b.opts.LockTimeout }
 // Occupy simulates sends and pull responses in progress.
 func (b *Broker) Occupy(sends, pullBytes int64) {
 	for range sends {
-		_ = b.sends.Begin(time.Now(), sends, time.Hour) // within both limits
+		_ = b.sends.Begin(share.Owner{}, time.Now(), sends, time.Hour) // within both limits
 	}
 	for range -sends {
-		b.sends.End()
+		b.sends.End(share.Owner{})
 	}
-	b.front.Responses.Release(&remoting.Conn{}, -pullBytes)
+	b.front.Responses.Making.Restore(share.Owner{}, pullBytes, false)
 }
 
 // TakeWorker takes a place of Options.SendWorkers until give is called.

@@ -16,6 +16,7 @@
 //	delayOffset.json          DelayOffsets
 //	messageRequestMode.json   RequestModes
 //	rocketstore.json          Marker; RocketMQ ignores it
+//	rocketstoreCreators.json  Creators; RocketMQ ignores it
 //	rocketstoreLocks.json     QueueLocks; RocketMQ ignores it
 //	rocketstoreQueues.json    IdleQueues; RocketMQ ignores it
 //	NAME.bak                  the previous readable content

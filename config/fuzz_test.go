@@ -27,6 +27,7 @@ func FuzzParse(f *testing.F) {
 		require.Equal(t, string(once), string(twice))
 		for _, table := range []config.Table{
 			new(config.Topics), new(config.SubscriptionGroups), new(config.ConsumerOffsets), new(config.DelayOffsets), new(config.QueueLocks), new(config.RequestModes),
+			new(config.Creators),
 			new(config.Restored),
 		} {
 			if config.Decode(b, table) != nil {

@@ -126,7 +126,7 @@ func looksTorn(content []byte, err error) bool {
 func BackupReadable[F File](fsys FS[F], name string) bool {
 	for _, t := range []Table{
 		new(Topics), new(SubscriptionGroups), new(ConsumerOffsets), &ConsumerOffsets{lmq: true}, new(DelayOffsets), new(QueueLocks),
-		new(RequestModes),
+		new(RequestModes), new(Creators),
 	} {
 		if t.File() == name {
 			_, err := loadFile(fsys, backup(name), t)

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // operation answers one kind of request. An error is answered with SystemError and its text.
@@ -97,7 +98,7 @@ func (s *Server) registerBroker(c *remoting.Conn, req *remoting.Command) (*remot
 	if err != nil {
 		return nil, err
 	}
-	c.SignIn()
+	c.SignIn(share.At(c.RemoteAddrPort()))
 	done := s.tables.register(s.opts.Now(), r)
 	switch {
 	case done.ignored:

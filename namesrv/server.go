@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // ErrClosed is returned by Serve after Shutdown.
@@ -59,7 +60,7 @@ func New(o *Options) (*Server, error) {
 	s.net, err = remoting.NewServer(&remoting.ServerOptions{
 		Handler: s.handle, Sequential: true, OnClose: s.connectionLost, TLS: encryption, MaxFrame: opts.MaxFrame,
 		MaxConns: opts.MaxConns, Idle: opts.Idle, Logger: opts.Logger,
-		Screen: func(c *remoting.Conn, _ *remoting.Command) { c.Keep() }, // only a registration signs in
+		Screen: func(c *remoting.Conn, _ *remoting.Command) { c.Keep(share.At(c.RemoteAddrPort())) }, // only a registration signs in
 	})
 	if err != nil {
 		return nil, fmt.Errorf("name server options: %w", err)

@@ -138,7 +138,9 @@ func (m *Member) examineStore(fsys mappedfile.FS) error {
 // brokerTables returns the tables that a group keeps, the topics first. A member of an older release carries
 // an unknown table in its state, and only writes no file for it.
 func brokerTables() []config.Table {
-	return []config.Table{new(config.Topics), new(config.SubscriptionGroups), new(config.QueueLocks), new(config.RequestModes), new(config.Restored)}
+	return []config.Table{
+		new(config.Topics), new(config.SubscriptionGroups), new(config.QueueLocks), new(config.RequestModes), new(config.Restored), new(config.Creators),
+	}
 }
 
 // writeTables brings the files of config/ up to date. The member never reads them; tools and plain brokers do.

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 )
 
 var (
-	errFull     = errors.New("too many connections: raise maxConnections")
+	errFull     = errors.New("too many connections of this account or address: close some, or raise maxConnections")
 	errEvicted  = errors.New("the connection has not signed in, and a newer one needs its place")
 	errNoBroker = errors.New("the broker is starting or stopping")
 )
@@ -45,7 +46,8 @@ type port struct {
 	server   atomic.Pointer[server] // nil while no broker serves here
 	refusals protect.Refusals
 
-	strangers budget.Pool // counts the connections that have not signed in
+	strangers budget.Pool  // counts the connections that have not signed in
+	clients   share.Ledger // counts the others, except those that a follower relays
 
 	mu   sync.Mutex
 	open int
@@ -95,12 +97,12 @@ func (p *port) admit(raw net.Conn, mayRelay bool) {
 	p.mu.Lock()
 	if p.open >= p.opts.MaxConns {
 		p.mu.Unlock()
-		p.strangers.Evict()
+		p.strangers.MakeRoom(p.opts.MaxConns)
 		p.mu.Lock()
 	}
-	if p.ctx.Err() != nil || p.open >= p.opts.MaxConns {
+	if p.ctx.Err() != nil {
 		p.mu.Unlock()
-		p.refuse(raw, errFull)
+		p.refuse(raw, net.ErrClosed)
 		return
 	}
 	c := &counted{Conn: raw, port: p}
@@ -142,6 +144,9 @@ func (p *port) deliver(c *counted, mayRelay bool) error {
 			return s.conns.put(visitor{conn, c})
 		}
 		if mayRelay {
+			if p.relaysTooMany() {
+				return errFull
+			}
 			c.seat.Close() // the leader limits strangers, and the time for the greeting
 			_ = c.SetDeadline(time.Time{})
 			if err = p.opts.Relay(p.ctx, conn); err == nil {
@@ -153,12 +158,23 @@ func (p *port) deliver(c *counted, mayRelay bool) error {
 	return err
 }
 
+// relaysTooMany reports whether a follower has far more connections than its leader would keep. Only the leader sees their
+// accounts, so this limit must leave room for all reserves.
+func (p *port) relaysTooMany() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.open > 2*(p.opts.MaxConns+budget.StrangerConns)
+}
+
 // counted is a connection that counts towards the port's limit until it is closed.
 type counted struct {
 	net.Conn
-	port   *port
-	seat   *budget.Share // in port.strangers
-	closed bool          // guarded by port.mu
+	port *port
+	seat *budget.Share // in port.strangers
+
+	// Guarded by port.mu.
+	owner  *share.Owner // nil until it counts in port.clients
+	closed bool
 }
 
 // visitor is a connection after its greeting.
@@ -169,7 +185,21 @@ type visitor struct {
 
 var _ messaging.Visitor = visitor{}
 
-func (v visitor) SignIn()         { v.raw.seat.Close() }
+func (v visitor) SignIn(o share.Owner) error {
+	c, p := v.raw, v.raw.port
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c.closed {
+		return net.ErrClosed
+	}
+	if !p.clients.Take(o, 1, int64(p.opts.MaxConns), share.Connections) {
+		return errFull
+	}
+	c.owner = &o
+	c.seat.Close()
+	return nil
+}
+
 func (v visitor) Evict(why error) { v.raw.port.refuse(v.raw, why) }
 
 func (c *counted) Close() error {
@@ -177,6 +207,9 @@ func (c *counted) Close() error {
 	if !c.closed {
 		c.closed = true
 		c.port.open--
+		if c.owner != nil {
+			c.port.clients.Give(*c.owner, 1)
+		}
 		c.seat.Close()
 	}
 	c.port.mu.Unlock()

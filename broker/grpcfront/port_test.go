@@ -131,8 +131,18 @@ func TestWrongSettingsAreRefusedByName(t *testing.T) {
 
 func TestConnectionsWithoutAnAccountYieldToClients(t *testing.T) {
 	addr := start(t, broker.Options{MaxConns: 2, ACL: true, ACLFile: rules(t, "")}).GRPCAddr()
+	silent := connect(t, addr, "")
 	for _, key := range []string{"nobody", "nobody", "the-sender", "the-reader"} {
 		require.NoError(t, dial(t, addr).as(key).ping())
 	}
-	require.Error(t, dial(t, addr).ping())
+	requireHangUp(t, silent)
+}
+
+func TestAnAccountThatFillsThePortLeavesOthersTheirReserve(t *testing.T) {
+	addr := start(t, broker.Options{MaxConns: 2, ACL: true, ACLFile: rules(t, "")}).GRPCAddr()
+	for _, key := range []string{"the-sender", "the-reader"} {
+		require.NoError(t, dial(t, addr).as(key).ping())
+		require.NoError(t, dial(t, addr).as(key).ping())
+		require.Error(t, dial(t, addr).as(key).ping())
+	}
 }

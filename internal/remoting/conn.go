@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Handler answers a request. It may be called from many goroutines. ctx ends when the connection closes. The result is sent
@@ -45,6 +46,8 @@ type Conn struct {
 	scratch    *scratch      // used by the reading goroutine only
 	unsent     bool          // answerHere has left something in the buffer; used by the reading goroutine only
 	stranger   *stranger     // nil once signed in; used by the reading goroutine only
+	owner      share.Owner   // whose share of the limits it uses; set before it reads as a client
+	seated     bool          // it counts in limits.seats
 	handlers   sync.WaitGroup
 	slots      chan struct{} // one token for each request being handled
 	refusals   refusals
@@ -87,8 +90,10 @@ type connOptions struct {
 // limits count the resources that all connections of one server or client use together.
 type limits struct {
 	maxRequests, maxBytes int64
-	maxWaiting            int64        // 0: no limit
-	requests, bytes       atomic.Int64 // requests being handled; bytes held by large frames
+	maxWaiting            int64 // 0: no limit
+	maxConns              int64
+	seats, bytes          share.Ledger // connections that are not strangers; bytes held by large frames
+	requests              share.Ledger // being handled
 	reads                 atomic.Int64 // bytes of large read buffers
 	waiting               atomic.Int64 // bytes that wait to be written
 	handled, frameErrors  atomic.Int64 // totals since the start

@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // readLoop reads frames until the connection ends, and returns the reason.
@@ -30,7 +31,7 @@ func (c *Conn) readLoop() error {
 			cmd, err = c.scratch.decode(frame)
 		}
 		if err != nil {
-			c.limits.bytes.Add(-held)
+			c.release(held)
 			return c.countError(err)
 		}
 		if !lent {
@@ -54,11 +55,14 @@ func (c *Conn) countError(err error) error {
 // reserve counts more memory for the frame that is being read, and reports whether reading may go on.
 func (c *Conn) reserve(bytes int) bool {
 	if c.stranger == nil {
-		return bytes == 0 || add(&c.limits.bytes, int64(bytes), c.limits.maxBytes)
+		return c.limits.bytes.Take(c.owner, int64(bytes), c.limits.maxBytes, share.TransferBytes)
 	}
 	c.stranger.hold(int64(bytes))
 	return c.ctx.Err() == nil
 }
+
+// release reverses reserve for a connection that is not a stranger.
+func (c *Conn) release(bytes int64) { c.limits.bytes.Give(c.owner, bytes) }
 
 // routeCommand processes the command in the scratch: a response goes to its request, a request to the handler. If lent is true, the
 // body lies in the read buffer. The held bytes are released afterwards.
@@ -75,21 +79,21 @@ func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
 	switch {
 	case cmd.IsResponse():
 		c.matchResponse(cmd)
-		c.limits.bytes.Add(-held)
+		c.release(held)
 	case place == InOrder:
 		c.limits.handled.Add(1)
 		c.answerHere(cmd, c.handle(cmd))
-		c.limits.bytes.Add(-held)
+		c.release(held)
 	case place == Quick:
 		relieved := c.serveQuick(cmd)
-		c.limits.bytes.Add(-held)
+		c.release(held)
 		c.handlers.Done() // the connection may end now
 		if relieved {
 			return errRelieved
 		}
 	case c.opts.sequential:
 		c.serve(cmd)
-		c.limits.bytes.Add(-held)
+		c.release(held)
 	case !c.dispatch(job{conn: c, req: cmd, held: held}):
 		return c.ctx.Err()
 	}
@@ -167,11 +171,11 @@ func (c *Conn) dispatch(j job) bool {
 		select {
 		case c.slots <- struct{}{}: // a peer at its limit is not read any more
 		case <-c.ctx.Done():
-			c.limits.bytes.Add(-j.held)
+			c.release(j.held)
 			return false
 		}
 	}
-	if !add(&c.limits.requests, int64(n), c.limits.maxRequests) {
+	if !c.limits.requests.Take(c.owner, int64(n), c.limits.maxRequests, share.Requests) {
 		j.refuse()
 		j.free(n)
 		return true

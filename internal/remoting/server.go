@@ -38,7 +38,8 @@ type ServerOptions struct {
 	TLS ServerTLS
 	// MaxFrame is the largest accepted L in bytes. Default [MaxFrame].
 	MaxFrame int
-	// MaxConns limits the connections. Further ones displace a stranger, or are closed at once. Default 10 000.
+	// MaxConns limits the connections. Further ones are closed at once. With Screen they displace a stranger instead, and are closed
+	// when they sign in, unless their owner has a reserve left; see package share. Default 10 000.
 	MaxConns int
 	// MaxInFlight limits the requests being handled. Further ones are answered with SystemBusy. Default 16 384.
 	MaxInFlight int
@@ -144,8 +145,8 @@ type Server struct {
 	conns     map[*Conn]struct{}
 	opening   map[net.Conn]struct{} // accepted connections, until the end of the handshake
 
-	accepted, refused          atomic.Int64
-	warnedEvicted, warnedFrame atomic.Int64 // Unix seconds
+	accepted, refused                         atomic.Int64
+	warnedEvicted, warnedFrame, warnedCrowded atomic.Int64 // Unix seconds
 }
 
 // NewServer returns a server that does not listen yet. An error names the wrong options.
@@ -156,6 +157,7 @@ func NewServer(o *ServerOptions) (*Server, error) {
 	}
 	s := &Server{opts: opts, listeners: map[net.Listener]struct{}{}, conns: map[*Conn]struct{}{}, opening: map[net.Conn]struct{}{}}
 	s.limits.maxRequests, s.limits.maxBytes, s.limits.maxWaiting = int64(opts.MaxInFlight), opts.MaxFrameBytes, opts.MaxWaiting
+	s.limits.maxConns = int64(opts.MaxConns)
 	s.conn = connOptions{
 		handler: opts.Handler, sequential: opts.Sequential, place: opts.Place, order: opts.Order, bursts: opts.Bursts, maxFrame: opts.MaxFrame,
 		maxInFlight: opts.MaxInFlightPerConn, writeBuffer: opts.WriteBuffer, idle: opts.Idle, frameTimeout: opts.FrameTimeout,
@@ -232,8 +234,9 @@ func (s *Server) accept(nc net.Conn, encryption *ServerTLS) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	full := len(s.opening)+len(s.conns) >= s.opts.MaxConns
-	if full && !s.stopping {
-		full = !s.strangers.conns.Evict()
+	if full && !s.stopping && s.opts.Screen != nil {
+		s.strangers.conns.MakeRoom(s.opts.MaxConns)
+		full = false
 	}
 	if s.stopping || full {
 		s.refused.Add(1)
@@ -323,6 +326,13 @@ func (s *Server) closed(c *Conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.mu.Unlock()
+	if c.seated {
+		s.limits.seats.Give(c.owner, 1)
+	}
+	if errors.Is(c.Err(), errCrowded) {
+		s.refused.Add(1)
+		s.warnClosed(&s.warnedCrowded, c.nc, errCrowded)
+	}
 	s.opts.Logger.Debug("connection closed", "peer", c.RemoteAddr(), "err", c.Err())
 	if errors.Is(c.Err(), ErrFrame) || errors.Is(c.Err(), errOverload) {
 		s.warnClosed(&s.warnedFrame, c.nc, c.Err())
@@ -397,7 +407,7 @@ func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return Stats{
-		Connections: len(s.opening) + len(s.conns), InFlight: s.limits.requests.Load(), Accepted: s.accepted.Load(), Refused: s.refused.Load(),
-		Requests: s.limits.handled.Load(), FrameErrors: s.limits.frameErrors.Load(), LargeFrames: s.limits.bytes.Load(), BytesWaiting: s.Waiting(),
+		Connections: len(s.opening) + len(s.conns), InFlight: s.limits.requests.Used(), Accepted: s.accepted.Load(), Refused: s.refused.Load(),
+		Requests: s.limits.handled.Load(), FrameErrors: s.limits.frameErrors.Load(), LargeFrames: s.limits.bytes.Used(), BytesWaiting: s.Waiting(),
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Strangers take turns at large frames, so that many clients that connect at once do not evict each other. A turn's holder may
@@ -18,7 +19,10 @@ const turnWait, turnPoll = time.Second, 20 * time.Millisecond
 // strangerFrames is the number of the largest frames that always fit into the strangers' memory.
 const strangerFrames = 4
 
-var errEvicted = errors.New("connections that have not signed in are too many, or hold too much memory")
+var (
+	errEvicted = errors.New("connections that have not signed in are too many, or hold too much memory")
+	errCrowded = errors.New("too many connections of this account or address: close some, or raise maxConnections")
+)
 
 // strangers holds what the connections of a server share until they sign in.
 type strangers struct {
@@ -78,7 +82,11 @@ func (s *stranger) leave() {
 }
 
 // SignIn lifts the limits of a stranger. Only OnOpen, Screen and the handler of a sequential server may call it.
-func (c *Conn) SignIn() {
+// It closes the connection if its owner has too many.
+func (c *Conn) SignIn(o share.Owner) {
+	if !c.Keep(o) {
+		return
+	}
 	if s := c.stranger; s != nil && s.turn > 0 {
 		s.all.served.Add(1)
 	}
@@ -86,11 +94,19 @@ func (c *Conn) SignIn() {
 	c.stranger = nil
 }
 
-// Keep is like [Conn.SignIn], but only keeps a stranger from making room for new connections.
-func (c *Conn) Keep() {
-	if c.stranger != nil {
-		c.stranger.seat.Close()
+// Keep is like [Conn.SignIn], but only keeps a stranger from making room for new connections. It reports whether the
+// connection may stay.
+func (c *Conn) Keep(o share.Owner) bool {
+	if c.stranger == nil || c.seated {
+		return true
 	}
+	if !c.limits.seats.Take(o, 1, c.limits.maxConns, share.Connections) {
+		c.shut(errCrowded)
+		return false
+	}
+	c.owner, c.seated = o, true
+	c.stranger.seat.Close()
+	return true
 }
 
 // serveStranger answers one request after the other, until the connection signs in.
@@ -103,6 +119,9 @@ func (c *Conn) serveStranger() error {
 		}
 		if !cmd.IsResponse() { // nothing is asked of a stranger
 			c.opts.screen(c, cmd)
+			if err := c.ctx.Err(); err != nil {
+				return err
+			}
 			if c.stranger == nil {
 				return c.routeFirst(cmd, lent)
 			}

@@ -69,7 +69,7 @@ func (j *job) run() {
 		c.handleBurst(j.burst)
 		c.answerBurst(j.burst, true)
 	}
-	c.limits.requests.Add(-int64(n))
+	c.limits.requests.Give(c.owner, int64(n))
 	j.free(n)
 }
 
@@ -83,7 +83,7 @@ func (j *job) size() int {
 
 // free releases the job's bytes, and its n slots in the connection.
 func (j *job) free(n int) {
-	j.conn.limits.bytes.Add(-j.held)
+	j.conn.release(j.held)
 	for range n {
 		<-j.conn.slots
 	}

@@ -2,6 +2,8 @@ package admission
 
 import (
 	"sync/atomic"
+
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Conn is a connection whose responses count toward the limit.
@@ -17,7 +19,7 @@ type Responses struct {
 	Limit    int64
 	Buffered func() int64 // the bytes in the buffers of all connections
 
-	making atomic.Int64 // bytes of responses being built
+	Making share.Ledger // bytes of responses being built
 	stuck  atomic.Int64 // bytes of responses that wait for room in a buffer
 }
 
@@ -33,30 +35,31 @@ const (
 // Reserve reserves bytes for a response, in addition to those it already has. It returns false if responses would use
 // too much memory. Unread responses count only against connections with a backlog, so a slow reader cannot starve the
 // others.
-func (r *Responses) Reserve(c Conn, bytes, already int64) bool {
-	making, here := r.making.Add(bytes), c.Hold(bytes)
-	if making <= r.Limit {
-		onlyResponse := here == bytes+already
-		withinShare := onlyResponse || here <= r.Limit/connShare
-		reads := c.Waiting() <= normalBacklog && withinShare
-		if reads || making+r.stuck.Load()+r.Buffered() <= r.Limit {
-			return true
-		}
+func (r *Responses) Reserve(o share.Owner, c Conn, bytes, already int64) bool {
+	if !r.Making.Take(o, bytes, r.Limit, share.TransferBytes) {
+		return false
 	}
-	r.Release(c, bytes)
+	here := c.Hold(bytes)
+	onlyResponse := here == bytes+already
+	withinShare := onlyResponse || here <= r.Limit/connShare
+	reads := c.Waiting() <= normalBacklog && withinShare
+	if reads || r.Making.Used()+r.stuck.Load()+r.Buffered() <= r.Limit {
+		return true
+	}
+	r.Release(o, c, bytes)
 	return false
 }
 
 // Release reverses Reserve.
-func (r *Responses) Release(c Conn, bytes int64) {
-	r.making.Add(-bytes)
+func (r *Responses) Release(o share.Owner, c Conn, bytes int64) {
+	r.Making.Give(o, bytes)
 	c.Hold(-bytes)
 }
 
 // Send calls write, which may wait for room in the connection's buffer, and then releases the reserved bytes.
-func (r *Responses) Send(c Conn, reserved int64, write func() error) error {
+func (r *Responses) Send(o share.Owner, c Conn, reserved int64, write func() error) error {
 	r.stuck.Add(reserved)
-	r.making.Add(-reserved)
+	r.Making.Give(o, reserved)
 	defer func() {
 		r.stuck.Add(-reserved)
 		c.Hold(-reserved)

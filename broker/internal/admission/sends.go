@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Sends limits the sends in progress.
 type Sends struct {
-	count   atomic.Int64
+	count   share.Ledger
 	ended   atomic.Int64  // Unix nanoseconds when a send last finished, or started on an idle broker
 	workers chan struct{} // one token for each running send; nil: no limit
 }
@@ -24,29 +25,27 @@ func NewSends(workers int) *Sends {
 }
 
 // Count returns the number of sends between Begin and End.
-func (s *Sends) Count() int64 { return s.count.Load() }
+func (s *Sends) Count() int64 { return s.count.Used() }
 
 // Begin counts a send. It refuses it if there are too many, or if none has finished for the time stalled.
-func (s *Sends) Begin(now time.Time, most int64, stalled time.Duration) error {
-	if s.count.Load() == 0 {
+func (s *Sends) Begin(o share.Owner, now time.Time, most int64, stalled time.Duration) error {
+	if s.count.Used() == 0 {
 		s.ended.Store(now.UnixNano()) // before counting, so that no concurrent send sees a stale time
 	}
-	switch n := s.count.Add(1); {
-	case n == 1:
-	case n > most:
-		s.count.Add(-1)
+	if !s.count.Take(o, 1, max(most, 1), share.Sends) {
 		return refusal.Busy.Errorf("[OVERLOAD]more than %d sends at once", most)
-	case time.Duration(now.UnixNano()-s.ended.Load()) > stalled:
-		s.count.Add(-1)
+	}
+	if s.count.Used() > 1 && time.Duration(now.UnixNano()-s.ended.Load()) > stalled {
+		s.count.Give(o, 1)
 		return refusal.Busy.Errorf("[PCBUSY_CLEAN_QUEUE]no send has finished for %v", stalled)
 	}
 	return nil
 }
 
 // End ends a send that Begin has accepted.
-func (s *Sends) End() {
+func (s *Sends) End(o share.Owner) {
 	s.ended.Store(time.Now().UnixNano())
-	s.count.Add(-1)
+	s.count.Give(o, 1)
 }
 
 // TakeWorker waits until one more send may run. It returns false if stop is closed first.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // MaxGroups limits the groups that one session may join.
@@ -20,6 +22,7 @@ type consumerGroup struct {
 	members           map[Session]*Member
 	subscriptions     map[string]*Subscription // by topic; replaced, never modified
 	size              int64                    // estimated bytes of the subscriptions
+	payer             share.Owner              // whose share they use: the member that has made them larger last
 	list              atomic.Pointer[[]byte]   // cache of MemberList; nil after the members change
 }
 
@@ -28,7 +31,7 @@ type Registry struct {
 	mu        sync.RWMutex
 	producers map[string]map[Session]*Member
 	counted   map[Session]int // the number of groups of each connection
-	size      int64           // estimated bytes of all subscriptions
+	sizes     share.Ledger    // estimated bytes of all subscriptions
 	turns     map[string]int  // the next producer to check, by group
 	consumers map[string]*consumerGroup
 }
@@ -98,15 +101,14 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 		size = g.size
 	}
 	before, there := g.members[c]
-	fits := size <= g.size || r.size+size-g.size <= maxSubscribed
-	if fits && !there {
-		fits = r.count(c)
-	}
-	if !fits {
+	tooManyGroups := !there && r.counted[c] >= MaxGroups
+	if tooManyGroups || !r.resize(g, m.Owner, size) {
 		return false, fmt.Errorf("group %s: %w", h.Group, errTooManySubscriptions)
 	}
+	if !there {
+		r.count(c)
+	}
 	r.consumers[h.Group] = g
-	r.size, g.size = r.size+size-g.size, size
 	g.kind, g.model, g.from = h.Kind, h.Model, h.From
 	changed = !there
 	if !there || before.ID != m.ID {
@@ -133,6 +135,22 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 	}
 	g.subscriptions = next
 	return changed, nil
+}
+
+// resize sets the size of a group's subscriptions for a member, and reports whether there was room.
+func (r *Registry) resize(g *consumerGroup, by share.Owner, size int64) bool {
+	kept := g.size // what stays with its payer
+	if size <= g.size {
+		by = g.payer
+	} else if by != g.payer {
+		kept = 0
+	}
+	if !r.sizes.Take(by, size-kept, maxSubscribed, share.ClientBytes) {
+		return false
+	}
+	r.sizes.Give(g.payer, g.size-kept)
+	g.payer, g.size = by, size
+	return true
 }
 
 // LeaveProducer removes a session from a producer group.
@@ -171,7 +189,7 @@ func (r *Registry) dropConsumer(group string, c Session) bool {
 	g.list.Store(nil)
 	delete(g.members, c)
 	if len(g.members) == 0 {
-		r.size -= g.size
+		r.sizes.Give(g.payer, g.size)
 		delete(r.consumers, group)
 	}
 	return true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Session is a client's connection, in any protocol. Sessions are compared with ==.
@@ -38,6 +39,7 @@ type Check struct {
 // Member is one client of a group, on one connection.
 type Member struct {
 	Session  Session
+	Owner    share.Owner // whose share its subscriptions use
 	ID       string
 	Language string    // as RocketMQ names it: JAVA, CPP, GO
 	Version  int32     // RocketMQ's ordinal of the client's release

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -63,13 +64,14 @@ func (c *Core) Identify(s clients.Session, accessKey string, verify func(secretK
 	return Caller{session: s, accessKey: accessKey, account: a}, nil
 }
 
-// Recognizes reports whether Identify would succeed. It counts no denial.
-func (c *Core) Recognizes(s clients.Session, accessKey string, verify func(secretKey string, known bool) error) bool {
+// Recognizes reports whether Identify would succeed, and returns the caller's owner. It counts no denial.
+func (c *Core) Recognizes(s clients.Session, accessKey string, verify func(secretKey string, known bool) error) (share.Owner, bool) {
 	a, known := c.accountOf(s, accessKey)
+	who := Caller{session: s, account: a}
 	if a == nil { // the client needs no account
-		return true
+		return who.Owner(), true
 	}
-	return known && !a.Disabled && verify(a.SecretKey, known) == nil
+	return who.Owner(), known && !a.Disabled && verify(a.SecretKey, known) == nil
 }
 
 // IdentifyPassedOn is Identify for a request that another broker has passed on. That broker's address gives no rights.
@@ -110,6 +112,14 @@ func (who *Caller) Answered(code int32) {
 		who.after(code)
 		who.after = nil // a request with several operations reports each of them once
 	}
+}
+
+// Owner returns whose share of the limits an identified caller uses.
+func (who *Caller) Owner() share.Owner {
+	if who.account != nil {
+		return share.Owner{Account: who.account.AccessKey}
+	}
+	return share.At(who.session.RemoteAddrPort())
 }
 
 // host returns the born host of the caller's messages.

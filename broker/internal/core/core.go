@@ -60,15 +60,16 @@ type state struct {
 	configuring service.Turn                     // held while an administrator changes settings or topics
 	otherAges   func(topic string) time.Duration // the TopicAge of the options; may be nil
 
-	topics  *meta.Topics
-	uses    topicUses
-	groups  *meta.ConsumerGroups
-	modes   *meta.Modes
-	locks   *locks.Table
-	clients *clients.Registry
-	poppers *clients.Poppers
-	waiting *waiting.Room
-	traffic *rates.Traffic
+	topics   *meta.Topics
+	uses     topicUses
+	groups   *meta.ConsumerGroups
+	modes    *meta.Modes
+	creators *meta.Creators
+	locks    *locks.Table
+	clients  *clients.Registry
+	poppers  *clients.Poppers
+	waiting  *waiting.Room
+	traffic  *rates.Traffic
 
 	selectors selectorCache
 	pullers   pullers
@@ -89,6 +90,7 @@ func New(ctx context.Context, o *Config) *Core {
 		host: o.Host, log: o.Logger, began: time.Now(), acl: o.ACL, hook: o.Hook, peers: o.Peers, configuring: service.NewTurn(),
 		topics: meta.NewTopics(), groups: meta.NewConsumerGroups(), modes: meta.NewModes(), locks: locks.New(o.Settings.LockTimeout),
 		clients: clients.NewRegistry(), poppers: clients.NewPoppers(), waiting: waiting.NewRoom(o.Settings.MaxHeld), traffic: rates.New(),
+		creators: meta.NewCreators(),
 	}
 	s.topics.Light = o.Settings.Light.Reads
 	s.current.Store(o.Settings)
@@ -105,7 +107,7 @@ func New(ctx context.Context, o *Config) *Core {
 
 // Tables returns the files that must be loaded before Open.
 func (c *Core) Tables() []config.Table {
-	return []config.Table{c.topics.File(), c.groups.File(), c.modes.File(), c.locks.File()}
+	return []config.Table{c.topics.File(), c.groups.File(), c.modes.File(), c.locks.File(), c.creators.File()}
 }
 
 // Wire adds the core's tables and callbacks to the options of its store. A callback in Queued is kept.
@@ -152,7 +154,9 @@ func (c *Core) Save() error {
 	return errors.Join(c.saveTables(), c.modes.SaveEdits(), c.store.SaveConsumerOffsets(), c.locks.Save(c.store))
 }
 
-func (c *state) saveTables() error { return errors.Join(c.topics.SaveEdits(), c.groups.SaveEdits()) }
+func (c *state) saveTables() error {
+	return errors.Join(c.creators.SaveEdits(), c.topics.SaveEdits(), c.groups.SaveEdits())
+}
 
 // Close saves what the broker's role must save. The store stays open.
 func (c *Core) Close() error {
@@ -165,7 +169,7 @@ func (c *Core) Close() error {
 	if c.term != nil {
 		return c.locks.Save(c.store)
 	}
-	return errors.Join(c.topics.Save(), c.groups.Save(), c.modes.SaveEdits(), c.locks.Save(c.store), c.store.SaveConsumerOffsets())
+	return errors.Join(c.creators.SaveEdits(), c.topics.Save(), c.groups.Save(), c.modes.SaveEdits(), c.locks.Save(c.store), c.store.SaveConsumerOffsets())
 }
 
 func (c *state) settings() *Settings { return c.current.Load() }

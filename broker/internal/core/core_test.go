@@ -22,6 +22,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -152,7 +153,7 @@ func TestAWaiterWakesOnlyForWhatItWants(t *testing.T) {
 			{waiting.Wish{Topic: "T", QueueID: 1}, false},
 			{waiting.Wish{Topic: "T", QueueID: 2, From: 100}, false},
 		} {
-			w := c.waiting.Enter(tt.wish)
+			w := c.waiting.Enter(share.Owner{}, tt.wish)
 			_, err := c.store.Put(t.Context(), &message.Message{Topic: "T", QueueID: 2, Body: []byte("x"), Properties: "TAGS\x01a\x02"})
 			require.NoError(t, err)
 			time.Sleep(time.Second)

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Groups are the operations on the settings of consumer groups.
@@ -122,7 +123,7 @@ func (c *Groups) Read(ctx context.Context, who *Caller, name string, read func(*
 	if err := c.admit(ctx, who, memberOf(name).as(access.Get).readOnly()); err != nil {
 		return err
 	}
-	if _, _, err := c.findGroup(name); err != nil {
+	if _, _, err := c.findGroup(who.Owner(), name); err != nil {
 		return err
 	}
 	c.groups.Read(func(file *config.SubscriptionGroups) {
@@ -173,9 +174,9 @@ func (c *state) checkGroup(name string) error {
 }
 
 // findGroup returns a group, which it creates if that is allowed. A follower only assumes the settings of a new group.
-func (c *state) findGroup(name string) (meta.ConsumerGroup, bool, error) {
+func (c *state) findGroup(by share.Owner, name string) (meta.ConsumerGroup, bool, error) {
 	auto := !c.settings().NoAutoGroups || c.settings().Light.Reads && names.IsLight(name)
-	g, known, err := c.groups.Find(name, auto && !c.follows())
+	g, known, err := c.groups.Find(by, name, auto && !c.follows())
 	if !known && auto && c.follows() && meta.ValidGroup(name) {
 		return meta.DefaultGroup(), true, nil
 	}

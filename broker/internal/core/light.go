@@ -52,7 +52,7 @@ func (c *Sends) placeLight(s *SendRequest, p message.Properties) (message.Proper
 			return p, err
 		}
 	}
-	return p, c.checkLightQuota(list)
+	return p, c.claimLight(s, list, p)
 }
 
 // checkLightQueue refuses a name that is not a light queue to which the sender may add.
@@ -65,32 +65,6 @@ func (c *Sends) checkLightQueue(s *SendRequest, name string) error {
 	}
 	if parent, lite := names.ParentOfLite(name); lite && parent != s.Topic {
 		return refusal.IllegalMessage.Errorf("%s is a lite topic of %s: send the message to that topic", name, parent)
-	}
-	return nil
-}
-
-// checkLightQuota refuses a list that would give messages to too many light queues. Concurrent sends may pass the limit together.
-func (c *Sends) checkLightQuota(list string) error {
-	o, count := c.settings().Light, 0
-	for name := range strings.SplitSeq(list, ",") {
-		if o.Limited && names.IsLight(name) && c.isEmpty(name) {
-			count++
-		}
-	}
-	if count == 0 {
-		return nil
-	}
-	for q, err := range c.store.Queues(context.Background()) {
-		if err != nil {
-			return err
-		}
-		if names.IsLight(q.Topic) && q.Min < q.Max {
-			count++
-		}
-	}
-	if count > o.MaxQueues {
-		return refusal.Forbidden.Errorf("cannot begin the light queues %.200s: the limit of %d is reached; delete unused ones, or raise maxLmqConsumeQueueNum",
-			list, o.MaxQueues)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -47,9 +48,9 @@ func (c *Members) Join(ctx context.Context, who *Caller, h *Heartbeat) error {
 	}
 	m := clients.Member{
 		Session: who.session, ID: strings.Clone(h.ClientID), Language: h.Language, Version: h.Version, Seen: time.Now(),
-		AccessKey: strings.Clone(who.accessKey), Pops: h.Pops,
+		AccessKey: strings.Clone(who.accessKey), Pops: h.Pops, Owner: who.Owner(),
 	}
-	made, err := c.createGroups(h.Consumers)
+	made, err := c.createGroups(m.Owner, h.Consumers)
 	if made {
 		c.host.TopicsChanged()
 	}
@@ -58,7 +59,7 @@ func (c *Members) Join(ctx context.Context, who *Caller, h *Heartbeat) error {
 	}
 	var refused error // the client's other groups go on
 	for _, d := range h.Consumers {
-		g, known, err := c.findGroup(d.Group)
+		g, known, err := c.findGroup(m.Owner, d.Group)
 		if err != nil {
 			refused = err
 			continue
@@ -83,7 +84,7 @@ func (c *Members) Join(ctx context.Context, who *Caller, h *Heartbeat) error {
 }
 
 // createGroups creates missing groups, if allowed, and their retry topics. It reports whether it created a topic.
-func (c *Members) createGroups(consumers []*clients.Consumer) (made bool, err error) {
+func (c *Members) createGroups(by share.Owner, consumers []*clients.Consumer) (made bool, err error) {
 	if c.follows() {
 		return false, nil
 	}
@@ -92,7 +93,7 @@ func (c *Members) createGroups(consumers []*clients.Consumer) (made bool, err er
 		groups = append(groups, d.Group)
 	}
 	if !c.settings().NoAutoGroups {
-		if err := c.groups.Create(groups); err != nil && refusal.KindOf(err) == refusal.None { // findGroup repeats a refusal
+		if err := c.groups.Create(by, groups); err != nil && refusal.KindOf(err) == refusal.None { // findGroup repeats a refusal
 			return false, err
 		}
 	}

@@ -25,7 +25,7 @@ func (c *Members) SetMode(ctx context.Context, who *Caller, topic, group string,
 	if _, ok := c.topics.Get(topic); !ok {
 		return noTopic(topic)
 	}
-	if _, known, err := c.findGroup(group); err != nil {
+	if _, known, err := c.findGroup(who.Owner(), group); err != nil {
 		return err
 	} else if !known {
 		return noGroup(group)

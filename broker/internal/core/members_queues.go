@@ -29,7 +29,7 @@ func (c *Members) Lock(ctx context.Context, who *Caller, l *LockRequest) ([]meta
 		return nil, err
 	}
 	var known []meta.BrokerQueue
-	_, ok, err := c.groups.Find(l.Group, !c.settings().NoAutoGroups)
+	_, ok, err := c.groups.Find(who.Owner(), l.Group, !c.settings().NoAutoGroups)
 	if err != nil {
 		return nil, err
 	}

@@ -89,7 +89,7 @@ func (c *Offsets) Commit(ctx context.Context, who *Caller, r CommitRequest) erro
 		return err
 	}
 	if c.groups.Lacks(group) {
-		if err := c.groups.CountUnlisted(group, len(c.store.ConsumedTopics(group)) > 0); err != nil {
+		if err := c.groups.CountUnlisted(who.Owner(), group, len(c.store.ConsumedTopics(group)) > 0); err != nil {
 			return err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -72,6 +73,7 @@ type Pop struct {
 	ordered   bool
 	queueID   int32 // negative: all
 	session   clients.Session
+	owner     share.Owner
 	accessKey string
 	account   *acl.Account // as of the last check
 	fromStart bool
@@ -92,16 +94,16 @@ func (c *Pops) Pop(ctx context.Context, who *Caller, r *PopRequest) (*Pop, error
 	if err := cmp.Or(checkInvisible(r.Invisible), unreadable); err != nil {
 		return nil, err
 	}
-	g, err := c.groupForPull(r.Group, r.Topic, true)
+	g, err := c.groupForPull(r.Group, r.Topic, who)
 	if err != nil {
 		return nil, err
 	}
 	p := &Pop{
 		pops: c, key: pop.Key{Topic: strings.Clone(r.Topic), Group: strings.Clone(r.Group)},
 		wait: min(r.Wait, MaxWait), byGroup: r.ByGroup, queueID: r.QueueID, session: who.session, accessKey: strings.Clone(who.accessKey),
-		fromStart: r.FromStart,
-		request:   jobs.Request{Max: r.Count, MaxBytes: max(0, r.MaxBytes), Invisible: r.Invisible, Holder: r.Holder},
-		ordered:   r.Ordered,
+		fromStart: r.FromStart, owner: who.Owner(),
+		request: jobs.Request{Max: r.Count, MaxBytes: max(0, r.MaxBytes), Invisible: r.Invisible, Holder: r.Holder},
+		ordered: r.Ordered,
 	}
 	p.request.Admit = p.check
 	if r.ByGroup {
@@ -163,7 +165,7 @@ func checkInvisible(d time.Duration) error {
 
 func (p *Pop) setFilter(r *PopRequest) (err error) {
 	if r.SQL && r.Expression != "" {
-		s, err := p.pops.selector(r.Expression)
+		s, err := p.pops.selector(p.owner, r.Expression)
 		p.request.Match = func(m *message.Message) bool { return s.Matches(m.Properties) }
 		return err
 	}
@@ -214,7 +216,7 @@ func (p *Pop) Wait(ctx context.Context) ([]Popped, error) {
 		return got, err
 	}
 	c := p.pops
-	place := c.waiting.Enter(waiting.Wish{Tags: p.codes}) // it only counts; the work queue wakes the pop
+	place := c.waiting.Enter(p.owner, waiting.Wish{Tags: p.codes}) // it only counts; the work queue wakes the pop
 	if place == nil {
 		c.traffic.Busy.Add(1)
 		return nil, refusal.Busy.Errorf("[OVERLOAD]more than %d pulls and pops are waiting", c.settings().MaxHeld)

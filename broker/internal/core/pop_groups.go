@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // queue begins a use of the pop's work queue.
@@ -23,16 +24,16 @@ func (p *Pop) queue(ctx context.Context) (*pop.Queue, error) {
 		q.Release()
 	}
 	defer c.uses.enter(p.key.Topic).RUnlock()
-	return c.popping.Open(p.key, p.ordered, func(k pop.Key) error { return c.begin(context.WithoutCancel(ctx), k, p.fromStart) })
+	return c.popping.Open(p.owner, p.key, p.ordered, func(k pop.Key) error { return c.begin(context.WithoutCancel(ctx), k, p.fromStart) })
 }
 
 // queueOf begins a use of a receipt's work queue. After a restart, a receipt may come before any pop.
-func (c *Pops) queueOf(k pop.Key, r Receipt) (*pop.Queue, error) {
+func (c *Pops) queueOf(by share.Owner, k pop.Key, r Receipt) (*pop.Queue, error) {
 	if q := c.popping.Use(k); q != nil {
 		return q, nil
 	}
 	defer c.uses.enter(k.Topic).RUnlock()
-	return c.popping.Open(k, r.Ordered, func(k pop.Key) error {
+	return c.popping.Open(by, k, r.Ordered, func(k pop.Key) error {
 		if c.groups.Lacks(k.Group) || len(c.store.GroupOffsets(k.Topic, k.Group)) == 0 {
 			return refusal.Expired.Errorf("the receipt is not valid: group %s has popped nothing from topic %s", k.Group, k.Topic)
 		}
@@ -126,7 +127,7 @@ func (c *state) listCopies(k pop.Key) {
 // because a deletion holds that while it closes the topic's work queues.
 func (c *state) listJobs(l jobs.Listing, first bool) (err error) {
 	if first {
-		err = c.groups.Create([]string{l.Name})
+		err = c.groups.Create(share.Owner{}, []string{l.Name})
 	} else if c.groups.Lacks(l.Name) {
 		return nil // an administrator has deleted it
 	}

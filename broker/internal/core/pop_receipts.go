@@ -23,7 +23,7 @@ func (c *Pops) Ack(ctx context.Context, who *Caller, group, topic string, receip
 		return nil, err
 	}
 	for i, r := range receipts {
-		err := c.settle(ctx, pop.Key{Topic: topic, Group: group}, r, func(l jobs.Lease) error { return l.Ack(ctx) })
+		err := c.settle(ctx, who, pop.Key{Topic: topic, Group: group}, r, func(l jobs.Lease) error { return l.Ack(ctx) })
 		if err == nil || errors.Is(err, jobs.ErrSettled) {
 			continue
 		}
@@ -40,7 +40,7 @@ func (c *Pops) Change(ctx context.Context, who *Caller, group, topic string, r R
 	if err := cmp.Or(c.admitReceipts(ctx, who, group, topic, r), checkInvisible(invisible)); err != nil {
 		return next, err
 	}
-	err = c.settle(ctx, pop.Key{Topic: topic, Group: group}, r, func(l jobs.Lease) (err error) {
+	err = c.settle(ctx, who, pop.Key{Topic: topic, Group: group}, r, func(l jobs.Lease) (err error) {
 		next, err = l.Change(ctx, invisible)
 		return err
 	})
@@ -53,7 +53,7 @@ func (c *Pops) Reject(ctx context.Context, who *Caller, group, topic string, r R
 		return err
 	}
 	k := pop.Key{Topic: topic, Group: group}
-	if err := c.settle(ctx, k, r, func(l jobs.Lease) error { return l.Reject(ctx) }); err != nil {
+	if err := c.settle(ctx, who, k, r, func(l jobs.Lease) error { return l.Reject(ctx) }); err != nil {
 		return popRefusal(err)
 	}
 	c.listCopies(k)
@@ -82,9 +82,9 @@ func (c *Pops) admitReceipts(ctx context.Context, who *Caller, group, topic stri
 }
 
 // settle calls f with the lease of a receipt.
-func (c *Pops) settle(ctx context.Context, k pop.Key, r Receipt, f func(jobs.Lease) error) error {
+func (c *Pops) settle(ctx context.Context, who *Caller, k pop.Key, r Receipt, f func(jobs.Lease) error) error {
 	for {
-		q, err := c.queueOf(k, r)
+		q, err := c.queueOf(who.Owner(), k, r)
 		if err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -50,7 +51,7 @@ func inBothOrders(t *testing.T, f func(*popper)) {
 
 // put stores a message for each word, which is its tag too.
 func (p *popper) put(queue int32, words string) {
-	_, err := p.ensureTopic(p.Topic, 2)
+	_, err := p.ensureTopic(share.Owner{}, p.Topic, 2)
 	require.NoError(p, err)
 	for word := range strings.FieldsSeq(words) {
 		_, err := p.store.Put(p.Context(), &message.Message{Topic: p.Topic, QueueID: queue, Body: []byte(word), Properties: message.Properties("TAGS\x01" + word + "\x02")})

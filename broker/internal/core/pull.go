@@ -54,8 +54,8 @@ func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, e
 	}
 	count, bytes := c.settings().PullLimits(r.Large)
 	p := &Pull{
-		reads: c, session: who.session, accessKey: who.accessKey, group: r.Group, count: min(max(r.Count, 1), count), enough: bytes, maxBytes: r.MaxBytes,
-		wish: waiting.Wish{Topic: r.Topic, QueueID: r.QueueID, From: r.Offset}, asked: r.Offset, wait: min(r.Wait, MaxWait),
+		reads: c, owner: who.Owner(), session: who.session, accessKey: who.accessKey, group: r.Group, count: min(max(r.Count, 1), count), enough: bytes,
+		wish: waiting.Wish{Topic: r.Topic, QueueID: r.QueueID, From: r.Offset}, asked: r.Offset, wait: min(r.Wait, MaxWait), maxBytes: r.MaxBytes,
 	}
 	if c.follows() {
 		if r.Commits { // clients do not commit at a broker that they know as a slave
@@ -66,7 +66,7 @@ func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, e
 	if o := c.settings(); o.NoLongPolling {
 		p.wait = min(p.wait, o.ShortPolling)
 	}
-	g, err := c.groupForPull(r.Group, r.Topic, true)
+	g, err := c.groupForPull(r.Group, r.Topic, who)
 	if err != nil {
 		return nil, err
 	}
@@ -88,14 +88,15 @@ func (c *Reads) Pull(ctx context.Context, who *Caller, r *PullRequest) (*Pull, e
 	return p, nil
 }
 
-// groupForPull returns a group that may read a topic. The order of all checks of a pull is RocketMQ's.
-func (c *state) groupForPull(group, topic string, mayCreate bool) (g meta.ConsumerGroup, err error) {
+// groupForPull returns a group that may read a topic. With a creator, it may create the group.
+// The order of all checks of a pull is RocketMQ's.
+func (c *state) groupForPull(group, topic string, creator *Caller) (g meta.ConsumerGroup, err error) {
 	if c.settings().Permission&config.PermRead == 0 {
 		return g, refusal.Forbidden.Errorf("the broker[%s] pulling message is forbidden", c.settings().AdvertisedIP)
 	}
 	g, known := c.groups.Get(group)
-	if !known && mayCreate {
-		g, known, err = c.findGroup(group)
+	if !known && creator != nil {
+		g, known, err = c.findGroup(creator.Owner(), group)
 	}
 	switch {
 	case err != nil:
@@ -128,7 +129,7 @@ func (c *state) checkQueue(q names.Queue) (t meta.Topic, err error) {
 
 // checkReadable repeats both checks for a pull or a pop that is under way.
 func (c *state) checkReadable(group string, q names.Queue) (meta.Topic, error) {
-	if _, err := c.groupForPull(group, q.Topic, false); err != nil {
+	if _, err := c.groupForPull(group, q.Topic, nil); err != nil {
 		return meta.Topic{}, err
 	}
 	return c.checkQueue(q)
@@ -138,7 +139,7 @@ func (c *state) checkReadable(group string, q names.Queue) (meta.Topic, error) {
 func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.ConsumerGroup) (err error) {
 	if r.OwnFilter {
 		if r.SQL {
-			p.selector, err = c.selector(r.Expression)
+			p.selector, err = c.selector(p.owner, r.Expression)
 			return err
 		}
 		p.wish.Tags, err = parseTags(r.Expression)
@@ -157,7 +158,7 @@ func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.ConsumerGroup) (err e
 	case s.Err != nil:
 		return s.Err
 	case s.SQL:
-		p.selector, err = c.selector(s.Expression)
+		p.selector, err = c.selector(p.owner, s.Expression)
 		return err
 	}
 	p.wish.Tags = s.Filter

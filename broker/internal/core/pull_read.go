@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -29,6 +30,7 @@ type Pull struct {
 	wish             waiting.Wish
 	selector         *filter.Selector // nil without an SQL92 filter
 	passed           bool             // wish.From has moved during the wait
+	owner            share.Owner
 	count, maxBytes  int
 	enough           int // an answer ends with the message that passes this many bytes
 	wait             time.Duration

@@ -19,7 +19,7 @@ const (
 func (c *Reads) CheckFilter(ctx context.Context, who *Caller, expression string, sql bool) error {
 	err := c.admit(ctx, who, anyAccount().readOnly())
 	if err == nil && sql {
-		_, err = c.selector(expression)
+		_, err = c.selector(who.Owner(), expression)
 	}
 	return err
 }

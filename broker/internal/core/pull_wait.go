@@ -19,7 +19,7 @@ func (p *Pull) MayWait() bool { return p.wait > 0 }
 // Then it calls Wait or Unpark.
 func (p *Pull) Park() error {
 	p.group, p.wish.Topic, p.accessKey = strings.Clone(p.group), strings.Clone(p.wish.Topic), strings.Clone(p.accessKey) // do not retain the request
-	if p.waiter = p.reads.waiting.Enter(p.wish); p.waiter == nil {
+	if p.waiter = p.reads.waiting.Enter(p.owner, p.wish); p.waiter == nil {
 		p.reads.traffic.Busy.Add(1)
 		return refusal.Busy.Errorf("[OVERLOAD]more than %d pulls are waiting", p.reads.settings().MaxHeld)
 	}

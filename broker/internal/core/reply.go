@@ -24,6 +24,7 @@ func (c *Sends) Reply(ctx context.Context, who *Caller, s *SendRequest, push Pus
 	if err := c.admit(ctx, who, c.ruleFor(s)); err != nil {
 		return Sent{}, err
 	}
+	s.owner = who.Owner()
 	_, err := c.topicForSend(s)
 	if err == nil {
 		err = c.pushReply(ctx, s, push)

@@ -18,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -56,10 +57,8 @@ func (c *Retries) Retry(ctx context.Context, who *Caller, s *RetryRequest) error
 }
 
 func (c *Retries) retry(ctx context.Context, who *Caller, s *RetryRequest) error {
-	g, known, err := c.groups.Find(s.Group, false)
+	g, known := c.groups.Get(s.Group)
 	switch {
-	case err != nil:
-		return err
 	case !known:
 		return refusal.NoGroup.Errorf("subscription group not exist, %s", s.Group)
 	case c.settings().Permission&config.PermWrite == 0:
@@ -68,7 +67,7 @@ func (c *Retries) retry(ctx context.Context, who *Caller, s *RetryRequest) error
 		return nil // the group has no retries: drop the message
 	}
 	defer c.uses.enter(names.RetryPrefix + s.Group).RUnlock()
-	t, err := c.ensureTopic(names.RetryPrefix+s.Group, g.RetryQueues)
+	t, err := c.ensureTopic(share.Owner{}, names.RetryPrefix+s.Group, g.RetryQueues)
 	if err != nil {
 		return err
 	}
@@ -161,7 +160,7 @@ func (c *Retries) storeRetry(ctx context.Context, s *RetryRequest, m message.Mes
 
 // storeDead stores a message as a dead letter.
 func (c *Retries) storeDead(ctx context.Context, s *RetryRequest, m message.Message) error {
-	if _, err := c.ensureTopic(names.DeadLetterPrefix+s.Group, 1); err != nil {
+	if _, err := c.ensureTopic(share.Owner{}, names.DeadLetterPrefix+s.Group, 1); err != nil {
 		return err
 	}
 	c.log.Info("message moved to the dead letters", "group", s.Group, "offset", s.Offset, "retries", m.ReconsumeTimes)

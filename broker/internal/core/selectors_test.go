@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 func TestSQLFiltersCannotFillMemory(t *testing.T) {
@@ -21,7 +22,7 @@ func TestSQLFiltersCannotFillMemory(t *testing.T) {
 	large := func(n int) string { return fmt.Sprintf("a IN (%s'%d')", strings.Repeat("'',", 10000), n) }
 	var held []*filter.Selector
 	for {
-		s, err := c.selector(large(len(held)))
+		s, err := c.selector(share.Owner{}, large(len(held)))
 		if err != nil {
 			require.Equal(t, refusal.Busy, refusal.KindOf(err))
 			break
@@ -33,7 +34,7 @@ func TestSQLFiltersCannotFillMemory(t *testing.T) {
 	clear(held)
 	require.Eventually(t, func() bool {
 		runtime.GC()
-		_, err := c.selector(large(-1))
+		_, err := c.selector(share.Owner{}, large(-1))
 		return err == nil
 	}, time.Minute, time.Millisecond)
 }

@@ -16,7 +16,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/replicated"
 )
@@ -29,6 +31,7 @@ type Sends struct {
 	clock     func() int64 // may be nil
 	stamp     *stamp
 	turns     queueTurns
+	light     lightQuota
 	unranked  sync.Map  // the topics of which warnOfPriority has warned
 	batches   sync.Pool // *unpacked
 }
@@ -61,6 +64,8 @@ type SendRequest struct {
 	ranked                  bool  // the topic has priorities; set by place
 
 	sender  *acl.Account // nil has all rights
+	owner   share.Owner  // of the sender
+	light   *lightClaims // set by claimLight
 	address *address     // of a send to a group's topic; set by ruleFor
 	again   bool         // the message was stored before; set by placeCopy
 	timed   bool         // the message has a delivery time; set by checkTimer
@@ -110,17 +115,19 @@ func (c *Sends) ruleFor(s *SendRequest) rule {
 // send stores a request if there is room for one more, and counts it.
 func (c *Sends) send(who *Caller, s *SendRequest) (Sent, error) {
 	o, began := c.settings(), time.Now()
-	if err := c.admission.Begin(began, o.MaxSends, o.Stalled); err != nil {
+	s.owner = who.Owner()
+	if err := c.admission.Begin(s.owner, began, o.MaxSends, o.Stalled); err != nil {
 		c.traffic.Busy.Add(1)
 		return Sent{}, err
 	}
-	defer c.admission.End()
+	defer c.admission.End(s.owner)
 	ctx := s.Ticket.Await() // before it takes a worker or a lock that an earlier send needs
 	if !c.admission.TakeWorker(c.stop) {
 		return Sent{}, errStopping
 	}
 	defer c.admission.FreeWorker()
 	sent, err := c.sendChecked(ctx, who, s)
+	c.releaseLight(s, err == nil)
 	if err != nil {
 		c.traffic.SendsRefused.Add(1)
 		return Sent{}, err
@@ -177,6 +184,11 @@ func (c *Sends) place(s *SendRequest) (userQueue int32, err error) {
 		s.SysFlag |= message.FlagMultiTags
 	}
 	userQueue, s.Properties = s.QueueID, reserved.Client.Keep(s.Properties)
+	if names.IsLight(s.Topic) {
+		if err := c.claimLight(s, s.Topic, s.Properties); err != nil {
+			return 0, err
+		}
+	}
 	if s.Properties, err = c.placeLight(s, s.Properties); err != nil {
 		return 0, err
 	}

@@ -56,7 +56,7 @@ func (b *Burst) Add(ctx context.Context, who *Caller, s *SendRequest) error {
 	if err := b.sends.admit(ctx, who, b.sends.ruleFor(s)); err != nil {
 		return err
 	}
-	s.sender = who.account
+	s.sender, s.owner = who.account, who.Owner()
 	b.requests = append(b.requests, burstSend{SendRequest: *s, host: who.host()})
 	return nil
 }
@@ -73,6 +73,7 @@ func (b *Burst) Store(ticket *sequencer.Ticket, done func(i int, sent Sent, err 
 			sent, s.err = c.countOne(&b.messages[next], s.QueueID, rocketstore.PutResult(o.Result), o.Err, s.lacksSlave)
 			next++
 		}
+		c.releaseLight(&s.SendRequest, s.err == nil)
 		switch {
 		case s.err == nil:
 			c.traffic.CountPut(took)
@@ -91,14 +92,17 @@ func (b *Burst) Store(ticket *sequencer.Ticket, done func(i int, sent Sent, err 
 
 // put checks the sends, and stores those that pass.
 func (b *Burst) put(ticket *sequencer.Ticket, now time.Time) {
-	c, o := b.sends, b.sends.settings()
-	if err := c.admission.Begin(now, o.MaxSends, o.Stalled); err != nil {
+	if len(b.requests) == 0 {
+		return
+	}
+	c, o, owner := b.sends, b.sends.settings(), b.requests[0].owner
+	if err := c.admission.Begin(owner, now, o.MaxSends, o.Stalled); err != nil {
 		for i := range b.requests {
 			b.requests[i].err = err
 		}
 		return
 	}
-	defer c.admission.End()
+	defer c.admission.End(owner)
 	ctx := ticket.Await()
 	for i := range b.requests {
 		b.locks = append(b.locks, lockOf(b.requests[i].Topic))

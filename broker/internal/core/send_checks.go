@@ -32,8 +32,6 @@ func (c *Sends) topicForSend(s *SendRequest) (meta.Topic, error) {
 	case t.Unsaved:
 		_, err := outcome(c.topics.Confirm(s.Topic), false)
 		return t, err
-	case known && names.IsLight(s.Topic):
-		return t, c.checkLightQuota(s.Topic)
 	case known:
 		return t, nil
 	case s.Type != "":
@@ -42,14 +40,14 @@ func (c *Sends) topicForSend(s *SendRequest) (meta.Topic, error) {
 	var made bool
 	var err error
 	if strings.HasPrefix(s.Topic, names.RetryPrefix) {
-		t, made, err = c.topics.Ensure(s.Topic, 1, config.PermRead|config.PermWrite)
+		t, made, err = c.topics.Ensure(s.owner, s.Topic, 1, config.PermRead|config.PermWrite)
 	} else if s.DefaultQueues <= 0 {
 		return t, refusal.Invalid.Errorf("topic[%s] not exist, and would have %d queues", s.Topic, s.DefaultQueues)
 	} else if !c.settings().NoAutoTopics || s.DefaultTopic != names.AutoCreateTopic {
 		if err := c.claimFolder(s.Topic); err != nil {
 			return t, err
 		}
-		t, made, err = c.topics.Inherit(s.Topic, s.DefaultTopic, s.DefaultQueues)
+		t, made, err = c.topics.Inherit(s.owner, s.Topic, s.DefaultTopic, s.DefaultQueues)
 	}
 	if made { // also if it is not saved yet
 		c.log.Info("topic created", "topic", s.Topic, "queues", t.WriteQueues)
@@ -67,12 +65,9 @@ func (c *Sends) topicForSend(s *SendRequest) (meta.Topic, error) {
 
 // resend handles a message that a consumer sends to its own retry topic. After too many retries, the message becomes
 // a dead letter.
-func (c *Sends) resend(s *SendRequest) error {
+func (c *Sends) resend(s *SendRequest) (err error) {
 	name := strings.TrimPrefix(s.Topic, names.RetryPrefix)
-	g, known, err := c.groups.Find(name, false)
-	if err != nil {
-		return err
-	}
+	g, known := c.groups.Get(name)
 	if !known {
 		return refusal.NoGroup.Errorf("subscription group not exist, %s", name)
 	}
@@ -87,7 +82,7 @@ func (c *Sends) resend(s *SendRequest) error {
 	}
 	s.Topic, s.QueueID = names.DeadLetterPrefix+name, 0
 	s.Properties = trimToFit(s.Properties.Delete(message.PropertyDelay))
-	_, err = c.ensureTopic(s.Topic, 1)
+	_, err = c.ensureTopic(s.owner, s.Topic, 1)
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -81,8 +82,8 @@ func (c *Topics) putTopics(ctx context.Context, list []meta.TopicSpec) error {
 }
 
 // ensureTopic creates and registers a missing topic that the broker needs.
-func (c *state) ensureTopic(name string, queues int32) (meta.Topic, error) {
-	t, made, err := c.topics.Ensure(name, queues, config.PermRead|config.PermWrite)
+func (c *state) ensureTopic(by share.Owner, name string, queues int32) (meta.Topic, error) {
+	t, made, err := c.topics.Ensure(by, name, queues, config.PermRead|config.PermWrite)
 	if made {
 		c.log.Info("topic created", "topic", name, "queues", queues)
 		c.host.TopicsChanged()

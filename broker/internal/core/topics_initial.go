@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -21,6 +22,7 @@ func (c *Topics) prepareTables(ctx context.Context) error {
 	c.topics.Attach(c.store)
 	c.groups.Attach(c.store)
 	c.modes.Attach(c.store)
+	c.creators.Attach(c.store)
 	if c.follows() {
 		return c.refreshTables()
 	}
@@ -36,7 +38,7 @@ func (c *Topics) prepareTables(ctx context.Context) error {
 	}
 	c.topics.Shared, c.groups.Shared = c.term != nil, c.term != nil
 	// All steps must run: on a full disk the saves fail, but the broker still needs both tables in memory.
-	err := errors.Join(c.addSystemTopics(), c.groups.Create(names.SystemGroups()), c.topics.Save(), c.groups.Save())
+	err := errors.Join(c.addSystemTopics(), c.groups.Create(share.Owner{}, names.SystemGroups()), c.topics.Save(), c.groups.Save())
 	if errors.Is(err, rocketstore.ErrDiskFull) {
 		c.log.Warn("the disk is full: topics and groups are saved when there is room", "err", err)
 		return nil
@@ -47,12 +49,13 @@ func (c *Topics) prepareTables(ctx context.Context) error {
 // applyQuota limits the topics and groups that clients create.
 func (c *Topics) applyQuota() {
 	system := len(systemTopics(c.settings(), c.dialect))
-	meta.SetQuota(c.topics, c.groups, func() meta.Quota {
+	meta.SetQuota(c.topics, c.groups, c.creators, func() meta.Quota {
 		return meta.Quota{Topics: c.settings().MaxTopics, Groups: c.settings().MaxGroups, SystemTopics: system}
 	})
 	for _, o := range c.store.ConsumerOffsets() {
-		_ = c.groups.CountUnlisted(o.Group, true) // such a group is never refused
+		_ = c.groups.CountUnlisted(share.Owner{}, o.Group, true) // such a group is never refused
 	}
+	c.creators.Prune(c.topics, c.groups)
 }
 
 // clientDefaultQueues is the number of queues that clients request for a new topic.

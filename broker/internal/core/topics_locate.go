@@ -6,6 +6,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // LocateRequest asks for this broker's part of a topic.
@@ -37,7 +38,7 @@ func (c *Topics) Locate(ctx context.Context, who *Caller, r *LocateRequest) (l L
 	o := c.settings()
 	creatable := r.Create != nil && c.topics.Lacks(r.Topic) && !o.NoAutoTopics && !c.isSystemTopic(r.Topic)
 	if creatable && r.Create() {
-		if err := c.createForAllTypes(r.Topic); err != nil {
+		if err := c.createForAllTypes(who.Owner(), r.Topic); err != nil {
 			return l, err
 		}
 	}
@@ -51,14 +52,14 @@ func (c *Topics) Locate(ctx context.Context, who *Caller, r *LocateRequest) (l L
 }
 
 // createForAllTypes creates and registers a topic. A group's own topics get the one queue that the broker would give them.
-func (c *Topics) createForAllTypes(name string) error {
+func (c *Topics) createForAllTypes(by share.Owner, name string) error {
 	if origin.OfGroup(name) {
-		_, err := c.ensureTopic(name, 1)
+		_, err := c.ensureTopic(by, name, 1)
 		return err
 	}
 	t := meta.PlainTopic(strings.Clone(name), min(clientDefaultQueues, c.settings().DefaultTopicQueues))
 	t.Attributes.Set("message.type", "MIXED")
-	_, made, err := c.topics.Add(t)
+	_, made, err := c.topics.Add(by, t)
 	if made {
 		c.log.Info("topic created", "topic", name)
 		c.host.TopicsChanged()

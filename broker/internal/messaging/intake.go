@@ -8,11 +8,15 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
+	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 )
 
 // maxArriving limits the sends of one connection that are read at once. It has one turn of its own, and shares the others.
 const maxArriving = 8
+
+var errClosing = refusal.Busy.Errorf("the broker closes this connection, because a limit is reached: see its log")
 
 // screen checks a call's headers before its request is read. If it returns false, the handler gets an empty request, and
 // refuses it in the form that its clients expect.
@@ -21,11 +25,15 @@ func (s *Service) screen(e *exchange, method string) bool {
 	if method != "RecallMessage" {
 		p.passedOn = ""
 	}
+	var who core.Caller
 	if p.refused = checkClientID(p.clientID); p.refused == nil {
-		_, p.refused = s.callerOf(p, &from)
+		who, p.refused = s.callerOf(p, &from)
 	}
 	if p.refused == nil && p.passedOn == "" {
-		e.link.signIn(&s.pending)
+		e.link.signIn(&s.pending, who.Owner())
+	}
+	if p.refused == nil && e.link.evicted.Load() {
+		p.refused = errClosing
 	}
 	return p.refused == nil
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Estimates of what gRPC holds for a call besides its request and answer, in bytes.
@@ -27,8 +28,8 @@ var (
 
 // Visitor is a connection whose port wants to know what becomes of it.
 type Visitor interface {
-	// SignIn is called at the first call that has a valid signature, or needs none.
-	SignIn()
+	// SignIn is called at the first call that has a valid signature, or needs none. It fails if the owner has too many connections.
+	SignIn(o share.Owner) error
 	// Evict closes the connection.
 	Evict(why error)
 }
@@ -134,19 +135,22 @@ func (l *link) end(stream uint32) {
 	}
 }
 
-// signIn moves the connection from the pool of strangers to that of clients.
-func (l *link) signIn(clients *budget.Pool) {
+// signIn moves the connection from the pool of strangers to that of clients, or evicts it.
+func (l *link) signIn(clients *budget.Pool, o share.Owner) {
 	if l.signedIn.Load() || l.signedIn.Swap(true) {
 		return
 	}
 	if v, ok := l.Conn.(Visitor); ok {
-		v.SignIn()
+		if err := v.SignIn(o); err != nil {
+			l.evict(err)
+			return
+		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.share.Close()
 	if l.calls != nil {
-		l.share = clients.Open(func() { l.evict(errPending) })
+		l.share = clients.OpenFor(o, func() { l.evict(errPending) })
 	}
 	for _, e := range l.calls {
 		l.share.Add(int64(e.held))

@@ -164,9 +164,7 @@ func TestAnAnswerCountsUntilItIsWritten(t *testing.T) {
 	withBroker(t, func(t *testing.T, b *testBroker) {
 		unread := func() int {
 			settle()
-			b.service.unread.mu.Lock()
-			defer b.service.unread.mu.Unlock()
-			return b.service.unread.total
+			return int(b.service.unread.all.Used())
 		}
 		b.put(message.Message{Body: make([]byte, 60_000)})
 		for i, frame := range [][]byte{rawFrame(8, 0, 1, []byte{1, 0, 0, 0}), rawFrame(frameReset, 0, 1, make([]byte, 4)), []byte("not a frame")} {

@@ -108,7 +108,7 @@ func TestToolsSeeClientsUntilTheyFallSilent(t *testing.T) {
 		settle()
 		require.Zero(t, b.core.Census().ConsumerGroups+b.core.Census().ProducerGroups)
 		require.Nil(t, b.service.roster.find(clientKey{id: "a"}))
-		require.Zero(t, b.service.roster.size)
+		require.Zero(t, b.service.roster.sizes.Used())
 	}, func(b *testBroker) { b.config.Settings.ClientTimeout = time.Second })
 }
 

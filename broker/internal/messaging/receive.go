@@ -53,7 +53,7 @@ func (s *Service) ReceiveMessage(req *pb.ReceiveMessageRequest, stream pb.Messag
 			return err
 		}
 		r.translate(ctx)
-		if len(r.taken) > 0 && !s.unread.reserve(r.from.RemoteAddrPort(), r.bytes) {
+		if len(r.taken) > 0 && !s.unread.reserve(r.who.Owner(), r.from.RemoteAddrPort(), r.bytes) {
 			r.pop.Undo(r.taken)
 			return errUnread
 		}
@@ -65,8 +65,8 @@ func (s *Service) ReceiveMessage(req *pb.ReceiveMessageRequest, stream pb.Messag
 	case len(r.taken) == 0:
 		return writeAnswer(stream, statusEmpty, nil)
 	}
-	conn, size := r.from.RemoteAddrPort(), r.bytes
-	defer exchangeOf(ctx).atEnd(func() { s.unread.release(conn, size) })
+	owner, conn, size := r.who.Owner(), r.from.RemoteAddrPort(), r.bytes
+	defer exchangeOf(ctx).atEnd(func() { s.unread.release(owner, conn, size) })
 	err := writeAnswer(stream, statusOK, r.answer)
 	if err != nil {
 		r.pop.Undo(r.taken) // clients drop an incomplete answer

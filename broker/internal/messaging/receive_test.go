@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -233,10 +234,10 @@ func TestAnAnswerThatCannotBeSentCostsNoAttempt(t *testing.T) {
 		settle()
 		cancel()
 		settle()
-		require.True(t, b.service.unread.reserve(netip.AddrPort{}, maxUnreadOfConn))
+		require.True(t, b.service.unread.reserve(share.Owner{}, netip.AddrPort{}, maxUnreadOfConn))
 		result, _ := u.tryReceive("NORMAL")
 		wantCode(t, pb.Code_TOO_MANY_REQUESTS, result)
-		b.service.unread.release(netip.AddrPort{}, maxUnreadOfConn)
+		b.service.unread.release(share.Owner{}, netip.AddrPort{}, maxUnreadOfConn)
 		require.Empty(t, b.service.unread.byConn)
 		require.EqualValues(t, 1, u.receive("NORMAL", "1")[0].SystemProperties.GetDeliveryAttempt())
 	}, largeSegments)

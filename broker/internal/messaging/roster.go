@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // The estimated memory of all clients, and of one without topics, in bytes.
@@ -39,6 +40,7 @@ func keyOf(x *call) clientKey {
 type client struct {
 	service  *Service
 	key      clientKey
+	owner    share.Owner
 	language string
 	// alive ends when the client says goodbye or falls silent. The broker renews its receipts until then. A broker's stop does
 	// not end it, because the client may still acknowledge after the restart.
@@ -91,7 +93,7 @@ func languageOf(text string) string {
 type roster struct {
 	mu      sync.Mutex
 	clients map[clientKey]*client
-	size    int // the sum of their sizes
+	sizes   share.Ledger
 }
 
 // clientOf returns the client of an identified call, which it adds if necessary. The call counts as a sign of life.
@@ -99,27 +101,31 @@ func (s *Service) clientOf(ctx context.Context, x *call) (*client, error) {
 	r, key, timeout := &s.roster, keyOf(x), cmp.Or(s.core.Settings().ClientTimeout, 2*time.Minute)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.clients[key]
+	c, owner := r.clients[key], x.who.Owner()
 	switch size := clientSize + len(key.id) + len(key.accessKey); {
 	case s.running.Err() != nil:
 		return nil, errStopping
 	case c != nil:
 		c.expiry.Reset(timeout)
-	case r.size+size > maxRoster:
+	case !r.take(owner, size):
 		return nil, errCrowded
 	default:
 		key.accessKey = strings.Clone(key.accessKey) // do not retain the header
-		c = &client{service: s, key: key, language: languageOf(header(ctx, headerLanguage)), size: size}
+		c = &client{service: s, key: key, owner: owner, language: languageOf(header(ctx, headerLanguage)), size: size}
 		c.alive, c.end = context.WithCancelCause(context.Background())
 		c.role.Store(new(role))
 		c.expiry = time.AfterFunc(timeout, c.Close)
 		if r.clients == nil {
 			r.clients = map[clientKey]*client{}
 		}
-		r.clients[key], r.size = c, r.size+size
+		r.clients[key] = c
 	}
 	c.from.Store(new(x.from))
 	return c, nil
+}
+
+func (r *roster) take(o share.Owner, bytes int) bool {
+	return r.sizes.Take(o, int64(bytes), maxRoster, share.ClientBytes)
 }
 
 // find returns a client, or nil.
@@ -133,12 +139,13 @@ func (r *roster) find(key clientKey) *client {
 func (r *roster) grow(c *client, bytes int) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.size+bytes > maxRoster {
+	if r.clients[c.key] != c {
+		return nil
+	}
+	if !r.take(c.owner, bytes) {
 		return errCrowded
 	}
-	if r.clients[c.key] == c {
-		r.size, c.size = r.size+bytes, c.size+bytes
-	}
+	c.size += bytes
 	return nil
 }
 
@@ -147,7 +154,7 @@ func (r *roster) remove(c *client) {
 	defer r.mu.Unlock()
 	if r.clients[c.key] == c {
 		delete(r.clients, c.key)
-		r.size -= c.size
+		r.sizes.Give(c.owner, int64(c.size))
 		c.expiry.Stop()
 	}
 }

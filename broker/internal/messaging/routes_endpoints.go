@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // Limits of the endpoints in a request, which a route repeats for each queue.
@@ -25,7 +26,7 @@ const (
 type clusterMemory struct {
 	shared  atomic.Bool  // a broker of another name has served gRPC
 	closed  sync.Map     // the names of those without gRPC that were logged
-	recalls atomic.Int32 // on their way to other brokers
+	recalls share.Ledger // on their way to other brokers
 }
 
 func (s *Service) trackOthers(sites []meta.Site) {

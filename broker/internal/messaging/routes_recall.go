@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/wire/convention"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // headerPassedOn marks a recall that comes through another broker, and holds its digest. It only takes rights away.
@@ -45,10 +46,10 @@ func (s *Service) recallAtOwner(ctx context.Context, x *call, req *pb.RecallMess
 	if err := s.core.Sends.MayRecall(ctx, &x.who, x.topic); err != nil {
 		return "", err
 	}
-	defer s.cluster.recalls.Add(-1)
-	if s.cluster.recalls.Add(1) > maxPassedOn {
+	if !s.cluster.recalls.Take(x.who.Owner(), 1, maxPassedOn, share.Recalls) {
 		return "", refusal.Busy.Errorf("%d recalls are on their way to other brokers: try again", maxPassedOn)
 	}
+	defer s.cluster.recalls.Give(x.who.Owner(), 1)
 	sites, err := s.opts.Routing.Sites(ctx, x.topic)
 	if err != nil {
 		return "", refusal.Unavailable.Errorf("recall failed, cannot find the broker %.127q: %v", h.Broker, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // ConsumerGroup holds the consumer group settings that operations use.
@@ -42,13 +43,18 @@ type ConsumerGroups struct {
 	forbidden *config.Map[string, *config.Map[string, int32]] // permission bits by group and topic; part of the file
 
 	quota    func() Quota
+	creators *Creators
 	unlisted map[string]bool // see CountUnlisted; guarded by mu
+	counted  *census         // guarded by mu
 }
 
 // NewConsumerGroups returns an empty table.
 func NewConsumerGroups() *ConsumerGroups {
 	file := &config.SubscriptionGroups{}
-	return &ConsumerGroups{table[config.Group]{file: file, header: &file.Header, entries: &file.Table}, &file.Forbidden, noQuota, map[string]bool{}}
+	return &ConsumerGroups{
+		table: table[config.Group]{file: file, header: &file.Header, entries: &file.Table}, forbidden: &file.Forbidden,
+		quota: noQuota, creators: NewCreators(), unlisted: map[string]bool{},
+	}
 }
 
 // ValidGroup reports whether a group name is valid. The name becomes part of topic names and file keys.
@@ -94,39 +100,41 @@ func groupOf(c *config.Group) ConsumerGroup {
 func DefaultGroup() ConsumerGroup { return groupOf(config.NewGroup("")) }
 
 // Find returns a group. If create is set, it creates a missing one.
-func (g *ConsumerGroups) Find(name string, create bool) (ConsumerGroup, bool, error) {
+func (g *ConsumerGroups) Find(by share.Owner, name string, create bool) (ConsumerGroup, bool, error) {
 	if found, ok := g.Get(name); ok || !create || !ValidGroup(name) {
 		return found, ok, nil
 	}
-	err := g.Create([]string{name})
+	err := g.Create(by, []string{name})
 	found, ok := g.Get(name)
 	return found, ok, err
 }
 
 // Create creates the missing groups that have valid names. They may consume before they are saved.
 // It returns a refusal if the quota has left one out.
-func (g *ConsumerGroups) Create(names []string) error {
+func (g *ConsumerGroups) Create(by share.Owner, names []string) error {
 	if !slices.ContainsFunc(names, g.Lacks) {
 		return nil
 	}
-	var full error
+	var refused error
+	full := false
 	_, err := g.updateSoon(func() (changed bool) {
 		for _, name := range names {
 			if _, exists := g.entries.Get(name); exists || !ValidGroup(name) {
 				continue
 			}
-			if err := g.checkRoom(name); err != nil {
-				full = err
+			if err := g.takeRoom(by, name); err != nil {
+				refused = err
 				continue
 			}
 			name = strings.Clone(name) // do not retain the request header
 			g.entries.Set(name, config.NewGroup(name))
 			delete(g.unlisted, name)
-			changed = true
+			changed, full = true, g.isFull()
 		}
 		return changed
 	})
-	return cmp.Or(UnlessDiskFull(err), full)
+	g.creators.saveIf(full)
+	return cmp.Or(UnlessDiskFull(err), refused)
 }
 
 // Put creates or updates groups, whose Attributes are changes. An existing entry keeps the fields that this broker does not know.
@@ -200,7 +208,9 @@ func (g *ConsumerGroups) Remove(name string) (existed bool, err error) {
 	g.mu.Lock()
 	g.forbidden.Delete(name)
 	delete(g.unlisted, name)
+	g.counted = nil
 	g.mu.Unlock()
+	g.creators.forget(groupKey + name)
 	return g.table.Remove(name)
 }
 

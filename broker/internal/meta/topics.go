@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // MaxTopicLength limits the topic names of clients, in bytes.
@@ -36,15 +37,18 @@ type Topics struct {
 	// Light makes light queues exist without an entry. Set it before the first use.
 	Light bool
 
-	quota   func() Quota
-	groups  *ConsumerGroups
-	counted *topicCount // guarded by mu
+	quota    func() Quota
+	groups   *ConsumerGroups
+	creators *Creators
+	counted  *census // guarded by mu
 }
 
 // NewTopics returns an empty table.
 func NewTopics() *Topics {
 	file := &config.Topics{}
-	return &Topics{table: table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, unsaved: map[string]int64{}, quota: noQuota}
+	return &Topics{
+		table: table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, unsaved: map[string]int64{}, quota: noQuota, creators: NewCreators(),
+	}
 }
 
 // Hidden reports whether no client may read a topic or set offsets in it, even if the table lists it.
@@ -83,13 +87,13 @@ func viewOf(c *config.Topic) Topic {
 }
 
 // Ensure returns a topic, and reports whether it had to create it.
-func (t *Topics) Ensure(name string, queues, perm int32) (found Topic, made bool, err error) {
+func (t *Topics) Ensure(by share.Owner, name string, queues, perm int32) (found Topic, made bool, err error) {
 	if found, ok := t.Get(name); ok && !found.Unsaved {
 		return found, false, nil
 	}
 	c := config.NewTopic(strings.Clone(name)) // do not retain the request header
 	c.ReadQueues, c.WriteQueues, c.Perm = queues, queues, perm
-	return t.Add(c)
+	return t.Add(by, c)
 }
 
 // PlainTopic returns a readable and writable topic.
@@ -144,7 +148,7 @@ func (t *Topics) lacksAny(list []*config.Topic) bool {
 }
 
 // Inherit creates a topic from a template topic. It returns the zero topic if the template does not allow that.
-func (t *Topics) Inherit(name, from string, queues int32) (found Topic, made bool, err error) {
+func (t *Topics) Inherit(by share.Owner, name, from string, queues int32) (found Topic, made bool, err error) {
 	parent, ok := t.Get(from)
 	if !ok || parent.Perm&config.PermInherit == 0 || from == name {
 		return Topic{}, false, nil
@@ -152,17 +156,19 @@ func (t *Topics) Inherit(name, from string, queues int32) (found Topic, made boo
 	c := config.NewTopic(strings.Clone(name))
 	n := max(min(queues, parent.WriteQueues), 0)
 	c.ReadQueues, c.WriteQueues, c.Perm, c.SysFlag = n, n, parent.Perm&^config.PermInherit, parent.SysFlag
-	return t.Add(c)
+	return t.Add(by, c)
 }
 
 // Add creates a topic for a message, unless it exists, and saves it. The quota applies.
-func (t *Topics) Add(c *config.Topic) (found Topic, made bool, err error) {
-	var full error
-	made, err = t.update(func() bool {
-		if full = t.checkRoom(c.Name, 0); full != nil {
+func (t *Topics) Add(by share.Owner, c *config.Topic) (found Topic, made bool, err error) {
+	var refused error
+	full := false
+	made = t.apply(func() bool {
+		if refused = t.takeRoom(by, c.Name); refused != nil {
 			return false
 		}
 		added := t.addMissing(c.Name, c)
+		full = t.mayHave(t.quota(), 0)
 		if added {
 			t.unsaved[c.Name] = t.edits + 1
 		} else if t.unsaved[c.Name] == 0 {
@@ -170,13 +176,11 @@ func (t *Topics) Add(c *config.Topic) (found Topic, made bool, err error) {
 		}
 		return added
 	})
-	if full != nil {
-		return Topic{}, false, full
+	if refused != nil {
+		return Topic{}, false, refused
 	}
-	if err == nil {
-		err = t.Confirm(c.Name)
-	}
-	if err != nil {
+	t.creators.saveIf(full)
+	if err = t.Confirm(c.Name); err != nil {
 		err = fmt.Errorf("topic %s: %w", c.Name, err)
 	}
 	found, _ = t.Get(c.Name)
@@ -199,6 +203,12 @@ func (t *Topics) Confirm(name string) error {
 	defer t.mu.Unlock()
 	delete(t.unsaved, name)
 	return nil
+}
+
+// Remove deletes a topic and saves the file.
+func (t *Topics) Remove(name string) (existed bool, err error) {
+	t.creators.forget(topicKey + name)
+	return t.table.Remove(name)
 }
 
 // Touch advances the version, so that name servers read the topics again.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -39,6 +40,7 @@ type Queue struct {
 	// Limited is set while the group's limit of attempts holds. Other consumers count for themselves.
 	Limited atomic.Bool
 
+	opener          share.Owner
 	users, idle     atomic.Int32
 	crowded, closed atomic.Bool
 	jobs            int // at the last sweep; guarded by Table.changing
@@ -65,6 +67,7 @@ type Table struct {
 
 	changing sync.Mutex // held while a queue opens or closes, which may wait for the disk; guards closed
 	closed   bool
+	open     share.Ledger // counts the queues for those who opened them
 	mu       sync.RWMutex // taken after changing
 	queues   map[Key]*Queue
 }
@@ -95,7 +98,7 @@ func (t *Table) Has(k Key) bool {
 }
 
 // Open begins a use of a queue. If that is closed or has the other order, it calls prepare and opens it. Receipts stay valid.
-func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, error) {
+func (t *Table) Open(by share.Owner, k Key, ordered bool, prepare func(Key) error) (_ *Queue, err error) {
 	t.changing.Lock()
 	defer t.changing.Unlock()
 	if old := t.queues[k]; old != nil && old.Ordered != ordered {
@@ -106,11 +109,16 @@ func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, erro
 		return q, nil
 	case t.closed:
 		return nil, mappedfile.ErrClosed
-	case len(t.queues) >= maxQueues:
+	case !t.open.Take(by, 1, maxQueues, share.WorkQueues):
 		return nil, refusal.Busy.Errorf("%d pairs of topic and group pop already, which is the limit; try again later", maxQueues)
 	}
+	defer func() {
+		if err != nil {
+			t.open.Give(by, 1)
+		}
+	}()
 	k, config := Key{strings.Clone(k.Topic), strings.Clone(k.Group)}, t.config // do not retain the request
-	q := &Queue{Key: k, Ordered: ordered}
+	q := &Queue{Key: k, Ordered: ordered, opener: by}
 	if ordered {
 		config.Order = jobs.InRuns
 	}
@@ -132,6 +140,9 @@ func (t *Table) Open(k Key, ordered bool, prepare func(Key) error) (*Queue, erro
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if old := t.queues[k]; old != nil { // its group was deleted
+		t.open.Give(old.opener, 1)
+	}
 	q.Queue, t.queues[k] = opened, q
 	q.users.Add(1)
 	return q, nil
@@ -191,6 +202,7 @@ func (t *Table) drop(match func(*Queue) bool) {
 	for k, q := range t.queues {
 		if match(q) {
 			delete(t.queues, k)
+			t.open.Give(q.opener, 1)
 			q.closed.Store(true)
 			dropped = append(dropped, q.Queue)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // call is one request while it is served. It implements [core.Request]. It is reused once its handler has returned.
@@ -17,6 +18,7 @@ type call struct {
 	conn     *remoting.Conn
 	req      *remoting.Command
 	who      core.Caller
+	owner    share.Owner          // of who; a detached call keeps it
 	header   remoting.FieldReader // keeps the first error
 	burst    *core.Burst          // set while a send joins one
 	invalid  error                // any other error in decoding
@@ -42,8 +44,9 @@ func (x *call) Describe() core.Description {
 
 // screen signs a connection in with its first request that has a valid signature, or needs none.
 func (f *Front) screen(c *remoting.Conn, req *remoting.Command) {
-	if x := (call{req: req}); f.core.Recognizes(session{c}, x.field(remoting.FieldAccessKey), x.verify) {
-		c.SignIn()
+	x := call{req: req}
+	if owner, ok := f.core.Recognizes(session{c}, x.field(remoting.FieldAccessKey), x.verify); ok {
+		c.SignIn(owner)
 	}
 }
 
@@ -57,7 +60,7 @@ func (x *call) serve(ctx context.Context, handle handler) (resp *remoting.Comman
 	if err != nil {
 		return nil, err
 	}
-	x.who.Request = x
+	x.who.Request, x.owner = x, x.who.Owner()
 	err = x.core.Serve(ctx, &x.who, func() (err error) {
 		resp, err = handle(ctx, x)
 		return err
@@ -71,7 +74,7 @@ func (x *call) serve(ctx context.Context, handle handler) (resp *remoting.Comman
 // detach returns a call that can respond after the handler has returned. It lacks the header's fields, which may be large.
 func (x *call) detach() *call {
 	req := &remoting.Command{Code: x.req.Code, Version: x.req.Version, Opaque: x.req.Opaque, Flag: x.req.Flag, Codec: x.req.Codec}
-	return &call{Front: x.Front, conn: x.conn, req: req}
+	return &call{Front: x.Front, conn: x.conn, req: req, owner: x.owner}
 }
 
 func markFollower(resp *remoting.Command) { resp.Fields.Set(remoting.FieldFollower, "true") }

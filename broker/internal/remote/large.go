@@ -13,7 +13,7 @@ const largeAnswer = 1 << 10
 
 // reserve reserves bytes for a response, in addition to those that it already has.
 func (x *call) reserve(bytes, already int64) error {
-	if x.Responses.Reserve(x.conn, bytes, already) {
+	if x.Responses.Reserve(x.owner, x.conn, bytes, already) {
 		return nil
 	}
 	x.core.Traffic().Busy.Add(1)
@@ -22,7 +22,7 @@ func (x *call) reserve(bytes, already int64) error {
 
 // respond queues a response and releases its reserved bytes. It is no error if the connection has closed.
 func (x *call) respond(ctx context.Context, resp *remoting.Command, reserved int64) error {
-	err := x.Responses.Send(x.conn, reserved, func() error { return x.conn.Respond(ctx, x.req, resp) })
+	err := x.Responses.Send(x.owner, x.conn, reserved, func() error { return x.conn.Respond(ctx, x.req, resp) })
 	if ctx.Err() != nil || errors.Is(err, remoting.ErrClosed) {
 		return nil
 	}

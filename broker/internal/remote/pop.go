@@ -64,7 +64,7 @@ func pop(ctx context.Context, x *call) (*remoting.Command, error) {
 		return nil, err
 	}
 	x.core.Poppers().Track(r.Group, r.Topic, clients.Subscription{Expression: r.Expression, SQL: r.SQL},
-		clients.Member{Session: session{x.conn}, Language: x.req.Language.String(), Version: x.req.Version, Seen: now})
+		clients.Member{Session: session{x.conn}, Owner: x.owner, Language: x.req.Language.String(), Version: x.req.Version, Seen: now})
 	p := popCall{x, accepted, r.Group, r.Invisible.Milliseconds(), r.Ordered}
 	if late || x.req.IsOneway() { // nobody would read the messages
 		resp := p.empty(remoting.PollingTimeout)
@@ -90,7 +90,7 @@ func (p *popCall) answerNow(ctx context.Context, room int64) (found bool, err er
 	}
 	list, err := p.pop.Take(ctx)
 	if err != nil || len(list) == 0 {
-		p.Responses.Release(p.conn, room)
+		p.Responses.Release(p.owner, p.conn, room)
 		return false, err
 	}
 	return true, p.deliver(ctx, list, room)
@@ -116,7 +116,7 @@ func (p *popCall) answerLater(ctx context.Context) {
 		resp = p.count(p.responseTo(err))
 	}
 	reserved := int64(popHeader)
-	if !p.Responses.Reserve(p.conn, reserved, 0) { // goroutines must not pile up behind a client that does not read
+	if !p.Responses.Reserve(p.owner, p.conn, reserved, 0) { // goroutines must not pile up behind a client that does not read
 		ended, cancel := context.WithCancel(ctx)
 		cancel() // a canceled context still sends if the buffer has room
 		ctx, reserved = ended, 0
@@ -142,7 +142,7 @@ func (p *popCall) deliver(ctx context.Context, list []core.Popped, reserved int6
 	}
 	if more := int64(len(*body)+popHeader) - reserved; more > 0 {
 		if err := p.reserve(more, reserved); err != nil {
-			p.Responses.Release(p.conn, reserved)
+			p.Responses.Release(p.owner, p.conn, reserved)
 			p.pop.Undo(list)
 			return err
 		}
@@ -150,7 +150,7 @@ func (p *popCall) deliver(ctx context.Context, list []core.Popped, reserved int6
 	}
 	resp := p.ok(e.fields(list[0].Handle(), p.pop.Rest())...)
 	resp.Remark, resp.Body = "FOUND", *body
-	err := p.Responses.Send(p.conn, reserved, func() error { return p.conn.Respond(ctx, p.req, resp) })
+	err := p.Responses.Send(p.owner, p.conn, reserved, func() error { return p.conn.Respond(ctx, p.req, resp) })
 	if errors.Is(err, remoting.ErrFrame) {
 		return err // the message is too large for any response, so it stays invisible and lets the others pass
 	}

@@ -115,7 +115,7 @@ func answerPull(ctx context.Context, x *call, p *core.Pull) (*remoting.Command, 
 	}
 	body := x.bodies.Get().(*[]byte)
 	defer func() {
-		x.Responses.Release(x.conn, reserved)
+		x.Responses.Release(x.owner, x.conn, reserved)
 		if cap(*body) <= maxKeptBody {
 			x.bodies.Put(body) // by now the connection's buffer has a copy
 		}

@@ -3,9 +3,9 @@ package waiting
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/internal/text/filter"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // AnyQueue as a queue id waits for all queues of a topic.
@@ -27,7 +27,7 @@ func (w *Wish) weight() int64 { return 1 + int64(len(w.Tags)/tagsPerWaiter) }
 // Room holds the waiters by queue. The store's dispatcher wakes them.
 type Room struct {
 	limit int64
-	count atomic.Int64
+	count share.Ledger
 
 	mu      sync.Mutex
 	waiters map[string]map[int32]map[*Waiter]struct{}
@@ -39,23 +39,23 @@ func NewRoom(limit int64) *Room {
 }
 
 // Count returns how much of the limit is taken.
-func (r *Room) Count() int64 { return r.count.Load() }
+func (r *Room) Count() int64 { return r.count.Used() }
 
 // Waiter is a place in the room.
 type Waiter struct {
-	room *Room
-	wish Wish
-	wake chan struct{} // holds a token when a message has arrived
+	room  *Room
+	owner share.Owner
+	wish  Wish
+	wake  chan struct{} // holds a token when a message has arrived
 }
 
 // Enter adds a waiter, or returns nil if the room is full. Earlier messages do not wake it, so the caller must read once more
 // before it waits.
-func (r *Room) Enter(wish Wish) *Waiter {
-	if r.count.Add(wish.weight()) > r.limit {
-		r.count.Add(-wish.weight())
+func (r *Room) Enter(o share.Owner, wish Wish) *Waiter {
+	if !r.count.Take(o, wish.weight(), r.limit, share.Waiting) {
 		return nil
 	}
-	w := &Waiter{r, wish, make(chan struct{}, 1)}
+	w := &Waiter{r, o, wish, make(chan struct{}, 1)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	queues := r.waiters[wish.Topic]
@@ -73,7 +73,7 @@ func (r *Room) Enter(wish Wish) *Waiter {
 // Leave gives the place back. Call it once.
 func (w *Waiter) Leave() {
 	r := w.room
-	r.count.Add(-w.wish.weight())
+	r.count.Give(w.owner, w.wish.weight())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	queues := r.waiters[w.wish.Topic]
@@ -91,7 +91,7 @@ func (w *Waiter) Woken() <-chan struct{} { return w.wake }
 
 // Queued announces a message that can be read now. It never waits for a consumer.
 func (r *Room) Queued(topic []byte, queueID int32, offset, tagsCode int64) {
-	if r.count.Load() == 0 {
+	if r.count.Used() == 0 {
 		return
 	}
 	r.mu.Lock()

@@ -82,6 +82,7 @@ const (
 const (
 	Marker        = Config + "/rocketstore.json"
 	Ends          = Config + "/rocketstoreQueues.json"
+	Creators      = Config + "/rocketstoreCreators.json"
 	QueueLocks    = Config + "/rocketstoreLocks.json"
 	Catalog       = Config + "/rocketstoreCatalog"
 	CatalogCache  = Catalog + ".cache"

@@ -72,6 +72,7 @@ var table = []File{
 	{Name: Reserve, Owner: Ours, Traits: Transient},
 	{Name: Marker, Owner: Ours, Traits: Offsets, Limit: 1 << 20},
 	{Name: Ends, Owner: Ours, Traits: Outlives, Limit: MaxSettings},
+	{Name: Creators, Owner: Ours, Limit: MaxSettings},
 	{Name: QueueLocks, Owner: Ours, Traits: Unsent, Limit: MaxSettings},
 	{Name: Catalog, Owner: Ours, Traits: Outlives | Offsets, Limit: 1 << 30, What: "values and deleted topics from expired segments"},
 	{Name: CatalogCache, Owner: Ours, Traits: Cache | Offsets, Limit: 1 << 30, What: "cache of the trims, deleted topics and values"},

@@ -3,7 +3,10 @@
 package budget
 
 import (
+	"cmp"
 	"sync"
+
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 // What the strangers on one port may hold together. A stranger is a connection that has not signed in.
@@ -12,10 +15,14 @@ const (
 	StrangerBytes = 64 << 20
 )
 
+// spareConns is how many strangers a full port keeps, because a client must connect before it can name its account.
+const spareConns = 256
+
 // Pool is an amount that shares take from. All methods may be called from many goroutines.
 type Pool struct {
 	Limit int64
-	// EvictLargest evicts the share that holds the most. By default, it is the one that has held something for longest.
+	// EvictLargest evicts the largest share of the owner that holds the most. By default, it is the share that has held
+	// something for longest.
 	EvictLargest bool
 
 	mu     sync.Mutex
@@ -27,6 +34,7 @@ type Pool struct {
 // Share is one connection's part of a pool.
 type Share struct {
 	pool  *Pool
+	owner share.Owner
 	evict func()
 
 	// Guarded by the pool's lock.
@@ -35,8 +43,11 @@ type Share struct {
 }
 
 // Open returns an empty share. Evict must end its connection without waiting; it runs in a call for any share of the pool.
-func (p *Pool) Open(evict func()) *Share {
-	s := &Share{pool: p, evict: evict}
+func (p *Pool) Open(evict func()) *Share { return p.OpenFor(share.Owner{}, evict) }
+
+// OpenFor is Open for a connection that has signed in.
+func (p *Pool) OpenFor(o share.Owner, evict func()) *Share {
+	s := &Share{pool: p, owner: o, evict: evict}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.shares == nil {
@@ -53,8 +64,8 @@ func (p *Pool) Used() int64 {
 	return p.used
 }
 
-// Evict evicts one share, and reports whether any held something.
-func (p *Pool) Evict() bool { return p.evictAbove(0) }
+// MakeRoom evicts a stranger for a new connection of a port that has maxConns or more. Each share must hold 1.
+func (p *Pool) MakeRoom(maxConns int) { p.evictAbove(int64(min(maxConns, spareConns) - 1)) }
 
 func (p *Pool) evictAbove(limit int64) bool {
 	p.mu.Lock()
@@ -62,27 +73,32 @@ func (p *Pool) evictAbove(limit int64) bool {
 		p.mu.Unlock()
 		return false
 	}
-	var first *Share
-	for s := range p.shares {
-		if s.held <= 0 {
-			continue
-		}
-		if first == nil || p.evictsBefore(s, first) {
-			first = s
-		}
-	}
+	first := p.next()
 	first.remove()
 	p.mu.Unlock()
 	first.evict()
 	return true
 }
 
-// evictsBefore reports whether share a loses its place before b. The caller holds mu.
-func (p *Pool) evictsBefore(a, b *Share) bool {
+// next returns the share that loses its place first. The caller holds mu.
+func (p *Pool) next() (first *Share) {
+	before := func(a, b *Share) bool { return a.since < b.since }
 	if p.EvictLargest {
-		return a.held > b.held
+		sums := map[share.Owner]int64{}
+		for s := range p.shares {
+			sums[s.owner] += s.held
+		}
+		before = func(a, b *Share) bool { return cmp.Or(sums[a.owner]-sums[b.owner], a.held-b.held) > 0 }
 	}
-	return a.since < b.since
+	for s := range p.shares {
+		if s.held <= 0 {
+			continue
+		}
+		if first == nil || before(s, first) {
+			first = s
+		}
+	}
+	return first
 }
 
 // Add changes the share by n, and evicts shares until the rest fits. That may be this one. A closed share counts nothing.

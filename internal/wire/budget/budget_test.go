@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/wire/budget"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 func TestAFullPoolEvictsUntilTheRestFits(t *testing.T) {
@@ -23,6 +24,16 @@ func TestAFullPoolEvictsUntilTheRestFits(t *testing.T) {
 			s.Add(1)
 		}
 		require.Zero(t, p.Used())
-		require.False(t, p.Evict())
+		p.MakeRoom(1)
+		require.Equal(t, want, evicted)
 	}
+}
+
+func TestTheOwnerThatHoldsMostLosesItsLargestShare(t *testing.T) {
+	p := &budget.Pool{Limit: 10, EvictLargest: true}
+	var evicted []int64
+	for i, n := range []int64{2, 3, 2, 4} {
+		p.OpenFor(share.Owner{Account: "aaab"[i : i+1]}, func() { evicted = append(evicted, n) }).Add(n)
+	}
+	require.Equal(t, []int64{3}, evicted)
 }
