@@ -35,6 +35,7 @@ func sharedBucketOperations() []operation {
 		{"a copy uploads too", 3, (*world).uploadCopy},
 		{"the bucket loses objects", 3, (*world).loseObjects},
 		{"prune the backup", 3, (*world).pruneBackup},
+		{"an empty volume restores itself", 3, (*world).startEmpty},
 	}
 }
 
@@ -129,6 +130,17 @@ func (w *world) pruneBackup() {
 	b.restored = nil
 	w.flood()
 	w.restore()
+}
+
+// startEmpty opens an empty directory with RestoreIfEmpty, as if the store's volume were lost. It must become the present store.
+func (w *world) startEmpty() {
+	b := &w.offsite
+	if b.edited || !w.flush() {
+		return
+	}
+	o := rocketstore.Options{FS: memfs.New(), NoIndex: w.shape.NoIndex}
+	o.Backup = continuous.New(b.bucket.Clone(), &continuous.Options{RestoreIfEmpty: true})
+	w.second("the store on an empty volume", o, w.restoredView(), w.compareRestored)
 }
 
 // checkNoFalseAlarm checks that the uploader reports a loss only after one.

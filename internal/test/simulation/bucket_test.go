@@ -156,11 +156,16 @@ func (w *world) restore() {
 		fail("the restore of %d to %d gives %+v, %v", m.start, m.end, res, err)
 	}
 	w.say("restored: %+v", res)
-	shown := m.view(m.end)
+	w.second("the restored store", o, w.restoredView(), w.compareRestored)
+}
+
+// restoredView returns the model of a store that is restored to the present moment.
+func (w *world) restoredView() *model {
+	shown := w.model.view(w.model.end)
 	for i := range shown.keyed.updates { // the restored store must repeat the last rounds
 		shown.keyed.updates[i].replaced = false
 	}
-	w.second("the restored store", o, shown, w.compareRestored)
+	return shown
 }
 
 // compareRestored checks what the log alone cannot give.

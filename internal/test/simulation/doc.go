@@ -38,8 +38,8 @@
 // One seed in 17 also puts its messages into light queues: -sim.from=4 -sim.stride=17.
 //
 // One in 19 has a continuous backup: -sim.from=5 -sim.stride=19. Requests fail, and the process dies during them. A restored
-// copy tries to upload too, objects are lost, and the backup is pruned from inside and outside. A restore must give the present store.
-// Without losses and pruning, the bucket must also keep the log of the restore before it.
+// copy tries to upload too, objects are lost, and the backup is pruned from inside and outside. A restore must give the present store,
+// also that of RestoreIfEmpty. Without losses and pruning, the bucket must also keep the log of the restore before it.
 //
 // Odd seeds set a group past the end of a queue, remove files and folders of queues, and promote a follower whose offsets are ahead
 // of its log: -sim.from=1 -sim.stride=2. That group must receive each message that is stored after the next opening.
