@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -60,6 +61,7 @@ type Backup struct {
 	bucket   Bucket // with the quick tries of an uploader
 	given    Bucket
 	opts     Options
+	newStore sync.Once                       // the warning that RestoreIfEmpty has found no backup
 	uploader atomic.Pointer[upload.Uploader] // of the latest store or directory
 }
 

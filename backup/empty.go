@@ -20,7 +20,7 @@ func (b *Backup) asSource() *offsite.Source {
 	keys := (*pack.Keys)(b.opts.Keys)
 	return &offsite.Source{
 		URL: cmp.Or(bucket.URL(b.bucket), offsite.Unnamed), RestoreIfEmpty: b.opts.RestoreIfEmpty, NewHistory: b.opts.NewHistory,
-		ErrOtherStore: ErrOtherStore, Look: restore.Origin{Bucket: b.bucket, Keys: keys}.Look,
+		ErrOtherStore: ErrOtherStore, Announced: &b.newStore, Look: restore.Origin{Bucket: b.bucket, Keys: keys}.Look,
 		Restore: func(ctx context.Context, to mappedfile.FS, logger *slog.Logger, progress func(string, int64, int64)) error {
 			logger = cmp.Or(b.opts.Logger, logger)
 			from := bucket.Persistent(b.bucket, func(text string) { logger.Warn("the restore waits for the bucket", "reason", text) })

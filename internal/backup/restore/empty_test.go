@@ -168,9 +168,14 @@ func TestAFolderWithOtherFilesIsNotRestored(t *testing.T) {
 func TestABucketWithoutABackupGivesANewStore(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		require.NoError(t, s.bucket.Put(s.ctx, "log/readme", []byte("x")))
-		fresh := open(t, newPath(t), s.bucket, s.restoring())
+		var log strings.Builder
+		o := s.restoring()
+		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		fresh := open(t, newPath(t), s.bucket, o)
 		fresh.put("a")
 		require.Equal(t, "a", fresh.letters())
+		require.NoError(t, fresh.Close(s.ctx))
+		require.Contains(t, log.String(), "the URL has no backup") // it may have a typo
 	})
 }
 

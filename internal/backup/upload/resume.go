@@ -219,8 +219,8 @@ func (s *survey) checkNotWiped(ctx context.Context) error {
 			return err
 		}
 	}
-	err := fmt.Errorf("%w, up to offset %d of %s. If the store has lost its files, restore it. Otherwise use another prefix, "+
-		"or keep both logs with --new-history (Options.NewHistory)", ErrOtherStore, last.To, history.TimeText(last.Time))
+	err := fmt.Errorf("%w, up to offset %d of %s. If the store has lost its files, move it aside and restore it (storectl restore). "+
+		"Otherwise use another prefix, or keep both logs with --new-history (Options.NewHistory)", ErrOtherStore, last.To, history.TimeText(last.Time))
 	if !s.unreadable {
 		s.refusal = err
 	}

@@ -20,8 +20,13 @@ import (
 // ErrOtherWriter means that another uploader writes to the URL, or has written there since this store last could.
 var ErrOtherWriter = errors.New("the URL has another writer")
 
-const takeoverAdvice = "Give this store a URL of its own. Only if it is to replace the other one, stop that, " +
-	"and start this one once with --new-history (Options.NewHistory)"
+// The advice for a refused store: for a newcomer, and for one that was the writer before.
+const (
+	takeoverAdvice = "Give this store a URL of its own. Only if it is to replace the other one, stop that, " +
+		"and start this one once with --new-history (Options.NewHistory)"
+	returnAdvice = "If that was a mistake, stop the other one, and start this one once with --new-history (Options.NewHistory). " +
+		"Otherwise give this store a URL of its own"
+)
 
 // watching is the result of a round that must wait until a claim has changed or lapsed.
 type watching struct {
@@ -30,7 +35,7 @@ type watching struct {
 }
 
 func (w *watching) Error() string {
-	return fmt.Sprintf("the upload waits up to %v to see whether %s still writes to the URL", w.left.Round(time.Second), w.owner)
+	return fmt.Sprintf("the upload waits up to %v, because %s has not freed the URL: it has crashed, or still writes there", w.left.Round(time.Second), w.owner)
 }
 
 // pause returns the time until the next look.
@@ -93,6 +98,10 @@ func (u *Uploader) admit(ctx context.Context, resume func() (*survey, error)) er
 	}
 	u.admitted = true
 	u.record(&u.identity.Barred, false)
+	if last := u.state.author; last.Store != "" && last.Store != u.identity.ID {
+		u.logger.Warn("this store takes the URL over from another one; that is right after a disaster, but not for a copy for tests",
+			"from", last.String(), "to", u.author().String())
+	}
 	u.reportFindings(found)
 	return nil
 }
@@ -171,7 +180,7 @@ func (u *Uploader) checkRight(sight claim.Sight, found *survey) error {
 	lastHolder := saved.Author{Store: sight.Store, Place: sight.Place}
 	author := cmp.Or(u.state.author, lastHolder) // the state may be unreadable
 	own := author.Store == u.identity.ID
-	var reason string
+	reason, advice := "", takeoverAdvice
 	switch {
 	case u.takesOver(), sight.Ours, len(found.listing.States) == 0:
 		return nil
@@ -179,18 +188,18 @@ func (u *Uploader) checkRight(sight claim.Sight, found *survey) error {
 		reason = "a copy of this store's directory has uploaded records that this one lacks, as " + author.String()
 	case own, newest.Time <= u.identity.RestoredAt:
 		return nil
+	case author.Store != "" && slices.Contains(u.identity.Uploaded, u.name):
+		reason, advice = author.String()+" has taken over from this store", returnAdvice
 	case u.identity.RestoredAt > 0:
 		reason = describe(author) + " has uploaded since this store was restored"
 	case author.Store == "": // v0.4.0 knew no identities
 		return nil
-	case slices.Contains(u.identity.Uploaded, u.name):
-		reason = author.String() + " has taken over from this store"
 	case found.forked:
 		reason = author.String() + " has uploaded records that this store lacks"
 	default:
 		return nil
 	}
-	return fmt.Errorf("%w: %s, last at %s. %s", ErrOtherWriter, reason, history.TimeText(newest.Time), takeoverAdvice)
+	return fmt.Errorf("%w: %s, last at %s. %s", ErrOtherWriter, reason, history.TimeText(newest.Time), advice)
 }
 
 func describe(a saved.Author) string {

@@ -1,10 +1,13 @@
 package upload_test
 
 import (
+	"bytes"
 	"context"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -188,6 +191,28 @@ func TestAStoreThatWasRestoredAfterADisasterContinuesAfterOneTerm(t *testing.T) 
 		require.NoError(r, r.bucket.Put(r.Context(), newest, []byte("damaged")))
 		r.openWithBackup(nil)
 		r.requireRefused("has taken over")
+	})
+}
+
+// A fresh copy looks like a store after a disaster, so both stores must tell their operators.
+func TestATakeoverDuringARestartIsReportedOnBothSides(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.production()
+		r.stop()
+		restored := r.copyBy("restore") // production may come from a restore too
+		restored.production()
+		restored.stop()
+
+		var log bytes.Buffer
+		staging := restored.copyBy("restore")
+		staging.openWithBackup(&backup.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		staging.requireUploadsAtOnce()
+		staging.stop()
+		require.Equal(r, 1, strings.Count(log.String(), "takes the URL over"))
+
+		restored.openWithBackup(nil)
+		restored.requireRefused("has taken over from this store")
+		require.Contains(r, restored.warning(), "If that was a mistake")
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -26,6 +27,8 @@ type Source struct {
 	URL                        string
 	RestoreIfEmpty, NewHistory bool
 	ErrOtherStore              error
+	// Announced runs the warning about a new store. A program, its broker and its store may each ask the same backup.
+	Announced *sync.Once
 	// Look finds out what the bucket holds, and fetches no object.
 	Look func(context.Context) (Holding, error)
 	// Restore writes the newest moment into a file layer, and continues the work of an earlier call.

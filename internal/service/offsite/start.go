@@ -82,7 +82,12 @@ func (s Start) fill(ctx context.Context, fsys mappedfile.FS, c vacancy.Content) 
 		return err
 	case c.Unfinished && holding == Nothing:
 		return fmt.Errorf("%s holds an unfinished restore, but %s has no backup: correct the URL, or empty the directory", s.name(), from.URL)
-	case holding == Nothing, holding == Settings && hasFiles: // the directory's own settings may be newer
+	case holding == Nothing:
+		from.Announced.Do(func() {
+			s.Logger.Warn("the URL has no backup, so the store starts empty; if it should have one, stop now and correct the URL", "url", from.URL)
+		})
+		return nil
+	case holding == Settings && hasFiles: // the directory's own settings may be newer
 		return nil
 	case c.Foreign != "":
 		return fmt.Errorf("%s holds other files (%s) but no record, so %s is not restored there: move them away, or give an empty directory",

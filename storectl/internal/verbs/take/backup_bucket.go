@@ -136,6 +136,9 @@ func reportHistories(a *cli.App, histories []backup.History) {
 			a.Remark(fmt.Sprintf("the writer of history %s changed at %s from %v to %v",
 				h.ID, cli.Clock(millisOf(h.Writers[i-1].Since)), h.Writers[i], h.Writers[i-1]))
 		}
+		if len(rangeRows(h)) == 0 {
+			a.Remark("the backup has the settings of a store, but no record")
+		}
 		if len(h.Gaps) > 0 {
 			a.Raise(cli.StatusFindings)
 		}
