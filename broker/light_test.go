@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -121,4 +123,83 @@ func TestTheQuotaLimitsNewLightQueues(t *testing.T) {
 			require.Contains(p.w.t, p.expect(remoting.NoPermission, req), "maxLmqConsumeQueueNum")
 		}
 	})
+}
+
+// inLightQuota runs f beside a broker that allows ten light queues.
+func inLightQuota(t *testing.T, f func(t *testing.T, w *world)) {
+	const settings = "enableLmq=true\nenableMultiDispatch=true\nenableLmqQuota=true\nmaxLmqConsumeQueueNum=10\nmessageDelayLevel=10m"
+	inWorld(t, withSettings(t, small("5.3"), settings), f)
+}
+
+// lightQueues returns how many light queues have messages.
+func (w *world) lightQueues() (n int) {
+	for q, err := range w.broker.Store().Queues(w.t.Context()) {
+		require.NoError(w.t, err)
+		if names.IsLight(q.Topic) && q.Min < q.Max {
+			n++
+		}
+	}
+	return n
+}
+
+func TestTheLightQuotaCountsABatchAsAWhole(t *testing.T) {
+	batch := func(queues int) *remoting.Command {
+		var parts []string
+		for i := range 30 {
+			parts = append(parts, "x", fmt.Sprint(toLight, "\x01%LMQ%b", i%queues))
+		}
+		return outgoing{topic: "T", body: string(batchBody(parts...))}.request(remoting.SendBatchMessage)
+	}
+	inLightQuota(t, func(t *testing.T, w *world) {
+		p := w.peer()
+		p.expect(remoting.Success, sendOf("T", "x", toLight, "%LMQ%a"))
+		require.Contains(t, p.expect(remoting.NoPermission, batch(10)), "maxLmqConsumeQueueNum")
+		require.Equal(t, 1, w.lightQueues())
+		p.expect(remoting.Success, batch(9))
+		require.Equal(t, 10, w.lightQueues())
+	})
+}
+
+func TestSendsThatArriveTogetherFillTheLightQuotaExactly(t *testing.T) {
+	var messages []outgoing
+	var singles, batches []*remoting.Command
+	for i := range 30 {
+		name := fmt.Sprint("%LMQ%", i)
+		messages = append(messages, outgoing{body: "x", properties: message.Properties(toLight + "\x01" + name)})
+		singles, batches = append(singles, sendOf("T", "x", toLight, name)), append(batches, batchWith("T", toLight, name))
+	}
+	for name, requests := range map[string][]*remoting.Command{"burst": singles, "batches": batches, "spread": {spread("T", messages...)}} {
+		inLightQuota(t, func(t *testing.T, w *world) {
+			w.together(requests...)
+			require.Equal(t, 10, w.lightQueues(), name)
+		})
+	}
+}
+
+func TestWaitingMessagesKeepTheirRoomInTheLightQuotaAcrossARestart(t *testing.T) {
+	for _, way := range [][]string{{"DELAY", "1"}, {"TIMER_DELAY_SEC", "600"}, {"TRAN_MSG", "true", "PGROUP", "PG"}} {
+		inLightQuota(t, func(t *testing.T, w *world) {
+			send := func(list string, way ...string) *remoting.Command {
+				return sendOf("T", "x", append(way, toLight, list)...)
+			}
+			p := w.peer()
+			p.expect(remoting.Success, send("%LMQ%0,%LMQ%1,%LMQ%2,%LMQ%3,%LMQ%4,%LMQ%5,%LMQ%6,%LMQ%7,%LMQ%8"))
+			waiting := p.send(send("%LMQ%late", way...))
+			p.expect(remoting.NoPermission, send("%LMQ%more", way...))
+			w.stop()
+			w.start()
+			time.Sleep(2 * time.Minute)
+			p = w.peer()
+			p.expect(remoting.NoPermission, send("%LMQ%more"))
+			if way[0] == "TRAN_MSG" {
+				number, offset := placeOf(waiting)
+				p.expect(remoting.Success, endOf(number, offset, 8))
+			}
+			time.Sleep(9 * time.Minute)
+			require.Equal(t, 10, w.lightQueues(), way)
+			p = w.peer()
+			p.expect(remoting.Success, with(remoting.DeleteTopicInBroker, "topic", "%LMQ%0"))
+			p.expect(remoting.Success, send("%LMQ%more"))
+		})
+	}
 }

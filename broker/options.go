@@ -117,6 +117,9 @@ type Options struct {
 	NoAutoTopics, NoAutoGroups bool
 	// MaxTopics and MaxGroups say at how many topics and consumer groups clients can create no more. Administrators still can,
 	// and each group gets its retry and dead-letter topics. Default 10 000 each. Settings: maxTopics, maxConsumerGroups.
+	//
+	// Above these limits, and those of sends, pulls and connections, each other account or address has a small reserve.
+	// docs/operate/access.md lists the reserves.
 	MaxTopics, MaxGroups int
 	// NoClusterTopic and NoBrokerTopic disable the topics named after the cluster and the broker. Java:
 	// clusterTopicEnable, brokerTopicEnable.

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/register"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
+	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
 
 func withBody(code int32, body string) *remoting.Command {
@@ -84,7 +85,9 @@ func TestAllThatClientsMayCreateFitsIntoARegistration(t *testing.T) {
 		require.NoError(t, err)
 		return 100 * len(b)
 	}
+	const groups = meta.DefaultQuota + share.AddressReserves*int(share.Groups)
 	const others, longestPopRetry = meta.DefaultQuota + meta.SpareTopics, 255
+	reserves := size(share.AddressReserves*int(share.Topics)+99, meta.MaxTopicLength, map[string]string{"message.type": "MIXED"})
 	mixed := size(others, meta.MaxTopicLength, map[string]string{"message.type": "MIXED"})
-	require.Less(t, size(2*meta.DefaultQuota, meta.MaxTopicLength, nil)+max(mixed, size(others, longestPopRetry, nil)), remoting.MaxFrame)
+	require.Less(t, size(2*groups+99, meta.MaxTopicLength, nil)+reserves+max(mixed, size(others, longestPopRetry, nil)), remoting.MaxFrame)
 }

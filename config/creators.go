@@ -3,20 +3,22 @@ package config
 import "github.com/rocketstore/rocketstore/internal/format/layout"
 
 // Creators is config/rocketstoreCreators.json. It records whose requests have made a broker create topics and consumer groups,
-// because those count toward that client's share of the limits. RocketMQ ignores the file.
+// because those count toward that client's share of the limits. It also lists the light queues that waiting messages will create.
+// RocketMQ ignores the file.
 type Creators struct {
-	Table Map[string, *Creator] // by "topic:NAME" or "group:NAME"
+	Table Map[string, *Creator] // by "topic:NAME", "group:NAME" or "light:NAME"
 	saved checksum
 }
 
 // Creator is an account, or else the IP address of a client that needed none.
 type Creator struct {
 	Account, Address string
-	InReserve        bool // the limit was reached already
+	InReserve        bool  // the limit was reached already
+	Until            int64 // the only field of a light queue: when its waiting messages have entered it, in Unix ms
 }
 
 func (c *Creator) fields() []field {
-	return []field{{"account", line31, &c.Account}, {"address", line31, &c.Address}, {"inReserve", line31, &c.InReserve}}
+	return []field{{"account", line31, &c.Account}, {"address", line31, &c.Address}, {"inReserve", line31, &c.InReserve}, {"until", line31, &c.Until}}
 }
 
 // File returns "config/rocketstoreCreators.json".

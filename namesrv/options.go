@@ -44,7 +44,7 @@ type Options struct {
 	// Idle closes a connection without traffic, which counts as the end of its broker. Default 120 s. Java:
 	// serverChannelMaxIdleTimeSeconds.
 	Idle time.Duration
-	// MaxConns limits the connections. Default 10 000.
+	// MaxConns limits the connections. If one address has them all, others still get 16 each. Default 10 000.
 	MaxConns int
 	// MaxFrame limits a frame in bytes. Default 16 MiB. Java: com.rocketmq.remoting.frameMaxLength.
 	MaxFrame int

@@ -138,6 +138,7 @@ func (c *Core) Open(ctx context.Context, s Storage) error {
 	}
 	c.popping = pop.NewTable(inside.Of(c.store).Jobs, c.settings().Cluster, c.settings().Name, c.maxAttempts, c.log)
 	c.locks.Restore(time.Now())
+	c.Sends.restoreLight()
 	c.Sends.stamp = newStamp(c.settings(), c.dialect, c.Address().Addr)
 	if !c.follows() {
 		policies, listings := inside.Of(c.store).Compactor.EditWith(c.Topics.editPolicies), inside.Of(c.store).Jobs.ListWith(c.listJobs)

@@ -20,6 +20,7 @@ import (
 //
 // The store shows a queue only after its first message has entered. So a send claims each empty queue that it names, and the
 // claims count too. Otherwise each message of a batch, each concurrent send and each waiting message would find the same room.
+// The claims of waiting messages are saved with the creators, so they survive a restart. Lock order: the quota, then the creators.
 type lightQuota struct {
 	mu     sync.Mutex
 	claims map[string]lightClaim
@@ -40,6 +41,16 @@ type lightClaims struct {
 
 // How long a claim outlasts the due time of a message, and the send of a prepared message.
 const deliverySlack, commitSlack = time.Minute, time.Hour
+
+// restoreLight reads the saved claims. Messages that became due while the broker was down get time to enter.
+func (c *Sends) restoreLight() {
+	c.light.claims = map[string]lightClaim{}
+	soon := c.now() + deliverySlack.Milliseconds()
+	c.creators.KeepLight(func(name string, until int64) bool {
+		c.light.claims[name] = lightClaim{until: max(until, soon)}
+		return c.settings().Light.Limited
+	})
+}
 
 // claimLight claims the empty light queues of a list for a message, or refuses it. The send must end with releaseLight.
 func (c *Sends) claimLight(s *SendRequest, list string, p message.Properties) error {
@@ -76,9 +87,6 @@ func (c *Sends) claimLight(s *SendRequest, list string, p message.Properties) er
 			list, o.MaxQueues)
 	}
 	q.count += added
-	if q.claims == nil {
-		q.claims = map[string]lightClaim{}
-	}
 	until := c.entersBy(s.SysFlag, p)
 	for _, name := range empty {
 		earlier, claimed := s.light.until[name]
@@ -103,8 +111,12 @@ func (c *Sends) countUnclaimed(queues []string) (n int) {
 // recountLight makes the quota's count exact. The caller holds its lock.
 func (c *Sends) recountLight() error {
 	now := c.now()
+	before := len(c.light.claims)
 	maps.DeleteFunc(c.light.claims, func(_ string, claim lightClaim) bool { return claim.sends == 0 && claim.until <= now })
 	count := len(c.light.claims)
+	if count < before {
+		c.creators.KeepLight(func(name string, _ int64) bool { return c.light.claims[name].until > 0 })
+	}
 	for q, err := range c.store.Queues(context.Background()) { // it waits for the messages of the released claims
 		if err != nil {
 			return err
@@ -140,19 +152,23 @@ func (c *Sends) releaseLight(s *SendRequest, stored bool) {
 	if s.light == nil {
 		return
 	}
-	q := &c.light
+	q, addedClaim := &c.light, false
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	for name, until := range s.light.until {
 		claim := q.claims[name]
 		claim.sends--
-		if stored {
-			claim.until = max(claim.until, until)
+		if stored && until > claim.until {
+			addedClaim = addedClaim || claim.until == 0
+			claim.until = until
+			c.creators.ClaimLight(name, until)
 		}
 		q.claims[name] = claim
 		if claim == (lightClaim{}) {
 			delete(q.claims, name)
 		}
 	}
+	full := q.count >= c.settings().Light.MaxQueues
+	q.mu.Unlock()
 	s.light = nil
+	c.creators.SaveIf(addedClaim && full)
 }

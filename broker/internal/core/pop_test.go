@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
@@ -333,5 +334,26 @@ func TestBadPopsAreRefused(t *testing.T) {
 			require.ErrorContains(p, err, want)
 		}
 		p.expect("a1")
+	})
+}
+
+func TestAnAccountThatOpensAllWorkQueuesLeavesOthersTheirReserve(t *testing.T) {
+	withPopper(t, func(p *popper) {
+		p.popping.MaxOpen = 3
+		p.put(0, "a")
+		fill := func(account, prefix string) (opened int) {
+			p.who.account = &acl.Account{AccessKey: account, Admin: true}
+			for ; ; opened++ {
+				p.Group = fmt.Sprint(prefix, opened)
+				if _, err := p.begin().Take(p.Context()); err != nil {
+					require.ErrorContains(p, err, "pairs of topic and group")
+					return opened
+				}
+			}
+		}
+		require.Equal(p, 3, fill("first", "A"))
+		require.Equal(p, 3, fill("second", "B"))
+		p.forget()
+		require.Equal(p, 3, fill("first", "C"))
 	})
 }

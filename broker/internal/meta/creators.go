@@ -9,11 +9,11 @@ import (
 )
 
 // The beginnings of the keys of [config.Creators].
-const topicKey, groupKey = "topic:", "group:"
+const topicKey, groupKey, lightKey = "topic:", "group:", "light:"
 
 // Creators is config/rocketstoreCreators.json in memory. A topic or group without an entry belongs to nobody.
 //
-// The periodic save writes it, so that a creation waits for no second file. A crash can then cost the last second's entries, and
+// The periodic save writes it, so that a creation waits for no second file. A crash can then cost the latest entries, and
 // their creator gets that much again, from its reserve. At a limit the file is written at once, so this cannot repeat.
 type Creators struct{ table[config.Creator] }
 
@@ -60,8 +60,8 @@ func (c *Creators) restore(l *share.Ledger, key string) {
 	l.Restore(share.Owner{Account: creator.Account, Address: address}, 1, creator.InReserve)
 }
 
-// saveIf writes the file now if a limit is reached. The periodic save reports a failure.
-func (c *Creators) saveIf(full bool) {
+// SaveIf writes the file now if a limit is reached. The periodic save reports a failure.
+func (c *Creators) SaveIf(full bool) {
 	if full {
 		_ = c.SaveEdits()
 	}
@@ -86,9 +86,30 @@ func (c *Creators) Prune(t *Topics, g *ConsumerGroups) {
 			_, listed := t.entries.Get(name)
 			return !listed
 		}
-		name := strings.TrimPrefix(key, groupKey)
+		name, isGroup := strings.CutPrefix(key, groupKey)
 		_, listed := g.entries.Get(name)
-		return !listed && !g.unlisted[name]
+		return isGroup && !listed && !g.unlisted[name]
 	}
 	c.apply(func() bool { return c.entries.DeleteFunc(gone) > 0 })
+}
+
+// ClaimLight records that waiting messages keep the room for a light queue until a time in Unix ms.
+func (c *Creators) ClaimLight(name string, until int64) {
+	c.apply(func() bool {
+		c.entries.Set(lightKey+name, &config.Creator{Until: until})
+		return true
+	})
+}
+
+// KeepLight calls keep for each claim, and drops those for which it returns false.
+func (c *Creators) KeepLight(keep func(name string, until int64) bool) {
+	c.apply(func() bool {
+		ended := map[string]bool{}
+		for key, creator := range c.entries.All() {
+			if name, isLight := strings.CutPrefix(key, lightKey); isLight && !keep(name, creator.Until) {
+				ended[key] = true
+			}
+		}
+		return len(ended) > 0 && c.entries.DeleteFunc(func(key string) bool { return ended[key] }) > 0
+	})
 }

@@ -133,7 +133,7 @@ func (g *ConsumerGroups) Create(by share.Owner, names []string) error {
 		}
 		return changed
 	})
-	g.creators.saveIf(full)
+	g.creators.SaveIf(full)
 	return cmp.Or(UnlessDiskFull(err), refused)
 }
 

@@ -133,7 +133,7 @@ func (g *ConsumerGroups) count() *share.Ledger {
 // CountUnlisted counts a group that may have offsets without an entry. Unless it has offsets already, the limit applies.
 func (g *ConsumerGroups) CountUnlisted(by share.Owner, name string, hasOffsets bool) error {
 	full := false
-	defer func() { g.creators.saveIf(full) }() // without the lock
+	defer func() { g.creators.SaveIf(full) }() // without the lock
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, listed := g.entries.Get(name); listed || g.unlisted[name] || names.StoreGroup(name) {

@@ -179,7 +179,7 @@ func (t *Topics) Add(by share.Owner, c *config.Topic) (found Topic, made bool, e
 	if refused != nil {
 		return Topic{}, false, refused
 	}
-	t.creators.saveIf(full)
+	t.creators.SaveIf(full)
 	if err = t.Confirm(c.Name); err != nil {
 		err = fmt.Errorf("topic %s: %w", c.Name, err)
 	}

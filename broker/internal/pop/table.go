@@ -60,6 +60,9 @@ func (q *Queue) Closed() bool { return q.closed.Load() || q.Deleted() }
 
 // Table holds the open queues.
 type Table struct {
+	// MaxOpen is the limit that the owners share. Change it only before the first use.
+	MaxOpen int64
+
 	service *jobs.Service
 	config  jobs.Config
 	limit   func(group string) int // of attempts
@@ -75,7 +78,7 @@ type Table struct {
 // NewTable returns an empty table for the broker of these names. Its queues begin without a limit of attempts.
 func NewTable(s *jobs.Service, cluster, broker string, limit func(group string) int, log *slog.Logger) *Table {
 	config := jobs.Config{Cluster: cluster, Broker: broker, LongNames: true}
-	return &Table{service: s, config: config, limit: limit, log: log, queues: map[Key]*Queue{}}
+	return &Table{MaxOpen: maxQueues, service: s, config: config, limit: limit, log: log, queues: map[Key]*Queue{}}
 }
 
 // Use begins a use of an open queue, or returns nil.
@@ -109,8 +112,8 @@ func (t *Table) Open(by share.Owner, k Key, ordered bool, prepare func(Key) erro
 		return q, nil
 	case t.closed:
 		return nil, mappedfile.ErrClosed
-	case !t.open.Take(by, 1, maxQueues, share.WorkQueues):
-		return nil, refusal.Busy.Errorf("%d pairs of topic and group pop already, which is the limit; try again later", maxQueues)
+	case !t.open.Take(by, 1, t.MaxOpen, share.WorkQueues):
+		return nil, refusal.Busy.Errorf("%d pairs of topic and group pop already, which is the limit; try again later", t.MaxOpen)
 	}
 	defer func() {
 		if err != nil {
