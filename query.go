@@ -33,7 +33,7 @@ var errNoTags = fmt.Errorf("%w: a query by tag needs the index of a store that R
 // Query yields the records of a topic that have a key, newest first. It filters out hash collisions and duplicates.
 // The records are copies that stay valid. Damage yields a [*mappedfile.CorruptError], and the rest follows.
 // Records that only tiered storage or a compaction log has come last; their PhysicalOffset is no place in the commit log.
-// A compaction log has no index, so a query that gets that far reads all that the topic keeps.
+// Compaction logs have an index of their own, but none of tags.
 // A damaged index entry hides the older entries of its key in that file.
 // A record with a damaged magic number or position is left out, because it looks like a stale index entry.
 // While a full disk keeps messages out of the index, [ErrDiskFull] comes first, and the older records follow.

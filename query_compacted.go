@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
 )
 
@@ -17,8 +18,9 @@ const (
 	queriedBytes   = 512 << 10
 )
 
-// archiveSpan is a compacted queue with its bounds at the start of a query.
+// archiveSpan is a compacted queue with its bounds at the start of a query, or a part of that.
 type archiveSpan struct {
+	of         *consumequeue.Queue
 	queue      archive.Queue
 	first, end int64
 }
@@ -32,7 +34,7 @@ func (s *Store) compactedSpans(topic string) (spans []archiveSpan) {
 	for _, q := range slices.Collect(s.queues.Queues(topic)) {
 		if a := s.archiveOf(q); a != nil {
 			first, end := a.Widen(s.inLog(q))
-			spans = append(spans, archiveSpan{a, first, end})
+			spans = append(spans, archiveSpan{q, a, first, end})
 		}
 	}
 	return spans
@@ -52,7 +54,7 @@ func (s *Store) queryCompacted(ctx context.Context, req *QueryRequest, spans []a
 			found = found[:min(limit, len(found))]
 		}
 	}
-	for _, span := range spans {
+	for span := range s.narrowed(req, spans) {
 		for r, err := range span.records(ctx) {
 			if err != nil {
 				goOn := yield(commitlog.Record{}, err)
@@ -77,12 +79,38 @@ func (s *Store) queryCompacted(ctx context.Context, req *QueryRequest, spans []a
 	}
 }
 
+// narrowed yields the parts of the spans that may have a match: single records from the index, and all that follows the index.
+func (s *Store) narrowed(req *QueryRequest, spans []archiveSpan) iter.Seq[archiveSpan] {
+	if req.ByTag || req.Key == "" { // the index has no tags, and nothing for a missing UNIQ_KEY
+		return slices.Values(spans)
+	}
+	return func(yield func(archiveSpan) bool) {
+		for _, span := range spans {
+			offsets, indexed := s.compactor.Candidates(span.of, req.Key)
+			for _, at := range offsets {
+				if !yield(span.within(at, at+1)) {
+					return
+				}
+			}
+			if !yield(span.within(indexed, span.end)) {
+				return
+			}
+		}
+	}
+}
+
+// within returns the part of the span between two queue offsets, which may be empty.
+func (span archiveSpan) within(from, to int64) archiveSpan {
+	span.first, span.end = max(span.first, from), min(span.end, to)
+	return span
+}
+
 // records yields the records of the span. Each is valid until the next.
 func (span archiveSpan) records(ctx context.Context) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {
 		var b archive.Batch
 		for at := span.first; at < span.end; {
-			b.Reset(queriedRecords, queriedBytes, nil)
+			b.Reset(int(min(queriedRecords, span.end-at)), queriedBytes, nil)
 			next, err := span.queue.Read(at, span.end, &b)
 			for i := range b.Records {
 				if !yield(&b.Records[i], nil) {

@@ -52,7 +52,7 @@ func (x *explainer) archived() error {
 			return x.between(0, x.f.Size, -1)
 		}
 		return x.text()
-	case own("keys"):
+	case own("keys"), own("words"):
 		return x.keyHashes()
 	case within(compactlog.OwnRoot):
 		x.Notes = append(x.Notes, "a file that was being created; opening the store removes it")

@@ -1,4 +1,5 @@
-// Package keyindex finds the newest queue offset of a key in a compacted queue, with little memory.
+// Package keyindex finds the newest queue offset of a key in a compacted queue, with little memory. It can also find all records
+// that have a [Word].
 //
 // An index is a few runs. A run is an immutable file that covers a range of queue offsets, sorted by the hash of the key.
 // It holds no positions, so it stays true when a round rewrites the log. All runs derive from the log and may be deleted.
@@ -47,7 +48,7 @@ type Span struct {
 	Witness  int64 // tells the last record from another one at that offset
 }
 
-// Index is the runs in one folder. Find and End may be called at any time, the other methods by one goroutine at a time.
+// Index is the runs in one folder. Find, WithAny and End may be called at any time, the other methods by one goroutine at a time.
 type Index struct {
 	fsys     mappedfile.FS
 	dir      string
@@ -155,12 +156,13 @@ func (x *Index) replace(runs []*Run) error {
 		return nil
 	}
 	entries, err := x.fsys.ReadDir(x.dir)
+	entries = slices.DeleteFunc(entries, fs.DirEntry.IsDir)
 	onlyRuns := err == nil && len(entries) == len(runs)
 	if onlyRuns || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, e := range entries {
-		if name := path.Join(x.dir, e.Name()); !e.IsDir() && !slices.ContainsFunc(runs, func(r *Run) bool { return r.name == name }) {
+		if name := path.Join(x.dir, e.Name()); !slices.ContainsFunc(runs, func(r *Run) bool { return r.name == name }) {
 			err = errors.Join(err, x.fsys.Remove(name))
 		}
 	}

@@ -224,10 +224,5 @@ func (s *Service) repeat(ctx context.Context, every time.Duration, step func(con
 // Close closes the files without syncing them. It ends a running Compact.
 func (s *Service) Close() error {
 	s.closed.Store(true)
-	return s.Pause(context.Background(), func() error {
-		return each(s.all(), func(q *queue) error {
-			defer q.index.Close()
-			return q.log.Close()
-		})
-	})
+	return s.Pause(context.Background(), func() error { return each(s.all(), (*queue).close) })
 }

@@ -18,6 +18,9 @@
 // A queue may have more keys than fit in memory. So a round sorts the hashes of the keys on the disk (package keyindex), and keeps only
 // one bit for each queue offset in memory. The sorted file then stays as the index of [Service.Last].
 //
+// A query asks for one word of a key, or for a UNIQ_KEY, and wants the older values too. So a second index has an entry for each word
+// of each copy; see [Service.Candidates]. It follows the copies at a distance, and is built again after a round has dropped some.
+//
 // Compaction logs are read, not mapped. Readers get copies of the bytes, so a round can replace files while readers hold records.
 //
 // # Becoming compacted

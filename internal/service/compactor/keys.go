@@ -37,6 +37,17 @@ type recentKeys struct {
 	ignores bool // the index is damaged, so offsets begins at 0
 }
 
+// loadIndexes opens the runs that still describe the log.
+func (q *queue) loadIndexes() error {
+	describes := func(s keyindex.Span) bool { return s.To <= q.copied() && s.Witness == q.witness(s.To) }
+	return errors.Join(q.index.Load(describes), q.words.Load(describes))
+}
+
+// truncateIndexes durably drops the runs that reach past a queue offset.
+func (q *queue) truncateIndexes(at int64) error {
+	return errors.Join(q.index.Truncate(at), q.words.Truncate(at))
+}
+
 // changeIndex keeps searches away during a change. The caller holds rewriting.
 func (q *queue) changeIndex(ctx context.Context, change func() error) error {
 	return q.keys.Do(ctx, func() error {

@@ -14,7 +14,6 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/archive"
-	"github.com/rocketstore/rocketstore/internal/format/keyindex"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 )
 
@@ -71,7 +70,7 @@ func (s *Service) dropStaleIndexes() error {
 	for topic := range s.store.Encoder().Compacted.All() {
 		for of := range s.store.Reader().Queues(topic) {
 			if name := (compactlog.Name{Topic: topic, QueueID: of.ID()}); !slices.Contains(s.dir.Queues(), name) {
-				if err := s.queueOf(of).index.Truncate(0); err != nil {
+				if err := s.queueOf(of).truncateIndexes(0); err != nil {
 					return err
 				}
 			}
@@ -96,7 +95,7 @@ func (s *Service) dropDeletedPositions() {
 // open returns the text of a warning, or "".
 func (q *queue) open(unclean bool) (string, error) {
 	q.listed.Store(!unclean)
-	if err := q.index.Load(func(s keyindex.Span) bool { return s.To <= q.copied() && s.Witness == q.witness(s.To) }); err != nil {
+	if err := q.loadIndexes(); err != nil {
 		return "", err
 	}
 	if !q.Has(q.name.Topic) && q.opts.Member == nil { // the files of a member may be ahead of its policy

@@ -24,7 +24,8 @@ type queue struct {
 	name      compactlog.Name
 	dir       *compactlog.Dir
 	log       *compactlog.Log
-	index     *keyindex.Index
+	index     *keyindex.Index // of whole keys, for Last
+	words     *keyindex.Index // for Query
 	loops     loops
 	pace      pace
 	deletions deletions
@@ -43,13 +44,24 @@ type queue struct {
 	keys     service.Turn
 	recent   recentKeys
 	badIndex atomic.Bool
+
+	staleWords atomic.Bool // the index of words is damaged, or names records that a round has dropped
 }
 
 func (s *Service) newQueue(name compactlog.Name, log *compactlog.Log) *queue {
-	index := keyindex.New(s.opts.FS, path.Join(compactlog.OwnRoot, name.String(), "keys"), s.opts.ReadOnly)
-	q := &queue{Service: s, name: name, dir: s.dir, log: log, index: index, keys: service.NewTurn(), loops: loops{at: map[*atomic.Int64]bool{}}}
+	q := &queue{Service: s, name: name, dir: s.dir, log: log, keys: service.NewTurn(), loops: loops{at: map[*atomic.Int64]bool{}}}
+	keys := path.Join(compactlog.OwnRoot, name.String(), "keys")
+	q.index = keyindex.New(s.opts.FS, keys, s.opts.ReadOnly)
+	q.words = keyindex.New(s.opts.FS, path.Join(keys, "words"), s.opts.ReadOnly) // there, erase of v0.4.0 removes it too
 	q.damage.accepted = q.countLosses()
 	return q
+}
+
+// close closes the files without syncing them.
+func (q *queue) close() error {
+	q.index.Close()
+	q.words.Close()
+	return q.log.Close()
 }
 
 func (q *queue) wrap(err error) error {

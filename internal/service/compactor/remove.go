@@ -23,7 +23,7 @@ func (s *Service) tidy(ctx context.Context) error {
 			if s.maxGarbage.Load() > 0 && q.hasBelow(q.floor()) {
 				s.lookForGarbage()
 			}
-			return q.extendIndex(ctx)
+			return errors.Join(q.extendIndex(ctx), q.extendWords(ctx))
 		})
 	})
 	return errors.Join(listErr, err)
@@ -109,7 +109,7 @@ func (q *queue) removeAll(ctx context.Context) error {
 
 func (q *queue) forgetFrom(ctx context.Context, at int64) error {
 	q.skipped.to = 0
-	return q.changeIndex(ctx, func() error { return q.index.Truncate(at) })
+	return q.changeIndex(ctx, func() error { return q.truncateIndexes(at) })
 }
 
 // cut removes the copies from a queue offset on. The caller holds both turns.
@@ -146,8 +146,7 @@ func (s *Service) Forget(ctx context.Context, topics []string) error {
 			s.mu.Lock()
 			delete(s.queues, q.name)
 			s.mu.Unlock()
-			defer q.index.Close()
-			return q.log.Close()
+			return q.close()
 		})
 	})
 }

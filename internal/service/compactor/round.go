@@ -114,7 +114,14 @@ func (q *queue) round(ctx context.Context, files []compactlog.File, keepFrom int
 		return err
 	}
 	q.recordDeletions(kept)
-	return q.changeIndex(ctx, func() error { return q.index.Add(run) })
+	if err := q.changeIndex(ctx, func() error { return q.index.Add(run) }); err != nil {
+		return err
+	}
+	if run.Keys < records {
+		q.staleWords.Store(true)
+	}
+	_ = q.extendWords(ctx) // the round has worked; tidy tries again, and reports a failure
+	return nil
 }
 
 var errNewLoop = errors.New("a reader has begun during the round")

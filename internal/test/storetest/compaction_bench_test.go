@@ -25,8 +25,8 @@ func putKey(s *rocketstore.Store, key int, value string) error {
 }
 
 // manyKeys returns a store on the disk in which every tenth key has a second value.
-func manyKeys(tb testing.TB) *rocketstore.Store {
-	s, err := rocketstore.Open(tb.TempDir(), &rocketstore.Options{SegmentSize: 64 << 20, Sparse: true, NoIndex: true})
+func manyKeys(tb testing.TB, indexed bool) *rocketstore.Store {
+	s, err := rocketstore.Open(tb.TempDir(), &rocketstore.Options{SegmentSize: 64 << 20, Sparse: true, NoIndex: !indexed})
 	require.NoError(tb, err)
 	tb.Cleanup(func() { require.NoError(tb, s.Close(context.Background())) })
 	require.NoError(tb, s.SetCompacted("Prices"))
@@ -41,7 +41,7 @@ func manyKeys(tb testing.TB) *rocketstore.Store {
 
 func TestARoundOverManyKeysNeedsLittleMemory(t *testing.T) {
 	longtest.Only(t)
-	s, ctx, keys := manyKeys(t), t.Context(), *compactedKeys
+	s, ctx, keys := manyKeys(t, false), t.Context(), *compactedKeys
 	require.NoError(t, s.Checkpoint(ctx))
 	memory := func() int64 {
 		var m runtime.MemStats
@@ -97,7 +97,7 @@ func TestPutsAndGetsOfACompactedTopicAllocateNothing(t *testing.T) {
 }
 
 func BenchmarkCompacted(b *testing.B) {
-	s, ctx := manyKeys(b), b.Context()
+	s, ctx := manyKeys(b, false), b.Context()
 	require.NoError(b, s.Compact(ctx, "Prices"))
 	b.Run("Last", func(b *testing.B) {
 		b.ReportAllocs()
@@ -139,4 +139,14 @@ func BenchmarkCompacted(b *testing.B) {
 		}
 		require.NoError(b, s.Checkpoint(ctx))
 	})
+}
+
+func BenchmarkCompactedQuery(b *testing.B) {
+	s, ctx := manyKeys(b, true), b.Context()
+	require.NoError(b, s.Compact(ctx, "Prices"))
+	for key := 0; b.Loop(); key = (key + 7919) % *compactedKeys {
+		for _, err := range s.Query(ctx, rocketstore.QueryRequest{Topic: "Prices", Key: strconv.Itoa(key)}) {
+			require.NoError(b, err)
+		}
+	}
 }
