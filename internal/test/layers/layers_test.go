@@ -170,7 +170,7 @@ func check(c imported) error {
 		return errors.New("the two stay apart")
 	case within(c.pkg, "broker/internal storectl") && !within(c.pkg, fronts) && within(target, protocol):
 		return errors.New("only clients and the broker's fronts know the protocol")
-	case within(c.pkg, "examples internal/test/released/stores") && within(target, "internal"):
+	case within(c.pkg, "examples internal/test/released/stores internal/test/headline") && within(target, "internal"):
 		return errors.New("it may use only public packages")
 	}
 	return nil
