@@ -21,7 +21,7 @@ import (
 // tenants has the owner of the topic Wages, and accounts with fewer rights.
 const tenants = `accounts:
 - {accessKey: admin, secretKey: 12345678, admin: true}
-- {accessKey: owner, secretKey: 12345678, topicPerms: [Wages=PUB|SUB, "%DLQ%Clerks=SUB"], groupPerms: [Clerks=SUB, pay_roll=SUB]}
+- {accessKey: owner, secretKey: 12345678, topicPerms: [Wages=PUB|SUB, Replies=PUB|SUB, "%DLQ%Clerks=SUB"], groupPerms: [Clerks=SUB, pay_roll=SUB]}
 - {accessKey: reader, secretKey: 12345678, defaultGroupPerm: SUB, topicPerms: [Wages=SUB]}
 - {accessKey: sender, secretKey: 12345678, defaultGroupPerm: SUB, topicPerms: [Wages=PUB], groupPerms: [Clerks=DENY]}
 - {accessKey: member, secretKey: 12345678, defaultTopicPerm: PUB|SUB, defaultGroupPerm: SUB, topicPerms: [Wages=DENY]}

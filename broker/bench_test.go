@@ -3,6 +3,8 @@ package broker_test
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"net"
 	"strings"
 	"sync"
@@ -54,6 +56,22 @@ func BenchmarkSend(b *testing.B) {
 			})
 		}
 	}
+}
+
+// BenchmarkSignedSend is BenchmarkSend with access rules.
+func BenchmarkSignedSend(b *testing.B) {
+	o := broker.Options{Dir: b.TempDir(), Port: -1, ACL: true, ACLFile: filepath.Join(b.TempDir(), "plain_acl.yml")}
+	require.NoError(b, os.WriteFile(o.ACLFile, []byte(tenants), 0o600))
+	started, err := broker.Start(b.Context(), &o)
+	require.NoError(b, err)
+	b.Cleanup(func() { require.NoError(b, started.Shutdown(context.Background())) })
+	client, err := remoting.NewClient(nil)
+	require.NoError(b, err)
+	b.Cleanup(client.Close)
+	req := sendOf("Wages", strings.Repeat("x", 128), "KEYS", "k1", "UNIQ_KEY", "7F0000010000000000000000000000AA", "TAGS", "TagA")
+	(&remoting.Credentials{AccessKey: "owner", SecretKey: "12345678"}).Sign(req)
+	b.ReportAllocs()
+	sendAll(b, []*remoting.Client{client}, started.Addr(), req, 64)
 }
 
 // sendAll sends the request b.N times.

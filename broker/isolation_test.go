@@ -22,12 +22,21 @@ import (
 
 var isolationSeeds = flag.Int("isolation.seeds", 0, "number of histories in TestNoAccountReachesTheMessagesOfAnother")
 
-// A stranger makes random requests, while the owner of Wages sends in every way, and consumes each message twice in two groups.
+// A stranger makes random requests, and two managers change topics and groups. Meanwhile the owner of Wages sends in every way,
+// consumes each message twice in two groups, and waits for replies.
 func TestNoAccountReachesTheMessagesOfAnother(t *testing.T) {
 	for seed := range cmp.Or(*isolationSeeds, longtest.Size(2, 6)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			withTenants(t, []string{"5.3", "4.9", "3.1"}[seed%3], func(t *testing.T, w *world) {
 				h := &tenancy{world: w, rng: rand.New(rand.NewPCG(uint64(seed), 0)), next: map[string]int64{}, offsets: []int64{0}}
+				w.addAccount("all-but", policies(allow("Topic:*", "All")+allow("Group:*", "All")+
+					deny("Topic:Wages", "All")+deny("Topic:Replies", "All")+deny("Group:Clerks", "All")+deny("Group:pay_roll", "All")))
+				w.addAccount("look-alike", policies(allow("Topic:roll", "All")+allow("Group:Clerks_*", "All")+allow("Group:pay", "All")))
+				w.addAccount("service", "topicPerms: [Replies=PUB]")
+				_, err := w.opts.SetProperties("storeReplyMessageEnable=false") // the stranger may read the topic of replies
+				require.NoError(t, err)
+				h.stop()
+				h.start()
 				h.connect()
 				for round := range 20 {
 					h.round(round)
@@ -38,6 +47,9 @@ func TestNoAccountReachesTheMessagesOfAnother(t *testing.T) {
 				require.ElementsMatch(t, slices.Concat(h.sent, h.sent), h.pulled)
 				require.ElementsMatch(t, slices.Concat(h.sent, h.sent), h.popped)
 				require.Positive(t, h.read, "the stranger reads its own messages")
+				require.Positive(t, h.managed, "the managers change their own topics and groups")
+				letters := h.tenant("admin").must(pullAs("Look", "%DLQ%pay_roll", 0))
+				require.ElementsMatch(t, h.sent, bodies(t, letters))
 			})
 		})
 	}
@@ -47,7 +59,9 @@ func TestNoAccountReachesTheMessagesOfAnother(t *testing.T) {
 type tenancy struct {
 	*world
 	rng                  *rand.Rand
-	owner, stranger      tenant
+	owner, stranger      *listener
+	managers             []tenant
+	managed              int // changes that a manager has made
 	sent, pulled, popped []string
 	next                 map[string]int64 // queue offsets of the group that pulls
 	offsets              []int64          // of all records
@@ -55,7 +69,8 @@ type tenancy struct {
 }
 
 func (h *tenancy) connect() {
-	h.owner, h.stranger = h.tenant("owner"), h.tenant("stranger")
+	h.owner, h.stranger, h.managers = h.listener("owner"), h.listener("stranger"), []tenant{h.tenant("all-but"), h.tenant("look-alike")}
+	h.stranger.must(announcement("c")) // it has the owner's id first
 	h.owner.must(withText(remoting.NewRequest(remoting.Heartbeat), string(heartbeat("c", "pay_roll", "CLUSTERING", 1, "Wages", "*"))))
 }
 
@@ -67,9 +82,16 @@ func (h *tenancy) round(n int) {
 		require.NoError(h.t, err)
 		h.offsets = append(h.offsets, r.PhysicalOffset)
 	}
+	h.owner.must(requestOf("Replies", "c", body))
 	for range 60 {
 		h.intrude()
 	}
+	for range 12 {
+		h.manage()
+	}
+	h.tenant("service").must(replyOf("Replies", "c", body))
+	require.Equal(h.t, []string{body}, slices.DeleteFunc(h.owner.heard(), func(s string) bool { return s == "foreign" }))
+	require.NotContains(h.t, strings.Join(h.stranger.heard(), " "), "secret")
 	h.sent = append(h.sent, body)
 	if way[0] == "TRAN_MSG" {
 		h.owner.must(endOf(number, offset, 8))
@@ -115,7 +137,7 @@ func (h *tenancy) reservedName(k reserved.Kind) string {
 }
 
 func (h *tenancy) topic() string {
-	return oneOf(h, "Orders", "Orders", "roll", "Wages", "%RETRY%Clerks_Wages", "%RETRY%Clerks+Wages", "%RETRY%"+h.group(), "%DLQ%"+h.group(),
+	return oneOf(h, "Orders", "Orders", "roll", "Wages", "Replies", "%RETRY%Clerks_Wages", "%RETRY%Clerks+Wages", "%RETRY%"+h.group(), "%DLQ%"+h.group(),
 		h.reservedName(reserved.Topic))
 }
 
@@ -139,6 +161,7 @@ func (h *tenancy) properties() string {
 			{"TIMER_DEL_UNIQKEY", oneOf(h, "", "Wages+") + h.number(), "TIMER_DELAY_MS", "900"},
 			{"POP_OWNER", h.group() + " 0", "1ST_POP_TIME", "1"},
 			{"RETRY_TOPIC", h.topic()},
+			{"REPLY_TO_CLIENT", "c", "CORRELATION_ID", oneOf(h, h.number(), correlationOf(fmt.Sprint("secret", len(h.sent))))},
 		}...)...)
 	}
 	p, err := message.NewProperties(pairs...)
@@ -146,12 +169,33 @@ func (h *tenancy) properties() string {
 	return string(p)
 }
 
+// manage makes one change as a manager.
+func (h *tenancy) manage() {
+	topic, group := h.topic(), h.group()
+	req := oneOf(h, deletion(topic), deletion(topic), remoting.NewRequest(remoting.CreateTopic, topicFields(topic, 1, 1, oneOf(h, 0, 6))...),
+		with(remoting.DeleteSubscriptionGroup, "groupName", group, "cleanOffset", "true"),
+		withBody(remoting.CreateSubscriptionGroup, fmt.Sprintf(`{"groupName":%q,"retryQueueNums":%d}`, group, oneOf(h, 0, 1))),
+		with(remoting.CloneGroupOffset, "srcGroup", h.group(), "destGroup", group, "topic", oneOf(h, topic, "")),
+		with(remoting.InvokeResetOffset, "topic", topic, "group", group, "timestamp", "-1", "isForce", "true", "queueId", "-1"),
+		with(remoting.UpdateGroupForbidden, "topic", topic, "group", group, "readable", "false"),
+		groupVerb(oneOf(h, "reset", "redrive", "delete", "pause", "status"), group, oneOf(h, topic, "")),
+		popWages("consumerGroup="+group, "topic="+topic))
+	resp := oneOf(h, h.managers...).try(req)
+	require.NotContains(h.t, string(resp.Body)+resp.Remark, "secret", "code %d, topic %s, group %s", req.Code, topic, group)
+	if resp.Code == remoting.Success {
+		h.managed++
+	}
+	for _, own := range []string{"Orders", "roll"} {
+		h.managers[0].must(remoting.NewRequest(remoting.CreateTopic, topicFields(own, 1, 1, 6)...))
+	}
+}
+
 // intrude makes one request of any code, with the fields of all requests.
 func (h *tenancy) intrude() {
 	code := oneOf(h, remoting.SendMessageV2, remoting.SendMessageV2, remoting.SendMessageV2, remoting.SendBatchMessage, remoting.PullMessage,
 		remoting.PopMessage, remoting.ConsumerSendMessageBack, remoting.ViewMessageByID, remoting.QueryMessage, remoting.EndTransaction,
 		oneOf(h, remoting.Heartbeat, remoting.UpdateConsumerOffset, remoting.InvokeResetOffset, remoting.AckMessage, remoting.ChangeInvisibleTime),
-		h.rng.Int32N(400))
+		remoting.SendReplyMessageV2, h.rng.Int32N(400))
 	topic, group, offset := h.topic(), h.group(), oneOf(h, h.offsets[len(h.offsets)-1], oneOf(h, h.offsets...))
 	m := outgoing{topic: topic, body: "foreign", properties: message.Properties(h.properties()), most: 16, sysFlag: oneOf(h, 0, 0, 0, message.SysFlag(h.rng.Int32N(256)))}
 	switch code {

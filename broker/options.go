@@ -223,6 +223,7 @@ type Options struct {
 	priority           jobs.Priority
 	noBalancing        bool
 	recallNeedsWrite   bool
+	noStoredReplies    bool
 	maxGRPCDelay       time.Duration
 	disk               diskSettings
 	logSize, queueSize spellings

@@ -25,9 +25,9 @@ func (c grpcClient) with(more ...fields) grpcClient {
 	return grpcClient{c.driver, c.fields.with(more...)}
 }
 
-// on chooses a topic, and a group for it.
+// on chooses a topic, and a group for it. The field groups may hold a prefix for the group.
 func (c grpcClient) on(topic string) grpcClient {
-	return c.with(fields{"topic": topic, "group": "G-" + topic, "tag": "wanted"})
+	return c.with(fields{"topic": topic, "group": c.fields["groups"] + "G-" + topic, "tag": "wanted"})
 }
 
 func (c grpcClient) try(op string, more ...fields) error {

@@ -25,12 +25,15 @@ const (
 	byLists grantor = iota
 	toAdmins
 	toPlainAccounts // all but those that have only policies
+	toAll
 )
 
 // Needs holds all rights that a request requires.
 type Needs struct {
 	Admin bool
-	list  []need
+	// Traces is the broker's topic of traces. Clients also use the default one.
+	Traces string
+	list   []need
 }
 
 // Topic adds a right on a topic. Of two rights, either is enough.
@@ -49,6 +52,9 @@ func (n *Needs) Ask(kind access.Kind, name string, r Right) {
 	}
 }
 
+// Spare adds a right that an account has unless a policy denies it.
+func (n *Needs) Spare(kind access.Kind, name string, r Right) { n.add(need{name, kind, r, toAll}) }
+
 func (n *Needs) add(x need) {
 	if x.kind == access.Topic {
 		x.name, _ = names.ParentOfLite(x.name) // a lite topic belongs to its parent
@@ -59,7 +65,8 @@ func (n *Needs) add(x need) {
 			x.right = Sub
 		}
 	}
-	if x.kind == access.Group && x.granted != toPlainAccounts && !reserved.Client.May(reserved.Group, x.name) {
+	usesGroup := x.kind == access.Group && x.granted <= toAdmins
+	if usesGroup && !reserved.Client.May(reserved.Group, x.name) {
 		n.Admin = true // it is a group of the store
 	}
 	n.list = append(n.list, x)
@@ -80,6 +87,9 @@ func (a *Account) Allows(n *Needs) error {
 		if !a.has(x) {
 			return a.errLacks(x)
 		}
+		if n.readsTraces(x) && !a.mayReadTraces(x) {
+			return a.errTraces(x.name)
+		}
 	}
 	return nil
 }
@@ -90,7 +100,7 @@ func (a *Account) has(x need) bool {
 		if p := access.Match(a.policies, x.kind, x.name, x.right, a.peer); p != nil && !a.Admin {
 			return !p.Deny
 		}
-		if a.Admin {
+		if a.Admin || x.granted == toAll {
 			return true
 		}
 		plainAccount := a.policies == nil || a.hasLists()
@@ -142,7 +152,10 @@ func (a *Account) errLacks(x need) error {
 	kind := strings.ToLower(x.kind.String())
 	switch {
 	case a.policies != nil:
-		actions, from := strings.Join(cmp.Or(a.actions, x.right).Names(), " or "), ""
+		if x.granted == byLists {
+			x.right = cmp.Or(a.actions, x.right)
+		}
+		actions, from := strings.Join(x.right.Names(), " or "), ""
 		if a.peer.IsValid() {
 			from = " from " + a.peer.String()
 		}

@@ -40,6 +40,11 @@ func (a *Account) hasLists() bool {
 	return len(a.topics)+len(a.groups) > 0 || a.defaultTopic|a.defaultGroup != 0
 }
 
+// DeniesAny reports whether a policy may keep the account from an action on some topic. The account may be nil.
+func (a *Account) DeniesAny(action Right) bool {
+	return a != nil && !a.Admin && access.DeniesAny(a.policies, access.Topic, action, a.peer)
+}
+
 // For returns the account for a request that policies know by other actions than Pub and Sub, or by those if actions is 0.
 // The account may be nil.
 func (a *Account) For(actions Right) *Account {

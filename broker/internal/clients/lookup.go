@@ -130,8 +130,8 @@ func (r *Registry) HasProducer(group string) bool {
 }
 
 // NextProducers returns a limited number of a group's members that pass may. Each call starts at the next one,
-// but the client with the preferred id comes first. That id may be empty.
-func (r *Registry) NextProducers(group, preferred string, most int, may func(Member) bool) []Member {
+// but a preferred one comes first.
+func (r *Registry) NextProducers(group string, most int, may, preferred func(Member) bool) []Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := slices.DeleteFunc(sorted(r.producers[group]), func(m Member) bool { return !may(m) })
@@ -139,25 +139,11 @@ func (r *Registry) NextProducers(group, preferred string, most int, may func(Mem
 		return nil
 	}
 	first := r.turns[group] % len(all)
-	if i := slices.IndexFunc(all, func(m Member) bool { return m.ID == preferred }); i >= 0 && preferred != "" {
+	if i := slices.IndexFunc(all, preferred); i >= 0 {
 		first = i
 	} else {
 		r.turns[group] = first + 1
 	}
 	all = slices.Concat(all[first:], all[:first])
 	return all[:min(len(all), most)]
-}
-
-// Producer returns the session of a client in any producer group, or nil.
-func (r *Registry) Producer(id string) Session {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	for _, members := range r.producers {
-		for _, m := range members {
-			if m.ID == id {
-				return m.Session
-			}
-		}
-	}
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"strings"
 	"sync"
@@ -34,11 +35,16 @@ type Registry struct {
 	sizes     share.Ledger    // estimated bytes of all subscriptions
 	turns     map[string]int  // the next producer to check, by group
 	consumers map[string]*consumerGroup
+	claims    map[string][]claim // of producers by client id, oldest first
+	requests  requests
 }
 
 // NewRegistry returns a registry without clients.
 func NewRegistry() *Registry {
-	return &Registry{producers: map[string]map[Session]*Member{}, counted: map[Session]int{}, turns: map[string]int{}, consumers: map[string]*consumerGroup{}}
+	return &Registry{
+		producers: map[string]map[Session]*Member{}, counted: map[Session]int{}, turns: map[string]int{}, consumers: map[string]*consumerGroup{},
+		claims: map[string][]claim{}, requests: requests{maphash.MakeSeed(), map[uint64]string{}, map[string][]uint64{}},
+	}
 }
 
 // JoinProducer records a producer's heartbeat. A connection may join at most MaxGroups groups.
@@ -59,6 +65,8 @@ func (r *Registry) JoinProducer(group string, m Member) {
 		members = map[Session]*Member{}
 		r.producers[strings.Clone(group)] = members
 	}
+	r.addClaim(&m)
+	r.dropClaim(members[c])
 	members[c] = &m
 }
 
@@ -87,8 +95,11 @@ const maxSubscribed = 64 << 20
 
 var errTooManySubscriptions = errors.New("too many groups or subscriptions")
 
+// ErrForeignID means that a member of another account has the client id.
+var ErrForeignID = errors.New("another account has this client id in the group: give the client another instance name")
+
 // JoinConsumer records a consumer's heartbeat and subscriptions. It reports whether a member joined or the set of
-// topics changed. If a limit would be exceeded, it returns an error and changes nothing.
+// topics changed. If a limit would be exceeded, or with [ErrForeignID], it changes nothing.
 func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error) {
 	c := m.Session
 	r.mu.Lock()
@@ -101,6 +112,10 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 		size = g.size
 	}
 	before, there := g.members[c]
+	renews := there && before.ID == m.ID && before.Owner == m.Owner
+	if !renews && g.hasRival(&m) {
+		return false, fmt.Errorf("group %s, client %.80q: %w", h.Group, m.ID, ErrForeignID)
+	}
 	tooManyGroups := !there && r.counted[c] >= MaxGroups
 	if tooManyGroups || !r.resize(g, m.Owner, size) {
 		return false, fmt.Errorf("group %s: %w", h.Group, errTooManySubscriptions)
@@ -137,6 +152,17 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 	return changed, nil
 }
 
+// hasRival reports whether another account uses a member's id. The ids of clients that only pop decide nothing.
+func (g *consumerGroup) hasRival(m *Member) bool {
+	for s, other := range g.members {
+		sameID := s != m.Session && other.ID == m.ID && !other.Pops && !m.Pops
+		if sameID && other.Owner.Account != m.Owner.Account {
+			return true
+		}
+	}
+	return false
+}
+
 // resize sets the size of a group's subscriptions for a member, and reports whether there was room.
 func (r *Registry) resize(g *consumerGroup, by share.Owner, size int64) bool {
 	kept := g.size // what stays with its payer
@@ -166,6 +192,7 @@ func (r *Registry) dropProducer(group string, members map[Session]*Member, c Ses
 	if _, there := members[c]; there {
 		r.uncount(c)
 	}
+	r.dropClaim(members[c])
 	delete(members, c)
 	if len(members) == 0 {
 		delete(r.producers, group)

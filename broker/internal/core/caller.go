@@ -55,7 +55,7 @@ func (c *Core) Identify(s clients.Session, accessKey string, verify func(secretK
 		if err == nil && !known {
 			err = fmt.Errorf("no account for access key %q", accessKey)
 		} else if err == nil {
-			err = anyAccount().check(a) // it may be disabled
+			err = c.authorize(a, anyAccount()) // it may be disabled
 		}
 		if err != nil {
 			return Caller{}, c.deny(err)
@@ -120,6 +120,14 @@ func (who *Caller) Owner() share.Owner {
 		return share.Owner{Account: who.account.AccessKey}
 	}
 	return share.At(who.session.RemoteAddrPort())
+}
+
+// Account returns the caller's access key, or "" if it needs no account.
+func (who *Caller) Account() string {
+	if who.account == nil {
+		return ""
+	}
+	return who.account.AccessKey
 }
 
 // host returns the born host of the caller's messages.

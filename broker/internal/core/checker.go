@@ -48,19 +48,23 @@ const (
 	stuckTime = 10 * time.Second
 )
 
-// PropertySender holds the client id of a prepared message's producer. It is set for gRPC clients, whose producer group is the
-// topic, so that the other members may be other applications.
-const PropertySender = "_SYS_SENDER"
+// These properties name the producer of a prepared message: its client id, and its account if it needs one. They are set for gRPC
+// clients, whose producer group is the topic, so that the other members may be other applications.
+const (
+	PropertySender        = "_SYS_SENDER"
+	PropertySenderAccount = "_SYS_SENDER_ACCOUNT"
+)
 
 // Check sends the check to one producer of the group: the sender if possible, or else the others in turn. The check contains
 // the message, so the access key of the producer's heartbeat needs the right to send to the topic.
 func (k *checker) Check(ctx context.Context, r rocketstore.CheckRequest) error {
 	topic := origin.Topic(string(r.Record.Topic), message.Properties(r.Record.Properties))
-	sender := string(message.Lookup(r.Record.Properties, PropertySender))
-	producers := k.clients.NextProducers(r.Group, sender, maxAsked, func(m clients.Member) bool {
-		a, _ := k.accountOf(m.Session, m.AccessKey)
-		return senderTo(topic).check(a) == nil
-	})
+	id, account := string(message.Lookup(r.Record.Properties, PropertySender)), string(message.Lookup(r.Record.Properties, PropertySenderAccount))
+	isSender := func(m clients.Member) bool {
+		ofAccount := account == "" || m.Owner.Account == account
+		return id != "" && m.ID == id && ofAccount
+	}
+	producers := k.clients.NextProducers(r.Group, maxAsked, func(m clients.Member) bool { return k.mayGet(m, senderTo(topic)) }, isSender)
 	if len(producers) == 0 {
 		return rocketstore.ErrNoProducer
 	}

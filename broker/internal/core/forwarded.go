@@ -20,17 +20,23 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// needOriginal adds a right on the original topic of a stored message. Of several readings, it needs all that name a real topic.
-func (c *state) needOriginal(n *acl.Needs, topic string, p message.Properties, right acl.Right) {
-	readings := origin.Of(make([]origin.Pair, 0, 4), topic, p)
-	exists := func(o origin.Pair) bool {
-		return !c.topics.Lacks(o.Topic) || inside.Of(c.store).Removals.DeletedAt(o.Topic) > 0
+// originsOf returns the origins of a stored message, in an empty list. Of several readings, all count that name a real topic.
+func (c *state) originsOf(list []origin.Pair, topic string, p message.Properties) []origin.Pair {
+	list = origin.Of(list, topic, p)
+	if len(list) == 1 || !slices.ContainsFunc(list, c.isReal) {
+		return list
 	}
-	all := len(readings) == 1 || !slices.ContainsFunc(readings, exists)
-	for _, o := range readings {
-		if !all && !exists(o) {
-			continue
-		}
+	return slices.DeleteFunc(list, func(o origin.Pair) bool { return !c.isReal(o) })
+}
+
+// isReal reports whether the topic of an origin exists, or has existed.
+func (c *state) isReal(o origin.Pair) bool {
+	return !c.topics.Lacks(o.Topic) || inside.Of(c.store).Removals.DeletedAt(o.Topic) > 0
+}
+
+// needOriginal adds a right on the original topic of a stored message.
+func (c *state) needOriginal(n *acl.Needs, topic string, p message.Properties, right acl.Right) {
+	for _, o := range c.originsOf(make([]origin.Pair, 0, 4), topic, p) {
 		n.Topic(o.Topic, right)
 		if group, dead := strings.CutPrefix(o.Topic, names.DeadLetterPrefix); dead {
 			c.needUnnamed(n, group, p, right)
@@ -67,7 +73,7 @@ func (c *state) checkRead(a *acl.Account, topic string, p message.Properties) er
 	if a == nil {
 		return nil
 	}
-	var n acl.Needs
+	n := acl.Needs{Traces: c.settings().TraceTopicName}
 	c.needOriginal(&n, topic, p, acl.Sub)
 	return a.Allows(&n)
 }
@@ -75,7 +81,7 @@ func (c *state) checkRead(a *acl.Account, topic string, p message.Properties) er
 // recheck returns a consumer's account, unless that has lost a right. The rules may change while a request waits.
 func (c *state) recheck(s clients.Session, accessKey, topic, group string) (*acl.Account, error) {
 	a, _ := c.accountOf(s, accessKey)
-	if err := readerOf(topic).in(group).check(a); err != nil {
+	if err := c.authorize(a, readerOf(topic).in(group)); err != nil {
 		return nil, c.deny(err)
 	}
 	return a, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/access"
+	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
@@ -26,7 +27,7 @@ func (c *Groups) Save(ctx context.Context, who *Caller, list []*config.Group) er
 	for i := range list {
 		named = append(named, list[i].Name)
 	}
-	if err := c.admit(ctx, who, managerOf(access.Group, access.Create, named...)); err != nil {
+	if err := c.admitManager(ctx, who, access.Group, access.Create, named...); err != nil {
 		return err
 	}
 	for _, g := range list {
@@ -45,7 +46,7 @@ func (c *Groups) Save(ctx context.Context, who *Caller, list []*config.Group) er
 
 // Delete removes a group, and optionally its offsets, jobs and retries.
 func (c *Groups) Delete(ctx context.Context, who *Caller, name string, offsets bool) error {
-	if err := c.admit(ctx, who, managerOf(access.Group, access.Delete, name)); err != nil {
+	if err := c.admitManager(ctx, who, access.Group, access.Delete, name); err != nil {
 		return err
 	}
 	if offsets {
@@ -82,20 +83,12 @@ func (c *Groups) forget(name string) error {
 
 // Administer carries out a verb of "storectl group". After a reset, the front passes the new offsets on to the members.
 func (c *Groups) Administer(ctx context.Context, who *Caller, r *groupadmin.Request) (rows []groupadmin.Row, members []clients.Member, err error) {
-	may := c.observerOf(Subject{Topics: []string{r.Topic}, Groups: []string{r.Group}, Cluster: r.Verb == groupadmin.List})
-	switch {
-	case !r.Writes():
-	case r.Verb == groupadmin.Delete:
-		may = managerOf(access.Group, access.Delete, r.Group)
-	case r.Verb == groupadmin.Reset || r.Verb == groupadmin.Redrive:
-		may = managerOfProgress(r.Topic, r.Group)
-	default:
-		may = managerOf(access.Group, access.Update, r.Group)
-	}
-	if err := c.admit(ctx, who, may); err != nil {
+	if err := c.admitVerb(ctx, who, r); err != nil {
 		return nil, nil, err
 	}
-	if rows, err = groupadmin.Run(ctx, c.owner, r); err != nil || len(rows) == 0 || !r.Writes() {
+	rows, err = groupadmin.Run(ctx, c.owner, r)
+	c.hideKeys(who, rows)
+	if err != nil || len(rows) == 0 || !r.Writes() {
 		return rows, nil, popRefusal(err)
 	}
 	c.audit(who, "group changed", "verb", r.Verb, "group", r.Group, "topic", r.Topic, "time", r.Time, "rate", r.Rate)
@@ -103,9 +96,32 @@ func (c *Groups) Administer(ctx context.Context, who *Caller, r *groupadmin.Requ
 	case groupadmin.Delete:
 		err = c.forget(r.Group)
 	case groupadmin.Reset:
-		members = c.recordReset(r.Group, PositionsOf(&rows[0]))
+		members = c.recordReset(r.Group, r.Topic, PositionsOf(&rows[0]))
 	}
 	return rows, members, err
+}
+
+func (c *Groups) admitVerb(ctx context.Context, who *Caller, r *groupadmin.Request) error {
+	switch {
+	case !r.Writes():
+		return c.admit(ctx, who, c.observerOf(Subject{Topics: []string{r.Topic}, Groups: []string{r.Group}, Cluster: r.Verb == groupadmin.List}))
+	case r.Verb == groupadmin.Delete:
+		return c.admitManager(ctx, who, access.Group, access.Delete, r.Group)
+	case r.Verb == groupadmin.Reset || r.Verb == groupadmin.Redrive:
+		return c.admitToProgress(ctx, who, r.Topic, r.Group)
+	}
+	return c.admitManager(ctx, who, access.Group, access.Update, r.Group)
+}
+
+// hideKeys removes the order keys of the topics that the caller may not read. The keys in a derived topic may come from any topic.
+func (c *Groups) hideKeys(who *Caller, rows []groupadmin.Row) {
+	for _, row := range rows {
+		r := readerOf(row.Topic).as(access.Sub | access.Get)
+		r.admin = origin.Derived(row.Topic)
+		if row.Backlog != nil && c.authorize(who.account, r) != nil {
+			row.BlockedKeys = nil
+		}
+	}
 }
 
 // PeekGroup calls read with a group's settings, if it has any. The front must have admitted a member of the group before.
@@ -146,7 +162,7 @@ func (c *Groups) Topics(ctx context.Context, who *Caller, name string) ([]string
 
 // MayPull reports whether a group may read a topic. Unless set is nil, it changes that first.
 func (c *Groups) MayPull(ctx context.Context, who *Caller, group, topic string, set *bool) (bool, error) {
-	if err := c.admit(ctx, who, managerOfProgress(topic, group)); err != nil {
+	if err := c.admitToProgress(ctx, who, topic, group); err != nil {
 		return false, err
 	}
 	if set != nil {

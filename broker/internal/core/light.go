@@ -60,7 +60,7 @@ func (c *Sends) checkLightQueue(s *SendRequest, name string) error {
 	if err := message.CheckLightQueue(name); err != nil {
 		return refusal.IllegalMessage.Errorf("property %s: %v", message.PropertyMultiDispatch, err)
 	}
-	if err := senderTo(name).check(s.sender); err != nil {
+	if err := c.authorize(s.sender, senderTo(name)); err != nil {
 		return c.deny(err)
 	}
 	if parent, lite := names.ParentOfLite(name); lite && parent != s.Topic {

@@ -3,6 +3,9 @@ package core
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,7 +39,7 @@ func (h *Heartbeat) needs(n *acl.Needs) {
 	for _, d := range h.Consumers {
 		n.Group(d.Group)
 		for topic := range d.Subscriptions {
-			n.Topic(topic, acl.Sub)
+			n.Topic(asReadBy(d.Group, topic), acl.Sub)
 		}
 	}
 }
@@ -69,6 +72,10 @@ func (c *Members) Join(ctx context.Context, who *Caller, h *Heartbeat) error {
 			continue
 		}
 		changed, err := c.clients.JoinConsumer(d, m)
+		if errors.Is(err, clients.ErrForeignID) {
+			refused = c.deny(fmt.Errorf("not permitted: %w", err))
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -164,18 +171,18 @@ func (c *Members) Find(ctx context.Context, who *Caller, group, client string) (
 
 func (c *Members) find(group, client string) (clients.Member, error) {
 	_, members := c.clients.Consumers(group)
-	for _, m := range members {
-		if m.ID == client {
-			return m, nil
-		}
+	members = slices.DeleteFunc(members, func(m clients.Member) bool { return m.ID != client })
+	if len(members) == 0 {
+		return clients.Member{}, refusal.Invalid.Errorf("The Consumer <%s> <%s> not online", group, client)
 	}
-	return clients.Member{}, refusal.Invalid.Errorf("The Consumer <%s> <%s> not online", group, client)
+	holder := slices.IndexFunc(members, func(m clients.Member) bool { return !m.Pops }) // a client that only pops may have any id
+	return members[max(holder, 0)], nil
 }
 
 // DirectRequest asks that one consumer handle one message now. The topic may be empty.
 type DirectRequest struct{ Group, Client, Topic, OffsetID string }
 
-// Direct returns the consumer, and the record that the front passes to it.
+// Direct returns the consumer, and the record that the front passes to it. Both the caller and the consumer must be allowed to read it.
 func (c *Members) Direct(ctx context.Context, who *Caller, d DirectRequest) (m clients.Member, record []byte, err error) {
 	r := memberOf(d.Group)
 	_, offset, invalid := message.ParseOffsetID(d.OffsetID)
@@ -188,6 +195,9 @@ func (c *Members) Direct(ctx context.Context, who *Caller, d DirectRequest) (m c
 	m, err = c.find(d.Group, d.Client)
 	if err = cmp.Or(err, invalid); err == nil {
 		record, err = c.rawOf(who, d.Topic, offset)
+	}
+	if err == nil && !c.mayGet(m, r) {
+		return m, nil, c.deny(fmt.Errorf("not permitted: the account of consumer %.80q may not read this message", m.ID))
 	}
 	return m, record, err
 }

@@ -16,7 +16,7 @@ import (
 
 // SetMode sets whether a group pulls or pops a topic. It concerns the consumers that ask the broker for their queues.
 func (c *Members) SetMode(ctx context.Context, who *Caller, topic, group string, mode config.RequestMode) error {
-	if err := c.admit(ctx, who, managerOfProgress(topic, group)); err != nil {
+	if err := c.admitToProgress(ctx, who, topic, group); err != nil {
 		return err
 	}
 	if strings.HasPrefix(topic, names.RetryPrefix) {

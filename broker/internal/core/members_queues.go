@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/broker/internal/locks"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 )
@@ -18,7 +19,7 @@ type LockRequest struct {
 
 func (l *LockRequest) needs(n *acl.Needs) {
 	for _, q := range l.Queues {
-		n.Topic(q.Topic, acl.Sub)
+		n.Topic(asReadBy(l.Group, q.Topic), acl.Sub)
 	}
 }
 
@@ -40,7 +41,7 @@ func (c *Members) Lock(ctx context.Context, who *Caller, l *LockRequest) ([]meta
 	}
 	var got []meta.BrokerQueue
 	if len(known) > 0 {
-		got = c.locks.Acquire(strings.Clone(l.Group), strings.Clone(l.Client), known, time.Now())
+		got = c.locks.Acquire(strings.Clone(l.Group), locks.Holder{Client: strings.Clone(l.Client), Account: who.Account()}, known, time.Now())
 		if err := c.confirmLocks(l.Group); err != nil {
 			return nil, refusal.Invalid.Errorf("no lock is granted or renewed: %v", err)
 		}
@@ -68,7 +69,7 @@ func (c *Members) Unlock(ctx context.Context, who *Caller, l *LockRequest) error
 	if err := c.admit(ctx, who, memberOf(l.Group).and(l.needs)); err != nil {
 		return err
 	}
-	c.locks.Release(l.Group, l.Client, l.Queues)
+	c.locks.Release(l.Group, locks.Holder{Client: l.Client, Account: who.Account()}, l.Queues)
 	if c.term != nil { // otherwise the next leader would restore the locks
 		return c.locks.Save(c.store)
 	}

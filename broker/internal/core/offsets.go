@@ -134,16 +134,22 @@ func (c *state) secureOffsets() error {
 
 // Clone copies one group's offsets to another group: in one topic, or in all if the topic is empty.
 func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string) error {
-	if err := c.admit(ctx, who, managerOfProgress(topic, from, to)); err != nil {
+	moved, r := []string{topic}, c.managerOfProgress(topic, to)
+	if topic == "" {
+		moved, r = c.store.ConsumedTopics(from), c.managerOf(access.Group, access.Update, to)
+	}
+	if err := c.admit(ctx, who, r); err != nil {
+		return err
+	}
+	if err := c.spareTopics(ctx, who, access.Update, moved...); err != nil {
 		return err
 	}
 	if err := c.checkGroup(to); err != nil {
 		return err
 	}
 	cloned := 0
-	for _, name := range c.store.ConsumedTopics(from) {
-		wanted := topic == "" || topic == name
-		if !wanted || !c.topics.Serves(name) {
+	for _, name := range moved {
+		if !c.topics.Serves(name) {
 			continue
 		}
 		offsets := c.store.GroupOffsets(name, from)

@@ -69,16 +69,16 @@ func (c *Offsets) Reset(ctx context.Context, who *Caller, r *ResetRequest) (list
 	} else {
 		c.audit(who, "offsets reset", "group", r.Group, "topic", r.Topic, "time", r.Time, "force", r.Force)
 	}
-	return list, c.recordReset(r.Group, list), nil
+	return list, c.recordReset(r.Group, r.Topic, list), nil
 }
 
-// recordReset corrects the counters of a group, and returns its members.
-func (c *state) recordReset(group string, list []Position) []clients.Member {
+// recordReset corrects the counters of a group, and returns those of its members that may read the topic.
+func (c *state) recordReset(group, topic string, list []Position) []clients.Member {
 	for _, p := range list {
 		c.traffic.SetPullOffset(p.Topic, group, p.ID, p.Offset)
 	}
 	_, members := c.clients.Consumers(group)
-	return members
+	return slices.DeleteFunc(members, func(m clients.Member) bool { return !c.mayGet(m, readerOf(topic).in(group)) })
 }
 
 // targets translates a request.

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/access"
+	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -132,6 +133,11 @@ func (c *Reads) Units(ctx context.Context, who *Caller, ask UnitsRequest) (*Unit
 	}
 	units := &Units{Min: first, Max: end}
 	for count := min(ask.Count, maxListedUnits); count > 0 && get.Offset < end; count-- {
+		if who.account != nil && origin.Derived(get.Topic) { // a unit shows the code of a tag
+			if _, err := c.originFilterFor(who.account, get.Topic, "").pass(ctx, get.QueueID, get.Offset, get.Offset+1); err != nil {
+				return nil, err
+			}
+		}
 		res, err := c.get(ctx, get)
 		if err != nil {
 			return nil, err

@@ -33,26 +33,24 @@ func memberOf(group string) rule { return anyAccount().in(group) }
 func tracerTo(topic string) rule { return rule{stated: true, topic: topic, traces: true} }
 
 // managerOf admits administrators, and the accounts whose policies allow an action on all the named things.
-func managerOf(kind access.Kind, action access.Actions, list ...string) rule {
+func (c *state) managerOf(kind access.Kind, action access.Actions, list ...string) rule {
 	return rule{stated: true, admin: len(list) == 0}.and(func(n *acl.Needs) {
 		for _, name := range list {
-			n.Manage(kind, name, action)
+			c.needToManage(n, kind, name, action)
 		}
 	})
 }
 
-// managerOfProgress is managerOf for a change of what groups get from a topic. Only administrators may name all topics, by "".
-func managerOfProgress(topic string, groups ...string) rule {
+// managerOfProgress is managerOf for a change of what a group gets from a topic. Only administrators may name all topics, by "".
+func (c *state) managerOfProgress(topic, group string) rule {
 	return rule{stated: true, admin: topic == ""}.and(func(n *acl.Needs) {
-		for _, group := range groups {
-			n.Manage(access.Group, group, access.Update)
-		}
-		n.Manage(access.Topic, topic, access.Update)
+		c.needToManage(n, access.Group, group, access.Update)
+		c.needToManage(n, access.Topic, topic, access.Update)
 	})
 }
 
 func (c *state) managerOfCluster(action access.Actions) rule {
-	return managerOf(access.Cluster, action, c.settings().Cluster)
+	return c.managerOf(access.Cluster, action, c.settings().Cluster)
 }
 
 // Subject is what a request for status asks about. Empty names are ignored.
@@ -71,6 +69,10 @@ func (c *state) observerOf(s Subject) rule {
 		}
 		for _, topic := range s.Topics {
 			n.Ask(access.Topic, topic, action)
+			for _, o := range c.pairsOf(topic) {
+				n.Spare(access.Topic, o.Topic, action)
+				n.Spare(access.Group, o.Group, action)
+			}
 		}
 		for _, group := range s.Groups {
 			n.Ask(access.Group, group, action)
@@ -105,19 +107,19 @@ func (r rule) readOnly() rule {
 	return r
 }
 
-// check returns an error if an account lacks a right. A nil account has all rights.
-func (r rule) check(a *acl.Account) error {
+// authorize returns an error if an account lacks a right. A nil account has all rights.
+func (c *state) authorize(a *acl.Account, r rule) error {
 	if !r.stated {
 		return errNoRule
 	}
 	if a == nil {
 		return nil
 	}
-	n := acl.Needs{Admin: r.admin}
+	n := acl.Needs{Admin: r.admin, Traces: c.settings().TraceTopicName}
 	if r.right != 0 {
 		topic := r.topic
 		if r.asConsumerGroup {
-			topic, _ = names.CutPopRetry(topic, r.group)
+			topic = asReadBy(r.group, topic)
 		}
 		n.Topic(topic, r.right)
 	}
@@ -133,6 +135,12 @@ func (r rule) check(a *acl.Account) error {
 	return a.For(r.actions).Allows(&n)
 }
 
+// asReadBy returns the topic whose right a group needs to read a topic. Its own retries of POP have the rights of their original.
+func asReadBy(group, topic string) string {
+	topic, _ = names.CutPopRetry(topic, group)
+	return topic
+}
+
 var (
 	errNoRule   = errors.New("not permitted: the broker has no rule for who may send this request")
 	errStranger = errors.New("not permitted: the caller is not identified")
@@ -143,7 +151,7 @@ func (c *state) admit(ctx context.Context, who *Caller, r rule) (err error) {
 	if who.session == nil {
 		return c.deny(errStranger)
 	}
-	if err := r.check(who.account); err != nil {
+	if err := c.authorize(who.account, r); err != nil {
 		return c.deny(err)
 	}
 	who.account = who.account.For(r.actions) // for the checks of single messages
@@ -162,6 +170,12 @@ func (c *state) admit(ctx context.Context, who *Caller, r rule) (err error) {
 	}
 	who.admitted = true
 	return who.Request.Err()
+}
+
+// mayGet reports whether a connected client passes a rule now, so that the broker may push something to it.
+func (c *state) mayGet(m clients.Member, r rule) bool {
+	a, _ := c.accountOf(m.Session, m.AccessKey)
+	return c.authorize(a, r) == nil
 }
 
 func (c *state) deny(why error) error {

@@ -183,6 +183,7 @@ func (c *Sends) place(s *SendRequest) (userQueue int32, err error) {
 	if t.SysFlag&int32(message.FlagMultiTags) != 0 {
 		s.SysFlag |= message.FlagMultiTags
 	}
+	c.addRequest(s)
 	userQueue, s.Properties = s.QueueID, reserved.Client.Keep(s.Properties)
 	if names.IsLight(s.Topic) {
 		if err := c.claimLight(s, s.Topic, s.Properties); err != nil {

@@ -24,7 +24,7 @@ func (c *Topics) Save(ctx context.Context, who *Caller, list []meta.TopicSpec) e
 	for i := range list {
 		named = append(named, list[i].Name)
 	}
-	if err := c.admit(ctx, who, managerOf(access.Topic, access.Create, named...)); err != nil {
+	if err := c.admitManager(ctx, who, access.Topic, access.Create, named...); err != nil {
 		return err
 	}
 	if err := c.configuring.Do(ctx, func() error { return c.saveValid(ctx, list) }); err != nil {

@@ -25,7 +25,7 @@ const deletingAttribute = "rocketstore.deleting"
 // It marks the table's entries, lets the store delete the topic, and then removes the entries. The store's record decides:
 // after a crash, the next start or leader removes either the entries or their marks.
 func (c *Topics) Delete(ctx context.Context, who *Caller, name string) error {
-	if err := c.admit(ctx, who, managerOf(access.Topic, access.Delete, name)); err != nil {
+	if err := c.admitManager(ctx, who, access.Topic, access.Delete, name); err != nil {
 		return err
 	}
 	if c.isSystemTopic(name) || name == "" {

@@ -29,7 +29,7 @@ func (c *Topics) Locate(ctx context.Context, who *Caller, r *LocateRequest) (l L
 	needs := readerOf(r.Topic)
 	if r.Group != "" {
 		needs = needs.in(r.Group)
-	} else if needs.check(who.account) != nil {
+	} else if c.authorize(who.account, needs) != nil {
 		needs = c.writerOf(r.Topic)
 	}
 	if err := c.admit(ctx, who, needs); err != nil || meta.Hidden(r.Topic) {

@@ -11,11 +11,23 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
+// Holder is a client id within an account. Account is empty if the client needs none.
+type Holder struct{ Client, Account string }
+
 // lock reserves a queue for one ordered consumer.
 type lock struct {
-	client string
-	until  time.Time
+	Holder
+	until      time.Time
+	anyAccount bool // it was saved without an account, perhaps by an older release
 }
+
+func (l lock) isOf(h Holder) bool {
+	ofAccount := l.anyAccount || l.Account == h.Account
+	return l.Client == h.Client && ofAccount
+}
+
+// accountSuffix turns the key of a saved lock into that of its account. Older releases skip such a key.
+const accountSuffix = "@account"
 
 // Table holds the queue locks by group. Locks survive a restart, because a client keeps consuming while the broker is
 // down. Each lock is saved before it is granted.
@@ -45,7 +57,8 @@ func (l *Table) Restore(now time.Time) {
 	until := now.Add(min(clientLockTime, l.timeout))
 	for key, client := range l.file.Table.All() {
 		if topic, group, id, ok := config.SplitLockKey(key); ok {
-			l.of(group)[names.Queue{Topic: topic, ID: id}] = lock{client, until}
+			account, named := l.file.Table.Get(key + accountSuffix)
+			l.of(group)[names.Queue{Topic: topic, ID: id}] = lock{Holder{client, account}, until, !named}
 		}
 	}
 }
@@ -79,7 +92,11 @@ func (l *Table) snapshot(now time.Time) *config.QueueLocks {
 				l.unsaved = true
 				continue
 			}
-			table.Table.Set(config.LockKey(q.Topic, group, q.ID), have.client)
+			key := config.LockKey(q.Topic, group, q.ID)
+			table.Table.Set(key, have.Client)
+			if have.Account != "" {
+				table.Table.Set(key+accountSuffix, have.Account)
+			}
 		}
 		if len(held) == 0 {
 			delete(l.held, group)
@@ -102,30 +119,30 @@ func (l *Table) of(group string) map[names.Queue]lock {
 
 // Acquire locks or renews queues and returns those that the client now holds. The caller saves the locks before it
 // responds.
-func (l *Table) Acquire(group, client string, queues []meta.BrokerQueue, now time.Time) (got []meta.BrokerQueue) {
+func (l *Table) Acquire(group string, client Holder, queues []meta.BrokerQueue, now time.Time) (got []meta.BrokerQueue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := l.of(group)
 	for _, q := range queues {
 		have := held[q.Queue]
 		holds := now.Before(have.until)
-		if holds && have.client != client {
+		if holds && !have.isOf(client) {
 			continue
 		}
-		l.unsaved = l.unsaved || !holds
-		held[q.Queue] = lock{client, now.Add(l.timeout)}
+		l.unsaved = l.unsaved || !holds || have.Holder != client
+		held[q.Queue] = lock{Holder: client, until: now.Add(l.timeout)}
 		got = append(got, q)
 	}
 	return got
 }
 
 // Release unlocks the given queues if the client holds them.
-func (l *Table) Release(group, client string, queues []meta.BrokerQueue) {
+func (l *Table) Release(group string, client Holder, queues []meta.BrokerQueue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := l.held[group]
 	for _, q := range queues {
-		if held[q.Queue].client == client {
+		if held[q.Queue].isOf(client) {
 			delete(held, q.Queue)
 			l.unsaved = true
 		}

@@ -21,7 +21,7 @@ func usualMessage() *pb.Message {
 }
 
 func BenchmarkOutgoing(b *testing.B) {
-	r := storedForm(usualMessage(), "", 0)
+	r := storedForm(usualMessage(), "", "", 0)
 	m, out := &message.Received{Message: message.Message{Body: r.Body, Properties: r.Properties}}, new(outgoing)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -86,6 +87,7 @@ func (o *outgoing) addProperty(item string) {
 	case propertyTrace:
 		o.trace, p.TraceContext = value, &o.trace
 	case message.PropertyPriority: // see fill
+	case core.PropertySenderAccount:
 	case message.PropertyLiteTopic:
 		p.LiteTopic = new(value)
 	case propertyBornHost:

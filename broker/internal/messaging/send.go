@@ -73,7 +73,7 @@ func (s *Service) readSends(x *call, messages []*pb.Message) ([]core.SendRequest
 		if err := s.checkMessage(m, now); err != nil {
 			return nil, err
 		}
-		sends[i] = storedForm(m, x.clientID, now)
+		sends[i] = storedForm(m, x.clientID, x.who.Account(), now)
 		if list := m.UserProperties[message.PropertyMultiDispatch]; list != "" && s.core.Settings().Light.Sends { // otherwise it is only a header
 			sends[i].Properties += message.Properties(appendText(nil, message.PropertyMultiDispatch, list))
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 )
 
@@ -74,15 +73,9 @@ func (s *Service) applyConsumer(ctx context.Context, settings *pb.Settings) (*cl
 	apply := func(g *config.Group) {
 		sub.Fifo, settings.BackoffPolicy = new(g.ConsumeMessageOrderly), retryPolicyOf(g)
 	}
-	x := &call{code: remoting.GetSubscriptionGroup, group: group}
-	return c, s.serve(ctx, x, func() error {
-		err := s.core.Groups.Read(ctx, &x.who, group, apply)
-		if refusal.KindOf(err) == refusal.NoGroup { // as with the proxy, the client starts and its receives are refused
-			apply(config.NewGroup(group))
-			return nil
-		}
-		return err
-	})
+	apply(config.NewGroup(group)) // as with the proxy, the client of an unknown group starts, and its receives are refused
+	s.core.PeekGroup(group, apply)
+	return c, result
 }
 
 // renewSettings returns a consumer's settings with its group's present retry policy, or nil if it has that already.

@@ -30,7 +30,7 @@ const (
 )
 
 // storedForm translates a checked message. As in the proxy, its fields decide on its type, and the topic is the producer group.
-func storedForm(m *pb.Message, clientID string, now int64) core.SendRequest {
+func storedForm(m *pb.Message, clientID, account string, now int64) core.SendRequest {
 	p, topic := m.SystemProperties, m.Topic.GetName()
 	r := core.SendRequest{Topic: topic, Group: topic, Born: now, Body: m.Body, MaxRetries: -1, Type: typeNormal, ShardingKey: p.GetMessageGroup()}
 	b := make([]byte, 0, 512)
@@ -54,6 +54,7 @@ func storedForm(m *pb.Message, clientID string, now int64) core.SendRequest {
 		r.Type, r.SysFlag = typeTransaction, message.FlagPrepared
 		b = appendText(b, message.PropertyTransactionPrepared, "true")
 		b = appendText(b, core.PropertySender, clientID) // HTTP/2 allows no separator in a header
+		b = appendText(b, core.PropertySenderAccount, account)
 		if seconds := p.OrphanedTransactionRecoveryDuration.GetSeconds(); seconds > 0 {
 			b = appendNumber(b, message.PropertyCheckImmunityTime, seconds)
 		}

@@ -204,6 +204,14 @@ func Match(list []Policy, kind Kind, name string, actions Actions, peer netip.Ad
 	return best
 }
 
+// DeniesAny reports whether a policy denies a client one of the actions on anything of a kind.
+func DeniesAny(list []Policy, kind Kind, actions Actions, peer netip.Addr) bool {
+	return slices.ContainsFunc(list, func(p Policy) bool {
+		ofKind := p.Resource.Kind == kind || p.Resource.Kind == AnyKind
+		return p.Deny && ofKind && p.Actions&actions != 0 && p.concerns(peer)
+	})
+}
+
 // concerns reports whether a policy holds for a client. One with an unknown address gets all denials, and no limited permission.
 func (p *Policy) concerns(peer netip.Addr) bool {
 	if len(p.Sources) == 0 || !peer.IsValid() {

@@ -71,8 +71,8 @@ var Table = []Row{
 		message.PropertyDelay, message.PropertyStartDeliverTime, message.PropertyTimerDelaySeconds, message.PropertyTimerDelayMillis,
 		message.PropertyTimerDeliverMillis, "TIMER_DELAY_LEVEL", "TIMER_DEL_UNIQKEY", message.PropertyOrderKey, "__BORNHOST", "BORN_TIMESTAMP",
 		"TRACE_CONTEXT", message.PropertyTransactionPrepared, message.PropertyProducerGroup, message.PropertyCheckImmunityTime,
-		message.PropertyTransactionID, "_SYS_SENDER", "_SYS_COMPRESSION", message.PropertyMessageType, message.PropertyCorrelationID,
-		message.PropertyReplyToClient, message.PropertyReplyTTL, message.PropertyPriority),
+		message.PropertyTransactionID, "_SYS_SENDER", "_SYS_SENDER_ACCOUNT", "_SYS_COMPRESSION", message.PropertyMessageType,
+		message.PropertyCorrelationID, message.PropertyReplyToClient, message.PropertyReplyTTL, message.PropertyPriority),
 	// These tell that a forwarded message has served its delay.
 	rowsOf(Property, Client, "TIMER_OUT_MS", "TIMER_ENQUEUE_MS", "TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES", "TIMER_SERVED"),
 	// The broker writes over these where RocketMQ does, and decides nothing by them.
