@@ -53,9 +53,11 @@ type Ledger struct {
 	used atomic.Int64 // written under mu
 
 	mu        sync.Mutex
-	owners    map[Owner]holding
-	reserved  int64 // the part of used that is in reserves
-	addresses int64 // the part of reserved that addresses hold
+	first     Owner // it stays out of the map, which is most of the cost in BenchmarkTakeAndGive
+	ofFirst   holding
+	owners    map[Owner]holding // the others
+	reserved  int64             // the part of used that is in reserves
+	addresses int64             // the part of reserved that addresses hold
 }
 
 type holding struct{ all, reserved int64 }
@@ -67,7 +69,7 @@ func (l *Ledger) Used() int64 { return l.used.Load() }
 func (l *Ledger) Reserved(o Owner) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.owners[o].reserved
+	return l.holdingOf(o).reserved
 }
 
 // Take adds n to what an owner holds, and reports whether there was room. For a negative n it gives back, and always succeeds.
@@ -78,7 +80,7 @@ func (l *Ledger) Take(o Owner, n, limit int64, r Reserve) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h, room := l.owners[o], max(limit-(l.used.Load()-l.reserved), 0)
+	h, room := l.holdingOf(o), max(limit-(l.used.Load()-l.reserved), 0)
 	above := max(n-room, 0)
 	if h.all+n > limit || above > max(l.leftOf(r, o, h), 0) {
 		return false
@@ -106,7 +108,7 @@ func (l *Ledger) Give(o Owner, n int64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h := l.owners[o]
+	h := l.holdingOf(o)
 	l.add(o, h, -n, -min(n, h.reserved))
 }
 
@@ -118,7 +120,15 @@ func (l *Ledger) Restore(o Owner, n int64, inReserve bool) {
 	if inReserve {
 		reserved = n
 	}
-	l.add(o, l.owners[o], n, reserved)
+	l.add(o, l.holdingOf(o), n, reserved)
+}
+
+// holdingOf returns what an owner holds. The caller holds mu.
+func (l *Ledger) holdingOf(o Owner) holding {
+	if o == l.first {
+		return l.ofFirst
+	}
+	return l.owners[o]
 }
 
 // add changes an owner's holding h. The caller holds mu.
@@ -128,12 +138,18 @@ func (l *Ledger) add(o Owner, h holding, n, reserved int64) {
 	if o.Account == "" {
 		l.addresses += reserved
 	}
-	if h.all+n == 0 {
+	if h.all == 0 && l.ofFirst.all == 0 {
+		l.first = o
+	}
+	h = holding{h.all + n, h.reserved + reserved}
+	switch {
+	case o == l.first:
+		l.ofFirst = h
+	case h.all == 0:
 		delete(l.owners, o)
-		return
+	case l.owners == nil:
+		l.owners = map[Owner]holding{o: h}
+	default:
+		l.owners[o] = h
 	}
-	if l.owners == nil {
-		l.owners = map[Owner]holding{}
-	}
-	l.owners[o] = holding{h.all + n, h.reserved + reserved}
 }
