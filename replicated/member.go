@@ -50,8 +50,9 @@ type Member struct {
 
 	applying sync.Mutex // held by fsm, and by replaceLost, which acts for it
 
-	health      health
-	peerRepairs peerRepairs
+	health        health
+	peerRepairs   peerRepairs
+	confirmations confirmations
 
 	warned sync.Map // texts that warnOnce has logged
 

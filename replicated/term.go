@@ -47,15 +47,6 @@ func (t *Term) Number() uint64 { return t.number }
 // Store returns the store. Its changes return once a majority has them, whatever their context does meanwhile.
 func (t *Term) Store() *rocketstore.Store { return t.machine.Store() }
 
-// Verify asks a majority whether this member still leads. It returns nil or [ErrNotLeader].
-func (t *Term) Verify() error {
-	verify := func() error { return t.raft.VerifyLeader().Error() }
-	if t.member.term.Load() != t || t.await(verify) != nil || !t.member.leads(t.number) {
-		return ErrNotLeader
-	}
-	return nil
-}
-
 // LoadTable fills an empty table with what a leader last passed to [rocketstore.Store.SaveTable].
 func (t *Term) LoadTable(table config.Table) error { return replicator{t.member}.LoadTable(table) }
 

@@ -117,7 +117,11 @@ func partsOf(req *raft.AppendEntriesRequest) iter.Seq[*raft.AppendEntriesRequest
 func (t transport) appendPart(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	m := t.member
 	for {
+		round := m.confirmations.round.Load()
 		err := t.NetworkTransport.AppendEntries(id, target, req, resp)
+		if err == nil && resp.Success {
+			m.confirmations.record(id, round)
+		}
 		heartbeat := req.PrevLogEntry == 0
 		if err == nil || heartbeat {
 			return err
