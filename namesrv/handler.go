@@ -129,6 +129,7 @@ func (s *Server) readReport(c *remoting.Conn, req *remoting.Command) (*report, e
 	r := &report{identity: readIdentity(f), haAddr: strings.Clone(f.Text("haServerAddr")), conn: c, zone: strings.Clone(req.Fields.Get("__ZONE_NAME"))}
 	checksum := f.OptInt32("bodyCrc32", 0)
 	r.onlyNew = f.OptBool(route.FieldOnlyNew)
+	r.deletesMissing = s.current().DeleteMissingTopics
 	r.timeout = millis(f.OptInt64("heartbeatTimeoutMillis", 0))
 	if f.OptBool("enableActingMaster") || req.Fields.Get("enableActingMaster") == "false" {
 		r.acting = new(f.OptBool("enableActingMaster"))

@@ -28,6 +28,9 @@ type Options struct {
 	// OrderMessages adds the order configuration of a topic to its route. The configuration is in the key-value namespace
 	// ORDER_TOPIC_CONFIG. Java: orderMessageEnable.
 	OrderMessages bool
+	// DeleteMissingTopics takes a broker out of the routes of the topics that its registration lacks. Otherwise they stay until the
+	// topic is deleted here, or the broker leaves. Java 5.x: deleteTopicWithBrokerRegistration.
+	DeleteMissingTopics bool
 	// ProductEnvName is only printed. Default "center". Java: productEnvName, for clusterTest, which is not supported.
 	ProductEnvName string
 	// WaitForService makes the server refuse requests for routes during WaitTime after its start, while the tables are

@@ -30,6 +30,7 @@ func supportedSettings() []properties.Setting[Options] {
 		text("bindAddress", func(o *Options) *string { return &o.BindAddress }),
 		properties.Port("listenPort", func(o *Options) *int { return &o.Port }),
 		live("orderMessageEnable", func(o *Options) *bool { return &o.OrderMessages }),
+		live("deleteTopicWithBrokerRegistration", func(o *Options) *bool { return &o.DeleteMissingTopics }),
 		live("needWaitForService", func(o *Options) *bool { return &o.WaitForService }),
 		properties.Time("waitSecondsForService", time.Second, func(o *Options) *time.Duration { return &o.WaitTime }),
 		properties.Time("scanNotActiveBrokerInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.ScanEvery }),

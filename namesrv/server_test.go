@@ -152,7 +152,7 @@ func TestPropertiesHaveTheNamesOfTheOriginal(t *testing.T) {
 		"orderMessageEnable": "false", "needWaitForService": "false", "waitSecondsForService": "45", "scanNotActiveBrokerInterval": "10000",
 		"serverChannelMaxIdleTimeSeconds": "120", "tls.server.mode": "", "tls.server.certPath": "", "tls.server.keyPath": "", "tls.server.keyPassword": "",
 		"tls.server.trustCertPath": "", "tls.server.need.client.auth": "", "brokerTimeoutMillis": "120000", "printIntervalMillis": "600000",
-		"maxConnections": "10000", "frameMaxLength": "16777216",
+		"maxConnections": "10000", "frameMaxLength": "16777216", "deleteTopicWithBrokerRegistration": "false",
 	}, effective)
 }
 

@@ -57,7 +57,13 @@ type report struct {
 	conn    *remoting.Conn
 	body    *route.Registration
 	onlyNew bool // see route.FieldOnlyNew
+
+	deletesMissing bool // see Options.DeleteMissingTopics
 }
+
+// hasAllTopics reports whether a report lists all topics of its broker. RocketMQ's brokers report a new topic alone, without
+// saying so. A whole list has more, because each broker has several topics of its own.
+func (r *report) hasAllTopics() bool { return !r.onlyNew && len(r.body.Topics) > 1 }
 
 func newTables() *tables {
 	return &tables{
@@ -100,6 +106,7 @@ func (t *tables) register(now time.Time, r *report) registered {
 	d := t.addBroker(r)
 	if r.id == route.MasterID {
 		t.updateTopics(r, before)
+		t.deleteMissing(r)
 	}
 	t.live[d.Addrs[r.id]] = &liveBroker{
 		identity: r.identity, haAddr: r.haAddr, updated: now, timeout: r.timeout, version: r.body.DataVersion, conn: r.conn,
@@ -191,6 +198,22 @@ func (t *tables) updateTopics(r *report, before *liveBroker) {
 		}
 		queues[r.name] = route.QueueData{
 			BrokerName: r.name, ReadQueueNums: c.ReadQueueNums, WriteQueueNums: c.WriteQueueNums, Perm: c.Perm, SysFlag: c.SysFlag,
+		}
+	}
+}
+
+// deleteMissing removes a master's name from the topics that its report lacks, if the settings ask for that.
+func (t *tables) deleteMissing(r *report) {
+	if !r.deletesMissing || !r.hasAllTopics() {
+		return
+	}
+	reported := make(map[string]bool, len(r.body.Topics))
+	for i := range r.body.Topics {
+		reported[r.body.Topics[i].Name] = true
+	}
+	for topic := range t.topics {
+		if !reported[topic] {
+			t.unlist(topic, r.name)
 		}
 	}
 }

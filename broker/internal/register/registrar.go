@@ -217,7 +217,7 @@ func (n *Registrar) register(ctx context.Context, s *nameServer, needed *config.
 }
 
 // publish sends all topics, so that no change is lost. After a change, our own name server gets only the new ones if it can.
-// RocketMQ's may be set to delete the topics that a registration lacks.
+// RocketMQ's may be set to delete the topics that any registration lacks.
 func (n *Registrar) publish(ctx context.Context, s *nameServer, afterChange bool) (resp *remoting.Command, err error) {
 	all, err := n.opts.Topics.Published()
 	if err != nil {
