@@ -70,7 +70,6 @@ that file.`,
 		return errors.Join(refuseURL(cmd), flags.Check(a, cmd, args))
 	}
 	root.SetFlagErrorFunc(explainNumber)
-	root.SetArgs(args)
 	root.SetOut(a.Out)
 	root.SetErr(stderr)
 	for _, g := range sections(a) {
@@ -85,6 +84,12 @@ that file.`,
 	}
 	root.AddCommand(versionVerb(a))
 	help.Install(root)
+	args, err := translateArguments(root, args)
+	if err != nil {
+		a.Trouble(err)
+		return a.Status()
+	}
+	root.SetArgs(args)
 	verb, err := root.ExecuteContextC(inside.ObeyMarker(ctx, true))
 	if err != nil && verb == root {
 		err = suggestVerb(err)
