@@ -38,3 +38,23 @@ func TestALaterRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 		require.False(t, failure.MayBeStored)
 	})
 }
+
+// The access rules refuse the heartbeat too, so the producer cannot know whose broker it is.
+func TestARefusalByTheAccessRulesIsCertain(t *testing.T) {
+	for _, remark := range []string{
+		remoting.Verify(remoting.NewRequest(remoting.SendMessage), nil).Error(),
+		`not permitted: the account of access key "app" is disabled`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			a := w.broker("a")
+			w.topic("T", 1, a)
+			a.answers(func(req *remoting.Command) *remoting.Command { return req.Refuse(remoting.SystemError, "%s", remark) })
+			var failure *producer.SendError
+			_, err := w.start(producer.Options{}).Send(t.Context(), msg("T", "x"))
+			require.ErrorAs(t, err, &failure)
+			require.ErrorContains(t, err, remark)
+			require.False(t, failure.MayBeStored)
+		})
+	}
+}

@@ -35,7 +35,8 @@ func isVague(resp *remoting.Command) bool {
 	early := []string{
 		"[REJECTREQUEST]", "[OVERLOAD]", "_CLEAN_QUEUE]", // flow control
 		"size exceeded", "exceeds maxCapacity", "BufferOverflowException", // the encoder
-		"AclException", "TopicMessageType", "request queueId", "The specified topic", "timer message", "create mapped file failed",
+		"AclException", remoting.ErrSignature.Error(), "not permitted: ", // access rules; ours also refuse the heartbeat that tells whose broker it is
+		"TopicMessageType", "request queueId", "The specified topic", "timer message", "create mapped file failed",
 	}
 	generalCode := resp.Code == remoting.SystemError || resp.Code == remoting.SystemBusy
 	return generalCode && !slices.ContainsFunc(early, func(text string) bool { return strings.Contains(resp.Remark, text) })
