@@ -27,8 +27,8 @@ type Backlog struct {
 	Missed int64
 }
 
-// Backlogs returns the backlog of each group on each topic for which it has offsets or jobs. The error is the context's or
-// [rocketstore.ErrClosed].
+// Backlogs returns the backlog of each group on each topic for which it has offsets or jobs. A deleted group has none, even
+// if its offsets stay. The error is the context's or [rocketstore.ErrClosed].
 func (b *Broker) Backlogs(ctx context.Context) ([]Backlog, error) {
 	all, err := b.core.Lags(ctx)
 	if err != nil {

@@ -165,6 +165,9 @@ type SubscriptionGroups struct {
 	Table Map[string, *Group] // by name
 	// Forbidden holds the permission bits that are denied, by group and then by topic (5.x).
 	Forbidden Map[string, *Map[string, int32]]
+	// Deleted holds the groups whose offsets have outlived them, with the time of the deletion in Unix milliseconds. A group that
+	// is in Table again does not count. RocketMQ has no such member.
+	Deleted Map[string, int64]
 }
 
 // Group is one entry of [SubscriptionGroups]. Make new ones with [NewGroup].
@@ -228,6 +231,9 @@ func (g *SubscriptionGroups) decode(v *value) error {
 	if err := g.decodeForbidden(); err != nil {
 		return fmt.Errorf("%s: %w", forbiddenTable, err)
 	}
+	if err := g.decodeDeleted(); err != nil {
+		return fmt.Errorf("%s: %w", deletedGroups, err)
+	}
 	if table == nil {
 		return nil
 	}
@@ -253,6 +259,7 @@ func (g *SubscriptionGroups) encode() value {
 	})
 	v := g.Header.encode("subscriptionGroupTable", table)
 	g.encodeForbidden(&v)
+	g.encodeDeleted(&v)
 	return v
 }
 

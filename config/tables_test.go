@@ -222,3 +222,14 @@ func TestForbiddenTopicsAreSavedAndLoaded(t *testing.T) {
 	require.Contains(t, string(config.Encode(&groups)), `"forbiddenTable":{}`)
 	require.ErrorContains(t, config.Decode([]byte(`{"forbiddenTable":{"G":1}}`), &groups), "forbiddenTable: G: not an object")
 }
+
+func TestDeletedGroupsAreInTheFileOnlyWhileThereAreAny(t *testing.T) {
+	const text = `{"rocketstoreDeleted":{"G":1700000000000},"subscriptionGroupTable":{}}`
+	var groups config.SubscriptionGroups
+	require.NoError(t, config.Decode([]byte(text), &groups))
+	require.Equal(t, 1, groups.Deleted.Len())
+	require.JSONEq(t, text, string(config.Encode(&groups)))
+	groups.Deleted.Delete("G")
+	require.JSONEq(t, `{"subscriptionGroupTable":{}}`, string(config.Encode(&groups)))
+	require.ErrorContains(t, config.Decode([]byte(`{"rocketstoreDeleted":{"G":[]}}`), &groups), "rocketstoreDeleted: G")
+}

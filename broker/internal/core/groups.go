@@ -54,6 +54,7 @@ func (c *Groups) Delete(ctx context.Context, who *Caller, name string, offsets b
 			return err
 		}
 	}
+	c.noteDeleted(context.WithoutCancel(ctx), name)
 	if err := c.forget(name); err != nil {
 		return err
 	}

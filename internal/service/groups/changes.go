@@ -89,9 +89,11 @@ func (s *Service) Delete(ctx context.Context, group string) error {
 	s.Jobs.UnlistRetries(ctx, group)
 	err := s.editTable(context.WithoutCancel(ctx), func(t *config.SubscriptionGroups) bool {
 		_, known := t.Table.Get(group)
+		_, noted := t.Deleted.Get(group)
 		t.Table.Delete(group)
 		t.Forbidden.Delete(group)
-		return known
+		t.Deleted.Delete(group)
+		return known || noted
 	})
 	if errors.Is(err, errTableKept) {
 		return nil
