@@ -24,6 +24,12 @@ func (o *Options) openRules() (rules *acl.File, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: access rules: %w", ErrOptions, err)
 	}
+	if rules != nil {
+		for _, u := range rules.Unknown() {
+			o.Logger.Warn("an unknown right counts as DENY: write DENY, PUB, SUB or PUB|SUB",
+				"aclFile", o.ACLFile, "line", u.Line, "accessKey", u.AccessKey, "field", u.Field, "found", u.Text)
+		}
+	}
 	return rules, nil
 }
 

@@ -6,14 +6,19 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"os"
 	"path"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // logOpening logs what recovery did and what the store holds that this broker does not serve. Recovery reports a
@@ -59,13 +64,14 @@ func withDir(fsys mappedfile.FS, dir string, f func(mappedfile.FS) error) error 
 
 func (b *Broker) logUnreadFiles(fsys mappedfile.FS, uploads string) error {
 	var names []string
+	isNamed := b.opts.namedEntries()
 	for _, dir := range []string{".", layout.Config} {
 		entries, err := fsys.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		for _, e := range entries {
-			if name := path.Join(dir, e.Name()); !isKnownFile(name) && name != uploads {
+			if name := path.Join(dir, e.Name()); !isKnownFile(name) && name != uploads && !isNamed(name) {
 				names = append(names, name)
 			}
 		}
@@ -74,6 +80,36 @@ func (b *Broker) logUnreadFiles(fsys mappedfile.FS, uploads string) error {
 		b.opts.Logger.Warn("the store has files that this broker does not read; they stay unchanged", "files", names)
 	}
 	return nil
+}
+
+// namedEntries returns a test of whether an entry of the store directory is, or holds, a directory of the log or a file that a
+// setting names. It compares files instead of paths, which may be relative or lead through links.
+func (o *Options) namedEntries() func(name string) bool {
+	logDirs, _ := rocketstore.FindLog(o.Dir, &o.Store) // the store is open, so it has found them
+	paths := slices.Concat(logDirs, []string{
+		filepath.Join(o.Dir, recovery.CommitLogDir), o.ConfigFile, o.ACLFile, o.TLS.CertFile, o.TLS.KeyFile, o.TLS.TrustFile,
+		o.HAProtection.SecretFile, o.HAProtection.TLSDir,
+	})
+	var used []fs.FileInfo
+	for _, named := range slices.DeleteFunc(paths, func(p string) bool { return p == "" }) {
+		resolved, _ := filepath.EvalSymlinks(named) // a missing file protects no entry
+		used = slices.Concat(used, withParents(named), withParents(cmp.Or(resolved, named)))
+	}
+	return func(name string) bool {
+		entry, err := os.Stat(filepath.Join(o.Dir, name))
+		return err == nil && slices.ContainsFunc(used, func(info fs.FileInfo) bool { return os.SameFile(info, entry) })
+	}
+}
+
+// withParents describes a file and all folders above it, as far as they exist.
+func withParents(file string) (all []fs.FileInfo) {
+	file, _ = filepath.Abs(file) // it fails only without a working directory
+	for below := ""; file != below; below, file = file, filepath.Dir(file) {
+		if info, err := os.Stat(file); err == nil {
+			all = append(all, info)
+		}
+	}
+	return all
 }
 
 // isKnownFile reports whether the broker uses an entry of the store directory or of config/. Backups count as known.

@@ -149,3 +149,27 @@ func TestAGroupGetsAllNewMessagesAfterItsOffsetWasCopiedWithoutTheLog(t *testing
 	})
 	require.Regexp(t, `WARN.*"offset past the end" file=config/consumerOffset.json.*group CG has read T/0 up to 5.*the group continues at 0`, log.String())
 }
+
+func TestTheLogDoesNotCallTheBrokersOwnFilesUnread(t *testing.T) {
+	o := small("4.9")
+	o.Store.FS, o.Dir = nil, t.TempDir()
+	t.Chdir(o.Dir)
+	o.Store.LogDirs = []string{"messages", filepath.Join(o.Dir, "disks", "second")}
+	o.ACL, o.ACLFile = true, "plain_acl.yml"
+	require.NoError(t, os.WriteFile(o.ACLFile, []byte(accessRules), 0o600))
+	require.NoError(t, os.WriteFile("notes.txt", nil, 0o600))
+	require.Contains(t, openingLog(t, o), "files=[notes.txt]")
+	o.Store.LogDirs = nil // the store remembers them
+	require.Contains(t, openingLog(t, o), "files=[notes.txt]")
+}
+
+func TestABrokerStartsWithAnUnknownRightAndWarns(t *testing.T) {
+	o, file := guarded(t)
+	require.NoError(t, os.WriteFile(file, []byte("accounts:\n- accessKey: a\n  secretKey: b\n  admin: true\n  defaultTopicPerm: ALLOW\n"), 0o600))
+	require.Regexp(t, `WARN.*unknown right counts as DENY.* line=5 accessKey=a field=defaultTopicPerm found=ALLOW`, openingLog(t, o))
+	inWorld(t, o, func(_ *testing.T, w *world) {
+		req := sendOf("T", "x")
+		(&remoting.Credentials{AccessKey: "a", SecretKey: "b"}).Sign(req)
+		w.peer().expect(remoting.Success, req)
+	})
+}

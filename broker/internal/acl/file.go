@@ -61,10 +61,37 @@ func (f *File) parseFile() (r *Rules, text []byte, err error) {
 	if text, err = safefile.ReadFile(f.path, maxFile); err != nil {
 		return nil, nil, err
 	}
-	if r, err = Parse(string(text)); err != nil {
+	r, err = Parse(string(text))
+	if err == nil && f.current != nil {
+		err = refuseNewUnknown(f.current, r)
+	}
+	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", f.path, err)
 	}
 	return r, text, nil
+}
+
+// refuseNewUnknown keeps a typing error from locking out running clients. The unknown rights that are in force may stay,
+// or the file that the broker has started with could not be changed.
+func refuseNewUnknown(inForce, next *Rules) error {
+	old := map[UnknownRight]bool{}
+	for _, u := range inForce.Unknown {
+		u.Line = 0
+		old[u] = true
+	}
+	for _, u := range next.Unknown {
+		if !old[UnknownRight{AccessKey: u.AccessKey, Field: u.Field, Text: u.Text}] {
+			return fmt.Errorf("line %d: %s: %w", u.Line, u.Field, unknownRightsError{u.Text})
+		}
+	}
+	return nil
+}
+
+// Unknown returns the unknown rights of the rules in force.
+func (f *File) Unknown() []UnknownRight {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.current.Unknown
 }
 
 // Rules returns the current rules. If the file cannot be read, it returns the previous rules and the error.

@@ -111,7 +111,7 @@ func yamlFields(n *yaml.Node, seen map[*yaml.Node]bool) (fields []yamlField) {
 }
 
 // Parse reads plain_acl.yml. It refuses unknown fields, because a misspelled one could drop a DENY. An error names
-// the line.
+// the line. Unknown rights are no error, because RocketMQ starts with them: the caller must report them.
 func Parse(text string) (*Rules, error) {
 	const allowed = "allowed: globalWhiteRemoteAddresses, accounts, dataVersion"
 	root, err := parseYAML(text)
@@ -133,7 +133,7 @@ func Parse(text string) (*Rules, error) {
 				return nil, errorAt(f.key, "%s: %v", name, err)
 			}
 		case name == "accounts":
-			if r.Accounts, err = readAccounts(f.value); err != nil {
+			if r.Accounts, r.Unknown, err = readAccounts(f.value); err != nil {
 				return nil, err
 			}
 		case name == "dataVersion", hasAnchor(f.value): // RocketMQ's change counter, or a template for accounts
@@ -144,37 +144,52 @@ func Parse(text string) (*Rules, error) {
 	return r, nil
 }
 
-func readAccounts(list *yaml.Node) (map[string]*Account, error) {
-	accounts := map[string]*Account{}
+func readAccounts(list *yaml.Node) (accounts map[string]*Account, unknown []UnknownRight, _ error) {
+	accounts = map[string]*Account{}
 	for _, item := range yamlItems(list) {
 		if list.Kind != yaml.SequenceNode || item.Kind != yaml.MappingNode {
-			return nil, errorAt(item, `an account is expected: start it with "- accessKey:"`)
+			return nil, nil, errorAt(item, `an account is expected: start it with "- accessKey:"`)
 		}
-		a := &Account{}
-		for _, f := range yamlFields(item, map[*yaml.Node]bool{}) {
-			if f.key.Value == "policies" {
-				if err := a.readPolicies(f.value); err != nil {
-					return nil, err
-				}
-				continue
-			}
-			values, err := yamlTexts(f.value)
-			if err == nil {
-				err = a.Set(f.key.Value, values)
-			}
-			if err != nil {
-				return nil, errorAt(f.key, "%s: %v", fieldName.FindString(f.key.Value), err)
-			}
-		}
-		if a.AccessKey == "" || a.SecretKey == "" {
-			return nil, errorAt(item, "an account needs accessKey and secretKey")
+		a, found, err := readAccount(item)
+		if err != nil {
+			return nil, nil, err
 		}
 		if accounts[a.AccessKey] != nil {
-			return nil, errorAt(item, "access key %q has two accounts", a.AccessKey)
+			return nil, nil, errorAt(item, "access key %q has two accounts", a.AccessKey)
 		}
-		accounts[a.AccessKey] = a
+		accounts[a.AccessKey], unknown = a, append(unknown, found...)
 	}
-	return accounts, nil
+	return accounts, unknown, nil
+}
+
+func readAccount(item *yaml.Node) (a *Account, unknown []UnknownRight, _ error) {
+	a = &Account{}
+	for _, f := range yamlFields(item, map[*yaml.Node]bool{}) {
+		if f.key.Value == "policies" {
+			if err := a.readPolicies(f.value); err != nil {
+				return nil, nil, err
+			}
+			continue
+		}
+		values, err := yamlTexts(f.value)
+		if err == nil {
+			err = a.Set(f.key.Value, values)
+		}
+		texts, onlyUnknown := errors.AsType[unknownRightsError](err)
+		if err != nil && !onlyUnknown {
+			return nil, nil, errorAt(f.key, "%s: %v", fieldName.FindString(f.key.Value), err)
+		}
+		for _, text := range texts {
+			unknown = append(unknown, UnknownRight{Line: f.key.Line, Field: f.key.Value, Text: text})
+		}
+	}
+	if a.AccessKey == "" || a.SecretKey == "" {
+		return nil, nil, errorAt(item, "an account needs accessKey and secretKey")
+	}
+	for i := range unknown {
+		unknown[i].AccessKey = a.AccessKey
+	}
+	return a, unknown, nil
 }
 
 func (a *Account) readPolicies(list *yaml.Node) error {
@@ -250,16 +265,29 @@ func (a *Account) Set(field string, values []string) (err error) {
 	return err
 }
 
-func parseRights(list []string) (table map[string]Right, err error) {
-	table = map[string]Right{}
+// unknownRightsError lists texts that name no right. The result beside it is complete, and has DENY for each of them.
+type unknownRightsError []string
+
+func (e unknownRightsError) Error() string {
+	return fmt.Sprintf("%q: want DENY, PUB, SUB or PUB|SUB", e[0])
+}
+
+func parseRights(list []string) (map[string]Right, error) {
+	table := map[string]Right{}
+	var unknown unknownRightsError
 	for _, text := range list {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok {
 			return nil, fmt.Errorf("%q: want NAME=DENY, PUB, SUB or PUB|SUB", text)
 		}
-		if table[strings.TrimSpace(name)], err = parseRight(value); err != nil {
-			return nil, err
+		right, err := parseRight(value)
+		if err != nil {
+			unknown = append(unknown, text)
 		}
+		table[strings.TrimSpace(name)] = right
+	}
+	if unknown != nil {
+		return table, unknown
 	}
 	return table, nil
 }
@@ -275,5 +303,5 @@ func parseRight(text string) (Right, error) {
 	case "PUB|SUB", "SUB|PUB":
 		return Pub | Sub, nil
 	}
-	return 0, fmt.Errorf("%q: want DENY, PUB, SUB or PUB|SUB", text)
+	return 0, unknownRightsError{text}
 }

@@ -39,7 +39,6 @@ func TestAccessRulesAreRead(t *testing.T) {
 		"accounts:\n  accessKey: a\n":   "line 2: an account is expected",
 		"accounts:\n\t- accessKey: a":   "line 2: found character that cannot start any token (indent with spaces",
 		"accounts:\n- accessKey: a\n  secretKey: b\n  admin: perhaps":               `line 4: admin: `,
-		"accounts:\n- accessKey: a\n  secretKey: b\n  defaultTopicPerm: ALL":        `line 4: defaultTopicPerm: "ALL": want DENY, PUB, SUB or PUB|SUB`,
 		"accounts:\n- accessKey: a\n  secretKey: b\n  topicPerms:\n  - T":           `"T": want NAME=DENY`,
 		"accounts:\n- accessKey: a\n  secretKey: b\n  color: red":                   "line 4: color: unknown account field",
 		"accounts:\n- accessKey: a\n  secretKey: b\n- accessKey: a\n  secretKey: c": `line 4: access key "a" has two accounts`,

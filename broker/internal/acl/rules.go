@@ -60,6 +60,13 @@ func (a *Account) For(actions Right) *Account {
 type Rules struct {
 	white    addresses
 	Accounts map[string]*Account
+	Unknown  []UnknownRight
+}
+
+// UnknownRight is a word in the file that is not a right. As in RocketMQ, it counts as DENY.
+type UnknownRight struct {
+	Line                   int
+	AccessKey, Field, Text string
 }
 
 // Find returns the account of an access key, or nil. Free reports that the peer's address needs no account.
@@ -80,7 +87,7 @@ func (r *Rules) SeenBy(viewer *Account) *Rules {
 	if viewer == nil || viewer.Admin {
 		return r
 	}
-	seen := &Rules{r.white, map[string]*Account{}}
+	seen := &Rules{white: r.white, Accounts: map[string]*Account{}}
 	for key, a := range r.Accounts {
 		seen.Accounts[key] = new(*a)
 		seen.Accounts[key].SecretKey = ""
