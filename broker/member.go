@@ -18,8 +18,8 @@ import (
 )
 
 // Member is one of three or five brokers that share a name and a replicated store. While it leads, it runs a [Broker].
-// Otherwise it is registered as a slave, answers status requests and reads, passes oneway sends to the leader,
-// and refuses other changes.
+// Otherwise it is registered as a slave, answers status requests and reads, passes oneway sends and some changes of
+// administrators to the leader, and refuses other changes.
 type Member struct {
 	opts        Options // set by StartMember
 	brokerGroup *replicated.Member

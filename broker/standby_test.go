@@ -116,8 +116,8 @@ func refusedByFollowers() map[int32]int32 {
 		remoting.SystemError:       {17, 18, 200, 207, 215, 225},
 		remoting.SlaveNotAvailable: {37, 370},
 		remoting.ServiceNotAvailable: {
-			10, 15, 25, 41, 42, 50, 51, 53, 222, 306, 308, 309, 310, 314, 316, 320, 323, 324, 325, 329, 353, 400, 401,
-			3001, 3002, 3003, 3006, 3007, 3008, 29001, 29002, 200050, 200051, 200053, 200151,
+			10, 15, 25, 41, 42, 222, 306, 308, 309, 310, 314, 316, 320, 323, 324, 325, 329, 353, 400, 401,
+			29001, 29002, 200050, 200051, 200053, 200151,
 		},
 	} {
 		for _, code := range codes {
@@ -173,9 +173,12 @@ func TestAFollowerOnItsClientPort(t *testing.T) {
 	})
 	t.Run("refuses every change", func(t *testing.T) {
 		ask(t, pulling{topic: "T", group: "New", flags: 5, commit: 1}.request(), remoting.ServiceNotAvailable)
-		got := map[int32]int32{}
+		got, patient := map[int32]int32{}, newClient(t)
 		for _, code := range remote.Codes() {
 			client := newClient(t)
+			if slices.Contains([]int32{25, 215, 306, 316, 329}, code) { // these wait for a leader, once for each connection
+				client = patient
+			}
 			if code == remoting.SendSpreadBatch { // the answer to a heartbeat announces it
 				beat := remoting.NewRequest(remoting.Heartbeat)
 				beat.Body = heartbeat("one", "New", "CLUSTERING", 1, "T", "*")

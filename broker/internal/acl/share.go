@@ -17,11 +17,28 @@ func (f *File) Content() (text []byte, fingerprint string) {
 	defer f.mu.Unlock()
 	_ = f.reload() // the next request logs a failure
 	if f.fingerprint == "" {
-		plain, _ := json.Marshal(f.current.Plain()) // plain data cannot fail
-		sum := sha256.Sum256(plain)
+		sum := f.current.sum()
 		f.fingerprint = hex.EncodeToString(sum[:2])
 	}
 	return f.text, f.fingerprint
+}
+
+// Digest returns a value that changes with an account, which need not exist, and with the addresses that need no account.
+func (f *File) Digest(accessKey string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_ = f.reload() // the next request logs a failure
+	part := Rules{white: f.current.white, Accounts: map[string]*Account{}}
+	if a := f.current.Accounts[accessKey]; a != nil {
+		part.Accounts[accessKey] = a
+	}
+	sum := part.sum()
+	return hex.EncodeToString(sum[:])
+}
+
+func (r *Rules) sum() [sha256.Size]byte {
+	plain, _ := json.Marshal(r.Plain()) // plain data cannot fail
+	return sha256.Sum256(plain)
 }
 
 // Adopt puts the rules of another broker into force. [File.Save] writes them.

@@ -2,12 +2,9 @@ package core
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 )
@@ -76,49 +73,4 @@ func (c *Admin) Expire(ctx context.Context, who *Caller) error {
 	}
 	c.audit(who, "queues cleaned", "files", len(gone.Files), "queues", len(gone.Queues))
 	return nil
-}
-
-// Rules returns the access rules, with their secret keys for an administrator. They must not be changed.
-func (c *Admin) Rules(ctx context.Context, who *Caller) (*acl.Rules, acl.Version, error) {
-	if err := c.admit(ctx, who, c.managerOfCluster(access.Get).readOnly()); err != nil {
-		return nil, acl.Version{}, err
-	}
-	if c.acl == nil {
-		return nil, acl.Version{}, errNoACL
-	}
-	return c.currentRules().SeenBy(who.account), c.acl.Version(), nil
-}
-
-var errNoACL = errors.New("access control is off: start the broker with aclEnable=true and aclFile")
-
-// RulesEdit is a change of the access rules.
-type RulesEdit struct {
-	File   string // the file that the caller means; may be empty
-	Entry  string // what changes, for the log
-	Change func(*acl.Rules) error
-}
-
-// EditRules saves a change of the access rules and puts it into force. The warning says if members of a group lack it.
-func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warning string, err error) {
-	if err := c.admit(ctx, who, c.managerOfCluster(access.Update)); err != nil {
-		return "", err
-	}
-	if c.acl == nil {
-		return "", errNoACL
-	}
-	if path := c.acl.Version().Path; e.File != "" && e.File != path {
-		return "", fmt.Errorf("this broker has only one file of access rules: %s", path)
-	}
-	edit := func() error {
-		if err := c.acl.Edit(func(r *acl.Rules) error { return r.ChangeAs(who.account, e.Change) }); err != nil {
-			return err
-		}
-		c.owner.Throttle.Announce()
-		c.audit(who, "access rules changed", "entry", e.Entry)
-		return nil
-	}
-	if c.peers == nil {
-		return "", edit()
-	}
-	return c.peers.ChangeRules(context.WithoutCancel(ctx), c.term, edit)
 }

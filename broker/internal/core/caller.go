@@ -24,6 +24,7 @@ type Caller struct {
 	account   *acl.Account // nil if nothing limits the caller
 	admitted  bool
 	after     func(code int32)
+	edit      *rulesRequest // set by IdentifyEditor in a group
 }
 
 // Request is what only a front knows of a request.

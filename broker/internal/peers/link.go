@@ -3,7 +3,7 @@
 //
 // Each change of the rules gets a higher version, and succeeds once a majority has saved it. Members compare their versions
 // every second, and take the newest rules. A new leader does so with a majority before it serves. Rules hold secrets, so they
-// travel only between protected members.
+// travel only between protected members. Without protection, each member changes its own rules.
 //
 // A change of settings goes once to each running member, which treats it as its own.
 package peers
@@ -46,6 +46,7 @@ type Link struct {
 
 	mu             sync.Mutex // held while the rules change
 	version, saved version    // of the rules in force, and of those in the file
+	receipts       []receipt  // replaced, never changed
 }
 
 // New returns the link of a member that has yet to start.
@@ -58,9 +59,10 @@ func New(o Options) *Link {
 
 // letter is a request or an answer.
 type letter struct {
-	Version version `json:"version"`
-	Rules   []byte  `json:"rules,omitempty"`  // only if the other side has an older version
-	Change  string  `json:"change,omitempty"` // properties from the leader; such a request has nothing else
+	Version  version   `json:"version"`
+	Rules    []byte    `json:"rules,omitempty"`    // only if the other side has an older version
+	Receipts []receipt `json:"receipts,omitempty"` // only with Rules
+	Change   string    `json:"change,omitempty"`   // properties from the leader; such a request has nothing else
 
 	// Only in an answer.
 	Fingerprint string            `json:"fingerprint,omitempty"` // of the rules; empty without access control

@@ -74,7 +74,7 @@ func (g *trio) start(i int, dir string) {
 
 func (g *trio) add(leader int, key string) (string, error) {
 	l := g.links[leader]
-	return l.ChangeRules(g.Context(), g, func() error {
+	return l.ChangeRules(g.Context(), g, Edit{}, func() error {
 		return l.opts.Rules.Edit(func(r *acl.Rules) error {
 			r.Accounts[key] = &acl.Account{AccessKey: key, SecretKey: "12345678"}
 			return nil

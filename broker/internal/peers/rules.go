@@ -68,14 +68,14 @@ func (l *Link) trade(in *letter, protected bool) (out letter, err error) {
 	shares := protected && in.Version.Group == l.version.Group
 	if shares && in.Rules != nil && in.Version.after(l.version) {
 		if err = l.opts.Rules.Adopt(in.Rules); err == nil {
-			l.version = in.Version
+			l.version, l.receipts = in.Version, in.Receipts
 			l.opts.Logger.Info("access rules taken from another member", "change", l.version.Count)
 		}
 	}
 	text, fingerprint := l.opts.Rules.Content()
 	out.Version, out.Fingerprint = l.version, fingerprint
 	if shares && l.version.after(in.Version) {
-		out.Rules = text
+		out.Rules, out.Receipts = text, l.receipts
 	}
 	return out, cmp.Or(err, l.save()) // a failed Adopt has left the version unchanged
 }
@@ -85,8 +85,8 @@ func (l *Link) own() (letter, error) { return l.trade(new(letter), false) }
 
 // exchange leaves the newer rules on both sides, and returns the other member's last answer.
 func (l *Link) exchange(ctx context.Context, addr string) (letter, error) {
-	protected := l.opts.Status().Protection == replicated.ProtectionOn // then it opens no other connections
-	own, _ := l.own()                                                  // compare reports the failures of this member
+	protected := l.SharesRules() // then it opens no other connections
+	own, _ := l.own()            // compare reports the failures of this member
 	theirs, err := l.ask(ctx, addr, &letter{Version: own.Version})
 	if err != nil {
 		return theirs, err
@@ -140,22 +140,30 @@ type Term interface {
 	Verify() error
 }
 
-// ChangeRules lets edit change the leader's rules, and passes them on. The warning says if members lack them.
-func (l *Link) ChangeRules(ctx context.Context, t Term, edit func() error) (warning string, err error) {
+// SharesRules reports whether the group is protected, so that its members pass rules on.
+func (l *Link) SharesRules() bool { return l.opts.Status().Protection == replicated.ProtectionOn }
+
+// ChangeOwnRules lets edit change the rules of a member that does not share them. The warning says so.
+func (l *Link) ChangeOwnRules(edit func() error) (warning string, err error) {
+	if err := edit(); err != nil || len(l.opts.Status().Peers) < 2 {
+		return "", err
+	}
+	return l.warn("the change stays local to this member, because the group's port is not protected: " +
+		"send it to all members, as mqadmin does with -c, or set haSecretFile or haTLSDir"), nil
+}
+
+// ChangeRules lets edit change the leader's rules, and passes them on with a receipt for e. The warning says if members lack them.
+func (l *Link) ChangeRules(ctx context.Context, t Term, e Edit, edit func() error) (warning string, err error) {
 	l.editing.Lock()
 	defer l.editing.Unlock()
 	s := l.opts.Status()
 	if s.Protection != replicated.ProtectionOn {
-		if err := edit(); err != nil || len(s.Peers) < 2 {
-			return "", err
-		}
-		return l.warn("the change stays local to this member, because the group's port is not protected: " +
-			"edit the files of the others too, or set haSecretFile or haTLSDir"), nil
+		return l.ChangeOwnRules(edit)
 	}
 	if err := t.Verify(); err != nil {
 		return "", err
 	}
-	v, err := l.advance(t.Number(), edit)
+	v, err := l.advance(t.Number(), e, edit)
 	if err != nil {
 		return "", err
 	}
@@ -172,7 +180,7 @@ func (l *Link) ChangeRules(ctx context.Context, t Term, edit func() error) (warn
 }
 
 // advance runs an edit, and gives the rules their next version.
-func (l *Link) advance(term uint64, edit func() error) (version, error) {
+func (l *Link) advance(term uint64, e Edit, edit func() error) (version, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.loadVersion()
@@ -182,6 +190,7 @@ func (l *Link) advance(term uint64, edit func() error) (version, error) {
 	if err := edit(); err != nil {
 		return version{}, err
 	}
+	l.addReceipt(e)
 	l.version.Term, l.version.Count = term, l.version.Count+1
 	return l.version, l.save()
 }

@@ -3,7 +3,10 @@ package remote
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
@@ -12,6 +15,19 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/fastjson"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
 )
+
+// digestOf returns a value that is the same for the copies of a request that a tool sends to several brokers.
+func digestOf(req *remoting.Command) string {
+	fields := slices.Clone(req.Fields)
+	slices.SortStableFunc(fields, func(a, b remoting.Field) int { return strings.Compare(a.Name, b.Name) })
+	h := sha256.New()
+	fmt.Fprintln(h, req.Code, len(fields))
+	for _, f := range fields {
+		fmt.Fprintf(h, "%d %d %s%s", len(f.Name), len(f.Value), f.Name, f.Value)
+	}
+	h.Write(req.Body)
+	return hex.EncodeToString(h.Sum(nil))
+}
 
 // editAccount changes one account in the file. If create is set, a missing account starts without rights or secret key.
 func editAccount(ctx context.Context, x *call, key string, create bool, change func(*acl.Account) error) (*remoting.Command, error) {
@@ -52,13 +68,7 @@ func saveAccount(ctx context.Context, x *call) (*remoting.Command, error) {
 
 func deleteAccount(ctx context.Context, x *call) (*remoting.Command, error) {
 	key := cmp.Or(x.field("accessKey"), x.field("username"))
-	return editRules(ctx, x, key, func(r *acl.Rules) error {
-		if r.Accounts[key] == nil {
-			return fmt.Errorf("account %q does not exist", key)
-		}
-		delete(r.Accounts, key)
-		return nil
-	})
+	return x.warn(x.core.Admin.DeleteAccount(ctx, &x.who, key))
 }
 
 // rulesVersion returns the file's modification time and the number of loads since startup.

@@ -23,6 +23,8 @@ type call struct {
 	burst    *core.Burst          // set while a send joins one
 	invalid  error                // any other error in decoding
 	forwards bool                 // a follower passes the request to its leader, if it may be oneway
+
+	editsRules bool // as in its routing
 }
 
 // Err returns why the request could not be decoded. Operations ask for it, so handlers need not.
@@ -56,7 +58,12 @@ func (x *call) verify(secretKey string, known bool) error {
 
 // serve checks the signature and runs the handler.
 func (x *call) serve(ctx context.Context, handle handler) (resp *remoting.Command, err error) {
-	x.who, err = x.core.Identify(session{x.conn}, x.field(remoting.FieldAccessKey), x.verify)
+	key := x.field(remoting.FieldAccessKey)
+	if x.editsRules {
+		x.who, err = x.core.IdentifyEditor(session{x.conn}, key, x.verify, digestOf(x.req))
+	} else {
+		x.who, err = x.core.Identify(session{x.conn}, key, x.verify)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -64,6 +64,12 @@ func (f *Forwarder) Close() {
 	f.tasks.Wait()
 }
 
+// goesToLeader reports whether a follower passes on a request that it cannot serve.
+func (x *call) goesToLeader(r routing) bool {
+	unheard := x.forwards && mayBeOneway(x.req)
+	return r.toLeader || unheard
+}
+
 // mayBeOneway reports whether the sender may never read a refusal. The Go client does not mark its oneway requests.
 func mayBeOneway(req *remoting.Command) bool { return req.IsOneway() || req.Language == remoting.Go }
 
@@ -107,7 +113,7 @@ func (f *Forwarder) run(client string, l *lane) {
 			left, err = f.attempt(client, left)
 		}
 		if len(left) > 0 && !leaderless {
-			f.log.Warn("cannot pass a client's sends to a leader: its oneway sends are lost", "peer", client, "err", err)
+			f.log.Warn("cannot pass a client's requests to a leader: its oneway sends are lost", "peer", client, "err", err)
 		}
 		leaderless = len(left) > 0
 		for _, e := range left {
@@ -178,5 +184,9 @@ func (e *transit) Answered(resp *remoting.Command, err error) {
 }
 
 func (e *transit) unknownOutcome() *remoting.Command {
-	return e.req.Refuse(remoting.ServiceNotAvailable, "the leader of the group has not answered; %s", core.UnknownOutcome)
+	outcome := core.UnknownOutcome
+	if routes[e.req.Code].toLeader {
+		outcome = "the change may have been made: look, or repeat it"
+	}
+	return e.req.Refuse(remoting.ServiceNotAvailable, "the leader of the group has not answered; %s", outcome)
 }

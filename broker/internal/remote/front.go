@@ -126,8 +126,9 @@ func (f *Front) handle(ctx context.Context, c *remoting.Conn, req *remoting.Comm
 	if r.silent {
 		defer x.closeAfterPanic()
 	}
+	x.editsRules = r.editsRules
 	resp, err := x.serve(ctx, r.handle)
-	if f.Forwarder != nil && x.forwards && mayBeOneway(req) && refusal.KindOf(err) == refusal.Follower {
+	if f.Forwarder != nil && refusal.KindOf(err) == refusal.Follower && x.goesToLeader(r) {
 		if resp = f.Forwarder.forward(f.running, c.RemoteAddr(), req); resp != nil {
 			err = nil
 		}

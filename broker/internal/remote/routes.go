@@ -24,6 +24,10 @@ type routing struct {
 	miss int32
 	// silent closes the connection after a failure, instead of responding.
 	silent bool
+	// toLeader makes a follower pass the request to its leader, because tools send it to all members and stop at the first refusal.
+	toLeader bool
+	// editsRules marks the handlers that call EditRules; see [core.Core.IdentifyEditor].
+	editsRules bool
 }
 
 // hangUp closes the connection, where clients would misread a refusal.
@@ -77,7 +81,7 @@ var routes = map[int32]routing{
 	// Topics.
 	remoting.CreateTopic:               {handle: createTopic, follower: remoting.SystemError},
 	remoting.CreateTopicList:           {handle: createTopicList, follower: remoting.SystemError},
-	remoting.DeleteTopicInBroker:       {handle: deleteTopic, follower: remoting.SystemError},
+	remoting.DeleteTopicInBroker:       {handle: deleteTopic, follower: remoting.SystemError, toLeader: true},
 	remoting.GetTopicConfig:            {handle: status(topicConfig)},
 	remoting.GetAllTopicConfig:         {handle: status(allTopics)},
 	remoting.GetSystemTopicsFromBroker: {handle: status(systemTopics)},
@@ -113,13 +117,13 @@ var routes = map[int32]routing{
 	remoting.ConsumeMessageDirectly: {handle: consumeDirectly},
 
 	// The broker.
-	remoting.UpdateBrokerConfig:   {handle: updateConfig},
+	remoting.UpdateBrokerConfig:   {handle: updateConfig, toLeader: true},
 	remoting.GetBrokerConfig:      {handle: status(getConfig)},
 	remoting.GetBrokerRuntimeInfo: {handle: status(runtimeInfo)},
 	remoting.ViewBrokerStats:      {handle: status(viewStats), miss: remoting.SystemError},
-	remoting.CleanExpiredQueues:   {handle: expire},
-	remoting.CleanUnusedTopic:     {handle: expire},
-	remoting.DeleteExpiredLog:     {handle: expire},
+	remoting.CleanExpiredQueues:   {handle: expire, toLeader: true},
+	remoting.CleanUnusedTopic:     {handle: expire, toLeader: true},
+	remoting.DeleteExpiredLog:     {handle: expire, toLeader: true},
 
 	// Slaves.
 	remoting.GetBrokerHAStatus:    {handle: status(replicationStatus)},
@@ -130,19 +134,19 @@ var routes = map[int32]routing{
 	remoting.GetTimerMetrics:      {handle: status(timerMetrics)},
 
 	// Access rules, as the tools of 4.9 and of 5.3 see them.
-	remoting.UpdateACLConfig:      {handle: saveAccount},
-	remoting.DeleteACLConfig:      {handle: deleteAccount},
-	remoting.UpdateWhiteAddresses: {handle: saveWhiteAddresses},
+	remoting.UpdateACLConfig:      {handle: saveAccount, toLeader: true, editsRules: true},
+	remoting.DeleteACLConfig:      {handle: deleteAccount, toLeader: true, editsRules: true},
+	remoting.UpdateWhiteAddresses: {handle: saveWhiteAddresses, toLeader: true, editsRules: true},
 	remoting.GetACLVersion:        {handle: rulesVersion},
 	remoting.GetACLConfig:         {handle: allRules},
-	remoting.CreateUser:           {handle: saveUser},
-	remoting.UpdateUser:           {handle: saveUser},
-	remoting.DeleteUser:           {handle: deleteAccount},
+	remoting.CreateUser:           {handle: saveUser, toLeader: true, editsRules: true},
+	remoting.UpdateUser:           {handle: saveUser, toLeader: true, editsRules: true},
+	remoting.DeleteUser:           {handle: deleteAccount, toLeader: true, editsRules: true},
 	remoting.GetUser:              {handle: listUsers},
 	remoting.ListUsers:            {handle: listUsers},
-	remoting.CreateACL:            {handle: savePolicies},
-	remoting.UpdateACL:            {handle: savePolicies},
-	remoting.DeleteACL:            {handle: deletePolicies},
+	remoting.CreateACL:            {handle: savePolicies, toLeader: true, editsRules: true},
+	remoting.UpdateACL:            {handle: savePolicies, toLeader: true, editsRules: true},
+	remoting.DeleteACL:            {handle: deletePolicies, toLeader: true, editsRules: true},
 	remoting.GetACL:               {handle: listPolicies},
 	remoting.ListACLs:             {handle: listPolicies},
 }

@@ -1,0 +1,114 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/rocketstore/rocketstore/broker/internal/acl"
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
+	"github.com/rocketstore/rocketstore/broker/internal/peers"
+	"github.com/rocketstore/rocketstore/internal/format/access"
+)
+
+// Rules returns the access rules, with their secret keys for an administrator. They must not be changed.
+func (c *Admin) Rules(ctx context.Context, who *Caller) (*acl.Rules, acl.Version, error) {
+	if err := c.admit(ctx, who, c.managerOfCluster(access.Get).readOnly()); err != nil {
+		return nil, acl.Version{}, err
+	}
+	if c.acl == nil {
+		return nil, acl.Version{}, errNoACL
+	}
+	return c.currentRules().SeenBy(who.account), c.acl.Version(), nil
+}
+
+var errNoACL = errors.New("access control is off: start the broker with aclEnable=true and aclFile")
+
+// RulesEdit is a change of the access rules.
+type RulesEdit struct {
+	File   string // the file that the caller means; may be empty
+	Entry  string // what changes, for the log
+	Change func(*acl.Rules) error
+}
+
+// keepsOwnRules reports whether the broker belongs to a group whose members do not share their access rules.
+func (c *state) keepsOwnRules() bool { return c.peers != nil && !c.peers.SharesRules() }
+
+// rulesRequest is a request to a member of a group that changes the access rules.
+type rulesRequest struct {
+	digest   string
+	repeated bool // the change is made; see package peers
+}
+
+// IdentifyEditor is Identify for a request to [Admin.EditRules], and for no other. The digest covers the whole request.
+//
+// A change may end the rights of its own sender, who still has to hear of its success from each member of a group. So the exact
+// repetition of a change, from the same address, needs no rights. It changes nothing.
+func (c *Core) IdentifyEditor(s clients.Session, accessKey string, verify func(secretKey string, known bool) error, digest string) (Caller, error) {
+	if c.peers == nil {
+		return c.Identify(s, accessKey, verify)
+	}
+	from, made := c.peers.Made(digest)
+	edit := &rulesRequest{digest, made}
+	if made && from == s.RemoteAddrPort().Addr().Unmap() {
+		return Caller{session: s, accessKey: accessKey, edit: edit}, nil
+	}
+	who, err := c.Identify(s, accessKey, verify)
+	who.edit = edit
+	return who, err
+}
+
+// EditRules saves a change of the access rules and puts it into force. The warning says if members of a group lack it.
+func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warning string, err error) {
+	may := c.managerOfCluster(access.Update)
+	if c.keepsOwnRules() {
+		may = may.readOnly() // the rules are not in the store
+	}
+	if err := c.admit(ctx, who, may); err != nil {
+		return "", err
+	}
+	if c.acl == nil {
+		return "", errNoACL
+	}
+	if path := c.acl.Version().Path; e.File != "" && e.File != path {
+		return "", fmt.Errorf("this broker has only one file of access rules: %s", path)
+	}
+	request := cmp.Or(who.edit, new(rulesRequest))
+	edit := func() error {
+		if request.repeated {
+			return nil
+		}
+		if err := c.acl.Edit(func(r *acl.Rules) error { return r.ChangeAs(who.account, e.Change) }); err != nil {
+			return err
+		}
+		c.owner.Throttle.Announce()
+		c.audit(who, "access rules changed", "entry", e.Entry)
+		return nil
+	}
+	switch {
+	case c.peers == nil:
+		return "", edit()
+	case c.follows():
+		return c.peers.ChangeOwnRules(edit)
+	}
+	var id peers.Edit
+	if !request.repeated { // the entry may have changed meanwhile, and a receipt must not vouch for that
+		id = peers.Edit{Request: request.digest, From: who.session.RemoteAddrPort().Addr().Unmap(), Entry: strings.Clone(e.Entry)}
+	}
+	return c.peers.ChangeRules(context.WithoutCancel(ctx), c.term, id, edit)
+}
+
+// DeleteAccount is EditRules that removes an account. Members with their own rules may differ, so one that lacks the account agrees.
+// Otherwise a tool would stop there, and leave the account valid on the next member.
+func (c *Admin) DeleteAccount(ctx context.Context, who *Caller, key string) (warning string, err error) {
+	mayLack := c.keepsOwnRules()
+	return c.EditRules(ctx, who, RulesEdit{Entry: key, Change: func(r *acl.Rules) error {
+		if r.Accounts[key] == nil && !mayLack {
+			return fmt.Errorf("account %q does not exist", key)
+		}
+		delete(r.Accounts, key)
+		return nil
+	}})
+}
