@@ -2,8 +2,8 @@ package broker_test
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -248,7 +248,7 @@ func TestEachLeaderOfAGroupFromARestoreSendsConsumersBack(t *testing.T) {
 	peers, members := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}, map[string]*broker.Member{}
 	for i, self := range peers {
 		m, err := broker.StartMember(t.Context(), &broker.Options{
-			Name: "shop", Dir: filepath.Join(root, fmt.Sprint(i)), Store: o, Peers: peers, Self: self, ElectionTimeout: 300 * time.Millisecond,
+			Name: "shop", Dir: filepath.Join(root, strconv.Itoa(i)), Store: o, Peers: peers, Self: self, ElectionTimeout: 300 * time.Millisecond,
 		})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, m.Shutdown(t.Context())) })
