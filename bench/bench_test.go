@@ -53,7 +53,8 @@ func TestCasesRun(t *testing.T) {
 		require.NoError(t, run.Close(), c.Name)
 		require.Equal(t, 3*c.Ops, res.Ops, c.Name)
 		require.Positive(t, res.Rate, c.Name)
-		require.LessOrEqual(t, res.P50, res.P999, c.Name)
+		require.Zero(t, res.P50, "%s: a median of three steps", c.Name)
+		require.Equal(t, run.Syncs != nil, res.SyncsCounted, c.Name)
 		require.NoError(t, os.RemoveAll(dir))
 	}
 	want := []string{"append", "sync", "read", "recovery", "device", "store"}

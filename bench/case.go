@@ -1,14 +1,12 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -21,13 +19,20 @@ type Options struct {
 	// Pages are the numbers of pages of 4096 bytes that the cases of ranged syncs write at a time. Default 1, 4, 16, 64,
 	// 256.
 	Pages []int
+	// Depths are the numbers of requests that the cases "device/how=aio" keep in flight. Default 32.
+	Depths []int
 	// Quick leaves out the cases that measure this library rather than the disk, and limits the time to set up the others.
 	Quick bool
 	// Wide adds more body sizes and writers. It overrides Quick.
 	Wide bool
 	// Workload is the path of a workload file, as "storectl bench --save-workload" writes it. Default: built-in traffic.
 	Workload string
+
+	long bool // the cases delete their old segments, so that a long run does not fill the disk
 }
+
+// keptSegments is how many segments a case keeps when it deletes old ones.
+const keptSegments = 8
 
 func (o *Options) withDefaults() Options {
 	var c Options
@@ -40,8 +45,22 @@ func (o *Options) withDefaults() Options {
 	if len(c.Pages) == 0 {
 		c.Pages = []int{1, 4, 16, 64, 256}
 	}
+	if len(c.Depths) == 0 {
+		c.Depths = []int{32}
+	}
+	c.Pages, c.Depths = distinct(c.Pages), distinct(c.Depths)
 	c.Quick = c.Quick && !c.Wide
 	return c
+}
+
+// distinct drops repeated numbers, which would give two cases one name.
+func distinct(numbers []int) (kept []int) {
+	for _, n := range numbers {
+		if !slices.Contains(kept, n) {
+			kept = append(kept, n)
+		}
+	}
+	return kept
 }
 
 // setUpTime limits how long a case writes its data, under [Options].Quick. A slow disk gets less data.
@@ -75,7 +94,16 @@ type Run struct {
 
 	bytes  int64 // in one operation, if only the set-up can tell
 	remark string
+	// stream, if set, runs the steps instead of Step, several at once. It passes the time of each to done.
+	stream func(more func() bool, done func(time.Duration)) error
 }
+
+// refusal says why a case cannot run on this platform or file system.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+func (refusal) Unwrap() error { return errors.ErrUnsupported }
 
 // Open sets up a case in an empty directory. The error matches [errors.ErrUnsupported] if the case cannot run there.
 func (c *Case) Open(ctx context.Context, dir string) (*Run, error) {
@@ -111,83 +139,3 @@ func onFiles(open func(context.Context, folder) (*Run, error)) func(context.Cont
 
 // Group returns the first part of the case's name.
 func (c *Case) Group() string { return strings.SplitN(c.Name, "/", 2)[0] }
-
-// Result holds the figures of a case.
-type Result struct {
-	Name    string        `json:"name"`
-	Ops     int64         `json:"ops"`
-	Seconds float64       `json:"seconds"`
-	Rate    float64       `json:"opsPerSecond"`
-	Bytes   float64       `json:"bytesPerSecond"` // 0 if a byte rate makes no sense
-	P50     time.Duration `json:"p50"`            // of a step, in nanoseconds, like the following
-	P99     time.Duration `json:"p99"`
-	P999    time.Duration `json:"p999"`
-	Syncs   float64       `json:"syncsPerOp"`
-	Stalled float64       `json:"stalled"` // share of the time in steps longer than 200 µs
-	// Refused says why the case cannot run on this platform or file system. All figures are 0 then.
-	Refused string `json:"refused,omitempty"`
-	// Note says how the case was reduced to end in time.
-	Note string `json:"note,omitempty"`
-}
-
-// stall is the limit of [Result].Stalled.
-const stall = 200 * time.Microsecond
-
-// Drive runs steps until more returns false. It calls more before each step with the number of steps started so far. The
-// figures cover the time from the call to the end of the last step and of the work that it started.
-func (c *Case) Drive(r *Run, more func(begun int64) bool) (Result, error) {
-	writers := max(c.Writers, 1)
-	times := make([]Times, writers)
-	errs := make([]error, writers)
-	var begun atomic.Int64
-	syncs := int64(0)
-	if r.Syncs != nil {
-		syncs = r.Syncs()
-	}
-	start := time.Now()
-	var all sync.WaitGroup
-	for w := range writers {
-		all.Go(func() {
-			last := time.Since(start)
-			for errs[w] == nil && more(begun.Add(1)-1) {
-				errs[w] = r.Step(w)
-				now := time.Since(start)
-				times[w].Add(now - last)
-				last = now
-			}
-		})
-	}
-	all.Wait()
-	if r.Finish != nil {
-		errs = append(errs, r.Finish())
-	}
-	took := time.Since(start).Seconds()
-	sum := &times[0]
-	for w := range times[1:] {
-		sum.Merge(&times[w+1])
-	}
-	res := Result{Name: c.Name, Ops: sum.Count() * c.Ops, Seconds: took, P50: sum.At(0.5), P99: sum.At(0.99), P999: sum.At(0.999)}
-	res.Stalled, res.Note = sum.Above(stall), r.remark
-	if took > 0 {
-		res.Rate = float64(res.Ops) / took
-		res.Bytes = res.Rate * float64(cmp.Or(r.bytes, c.Bytes))
-	}
-	if r.Syncs != nil && res.Ops > 0 {
-		res.Syncs = float64(r.Syncs()-syncs) / float64(res.Ops)
-	}
-	return res, errors.Join(errs...)
-}
-
-// Measure opens a case in an empty directory, runs it for a time and closes it.
-func (c *Case) Measure(ctx context.Context, dir string, long time.Duration) (res Result, err error) {
-	r, err := c.Open(ctx, dir)
-	if errors.Is(err, errNoDirect) {
-		return Result{Name: c.Name, Refused: errNoDirect.Error()}, nil
-	}
-	if err != nil {
-		return Result{}, err
-	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-	end := time.Now().Add(long)
-	return c.Drive(r, func(begun int64) bool { return ctx.Err() == nil && (begun == 0 || time.Now().Before(end)) })
-}

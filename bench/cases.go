@@ -9,6 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -80,20 +81,36 @@ func openLog(ctx context.Context, dir folder, o *Options, mode mappedfile.WriteM
 	}
 	log.Start()
 	w := Workload{Body: body}
-	records := make([][]byte, n)
+	records, bodies, noises := make([][]byte, n), make([][]byte, n), workload.Noises(body, n)
 	for i := range records {
-		if records[i], err = commitlog.AppendMessage(nil, w.Message(int64(i)), dialect.V49(), 0); err != nil {
+		records[i], bodies[i], err = encode(w.Message(int64(i)))
+		if err != nil {
 			return nil, errors.Join(err, log.Close())
 		}
 	}
 	return &Run{
 		Step: func(writer int) error {
-			_, err := log.Append(ctx, records[writer], nil, true)
+			// The checksum stays that of the first body. Encoding has a case of its own, and nothing reads this log.
+			copy(bodies[writer], noises[writer].Next(body))
+			res, err := log.Append(ctx, records[writer], nil, true)
+			if err == nil && o.long && res.PhysicalOffset%o.SegmentSize == 0 {
+				_, err = log.DeleteBefore(res.PhysicalOffset - keptSegments*o.SegmentSize)
+			}
 			return err
 		},
 		Syncs: func() int64 { return log.Queue().Stats().Syncs },
 		Close: log.Abandon,
 	}, nil
+}
+
+// encode returns the record of a message, and the body within it.
+func encode(m *message.Message) (record, body []byte, err error) {
+	record, err = commitlog.AppendMessage(nil, m, dialect.V49(), 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := commitlog.Decode(record)
+	return record, r.Body, err
 }
 
 // putCases use the whole store: a put counts when its message is in the queue and in the index.
@@ -176,11 +193,23 @@ func openStore(dir string, o *Options, with rocketstore.Options) (*rocketstore.S
 // differentKeys is how many different messages are put in turn: more than the processor caches hold of the index.
 const differentKeys = 1 << 16
 
-// paddedCount occupies a cache line of its own.
-type paddedCount struct {
-	n int
-	_ [56]byte
+// putter is the state of one writer. The padding keeps it off the cache lines of the next.
+type putter struct {
+	n       int
+	message message.Message
+	_       [64]byte
 }
+
+// forPuts returns the options of a store that takes puts for as long as the case runs.
+func forPuts(o *Options, with rocketstore.Options) rocketstore.Options {
+	if o.long {
+		with.Retention.MaxBytes = keptSegments * o.SegmentSize
+	}
+	return with
+}
+
+// logSyncs counts the syncs of a store's log.
+func logSyncs(s *rocketstore.Store) func() int64 { return func() int64 { return s.Stats().Syncs } }
 
 // dispatched waits until all messages are in their queues and in the index.
 func dispatched(ctx context.Context, s *rocketstore.Store) func() error {
@@ -191,7 +220,7 @@ func dispatched(ctx context.Context, s *rocketstore.Store) func() error {
 }
 
 func openPuts(ctx context.Context, dir string, o *Options, p policy, body, n int) (*Run, error) {
-	s, err := openStore(dir, o, rocketstore.Options{Sync: p.sync})
+	s, err := openStore(dir, o, forPuts(o, rocketstore.Options{Sync: p.sync}))
 	if err != nil {
 		return nil, err
 	}
@@ -200,14 +229,18 @@ func openPuts(ctx context.Context, dir string, o *Options, p policy, body, n int
 	for i := range messages {
 		messages[i] = w.Message(int64(i))
 	}
-	next := make([]paddedCount, n)
+	putters, noises := make([]putter, n), workload.Noises(body, n)
 	return &Run{
 		Step: func(writer int) error {
-			next[writer].n += n
-			_, err := s.Put(ctx, messages[(next[writer].n+writer)%len(messages)])
+			own := &putters[writer]
+			own.n += n
+			own.message = *messages[(own.n+writer)%len(messages)]
+			own.message.Body = noises[writer].Next(body)
+			_, err := s.Put(ctx, &own.message)
 			return err
 		},
 		Finish: dispatched(ctx, s),
+		Syncs:  logSyncs(s),
 		Close:  s.Abandon,
 	}, nil
 }
@@ -253,15 +286,17 @@ func queries(ctx context.Context, s *rocketstore.Store, keys uint64) func(int) e
 }
 
 func openTransactions(ctx context.Context, dir string, o *Options) (*Run, error) {
-	s, err := openStore(dir, o, rocketstore.Options{Dialect: "3.1"})
+	s, err := openStore(dir, o, forPuts(o, rocketstore.Options{Dialect: "3.1"}))
 	if err != nil {
 		return nil, err
 	}
 	m := (&Workload{Body: 1 << 10}).Message(0)
 	m.SysFlag = message.FlagPrepared
 	m.Properties += message.PropertyTransactionPrepared + "\x01true\x02" + message.PropertyProducerGroup + "\x01group\x02"
+	noise := workload.Noises(len(m.Body), 1)[0]
 	return &Run{
 		Step: func(int) error {
+			m.Body = noise.Next(len(m.Body))
 			r, err := s.Put(ctx, m)
 			if err == nil {
 				_, err = s.EndTransaction(ctx, rocketstore.TransactionEnd{ProducerGroup: "group", PreparedOffset: r.PhysicalOffset, Number: r.QueueOffset, Commit: true})
@@ -269,6 +304,7 @@ func openTransactions(ctx context.Context, dir string, o *Options) (*Run, error)
 			return err
 		},
 		Finish: dispatched(ctx, s),
+		Syncs:  logSyncs(s),
 		Close:  s.Abandon,
 	}, nil
 }

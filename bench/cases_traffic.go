@@ -43,7 +43,7 @@ func openTraffic(dir string, o *Options, with rocketstore.Options) (*rocketstore
 }
 
 func openTrafficPuts(ctx context.Context, dir string, o *Options, how policy, n int) (*Run, error) {
-	s, p, err := openTraffic(dir, o, rocketstore.Options{Sync: how.sync})
+	s, p, err := openTraffic(dir, o, forPuts(o, rocketstore.Options{Sync: how.sync}))
 	if err != nil {
 		return nil, err
 	}
@@ -51,15 +51,12 @@ func openTrafficPuts(ctx context.Context, dir string, o *Options, how policy, n 
 	if err != nil {
 		return nil, errors.Join(err, s.Abandon())
 	}
-	sources := make([]*workload.Source, n)
-	for i := range sources {
-		sources[i] = p.Source(uint64(i))
-	}
+	sources := p.Sources(n)
 	step := func(writer int) error {
 		_, err := s.Put(ctx, sources[writer].Next())
 		return err
 	}
-	return &Run{Step: step, Finish: dispatched(ctx, s), Close: s.Abandon, bytes: int64(p.MeanBody()), remark: remark}, nil
+	return &Run{Step: step, Finish: dispatched(ctx, s), Syncs: logSyncs(s), Close: s.Abandon, bytes: int64(p.MeanBody()), remark: remark}, nil
 }
 
 // createQueues puts a message into each queue, so that a short run does not measure the creation of files. If time runs

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore/internal/text/mapfail"
+	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -45,9 +46,10 @@ func makeFile(fsys mappedfile.FS, name, blocks string, o *Options) (mappedfile.F
 	switch {
 	case err != nil:
 	case blocks == "zeroed":
-		size, err = fillFile(f, make([]byte, 1<<20), o)
+		zeros := make([]byte, fillPiece)
+		size, err = fillFile(f, func(n int) []byte { return zeros[:n] }, o)
 	case blocks == "random":
-		size, err = fillFile(f, (&Workload{Body: 1 << 20}).BodyOf(), o)
+		size, err = fillFile(f, workload.Noises(fillPiece, 1)[0].Next, o)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -58,14 +60,17 @@ func makeFile(fsys mappedfile.FS, name, blocks string, o *Options) (mappedfile.F
 	return f, size, nil
 }
 
-// fillFile writes copies of b until the file has a segment's size or the time to set up is over.
-func fillFile(f mappedfile.File, b []byte, o *Options) (size int64, err error) {
+// fillPiece is the longest write of fillFile.
+const fillPiece = 1 << 20
+
+// fillFile writes the bytes of next until the file has a segment's size or the time to set up is over.
+func fillFile(f mappedfile.File, next func(n int) []byte, o *Options) (size int64, err error) {
 	for inTime := o.setUpTimer(); err == nil && size < o.SegmentSize; {
 		if size > 0 && !inTime() {
 			break
 		}
 		var n int
-		n, err = f.WriteAt(b[:min(int64(len(b)), o.SegmentSize-size)], size)
+		n, err = f.WriteAt(next(int(min(fillPiece, o.SegmentSize-size))), size)
 		// A sync at each power of two keeps the page cache from hiding a slow disk.
 		size += int64(n)
 		if err == nil && size&(size-1) == 0 {
@@ -75,42 +80,85 @@ func fillFile(f mappedfile.File, b []byte, o *Options) (size int64, err error) {
 	return size, err
 }
 
+// deviceFile takes durable appends.
+type deviceFile struct {
+	dir         folder
+	how, blocks string
+	options     *Options
+	f           mappedfile.File
+	m           mappedfile.Mapping // nil under pwrite
+	at, size    int64
+}
+
 func openDevice(dir folder, how, blocks string, block int64, o *Options) (*Run, error) {
-	f, size, err := makeFile(dir.fsys, "device", blocks, o)
-	if err != nil {
-		return nil, err
+	d := &deviceFile{dir: dir, how: how, blocks: blocks, options: o}
+	if err := d.open(); err != nil {
+		return nil, errors.Join(err, d.close())
 	}
-	b, at, syncs := (&Workload{Body: int(block)}).BodyOf(), int64(0), int64(0)
-	run := &Run{Syncs: func() int64 { return syncs }, Close: f.Close}
-	next := func() int64 {
-		if at+block > size {
-			at = 0
-		}
-		at += block
+	noise, syncs := workload.Noises(int(block), 1)[0], int64(0)
+	step := func(int) error {
 		syncs++
-		return at - block
+		return d.append(noise.Next(int(block)))
 	}
-	if how == "pwrite" {
-		run.Step = func(int) error {
-			if _, err := f.WriteAt(b, next()); err != nil {
-				return err
-			}
-			return f.Sync()
-		}
-		return run, nil
+	return &Run{Step: step, Syncs: func() int64 { return syncs }, Close: d.close}, nil
+}
+
+func (d *deviceFile) open() (err error) {
+	d.f, d.size, err = makeFile(d.dir.fsys, "device", d.blocks, d.options)
+	if err != nil || d.how == "pwrite" {
+		return err
 	}
-	m, err := f.Map(size, mappedfile.ReadWrite)
+	m, err := d.f.Map(d.size, mappedfile.ReadWrite)
 	if err != nil {
-		err = mapfail.Error("device", size, err)
-		return nil, errors.Join(err, f.Close())
+		return mapfail.Error("device", d.size, err)
 	}
-	run.Step = func(int) error {
-		off := next()
-		return mappedfile.Guard(f.Name(), func() error {
-			copy(m.Bytes()[off:], b)
-			return m.SyncRange(int(off), len(b))
+	d.m = m
+	return nil
+}
+
+func (d *deviceFile) append(b []byte) error {
+	if d.at+int64(len(b)) > d.size {
+		if err := d.rewind(); err != nil {
+			return err
+		}
+	}
+	off := d.at
+	d.at += int64(len(b))
+	if d.m != nil {
+		return mappedfile.Guard(d.f.Name(), func() error {
+			copy(d.m.Bytes()[off:], b)
+			return d.m.SyncRange(int(off), len(b))
 		})
 	}
-	run.Close = func() error { return errors.Join(m.Unmap(), f.Close()) }
-	return run, nil
+	_, err := d.f.WriteAt(b, off)
+	if err != nil {
+		return err
+	}
+	return d.f.Sync()
+}
+
+// rewind returns to the start. Sparse and reserved blocks need a new file, because a second write to a block is cheaper.
+func (d *deviceFile) rewind() error {
+	d.at = 0
+	if d.blocks == "zeroed" {
+		return nil
+	}
+	if err := d.close(); err != nil {
+		return err
+	}
+	if err := d.dir.fsys.Remove("device"); err != nil {
+		return err
+	}
+	return d.open()
+}
+
+func (d *deviceFile) close() (err error) {
+	if d.m != nil {
+		err = d.m.Unmap()
+	}
+	if d.f != nil {
+		err = errors.Join(err, d.f.Close())
+	}
+	d.f, d.m = nil, nil
+	return err
 }

@@ -9,32 +9,50 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"unsafe"
 
-	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
 
-var errNoDirect = fmt.Errorf("O_DIRECT needs Linux and a file system that offers it in blocks of 4096 bytes: %w", errors.ErrUnsupported)
+const errNoDirect = refusal("O_DIRECT needs Linux and a file system that offers it in blocks of 4096 bytes")
 
-// directCases bypass the page cache. They make one request at a time, on blocks that were written before.
+// directJob is what fio calls a job.
+type directJob struct {
+	op    string // as fio's --rw; "syncwrite" adds a sync to each write
+	block int64
+	depth int // requests in flight; 0 means one at a time, by pread or pwrite
+}
+
+// nextRequest returns the buffer and the file offset of a request. A slot has at most one request in flight.
+type nextRequest func(slot int) (buffer []byte, offset int64)
+
+// directCases bypass the page cache. They use blocks that were written before.
 func directCases(o *Options) []Case {
+	jobs := []directJob{{"syncwrite", 4 << 10, 0}, {"syncwrite", 64 << 10, 0}, {"write", 1 << 20, 0}, {"read", 1 << 20, 0}, {"randread", 4 << 10, 0}}
+	for _, depth := range o.Depths {
+		jobs = append(jobs, directJob{"randread", 4 << 10, depth}, directJob{"randwrite", 4 << 10, depth})
+		if !o.Quick {
+			jobs = append(jobs, directJob{"read", 128 << 10, depth}, directJob{"write", 128 << 10, depth})
+		}
+	}
 	var cases []Case
-	for _, c := range []struct {
-		op    string
-		block int64
-	}{{"syncwrite", 4 << 10}, {"syncwrite", 64 << 10}, {"write", 1 << 20}, {"read", 1 << 20}, {"randread", 4 << 10}} {
+	for _, job := range jobs {
+		name := fmt.Sprintf("device/how=direct/op=%s/size=%d", job.op, job.block)
+		if job.depth != 0 {
+			name = fmt.Sprintf("device/how=aio/op=%s/size=%d/iodepth=%d", job.op, job.block, job.depth)
+		}
 		cases = append(cases, Case{
-			Name: fmt.Sprintf("device/how=direct/op=%s/size=%d", c.op, c.block), Ops: 1, Bytes: c.block,
-			open: onFiles(func(_ context.Context, dir folder) (*Run, error) {
-				return openDirectCase(dir, c.op, c.block, *o, openDirect)
-			}),
+			Name: name, Ops: 1, Bytes: job.block,
+			open: onFiles(func(_ context.Context, dir folder) (*Run, error) { return openDirectCase(dir, job, *o, openDirect) }),
 		})
 	}
 	return cases
 }
 
-func openDirectCase(dir folder, op string, block int64, o Options, open func(string) (*os.File, error)) (*Run, error) {
-	o.SegmentSize = max(o.SegmentSize, block)
+func openDirectCase(dir folder, job directJob, o Options, open func(string) (*os.File, error)) (*Run, error) {
+	if job.depth < 0 {
+		return nil, fmt.Errorf("the number of requests in flight is %d, want at least 1", job.depth)
+	}
+	o.SegmentSize = max(o.SegmentSize, job.block)
 	cached, size, err := makeFile(dir.fsys, "direct", "random", &o)
 	if err != nil {
 		return nil, err
@@ -43,31 +61,60 @@ func openDirectCase(dir folder, op string, block int64, o Options, open func(str
 	if err != nil {
 		return nil, errors.Join(directError(err), cached.Close())
 	}
-	b, next, syncs := alignedBuffer(int(block)), int64(0), int64(0)
-	run := &Run{Syncs: func() int64 { return syncs }, Close: func() error { return errors.Join(f.Close(), cached.Close()) }}
-	// Some file systems refuse only the first request. This one also gives the writes their random bytes.
-	if _, err = f.ReadAt(b, 0); err == nil {
+	closeFiles := func() error { return errors.Join(f.Close(), cached.Close()) }
+	next := job.requests(size)
+	// Some file systems refuse only the first request.
+	_, err = f.ReadAt(next(0))
+	if err == nil {
 		err = dropCache(f)
 	}
 	if err != nil {
-		return nil, errors.Join(directError(err), run.Close())
+		return nil, errors.Join(directError(err), closeFiles())
 	}
-	transfer := f.WriteAt
-	if strings.HasSuffix(op, "read") {
-		transfer = f.ReadAt
-	}
-	run.Step = func(int) error {
-		next = (next + 1) % (size / block)
-		if op == "randread" {
-			next = rand.Int64N(size / block)
+	syncs := int64(0)
+	countSyncs := func() int64 { return syncs }
+	if job.depth > 0 {
+		run, err := openAIO(f, job.writes(), job.depth, next)
+		if err != nil {
+			return nil, errors.Join(err, closeFiles())
 		}
-		if _, err := transfer(b, next*block); err != nil || op != "syncwrite" {
+		closeQueue := run.Close
+		run.Syncs, run.Close = countSyncs, func() error { return errors.Join(closeQueue(), closeFiles()) }
+		return run, nil
+	}
+	transfer := f.ReadAt
+	if job.writes() {
+		transfer = f.WriteAt
+	}
+	step := func(int) error {
+		_, err := transfer(next(0))
+		if err != nil || job.op != "syncwrite" {
 			return err
 		}
 		syncs++
 		return cached.Sync() // the store's kind of sync; it covers the file, whichever descriptor wrote
 	}
-	return run, nil
+	return &Run{Step: step, Syncs: countSyncs, Close: closeFiles}, nil
+}
+
+func (j directJob) writes() bool { return strings.HasSuffix(j.op, "write") }
+
+// requests returns the job's requests in a file of that size.
+func (j directJob) requests(size int64) nextRequest {
+	noises := workload.Noises(int(j.block), max(j.depth, 1))
+	buffers := make([][]byte, len(noises))
+	random, writes := strings.HasPrefix(j.op, "rand"), j.writes()
+	blocks, at := size/j.block, int64(-1)
+	return func(slot int) ([]byte, int64) {
+		if writes || buffers[slot] == nil {
+			buffers[slot] = noises[slot].Next(int(j.block))
+		}
+		at = (at + 1) % blocks
+		if random {
+			at = rand.Int64N(blocks)
+		}
+		return buffers[slot], at * j.block
+	}
 }
 
 // directError recognizes the ways in which O_DIRECT is refused.
@@ -76,11 +123,4 @@ func directError(err error) error {
 		return errNoDirect
 	}
 	return err
-}
-
-// alignedBuffer returns n bytes that start at a page boundary, as O_DIRECT requires.
-func alignedBuffer(n int) []byte {
-	b := make([]byte, n+mappedfile.PageSize)
-	skip := -uintptr(unsafe.Pointer(&b[0])) % mappedfile.PageSize
-	return b[skip:][:n]
 }

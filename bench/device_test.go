@@ -51,7 +51,7 @@ func TestSyncsTooFastToBeRealGetAWarning(t *testing.T) {
 func TestMissingDirectIOIsRefusedByName(t *testing.T) {
 	for cause, refused := range map[error]bool{syscall.EINVAL: true, errors.ErrUnsupported: true, syscall.EIO: false} {
 		c := Case{Name: "device/how=direct", open: onFiles(func(_ context.Context, dir folder) (*Run, error) {
-			return openDirectCase(dir, "read", 4096, Options{}, func(string) (*os.File, error) { return nil, cause })
+			return openDirectCase(dir, directJob{op: "read", block: 4096}, Options{}, func(string) (*os.File, error) { return nil, cause })
 		})}
 		res, err := c.Measure(t.Context(), golden.TempDir(t), 0)
 		if !refused {
@@ -83,7 +83,7 @@ func (f *slowFile) Sync() error {
 func TestASlowDiskGetsAShorterFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for all, want := range map[bool]int64{false: 4 << 20, true: 64 << 20} {
-			size, err := fillFile(&slowFile{}, make([]byte, 1<<20), &Options{SegmentSize: 64 << 20, Quick: !all})
+			size, err := fillFile(&slowFile{}, workload.NewNoise(1, fillPiece, 1).Next, &Options{SegmentSize: 64 << 20, Quick: !all})
 			require.NoError(t, err)
 			require.Equal(t, want, size)
 		}

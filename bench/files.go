@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore/internal/text/mapfail"
+	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -60,14 +61,16 @@ func openSegments(dir folder, o *mappedfile.Options, piece int, sync bool) (*Run
 	if err != nil {
 		return nil, err
 	}
-	b := (&Workload{Body: piece}).BodyOf()
+	noise, keep := workload.Noises(piece, 1)[0], keptSegments*o.SegmentSize
+	deleteAt := keep + keep/2
 	return &Run{
 		Step: func(int) error {
-			off, err := q.Append(b)
+			off, err := q.Append(noise.Next(piece))
 			if err == nil && sync {
 				err = q.Sync(0)
 			}
-			if keep := 8 * o.SegmentSize; err == nil && off%(4*o.SegmentSize) == 0 && off > keep {
+			if err == nil && off >= deleteAt {
+				deleteAt += keep / 2
 				_, err = q.DeleteBefore(off - keep)
 			}
 			return err

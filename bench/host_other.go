@@ -14,4 +14,6 @@ func dropCache(*os.File) error { return errors.ErrUnsupported }
 
 func openDirect(string) (*os.File, error) { return nil, errors.ErrUnsupported }
 
+func openAIO(*os.File, bool, int, nextRequest) (*Run, error) { return nil, errNoDirect }
+
 func (h *Host) describe(string) {}

@@ -23,6 +23,7 @@ var (
 	dir     = flag.String("bench.dir", "", "directory on the disk to measure; default: the one for temporary files")
 	segment = flag.Int64("bench.seg", 64<<20, "length of the files in bytes")
 	traffic = flag.String("bench.workload", "", "workload file from storectl bench --save-workload; a relative path starts in the package's directory")
+	depths  = flag.String("bench.iodepth", "", "requests that the device cases keep in flight, with commas between; default 32")
 	pages   = flag.String("bench.pages", "", "pages of 4096 bytes that a ranged sync covers, with commas between; default 1,4,16,64,256")
 )
 
@@ -84,17 +85,23 @@ func newDir(b *testing.B) string {
 func options(b *testing.B) *bench.Options {
 	b.Helper()
 	o := &bench.Options{SegmentSize: *segment, Wide: *wide, Quick: !wideOrNamed(), Workload: *traffic}
-	for text := range strings.SplitSeq(*pages, ",") {
+	o.Pages, o.Depths = numbers(b, "-bench.pages", *pages), numbers(b, "-bench.iodepth", *depths)
+	return o
+}
+
+func numbers(b *testing.B, name, list string) (all []int) {
+	b.Helper()
+	for text := range strings.SplitSeq(list, ",") {
 		if text == "" {
 			continue
 		}
 		n, err := strconv.Atoi(text)
 		if err != nil || n <= 0 {
-			b.Fatalf("-bench.pages: %q is not a number of pages", text)
+			b.Fatalf("%s: %q is not a positive number", name, text)
 		}
-		o.Pages = append(o.Pages, n)
+		all = append(all, n)
 	}
-	return o
+	return all
 }
 
 // group runs the cases of one group and returns their results. ns/op and B/op are of one step; of the cases whose steps
@@ -120,11 +127,24 @@ func group(b *testing.B, name string) (results []bench.Result) {
 			if err != nil {
 				b.Fatal(err)
 			}
+			if name == "device" { // the other groups include the young files of a store, as in earlier releases
+				ramp(b, &c, run, long)
+			}
 			last = driveFor(b, &c, run, long)
 		})
 		results = append(results, last)
 	}
 	return results
+}
+
+// ramp runs a tenth of the steps or of the time, unmeasured.
+func ramp(b *testing.B, c *bench.Case, run *bench.Run, long time.Duration) {
+	b.Helper()
+	start := time.Now()
+	_, err := c.Drive(run, func(begun int64) bool { return begun < int64(b.N/10) || time.Since(start) < long/10 })
+	if err != nil {
+		b.Fatal(errors.Join(err, run.Close()))
+	}
 }
 
 // drive runs b.N steps, reports their figures and closes the run.
@@ -150,9 +170,11 @@ func driveFor(b *testing.B, c *bench.Case, run *bench.Run, long time.Duration) b
 	if res.Rate > 0 {
 		b.SetBytes(int64(math.Round(res.Bytes/res.Rate)) * c.Ops)
 	}
-	b.ReportMetric(float64(res.P50.Nanoseconds()), "p50-ns")
-	b.ReportMetric(float64(res.P99.Nanoseconds()), "p99-ns")
-	b.ReportMetric(float64(res.P999.Nanoseconds()), "p999-ns")
+	for unit, d := range map[string]time.Duration{"p50-ns": res.P50, "p99-ns": res.P99, "p999-ns": res.P999} {
+		if d > 0 { // or the steps were too few
+			b.ReportMetric(float64(d.Nanoseconds()), unit)
+		}
+	}
 	b.ReportMetric(100*res.Stalled, "%stalled")
 	if c.Ops > 1 {
 		b.ReportMetric(res.Seconds*1e9/float64(res.Ops), "ns/each")

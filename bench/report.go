@@ -3,13 +3,9 @@ package bench
 import (
 	"cmp"
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
-	"html/template"
-	"io"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/bench/internal/tune"
@@ -22,7 +18,9 @@ type Report struct {
 	Segment int64    `json:"segmentSize"`
 	Results []Result `json:"results"`
 	Advice  []Advice `json:"advice"` // empty if the figures cannot carry any
-	// Tuning is nil if the run ended early.
+	// Intervals holds the figures of a long run over time, case after case. Their syncs are not counted.
+	Intervals []Result `json:"intervals,omitempty"`
+	// Tuning is nil after [Runner.Measure], or if the run ended early.
 	Tuning *Tuning `json:"tuning,omitempty"`
 	// Warnings say which figures not to trust, and why.
 	Warnings []string `json:"warnings,omitempty"`
@@ -33,10 +31,14 @@ type Runner struct {
 	Dir  string        // on the disk to measure; it must exist
 	Each time.Duration // how long each case runs
 	Goal Goal          // what to tune for
+	// Ramp is how long each case runs before it is measured; negative means not at all. Default: a tenth of Each, at most 2 s.
+	Ramp time.Duration
+	// Interval, if positive, makes [Runner.Measure] a long run, which also reports the figures of each interval.
+	Interval time.Duration
 	// Before and After are called around each case. They may be nil.
 	Before func(c *Case)
 	After  func(r *Result)
-	// Progress is called before each run of the tuning. It may be nil.
+	// Progress is called before each run of the tuning, and after each interval. It may be nil.
 	Progress func(what string)
 }
 
@@ -46,15 +48,34 @@ func (r *Runner) Run(ctx context.Context, o *Options) (*Report, error) {
 	return r.run(ctx, o, Cases(o))
 }
 
+// Measure runs the cases that [Select] returns, and does not tune. If ctx ends or a case fails, it returns the results and
+// intervals so far together with the error. In a long run, the cases keep only about their last dozen segments.
+func (r *Runner) Measure(ctx context.Context, o *Options, patterns ...string) (*Report, error) {
+	opts := o.withDefaults()
+	opts.long = r.Interval > 0
+	rep := r.newReport(&opts)
+	cases, err := Select(&opts, patterns...)
+	if err == nil && opts.long {
+		err = checkLongRun(cases)
+	}
+	if err != nil {
+		return rep, err
+	}
+	return rep, r.measure(ctx, rep, cases, r.Interval, !opts.Quick || len(patterns) > 0)
+}
+
+func (r *Runner) newReport(o *Options) *Report {
+	return &Report{Host: HostOf(r.Dir), Began: time.Now().UTC().Format(time.RFC3339), Segment: o.SegmentSize}
+}
+
 func (r *Runner) run(ctx context.Context, o *Options, cases []Case) (*Report, error) {
 	opts := o.withDefaults()
-	rep := &Report{Host: HostOf(r.Dir), Began: time.Now().UTC().Format(time.RFC3339), Segment: opts.SegmentSize}
+	rep := r.newReport(&opts)
 	config, err := r.config(&opts)
 	if err != nil {
 		return rep, err
 	}
-	err = r.measure(ctx, rep, cases, !opts.Quick)
-	rep.Warnings = append(rep.Warnings, warnings(rep.Results, rep.Host)...)
+	err = r.measure(ctx, rep, cases, 0, !opts.Quick)
 	if err != nil {
 		return rep, err
 	}
@@ -68,8 +89,16 @@ func (r *Runner) run(ctx context.Context, o *Options, cases []Case) (*Report, er
 // setupTime is what all cases together may take beyond their own time, under [Options].Quick.
 const setupTime = 30 * time.Second
 
-func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, all bool) error {
-	start, limit := time.Now(), time.Duration(len(cases))*r.Each*5/4+setupTime
+func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, interval time.Duration, all bool) error {
+	defer func() { rep.Warnings = append(rep.Warnings, warnings(rep.Results, rep.Host)...) }()
+	t := timing{ramp: max(cmp.Or(r.Ramp, defaultRamp(r.Each)), 0), length: r.Each, interval: interval}
+	t.report = func(x Result) {
+		rep.Intervals = append(rep.Intervals, x)
+		if r.Progress != nil {
+			r.Progress(fmt.Sprintf("%.0f of %.0f s: %s, p99 %s", x.End, r.Each.Seconds(), tune.PerSecond(x.Rate), tune.Percentile(x.P99)))
+		}
+	}
+	start, limit := time.Now(), time.Duration(len(cases))*(t.ramp+t.length)*5/4+setupTime
 	for i, c := range cases {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -81,7 +110,7 @@ func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, all boo
 		if r.Before != nil {
 			r.Before(&c)
 		}
-		res, err := r.one(ctx, &c)
+		res, err := r.one(ctx, &c, t)
 		if err = cmp.Or(err, ctx.Err()); err != nil { // an interrupted case has no figures
 			return err
 		}
@@ -93,95 +122,11 @@ func (r *Runner) measure(ctx context.Context, rep *Report, cases []Case, all boo
 	return nil
 }
 
-func (r *Runner) one(ctx context.Context, c *Case) (res Result, err error) {
+func (r *Runner) one(ctx context.Context, c *Case, t timing) (res Result, err error) {
 	dir, err := os.MkdirTemp(r.Dir, "storectl-bench-")
 	if err != nil {
 		return Result{}, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	return c.Measure(ctx, dir, r.Each)
-}
-
-//go:embed report.html
-var page string
-
-// bar is one line of a plot.
-type bar struct {
-	Result
-	Label string
-	Width float64 // of 100
-}
-
-// plot holds the bars of one group.
-type plot struct {
-	Group  string
-	Height int
-	Bars   []bar
-}
-
-func (b bar) Rates() string {
-	if b.Bytes > 0 {
-		return fmt.Sprintf("%s, %.0f MB/s", tune.PerSecond(b.Rate), b.Bytes/1e6)
-	}
-	return tune.PerSecond(b.Rate)
-}
-
-// Times returns the percentiles as text.
-func (b bar) Times() string {
-	return fmt.Sprintf("%v / %v / %v", tune.Rounded(b.P50), tune.Rounded(b.P99), tune.Rounded(b.P999))
-}
-
-// Row returns the position of a bar in its plot, in pixels.
-func (p plot) Row(i int) int { return i*rowHeight + 4 }
-
-const rowHeight = 22
-
-func (r *Report) plots() []plot {
-	var all []plot
-	for _, x := range r.Results {
-		if x.Refused != "" {
-			continue
-		}
-		group, label, _ := strings.Cut(x.Name, "/")
-		if len(all) == 0 || all[len(all)-1].Group != group {
-			all = append(all, plot{Group: group})
-		}
-		p := &all[len(all)-1]
-		p.Bars = append(p.Bars, bar{Result: x, Label: label})
-	}
-	for i := range all {
-		value := func(b bar) float64 {
-			if b.Bytes > 0 {
-				return b.Bytes
-			}
-			return b.Rate
-		}
-		top := 0.0
-		for _, b := range all[i].Bars {
-			top = max(top, value(b))
-		}
-		for j := range all[i].Bars {
-			all[i].Bars[j].Width = 100 * value(all[i].Bars[j]) / top
-		}
-		all[i].Height = len(all[i].Bars)*rowHeight + 8
-	}
-	return all
-}
-
-// WriteHTML writes the report as one page that loads nothing else.
-func (r *Report) WriteHTML(w io.Writer) error {
-	t, err := template.New("report").Parse(page)
-	if err != nil {
-		return err
-	}
-	var view *tune.View
-	if r.Tuning != nil {
-		view = tune.NewView(r.Tuning)
-	}
-	return t.Execute(w, struct {
-		*Report
-		View  *tune.View
-		Plots []plot
-		Lines [][2]string
-	}{r, view, r.plots(), append([][2]string{{"cpu", r.Host.CPU}}, r.Host.Lines()...)})
+	return c.measure(ctx, dir, t)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/bench/internal/histogram"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -69,7 +70,9 @@ func BenchmarkTimerLateness(b *testing.B) {
 	}
 	slices.Sort(late)
 	b.ReportMetric(late[0], "min-ms")
-	b.ReportMetric(late[len(late)*99/100], "p99-ms")
+	if histogram.Enough(int64(len(late)), 0.99) {
+		b.ReportMetric(late[len(late)*99/100], "p99-ms")
+	}
 	b.ReportMetric(late[len(late)-1], "max-ms")
 }
 

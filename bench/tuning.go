@@ -73,10 +73,13 @@ func (r *Report) addTuning(t *Tuning) {
 	}
 }
 
-// WriteAdvice writes the plot and the tables of the tuning, the warnings, the answer and the advice. It ends with the
-// settings to paste. benchstat skips all its lines.
+// WriteAdvice writes the summary of a long run, the plot and the tables of the tuning, the warnings, the answer and the advice.
+// It ends with the settings to paste. benchstat skips all its lines.
 func (r *Report) WriteAdvice(w io.Writer) error {
 	var b strings.Builder
+	for _, line := range r.timelines() {
+		b.WriteString(tune.Paragraph("Over time", line.Name+": "+line.Summary))
+	}
 	t := r.Tuning
 	if t != nil {
 		b.WriteString(tune.NewView(t).Figures())

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/bench"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/style"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -92,4 +93,62 @@ func TestBenchRefuses(t *testing.T) {
 		require.Equal(t, cli.StatusTrouble, run(t.Context(), args, &out, &errOut), args)
 		require.NotEmpty(t, errOut.String())
 	}
+}
+
+func TestBenchNamesWhatItRefuses(t *testing.T) {
+	dir := golden.TempDir(t)
+	for flags, want := range map[string]string{
+		"--case device --case nosuch": "`nosuch` matches no case",
+		"--list --case nosuch":        "`nosuch` matches no case",
+		"--case device --tune-only":   "does not go with --tune-only",
+		"--for 1s --sync group":       "does not go with --sync",
+		"--for 1s --each 1s":          "does not go with --each",
+		"--for 0s":                    "--for is 0s",
+		"--for 1s --interval 1s":      "from 10ms to 500ms",
+		"--for 1s --case ^queue":      "queue/op=append/queues=1 cannot have a long run",
+		"--interval 1s":               "add --for",
+		"--iodepth 0":                 "--iodepth has 0",
+		"--ramp -1s":                  "--ramp is -1s",
+		"--csv .":                     "name a file",
+		"--csv x --html x":            "give each its own file",
+	} {
+		var out, errOut bytes.Buffer
+		require.Equal(t, cli.StatusTrouble, run(t.Context(), append([]string{"bench", dir}, strings.Fields(flags)...), &out, &errOut), flags)
+		require.Contains(t, errOut.String(), want)
+		require.Empty(t, out.String())
+	}
+}
+
+// benchOutput runs the verb with small segments.
+func benchOutput(t *testing.T, args ...string) string {
+	var out, errOut bytes.Buffer
+	require.Equal(t, cli.StatusFine, run(t.Context(), append([]string{"bench", "--segment-size", "1048576"}, args...), &out, &errOut), errOut.String())
+	return out.String()
+}
+
+func TestBenchListsCases(t *testing.T) {
+	require.Equal(t, len(bench.Cases(&bench.Options{Quick: true})), strings.Count(benchOutput(t, "--list"), "\n"))
+	require.Equal(t, "device/how=aio/op=randread/size=4096/iodepth=4\n", benchOutput(t, "--list", "--case", "aio.*randread", "--iodepth", "4"))
+}
+
+func TestBenchRunsChosenCasesAndShowsDashes(t *testing.T) {
+	out := benchOutput(t, golden.TempDir(t), "--each", "1ns", "--case", "op=put/sync=group/body=1024/writers=1$", "--case", "key-hash")
+	require.Regexp(t, `syncs/op\nstore/op=put/\S+ +\d+ +[\d.]+ +- +- +- +1\ncodec/op=key-hash +\d+ +- +- +- +- +-\n`, out)
+	require.NotContains(t, out, "Advice")
+}
+
+func TestBenchReportsALongRunInEachFormat(t *testing.T) {
+	dir := golden.TempDir(t)
+	page, table := filepath.Join(dir, "page.html"), filepath.Join(dir, "table.csv")
+	args := []string{dir, "--for", "20ms", "--case", "key-hash"}
+	require.Regexp(t, `(?s)Intervals of codec/op=key-hash\n +second .* #{20} .*\nOver time\n`, benchOutput(t, args...))
+	intervals := strings.Count(benchOutput(t, append(args, "--json", "--html", page, "--csv", table)...), `{"interval":{"name":"codec/op=key-hash","end":`)
+	require.Positive(t, intervals)
+	rows, err := os.ReadFile(table)
+	require.NoError(t, err)
+	require.Equal(t, 1+intervals, strings.Count(string(rows), "\n"))
+	html, err := os.ReadFile(page)
+	require.NoError(t, err)
+	require.Contains(t, string(html), "rate over time")
+	require.Contains(t, string(html), style.Page+style.Browser)
 }

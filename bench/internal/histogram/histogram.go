@@ -2,7 +2,9 @@
 package histogram
 
 import (
+	"math"
 	"math/bits"
+	"strconv"
 	"time"
 )
 
@@ -65,6 +67,29 @@ func (t *Times) At(q float64) time.Duration {
 		}
 	}
 	return 0
+}
+
+// Percentile is like At, but returns 0 if the durations are too few for [Enough].
+func (t *Times) Percentile(q float64) time.Duration {
+	if !Enough(t.total, q) {
+		return 0
+	}
+	return t.At(q)
+}
+
+// Enough reports whether n samples carry the quantile q. It takes ten samples, and two of them beyond the quantile: 200 for
+// p99, and 2,000 for p999. With fewer, the percentile is only another name for the slowest sample.
+func Enough(n int64, q float64) bool { return n >= 10 && float64(n) >= math.Round(2/(1-q)) }
+
+// Nullable is a percentile in JSON: nanoseconds, or null for the 0 that stands for too few samples.
+type Nullable time.Duration
+
+// MarshalJSON implements json.Marshaler.
+func (d Nullable) MarshalJSON() ([]byte, error) {
+	if d == 0 {
+		return []byte("null"), nil
+	}
+	return strconv.AppendInt(nil, int64(d), 10), nil
 }
 
 // Above returns the share of all counted time that was spent in durations longer than limit, from 0 to 1.

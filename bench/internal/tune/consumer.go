@@ -80,7 +80,7 @@ func (r *rig) fill(ctx context.Context, c *consumer) error {
 		return err
 	}
 	size := min(maxBacklog, r.maxLog/4, r.maxUnsynced) / int64(r.Consumers)
-	source, end := r.Profile.Source(0), time.Now().Add(6*r.Unit/time.Duration(r.Consumers))
+	source, end := r.Profile.Sources(1)[0], time.Now().Add(6*r.Unit/time.Duration(r.Consumers))
 	m := source.Next()
 	m.Topic, m.QueueID = c.topic.Name, 0 // even the rarest topic has a message
 	for n := 1; ; n++ {

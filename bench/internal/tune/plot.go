@@ -21,7 +21,7 @@ type Tick struct {
 	Label string
 }
 
-// Dot is the place of a run.
+// Dot is the place of a run. A run with too few puts for a p99 has none.
 type Dot struct {
 	X, P50, P99 int
 	Met         bool
@@ -31,7 +31,9 @@ type Dot struct {
 func (v *View) decades() (low, high int) {
 	least, most := v.Limit, v.Limit
 	for _, p := range v.Points {
-		least, most = min(least, p.P50), max(most, p.P99)
+		if p.P99 > 0 {
+			least, most = min(least, p.P50), max(most, p.P99)
+		}
 	}
 	return int(logTime(least)), int(logTime(most)) + 1
 }
@@ -54,7 +56,7 @@ func (v *View) Plot(width, height int) Plot {
 			rate := times * math.Pow10(e)
 			roomBetweenPowers := e < right && right-left <= 3
 			if times == 1 || roomBetweenPowers {
-				plot.Rates = append(plot.Rates, Tick{x(rate), strings.NewReplacer(".00", "", ".0", "").Replace(PerSecond(rate))})
+				plot.Rates = append(plot.Rates, Tick{x(rate), RateLabel(rate)})
 			}
 		}
 	}
@@ -63,7 +65,9 @@ func (v *View) Plot(width, height int) Plot {
 		plot.Times = append(plot.Times, Tick{y(d), d.String()})
 	}
 	for _, p := range v.Points {
-		plot.Dots = append(plot.Dots, Dot{x(p.Rate), y(p.P50), y(p.P99), p.Missed == ""})
+		if p.P99 > 0 {
+			plot.Dots = append(plot.Dots, Dot{x(p.Rate), y(p.P50), y(p.P99), p.Missed == ""})
+		}
 	}
 	return plot
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
@@ -61,9 +60,7 @@ func (r *rig) open(ctx context.Context) (err error) {
 		return err
 	}
 	r.maxUnsynced = max(min(2*speed, r.maxLog*3/4), 1<<20)
-	for w := range r.Writers {
-		r.sources = append(r.sources, r.Profile.Source(uint64(w)))
-	}
+	r.sources = r.Profile.Sources(r.Writers)
 	return r.makeConsumers(ctx)
 }
 
@@ -92,12 +89,12 @@ func writeSpeed(ctx context.Context, name string, most int64, limit time.Duratio
 	if err != nil {
 		return 0, err
 	}
-	piece := make([]byte, 1<<20)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(piece) // never fails
-	for size, start := int64(len(piece)), time.Now(); size <= most && time.Since(start) < limit && err == nil; size *= 2 {
+	const piece = 1 << 20
+	noise := workload.Noises(piece, 1)[0]
+	for size, start := int64(piece), time.Now(); size <= most && time.Since(start) < limit && err == nil; size *= 2 {
 		began := time.Now()
-		for done := int64(0); done < size && err == nil; done += int64(len(piece)) {
-			_, err = f.Write(piece)
+		for done := int64(0); done < size && err == nil; done += piece {
+			_, err = f.Write(noise.Next(piece))
 		}
 		if err == nil {
 			err = f.Sync()
@@ -112,10 +109,10 @@ func (r *rig) idle(ctx context.Context) (late time.Duration, diskBusy float64, e
 	before := readCounters(r.home)
 	out, err := (&pacedLoad{
 		Writers: 1, Length: r.Unit, Grace: r.Unit, Sleep: r.timer.Sleep,
-		Gap: func() time.Duration { return 200 * time.Microsecond }, Put: func(int) error { return nil },
+		Gap: func() time.Duration { return min(200*time.Microsecond, r.Unit/MinSamples) }, Put: func(int) error { return nil },
 	}).Run(ctx)
 	after := readCounters(r.home)
-	return out.Times.At(0.99), float64(after.diskBusy-before.diskBusy) / float64(after.at.Sub(before.at)), err
+	return out.Times.Percentile(0.99), float64(after.diskBusy-before.diskBusy) / float64(after.at.Sub(before.at)), err
 }
 
 func (r *rig) openStore(dir string, o rocketstore.Options) (*rocketstore.Store, error) {

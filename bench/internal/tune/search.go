@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Point is one run at a fixed rate. Latencies count from when a put was due.
+// Point is one run at a fixed rate. Latencies count from when a put was due. In a [Result], a percentile from too few puts is 0.
 type Point struct {
 	Rate     float64       `json:"rate"`
 	Puts     int64         `json:"puts"`   // that were due
@@ -140,7 +140,11 @@ func (t *tuner) answer() {
 	case good == 0 && t.Rate > 0:
 		t.Answer = fmt.Sprintf("This disk does not take %.0f messages a second with %s (%d of %d runs missed: %s).", bad, goal, runs-met, runs, at.Missed)
 	case good == 0:
-		t.Answer = fmt.Sprintf("No rate that was tried keeps %s. At the lowest, %s, p99 was %v (%s).", goal, PerSecond(bad), Rounded(at.P99), at.Missed)
+		figure := "p99 was " + Percentile(at.P99)
+		if at.P99 == 0 {
+			figure = "the puts were too few for a p99"
+		}
+		t.Answer = fmt.Sprintf("No rate that was tried keeps %s. At the lowest, %s, %s (%s).", goal, PerSecond(bad), figure, at.Missed)
 	default:
 		t.MaxRate = good
 		t.Answer = fmt.Sprintf("This disk takes %.0f messages a second with %s (%d of %d runs).", good, goal, met, runs)

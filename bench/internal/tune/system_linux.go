@@ -11,6 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// countsReads reports whether the system counts the bytes that a process reads from devices.
+const countsReads = true
+
 // evict removes a file from the page cache, except for pages that are dirty or mapped.
 func evict(name string) error {
 	f, err := os.Open(name)

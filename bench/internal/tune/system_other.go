@@ -8,3 +8,6 @@ import "time"
 func evict(string) error { return nil }
 
 func readCounters(string) counters { return counters{at: time.Now()} }
+
+// countsReads reports whether the system counts the bytes that a process reads from devices.
+const countsReads = false

@@ -21,6 +21,11 @@ func PerSecond(rate float64) string {
 	return fmt.Sprintf("%.0f/s", rate)
 }
 
+// RateLabel formats a round rate for an axis.
+func RateLabel(rate float64) string {
+	return strings.NewReplacer(".00 ", " ", ".0 ", " ").Replace(PerSecond(rate))
+}
+
 // Rounded keeps two or three digits of a time.
 func Rounded(d time.Duration) time.Duration {
 	for _, unit := range []time.Duration{time.Second, time.Millisecond, time.Microsecond} {
@@ -50,11 +55,14 @@ func NewView(r *Result) *View {
 		Latency:    [][]string{{"rate", "p50", "p99", "p999", "unsent", "consumed", "from disk", "result"}},
 		Comparison: [][]string{{"stage", "setting", "runs", "peak rate (range)", "p99 at " + PerSecond(r.TrialRate) + " (range)"}},
 	}
-	short := func(d time.Duration) string { return Rounded(d).String() }
 	for _, p := range r.Points {
+		fromDisk := "-"
+		if countsReads {
+			fromDisk = fmt.Sprintf("%.0f MB/s", p.FromDisk/1e6)
+		}
 		v.Latency = append(v.Latency, []string{
-			PerSecond(p.Rate), short(p.P50), short(p.P99), short(p.P999), strconv.FormatInt(p.Unsent, 10),
-			fmt.Sprintf("%.0f MB/s", p.Consumed/1e6), fmt.Sprintf("%.0f MB/s", p.FromDisk/1e6), cmp.Or(p.Missed, "ok"),
+			PerSecond(p.Rate), Percentile(p.P50), Percentile(p.P99), Percentile(p.P999), strconv.FormatInt(p.Unsent, 10),
+			fmt.Sprintf("%.0f MB/s", p.Consumed/1e6), fromDisk, cmp.Or(p.Missed, "ok"),
 		})
 	}
 	for i, x := range slices.Concat(r.Tried, r.Checked) {
@@ -63,13 +71,17 @@ func NewView(r *Result) *View {
 			stage = "check"
 		}
 		if len(x.Peak) > 0 {
-			v.Comparison = append(v.Comparison, []string{stage, x.String(), strconv.Itoa(len(x.Peak)), spread(x.Peak, PerSecond), spread(x.P99, short)})
+			v.Comparison = append(v.Comparison, []string{stage, x.String(), strconv.Itoa(len(x.Peak)), spread(x.Peak, PerSecond), spread(x.P99, Percentile)})
 		}
 	}
 	return v
 }
 
+// spread formats the median and the range. It returns a dash if a run lacks the figure, because the others would flatter.
 func spread[T ~int64 | ~float64](all []T, format func(T) string) string {
+	if slices.Contains(all, 0) {
+		return "-"
+	}
 	return fmt.Sprintf("%s (%s to %s)", format(median(all)), format(slices.Min(all)), format(slices.Max(all)))
 }
 

@@ -183,6 +183,7 @@ func (t *tuner) tune(ctx context.Context) error {
 	if err := t.search(ctx); err != nil {
 		return err
 	}
+	t.withhold()
 	t.answer()
 	return nil
 }

@@ -3,6 +3,7 @@ package tune
 import (
 	"context"
 	"encoding/json"
+	"encoding/json"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -183,4 +184,17 @@ func TestAnswersSayWhatWasMeasured(t *testing.T) {
 	r = (&fake{change: func(_ plan, f *figures) { f.FromDisk = 0 }}).tune(t, Goal{})
 	require.Contains(t, r.Answer, "catch up from memory")
 	require.Contains(t, r.Warnings[0], "tmpfs")
+}
+
+func TestNoPercentileComesFromTooFewPuts(t *testing.T) {
+	r := new(fake).tune(t, Goal{Rate: 100, Limit: ms})
+	v := NewView(r)
+	require.Equal(t, "-", v.Latency[1][2])
+	require.Equal(t, "-", v.Comparison[1][4])
+	require.Empty(t, v.Plot(100, 100).Dots)
+	text, err := json.Marshal(r)
+	require.NoError(t, err)
+	require.Contains(t, string(text), `"p99":null`)
+	require.Contains(t, string(text), `"p99":[null`)
+	require.NotRegexp(t, `"p99":\[?\d`, string(text))
 }

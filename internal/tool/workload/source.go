@@ -20,7 +20,7 @@ type Source struct {
 	topics     []float64   // running sums of the topics' shares
 	bodies     [][]float64 // the same for the body lengths of each topic
 	queues     []int       // last queue of each topic
-	body       []byte
+	noise      *Noise
 	padding    []byte
 	properties []byte
 	inBurst    int
@@ -28,10 +28,19 @@ type Source struct {
 }
 
 // Source returns a source of messages. The same seed gives the same messages.
-func (p *Profile) Source(seed uint64) *Source {
-	s := &Source{profile: p, random: rand.New(rand.NewPCG(seed, 1)), body: make([]byte, p.MaxBody())}
-	// Random bytes keep a compressing file system honest. This reader never fails.
-	_, _ = rand.NewChaCha8([32]byte{byte(seed)}).Read(s.body)
+func (p *Profile) Source(seed uint64) *Source { return p.source(seed, NewNoise(seed, p.MaxBody(), 1)) }
+
+// Sources returns a source for each writer of a measurement. Their bodies differ from those of all earlier runs.
+func (p *Profile) Sources(writers int) []*Source {
+	all := make([]*Source, writers)
+	for i, noise := range Noises(p.MaxBody(), writers) {
+		all[i] = p.source(uint64(i), noise)
+	}
+	return all
+}
+
+func (p *Profile) source(seed uint64, noise *Noise) *Source {
+	s := &Source{profile: p, random: rand.New(rand.NewPCG(seed, 1)), noise: noise}
 	room, shares := 0, 0.0
 	for _, t := range p.Topics {
 		shares += t.Share
@@ -47,7 +56,7 @@ func (p *Profile) Source(seed uint64) *Source {
 	return s
 }
 
-// Next returns the next message and allocates nothing. The message and its properties are valid until the next call.
+// Next returns the next message and allocates nothing. The message, its body and its properties are valid until the next call.
 func (s *Source) Next() *message.Message {
 	i := s.pick(s.topics)
 	t := &s.profile.Topics[i]
@@ -56,7 +65,7 @@ func (s *Source) Next() *message.Message {
 		s.queues[i] = 0
 	}
 	m := &s.message
-	m.Topic, m.QueueID, m.Body = t.Name, int32(s.queues[i]), s.body[:t.Bodies[s.pick(s.bodies[i])].Bytes]
+	m.Topic, m.QueueID, m.Body = t.Name, int32(s.queues[i]), s.noise.Next(t.Bodies[s.pick(s.bodies[i])].Bytes)
 	b := s.appendProperties(s.properties, t)
 	// A put copies the properties, so each message can have new keys in the same buffer. See BenchmarkNext.
 	m.Properties = message.Properties(unsafe.String(unsafe.SliceData(b), len(b)))

@@ -17,14 +17,13 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
+	"github.com/rocketstore/rocketstore/internal/tool/style"
 	"github.com/rocketstore/rocketstore/report/internal/page"
 )
 
 var (
 	//go:embed assets/*.html
 	templates embed.FS
-	//go:embed assets/browser.css
-	style string
 	//go:embed assets/browser.js
 	script string
 )
@@ -47,8 +46,8 @@ func New(d *inspect.Dir, name, more string) (*Server, error) {
 	t, err := page.New().Funcs(template.FuncMap{
 		"relative": relative, "evidence": evidenceLink,
 		"times":        func(text string) string { return text },
-		"browserstyle": func() template.CSS { return template.CSS(style) }, //nolint:gosec // it is a file of this package
-		"script":       func() template.JS { return template.JS(script) },  //nolint:gosec // it is a file of this package
+		"browserstyle": func() template.CSS { return template.CSS(style.Browser) }, //nolint:gosec // it is a file of this module
+		"script":       func() template.JS { return template.JS(script) },          //nolint:gosec // it is a file of this package
 	}).ParseFS(templates, "assets/*.html")
 	if err == nil {
 		_, err = t.Parse(more)
@@ -61,7 +60,7 @@ func New(d *inspect.Dir, name, more string) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{dir: d, name: name, pages: t, unused: unused, mux: http.NewServeMux(), stat: NewCache[counted]()}
-	s.policy = "default-src 'none'; style-src " + hash(page.Style+style) + "; script-src " + hash(script) +
+	s.policy = "default-src 'none'; style-src " + hash(style.Page+style.Browser) + "; script-src " + hash(script) +
 		"; require-trusted-types-for 'script'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 	for path, f := range map[string]func(*http.Request) (*View, error){
 		"/messages": s.messages, "/record": s.record, "/topics": s.topics, "/groups": s.groups, "/group": s.group, "/pending": s.pending,

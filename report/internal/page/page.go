@@ -2,7 +2,6 @@
 package page
 
 import (
-	_ "embed"
 	"fmt"
 	"html/template"
 	"io"
@@ -18,12 +17,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/words"
+	"github.com/rocketstore/rocketstore/internal/tool/style"
 )
-
-// Style is the style sheet of all pages.
-//
-//go:embed style.css
-var Style string
 
 // New returns an empty template with the shared functions.
 func New() *template.Template {
@@ -33,7 +28,7 @@ func New() *template.Template {
 		"time":        func(ms int64) string { return Clock(ms, time.UTC) },
 		"recordlink":  func(off int64) string { return Link("/record", "offset", off) },
 		"recordslink": func(off int64) string { return Link("/records", "from", off) },
-		"style":       func() template.CSS { return template.CSS(Style) }, //nolint:gosec // it is a file of this package
+		"style":       func() template.CSS { return template.CSS(style.Page) }, //nolint:gosec // it is a file of this module
 	})
 }
 

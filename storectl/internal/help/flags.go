@@ -46,7 +46,7 @@ var commonFlags = map[string]string{
 	"repair":  "dry-run list undo finish force",
 	"swap":    "from dry-run",
 
-	"bench":   "sync like html each",
+	"bench":   "case list for sync like html each",
 	"broker":  "store name namesrv config set print http",
 	"consume": "topic namesrv group from count format",
 	"demo":    "dialect",
@@ -89,7 +89,7 @@ var ownFlags = map[string]string{
 	"plan":    "start-anew undelete",
 	"recover": "start-anew undelete",
 	"rebuild": "from until",
-	"bench":   "p99 rate writers consumers workload save-workload tune-only all wide pages segment-size quiet",
+	"bench":   "p99 rate writers consumers workload save-workload tune-only all wide iodepth ramp interval csv pages segment-size quiet",
 	"namesrv": "home broker-timeout scan-every",
 	"send":    "header queue delay trace group rate from-line quiet",
 }

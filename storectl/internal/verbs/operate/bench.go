@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -20,10 +21,12 @@ import (
 )
 
 type benchFlags struct {
+	caseFlags
 	all      bool
 	options  bench.Options
 	each     time.Duration
 	html     string
+	csv      string
 	quiet    bool
 	goal     bench.Goal
 	sync     string
@@ -33,7 +36,7 @@ type benchFlags struct {
 func benchVerb(a *cli.App) *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
-		Use:   "bench DIR [--each 300ms] [--html FILE]",
+		Use:   "bench DIR [--case PATTERN] [--each 300ms | --for 10m] [--html FILE]",
 		Short: "Measure a disk and recommend settings for it",
 		Long: `Measure this machine and the disk that holds DIR, and recommend settings. It takes about a minute.
 
@@ -45,9 +48,19 @@ DIR must exist. The benchmark writes to temporary folders in DIR and removes the
 needs about 2 GB, or more with a longer --each. Other load on the machine affects the figures; a
 longer --each makes them steadier.
 
-With --json the lines are {"host":{…}}, {"result":{…}}, {"warning":"…"}, {"advice":{…}} and, last,
-{"tuning":{…}}. Times are in ns.`,
-		Args: cobra.ExactArgs(1),
+--case runs only some cases, and no tuning. --for is a long run, which shows rate and p99 over time:
+used-up burst credits or a full write cache appear as a step. Ctrl-C keeps its intervals so far.
+
+A dash stands for a figure that was not counted, or for a percentile from too few samples.
+
+With --json the lines are {"host":{…}}, {"interval":{…}}, {"result":{…}}, {"warning":"…"},
+{"advice":{…}} and, last, {"tuning":{…}}. Percentiles are in ns, as in CSV, or null.`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if f.list && len(args) == 0 {
+				return nil
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.readGoal(cmd.Flags().Changed("consumers")); err != nil {
 				return err
@@ -68,7 +81,8 @@ With --json the lines are {"host":{…}}, {"result":{…}}, {"warning":"…"}, {
 	cmd.Flags().IntVar(&f.goal.Writers, "writers", 0, "puts that may be under way (default 1, or 64 with --sync group)")
 	cmd.Flags().Float64Var(&f.goal.Rate, "rate", 0, "measure this many messages a second instead of searching")
 	cmd.Flags().BoolVar(&f.tuneOnly, "tune-only", false, "skip the basic cases")
-	return withWorkload(a, cmd, &f.options)
+	cmd.Flags().StringVar(&f.csv, "csv", "", "write a row for each case, or with --for for each interval, to this file")
+	return withCases(a, withWorkload(a, cmd, &f.options), &f)
 }
 
 func (f *benchFlags) readGoal(consumersGiven bool) error {
@@ -93,23 +107,30 @@ func (f *benchFlags) validate(dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return errors.Join(fmt.Errorf("%s is not a directory", dir), err)
 	}
-	if _, err := os.Stat(filepath.Dir(f.html)); f.html != "" && err != nil {
-		return fmt.Errorf("--html needs an existing directory: %w", err)
+	for _, file := range [][2]string{{"--html", f.html}, {"--csv", f.csv}} {
+		flag, name := file[0], file[1]
+		if _, err := os.Stat(filepath.Dir(name)); name != "" && err != nil {
+			return fmt.Errorf("%s needs an existing directory: %w", flag, err)
+		}
+		if info, err := os.Stat(name); err == nil && info.IsDir() {
+			return fmt.Errorf("%s is the directory %s: name a file", flag, name)
+		}
+	}
+	if f.csv != "" && filepath.Clean(f.csv) == filepath.Clean(f.html) {
+		return fmt.Errorf("--html and --csv both name %s: give each its own file", f.csv)
 	}
 	if f.each <= 0 || f.options.SegmentSize < 1<<20 {
 		return fmt.Errorf("--each is %v and --segment-size is %d: they must be positive and at least %d, respectively", f.each, f.options.SegmentSize, 1<<20)
-	}
-	for _, n := range f.options.Pages {
-		if n <= 0 || n > 1<<16 {
-			return fmt.Errorf("--pages has %d: each value must be from 1 to %d", n, 1<<16)
-		}
 	}
 	return nil
 }
 
 func runBench(ctx context.Context, a *cli.App, dir string, f *benchFlags) error {
-	f.options.Quick = !f.all
 	if err := errors.Join(f.validate(dir), stores.CheckUnused(a, dir, nil)); err != nil {
+		return err
+	}
+	cases, err := bench.Select(&f.options, f.cases...)
+	if err != nil {
 		return err
 	}
 	progress := a.Err
@@ -121,85 +142,38 @@ func runBench(ctx context.Context, a *cli.App, dir string, f *benchFlags) error 
 		bar.Describe(fmt.Sprintf("%-66.66s", what))
 		_ = bar.Add(1) // a drawing error does not matter
 	}
-	begun, cases := 0, len(bench.Cases(&f.options))
+	begun := 0
 	r := &bench.Runner{
-		Dir: dir, Each: f.each, Goal: f.goal, Progress: show,
+		Dir: dir, Each: cmp.Or(f.length, f.each), Ramp: f.ramp, Interval: f.interval, Goal: f.goal, Progress: show,
 		Before: func(c *bench.Case) {
 			begun++
-			show(fmt.Sprintf("%d/%d %s", begun, cases, c.Name))
+			show(fmt.Sprintf("%d/%d %s", begun, len(cases), c.Name))
 		},
 	}
-	measure := r.Run
-	if f.tuneOnly {
-		measure = r.Tune
-	}
-	report, err := measure(ctx, &f.options)
-	_ = bar.Finish()
-	if err != nil && len(report.Results) == 0 {
-		return err
-	}
-	if err == nil && f.html != "" {
-		err = writePage(f.html, report)
-	}
-	return errors.Join(err, benchReport(a, report))
-}
-
-// shortTime drops the digits that would not fit a column.
-func shortTime(d time.Duration) time.Duration {
+	var report *bench.Report
 	switch {
-	case d >= time.Second:
-		return d.Round(time.Millisecond)
-	case d >= time.Millisecond:
-		return d.Round(time.Microsecond)
+	case len(f.cases) > 0:
+		report, err = r.Measure(ctx, &f.options, f.cases...)
+	case f.tuneOnly:
+		report, err = r.Tune(ctx, &f.options)
+	default:
+		report, err = r.Run(ctx, &f.options)
 	}
-	return d
-}
-
-func writePage(name string, r *bench.Report) error {
-	f, err := os.Create(name)
-	if err != nil {
+	_ = bar.Finish()
+	if err != nil && len(report.Results)+len(report.Intervals) == 0 {
 		return err
 	}
-	return errors.Join(r.WriteHTML(f), f.Close())
+	if err == nil || len(report.Intervals) > 0 { // a long run is worth keeping, however it ends
+		err = errors.Join(err, saveReport(f.html, report.WriteHTML), saveReport(f.csv, report.WriteCSV))
+	}
+	return errors.Join(err, benchReport(a, report), nothingMeasured(report, f.cases))
 }
 
-// benchReport prints the host, the results and the advice.
-func benchReport(a *cli.App, r *bench.Report) error {
-	if a.JSON {
-		if err := a.Line(map[string]any{"host": r.Host, "began": r.Began, "segmentSize": r.Segment}); err != nil {
-			return err
-		}
-	} else {
-		fmt.Fprintf(a.Out, "cpu: %s, %d cores\n", cli.Printable(r.Host.CPU), r.Host.Cores)
-		for _, l := range r.Host.Lines() {
-			fmt.Fprintf(a.Out, "%s: %s\n", l[0], cli.Printable(l[1]))
-		}
-		fmt.Fprintf(a.Out, "segment: %d\n\n", r.Segment)
+// nothingMeasured returns an error if this system has refused all chosen cases.
+func nothingMeasured(r *bench.Report, patterns []string) error {
+	measured := len(r.Intervals) > 0 || slices.ContainsFunc(r.Results, func(x bench.Result) bool { return x.Refused == "" })
+	if len(patterns) == 0 || measured {
+		return nil
 	}
-	t := a.Table(cli.Left("case", 60), cli.Right("ops/s", 12), cli.Right("MB/s", 8), cli.Right("p50", 10),
-		cli.Right("p99", 10), cli.Right("p999", 10), cli.Right("syncs/op", 8))
-	for _, x := range r.Results {
-		if x.Refused != "" && !a.JSON {
-			continue // a warning names it
-		}
-		err := t.Row(map[string]any{"result": x}, x.Name, fmt.Sprintf("%.0f", x.Rate), fmt.Sprintf("%.1f", x.Bytes/1e6),
-			shortTime(x.P50), shortTime(x.P99), shortTime(x.P999), fmt.Sprintf("%.3g", x.Syncs))
-		if err != nil {
-			return err
-		}
-	}
-	if !a.JSON {
-		return r.WriteAdvice(a.Out)
-	}
-	var errs []error
-	for _, w := range r.Warnings {
-		errs = append(errs, a.Line(map[string]any{"warning": w}))
-	}
-	for _, x := range r.Advice {
-		errs = append(errs, a.Line(map[string]any{"advice": x}))
-	}
-	if r.Tuning != nil {
-		errs = append(errs, a.Line(map[string]any{"tuning": r.Tuning}))
-	}
-	return cmp.Or(errs...)
+	return fmt.Errorf("none of the chosen cases can run here: %s; choose others with --case", r.Results[0].Refused)
 }

@@ -1,0 +1,141 @@
+package operate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/storectl/internal/cli"
+)
+
+// caseFlags choose the cases of a benchmark, and how they run.
+type caseFlags struct {
+	cases                  []string
+	list                   bool
+	ramp, length, interval time.Duration
+}
+
+const (
+	// longCase is what --for runs without --case. It uses up credits for throughput and fills a write cache fastest.
+	longCase         = "^device/how=direct/op=write/size=1048576$"
+	shortestInterval = 10 * time.Millisecond
+	mostIntervals    = 100_000
+)
+
+// withCases adds the flags of the cases to the bench command, and checks them before anything else runs.
+func withCases(a *cli.App, cmd *cobra.Command, f *benchFlags) *cobra.Command {
+	cmd.Flags().StringArrayVar(&f.cases, "case", nil, "run only the cases whose names match this regular expression; may be repeated")
+	cmd.Flags().BoolVar(&f.list, "list", false, "print the names of the cases that would run, and measure nothing; needs no DIR")
+	cmd.Flags().IntSliceVar(&f.options.Depths, "iodepth", nil, "requests that the cases device/how=aio keep in flight (default 32)")
+	cmd.Flags().DurationVar(&f.ramp, "ramp", 0, "how long each case runs before it is measured (default: a tenth of its time, at most 2s)")
+	cmd.Flags().DurationVar(&f.length, "for", 0, "run each --case this long, with figures over time; without --case, direct writes of 1 MiB")
+	cmd.Flags().DurationVar(&f.interval, "interval", 0, "time between the figures of --for (default 1s, adjusted to give 10 to 600 figures)")
+	measure := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		given := cmd.Flags().Changed
+		if err := cmp.Or(checkCombination(given), f.checkLists(), f.readTimes(given)); err != nil {
+			return err
+		}
+		f.options.Quick = !f.all
+		if !f.list {
+			return measure(cmd, args)
+		}
+		// Only the presence of a workload matters for the names.
+		f.options.Workload = cmp.Or(f.options.Workload, cmd.Flag("like").Value.String())
+		return listCases(a, &f.options, f.cases)
+	}
+	return cmd
+}
+
+// checkCombination refuses flags that would have no effect.
+func checkCombination(given func(flag string) bool) error {
+	tuning := []string{"tune-only", "sync", "p99", "consumers", "writers", "rate"}
+	for _, rule := range []struct {
+		flag     string
+		excludes []string
+		why      string
+	}{
+		{"case", tuning, "skips the tuning"},
+		{"for", tuning, "skips the tuning"},
+		{"for", []string{"each"}, "sets the time of each case"},
+		{"tune-only", []string{"list", "ramp", "iodepth", "csv"}, "skips the cases"},
+		{"list", []string{"html", "csv", "save-workload"}, "writes no file"},
+	} {
+		for _, other := range rule.excludes {
+			if given(rule.flag) && given(other) {
+				return fmt.Errorf("--%s %s, so it does not go with --%s: give only one", rule.flag, rule.why, other)
+			}
+		}
+	}
+	if given("interval") && !given("for") {
+		return errors.New("--interval belongs to a long run: add --for, such as --for 10m")
+	}
+	return nil
+}
+
+func (f *benchFlags) checkLists() error {
+	for _, list := range []struct {
+		flag   string
+		values []int
+		most   int
+	}{{"--pages", f.options.Pages, 1 << 16}, {"--iodepth", f.options.Depths, 1024}} {
+		for _, n := range list.values {
+			if n <= 0 || n > list.most {
+				return fmt.Errorf("%s has %d: each value must be from 1 to %d", list.flag, n, list.most)
+			}
+		}
+	}
+	return nil
+}
+
+// readTimes checks the ramp and the times of a long run, and fills in their defaults.
+func (f *caseFlags) readTimes(given func(flag string) bool) error {
+	if f.ramp < 0 {
+		return fmt.Errorf("--ramp is %v: it must be 0s or more", f.ramp)
+	}
+	if given("ramp") && f.ramp == 0 {
+		f.ramp = -1
+	}
+	if !given("for") {
+		return nil
+	}
+	if f.length < 2*shortestInterval {
+		return fmt.Errorf("--for is %v: it must be at least %v", f.length, 2*shortestInterval)
+	}
+	if !given("interval") {
+		f.interval = defaultInterval(f.length)
+	}
+	least, most := max(shortestInterval, f.length/mostIntervals), f.length/2
+	if f.interval < least || f.interval > most {
+		return fmt.Errorf("--interval is %v: with --for %v it must be from %v to %v", f.interval, f.length, least, most)
+	}
+	if len(f.cases) == 0 {
+		f.cases = []string{longCase}
+	}
+	return nil
+}
+
+// defaultInterval returns a second, or what gives from 10 to 600 intervals.
+func defaultInterval(length time.Duration) time.Duration {
+	const tenMinutes = 600 * time.Second
+	if length < 10*time.Second {
+		return max(length/10, shortestInterval)
+	}
+	return time.Duration((int64(length)-1)/int64(tenMinutes)+1) * time.Second
+}
+
+func listCases(a *cli.App, o *bench.Options, patterns []string) error {
+	cases, err := bench.Select(o, patterns...)
+	for i := 0; i < len(cases) && err == nil; i++ {
+		if a.JSON {
+			err = a.Line(map[string]string{"case": cases[i].Name})
+		} else {
+			_, err = fmt.Fprintln(a.Out, cases[i].Name)
+		}
+	}
+	return err
+}
