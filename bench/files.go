@@ -18,10 +18,11 @@ func syncCases(o *Options) []Case {
 	for _, mode := range []mappedfile.WriteMode{mappedfile.Mapped, mappedfile.Pwrite} {
 		for _, pages := range o.Pages {
 			size := int64(pages) * mappedfile.PageSize
+			segment := max(o.SegmentSize/max(size, 1), 1) * size // a write must not cross the end
 			cases = append(cases, Case{
 				Name: fmt.Sprintf("sync/write=%s/pages=%d", modeName(mode), pages), Ops: 1, Bytes: size,
 				open: onFiles(func(_ context.Context, dir folder) (*Run, error) {
-					return openSegments(dir, &mappedfile.Options{SegmentSize: max(o.SegmentSize, size), Mode: mode, Reserve: mappedfile.ReserveWhole}, int(size), true)
+					return openSegments(dir, &mappedfile.Options{SegmentSize: segment, Mode: mode, Reserve: mappedfile.ReserveWhole}, int(size), true)
 				}),
 			})
 		}

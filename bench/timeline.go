@@ -111,7 +111,7 @@ func summarize(intervals []Result) string {
 		}
 	}
 	if worst.P99 > 0 {
-		text += fmt.Sprintf(" The highest p99 was %v, at %.1f s.", tune.Rounded(worst.P99), worst.End)
+		text += fmt.Sprintf(" The highest p99 was %v, at %.2f s.", tune.Rounded(worst.P99), worst.End)
 	}
 	if unknown > 0 {
 		text += fmt.Sprintf(" In %d of %d intervals, the steps were too few for a p99; a longer --interval has more.", unknown, len(intervals))
@@ -132,7 +132,7 @@ func roundUp(x float64) float64 {
 
 // timeStep returns a round distance for at most seven labels on an axis of so many seconds.
 func timeStep(seconds float64) time.Duration {
-	least := seconds / 6
+	least := seconds / 6.5 // a run ends a little after its time
 	for _, unit := range []time.Duration{time.Hour, time.Minute} {
 		if least > unit.Seconds()/3 {
 			return time.Duration(max(roundUp(least/unit.Seconds()), 0.5) * float64(unit))

@@ -124,6 +124,7 @@ func TestPagesInABrowser(t *testing.T) {
 			require.LessOrEqual(t, wide, 320, target)
 		}
 	})
+	t.Run("the report of the bench fits a narrow window", func(t *testing.T) { checkBenchPage(ctx, t) })
 	t.Run("the keyboard alone leads from the report to a record", func(t *testing.T) {
 		var first, title, outline string
 		require.NoError(t, chromedp.Run(ctx,

@@ -3,7 +3,6 @@ package tune
 import (
 	"context"
 	"encoding/json"
-	"encoding/json"
 	"math/rand/v2"
 	"strings"
 	"testing"
