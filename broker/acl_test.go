@@ -1,10 +1,13 @@
 package broker_test
 
 import (
+	"bytes"
 	_ "embed"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -111,6 +114,8 @@ func TestRequestsNeedTheirRights(t *testing.T) {
 
 func TestAccessRulesFollowTheirFile(t *testing.T) {
 	o, file := guarded(t)
+	var log bytes.Buffer
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	inWorld(t, o, func(t *testing.T, w *world) {
 		p := w.peer()
 		unsigned := func() int32 { return p.ask(remoting.GetMaxOffset, queueFields("T", 0)...).Code }
@@ -121,8 +126,10 @@ func TestAccessRulesFollowTheirFile(t *testing.T) {
 			synctest.Wait()
 		}
 		rewrite("nonsense\n") // the previous rules stay in force
+		require.Equal(t, 1, strings.Count(log.String(), "cannot reload the access rules"), "once, and without a request")
 		require.Equal(t, remoting.SystemError, unsigned())
 		rewrite("globalWhiteRemoteAddresses:\n- '*'\n")
+		require.Equal(t, 1, strings.Count(log.String(), "access rules loaded"))
 		require.Equal(t, remoting.Success, unsigned())
 	})
 	require.NoError(t, os.WriteFile(file, []byte("nonsense\n"), 0o600))

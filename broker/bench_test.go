@@ -3,9 +3,9 @@ package broker_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
-	"net"
 	"strings"
 	"sync"
 	"testing"

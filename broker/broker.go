@@ -221,6 +221,9 @@ func (b *Broker) startTimers() {
 		b.every(time.Second, time.Second, func() { b.core.TendPops(b.ctx) })
 	}
 	b.every(time.Second, time.Second, b.core.Traffic().Tick)
+	if b.opts.ACL {
+		b.every(time.Second, time.Second, b.core.WatchRules())
+	}
 }
 
 // every runs f after first and then each period until the broker stops.

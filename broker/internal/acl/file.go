@@ -106,7 +106,14 @@ func (f *File) Rules(now time.Time) (*Rules, error) {
 	return f.current, err
 }
 
-// reload reads the file if it has changed.
+// Reload reads the file now, if it has changed. After an error, the previous rules stay.
+func (f *File) Reload() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.reload()
+}
+
+// reload is Reload for a caller that holds mu.
 func (f *File) reload() error {
 	info, err := os.Stat(f.path)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 func (f *File) Content() (text []byte, fingerprint string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_ = f.reload() // the next request logs a failure
+	_ = f.reload() // the broker calls Reload, and logs a failure
 	if f.fingerprint == "" {
 		sum := f.current.sum()
 		f.fingerprint = hex.EncodeToString(sum[:2])
@@ -27,7 +27,7 @@ func (f *File) Content() (text []byte, fingerprint string) {
 func (f *File) Digest(accessKey string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_ = f.reload() // the next request logs a failure
+	_ = f.reload() // the broker calls Reload, and logs a failure
 	part := Rules{white: f.current.white, Accounts: map[string]*Account{}}
 	if a := f.current.Accounts[accessKey]; a != nil {
 		part.Accounts[accessKey] = a

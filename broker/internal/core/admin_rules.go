@@ -112,3 +112,23 @@ func (c *Admin) DeleteAccount(ctx context.Context, who *Caller, key string) (war
 		return nil
 	}})
 }
+
+// WatchRules returns a periodic task that reloads the access rules, and logs each outcome once. Requests reload them too, but
+// the operator who has edited the file needs an answer from an idle broker as well.
+func (c *Core) WatchRules() func() {
+	loads, failure := c.acl.Version().Loads, ""
+	return func() {
+		err := c.acl.Reload()
+		v := c.acl.Version()
+		switch {
+		case err != nil && err.Error() != failure:
+			failure = err.Error()
+			c.log.Error("cannot reload the access rules, keeping the previous ones", "file", v.Path, "err", err)
+		case err == nil && v.Loads != loads:
+			c.log.Info("access rules loaded", "file", v.Path)
+		}
+		if err == nil {
+			loads, failure = v.Loads, ""
+		}
+	}
+}

@@ -200,9 +200,6 @@ func (c *state) accountOf(s clients.Session, accessKey string) (a *acl.Account, 
 }
 
 func (c *state) currentRules() *acl.Rules {
-	r, err := c.acl.Rules(time.Now())
-	if err != nil {
-		c.log.Error("cannot reload the access rules, keeping the previous ones", "file", c.acl.Version().Path, "err", err)
-	}
+	r, _ := c.acl.Rules(time.Now()) // WatchRules reports a failure
 	return r
 }

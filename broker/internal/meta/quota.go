@@ -67,7 +67,8 @@ func (t *Topics) takeRoom(by share.Owner, name string) error {
 	case !t.mayHave(q, 0):
 		t.creators.record(topicKey+name, by, false)
 	case !t.creators.take(t.count(q), topicKey+name, by, q.Topics, share.Topics):
-		return refusal.Forbidden.Errorf("cannot create topic %s: the limit of %d is reached; delete unused topics, or raise maxTopics", name, q.Topics)
+		return refusal.Forbidden.Errorf("cannot create topic %s: the limit of %d is reached, and this client's share is used up; "+
+			"delete unused topics, or raise maxTopics", name, q.Topics)
 	}
 	return nil
 }
@@ -110,7 +111,8 @@ func (g *ConsumerGroups) takeRoom(by share.Owner, name string) error {
 		g.creators.record(groupKey+name, by, false)
 		g.counted = nil
 	case !g.creators.take(g.count(), groupKey+name, by, limit, share.Groups):
-		return refusal.Forbidden.Errorf("cannot create group %s: the limit of %d is reached; delete unused groups, or raise maxConsumerGroups", name, limit)
+		return refusal.Forbidden.Errorf("cannot create group %s: the limit of %d is reached, and this client's share is used up; "+
+			"delete unused groups, or raise maxConsumerGroups", name, limit)
 	}
 	return nil
 }
