@@ -4,9 +4,9 @@ package interop_test
 
 import (
 	"crypto/rand"
-	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -58,7 +58,7 @@ func TestMqadminChangesABrokerGroupWhicheverMemberLeads(t *testing.T) {
 					return control.Transfer(t.Context(), peers, leader) == nil && members[round].Broker() != nil
 				})
 				tool.lists(tool.process, `shop +0 +`+leader+` +V\d_(?s)(.*shop +\d +127\.0\.0\.1:109\d1 +V\d_){2}`)
-				for line := range strings.SplitSeq(strings.ReplaceAll(clusterCommands, "ROUND", fmt.Sprint(round)), "\n") {
+				for line := range strings.SplitSeq(strings.ReplaceAll(clusterCommands, "ROUND", strconv.Itoa(round)), "\n") {
 					if line[0] == '*' || line[0] == l.version[0] {
 						tool.changesCluster(line[2:], peers)
 					}

@@ -38,6 +38,9 @@ func (w *Writer) admit(ctx context.Context, c *change.Change) (claim int64, err 
 		return 0, nil
 	}
 	if !l.hasStop() {
+		if c.Reserve == reserve.None && len(c.Runs) > 0 {
+			w.Size.countAdd(l)
+		}
 		w.Size.keepUp(ctx, l, !c.Urgent && !c.Admitted)
 		return 0, nil
 	}
@@ -75,6 +78,7 @@ func (w *Writer) claimFor(ctx context.Context, c *change.Change, more int64) (cl
 func (w *Writer) admitPlain(ctx context.Context, m *message.Message, q *consumequeue.Queue) (claim int64, err error) {
 	l := w.Size.limits.Load()
 	if !l.hasStop() {
+		w.Size.countAdd(l)
 		w.Size.keepUp(ctx, l, true)
 		return 0, nil
 	}

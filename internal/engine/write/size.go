@@ -137,6 +137,13 @@ func (w *SizeWatch) wake() {
 // hasStop reports whether writes need a claim.
 func (l *Limits) hasStop() bool { return l.Stop != math.MaxInt64 }
 
+// countAdd counts a write that adds without a claim. Only a limit needs that.
+func (w *SizeWatch) countAdd(l *setLimits) {
+	if l.Wake != math.MaxInt64 {
+		w.Added.Add(1)
+	}
+}
+
 // keepUp starts a deletion if the log is too long. It waits a moment if deletion is far behind, and the caller may wait.
 func (w *SizeWatch) keepUp(ctx context.Context, l *setLimits, mayWait bool) {
 	if l.Wake == math.MaxInt64 {

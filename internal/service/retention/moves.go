@@ -118,7 +118,8 @@ func (r *Retainer) endLap() (over, futile bool) {
 	share := float64(r.Size.Moved.Load()-l.moved) / float64(start-l.start)
 	// A move also causes records that do not count as moved. They show if neither a put nor finished work has changed the log.
 	isUnchanged := r.Size.Added.Load() == l.added && 8*live >= 7*l.live && end-start+segment > l.end-l.start
-	futile = share >= 7.0/8 || share > 0 && isUnchanged && r.passesStop()
+	stillOverLimit := r.passesStop() || r.tooLong()
+	futile = share >= 7.0/8 || share > 0 && isUnchanged && stillOverLimit
 	if futile {
 		share = 1
 	}

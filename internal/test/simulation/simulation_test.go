@@ -247,6 +247,7 @@ var rareMeetings = map[uint64]string{
 	33203627: "a full disk postpones the replay of lost queues, and Truncate comes before the first put",
 	33300040: "a parked copy is skipped, and a cut takes back the deletion of its group",
 	33300485: "convert, and a revive queue that ends with fillers",
+	33402942: "waiting jobs exceed MaxBytes, and the records that accompany their copies fill the log again",
 }
 
 // earlyMeetings holds seeds whose histories lack endOperations. Add none: an entry here changes what an odd seed draws.
