@@ -87,8 +87,8 @@ func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 	if q == nil {
 		return nil
 	}
-	first, end := q.Bounds()
 	if l.read < 0 {
+		first, end := q.Bounds()
 		at, err := ages.Younger(l.ids.window, now.Now()).First(rd.Times(q, now), first, end)
 		if err != nil {
 			return err
@@ -96,7 +96,12 @@ func (l *Service) readIDs(ctx context.Context, now ages.Clock) error {
 		l.read = at
 	}
 	youngest := int64(math.MinInt64) // an id is as young as those before it
-	for l.read = max(l.read, first); l.read < end && ctx.Err() == nil; l.read++ {
+	for ; ctx.Err() == nil; l.read++ {
+		first, end := q.Bounds() // for each trailer, because retention may move ids to the end meanwhile, and delete their segment
+		l.read = max(l.read, first)
+		if l.read >= end {
+			break
+		}
 		trailer, err := l.trailerAt(q, l.read, rd.RecordOf)
 		if err != nil {
 			return err
