@@ -54,6 +54,16 @@ func (u *Uploader) prepare(audit bool) {
 	}
 }
 
+// measureLag notes the end of the log for a round that fails before it gets that far. Otherwise the lag would stand still in an outage.
+func (u *Uploader) measureLag(ctx context.Context) {
+	if u.log == nil {
+		return
+	}
+	if end, err := u.store.End(ctx, u.log.at.offset); err == nil {
+		u.update(func() { u.end = end })
+	}
+}
+
 // triesAgain reports whether another round can mend an error at once.
 func (u *Uploader) triesAgain(err error) bool {
 	if errors.Is(err, errChanged) || errors.Is(err, errLost) {
@@ -105,6 +115,7 @@ func (u *Uploader) round(ctx context.Context) error {
 	}
 	resume := func() (*survey, error) { return u.resume(ctx, view, marker.SegmentSize, cuts) }
 	if err := u.connect(ctx, resume); err != nil {
+		u.measureLag(ctx)
 		return err
 	}
 	log, from := u.log, u.log.at.offset
@@ -114,6 +125,7 @@ func (u *Uploader) round(ctx context.Context) error {
 	}
 	if !time.Now().Before(u.auditAt) {
 		if err := u.audit(ctx); err != nil {
+			u.measureLag(ctx)
 			return err
 		}
 	}

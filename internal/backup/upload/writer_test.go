@@ -253,6 +253,27 @@ func TestAKilledReaderOfADirectoryContinuesAtOnce(t *testing.T) {
 	})
 }
 
+func TestTheLagGrowsInAnOutageThatBeginsWhileTheStoreIsIdle(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.open()
+		before := r.put("T", 1)
+		outside := backup.New(r.bucket, nil)
+		following, stop := context.WithCancel(r.Context())
+		ended := make(chan error)
+		go func() { ended <- outside.Follow(following, r.dir) }()
+		time.Sleep(renewal)
+		r.bucket.SetHook(func(ctx context.Context, _ buckettest.Op, _ string) error { return refuse(ctx) })
+		time.Sleep(term)
+		end := r.put("T", 5)
+		time.Sleep(renewal)
+		behind := outside.Status().Behind
+		r.bucket.SetHook(nil)
+		stop()
+		require.NoError(r, <-ended)
+		require.Equal(r, end-before, behind)
+	})
+}
+
 func TestASecondRunOfOneStoreFailsButBarsNobody(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.production()
