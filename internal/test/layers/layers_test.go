@@ -100,9 +100,10 @@ func TestPackagesDoNotBringAlongWhatTheirUsersNeverAskedFor(t *testing.T) {
 	}
 }
 
-func TestTheStoreAloneCompilesOnlyItsStorageLibraries(t *testing.T) {
+// The tour is the README's first command. With gRPC, raft or an S3 client it would compile for minutes.
+func TestTheStoreAndTheTourCompileOnlyTheEngineAndItsStorageLibraries(t *testing.T) {
 	const allowed = "github.com/edsrzf/mmap-go golang.org/x/sys github.com/google/btree github.com/cespare/xxhash/v2"
-	all, reached := readImports(t), []string{"."}
+	all, reached := readImports(t), []string{".", "examples/tour"}
 	for i := 0; i < len(reached); i++ {
 		for _, c := range all {
 			if c.pkg != reached[i] || c.test {
@@ -112,11 +113,13 @@ func TestTheStoreAloneCompilesOnlyItsStorageLibraries(t *testing.T) {
 			if target, ours := inModule(c.path); !ours {
 				require.True(t, !strings.Contains(first, ".") || within(c.path, allowed), "%s imports %s", c.file, c.path)
 			} else if !slices.Contains(reached, target) {
+				require.LessOrEqual(t, layerOf(target), layerOf("."), "%s imports %s", c.file, c.path)
 				reached = append(reached, target)
 			}
 		}
 	}
 	require.Contains(t, reached, "internal/service/offsite")
+	require.Contains(t, readDoc(t, "examples/tour").Imports, module)
 }
 
 func TestForbiddenImportsAreFound(t *testing.T) {
