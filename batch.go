@@ -47,8 +47,9 @@ var errBatchUsed = errors.New("a batch can be committed only once; get a new one
 // maxIDLength limits an id of [Batch.IfNew], in bytes.
 const maxIDLength = 32 << 10
 
-// Batch stores messages for any queues together with consumer offsets and values. After any crash all of it is there, or none, and no
-// reader sees a part. So a program that reads one queue and writes others can handle each message exactly once.
+// Batch stores messages for any queues, consumer offsets and values atomically, which [Store.PutBatch] does not. After any crash
+// all of it is there, or none, and no reader sees a part. So a program that reads one queue and writes others can handle each
+// message exactly once.
 //
 // A batch belongs to one goroutine and to one call of Commit. Commit also reports the first error of the other methods.
 // A batch that is never committed needs no cleanup. Its records may have 256 MiB, or 16 MiB in a group.
@@ -66,7 +67,7 @@ type Batch struct {
 // jobAcks gives the embedded field an unexported name. Package workqueue fills it.
 type jobAcks = jobs.Acks
 
-// NewBatch returns an empty batch.
+// NewBatch returns an empty [Batch], which is atomic, unlike [Store.PutBatch].
 func (s *Store) NewBatch() *Batch {
 	return &Batch{store: s, draft: s.batches.NewDraft(), rules: s.encoder.Compacted.Version()}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Trim removes the messages of a queue below a queue offset. Reads and queries no longer find them, and the queue's Min rises.
-// Their jobs end, but consumer offsets and retry copies stay.
-// An offset past the end of the queue returns an [*OffsetError]; one below Min changes nothing.
+// Trim removes the oldest messages of one queue, while [Store.Truncate] removes the newest of the whole log. A message goes if its
+// queue offset is less than before. Reads and queries no longer find it, and the queue's Min rises. Its jobs end, but consumer
+// offsets and retry copies stay. An offset past the end of the queue returns an [*OffsetError]; one below Min changes nothing.
 //
 // Trim writes a record and waits for the disk, under any sync policy. After an error the messages may or may not be removed:
 // call it again. The bytes stay until a segment and all older ones hold nothing live. The store then deletes it, even without

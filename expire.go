@@ -53,10 +53,11 @@ type ExpiredFile struct {
 	Bytes int64  // its length
 }
 
-// Expire deletes the oldest commit log segments, at any hour, and stops at the first segment that is not due or has
-// [Owed] messages. Then it deletes the queue, index and transaction files that refer only to deleted records, and removes
-// empty queues. A segment that removals have emptied is always due, and [Retention].TopicAge and KeepUnconsumed apply.
-// Timers, jobs, ids and values are first written again at the end of the log, unless the store has [Options].HoldDelayed.
+// Expire frees disk by deleting the oldest commit log segments, while [Store.Trim] removes messages of one queue. It works at any
+// hour, and stops at the first segment that is not due or has [Owed] messages. Then it deletes the queue, index and transaction
+// files that refer only to deleted records, and removes empty queues. A segment that removals have emptied is always due, and
+// [Retention].TopicAge and KeepUnconsumed apply. Timers, jobs, ids and values are first written again at the end of the log,
+// unless the store has [Options].HoldDelayed.
 //
 // The minimum offsets of queues rise; below them [Store.Get] returns OffsetTooSmall. Borrowed records stay valid until
 // they are released. A crash at any point is safe. If ctx ends, the result lists what was deleted so far.

@@ -60,7 +60,7 @@ type GetRequest struct {
 type GetResult struct {
 	Status   GetStatus
 	Next     int64 // queue offset for the next request
-	Min, Max int64 // bounds of the queue
+	Min, Max int64 // bounds of the queue; Max is the last offset plus one
 	// Records point into the mapped log until Release. With commitlog.TrustAll only PhysicalOffset and Size are set.
 	Records []commitlog.Record
 	// Offsets are the queue offsets of Records, valid until Release. They differ from Record.QueueOffset in a light queue.
@@ -112,8 +112,8 @@ var spares = sync.Pool{New: func() any { return new(spare) }}
 // maxScan limits how many units one Get scans while a filter or a gap skips them. Java's limit is 16,000 bytes.
 const maxScan = 800
 
-// Get reads a batch of records from a queue without copying them. Call [GetResult.Release] when you are done.
-// The records are lent, and you must not write to their bytes. Queue offsets without a message are skipped.
+// Get lends the records that a queue has now, while [Store.Poll] waits for some and [Store.Messages] copies them. Call
+// [GetResult.Release] when you are done. You must not write to the records' bytes. Queue offsets without a message are skipped.
 // Deleted messages get a result of their own, with the status OffsetTooSmall or MessageWasRemoving.
 //
 // Get never serves a damaged record. If the first record is damaged, Get returns a [*mappedfile.CorruptError], and Next

@@ -84,9 +84,9 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 	return r, v, err
 }
 
-// Records yields copies of the log's records in order. from is the physical offset at which the first record starts.
-// It includes the store's own records, and the messages that [Store.Trim] and [Store.DeleteTopic] have removed.
-// If [Store.Truncate] runs meanwhile, the last value is [ErrTruncated].
+// Records yields copies of the whole log's records in order, while [Store.Messages] reads one queue. from is the physical offset
+// at which the first record starts. It includes the store's own records, and the messages that [Store.Trim] and
+// [Store.DeleteTopic] have removed. If [Store.Truncate] runs meanwhile, the last value is [ErrTruncated].
 func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {
 		cuts := s.Truncations()

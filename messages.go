@@ -14,8 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// Message returns the record at one offset of a queue, as a copy that stays valid. It sees every earlier put, and does not
-// wait for later ones.
+// Message returns the record at a queue offset, while [Store.MessageAt] takes a physical offset. The record is a copy that stays
+// valid. Message sees every earlier put, and does not wait for later ones.
 //
 // The error matches [ErrNotFound] if the queue has no message there. If the offset is outside the queue, it also matches an
 // [*OffsetError] with the bounds. A queue that does not exist is empty. If no message can have the topic or queue id, the error

@@ -115,8 +115,9 @@ type Options struct {
 
 	// Retention decides when old messages are deleted. The zero value deletes nothing.
 	Retention Retention
-	// Backup uploads the store to a bucket while it runs; set it to the result of backup.New. A put never waits for the bucket.
-	// Retention does, except under MaxDisk, under ForceRatio and on a full disk. In a group, the leader uploads.
+	// Backup uploads the store to a bucket while it runs; set it to the result of [github.com/rocketstore/rocketstore/backup.New].
+	// A put never waits for the bucket. Retention does, except under MaxDisk, under ForceRatio and on a full disk.
+	// In a group, the leader uploads.
 	Backup offsite.Plug
 	// Compaction configures the topics of [Store.SetCompacted].
 	Compaction Compaction

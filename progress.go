@@ -23,9 +23,10 @@ func (s *Store) ConsumerOffset(topic, group string, queueID int32) (int64, bool)
 	return s.progress.Offset(topic, group, queueID)
 }
 
-// SetConsumerOffset sets the queue offset that a group reads next. Offsets are saved every 10 seconds, and by
-// [Store.SaveConsumerOffsets], [Store.Checkpoint] and [Store.Close]. An open work queue of the group continues at the offset,
-// and forgets its jobs from the lower of the old and the new offset on. The offset may be [FromOldest] or [FromEnd].
+// SetConsumerOffset sets the queue offset that a group reads next, and unlike [Cursor.Commit] can move it back. Offsets are saved
+// every 10 seconds, and by [Store.SaveConsumerOffsets], [Store.Checkpoint] and [Store.Close]. An open work queue of the group
+// continues at the offset, and forgets its jobs from the lower of the old and the new offset on. The offset may be [FromOldest] or
+// [FromEnd].
 //
 // With an offset past the end of the queue, the group skips the messages up to it, unless the store is opened again before they arrive.
 //

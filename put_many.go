@@ -9,8 +9,9 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// PutBatch appends consecutive messages to one queue. If one of them is refused, none is stored. Delayed, timed and prepared
-// messages are refused. The results are in the order of the messages, and the errors are those of Put.
+// PutBatch appends consecutive messages to one queue, but unlike a [Batch] it is not atomic in a crash. If one message is refused,
+// none is stored. Delayed, timed and prepared messages are refused. The results are in the order of the messages, and the errors
+// are those of Put.
 //
 // The records are those of RocketMQ's batch request, which has no mark for its end. So a kill during the call, or a power
 // cut before the sync, may keep only the first messages: each one whole, in order and without a gap. Readers may also see

@@ -28,11 +28,13 @@ func (s *Store) Queue(topic string, queueID int32) (QueueInfo, bool) {
 	return info, info.Max > 0 && !s.removals.IsDeleted(q)
 }
 
-// QueueInfo holds the name and bounds of a queue.
+// QueueInfo holds the name and bounds of a queue, where Max is the next queue offset and not the last one. The queue is empty if
+// Min equals Max.
 type QueueInfo struct {
-	Topic    string
-	QueueID  int32
-	Min, Max int64 // queue offsets of the first message and of the next new one
+	Topic   string
+	QueueID int32
+	Min     int64 // queue offset of the first message
+	Max     int64 // queue offset of the next new message: the last offset plus one
 }
 
 // Queues yields the queues by topic and then by id, without those of deleted topics.

@@ -11,9 +11,10 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 )
 
-// Snapshot backs the store up into dir, as `storectl snapshot` does, while puts, reads and retention go on. The backup is
-// a store with every earlier put, batch and consumer offset, except messages that retention deletes meanwhile. [Open]
-// recovers it as after a crash. The backup of a group's member is a lone store.
+// Snapshot backs the store up once into dir, while [Options].Backup uploads the store continuously. It works as `storectl
+// snapshot` does, and puts, reads and retention go on. The backup is a store with every earlier put, batch and consumer offset,
+// except messages that retention deletes meanwhile. [Open] recovers it as after a crash. The backup of a group's member is a lone
+// store.
 //
 // dir is a path of the operating system, even with [Options].FS. It must be outside the store, and its parent must exist.
 // If dir exists, the error matches fs.ErrExist. It appears only when the backup is complete and durable. A kill may leave

@@ -118,13 +118,14 @@ func (s *Store) Dialect() *dialect.Dialect { return s.dialect }
 // Bounds returns the physical offsets of the log's first byte and of the end of its last record.
 func (s *Store) Bounds() (start, end int64) { return s.log.Bounds() }
 
-// Backlog returns how many bytes of the log are not synced yet, and how many are not dispatched yet.
+// Backlog returns the store's own unfinished work, not the lag of consumers. It counts the bytes of the log that are not synced
+// yet, and those that are not dispatched yet. For a group's lag, use [ConsumerGroup.Status].
 func (s *Store) Backlog() (unsynced, undispatched int64) {
 	_, end := s.log.Bounds()
 	return max(0, end-s.log.Flushed()), max(0, end-s.dispatch.Offset.Load())
 }
 
-// Sync makes every earlier put durable.
+// Sync makes every earlier put durable by syncing the log, while [Store.Checkpoint] also syncs the derived files.
 func (s *Store) Sync() error {
 	if s.closed.Load() {
 		return ErrClosed

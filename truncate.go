@@ -25,8 +25,9 @@ import (
 // ErrTruncated ends a loop over records that [Store.Truncate] may have removed.
 var ErrTruncated = errors.New("the log was truncated during the read")
 
-// Truncate durably ends the log at a physical offset where a record starts or ends. Later messages leave queues and
-// index, and their queue offsets are used again. Consumer offsets fall to the new ends of their queues.
+// Truncate removes the newest messages of the whole log, while [Store.Trim] removes the oldest of one queue. It durably ends the
+// log at a physical offset where a record starts or ends. Later messages leave queues and index, and their queue offsets are used
+// again. Consumer offsets fall to the new ends of their queues.
 //
 // What the cut takes back is pending again: a transaction is open, a delayed message or a timer waits, and a compacted topic is what
 // it was. If retention has deleted what that needs, Truncate changes nothing and says what is gone. Package repair can cut anyway.

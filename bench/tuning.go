@@ -26,8 +26,11 @@ type Goal struct {
 	Rate float64
 }
 
-// Tuning holds the comparison of settings, the advice as text to paste (Apply), the latencies at fixed rates (Points) and
-// the highest rate that met the goal (MaxRate).
+// Tuning holds the comparison of settings, the advice as text to paste (Apply), the latencies at fixed rates (Points) and the
+// highest rate that met the goal (MaxRate). [Runner.Tune] fills it, with a copy of the Goal.
+//
+// A Setting has the Field of the store's options, its Value and its Price. A Trial has a Setting, and Peak and P99 for each run. A
+// Point has a Rate and the latencies P50, P99 and P999. Apply has the texts Options, Broker and RocketMQ.
 //
 // Its fields:
 //

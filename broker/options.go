@@ -204,7 +204,8 @@ type Options struct {
 	ACLFile string
 	// Hooks observe requests and may refuse them.
 	Hooks Hooks
-	// Client configures the connections to name servers. Default: TCP.
+	// Client replaces the connections to name servers in the tests of this module. Other programs cannot make its value, and leave
+	// it nil for TCP. For encryption, set [Options].NameServerTLS.
 	Client *remoting.ClientOptions
 	// Logger receives the broker's events, never a line per message. Default: only errors, to [slog.Default].
 	Logger *slog.Logger

@@ -292,8 +292,8 @@ func (l *Log) append(run []byte, seq Sequence, res *Result) error {
 	return nil
 }
 
-// Wait blocks until the bytes before upTo are durable, under [SyncGroup]. Under other policies it returns at once. It
-// returns the same errors as [Log.Append].
+// Wait blocks until the bytes before upTo are durable, but unlike [Log.WaitDurable] only under [SyncGroup]. Under other policies
+// it returns at once. It returns the same errors as [Log.Append].
 func (l *Log) Wait(ctx context.Context, upTo int64) error {
 	if l.opts.Sync != SyncGroup {
 		return nil

@@ -85,7 +85,7 @@ func (q *Queue) NextOffset() int64 { return q.counter().Load() }
 // Advance assigns n queue offsets.
 func (q *Queue) Advance(n int64) { q.counter().Add(n) }
 
-// SetNext sets the queue offset for the next message.
+// SetNext sets the queue offset for the next message, and unlike [Queue.SetMax] leaves the end of the units alone.
 func (q *Queue) SetNext(n int64) { q.counter().Store(n) }
 
 // Reserved returns the offset that [Queue.Reserve] has set, or 0. Any goroutine may call it.
@@ -348,9 +348,10 @@ func (q *Queue) endAt(index int64) error {
 	return nil
 }
 
-// SetMax makes index the end of the queue in memory only. Later units stay on disk, are not read, and are overwritten by
-// appends. SetMax is for recovery and for readers that know the end better than [Queue.FindEnd]; before appending, use
-// [Queue.TruncateAfter]. If index is outside the files, the error is [mappedfile.ErrOutOfRange].
+// SetMax makes index the end of the queue in memory only, while [Queue.TruncateAfter] changes the files. Later units stay on disk,
+// are not read, and are overwritten by appends. SetMax is for recovery and for readers that know the end better than
+// [Queue.FindEnd]; before appending, use [Queue.TruncateAfter]. If index is outside the files, the error is
+// [mappedfile.ErrOutOfRange].
 func (q *Queue) SetMax(index int64) error {
 	if index < 0 {
 		return q.outOfRange(index)

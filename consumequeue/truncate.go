@@ -7,10 +7,10 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// TruncateAfter makes index the end of the queue. It writes zeros over the later units and all bytes after them, removes
-// their files, and makes that durable before it returns. An index after the end counts as the end; an index in a gap
-// between files counts as the start of the gap. If the first file starts at index, that file stays without units, because
-// its name preserves the queue's offsets.
+// TruncateAfter durably removes the unit at index and all later ones, so that index is the end of the queue. It writes zeros over
+// those units and all bytes after them, removes their files, and makes that durable before it returns. An index after the end
+// counts as the end; an index in a gap between files counts as the start of the gap. If the first file starts at index, that file
+// stays without units, because its name preserves the queue's offsets.
 func (q *Queue) TruncateAfter(index int64) error {
 	if err := q.load(); err != nil {
 		return err

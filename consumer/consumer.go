@@ -16,7 +16,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Consumer is a push consumer, one member of a group. Its methods may be called from many goroutines.
+// Consumer is a push consumer, which unlike a [Puller] shares the queues with the other members of its group. Its methods may be
+// called from many goroutines.
 type Consumer struct {
 	opts   Options // set by Start, then read-only
 	net    *client.Client

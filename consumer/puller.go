@@ -46,8 +46,8 @@ type PullOptions struct {
 	Logger *slog.Logger
 }
 
-// Puller is a pull consumer. It reads its assigned queues without rebalancing and prefetches within limits. Its methods
-// may be called from many goroutines.
+// Puller is a pull consumer, which unlike a [Consumer] reads only the queues that you assign. It never rebalances, and prefetches
+// within limits. Its methods may be called from many goroutines.
 type Puller struct {
 	c      *Consumer
 	noSave bool
@@ -89,7 +89,7 @@ func StartPull(ctx context.Context, o *PullOptions) (*Puller, error) {
 	return p, nil
 }
 
-// Queues returns a topic's readable queues, sorted.
+// Queues returns all readable queues of a topic, sorted, whether they are assigned or not.
 func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	r, err := p.c.net.Route(ctx, p.c.net.Namespace().Wrap(topic), nil)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 // Catalog holds the trims, deleted topics and values of a store at the time of reading. The records and units of removed messages
 // stay on disk, and [Dir.Log], [Dir.Find] and [Dir.Queues] yield them. A Catalog is not safe for concurrent use.
 type Catalog struct {
+	// Table is read by [Dir.Catalog]. Its methods Removals(), Value(key) and Values(prefix) list the entries.
 	*catalog.Table
 
 	removals removal.Catalog

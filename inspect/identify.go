@@ -103,8 +103,9 @@ type IndexSummary = identify.IndexSummary
 //	RedoUnits int64
 type TransactionSummary = identify.TransactionSummary
 
-// Identify reads the commit log, the queues and the index headers, and summarizes them. Damage and read errors
-// become findings in the result. Identify fails only if ctx ends or the directory cannot be listed.
+// Identify reports which line of RocketMQ wrote the store, how it stopped and what its files hold. It reads the commit log, the
+// queues and the index headers. Damage and read errors become findings in the result. Identify fails only if ctx ends or the
+// directory cannot be listed.
 func (d *Dir) Identify(ctx context.Context) (*Identity, error) {
 	return identify.Run(ctx, d.configured())
 }

@@ -58,9 +58,9 @@ type Why = why.Result
 //	Now int64
 type WhyRequest = why.Request
 
-// Why traces a message from its record to its consumers. The steps are batch, transaction, removal, delay, record, queue unit, tags
-// code, topic and group settings, group offset and retries. Why reports any damage that it meets. It returns an
-// error and no result if something could not be read.
+// Why shows what keeps a message from its consumers now, while [Dir.Trace] returns its history. The steps are batch, transaction,
+// removal, delay, record, queue unit, tags code, topic and group settings, group offset and retries. Why reports any damage that
+// it meets. It returns an error and no result if something could not be read.
 func (d *Dir) Why(ctx context.Context, q WhyRequest, report func(Finding)) (*Why, error) {
 	return why.Run(ctx, d.configured(), q, report)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile/internal/osfs"
 )
 
-// Clear durably removes all segments, oldest first, and then the directory if it is empty. The queue restarts at off, as
-// after [Queue.Begin]. Views stay valid.
+// Clear durably removes all segments, and unlike [Queue.Destroy] leaves the queue open. It removes the oldest first, and then the
+// directory if it is empty. The queue restarts at off, as after [Queue.Begin]. Views stay valid.
 //
 // Clear must not run concurrently with other writes, and it refuses a queue with Options.Ahead. After a failure the queue
 // is empty too, and the next Open finds the remaining files. A failure is final, except for a lack of descriptors or a file

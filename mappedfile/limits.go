@@ -14,8 +14,9 @@ type processPools struct{ mappings, files pool }
 
 var thisProcess = processPools{files: pool{ofDescriptors: true}}
 
-// FitBudget returns a budget of maxMapped segments. All such budgets together take at most half of the process's limits on file
-// descriptors and mappings, and one may unmap the segments of another. The other files that are open through [OpenDir] count too.
+// FitBudget is [NewBudget] for a budget that also keeps to the process's limits. All such budgets together take at most half of
+// the process's limits on file descriptors and mappings, and one may unmap the segments of another. The other files that are open
+// through [OpenDir] count too.
 //
 // On Linux, queues with Options.Many go beyond the share of descriptors by closing the files that they have mapped. FitBudget logs
 // when a limit is low. The logger may be nil.

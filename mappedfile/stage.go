@@ -91,9 +91,9 @@ func (q *Queue) stageBytes(s *segment, b []byte, off int64, direct bool) error {
 	return nil
 }
 
-// Commit writes [Staged] bytes to the file and makes them readable. In other modes it does nothing. A failure is final,
-// like a failed sync, unless the process only lacks descriptors or mappings. The bytes stay buffered either way, and
-// [Queue.Close] tries again to write them.
+// Commit writes [Staged] bytes to the file and makes them readable, but only [Queue.Sync] makes them durable. In other modes
+// Commit does nothing. A failure is final, like a failed sync, unless the process only lacks descriptors or mappings. The bytes
+// stay buffered either way, and [Queue.Close] tries again to write them.
 func (q *Queue) Commit() error {
 	if q.opts.Mode != Staged {
 		return nil

@@ -11,8 +11,9 @@ import (
 // binaryMark begins a header's name or value that is stored in base 64.
 const binaryMark = escapeMark + "b64:"
 
-// SetHeader sets a header, and replaces an earlier one of that name. Name and value may be any bytes, or none. A header never
-// affects how a message is stored or delivered, even if it is called DELAY or KEYS. SetHeader copies the value.
+// SetHeader sets a header, which unlike a property of [Message.SetProperty] may have any bytes, or none, as name and value. It
+// replaces an earlier header of that name. A header never affects how a message is stored or delivered, even if it is called DELAY
+// or KEYS. SetHeader copies the value.
 //
 // A header is stored as a property, and ordinary text stays as it is. The name of a system property gets "%%" in front.
 // A name or value becomes "%%b64:" and its base 64 if it is blank, is not UTF-8, has a byte below 3, or looks escaped.

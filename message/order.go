@@ -12,8 +12,8 @@ const PropertyOrderKey = "__SHARDINGKEY"
 // MaxOrderKey is the length in bytes of the longest order key.
 const MaxOrderKey = 63
 
-// SetOrderKey names what the message is about, such as a customer. A work queue with OrderByKey hands out the messages of a key in
-// order. The empty key removes the property.
+// SetOrderKey sets the key for order, such as a customer, and not the index keys of [Message.SetKeys]. A work queue with
+// OrderByKey hands out the messages of a key in order. The empty key removes the property.
 //
 // The key does not choose the queue, and order holds only within one: give all messages of a key the same QueueID.
 // A key that [ValidOrderKey] refuses gives an error that matches [ErrProperty].

@@ -85,8 +85,8 @@ func (m *Message) SetTag(tag string) error {
 	return m.setOrDelete(PropertyTags, tag)
 }
 
-// SetKeys sets the keys, by which the broker's index finds the message. Without arguments it removes them. A key must not
-// contain a space, because spaces separate the keys. An error matches [ErrProperty].
+// SetKeys sets the keys, by which the broker's index finds the message; for order, use [Message.SetOrderKey]. Without arguments it
+// removes them. A key must not contain a space, because spaces separate the keys. An error matches [ErrProperty].
 func (m *Message) SetKeys(keys ...string) error {
 	for _, key := range keys {
 		switch {
@@ -107,8 +107,8 @@ func (m *Message) setOrDelete(name, value string) error {
 	return m.set(name, value)
 }
 
-// SetDelayLevel makes the broker deliver the message later. With the default messageDelayLevel, level 1 is 1 s, 2 is 5 s, 3
-// is 10 s, and so on; 0 is no delay.
+// SetDelayLevel makes the broker deliver the message after a fixed delay, while [Message.SetDeliverAt] takes any time. With the
+// default messageDelayLevel, level 1 is 1 s, 2 is 5 s, 3 is 10 s, and so on; 0 is no delay.
 func (m *Message) SetDelayLevel(level int) {
 	if level <= 0 {
 		m.Properties = m.Properties.Delete(PropertyDelay)
@@ -148,7 +148,7 @@ func (m *Message) SetWait(wait bool) { _ = m.set(PropertyWait, strconv.FormatBoo
 // Waits reports what SetWait set.
 func (m *Message) Waits() bool { return m.Property(PropertyWait) != "false" }
 
-// Keys returns the keys.
+// Keys returns the index keys, which do not include [Message.OrderKey].
 func (m *Message) Keys() []string { return slices.Collect(Keys(m.Property(PropertyKeys))) }
 
 // TransactionID returns the unique id of a message that is or was prepared, "" for any other.

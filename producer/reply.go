@@ -95,7 +95,7 @@ func (p *Producer) announce(ctx context.Context, topic string) error {
 	return nil
 }
 
-// TakeReply implements client.Producer.
+// TakeReply is for the producer's [Client], which calls it when a reply to [Producer.Request] arrives.
 func (p *Producer) TakeReply(m *message.Received) bool {
 	c, ok := p.requests.remove(m.Property(message.PropertyCorrelationID))
 	if ok {

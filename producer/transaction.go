@@ -147,7 +147,8 @@ func (p *Producer) endTransaction(ctx context.Context, m *message.Message, r *pr
 	return p.client.Oneway(ctx, addr, req)
 }
 
-// CheckTransaction implements client.Producer. It queues a call to the listener's Check method.
+// CheckTransaction is for the producer's [Client], which calls it when a broker asks about a transaction. It queues a call to the
+// listener's Check method.
 func (p *Producer) CheckTransaction(addr string, req *remoting.Command, m *message.Received) {
 	p.stats.checks.Add(1)
 	work := func() {

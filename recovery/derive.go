@@ -17,7 +17,11 @@ const (
 	MaxHole = derive.MaxFillerRun
 )
 
-// Deriver computes the queue units (Units) and index keys (Keys) of a record, or both in one pass (Derive).
+// Deriver computes the queue units (Units) and index keys (Keys) of a record, or both in one pass (Derive). [NewDeriver] makes
+// one.
+//
+// The store and recovery set the fields after Levels. NextOffsets is a map[string]map[int32]int64, by topic and queue id. LogShape
+// has the Start, End and SegmentSize of the commit log.
 //
 // Its fields:
 //

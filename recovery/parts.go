@@ -29,7 +29,8 @@ type Parts struct {
 	Hint       *Hint // nil: none
 	// SizeUnsure is true if the segment size comes from a single file, which may have been cut short.
 	SizeUnsure bool
-	// Progress is set by a store that has loaded its offsets already. With nil, a cut loads them from FS.
+	// Progress is set by [github.com/rocketstore/rocketstore.Open], which has loaded the offsets already. Other callers leave
+	// it nil, and a cut then loads the offsets from FS.
 	Progress *progress.Tables
 }
 

@@ -25,8 +25,9 @@ type Session struct {
 	counter ends.Counter
 }
 
-// Start recovers a directory, or begins a new one, and starts the log's background sync. The caller locks [LockFile], opens the
-// parts in their usual folders, and sets the fields of p up to Derive. After an error, the caller calls [Parts.Close].
+// Start is for a program that goes on to append, while [Run] only recovers. It recovers a directory, or begins a new one, and
+// starts the log's background sync. The caller locks [LockFile], opens the parts in their usual folders, and sets the fields of p
+// up to Derive. After an error, the caller calls [Parts.Close].
 //
 // Start changes nothing if it returns a [*RefusedError], or if the parts contradict the directory's dialect or file sizes.
 // It also refuses what only a Store can continue: removals, compacted topics, a log in other directories and a group's member.

@@ -126,7 +126,8 @@ func (s *OpenSet) sort() {
 	slices.Sort(s.offsets)
 }
 
-// OpenSet folds the whole log. At the first error it returns the set so far together with the error.
+// OpenSet reads the whole log, and returns the transactions that are still open. At the first error it returns the set so far
+// together with the error.
 func (l *Log) OpenSet() (*OpenSet, error) {
 	s := new(OpenSet)
 	for e, err := range l.Replay(0) {

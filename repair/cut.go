@@ -20,9 +20,9 @@ import (
 
 const nextOpen = `run "storectl recover DIR" to rebuild what was removed, then "storectl check DIR"`
 
-// Cut ends the commit log at a record boundary, or at the first damage if at is negative. It moves the rest of the
-// log into the journal, with everything that points there: queue units, redo units, index files, the state table and
-// the checkpoint. The next opening then reads the whole log.
+// Cut gives up the rest of the commit log, while [Repair.Skip] gives up only the damage. It ends the log at a record boundary, or
+// at the first damage if at is negative. It moves the rest of the log into the journal, with everything that points there: queue
+// units, redo units, index files, the state table and the checkpoint. The next opening then reads the whole log.
 //
 // A cut inside an atomic batch removes the whole batch. The work that the cut takes back is pending again, as after Store.Truncate.
 // [Journal].Gone names what cannot be.

@@ -28,7 +28,8 @@ func Add(ctx context.Context, via []string, addr string) error {
 	return new(Client).Add(ctx, via, addr)
 }
 
-// Remove takes a member out of its group. It refuses if the group would lose its majority.
+// Remove takes a member out of a working group, while [Recover] is for a group that has lost its majority. It refuses if the group
+// would lose its majority.
 func Remove(ctx context.Context, via []string, addr string) error {
 	return new(Client).Remove(ctx, via, addr)
 }

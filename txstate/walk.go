@@ -18,10 +18,10 @@ const (
 	batch = 64
 )
 
-// All yields the open transactions from a number on, in order: the records whose state is prepared. It holds no lock while the
-// caller works. Its cost depends on the open transactions only, except that each record which was there when the table was opened
-// is read once. A record that is resolved during the iteration may or may not be yielded. A record that cannot be read is yielded
-// with the error, and the iteration goes on.
+// All yields only the open transactions, while [Table.Records] also yields the ended ones. It yields the records whose state is
+// prepared, in order from a number on. It holds no lock while the caller works. Its cost depends on the open transactions only,
+// except that each record which was there when the table was opened is read once. A record that is resolved during the iteration
+// may or may not be yielded. A record that cannot be read is yielded with the error, and the iteration goes on.
 func (t *Table) All(from int64) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		var numbers [batch]int64

@@ -55,8 +55,8 @@ func (j *Job) Ack(ctx context.Context) error { return j.lease.Ack(ctx) }
 // ended by then, Commit fails with [ErrExpired]. The job stays open until the batch is stored.
 func (j *Job) AckIn(b *rocketstore.Batch) { j.lease.AckIn(b) }
 
-// Retry gives the job back. It comes again after the given time, or at once if that is not positive. After its last attempt it
-// becomes a dead letter at once.
+// Retry gives the job back and uses an attempt, unlike [Job.Postpone] and [Job.Release]. It comes again after the given time, or
+// at once if that is not positive. After its last attempt it becomes a dead letter at once.
 func (j *Job) Retry(ctx context.Context, after time.Duration) error { return j.Fail(ctx, nil, after) }
 
 // Fail is Retry that keeps the text of cause as the job's LastError, also in its dead letter. The text is cut to 1,024 bytes.
@@ -70,8 +70,8 @@ func (j *Job) Fail(ctx context.Context, cause error, after time.Duration) error 
 	return j.lease.Retry(ctx, after, cause)
 }
 
-// Postpone gives the job back without using an attempt, for example at a rate limit. It comes again after d, and keeps its key
-// back meanwhile. Without a positive d, it is Release.
+// Postpone gives the job back to come again after d, without using an attempt. Use it at a rate limit, for example. The job keeps
+// its key back meanwhile. Without a positive d, it is Release.
 func (j *Job) Postpone(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return j.Release(ctx)
@@ -82,7 +82,7 @@ func (j *Job) Postpone(ctx context.Context, d time.Duration) error {
 	return j.lease.Postpone(ctx, d)
 }
 
-// Release gives the job back without using an attempt. It comes again at once, in turns with the other jobs. Use it for a job
+// Release gives the job back to come again at once, without using an attempt. It takes turns with the other jobs. Use it for a job
 // that a shutdown has interrupted, and Postpone for one that cannot start yet.
 func (j *Job) Release(ctx context.Context) error { return j.lease.Release(ctx) }
 

@@ -60,8 +60,9 @@ func (q *Queue) receive(ctx context.Context, request jobs.Request, n int) ([]*Jo
 	return list, nil
 }
 
-// Jobs yields jobs one at a time, so that no invisible time runs before the loop has its job. It continues after an error
-// that matches [rocketstore.ErrCorrupt]. Any other error of [Queue.Receive] is the last value.
+// Jobs takes jobs to work on, while [Queue.List] only shows them. It yields one at a time, so that no invisible time runs before
+// the loop has its job. It continues after an error that matches [rocketstore.ErrCorrupt]. Any other error of [Queue.Receive] is
+// the last value.
 func (q *Queue) Jobs(ctx context.Context) iter.Seq2[*Job, error] {
 	return func(yield func(*Job, error) bool) {
 		for {
@@ -78,8 +79,9 @@ func (q *Queue) Jobs(ctx context.Context) iter.Seq2[*Job, error] {
 	}
 }
 
-// Resume returns the job that has a receipt, while its invisible time runs and it is not settled. That also works after the queue or
-// the store was closed and opened again. After a crash or a change of leader, it works if the job was recorded. Resume changes nothing.
+// Resume returns the job that has a receipt, unlike [rocketstore.ConsumerGroup.Resume], which ends a pause. It works while the
+// job's invisible time runs and it is not settled. That also works after the queue or the store was closed and opened again. After
+// a crash or a change of leader, it works if the job was recorded. Resume changes nothing.
 //
 // Any other text gives [ErrExpired], so a receipt may come straight from a client. It is no secret: a client can guess that of another.
 func (q *Queue) Resume(ctx context.Context, receipt string) (*Job, error) {

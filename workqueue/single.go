@@ -33,8 +33,9 @@ func ParseID(text string) (ID, error) {
 	return ID{int32(queueID), offset}, nil
 }
 
-// Cancel ends a job in any [State]. The change is atomic, and durable when Cancel returns. An unknown or finished job gives
-// [rocketstore.ErrNotFound]. A rewind of the group brings a cancelled job back, like a finished one.
+// Cancel ends a job in any [State], and unlike [Job.Reject] makes no dead letter. The change is atomic, and durable when Cancel
+// returns. An unknown or finished job gives [rocketstore.ErrNotFound]. A rewind of the group brings a cancelled job back, like a
+// finished one.
 //
 // If a worker has the job, its answer gives [ErrExpired], and the context of a handler of [Queue.Run] ends. The next job of its key
 // waits for that answer, or until the invisible time is over. [Queue.Resume] refuses its receipt, and is no answer.

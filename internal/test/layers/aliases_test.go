@@ -29,7 +29,7 @@ var withoutMethods = []string{"Client", "Deriver", "Object"}
 
 // go doc shows nothing of a type in an internal package, so the comment of its public alias does.
 func TestAliasesShowTheirFields(t *testing.T) {
-	s := sources{t, map[string]*doc.Package{}, map[string]map[string]string{}, map[typeName][]typeName{}}
+	s := sources{t, map[string]*doc.Package{}, map[string]map[string]string{}, map[typeName][]typeName{}, new([]string)}
 	files := map[string]string{}
 	for _, c := range readImports(t) {
 		target, ours := inModule(c.path)
@@ -57,6 +57,7 @@ func TestAliasesShowTheirFields(t *testing.T) {
 		want := aliasDecl.ReplaceAllStringFunc(text, func(decl string) string {
 			m, pkg := aliasDecl.FindStringSubmatch(decl), path.Dir(file)
 			fields, methods := s.members(typeName{s.imports[pkg][m[3]], m[4]}, pkg)
+			s.checkHiddenTypes(typeName{pkg, m[2]})
 			if slices.Contains(withoutMethods, m[2]) {
 				methods = ""
 			}
@@ -79,6 +80,18 @@ type sources struct {
 	docs    map[string]*doc.Package
 	imports map[string]map[string]string // the internal packages that each package imports, by their names
 	aliases map[typeName][]typeName
+	hidden  *[]string // the internal types without an alias in the fields that were listed last
+}
+
+// checkHiddenTypes demands that the comment of an alias explains each type of its fields that a user cannot look up.
+func (s sources) checkHiddenTypes(alias typeName) {
+	for _, name := range *s.hidden {
+		prose, _, _ := strings.Cut(typeIn(readDoc(s.t, alias.pkg), alias.name).Doc, "Its fields:")
+		if !slices.Contains(exportedName.FindAllString(prose, -1), name) {
+			s.t.Errorf("%s: the comment of %s must say what the internal type %s is, and what sets it", alias.pkg, alias.name, name)
+		}
+	}
+	*s.hidden = nil
 }
 
 // readDoc returns what go doc shows of a package.
@@ -124,7 +137,7 @@ func (s sources) members(of typeName, home string) (fields, methods string) {
 	}
 	var callable []*ast.Field
 	for _, m := range found.Methods {
-		if _, public := s.spell(m.Decl.Type, of.pkg, home); public {
+		if _, hidden := s.spell(m.Decl.Type, of.pkg, home); len(hidden) == 0 {
 			callable = append(callable, &ast.Field{Names: []*ast.Ident{m.Decl.Name}, Type: m.Decl.Type})
 		}
 	}
@@ -142,9 +155,11 @@ func (s sources) list(members []*ast.Field, pkg, home string, methods bool) stri
 		for _, name := range f.Names {
 			names = append(names, name.Name)
 		}
-		text, _ := s.spell(f.Type, pkg, home)
+		text, hidden := s.spell(f.Type, pkg, home)
 		if methods {
 			text = strings.TrimPrefix(text, "func")
+		} else {
+			*s.hidden = append(*s.hidden, hidden...)
 		}
 		if f.Comment != nil {
 			text += " // " + strings.TrimSpace(f.Comment.Text())
@@ -156,9 +171,8 @@ func (s sources) list(members []*ast.Field, pkg, home string, methods bool) stri
 
 var exportedName = regexp.MustCompile(`\b(?:(\w+)\.)?([A-Z]\w*)`)
 
-// spell writes a type of pkg with the aliases of home. It reports whether all internal types in it have one.
-func (s sources) spell(x ast.Expr, pkg, home string) (text string, public bool) {
-	public = true
+// spell writes a type of pkg with the aliases of home. It also returns the internal types in it that have none.
+func (s sources) spell(x ast.Expr, pkg, home string) (text string, hidden []string) {
 	text = exportedName.ReplaceAllStringFunc(types.ExprString(x), func(name string) string {
 		m := exportedName.FindStringSubmatch(name)
 		of := typeName{pkg, m[2]}
@@ -171,10 +185,12 @@ func (s sources) spell(x ast.Expr, pkg, home string) (text string, public bool) 
 		} else if len(aliases) > 0 {
 			return path.Base(path.Join(module, aliases[0].pkg)) + "." + aliases[0].name
 		}
-		public = public && of.pkg == ""
+		if of.pkg != "" {
+			hidden = append(hidden, of.name)
+		}
 		return name
 	})
-	return text, public
+	return text, hidden
 }
 
 // commentBlock formats the body of a struct or an interface as a part of a comment.
