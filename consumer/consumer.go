@@ -37,7 +37,7 @@ type Consumer struct {
 	work   sync.WaitGroup // loops, workers, late retries
 	kick   chan struct{}  // holds one token: rebalance now
 
-	batches chan *Batch   // to the workers
+	turns   turns         // to the workers
 	orderly chan struct{} // one token per orderly listener that runs
 	offers  chan *offer   // batches for Messages
 	errs    chan error    // background errors for Messages and Poll
@@ -92,8 +92,8 @@ func newConsumer(ctx context.Context, opts *Options) (*Consumer, error) {
 		opts: *opts, net: network, kick: make(chan struct{}, 1), started: time.Now(), byLoop: opts.Listener == nil,
 		limits: limits{opts.MaxCached, opts.MaxCachedBytes, opts.MaxSpan},
 		subs:   map[string]*Subscription{}, announced: map[string]int64{}, queues: map[Queue]*queueState{}, leaving: map[Queue]struct{}{},
-		ends:    map[string]topicEnds{},
-		batches: make(chan *Batch, 2*opts.MaxCached), orderly: make(chan struct{}, opts.Workers),
+		ends:  map[string]topicEnds{},
+		turns: turns{ready: make(chan struct{}, 1)}, orderly: make(chan struct{}, opts.Workers),
 		offers: make(chan *offer), errs: make(chan error, 16),
 	}
 	c.group = network.Namespace().Wrap(opts.Group)

@@ -23,82 +23,77 @@ const (
 	maxOverdue   = 16              // messages sent back per queue and check
 )
 
-// batchesAtOnce is how many batches share one allocation.
+// batchesAtOnce is how many batches share one allocation at most.
 const batchesAtOnce = 32
 
-// submit passes messages to the workers in batches. It blocks while their channel is full.
-func (c *Consumer) submit(p *queueState, number int64, list []*message.Received) {
-	var batches []Batch
-	for size := c.opts.BatchSize; len(list) > 0; batches = batches[1:] {
-		if len(batches) == 0 {
-			batches = make([]Batch, min((len(list)+size-1)/size, batchesAtOnce))
-		}
-		n := min(len(list), size)
-		b := c.fill(&batches[0], p, number, list[:n:n])
-		select {
-		case c.batches <- b: // much cheaper than a select of two
-		default:
-			select {
-			case c.batches <- b:
-			case <-p.ctx.Done():
-				return
-			}
-		}
-		number += int64(n)
-		list = list[n:]
-	}
-}
-
-// fill sets the fields of a zero batch, and returns it.
-func (c *Consumer) fill(b *Batch, p *queueState, number int64, list []*message.Received) *Batch {
-	b.Queue, b.Messages, b.Suspend, b.acked, b.number, b.p = p.queue, list, c.opts.Suspend, -1, number, p
-	return b
-}
+// turnLength is how long a worker keeps claiming batches of one queue, before it gives the next queue its turn.
+const turnLength = 200 * time.Microsecond
 
 // worker consumes batches until the consumer closes.
 func (c *Consumer) worker() {
 	for c.ctx.Err() == nil {
 		select {
-		case b := <-c.batches:
-			c.consume(b)
-			continue
-		default:
-		}
-		select {
-		case b := <-c.batches:
-			c.consume(b)
+		case <-c.turns.ready:
+			c.serveTurn()
 		case <-c.ctx.Done():
 		}
 	}
 }
 
-// now returns the time. It reads only the monotonic clock, which halves the cost.
-func (c *Consumer) now() time.Time { return c.started.Add(time.Since(c.started)) }
-
-// consume calls the listener for a batch and sends back the messages that failed.
-func (c *Consumer) consume(b *Batch) {
-	p, begun := b.p, c.now()
-	if p.dropped() || !p.markStarted(b.number, len(b.Messages), begun) {
-		return
+// serveTurn consumes batches of the next queue. The end of a batch counts as the start of the next, which saves reading the clock.
+func (c *Consumer) serveTurn() {
+	now := c.now()
+	end := now + turnLength
+	var batches []Batch // each is used once, because a listener may keep it
+	p, r := c.turns.begin(c.opts.BatchSize, now)
+	for served := 0; len(r.messages) > 0; served++ {
+		if len(batches) == 0 {
+			batches = make([]Batch, min(served+1, batchesAtOnce))
+		}
+		now = c.consume(c.fill(&batches[0], p, r.messages), r.number, now)
+		if now >= end {
+			return
+		}
+		batches = batches[1:]
+		r, _ = p.claim(c.opts.BatchSize, now)
 	}
-	err := c.call(b, begun)
+}
+
+// fill sets the fields of a zero batch, and returns it.
+func (c *Consumer) fill(b *Batch, p *queueState, list []*message.Received) *Batch {
+	b.Queue, b.Messages, b.Suspend, b.acked, b.p = p.queue, list, c.opts.Suspend, -1, p
+	return b
+}
+
+// now returns the time since the consumer's start. That needs only the monotonic clock, which halves the cost.
+func (c *Consumer) now() time.Duration { return time.Since(c.started) }
+
+// consume calls the listener for a claimed batch, and returns the time when it has finished with it.
+func (c *Consumer) consume(b *Batch, number int64, begun time.Duration) time.Duration {
+	ended, err := c.call(b, begun)
 	done := b.consumed(err)
 	c.counters.consumed.Add(int64(done))
-	failed := b.Messages[done:]
-	if c.wasInterrupted(err) {
-		failed = nil // they stay unconsumed
-	} else if len(failed) > 0 {
-		c.counters.failed.Add(int64(len(failed)))
-		c.opts.Logger.Debug("messages not consumed", "queue", b.Queue.String(), "offset", failed[0].QueueOffset, "count", len(failed), "err", err)
+	b.p.markDone(number, done)
+	if done >= len(b.Messages) || c.wasInterrupted(err) { // interrupted messages stay unconsumed
+		return ended
 	}
-	p.markDone(b.number, done)
-	for i, m := range failed {
-		number := b.number + int64(done+i)
+	c.sendBackFailed(b, run{number + int64(done), b.Messages[done:]}, err)
+	return c.now()
+}
+
+// sendBackFailed sends back the messages of a batch that its listener has not consumed.
+func (c *Consumer) sendBackFailed(b *Batch, failed run, cause error) {
+	p := b.p
+	c.counters.failed.Add(int64(len(failed.messages)))
+	c.opts.Logger.Debug("messages not consumed",
+		"queue", b.Queue.String(), "offset", failed.messages[0].QueueOffset, "count", len(failed.messages), "err", cause)
+	for i, m := range failed.messages {
+		number := failed.number + int64(i)
 		if p.isDone(number) { // already sent back after ConsumeTimeout
 			continue
 		}
 		if c.opts.Broadcast {
-			c.opts.Logger.Error("message dropped, broadcast has no retry", "queue", b.Queue.String(), "offset", m.QueueOffset, "err", err)
+			c.opts.Logger.Error("message dropped, broadcast has no retry", "queue", b.Queue.String(), "offset", m.QueueOffset, "err", cause)
 			p.markDone(number, 1)
 			continue
 		}
@@ -119,8 +114,8 @@ func (c *Consumer) wasInterrupted(err error) bool {
 	return errors.Is(err, errUnfinished) || c.listen.Err() != nil
 }
 
-// call runs hooks, trace and the listener.
-func (c *Consumer) call(b *Batch, begun time.Time) error {
+// call runs hooks, trace and the listener. It returns the time after them.
+func (c *Consumer) call(b *Batch, begun time.Duration) (ended time.Duration, err error) {
 	for _, h := range c.opts.Hooks {
 		h.Before(c.listen, b)
 	}
@@ -128,11 +123,13 @@ func (c *Consumer) call(b *Batch, begun time.Time) error {
 	if c.tracer != nil {
 		traced = c.tracer.before(b)
 	}
-	if len(c.opts.Hooks) > 0 || c.tracer != nil { // their time is not the listener's
+	observed := len(c.opts.Hooks) > 0 || c.tracer != nil
+	if observed { // the time of hooks and trace is not the listener's
 		begun = c.now()
 	}
-	err := c.guard(b)
-	took := time.Since(begun)
+	err = c.guard(b)
+	ended = c.now()
+	took := ended - begun
 	if !c.byLoop && c.listen.Err() != nil {
 		c.interrupted.Store(true)
 	}
@@ -144,7 +141,10 @@ func (c *Consumer) call(b *Batch, begun time.Time) error {
 	for _, h := range c.opts.Hooks {
 		h.After(c.listen, b, err, took)
 	}
-	return err
+	if observed {
+		ended = c.now()
+	}
+	return ended, err
 }
 
 // guard calls the listener and converts a panic into an error.
@@ -162,13 +162,13 @@ func (c *Consumer) guard(b *Batch) (err error) {
 func (c *Consumer) sendBackOverdue() {
 	for _, p := range c.held() {
 		for range maxOverdue {
-			number, m := p.overdue(time.Now().Add(-c.opts.ConsumeTimeout))
+			number, m := p.overdue(c.now() - c.opts.ConsumeTimeout)
 			if m == nil {
 				break
 			}
 			c.opts.Logger.Warn("listener takes too long", "queue", p.queue.String(), "offset", m.QueueOffset)
 			if !c.opts.Broadcast && c.sendBack(p.ctx, m, timeoutLevel) != nil {
-				p.setAside(number, time.Now()) // the next try is due after another ConsumeTimeout
+				p.setAside(number, c.now()) // the next try is due after another ConsumeTimeout
 				continue
 			}
 			c.counters.overdue.Add(1)

@@ -28,11 +28,11 @@ func (c *Consumer) retryHere(p *queueState, number int64, m *message.Received, e
 		c.abandon(p, number, m, err)
 		return
 	}
-	pause := retryPause(p.setAside(number, time.Now()))
+	pause := retryPause(p.setAside(number, c.now()))
 	m.ReconsumeTimes++
 	c.work.Go(func() {
 		if wait.For(p.ctx, pause) {
-			c.submit(p, number, []*message.Received{m})
+			c.turns.add(p, run{number, []*message.Received{m}})
 		}
 	})
 }
@@ -79,11 +79,11 @@ func (c *Consumer) retryDeadLetter(p *queueState, number int64, m *message.Recei
 
 // setAside moves a message from entries to aside, where it no longer counts towards MaxSpan. It returns the message's
 // number of failed send-backs.
-func (p *queueState) setAside(number int64, now time.Time) (times int) {
+func (p *queueState) setAside(number int64, now time.Duration) (times int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	e := p.entry(number)
-	if e == nil || e.done {
+	if e == nil {
 		return 0
 	}
 	if p.aside[number] == nil {
@@ -94,7 +94,7 @@ func (p *queueState) setAside(number int64, now time.Time) (times int) {
 		e = &kept
 	}
 	e.failures++
-	e.begun = now
+	e.started, e.begun = true, now
 	return int(e.failures)
 }
 

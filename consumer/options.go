@@ -119,9 +119,8 @@ type Batch struct {
 	// Suspend is the pause after an orderly listener's error, from 10 ms to 30 s. It defaults to Options.Suspend.
 	Suspend time.Duration
 
-	acked  int // set by Ack; -1 lets the listener's result decide
-	number int64
-	p      *queueState
+	acked int // set by Ack; -1 lets the listener's result decide
+	p     *queueState
 }
 
 // Ack marks the first n messages as consumed and the rest as failed, whatever the listener returns.
@@ -186,9 +185,6 @@ type Options struct {
 	// MaxCached, MaxCachedBytes and MaxSpan limit each queue's unconsumed messages by count, body size and offset range.
 	// Orderly consumers ignore MaxSpan. Default 1000, 100 MiB and 2000. Java: pullThresholdForQueue,
 	// pullThresholdSizeForQueue, consumeConcurrentlyMaxSpan.
-	//
-	// While pulls bring 512 messages or more, the consumer also lets the heap grow by half of MaxCachedBytes, at most 32 MiB. That
-	// makes garbage collections rarer.
 	MaxCached      int
 	MaxCachedBytes int64
 	MaxSpan        int64

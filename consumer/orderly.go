@@ -37,11 +37,11 @@ func (c *Consumer) consumeFirst(p *queueState, number int64, list []*message.Rec
 		return client.RetryPause(c.net, lockRetry)
 	}
 	begun := c.now()
-	if p.dropped() || !p.markStarted(number, len(list), begun) {
+	if p.dropped() || !p.markStarted(run{number, list}, begun) {
 		return 0
 	}
-	b := c.fill(new(Batch), p, number, list)
-	err := c.call(b, begun)
+	b := c.fill(new(Batch), p, list)
+	_, err := c.call(b, begun)
 	done := b.consumed(err)
 	c.counters.consumed.Add(int64(done))
 	p.markDone(number, done)
@@ -80,7 +80,7 @@ func (c *Consumer) deadLetterIfExhausted(p *queueState, number int64, m *message
 	}
 	if err != nil {
 		c.reportError("message not sent to the dead letter queue", err, "queue", p.queue.String(), "offset", m.QueueOffset)
-		p.setAside(number, time.Now())
+		p.setAside(number, c.now())
 		c.retryDeadLetter(p, number, m, func() error { return c.sendBack(p.ctx, m, -1) })
 		return true
 	}

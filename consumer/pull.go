@@ -224,6 +224,8 @@ func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 	sub := p.sub.Load()
 	last := int64(-1)
 	_, room := p.free(c.limits)
+	light := names.IsLight(p.queue.Topic)
+	a.messages = make([]*message.Received, 0, client.CountRecords(body))
 	for m, err := range client.DecodeRecords(body, c.net.Options().MaxBody) {
 		worthAnotherPull := errors.Is(err, client.ErrRecord) && p.badPulls < maxBadPulls
 		if m == nil || worthAnotherPull {
@@ -238,7 +240,7 @@ func (c *Consumer) decode(p *queueState, body []byte, a *pulled) {
 			a.next = last + 1
 			break
 		}
-		if names.IsLight(p.queue.Topic) {
+		if light {
 			setLightOffset(m, p.queue.Topic)
 		}
 		last = m.QueueOffset
@@ -288,7 +290,7 @@ func (c *Consumer) deliver(p *queueState, epoch, offset int64, a *pulled) time.D
 	}
 	c.counters.received.Add(int64(len(added)))
 	if !c.opts.Orderly {
-		c.submit(p, number, added)
+		c.turns.add(p, run{number, added})
 	}
 	return 0
 }

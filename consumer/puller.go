@@ -53,7 +53,13 @@ type Puller struct {
 	noSave bool
 
 	mu   sync.Mutex
-	last *Batch // result of the last poll; the next poll acknowledges it
+	last *polled // result of the last poll; the next poll acknowledges it
+}
+
+// polled is the result of a poll.
+type polled struct {
+	queue *queueState
+	run
 }
 
 // StartPull returns a puller without queues. An error matches [ErrOptions].
@@ -197,14 +203,15 @@ func (p *Puller) Poll(ctx context.Context) ([]*message.Received, error) {
 			return nil, err
 		}
 		select {
-		case b := <-c.batches:
-			if b.p.dropped() || !b.p.markStarted(b.number, len(b.Messages), time.Now()) {
+		case <-c.turns.ready:
+			q, r := c.turns.begin(c.opts.BatchSize, c.now())
+			if q == nil {
 				continue
 			}
 			p.mu.Lock()
-			p.last = b
+			p.last = &polled{q, r}
 			p.mu.Unlock()
-			return b.Messages, nil
+			return r.messages, nil
 		case err := <-c.errs:
 			return nil, err
 		case <-ctx.Done():
@@ -222,7 +229,7 @@ func (p *Puller) ackLastPoll() {
 	p.last = nil
 	p.mu.Unlock()
 	if b != nil {
-		n := b.p.markDone(b.number, len(b.Messages))
+		n := b.queue.markDone(b.number, len(b.messages))
 		p.c.counters.consumed.Add(int64(n))
 	}
 }
@@ -255,8 +262,8 @@ func (p *Puller) Position(q Queue) (int64, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if b := p.last; b != nil && b.p == n {
-		return b.Messages[len(b.Messages)-1].QueueOffset + 1, nil
+	if b := p.last; b != nil && b.queue == n {
+		return b.messages[len(b.messages)-1].QueueOffset + 1, nil
 	}
 	return n.at.Load(), nil
 }

@@ -13,8 +13,9 @@ import (
 type entry struct {
 	m        *message.Received
 	done     bool
-	failures int32     // number of failed send-backs
-	begun    time.Time // when its listener was called; zero before
+	started  bool
+	failures int32         // number of failed send-backs
+	begun    time.Duration // when its listener was called, if started; see Consumer.now
 }
 
 // queueState caches one assigned queue's messages between the pulls and the listener. Its methods may be called from many
@@ -44,6 +45,8 @@ type queueState struct {
 	reported time.Time
 	// checkedBy is the address of the broker that has accepted the SQL92 filter in checked. Only the pull loop uses them.
 	checked, checkedBy string
+	// inRing is true while the queue waits for a turn. The lock of turns guards it.
+	inRing bool
 
 	mu      sync.Mutex
 	next    int64              // the offset of the next pull
@@ -58,6 +61,8 @@ type queueState struct {
 	last    int64            // highest queue offset added so far
 	aside   map[int64]*entry // messages waiting for a retry, by number; included in count and bytes
 	unread  int64            // last negative number assigned by keepAside
+	// unclaimed holds the messages that wait for a worker, oldest first. An orderly consumer has none.
+	unclaimed []run
 	// room is closed when pulls may continue, and arrived when a message is added. Each is nil if nobody waits.
 	room, arrived chan struct{}
 	// drained is closed when count has fallen to half. It is nil if nobody waits.
@@ -136,6 +141,7 @@ func (p *queueState) resetLocked(offset int64) {
 	p.base += int64(len(p.entries))
 	clear(p.entries)
 	clear(p.aside)
+	p.unclaimed = nil
 	p.entries, p.front, p.count, p.bytes = p.entries[:0], 0, 0, 0
 	p.next, p.last = offset, offset-1
 	p.at.Store(offset)
@@ -191,31 +197,32 @@ func nextWake(c *chan struct{}) <-chan struct{} {
 	return *c
 }
 
-// markStarted records that the listener starts on n messages. It returns false if any is already done or was dropped by a
+// markStarted records that the listener starts on messages. It returns false if any is already done or was dropped by a
 // reset.
-func (p *queueState) markStarted(number int64, n int, now time.Time) bool {
+func (p *queueState) markStarted(r run, now time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i := range n {
-		e := p.entry(number + int64(i))
-		if e == nil || e.done {
+	return p.markStartedLocked(r, now)
+}
+
+func (p *queueState) markStartedLocked(r run, now time.Duration) bool {
+	for i := range r.messages {
+		e := p.entry(r.number + int64(i))
+		if e == nil {
 			return false
 		}
-		e.begun = now
+		e.started, e.begun = true, now
 	}
 	return true
 }
 
-// entry returns the entry with the given number, or nil. The caller holds mu.
+// entry returns the entry with the given number, or nil if the message is done or was dropped by a reset. The caller holds mu.
 func (p *queueState) entry(number int64) *entry {
-	if e := p.aside[number]; e != nil {
-		return e
-	}
 	i := number - p.base
-	if i < int64(p.front) || i >= int64(len(p.entries)) {
-		return nil
+	if i >= int64(p.front) && i < int64(len(p.entries)) && !p.entries[i].done {
+		return &p.entries[i]
 	}
-	return &p.entries[i]
+	return p.aside[number]
 }
 
 // markDone finishes n messages, starting at number, and advances the commit offset. It returns how many were not done
@@ -224,7 +231,7 @@ func (p *queueState) markDone(number int64, n int) (done int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range n {
-		if e := p.entry(number + int64(i)); e != nil && !e.done {
+		if e := p.entry(number + int64(i)); e != nil {
 			e.done = true
 			delete(p.aside, number+int64(i))
 			done++
@@ -258,8 +265,10 @@ func (p *queueState) advance() {
 	if p.front < len(p.entries) {
 		offset = p.entries[p.front].m.QueueOffset
 	}
-	for _, e := range p.aside {
-		offset = min(offset, e.m.QueueOffset)
+	if len(p.aside) > 0 { // even an empty loop over a map is slow
+		for _, e := range p.aside {
+			offset = min(offset, e.m.QueueOffset)
+		}
 	}
 	p.commit(offset)
 	if p.front > len(p.entries)/2 {
@@ -338,18 +347,18 @@ func (p *queueState) peek(n int) (number int64, list []*message.Received, arrive
 
 // overdue returns a message whose listener started before the given time. It checks only the head and the messages set
 // aside.
-func (p *queueState) overdue(before time.Time) (number int64, m *message.Received) {
+func (p *queueState) overdue(before time.Duration) (number int64, m *message.Received) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for number, e := range p.aside {
-		if number >= 0 && e.begun.Before(before) {
+		if number >= 0 && e.begun < before {
 			return number, e.m
 		}
 	}
 	if p.front == len(p.entries) {
 		return 0, nil
 	}
-	if e := &p.entries[p.front]; !e.begun.IsZero() && e.begun.Before(before) {
+	if e := &p.entries[p.front]; e.started && e.begun < before {
 		return p.base + int64(p.front), e.m
 	}
 	return 0, nil
@@ -359,6 +368,5 @@ func (p *queueState) overdue(before time.Time) (number int64, m *message.Receive
 func (p *queueState) isDone(number int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	e := p.entry(number)
-	return e == nil || e.done
+	return p.entry(number) == nil
 }

@@ -27,7 +27,7 @@ const (
 // decompressed, the stored message is yielded with an error and the sequence continues.
 func DecodeRecords(b []byte, maxBody int) iter.Seq2[*message.Received, error] {
 	return func(yield func(*message.Received, error) bool) {
-		d := decoder{left: countRecords(b)}
+		d := decoder{left: CountRecords(b)}
 		for at := 0; at < len(b); {
 			m, err := d.decode(b[at:])
 			if err != nil {
@@ -42,8 +42,8 @@ func DecodeRecords(b []byte, maxBody int) iter.Seq2[*message.Received, error] {
 	}
 }
 
-// countRecords returns how many records b has, by their sizes alone.
-func countRecords(b []byte) (n int) {
+// CountRecords returns how many records b has, by their sizes alone.
+func CountRecords(b []byte) (n int) {
 	for ; len(b) >= recordFixed; n++ {
 		size := int64(binary.BigEndian.Uint32(b))
 		if size < recordFixed || size > int64(len(b)) {
