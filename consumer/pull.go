@@ -120,6 +120,7 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 		return 0 // the broker has used the old filter
 	}
 	answer, err := c.readPull(p, resp)
+	client.Recycle(c.net, resp)
 	if err != nil {
 		c.counters.pullErrors.Add(1)
 		c.reportError("invalid pull response", err, "queue", p.queue.String(), "broker", addr)
@@ -266,7 +267,9 @@ func (c *Consumer) restoreTopic(m *message.Received) {
 			m.Topic = topic
 		}
 	}
-	m.Topic = c.net.Namespace().Unwrap(m.Topic)
+	if ns := c.net.Namespace(); ns != "" {
+		m.Topic = ns.Unwrap(m.Topic)
+	}
 }
 
 // deliver caches a response's messages and passes them to the workers. It returns the pause before the next pull.

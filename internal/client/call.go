@@ -25,6 +25,13 @@ func (c *Client) Call(ctx context.Context, addr string, req *remoting.Command) (
 	return resp, nil
 }
 
+// Recycle lets a later response use the memory of one that the caller no longer needs, unless a hook may have kept it.
+func Recycle(c *Client, resp *remoting.Command) {
+	if len(c.opts.Hooks) == 0 {
+		c.rpc.Recycle(resp)
+	}
+}
+
 // Do is like Call, but returns a [*BrokerError] for any response other than SUCCESS.
 func (c *Client) Do(ctx context.Context, addr string, req *remoting.Command) (*remoting.Command, error) {
 	resp, err := c.Call(ctx, addr, req)

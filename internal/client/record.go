@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ const (
 )
 
 // DecodeRecords yields the consecutive records in the body of a pull, query or transaction check. It decompresses bodies
-// up to maxBody bytes. Uncompressed bodies alias b. Flags and BodyCRC stay as stored.
+// up to maxBody bytes. No message refers to b. Flags and BodyCRC stay as stored.
 //
 // A malformed record ends the sequence with a nil message and [ErrRecord]. If a body has a wrong CRC or cannot be
 // decompressed, the stored message is yielded with an error and the sequence continues.
@@ -29,13 +30,13 @@ func DecodeRecords(b []byte, maxBody int) iter.Seq2[*message.Received, error] {
 	return func(yield func(*message.Received, error) bool) {
 		d := decoder{left: CountRecords(b)}
 		for at := 0; at < len(b); {
-			m, err := d.decode(b[at:])
+			m, body, err := d.decode(b[at:])
 			if err != nil {
 				yield(nil, fmt.Errorf("%w: byte %d of %d: %w", ErrRecord, at, len(b), err))
 				return
 			}
 			at += int(m.StoreSize)
-			if !yield(m, openBody(m, maxBody)) {
+			if !yield(m, d.openBody(m, body, maxBody)) {
 				return
 			}
 		}
@@ -54,7 +55,7 @@ func CountRecords(b []byte) (n int) {
 	return n
 }
 
-// messagesAtOnce is how many messages, and the properties of how many, share one allocation; see BenchmarkDecodeRecords. It is
+// messagesAtOnce is how many messages, and the bodies and properties of how many, share one allocation; see BenchmarkDecodeRecords. It is
 // small, because a program that keeps one message or one id keeps its neighbours too.
 const messagesAtOnce = 32
 
@@ -62,6 +63,7 @@ const messagesAtOnce = 32
 type decoder struct {
 	left       int // records that are not decoded yet
 	messages   []message.Received
+	bodies     []byte // room for further bodies
 	properties strings.Builder
 	topic      string // of the last record
 }
@@ -75,25 +77,55 @@ func (d *decoder) newMessage() *message.Received {
 	return m
 }
 
-// keep returns a copy of the properties of the newest message.
-func (d *decoder) keep(properties []byte) message.Properties {
-	const most = 16 << 10
+// maxShared limits the bytes of an allocation that several bodies, or the properties of several messages, share.
+const maxShared = 16 << 10
+
+// roomFor returns how many bytes to allocate for a field of the newest message. The next messages probably need as many each.
+func (d *decoder) roomFor(field []byte) int {
+	return len(field) * min(1+len(d.messages), max(1, maxShared/len(field)))
+}
+
+// keepProperties returns a copy of the properties of the newest message.
+func (d *decoder) keepProperties(properties []byte) message.Properties {
 	if b := &d.properties; b.Cap()-b.Len() < len(properties) {
 		b.Reset()
-		b.Grow(max(len(properties), min(len(properties)*(1+len(d.messages)), most)))
+		b.Grow(d.roomFor(properties))
 	}
 	from := d.properties.Len()
 	d.properties.Write(properties)
 	return message.Properties(d.properties.String()[from:])
 }
 
-// openBody checks and decompresses the body of m.
-func openBody(m *message.Received, maxBody int) error {
-	if crc := message.CRC(m.Body); len(m.Body) > 0 && crc != m.BodyCRC {
+// keepBody returns a copy of the body of the newest message. An append to it cannot reach the next body.
+func (d *decoder) keepBody(body []byte) []byte {
+	n := len(body)
+	switch {
+	case n == 0:
+		return []byte{}
+	case n > maxShared/2:
+		return bytes.Clone(body)
+	case n > len(d.bodies):
+		d.bodies = make([]byte, d.roomFor(body))
+	}
+	kept := d.bodies[:n:n]
+	d.bodies = d.bodies[n:]
+	copy(kept, body)
+	return kept
+}
+
+// openBody checks the stored body of the newest message. The message gets the decompressed body, or else a copy.
+func (d *decoder) openBody(m *message.Received, stored []byte, maxBody int) error {
+	if crc := message.CRC(stored); len(stored) > 0 && crc != m.BodyCRC {
+		m.Body = d.keepBody(stored)
 		return fmt.Errorf("%w: message %s: body CRC %08x, computed %08x", ErrRecord, m.OffsetID(), m.BodyCRC, crc)
 	}
-	plain, err := Decompress(m.Body, m.SysFlag, maxBody)
+	if m.SysFlag.Compression() == "" {
+		m.Body = d.keepBody(stored)
+		return nil
+	}
+	plain, err := Decompress(stored, m.SysFlag, maxBody)
 	if err != nil {
+		m.Body = d.keepBody(stored)
 		return fmt.Errorf("message %s: %w", m.OffsetID(), err)
 	}
 	m.Body = plain
@@ -156,18 +188,19 @@ func (r *fieldReader) host(ipv6 bool) message.Host {
 	return h
 }
 
-func (d *decoder) decode(b []byte) (*message.Received, error) {
+// decode returns the message of the first record without its body, and the stored body, which aliases b.
+func (d *decoder) decode(b []byte) (m *message.Received, body []byte, err error) {
 	r := fieldReader{b: b}
 	size := r.int32()
 	if r.short || size < recordFixed || int64(size) > int64(len(b)) {
-		return nil, fmt.Errorf("size %d, %d bytes left", size, len(b))
+		return nil, nil, fmt.Errorf("size %d, %d bytes left", size, len(b))
 	}
 	r.b = b[4:size:size]
 	magic := uint32(r.int32())
 	if magic != magicV1 && magic != magicV2 {
-		return nil, fmt.Errorf("magic %08x", magic)
+		return nil, nil, fmt.Errorf("magic %08x", magic)
 	}
-	m := d.newMessage()
+	m = d.newMessage()
 	m.StoreSize, m.BodyCRC = size, uint32(r.int32())
 	m.QueueID, m.Flag = r.int32(), r.int32()
 	m.QueueOffset, m.PhysicalOffset = r.int64(), r.int64()
@@ -177,7 +210,7 @@ func (d *decoder) decode(b []byte) (*message.Received, error) {
 	m.StoreTimestamp = r.int64()
 	m.StoreHost = r.host(m.SysFlag.Has(message.FlagStoreHostIPv6))
 	m.ReconsumeTimes, m.PreparedTransactionOffset = r.int32(), r.int64()
-	m.Body = r.next(int64(r.int32()))
+	body = r.next(int64(r.int32()))
 	var topic []byte
 	if magic == magicV1 {
 		topic = r.next(int64(r.int8()))
@@ -187,11 +220,11 @@ func (d *decoder) decode(b []byte) (*message.Received, error) {
 	if string(topic) != d.topic {
 		d.topic = string(topic)
 	}
-	m.Topic, m.Properties = d.topic, d.keep(r.next(int64(r.int16())))
+	m.Topic, m.Properties = d.topic, d.keepProperties(r.next(int64(r.int16())))
 	if r.short || len(r.b) != 0 {
-		return nil, fmt.Errorf("size %d: its lengths do not add up", size)
+		return nil, nil, fmt.Errorf("size %d: its lengths do not add up", size)
 	}
-	return m, nil
+	return m, body, nil
 }
 
 // ErrCompressed means that a body cannot be decompressed.

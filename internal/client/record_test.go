@@ -75,6 +75,19 @@ func TestARecordWithAWrongBodyDoesNotHideTheNext(t *testing.T) {
 	require.NoError(t, errs[1])
 }
 
+func TestMessagesDoNotReferToTheirResponse(t *testing.T) {
+	damaged := recordOf(t)
+	damaged[88] = 'B'
+	response := slices.Concat(recordOf(t, "TAGS", "A"), damaged)
+	var got []*message.Received
+	for m := range client.DecodeRecords(response, 1<<20) { //nolint:errcheck // a message with a damaged body is kept too
+		got = append(got, m)
+	}
+	clear(response)
+	_ = append(got[0].Body, "overrun"...)
+	require.Equal(t, []string{"T", "A", "body", "Body"}, []string{got[0].Topic, got[0].Tag(), string(got[0].Body), string(got[1].Body)})
+}
+
 func FuzzDecodeRecords(f *testing.F) { // must agree with the store's decoder
 	f.Add(recordOf(f, "TAGS", "A"))
 	f.Add(append(recordOf(f), recordOf(f)...))

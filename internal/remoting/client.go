@@ -108,6 +108,9 @@ func NewClient(o *ClientOptions) (*Client, error) {
 	return c, nil
 }
 
+// Recycle lets a later frame use the memory of a large response. Nobody may use the response's body afterwards.
+func (c *Client) Recycle(resp *Command) { c.limits.recycle(resp) }
+
 // Conn returns the connection to addr. It connects if there is no connection or if the connection has ended. Several
 // callers share one attempt. An error matches [ErrConnect], [ErrClosed] or the context's error.
 func (c *Client) Conn(ctx context.Context, addr string) (*Conn, error) {

@@ -234,10 +234,12 @@ func responseTo(req, resp *Command) Command {
 }
 
 // Recycle lets a later frame use the memory of a large request. Nobody may use the request's body afterwards.
-func (c *Conn) Recycle(req *Command) {
-	if frame := req.frame; frame != nil && cap(frame) <= maxSpareFrame {
-		req.frame, req.Body = nil, nil
-		c.limits.frames.Put(&frame)
+func (c *Conn) Recycle(req *Command) { c.limits.recycle(req) }
+
+func (l *limits) recycle(cmd *Command) {
+	if frame := cmd.frame; frame != nil && cap(frame) <= maxSpareFrame {
+		cmd.frame, cmd.Body = nil, nil
+		l.frames.Put(&frame)
 	}
 }
 

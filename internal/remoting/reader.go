@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"sync"
 )
 
@@ -220,12 +221,14 @@ func (f *FrameReader) take(bytes int) error {
 	return nil
 }
 
-// memory returns a recycled frame if one has about the right size, or else a new one.
+// memory returns a recycled frame if one has about the right size, or else a new one. Frames vary in size, so a new one
+// that may be recycled is rounded up to a power of two.
 func (f *FrameReader) memory(size int) []byte {
-	if f.spares != nil {
-		if spare, ok := f.spares.Get().(*[]byte); ok && size <= cap(*spare) && cap(*spare) <= 8*size {
-			return (*spare)[:size]
-		}
+	if f.spares == nil {
+		return make([]byte, size)
 	}
-	return make([]byte, size)
+	if spare, ok := f.spares.Get().(*[]byte); ok && size <= cap(*spare) && cap(*spare) <= 8*size {
+		return (*spare)[:size]
+	}
+	return make([]byte, size, 1<<bits.Len(uint(size-1)))
 }

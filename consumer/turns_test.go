@@ -1,0 +1,116 @@
+package consumer_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// fillQueue sends messages PREFIX0, PREFIX1, … to one queue of topic T on broker a.
+func (w *world) fillQueue(queue int32, prefix string, n int) (bodies []string) {
+	for i := range n {
+		bodies = append(bodies, prefix+strconv.Itoa(i))
+		w.send("a", "T", queue, "", bodies[i])
+	}
+	settle(0)
+	return bodies
+}
+
+func TestBlockedListenersHoldBackNoMessageFromAnIdleWorker(t *testing.T) {
+	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
+		want := w.fillQueue(0, "m", 100)
+		proceed := make(chan struct{})
+		s := &seen{fail: func(m *message.Received) error {
+			if slices.Contains([]int64{0, 7, 8}, m.QueueOffset) {
+				<-proceed
+			}
+			return nil
+		}}
+		o := w.options("one", s, "T")
+		o.Workers = 4
+		c := w.consume(o)
+		settle(time.Second)
+		got, cached := s.bodies(), c.Stats().Cached
+		close(proceed)
+		require.ElementsMatch(t, want, got)
+		require.Equal(t, 3, cached)
+	})
+}
+
+func TestASlowBacklogDoesNotDelayAnotherQueue(t *testing.T) {
+	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
+		want := w.fillQueue(0, "m", 100)
+		s := &seen{fail: func(*message.Received) error {
+			time.Sleep(time.Second)
+			return nil
+		}}
+		o := w.options("one", s, "T")
+		o.Workers = 1
+		w.consume(o)
+		settle(10500 * time.Millisecond)
+		before := s.count()
+		w.send("a", "T", 1, "", "other")
+		settle(100 * time.Second)
+		got := s.bodies()
+		at := slices.Index(got, "other")
+		require.Contains(t, []int{before, before + 1}, at)
+		require.Equal(t, want, slices.Delete(got, at, at+1))
+	})
+}
+
+// keptResponses is an RPC hook that keeps the responses with messages, and copies of their bodies.
+type keptResponses struct {
+	responses chan *remoting.Command
+	copies    chan string
+}
+
+func (keptResponses) BeforeRequest(string, *remoting.Command) {}
+
+func (k keptResponses) AfterResponse(_ string, req, resp *remoting.Command) {
+	if req.Code == remoting.PullMessage && len(resp.Body) > 0 {
+		k.responses <- resp
+		k.copies <- string(resp.Body)
+	}
+}
+
+func TestLaterPullsChangeNothingThatAListenerOrAHookHasKept(t *testing.T) {
+	for _, hooked := range []bool{false, true} {
+		t.Run(fmt.Sprint("hooked=", hooked), func(t *testing.T) {
+			inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
+				want := w.fillQueue(0, strings.Repeat("x", 3000), 128) // a response exceeds the connection's buffer
+				kept := make(chan *consumer.Batch, len(want))
+				hook := keptResponses{make(chan *remoting.Command, len(want)), make(chan string, len(want))}
+				o := w.options("one", nil, "T")
+				o.Workers, o.PullBatch = 1, 32
+				o.Listener = func(_ context.Context, b *consumer.Batch) error {
+					_ = append(b.Messages[0].Body, "overrun"...)
+					kept <- b
+					return nil
+				}
+				if hooked {
+					o.ClientOptions.Hooks = append(o.ClientOptions.Hooks, hook)
+				}
+				w.consume(o)
+				settle(time.Second)
+				require.Len(t, kept, len(want))
+				for _, body := range want {
+					require.Equal(t, body, string((<-kept).Messages[0].Body))
+				}
+				require.Equal(t, hooked, len(hook.responses) > 1)
+				for range len(hook.responses) {
+					require.Equal(t, <-hook.copies, string((<-hook.responses).Body))
+				}
+			})
+		})
+	}
+}
