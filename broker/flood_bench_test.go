@@ -25,7 +25,7 @@ func floodable(b *testing.B, sync rocketstore.SyncPolicy) []string {
 	return rocketstoretest.StartWith(b, &rocketstoretest.Options{Broker: o, Topics: []string{"T"}}).NameServers()
 }
 
-// flood sends b.N messages, with 1,024 of them in flight.
+// flood sends b.N messages, with 1,024 of them in flight. Their context can end, as in most programs.
 func flood(b *testing.B, o producer.Options, size int) {
 	b.Helper()
 	o.Group, o.SendTimeout, o.MaxPending, o.PendingWait = "PG", time.Minute, 1024, time.Minute
@@ -37,7 +37,7 @@ func flood(b *testing.B, o producer.Options, size int) {
 	require.NoError(b, err)
 	b.ResetTimer()
 	for range b.N {
-		if err := p.Async(context.Background(), m, nil); err != nil {
+		if err := p.Async(b.Context(), m, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

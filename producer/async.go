@@ -41,6 +41,7 @@ func (p *Producer) async(ctx context.Context, m *message.Message, t target, done
 	if !ok {
 		s = new(pending)
 	}
+	*s = pending{} // here and not in release, so that this processor fetches all its memory at once
 	s.began = time.Now()
 	if err := p.prepareInto(&s.own, m, 0, nil, s.began); err != nil {
 		return err
@@ -53,8 +54,8 @@ type pending struct {
 	send
 	own     prepared
 	done    Callback
-	unwatch func() bool // stops watching the caller's context; may be nil
-	sent    time.Time   // start of the last try; tried is its address
+	watched watched
+	sent    time.Time // start of the last try; tried is its address
 	tried   string
 	result  Result
 	err     error
@@ -82,9 +83,7 @@ func (p *Producer) startAsync(ctx context.Context, s *pending, m *message.Messag
 	}
 	s.done = done
 	s.init(ctx, p, m, r, t, Async, s.began)
-	if ctx.Done() != nil {
-		s.unwatch = context.AfterFunc(ctx, func() { s.abort(ctx.Err()) })
-	}
+	p.watches.add(ctx, s)
 	if s.cached = p.client.Cached(r.topic); s.cached == nil || len(s.cached.Write) == 0 || !s.try(true) {
 		p.work.Go(func() { s.try(false) }) // the caller must not block
 		return nil
@@ -95,9 +94,8 @@ func (p *Producer) startAsync(ctx context.Context, s *pending, m *message.Messag
 
 func (s *pending) release() {
 	if s.released.Add(1) == 2 {
-		p := s.p
-		*s = pending{}
-		p.sparePending.Put(s)
+		s.msg, s.own.body, s.done = nil, nil, nil // they may be large
+		s.p.sparePending.Put(s)
 	}
 }
 
@@ -209,7 +207,7 @@ func (s *pending) answered(a *answer) {
 // complete finishes the send. The caller then passes it to callBack.
 func (s *pending) complete(r Result, err error, now time.Time) {
 	s.result, s.err = s.finish(r, err, now)
-	unwatched := s.unwatch == nil || s.unwatch()
+	unwatched := s.p.watches.remove(s)
 	s.reusable = unwatched && s.quick && s.err == nil
 	s.end()
 }

@@ -24,8 +24,10 @@ type waitable struct {
 
 // reset starts a new budget of the given length.
 func (b *budget) reset(parent, owner context.Context, now time.Time, limit time.Duration) {
-	b.end()
-	b.made.Store(nil)
+	if b.made.Load() != nil { // an atomic store is slow, and most budgets need none
+		b.end()
+		b.made.Store(nil)
+	}
 	b.parent, b.owner, b.deadline = parent, owner, now.Add(limit)
 	if d, ok := parent.Deadline(); ok && d.Before(b.deadline) {
 		b.deadline = d

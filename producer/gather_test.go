@@ -362,6 +362,62 @@ func TestAWaitingSendEndsWithItsOwnContext(t *testing.T) {
 	})
 }
 
+func TestASharedContextEndsAllItsUnfinishedSends(t *testing.T) {
+	inJam(t, producer.Options{}, func(t *testing.T, j *jam) {
+		shared, cancel := context.WithCancel(t.Context())
+		j.async(shared, msg("T", "early"))
+		j.release() // the context has no sends for a while
+		j.shut()
+		j.block()
+		j.async(shared, msg("T", "first"))
+		j.send("other")
+		for i := range 50 {
+			j.async(context.WithValue(shared, outcome{}, i), msg("T", strconv.Itoa(i)))
+		}
+		cancel()
+		synctest.Wait()
+		require.Equal(t, 52, j.ended())
+		j.release()
+		for body, o := range j.results {
+			if body == "early" || body == "other" {
+				require.NoError(t, o.err, body)
+			} else {
+				require.ErrorIs(t, o.err, context.Canceled, body)
+			}
+		}
+	})
+}
+
+func TestSendsThatShareAContextMayFinishInAnyOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := &jam{t: t, w: newWorld(t), broker: &fakeBroker{name: "a", addr: "10.0.0.1:10911"}, results: map[string]outcome{}}
+		j.w.net.ServeInOrder(j.broker.addr, func(ctx context.Context, c *remoting.Conn, req *remoting.Command) *remoting.Command {
+			if !isSend(req.Code) {
+				return req.Reply(remoting.Success)
+			}
+			delay, err := time.ParseDuration(string(req.Body))
+			require.NoError(t, err)
+			time.AfterFunc(delay, func() { _ = c.Respond(ctx, req, j.broker.ok(req, remoting.Success)) }) // the connection may be closed
+			return nil
+		})
+		j.w.topic("T", 1, j.broker)
+		j.Producer = j.w.start(producer.Options{NoGathering: true, SendTimeout: time.Hour})
+		shared, cancel := context.WithCancel(t.Context())
+		delays := []string{"3s", "20s", "1s", "2s", "21s", "5s", "22s", "4s"}
+		for _, delay := range delays {
+			j.async(shared, msg("T", delay))
+			synctest.Wait()
+		}
+		time.Sleep(10 * time.Second)
+		cancel()
+		synctest.Wait()
+		require.Equal(t, len(delays), j.ended())
+		for delay, o := range j.results {
+			require.Equal(t, len(delay) == len("20s"), errors.Is(o.err, context.Canceled), delay)
+		}
+	})
+}
+
 func TestEachSendOfASilentBatchEndsAtItsOwnTime(t *testing.T) {
 	inJam(t, producer.Options{AsyncRetries: -1}, func(t *testing.T, j *jam) {
 		time.Sleep(time.Second)

@@ -55,6 +55,7 @@ type Producer struct {
 	hung      hung
 	old       oldBrokers
 	permits   permits
+	watches   watches
 	callbacks pool
 	answers   sync.Pool      // empty channels with a capacity of one answer
 	work      sync.WaitGroup // goroutines that run blocking tries or hooks
@@ -97,6 +98,7 @@ func New(o *Options) (*Producer, error) {
 	p.rpcHooks = len(p.client.Options().Hooks) > 0
 	p.signs = p.rpcHooks || p.client.Options().Credentials != nil
 	p.topics.table = map[[2]string]*brokerTopic{}
+	p.watches.table = map[<-chan struct{}]*watch{}
 	p.buildTrace()
 	return p, nil
 }

@@ -30,8 +30,8 @@ type outbox struct {
 	most  int64
 }
 
-// keepBuffer is the size of the largest buffer that is kept for reuse.
-const keepBuffer = 64 << 10
+// keepBuffer is the size of the largest buffer that a connection keeps. Batches mostly exceed it, and so reuse largeBuffers.
+const keepBuffer = 16 << 10
 
 // largeBuffers holds the *[]byte that are too large for a connection to keep.
 var largeBuffers sync.Pool

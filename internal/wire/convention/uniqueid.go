@@ -21,7 +21,7 @@ import (
 // An id is written in upper-case hex. If the counter overflows or the clock steps back, the time field runs ahead instead
 // of repeating. The time field restarts each month, so the random number changes then.
 type IDGenerator struct {
-	prefix []byte // address and process id
+	prefix []byte // address and process id, in hex
 	number uint32
 	// last holds the last id's time (Unix milliseconds), followed by a 16-bit counter. It only grows.
 	last  atomic.Uint64
@@ -42,9 +42,8 @@ func monthOf(ms int64) *month {
 
 // NewIDGenerator returns an id generator.
 func NewIDGenerator(ip netip.Addr) *IDGenerator {
-	g := &IDGenerator{prefix: ip.Unmap().AsSlice(), number: rand.Uint32()}
-	g.prefix = binary.BigEndian.AppendUint16(g.prefix, uint16(os.Getpid()))
-	return g
+	prefix := binary.BigEndian.AppendUint16(ip.Unmap().AsSlice(), uint16(os.Getpid()))
+	return &IDGenerator{prefix: appendHex(nil, prefix), number: rand.Uint32()}
 }
 
 const maxIDBytes = 16 + 2 + 4 + 4 + 2
@@ -71,10 +70,15 @@ func (g *IDGenerator) Append(text []byte, at time.Time) []byte {
 		m = monthOf(ms)
 		g.month.Store(m)
 	}
-	raw := append(make([]byte, 0, maxIDBytes), g.prefix...)
-	raw = binary.BigEndian.AppendUint32(raw, g.number+m.index)
-	raw = binary.BigEndian.AppendUint32(raw, uint32(ms-m.begin))
-	raw = binary.BigEndian.AppendUint16(raw, uint16(id))
+	var raw [4 + 4 + 2]byte
+	binary.BigEndian.PutUint32(raw[0:], g.number+m.index)
+	binary.BigEndian.PutUint32(raw[4:], uint32(ms-m.begin))
+	binary.BigEndian.PutUint16(raw[8:], uint16(id))
+	return appendHex(append(text, g.prefix...), raw[:])
+}
+
+// appendHex appends raw in upper-case hex.
+func appendHex(text, raw []byte) []byte {
 	const digits = "0123456789ABCDEF"
 	for _, b := range raw {
 		text = append(text, digits[b>>4], digits[b&15])
