@@ -65,7 +65,7 @@ func (r *rig) makeConsumers(ctx context.Context) error {
 	for i := range r.Consumers {
 		c := &consumer{dir: filepath.Join(r.home, "old"+strconv.Itoa(i)), topic: topics[i%len(topics)]}
 		c.share = c.topic.Share / shares
-		if err := r.fill(ctx, c); err != nil {
+		if err := r.fill(ctx, c, r.backlogOf(i)); err != nil {
 			return err
 		}
 		r.consumers = append(r.consumers, c)
@@ -73,13 +73,20 @@ func (r *rig) makeConsumers(ctx context.Context) error {
 	return nil
 }
 
-// fill writes a consumer's old messages, until its share of the space or of the time is used.
-func (r *rig) fill(ctx context.Context, c *consumer) error {
+// backlogOf returns how many bytes of log a consumer gets. They differ, so that the consumers do not all evict their logs at
+// once. That would take all processors, and no real consumer does it.
+func (r *rig) backlogOf(consumer int) int64 {
+	n := int64(r.Consumers)
+	share := min(maxBacklog, r.maxLog/4, r.maxUnsynced) / n
+	return share - share*int64(consumer)/(4*n)
+}
+
+// fill writes a consumer's old messages, until they have a size or its share of the time is used.
+func (r *rig) fill(ctx context.Context, c *consumer, size int64) error {
 	s, err := r.openStore(c.dir, rocketstore.Options{Sparse: true, NoIndex: true})
 	if err != nil {
 		return err
 	}
-	size := min(maxBacklog, r.maxLog/4, r.maxUnsynced) / int64(r.Consumers)
 	source, end := r.Profile.Sources(1)[0], time.Now().Add(6*r.Unit/time.Duration(r.Consumers))
 	m := source.Next()
 	m.Topic, m.QueueID = c.topic.Name, 0 // even the rarest topic has a message
