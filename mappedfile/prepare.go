@@ -86,8 +86,8 @@ const (
 	hugePage = 2 << 20
 	// topSpeed is the most bytes that appends copy into prepared pages in a nanosecond.
 	topSpeed = 6
-	// helpFactor is how many times further than Options.Populate a helper prepares. While a sync blocks, Go can leave
-	// the helper without a processor for 20 ms, and a fast writer uses 50 MiB in that time.
+	// helpFactor is how many times further than Options.Populate a helper prepares. While other threads work, the helper
+	// can be without a processor for 20 ms, and a fast writer uses 50 MiB in that time.
 	helpFactor = 4
 	// keptMapped is how many bytes behind a fast writer stay in the page tables, for readers that follow it.
 	keptMapped = 8 << 20

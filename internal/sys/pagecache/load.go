@@ -112,12 +112,31 @@ func (m *Map) runBefore(page int) int {
 
 var twoBytes = sync.Pool{New: func() any { return new([2]byte) }}
 
-// wait reads pages without copying them. If they are few, it reads the bytes at which they meet.
+// wait returns when the pages of one word are cached.
 func (m *Map) wait(p pages) {
-	const few = 4
-	if f, ok := m.file.(descriptor); ok && p.to-p.from > few && discard(f.Fd(), int64(p.from)<<pageShift, len(m.slice(p))) {
+	f, ok := m.file.(descriptor)
+	if !ok {
+		m.touch(p)
 		return
 	}
+	// The kernel reads ahead only for reads without gaps, so the pages of a stream are read even if they have arrived.
+	const few = 4
+	arrived := m.arrived(p)
+	if arrived && p.to-p.from <= few {
+		return
+	}
+	if !discard(f.Fd(), int64(p.from)<<pageShift, len(m.slice(p)), !arrived) {
+		m.touch(p)
+	}
+}
+
+// arrived asks the kernel whether all pages are cached. That is much cheaper than a long call.
+func (m *Map) arrived(p pages) bool {
+	return !m.blind && bits.OnesCount32(resident(m.slice(p))) >= p.to-p.from
+}
+
+// touch reads the bytes at which pages meet.
+func (m *Map) touch(p pages) {
 	b := twoBytes.Get().(*[2]byte)
 	for page := p.from; page < p.to; page += 2 {
 		_, _ = m.file.ReadAt(b[:min(2, p.to-page)], int64(min((page+1)<<pageShift, len(m.bytes))-1))

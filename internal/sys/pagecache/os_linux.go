@@ -6,6 +6,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rocketstore/rocketstore/internal/sys/longcall"
 )
 
 const supported = true
@@ -65,7 +67,12 @@ var nullDevice = sync.OnceValue(func() int {
 })
 
 // discard reads n bytes of a file into the cache and nowhere else, and reports whether it could.
-func discard(fd uintptr, off int64, n int) bool {
-	sent, _ := unix.Sendfile(nullDevice(), int(fd), &off, n)
+func discard(fd uintptr, off int64, n int, waitsForDisk bool) bool {
+	var sent int
+	if waitsForDisk {
+		sent, _ = longcall.Sendfile(nullDevice(), int(fd), off, n)
+	} else {
+		sent, _ = unix.Sendfile(nullDevice(), int(fd), &off, n)
+	}
 	return sent == n
 }

@@ -17,4 +17,4 @@ func willNeed([]byte) {}
 
 func dontNeed([]byte, uintptr, int64) {}
 
-func discard(uintptr, int64, int) bool { return false }
+func discard(uintptr, int64, int, bool) bool { return false }

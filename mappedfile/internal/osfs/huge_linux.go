@@ -18,7 +18,7 @@ func (f *File) CacheHuge(off, n int64) error {
 	}
 	for _, advice := range [...]int{unix.MADV_RANDOM, unix.MADV_HUGEPAGE, unix.MADV_POPULATE_READ} {
 		if err == nil {
-			err = unix.Madvise(b, advice)
+			err = madviseOnce(b, advice)
 		}
 	}
 	return errors.Join(err, unix.Munmap(b))

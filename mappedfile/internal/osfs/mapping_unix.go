@@ -20,7 +20,7 @@ func mapFile(f *os.File, size int, writable bool) ([]byte, error) {
 
 func unmap(b mmap.MMap) error { return b.Unmap() }
 
-func msync(b []byte) error { return retry(func() error { return unix.Msync(b, unix.MS_SYNC) }) }
+func msync(b []byte) error { return retry(func() error { return msyncOnce(b) }) }
 
 // retry calls f again while a signal interrupts it.
 func retry(f func() error) error {

@@ -65,7 +65,7 @@ func advise(b []byte, a Advice) error {
 	case Pin:
 		return unix.Mlock(b)
 	}
-	return retry(func() error { return unix.Madvise(b, flag) })
+	return retry(func() error { return madviseOnce(b, flag) })
 }
 
 // lockFile takes an open-file-description lock, which conflicts with other descriptors of this process too and with the
