@@ -117,9 +117,7 @@ func (d *Dispatcher) Run(ctx context.Context) {
 		d.wake()
 		d.Reserve.Grow()
 		if d.waiters.Load() == 0 {
-			if busy := d.pace.rest(d.Live.Count(), d.Live.Offset()); busy {
-				d.nudge() // the next round continues the chore
-			}
+			d.pace.rest(d.Live.Count(), d.Live.Offset())
 		}
 		select {
 		case <-ctx.Done():

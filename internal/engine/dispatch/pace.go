@@ -29,7 +29,6 @@ type pacer struct {
 	timer   *time.Timer
 	hurried chan struct{}
 	chore   func() (more bool) // prepares pages of the log; done before a pause
-	busy    bool               // the chore is unfinished
 	brisk   bool               // the last measurement was between streamGap and briskGap
 
 	followers atomic.Int32 // see follow
@@ -39,21 +38,20 @@ func newPacer(chore func() bool) *pacer {
 	return &pacer{timer: time.NewTimer(streamRest), hurried: make(chan struct{}, 1), chore: chore}
 }
 
-// rest does the chore if the latest records form a stream, and then pauses if records come fast. It reports whether the chore is
-// unfinished; the next call then continues it. dispatched is the number of all records so far, offset their end in the log.
-func (p *pacer) rest(dispatched, offset int64) (busy bool) {
+// rest does a piece of the chore if the latest records form a stream, and pauses if records come fast and the chore is done.
+// dispatched is the number of all records so far, offset their end in the log.
+//
+// The chore ends with the stream. Puts that catch up after a short stall look like one, and finishing the chore for them would
+// take a processor for so long that they stall again.
+func (p *pacer) rest(dispatched, offset int64) {
 	stream := p.measure(dispatched, offset)
-	if stream || p.busy {
-		p.busy = p.chore()
-	}
 	switch {
-	case p.busy:
+	case stream && p.chore():
 	case stream:
 		p.pause(streamRest)
 	case p.brisk && p.followers.Load() == 0:
 		p.pause(briskRest)
 	}
-	return p.busy
 }
 
 func (p *pacer) pause(d time.Duration) {

@@ -55,15 +55,18 @@ func TestRestWithoutFollowersDependsOnTheRate(t *testing.T) {
 	}
 }
 
-func TestDispatchFinishesItsChoreWithoutNewRecords(t *testing.T) {
+func TestTheChoreEndsWithABurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		left := 3
-		p := newPacer(func() bool { left--; return left > 0 })
+		pieces := 0
+		p := newPacer(func() bool { pieces++; return true })
 		p.rest(streamRecords, 0)
 		time.Sleep(time.Millisecond)
-		for _, busy := range []bool{true, true, false, false} {
-			require.Equal(t, busy, p.rest(1000, 0))
+		p.rest(1000, 0)
+		require.Equal(t, 1, pieces, "the burst looks like a stream")
+		for records := int64(1050); records < 2000; records += 50 {
+			time.Sleep(time.Millisecond)
+			p.rest(records, 0)
 		}
-		require.Zero(t, left)
+		require.Equal(t, 1, pieces)
 	})
 }
