@@ -109,15 +109,20 @@ func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult
 	return res, err
 }
 
-// put stores an admitted message. A service may first turn it into a message that waits.
+// put stores an admitted message.
 func (s *Store) put(ctx context.Context, m *message.Message, a *putProperties, res *PutResult) error {
-	prepares := a.prepares(m)
-	if prepares || a.mayWait() {
-		if err := s.encoder.ReserveFolders(m.Topic, a.light); err != nil {
-			return err
-		}
+	if a.prepares(m) || a.mayWait() {
+		return s.putForLater(ctx, m, a, res)
 	}
-	if prepares {
+	return s.writer.Put(ctx, m, a.waits(), (*change.Result)(res))
+}
+
+// putForLater lets a service turn the message into one that waits for a commit, a time or a delay.
+func (s *Store) putForLater(ctx context.Context, m *message.Message, a *putProperties, res *PutResult) error {
+	if err := s.encoder.ReserveFolders(m.Topic, a.light); err != nil {
+		return err
+	}
+	if a.prepares(m) {
 		prepared, err := s.engine.Prepare(ctx, *m, a.waits())
 		*res = PutResult(prepared)
 		return err

@@ -3,6 +3,7 @@ package change
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"strings"
@@ -176,7 +177,27 @@ func endsWithCRC(p message.Properties) bool {
 
 // EncodesPlainly reports whether a record is sure to hold exactly these properties.
 func (e *Encoder) EncodesPlainly(p message.Properties) bool {
-	return !e.needsCRC(p) && !endsWithCRC(p) && !p.Mentions(claimsPrefix)
+	if e.RecordCRC || endsWithCRC(p) {
+		return false
+	}
+	return surelyPlain(p) || !HasZeros(p) && !p.Mentions(claimsPrefix)
+}
+
+// surelyPlain reports whether p has neither a zero byte nor the M of claimsPrefix. It tests eight bytes at a time. For a short
+// list, that is much cheaper than two searches.
+func surelyPlain(p message.Properties) bool {
+	const ones, tops = 0x0101010101010101, 0x8080808080808080
+	if len(p) < 8 {
+		return p == ""
+	}
+	found := uint64(0) // gets the top bit of a byte if any byte is 0 or M
+	for i := 0; i < len(p); i += 8 {
+		at := min(i, len(p)-8)
+		word := binary.LittleEndian.Uint64([]byte(p[at : at+8]))
+		withoutM := word ^ ones*'M'
+		found |= (word-ones)&^word | (withoutM-ones)&^withoutM
+	}
+	return found&tops == 0
 }
 
 // headerGrowth is what IPv6 and a long topic add to a record.

@@ -55,6 +55,9 @@ func (s Setter) May(k Kind, name string) bool {
 
 // Forbidden returns those of some flags that s may not set.
 func (s Setter) Forbidden(f message.SysFlag) (forbidden message.SysFlag) {
+	if f == 0 { // as in most puts
+		return 0
+	}
 	for i := range closed.flags {
 		if e := &closed.flags[i]; f.Has(e.flag) && s < e.setter {
 			forbidden |= e.flag
