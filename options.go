@@ -77,8 +77,8 @@ type Options struct {
 	// offset of a group that is past the end of its queue until the first put, because the messages may still arrive.
 	HoldDelayed bool
 
-	// DedupWindow is how long [Batch.IfNew] remembers an id, also across restarts. Default 10 minutes. Retention keeps
-	// the log from the oldest such id on, unless it deletes by force.
+	// DedupWindow is how long [Batch.IfNew] remembers an id, also across restarts. Default 10 minutes. Retention writes
+	// such ids again before it deletes their segment.
 	DedupWindow time.Duration
 
 	// Checks makes the store ask producers about their open transactions. Default: off.

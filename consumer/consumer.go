@@ -241,6 +241,12 @@ func (c *Consumer) held() []*queueState {
 	return slices.Collect(maps.Values(c.queues))
 }
 
+func (c *Consumer) countQueues() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.queues)
+}
+
 // Queues returns this member's current queues, sorted.
 func (c *Consumer) Queues() []Queue {
 	c.mu.Lock()

@@ -185,6 +185,8 @@ type Options struct {
 	// MaxCached, MaxCachedBytes and MaxSpan limit each queue's unconsumed messages by count, body size and offset range.
 	// Orderly consumers ignore MaxSpan. Default 1000, 100 MiB and 2000. Java: pullThresholdForQueue,
 	// pullThresholdSizeForQueue, consumeConcurrentlyMaxSpan.
+	//
+	// While all workers are busy, the queues share MaxCachedBytes. Each still gets 1 MiB, and may pass its limit by one pull.
 	MaxCached      int
 	MaxCachedBytes int64
 	MaxSpan        int64

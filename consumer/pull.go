@@ -58,7 +58,7 @@ type badMessage struct {
 // pullLoop pulls a queue until it is released.
 func (c *Consumer) pullLoop(p *queueState) {
 	for !p.dropped() {
-		if room, full := p.full(c.limits); full {
+		if room, full := p.full(c.limits, c.countQueues()); full {
 			c.counters.flowWaits.Add(1)
 			waitFor(p.ctx, room, pullFull)
 			continue

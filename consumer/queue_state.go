@@ -297,10 +297,18 @@ type limits struct {
 	span  int64 // range of queue offsets; 0 means unlimited
 }
 
-// full reports whether pulls must wait, and if so returns a channel to wait on.
-func (p *queueState) full(l limits) (<-chan struct{}, bool) {
+// leastShare is how many bytes a queue may prefetch, however many others there are. It is one large pull.
+const leastShare = 1 << 20
+
+// full reports whether pulls must wait, and if so returns a channel to wait on. A queue whose messages wait for a worker shares
+// l.bytes with the member's other queues. Otherwise a slow listener would let each of them fill up.
+func (p *queueState) full(l limits, queues int) (<-chan struct{}, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if len(p.unclaimed) > 0 {
+		share := max(l.bytes/int64(max(queues, 1)), leastShare)
+		l.bytes = min(l.bytes, share)
+	}
 	holdsTooMuch := p.count > l.count || p.bytes > l.bytes
 	tooFarAhead := func() bool { return l.span > 0 && p.span() > l.span }
 	if p.paused || holdsTooMuch || tooFarAhead() {

@@ -68,6 +68,29 @@ func TestASlowBacklogDoesNotDelayAnotherQueue(t *testing.T) {
 	})
 }
 
+func TestQueuesShareTheirMemoryBehindASlowListener(t *testing.T) {
+	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
+		const queues, each, limit, onePull = 4, 60, 8 << 20, 1 << 20
+		for i := range int32(queues * each) {
+			w.send("a", "T", i%queues, "", strings.Repeat("x", 100_000))
+		}
+		proceed := make(chan struct{})
+		s := &seen{fail: func(*message.Received) error {
+			<-proceed
+			return nil
+		}}
+		o := w.options("one", s, "T")
+		o.Workers, o.MaxCachedBytes = 2, limit
+		c := w.consume(o)
+		settle(5 * time.Second)
+		cached := c.Stats().CachedBytes
+		close(proceed)
+		require.LessOrEqual(t, cached, int64(limit+queues*onePull))
+		settle(5 * time.Second)
+		require.Equal(t, queues*each, s.count())
+	})
+}
+
 // keptResponses is an RPC hook that keeps the responses with messages, and copies of their bodies.
 type keptResponses struct {
 	responses chan *remoting.Command
