@@ -20,7 +20,7 @@ func BenchmarkBesideReaders(b *testing.B) {
 	r := &rig{Config: Config{Goal: Goal{}.withDefaults(0), Dir: b.TempDir(), Profile: workload.Default(), SegmentSize: 64 << 20, Unit: 300 * ms}}
 	require.NoError(b, r.open(b.Context()))
 	defer func() { require.NoError(b, r.close()) }()
-	for _, rate := range []float64{10e3, 25e3, 50e3, 100e3, 150e3, 200e3, 300e3} {
+	for _, rate := range []float64{25e3, 50e3, 70e3, 100e3, 140e3, 200e3} {
 		b.Run(fmt.Sprintf("rate=%.0fk", rate/1000), func(b *testing.B) {
 			p := plan{rate: rate, fixed: 4 * r.Unit}
 			var store, bare []Point
