@@ -33,6 +33,8 @@ type background struct {
 	zeroing bool
 	held    bool // zeroing is paused
 
+	populatedAt int64 // the goroutine only: the queue's end at the last call of populate
+
 	unprepared unprepared
 	zeroTime   time.Duration // guarded by mu: the longest that zeroing a piece took lately
 
@@ -48,6 +50,7 @@ func newBackground(q *Queue) *background {
 	}
 	g := &background{q: q, want: -1, wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
 	g.idle.L = &g.mu
+	g.populatedAt = -q.opts.Populate // the first call prepares all that has blocks
 	g.unprepared.publish()
 	return g
 }

@@ -32,7 +32,7 @@ import "time"
 // # Who prepares
 //
 //	who                    when                                piece    how far past the end
-//	the queue's goroutine  after each MiB of appends           256 KiB  16 MiB
+//	the queue's goroutine  after each 256 KiB of appends       256 KiB  16 MiB
 //	a helper               when it calls Queue.Populate        2 MiB    64 MiB (helpFactor)
 //	the append itself      where the others left pages out     32 KiB   only that piece
 //
@@ -74,12 +74,13 @@ import "time"
 // Options.ZeroAhead uses zeroSome too, but to make syncs cheaper. See "Making the sync cheap" in commitlog/shared_sync.go.
 
 const (
-	// zerosAtOnce is the most bytes of Options.Populate that the queue's goroutine zeroes at once.
+	// zerosAtOnce is the most bytes of Options.Populate that the queue's goroutine zeroes at once. It wakes each time that many
+	// are appended.
 	zerosAtOnce = 256 << 10
 	// syncedZeroWrite is the length of one write of Options.ZeroAhead. Longer writes get larger pages, which make small
 	// syncs slower.
 	syncedZeroWrite = 64 << 10
-	// populatePiece is the most bytes that are appended between two wake-ups of the goroutine.
+	// populatePiece is the most bytes that the goroutine faults in at once where it may not write zeros.
 	populatePiece = 1 << 20
 	// hugePage is the most bytes that one call of Queue.Populate prepares. Made at once, they can become one page
 	// of that size, which is cheaper to make, map and sync. A slow writer would have it synced again and again.
@@ -155,7 +156,7 @@ func (g *background) trackAppend(from, to int64) {
 }
 
 // populatePart returns the number of appended bytes between two rounds of preparing pages.
-func (g *background) populatePart() int64 { return min(g.q.opts.Populate/4, populatePiece) }
+func (g *background) populatePart() int64 { return min(g.q.opts.Populate/4, zerosAtOnce) }
 
 // claimUpTo blocks until bytes before end can be written without being overwritten by zeros.
 func (g *background) claimUpTo(end int64) {
@@ -191,12 +192,17 @@ func (g *background) hold() (release func()) {
 	}
 }
 
-// populate prepares the pages that will be written next.
+// populate prepares the pages that will be written next, twice as many as were appended since the last call. A young queue
+// gets blocks in large steps. Preparing a step at once can take a processor for 15 ms, and the writer may be queued behind that.
 func (g *background) populate() {
 	if g.q.opts.Populate == 0 || !g.q.opts.Ahead {
 		return
 	}
-	for !g.helped() && g.populateSome() {
+	end := g.q.Written()
+	left := 2 * max(end-g.populatedAt, g.populatePart())
+	g.populatedAt = end
+	for left > 0 && !g.helped() && g.populateSome() {
+		left -= g.populatePart()
 	}
 }
 
@@ -205,7 +211,7 @@ func (g *background) populate() {
 func (g *background) populateSome() bool {
 	q := g.q
 	if q.mayZero() {
-		return g.zeroSome(q.opts.Populate, min(g.populatePart(), zerosAtOnce))
+		return g.zeroSome(q.opts.Populate, g.populatePart())
 	}
 	g.mu.Lock()
 	end := q.Written()

@@ -69,6 +69,30 @@ func TestTheGoroutinePreparesPagesOnlyWhenItsHelperStaysAway(t *testing.T) {
 	})
 }
 
+func TestAYoungQueueGainsItsLeadInSmallSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const part = 256 << 10
+		var step, longestStep int
+		var prepared int64
+		fsys := onWrite(memfs.New(), func(_ string, off int64, b []byte) {
+			step += len(b)
+			prepared = max(prepared, off+int64(len(b)))
+		})
+		o := populated(64*mib, 8*mib)
+		o.Reserve = mappedfile.ReserveGrowing
+		q := open(t, fsys, "log", o)
+		for q.Written() < 16*mib {
+			step = 0
+			put(t, q, strings.Repeat("x", part/4))
+			synctest.Wait()
+			longestStep = max(longestStep, step)
+		}
+		require.LessOrEqual(t, longestStep, mib)
+		require.GreaterOrEqual(t, prepared, q.Written()+8*mib-part)
+		require.NoError(t, q.Close())
+	})
+}
+
 // If an append waited here, the test would end in a deadlock.
 func TestAppendsGoOnWhileLaterPagesAreZeroed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
