@@ -106,3 +106,17 @@ func TestWhatAdministratorsChangeIsLogged(t *testing.T) {
 		require.NotContains(t, log.String(), "a secret body")
 	})
 }
+
+func TestANewTopicWithFewerQueuesThanAskedForIsLogged(t *testing.T) {
+	var log bytes.Buffer
+	o := small("4.9")
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	inWorld(t, o, func(t *testing.T, w *world) {
+		p := w.peer()
+		require.Equal(t, remoting.Success, p.put(outgoing{topic: "Fits", defaultQueues: 8}).Code)
+		require.Equal(t, remoting.Success, p.put(outgoing{topic: "Wide", defaultQueues: 16}).Code)
+		w.stop()
+		require.Contains(t, log.String(), `raise defaultTopicQueueNums, or use mqadmin updateTopic" topic=Wide asked=16`)
+		require.NotContains(t, log.String(), "topic=Fits asked=")
+	})
+}

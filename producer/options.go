@@ -178,7 +178,8 @@ type Options struct {
 	NoGathering bool
 
 	// DefaultTopic marks the brokers that may create unknown topics. DefaultTopicQueues is the number of queues in a new
-	// topic. Default TBW102 and 4. Java: createTopicKey, defaultTopicQueueNums.
+	// topic. A broker grants at most its own defaultTopicQueueNums, 8 by default, and logs a warning if that is less.
+	// Default TBW102 and 4. Java: createTopicKey, defaultTopicQueueNums.
 	DefaultTopic       string
 	DefaultTopicQueues int32
 

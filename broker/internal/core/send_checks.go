@@ -48,6 +48,10 @@ func (c *Sends) topicForSend(s *SendRequest) (meta.Topic, error) {
 			return t, err
 		}
 		t, made, err = c.topics.Inherit(s.owner, s.Topic, s.DefaultTopic, s.DefaultQueues)
+		if made && t.WriteQueues < s.DefaultQueues {
+			c.log.Warn("a new topic gets only as many queues as its template; raise defaultTopicQueueNums, or use mqadmin updateTopic",
+				"topic", s.Topic, "asked", s.DefaultQueues, "template", s.DefaultTopic)
+		}
 	}
 	if made { // also if it is not saved yet
 		c.log.Info("topic created", "topic", s.Topic, "queues", t.WriteQueues)
