@@ -268,7 +268,8 @@ func (c *Consumer) reportError(text string, err error, args ...any) {
 
 // Close stops pulling, waits for running listeners, stores the offsets, releases the locks and leaves the group. If ctx
 // ends before a listener returns, Close cancels the listeners' context, still waits for them, and returns ctx's error. A listener's
-// failure then uses up no retry. Unconsumed messages are delivered again later.
+// failure then uses up no retry. Unconsumed messages are delivered again later. So are the consumed ones that follow them in their
+// queue, up to [Options].MaxSpan, because a queue has only one offset.
 //
 // Close stores the offsets even if ctx has ended, and each request has a limit of five seconds. If it cannot store one, it returns an
 // error, and consumed messages may come again.

@@ -19,7 +19,8 @@ type Callback func(Result, error)
 // callback pool, and a panic in done is logged. If it returns an error, done is not called: the message is invalid, the
 // producer is not running, or too many sends are in flight ([ErrTooManyRequests]).
 //
-// ctx covers the whole send. If it ends first, or has ended before the call, done receives its error.
+// ctx covers the whole send. If it ends first, or has ended before the call, done receives its error. The message may still be
+// stored; see [SendError].MayBeStored.
 //
 // Do not change the message or its body until done is called. A try that waits for a connection, and each retry, read them again.
 func (p *Producer) Async(ctx context.Context, m *message.Message, done Callback) error {

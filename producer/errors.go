@@ -10,8 +10,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
-// The errors of a send. After ErrTimeout, ErrDisconnected or ErrResponse, a broker may have stored the message. After
-// ErrConnect, ErrNotSent, ErrTooManyRequests, a routing error or a validation error, the last try stored nothing.
+// The errors of a send. After ErrTimeout, ErrDisconnected, ErrResponse or the end of the context, a broker may have stored
+// the message. After ErrConnect, ErrNotSent, ErrTooManyRequests, a routing error or a validation error, the last try stored nothing.
+// [SendError].MayBeStored answers for all tries.
 var (
 	// ErrOptions is matched by all errors about invalid options.
 	ErrOptions = errors.New("producer options")

@@ -45,7 +45,12 @@ func runTour() (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = errors.New("the tour was interrupted")
+		}
+		err = errors.Join(err, os.RemoveAll(dir))
+	}()
 
 	if err := startAndKillWriter(ctx, dir); err != nil {
 		return err

@@ -145,7 +145,7 @@ func (t *tuner) doubt(diskBusy float64) string {
 	const quiet = "measure again when the machine is quiet"
 	switch {
 	case t.tooShort(t.trialLength()):
-		return fmt.Sprintf("runs of %v are too short to show the disk; %s", Rounded(t.trialLength()), longer)
+		return fmt.Sprintf("runs of %v are too short to show the disk; %s to 300ms or more", Rounded(t.trialLength()), longer)
 	case median(t.others) > busyShare:
 		return fmt.Sprintf("other programs took %.0f %% of the processors; %s", 100*median(t.others), quiet)
 	case diskBusy > 0.5:
