@@ -71,9 +71,8 @@ func TestASlowBacklogDoesNotDelayAnotherQueue(t *testing.T) {
 func TestQueuesShareTheirMemoryBehindASlowListener(t *testing.T) {
 	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
 		const queues, each, limit, onePull = 4, 60, 8 << 20, 1 << 20
-		for i := range int32(queues * each) {
-			w.send("a", "T", i%queues, "", strings.Repeat("x", 100_000))
-		}
+		w.send("a", "T", 0, "", "creates the topic")
+		settle(0)
 		proceed := make(chan struct{})
 		s := &seen{fail: func(*message.Received) error {
 			<-proceed
@@ -82,12 +81,17 @@ func TestQueuesShareTheirMemoryBehindASlowListener(t *testing.T) {
 		o := w.options("one", s, "T")
 		o.Workers, o.MaxCachedBytes = 2, limit
 		c := w.consume(o)
+		settle(time.Second)
+		require.Equal(t, queues+1, c.Stats().Queues, "with that of retries")
+		for i := range int32(queues * each) {
+			w.send("a", "T", i%queues, "", strings.Repeat("x", 100_000))
+		}
 		settle(5 * time.Second)
 		cached := c.Stats().CachedBytes
 		close(proceed)
 		require.LessOrEqual(t, cached, int64(limit+queues*onePull))
 		settle(5 * time.Second)
-		require.Equal(t, queues*each, s.count())
+		require.Equal(t, 1+queues*each, s.count())
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -145,6 +146,7 @@ func TestReleasedJobsStarveNoOthers(t *testing.T) {
 			r.ok(m.SetOrderKey("key" + strconv.Itoa(i%5)))
 			r.send(m)
 		}
+		synctest.Wait() // until a message is dispatched, only the released jobs are ready
 		released, done := map[string]int{}, 0
 		for range 60 {
 			job := r.receive(1)[0]
