@@ -46,7 +46,7 @@ func newPacer(chore func() bool) *pacer {
 func (p *pacer) rest(dispatched, offset int64) {
 	stream := p.measure(dispatched, offset)
 	switch {
-	case stream && p.chore():
+	case stream && p.chore(): // no pause, because the next round continues the chore
 	case stream:
 		p.pause(streamRest)
 	case p.brisk && p.followers.Load() == 0:

@@ -4,8 +4,8 @@
 // if the call lasts, but it may look only every 10 ms. So on two processors, two consumers that wait for the disk can stop the whole
 // program for that long, while both processors are idle. The calls of this package give up their place before they begin.
 //
-// That may wake another thread, and the caller may have to queue for a place afterwards. It costs up to 25 µs. So the syncs that
-// puts wait for stay ordinary calls: through this package they were a tenth slower.
+// That may wake another thread, and the caller may have to queue for a place afterwards. It costs about 25 µs. So the short
+// syncs that puts wait for stay ordinary calls: through this package they were a tenth slower.
 //
 // Go has no public way to do this. The package uses two functions of the runtime that Go keeps for such users;
 // see https://go.dev/issue/67401. BenchmarkBesideReaders in bench/internal/tune shows the gain.
