@@ -18,7 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-const nextOpen = `run "storectl recover DIR" to rebuild what was removed, then "storectl check DIR"`
+const afterCut = `run "storectl recover DIR" to rebuild what was removed, then "storectl check DIR"`
 
 // Cut gives up the rest of the commit log, while [Repair.Skip] gives up only the damage. It ends the log at a record boundary, or
 // at the first damage if at is negative. It moves the rest of the log into the journal, with everything that points there: queue
@@ -62,7 +62,7 @@ func (r *Repair) Cut(ctx context.Context, at int64) (*Journal, error) {
 	p.moveAside(recovery.CheckpointFile, "recovery then reads the whole log")
 	p.dropTimerCache()
 	p.markUnclean()
-	return p.run(ctx, "cut", nextOpen+p.archivesStay(false))
+	return p.run(ctx, "cut", afterCut+p.archivesStay(false))
 }
 
 // firstDamage returns the physical offset of the first damage in the log.

@@ -16,6 +16,9 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
+// afterSkip is the next step. It needs the flag, because Skip leaves a damaged end and missing files to recovery.
+const afterSkip = `run "storectl recover DIR --on-damage skip" to rebuild what was removed, then "storectl check DIR"`
+
 // Skip makes the commit log readable past all damage in its middle, for every RocketMQ version. It replaces the
 // damage with rolled-back records, or with a blank if no record follows in the segment, and turns the lost queue
 // units into fillers, or removes them at the end of a queue. [Journal].Lost lists them. Segments that were cut short are
@@ -75,7 +78,7 @@ func (r *Repair) Skip(ctx context.Context) (*Journal, error) {
 		p.dropTimerCache()
 		p.markUnclean()
 	}
-	j, err := p.run(ctx, "skip", nextOpen+p.archivesStay(true))
+	j, err := p.run(ctx, "skip", afterSkip+p.archivesStay(true))
 	if errors.Is(err, ErrNothing) {
 		err = remedy.Errorf("%w in the middle of the log; %v handles a damaged end and missing files", err, remedy.Run("recover", "--on-damage", "skip"))
 	}

@@ -168,6 +168,26 @@ func TestAnEmptyAnswerExplainsItself(t *testing.T) {
 	require.NotContains(t, errOut, "no such topic")
 }
 
+func TestAnEmptyAnswerSaysThatTheMessageMayBeDestroyed(t *testing.T) {
+	t.Parallel()
+	dir, all := sixMessages(t, "Orders")
+	_, _, errOut := call(t, "why", dir, "--key=m-9")
+	require.NotContains(t, errOut, "destroyed")
+
+	segment := filepath.Join(dir, "commitlog", "00000000000000000000")
+	log, err := os.ReadFile(segment)
+	require.NoError(t, err)
+	clear(log[all[2].PhysicalOffset : all[3].PhysicalOffset-1])
+	require.NoError(t, os.WriteFile(segment, log, 0o600))
+	_, _, errOut = call(t, "why", dir, "--key=m-2")
+	require.Contains(t, errOut, "damage in the log may have destroyed such a message")
+
+	_, out, _ := call(t, "repair", dir, "skip")
+	require.Contains(t, out, "--on-damage skip", "the next step is the one that check has named")
+	_, _, errOut = call(t, "why", dir, "--key=m-2")
+	require.Contains(t, errOut, "a repair has skipped damage")
+}
+
 func TestGetNamesTheListedKeysWithoutAMatch(t *testing.T) {
 	t.Parallel()
 	dir, _ := sixMessages(t, "")

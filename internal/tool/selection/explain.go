@@ -40,6 +40,11 @@ func (s *Selection) Explain(ctx context.Context, d *inspect.Dir) []string {
 	if emptyInLog || emptyInQueue {
 		why = append(why, "the range of offsets is empty: its end must be greater than its start")
 	}
+	if v.damaged {
+		why = append(why, `damage in the log may have destroyed such a message; "storectl check" counts what is lost`)
+	} else if v.skipped {
+		why = append(why, "a repair has skipped damage in the log, which may have destroyed such a message")
+	}
 	if v.last != 0 {
 		why = append(why, fmt.Sprintf("the store covers %s to %s", listing.Clock(v.first), listing.Clock(v.last)))
 	}

@@ -35,6 +35,8 @@ type survey struct {
 	end          int64  // physical offset after the last record
 	matched      []bool // for each list of the filter: a message passes it
 	complete     bool   // every record was read
+	damaged      bool   // the log has damage
+	skipped      bool   // fillers have replaced damage
 }
 
 func ignore(inspect.Finding) {}
@@ -77,7 +79,7 @@ func (s *Selection) survey(ctx context.Context, d *inspect.Dir, budget int64) *s
 	var r inspect.LogRecord // declared here, so that it is allocated once
 	var err error
 	var one inspect.Filter
-	for r, err = range d.WithArchived(ctx, d.Log(ctx, inspect.LogRange{}, ignore), inspect.ArchiveOptions{ByTime: true}, ignore) {
+	for r, err = range d.WithArchived(ctx, d.Log(ctx, inspect.LogRange{}, v.addFinding), inspect.ArchiveOptions{ByTime: true}, ignore) {
 		if err != nil || budget < 0 {
 			v.complete = false
 			v.readEnd(ctx, d)
@@ -96,7 +98,12 @@ func (s *Selection) survey(ctx context.Context, d *inspect.Dir, budget int64) *s
 	return v
 }
 
+func (v *survey) addFinding(f inspect.Finding) {
+	v.damaged = v.damaged || f.Severity == inspect.Error
+}
+
 func (v *survey) add(r *inspect.LogRecord) {
+	v.skipped = v.skipped || string(r.Topic) == derive.LostTopic
 	v.topics.add(r.Topic)
 	v.topics.add(message.Lookup(r.Properties, message.PropertyRealTopic))
 	derive.LightClaims(&r.Record, func(queue []byte, _ int64) { v.topics.add(queue) })
