@@ -29,13 +29,24 @@ type Queue struct {
 	seal     [sealSize]byte  // see ticket.go
 	open     context.Context // ends when the queue closes
 	close    context.CancelCauseFunc
-	group    atomic.Pointer[group]
+	group    groupPointer
 	woken    chan struct{} // capacity 1; each woken receiver wakes the next
 	wokenAll wait.Bell     // for the picky receivers
 
 	resets    sync.Map // pops.QueueKey to the offset that was set from outside
 	hasResets atomic.Bool
 	changed   atomic.Bool // see TakeChanged
+}
+
+// groupPointer is an atomic.Pointer[group] that builds quickly. With the generic type, each package that can reach a store would
+// compile wrappers for the 180 methods that a group gets by embedding.
+type groupPointer struct{ value atomic.Value }
+
+func (p *groupPointer) Store(g *group) { p.value.Store(g) }
+
+func (p *groupPointer) Load() *group {
+	g, _ := p.value.Load().(*group)
+	return g
 }
 
 // Open opens a group.

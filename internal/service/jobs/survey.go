@@ -143,8 +143,8 @@ func (s *Service) Unfollowed(ctx context.Context, key pops.GroupQueueKey) (targe
 
 // readMarks holds what some records of marks say.
 type readMarks struct {
-	pops.Range
-	*pops.State
+	journal pops.Range
+	state   *pops.State
 }
 
 // marksAt returns what the marks say about a place. It waits for no other service, because those call it.
@@ -168,7 +168,7 @@ func (s *Service) readMarksAt(ctx context.Context, p pops.Place) (_ pops.Resets,
 	src := s.source()
 	defer src.Release()
 	read := s.marks.Load()
-	if journal := pops.Journal(src); read == nil || read.Range != journal {
+	if journal := pops.Journal(src); read == nil || read.journal != journal {
 		state, err := pops.ReadMarks(ctx, src)
 		if err != nil {
 			return pops.Resets{}, false, err
@@ -176,7 +176,7 @@ func (s *Service) readMarksAt(ctx context.Context, p pops.Place) (_ pops.Resets,
 		read = &readMarks{journal, state}
 		s.marks.Store(read)
 	}
-	if gq := read.Queues[p.GroupQueueKey]; gq != nil {
+	if gq := read.state.Queues[p.GroupQueueKey]; gq != nil {
 		return gq.Resets, gq.Done[p.Offset], nil
 	}
 	return pops.Resets{}, false, nil

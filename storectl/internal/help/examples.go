@@ -12,7 +12,7 @@ var examples string
 
 // examplesOf returns the indented examples of the verb with this path, such as "storectl group reset".
 func examplesOf(path string) string {
-	_, section, found := strings.Cut("\n"+examples, "\n== "+path+"\n")
+	_, section, found := strings.Cut(examples, "== "+path+"\n")
 	if !found {
 		return ""
 	}

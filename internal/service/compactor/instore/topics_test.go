@@ -1,4 +1,4 @@
-package compactor_test
+package instore_test
 
 import (
 	"testing"

@@ -1,9 +1,8 @@
-package compactor_test
+package instore_test
 
 import (
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -194,10 +193,4 @@ func TestKeptDeletionsStayWithinTheLimitOfGarbage(t *testing.T) {
 			require.NoError(t, err, "the newest deletions stay")
 		}
 	})
-}
-
-func FuzzParseSightings(f *testing.F) {
-	f.Add([]byte(`[{"end":3,"time":9},{"end":7,"time":12}]`))
-	f.Add([]byte(`[{"end":7},{"end":3}]`))
-	f.Fuzz(func(t *testing.T, text []byte) { require.True(t, slices.IsSorted(compactor.ParseSightings(text))) })
 }
