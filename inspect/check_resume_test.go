@@ -35,7 +35,7 @@ func TestAResumedCheckFindsTheSameAsAnUninterruptedOne(t *testing.T) {
 	t.Parallel()
 	for _, rows := range [][]planted.Damage{{{Name: "nothing", Do: func(*harm) {}}}, planted.All()[store49]} {
 		whole := golden.Unpack(t, store49)
-		for _, tt := range longtest.Size(everyNth(8, rows), rows) {
+		for _, tt := range longtest.Size(longtest.EveryNth(8, rows), rows) {
 			t.Run(tt.Name, func(t *testing.T) {
 				h := planted.New(t, golden.Copy(t, whole))
 				tt.Do(h)

@@ -41,7 +41,7 @@ func open(t testing.TB, dir string) *inspect.Dir {
 func TestGoldenStores(t *testing.T) {
 	longtest.SkipUnderRace(t)
 	t.Parallel()
-	for _, name := range longtest.Size(everyNth(12, golden.Names()), golden.Names()) {
+	for _, name := range longtest.Size(longtest.EveryNth(12, golden.Names()), golden.Names()) {
 		t.Run(name, func(t *testing.T) {
 			dir, want := golden.Unpack(t, name), golden.Load(t, name)
 			before, d := golden.Snapshot(t, dir), open(t, dir)

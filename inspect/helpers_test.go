@@ -101,11 +101,3 @@ func indexes(t *testing.T, fsys fs.FS) ([]int64, *collector) {
 	}
 	return got, c
 }
-
-// everyNth returns a sample of the cases for a quick run, beginning with the first.
-func everyNth[T any](n int, cases []T) (sample []T) {
-	for i := 0; i < len(cases); i += n {
-		sample = append(sample, cases[i])
-	}
-	return sample
-}

@@ -33,7 +33,7 @@ func onlyRecord(t *testing.T, records iter.Seq2[inspect.LogRecord, error]) int64
 
 func TestEveryModeReadsAsTheRealBrokerReadsIt(t *testing.T) {
 	t.Parallel()
-	for _, name := range longtest.Size(everyNth(12, golden.Modes()), golden.Modes()) {
+	for _, name := range longtest.Size(longtest.EveryNth(12, golden.Modes()), golden.Modes()) {
 		t.Run(name, func(t *testing.T) {
 			want, d := golden.LoadMode(t, name), open(t, golden.UnpackMode(t, name))
 			fail := func(f inspect.Finding) { t.Error(f) }

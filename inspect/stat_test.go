@@ -15,7 +15,7 @@ import (
 
 func TestStatAccountsForEveryByteOfTheLog(t *testing.T) {
 	t.Parallel()
-	for _, name := range longtest.Size(everyNth(4, golden.Names()), golden.Names()) {
+	for _, name := range longtest.Size(longtest.EveryNth(4, golden.Names()), golden.Names()) {
 		d, err := inspect.Open(os.DirFS(golden.Unpack(t, name)))
 		require.NoError(t, err)
 		s, err := d.Stat(t.Context(), inspect.StatOptions{}, func(inspect.Finding) {})

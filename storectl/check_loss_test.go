@@ -154,7 +154,7 @@ func requireLossIsWhatConsumersMiss(t *testing.T, dir string, before map[place]r
 
 func TestTheLossOfCheckIsWhatConsumersMissAfterTheRepair(t *testing.T) {
 	t.Parallel()
-	for seed := range longtest.Size(12, *agreementSeeds) {
+	for seed := range longtest.Size(4, *agreementSeeds) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(seed, 0))

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"github.com/ulikunitz/xz"
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -94,16 +96,20 @@ func fileWith(name, content, give string) func(*testing.T, string, string) strin
 }
 
 // dirBench runs the calls on inputs.
-type dirBench struct{ good, rebuilt, export, bucket, master string }
+type dirBench struct {
+	good, rebuilt, export, bucket, master string
 
-func newDirBench(t *testing.T) *dirBench {
+	every int // an input gets every nth call, and the inputs take turns
+}
+
+func newDirBench(t *testing.T, every int) *dirBench {
 	master, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, master.Close()) })
 	work := golden.TempDir(t)
 	b := &dirBench{
 		good: golden.Unpack(t, "rocketmq-4.9.7/clean"), rebuilt: filepath.Join(work, "rebuilt"),
-		bucket: "file://" + filepath.Join(work, "bucket"), master: master.Addr().String(),
+		bucket: "file://" + filepath.Join(work, "bucket"), master: master.Addr().String(), every: every,
 	}
 	b.export = tempFile(t, exportedLines(t, b.good)[:1]...)
 	mustWork(t, "rebuild", b.good, "--to", b.rebuilt)
@@ -136,13 +142,17 @@ func (b *dirBench) run(t *testing.T, line, dir string) (status int, text string)
 
 // each runs the calls of some uses on each input. In what they print, STORE stands for the store of which the input was made.
 func (b *dirBench) each(t *testing.T, inputs map[string]dirInput, uses []dirUse, check func(*testing.T, dirInput, dirOutcome)) {
-	for name, in := range inputs {
+	for turn, name := range slices.Sorted(maps.Keys(inputs)) {
+		in := inputs[name]
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var root, store, dir string
 			var before any
 			for _, use := range uses {
-				for _, line := range dirCalls[use] {
+				for i, line := range dirCalls[use] {
+					if (i+turn)%b.every != 0 {
+						continue
+					}
 					if root == "" {
 						root = golden.TempDir(t)
 						store = filepath.Join(root, "volume", "store")
@@ -178,7 +188,7 @@ func stateOfTree(t *testing.T, root string) string {
 
 func TestEachVerbRecognisesEachKindOfInput(t *testing.T) {
 	t.Parallel()
-	b := newDirBench(t)
+	b := newDirBench(t, longtest.Size(4, 1))
 	all := []dirUse{readsLog, readsFiles, changes, putsMessage, servesPages, servesStore, createsStore}
 	ending := []dirUse{readsLog, readsFiles, changes, putsMessage}
 	changingCommand := regexp.MustCompile(`storectl (recover|repair|swap|rebuild|expire|erase|put) (\S+)`)

@@ -56,7 +56,7 @@ func TestVerbsAreRightOnTheNewestStores(t *testing.T) {
 
 func TestTheNewestStoresConvertWithNothingMissing(t *testing.T) {
 	t.Parallel()
-	for _, name := range golden.Newest {
+	for _, name := range longtest.Size(longtest.EveryNth(2, golden.Newest), golden.Newest) {
 		for _, stop := range longtest.Size([]string{"clean"}, []string{"clean", "killed"}) {
 			t.Run(name+"/"+stop, func(t *testing.T) {
 				t.Parallel()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -104,7 +105,8 @@ func choosingFlags() (all []string) {
 func TestEachFlagChoosesTheSameMessagesInEachVerb(t *testing.T) {
 	t.Parallel()
 	short, long := listFile(t, "\ufeffm-1\r\n\r\nm-4\r\n"), listFile(t, absentKeys()+"m-2\nid5")
-	for verb := range choosingVerbs {
+	every := longtest.Size(3, 1) // a verb gets every nth flag, and the verbs take turns
+	for turn, verb := range slices.Sorted(maps.Keys(choosingVerbs)) {
 		prefix := map[string]string{"pending": names.DeadLetterPrefix}[verb]
 		dir, all := sixMessages(t, prefix)
 		first, last := all[0].StoreTimestamp, all[5].StoreTimestamp
@@ -118,8 +120,11 @@ func TestEachFlagChoosesTheSameMessagesInEachVerb(t *testing.T) {
 			"--from": {itoa(all[4].PhysicalOffset): "45"}, "--to": {itoa(all[2].PhysicalOffset): "01"},
 			"--from-queue-offset": {"1": "23"}, "--to-queue-offset": {"1": "0145"},
 		}
-		for _, flag := range choosingFlags() {
+		for i, flag := range choosingFlags() {
 			require.NotEmpty(t, cases[flag], flag)
+			if (i+turn)%every != 0 {
+				continue
+			}
 			status, out, errOut := call(t, verb, dir, "--key=m-1", flag+"=")
 			require.Equal(t, cli.StatusTrouble, status, "%s %s with an empty value", verb, flag)
 			require.Contains(t, errOut, flag)

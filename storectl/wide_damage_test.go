@@ -83,7 +83,7 @@ func requireOneSkipLosesWhatCheckNames(t *testing.T, dir string, before map[plac
 
 func TestOneSkipCoversDamageAcrossSegments(t *testing.T) {
 	t.Parallel()
-	for _, name := range storesOfRocketMQ {
+	for _, name := range longtest.Size(longtest.EveryNth(5, storesOfRocketMQ), storesOfRocketMQ) {
 		for shape, span := range map[string]func(size int64) (from, to int64){
 			"across a border":      func(size int64) (int64, int64) { return 2*size - 8192, 2*size + 12288 },
 			"over a whole segment": func(size int64) (int64, int64) { return size - 8192, 2*size + 12288 },
@@ -103,7 +103,7 @@ func TestOneSkipCoversDamageAcrossSegments(t *testing.T) {
 
 func TestPlanAndRecoverNameWhatCheckCallsDestroyed(t *testing.T) {
 	t.Parallel()
-	for seed := range longtest.Size(12, *agreementSeeds) {
+	for seed := range longtest.Size(4, *agreementSeeds) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(seed, 1))
@@ -132,7 +132,7 @@ func zeroWidely(t *testing.T, rnd *rand.Rand, dir string, end int64) {
 
 func TestPlanNamesLostMessagesWhoseUnitsAreLostToo(t *testing.T) {
 	t.Parallel()
-	for seed := range longtest.Size(12, *agreementSeeds) {
+	for seed := range longtest.Size(4, *agreementSeeds) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(seed, 2))

@@ -3,7 +3,9 @@ package workqueue_test
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,30 +15,44 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-// inAllKinds runs a test without an order, with Ordered and with OrderByKey.
-func inAllKinds(t *testing.T, test func(r *rig)) {
-	t.Run("unordered", func(t *testing.T) {
-		bubble(t, func(r *rig) {
-			r.rules.Invisible = time.Hour
-			test(r)
-		})
+// allKinds holds the kinds of queue by name.
+var allKinds = map[string]workqueue.Options{"unordered": {}, "by queue": {Ordered: true}, "by key": {OrderByKey: true}}
+
+func inKind(t *testing.T, kind string, test func(r *rig)) {
+	bubble(t, func(r *rig) {
+		r.rules = allKinds[kind]
+		r.rules.Invisible = time.Hour
+		test(r)
 	})
-	inBothKinds(t, test)
 }
 
-// despiteAll is inAllKinds for each of the interruptions.
-func despiteAll(t *testing.T, test func(r *rig, interrupt func())) {
-	for name, interrupt := range interruptions {
-		t.Run(name, func(t *testing.T) { inAllKinds(t, func(r *rig) { test(r, func() { interrupt(r) }) }) })
+// inAllKinds runs a test without an order, with Ordered and with OrderByKey.
+func inAllKinds(t *testing.T, test func(r *rig)) {
+	for kind := range allKinds {
+		t.Run(kind, func(t *testing.T) { inKind(t, kind, test) })
+	}
+}
+
+// despiteAll runs a test for each of the interruptions, in that many kinds of queue. The kinds take turns.
+func despiteAll(t *testing.T, kinds int, test func(r *rig, interrupt func())) {
+	kindNames := slices.Sorted(maps.Keys(allKinds))
+	for turn, name := range slices.Sorted(maps.Keys(interruptions)) {
+		for i := range kinds {
+			kind := kindNames[(turn+i)%len(kindNames)]
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				inKind(t, kind, func(r *rig) { test(r, func() { interruptions[name](r) }) })
+			})
+		}
 	}
 }
 
 func TestAFailureKeepsItsReason(t *testing.T) {
-	despiteAll(t, func(r *rig, interrupt func()) {
+	despiteAll(t, longtest.Size(1, len(allKinds)), func(r *rig, interrupt func()) {
 		r.rules.MaxAttempts = 4
 		r.start()
 		r.putKeyed("a")
@@ -98,7 +114,7 @@ func TestAMessageWithoutRoomForTheTextLosesOnlyThat(t *testing.T) {
 }
 
 func TestAPostponedJobComesAtItsTimeWithTheSameAttempt(t *testing.T) {
-	despiteAll(t, func(r *rig, interrupt func()) {
+	despiteAll(t, longtest.Size(1, len(allKinds)), func(r *rig, interrupt func()) {
 		r.rules.MaxAttempts = 1
 		r.start()
 		r.putKeyed("a")

@@ -21,14 +21,8 @@ import (
 
 // inBothKinds runs a test with Ordered and with OrderByKey.
 func inBothKinds(t *testing.T, test func(r *rig)) {
-	for name, rules := range map[string]workqueue.Options{"by queue": {Ordered: true}, "by key": {OrderByKey: true}} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, func(r *rig) {
-				r.rules = rules
-				r.rules.Invisible = time.Hour
-				test(r)
-			})
-		})
+	for _, kind := range []string{"by queue", "by key"} {
+		t.Run(kind, func(t *testing.T) { inKind(t, kind, test) })
 	}
 }
 

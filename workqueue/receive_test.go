@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -49,7 +50,7 @@ func (r *rig) requireExpired(receipt string) {
 }
 
 func TestAReceiptLastsUntilItsTimeEnds(t *testing.T) {
-	despiteAll(t, func(r *rig, interrupt func()) {
+	despiteAll(t, longtest.Size(1, len(allKinds)), func(r *rig, interrupt func()) {
 		r.start()
 		r.putKeyed("a")
 		failed := r.expect("a", 1)

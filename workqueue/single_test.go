@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -90,7 +91,7 @@ func (r *rig) leaveLast(ids map[string]workqueue.ID) {
 }
 
 func TestListShowsEachJobInItsState(t *testing.T) {
-	despiteAll(t, func(r *rig, interrupt func()) {
+	despiteAll(t, longtest.Size(1, len(allKinds)), func(r *rig, interrupt func()) {
 		ids := r.leaveEachState()
 		interrupt()
 		r.leaveLast(ids)
@@ -133,7 +134,7 @@ func TestListAgreesWithPending(t *testing.T) {
 }
 
 func TestCancelEndsAJobInAnyStateForGood(t *testing.T) {
-	despiteAll(t, func(r *rig, interrupt func()) {
+	despiteAll(t, longtest.Size(1, len(allKinds)), func(r *rig, interrupt func()) {
 		ids := r.leaveEachState()
 		interrupt()
 		r.leaveLast(ids)
@@ -168,7 +169,7 @@ func TestAnUnknownJobIsNotFound(t *testing.T) {
 }
 
 func TestRetryNowEndsAWaitOrRedrivesOneLetter(t *testing.T) {
-	despiteAll(t, func(r *rig, interrupt func()) {
+	despiteAll(t, longtest.Size(1, len(allKinds)), func(r *rig, interrupt func()) {
 		ids := r.leaveEachState()
 		interrupt()
 		r.leaveLast(ids)
@@ -350,7 +351,7 @@ func TestOnlyRecordsThatEarlierReleasesMisreadRaiseTheVersionAtOnce(t *testing.T
 }
 
 func TestACopyWithoutAnOriginalKeepsAnIDOfItsOwn(t *testing.T) {
-	despiteAll(t, func(r *rig, interrupt func()) {
+	despiteAll(t, longtest.Size(1, len(allKinds)), func(r *rig, interrupt func()) {
 		r.rules.Ordered = false // they would share a queue
 		r.start()
 		for _, body := range []string{"a", "b"} {

@@ -80,7 +80,7 @@ func TestSilentConnectionsYieldToClientsUpToTheLimit(t *testing.T) {
 	require.NoError(t, dial(t, addr).ping())
 	require.Error(t, dial(t, addr).ping())
 	require.NoError(t, first.ping())
-	for _, c := range silent {
+	for _, c := range longtest.Size(silent[:2], silent) { // the newest stays until the time for its greeting ends
 		requireHangUp(t, c)
 	}
 }

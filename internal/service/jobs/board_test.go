@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
 
 // modelJob is all that the rules depend on.
@@ -181,7 +182,7 @@ func (tr *trial) check() {
 }
 
 func TestTheBoardAgreesWithAModel(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range longtest.Size[uint64](10, 60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			tr := newTrial(t, seed)
 			for range 600 {

@@ -16,7 +16,7 @@ import (
 
 var update = flag.Bool("update", false, "write the facts of the first way into the cases")
 
-// The quick run gives each case one dialect, and the costly ways take turns.
+// The quick run gives each case one dialect, and the ways take turns. A costly way has fewer turns.
 func TestAllWaysAgree(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.case")
 	require.NoError(t, err)
@@ -30,7 +30,7 @@ func TestAllWaysAgree(t *testing.T) {
 				if !*update {
 					t.Parallel()
 				}
-				play(t, file, dialect, func(way, cost int) bool { return allWays || cost == 0 || (i+way)%cost == 0 })
+				play(t, file, dialect, func(way, cost int) bool { return allWays || *update || (i+way)%max(2*cost, 3) == 0 })
 			})
 		}
 	}

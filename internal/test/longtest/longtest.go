@@ -29,6 +29,14 @@ func Size[T any](quick, full T) T {
 	return quick
 }
 
+// EveryNth returns a sample of the cases, beginning with the first. It suits the first argument of [Size].
+func EveryNth[T any](n int, cases []T) (sample []T) {
+	for i := 0; i < len(cases); i += n {
+		sample = append(sample, cases[i])
+	}
+	return sample
+}
+
 // SkipUnderRace skips a test under the race detector. It suits a test that repeats the same steps for many inputs, if shorter
 // tests take those steps under the detector. A test of concurrent callers must not call it.
 func SkipUnderRace(t testing.TB) {

@@ -352,6 +352,7 @@ func (w *world) promoteFollower() {
 
 // These seeds have endOperations, unlike those of TestHistoriesWithRareMeetings.
 func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
+	longtest.Only(t)
 	longtest.SkipUnderRace(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed, meeting := range map[uint64]string{

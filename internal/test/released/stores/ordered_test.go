@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -16,7 +17,7 @@ func TestOrderedJobsOfEarlierReleasesGoOnInOrder(t *testing.T) {
 	const v03, v04 = "rocketstore-c1eb98c2", "rocketstore-2b2160f4"
 	for _, release := range []string{v03, v04} {
 		for _, end := range []string{"clean", "killed"} {
-			for _, expire := range []bool{false, true} {
+			for _, expire := range longtest.Size([]bool{end == "killed"}, []bool{false, true}) {
 				t.Run(fmt.Sprintf("%s/%s/expire=%t", release, end, expire), func(t *testing.T) {
 					dir := golden.Unpack(t, release+"/features/ordered-"+end)
 					requireHealthy(t, dir)
