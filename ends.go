@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/service/halftx"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
@@ -120,6 +121,9 @@ func (s *Store) lowerGroups(found []*groupPastEnd) {
 func (s *Store) reviewGroups() error {
 	if !s.writer.IsCopy() { // opening leaves this out if the replay is postponed
 		s.delays.LowerProgress()
+		if halves, ok := s.engine.(*halftx.Engine); ok {
+			halves.LowerProgress()
+		}
 		s.progress.SaveBeforePut()
 	}
 	found := s.raiseForGroups()

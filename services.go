@@ -43,7 +43,9 @@ func (s *opener) createServices() error {
 		LastStoreTime: last.StoreTimestamp, RealClock: s.opts.Now == nil, Logger: s.opts.Logger,
 	})
 	if s.tx == nil {
-		halves := halftx.New(store, halftx.Options{Checks: checks, ReadOnly: s.opts.ReadOnly, Hold: s.opts.HoldDelayed})
+		halves := halftx.New(store, halftx.Options{
+			Checks: checks, ReadOnly: s.opts.ReadOnly, Hold: s.opts.HoldDelayed, ReplayPostponed: s.replayPostponed(),
+		})
 		s.engine, halves.Timed = halves, s.timers.Committed
 	} else {
 		s.writer.Numbers.Next = s.tx.States.Next()

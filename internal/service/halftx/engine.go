@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -41,7 +42,10 @@ type Engine struct {
 	set        *halfSet
 	strays     *service.Strays
 	lateReview service.LateReview
-	takeover   takeover
+	// provisional is set until the late review of a postponed replay. The queue of the op topic may be ahead of that of the half
+	// topic meanwhile, so the set may hold transactions that have ended.
+	provisional atomic.Bool
+	takeover    takeover
 	// readsStrays makes the set take in the half messages whose units are damaged. Such an engine only counts.
 	readsStrays bool
 	// opProperties are the properties of every op message.
@@ -65,6 +69,9 @@ type Options struct {
 	ReadOnly bool
 	// Hold keeps the engine from storing op messages by itself, as a replica needs.
 	Hold bool
+	// ReplayPostponed says that a full disk keeps records of the log from their queues. The store then calls [Engine.LowerProgress]
+	// before its first put.
+	ReplayPostponed bool
 }
 
 // New creates the engine after recovery.
@@ -74,6 +81,10 @@ func New(store service.Store, o Options) *Engine {
 	e.takeover = takeover{moving: service.NewTurn(), reading: service.NewTurn()}
 	e.rounds = newRounds(e, o.Checks)
 	e.opProperties, _ = store.Encoder().WithProperties("", message.PropertyTags, halves.OpTag, message.PropertyWait, "true") // constants are valid
+	if o.ReplayPostponed {
+		e.provisional.Store(true)
+		e.lateReview.Begin(store, progress.All)
+	}
 	e.reload()
 	return e
 }

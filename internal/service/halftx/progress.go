@@ -129,7 +129,7 @@ func (e *Engine) first(topic string) int64 {
 func (e *Engine) Save() error {
 	e.reading.Lock()
 	defer e.reading.Unlock()
-	if !e.set.isLoaded() {
+	if !e.set.isLoaded() || e.provisional.Load() {
 		return nil
 	}
 	if err := e.read(); err != nil {
@@ -161,25 +161,33 @@ func (e *Engine) Restore() error {
 	return e.Review(context.Background(), from)
 }
 
-// reload starts again at the stored progress. It resets progress past the end of a topic, which a power cut can
-// leave and which would hide new messages.
+// reload starts again at the stored progress.
 func (e *Engine) reload() {
 	e.reading.Lock()
 	defer e.reading.Unlock()
+	if !e.provisional.Load() { // else the progress may only be ahead of the replay
+		e.LowerProgress()
+	}
 	at := func(topic string) int64 {
 		_, end := e.store.Reader().QueueBounds(topic, 0)
-		stored := e.stored(topic)
-		if stored > end && !e.opts.ReadOnly {
-			e.logger.Warn("transaction progress was past the end of its topic", "topic", topic, "offset", stored, "end", end)
-			e.setStored(topic, end)
-			e.store.Progress().MarkUnsaved()
-		}
-		return max(e.first(topic), min(stored, end))
+		return max(e.first(topic), min(e.stored(topic), end))
 	}
 	e.pendingEnd = 0
 	e.strays.Reset()
 	e.takeover.reset()
 	e.set.restart(halves.Progress{Half: at(names.HalfTopic), Op: at(names.OpTopic)})
+}
+
+// LowerProgress resets progress past the end of a topic, which a power cut can leave and which would hide new messages.
+func (e *Engine) LowerProgress() {
+	for _, topic := range []string{names.HalfTopic, names.OpTopic} {
+		_, end := e.store.Reader().QueueBounds(topic, 0)
+		if stored := e.stored(topic); stored > end && !e.opts.ReadOnly {
+			e.logger.Warn("transaction progress was past the end of its topic", "topic", topic, "offset", stored, "end", end)
+			e.setStored(topic, end)
+			e.store.Progress().MarkUnsaved()
+		}
+	}
 }
 
 // Undo has nothing to drop, because Restore reads both topics again.

@@ -19,7 +19,14 @@ func (e *Engine) Review(ctx context.Context, from int64) error {
 
 // refreshReviewed is refresh for those who act on open transactions.
 func (e *Engine) refreshReviewed(ctx context.Context) error {
-	_, err := e.lateReview.Finish(e.store, func(from int64) error { return e.review(ctx, from) })
+	_, err := e.lateReview.Finish(e.store, func(from int64) error {
+		if e.provisional.Load() {
+			e.LowerProgress()
+			e.reload()
+			e.provisional.Store(false)
+		}
+		return e.review(ctx, from)
+	})
 	return cmp.Or(err, e.refresh()) // some callers go on with the set after a failed review
 }
 
