@@ -127,7 +127,7 @@ func TestADeletionLeavesNothingOfConcurrentSendsAndCommits(t *testing.T) {
 }
 
 func TestAPowerCutLeavesATopicWholeOrDeleted(t *testing.T) {
-	for _, attributes := range []string{"", compaction} {
+	for _, attributes := range longtest.Size([]string{""}, []string{"", compaction}) {
 		for step, deleted := 1, false; !deleted; step++ {
 			o, disk := small("5.3"), crashfs.New(memfs.New())
 			o.Store.FS, o.Store.SegmentSize, o.Store.MaxMessageSize = disk, 64<<10, 2<<10

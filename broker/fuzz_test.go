@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
 
 func FuzzReadBatch(f *testing.F) {
@@ -80,11 +81,11 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// addRequests adds captured and plausible requests of all codes to a corpus.
-func addRequests(f *testing.F) {
+// addRequests adds captured and plausible requests of all codes to a corpus. Of the captured ones it takes every nth.
+func addRequests(f *testing.F, every int) {
 	f.Helper()
 	for _, code := range []int32{10, 11, 14, 15, 29, 30, 34, 35, 37, 38, 310, 320} {
-		for _, req := range captured(f, code) {
+		for _, req := range longtest.EveryNth(every, captured(f, code)) {
 			b, err := remoting.AppendFrame(nil, req)
 			require.NoError(f, err)
 			f.Add(b)
@@ -129,7 +130,7 @@ func requestIn(frame []byte) *remoting.Command {
 
 // FuzzUnsignedRequests checks that a broker with access rules refuses every request without a valid signature.
 func FuzzUnsignedRequests(f *testing.F) {
-	addRequests(f)
+	addRequests(f, longtest.Size(10, 1))
 	o := small("4.9")
 	o.Port, o.ACL, o.ACLFile = -1, true, filepath.Join(f.TempDir(), "plain_acl.yml")
 	require.NoError(f, os.WriteFile(o.ACLFile, []byte(accessRules), 0o600))
@@ -162,7 +163,7 @@ func FuzzUnsignedRequests(f *testing.F) {
 
 // FuzzRequests throws requests at a whole broker, which must answer or close, and stay alive.
 func FuzzRequests(f *testing.F) {
-	addRequests(f)
+	addRequests(f, longtest.Size(10, 1))
 	o := small("4.9")
 	o.Port = -1
 	b, err := broker.Start(f.Context(), &o)

@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -103,7 +104,7 @@ func TestCheckLagPlanAndOpeningAgreeOnAGroupPastTheEnd(t *testing.T) {
 		{"expired queue without files", func(s *tenOrders) { s.expire(); s.remove("consumequeue/Orders", config.IdleQueuesFile) }, 10, 0, 10, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := &tenOrders{T: t, dir: t.TempDir()}
+			s := &tenOrders{T: t, dir: golden.TempDir(t)}
 			s.with(func(store *rocketstore.Store) { s.last = s.put(store, "Orders", 10).PhysicalOffset })
 			tt.harm(s)
 			planted.New(t, s.dir).Write(config.ConsumerOffsetsFile, fmt.Sprintf(`{"offsetTable":{"Orders@g":{0:%d}}}`, tt.offset))

@@ -40,7 +40,7 @@ func TestVerbsAreRightOnTheNewestStores(t *testing.T) {
 			"consumequeue_rocksdb queues", "config/topics topics", "config/subscriptionGroups subscription groups", "config/consumerOffsets consumer offsets",
 		},
 	}
-	for _, name := range golden.Newest {
+	for _, name := range longtest.Size(longtest.EveryNth(2, golden.Newest[1:]), golden.Newest) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := golden.UnpackNewest(t, name)

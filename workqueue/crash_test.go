@@ -329,7 +329,7 @@ func TestTruncateBringsBackTheJobsOfATrimThatItCuts(t *testing.T) {
 }
 
 func TestACancelAndARetryOutlastAPowerCut(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range longtest.Size[uint64](1, 3) {
 		inAllKinds(t, func(r *rig) {
 			disk := crashfs.New(r.disk)
 			r.options.FS = disk

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -54,7 +55,7 @@ func TestAnExportAfterASkipKeepsEachJobOrSaysWhatToDo(t *testing.T) {
 		})
 		r.ok(r.store.Close(r.ctx))
 		whole, stopped := r.disk, r.now()
-		for _, record := range own {
+		for _, record := range longtest.Size(longtest.EveryNth(7, own), own) {
 			what := fmt.Sprintf("%s/%d/%d %q", record.Topic, record.QueueID, record.QueueOffset, record.Body)
 			holdsJobs := isCheckPoint(&record) || string(record.Topic) == retryTopic
 			r.disk = copyOf(r, whole)

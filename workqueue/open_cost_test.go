@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -112,6 +113,7 @@ func (r *rig) groupsInMemory() (n int) {
 }
 
 func TestALargeGroupDoesNotSlowTheLifeOfAnother(t *testing.T) {
+	longtest.Only(t)
 	neighbours := map[string]func(r *rig, n int){
 		"waiting retries": func(r *rig, n int) {
 			r.openQueue(topic, "large")
@@ -202,6 +204,7 @@ func TestOpeningTenTimesTheGroupsCostsTenTimesAsMuch(t *testing.T) {
 }
 
 func TestDeletedGroupsDoNotSlowTheNextOnes(t *testing.T) {
+	longtest.Only(t)
 	cost := func(deleted int) (spent effort) {
 		bubble(t, func(r *rig) {
 			measure := r.watchEffort()

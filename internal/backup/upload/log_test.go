@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -149,7 +150,7 @@ func TestAnUploaderContinuesAfterAKillAtAnyRequest(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.open()
 		r.put("T", 200)
-		for allowed := range 5 { // the claim, three packs and the state
+		for _, allowed := range longtest.Size([]int{2}, []int{0, 1, 2, 3, 4}) { // the claim, three packs and the state
 			r.bucket = buckettest.New()
 			left := allowed
 			r.on(buckettest.Put, "", func(ctx context.Context) error {

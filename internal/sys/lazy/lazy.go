@@ -13,7 +13,7 @@ type Value[T any] struct {
 
 	loading sync.Mutex
 	version atomic.Int64
-	last    atomic.Pointer[loaded[T]]
+	last    atomic.Value // a *loaded[T]; each package that can reach a store would compile the methods of an atomic.Pointer
 }
 
 type loaded[T any] struct {
@@ -23,13 +23,13 @@ type loaded[T any] struct {
 
 // Get returns the value. After an error, the next call tries again.
 func (v *Value[T]) Get() (T, error) {
-	if l := v.last.Load(); l != nil && l.version == v.version.Load() {
+	if l, ok := v.last.Load().(*loaded[T]); ok && l.version == v.version.Load() {
 		return l.value, nil
 	}
 	v.loading.Lock()
 	defer v.loading.Unlock()
 	version := v.version.Load()
-	if l := v.last.Load(); l != nil && l.version == version {
+	if l, ok := v.last.Load().(*loaded[T]); ok && l.version == version {
 		return l.value, nil
 	}
 	value, err := v.Load()

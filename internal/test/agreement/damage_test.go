@@ -16,13 +16,13 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
-// Each record of each case is damaged in turn. The quick run gives each case one dialect.
+// Each record of each case is damaged in turn. The quick run takes every other case, with one dialect.
 func TestWaysToSkipDamageAgree(t *testing.T) {
 	files, err := filepath.Glob("testdata/damage/*.case")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	dialects := []string{"4.9", "5.3", "3.1"}
-	for i, file := range files {
+	for i, file := range longtest.Size(longtest.EveryNth(2, files), files) {
 		for turn := range longtest.Size(1, len(dialects)) {
 			dialect := dialects[(i+turn)%len(dialects)]
 			t.Run(strings.TrimSuffix(filepath.Base(file), ".case")+"/"+dialect, func(t *testing.T) {
