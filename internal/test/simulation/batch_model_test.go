@@ -218,7 +218,7 @@ func (w *world) remembersFrom(start int64, m *model, ids []string) (must, may bo
 		}
 		may = may || young || !believed(b.last(), w.now())
 		if b.last().PhysicalOffset < start {
-			window = b.window
+			window = min(window, b.window) // the batches of a snapshot do not know the windows of later openings
 		} else if b.skew == w.skew.Load() && age < window.Milliseconds() { // whatever the clock has shown in between
 			must = must || !b.excused
 		}

@@ -386,6 +386,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		32700055: "a deleted topic that had only a timer loses its folder, and another spelling of its name takes it",
 		32103791: "retention moves a job under a dispatch limit, and the job's time ends before its copy has a unit",
 		97120337: "a full disk postpones the replay of half messages whose op messages are in their queue",
+		97121026: "a snapshot with a moved id is opened with a shorter window",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
