@@ -228,7 +228,7 @@ func TestAJobCostsNoMoreBesideMoreIdleWork(t *testing.T) {
 						time.Sleep(2400 * time.Millisecond) // for some ticks and a sweep
 						r.ok(r.expect("a", 2).Ack(r.ctx))
 					}
-					least := math.Inf(1) // every five seconds the store saves all offsets, which some of the runs miss
+					least := math.Inf(1) // now and then the store saves all offsets, which some of the runs miss
 					e = measure(func() {
 						for range 3 {
 							least = min(least, testing.AllocsPerRun(1, work))

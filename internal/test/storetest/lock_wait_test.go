@@ -223,7 +223,7 @@ func TestOpenWaitsForAnotherProcess(t *testing.T) {
 	for _, killed := range []bool{false, true} {
 		t.Run(fmt.Sprint("killed=", killed), func(t *testing.T) {
 			dir := golden.TempDir(t)
-			self, err := os.Executable()
+			self, err := exec.LookPath(os.Args[0]) // under an emulator, that names its starter
 			require.NoError(t, err)
 			other := exec.CommandContext(t.Context(), self, "-test.run=^TestOpenWaitsForAnotherProcess$")
 			other.Env = append(os.Environ(), holdVariable+"="+dir)

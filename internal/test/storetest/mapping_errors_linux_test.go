@@ -91,7 +91,7 @@ const limitVariable = "ROCKETSTORE_TEST_LIMIT"
 
 func TestTheAdviceUnderALimitOnAddressSpaceWorks(t *testing.T) {
 	if os.Getenv(limitVariable) == "" {
-		self, err := os.Executable()
+		self, err := exec.LookPath(os.Args[0]) // under an emulator, that names its starter
 		require.NoError(t, err)
 		limited := exec.CommandContext(t.Context(), self, "-test.run=^"+t.Name()+"$")
 		limited.Env = append(os.Environ(), limitVariable+"=1")
