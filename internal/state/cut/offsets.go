@@ -76,6 +76,9 @@ func (p *Plan) planUnreadableTrailers() error {
 	if lost > 0 && err == nil {
 		p.gonef("the offsets in unreadable batches (%d): each group goes back to its last batch that stays, and one without any may be ahead", lost)
 		p.setBacks = slices.Concat(last, p.restarts(last))
+		if p.Log.Start() > 0 && p.movedIDs == 0 {
+			p.gonef("ids of batches whose first records have expired, if the unreadable batches held their copies")
+		}
 	}
 	return err
 }

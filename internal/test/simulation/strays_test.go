@@ -387,6 +387,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		32103791: "retention moves a job under a dispatch limit, and the job's time ends before its copy has a unit",
 		97120337: "a full disk postpones the replay of half messages whose op messages are in their queue",
 		97121026: "a snapshot with a moved id is opened with a shorter window",
+		97121953: "a cut takes the damaged copy of a moved id",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
