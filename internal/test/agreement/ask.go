@@ -59,12 +59,16 @@ func (x *trial) askWhy() {
 	for _, kind := range pending.Kinds() {
 		waits[kind] = map[string]bool{}
 	}
+	jobs := map[string]int{} // by label. After the loss of a done list, a timer repeats, and a message can have two jobs
 	check(pending.Walk(x.ctx, d, inspect.LogRange{}, report, func(r *inspect.LogRecord) error {
 		for _, group := range x.groupsToAsk(r) {
 			why := must(d.Why(x.ctx, inspect.WhyRequest{ID: r.ID(), Group: group, Now: x.Now}, report))
 			for _, step := range why.Steps {
 				if kind := kindOf(step); kind != "" && (kind == pending.Unacknowledged) == (group != "") {
 					waits[kind][group+labelOf(&r.Record)] = true
+				}
+				if kindOf(step) == pending.Unacknowledged && step.What == "group offset of "+group { // the record itself, not a copy
+					jobs[group+labelOf(&r.Record)]++
 				}
 			}
 		}
@@ -73,6 +77,9 @@ func (x *trial) askWhy() {
 	found := map[string][]string{}
 	for kind, labels := range waits {
 		found[kind] = slices.Collect(maps.Keys(labels))
+	}
+	for label, n := range jobs {
+		found[pending.Unacknowledged] = append(found[pending.Unacknowledged], slices.Repeat([]string{label}, n-1)...)
 	}
 	x.addWaiting(found)
 }

@@ -388,6 +388,7 @@ func TestHistoriesThatLoseQueuesOrMoveEnds(t *testing.T) {
 		97120337: "a full disk postpones the replay of half messages whose op messages are in their queue",
 		97121026: "a snapshot with a moved id is opened with a shorter window",
 		97121953: "a cut takes the damaged copy of a moved id",
+		97123344: "a skip takes a done list, so a released job comes twice, and why names both",
 	} {
 		if _, v := run(t, seed, drawHistory(seed), nil); v != nil {
 			t.Errorf("seed %d, %s: %s", seed, meeting, v.text)
