@@ -175,7 +175,7 @@ func restarted(t *testing.T, addr string, ready func() bool, restart func()) {
 	s := &ourSeen{}
 	o := ourConsumer(addr, group, topic, s)
 	o.From = consumer.FromLast
-	startOurConsumer(t, o)
+	defer stopOurConsumer(t, startOurConsumer(t, o)) // a cleanup would come after that of a restarted broker
 	j.do(t, "push", "j", addr, group, topic, "*", "cluster", "last")
 	union := func() int {
 		bodies := map[string]bool{}
