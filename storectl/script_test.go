@@ -20,6 +20,7 @@ import (
 // TestScripts runs testdata/script, with these additional commands:
 //
 //	store NAME | case NAME    puts a fresh copy of a golden store, or of a case, into $STORE
+//	copy FROM TO              copies a folder
 //	shorten FILE BYTES        truncates a file
 //	storectl STATUS ARGS…     runs the program and expects an exit status; stdout shows the store's path as $STORE
 //
@@ -42,6 +43,9 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"store": func(ts *testscript.TestScript, _ bool, args []string) {
 				ts.Setenv("STORE", golden.Unpack(t, args[0]))
+			},
+			"copy": func(ts *testscript.TestScript, _ bool, args []string) {
+				ts.Check(os.CopyFS(ts.MkAbs(args[1]), os.DirFS(ts.MkAbs(args[0]))))
 			},
 			"shorten": func(ts *testscript.TestScript, _ bool, args []string) {
 				size, err := strconv.ParseInt(args[1], 10, 64)
