@@ -22,7 +22,10 @@ func TestWaysToSkipDamageAgree(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	dialects := []string{"4.9", "5.3", "3.1"}
-	for i, file := range longtest.Size(longtest.EveryNth(2, files), files) {
+	if !*update {
+		files = longtest.Size(longtest.EveryNth(2, files), files)
+	}
+	for i, file := range files {
 		for turn := range longtest.Size(1, len(dialects)) {
 			dialect := dialects[(i+turn)%len(dialects)]
 			t.Run(strings.TrimSuffix(filepath.Base(file), ".case")+"/"+dialect, func(t *testing.T) {
