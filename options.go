@@ -84,16 +84,16 @@ type Options struct {
 	// Checks makes the store ask producers about their open transactions. Default: off.
 	Checks Checks
 
-	// Sync decides when a put is acknowledged. Default [SyncInterval].
+	// Sync decides when a put is acknowledged. Default [SyncGroup]: when it is on the disk. A store on a memfs.FS never waits.
 	Sync commitlog.SyncPolicy
-	// SyncTimeout bounds the wait of a put under commitlog.SyncGroup, which then fails with ErrSyncTimeout. Default 5 s.
+	// SyncTimeout bounds the wait of a put under SyncGroup, which then fails with ErrSyncTimeout. Default 5 s.
 	// [NoTimeout] makes a lone writer faster. Java: syncFlushTimeout.
 	SyncTimeout time.Duration
 	// FlushEvery bounds what a power cut may lose under SyncInterval. Default: the dialect's, 500 ms or 1 s.
 	FlushEvery time.Duration
-	// Write selects how bytes reach the commit log. Default mappedfile.Mapped. SyncGroup uses mappedfile.Pwrite, which
-	// is cheaper to sync, and writes the puts of one sync together. Readers always map the files, so with
-	// mappedfile.Staged they see a put up to 200 ms later.
+	// Write selects how bytes reach the commit log. Default: mappedfile.Mapped under SyncInterval. SyncGroup uses
+	// mappedfile.Pwrite instead, which is cheaper to sync, and writes the puts of one sync together. Readers always map
+	// the files, so with mappedfile.Staged they see a put that does not wait up to 200 ms later.
 	Write mappedfile.WriteMode
 	// Sparse reserves disk blocks just ahead of the writer, even for a long log. That lowers the peak rate.
 	Sparse bool
@@ -136,12 +136,12 @@ type Options struct {
 type SyncPolicy = commitlog.SyncPolicy
 
 const (
-	// SyncInterval acknowledges a put at once and syncs in the background. A power cut may lose the puts of the last
-	// [Options].FlushEvery.
-	SyncInterval = commitlog.SyncInterval
 	// SyncGroup acknowledges a put when its record is on the disk. Concurrent puts share one sync. Readers see
 	// the message only then.
 	SyncGroup = commitlog.SyncGroup
+	// SyncInterval acknowledges a put at once and syncs in the background. A power cut may lose the puts of the last
+	// [Options].FlushEvery.
+	SyncInterval = commitlog.SyncInterval
 )
 
 // NoTimeout as [Options].SyncTimeout lets a put wait for the disk without limit. A lone writer whose context cannot end,
@@ -157,6 +157,7 @@ func (o *Options) withDefaults() (Options, error) {
 		c.StoreHost = message.HostFrom(netip.MustParseAddrPort("127.0.0.1:10911"))
 	}
 	c.CheckpointEvery = cmp.Or(c.CheckpointEvery, time.Minute)
+	c.Sync = c.Sync.On(c.FS)
 	if c.Sync == commitlog.SyncGroup && c.Write == mappedfile.Mapped {
 		c.Write = mappedfile.Pwrite
 	}
@@ -215,7 +216,7 @@ func (o *Options) checkNumbers() (errs []error) {
 		value, last int
 	}{
 		{"Transactions", int(o.Transactions), int(HalfTopic)},
-		{"Sync", int(o.Sync), int(SyncGroup)},
+		{"Sync", int(o.Sync), int(SyncInterval)},
 		{"Write", int(o.Write), int(mappedfile.Staged)},
 		{"Recovery.OnDamage", int(o.Recovery.OnDamage), int(recovery.Skip)},
 	} {

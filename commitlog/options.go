@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
 // SyncPolicy selects when an append is acknowledged.
@@ -17,11 +18,19 @@ type SyncPolicy int
 
 // The policies.
 const (
-	// SyncInterval acknowledges at once and syncs in the background; a power cut may lose the last FlushEvery. Java: ASYNC_FLUSH.
-	SyncInterval SyncPolicy = iota
 	// SyncGroup acknowledges once the record is durable. Concurrent appends share a sync. Java: SYNC_FLUSH.
-	SyncGroup
+	SyncGroup SyncPolicy = iota
+	// SyncInterval acknowledges at once and syncs in the background; a power cut may lose the last FlushEvery. Java: ASYNC_FLUSH.
+	SyncInterval
 )
+
+// On returns the policy that holds on a file system. A sync cannot save the files of a [memfs.FS], so nothing waits for one there.
+func (p SyncPolicy) On(fsys mappedfile.FS) SyncPolicy {
+	if _, inMemory := fsys.(*memfs.FS); inMemory && p == SyncGroup {
+		return SyncInterval
+	}
+	return p
+}
 
 // NoTimeout as [Options].SyncTimeout lets an append wait as long as its sync takes. A lone writer whose context cannot end
 // then does the sync itself, which is faster on a fast disk.
@@ -36,7 +45,7 @@ type Options struct {
 	SegmentSize int64
 	// ReadOnly opens for reading: nothing is created or changed.
 	ReadOnly bool
-	// Sync selects when an append is acknowledged. Default SyncInterval.
+	// Sync selects when an append is acknowledged. Default SyncGroup.
 	Sync SyncPolicy
 	// FlushEvery is the period of the background sync. Default 500 ms. Java: flushIntervalCommitLog.
 	FlushEvery time.Duration
