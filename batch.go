@@ -57,6 +57,7 @@ type Batch struct {
 	store  *Store
 	draft  *batches.Draft // nil after Commit
 	puts   int
+	waits  bool           // a message waits for the sync
 	rules  change.Version // the compacted topics before the first put
 	values []catalog.Entry
 	seeks  []batchlog.Offset // from FromOldest and FromEnd; they follow the draft's offsets
@@ -117,7 +118,8 @@ func (b *Batch) put(m *message.Message) error {
 		}
 		m = &waiting
 	}
-	return b.draft.Add(s.encoder.WithoutTransaction(m), a.waits())
+	b.waits = b.waits || a.waits()
+	return b.draft.Add(s.encoder.WithoutTransaction(m))
 }
 
 // SetOffset sets the queue offset that a group reads next. The last call for a queue counts.
@@ -206,7 +208,7 @@ func (b *Batch) IfNew(id string) {
 // up after five seconds without progress. Any other batch stores nothing if ctx has ended before the call.
 //
 // After an error the results are nil and nothing is stored, with two exceptions. If the wait for the disk fails or
-// ctx ends it, the results are not nil: the batch is stored and its offsets apply, but readers see its messages only after the
+// gives up, the results are not nil: the batch is stored and its offsets apply, but readers see its messages only after the
 // sync. In a group, replicated.ErrUnknownOutcome leaves it open. A batch with an id is safe to build and commit again.
 func (b *Batch) Commit(ctx context.Context) (results []PutResult, err error) {
 	s, d := b.store, b.draft
@@ -253,10 +255,14 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 	if err != nil {
 		return nil, err
 	}
+	d.Change().Promise = b.promise(d)
 	err = s.removals.WithValues(ctx, d, b.values, func() error { return s.jobs.Commit(ctx, d, b.jobAcks) })
 	stored, ok := d.Stored()
 	if !ok {
 		return nil, err
+	}
+	if err == nil && jobs.HasAcks(b.jobAcks) {
+		err = s.writer.AwaitSync(ctx, d.End())
 	}
 	if d.End() <= s.dispatch.Live.Limit() {
 		d.ShowOffsets(ctx, err != nil)
@@ -266,6 +272,15 @@ func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, erro
 		results[i] = PutResult(stored[i])
 	}
 	return results, err
+}
+
+// promise returns who waits for the sync of the batch.
+func (b *Batch) promise(d *batches.Draft) change.Promise {
+	if jobs.HasAcks(b.jobAcks) { // the commit claims the jobs, so the wait follows it
+		return change.Started
+	}
+	onlyPuts := b.puts > 0 && len(d.Offsets)+len(d.IDs)+len(b.values) == 0
+	return change.PromiseTo(b.waits || !onlyPuts)
 }
 
 // admit lets a batch that only acknowledges or deletes pass where a put is refused for lack of room. It returns the room that it

@@ -90,13 +90,16 @@ func (s *Store) durably(ctx context.Context, write func() error) error {
 	if err := s.waitWritten(ctx); err != nil {
 		return err
 	}
-	if err := write(); err != nil {
-		return err
-	}
+	err := write()
+	return cmp.Or(s.waitLogDurable(ctx), err) // a refusal may rest on a change that is not durable yet
+}
+
+// waitLogDurable waits until all finished appends are durable, under any sync policy.
+func (s *Store) waitLogDurable(ctx context.Context) error {
 	var end int64
 	s.log.Hold(func() { end = s.log.Queue().Written() }) // with the staged bytes, and not inside a batch
 
-	if start, _ := s.log.Bounds(); end > start { // a change without effect may rest on one that is not durable yet
+	if start, _ := s.log.Bounds(); end > start {
 		return s.log.WaitDurable(ctx, end-1)
 	}
 	return nil

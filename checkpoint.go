@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -17,15 +18,17 @@ import (
 )
 
 // Checkpoint syncs the log and the derived files, and records how far they reach. Recovery replays only what follows.
-// Checkpoint also saves consumer offsets that have changed.
+// Checkpoint also saves consumer offsets that have changed, and covers acknowledged jobs as [Store.Sync] does.
 func (s *Store) Checkpoint(ctx context.Context) error {
 	if err := s.checkOpenForWriting(); err != nil {
 		return err
 	}
-	if err := s.checkpoints.write(ctx); err != nil || !s.progress.Unsaved() {
-		return err
+	unrecorded := s.jobs.RecordFinished(ctx)
+	err := s.checkpoints.write(ctx)
+	if err == nil && s.progress.Unsaved() {
+		err = s.saveProgress()
 	}
-	return s.saveProgress()
+	return cmp.Or(err, unrecorded)
 }
 
 // checkpointer writes the checkpoint file and the store's marker.

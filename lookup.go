@@ -2,6 +2,7 @@ package rocketstore
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"iter"
 
@@ -69,6 +70,9 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 			return commitlog.Record{}, mappedfile.View{}, err
 		}
 	}
+	if s.isHeld(offset) {
+		return commitlog.Record{}, mappedfile.View{}, ErrNotFound
+	}
 	s.cuts.RLock()
 	defer s.cuts.RUnlock()
 	if dispatched := s.dispatch.Offset.Load(); offset > dispatched && s.writer.Uncounted() {
@@ -84,12 +88,23 @@ func (s *Store) recordAt(offset int64) (commitlog.Record, mappedfile.View, error
 	return r, v, err
 }
 
+// isHeld reports whether readers must not see the record at a physical offset yet, because it waits for its sync.
+func (s *Store) isHeld(offset int64) bool {
+	if held, _ := s.log.Held(); offset < held {
+		return false
+	}
+	s.dispatch.AwaitLoose(context.Background())
+	held, _ := s.log.Held()
+	return offset >= held
+}
+
 // Records yields copies of the whole log's records in order, while [Store.Messages] reads one queue. from is the physical offset
 // at which the first record starts. It includes the store's own records, and the messages that [Store.Trim] and
 // [Store.DeleteTopic] have removed. If [Store.Truncate] runs meanwhile, the last value is [ErrTruncated].
 func (s *Store) Records(from int64) iter.Seq2[*commitlog.Record, error] {
 	return func(yield func(*commitlog.Record, error) bool) {
 		cuts := s.Truncations()
+		s.dispatch.AwaitLoose(context.Background())
 		for r, err := range s.reader.Records(from) {
 			if s.Truncations() != cuts {
 				break

@@ -22,8 +22,11 @@ type PutResult struct {
 // MessageID returns the offset message id. 3.1 calls it msgId, later lines offsetMsgId.
 func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.PhysicalOffset) }
 
-// Put appends one message. Under [SyncGroup] it returns when the record is on the disk, unless the message has a WAIT
-// property other than "true".
+// Put appends one message, and returns when the record is on the disk. Concurrent puts share a sync. For many messages of one
+// goroutine, use [Store.NewBatch], or [Store.PutLoose] and [Store.Sync].
+//
+// Put does not wait under [SyncInterval], or if the message has a WAIT property other than "true". That property does not count
+// in a consumed retry, which has RETRY_TOPIC.
 //
 // A message with a DELAY property waits in SCHEDULE_TOPIC_XXXX until its level's delay has passed. A message with the
 // prepared flag, or with [message.PropertyTransactionPrepared] set to "true", begins a transaction; see
@@ -42,8 +45,10 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // A record whose properties contain a zero byte ends with one more property, its checksum; see [Options].RecordCRC.
 //
 // The error matches [ErrMessageIllegal] for a message that cannot be stored, and [ErrDiskFull] on a full disk. Puts work
-// again once there is room. If the wait for the disk ends with [ErrSyncTimeout] or the error of ctx, the result has a
-// Size: the message is stored, but may not be durable yet. ctx ends only that wait, so Put stores the message even if ctx has ended.
+// again once there is room. After [ErrSyncTimeout] the result has a Size: the message is stored, but may not be durable yet.
+//
+// Put stores the message even if ctx has ended, and then waits for the disk for up to five more seconds. If it gives up, the
+// error matches both ErrSyncTimeout and that of ctx.
 func (s *Store) Put(ctx context.Context, m *message.Message) (res PutResult, err error) {
 	defer s.encoder.Compacted.BeginPut().End()
 	var a putProperties
@@ -98,12 +103,13 @@ func (s *Store) PutNow(ctx context.Context, m *message.Message) (res PutResult, 
 	return res, err
 }
 
-// PutLoose is Put without waiting for a sync. [Store.WaitDurable] waits for it later.
+// PutLoose is Put without waiting for a sync. Readers may see the message before it is durable. [Store.Sync] or
+// [Store.WaitDurable] waits for it later.
 func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult, err error) {
 	defer s.encoder.Compacted.BeginPut().End()
 	var a putProperties
 	if err = s.admitTimed(m, &a); err == nil {
-		a.wait = "false"
+		a.loose = true
 		err = s.put(ctx, m, &a, &res)
 	}
 	return res, err
@@ -123,7 +129,7 @@ func (s *Store) putForLater(ctx context.Context, m *message.Message, a *putPrope
 		return err
 	}
 	if a.prepares(m) {
-		prepared, err := s.engine.Prepare(ctx, *m, a.waits())
+		prepared, err := s.engine.Prepare(ctx, *m, change.PromiseTo(a.waits()))
 		*res = PutResult(prepared)
 		return err
 	}

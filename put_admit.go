@@ -56,13 +56,15 @@ func (s *Store) admit(m *message.Message) error {
 
 // putProperties holds the message properties that control a put. An absent property is empty.
 type putProperties struct {
-	prepared, delay, wait, light string
-	timed                        bool       // a name begins like those of the timer properties
-	wish                         timer.Wish // set by readDeliveryTime
+	prepared, delay, light string
+	loose                  bool       // the caller has asked not to wait for the sync
+	timed                  bool       // a name begins like those of the timer properties
+	wish                   timer.Wish // set by readDeliveryTime
 }
 
 // read extracts the properties in one pass. Every put needs them, so it skips other items without splitting them.
 func (a *putProperties) read(p message.Properties) {
+	wait := ""
 	for rest := string(p); rest != ""; {
 		item := rest
 		if i := strings.IndexByte(rest, 2); i >= 0 {
@@ -78,15 +80,16 @@ func (a *putProperties) read(p message.Properties) {
 		case item[0] == 'D':
 			readValue(item, message.PropertyDelay+"\x01", &a.delay)
 		case item[0] == 'W':
-			readValue(item, message.PropertyWait+"\x01", &a.wait)
+			readValue(item, message.PropertyWait+"\x01", &wait)
 		case item[0] == 'I':
 			readValue(item, message.PropertyMultiDispatch+"\x01", &a.light)
 		}
 	}
+	a.loose = wait != "" && change.AsksNotToWait(wait, p)
 }
 
-// waits reports whether the put waits for a sync: WAIT is absent or "true".
-func (a *putProperties) waits() bool { return a.wait == "" || a.wait == "true" }
+// waits reports whether the put waits for a sync.
+func (a *putProperties) waits() bool { return !a.loose }
 
 // mayWait reports whether the message asks for a later delivery.
 func (a *putProperties) mayWait() bool { return a.wish.Due > 0 || a.delay != "" }

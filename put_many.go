@@ -26,6 +26,7 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 	}
 	c := s.encoder.NewChange()
 	defer c.Release()
+	c.Promise = change.Loose // unless a message waits
 	results := make([]PutResult, len(batch))
 	for i, m := range batch {
 		var a putProperties
@@ -37,7 +38,9 @@ func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutRe
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		results[i].StoreHost = *s.encoder.StoreHost(m)
-		c.Wait = c.Wait || a.waits()
+		if a.waits() {
+			c.Promise = change.Awaited
+		}
 	}
 	queue, err := s.encoder.Queue(batch[0].Topic, batch[0].QueueID)
 	if err != nil {
@@ -65,6 +68,7 @@ func (s *Store) putEach(ctx context.Context, messages []message.Message, outcome
 	defer s.encoder.Compacted.BeginPut().End()
 	c := s.encoder.NewChange()
 	defer c.Release()
+	c.Promise = change.Loose // unless a message waits
 	for i := range messages {
 		outcomes[i] = change.Outcome{Err: s.addPlain(c, &messages[i])}
 	}
@@ -96,7 +100,7 @@ func (s *Store) addPlain(c *change.Change, m *message.Message) error {
 		err = c.Add(m, queue)
 	}
 	if err == nil && a.waits() {
-		c.Wait = true
+		c.Promise = change.Awaited
 	}
 	return err
 }

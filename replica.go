@@ -53,7 +53,7 @@ func (s *Store) LimitDispatch(offset int64) error {
 	return nil
 }
 
-// WaitAppended blocks until the log reaches the physical offset upTo, regardless of [Store.LimitDispatch]. It fails like
+// WaitAppended blocks until [Store.ReadRaw] reaches the physical offset upTo, regardless of [Store.LimitDispatch]. It fails like
 // [Store.WaitDispatched].
 func (s *Store) WaitAppended(ctx context.Context, upTo int64) error {
 	if s.closed.Load() {
@@ -61,7 +61,8 @@ func (s *Store) WaitAppended(ctx context.Context, upTo int64) error {
 	}
 	return s.dispatch.WaitUntil(ctx, func() bool {
 		_, end := s.log.Bounds()
-		return end >= upTo
+		held, _ := s.log.Held()
+		return min(end, held) >= upTo
 	})
 }
 
@@ -189,7 +190,7 @@ const maxRawLoad = 8 << 20
 
 // ReadRaw calls use with up to limit unchecked bytes of the log, starting at a physical offset. The bytes stay within one
 // segment, are empty at the end of the log, and are valid only during the call. An offset outside the log returns
-// [mappedfile.ErrOutOfRange].
+// [mappedfile.ErrOutOfRange]. Like any reader, it sees a record that waits for its sync only after that.
 func (s *Store) ReadRaw(offset int64, limit int, use func(b []byte) error) error {
 	if s.closed.Load() {
 		return ErrClosed
@@ -206,6 +207,8 @@ func (s *Store) ReadRaw(offset int64, limit int, use func(b []byte) error) error
 		return err
 	}
 	defer func() { v.Release() }()
+	held, _ := s.log.Held() // after the view, so that it covers all bytes of that
+	limit = int(min(int64(limit), max(0, held-offset)))
 	v.Load(0, min(limit, maxRawLoad), nil)
 	lent := v
 	if inuse.Pins(s.fsys) { // use may wait for the network

@@ -115,7 +115,13 @@ func (s serviceStore) SaveOrPostponeProgress() error {
 func (s serviceStore) Removed(r *commitlog.Record) bool { return s.store.removals.Hides(r) }
 func (s serviceStore) LastDeletion() int64              { return s.store.removals.LastDeletion() }
 
-func (s serviceStore) WaitReadable(ctx context.Context) error { return s.store.waitReadable(ctx) }
+func (s serviceStore) AwaitSync(ctx context.Context, upTo int64) error {
+	return s.store.writer.AwaitSync(ctx, upTo)
+}
+
+func (s serviceStore) WaitReadable(ctx context.Context) error { return s.store.waitChanges(ctx) }
+
+func (s serviceStore) WaitPuts(ctx context.Context) error { return s.store.waitReadable(ctx) }
 
 func (s serviceStore) WaitTopics(ctx context.Context, topics []string) error {
 	return s.store.waitTopics(ctx, topics)

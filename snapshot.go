@@ -39,7 +39,7 @@ func (s *Store) Snapshot(ctx context.Context, dir string) error {
 			if s.Truncations() != cuts {
 				return ErrTruncated
 			}
-			return s.Sync() // a hard link is only as durable as its file
+			return s.syncLog() // a hard link is only as durable as its file
 		})
 	}
 	if err != nil {

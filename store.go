@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
 	"sync"
@@ -125,12 +126,14 @@ func (s *Store) Backlog() (unsynced, undispatched int64) {
 	return max(0, end-s.log.Flushed()), max(0, end-s.dispatch.Offset.Load())
 }
 
-// Sync makes every earlier put durable by syncing the log, while [Store.Checkpoint] also syncs the derived files.
+// Sync makes every earlier put durable, and no job that was acknowledged before it comes again. It syncs the log, while
+// [Store.Checkpoint] also syncs the derived files and saves consumer offsets.
 func (s *Store) Sync() error {
 	if s.closed.Load() {
 		return ErrClosed
 	}
-	return s.syncLog()
+	unrecorded := s.jobs.RecordFinished(context.Background())
+	return cmp.Or(s.syncLog(), unrecorded)
 }
 
 func (s *Store) syncLog() error {

@@ -1,10 +1,13 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"iter"
 
 	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
@@ -66,6 +69,7 @@ type OpenTransaction struct {
 }
 
 // EndTransaction commits or rolls back a prepared message. A commit appends a new record to the message's queue.
+// It waits for the disk as [Store.Put] does.
 //
 // A second end returns [ErrAlreadyEnded] and changes nothing. A request that does not match the prepared message returns
 // [ErrNoPrepared], [ErrWrongGroup] or [ErrWrongNumber]. In dialect 5.3, an Unasked end after the message's
@@ -85,6 +89,9 @@ func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult
 		res, err = s.engine.End(ctx, transaction.End(e))
 		return err
 	})
+	if err == nil || errors.Is(err, ErrAlreadyEnded) {
+		err = cmp.Or(s.writer.AwaitSync(ctx, service.AllChanges), err)
+	}
 	return PutResult(res), err
 }
 

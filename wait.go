@@ -31,6 +31,12 @@ func (s *Store) waitReadable(ctx context.Context) error {
 	return s.dispatch.WaitReadable(ctx)
 }
 
+// waitChanges is waitReadable that includes the changes of services, and so may wait for their sync.
+func (s *Store) waitChanges(ctx context.Context) error {
+	s.writer.AwaitVisible(ctx)
+	return s.waitReadable(ctx)
+}
+
 // waitQueue is waitReadable for the reader of one queue. Dispatch may need seconds for other records, such as the first messages of
 // many new queues. So the reader waits only if its own queue lacks a message.
 func (s *Store) waitQueue(ctx context.Context, k names.Queue) error {
@@ -73,9 +79,7 @@ func (s *Store) hasAllPuts(q *consumequeue.Queue) bool {
 }
 
 // WaitDurable blocks until the record at a physical offset is on the disk, with its whole [Batch] and all earlier
-// records. So a program can put without waiting, and answer its client after WaitDurable(ctx, result.PhysicalOffset).
-// Under [SyncGroup], put with [Store.PutLoose], or give each message the property WAIT=false. Readers may see such a message
-// before it is durable.
+// records. So a program can put with [Store.PutLoose], and answer its client after WaitDurable(ctx, result.PhysicalOffset).
 //
 // WaitDurable starts a sync at once, under every policy, and concurrent callers share it. It returns nil without a sync
 // if the record is durable already, even if retention has deleted it. In a group, every stored record is durable.
@@ -95,11 +99,11 @@ func (s *Store) WaitDurable(ctx context.Context, physicalOffset int64) error {
 	return err
 }
 
-// waitWritten is waitReadable that includes the puts in the buffer of mappedfile.Staged. If those cannot be written, it still waits
+// waitWritten is waitChanges that includes the puts in the buffer of mappedfile.Staged. If those cannot be written, it still waits
 // for the earlier puts, because some callers go on after an error.
 func (s *Store) waitWritten(ctx context.Context) error {
 	_, end := s.log.Bounds()
-	return cmp.Or(s.reader.Unstage(end), s.waitReadable(ctx))
+	return cmp.Or(s.reader.Unstage(end), s.waitChanges(ctx))
 }
 
 // waitQueueWritten is waitWritten for the reader of one queue.

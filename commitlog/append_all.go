@@ -13,16 +13,16 @@ type placer interface {
 }
 
 // AppendAll is [Log.Append] for records of any queues. It writes all of them, with one store time and nothing between
-// them, or none. It never waits for a sync: if the caller will, with [Log.Wait], it sets waits.
+// them, or none. It never waits for a sync; hold is as in [Log.AppendRun].
 //
 // Under the append lock, p.Check may refuse the records. p.Sequence then numbers each of them, and p.Placed learns
 // its place, which holds only if stored is true. With an error, stored means that the records wait in the write buffer.
 //
 // Records that fit into one segment stay together. Others begin a new segment, and a failure removes the segments that
 // they have filled. Nobody may use those bytes before the call returns.
-func (l *Log) AppendAll(records []byte, p placer, waits bool) (stored bool, err error) {
+func (l *Log) AppendAll(records []byte, p placer, hold bool) (stored bool, err error) {
 	l.appendMu.Lock()
-	if waits && l.opts.Sync == SyncGroup {
+	if hold && l.opts.Sync == SyncGroup {
 		err = l.awaiting(func() error { return l.appendAll(records, p) })
 	} else {
 		err = l.appendAll(records, p)
@@ -32,7 +32,7 @@ func (l *Log) AppendAll(records []byte, p placer, waits bool) (stored bool, err 
 		l.signalGrown() // a blank may have moved the end to the next segment
 		return false, err
 	}
-	return true, l.afterAppend(waits)
+	return true, l.afterAppend(hold)
 }
 
 func (l *Log) appendAll(records []byte, p placer) error {

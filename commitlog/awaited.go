@@ -1,13 +1,15 @@
 package commitlog
 
 import (
+	"context"
 	"math"
 	"slices"
 	"sync"
+	"time"
 )
 
-// awaited lists the parts of the log whose appends wait for a sync. A power cut may still take such a record, and its
-// writer has not been told otherwise, so consumers must not see it yet.
+// awaited lists the parts of the log that are held until their sync. A power cut may still take such a record, and its
+// writer has not accepted that, so consumers must not see it yet.
 type awaited struct {
 	mu    sync.Mutex
 	spans []span // ascending; adjacent records share one
@@ -15,7 +17,7 @@ type awaited struct {
 
 type span struct{ from, to int64 }
 
-// begin is called under appendMu before a waiting append, so that its bytes are never readable without a span.
+// begin is called under appendMu before a held append, so that its bytes are never readable without a span.
 func (a *awaited) begin(at, flushed int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -53,7 +55,7 @@ func (a *awaited) reset() {
 	a.spans = a.spans[:0]
 }
 
-// awaiting runs an append that will wait for a sync. The caller holds appendMu.
+// awaiting runs an append whose records are held until their sync. The caller holds appendMu.
 func (l *Log) awaiting(write func() error) error {
 	l.awaited.begin(l.queue.Written(), l.queue.Flushed())
 	err := write()
@@ -61,8 +63,8 @@ func (l *Log) awaiting(write func() error) error {
 	return err
 }
 
-// Held returns the offset of the first record whose append waits for a sync that has not covered it yet, or
-// math.MaxInt64. Consumers should not see records from there on. If later appends did not wait, behind is the offset
+// Held returns the offset of the first record that was appended with wait or hold, and that no sync has covered yet, or
+// math.MaxInt64. Consumers should not see records from there on. If later appends had neither, behind is the offset
 // after the last of them; otherwise it is 0.
 func (l *Log) Held() (from, behind int64) {
 	if l.opts.Sync != SyncGroup {
@@ -83,6 +85,26 @@ func (l *Log) Held() (from, behind int64) {
 		behind = last.from
 	}
 	return max(spans[0].from, flushed), behind
+}
+
+// StartSync starts the sync that releases the held records, and does not wait for it. Waiting appends share it.
+func (l *Log) StartSync() {
+	if l.opts.Sync == SyncGroup {
+		l.shared.request()
+	}
+}
+
+// WaitReleased blocks until no record before upTo is [Log.Held]. Unlike with [Log.Wait], upTo may lie past the end of the log,
+// and the caller chooses how long the wait lingers after the end of ctx.
+func (l *Log) WaitReleased(ctx context.Context, upTo int64, linger time.Duration) error {
+	if held, _ := l.Held(); upTo <= held {
+		return nil
+	}
+	if !l.whole.cutting.TryRLock() { // a cut leaves only durable records
+		return nil
+	}
+	defer l.whole.cutting.RUnlock()
+	return l.awaitSync(ctx, min(upTo, l.wholeEnd()), linger)
 }
 
 // syncPages syncs the queue and then signals the records that the sync has released.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -19,7 +20,7 @@ import (
 // Errors that callers branch on, besides those of package mappedfile.
 var (
 	// ErrSyncTimeout means that the record is stored, but its sync did not finish in time. Java: FLUSH_DISK_TIMEOUT.
-	ErrSyncTimeout = errors.New("stored, but not synced in time")
+	ErrSyncTimeout = errors.New("the disk has not synced in time; the message may be stored")
 	// ErrNotAtEnd means that replicated bytes do not start at the end of the log.
 	ErrNotAtEnd = errors.New("offset is not the end of the log")
 )
@@ -208,7 +209,7 @@ func (l *Log) startAt(offset int64) error {
 // [ReservePropertyCRC]. It also assigns queue offsets, unless seq is nil.
 //
 // A [LimitError] means that run is too large for a segment. On a full disk the error matches syscall.ENOSPC, nothing is
-// written, and a later append may succeed. After [ErrSyncTimeout] or a context error, the records are stored. After a
+// written, and a later append may succeed. After [ErrSyncTimeout], the records are stored; see [Log.Wait]. After a
 // failed sync, every append returns that sync's error.
 func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (res Result, err error) {
 	err = l.AppendInto(ctx, run, seq, wait, &res)
@@ -217,37 +218,42 @@ func (l *Log) Append(ctx context.Context, run []byte, seq Sequence, wait bool) (
 
 // AppendInto is [Log.Append] without the cost of copying the result.
 func (l *Log) AppendInto(ctx context.Context, run []byte, seq Sequence, wait bool, res *Result) error {
+	if err := l.AppendRun(run, seq, wait, res); err != nil || !wait {
+		return err
+	}
+	return l.Wait(ctx, res.PhysicalOffset+int64(res.Size))
+}
+
+// AppendRun is [Log.AppendInto] that never waits for a sync. With hold, the records are [Log.Held] until one has covered them,
+// and the caller goes on with [Log.Wait] or [Log.StartSync].
+func (l *Log) AppendRun(run []byte, seq Sequence, hold bool, res *Result) error {
 	var err error
 	l.appendMu.Lock()
-	if wait && l.opts.Sync == SyncGroup {
+	if hold && l.opts.Sync == SyncGroup {
 		err = l.awaiting(func() error { return l.append(run, seq, res) })
 	} else {
 		err = l.append(run, seq, res)
 	}
 	l.appendMu.Unlock()
-	return l.finish(ctx, err, wait, res)
+	return l.finish(err, hold, res)
 }
 
 // finish does what follows an append that ended with err, outside the lock.
-func (l *Log) finish(ctx context.Context, err error, wait bool, res *Result) error {
+func (l *Log) finish(err error, held bool, res *Result) error {
 	if err == nil {
-		err = l.afterAppend(wait)
+		err = l.afterAppend(held)
 	}
 	if err != nil {
 		l.signalGrown() // a blank may have moved the end to the next segment
 		*res = Result{}
-		return err
 	}
-	if !wait || l.opts.Sync != SyncGroup {
-		return nil
-	}
-	return l.Wait(ctx, res.PhysicalOffset+int64(res.Size))
+	return err
 }
 
-// afterAppend wakes the dispatcher. It also writes buffered records that no caller waits for, so that they survive a kill.
-func (l *Log) afterAppend(waits bool) error {
+// afterAppend wakes the dispatcher. It also writes buffered records that are not held, so that they survive a kill.
+func (l *Log) afterAppend(held bool) error {
 	switch {
-	case waits && l.opts.Sync == SyncGroup: // the sync signals the records
+	case held && l.opts.Sync == SyncGroup: // the sync signals the records
 	case l.stagesWrites:
 		return l.commit()
 	default:
@@ -294,13 +300,19 @@ func (l *Log) append(run []byte, seq Sequence, res *Result) error {
 }
 
 // Wait blocks until the bytes before upTo are durable, but unlike [Log.WaitDurable] only under [SyncGroup]. Under other policies
-// it returns at once. It returns the same errors as [Log.Append].
+// it returns at once. If ctx ends, Wait goes on for up to five more seconds. If it gives up then, its error matches both
+// [ErrSyncTimeout] and that of ctx.
 func (l *Log) Wait(ctx context.Context, upTo int64) error {
 	if l.opts.Sync != SyncGroup {
 		return nil
 	}
 	sequencer.Pass(ctx) // the caller's records have their place, so its next ones can share the sync
-	err := l.shared.Wait(ctx, upTo, l.opts.SyncTimeout)
+	return l.awaitSync(ctx, upTo, grace.Left(ctx))
+}
+
+// awaitSync waits for a sync until the timeout, or until some time after the end of ctx.
+func (l *Log) awaitSync(ctx context.Context, upTo int64, linger time.Duration) error {
+	err := l.shared.waitLingering(ctx, upTo, l.opts.SyncTimeout, linger)
 	if err != nil && l.stagesWrites { // the record must be stored even if its caller gives up
 		if err := l.writes.Wait(context.WithoutCancel(ctx), upTo, writePatience); err != nil && !errors.Is(err, ErrSyncTimeout) {
 			return err
@@ -378,22 +390,23 @@ func storeTimePosition(r []byte) int {
 func (l *Log) AppendRaw(ctx context.Context, offset int64, b []byte, wait bool) error {
 	l.foreign.Store(true) // before the bytes become readable
 	l.appendMu.Lock()
-	err := l.appendRaw(offset, b)
+	err := l.appendRaw(offset, b, wait)
 	l.appendMu.Unlock()
 	writeErr := l.afterAppend(wait && err == nil)
 	if err == nil { // part of b may be written
 		err = writeErr
 	}
-	if err != nil {
-		return err
+	switch {
+	case !wait:
+	case err == nil:
+		err = l.Wait(ctx, offset+int64(len(b)))
+	default:
+		l.StartSync()
 	}
-	if wait {
-		return l.Wait(ctx, offset+int64(len(b)))
-	}
-	return nil
+	return err
 }
 
-func (l *Log) appendRaw(offset int64, b []byte) error {
+func (l *Log) appendRaw(offset int64, b []byte, hold bool) error {
 	if err := l.refused(); err != nil {
 		return err
 	}
@@ -405,6 +418,13 @@ func (l *Log) appendRaw(offset int64, b []byte) error {
 	if end := l.queue.Written(); offset != end {
 		return fmt.Errorf("%w: bytes for %d, the log ends at %d", ErrNotAtEnd, offset, end)
 	}
+	if hold && l.opts.Sync == SyncGroup {
+		return l.awaiting(func() error { return l.writeRaw(b) })
+	}
+	return l.writeRaw(b)
+}
+
+func (l *Log) writeRaw(b []byte) error {
 	for len(b) > 0 {
 		n := min(int64(len(b)), l.queue.Remaining())
 		if _, err := l.queue.Append(b[:n]); err != nil {

@@ -25,7 +25,10 @@ func (l *Log) Put(ctx context.Context, m *message.Message, d *dialect.Dialect, h
 	}
 	l.appendMu.Unlock()
 	res.PhysicalOffset, res.Size, res.QueueOffset, res.Records, res.StoreTimestamp = r.physicalOffset, r.size, r.queueOffset, 1, r.storeTime
-	return l.finish(ctx, err, wait, res)
+	if err = l.finish(err, wait, res); err != nil || !wait {
+		return err
+	}
+	return l.Wait(ctx, res.PhysicalOffset+int64(res.Size))
 }
 
 // put gives the draft its place and time, and writes it. The caller holds appendMu.

@@ -2,6 +2,8 @@ package commitlog
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"sync"
@@ -20,7 +22,7 @@ import (
 // # Invariants
 //
 //   - Wait returns nil only after a sync has reported a durable end at or past the waiter's offset.
-//   - At most one goroutine runs rounds (busy), and it goes on while anybody waits. So no waiter is forgotten.
+//   - At most one goroutine runs rounds (busy), and it goes on while anybody waits or has requested a sync. So none is forgotten.
 //   - A waiter gets one result, from the call that takes it off the list: round, expire or leave. Waiters can therefore be reused,
 //     and the steady state allocates nothing.
 //   - When the log is cut, durable is reset, because new records at the old offsets need their own sync (moveEnd, takeBack).
@@ -55,9 +57,12 @@ import (
 // That is the only reason for the goroutine, and waking its thread costs more than an append. So a waiter with NoTimeout,
 // whose context cannot end, does one round itself if the last sync had no other waiters (start).
 //
-// After a time-out or the end of its context, the record stays in the log, and a later sync makes it durable. If it is still
+// The record of an append is in the log before its wait begins. So the end of its context only shortens the wait (linger): at SIGTERM,
+// a caller would otherwise take a stored message for a refused one.
+//
+// After a time-out, the record stays in the log, and a later sync makes it durable. If it is still
 // staged, Log.Wait has it written through a second sharedSync, Log.writes, whose rounds only write. It waits up to 100 ms for that.
-// Consumers do not see a record whose append waited until a sync has covered it; see Log.Held.
+// Consumers do not see a held record until a sync has covered it; see Log.Held.
 //
 // If a sync fails, all waiters get its error, even those who came after it began. The failure is final, because the kernel
 // may have dropped the pages, and a second sync could succeed without them. mappedfile.Queue keeps the error and refuses later
@@ -83,6 +88,7 @@ type sharedSync struct {
 	mu      sync.Mutex
 	idle    *sync.Cond  // on mu: busy has become false
 	busy    bool        // guarded by mu: one goroutine runs rounds; it stops when nobody waits
+	wanted  bool        // guarded by mu: a sync was requested after the last one began
 	waiting []*waiter   // guarded by mu
 	free    []*waiter   // guarded by mu: waiters for reuse
 	alarm   *time.Timer // guarded by mu: shared, because a timer per waiter would slow every put
@@ -168,9 +174,25 @@ func (g *sharedSync) done(w *waiter) {
 	g.mu.Unlock()
 }
 
+// request starts a sync for all that is written, and does not wait for it.
+func (g *sharedSync) request() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.wanted = true
+	if !g.busy {
+		g.busy = true
+		go g.work()
+	}
+}
+
 // Wait blocks until the bytes before upTo are durable. It returns ErrSyncTimeout or the context's error if the wait ends
 // early; the bytes stay written.
 func (g *sharedSync) Wait(ctx context.Context, upTo int64, timeout time.Duration) error {
+	return g.waitLingering(ctx, upTo, timeout, 0)
+}
+
+// waitLingering is Wait that goes on for some time after ctx has ended.
+func (g *sharedSync) waitLingering(ctx context.Context, upTo int64, timeout, linger time.Duration) error {
 	if g.durable.Load() >= upTo {
 		return nil
 	}
@@ -183,7 +205,28 @@ func (g *sharedSync) Wait(ctx context.Context, upTo int64, timeout time.Duration
 	case err := <-w.wake:
 		return err
 	case <-ctx.Done():
+	}
+	if linger == 0 {
 		return g.leave(w, ctx.Err())
+	}
+	g.shorten(w, linger)
+	err := <-w.wake
+	if errors.Is(err, ErrSyncTimeout) {
+		return fmt.Errorf("%w: %w", err, ctx.Err())
+	}
+	return err
+}
+
+// shorten lets a waiter time out after a duration, unless its deadline comes earlier.
+func (g *sharedSync) shorten(w *waiter, within time.Duration) {
+	deadline := time.Now().Add(within)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if deadline.Before(w.deadline) {
+		w.deadline = deadline
+	}
+	if deadline.Before(g.next) {
+		g.setAlarm(deadline, within)
 	}
 }
 
@@ -264,6 +307,9 @@ func (g *sharedSync) run() {
 // round syncs once and wakes the covered waiters. If more are left, the caller must see to the next round.
 func (g *sharedSync) round() (more bool) {
 	g.gather()
+	g.mu.Lock()
+	g.wanted = false
+	g.mu.Unlock()
 	began := time.Now()
 	durable, err := g.sync()
 	g.took = time.Since(began)
@@ -277,7 +323,7 @@ func (g *sharedSync) round() (more bool) {
 	clear(g.served)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.busy = len(g.waiting) > 0
+	g.busy = len(g.waiting) > 0 || g.wanted
 	if !g.busy {
 		g.idle.Broadcast()
 	}

@@ -136,10 +136,11 @@ func (f *feeder) sendLog(ctx context.Context) error {
 	}
 	for ctx.Err() == nil {
 		_, end := f.store.Bounds()
-		if err := f.store.ReadRaw(f.sent.Load(), chunkSize, sendChunk); err != nil {
+		from := f.sent.Load()
+		if err := f.store.ReadRaw(from, chunkSize, sendChunk); err != nil {
 			return fmt.Errorf("send the log at offset %d: %w", f.sent.Load(), err)
 		}
-		if f.sent.Load() >= end {
+		if sent := f.sent.Load(); sent >= end || sent == from { // in the second case, the rest waits for its sync
 			f.awaitGrowth(ctx)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -182,11 +183,10 @@ func TestRetentionLetsNoOrderedJobOvertake(t *testing.T) {
 		r.rules.Ordered = true
 		w := r.startRemote("first", "second")
 		synctest.Wait() // for the first save of the offset
-		r.ok(w.ack(w.pop("first")))
-		second, err := w.Find(r.ctx, w.pop("second"))
+		run, err := w.Receive(r.ctx, &jobs.Request{Max: 2, Invisible: time.Minute, NoWait: true}, nil)
 		r.ok(err)
-		r.ok(second.Retry(r.ctx, 0, nil))
-		r.kill() // loses the acknowledgement of the POP consumer
+		r.ok(run[1].Retry(r.ctx, 0, nil))
+		r.kill() // the log knows only the second job
 		r.expect("first", 1)
 		r.ok(r.queue.Close(r.ctx))
 		r.expire()

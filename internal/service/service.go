@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -12,6 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 )
 
+// AllChanges makes AwaitSync of a [Store] wait for all changes so far.
+const AllChanges int64 = math.MaxInt64
+
 // Store is what a service may ask of its store.
 type Store interface {
 	// Reader reads the queues and the log.
@@ -20,9 +24,13 @@ type Store interface {
 	Log() state.Log
 	// WaitDispatched blocks until the records before a physical offset are in their queues.
 	WaitDispatched(ctx context.Context, upTo int64) error
-	// WaitReadable blocks until every earlier change that consumers may see is in its queues.
+	// AwaitSync blocks until the changes of services before a physical offset are as durable as a put; see [change.Promise].
+	AwaitSync(ctx context.Context, upTo int64) error
+	// WaitReadable blocks until every change whose Apply has returned is in its queues, unless its sync fails or times out.
 	WaitReadable(ctx context.Context) error
-	// WaitTopics is WaitReadable for the changes of some topics. It may return before dispatch has reached the others.
+	// WaitPuts is WaitReadable for the changes whose callers have their answer. It does not wait for the syncs of services.
+	WaitPuts(ctx context.Context) error
+	// WaitTopics is WaitPuts for the changes of some topics. It may return before dispatch has reached the others.
 	WaitTopics(ctx context.Context, topics []string) error
 	// WaitQueue blocks until a queue may hold a queue offset, ctx ends or the store closes.
 	WaitQueue(ctx context.Context, topic string, id int32, at int64)

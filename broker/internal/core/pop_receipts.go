@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
@@ -22,8 +23,13 @@ func (c *Pops) Ack(ctx context.Context, who *Caller, group, topic string, receip
 	if err := c.admitReceipts(ctx, who, group, topic, receipts...); err != nil {
 		return nil, err
 	}
-	for i, r := range receipts {
-		err := c.settle(ctx, who, pop.Key{Topic: topic, Group: group}, r, func(l jobs.Lease) error { return l.Ack(ctx) })
+	k := pop.Key{Topic: topic, Group: group}
+	left, err := c.ackMany(ctx, who, k, receipts)
+	if err != nil {
+		return slices.Repeat([]error{popRefusal(err)}, len(receipts)), nil
+	}
+	for _, i := range left {
+		err := c.settle(ctx, who, k, receipts[i], func(l jobs.Lease) error { return l.Ack(ctx) })
 		if err == nil || errors.Is(err, jobs.ErrSettled) {
 			continue
 		}
@@ -33,6 +39,18 @@ func (c *Pops) Ack(ctx context.Context, who *Caller, group, topic string, receip
 		each[i] = popRefusal(err)
 	}
 	return each, nil
+}
+
+// ackMany finishes messages with one wait for the disk, and returns the positions of the receipts that it has left.
+func (c *Pops) ackMany(ctx context.Context, who *Caller, k pop.Key, receipts []Receipt) (left []int, err error) {
+	if len(receipts) == 0 {
+		return nil, nil
+	}
+	err = c.withQueue(who, k, receipts[0], func(q *pop.Queue) (err error) {
+		left, err = q.AckMany(ctx, receipts)
+		return err
+	})
+	return left, err
 }
 
 // Change makes a message come again after a time, unless it is acknowledged with the new receipt. It ends a renewal.
@@ -83,11 +101,7 @@ func (c *Pops) admitReceipts(ctx context.Context, who *Caller, group, topic stri
 
 // settle calls f with the lease of a receipt.
 func (c *Pops) settle(ctx context.Context, who *Caller, k pop.Key, r Receipt, f func(jobs.Lease) error) error {
-	for {
-		q, err := c.queueOf(who.Owner(), k, r)
-		if err != nil {
-			return err
-		}
+	return c.withQueue(who, k, r, func(q *pop.Queue) error {
 		l, err := q.Find(ctx, r)
 		overtaken := false // by another request with the same receipt
 		if err == nil {
@@ -98,6 +112,18 @@ func (c *Pops) settle(ctx context.Context, who *Caller, k pop.Key, r Receipt, f 
 			_, why := q.Find(ctx, r)
 			err = cmp.Or(why, err)
 		}
+		return err
+	})
+}
+
+// withQueue calls f with the work queue of a receipt, and again if that was closed meanwhile.
+func (c *Pops) withQueue(who *Caller, k pop.Key, r Receipt, f func(*pop.Queue) error) error {
+	for {
+		q, err := c.queueOf(who.Owner(), k, r)
+		if err != nil {
+			return err
+		}
+		err = f(q)
 		q.Release()
 		if !q.Closed() || !errors.Is(err, rocketstore.ErrClosed) {
 			return err

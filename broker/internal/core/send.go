@@ -184,7 +184,7 @@ func (c *Sends) place(s *SendRequest) (userQueue int32, err error) {
 		s.SysFlag |= message.FlagMultiTags
 	}
 	c.addRequest(s)
-	userQueue, s.Properties = s.QueueID, reserved.Client.Keep(s.Properties)
+	userQueue, s.Properties = s.QueueID, reserved.Client.Keep(change.WithoutInheritedWait(s.Properties))
 	if names.IsLight(s.Topic) {
 		if err := c.claimLight(s, s.Topic, s.Properties); err != nil {
 			return 0, err
@@ -242,7 +242,7 @@ func (c *Sends) complete(s *SendRequest, m *message.Message) (loose bool, err er
 	}
 	drop := ""
 	if wait, ok := m.Properties.Get(message.PropertyWait); ok && c.dialect.DropsWait && !s.timed && plain(m) {
-		drop, loose = message.PropertyWait, wait != "true"
+		drop, loose = message.PropertyWait, change.AsksNotToWait(wait, m.Properties)
 	}
 	if m.Properties, err = c.stamp.apply(m.Properties, drop, !c.settings().NoTrace); err != nil {
 		return false, refusal.IllegalMessage.Errorf("%v", err)
@@ -270,11 +270,7 @@ func plain(m *message.Message) bool {
 
 // lacksSlave reports whether a message asks for replication, which this broker cannot provide.
 func (c *Sends) lacksSlave(m *message.Message) bool {
-	if !c.settings().SyncMaster {
-		return false
-	}
-	wait, ok := m.Properties.Get(message.PropertyWait)
-	return !ok || wait == "true"
+	return c.settings().SyncMaster && !change.AsksNotToWait(m.Property(message.PropertyWait), m.Properties)
 }
 
 // UnknownOutcome is in the refusal of a send that may have been stored. Our producer looks for it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -91,7 +92,11 @@ func (c *Sends) unpack(u *unpacked, common *message.Message, shared message.Prop
 		if err != nil {
 			return refusal.IllegalMessage.Errorf("%v", err)
 		}
-		from, given := len(u.properties), reserved.Client.Keep(borrow(item.Properties))
+		sent, added := borrow(item.Properties), shared
+		if own := change.WithoutInheritedWait(sent); len(own) < len(sent) { // Java gives the batch the WAIT of its messages
+			sent, added = own, shared.Delete(message.PropertyWait)
+		}
+		from, given := len(u.properties), reserved.Client.Keep(sent)
 		u.properties = append(u.properties, given...)
 		if n := len(given); n > 0 && given[n-1] != '\x02' {
 			u.properties = append(u.properties, '\x02')
@@ -99,7 +104,7 @@ func (c *Sends) unpack(u *unpacked, common *message.Message, shared message.Prop
 		if needsKeys && message.Lookup(item.Properties, message.PropertyUniqueKey) == nil {
 			u.properties = append(u.properties, message.PropertyUniqueKey+"\x01"+c.stamp.ids.Next()+"\x02"...)
 		}
-		u.properties = append(u.properties, shared...)
+		u.properties = append(u.properties, added...)
 		u.messages = append(u.messages, *common)
 		m, own := &u.messages[len(u.messages)-1], u.properties[from:]
 		m.QueueID, m.Flag, m.Body, m.Properties = item.QueueID, item.Flag, item.Body, borrow(own)

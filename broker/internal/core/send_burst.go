@@ -43,8 +43,7 @@ func (c *Core) NewBurst() *Burst { return &Burst{sends: c.Sends} }
 // MayJoinBurst reports whether a single message goes straight to its queue, and waits for the disk if the broker does.
 func MayJoinBurst(topic string, flag message.SysFlag, p message.Properties) bool {
 	wait, _ := p.Get(message.PropertyWait)
-	waitsForDisk := wait == "" || wait == "true"
-	if !waitsForDisk || flag.Transaction() != 0 || strings.HasPrefix(topic, names.RetryPrefix) {
+	if change.AsksNotToWait(wait, p) || flag.Transaction() != 0 || strings.HasPrefix(topic, names.RetryPrefix) {
 		return false
 	}
 	mayBeHeldBack := p.Mentions(message.PropertyDelay) || p.Mentions(timerPrefix) || p.Mentions(message.PropertyTransactionPrepared)

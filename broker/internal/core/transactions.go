@@ -53,7 +53,9 @@ func (c *Transactions) End(ctx context.Context, who *Caller, end EndRequest) err
 	case errors.Is(err, rocketstore.ErrMessageIllegal): // the transaction stays open, and clients ignore the response
 		c.log.Warn("commit refused", "group", end.ProducerGroup, "offset", end.PreparedOffset, "err", err)
 		return refusal.IllegalMessage.Errorf("%v", err)
-	case errors.Is(err, rocketstore.ErrAlreadyEnded), errors.Is(err, rocketstore.ErrSyncTimeout): // a repeated commit succeeds
+	case errors.Is(err, rocketstore.ErrAlreadyEnded): // a repeated commit succeeds
+	case errors.Is(err, rocketstore.ErrSyncTimeout):
+		return refusal.Unavailable.Errorf("the end of the transaction is stored, but the disk has not synced it in time; send it again")
 	case errors.Is(err, rocketstore.ErrNoPrepared), errors.Is(err, rocketstore.ErrWrongGroup), errors.Is(err, rocketstore.ErrWrongNumber):
 		return refusal.NoTransaction.Errorf("%v", err)
 	case err != nil:

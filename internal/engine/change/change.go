@@ -29,10 +29,10 @@ type Change struct {
 	Delay progress.Delay
 	// Whole makes a lone log store all runs or none, as a group always does. Each run is then one record with a Sequence.
 	Whole bool
-	// Ends are the conditions of a Whole change. Without records and Wait, the store tests them and asks nobody else.
+	// Ends are the conditions of a Whole change. Without records, and unless it is Awaited, the store tests them and asks nobody else.
 	Ends []End
-	// Wait makes the store wait for the sync, if its policy is to do so.
-	Wait bool
+	// Promise says who waits for the sync.
+	Promise Promise
 	// Urgent keeps the change from waiting for deletion, because deletion may wait for the change.
 	Urgent bool
 	// Admitted exempts the change from the size limits of retention. Its writer has asked for room before, or writes only progress.
@@ -162,13 +162,13 @@ type Applier interface {
 }
 
 // Append applies a change of one message. If the result has a Size, the message is stored despite an error.
-func (e *Encoder) Append(ctx context.Context, to Applier, m *message.Message, seq commitlog.Sequence, wait bool) (Result, error) {
+func (e *Encoder) Append(ctx context.Context, to Applier, m *message.Message, seq commitlog.Sequence, p Promise) (Result, error) {
 	c := e.NewChange()
 	defer c.Release()
 	if err := c.Add(m, seq); err != nil {
 		return Result{}, err
 	}
-	c.Wait = wait
+	c.Promise = p
 	err := to.Apply(ctx, c)
 	return c.Result(0), err
 }

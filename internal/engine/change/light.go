@@ -171,9 +171,8 @@ func (n *Numbering) Write() error {
 // RecordSize returns the size of the first of some encoded records.
 func RecordSize(records []byte) int { return int(binary.BigEndian.Uint32(records)) }
 
-// AdvanceWithRuns makes a lone log use up the offsets of each run when it stores that run. Unless the change is Whole, the last
-// run also passes the turn on, because the log then waits for the disk.
-func (n *Numbering) AdvanceWithRuns(turn *sequencer.Ticket) {
+// AdvanceWithRuns makes a lone log use up the offsets of each run when it stores that run.
+func (n *Numbering) AdvanceWithRuns() {
 	c, units := n.change, n.units
 	n.runs = slices.Grow(n.runs[:0], len(c.Runs))[:len(c.Runs)]
 	for i := range c.Runs {
@@ -182,9 +181,6 @@ func (n *Numbering) AdvanceWithRuns(turn *sequencer.Ticket) {
 			own++
 		}
 		n.runs[i], units = lightRun{Sequence: c.Runs[i].Sequence, units: units[:own]}, units[own:]
-		if i == len(c.Runs)-1 && !c.Whole {
-			n.runs[i].turn = turn
-		}
 		if c.Runs[i].Sequence != nil {
 			c.Runs[i].Sequence = &n.runs[i]
 		}
@@ -195,7 +191,6 @@ func (n *Numbering) AdvanceWithRuns(turn *sequencer.Ticket) {
 type lightRun struct {
 	commitlog.Sequence
 	units []lightUnit
-	turn  *sequencer.Ticket // may be nil
 }
 
 // Advance implements [commitlog.Sequence]. The log stores or takes back a whole run at a time.
@@ -206,5 +201,4 @@ func (r *lightRun) Advance(records int64) {
 			u.queue.Advance(int64(cmp.Compare(records, 0)))
 		}
 	}
-	r.turn.Pass()
 }

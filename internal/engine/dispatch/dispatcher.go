@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -165,9 +166,19 @@ func (d *Dispatcher) reached(upTo int64) bool {
 	return d.Offset.Load() >= upTo || d.tornEnd.Load() >= upTo
 }
 
-// Wait blocks until dispatch has reached a physical offset.
+// Wait blocks until dispatch has reached a physical offset. It fails if a failed sync holds earlier records back for good.
 func (d *Dispatcher) Wait(ctx context.Context, upTo int64) error {
-	return d.WaitUntil(ctx, func() bool { return d.reached(upTo) })
+	var unsynced error
+	err := d.WaitUntil(ctx, func() bool {
+		if d.reached(upTo) {
+			return true
+		}
+		if held, _ := d.log.Held(); held < upTo {
+			unsynced = d.log.Queue().Err()
+		}
+		return unsynced != nil
+	})
+	return cmp.Or(err, unsynced)
 }
 
 // WaitUntil blocks until done reports true. It checks after each round of dispatch.
@@ -311,10 +322,15 @@ func (d *Dispatcher) WaitAllowed(ctx context.Context, upTo int64) error {
 // has not finished. A put that does not wait may follow one that does. It is then readable only after that sync.
 func (d *Dispatcher) WaitReadable(ctx context.Context) error {
 	_, end := d.log.Bounds()
-	if _, behind := d.log.Held(); behind > 0 {
-		_ = d.log.Wait(ctx, behind) // on a hung or failed disk, reads go on without that put
-	}
+	d.AwaitLoose(ctx)
 	return d.WaitAllowed(ctx, end)
+}
+
+// AwaitLoose waits until no held record hides a put that has returned. On a hung or failed disk, reads go on without that put.
+func (d *Dispatcher) AwaitLoose(ctx context.Context) {
+	if _, behind := d.log.Held(); behind > 0 {
+		_ = d.log.WaitReleased(ctx, behind, 0)
+	}
 }
 
 // Follow registers a reader that wants each record at once, until it calls leave.

@@ -16,7 +16,7 @@
 // Run sleeps until the log grows, a caller waits, or a job arrives. A round then dispatches all that it may, up to 64 records at a
 // time. It publishes Offset and wakes the readers at its end, and after every 1,024 records. Three things end a round early:
 //
-//   - a record whose put still waits for its sync, because a power cut could take back what a consumer has seen;
+//   - a record that is held until its sync, because a power cut could take back what a consumer has seen;
 //   - the limit of [Dispatcher.SetLimit], with which a replicated store hides the records that too few copies have;
 //   - a record or a batch that has arrived only in part, as on a replica. [Dispatcher.Wait] does not wait for the rest.
 //

@@ -31,6 +31,7 @@ var (
 type Log interface {
 	Bounds() (start, end int64)
 	Flushed() int64
+	Held() (from, behind int64)
 	SegmentSize() int64
 	Peek(offset int64) (commitlog.Header, error)
 	ReadMany(places []commitlog.Place, trust commitlog.Trust, records []commitlog.Record, views []mappedfile.View) ([]commitlog.Record, []mappedfile.View)

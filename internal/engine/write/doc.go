@@ -20,7 +20,7 @@
 //     is two segments behind.
 //  3. [commitlog.Log.Put] computes the body's CRC. Then it takes the append lock, assigns the offsets and the store time, and
 //     encodes the record: in place on prepared pages, and otherwise through a buffer.
-//  4. Under SyncGroup the put waits for a sync, which it shares with other puts. Then it returns.
+//  4. Under SyncGroup the put waits for a sync, which it shares with other puts. Then it returns. [change.Promise] has the rule.
 //  5. The goroutine of package dispatch reads the record. It writes the queue's unit and the index entries, and wakes the readers.
 //  6. Package reader follows the unit to the record, and checks the record. A read first waits for the dispatch of earlier puts,
 //     so a program sees what it has put.

@@ -16,7 +16,7 @@ import (
 // and raft entries. The rule lives here so that it holds for every service. A change without light queues takes no turn, so a
 // plain put takes no further lock.
 
-// appendLight is applyAlone for a change that adds to light queues.
+// appendLight is append for a change that adds to light queues.
 func (w *Writer) appendLight(ctx context.Context, c *change.Change) error {
 	if err := w.prepare(ctx, c); err != nil { // before the turn, because it may wait for a delivery
 		return err
@@ -33,9 +33,9 @@ func (w *Writer) appendLight(ctx context.Context, c *change.Change) error {
 	if err := c.Light.Write(); err != nil {
 		return err
 	}
-	c.Light.AdvanceWithRuns(turn)
+	c.Light.AdvanceWithRuns()
 	if c.Whole {
-		return w.appendWhole(ctx, c, turn)
+		return w.appendWhole(ctx, c)
 	}
 	return w.appendRuns(ctx, c, false)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
-	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 )
 
 func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
@@ -20,6 +19,11 @@ func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
 			defer func() { _ = w.Reserve.Refused(refusal) }()
 		}
 	}
+	return w.keepPromise(ctx, c, w.append(ctx, c))
+}
+
+// append stores a change, and does not wait for the disk.
+func (w *Writer) append(ctx context.Context, c *change.Change) error {
 	switch {
 	case c.HasLight():
 		return w.appendLight(ctx, c)
@@ -29,12 +33,12 @@ func (w *Writer) applyAlone(ctx context.Context, c *change.Change) error {
 	if err := w.prepare(ctx, c); err != nil {
 		return err
 	}
-	return w.appendWhole(ctx, c, nil)
+	return w.appendWhole(ctx, c)
 }
 
 // appendRuns stores one run after the other, and then the progress.
 func (w *Writer) appendRuns(ctx context.Context, c *change.Change, prepareEach bool) error {
-	for i, run := range c.Runs {
+	for _, run := range c.Runs {
 		if prepareEach {
 			if err := w.prepare(ctx, c); err != nil {
 				return err
@@ -42,7 +46,7 @@ func (w *Writer) appendRuns(ctx context.Context, c *change.Change, prepareEach b
 		}
 		var at commitlog.Result
 		err := w.withRoom(c, func() (bool, error) {
-			err := w.Log.AppendInto(ctx, c.Records[run.From:run.To], run.Sequence, c.Wait && i == len(c.Runs)-1, &at)
+			err := w.Log.AppendRun(c.Records[run.From:run.To], run.Sequence, c.Promise != change.Loose, &at)
 			return at.Size > 0, err
 		})
 		if at.Size > 0 {
@@ -58,35 +62,23 @@ func (w *Writer) appendRuns(ctx context.Context, c *change.Change, prepareEach b
 	return nil
 }
 
-// appendWhole stores a prepared change. It passes the turn on, which may be nil, before it waits for the disk.
-func (w *Writer) appendWhole(ctx context.Context, c *change.Change, turn *sequencer.Ticket) (err error) {
-	switch {
-	case int64(len(c.Records)) <= w.Encoder.MaxRun:
-		err = w.appendAll(c)
-	default: // a failure takes segments back, so neither dispatch nor a copy may read them meanwhile
-		err = w.Dispatch.RunJob(ctx, func() error {
-			w.Spanning.Lock()
-			defer w.Spanning.Unlock()
-			return w.appendAll(c)
-		})
+// appendWhole stores a prepared change.
+func (w *Writer) appendWhole(ctx context.Context, c *change.Change) error {
+	if int64(len(c.Records)) <= w.Encoder.MaxRun {
+		return w.appendAll(c)
 	}
-	turn.Pass()
-	switch n := len(c.Results); {
-	case err != nil:
-	case c.Wait && n > 0:
-		err = w.Log.Wait(ctx, c.Results[n-1].PhysicalOffset+int64(c.Results[n-1].Size))
-	case c.Wait: // an empty change waits for all earlier ones
-		var end int64
-		w.Log.Hold(func() { end = w.Log.Queue().Written() })
-		err = w.Log.Wait(ctx, end)
-	}
-	return err
+	// A failure takes segments back, so neither dispatch nor a copy may read them meanwhile.
+	return w.Dispatch.RunJob(ctx, func() error {
+		w.Spanning.Lock()
+		defer w.Spanning.Unlock()
+		return w.appendAll(c)
+	})
 }
 
 // appendAll leaves the change with results only if the log has taken its records.
 func (w *Writer) appendAll(c *change.Change) error {
 	return w.withRoom(c, func() (bool, error) {
-		stored, err := w.Log.AppendAll(c.Records, c, c.Wait)
+		stored, err := w.Log.AppendAll(c.Records, c, c.Promise != change.Loose)
 		if !stored {
 			c.Results = c.Results[:0]
 		}

@@ -18,7 +18,7 @@ func (w *Writer) applyAsMember(ctx context.Context, c *change.Change) error {
 	if err := w.checkEnds(ctx, c); err != nil {
 		return err
 	}
-	onlyConditions := c.Whole && len(c.Runs) == 0 && !c.Wait
+	onlyConditions := len(c.Ends) > 0 && len(c.Runs) == 0 && c.Promise != change.Awaited
 	if onlyConditions {
 		return nil
 	}

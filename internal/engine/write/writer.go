@@ -41,6 +41,7 @@ type Writer struct {
 	LeaveFirst atomic.Bool       // the next put follows a gap in queue offsets; see commitlog.Log.LeaveFirstSegment
 	Spanning   sync.RWMutex      // held while a batch of several segments is written
 
+	started    atomic.Int64 // physical offset after the last change.Started; a cut may have taken it
 	feed       feed
 	locks      change.QueueLocks // of a member
 	lightTurns sequencer.Line
@@ -80,7 +81,7 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 	m = w.Encoder.WithoutTransaction(m)
 	mayDeleteKey := len(m.Body) == 0 && w.Encoder.Compacted.Has(m.Topic) // see MakesRoom
 	if w.Propose != nil || mayDeleteKey || len(m.Body) > longBody || names.IsLight(m.Topic) || !w.Encoder.EncodesPlainly(m.Properties) {
-		*res, err = w.Encoder.Append(ctx, w, m, queue, wait)
+		*res, err = w.Encoder.Append(ctx, w, m, queue, change.PromiseTo(wait))
 		return err
 	}
 	claim, err := w.admitPlain(ctx, m, queue)

@@ -40,7 +40,7 @@ func (l *Service) Touch(ctx context.Context) error {
 	defer d.Release()
 	d.Hurry()
 	d.MayUse(reserve.Removal)
-	if err := d.Add(&message.Message{Topic: names.BatchTopic, QueueID: batchlog.TrailerQueue, Body: d.AppendTo(nil)}, false); err != nil {
+	if err := d.Add(&message.Message{Topic: names.BatchTopic, QueueID: batchlog.TrailerQueue, Body: d.AppendTo(nil)}); err != nil {
 		return err
 	}
 	return d.Commit(ctx)
@@ -61,15 +61,14 @@ func (d *Draft) Release() {
 	drafts.Put(d)
 }
 
-// Add encodes a message. With wait, the commit waits for the sync.
-func (d *Draft) Add(m *message.Message, wait bool) error {
+// Add encodes a message.
+func (d *Draft) Add(m *message.Message) error {
 	if len(d.queues) == 0 {
 		var body [batchlog.HeadSize]byte
 		if err := d.encode(head(body[:])); err != nil {
 			return err
 		}
 	}
-	d.change.Wait = d.change.Wait || wait
 	return d.encode(m)
 }
 
@@ -159,6 +158,7 @@ func (d *Draft) End() int64 { return d.last().PhysicalOffset + int64(d.last().Si
 func (d *Draft) last() *change.Result { return &d.change.Results[len(d.change.Results)-1] }
 
 // Commit stores the draft if its conditions hold. After an error it may be stored too; see Stored.
+// It waits for the disk only if the draft's change is [change.Awaited], or to report a refusal.
 func (d *Draft) Commit(ctx context.Context) error {
 	l := d.service
 	l.committing.RLock()
@@ -175,7 +175,7 @@ func (d *Draft) Commit(ctx context.Context) error {
 	}
 	// The reason for the refusal must be as durable as a commit, and the store must still lead. An empty change shows both.
 	d.change.Reset()
-	d.change.Whole, d.change.Wait = true, true
+	d.change.Whole, d.change.Promise = true, change.Awaited
 	unsure := l.store.Apply(ctx, d.change)
 	if errors.Is(unsure, commitlog.ErrSyncTimeout) {
 		return errUnsure
@@ -189,7 +189,7 @@ var errUnsure = errors.New("a condition of the batch fails because of records th
 // seal completes the change with the trailer, the head and the queues.
 func (d *Draft) seal(ctx context.Context) error {
 	c, encoder := d.change, d.service.store.Encoder()
-	c.Whole, c.Wait = true, c.Wait || len(c.Runs) == 0
+	c.Whole = true
 	if err := d.addTrailer(); err != nil || len(c.Runs) == 0 {
 		return err
 	}
@@ -245,7 +245,7 @@ func (d *Draft) addTrailer() error {
 	trailer := message.Message{Topic: names.BatchTopic, QueueID: batchlog.TrailerQueue, Body: d.body}
 	err := commitlog.CheckSize(&trailer, d.service.store.Encoder().Dialect, 0) // RocketMQ must be able to recover the record
 	if err == nil {
-		err = d.Add(&trailer, true)
+		err = d.Add(&trailer)
 	}
 	if err != nil {
 		return fmt.Errorf("the batch's %d offsets and %d ids: %w", len(d.Offsets), len(d.IDs), err)

@@ -164,7 +164,7 @@ func (m *idMove) endCopy(ctx context.Context) error {
 	copied := message.Message{Topic: names.BatchTopic, QueueID: batchlog.TrailerQueue, Body: m.next.AppendTo(nil)}
 	batchlog.MarkMoved(&copied, m.last)
 	m.next.IDs = m.next.IDs[:0]
-	if err := m.draft.Add(&copied, false); err != nil || int64(len(m.draft.change.Records)) < m.RecordRoom()/2 {
+	if err := m.draft.Add(&copied); err != nil || int64(len(m.draft.change.Records)) < m.RecordRoom()/2 {
 		return err
 	}
 	return m.commit(ctx)

@@ -102,7 +102,7 @@ func (e *Engine) stripeOf(key string) uint32 {
 func (e *Engine) stripe(key string) service.Turn { return e.stripes[e.stripeOf(key)] }
 
 // Prepare stores a half message, with its real topic and queue as properties.
-func (e *Engine) Prepare(ctx context.Context, m message.Message, wait bool) (change.Result, error) {
+func (e *Engine) Prepare(ctx context.Context, m message.Message, p change.Promise) (change.Result, error) {
 	h := m
 	h.Properties = m.Properties.Delete(message.PropertyDelay).Delete(message.PropertyPreparedQueueOffset)
 	more := []string{message.PropertyRealTopic, m.Topic, message.PropertyRealQueueID, strconv.Itoa(int(m.QueueID))}
@@ -117,16 +117,16 @@ func (e *Engine) Prepare(ctx context.Context, m message.Message, wait bool) (cha
 		return change.Result{}, err
 	}
 	h.Topic, h.QueueID, h.SysFlag = names.HalfTopic, 0, m.SysFlag.WithTransaction(0)
-	return e.append(ctx, &h, wait)
+	return e.append(ctx, &h, p)
 }
 
 // append stores a half message and records it as open. The message may be stored even if there is an error.
-func (e *Engine) append(ctx context.Context, m *message.Message, wait bool) (change.Result, error) {
+func (e *Engine) append(ctx context.Context, m *message.Message, p change.Promise) (change.Result, error) {
 	queue, err := e.store.Encoder().Queue(names.HalfTopic, 0)
 	if err != nil {
 		return change.Result{}, err
 	}
-	res, err := e.store.Encoder().Append(ctx, e.store, m, queue, wait)
+	res, err := e.store.Encoder().Append(ctx, e.store, m, queue, p)
 	if res.Size > 0 {
 		e.set.put(newHalf(res, m))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/halftx"
 	"github.com/rocketstore/rocketstore/internal/service/servicetest"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
@@ -19,7 +20,7 @@ import (
 func prepared(t *testing.T, store *servicetest.Store) (*halftx.Engine, transaction.End) {
 	t.Helper()
 	e := halftx.New(store, halftx.Options{Checks: transaction.CheckOptions{Logger: slog.New(slog.DiscardHandler)}})
-	res, err := e.Prepare(t.Context(), message.Message{Topic: "T", Body: []byte("paid"), Properties: "PGROUP\x01shop"}, false)
+	res, err := e.Prepare(t.Context(), message.Message{Topic: "T", Body: []byte("paid"), Properties: "PGROUP\x01shop"}, change.Loose)
 	require.NoError(t, err)
 	return e, transaction.End{ProducerGroup: "shop", PreparedOffset: res.PhysicalOffset, Number: res.QueueOffset, Commit: true}
 }

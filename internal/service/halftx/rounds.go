@@ -9,12 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
-	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -33,6 +31,8 @@ type rounds struct {
 	limits *transaction.Limiter[string] // by Half.Key
 	at     time.Time                    // time of the next round
 	from   int64                        // number at which the last round stopped early, or 0
+
+	questions questions
 
 	mu  sync.Mutex
 	run transaction.CheckRun // newest round; guarded by mu
@@ -110,6 +110,7 @@ func (r *rounds) round(ctx context.Context) {
 	}
 	if run.Err == nil {
 		r.walk(ctx, &run)
+		run.Err = cmp.Or(run.Err, r.askAll(ctx, &run)) // the copies before a failure count as checks, so they are asked too
 	}
 	if ctx.Err() != nil {
 		return // the store is being closed
@@ -136,7 +137,7 @@ func (r *rounds) walk(ctx context.Context, run *transaction.CheckRun) {
 		run.Open++
 		what := r.chooseVerdict(&h, run.Began)
 		run.Young = what == halfYoung
-		exhausted := run.Spent()-free >= r.InFlight || time.Since(began) >= maxRoundTime
+		exhausted := run.Spent()+len(r.questions.list)-free >= r.InFlight || time.Since(began) >= maxRoundTime
 		run.Limited = exhausted && !run.Young
 		var err error
 		switch {
@@ -148,8 +149,7 @@ func (r *rounds) walk(ctx context.Context, run *transaction.CheckRun) {
 			err = r.checkOne(ctx, run, &h, what)
 		}
 		if service.AffectsOneMessage(err) {
-			run.Failed++
-			r.WarnOnce(h.Key, "transaction not checked; continuing with the others, will retry", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
+			r.countFailure(run, &h, err)
 			continue
 		}
 		run.Err = err
@@ -161,6 +161,11 @@ func (r *rounds) walk(ctx context.Context, run *transaction.CheckRun) {
 			return
 		}
 	}
+}
+
+func (r *rounds) countFailure(run *transaction.CheckRun, h *halves.Half, err error) {
+	run.Failed++
+	r.WarnOnce(h.Key, "transaction not checked; continuing with the others, will retry", "number", h.Number, "offset", h.PhysicalOffset, "err", err)
 }
 
 // verdict is a round's action for one open half message.
@@ -216,39 +221,18 @@ func (r *rounds) groupOf(h *halves.Half) string {
 	return r.Group(message.Lookup(rec.Properties, message.PropertyProducerGroup))
 }
 
-// checkOne carries out a verdict. Unless service.AffectsOneMessage accepts the error, the store cannot be written at present.
+// checkOne carries out a verdict, but leaves its question to askAll. Unless service.AffectsOneMessage accepts the error, the store
+// cannot be written at present.
 func (r *rounds) checkOne(ctx context.Context, run *transaction.CheckRun, h *halves.Half, what verdict) error {
 	copied, res, err := r.storeCopy(ctx, run, h, what)
 	if err != nil || copied == nil || what != halfCheck {
 		return err
 	}
-	topic, id, ok := derive.RealQueue(copied.Properties)
-	if !ok {
-		topic, id = copied.Topic, copied.QueueID
+	r.questions.add(question{*h, copied, res})
+	if r.questions.isFull() {
+		return r.askAll(ctx, run)
 	}
-	group, _ := copied.Properties.Get(message.PropertyProducerGroup)
-	rec := commitlog.Record{
-		Magic: commitlog.MagicV1, BodyCRC: message.CRC(copied.Body), QueueID: id, Flag: copied.Flag, QueueOffset: res.QueueOffset,
-		PhysicalOffset: res.PhysicalOffset, SysFlag: copied.SysFlag, BornTimestamp: copied.BornTimestamp, BornHost: copied.BornHost,
-		StoreTimestamp: res.StoreTimestamp, StoreHost: copied.StoreHost, ReconsumeTimes: copied.ReconsumeTimes,
-		Body: copied.Body, Topic: []byte(topic), Properties: []byte(copied.Properties),
-	}
-	if len(topic) > 127 {
-		rec.Magic = commitlog.MagicV2
-	}
-	rec.Size = int32(rec.EncodedSize())
-	sent := r.Ask(ctx, run, transaction.CheckRequest{
-		Group: group, GroupHash: h.GroupHash, Number: res.QueueOffset, PhysicalOffset: res.PhysicalOffset, Size: int32(res.Size), Record: &rec,
-	})
-	switch inPlace := res.QueueOffset == h.Number; {
-	case sent && inPlace:
-		r.engine.set.recount(h.Number, h.Checks+1, false)
-	case !sent && !inPlace:
-		copied := *h
-		copied.Number, copied.PhysicalOffset, copied.First = res.QueueOffset, res.PhysicalOffset, h.Original()
-		_, _, err = r.storeCopy(ctx, run, &copied, halfUnsent)
-	}
-	return err
+	return nil
 }
 
 // storeCopy stores a half message again and returns the copy, or gives the message up. It does nothing if the
@@ -297,7 +281,7 @@ func (r *rounds) storeCopy(ctx context.Context, run *transaction.CheckRun, h *ha
 	if what == halfCheck && h.Unsent { // a copy for every unsent question would fill the log
 		return m, own, nil
 	}
-	res, err := e.append(ctx, m, false)
+	res, err := e.append(ctx, m, change.Started)
 	if what == halfUnsent && err == nil {
 		e.set.recount(res.QueueOffset, h.Checks, true)
 	}

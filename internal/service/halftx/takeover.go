@@ -100,14 +100,14 @@ func (e *Engine) move(ctx context.Context, h *halves.ForeignHalf) error {
 	copied, op, err := halves.Move(&r)
 	v.Release()
 	if err == nil && !h.Settled {
-		err = e.takeover.track(e.append(ctx, copied, false))
+		err = e.takeover.track(e.append(ctx, copied, change.Started))
 	}
 	if err != nil {
 		return err
 	}
 	queue, err := e.store.Encoder().Queue(op.Topic, 0)
 	if err == nil {
-		err = e.takeover.track(e.store.Encoder().Append(ctx, e.store, op, queue, true))
+		err = e.takeover.track(e.store.Encoder().Append(ctx, e.store, op, queue, change.Started))
 	}
 	return err
 }

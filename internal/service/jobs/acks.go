@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"errors"
+	"slices"
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
@@ -12,9 +13,10 @@ import (
 // A prompt job is finished in memory, and the group's offset passes it at the next tick. After a crash such jobs come again. With
 // an order that would turn a key's history back: "created", "paid" and "sent" would be followed by "created".
 //
-// So each key has at most one lazy acknowledgement, which is one that the log lacks. Whatever is written next about the key includes
-// it. A second acknowledgement is written at once, as durably as a put, and takes the lazy ones of all keys along. With many keys,
-// one write therefore serves many jobs. Writing each acknowledgement would be simpler, but would cost a sync for each job.
+// So a key's next job is handed out only once the end of the previous one is as durable as a put. Until then the acknowledgement is
+// lazy, which means that the log lacks it. The round that takes the next job writes it, and takes the lazy ones of all keys along.
+// Receive then waits for the sync. With many keys, one write therefore serves many jobs. Writing each acknowledgement would be simpler,
+// but would cost a sync for each job. Whatever else is written about a key includes its lazy acknowledgements too.
 
 // lazyAck is the acknowledgement of a job that is finished only in memory.
 type lazyAck struct {
@@ -23,24 +25,26 @@ type lazyAck struct {
 	offset int64
 }
 
-// maxLazyAcks keeps the batch of all lazy acknowledgements small.
+// maxLazyAcks keeps the batch of all lazy acknowledgements small. Only the jobs that are out can add to that many.
 const maxLazyAcks = 512
 
-// mayAckLazily reports whether a line can take a lazy acknowledgement.
-func (t *lineTable) mayAckLazily(l *line) bool {
-	return l.lastAck.gq == nil && len(t.acked) < maxLazyAcks
-}
+// isLazy reports whether the log still lacks the acknowledgement.
+func (a lazyAck) isLazy() bool { return slices.Contains(a.line.lazy, a) }
+
+// hasLazyAcks reports whether the log lacks the end of an earlier job of the same key.
+func (j *job) hasLazyAcks() bool { return j.line != nil && len(j.line.lazy) > 0 }
 
 // ackLazily remembers that a job with a key is about to be finished in memory.
 func (t *lineTable) ackLazily(j *job) {
-	j.line.lastAck = lazyAck{j.line, j.gq, j.offset}
-	t.acked = append(t.acked, j.line.lastAck)
+	a := lazyAck{j.line, j.gq, j.offset}
+	j.line.lazy = append(j.line.lazy, a)
+	t.acked = append(t.acked, a)
 }
 
 // forgetAck ends a lazy acknowledgement, unless it has ended before.
 func (t *lineTable) forgetAck(a lazyAck) {
-	if a.line.lastAck == a {
-		a.line.lastAck = lazyAck{}
+	if i := slices.Index(a.line.lazy, a); i >= 0 {
+		a.line.lazy = slices.Delete(a.line.lazy, i, i+1)
 		t.dropIdle(a.line)
 	}
 }
@@ -54,10 +58,15 @@ func (t *lineTable) forgetAcks(gq *groupQueue) {
 	}
 }
 
-// addLastAck adds the lazy acknowledgement of a job's key.
-func (e *edit) addLastAck(j *job) {
-	if j.line != nil && j.line.lastAck.gq != nil {
-		e.addAck(j.line.lastAck)
+// addAcksOfKey adds the lazy acknowledgements of a job's key.
+func (e *edit) addAcksOfKey(j *job) {
+	if !j.hasLazyAcks() {
+		return
+	}
+	for _, a := range j.line.lazy {
+		if !slices.Contains(e.acks, a) {
+			e.addAck(a)
+		}
 	}
 }
 
@@ -68,12 +77,12 @@ func (e *edit) addAck(a lazyAck) {
 	}
 }
 
-// addAllAcks adds the lazy acknowledgements of all keys but one, which may be nil. An edit that runs meanwhile does not repeat them,
-// except for the one of its own key.
-func (e *edit) addAllAcks(except *line) {
+// addAllAcks adds the lazy acknowledgements of all keys. An edit that runs meanwhile does not repeat them, except for those of its
+// own keys.
+func (e *edit) addAllAcks() {
 	t := &e.g.lines
 	for _, a := range t.acked {
-		if a.line.lastAck == a && a.line != except {
+		if a.isLazy() {
 			e.addAck(a)
 		}
 	}
@@ -85,7 +94,7 @@ func (e *edit) endAcks() {
 	t := &e.g.lines
 	for _, a := range e.acks {
 		if !e.succeeded {
-			if a.line.lastAck == a {
+			if a.isLazy() {
 				t.acked = append(t.acked, a)
 			}
 			continue
@@ -97,42 +106,36 @@ func (e *edit) endAcks() {
 	}
 }
 
-// commitAcks stores the lazy acknowledgements, and that of a job unless it is nil. They only keep jobs from repeating, so they leave
-// the reserve to other records. Workers must be able to make room, so they do not wait for it. On a full disk they count as done,
-// and older jobs may then repeat after a crash.
-func (g *group) commitAcks(ctx context.Context, j *job) (done bool, _ error) {
+// commitAcks stores the lazy acknowledgements, above all those that some deliveries wait for. They only keep jobs from repeating, so
+// they leave the reserve to other records. Workers must be able to make room, so they do not wait for it. On a full disk they count
+// as done, and older jobs may then repeat after a crash.
+func (g *group) commitAcks(ctx context.Context, next []Delivery) error {
 	e := g.spareEdit()
 	defer g.keepEdit(e)
 	e.limit = reserve.None
 	e.draft.Admit()
-	if j == nil {
-		e.addAllAcks(nil)
-	} else {
-		e.addAllAcks(j.line)
-		e.addLastAck(j)
-		e.addAck(lazyAck{j.line, j.gq, j.offset})
-		j.claimed, e.jobs = true, append(e.jobs, j)
+	e.addAllAcks()
+	for i := range next {
+		e.addAcksOfKey(next[i].job)
 	}
 	err := e.commit(ctx)
 	if errors.Is(err, syscall.ENOSPC) && !e.succeeded {
 		g.dropAcks()
-		return true, nil
-	}
-	return e.succeeded, err
-}
-
-// ackInOrder finishes a job with a key that the log does not know.
-func (g *group) ackInOrder(ctx context.Context, j *job) (err error) {
-	done := g.lines.mayAckLazily(j.line)
-	if done {
-		g.lines.ackLazily(j)
-	} else {
-		done, err = g.commitAcks(ctx, j)
-	}
-	if done {
-		g.finishInMemory(j)
+		return nil
 	}
 	return err
+}
+
+// commitEarlierAcks stores the ends of the jobs that precede those of a round in their keys.
+func (r *round) commitEarlierAcks(ctx context.Context) error {
+	needed := len(r.lines.acked) >= maxLazyAcks
+	for i := range r.got {
+		needed = needed || r.got[i].job.hasLazyAcks()
+	}
+	if !needed {
+		return nil
+	}
+	return r.commitAcks(ctx, r.got)
 }
 
 // writeAcks stores the lazy acknowledgements. The caller has the group exclusively.
@@ -140,8 +143,7 @@ func (g *group) writeAcks(ctx context.Context) error {
 	if len(g.lines.acked) == 0 {
 		return nil
 	}
-	_, err := g.commitAcks(ctx, nil)
-	return err
+	return g.commitAcks(ctx, nil)
 }
 
 // dropAcks gives up on the lazy acknowledgements. The group's offset still passes their jobs.

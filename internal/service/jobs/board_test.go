@@ -210,17 +210,17 @@ func TestOnlyAWaitingOrFreshJobCanStartAndAFinishedOneStays(t *testing.T) {
 	require.PanicsWithValue(t, "jobs: a finished job cannot become waiting", func() { (&job{state: finished}).become(waiting) })
 }
 
-func TestAKeyHasOneLazyAcknowledgementAndThenLeavesNothing(t *testing.T) {
+func TestALazyAcknowledgementKeepsItsKeyAndThenLeavesNothing(t *testing.T) {
 	tr := newTrial(t, 0)
 	l := tr.lines.lineOf(tr.topic, 1)
 	j := tr.add(tr.topic, 0)
 	tr.join(j, l, j.rank())
 	tr.start(j, 5)
-	require.True(t, tr.lines.mayAckLazily(l))
+	require.False(t, j.hasLazyAcks())
 	tr.lines.ackLazily(j)
 	tr.finish(j)
 	require.Same(t, l, tr.lines.lineOf(tr.topic, 1))
-	require.False(t, tr.lines.mayAckLazily(l))
+	require.Len(t, l.lazy, 1)
 	tr.lines.forgetAcks(tr.topic)
 	require.Empty(t, tr.lines.byKey)
 }

@@ -156,7 +156,7 @@ func (g *group) reportLoss(gq *groupQueue, at int64, err error) {
 }
 
 // addCopy adds a copy of a job's message, with further properties.
-func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, more ...string) (err error) {
+func (e *edit) addCopy(of *Stored, m message.Message, topic string, id int32, attempts int, more ...string) (err error) {
 	encoder := e.g.store.Encoder()
 	m.Topic, m.QueueID, m.ReconsumeTimes, m.StoreHost = topic, id, int32(attempts), message.Host{}
 	m.Properties = reserved.ForRetry(m.Properties).Delete(message.PropertyMultiDispatch).Delete(message.PropertyCRC32)
@@ -167,10 +167,11 @@ func (e *edit) addCopy(m message.Message, topic string, id int32, attempts int, 
 		return err
 	}
 	size := commitlog.MinRecordSize + len(topic) + len(m.Body) + len(m.Properties)
-	if err := e.draft.Add(encoder.WithoutTransaction(&m), true); err != nil {
+	if err := e.draft.Add(encoder.WithoutTransaction(&m)); err != nil {
 		return err
 	}
 	e.bytes += size
+	e.copies = append(e.copies, of.original.ID())
 	if topic == e.g.DeadLetters() {
 		e.dead = true
 	} else if !e.retries {
@@ -194,12 +195,12 @@ func (e *edit) addRetryCopy(j *job, read *Stored, id int32, attempts int) error 
 // addCopyWithError is addCopy with the job's last error, if the copy has room for that.
 func (e *edit) addCopyWithError(read *Stored, topic string, id int32, attempts int, more []string) error {
 	if read.lastError != "" {
-		err := e.addCopy(read.Message, topic, id, attempts, append(more, reserved.LastError, read.lastError)...)
+		err := e.addCopy(read, read.Message, topic, id, attempts, append(more, reserved.LastError, read.lastError)...)
 		if !errors.Is(err, commitlog.ErrMessageIllegal) {
 			return err
 		}
 	}
-	return e.addCopy(read.Message, topic, id, attempts, more...)
+	return e.addCopy(read, read.Message, topic, id, attempts, more...)
 }
 
 // withOriginal adds the property that names the original, or else its stand-in.
@@ -217,10 +218,10 @@ func (e *edit) addDeadLetter(read *Stored, attempts int) error {
 		return nil
 	}
 	m.Properties = m.Properties.Delete(reserved.Original).Delete(reserved.FirstPop).Delete(message.PropertyRetryTopic)
-	if e.addCopy(m, g.DeadLetters(), 0, attempts, message.PropertyRetryTopic, g.Topic) == nil {
+	if e.addCopy(read, m, g.DeadLetters(), 0, attempts, message.PropertyRetryTopic, g.Topic) == nil {
 		return nil
 	}
-	return e.addCopy(m, g.DeadLetters(), 0, attempts)
+	return e.addCopy(read, m, g.DeadLetters(), 0, attempts)
 }
 
 // move finishes a job and adds its copy for the retry topic. A rejected or exhausted job goes to the dead letters instead.

@@ -30,7 +30,7 @@ func (s *Service) DeleteGroup(ctx context.Context, name string, stored func()) e
 		groups := s.groupsFor(keys)
 		s.complain(s.saveOrders(groups))
 		if s.isSaveCheap(0) {
-			s.complain(s.saveOffsets())
+			s.saveOffsetsForRocketMQ()
 		}
 		s.dropSpent(groups)
 		return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -23,8 +24,9 @@ type edit struct {
 	marks   []pops.Mark
 	revives []reviveRecord
 	acks    []lazyAck
-	effects []func() // change the memory once the edit is stored
-	body    []byte   // room for a record of marks
+	copies  []backlog.ID // the jobs that get a new record
+	effects []func()     // change the memory once the edit is stored
+	body    []byte       // room for a record of marks
 
 	bytes                  int         // of the copies and the texts of errors
 	records, retries, dead bool        // what it adds; see Listing
@@ -101,7 +103,7 @@ func (e *edit) leave(j *job) {
 	if j.line != nil && j.gq.From != pops.FromTopic { // the jobs in the oldest segment may wait for this one
 		e.use = reserve.Freeing
 	}
-	e.addLastAck(j)
+	e.addAcksOfKey(j)
 	e.ackPoints(j)
 	if gq, at := j.gq, j.offset; gq.IsRead() && at >= gq.saved && j.physical >= 0 {
 		e.markDone(gq, at)
@@ -130,7 +132,7 @@ func (e *edit) addOffset(gq *groupQueue, offset int64) {
 	}
 	e.draft.Offsets = append(e.draft.Offsets, batchlog.Offset{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, Offset: offset})
 	e.then(func() {
-		gq.saved = offset
+		gq.saved, gq.unlogged = offset, false
 		gq.dropDoneBefore(offset)
 	})
 }
@@ -173,7 +175,7 @@ func (e *edit) addMarks(marks []pops.Mark) (err error) {
 	if err != nil {
 		return err
 	}
-	return e.draft.Add(&m, true)
+	return e.draft.Add(&m)
 }
 
 // end applies a stored edit to the memory, and frees its jobs.
@@ -188,6 +190,7 @@ func (e *edit) end() {
 		if e.retries {
 			e.g.copiedTo = e.draft.End()
 		}
+		e.g.copied.add(e.copies, e.draft.End())
 	}
 	e.succeeded = e.succeeded || stored
 	if e.succeeded {
@@ -204,8 +207,8 @@ func (e *edit) end() {
 	e.g.broadcast()
 }
 
-// commit stores and ends the edit. It releases group.mu meanwhile. After a failed wait for the disk, the edit is stored
-// despite the error.
+// commit stores and ends the edit. It releases group.mu meanwhile, and does not wait for the disk; see group.written. After a failed
+// write of the log's buffer, the edit is stored despite the error.
 func (e *edit) commit(ctx context.Context) error {
 	defer e.draft.Release()
 	defer e.end()

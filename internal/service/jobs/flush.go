@@ -91,8 +91,7 @@ func (g *group) publish(ctx context.Context, queues []*groupQueue, allRecorded b
 		floor, ok := g.advance(gq, inLogOnly)
 		needsBatch := floor != gq.saved || endsLimits // the members of a broker group learn the offsets of a batch at once
 		if ok && needsBatch {
-			e.setOffset(gq, pops.MarkPassed, floor)
-			g.unsaved, g.unsynced = g.unsaved || !inLogOnly, g.unsynced || inLogOnly
+			e.pass(gq, floor, inLogOnly)
 		}
 		if len(e.marks) == pops.MarksPerRecord {
 			err = cmp.Or(err, e.commit(ctx))
@@ -100,13 +99,24 @@ func (g *group) publish(ctx context.Context, queues []*groupQueue, allRecorded b
 		}
 	}
 	if allRecorded && g.unsynced {
-		g.unsaved, g.unsynced = true, false
+		g.markUnsaved()
+		g.unsynced = false
 	}
 	if endsLimits {
 		e.marks = append(e.marks, pops.Mark{Kind: pops.MarkClosed})
 		e.then(func() { g.unclean, g.announcedAt, g.unlogged = false, -1, err != nil })
 	}
 	return cmp.Or(err, e.commit(ctx))
+}
+
+// pass moves the group's offset in a queue to floor. With inLogOnly, the file of offsets is left to the store's own saves.
+func (e *edit) pass(gq *groupQueue, floor int64, inLogOnly bool) {
+	e.setOffset(gq, pops.MarkPassed, floor)
+	if inLogOnly {
+		e.g.unsynced = true
+	} else {
+		e.g.markUnsaved()
+	}
 }
 
 // advance returns how far the group's offset in a queue may go, and moves it there unless that needs a batch. It reports false
@@ -122,7 +132,8 @@ func (g *group) advance(gq *groupQueue, byBatch bool) (floor int64, ok bool) {
 	if floor > gq.saved && !byBatch && !trimmed && !gq.restsOnRecords(floor) {
 		g.store.Progress().SetOffset(gq.topic, g.Name, gq.ID, floor)
 		gq.saved = floor
-		g.unsaved, g.unlogged = true, true
+		g.markUnsaved()
+		g.unlogged, gq.unlogged = true, true
 	}
 	return floor, true
 }

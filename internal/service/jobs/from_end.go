@@ -9,7 +9,7 @@ import (
 )
 
 // startAtEnd gives a new group its offsets. Even a topic without queues gets one, so that the group is new only once.
-// The caller holds the turn.
+// They are durable once the caller has left the turn.
 func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
 	err := s.jointly(ctx, []pops.Key{k}, reserve.Completing, func(j *joint) error {
 		if g := j.groups[0]; g.queue == nil && !g.unclean && s.store.Progress().GroupOffsets(k.Topic, k.Name) == nil {
@@ -28,9 +28,11 @@ func (s *Service) startAtEnd(ctx context.Context, k pops.Key) error {
 		return err
 	}
 	if s.isSaveCheap(len(s.offsetsOf(k))) {
-		return s.saveOffsets() // after a kill, RocketMQ would start at a later end
+		s.turn.afterwards(s.offsetsSaver()) // after a kill, RocketMQ would start at a later end
+	} else {
+		s.turn.afterwards(s.store.SyncLog)
 	}
-	return s.store.SyncLog()
+	return nil
 }
 
 // startOf returns where a new group begins that asks for the end of a queue.

@@ -46,6 +46,7 @@ type group struct {
 	diverged    bool  // it is closed, and the log may say something else; see groupToOpen
 	unlogged    bool  // an offset has moved without a batch
 	unsynced    bool  // an offset has moved by a batch that no save has followed
+	unrecorded  bool  // a job was finished in memory since the last RecordFinished
 	unclean     bool  // the log had limits when it was read
 	announcedAt int64 // physical offset of the last MarkLimit, or -1
 	unmerged    bool  // some of its queues are apart; guarded by the turn
@@ -54,7 +55,7 @@ type group struct {
 	listed      listed
 
 	moving   reserve.Use   // while retention moves jobs: how much of the reserve that may take
-	written  int64         // physical offset after the last stored edit
+	written  int64         // physical offset after the last stored edit; whoever answers a caller waits for its sync, without mu
 	keptEdit *edit         // see spareEdit
 	writes   int           // edits in progress
 	pauses   int           // while it is not 0, users start no edits
@@ -121,6 +122,7 @@ func (g *group) forgetJob(j *job) {
 func (g *group) finishInMemory(j *job) {
 	g.finish(j)
 	g.recycle(j)
+	g.unrecorded = true
 }
 
 // forgotten reports whether the offsets of a closed group were removed, which deletes the group.

@@ -35,12 +35,13 @@ type groupQueue struct {
 	minPop, maxPop     int64 // ms: the least time for a new check point, which keeps it apart from old ones, and the greatest so far
 	mostJobs, mostDone int   // see shrunk
 
-	watched bool // the queue exists, and the group is open
-	apart   bool // it has retries that must move to queue 0; see separate.go
-	rewound bool // the offset was set back while the group was closed
-	active  bool // a receiver may find a job in it
-	listed  bool // it is in board.activeQueues
-	changed bool // it is in board.changedQueues
+	watched  bool // the queue exists, and the group is open
+	unlogged bool // its offset has last moved without a batch
+	apart    bool // it has retries that must move to queue 0; see separate.go
+	rewound  bool // the offset was set back while the group was closed
+	active   bool // a receiver may find a job in it
+	listed   bool // it is in board.activeQueues
+	changed  bool // it is in board.changedQueues
 }
 
 type looseJob struct {

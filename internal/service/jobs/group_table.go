@@ -173,7 +173,7 @@ func (s *Service) prepareTable() {
 	t.prepared = true
 	lowered := s.lowerOffsets()
 	if lowered {
-		s.unsaved = true
+		s.markUnsaved()
 		s.complain(s.saveOffsets())
 	}
 }

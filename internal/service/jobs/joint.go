@@ -83,6 +83,16 @@ func (s *Service) jointly(ctx context.Context, keys []pops.Key, use reserve.Use,
 
 // jointlyUnseen is jointly with a view that lacks the groups. So its cost does not grow with their jobs.
 func (s *Service) jointlyUnseen(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*joint) error) error {
+	return s.jointlyAhead(ctx, keys, use, func(j *joint) error {
+		if err := j.awaitEdits(ctx); err != nil {
+			return err
+		}
+		return f(j)
+	})
+}
+
+// jointlyAhead is jointlyUnseen that does not wait for the disk. So the queues may lack the records of the last edits.
+func (s *Service) jointlyAhead(ctx context.Context, keys []pops.Key, use reserve.Use, f func(*joint) error) error {
 	return s.withCopies(ctx, func(src source) error {
 		j := &joint{Service: s, view: src.newView(), groups: s.groupsFor(keys), use: use, draft: s.batches.NewDraft()}
 		return whilePaused(ctx, j.groups, func() error {
@@ -100,12 +110,10 @@ func (s *Service) jointlyUnseen(ctx context.Context, keys []pops.Key, use reserv
 	})
 }
 
-// catchUp makes the groups' memory, their offsets and the queues agree.
+// catchUp makes the groups' memory and their offsets agree.
 func (j *joint) catchUp(ctx context.Context) error {
-	written := int64(0)
 	for _, g := range j.groups {
 		err := g.exclusively(ctx, func() error {
-			defer func() { written = max(written, g.written) }()
 			g.readNews()
 			g.dropTrimmed()
 			if err := g.followResets(ctx); err != nil {
@@ -117,6 +125,17 @@ func (j *joint) catchUp(ctx context.Context) error {
 			return err
 		}
 	}
+	return nil
+}
+
+// awaitEdits waits until the queues have all records so far. It releases the locks meanwhile.
+func (j *joint) awaitEdits(ctx context.Context) error {
+	written := int64(0)
+	for _, g := range j.groups {
+		written = max(written, g.written)
+	}
+	j.unlock()
+	defer j.lock()
 	if err := j.store.WaitWritten(ctx); err != nil {
 		return err
 	}
@@ -201,7 +220,7 @@ func (j *joint) commit(ctx context.Context) error {
 	if keeps, _ := j.store.KeepsLetters(); keeps { // a redrive must work in a store that is full of dead letters
 		j.draft.Change().Replaces = true
 	}
-	j.unsaved = true
+	j.markUnsaved()
 	return j.store.Commit(ctx, j.draft)
 }
 

@@ -112,8 +112,24 @@ func (l Lease) settle(ctx context.Context, f func(*group, *job) error) error {
 	return l.use(ctx, true, f)
 }
 
-// use calls f with group.mu held, if the lease holds.
+// use calls f with group.mu held, if the lease holds. It then waits for the sync of what f has written.
 func (l Lease) use(ctx context.Context, isAnswer bool, f func(*group, *job) error) error {
+	written := int64(0)
+	err := l.useLocked(ctx, isAnswer, func(g *group, j *job) error {
+		before := g.written
+		err := f(g, j)
+		if g.written > before {
+			written = g.written
+		}
+		return err
+	})
+	if err != nil || written == 0 {
+		return err
+	}
+	return l.group.store.AwaitSync(ctx, written)
+}
+
+func (l Lease) useLocked(ctx context.Context, isAnswer bool, f func(*group, *job) error) error {
 	if l.group == nil {
 		return errNoLease
 	}
@@ -174,26 +190,38 @@ func (l Lease) ackWithRoom(ctx context.Context) error {
 
 func (l Lease) ack(ctx context.Context) error {
 	return l.settle(ctx, func(g *group, j *job) error {
-		overtakes := g.overtakes(j)
-		switch {
-		case j.logged != notLogged || overtakes:
-		case j.line != nil && g.order.isOwn():
-			return g.ackInOrder(ctx, j)
-		default:
-			g.finishInMemory(j)
+		if g.ackInMemory(j) {
 			return nil
 		}
-		e := g.newEdit()
-		e.finish(j)
-		if overtakes {
-			e.rememberOvertaker(j)
-		}
+		e, overtakes := g.newEdit(), g.overtakes(j)
+		e.ack(j)
 		err := e.commit(ctx)
 		if errors.Is(err, syscall.ENOSPC) && !overtakes && leased.has(j.state) {
 			g.schedule(j, refused, j.deadline)
 		}
 		return err
 	})
+}
+
+// ackInMemory finishes a job unless that needs a record, and reports whether it has.
+func (g *group) ackInMemory(j *job) bool {
+	if j.logged != notLogged || g.overtakes(j) {
+		return false
+	}
+	if j.line != nil {
+		g.lines.ackLazily(j)
+	}
+	g.finishInMemory(j)
+	return true
+}
+
+// ack finishes a job for its worker.
+func (e *edit) ack(j *job) {
+	overtakes := e.g.overtakes(j)
+	e.finish(j)
+	if overtakes {
+		e.rememberOvertaker(j)
+	}
 }
 
 // Retry ends the lease, and lets the job come again after a time. An exhausted job becomes a dead letter at once. cause may be nil.

@@ -190,7 +190,7 @@ func (e *edit) moveLetter(r *commitlog.Record, c backlog.Copy) error {
 	topic, attempts := e.g.DeadLetters(), int(r.ReconsumeTimes)
 	err := e.addCopyWithError(read, topic, 0, attempts, read.withOriginal(reserved.FirstLetter, c.First.String()))
 	if errors.Is(err, commitlog.ErrMessageIllegal) {
-		err = e.addCopy(read.Message, topic, 0, attempts)
+		err = e.addCopy(read, read.Message, topic, 0, attempts)
 	}
 	if err == nil {
 		e.endLetters(pops.MarkLetterMoved, c.At)

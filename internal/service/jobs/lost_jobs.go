@@ -233,7 +233,7 @@ func (g *group) rewind(ctx context.Context, gq *groupQueue, back pops.Rewind) er
 		}
 		g.seek(gq, back.Offset)
 		gq.minPop, gq.rewound = gq.maxPop+1, false
-		g.unsaved = true
+		g.markUnsaved()
 		g.queue.wake()
 	})
 	return e.commit(ctx)

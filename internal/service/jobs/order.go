@@ -53,11 +53,11 @@ type line struct {
 	key     lineKey
 	origin  *groupQueue // the topic's queue
 	waiting jobHeap[byRank]
-	jobs    int     // in all states
-	out     int     // those in the states of that name
-	listed  bool    // it is in origin.free
-	aheadAt int64   // the place of its last entry in origin.ahead, or 0
-	lastAck lazyAck // see acks.go
+	jobs    int       // in all states
+	out     int       // those in the states of that name
+	listed  bool      // it is in origin.free
+	aheadAt int64     // the place of its last entry in origin.ahead, or 0
+	lazy    []lazyAck // see acks.go
 }
 
 // lineTable holds the lines that have a job or a lazy acknowledgement.
@@ -81,7 +81,7 @@ func (t *lineTable) lineOf(origin *groupQueue, hash uint64) *line {
 	} else {
 		l = new(line)
 	}
-	*l = line{key: key, origin: origin, waiting: l.waiting}
+	*l = line{key: key, origin: origin, waiting: l.waiting, lazy: l.lazy}
 	if t.byKey == nil {
 		t.byKey = map[lineKey]*line{}
 	}
@@ -97,7 +97,7 @@ func (t *lineTable) ofQueue(origin *groupQueue) *line {
 
 // dropIdle forgets a line if nothing needs it.
 func (t *lineTable) dropIdle(l *line) {
-	if l.jobs > 0 || l.lastAck.gq != nil || t.byKey[l.key] != l {
+	if l.jobs > 0 || len(l.lazy) > 0 || t.byKey[l.key] != l {
 		return
 	}
 	delete(t.byKey, l.key)

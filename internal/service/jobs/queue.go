@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
@@ -88,10 +89,13 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
+	if err == nil {
+		return q, nil
 	}
-	return q, nil
+	if s.queueOf(q.key) == q { // its start has not reached the disk
+		_ = q.Close(ctx)
+	}
+	return nil, err
 }
 
 // Check returns why a group can never be opened as the store is set up, or nil.
@@ -258,7 +262,7 @@ func (q *Queue) current(ctx context.Context) (*group, error) {
 func (s *Service) AwaitLead(ctx context.Context) error {
 	c := s.store.Encoder().NewChange()
 	defer c.Release()
-	c.Whole, c.Wait = true, true
+	c.Whole, c.Promise = true, change.Awaited
 	err := s.store.Refusal()
 	if err == nil {
 		err = s.store.Apply(ctx, c)
@@ -291,8 +295,10 @@ func (s *Service) CloseQueues(ctx context.Context, queues ...*Queue) error {
 
 // detachAll records all that some closed queues know, and makes their offsets durable.
 func (s *Service) detachAll(ctx context.Context, queues []*Queue) error {
-	s.turn.Lock()
-	defer s.turn.Unlock()
+	return s.turn.Do(ctx, func() error { return s.detachInTurn(ctx, queues) })
+}
+
+func (s *Service) detachInTurn(ctx context.Context, queues []*Queue) error {
 	var closed []*group
 	var errs []error
 	for _, q := range queues {
@@ -306,7 +312,8 @@ func (s *Service) detachAll(ctx context.Context, queues []*Queue) error {
 	if len(closed) == 0 {
 		return nil
 	}
-	errs = append(errs, s.saveOrders(closed), s.secureOffsets(ctx, closed))
+	errs = append(errs, s.saveOrders(closed))
+	s.secureOffsets(ctx, closed)
 	s.dropSpent(closed)
 	return errors.Join(errs...)
 }

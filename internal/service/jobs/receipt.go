@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,17 @@ func (q *Queue) Find(ctx context.Context, r Receipt) (Lease, error) {
 		return Lease{}, err
 	}
 	g.lockSoon()
-	defer g.mu.Unlock()
+	l, err := g.leaseOf(q, r)
+	written := g.written
+	g.mu.Unlock()
+	if errors.Is(err, ErrSettled) { // the broker answers that as a success
+		err = cmp.Or(g.store.AwaitSync(ctx, written), err)
+	}
+	return l, err
+}
+
+// leaseOf is Find without a wait. The caller holds mu.
+func (g *group) leaseOf(q *Queue, r Receipt) (Lease, error) {
 	at := position{pops.QueueKey{From: pops.From(r.Source), ID: r.QueueID}, r.Offset}
 	gq, j := g.byKey[at.QueueKey], g.parked[at]
 	if gq != nil && gq.jobs[r.Offset] != nil {

@@ -3,9 +3,11 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -113,12 +115,15 @@ func (q *Queue) Receive(ctx context.Context, req *Request, room []Delivery) ([]D
 		for _, l := range failed {
 			l.Undo() // the next round reads the message again, and reports the failure
 		}
+		if len(r.got) > 0 {
+			err = r.awaitSync(ctx)
+		}
 		g.Throttle.Return(g.Name, granted-len(r.got))
 		if len(r.got) > 0 {
 			q.wake() // there may be more
 			return r.got, nil
 		}
-		if err != nil {
+		if mayEnd := req.NoWait || !errors.Is(err, commitlog.ErrSyncTimeout); err != nil && mayEnd {
 			q.wake()
 			return nil, err
 		}
@@ -169,6 +174,8 @@ type round struct {
 	bytes, skips    int
 	again           bool  // the next round may find something without a wait
 	failure         error // of a queue that cannot be read now
+	restsOn         int64 // physical offset up to which the log must be durable before its jobs are handed out
+	unacked         error // why the log lacks the end of an earlier job of their keys
 }
 
 func (r *round) search(ctx context.Context, q *Queue) error {
@@ -206,10 +213,38 @@ func (r *round) search(ctx context.Context, q *Queue) error {
 	}
 	if len(r.got) > 0 {
 		r.lot = nextLot(r.lot)
+		r.unacked = r.commitEarlierAcks(ctx)
 		r.announce(ctx)
+		if r.order != Unordered { // any edit may have ended an earlier job
+			r.restsOn = r.written
+		}
 	}
 	r.again = r.again || r.full()
 	return r.failure
+}
+
+// awaitSync waits for the records on which the round's jobs rest. Without an order, a failure only loses the count of their attempts.
+// With one, it takes the jobs back. The caller does not hold mu.
+func (r *round) awaitSync(ctx context.Context) error {
+	err := r.unacked
+	if err == nil && r.restsOn > 0 {
+		err = r.store.AwaitSync(ctx, r.restsOn)
+	}
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() == nil {
+		r.complain(err)
+	}
+	if r.got[0].queue.config.Order == Unordered {
+		return nil
+	}
+	for i := range r.got {
+		r.got[i].Undo()
+	}
+	clear(r.got)
+	r.got, r.again = r.got[:0], true
+	return err
 }
 
 // readMessages reads the messages that the round has only reserved, and returns the leases of the unreadable ones. That is most of
@@ -312,6 +347,7 @@ func (r *round) announce(ctx context.Context) {
 	if err := e.commit(ctx); err != nil && cmp.Or(ctx.Err(), g.term.Err()) == nil {
 		g.complain(err)
 	}
+	r.restsOn = g.written
 }
 
 // millis rounds up, so that no job comes early.

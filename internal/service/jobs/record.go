@@ -23,7 +23,7 @@ func (e *edit) record(j *job, a attemptRecord) {
 }
 
 func (e *edit) recordByMark(j *job, a attemptRecord) {
-	e.addLastAck(j)
+	e.addAcksOfKey(j)
 	e.marks = j.appendHeld(e.marks, a)
 	e.records = true
 	e.claim(j, func() {
@@ -33,7 +33,7 @@ func (e *edit) recordByMark(j *job, a attemptRecord) {
 }
 
 func (e *edit) recordByPoint(j *job, a attemptRecord) {
-	e.addLastAck(j)
+	e.addAcksOfKey(j)
 	a = e.dateIfInLine(j, a)
 	points := e.addPoint(j, j.gq, j.offset, a)
 	e.ackPoints(j)
@@ -80,7 +80,7 @@ func (e *edit) countAttempt(j *job) {
 		e.record(j, j.until(j.deadline))
 		return
 	}
-	e.addLastAck(j)
+	e.addAcksOfKey(j)
 	e.marks = j.appendHeld(e.marks, j.until(0))
 	e.claim(j, func() { e.g.setLogged(j, counted) })
 }
@@ -192,7 +192,7 @@ func (e *edit) addVersion() error {
 	if err == nil && last.PhysicalOffset >= logEnd-logEnd%rd.SegmentSize() {
 		return nil
 	}
-	return e.draft.Add(&message.Message{Topic: q.Topic, QueueID: q.ID, Body: pops.AppendMarks(nil, e.g.Key, nil)}, true)
+	return e.draft.Add(&message.Message{Topic: q.Topic, QueueID: q.ID, Body: pops.AppendMarks(nil, e.g.Key, nil)})
 }
 
 // addTimer adds a revive record. Even one that is due goes through the timer, so that no acknowledgement overtakes its
@@ -204,5 +204,5 @@ func (e *edit) addTimer(r *revive.Record, to names.Queue) error {
 		return err
 	}
 	m := message.Message{Topic: names.TimerTopic, BornTimestamp: e.g.store.Now(), BornHost: encoder.Host, Body: r.AppendTo(nil), Properties: properties}
-	return e.draft.Add(&m, true)
+	return e.draft.Add(&m)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -85,7 +86,7 @@ func (j *joint) copyLetter(e *edit, c backlog.Copy) error {
 	read.rank = rankAt(g.store.NextOffset(g.Topic, m.QueueID), c.First.At) // the end of its key
 	err = e.addRetryCopy(&job{since: g.store.Now()}, read, 0, 0)
 	if errors.Is(err, commitlog.ErrMessageIllegal) && !j.sharesRetries(g.Key, j.table.Load().all()) { // it has no room for more properties
-		err = e.addCopy(*m, g.TopicOf(pops.FromRetry), 0, 0)
+		err = e.addCopy(read, *m, g.TopicOf(pops.FromRetry), 0, 0)
 	}
 	if errors.Is(err, commitlog.ErrMessageIllegal) {
 		return fmt.Errorf("%w; put it into its topic again, and trim it from the dead letters", err)
@@ -108,7 +109,7 @@ func (s *Service) readCopy(src backlog.Source, q names.Queue, at int64, o backlo
 	read := &Stored{Message: *r.Message(), StoreTimestamp: r.StoreTimestamp, original: o}
 	read.takeHistory(at)
 	m := &read.Message
-	m.QueueID, m.Properties = max(0, o.QueueID), m.Properties.Delete(message.PropertyRetryTopic)
+	m.QueueID, m.Properties = max(0, o.QueueID), change.WithoutInheritedWait(m.Properties).Delete(message.PropertyRetryTopic)
 	if strings.HasPrefix(m.Property(message.PropertyRealTopic), names.RetryPrefix) {
 		m.Properties = m.Properties.Delete(message.PropertyDelay).Delete(message.PropertyRealTopic).Delete(message.PropertyRealQueueID)
 	}
@@ -123,8 +124,8 @@ func (e *edit) addPulledCopy(read *Stored, attempts int) error {
 	if strings.Contains(g.Name, "_") { // a group of POP may share the topic
 		more = append(more, reserved.Owner, g.Name)
 	}
-	if e.addCopy(m, g.Pulled().Topic, 0, attempts, read.withOriginal(more...)...) == nil {
+	if e.addCopy(read, m, g.Pulled().Topic, 0, attempts, read.withOriginal(more...)...) == nil {
 		return nil
 	}
-	return e.addCopy(m, g.Pulled().Topic, 0, attempts, more...)
+	return e.addCopy(read, m, g.Pulled().Topic, 0, attempts, more...)
 }

@@ -63,11 +63,11 @@ func (j *joint) endWork(w *backlog.Work) {
 // recordFinishedRetries keeps a crash from bringing back the retries that were acknowledged only in memory.
 func (e *edit) recordFinishedRetries() {
 	for _, gq := range e.g.groupQueues {
-		first, _ := e.g.store.Visible(e.g.store.Reader().Queue(gq.topic, gq.ID))
-		for at := max(first, gq.saved); gq.From != pops.FromTopic && at < gq.next; at++ {
-			if gq.jobs[at] == nil && !gq.done[at] {
-				e.markDone(gq, at)
-			}
+		if gq.From == pops.FromTopic {
+			continue
+		}
+		for at := range e.g.unmarked(gq, gq.saved) {
+			e.markDone(gq, at)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func (e *edit) addReset(gq *groupQueue, m pops.Mark) {
 // The caller holds the turn.
 func (s *Service) saveForRocketMQ(keys ...pops.Key) {
 	s.complain(s.saveOrders(s.groupsFor(keys)))
-	s.complain(s.saveOffsets())
+	s.saveOffsetsForRocketMQ()
 }
 
 // Follow records that a pull consumer has followed a reset to a queue offset.

@@ -283,12 +283,17 @@ func (g *group) acceptFirstOffset() {
 
 // subscribe only logs a failure: workers must be able to start on a full disk, or before their member leads.
 func (q *Queue) subscribe() {
-	if q.config.FromEnd {
+	s := q.service
+	if q.config.FromEnd || !s.store.KeepsUnconsumed() {
 		return
 	}
-	if err := q.service.subscribe(q.key); err != nil {
-		q.service.logger.Warn("retention may not know the new group before its first job", "topic", q.key.Topic, "group", q.key.Name, "err", err)
-	}
+	secure := s.subscribe(q.key)
+	s.turn.afterwards(func() error {
+		if err := secure(); err != nil {
+			s.logger.Warn("retention may not know the new group before its first job", "topic", q.key.Topic, "group", q.key.Name, "err", err)
+		}
+		return nil
+	})
 }
 
 // Finishes reports whether a batch finishes a job of a group whose topic@group matches.

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -46,7 +45,7 @@ type Store interface {
 	WaitWritten(ctx context.Context) error
 	// PauseDelays calls f while no delayed message is delivered.
 	PauseDelays(ctx context.Context, f func() error) error
-	// Commit stores a draft and applies its offsets.
+	// Commit stores a draft and applies its offsets. It does not wait for the disk.
 	Commit(ctx context.Context, d *batches.Draft) error
 	// SaveOffsets makes the offsets of groups durable.
 	SaveOffsets() error
@@ -116,6 +115,7 @@ type Service struct {
 	fenced     atomic.Bool                // a receiver has stopped at the fence
 	newest     atomic.Pointer[pops.Point] // the last check point, or nil
 
+	copied    copiedJobs
 	agenda    agenda
 	audiences audiences
 	setup     lazy.Value[setup]
@@ -131,19 +131,20 @@ type Service struct {
 	staleCopies  atomic.Bool // the next use must read the copies again
 
 	// turn is held for all work that concerns more than one job, and to change the fields below.
-	turn     service.Turn
-	leading  context.Context // nil between two terms
-	table    atomic.Pointer[groupTable]
-	queues   sync.Map // pops.Key to *Queue
-	opened   atomic.Int32
-	unsaved  bool
-	byBatch  bool      // the store has so many offsets that a tick moves them in the log, and leaves their file to the store's own saves
-	detached bool      // an open queue may lack its group
-	outdated bool      // the table may have closed groups of deleted topics
-	leftover []string  // deleted topics that Unlist has yet to take from the table
-	untraced error     // tells each group that is opened about lost records whose jobs are unknown
-	cutAt    time.Time // end of the last truncation
-	vacated  int64     // physical offset before which retention has last moved the jobs
+	turn       turn
+	leading    context.Context // nil between two terms
+	table      atomic.Pointer[groupTable]
+	queues     sync.Map // pops.Key to *Queue
+	opened     atomic.Int32
+	moves      int64        // counts the moves of offsets that their file must get
+	savedMoves atomic.Int64 // those that it has
+	byBatch    bool         // the store has so many offsets that a tick moves them in the log, and leaves their file to the store's own saves
+	detached   bool         // an open queue may lack its group
+	outdated   bool         // the table may have closed groups of deleted topics
+	leftover   []string     // deleted topics that Unlist has yet to take from the table
+	untraced   error        // tells each group that is opened about lost records whose jobs are unknown
+	cutAt      time.Time    // end of the last truncation
+	vacated    int64        // physical offset before which retention has last moved the jobs
 }
 
 var (
@@ -154,7 +155,7 @@ var (
 // New returns the service of a store.
 func New(store Store, b *batches.Service, logger *slog.Logger, o Options) *Service {
 	s := &Service{
-		Options: o, store: store, batches: b, logger: logger, nudged: make(chan struct{}, 1), turn: service.NewTurn(), surveying: service.NewTurn(),
+		Options: o, store: store, batches: b, logger: logger, nudged: make(chan struct{}, 1), turn: turn{held: service.NewTurn()}, surveying: service.NewTurn(),
 	}
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.agenda.reset()
@@ -167,30 +168,24 @@ func New(store Store, b *batches.Service, logger *slog.Logger, o Options) *Servi
 
 // Begin lets the service act as a leader before Lead runs. ctx is that of Lead.
 func (s *Service) Begin(ctx context.Context) {
-	s.turn <- struct{}{}
-	s.leading = ctx
-	<-s.turn
+	_ = s.turn.always(func() { s.leading = ctx })
 }
 
 // Lead keeps the groups' jobs and offsets up to date until ctx ends.
 func (s *Service) Lead(ctx context.Context) {
 	s.Begin(ctx)
 	defer func() {
-		s.turn <- struct{}{}
-		s.leading = nil
-		s.dropTable(errNotLeading)
-		s.unentered.Clear()
-		<-s.turn
+		_ = s.turn.always(func() {
+			s.leading = nil
+			s.dropTable(errNotLeading)
+			s.unentered.Clear()
+		})
 	}()
 	for u := (upkeep{Service: s}); ctx.Err() == nil; {
 		var next <-chan time.Time
-		s.turn <- struct{}{}
-		untilStep := u.step(ctx)
-		untilUnlisting := u.retryUnlisting(ctx)
-		if pause := cmp.Or(untilStep, untilUnlisting); pause > 0 {
+		if pause := u.takeTurn(ctx); pause > 0 {
 			next = time.After(pause)
 		}
-		<-s.turn
 		select {
 		case <-next:
 		case <-s.nudged:
@@ -205,6 +200,7 @@ func (s *Service) Truncate(ctx context.Context, cut func(context.Context) error)
 		return err
 	}
 	return s.turn.Do(ctx, func() error {
+		s.turn.awaitFormer()
 		s.dropTable(errTruncated)
 		defer func() { s.cutAt = time.Now() }()
 		return s.surveying.Do(ctx, func() error { return cut(ctx) })
@@ -226,6 +222,7 @@ func (s *Service) Restore() error {
 	_, end := s.store.Reader().Bounds()
 	s.started.Store(end)
 	s.staleCopies.Store(true)
+	s.copied.reset()
 	s.marks.Store(nil)
 	return nil
 }
@@ -241,6 +238,7 @@ func (s *Service) Close(ctx context.Context) error {
 	s.complain(s.turn.Do(ctx, func() error {
 		defer s.Stop()
 		defer s.dropTable(mappedfile.ErrClosed)
+		s.turn.awaitFormer()
 		s.complain(errors.Join(s.unlistLeftovers(ctx), s.EnterGroups(), s.saveOffsets())) // none depends on another
 		neverUsed := pops.Journal(s.source()).To == 0
 		heldThroughout := s.Hold && s.table.Load() == nil

@@ -141,6 +141,9 @@ func (q *Queue) changeJob(ctx context.Context, id backlog.ID, f func(*joint, *ed
 		if q.open.Err() != nil {
 			return context.Cause(q.open)
 		}
+		if err := j.awaitCopies(ctx, q.key, id); err != nil {
+			return err
+		}
 		w, err := j.find(ctx, q.group.Load(), id)
 		if err != nil {
 			return err
@@ -154,9 +157,17 @@ func (q *Queue) changeJob(ctx context.Context, id backlog.ID, f func(*joint, *ed
 		return err
 	}
 	write := func() error {
-		return s.asLeader(ctx, func() error {
-			return s.store.PauseDelays(ctx, func() error { return s.jointlyUnseen(ctx, partsOf(q.key), reserve.Completing, change) })
-		})
+		for {
+			err := s.asLeader(ctx, func() error {
+				return s.store.PauseDelays(ctx, func() error { return s.jointlyAhead(ctx, partsOf(q.key), reserve.Completing, change) })
+			})
+			if !errors.Is(err, errCopyAhead) {
+				return err
+			}
+			if err := s.awaitRecords(ctx, s.copied.end(id)); err != nil {
+				return err
+			}
+		}
 	}
 	// A handler that cancels its own job thereby ends ctx, so the wait for the disk must outlast that.
 	return grace.Do(ctx, s.Advancing, func(ctx context.Context) error {
@@ -166,6 +177,20 @@ func (q *Queue) changeJob(ctx context.Context, id backlog.ID, f func(*joint, *ed
 		}
 		return err
 	})
+}
+
+// errCopyAhead makes changeJob leave the turn, wait for a job's copy, and try again.
+var errCopyAhead = errors.New("the last copy of the job has not reached its queue yet")
+
+// awaitCopies returns nil if find would see all records of a job.
+func (j *joint) awaitCopies(ctx context.Context, k pops.Key, id backlog.ID) error {
+	if hasPulledRetries := len(j.view.QueueIDs(k.Pulled().Topic)) > 0; hasPulledRetries { // the delays copy those, without an edit
+		return j.awaitEdits(ctx)
+	}
+	if j.copied.end(id) > j.store.Reader().Dispatched() {
+		return errCopyAhead
+	}
+	return nil
 }
 
 // find returns the whereabouts of a job, or an error if it has none.

@@ -77,7 +77,9 @@ func (s *Service) commitOffsets(ctx context.Context, offsets ...batchlog.Offset)
 	d := s.batches.NewDraft()
 	defer d.Release()
 	d.Offsets = append(d.Offsets, offsets...)
-	s.unsaved = s.unsaved || !s.byBatch
+	if !s.byBatch {
+		s.markUnsaved()
+	}
 	d.Admit() // deletion waits for the turn
 	return s.store.Commit(ctx, d)
 }

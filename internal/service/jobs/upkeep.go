@@ -31,8 +31,24 @@ type upkeep struct {
 	nextRestore, nextEntry time.Time
 	restated               int64 // records that the last compaction wrote
 	swept                  int64 // the total of countRevives at the last sweep
+	tickedMoves            int64 // Service.moves at the last tick, which saves them
 	slept                  bool  // no tick was needed after the last step
 	failed                 bool  // the last tick has left work undone
+}
+
+// takeTurn makes one step, and returns the time until the next, or 0 for none.
+func (u *upkeep) takeTurn(ctx context.Context) (pause time.Duration) {
+	unsaved := u.turn.always(func() {
+		untilStep := u.step(ctx)
+		untilUnlisting := u.retryUnlisting(ctx)
+		pause = cmp.Or(untilStep, untilUnlisting)
+	})
+	if unsaved == nil {
+		return pause
+	}
+	u.complain(unsaved)
+	u.failed, u.slept = true, false
+	return min(cmp.Or(pause, tickEvery), tickEvery)
 }
 
 // step does what is due, and returns the time until the next step, or 0 for none. The caller holds the turn.
@@ -75,9 +91,11 @@ func (u *upkeep) step(ctx context.Context) time.Duration {
 	}
 	if tick {
 		u.enterGroups()
-		err := u.saveOffsets()
+		u.turn.afterwards(u.offsetsSaver())
+		u.tickedMoves = u.moves
+		var err error
 		if u.mayWrite() && !t.isEmpty() { // these write only batches, so they need neither the saved offsets nor each other
-			err = cmp.Or(err, u.compact(ctx, t), u.sweep(ctx))
+			err = cmp.Or(u.compact(ctx, t), u.sweep(ctx))
 		}
 		u.failed = err != nil
 		u.complain(err)
@@ -134,7 +152,8 @@ func (u *upkeep) pause(t *groupTable) time.Duration {
 
 // needsTick reports whether the service has work for the next tick, apart from that of the active groups.
 func (u *upkeep) needsTick(t *groupTable) bool {
-	if u.failed || u.unsaved || u.hasUnentered() {
+	unsaved := u.moves > max(u.tickedMoves, u.savedMoves.Load())
+	if u.failed || unsaved || u.hasUnentered() {
 		return true
 	}
 	if !u.mayWrite() || t.isEmpty() {
@@ -193,15 +212,6 @@ func (g *group) poll(ctx context.Context) (err error) {
 	}
 	if g.queue == nil && err == nil {
 		g.takeChanged() // a closed group has no ticks
-	}
-	return err
-}
-
-// saveOffsets makes the published offsets durable. The caller holds the turn.
-func (s *Service) saveOffsets() (err error) {
-	if s.unsaved {
-		err = s.store.SaveOffsets()
-		s.unsaved = err != nil
 	}
 	return err
 }

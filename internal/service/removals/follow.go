@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 
 	"github.com/rocketstore/rocketstore/commitlog"
@@ -40,7 +41,7 @@ func (k *Service) Open() (warnings []string, err error) {
 		warnings = append(warnings, fmt.Sprintf("%d records are damaged, from queue offset %d on; %s", len(k.damaged), k.damaged[0], effectOfDamage))
 	}
 	if err == nil && k.upTo < end {
-		err = k.readAhead()
+		err = k.readAhead(math.MaxInt64)
 	}
 	return warnings, err
 }
@@ -52,6 +53,7 @@ func (k *Service) Undo(plan *cut.Plan) error {
 	k.following.Lock()
 	defer k.following.Unlock()
 	k.upTo, k.stale = min(k.upTo, plan.At), true
+	k.unapplied.forget(math.MaxInt64)
 	return nil
 }
 
@@ -177,8 +179,8 @@ func (k *Service) CatchUp(upTo int64) error {
 	return err
 }
 
-// readAhead applies the whole batches that a stalled dispatch has not reached.
-func (k *Service) readAhead() error {
+// readAhead applies the whole batches that a stalled dispatch has not reached, up to a physical offset.
+func (k *Service) readAhead(upTo int64) error {
 	k.following.Lock()
 	defer k.following.Unlock()
 	log := k.store.Reader().NewReader(k.upTo)
@@ -187,6 +189,9 @@ func (k *Service) readAhead() error {
 	var batch batchlog.Span
 	for whole := 0; ; {
 		r, err := log.Next()
+		if r != nil && log.Offset() > upTo {
+			r = nil
+		}
 		if r != nil {
 			err = log.Guard(func() error {
 				if !batch.Add(r) {

@@ -43,9 +43,10 @@ type Service struct {
 	store service.Store
 	opts  Options
 
-	turn    service.Turn // held from the tests of a removal until it is applied
-	writers writers
-	removed chan struct{} // capacity 1; signalled after a removal
+	turn      service.Turn // held from the tests of a removal until it is applied, or listed in unapplied
+	unapplied unapplied
+	writers   writers
+	removed   chan struct{} // capacity 1; signalled after a removal
 
 	// The physical offsets of the last removal of any kind and of the last deletion of a topic, or 0.
 	lastRemoval, lastDeletion atomic.Int64

@@ -28,7 +28,8 @@ const (
 func (k *Service) View(ctx context.Context, f func(*catalog.Table)) error {
 	err := k.store.WaitTopics(ctx, []string{names.CatalogTopic})
 	if errors.Is(err, syscall.ENOSPC) { // a program must be able to start on a full disk
-		err = k.readAhead()
+		held, _ := k.store.Reader().Held()
+		err = k.readAhead(held)
 	}
 	if err != nil {
 		return err
@@ -46,7 +47,7 @@ func (k *Service) WithValues(ctx context.Context, d *batches.Draft, entries []ca
 	}
 	err := k.checkRoom(ctx, entries)
 	if err == nil {
-		err = k.addEntries(d, entries, true)
+		err = k.addEntries(d, entries)
 	}
 	if err != nil {
 		return fmt.Errorf("the batch's values: %w", err)
@@ -163,7 +164,7 @@ func (k *Service) restate(ctx context.Context, values []catalog.Entry, next int6
 	defer d.Release()
 	d.Move()
 	d.IfEnd(change.End{Topic: names.CatalogTopic, Next: next})
-	err := k.addEntries(d, values, false)
+	err := k.addEntries(d, values)
 	if err == nil {
 		err = k.commit(ctx, d, reserve.Freeing)
 	}

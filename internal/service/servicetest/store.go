@@ -88,6 +88,12 @@ func (s *Store) WaitDispatched(context.Context, int64) error { return nil }
 // WaitReadable never has to wait.
 func (s *Store) WaitReadable(context.Context) error { return nil }
 
+// AwaitSync never has to wait.
+func (s *Store) AwaitSync(context.Context, int64) error { return nil }
+
+// WaitPuts never has to wait.
+func (s *Store) WaitPuts(context.Context) error { return nil }
+
 // WaitTopics returns at once, like WaitReadable.
 func (s *Store) WaitTopics(context.Context, []string) error { return nil }
 
@@ -142,7 +148,7 @@ func (s *Store) Put(t *testing.T, m *message.Message) {
 	t.Helper()
 	q, err := s.encoder.Queue(m.Topic, m.QueueID)
 	require.NoError(t, err)
-	_, err = s.Encoder().Append(t.Context(), s, m, q, false)
+	_, err = s.Encoder().Append(t.Context(), s, m, q, change.Started)
 	require.NoError(t, err)
 }
 

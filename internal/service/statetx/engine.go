@@ -41,6 +41,7 @@ type Engine struct {
 // New creates the engine after recovery. numbers assigns the numbers of prepared messages.
 func New(store service.Store, checks transaction.CheckOptions, states *txstate.Table, numbers commitlog.Sequence) *Engine {
 	e := &Engine{store: store, states: states, numbers: numbers, began: make(chan struct{}, 1)}
+	e.claims.released.L = &e.claims.mu
 	e.claims.reset()
 	e.lastFile.Store(-1)
 	e.rounds = newRounds(e, checks)
@@ -48,9 +49,9 @@ func New(store service.Store, checks transaction.CheckOptions, states *txstate.T
 }
 
 // Prepare appends a prepared message. Its queue offset is its number, it enters no queue, and DELAY is ignored.
-func (e *Engine) Prepare(ctx context.Context, m message.Message, wait bool) (change.Result, error) {
+func (e *Engine) Prepare(ctx context.Context, m message.Message, p change.Promise) (change.Result, error) {
 	m.SysFlag = m.SysFlag.WithTransaction(message.FlagPrepared)
-	res, err := e.store.Encoder().Append(ctx, e.store, &m, e.numbers, wait)
+	res, err := e.store.Encoder().Append(ctx, e.store, &m, e.numbers, p)
 	if file := res.QueueOffset / e.perFile(); res.Size > 0 && file > e.lastFile.Load() {
 		e.lastFile.Store(file)
 		select {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/servicetest"
 	"github.com/rocketstore/rocketstore/internal/service/statetx"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
@@ -21,7 +22,7 @@ func prepared(t *testing.T, store *servicetest.Store) (*statetx.Engine, transact
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, states.Close()) })
 	e := statetx.New(store, transaction.CheckOptions{}, states, nil)
-	res, err := e.Prepare(t.Context(), message.Message{Topic: "T", Body: []byte("paid"), Properties: "PGROUP\x01shop"}, false)
+	res, err := e.Prepare(t.Context(), message.Message{Topic: "T", Body: []byte("paid"), Properties: "PGROUP\x01shop"}, change.Loose)
 	require.NoError(t, err)
 	require.NoError(t, states.Append(0, txstate.Record{CommitOffset: res.PhysicalOffset, Size: int32(res.Size), State: txstate.Prepared}))
 	return e, transaction.End{ProducerGroup: "shop", PreparedOffset: res.PhysicalOffset, Number: res.QueueOffset, Commit: true}

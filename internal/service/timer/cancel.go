@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/format/moved"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -57,7 +58,7 @@ func (s *Service) Cancel(ctx context.Context, offset int64) error {
 	// Either answer must be durable, and come from a store that still leads. An empty change shows both, and holds up no timer.
 	c := s.store.Encoder().NewChange()
 	defer c.Release()
-	c.Whole, c.Wait = true, true
+	c.Whole, c.Promise = true, change.Awaited
 	return cmp.Or(s.store.Apply(ctx, c), err)
 }
 

@@ -118,11 +118,12 @@ func (d *delivery) deliverDue(ctx context.Context, now int64) error {
 		return err
 	}
 	if d.index.NextDue() > d.settledAt || now < d.settledAt { // a backlog need not wait for dispatch after each pass
-		if err := d.settle(ctx); err != nil {
+		if err := d.settleWith(ctx, d.store.WaitPuts); err != nil { // the index has the earlier passes, so their sync can go on
 			return err
 		}
 		d.settledAt = now
-	} else if err := d.awaitRolled(ctx); err != nil { // or later timers would overtake the rolled ones
+	}
+	if err := d.awaitRolled(ctx); err != nil { // or later timers would overtake the rolled ones
 		return err
 	}
 	if err := d.listEnded(ctx); err != nil { // first, because the next opening takes any done list as a sign that all are there

@@ -46,7 +46,7 @@ func (s *Service) runPass(ctx context.Context, fill func(*pass) error) error {
 	}
 	p.body = p.doneList.AppendTo(p.body[:0])
 	p.message = message.Message{Topic: names.TimerDoneTopic, Body: p.body}
-	if err := p.draft.Add(&p.message, false); err != nil {
+	if err := p.draft.Add(&p.message); err != nil {
 		return err
 	}
 	p.draft.Hurry()
@@ -102,7 +102,7 @@ func (p *pass) replaceByCopy(at int64, r *commitlog.Record, topic string, queueI
 // replace adds p.message to the batch, and ends the timer at a queue offset.
 func (p *pass) replace(at int64) error {
 	m := p.store.Encoder().WithoutTransaction(&p.message)
-	if err := p.draft.Add(m, false); err != nil {
+	if err := p.draft.Add(m); err != nil {
 		return err
 	}
 	p.size += int64(commitlog.MinRecordSize + len(m.Body) + len(m.Properties))

@@ -107,12 +107,15 @@ func (s *Service) catchUp(ctx context.Context) error {
 }
 
 // settle is catchUp that also waits for the records which dispatch has not reached.
-func (s *Service) settle(ctx context.Context) error {
+func (s *Service) settle(ctx context.Context) error { return s.settleWith(ctx, s.store.WaitReadable) }
+
+// settleWith is settle for the records that wait covers.
+func (s *Service) settleWith(ctx context.Context, wait func(context.Context) error) error {
 	_, end := s.store.Reader().Bounds()
 	if err := s.store.Reader().Unstage(end); err != nil { // a recall may be among the staged records
 		return err
 	}
-	if err := s.store.WaitReadable(ctx); err != nil {
+	if err := wait(ctx); err != nil {
 		return err
 	}
 	return s.catchUp(ctx)

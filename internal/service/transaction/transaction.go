@@ -21,8 +21,8 @@ import (
 type Engine interface {
 	service.Service
 	// Prepare stores a prepared message. A pointer would move every caller's message to the heap.
-	Prepare(ctx context.Context, m message.Message, wait bool) (change.Result, error)
-	// End stores the outcome, once. Restore waits for it, so that its test whether the transaction is open does not
+	Prepare(ctx context.Context, m message.Message, p change.Promise) (change.Result, error)
+	// End stores the outcome, once, and does not wait for the disk. Restore waits for it, so that its test whether the transaction is open does not
 	// outlive a change of leader.
 	End(ctx context.Context, e End) (change.Result, error)
 	// Open catches up with the dispatched log. The result yields the open transactions, oldest first.

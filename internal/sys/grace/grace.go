@@ -64,6 +64,14 @@ func Do(ctx context.Context, progress Progress, work func(context.Context) error
 	return work(c)
 }
 
+// Left returns how long work may go on after the end of ctx. The context of [Do] has had its time then.
+func Left(ctx context.Context) time.Duration {
+	if _, hasHadGrace := ctx.(*extended); hasHadGrace {
+		return 0
+	}
+	return Period
+}
+
 var spares = sync.Pool{New: func() any { return new(extended) }}
 
 // extended is the context of Do. Most acknowledgements never wait, so it watches its parent only from the first call of Done on.

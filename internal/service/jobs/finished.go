@@ -1,0 +1,93 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"iter"
+
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// A prompt job is finished only in memory, until a tick moves the group's offset. Store.Sync cannot wait for that, and an open job may
+// keep the offset from moving at all. So it moves the offset as far as it may go, and marks the finished jobs after it.
+//
+// For example, a group has read 0 to 9, and only 4 and 7 are open. The offset moves to 4, and 5, 6, 8 and 9 get a mark. After a
+// crash, 4 and 7 come again at once. Check points for those two would be fewer records, but would hide them for their invisible time.
+
+// maxFinishedMarks keeps such a batch small.
+const maxFinishedMarks = 16 * pops.MarksPerRecord
+
+// RecordFinished tells the log of all jobs that are finished so far. It does not wait for the disk.
+func (s *Service) RecordFinished(ctx context.Context) error {
+	if s.opened.Load() == 0 {
+		return nil
+	}
+	return s.turn.Do(ctx, func() (err error) {
+		for _, q := range s.queues.Range {
+			if g := q.(*Queue).group.Load(); g != nil && g.hasUnrecorded() {
+				err = cmp.Or(err, g.exclusively(ctx, func() error { return g.recordFinished(ctx) }))
+			}
+		}
+		return err
+	})
+}
+
+func (g *group) hasUnrecorded() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.unrecorded && g.term.Err() == nil
+}
+
+// recordFinished is RecordFinished for one group, which the caller has exclusively.
+func (g *group) recordFinished(ctx context.Context) error {
+	if err := g.followResets(ctx); err != nil {
+		return err
+	}
+	if err := g.writeAcks(ctx); err != nil {
+		return err
+	}
+	e := g.newEdit()
+	makeRoom := func() error {
+		if len(e.marks) < maxFinishedMarks {
+			return nil
+		}
+		if err := e.commit(ctx); err != nil {
+			return err
+		}
+		e = g.newEdit()
+		return nil
+	}
+	for _, gq := range g.groupQueues {
+		floor, owned := g.advance(gq, true)
+		if !owned {
+			continue
+		}
+		if floor != gq.saved || gq.unlogged {
+			e.pass(gq, floor, g.byBatch)
+		}
+		for at := range g.unmarked(gq, floor) {
+			e.markDone(gq, at)
+			if err := makeRoom(); err != nil {
+				return err
+			}
+		}
+		if err := makeRoom(); err != nil {
+			return err
+		}
+	}
+	err := e.commit(ctx)
+	g.unrecorded = err != nil
+	return err
+}
+
+// unmarked yields the queue offsets from one on that the group has passed, and that have neither a job nor a mark.
+func (g *group) unmarked(gq *groupQueue, from int64) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		first, _ := g.store.Visible(g.store.Reader().Queue(gq.topic, gq.ID))
+		for at := max(first, from); at < gq.next; at++ {
+			if gq.jobs[at] == nil && !gq.done[at] && !yield(at) {
+				return
+			}
+		}
+	}
+}
