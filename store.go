@@ -128,6 +128,8 @@ func (s *Store) Backlog() (unsynced, undispatched int64) {
 
 // Sync makes every earlier put durable, and no job that was acknowledged before it comes again. It syncs the log, while
 // [Store.Checkpoint] also syncs the derived files and saves consumer offsets.
+//
+// The error matches [ErrDiskFull] if there is no room to record those jobs. The puts are durable even then.
 func (s *Store) Sync() error {
 	if s.closed.Load() {
 		return ErrClosed

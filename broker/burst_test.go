@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -62,7 +63,7 @@ func TestSendsOfOneReadAreAnsweredAsIfEachCameAlone(t *testing.T) {
 			var seen [2][]string
 			for i := range seen {
 				o := small(line)
-				o.Store.Sync, o.Store.MaxMessageSize = policy, 500
+				o.Store.FS, o.Store.Sync, o.Store.MaxMessageSize = faultfs.AsDisk(o.Store.FS), policy, 500
 				inWorld(t, o, func(t *testing.T, w *world) {
 					var requests, responses []*remoting.Command
 					for n, m := range sends {

@@ -64,6 +64,6 @@ func TestTheTimeForASyncIsFiveSeconds(t *testing.T) {
 	o := broker.Options{Dir: t.TempDir()}
 	text, err := o.Properties()
 	require.NoError(t, err)
-	require.Contains(t, text, "flushDiskType=ASYNC_FLUSH\n")
+	require.Contains(t, text, "flushDiskType=SYNC_FLUSH\n")
 	require.Contains(t, text, "syncFlushTimeout=5000\n")
 }

@@ -12,10 +12,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
@@ -148,7 +149,8 @@ func TestASpreadBatchMayExceedASegment(t *testing.T) {
 func TestKeyedSendsOfOurProducerKeepTheirOrderAndResults(t *testing.T) {
 	t.Parallel()
 	o := broker.Options{DefaultTopicQueues: 16}
-	o.Store.Sync = rocketstore.SyncGroup // requests run on goroutines of their own
+	o.Store.FS = faultfs.AsDisk(memfs.New()) // sends wait for a sync, so requests run on goroutines of their own
+	o.Store.SegmentSize, o.Store.QueueSegmentSize, o.Store.NoIndex = 6<<20, 20<<10, true
 	servers := rocketstoretest.StartWith(t, &rocketstoretest.Options{Broker: o})
 	p, err := producer.New(&producer.Options{Group: "PG", NameServers: servers.NameServers(), SendTimeout: time.Minute, DefaultTopicQueues: 16})
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ func Example() {
 			log.Fatal(err)
 		}
 	}
-	l, err := commitlog.Open(memfs.New(), &commitlog.Options{SegmentSize: 4096, Sync: commitlog.SyncGroup})
+	l, err := commitlog.Open(memfs.New(), &commitlog.Options{SegmentSize: 4096})
 	check(err)
 	l.Start()
 

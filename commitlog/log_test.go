@@ -371,7 +371,7 @@ func TestRecordsAreStampedWithTheSystemsTime(t *testing.T) {
 // Nothing per message allocates, whatever the policy.
 func TestAppendDoesNotAllocate(t *testing.T) {
 	for _, policy := range []commitlog.SyncPolicy{commitlog.SyncInterval, commitlog.SyncGroup} {
-		l := openLog(t, memfs.New(), commitlog.Options{SegmentSize: 64 << 20, Sync: policy, NoAhead: true})
+		l := openLog(t, faultfs.AsDisk(memfs.New()), commitlog.Options{SegmentSize: 64 << 20, Sync: policy, NoAhead: true})
 		run := record(t, string(make([]byte, 1024)))
 		ctx := t.Context()
 		_, err := l.Append(ctx, run, nil, true)

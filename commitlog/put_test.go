@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -18,8 +19,8 @@ import (
 
 // putOptions make a log that encodes in place, and one that cannot.
 var putOptions = map[string]commitlog.Options{
-	"prepared pages": {SegmentSize: 256 << 10, Populate: 64 << 10},
-	"plain":          {SegmentSize: 256 << 10, NoAhead: true},
+	"prepared pages": {SegmentSize: 256 << 10, Sync: commitlog.SyncInterval, Populate: 64 << 10},
+	"plain":          {SegmentSize: 256 << 10, Sync: commitlog.SyncInterval, NoAhead: true},
 	"synced":         {SegmentSize: 256 << 10, Sync: commitlog.SyncGroup},
 }
 
@@ -39,7 +40,7 @@ func TestPutWritesWhatEncodingAndAppendingWrite(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // time stands still, and Wait lets the pages be prepared
 				r, d := rand.New(rand.NewPCG(1, 2)), dialect.V53()
 				byPut, byAppend := memfs.New(), memfs.New()
-				put, plain := openLog(t, byPut, o), openLog(t, byAppend, o)
+				put, plain := openLog(t, faultfs.AsDisk(byPut), o), openLog(t, faultfs.AsDisk(byAppend), o)
 				for i := range 1000 {
 					m, host := randomMessage(r), &someHosts[1+r.IntN(2)]
 					seq := []commitlog.Sequence{nil, given(i)}[r.IntN(2)]

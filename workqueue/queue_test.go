@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -21,7 +22,7 @@ func TestOnlyTheUnacknowledgedJobComesAgain(t *testing.T) {
 		bubble(t, func(r *rig) {
 			r.options.Dialect, r.options.HoldDelayed, r.options.RecordCRC = dialect, i == 3, i == 2
 			if i == 1 {
-				r.options.Sync = rocketstore.SyncGroup
+				r.options.FS = faultfs.AsDisk(r.disk)
 			}
 			r.start("a", "b", "c")
 			jobs := r.receive(32)

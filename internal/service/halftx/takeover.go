@@ -1,6 +1,7 @@
 package halftx
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -87,7 +88,7 @@ func (e *Engine) takeOver(ctx context.Context) (failed error) {
 			failed = err
 		}
 	}
-	return failed
+	return cmp.Or(failed, e.store.Reader().Unstage(e.takeover.written.Load()-1)) // an end reads its copy next
 }
 
 func (e *Engine) move(ctx context.Context, h *halves.ForeignHalf) error {

@@ -1,8 +1,8 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"iter"
 
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -25,7 +25,10 @@ func (s *Service) RecordFinished(ctx context.Context) error {
 	return s.turn.Do(ctx, func() (err error) {
 		for _, q := range s.queues.Range {
 			if g := q.(*Queue).group.Load(); g != nil && g.hasUnrecorded() {
-				err = cmp.Or(err, g.exclusively(ctx, func() error { return g.recordFinished(ctx) }))
+				failure := g.exclusively(ctx, func() error { return g.recordFinished(ctx) })
+				if failure != nil && err == nil {
+					err = fmt.Errorf("work queue %s: its finished jobs are not recorded, and may come again: %w", g.Key, failure)
+				}
 			}
 		}
 		return err

@@ -37,9 +37,6 @@ func waits(ended context.Context, t *testing.T, tr trial) {
 	}
 }
 
-// skipsSync: the call has its effect, but returns the error of its context instead of waiting for the disk.
-func skipsSync(ended context.Context, t *testing.T, tr trial) { interrupts(ended, t, tr) }
-
 // ends: the call runs as long as its context, so it returns at once, without an error or an effect.
 func ends(ended context.Context, t *testing.T, tr trial) {
 	for range repeats {

@@ -66,7 +66,7 @@ func openShop(t *testing.T, changes ...func(*shop)) *shop {
 	return s
 }
 
-func syncEachPut(s *shop) { s.opts.Sync = rocketstore.SyncGroup }
+func syncEachPut(s *shop) { s.opts.FS = faultfs.AsDisk(s.opts.FS) }
 func holdDelayed(s *shop) { s.opts.HoldDelayed = true }
 
 func gateSyncs(s *shop) {

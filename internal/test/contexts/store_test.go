@@ -15,12 +15,7 @@ import (
 
 var writeRows = []row{
 	{"rocketstore.Store.Put", waits, inShop(putsWith((*rocketstore.Store).Put))},
-	{"rocketstore.Store.Put under SyncGroup", skipsSync, inShop(func(s *shop) trial {
-		end := s.end()
-		s.syncs.Shut()
-		s.t.Cleanup(s.syncs.Open)
-		return does(func(ctx context.Context) error { return errOf(s.Put(ctx, newMessage("T", "d"))) }, func() bool { return s.end() > end })
-	}, syncEachPut, gateSyncs)},
+	{"rocketstore.Store.Put on a disk", records, inShop(putsWith((*rocketstore.Store).Put), syncEachPut)},
 	{"rocketstore.Store.PutAgain", waits, inShop(putsWith((*rocketstore.Store).PutAgain))},
 	{"rocketstore.Store.PutLoose", waits, inShop(putsWith((*rocketstore.Store).PutLoose))},
 	{"rocketstore.Store.PutNow", waits, inShop(putsWith((*rocketstore.Store).PutNow))}, //nolint:staticcheck // it is still exported

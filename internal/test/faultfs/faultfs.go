@@ -81,6 +81,11 @@ func On(fsys mappedfile.FS, op Op, hook Hook) mappedfile.FS {
 	return h
 }
 
+// AsDisk returns a file layer that only passes calls on. A store in memory never waits for a sync, but one on this layer does.
+func AsDisk(fsys mappedfile.FS) mappedfile.FS {
+	return &hookedFS{FS: fsys, hook: Call.Do, plainFiles: true}
+}
+
 type hookedFS struct {
 	mappedfile.FS
 	hook       Hook

@@ -54,7 +54,7 @@
 //
 // A loss or a repeat needs one of two reasons. The first is that the bytes are gone:
 //
-//   - A crash takes what was not durable, including an Ack that was not recorded yet.
+//   - A crash takes what was not durable, including an Ack that was not recorded yet. durable_test.go says what must be durable when.
 //   - Damage takes its record. A lost done list repeats its timers, and a lost record about jobs repeats jobs. A cut cannot know the
 //     offsets in a lost trailer or deletion. The copy of a lost record in a compaction log may stay or go.
 //   - A cut cannot bring back what has expired. Its plan must say so, unless only the damaged record showed it.

@@ -99,7 +99,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 	ctx, cancel := context.WithTimeout(w.ctx, patience)
 	defer cancel()
 	list, err := c.queue.take(ctx, n)
-	now := w.now()
+	now, durable := w.now(), w.endLikePut()
 	for _, j := range w.model.jobsOf(c) {
 		j.mayBeReserved = j.mayBeReserved || !w.healthy() || w.faulty && j.PhysicalOffset < w.model.start // a fault may leave its unit
 	}
@@ -130,6 +130,7 @@ func (w *world) receive(c *crew, n int) (got []*receipt) {
 			w.checkHandout(c, j, handed, got, now)
 			w.checkPriority(c, j, end)
 			w.checkHandle(c, j, handed, end)
+			w.secureEarlierAcks(c, j, durable)
 		}
 		if j.taken == 0 || j.mayBeAcked {
 			j.taken, j.mayBeAcked = inMemory, false
@@ -275,13 +276,13 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 	case way == "AckIn":
 		err = w.ackIn(h)
 	case way == "Retry":
-		err = h.Retry(stopping, d)
+		err = w.recording(way, func() error { return h.Retry(stopping, d) })
 	case way == "Fail":
-		err = w.failJob(h, d)
+		err = w.recording(way, func() error { return w.failJob(h, d) })
 	case way == "Extend":
-		err = h.Extend(w.ctx, d)
+		err = w.recording(way, func() error { return h.Extend(w.ctx, d) })
 	case way == "Reject":
-		err = h.Reject(w.ctx)
+		err = w.recording(way, func() error { return h.Reject(w.ctx) })
 	}
 	w.say("%s: %s #%d, %v: %v", c.name, way, j.Flag, d, err)
 	switch expired := errors.Is(err, workqueue.ErrExpired); {
@@ -313,7 +314,6 @@ func (w *world) useReceipt(c *crew, h *receipt, way string, d time.Duration) {
 		if overtakes {
 			j.acked, j.dropped = 0, true
 		}
-		w.secureEarlierAcks(c, j)
 	} else {
 		w.settle()
 		if w.unharmed() {
@@ -332,7 +332,11 @@ func (w *world) ackIn(h *receipt) error {
 	if w.oneIn(4) {
 		b.ids = []string{pick(w, batchIDs...)}
 	}
-	results, err := w.commit(w.store, b)
+	var results []rocketstore.PutResult
+	err := w.recording("AckIn", func() (err error) {
+		results, err = w.commit(w.store, b)
+		return err
+	})
 	if err == nil && h.state.finished() && !h.state.erratic() {
 		fail("the job #%d has a result, although it was finished", h.state.Flag)
 	}

@@ -82,6 +82,9 @@ func (w *world) drawMessageTo(k kind, q queue) *sent {
 	}
 	if w.oneIn(5) {
 		m.set(message.PropertyWait, "false")
+		if isSentOn := m.Flag%3 == 0 && m.Topic != jobTopic; isSentOn {
+			m.set(message.PropertyRetryTopic, m.Topic)
+		}
 	}
 	if w.oneIn(5) {
 		name := pick(w, message.PropertyDelay, message.PropertyKeys, message.PropertyRealTopic, message.PropertyTimerDelayMillis, "", "\x01")

@@ -61,7 +61,7 @@ type model struct {
 	jobsLostAt int64         // of the last lost record that may have been about jobs, or 0
 	keptEnd    int64         // up to here the log must survive a kill
 	durableEnd int64         // and up to here a power cut
-	shown      []place       // units that the store has announced to readers
+	shown      []shownUnit
 	offsets    offsets
 	strays     strays
 	ends       queueEnds
@@ -153,15 +153,7 @@ func (m *model) observe(fsys mappedfile.FS, start, end int64) {
 		m.keyed.add(r)
 	}
 	m.end, m.keptEnd = max(m.end, end), max(m.keptEnd, end)
-	for _, at := range m.shown {
-		i := slices.IndexFunc(m.log, func(r *record) bool {
-			return r.QueueOffset == at.offset && r.SysFlag.Queued() && queueOf(r) == at.queue
-		})
-		if i >= 0 && !isJobCopy(m.log[i]) && m.sent[m.log[i].Flag] != nil && m.sent[m.log[i].Flag].waited && m.sent[m.log[i].Flag].kind == plain {
-			m.synced(endOf(m.log[i])) // a reader may have acted on it
-		}
-	}
-	m.shown = nil
+	m.checkShown()
 	if start > m.start {
 		m.deleted(start)
 	}

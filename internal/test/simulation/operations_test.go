@@ -117,7 +117,8 @@ func (w *world) put(m *sent) {
 
 // waits reports whether the put of a message promises that it is on the disk.
 func (w *world) waits(m *sent) bool {
-	return w.opts.Sync == rocketstore.SyncGroup && m.Property(message.PropertyWait) == ""
+	isRetry := m.Property(message.PropertyRetryTopic) != "" // it has only inherited its WAIT
+	return w.opts.Sync == rocketstore.SyncGroup && (m.Property(message.PropertyWait) == "" || isRetry)
 }
 
 // answered gives the model the answer to a put.
@@ -266,7 +267,11 @@ func (w *world) end(r *record) {
 	w.say("end #%d, commit %t", r.Flag, e.Commit)
 	known := !m.excused && (!m.ended || w.opts.Checks.Checker == nil && !w.faulty)
 	m.ended = true
-	res, err := w.store.EndTransaction(w.ctx, e)
+	var res rocketstore.PutResult
+	err := w.recording("EndTransaction", func() (err error) {
+		res, err = w.store.EndTransaction(w.ctx, e)
+		return err
+	})
 	if !known && (errors.Is(err, rocketstore.ErrAlreadyEnded) || errors.Is(err, rocketstore.ErrNoPrepared)) {
 		return
 	}
@@ -275,7 +280,7 @@ func (w *world) end(r *record) {
 		return
 	}
 	if e.Commit && res.PhysicalOffset >= w.model.end && known {
-		w.acknowledged(r.Flag, res, false)
+		w.acknowledged(r.Flag, res, w.opts.Sync == rocketstore.SyncGroup)
 	}
 	if _, err := w.store.EndTransaction(w.ctx, e); err == nil {
 		fail("the transaction of %v has ended twice", m)
@@ -297,6 +302,7 @@ func (w *world) sync() {
 		return
 	}
 	w.model.synced(end)
+	w.secureAcks()
 	w.ok("WaitAppended", w.store.WaitAppended(w.ctx, end))
 	w.ok("WaitDispatched", w.store.WaitDispatched(w.ctx, end))
 	w.settle()
@@ -309,6 +315,7 @@ func (w *world) checkpoint() {
 	end := w.model.written()
 	if w.ok("Checkpoint", w.store.Checkpoint(w.ctx)) {
 		w.model.synced(end)
+		w.secureAcks()
 		w.model.offsets.saved()
 	}
 }

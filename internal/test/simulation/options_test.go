@@ -85,10 +85,7 @@ func (w *world) drawOptions() rocketstore.Options {
 		w.model.keyed.rounds = w.model.keyed.rounds || o.Compaction.Every < day
 		w.say("compaction %v, own table %t", o.Compaction, o.Tables != nil)
 	}
-	o.Queued = func(u rocketstore.QueuedUnit) {
-		at := place{queue{string(u.Topic), u.QueueID}, u.QueueOffset}
-		w.later(func() { w.model.shown = append(w.model.shown, at) })
-	}
+	o.Queued = w.announce
 	o.Logger = slog.New(slog.DiscardHandler)
 	if w.log != nil {
 		o.Logger = slog.New(slog.NewTextHandler(w.log, nil))

@@ -56,15 +56,11 @@ func (w *world) checkOrder(c *crew, j *job, before []*receipt) {
 	}
 }
 
-// secureEarlierAcks follows the end of a job. The log then has the acknowledgements of all earlier jobs of its key.
-func (w *world) secureEarlierAcks(c *crew, j *job) {
-	if c.pops || !c.hasOrder() || j.erratic() {
-		return
-	}
-	w.settle()
+// secureEarlierAcks follows the handout of a job. The log up to a physical offset then has the ends of all earlier jobs of its key.
+func (w *world) secureEarlierAcks(c *crew, j *job, end int64) {
 	for _, e := range w.model.jobsOf(c) {
 		if c.sharesKey(e, j) && e.ackedUnharmed && w.unharmed() {
-			e.acked = min(e.acked, fact(w.model.end))
+			e.acked = min(e.acked, fact(end))
 		}
 	}
 }

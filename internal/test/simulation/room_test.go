@@ -284,7 +284,8 @@ func (w *world) judgeShortage() {
 // lacksRoom reports whether a full disk or MaxDisk is a reason for the error of a call.
 func (w *world) lacksRoom(what string, err error) bool {
 	r, need := w.disk.space(), cmp.Or(excuses[what], noReserve)
-	if what == "Close" && strings.HasPrefix(err.Error(), "work queue ") { // it passes on the error of Queue.Close
+	recordsJobs := slices.Contains([]string{"Close", "Sync", "Checkpoint"}, what)
+	if recordsJobs && strings.HasPrefix(err.Error(), "work queue ") { // it has the share of Queue.Close
 		need = excuses["Queue.Close"]
 	}
 	switch {

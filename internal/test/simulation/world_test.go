@@ -47,6 +47,8 @@ type world struct {
 	usesOrderKeys bool
 	holds         bool // the next life must be able to truncate
 
+	syncing atomic.Pointer[rocketstore.Store] // the open store, if it has SyncGroup
+
 	*life
 	whole  bool    // the last stop has lost nothing; a real group would bring back what a member loses
 	backup *backup // a snapshot that is not examined yet
@@ -244,6 +246,7 @@ func (w *world) stop(how death) {
 		}
 	}
 	w.abandon()
+	w.syncing.Store(nil)
 	w.settle()
 	if w.model.clean {
 		w.secureJobs()
@@ -349,6 +352,9 @@ func (w *world) checkMarkerKept() {
 func (w *world) openStore() (err error) {
 	if !w.whole || !w.oneIn(4) {
 		w.store, err = rocketstore.OpenContext(w.ctx, "", &w.opts)
+		if w.opts.Sync == rocketstore.SyncGroup {
+			w.syncing.Store(w.store)
+		}
 		return err
 	}
 	w.say("as the only member of a group")

@@ -119,7 +119,7 @@ func (r *stepRun) examineImages(t *testing.T, images int) {
 // A stride above 1 leaves operations out.
 func atEveryStep(t *testing.T, stride int64, strike func(*crashfs.FS), examine func(*testing.T, *stepRun)) {
 	for _, mode := range []rocketstore.Options{
-		{}, {Sync: rocketstore.SyncGroup, Write: mappedfile.Pwrite}, {Sync: rocketstore.SyncGroup, Write: mappedfile.Staged, Sparse: true},
+		{Sync: rocketstore.SyncInterval}, {Sync: rocketstore.SyncGroup, Write: mappedfile.Pwrite}, {Sync: rocketstore.SyncGroup, Write: mappedfile.Staged, Sparse: true},
 	} {
 		for step, struck := int64(1), true; struck && !t.Failed(); step += stride {
 			synctest.Test(t, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -81,7 +82,7 @@ func TestBatchStoresItsMessagesUnchangedInEveryMode(t *testing.T) {
 	for name, mode := range map[string]func(*rocketstore.Options){
 		"3.1":    func(o *rocketstore.Options) { o.Dialect, o.StateSegmentSize, o.RedoSegmentSize = "3.1", 2400, 2000 },
 		"CRC":    func(o *rocketstore.Options) { o.Dialect, o.RecordCRC = "5.3", true },
-		"synced": func(o *rocketstore.Options) { o.Sync = rocketstore.SyncGroup },
+		"synced": func(o *rocketstore.Options) { o.FS = faultfs.AsDisk(o.FS) },
 		"staged": func(o *rocketstore.Options) { o.Write = mappedfile.Staged },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -164,7 +165,7 @@ func TestARefusedBatchLeavesNothing(t *testing.T) {
 func TestEachConditionOfABatchHasOneWinner(t *testing.T) {
 	const rounds = 200
 	for _, policy := range []rocketstore.SyncPolicy{rocketstore.SyncInterval, rocketstore.SyncGroup} {
-		s := newBatcher(t, func(o *rocketstore.Options) { o.Sync = policy })
+		s := newBatcher(t, func(o *rocketstore.Options) { o.FS, o.Sync = faultfs.AsDisk(o.FS), policy })
 		var rivals sync.WaitGroup
 		for range 6 {
 			rivals.Go(func() {

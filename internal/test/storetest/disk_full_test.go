@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -33,7 +34,7 @@ func TestNothingHangsAfterAPutThatFailsAtTheEndOfALogFile(t *testing.T) {
 
 func failedRoll(t *testing.T, o *rocketstore.Options) {
 	fsys := memfs.New()
-	o.FS = fsys
+	o.FS = faultfs.AsDisk(fsys)
 	s, err := rocketstore.Open("", o)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Abandon() })

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -21,7 +22,7 @@ func TestAnIntervalIsAllThatAPowerCutTakes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			disk := crashfs.New(memfs.New())
 			o := small()
-			o.FS, o.Write, o.FlushEvery, o.CheckpointEvery = disk, write, 2*time.Second, time.Hour
+			o.FS, o.Sync, o.Write, o.FlushEvery, o.CheckpointEvery = disk, rocketstore.SyncInterval, write, 2*time.Second, time.Hour
 			s, err := rocketstore.Open("", o)
 			require.NoError(t, err)
 			time.Sleep(5 * time.Second) // fake clock
@@ -81,7 +82,7 @@ func cutPowerAfterPuts(ctx context.Context, t *testing.T, timeout time.Duration)
 func TestALargeMessageUnderSyncGroupIsReadAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := rocketstore.Open("", &rocketstore.Options{
-			FS: memfs.New(), Sparse: true, SegmentSize: 8 << 20, IndexSlots: 100, IndexEntries: 400, Sync: rocketstore.SyncGroup,
+			FS: faultfs.AsDisk(memfs.New()), Sparse: true, SegmentSize: 8 << 20, IndexSlots: 100, IndexEntries: 400,
 		})
 		require.NoError(t, err)
 		_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: make([]byte, 4<<20)})

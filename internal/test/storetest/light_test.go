@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -93,7 +94,7 @@ func TestConcurrentPutsLeaveNoGapInALightQueue(t *testing.T) {
 			require.EqualValues(t, want, info.Max)
 			require.Len(t, bodies(t, s.Store, queue, 0), want)
 		}
-	}, func(o *rocketstore.Options) { o.Sync = rocketstore.SyncGroup })
+	}, func(o *rocketstore.Options) { o.FS = faultfs.AsDisk(o.FS) })
 }
 
 func TestRetentionWaitsForTheGroupOfALightQueue(t *testing.T) {

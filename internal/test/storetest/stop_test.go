@@ -64,7 +64,7 @@ func (d *depot) jobsAfterRestart() string {
 func TestFinishedJobsAreRecordedWithAnEndedContext(t *testing.T) {
 	for _, policy := range []rocketstore.SyncPolicy{rocketstore.SyncInterval, rocketstore.SyncGroup} {
 		for _, held := range []time.Duration{0, 2 * time.Second} { // the log knows a job that was held
-			inDepot(t, func(o *rocketstore.Options) { o.Sync = policy }, func(d *depot) {
+			inDepot(t, func(o *rocketstore.Options) { o.FS, o.Sync = faultfs.AsDisk(o.FS), policy }, func(d *depot) {
 				_, jobs := d.takeJobs(6)
 				time.Sleep(held)
 				ctx := stopped(d.T)

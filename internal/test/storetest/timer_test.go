@@ -18,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -79,7 +80,7 @@ func TestTimersArriveAtTheirMillisecondInEveryMode(t *testing.T) {
 	for name, mode := range map[string]func(*rocketstore.Options){
 		"3.1":    func(o *rocketstore.Options) { o.Dialect, o.StateSegmentSize, o.RedoSegmentSize = "3.1", 2400, 2000 },
 		"CRC":    func(o *rocketstore.Options) { o.Dialect, o.RecordCRC = "5.3", true },
-		"synced": func(o *rocketstore.Options) { o.Dialect, o.Sync = "4.9", rocketstore.SyncGroup },
+		"synced": func(o *rocketstore.Options) { o.Dialect, o.FS = "4.9", faultfs.AsDisk(o.FS) },
 		"staged": func(o *rocketstore.Options) { o.Write = mappedfile.Staged },
 	} {
 		t.Run(name, func(t *testing.T) {

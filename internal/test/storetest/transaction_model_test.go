@@ -261,7 +261,7 @@ func TestProgressIsNotStoredAheadOfTheLog(t *testing.T) {
 	for _, planted := range []bool{false, true} {
 		fsys := crashfs.New(memfs.New())
 		o := small()
-		o.FS, o.Dialect, o.HoldDelayed, o.FlushEvery = fsys, "4.9", true, time.Hour
+		o.FS, o.Dialect, o.HoldDelayed, o.Sync, o.FlushEvery = fsys, "4.9", true, rocketstore.SyncInterval, time.Hour
 		s := open(t, "", o)
 		put := prepare(t, s, 3)
 		require.NoError(t, s.Sync())

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -26,6 +27,7 @@ import (
 // neverSyncing returns options with which the store starts no sync by itself.
 func neverSyncing(disk mappedfile.FS) *rocketstore.Options {
 	o := small()
+	o.Sync = rocketstore.SyncInterval
 	o.FS, o.FlushEvery, o.CheckpointEvery, o.HoldDelayed = disk, time.Hour, time.Hour, true
 	return o
 }
@@ -137,7 +139,7 @@ func TestPutLooseNeverWaitsForASync(t *testing.T) {
 		{"TIMER_DELAY_SEC", "100"},
 		{message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, "P"},
 	} {
-		o := neverSyncing(memfs.New())
+		o := neverSyncing(faultfs.AsDisk(memfs.New()))
 		o.Sync = rocketstore.SyncGroup
 		s := open(t, "", o)
 		p, err := message.NewProperties(properties...)

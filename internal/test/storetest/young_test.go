@@ -18,7 +18,7 @@ import (
 
 func TestAYoungStoreIsSmallWithDefaultSizes(t *testing.T) {
 	for name, o := range map[string]*rocketstore.Options{
-		"defaults": nil, "synced": {Sync: rocketstore.SyncGroup}, "3.1": {Dialect: "3.1"}, "5.3": {Dialect: "5.3"},
+		"defaults": nil, "interval": {Sync: rocketstore.SyncInterval}, "3.1": {Dialect: "3.1"}, "5.3": {Dialect: "5.3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
