@@ -82,7 +82,7 @@ func (w *world) drawMessageTo(k kind, q queue) *sent {
 	}
 	if w.oneIn(5) {
 		m.set(message.PropertyWait, "false")
-		if isSentOn := m.Flag%3 == 0 && m.Topic != jobTopic; isSentOn {
+		if isSentOn := m.Flag%2 == 0 && m.Topic == rareTopic; isSentOn {
 			m.set(message.PropertyRetryTopic, m.Topic)
 		}
 	}
