@@ -25,7 +25,7 @@ func BenchmarkBatch(b *testing.B) {
 
 func compareBatch(b *testing.B, size int, extras bool) {
 	const messages, turn = 64, 37
-	s, err := rocketstore.Open(b.TempDir(), &rocketstore.Options{SegmentSize: 256 << 20, IndexSlots: 1000, IndexEntries: 1000})
+	s, err := rocketstore.Open(b.TempDir(), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: 256 << 20, IndexSlots: 1000, IndexEntries: 1000})
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = s.Close(context.Background()) })
 	ctx, m, n := b.Context(), &message.Message{Topic: "Bench", Body: make([]byte, size)}, int64(0)

@@ -105,7 +105,7 @@ func TestWorkloadIsTheSameEachTime(t *testing.T) {
 	w := bench.Workload{Body: 100}
 	again := bench.Workload{Body: 100}
 	require.Equal(t, w.Message(7), again.Message(7))
-	s, err := rocketstore.Open(t.TempDir(), &rocketstore.Options{SegmentSize: 1 << 20, IndexSlots: 100, IndexEntries: 1000, Sparse: true})
+	s, err := rocketstore.Open(t.TempDir(), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: 1 << 20, IndexSlots: 100, IndexEntries: 1000, Sparse: true})
 	require.NoError(t, err)
 	end, err := w.Fill(t.Context(), s, 40)
 	require.NoError(t, err)

@@ -161,7 +161,7 @@ func storeCases(o *Options) []Case {
 		cases = append(cases, Case{
 			Name: "store/op=" + read.name, Ops: read.ops, Bytes: 1 << 10,
 			open: func(ctx context.Context, dir string) (*Run, error) {
-				s, err := openStore(dir, o, rocketstore.Options{})
+				s, err := openStore(dir, o, rocketstore.Options{Sync: rocketstore.SyncInterval})
 				if err != nil {
 					return nil, err
 				}
@@ -172,7 +172,7 @@ func storeCases(o *Options) []Case {
 				if err := s.Close(ctx); err != nil {
 					return nil, err
 				}
-				if s, err = openStore(dir, o, rocketstore.Options{}); err != nil {
+				if s, err = openStore(dir, o, rocketstore.Options{Sync: rocketstore.SyncInterval}); err != nil {
 					return nil, err
 				}
 				return &Run{Step: read.step(ctx, s), Close: s.Abandon}, nil
@@ -286,7 +286,7 @@ func queries(ctx context.Context, s *rocketstore.Store, keys uint64) func(int) e
 }
 
 func openTransactions(ctx context.Context, dir string, o *Options) (*Run, error) {
-	s, err := openStore(dir, o, forPuts(o, rocketstore.Options{Dialect: "3.1"}))
+	s, err := openStore(dir, o, forPuts(o, rocketstore.Options{Sync: rocketstore.SyncInterval, Dialect: "3.1"}))
 	if err != nil {
 		return nil, err
 	}

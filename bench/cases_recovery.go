@@ -33,7 +33,7 @@ func recoveryCases(o *Options) []Case {
 }
 
 func openRecovery(ctx context.Context, dir string, o *Options, gone []string) (*Run, error) {
-	s, err := openStore(dir, o, rocketstore.Options{})
+	s, err := openStore(dir, o, rocketstore.Options{Sync: rocketstore.SyncInterval})
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func openRecovery(ctx context.Context, dir string, o *Options, gone []string) (*
 				return err
 			}
 		}
-		s, err := openStore(dir, o, rocketstore.Options{})
+		s, err := openStore(dir, o, rocketstore.Options{Sync: rocketstore.SyncInterval})
 		if err != nil {
 			return err
 		}

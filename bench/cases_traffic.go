@@ -93,7 +93,7 @@ func createQueues(ctx context.Context, s *rocketstore.Store, p *workload.Profile
 
 // openTrafficGets reads all queues in turn from the page cache, 32 messages in each step.
 func openTrafficGets(ctx context.Context, dir string, o *Options) (*Run, error) {
-	s, p, err := openTraffic(dir, o, rocketstore.Options{})
+	s, p, err := openTraffic(dir, o, rocketstore.Options{Sync: rocketstore.SyncInterval})
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,7 @@ type catchUp struct {
 const catchUpSegment = 256 << 20
 
 func (l *catchUp) open(b *testing.B) *rocketstore.Store {
-	s, err := rocketstore.Open(l.dir, &rocketstore.Options{SegmentSize: catchUpSegment})
+	s, err := rocketstore.Open(l.dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: catchUpSegment})
 	require.NoError(b, err)
 	return s
 }

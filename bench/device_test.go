@@ -91,7 +91,7 @@ func TestASlowDiskGetsAShorterFile(t *testing.T) {
 }
 
 func TestQueuesThatTakeTooLongAreLeftOutWithANote(t *testing.T) {
-	s, p, err := openTraffic(golden.TempDir(t), &Options{SegmentSize: 1 << 20}, rocketstore.Options{})
+	s, p, err := openTraffic(golden.TempDir(t), &Options{SegmentSize: 1 << 20}, rocketstore.Options{Sync: rocketstore.SyncInterval})
 	require.NoError(t, err)
 	remark, err := createQueues(t.Context(), s, p, func() bool { return false })
 	require.NoError(t, errors.Join(err, s.Abandon()))

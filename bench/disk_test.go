@@ -11,14 +11,15 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
 
-// BenchmarkDiskTaken reports the disk that an open store with default options takes for keyed messages of 1 KiB. Run it with -benchtime 1x.
+// BenchmarkDiskTaken reports the disk that an open store with default sizes takes for keyed messages of 1 KiB.
+// Run it with -benchtime 1x.
 func BenchmarkDiskTaken(b *testing.B) {
 	onlyWideOrNamed(b)
 	for _, messages := range []int64{1, 1000, 100_000} {
 		b.Run(fmt.Sprint("messages=", messages), func(b *testing.B) {
 			for b.Loop() {
 				dir, w := newDir(b), bench.Workload{Body: 1 << 10}
-				s, err := rocketstore.Open(dir, nil)
+				s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval})
 				require.NoError(b, err)
 				for n := range messages {
 					_, err := s.Put(b.Context(), w.Message(n))

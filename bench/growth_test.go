@@ -131,7 +131,7 @@ func (p *population) ok(err error) { fatal(p.b, err) }
 func (p *population) start(brokered bool) {
 	var err error
 	if !brokered {
-		p.store, err = rocketstore.Open(p.dir, nil)
+		p.store, err = rocketstore.Open(p.dir, &rocketstore.Options{Sync: rocketstore.SyncInterval})
 		p.ok(err)
 		return
 	}
@@ -141,7 +141,9 @@ func (p *population) start(brokered bool) {
 	p.names, err = namesrv.New(&namesrv.Options{})
 	p.ok(err)
 	p.tasks.Go(func() { _ = p.names.Serve(ctx, l) })
-	p.broker, err = broker.Start(ctx, &broker.Options{Name: "a", Port: -1, Dir: p.dir, AdvertisedIP: "127.0.0.1", NameServers: []string{l.Addr().String()}})
+	o := broker.Options{Name: "a", Port: -1, Dir: p.dir, AdvertisedIP: "127.0.0.1", NameServers: []string{l.Addr().String()}}
+	o.Store.Sync = rocketstore.SyncInterval
+	p.broker, err = broker.Start(ctx, &o)
 	p.ok(err)
 	p.store = p.broker.Store()
 	p.connect(-1)

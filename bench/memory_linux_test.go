@@ -24,7 +24,7 @@ var growTo = flag.Int64("bench.grow", 50<<20, "bytes of log that BenchmarkMemory
 func BenchmarkMemory(b *testing.B) {
 	onlyWideOrNamed(b)
 	for b.Loop() {
-		s, err := rocketstore.Open(newDir(b), &rocketstore.Options{SegmentSize: *segment})
+		s, err := rocketstore.Open(newDir(b), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: *segment})
 		require.NoError(b, err)
 		w, n := bench.Workload{Body: 1 << 10}, int64(0)
 		grow := func(stage string, size int64) {

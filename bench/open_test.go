@@ -21,7 +21,7 @@ func BenchmarkCleanOpen(b *testing.B) {
 			dir := newDir(b)
 			makeLarge(b, dir, segments)
 			for b.Loop() {
-				s, err := rocketstore.Open(dir, nil)
+				s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval})
 				if err != nil {
 					b.Fatal(err)
 				}
@@ -60,7 +60,7 @@ func makeLarge(b *testing.B, dir string, segments int) {
 			b.Fatal(err)
 		}
 	}
-	s, err := rocketstore.Open(dir, &rocketstore.Options{Sparse: true, SegmentSize: size})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, Sparse: true, SegmentSize: size})
 	if err != nil {
 		b.Fatal(err)
 	}

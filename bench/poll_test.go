@@ -23,7 +23,7 @@ func openWithSmallQueues(b *testing.B, policy rocketstore.SyncPolicy) *rocketsto
 // BenchmarkWaitDurable puts a window of messages without waiting, and then waits for each. One op is one message.
 func BenchmarkWaitDurable(b *testing.B) {
 	onlyWideOrNamed(b)
-	for policy, name := range []string{rocketstore.SyncInterval: "interval", rocketstore.SyncGroup: "group"} {
+	for policy, name := range []string{rocketstore.SyncGroup: "group", rocketstore.SyncInterval: "interval"} {
 		for _, window := range []int{1, 256} {
 			b.Run(fmt.Sprintf("sync=%v/window=%d", name, window), func(b *testing.B) {
 				s, m := openWithSmallQueues(b, rocketstore.SyncPolicy(policy)), &message.Message{Topic: "Bench", Body: make([]byte, 128)}

@@ -16,7 +16,7 @@ var recovered = flag.Int64("bench.recover", 256<<20, "bytes of the log to recove
 // fill makes a store of about size bytes with bodies of 1 KiB, each with a key of its own, and leaves it as a kill would.
 func fill(b *testing.B, dir string, size int64) int64 {
 	b.Helper()
-	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: *segment})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: *segment})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func recoverLongLog(b *testing.B) {
 
 func reopen(b *testing.B, dir string, clean bool) {
 	b.Helper()
-	s, err := rocketstore.Open(dir, nil)
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -148,7 +148,7 @@ func (s *largeStore) measure(phase string, run func() error) {
 }
 
 func (s *largeStore) open() (err error) {
-	s.store, err = rocketstore.Open(s.dir, &rocketstore.Options{Sparse: true, CheckpointEvery: time.Hour})
+	s.store, err = rocketstore.Open(s.dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, Sparse: true, CheckpointEvery: time.Hour})
 	return err
 }
 

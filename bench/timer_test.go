@@ -16,7 +16,7 @@ import (
 )
 
 func openForTimers(b *testing.B, dir string, now func() int64) *rocketstore.Store {
-	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: *segment, Now: now})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: *segment, Now: now})
 	require.NoError(b, err)
 	b.Cleanup(func() { _ = s.Close(context.Background()) })
 	return s

@@ -30,6 +30,7 @@ func openTransactional(b *testing.B, line string, checks rocketstore.Checks) *ro
 	s, err := rocketstore.Open(b.TempDir(), &rocketstore.Options{
 		Dialect: line, SegmentSize: 256 << 20, IndexSlots: 1 << 20, IndexEntries: 8 << 20, HoldDelayed: true, Checks: checks,
 		StateSegmentSize: 24 * 8 << 20, // one file, so that there is one round
+		Sync:             rocketstore.SyncInterval,
 	})
 	if err != nil {
 		b.Fatal(err)
@@ -177,7 +178,7 @@ func BenchmarkCheckRound(b *testing.B) {
 func redoStore(b *testing.B, units int64) (*commitlog.Log, *recovery.Transactions) {
 	b.Helper()
 	fsys := ostest.OpenDir(b, b.TempDir(), nil)
-	log, err := commitlog.Open(fsys, &commitlog.Options{SegmentSize: 256 << 20})
+	log, err := commitlog.Open(fsys, &commitlog.Options{Sync: commitlog.SyncInterval, SegmentSize: 256 << 20})
 	fatal(b, err)
 	redo, err := redolog.Open(fsys, redolog.Dir, nil)
 	fatal(b, err)

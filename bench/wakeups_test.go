@@ -30,7 +30,7 @@ func BenchmarkSteadyPuts(b *testing.B) {
 	onlyWideOrNamed(b)
 	for _, queued := range []func(rocketstore.QueuedUnit){nil, func(rocketstore.QueuedUnit) {}} {
 		b.Run(fmt.Sprintf("followed=%t", queued != nil), func(b *testing.B) {
-			put, inPuts := openForPuts(b, &rocketstore.Options{Queued: queued}), time.Duration(0)
+			put, inPuts := openForPuts(b, &rocketstore.Options{Sync: rocketstore.SyncInterval, Queued: queued}), time.Duration(0)
 			for b.Loop() {
 				due := time.Now().Add(50 * time.Microsecond)
 				began := time.Now()

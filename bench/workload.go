@@ -64,9 +64,14 @@ func (w *Workload) BodyOf() []byte {
 }
 
 // Fill puts n messages and waits until each is in its queue and in the index. It returns the end of the log.
+// Only the last put waits for the disk, and its sync covers the others.
 func (w *Workload) Fill(ctx context.Context, s *rocketstore.Store, n int64) (end int64, err error) {
 	for i := range n {
-		r, err := s.Put(ctx, w.Message(i))
+		put := s.PutLoose
+		if i == n-1 {
+			put = s.Put
+		}
+		r, err := put(ctx, w.Message(i))
 		if err != nil {
 			return end, err
 		}

@@ -34,9 +34,10 @@ func TestColdPullRate(t *testing.T) {
 	s := newShifts(t, wireLines()[2])
 	maps.Copy(s.settings, map[string]string{
 		"mappedFileSizeCommitLog": "67108864", "mappedFileSizeConsumeQueue": "6000000", "maxHashSlotNum": "5000000", "maxIndexNum": "20000000",
+		"flushDiskType": "ASYNC_FLUSH",
 	})
 	const recovered = 240_000 // messages in the last files, which RocketMQ reads when it starts
-	store, err := rocketstore.Open(s.masterDir, &rocketstore.Options{Dialect: "5.3", SegmentSize: 64 << 20})
+	store, err := rocketstore.Open(s.masterDir, &rocketstore.Options{Sync: rocketstore.SyncInterval, Dialect: "5.3", SegmentSize: 64 << 20})
 	require.NoError(t, err)
 	var topics config.Topics
 	for _, of := range []int{4, 64, 1000} {

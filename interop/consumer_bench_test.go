@@ -18,6 +18,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/rlog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/consumer"
 	"github.com/rocketstore/rocketstore/internal/remoting"
@@ -94,7 +95,7 @@ func benchServers(b *testing.B, messages, size int) (names string) {
 		require.NoError(b, <-served)
 	})
 	o := &broker.Options{Name: "bench", Port: -1, NameServers: []string{l.Addr().String()}, Dir: b.TempDir(), Memory: 8 << 30}
-	o.Store.SegmentSize = 256 << 20
+	o.Store.SegmentSize, o.Store.Sync = 256<<20, rocketstore.SyncInterval
 	br, err := broker.Start(b.Context(), o)
 	require.NoError(b, err)
 	b.Cleanup(func() { require.NoError(b, br.Shutdown(context.Background())) })

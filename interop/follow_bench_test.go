@@ -33,7 +33,7 @@ func TestSpeedOfACopyFromARealMaster(t *testing.T) {
 		return
 	}
 	p := newReplicaPair(t, wireLines()[1])
-	s, err := rocketstore.Open(p.masterDir, &rocketstore.Options{QueueSegmentSize: 6_000_000})
+	s, err := rocketstore.Open(p.masterDir, &rocketstore.Options{Sync: rocketstore.SyncInterval, QueueSegmentSize: 6_000_000})
 	require.NoError(t, err)
 	m := &message.Message{Topic: "Orders", Body: make([]byte, 1024)}
 	for range 500_000 {
@@ -102,10 +102,13 @@ func TestCostOfAFollowerForOurMaster(t *testing.T) {
 	}
 	const bursts, senders, each = 40, 16, 250
 	const aloneAddr = "127.0.0.1:30911"
+	const unsynced = "flushDiskType=ASYNC_FLUSH"
 	p := newReplicaPair(t, wireLines()[1])
-	p.startMaster = func() *javaProcess { return p.startStorectl("broker", "--store", p.masterDir, "--name", "b") }
+	p.startMaster = func() *javaProcess {
+		return p.startStorectl("broker", "--store", p.masterDir, "--name", "b", "--set", unsynced)
+	}
 	p.bootMaster()
-	alone := p.startStorectl("broker", "--store", t.TempDir(), "--name", "b", "--set", "listenPort=30911")
+	alone := p.startStorectl("broker", "--store", t.TempDir(), "--name", "b", "--set", unsynced, "--set", "listenPort=30911")
 	eventually(t, answerTime, alone, "the second master serves", func() bool { return p.logEnd(aloneAddr) >= 0 })
 	p.follower = p.startStorectl("follow", pairMaster, p.copyDir)
 	for burst := range 2 * bursts {

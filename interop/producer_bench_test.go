@@ -18,6 +18,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/rlog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/namesrv"
@@ -39,7 +40,7 @@ func benchPeers(b *testing.B) string {
 		require.NoError(b, <-served)
 	})
 	o := broker.Options{Name: "bench", Port: -1, NameServers: []string{l.Addr().String()}, Dir: b.TempDir()}
-	o.Store.SegmentSize = 256 << 20
+	o.Store.SegmentSize, o.Store.Sync = 256<<20, rocketstore.SyncInterval
 	k, err := broker.Start(ctx, &o)
 	require.NoError(b, err)
 	b.Cleanup(func() {

@@ -33,6 +33,7 @@ func TestDrainRate(t *testing.T) {
 			s := newShifts(t, wireLines()[2])
 			maps.Copy(s.settings, map[string]string{
 				"mappedFileSizeCommitLog": "268435456", "mappedFileSizeConsumeQueue": "6000000", "maxHashSlotNum": "5000000", "maxIndexNum": "20000000",
+				"flushDiskType": "ASYNC_FLUSH",
 			})
 			if who == "ours" {
 				s.beginOurs()

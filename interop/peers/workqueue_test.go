@@ -62,7 +62,7 @@ func measure(b *testing.B, work func(ctx context.Context, done func(body []byte,
 }
 
 func drainOurs(b *testing.B, batch int) {
-	store, err := rocketstore.Open(b.TempDir(), &rocketstore.Options{SegmentSize: 64 << 20})
+	store, err := rocketstore.Open(b.TempDir(), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: 64 << 20})
 	require.NoError(b, err)
 	defer func() { require.NoError(b, store.Close(b.Context())) }()
 	m := &message.Message{Topic: "Jobs", Body: make([]byte, bodySize)}

@@ -83,7 +83,7 @@ func (r *rig) backlogOf(consumer int) int64 {
 
 // fill writes a consumer's old messages, until they have a size or its share of the time is used.
 func (r *rig) fill(ctx context.Context, c *consumer, size int64) error {
-	s, err := r.openStore(c.dir, rocketstore.Options{Sparse: true, NoIndex: true})
+	s, err := r.openStore(c.dir, rocketstore.Options{Sync: rocketstore.SyncInterval, Sparse: true, NoIndex: true})
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,8 @@ import (
 func small(t *testing.T) Config {
 	p := workload.Default()
 	p.Topics[0].Queues, p.Burst = 4, 10
-	return Config{Goal: Goal{Writers: 1}.withDefaults(1), Dir: t.TempDir(), Profile: p, SegmentSize: 1 << 20, Unit: 2 * ms}
+	goal := Goal{Sync: rocketstore.SyncInterval}.withDefaults(1)
+	return Config{Goal: goal, Dir: t.TempDir(), Profile: p, SegmentSize: 1 << 20, Unit: 2 * ms}
 }
 
 func openRig(t *testing.T) *rig {
@@ -63,7 +64,7 @@ func TestEveryPassOfAConsumerReadsFromTheDisk(t *testing.T) {
 func TestPutsWaitForADiskThatIsFarBehind(t *testing.T) {
 	r := openRig(t)
 	r.maxUnsynced, r.SegmentSize = 1<<20, 8<<20
-	s, err := r.openStore(t.TempDir(), rocketstore.Options{FlushEvery: time.Hour})
+	s, err := r.openStore(t.TempDir(), rocketstore.Options{Sync: rocketstore.SyncInterval, FlushEvery: time.Hour})
 	require.NoError(t, err)
 	put := r.putter(t.Context(), s, false)
 	for range 5000 {

@@ -19,7 +19,7 @@ import (
 
 // everyAdvice yields all that can be advised.
 func everyAdvice(yield func(Goal, Setting) bool) {
-	for _, g := range []Goal{{Writers: 1}, {Writers: 1, Sync: rocketstore.SyncGroup}} {
+	for _, g := range []Goal{{Writers: 1}, {Writers: 1, Sync: rocketstore.SyncInterval}} {
 		for _, s := range append(g.candidates(), Setting{}) {
 			if !yield(g, s) {
 				return

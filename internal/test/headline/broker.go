@@ -30,7 +30,8 @@ func withBroker(work func(context.Context, *cluster) (float64, error)) func(cont
 			return 0, err
 		}
 		c := &cluster{nameServers: []string{names}, body: newSender(small).Body}
-		if _, err := broker.Start(ctx, &broker.Options{Name: "a", Port: -1, Dir: dir, NameServers: c.nameServers}); err != nil {
+		o := broker.Options{Name: "a", Port: -1, Dir: dir, NameServers: c.nameServers, Store: *unsynced()}
+		if _, err := broker.Start(ctx, &o); err != nil {
 			return 0, err
 		}
 		if err := c.startProducer(ctx); err != nil {

@@ -4,6 +4,8 @@
 //	headline NAME DIR         runs one in an empty directory, and prints its rate per second
 //
 // The script builds this same source with the library of each commit. So it may use only exported names that v0.3.0 has.
+// It also names the sync policy of each store, because the default differs between releases.
+// Only the benchmarks named "synced" wait for the disk.
 package main
 
 import (

@@ -25,6 +25,9 @@ const (
 	batch        = 32        // messages of one read
 )
 
+// unsynced returns the options of a store whose puts do not wait for the disk.
+func unsynced() *rocketstore.Options { return &rocketstore.Options{Sync: rocketstore.SyncInterval} }
+
 // sender makes messages with a tag and a key.
 type sender struct{ message.Message }
 
@@ -48,11 +51,11 @@ type puts struct {
 }
 
 func (p puts) run(ctx context.Context, dir string) (rate float64, err error) {
-	var o rocketstore.Options
+	o := unsynced()
 	if p.synced {
 		o.Sync = rocketstore.SyncGroup
 	}
-	store, err := rocketstore.Open(dir, &o)
+	store, err := rocketstore.Open(dir, o)
 	if err != nil {
 		return 0, err
 	}
@@ -91,7 +94,7 @@ func awaitDispatch(ctx context.Context, store *rocketstore.Store) error {
 // withMessages gives a benchmark a store whose messages are cached and on the disk. It returns its number of operations.
 func withMessages(work func(context.Context, *rocketstore.Store) (int, error)) func(context.Context, string) (float64, error) {
 	return func(ctx context.Context, dir string) (float64, error) {
-		store, err := rocketstore.Open(dir, nil)
+		store, err := rocketstore.Open(dir, unsynced())
 		if err != nil {
 			return 0, err
 		}
@@ -177,7 +180,7 @@ func recovery(ctx context.Context, dir string) (float64, error) {
 		return 0, err
 	}
 	began := time.Now()
-	store, err := rocketstore.Open(dir, nil)
+	store, err := rocketstore.Open(dir, unsynced())
 	if err != nil {
 		return 0, err
 	}

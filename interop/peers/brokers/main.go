@@ -1,6 +1,6 @@
 // Command brokers measures our broker beside Kafka and NATS JetStream, each through its own Go client.
 //
-//	go run ./brokers                                     # one server of each, bodies of 1 KiB
+//	go run ./brokers                                     # one server of each, which does not wait for the disk
 //	go run ./brokers -members 3 -systems ours,nats       # three servers that sync each write
 //	go run ./brokers -queues 256 -keyed -systems ours,kafka
 //	go run ./brokers -rate 10000 -for 15s                # the time from send to receipt

@@ -25,7 +25,8 @@ func startOurs(c *cluster) ([]string, error) {
 	if err := c.serve(storectl, "namesrv", "--port", portOf(names)); err != nil {
 		return nil, err
 	}
-	settings, err := c.write("settings", fmt.Sprintf("defaultTopicQueueNums=%d\n", c.queues))
+	// A single server of Kafka or NATS does not wait for the disk either. Members sync raft's log with any flushDiskType.
+	settings, err := c.write("settings", fmt.Sprintf("flushDiskType=ASYNC_FLUSH\ndefaultTopicQueueNums=%d\n", c.queues))
 	if err != nil {
 		return nil, err
 	}
