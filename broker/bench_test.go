@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
@@ -20,7 +21,7 @@ import (
 func loopback(b *testing.B, conns int) (clients []*remoting.Client, addr string) {
 	b.Helper()
 	o := broker.Options{Name: "broker-a", Dir: b.TempDir()}
-	o.Store.SegmentSize = 256 << 20
+	o.Store.SegmentSize, o.Store.Sync = 256<<20, rocketstore.SyncInterval
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)
 	k, err := broker.New(b.Context(), &o)
@@ -61,6 +62,7 @@ func BenchmarkSend(b *testing.B) {
 // BenchmarkSignedSend is BenchmarkSend with access rules.
 func BenchmarkSignedSend(b *testing.B) {
 	o := broker.Options{Dir: b.TempDir(), Port: -1, ACL: true, ACLFile: filepath.Join(b.TempDir(), "plain_acl.yml")}
+	o.Store.Sync = rocketstore.SyncInterval
 	require.NoError(b, os.WriteFile(o.ACLFile, []byte(tenants), 0o600))
 	started, err := broker.Start(b.Context(), &o)
 	require.NoError(b, err)

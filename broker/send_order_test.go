@@ -144,8 +144,8 @@ func startInMode(b *testing.B, mode string) (addr string) {
 	switch mode {
 	case "member":
 		return leadAlone(b, o).Addr()
-	case "sync":
-		o.Store.Sync = rocketstore.SyncGroup
+	case "async":
+		o.Store.Sync = rocketstore.SyncInterval
 	}
 	o.Dir, o.Port = b.TempDir(), -1
 	lone, err := broker.Start(b.Context(), &o)

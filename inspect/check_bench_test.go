@@ -18,7 +18,7 @@ var benchBytes = flag.Int64("check.bytes", 32<<20, "bytes of bodies in the store
 // fillStore makes a store in dir with bodies of a size, over 16 queues of four topics; each message has a tag and a key.
 func fillStore(tb testing.TB, dir string, bytes int64, body int) {
 	tb.Helper()
-	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 64 << 20})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: 64 << 20})
 	require.NoError(tb, err)
 	text := make([]byte, body)
 	for i := range text {

@@ -112,7 +112,9 @@ func generate(tb testing.TB, spec largestore.Spec) fs.FS {
 func keyedStore(tb testing.TB, topics, records int, slots int32) fs.FS {
 	tb.Helper()
 	dir := golden.TempDir(tb)
-	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 1 << 20, QueueSegmentSize: 20_000, IndexSlots: slots, IndexEntries: int32(3 * records)})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{
+		Sync: rocketstore.SyncInterval, SegmentSize: 1 << 20, QueueSegmentSize: 20_000, IndexSlots: slots, IndexEntries: int32(3 * records),
+	})
 	require.NoError(tb, err)
 	for i := range records {
 		m := &message.Message{Topic: fmt.Sprint("Topic", i%topics), Body: make([]byte, 1024)}

@@ -20,7 +20,7 @@ import (
 func BenchmarkFollow(b *testing.B) {
 	const segments, size = 4, 128 << 20
 	dir := b.TempDir()
-	master := open(b, dir, &rocketstore.Options{SegmentSize: size})
+	master := open(b, dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: size})
 	for endOf(master) < segments*size-2000 {
 		put(b, master, "a", 1)
 	}

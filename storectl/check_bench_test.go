@@ -44,7 +44,7 @@ func BenchmarkCheckOfManyQueues(b *testing.B) {
 func storeWithQueues(b *testing.B, queues int) string {
 	b.Helper()
 	dir := b.TempDir()
-	s, err := rocketstore.Open(dir, nil)
+	s, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval})
 	require.NoError(b, err)
 	m := &message.Message{Body: bytes.Repeat([]byte("payload "), 128)}
 	for i := range 120_000 {

@@ -22,7 +22,7 @@ const workers = 16
 
 // fill returns a store with n messages. describe completes each.
 func fill(tb testing.TB, n, size int, describe func(i int, m *message.Message)) *rocketstore.Store {
-	store, err := rocketstore.Open(tb.TempDir(), &rocketstore.Options{SegmentSize: 16 << 20, NoIndex: true})
+	store, err := rocketstore.Open(tb.TempDir(), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: 16 << 20, NoIndex: true})
 	require.NoError(tb, err)
 	tb.Cleanup(func() { require.NoError(tb, store.Close(context.Background())) })
 	m := &message.Message{Topic: topic, Body: make([]byte, size)}

@@ -26,7 +26,7 @@ func putKey(s *rocketstore.Store, key int, value string) error {
 
 // manyKeys returns a store on the disk in which every tenth key has a second value.
 func manyKeys(tb testing.TB, indexed bool) *rocketstore.Store {
-	s, err := rocketstore.Open(tb.TempDir(), &rocketstore.Options{SegmentSize: 64 << 20, Sparse: true, NoIndex: !indexed})
+	s, err := rocketstore.Open(tb.TempDir(), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: 64 << 20, Sparse: true, NoIndex: !indexed})
 	require.NoError(tb, err)
 	tb.Cleanup(func() { require.NoError(tb, s.Close(context.Background())) })
 	require.NoError(tb, s.SetCompacted("Prices"))

@@ -120,7 +120,7 @@ func TestRetentionWaitsForTheGroupOfALightQueue(t *testing.T) {
 func BenchmarkLightQueues(b *testing.B) {
 	for _, list := range [][]string{nil, {"%LMQ%a"}, {"%LMQ%a", "%LMQ%b", "%LMQ%c"}} {
 		b.Run(fmt.Sprint("queues=", len(list)), func(b *testing.B) {
-			s, err := rocketstore.Open(b.TempDir(), nil)
+			s, err := rocketstore.Open(b.TempDir(), &rocketstore.Options{Sync: rocketstore.SyncInterval})
 			require.NoError(b, err)
 			m := &message.Message{Topic: "T", Body: make([]byte, 128), Properties: "TAGS\x01paid\x02"}
 			require.NoError(b, m.SetLightQueues(list...))

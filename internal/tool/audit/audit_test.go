@@ -285,7 +285,7 @@ func TestFaultsOfTieredStorageAreFound(t *testing.T) {
 func BenchmarkCompaction(b *testing.B) {
 	const messages = 100_000
 	dir := golden.TempDir(b)
-	opened, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 16 << 20, IndexSlots: 1000, IndexEntries: messages})
+	opened, err := rocketstore.Open(dir, &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: 16 << 20, IndexSlots: 1000, IndexEntries: messages})
 	require.NoError(b, err)
 	require.NoError(b, opened.SetCompacted("T"))
 	for i := range messages {

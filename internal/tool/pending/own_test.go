@@ -19,7 +19,9 @@ import (
 func newStore(t testing.TB) (*rocketstore.Store, string) {
 	t.Helper()
 	dir := golden.TempDir(t)
-	s, err := rocketstore.Open(dir, &rocketstore.Options{Dialect: "5.3", SegmentSize: 1 << 20, QueueSegmentSize: 20000, IndexSlots: 100, IndexEntries: 4000})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{
+		Sync: rocketstore.SyncInterval, Dialect: "5.3", SegmentSize: 1 << 20, QueueSegmentSize: 20000, IndexSlots: 100, IndexEntries: 4000,
+	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close(context.Background())) })
 	return s, dir
