@@ -20,8 +20,8 @@ func TestAdviceFollowsTheFigures(t *testing.T) {
 	advice := of(500_000, 90_000)
 	require.Len(t, advice, 1)
 	require.Equal(t, "Sync: rocketstore.SyncGroup", advice[0].Setting+": "+advice[0].Value)
-	require.Contains(t, advice[0].Why, "90.0 k/s")
-	require.Empty(t, of(500_000, 1000), "never less durability")
+	require.Regexp(t, `^Keep the default.*SyncGroup took 90\.0 k/s`, advice[0].Why)
+	require.Equal(t, "rocketstore.SyncGroup", of(500_000, 1000)[0].Value, "never less durability")
 	require.Empty(t, of(4, 4), "too few puts")
 	require.Empty(t, bench.Advise(nil))
 }

@@ -12,15 +12,15 @@ import (
 )
 
 // Goal is what settings are tuned for. The zero value asks how many messages a second the disk takes with p99 under 5 ms,
-// while two consumers catch up.
+// while two consumers catch up. Each put waits for the disk.
 type Goal struct {
-	// Sync is the durability that you need. Advice never changes it. Default rocketstore.SyncInterval.
+	// Sync is the durability that you need. Advice never changes it. Default rocketstore.SyncGroup.
 	Sync rocketstore.SyncPolicy
 	// Limit bounds the 99th percentile of a put's latency, counted from when it was due. Default 5 ms, at most 1 s.
 	Limit time.Duration
 	// Consumers read old messages from the disk meanwhile; negative means none. Default: the workload's lagging groups, or 2.
 	Consumers int
-	// Writers is how many puts may be under way. Default 1, or 64 under SyncGroup.
+	// Writers is how many puts may be under way. Default 64, or 1 under SyncInterval.
 	Writers int
 	// Rate is the only rate to measure, in messages a second. Default: search for the highest.
 	Rate float64
@@ -68,8 +68,7 @@ func (r *Report) addTuning(t *Tuning) {
 	if !t.Judged {
 		return
 	}
-	_, cost := costOfWaiting(r.Results)
-	why := "Durability is your choice, by --sync (-bench.sync): here " + t.Policy.Price + ". " + cost
+	why := "Durability is your choice, by --sync (-bench.sync): here " + t.Policy.Price + ". " + costOfWaiting(r.Results)
 	r.Advice = []Advice{{Setting: t.Policy.Field, Value: t.Policy.Value, Why: strings.TrimSpace(why)}}
 	if s := t.Advised; s.Field != "" {
 		r.Advice = append(r.Advice, Advice{Setting: s.Field, Value: s.Value, Why: t.Verdict})

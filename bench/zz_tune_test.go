@@ -21,10 +21,10 @@ import (
 
 var (
 	tuneEach      = flag.Duration("bench.each", 0, "BenchmarkTune takes about 135 times as long; default 300ms, or 10ms if -benchtime is a count")
-	tuneSync      = flag.String("bench.sync", "interval", "durability to tune for: interval or group")
+	tuneSync      = flag.String("bench.sync", "group", "durability to tune for: group waits for the disk, interval does not")
 	tuneLimit     = flag.Duration("bench.p99", 5*time.Millisecond, "limit for the 99th percentile of a put's latency")
 	tuneConsumers = flag.Int("bench.consumers", -1, "consumers that catch up from the disk; -1: the workload's lagging groups, or 2")
-	tuneWriters   = flag.Int("bench.writers", 0, "puts that may be under way; default 1, or 64 with -bench.sync group")
+	tuneWriters   = flag.Int("bench.writers", 0, "puts that may be under way; default 64, or 1 with -bench.sync interval")
 	tuneRate      = flag.Float64("bench.rate", 0, "measure this many messages a second instead of searching")
 	tuneHTML      = flag.String("bench.html", "", "write the plot and the advice of BenchmarkTune to this file")
 )
@@ -32,7 +32,7 @@ var (
 func tuneRunner(b *testing.B) *bench.Runner {
 	policy, ok := map[string]rocketstore.SyncPolicy{"interval": rocketstore.SyncInterval, "group": rocketstore.SyncGroup}[*tuneSync]
 	if !ok {
-		b.Fatalf("-bench.sync is %q, want interval or group", *tuneSync)
+		b.Fatalf("-bench.sync is %q, want group or interval", *tuneSync)
 	}
 	each := 300 * time.Millisecond
 	if strings.HasSuffix(flag.Lookup("test.benchtime").Value.String(), "x") {

@@ -73,6 +73,16 @@ func TestBenchEndsWithSettingsToPaste(t *testing.T) {
 	require.Regexp(t, `(?s)writers: 3.*limit 7ms.*1\.2 k/s.*\nrocketstore.Options\{.*SyncGroup,.*storectl broker.*RocketMQ.*\nflushDiskType=SYNC_FLUSH\n$`, out.String())
 }
 
+func TestBenchTunesForPutsThatWaitUnlessAskedOtherwise(t *testing.T) {
+	for flags, want := range map[string]string{
+		"":                `(?s)SyncGroup, defaults, writers: 64\..*Sync: rocketstore.SyncGroup,.*=SYNC_FLUSH\n.*=SYNC_FLUSH\n$`,
+		"--sync interval": `(?s)SyncInterval, defaults, writers: 1\..*Sync: rocketstore.SyncInterval,.*=ASYNC_FLUSH\n.*=ASYNC_FLUSH\n$`,
+	} {
+		args := strings.Fields("--tune-only --each 1us --consumers 0 --rate 100 " + flags)
+		require.Regexp(t, want, benchOutput(t, append(args, golden.TempDir(t))...))
+	}
+}
+
 func TestBenchRefuses(t *testing.T) {
 	for _, args := range [][]string{
 		{"bench"},

@@ -28,6 +28,7 @@ func (s Setting) String() string {
 }
 
 // policy returns the setting for the goal's durability, which is the user's choice and never a candidate.
+// The advice names SyncGroup too, because RocketMQ does not wait for the disk by default.
 func (g Goal) policy() Setting {
 	if g.Sync == rocketstore.SyncGroup {
 		return Setting{Field: "Sync", Value: "rocketstore.SyncGroup", conf: "flushDiskType=SYNC_FLUSH", Price: "a put waits for the disk"}
@@ -55,7 +56,7 @@ func (g Goal) candidates() []Setting {
 		}}
 	}
 	all := []Setting{sparse, {
-		Field: "Write", Value: "mappedfile.Staged", Price: "only with SyncGroup; without it, a killed process loses puts",
+		Field: "Write", Value: "mappedfile.Staged", Price: "a killed process may lose puts that do not wait for the disk",
 		apply: func(o *rocketstore.Options) { o.Write = mappedfile.Staged },
 	}}
 	if g.Writers == 1 {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
 )
 
 const (
@@ -43,6 +45,7 @@ func (m *fake) run(_ context.Context, p plan) (figures, error) {
 
 func (m *fake) tune(t *testing.T, g Goal) *Result {
 	t.Helper()
+	g.Sync = rocketstore.SyncInterval // the tests choose among its candidates
 	x := tuner{Result: Result{Goal: g.withDefaults(0)}, machine: m, unit: unit}
 	synctest.Test(t, func(t *testing.T) {
 		x.start = time.Now()

@@ -42,7 +42,8 @@ func benchVerb(a *cli.App) *cobra.Command {
 
 After the basic cases it compares settings, and finds the highest rate at which puts keep --p99
 while consumers catch up from the disk. It ends with a rocketstore.Options literal and lines for
-broker.conf. The advice never changes the durability that --sync asks for.
+broker.conf. Those puts wait for the disk, unless you give --sync interval. The advice never
+changes that choice.
 
 DIR must exist. The benchmark writes to temporary folders in DIR and removes them afterwards. It
 needs about 2 GB, or more with a longer --each. Other load on the machine affects the figures; a
@@ -75,10 +76,10 @@ With --json the lines are {"host":{…}}, {"interval":{…}}, {"result":{…}}, 
 	cmd.Flags().BoolVar(&f.options.Wide, "wide", false, "more body sizes, writers and queues")
 	cmd.Flags().StringVar(&f.html, "html", "", "write an HTML report with plots to this file")
 	cmd.Flags().BoolVar(&f.quiet, "quiet", false, "hide the progress bar")
-	cmd.Flags().StringVar(&f.sync, "sync", "interval", "durability to tune for: interval, or group to wait for the disk")
+	cmd.Flags().StringVar(&f.sync, "sync", "group", "durability to tune for: group waits for the disk, interval does not")
 	cmd.Flags().DurationVar(&f.goal.Limit, "p99", 5*time.Millisecond, "limit for the 99th percentile of a put's latency")
 	cmd.Flags().IntVar(&f.goal.Consumers, "consumers", 0, "consumers that catch up from the disk (default: the workload's lagging groups, or 2)")
-	cmd.Flags().IntVar(&f.goal.Writers, "writers", 0, "puts that may be under way (default 1, or 64 with --sync group)")
+	cmd.Flags().IntVar(&f.goal.Writers, "writers", 0, "puts that may be under way (default 64, or 1 with --sync interval)")
 	cmd.Flags().Float64Var(&f.goal.Rate, "rate", 0, "measure this many messages a second instead of searching")
 	cmd.Flags().BoolVar(&f.tuneOnly, "tune-only", false, "skip the basic cases")
 	cmd.Flags().StringVar(&f.csv, "csv", "", "write a row for each case, or with --for for each interval, to this file")
@@ -88,14 +89,14 @@ With --json the lines are {"host":{…}}, {"interval":{…}}, {"result":{…}}, 
 func (f *benchFlags) readGoal(consumersGiven bool) error {
 	switch {
 	case f.sync != "interval" && f.sync != "group":
-		return fmt.Errorf("--sync is %q: it must be interval or group", f.sync)
+		return fmt.Errorf("--sync is %q: it must be group or interval", f.sync)
 	case f.goal.Limit <= 0:
 		return fmt.Errorf("--p99 is %v: it must be positive", f.goal.Limit)
 	case f.goal.Consumers < 0:
 		return fmt.Errorf("--consumers is %d: it must be 0 or more", f.goal.Consumers)
 	}
-	if f.sync == "group" {
-		f.goal.Sync = rocketstore.SyncGroup
+	if f.sync == "interval" {
+		f.goal.Sync = rocketstore.SyncInterval
 	}
 	if consumersGiven && f.goal.Consumers == 0 {
 		f.goal.Consumers = -1
