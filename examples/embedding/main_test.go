@@ -2,9 +2,16 @@ package main
 
 import (
 	"context"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 func TestPublishSucceedsDuringAStop(t *testing.T) {
@@ -14,6 +21,25 @@ func TestPublishSucceedsDuringAStop(t *testing.T) {
 	stop()
 	require.NoError(t, publish(ctx, store, newMessage("orders", nil, "tea")))
 	require.NoError(t, store.Close(ctx))
+}
+
+func TestPublishSyncsOnceForAllItsMessages(t *testing.T) {
+	// A store on a bare memfs.FS never waits for a sync.
+	disk := crashfs.New(memfs.New())
+	store, err := rocketstore.Open("", &rocketstore.Options{
+		FS: disk, SegmentSize: 1 << 20, QueueSegmentSize: 40_000, NoIndex: true, FlushEvery: time.Hour,
+	})
+	require.NoError(t, err)
+	tea := newMessage("orders", nil, "tea")
+	require.NoError(t, publish(t.Context(), store, tea)) // it creates the files
+	for _, n := range []int{10, 1000} {
+		before := store.Stats().Syncs
+		require.NoError(t, publish(t.Context(), store, slices.Repeat([]*message.Message{tea}, n)...))
+		require.EqualValues(t, 1, store.Stats().Syncs-before, "%d messages", n)
+		unsynced, _ := store.Backlog()
+		require.Zero(t, unsynced, "%d messages", n)
+	}
+	require.NoError(t, store.Close(t.Context()))
 }
 
 func TestAStopEndsTheWaitForTheLock(t *testing.T) {

@@ -57,17 +57,12 @@ func show(r *commitlog.Record) {
 }
 
 func publish(ctx context.Context, store *rocketstore.Store, messages ...*message.Message) error {
-	var last int64
+	b := store.NewBatch()
 	for _, m := range messages {
-		result, err := store.Put(ctx, m)
-		if err != nil {
-			return err
-		}
-		last = result.PhysicalOffset
+		b.Put(m)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second) // a stop must not fail stored messages
-	defer cancel()
-	return store.WaitDurable(ctx, last) // covers all earlier records
+	_, err := b.Commit(context.WithoutCancel(ctx)) // one sync for all; a stop must not fail stored messages
+	return err
 }
 
 func connect(ctx context.Context, store *rocketstore.Store, client string, session []byte) error {
@@ -167,10 +162,7 @@ func transact(ctx context.Context, store *rocketstore.Store, body string, local 
 	if err != nil {
 		return err
 	}
-	failure := store.WaitDurable(ctx, prepared.PhysicalOffset)
-	if failure == nil {
-		failure = local() // consumers do not see the message yet
-	}
+	failure := local() // the message is on the disk, but consumers do not see it yet
 	_, err = store.EndTransaction(ctx, rocketstore.TransactionEnd{
 		ProducerGroup: "shop", PreparedOffset: prepared.PhysicalOffset, Number: prepared.QueueOffset, Commit: failure == nil,
 	})

@@ -21,7 +21,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	log.Fatal(http.ListenAndServe(*addr, routes(store))) // answered events survive a kill
+	log.Fatal(http.ListenAndServe(*addr, routes(store))) // answered events survive a kill and a power cut
 }
 
 func routes(store *rocketstore.Store) http.Handler {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestReadersGetOldAndNewEvents(t *testing.T) {
-	store, err := rocketstore.Open(t.TempDir(), &rocketstore.Options{SegmentSize: 1 << 20})
+	store, err := rocketstore.Open(t.TempDir(), &rocketstore.Options{Sync: rocketstore.SyncInterval, SegmentSize: 1 << 20})
 	require.NoError(t, err)
 	server := httptest.NewServer(routes(store))
 	t.Cleanup(server.Close)

@@ -49,7 +49,7 @@ func open(ctx context.Context, fsys mappedfile.FS) (e *engine, err error) {
 func openParts(p *recovery.Parts, fsys mappedfile.FS) error {
 	var errs [6]error
 	p.FS, p.Tx = fsys, &recovery.Transactions{}
-	p.Log, errs[0] = commitlog.Open(fsys, &commitlog.Options{SegmentSize: 16384, Sync: commitlog.SyncGroup})
+	p.Log, errs[0] = commitlog.Open(fsys, &commitlog.Options{SegmentSize: 16384})
 	p.Queues, errs[1] = consumequeue.OpenTable(fsys, recovery.QueueDir, &consumequeue.Options{SegmentSize: 600})
 	p.Index, errs[2] = index.Open(fsys, recovery.IndexDir, &index.Options{Slots: 50, Entries: 100, Dialect: dialect.V31()})
 	p.Tx.States, errs[3] = txstate.Open(fsys, txstate.Dir, &txstate.Options{SegmentSize: 720})

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"path/filepath"
+	"sync"
 
 	_ "modernc.org/sqlite"
 
@@ -26,8 +27,7 @@ type shop struct {
 
 // openShop opens both, and ends the transactions that a crash left open.
 func openShop(ctx context.Context, dir string) (*shop, error) {
-	// SyncGroup, because the prepared message must be on the disk before the row that points to it.
-	store, err := rocketstore.Open(filepath.Join(dir, "messages"), &rocketstore.Options{Sync: rocketstore.SyncGroup, SegmentSize: 8 << 20})
+	store, err := rocketstore.Open(filepath.Join(dir, "messages"), &rocketstore.Options{SegmentSize: 8 << 20})
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +35,7 @@ func openShop(ctx context.Context, dir string) (*shop, error) {
 	if err != nil {
 		return nil, errors.Join(err, store.Close(ctx))
 	}
+	db.SetMaxOpenConns(1) // concurrent callers take turns, or SQLite would refuse some as busy
 	s := &shop{db, store}
 	if _, err = db.ExecContext(ctx, schema); err == nil {
 		err = s.endOpenTransactions(ctx)
@@ -55,7 +56,7 @@ func (s *shop) order(ctx context.Context, id int, item string) error {
 	return errors.Join(err, s.end(context.WithoutCancel(ctx), prepared.PhysicalOffset, prepared.QueueOffset))
 }
 
-// prepare stores a message that readers do not see yet.
+// prepare stores a message that readers do not see yet. It is on the disk before a row can point to it.
 func (s *shop) prepare(ctx context.Context, item string) (rocketstore.PutResult, error) {
 	p, err := message.NewProperties(message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, group)
 	if err != nil {
@@ -80,16 +81,22 @@ func (s *shop) end(ctx context.Context, messageOffset, number int64) error {
 	return err
 }
 
+// endOpenTransactions ends them concurrently, so that they share syncs.
 func (s *shop) endOpenTransactions(ctx context.Context) error {
+	var all []rocketstore.OpenTransaction
 	for open, err := range s.store.OpenTransactions(ctx) {
 		if err != nil {
 			return err
 		}
-		if err := s.end(ctx, open.PhysicalOffset, open.Number); err != nil {
-			return err
-		}
+		all = append(all, open)
 	}
-	return nil
+	var ends sync.WaitGroup
+	errs := make([]error, len(all))
+	for i, open := range all {
+		ends.Go(func() { errs[i] = s.end(ctx, open.PhysicalOffset, open.Number) })
+	}
+	ends.Wait()
+	return errors.Join(errs...)
 }
 
 func (s *shop) close(ctx context.Context) error {

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
+	"sync"
 	"time"
 
 	"gocloud.dev/gcerrors"
@@ -41,17 +43,21 @@ func (t Topic) SendBatch(ctx context.Context, ms []*driver.Message) error {
 	if !ok {
 		return cmp.Or(err, fs.ErrNotExist)
 	}
+	b := t.Store.NewBatch() // one sync for all messages
 	for _, m := range ms {
 		out := &message.Message{Topic: message.EscapeName(t.Name), Body: m.Body}
 		for name, value := range m.Metadata {
 			out.SetHeader(name, []byte(value))
 		}
+		b.Put(out)
 		if err == nil && m.BeforeSend != nil {
 			err = m.BeforeSend(t.As)
 		}
-		if err == nil {
-			_, err = t.Store.Put(ctx, out)
-		}
+	}
+	if err == nil {
+		_, err = b.Commit(ctx)
+	}
+	for _, m := range ms {
 		if err == nil && m.AfterSend != nil {
 			err = m.AfterSend(t.As)
 		}
@@ -110,11 +116,14 @@ func (subscription) SendAcks(ctx context.Context, ids []driver.AckID) error {
 	return forEachJob(ids, func(job *workqueue.Job) error { return job.Ack(ctx) })
 }
 
+// forEachJob makes its calls concurrently, so that they share syncs.
 func forEachJob(ids []driver.AckID, do func(*workqueue.Job) error) error {
-	for _, id := range ids {
-		if err := do(id.(*workqueue.Job)); err != nil && !errors.Is(err, workqueue.ErrExpired) { // Go CDK allows a second ack
-			return err
-		}
+	var calls sync.WaitGroup
+	errs := make([]error, len(ids))
+	for i, id := range ids {
+		calls.Go(func() { errs[i] = do(id.(*workqueue.Job)) })
 	}
-	return nil
+	calls.Wait()
+	expired := func(err error) bool { return errors.Is(err, workqueue.ErrExpired) } // Go CDK allows a second ack
+	return errors.Join(slices.DeleteFunc(errs, expired)...)
 }

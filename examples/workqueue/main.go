@@ -38,10 +38,13 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close(ctx)) }() // it closes the queue too
+
+	jobs := store.NewBatch() // on a disk, its messages share one sync
 	for _, name := range []string{"easy", "flaky", "broken"} {
-		if _, err := store.Put(ctx, &message.Message{Topic: jobTopic, Body: []byte(name)}); err != nil {
-			return err
-		}
+		jobs.Put(&message.Message{Topic: jobTopic, Body: []byte(name)})
+	}
+	if _, err := jobs.Commit(ctx); err != nil {
+		return err
 	}
 	queue, err := workqueue.Open(store, jobTopic, workGroup, &workqueue.Options{MaxAttempts: 3})
 	if err != nil {

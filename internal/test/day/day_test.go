@@ -25,7 +25,7 @@ const patience = 2 * time.Minute
 func TestEachProgramIsRightAfterEachEvent(t *testing.T) {
 	eachPair(t, func(t *testing.T, p program, e event) {
 		synctest.Test(t, func(t *testing.T) {
-			disk := memfs.New()
+			disk := struct{ *memfs.FS }{memfs.New()} // on a bare memfs.FS, no put would wait for its sync
 			d := &day{T: t, program: p, simulated: true, calm: 3 * time.Second}
 			d.spawn = func(set settings, in io.Reader, out io.Writer) (signal func(), wait func() error) {
 				ctx, cancel := context.WithCancel(context.Background())

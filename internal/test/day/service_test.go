@@ -47,7 +47,7 @@ func (s *settings) options(fsys mappedfile.FS) rocketstore.Options {
 		Now:       func() int64 { return began.Add(s.Ahead + time.Since(began)*time.Duration(max(1, s.Speed))).UnixMilli() },
 	}
 	if s.Other {
-		o.SegmentSize, o.QueueSegmentSize, o.Sync, o.RecordCRC, o.NoIndex = 0, 0, rocketstore.SyncGroup, true, true
+		o.SegmentSize, o.QueueSegmentSize, o.Sync, o.RecordCRC, o.NoIndex = 0, 0, rocketstore.SyncInterval, true, true
 		o.Retention = rocketstore.Retention{MaxBytes: 1 << 30, KeepUnconsumed: true}
 	}
 	return o
