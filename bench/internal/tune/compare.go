@@ -109,7 +109,7 @@ func (t *tuner) promise(x Trial) float64 {
 func (t *tuner) judge(diskBusy float64) {
 	if doubt := t.doubt(diskBusy); doubt != "" {
 		t.warn("no advice, because %s", doubt)
-		t.Verdict = "None from these figures; see the warning. The settings below are the defaults."
+		t.Verdict = "None from these figures; see the warning. The settings below only name the sync policy."
 		return
 	}
 	t.Judged = true
@@ -123,7 +123,7 @@ func (t *tuner) judge(diskBusy float64) {
 	change := fmt.Sprintf("changes the peak rate by %+.0f %% and p99 from %v to %v", 100*(peak-1), Rounded(median(base.P99)), Rounded(median(x.P99)))
 	switch {
 	case worsePeak || worseLatency:
-		t.Verdict = fmt.Sprintf("Keep the defaults. The best candidate, %v, %s, so it is worse in at least one.", x.Setting, change)
+		t.Verdict = fmt.Sprintf("Keep the other defaults. The best candidate, %v, %s, so it is worse in at least one.", x.Setting, change)
 	case betterPeak || betterLatency:
 		t.Advised = x.Setting
 		which := "p99"
@@ -132,7 +132,7 @@ func (t *tuner) judge(diskBusy float64) {
 		}
 		t.Verdict = fmt.Sprintf("Set %v. It %s. Each of %d runs with it had a better %s than every run without.", x.Setting, change, len(x.Peak), which)
 	default:
-		t.Verdict = fmt.Sprintf("Keep the defaults. The best candidate, %v, %s. Any gain is within the noise.", x.Setting, change)
+		t.Verdict = fmt.Sprintf("Keep the other defaults. The best candidate, %v, %s. Any gain is within the noise.", x.Setting, change)
 	}
 }
 
