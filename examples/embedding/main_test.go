@@ -9,14 +9,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-func TestPublishSucceedsDuringAStop(t *testing.T) {
-	store, err := open(t.Context(), t.TempDir())
+// openWaiting returns a store in memory whose puts wait for their sync. On a bare memfs.FS they would not.
+func openWaiting(t *testing.T) *rocketstore.Store {
+	store, err := rocketstore.Open("", &rocketstore.Options{
+		FS: struct{ *memfs.FS }{memfs.New()}, SegmentSize: 1 << 20, QueueSegmentSize: 40_000, NoIndex: true, FlushEvery: time.Hour,
+	})
 	require.NoError(t, err)
+	return store
+}
+
+func TestPublishSucceedsDuringAStop(t *testing.T) {
+	store := openWaiting(t)
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	require.NoError(t, publish(ctx, store, newMessage("orders", nil, "tea")))
@@ -24,12 +31,7 @@ func TestPublishSucceedsDuringAStop(t *testing.T) {
 }
 
 func TestPublishSyncsOnceForAllItsMessages(t *testing.T) {
-	// A store on a bare memfs.FS never waits for a sync.
-	disk := crashfs.New(memfs.New())
-	store, err := rocketstore.Open("", &rocketstore.Options{
-		FS: disk, SegmentSize: 1 << 20, QueueSegmentSize: 40_000, NoIndex: true, FlushEvery: time.Hour,
-	})
-	require.NoError(t, err)
+	store := openWaiting(t)
 	tea := newMessage("orders", nil, "tea")
 	require.NoError(t, publish(t.Context(), store, tea)) // it creates the files
 	for _, n := range []int{10, 1000} {

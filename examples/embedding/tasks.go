@@ -61,7 +61,7 @@ func publish(ctx context.Context, store *rocketstore.Store, messages ...*message
 	for _, m := range messages {
 		b.Put(m)
 	}
-	_, err := b.Commit(context.WithoutCancel(ctx)) // one sync for all; a stop must not fail stored messages
+	_, err := b.Commit(context.WithoutCancel(ctx)) // one sync for all, even during a stop
 	return err
 }
 
