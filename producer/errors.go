@@ -28,6 +28,9 @@ var (
 	ErrSelector = errors.New("no queue selected")
 	// ErrNoListener means that a transaction has no listener or executor.
 	ErrNoListener = errors.New("no transaction listener")
+	// ErrUnconfirmed means that the broker has stored the message, but with a status other than [OK]. A crash of the broker may
+	// lose it. The send also returns its [Result]. Sending the message again makes a second copy.
+	ErrUnconfirmed = errors.New("the message is stored, but not confirmed")
 	// ErrResponse means that a broker's answer cannot be read; it may have stored the message.
 	ErrResponse = errors.New("bad send response")
 
@@ -65,7 +68,7 @@ var (
 //	Error() string
 type BrokerError = client.BrokerError
 
-// SendError describes a failed send.
+// SendError describes a failed or unconfirmed send.
 type SendError struct {
 	Topic string
 	// MessageID is the message's unique id. Use it to check whether a copy was stored anyway.
@@ -77,6 +80,7 @@ type SendError struct {
 	// Err is the last try's error.
 	Err error
 	// MayBeStored is true if the outcome of any try is unknown, as after a timeout or a change of leader.
+	// It is also true with [ErrUnconfirmed].
 	MayBeStored bool
 }
 
@@ -87,7 +91,8 @@ func (e *SendError) Error() string {
 	if errors.Is(e.Err, ErrNoRoute) {
 		text += "; no broker takes this topic now: check that it exists, and that its broker or its group's leader runs"
 	}
-	if e.MayBeStored && !strings.Contains(text, remoting.UnknownOutcome) {
+	unknown := e.MayBeStored && !errors.Is(e.Err, ErrUnconfirmed)
+	if unknown && !strings.Contains(text, remoting.UnknownOutcome) {
 		text += "; " + remoting.UnknownOutcome
 	}
 	return text

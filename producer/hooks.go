@@ -48,7 +48,7 @@ type SendContext struct {
 	Began time.Time
 	Cost  time.Duration
 	Tries int
-	// Result is nil for failed and oneway sends. Err is the send's error.
+	// Result is nil for failed and oneway sends. Err is the send's error. An unconfirmed send has both.
 	Result *Result
 	Err    error
 	// Trace is reserved for the tracing hook.

@@ -144,7 +144,8 @@ type Options struct {
 	// SYSTEM_ERROR (1), NO_PERMISSION (16), NO_BUYER_ID (204) and NOT_IN_CURRENT_UNIT (205). Dialect 5.3 adds
 	// SYSTEM_BUSY (2) and GO_AWAY (1500).
 	RetryCodes []int32
-	// RetryNotStored also tries another broker when the status is not [OK]. Java: retryAnotherBrokerWhenNotStoreOK.
+	// RetryNotStored also retries a synchronous send after [ErrUnconfirmed], which stores the message again.
+	// Java: retryAnotherBrokerWhenNotStoreOK.
 	RetryNotStored bool
 	// RetrySameQueue retries sends to a chosen queue, on the same queue. By default they are tried once.
 	RetrySameQueue bool

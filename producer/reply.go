@@ -2,6 +2,7 @@ package producer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -37,6 +38,7 @@ func (q *requests) remove(id string) (chan reply, bool) {
 
 // Request sends a message and waits for a consumer's [Reply]. The reply expires at the context's deadline, or after
 // SendTimeout if there is none. Request returns the errors of [Producer.Send], or [ErrTimeout] if no reply arrives.
+// Consumers also get an unconfirmed request, so Request still waits, and returns the reply together with [ErrUnconfirmed].
 func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Received, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -67,16 +69,25 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 	if err := p.announce(ctx, asked.Topic); err != nil {
 		return nil, err
 	}
-	if _, err := p.Send(ctx, &asked); err != nil {
+	_, err := p.Send(ctx, &asked)
+	if err != nil && !errors.Is(err, ErrUnconfirmed) {
 		return nil, err
 	}
+	received, waitErr := p.awaitReply(ctx, m.Topic, answer)
+	if err == nil {
+		return received, waitErr
+	}
+	return received, errors.Join(err, waitErr)
+}
+
+func (p *Producer) awaitReply(ctx context.Context, topic string, answer <-chan reply) (*message.Received, error) {
 	select {
 	case r := <-answer:
 		return r.message, nil
 	case <-p.ctx.Done():
 		return nil, ErrClosed
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: reply to a message of topic %s: %w", ErrTimeout, m.Topic, ctx.Err())
+		return nil, fmt.Errorf("%w: reply to a message of topic %s: %w", ErrTimeout, topic, ctx.Err())
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // Status describes how durably a message was stored.
 type Status int
 
-// With every status, the broker has stored the message.
+// With every status, the broker has stored the message. All but OK come with [ErrUnconfirmed].
 const (
 	// OK means that the broker met its configured durability.
 	OK Status = iota

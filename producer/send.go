@@ -78,7 +78,7 @@ func chosenBy(sel Selector, arg any) target {
 func (t *target) fixed() bool { return t.queue != nil || t.selector != nil }
 
 // Send sends a message and waits for the response, trying other brokers after a failure. The error is a [*SendError]
-// unless the message is invalid or the producer is not running. A successful send may have a status other than [OK].
+// unless the message is invalid or the producer is not running. With [ErrUnconfirmed], the result is valid too.
 func (p *Producer) Send(ctx context.Context, m *message.Message) (Result, error) {
 	return p.sync(ctx, m, target{})
 }
@@ -430,25 +430,27 @@ func (s *send) finish(r Result, err error, now time.Time) (Result, error) {
 	if err != nil && s.stored != nil {
 		r, err = *s.stored, nil
 	}
+	if err != nil && p.ctx.Err() != nil && !errors.Is(err, ErrClosed) {
+		err = fmt.Errorf("%w: %w", ErrClosed, err)
+	}
+	p.stats.countEnd(s, took, err)
+	stored := err == nil
+	if stored && r.Status != OK {
+		p.stats.notStored.Add(1)
+		err = fmt.Errorf("%w: %v", ErrUnconfirmed, r.Status)
+	}
 	if err != nil {
-		if p.ctx.Err() != nil && !errors.Is(err, ErrClosed) {
-			err = fmt.Errorf("%w: %w", ErrClosed, err)
-		}
 		err = &SendError{
 			Topic: s.prepared.topic, MessageID: s.prepared.id, Tries: s.tries, Brokers: slices.Clone(s.brokers), Elapsed: took, Err: err,
 			MayBeStored: s.unknown,
 		}
-	}
-	p.stats.countEnd(s, took, err)
-	if err == nil && r.Status != OK {
-		p.stats.notStored.Add(1)
 	}
 	if len(p.hooks) > 0 && s.hooks == nil {
 		s.hook(Queue{}, "") // no broker was chosen
 	}
 	if c := s.hooks; c != nil {
 		c.Cost, c.Tries, c.Err = took, s.tries, err
-		if err == nil && s.mode != Oneway {
+		if stored && s.mode != Oneway {
 			result := r // the copy keeps r off the heap
 			c.Result = &result
 		}

@@ -97,42 +97,25 @@ func TestOtherCodesEndTheSendAtOnce(t *testing.T) {
 	})
 }
 
-func TestTheStoreStatusesAreResults(t *testing.T) {
+func TestRetryNotStoredRepeatsAnUnconfirmedSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.broker("a"), w.broker("b")
 		w.topic("T", 1, a, b)
-		p := w.start(producer.Options{})
-		insistent := w.start(producer.Options{Group: "P2", RetryNotStored: true})
-		for code, want := range map[int32]producer.Status{
-			remoting.FlushDiskTimeout: producer.FlushDiskTimeout, remoting.FlushSlaveTimeout: producer.FlushSlaveTimeout,
-			remoting.SlaveNotAvailable: producer.SlaveNotAvailable,
-		} {
-			for _, f := range []*fakeBroker{a, b} {
-				f.answers(func(req *remoting.Command) *remoting.Command {
-					if isSend(req.Code) {
-						return f.ok(req, code)
-					}
-					return nil
-				})
-			}
-			before := len(a.got()) + len(b.got())
-			r, err := p.Send(t.Context(), msg("T", "x"))
-			require.NoError(t, err)
-			require.Equal(t, want, r.Status)
-			require.Equal(t, before+1, len(a.got())+len(b.got()))
-			r, err = insistent.Send(t.Context(), msg("T", "x"))
-			require.NoError(t, err)
-			require.Equal(t, want, r.Status)
-			require.Equal(t, before+4, len(a.got())+len(b.got()))
-		}
+		insistent := w.start(producer.Options{RetryNotStored: true})
+		a.storesWith(remoting.FlushDiskTimeout)
+		b.storesWith(remoting.FlushDiskTimeout)
+		r, err := insistent.Send(t.Context(), msg("T", "x"))
+		require.ErrorIs(t, err, producer.ErrUnconfirmed)
+		require.Equal(t, producer.FlushDiskTimeout, r.Status)
+		require.Equal(t, 3, len(a.got())+len(b.got()))
 		b.answers(nil)
 		for range 2 {
 			r, err := insistent.Send(t.Context(), msg("T", "x"))
 			require.NoError(t, err)
 			require.Equal(t, producer.OK, r.Status)
 		}
-		require.EqualValues(t, 3, p.Stats().NotStored)
+		require.EqualValues(t, 1, insistent.Stats().NotStored)
 		require.Equal(t, "SEND_OK FLUSH_DISK_TIMEOUT FLUSH_SLAVE_TIMEOUT SLAVE_NOT_AVAILABLE Status(9)", strings.Join([]string{
 			producer.OK.String(), producer.FlushDiskTimeout.String(), producer.FlushSlaveTimeout.String(),
 			producer.SlaveNotAvailable.String(), producer.Status(9).String(),

@@ -90,7 +90,7 @@ func TestSendsToManyQueuesShareARequestAndKeepTheirOwnOutcomes(t *testing.T) {
 			for _, item := range itemsOf(req) {
 				n, _ := strconv.Atoi(string(item.Body))
 				r := outcomes[n].result
-				require.NoError(t, outcomes[n].err)
+				require.ErrorIs(t, outcomes[n].err, producer.ErrUnconfirmed)
 				require.Equal(t, []any{producer.FlushDiskTimeout, int32(n % 50), int32(n % 50), int64(n), string(item.Body)},
 					[]any{r.Status, item.QueueID, r.Queue.QueueID, r.QueueOffset, r.OffsetID})
 			}

@@ -15,13 +15,13 @@ import (
 
 // Stats holds a producer's counters since New.
 type Stats struct {
-	// Begun counts sends by [Mode]. Sent counts successful sends and Failed the rest; Errors splits Failed by kind. Refused
+	// Begun counts sends by [Mode]. Sent counts stored sends and Failed the rest; Errors splits Failed by kind. Refused
 	// counts asynchronous sends rejected at the in-flight limit, which appear in no other counter.
 	Begun        [3]int64
 	Sent, Failed int64
 	Errors       map[string]int64
 	Refused      int64
-	// NotStored counts sends with a status other than [OK]. Tries counts all requests.
+	// NotStored counts those of Sent that ended with [ErrUnconfirmed]. Tries counts all requests.
 	NotStored, Tries int64
 	// Messages counts sent messages, including each message of a batch. Bytes counts their bodies as sent.
 	Messages, Bytes int64

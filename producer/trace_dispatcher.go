@@ -317,7 +317,7 @@ func (d *AsyncDispatcher) send(batch *traceBatch) {
 }
 
 func (d *AsyncDispatcher) sent(batch *traceBatch, err error) {
-	if err != nil {
+	if err != nil && !errors.Is(err, ErrUnconfirmed) {
 		d.opts.Logger.Warn("trace message not sent", "records", batch.count, "bytes", len(batch.body), "err", err)
 		d.discard(batch.count, "sending to the trace topic failed")
 		return

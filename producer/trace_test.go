@@ -218,7 +218,7 @@ func TestTheRecordsFields(t *testing.T) {
 			return a.ok(req, remoting.SlaveNotAvailable)
 		})
 		r, err := p.SendBatch(t.Context(), []*message.Message{msg("T", "1"), msg("T", "2")})
-		require.NoError(t, err)
+		require.ErrorIs(t, err, producer.ErrUnconfirmed)
 		c := last()
 		require.Len(t, c.Beans, 1)
 		require.Equal(t, r.MessageID, c.Beans[0].MessageID)

@@ -2,6 +2,7 @@ package producer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -57,9 +58,11 @@ type TransactionResult struct {
 }
 
 // SendInTransaction stores a message hidden from consumers, calls Options.Listener.Execute and sends the outcome to the
-// broker. If the outcome is lost, the broker checks later. A status other than [OK] causes a rollback without calling
-// Execute. The message's delay level is ignored. SendInTransaction returns the errors of [Producer.Send], or
-// [ErrNoListener]. Once Execute has run, the outcome is sent even if ctx has ended.
+// broker. If the outcome is lost, the broker checks later. The message's delay level is ignored. Once Execute has run, the
+// outcome is sent even if ctx has ended.
+//
+// SendInTransaction returns the errors of [Producer.Send], or [ErrNoListener]. After any error, Execute has not run, and the
+// caller may repeat the call. That includes [ErrUnconfirmed]: a crash could lose the prepared message, so it is rolled back.
 func (p *Producer) SendInTransaction(ctx context.Context, m *message.Message, arg any) (TransactionResult, error) {
 	if p.opts.Listener == nil {
 		return TransactionResult{}, ErrNoListener
@@ -84,20 +87,23 @@ func (p *Producer) transact(ctx context.Context, m *message.Message, execute Exe
 	p.locals.Add(1)
 	defer p.subtract(&p.locals, 1)
 	var t TransactionResult
-	if t.Result, err = p.sendAndWait(ctx, m, r, target{}); err != nil {
+	t.Result, err = p.sendAndWait(ctx, m, r, target{})
+	if err != nil && !errors.Is(err, ErrUnconfirmed) {
 		return TransactionResult{}, err
 	}
 	if t.TransactionID == "" {
 		t.TransactionID = t.MessageID
 	}
-	t.State = Rollback
-	if t.Status == OK {
+	if err != nil {
+		t.State = Rollback
+		err = fmt.Errorf("%w; the transaction is rolled back, and its local part has not run", err)
+	} else {
 		t.State, t.Err = p.callListener(func() (TransactionState, error) { return execute(ctx, m, t.Result, arg) })
 	}
 	if err := p.endTransaction(ctx, m, r, &t); err != nil {
 		p.opts.Logger.Warn("transaction outcome not sent", "id", t.MessageID, "state", t.State, "err", err) // the broker checks later
 	}
-	return t, nil
+	return t, err
 }
 
 // callListener maps errors, panics and invalid states to Unknown.

@@ -94,12 +94,7 @@ func TestAMessageThatMayNotSurviveIsRolledBack(t *testing.T) {
 		w := newWorld(t)
 		a := w.broker("a")
 		w.topic("T", 1, a)
-		a.answers(func(req *remoting.Command) *remoting.Command {
-			if isSend(req.Code) {
-				return a.ok(req, remoting.FlushDiskTimeout)
-			}
-			return nil
-		})
+		a.storesWith(remoting.FlushDiskTimeout)
 		p := w.start(producer.Options{})
 		_, err := p.SendInTransaction(t.Context(), msg("T", "x"), nil)
 		require.ErrorIs(t, err, producer.ErrNoListener)
@@ -112,9 +107,12 @@ func TestAMessageThatMayNotSurviveIsRolledBack(t *testing.T) {
 			return producer.Commit, nil
 		}
 		r, err := p.SendInTransactionBy(t.Context(), msg("T", "x"), execute, nil)
-		require.NoError(t, err)
+		require.ErrorIs(t, err, producer.ErrUnconfirmed)
+		require.ErrorContains(t, err, "the transaction is rolled back")
 		require.Equal(t, producer.Rollback, r.State)
 		require.False(t, ran)
+		synctest.Wait()
+		require.Equal(t, "12", a.got(remoting.EndTransaction)[0].Fields.Get("commitOrRollback"))
 		a.refuses(remoting.MessageIllegal)
 		_, err = p.SendInTransactionBy(t.Context(), msg("T", "x"), execute, nil)
 		require.Error(t, err)
