@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
@@ -22,6 +23,9 @@ const (
 	timeoutLevel = 3               // delay level of overdue messages
 	maxOverdue   = 16              // messages sent back per queue and check
 )
+
+// sendBacksAtOnce limits the send-backs of one batch that are in flight. The broker stores them with shared syncs.
+const sendBacksAtOnce = 128
 
 // batchesAtOnce is how many batches share one allocation at most.
 const batchesAtOnce = 32
@@ -87,6 +91,9 @@ func (c *Consumer) sendBackFailed(b *Batch, failed run, cause error) {
 	c.counters.failed.Add(int64(len(failed.messages)))
 	c.opts.Logger.Debug("messages not consumed",
 		"queue", b.Queue.String(), "offset", failed.messages[0].QueueOffset, "count", len(failed.messages), "err", cause)
+	var all sync.WaitGroup
+	defer all.Wait()
+	slots := make(chan struct{}, sendBacksAtOnce)
 	for i, m := range failed.messages {
 		number := failed.number + int64(i)
 		if p.isDone(number) { // already sent back after ConsumeTimeout
@@ -97,13 +104,22 @@ func (c *Consumer) sendBackFailed(b *Batch, failed run, cause error) {
 			p.markDone(number, 1)
 			continue
 		}
-		err := grace.Do(c.listen, grace.Unknown, func(ctx context.Context) error { return c.sendBack(ctx, m, b.DelayLevel) })
-		if err != nil {
-			c.retryHere(p, number, m, err)
-			continue
-		}
-		p.markDone(number, 1)
+		slots <- struct{}{}
+		all.Go(func() {
+			c.sendBackOrKeep(p, number, m, b.DelayLevel)
+			<-slots
+		})
 	}
+}
+
+// sendBackOrKeep sends back a failed message. If no broker takes it, the consumer retries it locally.
+func (c *Consumer) sendBackOrKeep(p *queueState, number int64, m *message.Received, level int32) {
+	err := grace.Do(c.listen, grace.Unknown, func(ctx context.Context) error { return c.sendBack(ctx, m, level) })
+	if err != nil {
+		c.retryHere(p, number, m, err)
+		return
+	}
+	p.markDone(number, 1)
 }
 
 // wasInterrupted reports whether a stop may have caused a listener's error. Such an error uses up no retry.

@@ -71,7 +71,7 @@ func (c *Consumer) deadLetterIfExhausted(p *queueState, number int64, m *message
 		return false
 	}
 	err := c.resend(c.listen, m, m.ReconsumeTimes, -1)
-	if err != nil { // a broker that rejects a new message may still move its stored copy
+	if err != nil && !errors.Is(err, errNotSynced) { // a broker that rejects a new message may still move its stored copy
 		err = c.trySendBack(c.listen, m, -1)
 	}
 	if errors.Is(err, errRejected) {

@@ -118,6 +118,60 @@ func TestWhatItsBrokerCannotTakeBackIsSentAnew(t *testing.T) {
 	})
 }
 
+func TestAnUnconfirmedCopyIsNeitherRepeatedAtOnceNorLost(t *testing.T) {
+	for code, wantCommitted := range map[int32]int64{remoting.FlushDiskTimeout: 0, remoting.SlaveNotAvailable: 1, remoting.FlushSlaveTimeout: 1} {
+		inFake(t, 1, func(t *testing.T, w *world, b *fake) {
+			b.names.Set("%RETRY%CG", 4, "fake", b.addr)
+			b.tell(func(req *remoting.Command) *remoting.Command {
+				pullsRetries := req.Code == remoting.PullMessage && req.Fields.Get("topic") != "T"
+				switch {
+				case req.Code == remoting.SendMessage:
+					return req.Reply(code)
+				case req.Code == remoting.ConsumerSendMessageBack, pullsRetries:
+					return req.Refuse(remoting.SystemError, "no")
+				case req.Code == remoting.GetMaxOffset && req.Fields.Get("topic") != "T":
+					return req.Reply(remoting.Success, remoting.Int("offset", 0))
+				}
+				return nil
+			})
+			b.put(0, "bad", func(m *message.Message) { m.Properties = "WAIT\x01false\x02" })
+			c := w.consume(w.options("one", &seen{fail: failing("bad")}, "T"))
+			settle(4 * time.Second)
+			require.NoError(t, c.Close(t.Context()))
+			sent := b.requests(remoting.SendMessage)
+			require.Len(t, sent, 1)
+			require.Equal(t, wantCommitted, b.committed()[0])
+			require.NotContains(t, sent[0].Fields.Get("properties"), "WAIT")
+		})
+	}
+}
+
+// A broker can share a sync only among the requests that it has at the same time.
+func TestTheFailedMessagesOfABatchAreSentBackTogether(t *testing.T) {
+	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
+		const messages = 32
+		synced := make(chan struct{})
+		b.tell(func(req *remoting.Command) *remoting.Command {
+			if req.Code == remoting.ConsumerSendMessageBack {
+				<-synced
+			}
+			return nil
+		})
+		for range messages {
+			b.put(0, "bad")
+		}
+		o := w.options("one", &seen{fail: failing("bad")}, "T")
+		o.BatchSize = messages
+		w.consume(o)
+		settle(4 * time.Second)
+		waiting := len(b.requests(remoting.ConsumerSendMessageBack))
+		close(synced)
+		require.Equal(t, messages, waiting)
+		settle(11 * time.Second)
+		require.EqualValues(t, messages, b.committed()[0])
+	})
+}
+
 func TestAListenersPanicIsAFailure(t *testing.T) {
 	inFake(t, 1, func(t *testing.T, w *world, b *fake) {
 		b.put(0, "m")

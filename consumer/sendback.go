@@ -19,6 +19,9 @@ const sendBackTimeout = 5 * time.Second
 // retryDelay is the delay level of a first retry; each further one is a level higher.
 const retryDelay = 3
 
+// errNotSynced means that a broker has stored a copy, but a power cut may still take it. So the consumer keeps the message.
+var errNotSynced = errors.New("the copy is stored, but the broker's disk has not confirmed it")
+
 // sendBack calls trySendBack and records the outcome.
 func (c *Consumer) sendBack(ctx context.Context, m *message.Received, level int32) error {
 	return c.countSendBack(m, level, c.trySendBack(ctx, m, level))
@@ -109,13 +112,18 @@ func (c *Consumer) resend(ctx context.Context, m *message.Received, times, level
 			remoting.Int("maxReconsumeTimes", int64(most)), remoting.Bool("batch", false))
 		req.Body = m.Body
 		var resp *remoting.Command
-		if resp, err = c.callWithTimeout(ctx, addr, req); err == nil && stored(resp.Code) {
+		resp, err = c.callWithTimeout(ctx, addr, req)
+		if err != nil {
+			continue
+		}
+		err = &client.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
+		switch resp.Code {
+		case remoting.Success, remoting.SlaveNotAvailable, remoting.FlushSlaveTimeout: // a send-back promises no slave either
 			return nil
-		} else if err == nil {
-			err = &client.BrokerError{Code: resp.Code, Remark: resp.Remark, Addr: addr, Request: req.Code}
-			if resp.Code == remoting.MessageIllegal {
-				err = fmt.Errorf("%w: %w", errRejected, err)
-			}
+		case remoting.FlushDiskTimeout: // a try at the next queue would only add a copy
+			return fmt.Errorf("%w: %w", errNotSynced, err)
+		case remoting.MessageIllegal:
+			err = fmt.Errorf("%w: %w", errRejected, err)
 		}
 	}
 	return err
@@ -127,19 +135,11 @@ func (c *Consumer) callWithTimeout(ctx context.Context, addr string, req *remoti
 	return c.net.Call(ctx, addr, req)
 }
 
-// stored reports whether a send's response code means that the message was stored.
-func stored(code int32) bool {
-	switch code {
-	case remoting.Success, remoting.FlushDiskTimeout, remoting.SlaveNotAvailable, remoting.FlushSlaveTimeout:
-		return true
-	}
-	return false
-}
-
 // retryProperties returns the copy's properties, with its origin and delay. The retry counts go in the request header.
+// A retried message has WAIT=false, which the copy must not inherit.
 func (c *Consumer) retryProperties(m *message.Received, times, level int32) (message.Properties, error) {
 	p := m.Properties
-	for _, name := range []string{message.PropertyTransactionPrepared, propertyReconsume, propertyMaxReconsume} {
+	for _, name := range []string{message.PropertyTransactionPrepared, message.PropertyWait, propertyReconsume, propertyMaxReconsume} {
 		p = p.Delete(name)
 	}
 	if level <= 0 {
