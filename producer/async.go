@@ -86,11 +86,29 @@ func (p *Producer) startAsync(ctx context.Context, s *pending, m *message.Messag
 	s.init(ctx, p, m, r, t, Async, s.began)
 	p.watches.add(ctx, s)
 	if s.cached = p.client.Cached(r.topic); s.cached == nil || len(s.cached.Write) == 0 || !s.try(true) {
-		p.work.Go(func() { s.try(false) }) // the caller must not block
+		s.tryLater(ctx)
 		return nil
 	}
 	s.release()
 	return nil
+}
+
+// tryLater starts a first try that may block. Only a caller that needs its sends in order waits for it.
+func (s *pending) tryLater(ctx context.Context) {
+	if client.IsInOrder(ctx) {
+		s.try(false)
+		return
+	}
+	s.p.work.Go(func() { s.try(false) })
+}
+
+// evaluate is evaluateTry without the retries that would let later sends overtake a send of [client.InOrder].
+func (s *pending) evaluate(addr string, a *answer, took time.Duration) (Result, error, bool) {
+	result, err, again := s.evaluateTry(addr, a, took)
+	if again && err != nil && client.IsInOrder(s.budget.parent) {
+		again = false
+	}
+	return result, err, again
 }
 
 func (s *pending) release() {
@@ -122,7 +140,7 @@ func (s *pending) try(quick bool) bool {
 		if err == nil {
 			return true
 		}
-		result, err, again := s.evaluateTry(addr, &answer{err: err}, time.Since(s.sent))
+		result, err, again := s.evaluate(addr, &answer{err: err}, time.Since(s.sent))
 		if !again {
 			s.complete(result, err, time.Now())
 			s.p.callBack(s)
@@ -192,7 +210,7 @@ func (s *pending) answered(a *answer) {
 	if a.at.IsZero() {
 		a.at = time.Now()
 	}
-	result, err, again := s.evaluateTry(s.tried, a, a.at.Sub(s.sent))
+	result, err, again := s.evaluate(s.tried, a, a.at.Sub(s.sent))
 	if again {
 		s.p.work.Go(func() { s.try(false) })
 		return

@@ -52,6 +52,7 @@ func (p *Producer) prepareBatch(messages []*message.Message) (*prepared, error) 
 	}
 	ids := make([]string, 0, len(messages))
 	r, now := &prepared{batch: true}, time.Now()
+	r.body = make([]byte, 0, min(batchSize(messages), p.opts.MaxMessageSize))
 	for i, m := range messages {
 		if err := p.checkBatchEntry(messages, i); err != nil {
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
@@ -142,6 +143,16 @@ func Split(messages []*message.Message, size int) iter.Seq[[]*message.Message] {
 			begin = end
 		}
 	}
+}
+
+// batchSize returns the sum of sizeInBatch. It skips nil messages, which checkBatchEntry reports.
+func batchSize(messages []*message.Message) (size int) {
+	for _, m := range messages {
+		if m != nil {
+			size += sizeInBatch(m)
+		}
+	}
+	return size
 }
 
 // sizeInBatch returns a message's encoded size, including the unique id and WAIT that the producer adds.

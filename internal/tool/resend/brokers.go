@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
+	"github.com/rocketstore/rocketstore/internal/tool/pipeline"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 )
@@ -22,29 +23,46 @@ type Brokers struct {
 	Producer *producer.Producer
 	Select   producer.Selector // receives the queue id, an int32
 	Timeout  time.Duration     // for reading a message back
+	// Pace and Repeats are those of [pipeline.Sender].
+	Pace    func(context.Context) error
+	Repeats func(text string)
 	// Unsafe counts the messages that were stored without a confirmed flush or replication.
 	Unsafe int64
 	// Unchecked counts the messages for a retry topic that could not be read back.
 	Unchecked int64
+
+	pipe *pipeline.Sender
 }
 
-// Send sends one message. It finishes even if ctx ends, because the next call would otherwise repeat the message.
-func (b *Brokers) Send(ctx context.Context, m *message.Message) error {
-	ctx = context.WithoutCancel(ctx)
+// prepareForBrokers adapts a message to brokers.
+func prepareForBrokers(m *message.Message) error {
 	if !utf8.ValidString(string(m.Properties)) {
 		return errors.New("brokers take only UTF-8 properties: use --in-place on the stopped store")
 	}
 	if isRetry(m.Topic) { // this goes into the request's header, and outranks a group's limit of 0 retries
-		if err := set(m, message.PropertyMaxReconsumeTimes, "1"); err != nil {
-			return err
-		}
+		return set(m, message.PropertyMaxReconsumeTimes, "1")
 	}
-	sent, err := b.send(ctx, m)
-	if err != nil && m.Property(reserved.Owner) != "" {
-		return fmt.Errorf("%w; if the broker refuses the retry topics of POP, leave out --to-group, or stop it and use --in-place", err)
+	return nil
+}
+
+// sendAll passes the outcome of each message to done, in order, until done returns an error.
+func (b *Brokers) sendAll(ctx context.Context, list []*message.Message, done func(error) error) error {
+	if b.pipe == nil {
+		b.pipe = &pipeline.Sender{Producer: b.Producer, Select: b.Select, Alone: b.send, Pace: b.Pace, Repeats: b.Repeats}
 	}
-	if err != nil {
-		return err
+	return b.pipe.Send(ctx, list, func(i int, o *pipeline.Outcome) error {
+		err := b.check(context.WithoutCancel(ctx), list[i], o)
+		return done(err)
+	})
+}
+
+// check returns an error unless a message has reached its topic.
+func (b *Brokers) check(ctx context.Context, m *message.Message, sent *pipeline.Outcome) error {
+	if sent.Err != nil && m.Property(reserved.Owner) != "" {
+		return fmt.Errorf("%w; if the broker refuses the retry topics of POP, leave out --to-group, or stop it and use --in-place", sent.Err)
+	}
+	if sent.Err != nil {
+		return sent.Err
 	}
 	if sent.Status != producer.OK {
 		b.Unsafe++
@@ -53,7 +71,7 @@ func (b *Brokers) Send(ctx context.Context, m *message.Message) error {
 		return nil
 	}
 	// While a group holds queue locks, a broker turns its retries into dead letters, and still reports success.
-	if topic, err := b.storedTopic(ctx, &sent); err != nil {
+	if topic, err := b.storedTopic(ctx, &sent.Result); err != nil {
 		b.Unchecked++
 	} else if topic != m.Topic {
 		return fmt.Errorf("the broker put the message into %s, as it does while a group consumes in order: "+

@@ -1,10 +1,12 @@
 // Package resend sends stored messages again, to their topic or to one group.
 //
-// A run covers the log as it was at its beginning, so it never meets its own output. It sends one message at a time, in log
+// A run covers the log as it was at its beginning, so it never meets its own output. It sends the messages in log
 // order. Its cursor moves only past messages that the target has accepted.
 package resend
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +26,9 @@ import (
 
 // saveEvery is the number of messages that a kill can repeat.
 const saveEvery = 256
+
+// maxCollected limits the bodies of the messages that wait for brokers, in bytes.
+const maxCollected = 4 << 20
 
 // The reasons for leaving a record out.
 const (
@@ -50,7 +55,7 @@ type Cursor struct {
 // IsZero reports whether the cursor begins a new run.
 func (c *Cursor) IsZero() bool { return reflect.ValueOf(*c).IsZero() }
 
-// Job is one run. All its functions but Skip and SaveTable are required.
+// Job is one run. It needs Save, Report, and either Send or Brokers.
 type Job struct {
 	// DeadOf selects the dead letters of groups. If it is empty, Filter and Range select among all messages.
 	DeadOf []string
@@ -66,6 +71,10 @@ type Job struct {
 
 	// Send delivers m, the new form of a stored message. It must not keep its arguments.
 	Send func(ctx context.Context, from *pending.Item, m *message.Message) error
+	// Brokers replaces Send. It receives many messages at once, so that they share a broker's syncs.
+	Brokers *Brokers
+	// Meet receives each message that is about to be sent. It may be nil.
+	Meet func(from *pending.Item)
 	// Save makes the sent messages durable, and then the cursor.
 	Save func(Cursor) error
 	// Skip receives the error of a message, and the run continues without it. If Skip is nil, the run ends there.
@@ -92,6 +101,11 @@ type run struct {
 
 	popping map[pops.Key]bool // nil until it is needed
 	created map[string]bool   // retry topics
+
+	// The cursor has not passed the collected messages, which wait for Brokers.
+	collected     []*message.Message
+	origins       []inspect.LogRecord // of collected, without bodies and properties
+	collectedSize int
 }
 
 var errLimit = errors.New("the limit is reached")
@@ -116,6 +130,13 @@ func Run(ctx context.Context, d *inspect.Dir, j Job, c Cursor) (Totals, error) {
 		send = r.sendDead
 	}
 	err := send(ctx)
+	if ctx.Err() == nil { // also the messages before an unreadable record
+		err = cmp.Or(r.flush(ctx), err)
+	}
+	if len(r.origins) > 0 {
+		err = cmp.Or(err, ctx.Err())
+		r.rewindArchives()
+	}
 	r.cursor.Complete = err == nil
 	if errors.Is(err, errLimit) {
 		err = nil
@@ -251,14 +272,33 @@ func (r *run) sendOne(ctx context.Context, it *pending.Item) error {
 	if err == nil && r.InPlace {
 		err = r.ensureTopic(m.Topic)
 	}
-	if err == nil {
-		err = r.Send(ctx, it, m)
+	if err == nil && r.Meet != nil {
+		r.Meet(it)
 	}
-	if err == nil {
+	switch {
+	case err != nil:
+	case r.Brokers == nil:
+		err = r.Send(ctx, it, m)
+	default:
+		err = prepareForBrokers(m)
+		if err == nil {
+			return r.collect(ctx, from, m)
+		}
+	}
+	if err := r.flush(ctx); err != nil { // the earlier messages come first
+		return err
+	}
+	return r.record(ctx, from, err)
+}
+
+// record counts the outcome of a message, and moves the cursor past it. If it returns an error, the run ends.
+func (r *run) record(ctx context.Context, from *inspect.LogRecord, err error) error {
+	switch {
+	case err == nil:
 		r.Sent++
-	} else if ctx.Err() != nil {
+	case ctx.Err() != nil:
 		return ctx.Err()
-	} else {
+	default:
 		r.Failed++
 		err = fmt.Errorf("%s: %w", archived.Describe(&from.Record), err)
 		if r.Skip == nil {
@@ -274,4 +314,45 @@ func (r *run) sendOne(ctx context.Context, it *pending.Item) error {
 		return r.Save(r.cursor)
 	}
 	return nil
+}
+
+// collect keeps a message for Brokers. It flushes before each save of the cursor, so that a kill repeats at most saveEvery messages.
+func (r *run) collect(ctx context.Context, from *inspect.LogRecord, m *message.Message) error {
+	origin := *from
+	origin.Topic, origin.Body, origin.Properties = bytes.Clone(from.Topic), nil, nil
+	m.Body = bytes.Clone(m.Body) // the next record reuses the buffer
+	r.collected, r.origins = append(r.collected, m), append(r.origins, origin)
+	r.collectedSize += len(m.Body)
+	accepted := r.Sent + int64(len(r.collected))
+	if accepted == r.Limit || (accepted+r.Failed)%saveEvery == 0 || r.collectedSize >= maxCollected {
+		return r.flush(ctx)
+	}
+	return nil
+}
+
+// flush sends the collected messages. After an error, origins holds those that the cursor has not passed.
+func (r *run) flush(ctx context.Context) error {
+	list := r.collected
+	if len(list) == 0 {
+		return nil
+	}
+	r.collected, r.collectedSize = nil, 0
+	return r.Brokers.sendAll(ctx, list, func(outcome error) error {
+		err := r.record(ctx, &r.origins[0], outcome)
+		if err == nil || outcome == nil {
+			r.origins = r.origins[1:]
+		}
+		return err
+	})
+}
+
+// rewindArchives undoes the walk's progress past the collected messages that were not sent.
+func (r *run) rewindArchives() {
+	for i := range r.origins {
+		from := &r.origins[i]
+		queue := archived.Name{Topic: string(from.Topic), QueueID: from.QueueID}.String()
+		if next, known := r.cursor.Archived[queue]; known {
+			r.cursor.Archived[queue] = min(next, from.QueueOffset)
+		}
+	}
 }

@@ -31,7 +31,9 @@ func run(t *testing.T, dir string, j resend.Job, c *resend.Cursor, send func(con
 	t.Helper()
 	d, err := inspect.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	j.Send = func(ctx context.Context, _ *pending.Item, m *message.Message) error { return send(ctx, m) }
+	if send != nil {
+		j.Send = func(ctx context.Context, _ *pending.Item, m *message.Message) error { return send(ctx, m) }
+	}
 	j.Save = func(saved resend.Cursor) error { *c = saved; return nil }
 	j.Report = func(inspect.Finding) {}
 	return resend.Run(t.Context(), d, j, *c)
@@ -56,7 +58,7 @@ func TestAConsumerReceivesRealDeadLettersAsNewMessages(t *testing.T) {
 	require.NoError(t, cluster.CreateTopic(ctx, "%RETRY%"+group, 1))
 	b := connect(t, cluster, group)
 	send := func(toGroup, key string) error {
-		_, err := run(t, dir, resend.Job{DeadOf: []string{group}, Filter: inspect.Filter{Key: key}, ToGroup: toGroup}, &resend.Cursor{}, b.Send)
+		_, err := run(t, dir, resend.Job{DeadOf: []string{group}, Filter: inspect.Filter{Key: key}, ToGroup: toGroup, Brokers: b}, &resend.Cursor{}, nil)
 		return err
 	}
 	require.NoError(t, send("", "retry2"))
@@ -162,14 +164,52 @@ func connect(t *testing.T, cluster *rocketstoretest.Cluster, group string) *rese
 	create.Body = []byte(`{"groupName":"` + group + `"}`)
 	_, err = p.Client().Do(ctx, cluster.BrokerAddr(), create)
 	require.NoError(t, err)
-	return &resend.Brokers{Producer: p, Select: producer.ByRandom, Timeout: time.Minute}
+	return &resend.Brokers{Producer: p, Select: producer.ByRandom, Timeout: time.Minute, Pace: context.Context.Err}
+}
+
+// The walk is ahead of the brokers, also in the archives.
+func TestARunThatStopsAmongCollectedMessagesResumesAtTheFirstUnsentOne(t *testing.T) {
+	dir, cluster := golden.Unpack(t, golden.Tiered), rocketstoretest.Start(t, "Out")
+	j := resend.Job{Filter: inspect.Filter{Topic: "AmberOrders"}, ToTopic: "Out"}
+	var want, got []string
+	var whole resend.Cursor
+	_, err := run(t, dir, j, &whole, func(_ context.Context, m *message.Message) error {
+		want = append(want, string(m.Body))
+		return nil
+	})
+	require.NoError(t, err)
+	require.NotEmpty(t, whole.Archived)
+
+	j.Brokers = connect(t, cluster, "g")
+	j.Brokers.Select = func(queues []producer.Queue, _ *message.Message, _ any) (producer.Queue, error) {
+		return queues[0], nil
+	}
+	started := 0
+	j.Brokers.Pace = func(context.Context) error {
+		started++
+		if started%(len(want)/8) == 0 {
+			return io.ErrClosedPipe
+		}
+		return nil
+	}
+	for c := (resend.Cursor{}); !c.Complete; {
+		_, err := run(t, dir, j, &c, nil)
+		require.True(t, c.Complete || errors.Is(err, io.ErrClosedPipe), err)
+	}
+	for r, err := range cluster.Store().Messages("Out", 0, 0) {
+		require.NoError(t, err)
+		body, err := inspect.PlainBody(&r)
+		require.NoError(t, err)
+		got = append(got, string(body))
+	}
+	require.ElementsMatch(t, want, got)
 }
 
 func TestABrokerTakesTheFirstRetryOfAGroup(t *testing.T) {
 	dir, cluster := golden.UnpackNewest(t, "default"), rocketstoretest.Start(t, "Jobs", "Orders")
 	for group, topic := range map[string]string{"workers": "Jobs", "billing": "Orders"} {
 		b := connect(t, cluster, group)
-		totals, err := run(t, dir, resend.Job{Filter: inspect.Filter{Topic: topic}, ToGroup: group, Limit: 3}, &resend.Cursor{}, b.Send)
+		totals, err := run(t, dir, resend.Job{Filter: inspect.Filter{Topic: topic}, ToGroup: group, Limit: 3, Brokers: b}, &resend.Cursor{}, nil)
 		require.NoError(t, err)
 		require.Equal(t, []any{int64(3), int64(0), group == "billing"}, []any{totals.Sent, b.Unchecked, totals.Guessed})
 	}

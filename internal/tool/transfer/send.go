@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
+	"github.com/rocketstore/rocketstore/internal/tool/pipeline"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 )
@@ -29,14 +30,17 @@ type Sender struct {
 	Cursor    *SendCursor             // where to resume; the run advances it
 	Save      func(*SendCursor) error // stores the cursor after each chunk
 	Warn      func(error)             // receives skipped and changed records, one call at a time
+	Remark    func(string)            // receives remarks about repeats, never at the same time as Warn
 
+	pipe    *pipeline.Sender
 	began   time.Time
 	paced   atomic.Int64     // sends started
 	skipped map[string]int64 // skipped records, by reason
 	waiting int64            // those of them that are delayed messages and not delivered
-	unsafe  atomic.Int64     // messages stored without a confirmed flush or replication
+	sent    atomic.Int64     // messages stored
+	unsafe  atomic.Int64     // those stored without a confirmed flush or replication
 
-	mu     sync.Mutex // guards failed and the calls of Warn
+	mu     sync.Mutex // guards failed and the calls of Warn and Remark
 	failed int64
 }
 
@@ -53,9 +57,10 @@ type SendTotals struct {
 // Run sends the records that the cursor lacks. The totals are valid after an error too.
 func (s *Sender) Run(ctx context.Context, records iter.Seq2[*Record, error]) (SendTotals, error) {
 	s.began, s.skipped = time.Now(), make(map[string]int64)
+	s.pipe = &pipeline.Sender{Producer: s.Producer, Select: s.Route.Select, Pace: s.pace, Repeats: s.remark}
 	s.Cursor.resume()
 	err := s.sendChunks(ctx, records)
-	return SendTotals{s.Producer.Stats().Sent, s.failed, s.skipped, s.unsafe.Load(), time.Since(s.began).Seconds(), s.waiting}, err
+	return SendTotals{s.sent.Load(), s.failed, s.skipped, s.unsafe.Load(), time.Since(s.began).Seconds(), s.waiting}, err
 }
 
 // Records are sent in chunks, limited by count and by bytes. Up to maxSendingQueues queues are sent concurrently.
@@ -70,7 +75,6 @@ type outgoing struct {
 	number int64 // in sending order, from 0
 	last   bool  // no other message of its record follows
 	name   string
-	queue  int32
 	msg    *message.Message
 }
 
@@ -129,8 +133,9 @@ func (s *Sender) prepareAll(n int64, r *Record) (messages []outgoing, _ error) {
 // prepare converts record n to a message. It returns nil for a record that is skipped.
 func (s *Sender) prepare(n int64, r *Record) (o *outgoing, err error) {
 	o = &outgoing{number: n, name: fmt.Sprintf("record %d (%s)", r.Number+1, archived.Describe(&r.Record))}
-	why := ""
-	if o.msg, o.queue, why = MessageOf(r, s.Delayed); why != "" {
+	m, queue, why := MessageOf(r, s.Delayed)
+	o.msg, m.QueueID = m, queue
+	if why != "" {
 		s.skipped[why]++
 		if string(r.Topic) == names.ScheduleTopic && r.timer != TimerFinished {
 			s.waiting++
@@ -165,7 +170,7 @@ func (s *Sender) send(ctx context.Context, chunk []outgoing, next int64) error {
 	byQueue := make(map[names.Queue][]*outgoing)
 	for k := range chunk {
 		o := &chunk[k]
-		q := names.Queue{Topic: o.msg.Topic, ID: o.queue}
+		q := names.Queue{Topic: o.msg.Topic, ID: o.msg.QueueID}
 		byQueue[q] = append(byQueue[q], o)
 	}
 	var all sync.WaitGroup
@@ -189,26 +194,35 @@ func (s *Sender) send(ctx context.Context, chunk []outgoing, next int64) error {
 	return errors.Join(err, s.Cursor.save(s.Save)) // after a failure, it lists the records that were sent
 }
 
-// sendInOrder sends the messages of one queue one by one, up to the first that fails.
+// sendInOrder sends the messages of one queue, up to the first that fails.
 func (s *Sender) sendInOrder(ctx context.Context, queue []*outgoing) error {
-	for _, o := range queue {
-		if err := Pace(ctx, s.began, int(s.paced.Add(1)-1), s.Rate); err != nil {
-			return err
+	list := make([]*message.Message, len(queue))
+	for i, o := range queue {
+		list[i] = o.msg
+	}
+	return s.pipe.Send(ctx, list, func(i int, outcome *pipeline.Outcome) error {
+		o := queue[i]
+		if outcome.Err != nil {
+			return s.refuse(o, outcome.Err)
 		}
-		// Finish a started send even after Ctrl-C, or the next call would repeat it.
-		r, err := s.Producer.SendSelect(context.WithoutCancel(ctx), o.msg, s.Route.Select, o.queue)
-		if err != nil {
-			if err := s.refuse(o, err); err != nil {
-				return err
-			}
-			continue
-		}
-		if r.Status != producer.OK {
+		s.sent.Add(1)
+		if outcome.Status != producer.OK {
 			s.unsafe.Add(1)
 		}
 		if o.last {
 			s.Cursor.add(o.number)
 		}
-	}
-	return nil
+		return nil
+	})
+}
+
+func (s *Sender) pace(ctx context.Context) error {
+	n := s.paced.Add(1) - 1
+	return Pace(ctx, s.began, int(n), s.Rate)
+}
+
+func (s *Sender) remark(text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.Remark(text)
 }

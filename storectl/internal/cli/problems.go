@@ -61,6 +61,13 @@ func (a *App) Missing(err error) {
 	a.Complain(err)
 }
 
+// Unconfirmed reports the messages that brokers have stored with a status other than SEND_OK, if there are any.
+func (a *App) Unconfirmed(n int64) {
+	if n > 0 {
+		a.Missing(fmt.Errorf("%d messages were stored, but the broker could not confirm their flush or replication in time", n))
+	}
+}
+
 // Remark prints a hint without changing the exit status.
 func (a *App) Remark(text string) {
 	if a.JSON {

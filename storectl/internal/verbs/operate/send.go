@@ -39,7 +39,8 @@ func sendVerb(a *cli.App) *cobra.Command {
 		Long: `Send a message to a broker of the topic and print where it was stored.
 
 --count repeats each message. A summary then shows how many were stored and how long that took. The
-exit status is 2 if any message was not stored.
+exit status is 2 if any message was not stored. It is 1 if a broker has stored a message without
+confirming its flush or replication. Such a message counts as sent.
 
 With --file, each line is a message, and each queue gets its lines in their order. Add --queue for
 one order of all lines. The text may have CRLF, a byte order mark, UTF-16 with such a mark, and
@@ -134,7 +135,9 @@ func sendAll(ctx context.Context, a *cli.App, s *sending, stdin io.Reader, args 
 		return sendMany(ctx, a, p, s, m)
 	}
 	r, err := s.sendOne(ctx, p, m)
-	if err != nil {
+	if errors.Is(err, producer.ErrUnconfirmed) {
+		a.Missing(err)
+	} else if err != nil {
 		return err
 	}
 	return sentRow(a, r)
@@ -179,7 +182,7 @@ func sendMany(ctx context.Context, a *cli.App, p *producer.Producer, s *sending,
 		}
 		slots <- struct{}{}
 		done := func(_ producer.Result, err error) {
-			if err != nil {
+			if err != nil && !errors.Is(err, producer.ErrUnconfirmed) { // the summary counts those
 				fail(err)
 			}
 			_ = bar.Add(1) // a drawing error does not matter
@@ -206,17 +209,19 @@ func sendMany(ctx context.Context, a *cli.App, p *producer.Producer, s *sending,
 }
 
 func sentSummary(a *cli.App, stats producer.Stats, took time.Duration) error {
+	a.Unconfirmed(stats.NotStored)
 	rate := float64(stats.Sent) / max(took.Seconds(), 1e-6)
 	p50, p99 := stats.Latency.Percentile(0.5), stats.Latency.Percentile(0.99)
 	return a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("SECONDS", 8),
 		cli.Right("PER SECOND", 11), cli.Right("P50", 9), cli.Right("P99", 9)).Row(struct {
 		Sent      int64   `json:"sent"`
 		Failed    int64   `json:"failed"`
+		Unsafe    int64   `json:"unsafe"`
 		Seconds   float64 `json:"seconds"`
 		PerSecond float64 `json:"perSecond"`
 		P50Micros int64   `json:"p50Micros"`
 		P99Micros int64   `json:"p99Micros"`
-	}{stats.Sent, stats.Failed, took.Seconds(), rate, p50.Microseconds(), p99.Microseconds()},
+	}{stats.Sent, stats.Failed, stats.NotStored, took.Seconds(), rate, p50.Microseconds(), p99.Microseconds()},
 		stats.Sent, stats.Failed, fmt.Sprintf("%.2f", took.Seconds()), fmt.Sprintf("%.0f", rate), p50, p99)
 }
 

@@ -35,10 +35,8 @@ func TestSendingLinesStopsWhenTheRightIsGone(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, p.Start(t.Context()))
 		defer func() { require.NoError(t, p.Shutdown(t.Context())) }()
-		l := &lineSender{
-			sending: &sending{queue: -1, count: 200}, producer: p, template: &message.Message{Topic: "T"}, batches: true,
-			bar: progressbar.NewOptions(1000, progressbar.OptionSetWriter(io.Discard)),
-		}
+		bar := progressbar.NewOptions(1000, progressbar.OptionSetWriter(io.Discard))
+		l := newLineSender(&sending{topic: "T", queue: -1, count: 200}, p, &message.Message{Topic: "T"}, bar)
 		require.NoError(t, l.add(t.Context(), "before"))
 		require.NoError(t, l.flush(t.Context()))
 

@@ -50,7 +50,8 @@ replies. --delayed also sends the delayed messages that still wait, and restarts
 
 Sending stops at the first record that no broker accepts. --keep-going reports and skips such
 records, with exit status 1. With --cursor FILE, the next call with the same input resumes. After a
-kill, up to 256 records may be sent twice.`
+kill, up to 256 records may be sent twice. The exit status is also 1 if a broker has stored a
+message without confirming its flush or replication. Such a message counts as sent.`
 
 func importVerb(a *cli.App) *cobra.Command {
 	var w stores.Writing

@@ -110,7 +110,7 @@ func toBrokers(ctx context.Context, a *cli.App, s *importSend, in io.Reader) (er
 	}
 	sender := &transfer.Sender{
 		Producer: p, Route: s.route, Rate: s.rate, Delayed: s.delayed, KeepGoing: s.keepGoing,
-		Cursor: &done, Save: func(c *transfer.SendCursor) error { return s.cursor.Save(c) }, Warn: a.Missing,
+		Cursor: &done, Save: func(c *transfer.SendCursor) error { return s.cursor.Save(c) }, Warn: a.Missing, Remark: a.Remark,
 	}
 	totals, err := sender.Run(ctx, records)
 	return errors.Join(err, printSent(a, totals), stop())
@@ -124,18 +124,12 @@ func (s *importSend) startProducer(ctx context.Context) (p *producer.Producer, s
 	})
 }
 
-func reportUnsafe(a *cli.App, n int64) {
-	if n > 0 {
-		a.Missing(fmt.Errorf("%d messages were stored, but the broker could not confirm their flush or replication in time", n))
-	}
-}
-
 func printSent(a *cli.App, t transfer.SendTotals) error {
 	var left int64
 	for _, n := range t.LeftOut {
 		left += n
 	}
-	reportUnsafe(a, t.Unsafe)
+	a.Unconfirmed(t.Unsafe)
 	if t.Waiting > 0 {
 		a.Remark(fmt.Sprintf("delayed messages that still wait and were not sent: %d (--delayed sends them)", t.Waiting))
 	}

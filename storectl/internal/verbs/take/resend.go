@@ -39,7 +39,10 @@ DIR. --dry-run only lists the messages.
 
 Dead letters stay where they are, so a second run sends them again. With --cursor FILE, the same
 command resumes instead, and sends nothing once it is complete. After a kill, up to 256 messages
-may be sent twice. Messages that were stored after the first call are never sent.`
+may be sent twice. Messages that were stored after the first call are never sent.
+
+The exit status is 1 if a broker has stored a message without confirming its flush or replication.
+Such a message counts as sent.`
 
 // resending holds the flags of resend.
 type resending struct {
@@ -172,16 +175,21 @@ func resendDry(ctx context.Context, a *cli.App, r *resending, dir string) error 
 
 func resendInPlace(ctx context.Context, a *cli.App, r *resending, dir string) error {
 	w := stores.Writing{Options: rocketstore.Options{LogDirs: r.reading.LogDirs, HoldDelayed: true}}
+	w.Options.Sync = rocketstore.SyncInterval // Save syncs, also before the totals are printed
+	pace := r.pacer()
 	s, err := stores.Open(ctx, a, dir, &w.Options)
 	if err != nil {
 		return err
 	}
 	err = runResend(ctx, a, r, dir, resend.Job{
 		SaveTable: s.SaveTable,
-		Send: r.paced(func(ctx context.Context, m *message.Message) error {
+		Send: func(ctx context.Context, _ *pending.Item, m *message.Message) error {
+			if err := pace(ctx); err != nil {
+				return err
+			}
 			_, err := s.PutAgain(context.WithoutCancel(ctx), m)
 			return err
-		}),
+		},
 		Save: func(c resend.Cursor) error {
 			if err := s.Sync(); err != nil {
 				return err
@@ -197,24 +205,22 @@ func resendToBrokers(ctx context.Context, a *cli.App, r *resending, dir string) 
 	if err != nil {
 		return err
 	}
-	b := &resend.Brokers{Producer: p, Select: r.brokers.route.Select, Timeout: r.brokers.timeout}
-	err = runResend(ctx, a, r, dir, resend.Job{Send: r.paced(b.Send), Save: r.save})
-	reportUnsafe(a, b.Unsafe)
+	b := &resend.Brokers{Producer: p, Select: r.brokers.route.Select, Timeout: r.brokers.timeout, Pace: r.pacer(), Repeats: a.Remark}
+	err = runResend(ctx, a, r, dir, resend.Job{Brokers: b, Save: r.save})
+	a.Unconfirmed(b.Unsafe)
 	if b.Unchecked > 0 {
 		a.Missing(fmt.Errorf("%d messages were sent, but could not be read back: if the group consumes in order, they are dead letters again", b.Unchecked))
 	}
 	return errors.Join(err, stop())
 }
 
-// paced applies --rate.
-func (r *resending) paced(send func(context.Context, *message.Message) error) func(context.Context, *pending.Item, *message.Message) error {
+// pacer returns a function that waits until --rate allows the next message.
+func (r *resending) pacer() func(context.Context) error {
 	var last time.Time
-	return func(ctx context.Context, _ *pending.Item, m *message.Message) error {
-		if err := transfer.Pace(ctx, last, 1, r.brokers.rate); err != nil {
-			return err
-		}
+	return func(ctx context.Context) error {
+		err := transfer.Pace(ctx, last, 1, r.brokers.rate)
 		last = time.Now() // a long search must not earn a burst
-		return send(ctx, m)
+		return err
 	}
 }
 
@@ -227,11 +233,7 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j rese
 	s, c := &r.selection, r.cursor.Cursor
 	j.DeadOf, j.Filter, j.Range, j.Limit, j.InPlace = r.groups, s.Filter, s.Range, s.Limit, r.inPlace
 	j.ToGroup, j.ToTopic, j.Report = r.toGroup, r.toTopic, a.Finding
-	send := j.Send
-	j.Send = func(ctx context.Context, from *pending.Item, m *message.Message) error {
-		s.Chosen.CountKeys(&from.Record.Record)
-		return send(ctx, from, m)
-	}
+	j.Meet = func(from *pending.Item) { s.Chosen.CountKeys(&from.Record.Record) }
 	if r.brokers.keepGoing {
 		j.Skip = a.Missing
 	}
