@@ -79,7 +79,7 @@ type Copy struct {
 	// Dir is the copy's directory. It is created if necessary.
 	Dir string
 	// Store holds further options, such as Retention. Run takes the sizes, dialect and delay levels from the master, and
-	// turns off delayed delivery and transaction checks.
+	// turns off delayed delivery and transaction checks. Sync has no effect: the copy always syncs before it acknowledges.
 	Store rocketstore.Options
 	// UntilCaughtUp makes Run return once the copy has everything that the master had when Run connected.
 	UntilCaughtUp bool
@@ -164,7 +164,8 @@ func (c *Copy) prepareStore(ctx context.Context, m *master) (opener, error) {
 		return nil, err
 	}
 	o := c.Store
-	o.HoldDelayed, o.Checks, o.Sync, o.Write = true, rocketstore.Checks{}, rocketstore.SyncInterval, mappedfile.Pwrite
+	o.HoldDelayed, o.Checks, o.Write = true, rocketstore.Checks{}, mappedfile.Pwrite
+	o.Sync = rocketstore.SyncInterval // sendReports syncs, while further frames arrive
 	o.Logger = cmp.Or(o.Logger, c.Logger)
 	if err := adoptLayout(&o, settings, state.version, isNew); err != nil {
 		return nil, err

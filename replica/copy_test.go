@@ -203,7 +203,15 @@ func TestCopyContinuesAfterAPowerCutAtAnyStep(t *testing.T) {
 		for step := 1; step < whole.Steps(); step += longtest.Size(7, 1) {
 			disk := crashfs.New(memfs.New())
 			disk.CrashAfter(step)
+			m.with(func() { m.reports = []int64{0} })
 			_ = m.copyTo(disk).Run(t.Context()) // fails with the disk
+			synctest.Wait()
+			var acknowledged int64
+			m.with(func() { acknowledged = slices.Max(m.reports) })
+			survivor := open(t, "", small(disk.Image(uint64(step))))
+			const firstRequest = 1 // of an empty copy
+			require.LessOrEqual(t, acknowledged, max(endOf(survivor), firstRequest), "step %d", step)
+			require.NoError(t, survivor.Abandon())
 			image := disk.Image(uint64(step))
 			require.NoError(t, m.copyTo(image).Run(t.Context()), "step %d", step)
 			require.Equal(t, 35, savedOffset(t, image))

@@ -29,6 +29,9 @@ type FollowOptions struct {
 // [Copy]. Open s with the master's [rocketstore.Store.Layout] and with HoldDelayed, and do not put into it.
 // The log does not say which topics are compacted: call [rocketstore.Store.SetCompacted] on s too.
 //
+// Follow acknowledges only durable bytes, under every sync policy. With [rocketstore.SyncInterval] it catches up faster,
+// because it receives while it syncs. Readers of s may then see a message before it is durable.
+//
 // Follow closes conn and always returns an error. Call it again with a new connection to continue, unless the error is
 // [ErrBehind], [ErrInvalid] or a [*DivergedError].
 func Follow(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FollowOptions) error {

@@ -128,7 +128,7 @@ func TestAcknowledgedBytesSurviveAPowerCut(t *testing.T) {
 		master, disk := newStore(t), crashfs.New(memfs.New())
 		put(t, master, "a", 40)
 		o := small(disk)
-		o.FlushEvery, o.Write = time.Hour, mappedfile.Pwrite
+		o.Sync, o.FlushEvery, o.Write = rocketstore.SyncInterval, time.Hour, mappedfile.Pwrite // as in a Copy
 		backup, log := open(t, "", o), logOf(t, master)
 		near, far := net.Pipe()
 		defer far.Close()
