@@ -22,6 +22,7 @@ type Opener func(ctx context.Context, dir string, o *rocketstore.Options) (*rock
 // It changes o: the options that are not set become those of the export's state, if it has one.
 func Import(ctx context.Context, dir string, o *rocketstore.Options, records *Spool, open Opener) (Result, error) {
 	o.HoldDelayed = true
+	o.Sync = rocketstore.SyncInterval // Close syncs, and nothing counts as imported before that
 	records.state.configure(o)
 	store, err := open(ctx, dir, o)
 	if err != nil {

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -54,8 +55,19 @@ func OpenTransactions(ctx context.Context, s *rocketstore.Store) ([]int64, error
 }
 
 // CopyTransactions puts the prepared messages at the physical offsets open into target, as half messages. A dry run puts nothing,
-// and its target may be nil. After an error, the result lists what was done before.
-func CopyTransactions(ctx context.Context, source, target *rocketstore.Store, open []int64, dryRun bool) (rows []CopiedTransaction, _ error) {
+// and its target may be nil. After an error, the result lists what was done before. All listed copies are durable.
+func CopyTransactions(ctx context.Context, source, target *rocketstore.Store, open []int64, dryRun bool) ([]CopiedTransaction, error) {
+	rows, err := copyEach(ctx, source, target, open, dryRun)
+	if dryRun {
+		return rows, err
+	}
+	if syncErr := target.Sync(); syncErr != nil {
+		return nil, errors.Join(err, syncErr)
+	}
+	return rows, err
+}
+
+func copyEach(ctx context.Context, source, target *rocketstore.Store, open []int64, dryRun bool) (rows []CopiedTransaction, _ error) {
 	for _, offset := range open {
 		row, err := copyTransaction(ctx, source, target, offset, dryRun)
 		if err != nil {
@@ -101,7 +113,7 @@ func copyTransaction(ctx context.Context, source, target *rocketstore.Store, off
 	if dryRun {
 		return row, nil
 	}
-	res, err := target.Put(ctx, m)
+	res, err := target.PutLoose(ctx, m)
 	if err == nil {
 		row.Result, row.HalfOffset, row.HalfQueue = TxCopied, res.PhysicalOffset, res.QueueOffset
 	}

@@ -97,9 +97,12 @@ func (d *demo) write(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		if last, err = s.Put(ctx, m); err != nil {
+		if last, err = s.PutLoose(ctx, m); err != nil {
 			return err
 		}
+	}
+	if err := s.WaitDurable(ctx, last.PhysicalOffset); err != nil { // one sync for all
+		return err
 	}
 	_, end := s.Bounds()
 	d.say("%d messages on three topics of two queues each; the commit log ends at %d", demoMessages, end)
@@ -109,7 +112,7 @@ func (d *demo) write(ctx context.Context) (err error) {
 	if err := d.prepare(ctx, s); err != nil {
 		return err
 	}
-	d.title("The process dies: nothing is synced or closed, and the abort file remains")
+	d.title("The process dies: nothing is closed, and the abort file remains")
 	return nil
 }
 

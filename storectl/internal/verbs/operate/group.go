@@ -149,7 +149,10 @@ func (s *groupFlags) onStore(ctx context.Context, dir string) ([]groupadmin.Row,
 		return nil, err
 	}
 	rows, err := groupadmin.Run(ctx, inside.Of(store).Groups, &s.request)
-	return rows, errors.Join(err, store.Close(context.WithoutCancel(ctx)))
+	if closeErr := store.Close(context.WithoutCancel(ctx)); closeErr != nil {
+		return nil, errors.Join(err, closeErr) // the rows may describe changes that are not durable
+	}
+	return rows, err
 }
 
 func (s *groupFlags) onBrokers(ctx context.Context) ([]groupadmin.Row, error) {

@@ -77,6 +77,6 @@ func putOne(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options,
 	if err != nil {
 		return r, err
 	}
-	r, err = s.Put(ctx, m)
+	r, err = s.PutLoose(ctx, m) // Close syncs, and neither a signal nor a timeout ends that wait
 	return r, errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 }
