@@ -52,7 +52,7 @@ func TestCloseUploadsTheRest(t *testing.T) {
 func TestAPowerCutTakesNothingThatIsUploaded(t *testing.T) {
 	withRig(t, func(r *rig) {
 		disk := crashfs.New(memfs.New())
-		r.opts.FS, r.opts.FlushEvery = disk, time.Hour
+		r.opts.FS, r.opts.Sync, r.opts.FlushEvery = disk, rocketstore.SyncInterval, time.Hour
 		r.openWithBackup(nil)
 		end := r.put("T", 10)
 		r.flush(r.backup)
