@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -59,7 +60,7 @@ func TestVerbsShareTheirSyncs(t *testing.T) {
 	}
 	verbs = verbs[:longtest.Size(5, len(verbs))]
 	for _, n := range []int{10, 1000} {
-		inputs, items := inputsOf(t, n), fmt.Sprint(n)
+		inputs, items := inputsOf(t, n), strconv.Itoa(n)
 		for _, v := range verbs {
 			t.Run(items+"/"+v.line, func(t *testing.T) {
 				t.Parallel()
@@ -74,10 +75,12 @@ func TestVerbsShareTheirSyncs(t *testing.T) {
 				var syncs atomic.Int64
 				line := strings.NewReplacer("HERE", dir, "ITEMS", items).Replace(v.line)
 				if strings.Contains(line, "BROKER") {
-					line = strings.Replace(line, "BROKER", startCountingBroker(t, &syncs)+" --timeout 1m", 1)
+					namesrv := startCountingBroker(t, &syncs)
+					line = strings.Replace(line, "BROKER", namesrv+" --timeout 1m", 1)
 				}
 				if strings.Contains(line, "MASTER") {
-					line = strings.Replace(line, "MASTER", startMaster(t, store), 1)
+					master := startMaster(t, store)
+					line = strings.Replace(line, "MASTER", master, 1)
 				}
 				out := runCountingSyncs(newProcess(t, dir, line), &syncs)
 				require.Contains(t, out, strings.Replace(v.want, "N", items, 1))
