@@ -50,6 +50,7 @@ func inScene(t *testing.T, ours bool, test func(*testing.T, *scene)) {
 }
 
 func (s *scene) dial(ctx context.Context, addr string) (net.Conn, error) {
+	time.Sleep(time.Millisecond) // sends that do not wait for the connection pile up meanwhile
 	conn, err := s.network.Dial(ctx, addr)
 	s.mu.Lock()
 	defer s.mu.Unlock()
