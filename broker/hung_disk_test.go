@@ -8,9 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
 )
 
 // With SYNC_FLUSH and a hung device, every sender gets a flush timeout, including the one that started the sync.
@@ -66,4 +70,31 @@ func TestTheTimeForASyncIsFiveSeconds(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, text, "flushDiskType=SYNC_FLUSH\n")
 	require.Contains(t, text, "syncFlushTimeout=5000\n")
+}
+
+func TestASendSurvivesAPowerCutByDefault(t *testing.T) {
+	const retry = "WAIT\x01false\x02RETRY_TOPIC\x01Orders\x02" // as a consumer has received it
+	sends := map[string]*remoting.Command{
+		"plain":            outgoing{topic: "T", body: "x"}.request(remoting.SendMessageV2),
+		"a retry, sent on": outgoing{topic: "T", body: "x", properties: retry}.request(remoting.SendMessageV2),
+		"a batch of those": outgoing{topic: "T", body: string(batchBody("x", retry)), properties: "WAIT\x01false\x02"}.request(remoting.SendBatchMessage),
+	}
+	for name, send := range sends {
+		for _, line := range []string{"3.1", "4.9"} {
+			t.Run(name+"/"+line, func(t *testing.T) {
+				o, disk := small(line), crashfs.New(memfs.New())
+				o.Store.FS, o.Store.SegmentSize, o.Store.FlushEvery = disk, 64<<10, time.Hour
+				inWorld(t, o, func(t *testing.T, w *world) {
+					w.peer().expect(remoting.Success, send)
+					o.Store.FS = disk.Image(0)
+					left, err := rocketstore.Open("", &o.Store)
+					require.NoError(t, err)
+					defer func() { require.NoError(t, left.Abandon()) }()
+					r, err := left.Message(t.Context(), "T", 0, 0)
+					require.NoError(t, err)
+					require.NotEqual(t, "false", r.Message().Property(message.PropertyWait), "the next sender would inherit it")
+				})
+			})
+		}
+	}
 }

@@ -413,3 +413,10 @@ func TestLimitsAreRefused(t *testing.T) {
 	_, err = commitlog.AppendMessage(nil, &message.Message{Topic: "T", Body: make([]byte, 1024-92)}, dialect.V31(), 1024)
 	require.NoError(t, err)
 }
+
+func TestAnAppendThatWaitsIsDurableByDefault(t *testing.T) {
+	l := openLog(t, crashfs.New(memfs.New()), commitlog.Options{})
+	res, err := l.Append(t.Context(), record(t, "x"), nil, true)
+	require.NoError(t, err)
+	require.EqualValues(t, res.Size, l.Flushed())
+}

@@ -228,6 +228,40 @@ func TestACrashRepeatsAtMostTheLastFinishedJobOfAKey(t *testing.T) {
 	}
 }
 
+func TestAKeysNextJobWaitsForTheSyncOfThePreviousEnd(t *testing.T) {
+	inBothKinds(t, func(r *rig) {
+		disk, syncs := r.onFragileDisk()
+		r.options.SyncTimeout = time.Millisecond
+		r.start()
+		r.putKeyed("a1", "a2")
+		r.ok(r.expect("a1", 1).Ack(r.ctx))
+		syncs.Shut()
+		_, err := r.queue.TryReceive(r.ctx, 1)
+		require.ErrorIs(r, err, rocketstore.ErrSyncTimeout)
+		syncs.Open()
+		r.expect("a2", 1)
+		r.cutPower(disk)
+		r.jump(time.Hour)
+		require.Equal(r, []string{"a2"}, r.drain())
+	})
+}
+
+func TestAnOrderedPopDoesNotTurnBackAfterAPowerCut(t *testing.T) {
+	bubble(t, func(r *rig) {
+		disk, _ := r.onFragileDisk()
+		r.rules.Ordered = true
+		w := r.startRemote("1", "2", "3")
+		run, err := w.Receive(r.ctx, &jobs.Request{Max: 2, Invisible: time.Minute, NoWait: true}, nil)
+		r.ok(err)
+		r.ok(run[0].Ack(r.ctx))
+		r.ok(run[1].Ack(r.ctx))
+		w.pop("3")
+		r.cutPower(disk)
+		r.jump(time.Hour)
+		require.Equal(r, []string{"3"}, r.drain())
+	})
+}
+
 func TestAResetReplaysTheJobsThatWereJustAcknowledged(t *testing.T) {
 	inBothKinds(t, func(r *rig) {
 		r.start()

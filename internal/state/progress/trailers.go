@@ -90,6 +90,9 @@ func (p *Tables) SignNext() {
 	}
 	p.saveMu.Lock()
 	defer p.saveMu.Unlock()
+	if p.signed.Load() { // by the save that held saveMu
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.offsets.Sign = true

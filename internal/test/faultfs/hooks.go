@@ -68,6 +68,14 @@ func (g *Gate) Pass(c Call) error {
 	return c.Do()
 }
 
+// PassLog is like Pass for the files of the commit log. Calls for other files do not wait.
+func (g *Gate) PassLog(c Call) error {
+	if !strings.Contains(c.Name, "commitlog") {
+		return c.Do()
+	}
+	return g.Pass(c)
+}
+
 // FileLimit is a file layer that allows a limited number of open files. Further opens fail with EMFILE.
 type FileLimit struct {
 	mappedfile.FS

@@ -1,0 +1,106 @@
+package workqueue_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
+	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
+)
+
+// onFragileDisk lets the next store lose power, and its syncs hang. It makes no syncs in the background.
+func (r *rig) onFragileDisk() (*crashfs.FS, *faultfs.Gate) {
+	disk, syncs := crashfs.New(r.disk), new(faultfs.Gate)
+	r.options.FS, r.options.FlushEvery = faultfs.On(disk, faultfs.Sync, syncs.PassLog), time.Hour
+	return disk, syncs
+}
+
+// cutPower starts again with only what was synced.
+func (r *rig) cutPower(disk *crashfs.FS) {
+	r.options.FS = disk.Image(0)
+	r.kill()
+}
+
+func TestNoJobComesAgainThatWasAcknowledgedBeforeASync(t *testing.T) {
+	calls := map[string]func(r *rig) error{
+		"Sync":       func(r *rig) error { return r.store.Sync() },
+		"Checkpoint": func(r *rig) error { return r.store.Checkpoint(r.ctx) },
+	}
+	const n = 700 // more marks than one batch holds
+	for name, call := range calls {
+		for _, policy := range []rocketstore.SyncPolicy{rocketstore.SyncGroup, rocketstore.SyncInterval} {
+			for _, open := range [][]string{nil, {"4", "7"}} {
+				t.Run(fmt.Sprint(name, policy, open), func(t *testing.T) {
+					bubble(t, func(r *rig) {
+						disk, _ := r.onFragileDisk()
+						r.options.Sync = policy
+						r.start()
+						var batch []*message.Message
+						for i := range n {
+							batch = append(batch, &message.Message{Topic: topic, Body: []byte(strconv.Itoa(i))})
+						}
+						for part := range slices.Chunk(batch, 100) {
+							_, err := r.store.PutBatch(r.ctx, part)
+							r.ok(err)
+						}
+						for _, job := range r.receive(n) {
+							if !slices.Contains(open, string(job.Message.Body)) {
+								r.ok(job.Ack(r.ctx))
+							}
+						}
+						r.ok(call(r))
+						r.cutPower(disk)
+						require.ElementsMatch(r, open, r.drain(), "the open jobs come at once")
+						r.finished()
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestAnAnswerThatWaitsForTheDiskHoldsUpNoOtherWork(t *testing.T) {
+	bubble(t, func(r *rig) {
+		_, syncs := r.onFragileDisk()
+		r.start("a", "b", "c")
+		slow := r.expect("a", 1)
+		r.ok(slow.Extend(r.ctx, time.Hour)) // it saves the tables
+		syncs.Shut()
+		answers := make(chan error, 2)
+		go func() { answers <- r.queue.Cancel(r.ctx, workqueue.ID{Offset: 2}) }()
+		synctest.Wait()
+		go func() { answers <- slow.Retry(r.ctx, time.Minute) }()
+		synctest.Wait()
+		r.ok(r.expect("b", 1).Ack(r.ctx))
+		require.Empty(r, answers)
+		syncs.Open()
+		r.ok(errors.Join(<-answers, <-answers))
+	})
+}
+
+func TestCancelFindsAJobWhoseRetryIsNotSyncedYet(t *testing.T) {
+	bubble(t, func(r *rig) {
+		_, syncs := r.onFragileDisk()
+		r.options.SyncTimeout = time.Millisecond
+		r.start("a")
+		job := r.expect("a", 1)
+		r.ok(job.Retry(r.ctx, 0)) // it saves the tables
+		job = r.expect("a", 2)
+		syncs.Shut()
+		require.ErrorIs(r, job.Retry(r.ctx, 0), rocketstore.ErrSyncTimeout)
+		time.AfterFunc(100*time.Millisecond, syncs.Open)
+		require.ErrorContains(r, r.queue.Cancel(r.ctx, job.ID()), "not synced yet", "the job is not unknown")
+		r.ok(r.queue.Cancel(r.ctx, job.ID()))
+		r.finished()
+	})
+}
