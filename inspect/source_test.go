@@ -36,7 +36,7 @@ func openSmall(t *testing.T, fsys mappedfile.FS) *rocketstore.Store {
 	t.Helper()
 	s, err := rocketstore.Open("", &rocketstore.Options{
 		FS: fsys, SegmentSize: 16 << 10, QueueSegmentSize: 4000, NoIndex: true, HoldDelayed: true,
-		FlushEvery: time.Hour, CheckpointEvery: time.Hour,
+		Sync: rocketstore.SyncInterval, FlushEvery: time.Hour, CheckpointEvery: time.Hour,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
