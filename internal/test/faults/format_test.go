@@ -17,7 +17,7 @@ import (
 )
 
 func TestEarlierReleasesRefuseOnlyTheOrderedJobsThatTheyWouldMisread(t *testing.T) {
-	for _, commit := range []string{thirdRelease, "2b2160f4"} { // v0.3.0 and v0.4.0
+	for _, commit := range []string{thirdRelease, fourthRelease} {
 		old := buildRelease(t, commit)
 		for _, tt := range []struct {
 			name, kind      string

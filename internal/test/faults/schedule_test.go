@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	lastRelease   = "2b2160f4"
+	lastRelease   = "13f8eb73"
+	fourthRelease = "2b2160f4"
 	thirdRelease  = "c1eb98c2"
 	secondRelease = "43fdf86" // has known faults, which the checks allow for
 	firstRelease  = "83ea7e9" // knows no groups
@@ -32,7 +33,7 @@ var (
 	retention  = flag.Bool("faults.retention", false, "delete old segments meanwhile (default: in random schedules with a seed divisible by 3)")
 	patience   = flag.Duration("faults.patience", 3*time.Minute, "longest wait for progress")
 	program    = flag.String("faults.storectl", "", "absolute path of the program to test (default: built from this checkout)")
-	oldRelease = flag.String("faults.release", lastRelease, "commit that upgrade starts from and downgrade returns to; also "+thirdRelease+" or "+secondRelease)
+	oldRelease = flag.String("faults.release", lastRelease, "commit that upgrade starts from and downgrade returns to; also "+fourthRelease+", "+thirdRelease+" or "+secondRelease)
 	oldProgram = flag.String("faults.old", "", "absolute path of that release's storectl (default: built from git's history)")
 )
 
