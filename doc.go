@@ -85,8 +85,10 @@
 //
 // # Durability
 //
-// By default an acknowledged message survives a killed process, and reaches the disk within about a second. With
-// [SyncGroup] it also survives a power cut. Nothing is deleted unless you set a [Retention] or remove it yourself.
+// By default a put waits for the disk, so an acknowledged message survives a power cut. Concurrent puts share one sync, and so do
+// the messages of a [Batch]. Under [SyncInterval], puts do not wait.
+//
+// Nothing is deleted unless you set a [Retention] or remove it yourself.
 //
 // On a full disk puts fail with [ErrDiskFull], and work again once there is room. The comment of internal/engine/reserve explains how.
 //

@@ -48,7 +48,8 @@ func (j *Job) set(d *jobs.Delivery, receipt string) {
 // ID returns the id that the job has in all its attempts.
 func (j *Job) ID() ID { return j.id }
 
-// Ack finishes the job. A crash within the next second may still repeat it; [Job.AckIn] prevents that.
+// Ack finishes the job. A crash within the next second may still repeat it; [Job.AckIn] prevents that, and so does a later
+// [rocketstore.Store.Sync].
 func (j *Job) Ack(ctx context.Context) error { return j.lease.Ack(ctx) }
 
 // AckIn makes a batch of the same store finish the job, so that the job's results are stored exactly once. If the receipt has
