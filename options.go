@@ -157,7 +157,7 @@ func (o *Options) withDefaults() (Options, error) {
 		c.StoreHost = message.HostFrom(netip.MustParseAddrPort("127.0.0.1:10911"))
 	}
 	c.CheckpointEvery = cmp.Or(c.CheckpointEvery, time.Minute)
-	c.Sync = c.Sync.On(c.FS)
+	c.Sync = c.Sync.On(c.FS, c.Write)
 	if c.Sync == commitlog.SyncGroup && c.Write == mappedfile.Mapped {
 		c.Write = mappedfile.Pwrite
 	}

@@ -142,7 +142,7 @@ func (b *Broker) prepare(ctx context.Context, s core.Storage) error {
 		b.front, err = remote.New(b.ctx, &remote.Options{
 			Core: b.core, Host: host{b}, MaxUnread: o.MaxPullBytes,
 			Server:     remoting.ServerOptions{TLS: encryption, MaxFrame: o.MaxFrame, MaxConns: o.MaxConns, Idle: o.Idle, Logger: o.Logger},
-			QuickSends: plainSends && o.Store.Sync.On(o.Store.FS) == rocketstore.SyncInterval, Bursts: plainSends,
+			QuickSends: plainSends && o.Store.Sync.On(o.Store.FS, o.Store.Write) == rocketstore.SyncInterval, Bursts: plainSends,
 		})
 	}
 	if err != nil {

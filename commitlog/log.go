@@ -84,7 +84,7 @@ func Open(fsys mappedfile.FS, o *Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts.Sync = opts.Sync.On(fsys)
+	opts.Sync = opts.Sync.On(fsys, opts.Write)
 	l := &Log{pinned: inuse.Pins(fsys), opts: opts, grown: make(chan struct{}, 1)}
 	l.stagesWrites = opts.Sync == SyncGroup && opts.Write == mappedfile.Pwrite
 	if l.stagesWrites {

@@ -25,8 +25,9 @@ const (
 )
 
 // On returns the policy that holds on a file system. A sync cannot save the files of a [memfs.FS], so nothing waits for one there.
-func (p SyncPolicy) On(fsys mappedfile.FS) SyncPolicy {
-	if _, inMemory := fsys.(*memfs.FS); inMemory && p == SyncGroup {
+// With [mappedfile.Staged] an append still waits, because its sync also makes it readable.
+func (p SyncPolicy) On(fsys mappedfile.FS, write mappedfile.WriteMode) SyncPolicy {
+	if _, inMemory := fsys.(*memfs.FS); inMemory && p == SyncGroup && write != mappedfile.Staged {
 		return SyncInterval
 	}
 	return p

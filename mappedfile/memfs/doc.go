@@ -1,7 +1,7 @@
 // Package memfs is a [mappedfile.FS] on the heap. It is fast, and the race detector sees it, which is not true of mapped
 // memory. A mapping is a part of the file's own bytes, so ReadAt and all other mappings see what is written through one.
 //
-// A store on it never waits for a sync, because there is no disk.
+// A store on it does not wait for syncs, because there is no disk.
 //
 // It is stricter than a real system in order to find bugs: a file that is mapped can neither be cut below the mapped part
 // nor grow, an unmapped mapping has no bytes, and [FS.Unreserved] lists the pages that were written through a mapping
