@@ -200,7 +200,7 @@ func TestAListenerMaySayHowMuchOfABatchItConsumed(t *testing.T) {
 		settle(time.Second)
 		back := b.requests(remoting.ConsumerSendMessageBack)
 		require.Len(t, back, 2)
-		require.Equal(t, "2000", back[0].Fields.Get("offset"))
+		require.ElementsMatch(t, []string{"2000", "3000"}, []string{back[0].Fields.Get("offset"), back[1].Fields.Get("offset")})
 		require.Equal(t, "5", back[0].Fields.Get("delayLevel"))
 	})
 }

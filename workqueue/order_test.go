@@ -232,7 +232,7 @@ func TestAKeysNextJobWaitsForTheSyncOfThePreviousEnd(t *testing.T) {
 	inBothKinds(t, func(r *rig) {
 		disk, syncs := r.onFragileDisk()
 		r.options.SyncTimeout = time.Millisecond
-		r.start()
+		r.startAndRest()
 		r.putKeyed("a1", "a2")
 		r.ok(r.expect("a1", 1).Ack(r.ctx))
 		syncs.Shut()

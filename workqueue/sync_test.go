@@ -25,6 +25,12 @@ func (r *rig) onFragileDisk() (*crashfs.FS, *faultfs.Gate) {
 	return disk, syncs
 }
 
+// startAndRest is start that lets the service's first tick pass. A tick at a shut gate would wait for a mutex, which stops the clock.
+func (r *rig) startAndRest(bodies ...string) {
+	r.start(bodies...)
+	synctest.Wait()
+}
+
 // cutPower starts again with only what was synced.
 func (r *rig) cutPower(disk *crashfs.FS) {
 	r.options.FS = disk.Image(0)
@@ -72,7 +78,7 @@ func TestNoJobComesAgainThatWasAcknowledgedBeforeASync(t *testing.T) {
 func TestAnAnswerThatWaitsForTheDiskHoldsUpNoOtherWork(t *testing.T) {
 	bubble(t, func(r *rig) {
 		_, syncs := r.onFragileDisk()
-		r.start("a", "b", "c")
+		r.startAndRest("a", "b", "c")
 		slow := r.expect("a", 1)
 		r.ok(slow.Extend(r.ctx, time.Hour)) // it saves the tables
 		syncs.Shut()
@@ -92,7 +98,7 @@ func TestCancelFindsAJobWhoseRetryIsNotSyncedYet(t *testing.T) {
 	bubble(t, func(r *rig) {
 		_, syncs := r.onFragileDisk()
 		r.options.SyncTimeout = time.Millisecond
-		r.start("a")
+		r.startAndRest("a")
 		job := r.expect("a", 1)
 		r.ok(job.Retry(r.ctx, 0)) // it saves the tables
 		job = r.expect("a", 2)
