@@ -24,8 +24,8 @@ func (b *Broker) Problem() string {
 	return b.registrar.Problem()
 }
 
-const syncMasterProblem = "brokerRole=SYNC_MASTER waits for no slave, so sends get SLAVE_NOT_AVAILABLE: " +
-	"use --peers to replicate each send, or set brokerRole=ASYNC_MASTER"
+const syncMasterProblem = "brokerRole=SYNC_MASTER needs a slave that confirms sends, and this broker never has one, " +
+	"so sends get SLAVE_NOT_AVAILABLE: use --peers to replicate each send, or set brokerRole=ASYNC_MASTER"
 
 // watchDir refuses sends while the store's path does not lead to the open store, because the next start would not find
 // their messages. The store itself works on in a folder that has moved.

@@ -55,3 +55,12 @@ func TestVerbsReportUnconfirmedMessagesAndStoreThemOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestTheTableOfSendCountsUnconfirmedMessages(t *testing.T) {
+	t.Parallel()
+	mq := rocketstoretest.StartWith(t, &rocketstoretest.Options{Topics: []string{"T"}, Broker: broker.Options{SyncMaster: true}})
+	_, out, errOut := call(t, "send", "-t", "T", "body", "--count", "50", "--timeout", "1m", "-n", mq.NameServerAddr())
+	require.Regexp(t, `SENT +FAILED +UNCONFIRMED .*\n +50 +0 +50 `, out)
+	require.Contains(t, errOut, "SYNC_MASTER")
+	require.NotContains(t, errOut, "\r", "only a terminal gets the progress bar")
+}

@@ -33,10 +33,9 @@ func smallStore() rocketstore.Options {
 // shop is an idle store in memory. Its topic T begins with the messages a, b and c, which have the key k.
 type shop struct {
 	*rocketstore.Store
-	t     *testing.T
-	opts  rocketstore.Options
-	dir   string
-	syncs faultfs.Gate // see gateSyncs
+	t    *testing.T
+	opts rocketstore.Options
+	dir  string
 }
 
 // inShop is the subject of a row that needs a shop. The clock is simulated.
@@ -68,10 +67,6 @@ func openShop(t *testing.T, changes ...func(*shop)) *shop {
 
 func syncEachPut(s *shop) { s.opts.FS = faultfs.AsDisk(s.opts.FS) }
 func holdDelayed(s *shop) { s.opts.HoldDelayed = true }
-
-func gateSyncs(s *shop) {
-	s.opts.FS = faultfs.On(faultfs.On(s.opts.FS, faultfs.Sync, s.syncs.Pass), faultfs.SyncRange, s.syncs.Pass)
-}
 
 func (s *shop) must(err error) {
 	s.t.Helper()

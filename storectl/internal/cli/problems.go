@@ -64,7 +64,8 @@ func (a *App) Missing(err error) {
 // Unconfirmed reports the messages that brokers have stored with a status other than SEND_OK, if there are any.
 func (a *App) Unconfirmed(n int64) {
 	if n > 0 {
-		a.Missing(fmt.Errorf("%d messages were stored, but the broker could not confirm their flush or replication in time", n))
+		a.Missing(fmt.Errorf("%d messages were stored, but the broker could not confirm them, so a crash may lose them: "+
+			"its disk is too slow, or it is a SYNC_MASTER whose slave is missing or slow; sending them again makes copies", n))
 	}
 }
 

@@ -212,7 +212,7 @@ func sentSummary(a *cli.App, stats producer.Stats, took time.Duration) error {
 	a.Unconfirmed(stats.NotStored)
 	rate := float64(stats.Sent) / max(took.Seconds(), 1e-6)
 	p50, p99 := stats.Latency.Percentile(0.5), stats.Latency.Percentile(0.99)
-	return a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("SECONDS", 8),
+	return a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("UNCONFIRMED", 12), cli.Right("SECONDS", 8),
 		cli.Right("PER SECOND", 11), cli.Right("P50", 9), cli.Right("P99", 9)).Row(struct {
 		Sent      int64   `json:"sent"`
 		Failed    int64   `json:"failed"`
@@ -222,7 +222,7 @@ func sentSummary(a *cli.App, stats producer.Stats, took time.Duration) error {
 		P50Micros int64   `json:"p50Micros"`
 		P99Micros int64   `json:"p99Micros"`
 	}{stats.Sent, stats.Failed, stats.NotStored, took.Seconds(), rate, p50.Microseconds(), p99.Microseconds()},
-		stats.Sent, stats.Failed, fmt.Sprintf("%.2f", took.Seconds()), fmt.Sprintf("%.0f", rate), p50, p99)
+		stats.Sent, stats.Failed, stats.NotStored, fmt.Sprintf("%.2f", took.Seconds()), fmt.Sprintf("%.0f", rate), p50, p99)
 }
 
 // sendBar returns the progress bar. With --file the total is unknown.
@@ -232,7 +232,7 @@ func sendBar(a *cli.App, s *sending) *progressbar.ProgressBar {
 		total = -1
 	}
 	w := a.Err
-	if s.quiet || a.JSON {
+	if s.quiet || a.JSON || !a.ErrTerminal {
 		w = io.Discard
 	}
 	// The spinner turns with each update. With an interval, the library starts a goroutine that reads the bar without its lock.
