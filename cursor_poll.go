@@ -60,7 +60,7 @@ type cursorPoll struct {
 }
 
 func (s *Store) beginCursorPoll(cursors []Cursor, interrupt context.CancelCauseFunc, yield func(Polled, error) bool) *cursorPoll {
-	p := &cursorPoll{poller: poller{store: s, cuts: s.Truncations()}}
+	p := &cursorPoll{store: s, cuts: s.Truncations()}
 	for _, c := range cursors {
 		p.loops = append(p.loops, c.beginLoop(interrupt, func(r commitlog.Record, err error) bool { return yield(Polled{c, r}, err) }))
 		p.requests = append(p.requests, GetRequest{Topic: c.queue.Topic, QueueID: c.queue.ID, Offset: c.Offset()})

@@ -41,7 +41,7 @@ func (s *Store) saveTable(t config.Table) error {
 
 // editTopics lets edit change config/topics.json, unless the program keeps that table.
 func (s *Store) editTopics(edit func(*config.Topics) bool) error {
-	topics := &config.Topics{Header: config.Header{Line: s.dialect.Name}}
+	topics := &config.Topics{Line: s.dialect.Name}
 	if slices.ContainsFunc(s.opts.Tables, func(t config.Table) bool { return t.File() == topics.File() }) {
 		return compactor.ErrTableOwned
 	}

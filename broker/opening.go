@@ -128,7 +128,7 @@ func (o *Options) awaitStore(ctx context.Context) (*Options, error) {
 		return nil, err
 	}
 	began := time.Now()
-	w := storedir.Waiter{Place: storedir.Place{Dir: d.Dir, FS: d.Store.FS}, Wait: d.Store.LockWait, Logger: d.Store.Logger}
+	w := storedir.Waiter{Dir: d.Dir, FS: d.Store.FS, Wait: d.Store.LockWait, Logger: d.Store.Logger}
 	err = w.AwaitClosed(ctx)
 	if err != nil {
 		return nil, err
@@ -152,5 +152,5 @@ func (o *Options) prepareEmpty(ctx context.Context) error {
 	}
 	s := &d.Store
 	place := storedir.Place{Dir: d.Dir, FS: s.FS, LogDirs: s.LogDirs, ReadOnlyLogDirs: s.ReadOnlyLogDirs}
-	return offsite.Start{Backup: s.Backup, Waiter: storedir.Waiter{Place: place, Wait: s.LockWait, Logger: d.Logger}}.Prepare(ctx)
+	return offsite.Start{Backup: s.Backup, Place: place, Wait: s.LockWait, Logger: d.Logger}.Prepare(ctx)
 }

@@ -77,7 +77,7 @@ func (d *Dir) newLog(n Name, logDir, unitDir, scratch string) *Log {
 }
 
 func (l *Log) newPair(start int64) *pair {
-	return &pair{File: File{Log: fileName(l.logDir, start), Units: fileName(l.unitDir, start), Start: start}}
+	return &pair{Log: fileName(l.logDir, start), Units: fileName(l.unitDir, start), Start: start}
 }
 
 // exclusively calls f with both locks.

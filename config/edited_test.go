@@ -121,7 +121,7 @@ func TestAMistakeInAnEditIsAnErrorDespiteTheBackup(t *testing.T) {
 }
 
 func TestAFileCutAnywhereFallsBackAndIsKept(t *testing.T) {
-	topics := &config.Topics{Header: config.Header{Line: "5.3"}}
+	topics := &config.Topics{Line: "5.3"}
 	topics.Table.Set("T\x01", config.NewTopic("T"))
 	whole := string(config.Encode(topics))
 	for n := 1; n < len(whole); n++ {

@@ -34,7 +34,7 @@ func loadConsumerOffsets[F File](fsys FS[F], c *ConsumerOffsets) (*Notice, error
 	if c.Prefer == LMQOffsetsFile {
 		c.lmq = true
 	} else if hasBoth && c.Table.Len() == 0 {
-		other := ConsumerOffsets{Header: Header{Line: c.Line}, Prefer: c.Prefer, lmq: !c.lmq}
+		other := ConsumerOffsets{Line: c.Line, Prefer: c.Prefer, lmq: !c.lmq}
 		otherNotice, err := loadWithBackup(fsys, &other)
 		if err != nil {
 			return nil, err

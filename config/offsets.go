@@ -53,7 +53,7 @@ func SplitKey(key string) (topic, group string) {
 func (c *ConsumerOffsets) File() string { return offsetsFile(c.lmq) }
 
 func (c *ConsumerOffsets) reset() {
-	*c = ConsumerOffsets{Header: Header{Line: c.Line}, Prefer: c.Prefer, lmq: c.lmq}
+	*c = ConsumerOffsets{Line: c.Line, Prefer: c.Prefer, lmq: c.lmq}
 }
 
 func (c *ConsumerOffsets) fresh() Table { return &ConsumerOffsets{lmq: c.lmq} }

@@ -126,7 +126,7 @@ func (t *Topic) fields() []field {
 // File returns "config/topics.json".
 func (t *Topics) File() string { return layout.Topics }
 
-func (t *Topics) reset() { *t = Topics{Header: Header{Line: t.Line}} }
+func (t *Topics) reset() { *t = Topics{Line: t.Line} }
 
 func (t *Topics) fresh() Table { return new(Topics) }
 
@@ -219,7 +219,7 @@ func (g *Group) fields() []field {
 // File returns "config/subscriptionGroup.json".
 func (g *SubscriptionGroups) File() string { return layout.Groups }
 
-func (g *SubscriptionGroups) reset() { *g = SubscriptionGroups{Header: Header{Line: g.Line}} }
+func (g *SubscriptionGroups) reset() { *g = SubscriptionGroups{Line: g.Line} }
 
 func (g *SubscriptionGroups) fresh() Table { return new(SubscriptionGroups) }
 
@@ -277,7 +277,7 @@ type DelayOffsets struct {
 // File returns "config/delayOffset.json".
 func (d *DelayOffsets) File() string { return layout.DelayOffsets }
 
-func (d *DelayOffsets) reset() { *d = DelayOffsets{Header: Header{Line: d.Line}} }
+func (d *DelayOffsets) reset() { *d = DelayOffsets{Line: d.Line} }
 
 func (d *DelayOffsets) fresh() Table { return new(DelayOffsets) }
 

@@ -62,7 +62,7 @@ func TestNewEntriesHaveTheMembersOfTheirLine(t *testing.T) {
 	}
 }`,
 	} {
-		topics := &config.Topics{Header: config.Header{Line: line, Version: new(config.DataVersion)}}
+		topics := &config.Topics{Line: line, Version: new(config.DataVersion)}
 		topic := config.NewTopic("T")
 		topic.ReadQueues, topic.WriteQueues = 4, 4
 		topics.Table.Set("T", topic)
@@ -72,7 +72,7 @@ func TestNewEntriesHaveTheMembersOfTheirLine(t *testing.T) {
 }
 
 func TestNewGroupHasTheMembersOfItsLine(t *testing.T) {
-	groups := &config.SubscriptionGroups{Header: config.Header{Line: "5.3"}}
+	groups := &config.SubscriptionGroups{Line: "5.3"}
 	groups.Table.Set("G", config.NewGroup("G"))
 	requireText(t, `{
 	"subscriptionGroupTable":{
@@ -121,7 +121,7 @@ func TestWhatIsNotKnownIsKept(t *testing.T) {
 		}
 	}
 }`
-	topics := &config.Topics{Header: config.Header{Line: "5.3"}}
+	topics := &config.Topics{Line: "5.3"}
 	require.NoError(t, config.Decode([]byte(text), topics))
 	requireText(t, text, string(config.Encode(topics)))
 	require.EqualValues(t, 5, topics.Version.Timestamp, "the old spelling")

@@ -55,7 +55,7 @@ func (f *fake) put(queue int32, body string, change ...func(m *message.Message))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := &message.Received{
-		Message:        message.Message{Topic: "T", QueueID: queue, Body: []byte(body), BornTimestamp: time.Now().UnixMilli()},
+		Topic: "T", QueueID: queue, Body: []byte(body), BornTimestamp: time.Now().UnixMilli(),
 		QueueOffset:    f.first[queue] + int64(len(f.queues[queue])),
 		StoreTimestamp: time.Now().UnixMilli(),
 	}

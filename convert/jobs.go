@@ -55,7 +55,7 @@ func (c *conversion) checkPoints() (all []revive.Record) {
 		for _, j := range gq.Jobs {
 			if j.Stored && c.isPending(gq, j) {
 				all = append(all, revive.Record{
-					Pop:        revive.Pop{Topic: gq.StoredTopic(), Group: gq.Name, QueueID: gq.ID, StartOffset: j.Offset, Time: j.Since},
+					Topic: gq.StoredTopic(), Group: gq.Name, QueueID: gq.ID, StartOffset: j.Offset, Time: j.Since,
 					CheckPoint: true, Offsets: []int64{j.Offset}, Invisible: j.Deadline - j.Since, Tries: j.Tries, Suspended: j.Tries == 0,
 				})
 			}

@@ -11,7 +11,7 @@ import (
 
 // moveOffsets gives the consumer offsets to the file that a broker with enableLmq reads, if the source had such a broker.
 func (c *conversion) moveOffsets() error {
-	offsets := config.ConsumerOffsets{Header: config.Header{Line: c.rules.Name}, Prefer: config.LMQOffsetsFile}
+	offsets := config.ConsumerOffsets{Line: c.rules.Name, Prefer: config.LMQOffsetsFile}
 	if c.source.OffsetsFile() != config.LMQOffsetsFile || !c.load(&offsets) {
 		return nil
 	}

@@ -44,7 +44,7 @@ func TestALiteTopicThatHasBegunAgainKeepsItsNewMessage(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, done.Lost)
 	rebuilt := memfs.New()
-	_, err = source.Rebuild(t.Context(), rebuilt, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}, func(inspect.Finding) {})
+	_, err = source.Rebuild(t.Context(), rebuilt, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
 	require.NoError(t, err)
 	want, err := os.ReadFile(filepath.Join(dir, units))
 	require.NoError(t, err)

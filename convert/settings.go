@@ -124,7 +124,7 @@ func (c *conversion) adaptTopics() error {
 	if !c.load(&topics) || c.targetIs5() || c.deriver.Dialect.Name == c.rules.Name || topics.Table.Len() == 0 {
 		return nil
 	}
-	plain := config.Topics{Header: config.Header{Line: c.rules.Name, Version: topics.Version}}
+	plain := config.Topics{Line: c.rules.Name, Version: topics.Version}
 	for name, t := range topics.Table.All() {
 		topic := &config.Topic{
 			Name: name, ReadQueues: t.ReadQueues, WriteQueues: t.WriteQueues, Perm: t.Perm, FilterType: t.FilterType, SysFlag: t.SysFlag, Order: t.Order,

@@ -55,7 +55,7 @@ func (a *adopted) find(x *Index, hash int32) (hits []Hit, err error) {
 	}
 	for i, h := range slices.Backward(a.hashes) {
 		if h == hash {
-			hits = append(hits, Hit{Entry: Entry{KeyHash: h, PhysicalOffset: a.offsets[i]}})
+			hits = append(hits, Hit{KeyHash: h, PhysicalOffset: a.offsets[i]})
 		}
 	}
 	return hits, nil

@@ -95,7 +95,7 @@ func TestHitTellsFileNumberAndEntry(t *testing.T) {
 	for h, err := range x.Query("T", "k1", 0, 1<<62) {
 		require.NoError(t, err)
 		require.Equal(t, index.Hit{
-			File: "index/20231114221320000", Number: 1, Entry: index.Entry{KeyHash: 0x26BFB5, PhysicalOffset: 7},
+			File: "index/20231114221320000", Number: 1, KeyHash: 0x26BFB5, PhysicalOffset: 7,
 		}, h)
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
@@ -17,7 +16,7 @@ func TestMatchingOneOfSeveralTopicsAllocatesNothing(t *testing.T) {
 	f := &inspect.Filter{OneOf: [][]inspect.Filter{{{Topic: "A"}, {Topic: "B"}}}}
 	topic, matched := []byte("B"), false
 	require.Zero(t, testing.AllocsPerRun(10, func() {
-		matched = d.Match(f, &inspect.LogRecord{Record: commitlog.Record{Topic: topic}})
+		matched = d.Match(f, &inspect.LogRecord{Topic: topic})
 	}))
 	require.True(t, matched)
 }

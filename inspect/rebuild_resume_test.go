@@ -66,8 +66,8 @@ func TestARebuildResumesAfterPowerCuts(t *testing.T) {
 			harm(planted.New(t, dir))
 			d := openFS(t, os.DirFS(dir))
 			o := inspect.RebuildOptions{
-				Derived: inspect.Derived{Queues: true, Index: true, Checkpoint: true, States: d.HasStateTable(), Redo: d.HasStateTable()},
-				Sizes:   inspect.Sizes{IndexSlots: 7, IndexEntries: 50},
+				Queues: true, Index: true, Checkpoint: true, States: d.HasStateTable(), Redo: d.HasStateTable(),
+				Sizes: inspect.Sizes{IndexSlots: 7, IndexEntries: 50},
 			}
 			want, _ := mustRebuild(t, d, memfs.New(), o)
 			o.SaveEvery = 20_000
@@ -141,7 +141,7 @@ func TestARebuildResumesOnlyOnTheSameRecords(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := &state{newTree(), inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}, Sizes: inspect.Sizes{Queue: 200}}, memfs.New()}
+			s := &state{newTree(), inspect.RebuildOptions{Queues: true, Sizes: inspect.Sizes{Queue: 200}}, memfs.New()}
 			s.MapFS[layout.Marker] = &fstest.MapFile{Data: []byte(`{"dialect":"4.9"}`)} // or the log is searched for the line
 			for n := range int64(5) {
 				fill(s.tree, n, 3)

@@ -47,7 +47,7 @@ func TestTransactionFilesAreMadeAsJavaWroteThem(t *testing.T) {
 			d, to := open(t, golden.Unpack(t, name)), golden.TempDir(t)
 			fsys := ostest.OpenDir(t, to, nil)
 			made, err := d.Rebuild(t.Context(), fsys, inspect.RebuildOptions{
-				Derived: inspect.Derived{States: true, Redo: true}, Sizes: inspect.Sizes{StateTable: 288},
+				States: true, Redo: true, Sizes: inspect.Sizes{StateTable: 288},
 			}, func(inspect.Finding) {})
 			require.NoError(t, err)
 			files := sums(t, to, "transaction")

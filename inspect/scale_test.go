@@ -68,7 +68,7 @@ func TestAKeyWithManyHitsDoesNotOpenTheLogPerHit(t *testing.T) {
 	to, err := mappedfile.OpenDir(made, nil)
 	require.NoError(t, err)
 	defer to.(io.Closer).Close()
-	o := inspect.RebuildOptions{Derived: inspect.Derived{Index: true}, Sizes: inspect.Sizes{IndexSlots: 7, IndexEntries: 600}}
+	o := inspect.RebuildOptions{Index: true, Sizes: inspect.Sizes{IndexSlots: 7, IndexEntries: 600}}
 	_, err = mustOpen(s).Rebuild(t.Context(), to, o, func(inspect.Finding) {})
 	require.NoError(t, err)
 	names, err := fs.Glob(os.DirFS(made), "index/*")

@@ -199,7 +199,7 @@ func TestAKeyLookupDoesNotDecompressAFilePerJump(t *testing.T) {
 func TestARebuildWithFewDescriptorsDoesNotOpenAFilePerRecord(t *testing.T) {
 	s, _ := queuedStore(t, 200, 50)
 	to := faultfs.LimitFiles(memfs.New(), 128)
-	made, err := mustOpen(s).Rebuild(t.Context(), to, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}, func(inspect.Finding) {})
+	made, err := mustOpen(s).Rebuild(t.Context(), to, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
 	require.NoError(t, err)
 	require.EqualValues(t, 10_000, made.Units)
 	require.Less(t, int(to.Opened.Load()), 2000)
@@ -226,7 +226,7 @@ func BenchmarkManyQueues(b *testing.B) {
 			for b.Loop() {
 				to, err := mappedfile.OpenDir(b.TempDir(), nil)
 				require.NoError(b, err)
-				_, err = d.Rebuild(b.Context(), to, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}, func(inspect.Finding) {})
+				_, err = d.Rebuild(b.Context(), to, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
 				require.NoError(b, err)
 				require.NoError(b, to.(io.Closer).Close())
 			}

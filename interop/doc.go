@@ -1,5 +1,5 @@
 // Package interop tests this module against the real RocketMQ stores, brokers, name servers and clients. The tests need
-// Java 17 and Maven, which fetches the released artifacts. They are built only with the tag interop:
+// Java 25 and Maven 3.10, which fetches the released artifacts. They are built only with the tag interop:
 //
 //	INTEROP=required go test -tags interop ./...
 //

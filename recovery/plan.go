@@ -68,7 +68,7 @@ type planner struct {
 }
 
 func newPlanner(parts *Parts, o *Options, replay bool) *planner {
-	d := &Decision{Report: Report{Unclean: parts.Unclean, TruncatedAt: -1, LastRecord: -1}, lastHead: -1}
+	d := &Decision{Unclean: parts.Unclean, TruncatedAt: -1, LastRecord: -1, lastHead: -1}
 	shared := &planning{Parts: parts, opts: o.withDefaults(), replay: replay, d: d}
 	queues := &queuePlanner{planning: shared, ends: make(map[*consumequeue.Queue]int64), short: parts.shortQueues()}
 	return &planner{

@@ -103,7 +103,7 @@ func (r *runner) syncAndCheckpoint(ctx context.Context, live *Dispatcher) error 
 	if err := r.syncAll(ctx, live); err != nil {
 		return err
 	}
-	claim := derive.Claim{Positions: Hint{Dispatched: live.Offset()}, Physic: live.StoreTime(), Logics: live.StoreTime()}
+	claim := derive.Claim{Dispatched: live.Offset(), Physic: live.StoreTime(), Logics: live.StoreTime()}
 	c := r.checkpointer(live).Advance(r.Checkpoint, claim)
 	err := WriteCheckpoint(r.FS, c, filePerm)
 	if err == nil {

@@ -65,7 +65,7 @@ func TestCheckReportsMessagesThatClaimsHide(t *testing.T) {
 func TestAQueuesOwnRecordWinsOverAClaim(t *testing.T) {
 	for name, way := range map[string]func(t *testing.T, dir string) string{
 		"rebuild": func(t *testing.T, dir string) string {
-			made, r := rebuild(t, dir, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}), open(t, dir)
+			made, r := rebuild(t, dir, inspect.RebuildOptions{Queues: true}), open(t, dir)
 			_, err := r.Swap(t.Context(), made)
 			require.NoError(t, errors.Join(err, r.Close()))
 			return dir

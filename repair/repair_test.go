@@ -271,7 +271,7 @@ func TestSwapOfACheckpoint(t *testing.T) {
 	write(t, dir, "checkpoint", 0, []byte{1, 0, 0, 0, 0, 0, 0, 0})
 	require.NotEmpty(t, findings(t, dir))
 	r := open(t, dir)
-	_, err := r.Swap(t.Context(), rebuild(t, dir, inspect.RebuildOptions{Derived: inspect.Derived{Checkpoint: true}}))
+	_, err := r.Swap(t.Context(), rebuild(t, dir, inspect.RebuildOptions{Checkpoint: true}))
 	require.NoError(t, err)
 	require.Empty(t, findings(t, dir))
 }
@@ -281,7 +281,7 @@ func TestARebuildInPartIsOfQueuesOnly(t *testing.T) {
 	require.NoError(t, err)
 	made := ostest.OpenDir(t, golden.TempDir(t), nil)
 	_, err = d.Rebuild(t.Context(), made, inspect.RebuildOptions{
-		Derived: inspect.Derived{Index: true}, RebuiltPart: inspect.RebuiltPart{Topic: "T"},
+		Index: true, Topic: "T",
 	}, func(inspect.Finding) {})
 	require.ErrorContains(t, err, "only consume queues")
 }

@@ -30,7 +30,7 @@ func storeAndQueues(t *testing.T) (dir string, made mappedfile.FS) {
 	t.Helper()
 	dir = golden.TempDir(t)
 	require.NoError(t, largestore.Generate(dir, largestore.Spec{Queues: 2, SegmentSize: 64 << 10, IndexSlots: 7, IndexEntries: 10}))
-	return dir, rebuild(t, dir, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}})
+	return dir, rebuild(t, dir, inspect.RebuildOptions{Queues: true})
 }
 
 func TestSwapLeavesTheUnusedPartOfAQueueAHole(t *testing.T) {
@@ -144,7 +144,7 @@ func TestSwapKeepsTheEndOfAQueueWithoutMessages(t *testing.T) {
 			if c.damaged {
 				require.NoError(t, os.Truncate(filepath.Join(dir, idle), 110))
 			}
-			made := rebuild(t, dir, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}, Sizes: inspect.Sizes{Queue: c.size}})
+			made := rebuild(t, dir, inspect.RebuildOptions{Queues: true, Sizes: inspect.Sizes{Queue: c.size}})
 			if c.oldStyle {
 				require.NoError(t, made.Remove(idle))
 			}

@@ -59,7 +59,7 @@ func (l *link) markPartial(ctx context.Context) error {
 func (w *tableWriter) addPolicies(t *tables) error {
 	service := inside.Of(w.store).Compactor
 	if fresh := slices.DeleteFunc(compacted.In(&t.topics), service.Has); len(fresh) > 0 {
-		own := &config.Topics{Header: config.Header{Line: w.store.Dialect().Name}}
+		own := &config.Topics{Line: w.store.Dialect().Name}
 		if _, err := config.Load[mappedfile.File](w.fsys, own); err != nil {
 			own.Table = config.Map[string, *config.Topic]{} // the snapshot replaces it soon
 		}

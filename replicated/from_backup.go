@@ -28,7 +28,7 @@ import (
 func (m *Member) start() offsite.Start {
 	o := &m.opts.Store
 	place := storedir.Place{Dir: m.opts.Dir, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs}
-	return offsite.Start{Backup: o.Backup, Waiter: storedir.Waiter{Place: place, Logger: m.opts.Logger}, Report: func(what string) {
+	return offsite.Start{Backup: o.Backup, Place: place, Logger: m.opts.Logger, Report: func(what string) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.waiting = what

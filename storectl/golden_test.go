@@ -124,7 +124,7 @@ func compareQueues(t *testing.T, dir string, want *golden.Expected) {
 	var expect []anyUnit
 	for _, q := range want.Queues() {
 		for _, u := range q.Units {
-			expect = append(expect, anyUnit{UnitRow: look.UnitRow{Topic: q.Topic, QueueID: q.QueueID, Index: u.Index, Offset: u.PhysicalOffset, Size: u.Size, TagsCode: u.TagsCode}})
+			expect = append(expect, anyUnit{Topic: q.Topic, QueueID: q.QueueID, Index: u.Index, Offset: u.PhysicalOffset, Size: u.Size, TagsCode: u.TagsCode})
 		}
 	}
 	for _, q := range want.BatchQueues() {

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/big"
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -48,20 +49,17 @@ func suggestVerb(err error) error {
 	return fmt.Errorf(`%s; did you mean "%s"?`, text, strings.Join(strings.Fields(similar), `" or "`))
 }
 
-// explainNumber replaces the text of package strconv in the error for a flag's value.
+// explainNumber says why a flag that takes an integer has refused its value.
 func explainNumber(_ *cobra.Command, err error) error {
-	cause, ok := errors.AsType[*strconv.NumError](err)
-	if !ok {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok || !strings.HasSuffix(err.Error(), " integer") {
 		return err
 	}
 	advice := "use a plain number without a unit; sizes are in bytes, so 1 GiB is 1073741824"
-	switch {
-	case errors.Is(cause, strconv.ErrRange):
+	if _, whole := new(big.Int).SetString(invalid.GetValue(), 0); whole {
 		advice = "the number is out of range"
-	case cause.Func == "ParseBool":
-		advice = "use true or false"
 	}
-	return errors.New(strings.Replace(err.Error(), cause.Error(), advice, 1))
+	return errors.New(strings.Replace(err.Error(), invalid.Unwrap().Error(), advice, 1))
 }
 
 // explainArguments makes a verb and its subcommands name the arguments that are missing.

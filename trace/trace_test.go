@@ -195,7 +195,7 @@ func TestATimelineJoinsTheRecordsOfOneMessage(t *testing.T) {
 func TestTheJSONViewHasTheArticlesFields(t *testing.T) {
 	host, err := message.ParseHost("127.0.0.1:5")
 	require.NoError(t, err)
-	m := &message.Received{Message: message.Message{Topic: "T", BornTimestamp: 9, BornHost: host, StoreHost: host}, StoreTimestamp: 12}
+	m := &message.Received{Topic: "T", BornTimestamp: 9, BornHost: host, StoreHost: host, StoreTimestamp: 12}
 	m.Properties, err = message.NewProperties("UNIQ_KEY", "M")
 	require.NoError(t, err)
 	text, err := trace.NewTimeline("M", history()).JSON(m)

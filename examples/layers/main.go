@@ -137,7 +137,7 @@ func (s shop) dieInSale(ctx context.Context) error {
 
 // declare adds topics to config/topics.json. The engine does not need that file, but RocketMQ serves only the topics in it.
 func declare(fsys mappedfile.FS, names ...string) error {
-	topics := &config.Topics{Header: config.Header{Line: "3.1"}}
+	topics := &config.Topics{Line: "3.1"}
 	if _, err := config.Load[mappedfile.File](fsys, topics); err != nil {
 		return err
 	}

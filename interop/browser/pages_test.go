@@ -38,14 +38,14 @@ func browser(t *testing.T) context.Context {
 	require.NotEmpty(t, program, "the tests with the tag browser need Chromium")
 	o := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(program), chromedp.NoSandbox, chromedp.Flag("disable-dev-shm-usage", true), chromedp.UserDataDir(profile(t)),
-		chromedp.WSURLReadTimeout(2*time.Minute))
+		chromedp.StartTimeout(2*time.Minute))
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewExecAllocator(ctx, o...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
-	require.NoError(t, chromedp.Run(ctx))
+	require.NoError(t, chromedp.Do(ctx))
 	return ctx
 }
 
@@ -62,13 +62,13 @@ func profile(t *testing.T) string {
 }
 
 // shot keeps a screenshot when they are asked for.
-func shot(name string) chromedp.Action {
-	return chromedp.ActionFunc(func(ctx context.Context) error {
+func shot(name string) step {
+	return chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
 		if *shots == "" {
 			return nil
 		}
-		var b []byte
-		if err := chromedp.FullScreenshot(&b, 100).Do(ctx); err != nil {
+		b, err := chromedp.FullScreenshot(100)(ctx, target)
+		if err != nil {
 			return err
 		}
 		return os.WriteFile(filepath.Join(*shots, name+".png"), b, 0o600)
@@ -76,15 +76,19 @@ func shot(name string) chromedp.Action {
 }
 
 // dark asks for dark colours, or light ones.
-func dark(on bool) chromedp.Action {
+func dark(on bool) step {
 	value := "light"
 	if on {
 		value = "dark"
 	}
-	return emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: value}})
+	features := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: value}}
+	return command(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features})
 }
 
-const background = `getComputedStyle(document.body).backgroundColor`
+const (
+	background = `getComputedStyle(document.body).backgroundColor`
+	pageWidth  = `document.documentElement.scrollWidth`
+)
 
 // One browser for all: it takes seconds to start.
 func TestPagesInABrowser(t *testing.T) {
@@ -96,54 +100,45 @@ func TestPagesInABrowser(t *testing.T) {
 	file := filepath.Join(golden.TempDir(t), "page.html")
 	require.NoError(t, os.WriteFile(file, []byte(reporttest.Page(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))), 0o600))
 	var asked []string
-	chromedp.ListenTarget(ctx, func(event any) {
+	require.NoError(t, chromedp.Listen(ctx, func(event any) {
 		if e, ok := event.(*network.EventRequestWillBeSent); ok {
 			asked = append(asked, e.Request.URL)
 		}
-	})
-	require.NoError(t, chromedp.Run(ctx, network.Enable()))
+	}))
+	tab{t, ctx}.run(command(network.Enable, network.EnableParams{}))
 
 	t.Run("the file stands alone and has colours for light and dark", func(t *testing.T) {
 		asked = nil
-		var light, night string
-		require.NoError(t, chromedp.Run(ctx,
-			chromedp.EmulateViewport(1200, 900), dark(false), chromedp.Navigate("file://"+file), chromedp.WaitVisible("#findings"),
-			chromedp.Evaluate(background, &light), shot("light"), dark(true), chromedp.Evaluate(background, &night), shot("dark"), dark(false)))
-		require.Equal(t, "rgb(255, 255, 255)", light)
-		require.Equal(t, "rgb(22, 22, 26)", night)
+		page := tab{t, ctx}
+		page.run(chromedp.EmulateViewport(1200, 900), dark(false), chromedp.Navigate("file://"+file), chromedp.WaitVisible("#findings"))
+		require.Equal(t, "rgb(255, 255, 255)", page.eval(background))
+		page.run(shot("light"), dark(true))
+		require.Equal(t, "rgb(22, 22, 26)", page.eval(background))
+		page.run(shot("dark"), dark(false))
+		require.NotEmpty(t, asked)
 		for _, u := range asked {
 			require.True(t, strings.HasPrefix(u, "file://"), u)
 		}
 	})
 	t.Run("a narrow window scrolls no page sideways", func(t *testing.T) {
+		page := tab{t, ctx}
 		for _, target := range []string{"/", "/messages", "/records", "/record?offset=0", "/queues", "/hex?file=commitlog/00000000000000000000&offset=0", "/transactions"} {
-			var wide int
-			require.NoError(t, chromedp.Run(ctx,
-				chromedp.EmulateViewport(320, 640), chromedp.Navigate(live.URL+target), chromedp.WaitVisible("#main"),
-				chromedp.Evaluate(`document.documentElement.scrollWidth`, &wide)))
-			require.LessOrEqual(t, wide, 320, target)
+			page.run(chromedp.EmulateViewport(320, 640), chromedp.Navigate(live.URL+target), chromedp.WaitVisible("#main"))
+			require.LessOrEqual(t, page.value[int](pageWidth), 320, target)
 		}
 	})
-	t.Run("the report of the bench fits a narrow window", func(t *testing.T) { checkBenchPage(ctx, t) })
+	t.Run("the report of the bench fits a narrow window", func(t *testing.T) { checkBenchPage(tab{t, ctx}) })
 	t.Run("the keyboard alone leads from the report to a record", func(t *testing.T) {
-		var first, title, outline string
-		require.NoError(t, chromedp.Run(ctx,
-			chromedp.Navigate(live.URL), chromedp.WaitVisible("#main"), chromedp.KeyEvent(kb.Tab),
-			chromedp.Evaluate(`document.activeElement.textContent`, &first),
-			chromedp.KeyEvent(strings.Repeat(kb.Tab, 5)),
-			chromedp.Evaluate(`getComputedStyle(document.activeElement).outlineStyle`, &outline)))
-		t.Log(first, outline)
-		_, err := chromedp.RunResponse(ctx, chromedp.KeyEvent(kb.Enter))
-		require.NoError(t, err)
-		require.NoError(t, chromedp.Run(ctx, chromedp.Title(&title)))
-		require.Equal(t, "Skip to content", first)
-		require.Equal(t, "solid", outline)
-		require.Equal(t, "Messages", title)
-		require.NoError(t, chromedp.Run(ctx, chromedp.KeyEvent("j")))
-		_, err = chromedp.RunResponse(ctx, chromedp.KeyEvent(kb.Enter))
-		require.NoError(t, err)
-		require.NoError(t, chromedp.Run(ctx, chromedp.Title(&title)))
-		require.Contains(t, title, "Record at ")
+		page := tab{t, ctx}
+		page.run(chromedp.Navigate(live.URL), chromedp.WaitVisible("#main"), chromedp.KeyEvent(kb.Tab))
+		require.Equal(t, "Skip to content", page.eval(`document.activeElement.textContent`))
+		page.run(chromedp.KeyEvent(strings.Repeat(kb.Tab, 5)))
+		require.Equal(t, "solid", page.eval(`getComputedStyle(document.activeElement).outlineStyle`))
+		page.load(chromedp.KeyEvent(kb.Enter))
+		require.Equal(t, "Messages", page.eval(`document.title`))
+		page.run(chromedp.KeyEvent("j"))
+		page.load(chromedp.KeyEvent(kb.Enter))
+		require.Contains(t, page.eval(`document.title`), "Record at ")
 	})
 	t.Run("text that looks like HTML stays text", func(t *testing.T) { checkMarkup(tab{t, ctx}, bad.URL) })
 	day := httptest.NewServer(reporttest.Server(t, reporttest.BadDayStore(t)))

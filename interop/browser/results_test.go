@@ -58,7 +58,8 @@ func checkResults(t tab, address string) {
 	require.Equal(t, "false", t.eval(isOpen))
 
 	dir := t.TempDir()
-	t.run(cdp.SetDownloadBehavior(cdp.SetDownloadBehaviorBehaviorAllow).WithDownloadPath(dir), click(`a[href^="/messages.csv"]`))
+	downloads := cdp.SetDownloadBehaviorParams{Behavior: cdp.SetDownloadBehaviorBehaviorAllow, DownloadPath: dir}
+	t.run(command(cdp.SetDownloadBehavior, downloads), click(`a[href^="/messages.csv"]`))
 	require.Eventually(t, func() bool {
 		b, err := os.ReadFile(filepath.Join(dir, "messages.csv"))
 		return err == nil && strings.Count(string(b), ",张伟\r\n") == 20

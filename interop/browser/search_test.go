@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"testing"
 
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
@@ -22,66 +21,18 @@ import (
 	"github.com/rocketstore/rocketstore/report"
 )
 
-// tab drives one tab of the browser.
-type tab struct {
-	*testing.T
-	ctx context.Context
-}
-
-func (t tab) run(actions ...chromedp.Action) {
-	t.Helper()
-	require.NoError(t, chromedp.Run(t.ctx, actions...))
-}
-
-// load runs actions that lead to another page, and waits until that is complete.
-func (t tab) load(actions ...chromedp.Action) {
-	t.Helper()
-	_, err := chromedp.RunResponse(t.ctx, actions...)
-	require.NoError(t, err)
-}
-
-func (t tab) eval(script string) (result string) {
-	t.Helper()
-	t.run(chromedp.Evaluate("String("+script+")", &result))
-	return result
-}
-
-// await waits until a condition holds, on a page that may be loading or about to be replaced.
-func (t tab) await(condition string) {
-	t.Helper()
-	for holds := false; !holds; {
-		require.NoError(t, t.ctx.Err(), condition)
-		_ = chromedp.Run(t.ctx, chromedp.Evaluate("Boolean("+condition+")", &holds)) // it fails between two pages
-	}
-}
-
-func (t tab) text(selector string) string {
-	t.Helper()
-	return t.eval(fmt.Sprintf("document.querySelector(%q)?.textContent", selector))
-}
-
-func click(selector string) chromedp.Action {
-	return chromedp.Evaluate(fmt.Sprintf("document.querySelector(%q).click()", selector), nil)
-}
-
-func (t tab) search(q string) {
-	t.Helper()
-	slash := input.DispatchKeyEvent(input.KeyDown).WithKey("/").WithText("/") // KeyEvent types even if the page prevents it
-	t.load(chromedp.Evaluate("document.activeElement.blur()", nil), slash, input.InsertText(q), chromedp.KeyEvent(kb.Enter))
-}
-
 func checkSearch(t tab, dir string) {
 	s := httptest.NewServer(reporttest.ShopServer(t, dir))
 	defer s.Close()
 	t.run(chromedp.EmulateViewport(1200, 900), chromedp.Navigate(s.URL+"/messages"))
 	require.Equal(t, "true", t.eval(`[...document.querySelectorAll("input,select")].every(e => e.labels.length)`))
 
-	var box struct{ X, Y, Width float64 } // of 120 bars
-	t.run(chromedp.Evaluate(`document.querySelector("#overview #chart").getBoundingClientRect().toJSON()`, &box))
-	mouse := func(event input.MouseType, bar float64) chromedp.Action {
-		return chromedp.MouseEvent(event, box.X+box.Width*(bar+0.5)/120, box.Y+20, chromedp.ButtonLeft, chromedp.ClickCount(1))
+	const chart = `document.querySelector("#overview #chart").getBoundingClientRect()` // of 120 bars
+	x, y, width := t.value[float64](chart+".x"), t.value[float64](chart+".y"), t.value[float64](chart+".width")
+	mouse := func(event input.DispatchMouseEventType, bar float64) step {
+		return chromedp.MouseEvent(event, x+width*(bar+0.5)/120, y+20, chromedp.ButtonLeft, chromedp.ClickCount(1))
 	}
-	t.load(mouse(input.MousePressed, 109), mouse(input.MouseMoved, 10), mouse(input.MouseReleased, 10))
+	t.load(mouse(chromedp.MousePressed, 109), mouse(chromedp.MouseMoved, 10), mouse(chromedp.MouseReleased, 10))
 	require.Equal(t, "100 messages", t.text("#matches"))
 	require.Equal(t, "2027-01-15T08:10:00Z", t.eval(`new URL(location).searchParams.get("since")`))
 	t.load(click("[rel=next]"))
@@ -92,8 +43,8 @@ func checkSearch(t tab, dir string) {
 	t.search(`body.amount > 100 && tag == "paid"`)
 	require.Equal(t, "4 messages", t.text("#matches"))
 	t.search("order-11")
-	t.load(chromedp.Evaluate(`document.querySelector("#chart a").focus()`, nil),
-		chromedp.KeyEvent(kb.ArrowRight, chromedp.KeyModifiers(input.ModifierShift)), chromedp.KeyEvent(kb.Enter))
+	t.load(script(`document.querySelector("#chart a").focus()`),
+		chromedp.KeyEvent(kb.ArrowRight, chromedp.KeyModifiers(kb.ModifierShift)), chromedp.KeyEvent(kb.Enter))
 	require.Equal(t, "2027-01-15T08:11:59.999Z", t.eval(`document.querySelector("#until").value`))
 	t.load(click("a.open"))
 	require.Contains(t, t.text("#body"), "\"c11@example.org\",\n  \"city\": \"Köln\"\n}")
@@ -154,7 +105,7 @@ func checkStop(t tab, dir string) {
 	defer s.Close()
 	defer s.CloseClientConnections()
 	begin := func(t tab) {
-		t.run(chromedp.Evaluate(fmt.Sprintf("location.assign(%q)", s.URL+"/messages?q=c39@&whole=1"), nil))
+		t.run(script(fmt.Sprintf("location.assign(%q)", s.URL+"/messages?q=c39@&whole=1")))
 		t.await(`document.querySelector("progress")?.value > 0 && document.querySelectorAll(".key").length == 2`)
 	}
 	end := func() {

@@ -8,15 +8,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func inZone(name string) step {
+	return command(emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: name})
+}
+
 func (t tab) chooseZone(name string) {
 	t.Helper()
-	t.load(chromedp.Evaluate(`document.querySelector("#zone").value = "`+name+`"; document.querySelector("#zone").dispatchEvent(new Event("change"))`, nil))
+	t.load(script(`document.querySelector("#zone").value = "`+name+`"; document.querySelector("#zone").dispatchEvent(new Event("change"))`))
 }
 
 func checkZone(t tab, address string) {
 	const zone = "America/Sao_Paulo"
-	t.run(emulation.SetTimezoneOverride(zone), chromedp.Navigate(address+"/messages?topic=Orders&since=2020-01-01"))
-	defer t.run(emulation.SetTimezoneOverride(""))
+	t.run(inZone(zone), chromedp.Navigate(address+"/messages?topic=Orders&since=2020-01-01"))
+	defer t.run(inZone(""))
 	require.Equal(t, "UTC,"+zone, t.eval(`[...document.querySelector("#zone").options].map((option) => option.value)`))
 	require.Regexp(t, `\dZ$`, t.text("a.open"))
 	t.chooseZone(zone)

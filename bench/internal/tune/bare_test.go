@@ -19,7 +19,7 @@ import (
 // it lets a store and a bare append take turns at each rate. The figures are medians of the runs; use -benchtime 5x.
 func BenchmarkBesideReaders(b *testing.B) {
 	goal := Goal{Sync: rocketstore.SyncInterval}.withDefaults(0) // the bare append does not wait for the disk either
-	r := &rig{Config: Config{Goal: goal, Dir: b.TempDir(), Profile: workload.Default(), SegmentSize: 64 << 20, Unit: 300 * ms}}
+	r := &rig{Goal: goal, Dir: b.TempDir(), Profile: workload.Default(), SegmentSize: 64 << 20, Unit: 300 * ms}
 	require.NoError(b, r.open(b.Context()))
 	defer func() { require.NoError(b, r.close()) }()
 	for _, rate := range []float64{25e3, 50e3, 70e3, 100e3, 140e3, 200e3} {

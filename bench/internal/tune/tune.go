@@ -140,7 +140,7 @@ func Run(ctx context.Context, c Config) (res *Result, err error) {
 	}
 	c.Goal = c.withDefaults(len(lagging(c.Profile)))
 	c.Unit = max(c.Unit, time.Millisecond)
-	t := tuner{Result: Result{Goal: c.Goal}, unit: c.Unit, progress: c.Progress, start: time.Now()}
+	t := tuner{Goal: c.Goal, unit: c.Unit, progress: c.Progress, start: time.Now()}
 	for _, topic := range c.Profile.Topics { // each run creates and deletes all queues
 		t.extra += float64(topic.Queues) / 1000
 	}

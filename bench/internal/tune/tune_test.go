@@ -33,7 +33,7 @@ func (m *fake) idle(context.Context) (time.Duration, float64, error) { return m.
 func (m *fake) run(_ context.Context, p plan) (figures, error) {
 	time.Sleep(p.fixed + p.flatOut)
 	m.plans = append(m.plans, p)
-	f := figures{peak: 400_000, Point: Point{Rate: p.rate, Puts: int64(p.rate * p.fixed.Seconds()), P99: 2 * ms, Consumed: 1e8, FromDisk: 1e8}}
+	f := figures{peak: 400_000, Rate: p.rate, Puts: int64(p.rate * p.fixed.Seconds()), P99: 2 * ms, Consumed: 1e8, FromDisk: 1e8}
 	if p.rate > 150_000 {
 		f.P99 = 50 * ms
 	}
@@ -46,7 +46,7 @@ func (m *fake) run(_ context.Context, p plan) (figures, error) {
 func (m *fake) tune(t *testing.T, g Goal) *Result {
 	t.Helper()
 	g.Sync = rocketstore.SyncInterval // the tests choose among its candidates
-	x := tuner{Result: Result{Goal: g.withDefaults(0)}, machine: m, unit: unit}
+	x := tuner{Goal: g.withDefaults(0), machine: m, unit: unit}
 	synctest.Test(t, func(t *testing.T) {
 		x.start = time.Now()
 		require.NoError(t, x.tune(t.Context()))
@@ -166,7 +166,7 @@ func TestOneLuckyRunIsNotTheAnswer(t *testing.T) {
 }
 
 func TestATieGetsAThirdRunEvenAboveRatesThatMissed(t *testing.T) {
-	x := tuner{unit: unit, Result: Result{Points: []Point{{Rate: 210, Missed: "late"}, {Rate: 560}, {Rate: 560, Missed: "late"}}}}
+	x := tuner{unit: unit, Points: []Point{{Rate: 210, Missed: "late"}, {Rate: 560}, {Rate: 560, Missed: "late"}}}
 	require.InDelta(t, 560, x.nextRate(false), 0)
 }
 

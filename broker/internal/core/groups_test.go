@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -229,7 +228,7 @@ func TestAPullConsumerFollowsAResetThatItWasNotToldOf(t *testing.T) {
 			}
 		}
 		p.pullAll("T", "")
-		require.NoError(p, p.Offsets.Commit(p.Context(), p.who, CommitRequest{Group: "G", Queue: names.Queue{Topic: "T"}, Offset: 1}))
+		require.NoError(p, p.Offsets.Commit(p.Context(), p.who, CommitRequest{Group: "G", Topic: "T", Offset: 1}))
 		p.pullAll("T", "")
 		p.owner.Restart()
 		got, err := p.tryPull(PullRequest{Topic: "T", Offset: 1})

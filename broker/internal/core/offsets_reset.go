@@ -138,7 +138,7 @@ func (c *Offsets) narrow(ctx context.Context, r *ResetRequest, targets *backlog.
 	if err := c.checkGroup(r.Group); err != nil && !names.StoreGroup(r.Group) {
 		return err
 	}
-	m := backlog.Move{Span: backlog.Span{ID: r.Queue}}
+	m := backlog.Move{ID: r.Queue}
 	if i := slices.IndexFunc(targets.Moves, func(m backlog.Move) bool { return m.ID == r.Queue }); i >= 0 {
 		m = targets.Moves[i]
 	}

@@ -32,7 +32,7 @@ func (c *state) addressOf(topic string, p message.Properties) *address {
 	owner, id, _ := strings.Cut(text, " ")
 	if original, ok := names.CutPopRetry(topic, owner); ok && owner != "" {
 		queue, _ := strconv.ParseUint(id, 10, 31) // it only informs the consumer
-		return &address{Pair: origin.Pair{Group: owner, Topic: original}, popped: true, queue: queue}
+		return &address{Group: owner, Topic: original, popped: true, queue: queue}
 	}
 	if namespace, _, ok := strings.Cut(group, "%"); ok && !c.reads(group, first) && c.reads(group, namespace+"%"+first) {
 		first = namespace + "%" + first // a consumer may name the topic as its listener saw it
@@ -43,7 +43,7 @@ func (c *state) addressOf(topic string, p message.Properties) *address {
 	if named >= 0 && !c.reads(group, first) {
 		pairs = pairs[named : named+1]
 	} else if len(pairs) == 0 || fromKnownGroup() || owner == group {
-		return &address{Pair: origin.Pair{Group: group, Topic: first}}
+		return &address{Group: group, Topic: first}
 	}
 	a := &address{Pair: pairs[0], popped: true}
 	if len(pairs) > 1 {

@@ -22,7 +22,7 @@ func usualMessage() *pb.Message {
 
 func BenchmarkOutgoing(b *testing.B) {
 	r := storedForm(usualMessage(), "", "", 0)
-	m, out := &message.Received{Message: message.Message{Body: r.Body, Properties: r.Properties}}, new(outgoing)
+	m, out := &message.Received{Body: r.Body, Properties: r.Properties}, new(outgoing)
 	b.ReportAllocs()
 	for b.Loop() {
 		*out = outgoing{}

@@ -41,7 +41,7 @@ func FuzzSend(f *testing.F) {
 		}
 		if sends, err := s.readSends(new(call), []*pb.Message{m}); err == nil {
 			var out outgoing
-			require.NoError(t, out.fill(&message.Received{Message: message.Message{Properties: sends[0].Properties}}, nil, nil))
+			require.NoError(t, out.fill(&message.Received{Properties: sends[0].Properties}, nil, nil))
 			require.Equal(t, m.UserProperties, out.message.UserProperties)
 			require.Equal(t, m.SystemProperties.MessageId, out.system.MessageId)
 		}

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/core"
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
@@ -48,10 +47,8 @@ func (s *Service) EndTransaction(ctx context.Context, req *pb.EndTransactionRequ
 	}
 	commit := req.Resolution == pb.TransactionResolution_COMMIT
 	end := core.EndRequest{
-		TransactionEnd: rocketstore.TransactionEnd{
-			ProducerGroup: topic, PreparedOffset: id.physicalOffset, Number: id.number, Commit: commit,
-			Unasked: req.Source != pb.TransactionSource_SOURCE_SERVER_CHECK,
-		},
+		ProducerGroup: topic, PreparedOffset: id.physicalOffset, Number: id.number, Commit: commit,
+		Unasked: req.Source != pb.TransactionSource_SOURCE_SERVER_CHECK,
 		Unknown: !commit && req.Resolution != pb.TransactionResolution_ROLLBACK, Topic: topic, UniqueKey: id.key,
 	}
 	x := &call{code: remoting.EndTransaction, topic: topic, group: topic, invalid: cmp.Or(checkTopic(topic), err)}

@@ -52,7 +52,7 @@ type ConsumerGroups struct {
 func NewConsumerGroups() *ConsumerGroups {
 	file := &config.SubscriptionGroups{}
 	return &ConsumerGroups{
-		table: table[config.Group]{file: file, header: &file.Header, entries: &file.Table}, forbidden: &file.Forbidden,
+		file: file, header: &file.Header, entries: &file.Table, forbidden: &file.Forbidden,
 		quota: noQuota, creators: NewCreators(), unlisted: map[string]bool{},
 	}
 }

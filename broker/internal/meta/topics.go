@@ -47,7 +47,7 @@ type Topics struct {
 func NewTopics() *Topics {
 	file := &config.Topics{}
 	return &Topics{
-		table: table[config.Topic]{file: file, header: &file.Header, entries: &file.Table}, unsaved: map[string]int64{}, quota: noQuota, creators: NewCreators(),
+		file: file, header: &file.Header, entries: &file.Table, unsaved: map[string]int64{}, quota: noQuota, creators: NewCreators(),
 	}
 }
 

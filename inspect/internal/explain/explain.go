@@ -77,7 +77,7 @@ func Byte(d *read.Dir, file string, offset int64) (*Explanation, error) {
 	if offset < 0 || offset >= f.Size {
 		return nil, fmt.Errorf("%s: %w: the file has %d bytes", file, ErrNothingThere, f.Size)
 	}
-	x := &explainer{Explanation: Explanation{File: file, Offset: offset, Field: -1}, dir: d, f: f}
+	x := &explainer{File: file, Offset: offset, Field: -1, dir: d, f: f}
 	if err := x.explain(); err != nil {
 		return nil, err
 	}

@@ -57,7 +57,7 @@ func Open(fsys fs.FS) (*Dir, error) {
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == layout.Restore }) {
 		return nil, derive.ErrRestoreUnfinished
 	}
-	d := &Dir{Tree: storefs.Tree{FS: fsys}}
+	d := &Dir{FS: fsys}
 	if !slices.ContainsFunc(entries, marksStore) {
 		return nil, ErrNoStore
 	}

@@ -111,7 +111,7 @@ func (r *rocksQueues) addBound(p rocksdb.Pair) error {
 	if end <= before || be.Uint32(p.Key) != uint32(end-before) {
 		return badPair(r.dir.queueDatabase(), p)
 	}
-	q := rocksQueue{Queue: names.Queue{Topic: string(p.Key[before:end]), ID: int32(be.Uint32(p.Key[end+5:]))}, all: r}
+	q := rocksQueue{Topic: string(p.Key[before:end]), ID: int32(be.Uint32(p.Key[end+5:])), all: r}
 	switch {
 	case string(p.Key[end+1:end+4]) != "max":
 		return nil
@@ -129,7 +129,7 @@ func (r *rocksQueues) addBound(p rocksdb.Pair) error {
 		return badPair(r.dir.queueDatabase(), p)
 	}
 	if physical >= r.newest.PhysicalOffset && !names.IsLight(q.Topic) {
-		r.newest = QueueUnit{Topic: q.Topic, QueueID: q.ID, Index: last, Unit: consumequeue.Unit{PhysicalOffset: physical}}
+		r.newest = QueueUnit{Topic: q.Topic, QueueID: q.ID, Index: last, PhysicalOffset: physical}
 	}
 	q.first, q.end, q.later = last, last, consumequeue.Filler().AppendTo(nil) // keeps the end if all units have expired
 	err := q.scan(0, last+1, func(index int64, _ []byte) bool {

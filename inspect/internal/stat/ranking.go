@@ -40,7 +40,7 @@ func (k *ranking) add(name []byte, number int64, r *read.LogRecord) {
 		for len(k.shares) >= maxShares || k.nameBytes > maxRankedBytes {
 			k.forgetHalf()
 		}
-		s = &rankedShare{Share: Share{Name: string(name)}, lost: k.floor}
+		s = &rankedShare{Name: string(name), lost: k.floor}
 		k.shares[s.Name] = s
 		k.nameBytes += len(name)
 	}

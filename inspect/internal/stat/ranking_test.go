@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/inspect/internal/read"
 )
 
@@ -14,7 +13,7 @@ func TestALateHeavyKeyIsRankedInBoundedMemory(t *testing.T) {
 	for padding, count := range map[int]int64{0: 2 * maxShares, 30000: 1000} {
 		var k ranking
 		var heavy int64
-		r, name := &read.LogRecord{Record: commitlog.Record{Size: 100}}, make([]byte, padding, padding+20)
+		r, name := &read.LogRecord{Size: 100}, make([]byte, padding, padding+20)
 		for n := int64(1); n <= count; n++ {
 			k.add(strconv.AppendInt(name, n, 10), n, r)
 			if n > count*3/4 && n%10 == 0 {

@@ -258,7 +258,7 @@ func (s *counter) countTopic(r *read.LogRecord, removed bool) {
 			name = Others
 		}
 		if t = s.topics[name]; t == nil {
-			t = &topicShare{Share: Share{Name: name}, queues: make(map[int32]*queueShare)}
+			t = &topicShare{Name: name, queues: make(map[int32]*queueShare)}
 			s.topics[name] = t
 		}
 	}
@@ -269,7 +269,7 @@ func (s *counter) countTopic(r *read.LogRecord, removed bool) {
 		if s.queues > maxShares {
 			return
 		}
-		q = &queueShare{Share: Share{Name: t.Name + "/" + strconv.Itoa(int(r.QueueID))}}
+		q = &queueShare{Name: t.Name + "/" + strconv.Itoa(int(r.QueueID))}
 		t.queues[r.QueueID] = q
 	}
 	q.add(r)

@@ -32,7 +32,7 @@ func Open(ctx context.Context, h *history.History) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Log{FS: files, ctx: ctx, fetcher: fetcher{history: h}}, nil
+	return &Log{FS: files, ctx: ctx, history: h}, nil
 }
 
 // Bounds implements [pushdown.Log].

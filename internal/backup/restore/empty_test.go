@@ -15,7 +15,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/inspect"
-	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -264,7 +263,7 @@ func TestARestoreAtTheStartSurvivesAPowerCutAtAnyStep(t *testing.T) {
 			require.NoError(t, earlier.Close(s.ctx))
 			disk.CrashAfter(steps)
 			o := s.cloned().restoring()
-			start := offsite.Start{Backup: o.Backup, Waiter: storedir.Waiter{Place: storedir.Place{FS: disk}, Logger: slog.New(slog.DiscardHandler)}}
+			start := offsite.Start{Backup: o.Backup, FS: disk, Logger: slog.New(slog.DiscardHandler)}
 			done = start.Fill(s.ctx) == nil
 
 			plain, err := rocketstore.Open("", &rocketstore.Options{FS: disk.Image(uint64(steps))})

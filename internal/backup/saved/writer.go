@@ -50,14 +50,14 @@ func (w *Writer) Open(string) (snapshot.TargetFile, error) { return nil, errors.
 
 // Mkdir implements snapshot.Target.
 func (w *Writer) Mkdir(name string) error {
-	w.files[name] = entry{File: File{Name: name, Folder: true}}
+	w.files[name] = entry{Name: name, Folder: true}
 	return nil
 }
 
 // Create implements snapshot.Target. The file must be written in ascending order.
 func (w *Writer) Create(name string, size int64) (snapshot.TargetFile, error) {
 	w.buffer = w.buffer[:0]
-	return &openFile{writer: w, File: File{Name: name, Size: size}, digest: sha256.New()}, nil
+	return &openFile{writer: w, Name: name, Size: size, digest: sha256.New()}, nil
 }
 
 // WriteFile adds or replaces a whole file.

@@ -230,7 +230,7 @@ const maxEdge = 8 << 20
 // recordEdge remembers the last record of some uploaded bytes, and reports whether they have one.
 func (l *logCopy) recordEdge(from int64, log []byte) bool {
 	last := int64(-1)
-	for r := range history.Records(history.Pack{Name: pack.Name{From: from}}, log) {
+	for r := range history.Records(history.Pack{From: from}, log) {
 		last = r.PhysicalOffset
 	}
 	if last < from || last >= from+int64(len(log)) {

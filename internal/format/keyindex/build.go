@@ -100,7 +100,7 @@ func (b *Builder) write(s Span, fill func(*writer) error) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{Run: Run{Span: s}, out: bufio.NewWriterSize(io.NewOffsetWriter(f, 0), 64<<10)}
+	w := &writer{Span: s, out: bufio.NewWriterSize(io.NewOffsetWriter(f, 0), 64<<10)}
 	err = f.Truncate(0)
 	if err == nil {
 		err = fill(w)

@@ -19,7 +19,7 @@ func TestScanOfTheRedoLog(t *testing.T) {
 	format[redolog.Entry]{
 		scan: redolog.Scan, size: redolog.UnitSize,
 		entry: func(i int64) redolog.Entry {
-			return redolog.Entry{Index: i, Unit: redolog.Unit{PhysicalOffset: 1000 + i*200, Size: 200, TagsCode: i%3 - 1}}
+			return redolog.Entry{Index: i, PhysicalOffset: 1000 + i*200, Size: 200, TagsCode: i%3 - 1}
 		},
 		damageAt: 8, damageText: "message size is not positive", shortText: "shorter than one unit",
 	}.test(t)
@@ -29,9 +29,8 @@ func TestScanOfTheStateTable(t *testing.T) {
 	format[txstate.Entry]{
 		scan: txstate.Scan, size: txstate.RecordSize,
 		entry: func(i int64) txstate.Entry {
-			return txstate.Entry{Number: i, Record: txstate.Record{
-				CommitOffset: 1000 + i*200, Size: 200, StoredAt: int32(1_700_000_000 + i), GroupHash: int32(i % 7), State: txstate.Prepared,
-			}}
+			return txstate.Entry{Number: i,
+				CommitOffset: 1000 + i*200, Size: 200, StoredAt: int32(1_700_000_000 + i), GroupHash: int32(i % 7), State: txstate.Prepared}
 		},
 		damageAt: 23, damageText: "unknown state 255", shortText: "shorter than one record",
 	}.test(t)

@@ -49,7 +49,7 @@ func (d *Dir) loadIndexes() (set indexSet, err error) {
 		}
 	}
 	for _, f := range uploaded {
-		set.files = append(set.files, IndexFile{Index: Index{file: d.Show(f.Path)}, FS: d.fsys, Path: f.Path})
+		set.files = append(set.files, IndexFile{file: d.Show(f.Path), FS: d.fsys, Path: f.Path})
 	}
 	entries, err := d.store.ReadDir(IndexDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -58,7 +58,7 @@ func (d *Dir) loadIndexes() (set indexSet, err error) {
 	for _, e := range entries {
 		if _, err := strconv.ParseUint(e.Name(), 10, 63); err == nil && !e.IsDir() {
 			name := path.Join(IndexDir, e.Name())
-			set.files = append(set.files, IndexFile{Index: Index{file: name, Local: true}, FS: d.store, Path: name})
+			set.files = append(set.files, IndexFile{file: name, Local: true, FS: d.store, Path: name})
 		}
 	}
 	for i := range set.files {

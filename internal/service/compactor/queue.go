@@ -220,7 +220,7 @@ func (q *queue) readLogged(at int64, visit visitor) error {
 	}
 	e := entries.Get().(*compactlog.Entry)
 	defer entries.Put(e)
-	*e = compactlog.Entry{Unit: compactlog.Unit{QueueOffset: at}}
+	*e = compactlog.Entry{QueueOffset: at}
 	var v mappedfile.View
 	u, err := source.Get(at)
 	if err == nil && !u.IsFiller() {

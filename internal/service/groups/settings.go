@@ -74,7 +74,7 @@ func (s *Service) editTable(ctx context.Context, edit func(*config.SubscriptionG
 		return (*k).Edit(edit)
 	}
 	return s.editing.Do(ctx, func() error {
-		t := &config.SubscriptionGroups{Header: config.Header{Line: s.store.Encoder().Dialect.Name}}
+		t := &config.SubscriptionGroups{Line: s.store.Encoder().Dialect.Name}
 		if err := s.store.LoadTable(t); errors.Is(err, errors.ErrUnsupported) {
 			return errTableKept
 		} else if err != nil || !edit(t) {

@@ -320,7 +320,7 @@ func (e *edit) replaceCopy(j *job, cause error) (bool, error) {
 		cause = nil
 	}
 	src := g.source()
-	originals, err := pops.Originals(g.term, src, pops.Place{GroupQueueKey: pops.GroupQueueKey{Key: g.Key, QueueKey: j.gq.QueueKey}, Offset: j.offset}, cause)
+	originals, err := pops.Originals(g.term, src, pops.Place{Key: g.Key, QueueKey: j.gq.QueueKey, Offset: j.offset}, cause)
 	src.Release()
 	for _, p := range originals {
 		if err == nil {

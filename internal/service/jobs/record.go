@@ -117,7 +117,7 @@ func (e *edit) addPoint(j *job, gq *groupQueue, offset int64, a attemptRecord) [
 // or their acknowledgements would end it too.
 func (e *edit) checkPointOf(j *job, gq *groupQueue, a attemptRecord) revive.Record {
 	r := revive.Record{
-		Pop:        revive.Pop{Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, Time: max(j.since, gq.minPop, e.issued)},
+		Topic: gq.topic, Group: e.g.Name, QueueID: gq.ID, Time: max(j.since, gq.minPop, e.issued),
 		CheckPoint: true, Tries: a.tries, Failed: a.waits != noWait, Suspended: a.isPostponed(),
 		Keyed: e.g.hasOwnKey(j), LastError: cmp.Or(a.lastError, e.g.lastErrors[j]),
 	}

@@ -47,7 +47,7 @@ func TestAnEndCountsBeforeItIsInTheTableUntilACut(t *testing.T) {
 	require.NoError(t, e.Restore())
 	_, err = e.End(t.Context(), commit)
 	require.ErrorIs(t, err, transaction.ErrAlreadyEnded)
-	require.NoError(t, e.Undo(&cut.Plan{Request: cut.Request{At: res.PhysicalOffset}}))
+	require.NoError(t, e.Undo(&cut.Plan{At: res.PhysicalOffset}))
 	_, err = e.End(t.Context(), commit)
 	require.NoError(t, err)
 }

@@ -95,7 +95,7 @@ func (v *View) Unread(k pops.Key, span Span) iter.Seq[int64] {
 func (v *View) unread(k pops.Key, span Span) Queue {
 	gq := v.groupQueue(k.Queue(pops.FromTopic, span.ID))
 	next := min(max(gq.Next, span.First), span.End)
-	q := Queue{Span: span, Counts: Counts{Unread: span.End - next}, Unfinished: next}
+	q := Queue{Span: span, Unread: span.End - next, Unfinished: next}
 	for at := range gq.Done {
 		if next <= at && at < span.End && gq.Jobs[at] == nil {
 			q.Unread--

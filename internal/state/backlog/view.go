@@ -151,7 +151,7 @@ func (v *View) Scheduled(ctx context.Context, k pops.Key) (all []Work, _ error) 
 	deleted := v.DeletedAt(k.Pulled().Topic)
 	for _, id := range v.QueueIDs(names.ScheduleTopic) {
 		level := delays.LevelOf(v, v.Delay(int(id)+1))
-		copies, err := v.Copies.read(ctx, v.Source, windowKey{Queue: names.Queue{Topic: names.ScheduleTopic, ID: id}}, level.First())
+		copies, err := v.Copies.read(ctx, v.Source, windowKey{Topic: names.ScheduleTopic, ID: id}, level.First())
 		if err != nil {
 			return nil, err
 		}

@@ -26,7 +26,7 @@ func sample() []catalog.Entry {
 
 func sampleTable() *catalog.Table {
 	table := catalog.NewTable()
-	table.Apply(catalog.Record{Position: catalog.Position{At: 500, Next: 1, Sum: 7}, Entries: sample()})
+	table.Apply(catalog.Record{At: 500, Next: 1, Sum: 7, Entries: sample()})
 	return table
 }
 

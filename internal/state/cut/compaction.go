@@ -56,7 +56,7 @@ func (p *Plan) Topics(line string) (*config.Topics, error) {
 	if len(p.Undeleted()) == 0 {
 		return nil, nil
 	}
-	table := &config.Topics{Header: config.Header{Line: line}}
+	table := &config.Topics{Line: line}
 	if _, err := config.Load[mappedfile.File](p.Log.FS, table); err != nil {
 		return nil, fmt.Errorf("the cut makes %s a compacted topic again, so correct or restore this file first: %w", p.Undeleted()[0].Topic, err)
 	}

@@ -99,7 +99,7 @@ func TestAFailedSyncEndsTheCheckpoint(t *testing.T) {
 func TestAdvanceKeepsWhatAClaimDoesNotKnow(t *testing.T) {
 	last := derive.Checkpoint{Physic: 1, Logics: 2, Index: 3, MasterFlushed: 4, ConfirmOffset: 5, Dispatched: 6}
 	c := derive.Checkpointer{Dialect: dialect.V49()}
-	claim := derive.Claim{Positions: derive.Positions{Dispatched: 60}, Physic: 10}
+	claim := derive.Claim{Dispatched: 60, Physic: 10}
 	require.Equal(t, derive.Checkpoint{Physic: 10, Logics: 2, Index: 3, MasterFlushed: 4, ConfirmOffset: 5}, c.Advance(last, claim))
 
 	c.Dialect.KeepsDispatched = true

@@ -71,7 +71,7 @@ type Tables struct {
 
 // New returns empty tables in the format of a line of RocketMQ.
 func New(line, offsetsFile string) *Tables {
-	return Of(&config.ConsumerOffsets{Header: config.Header{Line: line}, Prefer: offsetsFile}, &config.DelayOffsets{Header: config.Header{Line: line}})
+	return Of(&config.ConsumerOffsets{Line: line, Prefer: offsetsFile}, &config.DelayOffsets{Line: line})
 }
 
 // Of returns tables that work on the given files.

@@ -108,7 +108,7 @@ func (x *trial) recoverSkip(h *home) {
 
 // swapQueues replaces the queues with rebuilt ones. The log may be damaged.
 func (x *trial) swapQueues(h *home) {
-	made, queues := memfs.New(), inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}
+	made, queues := memfs.New(), inspect.RebuildOptions{Queues: true}
 	must(must(inspect.Open(h.files())).Rebuild(x.ctx, made, queues, func(inspect.Finding) {}))
 	r := must(repair.Open(h.memory))
 	defer func() { check(r.Close()) }()

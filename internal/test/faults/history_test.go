@@ -12,7 +12,7 @@ import (
 )
 
 func place(offset int64) faults.Place {
-	return faults.Place{Queue: faults.Queue{Topic: "T"}, Offset: offset}
+	return faults.Place{Topic: "T", Offset: offset}
 }
 
 // soundHistory has each outcome. The batch takes effect after its call has returned, and after a later send.

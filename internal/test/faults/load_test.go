@@ -50,7 +50,7 @@ func idOf(body []byte) string {
 }
 
 func placeOf(topic string, queue int32, offset int64) faults.Place {
-	return faults.Place{Queue: faults.Queue{Topic: topic, ID: queue}, Offset: offset}
+	return faults.Place{Topic: topic, ID: queue, Offset: offset}
 }
 
 func readOf(at faults.Place, body []byte) faults.Read {

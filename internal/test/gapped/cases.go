@@ -212,7 +212,7 @@ func (s *Store) Rebuild() *Store { return s.RebuildPart(inspect.RebuiltPart{}) }
 
 // RebuildPart is Rebuild for a part of the queues.
 func (s *Store) RebuildPart(part inspect.RebuiltPart) *Store {
-	o := inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}, RebuiltPart: part}
+	o := inspect.RebuildOptions{Queues: true, RebuiltPart: part}
 	made := s.openDir(golden.TempDir(s.tb))
 	_, err := s.Inspect().Rebuild(s.tb.Context(), made, o, func(inspect.Finding) {})
 	require.NoError(s.tb, err)

@@ -39,9 +39,9 @@ type crew struct {
 
 func newCrews() []*crew {
 	return []*crew{
-		{name: "packers", Options: workqueue.Options{MaxAttempts: 4}},
-		{name: "sorters", Options: workqueue.Options{MaxAttempts: 3, Ordered: true}},
-		{name: "pickers", Options: workqueue.Options{MaxAttempts: 2, Filter: "a || c", Cluster: "C", BrokerName: "b"}},
+		{name: "packers", MaxAttempts: 4},
+		{name: "sorters", MaxAttempts: 3, Ordered: true},
+		{name: "pickers", MaxAttempts: 2, Filter: "a || c", Cluster: "C", BrokerName: "b"},
 	}
 }
 

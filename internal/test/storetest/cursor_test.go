@@ -130,7 +130,7 @@ func TestCursorMessagesReportsAPositionOutsideTheQueue(t *testing.T) {
 				errs = append(errs, err)
 			}
 			want := make([]error, 1+readable)
-			want[0] = &rocketstore.OffsetError{QueueInfo: rocketstore.QueueInfo{Topic: "T", Min: gone.Messages, Max: 30}, Offset: offset}
+			want[0] = &rocketstore.OffsetError{Topic: "T", Min: gone.Messages, Max: 30, Offset: offset}
 			require.Equal(t, want, errs)
 		}
 	})

@@ -388,7 +388,7 @@ func requireToolsKnowTwins(t *testing.T, fsys mappedfile.FS) {
 	require.NoError(t, err)
 	requireLinuxTopics(t, open(t, "", heldOn(imported)))
 
-	made, queues := memfs.New(), inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}
+	made, queues := memfs.New(), inspect.RebuildOptions{Queues: true}
 	_, err = d.Rebuild(ctx, likeWindows(), queues, ignore)
 	require.ErrorContains(t, err, twinsText)
 	_, err = d.Rebuild(ctx, made, queues, ignore)

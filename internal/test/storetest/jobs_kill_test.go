@@ -138,7 +138,7 @@ func TestKilledWorkersStoreEachResultExactlyOnce(t *testing.T) {
 			if ordered {
 				longtest.Only(t)
 			}
-			v := &victim{Dir: golden.TempDir(t), Work: &workers{Options: workqueue.Options{Ordered: ordered, MaxAttempts: 100}, Count: 8, Fickle: true}}
+			v := &victim{Dir: golden.TempDir(t), Work: &workers{Ordered: ordered, MaxAttempts: 100, Count: 8, Fickle: true}}
 			var want []string
 			for ; v.Round < kills; v.Round++ {
 				s := open(t, v.Dir, v.options()) // new jobs, so that a late kill still leaves work
@@ -202,7 +202,7 @@ func TestJobThatKillsItsProcessReachesMaxAttempts(t *testing.T) {
 	t.Parallel()
 	for name, ordered := range map[string]bool{"unordered": false, "ordered": true} {
 		t.Run(name, func(t *testing.T) {
-			v := &victim{Dir: golden.TempDir(t), Work: &workers{Options: workqueue.Options{Ordered: ordered, MaxAttempts: 3}, Count: 1, Poison: "2"}}
+			v := &victim{Dir: golden.TempDir(t), Work: &workers{Ordered: ordered, MaxAttempts: 3, Count: 1, Poison: "2"}}
 			s := open(t, v.Dir, v.options())
 			putJobs(t, s, 1, 0, 5)
 			require.NoError(t, s.Close(t.Context()))

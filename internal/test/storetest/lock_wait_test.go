@@ -130,7 +130,7 @@ func TestWhatWasReadBeforeTheLockIsReadAgain(t *testing.T) {
 		t.Run(fmt.Sprint("LogDirs=", named), func(t *testing.T) {
 			top, o := golden.TempDir(t), small()
 			o.LogDirs = []string{filepath.Join(top, "log")}
-			w := storedir.Waiter{Place: storedir.Place{Dir: filepath.Join(top, "store")}}
+			w := storedir.Waiter{Dir: filepath.Join(top, "store")}
 			if named {
 				w.LogDirs = o.LogDirs
 			}
@@ -153,7 +153,7 @@ func TestWhatWasReadBeforeTheLockIsReadAgain(t *testing.T) {
 
 func TestADirectoryIsCheckedAgainUnderTheLock(t *testing.T) {
 	disk, refusal := memfs.New(), []error{nil, rocketstore.ErrMember}
-	_, err := storedir.Waiter{Place: storedir.Place{FS: disk}}.Lock(t.Context(), func(mappedfile.FS) (err error) {
+	_, err := storedir.Waiter{FS: disk}.Lock(t.Context(), func(mappedfile.FS) (err error) {
 		err, refusal = refusal[0], refusal[1:]
 		return err
 	})

@@ -140,7 +140,7 @@ func nextOffsetAfterSwap(t *testing.T, dir string, o *rocketstore.Options) int64
 	d, err := inspect.Open(mappedfile.ReadFS(dir, recovery.QueueDir))
 	require.NoError(t, err)
 	made, fsys := memfs.New(), onHeap(t, dir)
-	_, err = d.Rebuild(t.Context(), made, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}, func(inspect.Finding) {})
+	_, err = d.Rebuild(t.Context(), made, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
 	require.NoError(t, err)
 	repaired(t, fsys, func(r *repair.Repair) (*repair.Journal, error) { return r.Swap(t.Context(), made) })
 	o.FS = fsys

@@ -213,6 +213,6 @@ func TestReadsAndStatsSeeTrimsAndStagedPuts(t *testing.T) {
 	requests := []rocketstore.GetRequest{{Topic: "T"}, {Topic: "Gone"}, {Topic: "Gone", Offset: rocketstore.FromEnd}}
 	var outside *rocketstore.OffsetError
 	require.ErrorAs(t, poll(ctx, s, requests).err, &outside)
-	require.Equal(t, rocketstore.OffsetError{QueueInfo: rocketstore.QueueInfo{Topic: "T", Min: 2, Max: 3}}, *outside)
+	require.Equal(t, rocketstore.OffsetError{Topic: "T", Min: 2, Max: 3}, *outside)
 	require.Equal(t, polled{records: []string{"0:c", "1:y"}}, poll(ctx, s, requests))
 }

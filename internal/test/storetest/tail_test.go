@@ -124,7 +124,7 @@ func TestTailReportsMessagesThatRetentionDeleted(t *testing.T) {
 		gone, err := s.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})
 		require.NoError(t, err)
 		_, err, _ = next()
-		require.Equal(t, &rocketstore.OffsetError{QueueInfo: rocketstore.QueueInfo{Topic: "T", Min: gone.Messages, Max: 30}, Offset: 1}, err)
+		require.Equal(t, &rocketstore.OffsetError{Topic: "T", Min: gone.Messages, Max: 30, Offset: 1}, err)
 		r, err, _ := next()
 		require.NoError(t, err)
 		require.Equal(t, gone.Messages, r.QueueOffset)

@@ -37,7 +37,7 @@ func ParseSelector(expression string) (*Selector, error) {
 	if len(expression) > MaxSelectorLength {
 		return nil, fmt.Errorf("SQL92 filter of %d bytes, at most %d are allowed", len(expression), MaxSelectorLength)
 	}
-	p := parser{scanner: scanner{text: strings.Clone(expression)}}
+	p := parser{text: strings.Clone(expression)}
 	p.next()
 	root := p.condition(p.or())
 	if p.err != nil {

@@ -72,7 +72,7 @@ func TestRepairsOfTheCommitLogKeepTheArchives(t *testing.T) {
 	for name, segment := range map[string]string{golden.Compacted: "commitlog/00000000000000049152", golden.Tiered: "commitlog/00000000000000032768"} {
 		s := unpack(t, name)
 		want, made := s.served(), store{T: t, dir: golden.TempDir(t)}.fs()
-		_, err := s.inspect().Rebuild(t.Context(), made, inspect.RebuildOptions{Derived: inspect.Derived{Queues: true}}, func(inspect.Finding) {})
+		_, err := s.inspect().Rebuild(t.Context(), made, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
 		require.NoError(t, err)
 		s.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Swap(t.Context(), made) })
 		require.Empty(t, s.faults())

@@ -110,7 +110,7 @@ func (p *Plan) listFiles(ctx context.Context) error {
 				p.cannotReach(name, "a symbolic link, which is not followed")
 			case !e.Type().IsRegular() || info.Size() == 0:
 			case isIndex && (dirs[0] == recovery.IndexDir || areaOf(name) == inLost):
-				p.indexes = append(p.indexes, &indexFile{file: file{name: name, info: info, area: areaOf(name)}})
+				p.indexes = append(p.indexes, &indexFile{name: name, info: info, area: areaOf(name)})
 			case os.SameFile(segments[e.Name()], info) && !isLinked(p.fsys, name):
 				// A directory of the log lies inside the store, and so has two names.
 			default:

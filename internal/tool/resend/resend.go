@@ -112,7 +112,7 @@ var errLimit = errors.New("the limit is reached")
 
 // Run sends the selected messages that lie after the cursor.
 func Run(ctx context.Context, d *inspect.Dir, j Job, c Cursor) (Totals, error) {
-	r := &run{Job: j, Totals: Totals{LeftOut: map[string]int64{}}, dir: d, tables: pending.LoadTables(d, j.Report), cursor: c, from: j.Range.From}
+	r := &run{Job: j, LeftOut: map[string]int64{}, dir: d, tables: pending.LoadTables(d, j.Report), cursor: c, from: j.Range.From}
 	r.created = map[string]bool{}
 	if c.Complete {
 		return r.Totals, nil

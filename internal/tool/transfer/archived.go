@@ -76,7 +76,7 @@ type archiveMerge struct {
 func (s *Spool) newArchiveMerge(yield func(*Record, error) bool) *archiveMerge {
 	m := &archiveMerge{Spool: s, queues: map[names.Queue]*archivedQueue{}, waiting: btree.NewG(16, (*archivedQueue).before), yield: yield}
 	for key, runs := range s.archived {
-		q := &archivedQueue{runHeap: runHeap{runs: slices.Clone(runs)}, key: key}
+		q := &archivedQueue{runs: slices.Clone(runs), key: key}
 		heap.Init(q)
 		m.queues[key] = q
 		m.waiting.ReplaceOrInsert(q)

@@ -72,7 +72,7 @@ func (f *finisher) saveOffsets(fsys mappedfile.FS) error {
 	if f.state.offsets.Table.Len() == 0 {
 		return nil
 	}
-	offsets := &config.ConsumerOffsets{Header: config.Header{Line: f.line}, Prefer: f.offsetsFile}
+	offsets := &config.ConsumerOffsets{Line: f.line, Prefer: f.offsetsFile}
 	if _, err := config.Load[mappedfile.File](fsys, offsets); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (f *finisher) saveDelays(fsys mappedfile.FS) error {
 	if len(f.done.deliveredTo) == 0 {
 		return nil
 	}
-	delays := &config.DelayOffsets{Header: config.Header{Line: f.line}}
+	delays := &config.DelayOffsets{Line: f.line}
 	for _, id := range slices.Sorted(maps.Keys(f.done.deliveredTo)) {
 		delays.Table.Set(id+1, f.done.deliveredTo[id])
 	}

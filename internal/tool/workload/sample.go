@@ -42,7 +42,7 @@ func Sample(ctx context.Context, d *inspect.Dir) (p *Profile, notes []string, er
 }
 
 func sample(ctx context.Context, d *inspect.Dir, window int64) (_ *Profile, notes []string, err error) {
-	s := &sampler{dir: d, window: window, counts: counts{topics: map[string]*topicCount{}}}
+	s := &sampler{dir: d, window: window, topics: map[string]*topicCount{}}
 	if s.segments, _, err = d.Segments(func(inspect.Finding) {}); err != nil {
 		return nil, nil, err
 	}

@@ -4,6 +4,6 @@
   <parent><groupId>rocketstore.interop</groupId><artifactId>parent</artifactId><version>1</version></parent>
   <artifactId>driver</artifactId>
   <dependencies>
-    <dependency><groupId>com.google.code.gson</groupId><artifactId>gson</artifactId><version>2.9.0</version></dependency>
+    <dependency><groupId>com.google.code.gson</groupId><artifactId>gson</artifactId><version>2.15.0</version></dependency>
   </dependencies>
 </project>

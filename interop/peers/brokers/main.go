@@ -5,7 +5,7 @@
 //	go run ./brokers -queues 256 -keyed -systems ours,kafka
 //	go run ./brokers -rate 10000 -for 15s                # the time from send to receipt
 //
-// The systems run in turns, on loopback, each round with new servers and a new client process. Kafka needs Java 17 and Maven.
+// The systems run in turns, on loopback, each round with new servers and a new client process. Kafka needs Java 25 and Maven.
 package main
 
 import (

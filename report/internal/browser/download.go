@@ -45,8 +45,8 @@ func (s *Server) handleDownloads(list string, heads []string, write func(context
 			defer fail(nil)
 			out := bufio.NewWriterSize(w, 64<<10)
 			d := &download{
-				Lister: listing.Lister{Dir: s.dir, Removals: s.removals(ctx), BodyForm: "decoded", Bodies: s.bodies.NewReader(), Columns: f.Columns},
-				lines:  json.NewEncoder(out), batches: s.dir.BatchFinder(), fail: fail,
+				Dir: s.dir, Removals: s.removals(ctx), BodyForm: "decoded", Bodies: s.bodies.NewReader(), Columns: f.Columns,
+				lines: json.NewEncoder(out), batches: s.dir.BatchFinder(), fail: fail,
 			}
 			defer d.batches.Close()
 			d.lines.SetEscapeHTML(false)

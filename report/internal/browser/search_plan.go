@@ -29,7 +29,7 @@ func (s *run[T]) plan(ctx context.Context) ([]span, error) {
 	}
 	spans := make([]span, len(segs))
 	for i, seg := range segs {
-		spans[i] = span{LogRange: inspect.LogRange{From: seg.Start, To: math.MaxInt64}, bytes: seg.Length}
+		spans[i] = span{From: seg.Start, To: math.MaxInt64, bytes: seg.Length}
 		if i > 0 {
 			spans[i-1].To = seg.Start
 		}

@@ -3,6 +3,8 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"io"
 	"slices"
@@ -54,16 +56,13 @@ func exactBytesHint(v any) string {
 	return `without --json they appear as \xNN`
 }
 
-// hasReplacement reports whether package json has replaced an invalid byte. It writes an escape only for those, and leaves
-// a real U+FFFD as it is.
-func hasReplacement(text []byte) bool {
-	for {
-		_, escape, _ := bytes.Cut(text, []byte(`\`))
-		if len(escape) == 0 || bytes.HasPrefix(escape, []byte("ufffd")) {
-			return len(escape) > 0
-		}
-		text = escape[1:]
+// hasReplacement reports whether package json has replaced an invalid byte of v with U+FFFD, when it wrote text.
+// A strict encoder tells that from a real U+FFFD.
+func hasReplacement(v any, text []byte) bool {
+	if !bytes.Contains(text, []byte("\ufffd")) {
+		return false
 	}
+	return jsonv2.MarshalWrite(io.Discard, v, json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false)) != nil
 }
 
 // jsonEscaper rewrites characters of JSON text as \uXXXX. Package json leaves DEL, C1 controls and direction overrides
@@ -79,7 +78,7 @@ type jsonEscaper struct {
 func (e *jsonEscaper) Write(text []byte) (int, error) {
 	size := len(text)
 	text = showNamesInJSON(e.value, text)
-	e.replaced = e.replaced || hasReplacement(text)
+	e.replaced = e.replaced || hasReplacement(e.value, text)
 	if !slices.ContainsFunc(text, func(c byte) bool { return c >= unicode.MaxASCII }) {
 		_, err := e.w.Write(text)
 		return size, err

@@ -270,7 +270,7 @@ func startBrokerService(ctx context.Context, o *broker.Options, limit time.Durat
 // and the ports stay closed meanwhile. A member restores in the background.
 func restoreIfEmpty(ctx context.Context, o *broker.Options, collector *metrics.Broker) error {
 	place := storedir.Place{Dir: o.Dir, LogDirs: o.Store.LogDirs, ReadOnlyLogDirs: o.Store.ReadOnlyLogDirs}
-	start := offsite.Start{Backup: o.Store.Backup, Waiter: storedir.Waiter{Place: place, Wait: o.Store.LockWait, Logger: o.Logger}, Report: collector.SetWaiting}
+	start := offsite.Start{Backup: o.Store.Backup, Place: place, Wait: o.Store.LockWait, Logger: o.Logger, Report: collector.SetWaiting}
 	if !start.Restores() || len(o.Peers) > 0 {
 		return nil
 	}

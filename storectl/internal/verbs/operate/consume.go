@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumer"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -333,12 +332,11 @@ func (consumed) ExactBytes() string { return "propertiesBase64 keeps them" }
 
 // recordOf returns a received message as a record. The consumer has already undone the client's compression.
 func recordOf(m *message.Received) *inspect.LogRecord {
-	return &inspect.LogRecord{Record: commitlog.Record{
+	return &inspect.LogRecord{
 		Size: m.StoreSize, QueueID: m.QueueID, Flag: m.Flag, QueueOffset: m.QueueOffset, PhysicalOffset: m.PhysicalOffset,
 		SysFlag: m.SysFlag.Transaction(), ReconsumeTimes: m.ReconsumeTimes,
 		BornTimestamp: m.BornTimestamp, BornHost: m.BornHost, StoreTimestamp: m.StoreTimestamp, StoreHost: m.StoreHost,
-		Body: m.Body, Topic: []byte(m.Topic), Properties: []byte(m.Properties),
-	}}
+		Body: m.Body, Topic: []byte(m.Topic), Properties: []byte(m.Properties)}
 }
 
 // print prints a message if it matches, and flushes the output.
