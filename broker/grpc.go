@@ -210,9 +210,10 @@ func (b *Broker) serveGRPC(ctx context.Context) error {
 		if p == nil || b.core.Follows() {
 			return
 		}
-		g.stop = p.Serve(b.ctx, &plug.Broker{Core: b.core,
-			Self: p.public, Fixed: o.GRPCEndpoint != "", InBrokerGroup: b.inBrokerGroup, AutoTopics: o.GRPCAutoTopics,
-			Sites: b.registrar.Sites, ClientTLS: o.NameServerTLS, Limits: plug.Limits{MaxPending: o.GRPCMaxPending, SignatureLifetime: o.GRPCSignatureLifetime, SignatureZones: o.GRPCSignatureZones}})
+		g.stop = p.Serve(b.ctx, &plug.Broker{
+			Core: b.core, Self: p.public, Fixed: o.GRPCEndpoint != "", InBrokerGroup: b.inBrokerGroup, AutoTopics: o.GRPCAutoTopics,
+			Sites: b.registrar.Sites, ClientTLS: o.NameServerTLS, Limits: plug.Limits{MaxPending: o.GRPCMaxPending, SignatureLifetime: o.GRPCSignatureLifetime, SignatureZones: o.GRPCSignatureZones},
+		})
 	})
 	return g.err
 }

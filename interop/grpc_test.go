@@ -118,6 +118,9 @@ func runSecured(t *testing.T, b *grpcBroker, drivers map[string]*grpcDriver, cer
 	account := func(name string) fields { return fields{"key": name, "secret": name + "-secret"} }
 	forEachClient(t, drivers, b.endpoints, func(t *testing.T, c grpcClient, language string) {
 		c = c.on(language).with(fields{"tls": "on"})
+		if language == "node" { // it refuses TLS to an IP address
+			c = c.with(fields{"endpoints": strings.Replace(b.endpoints, "127.0.0.1", "localhost", 1)})
+		}
 		attempt := func(name, kind, op string, login fields) error {
 			client := c.with(login, fields{"name": name, "body": name})
 			if err := client.try(kind); err != nil {

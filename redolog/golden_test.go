@@ -16,8 +16,9 @@ import (
 func goldenEntries(e *golden.Expected) []redolog.Entry {
 	var out []redolog.Entry
 	for _, u := range e.RedoLog() {
-		out = append(out, redolog.Entry{Index: u.Index,
-			PhysicalOffset: u.PhysicalOffset, Size: u.Size, TagsCode: u.TagsCode})
+		out = append(out, redolog.Entry{
+			Index: u.Index, PhysicalOffset: u.PhysicalOffset, Size: u.Size, TagsCode: u.TagsCode,
+		})
 	}
 	return out
 }

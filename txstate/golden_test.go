@@ -15,8 +15,9 @@ import (
 func goldenEntries(e *golden.Expected) []txstate.Entry {
 	var out []txstate.Entry
 	for _, r := range e.StateTable() {
-		out = append(out, txstate.Entry{Number: r.Number,
-			CommitOffset: r.PhysicalOffset, Size: r.Size, StoredAt: r.StoredAt, GroupHash: r.GroupHash, State: txstate.State(r.State)})
+		out = append(out, txstate.Entry{
+			Number: r.Number, CommitOffset: r.PhysicalOffset, Size: r.Size, StoredAt: r.StoredAt, GroupHash: r.GroupHash, State: txstate.State(r.State),
+		})
 	}
 	return out
 }

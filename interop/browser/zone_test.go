@@ -14,7 +14,7 @@ func inZone(name string) step {
 
 func (t tab) chooseZone(name string) {
 	t.Helper()
-	t.load(script(`document.querySelector("#zone").value = "`+name+`"; document.querySelector("#zone").dispatchEvent(new Event("change"))`))
+	t.load(script(`document.querySelector("#zone").value = "` + name + `"; document.querySelector("#zone").dispatchEvent(new Event("change"))`))
 }
 
 func checkZone(t tab, address string) {

@@ -29,8 +29,9 @@ func TestScanOfTheStateTable(t *testing.T) {
 	format[txstate.Entry]{
 		scan: txstate.Scan, size: txstate.RecordSize,
 		entry: func(i int64) txstate.Entry {
-			return txstate.Entry{Number: i,
-				CommitOffset: 1000 + i*200, Size: 200, StoredAt: int32(1_700_000_000 + i), GroupHash: int32(i % 7), State: txstate.Prepared}
+			return txstate.Entry{
+				Number: i, CommitOffset: 1000 + i*200, Size: 200, StoredAt: int32(1_700_000_000 + i), GroupHash: int32(i % 7), State: txstate.Prepared,
+			}
 		},
 		damageAt: 23, damageText: "unknown state 255", shortText: "shorter than one record",
 	}.test(t)

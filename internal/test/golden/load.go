@@ -261,10 +261,10 @@ func unitsOf(rows [][]int64) []Unit {
 
 // splitQueue splits "topic-id".
 func splitQueue(s string) (topic string, id int32, err error) {
-	i := strings.LastIndexByte(s, '-')
-	if i < 0 {
+	topic, id, ok := strings.CutLast(s, "-")
+	if !ok {
 		return "", 0, fmt.Errorf("queue %q", s)
 	}
-	n, err := strconv.ParseInt(s[i+1:], 10, 32)
-	return s[:i], int32(n), err
+	n, err := strconv.ParseInt(id, 10, 32)
+	return topic, int32(n), err
 }

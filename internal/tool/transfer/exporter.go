@@ -269,7 +269,8 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 	for _, at := range slices.Sorted(maps.Keys(byRecord)) {
 		r := inspect.LogRecord{
 			Magic: commitlog.MagicV1, Topic: []byte(names.CatalogTopic), PhysicalOffset: at,
-			BornTimestamp: first.StoreTimestamp, StoreTimestamp: first.StoreTimestamp}
+			BornTimestamp: first.StoreTimestamp, StoreTimestamp: first.StoreTimestamp,
+		}
 		if err := x.writeEntries(&r, byRecord[at]); err != nil && !errors.Is(err, ErrLeftOut) {
 			return err
 		}

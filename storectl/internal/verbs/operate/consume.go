@@ -336,7 +336,8 @@ func recordOf(m *message.Received) *inspect.LogRecord {
 		Size: m.StoreSize, QueueID: m.QueueID, Flag: m.Flag, QueueOffset: m.QueueOffset, PhysicalOffset: m.PhysicalOffset,
 		SysFlag: m.SysFlag.Transaction(), ReconsumeTimes: m.ReconsumeTimes,
 		BornTimestamp: m.BornTimestamp, BornHost: m.BornHost, StoreTimestamp: m.StoreTimestamp, StoreHost: m.StoreHost,
-		Body: m.Body, Topic: []byte(m.Topic), Properties: []byte(m.Properties)}
+		Body: m.Body, Topic: []byte(m.Topic), Properties: []byte(m.Properties),
+	}
 }
 
 // print prints a message if it matches, and flushes the output.
