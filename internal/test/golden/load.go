@@ -261,10 +261,10 @@ func unitsOf(rows [][]int64) []Unit {
 
 // splitQueue splits "topic-id".
 func splitQueue(s string) (topic string, id int32, err error) {
-	topic, id, ok := strings.CutLast(s, "-")
+	topic, number, ok := strings.CutLast(s, "-")
 	if !ok {
 		return "", 0, fmt.Errorf("queue %q", s)
 	}
-	n, err := strconv.ParseInt(id, 10, 32)
+	n, err := strconv.ParseInt(number, 10, 32)
 	return topic, int32(n), err
 }
