@@ -41,7 +41,7 @@ func TestMemoryOfBackupAndRestoreDoesNotGrowWithTheLog(t *testing.T) {
 // fillWithNoise writes messages with one key and a random body.
 func fillWithNoise(t *testing.T, dir string, body int, length int64) {
 	t.Helper()
-	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 256 << 20, QueueSegmentSize: 400_000})
+	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 256 << 20, QueueSegmentSize: 400_000, Sync: rocketstore.SyncInterval})
 	require.NoError(t, err)
 	m, random := &message.Message{Topic: "T", Body: make([]byte, body)}, rand.NewChaCha8([32]byte{})
 	for i, end := int64(0), int64(0); end < length && err == nil; i++ {

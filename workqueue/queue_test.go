@@ -188,9 +188,10 @@ func TestPromptJobsCostAlmostNoRecords(t *testing.T) {
 	for _, c := range []struct {
 		n     int
 		pause time.Duration
-		// With an order, acknowledgements are written too: several in one batch, or each at its tick, before the offset.
-		mostInOrder int
-	}{{5000, 0, 5000 / 4}, {60, 700 * time.Millisecond, 60 * 6}} {
+		// With an order, acknowledgements are written too. That takes two records for each round through the eight keys.
+		// With pauses, each is written at its tick, before the offset.
+		moreInOrder int
+	}{{5000, 0, 2 * 5000 / 8}, {60, 700 * time.Millisecond, 60 * 5}} {
 		n, pause := c.n, c.pause
 		inBothOrders(t, func(r *rig) {
 			r.start()
@@ -209,7 +210,7 @@ func TestPromptJobsCostAlmostNoRecords(t *testing.T) {
 			}
 			most := n / 10
 			if r.rules.Ordered {
-				most = c.mostInOrder
+				most += c.moreInOrder
 			}
 			require.LessOrEqual(r, records-n, most)
 		})
