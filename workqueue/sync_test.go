@@ -110,3 +110,18 @@ func TestCancelFindsAJobWhoseRetryIsNotSyncedYet(t *testing.T) {
 		r.finished()
 	})
 }
+
+// The count of an attempt may reach the disk although its sync has failed. A job that was kept back would then lose that attempt.
+func TestAJobComesEvenIfTheCountOfItsAttemptIsNotSynced(t *testing.T) {
+	inBothOrders(t, func(r *rig) {
+		_, syncs := r.onFragileDisk()
+		r.options.SyncTimeout = time.Millisecond
+		r.startAndRest("a")
+		r.expect("a", 1)
+		r.kill()
+		synctest.Wait()
+		syncs.Shut()
+		defer syncs.Open()
+		r.expect("a", 1)
+	})
+}

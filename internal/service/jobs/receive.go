@@ -174,7 +174,8 @@ type round struct {
 	bytes, skips    int
 	again           bool  // the next round may find something without a wait
 	failure         error // of a queue that cannot be read now
-	restsOn         int64 // physical offset up to which the log must be durable before its jobs are handed out
+	follows         int64 // physical offset after the ends of the earlier jobs of its keys
+	announced       int64 // physical offset after the records that count its attempts
 	unacked         error // why the log lacks the end of an earlier job of their keys
 }
 
@@ -214,36 +215,39 @@ func (r *round) search(ctx context.Context, q *Queue) error {
 	if len(r.got) > 0 {
 		r.lot = nextLot(r.lot)
 		r.unacked = r.commitEarlierAcks(ctx)
-		r.announce(ctx)
 		if r.order != Unordered { // any edit may have ended an earlier job
-			r.restsOn = r.written
+			r.follows = r.written
+		}
+		if r.unacked == nil { // else the jobs go back, and use no attempt
+			r.announce(ctx)
 		}
 	}
 	r.again = r.again || r.full()
 	return r.failure
 }
 
-// awaitSync waits for the records on which the round's jobs rest. Without an order, a failure only loses the count of their attempts.
-// With one, it takes the jobs back. The caller does not hold mu.
+// awaitSync waits for the records on which the round's jobs rest. If the end of an earlier job of their keys may be lost, it takes
+// the jobs back. Any other failure only loses the count of their attempts. The caller does not hold mu.
 func (r *round) awaitSync(ctx context.Context) error {
-	err := r.unacked
-	if err == nil && r.restsOn > 0 {
-		err = r.store.AwaitSync(ctx, r.restsOn)
+	if err := r.awaitRecords(ctx, r.follows, r.unacked); err != nil {
+		for i := range r.got {
+			r.got[i].Undo()
+		}
+		clear(r.got)
+		r.got, r.again = r.got[:0], true
+		return err
 	}
-	if err == nil {
-		return nil
+	return r.awaitRecords(ctx, r.announced, nil)
+}
+
+// awaitRecords waits until the log is durable up to a physical offset, unless writing has failed. It reports either failure.
+func (r *round) awaitRecords(ctx context.Context, end int64, err error) error {
+	if err == nil && end > 0 {
+		err = r.store.AwaitSync(ctx, end)
 	}
-	if ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil {
 		r.complain(err)
 	}
-	if r.got[0].queue.config.Order == Unordered {
-		return nil
-	}
-	for i := range r.got {
-		r.got[i].Undo()
-	}
-	clear(r.got)
-	r.got, r.again = r.got[:0], true
 	return err
 }
 
@@ -347,7 +351,7 @@ func (r *round) announce(ctx context.Context) {
 	if err := e.commit(ctx); err != nil && cmp.Or(ctx.Err(), g.term.Err()) == nil {
 		g.complain(err)
 	}
-	r.restsOn = g.written
+	r.announced = g.written
 }
 
 // millis rounds up, so that no job comes early.
