@@ -57,9 +57,14 @@ func (a *awaited) reset() {
 
 // awaiting runs an append whose records are held until their sync. The caller holds appendMu.
 func (l *Log) awaiting(write func() error) error {
-	l.awaited.begin(l.queue.Written(), l.queue.Flushed())
+	from := l.queue.Written()
+	l.awaited.begin(from, l.queue.Flushed())
 	err := write()
-	l.awaited.end(l.queue.Written())
+	to := l.queue.Written()
+	l.awaited.end(to)
+	if err != nil && to > from { // nobody waits for what is left, such as the blank that ends a segment
+		l.StartSync()
+	}
 	return err
 }
 

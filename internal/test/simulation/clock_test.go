@@ -10,12 +10,14 @@ import (
 
 // clockState is what the simulation knows about the store's clock, besides its skew.
 type clockState struct {
-	wrong   int64     // the part of the skew that a correction will take back, ms
-	jumped  int64     // sum of the forward jumps, ms
-	moved   time.Time // of the last jump
-	seen    []sighting
-	witness int64   // physical offset of a record that is old by a clock that has not gone back since; usually 0
-	blotted *record // damage has made its time unreadable, until a peer repairs it; usually nil
+	wrong     int64     // the part of the skew that a correction will take back, ms
+	wrongFrom int64     // the first time that the wrong clock has shown, ms
+	jumped    int64     // sum of the forward jumps, ms
+	moved     time.Time // of the last jump
+	seen      []sighting
+	ahead     []period // that a wrong clock has shown before their time
+	witness   int64    // physical offset of a record that is old by a clock that has not gone back since; usually 0
+	blotted   *record  // damage has made its time unreadable, until a peer repairs it; usually nil
 }
 
 // sighting says that the log ended at a physical offset, at a time of world.forward.
@@ -23,6 +25,9 @@ type sighting struct {
 	end  int64
 	when time.Time
 }
+
+// period is a range of store times in ms, with both ends.
+type period struct{ from, to int64 }
 
 // forward returns the time of a clock that has made only the forward jumps.
 func (w *world) forward() time.Time { return time.UnixMilli(time.Now().UnixMilli() + w.clock.jumped) }
@@ -45,9 +50,13 @@ func (w *world) setClockWrong() {
 	w.correctClock()
 	w.clock.wrong = pick(w, 5000-w.now(), -300*day.Milliseconds(), 300*day.Milliseconds())
 	w.moveClock(w.clock.wrong)
+	w.clock.wrongFrom = w.now()
 }
 
 func (w *world) correctClock() {
+	if w.clock.wrong > 0 {
+		w.clock.ahead = append(w.clock.ahead, period{w.clock.wrongFrom, w.now()})
+	}
 	if w.clock.wrong != 0 {
 		w.moveClock(-w.clock.wrong)
 		w.clock.wrong = 0
@@ -99,6 +108,11 @@ func (w *world) outliveWrongTimes() {
 func believed(r *record, now int64) bool {
 	neverSet := time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 	return r.StoreTimestamp <= now+time.Minute.Milliseconds() && (r.StoreTimestamp >= neverSet || now < neverSet)
+}
+
+// isOlderThanItShows reports whether a clock that was ahead has stamped a record.
+func (w *world) isOlderThanItShows(r *record) bool {
+	return slices.ContainsFunc(w.clock.ahead, func(p period) bool { return p.from <= r.StoreTimestamp && r.StoreTimestamp <= p.to })
 }
 
 // recordLogEnd remembers that the records after the present end of the log are younger than now.

@@ -2,12 +2,14 @@ package simulation
 
 import (
 	"bytes"
+	"context"
 	"io/fs"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/inspect"
@@ -81,6 +83,14 @@ func (w *world) feedReplica() {
 	for at := w.model.start; at < w.model.end; at = w.model.start + int64(len(log)) {
 		if !w.ok("ReadRaw", w.store.ReadRaw(at, int(w.model.end-at), func(b []byte) error { log = append(log, b...); return nil })) {
 			return
+		}
+		if at == w.model.start+int64(len(log)) { // a sync must be on its way
+			ctx, cancel := context.WithTimeout(w.ctx, time.Millisecond)
+			err := w.store.WaitAppended(ctx, w.model.end)
+			cancel()
+			if !w.ok("WaitAppended", err) {
+				return
+			}
 		}
 	}
 	o := w.store.Layout()

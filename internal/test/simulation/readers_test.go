@@ -213,6 +213,9 @@ func inTimeOrder(records []*record) bool {
 	return slices.IsSortedFunc(records, func(a, b *record) int { return int(a.StoreTimestamp - b.StoreTimestamp) })
 }
 
+// readInFull is the length up to which a search by time reads all of a queue.
+const readInFull = 256
+
 // offsetAt checks that a search by time skips no message with a believed time, and starts at none that is too old.
 func (r reading) offsetAt(q queue, want []*record) {
 	if len(want) == 0 {
@@ -227,7 +230,9 @@ func (r reading) offsetAt(q queue, want []*record) {
 	future := func(rec *record) bool { return rec.StoreTimestamp > now && !believed(rec, now) }
 	for _, rec := range want {
 		counts, after := future(asked) || !future(rec), rec.QueueOffset >= got
-		if counts && after != (rec.StoreTimestamp >= when) {
+		// In a long queue the search takes samples. It may then pass a message that only seems young enough.
+		rightlyPassed := !after && len(want) > readInFull && r.isOlderThanItShows(rec) && !r.isOlderThanItShows(asked)
+		if counts && !rightlyPassed && after != (rec.StoreTimestamp >= when) {
 			fail("OffsetAt %d in %v returns %d, but the message at %d shows %d", when, q, got, rec.QueueOffset, rec.StoreTimestamp)
 		}
 		if after {

@@ -3,6 +3,9 @@ package storetest
 import (
 	"context"
 	"errors"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -226,5 +229,28 @@ func TestNoTrimGoesBackBeforeTheSyncOfAnother(t *testing.T) {
 		require.NoError(t, errors.Join(<-answers, <-answers))
 		require.Equal(t, []string{"c"}, bodies(t, s.Store, "T", 0))
 		require.Equal(t, []string{"c"}, s.survivors())
+	})
+}
+
+// Such a put leaves the blank that ends the segment. Nobody waits for that, but it is held like the put's record.
+func TestAPutThatGetsNoNewSegmentHoldsNoReaderBack(t *testing.T) {
+	var full atomic.Bool
+	noRoom := func(c faultfs.Call) error {
+		if full.Load() && strings.Contains(c.Name, "commitlog") {
+			return syscall.ENOSPC
+		}
+		return c.Do()
+	}
+	withFragile(t, func(o *rocketstore.Options) { o.FS = faultfs.On(o.FS, faultfs.Allocate, noRoom) }, func(t *testing.T, s *fragile) {
+		full.Store(true)
+		var err error
+		for err == nil {
+			_, err = s.Put(t.Context(), msg("T", 0, strings.Repeat("x", 700), "", ""))
+		}
+		require.ErrorIs(t, err, syscall.ENOSPC)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, end := s.Bounds()
+		require.NoError(t, s.WaitAppended(ctx, end))
 	})
 }
