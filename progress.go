@@ -115,6 +115,7 @@ func (s *Store) ForgetConsumerOffsets(forget func(topic, group string) bool) {
 }
 
 // DelayOffsets returns, for each delay level, the queue offset in the schedule topic up to which it is delivered.
+// It does not wait for the disk, so readers may not see the newest deliveries yet. After [Store.Sync] they do.
 func (s *Store) DelayOffsets() map[int32]int64 { return s.progress.DelayOffsets() }
 
 // SaveConsumerOffsets makes the offsets of all groups durable in config/consumerOffset.json. If

@@ -135,6 +135,7 @@ func TestWaitingMessagesNextToAGapAreDeliveredOnce(t *testing.T) {
 			require.Equal(t, []int64{3, 5, 6}, open, "the rollback of 3 is lost")
 
 			require.Eventually(t, func() bool { return store.DelayOffsets()[1] >= 7 }, time.Minute, time.Millisecond)
+			require.NoError(t, store.Sync())
 			require.Equal(t, gapped.Bodies(s.Of(names.ScheduleTopic)), getAll(t, store, gapped.Delayed))
 		})
 	}
