@@ -16,14 +16,14 @@ func TestEachBroadcastMemberGetsEverythingAndKeepsItsPlace(t *testing.T) {
 	dir := t.TempDir()
 	inWorld(t, []string{"a"}, func(t *testing.T, w *world) {
 		want := w.fill("T", "m", 20)
-		one, two := &seen{fail: failing("m7")}, &seen{}
+		one, two := &seen{}, &seen{}
 		o := w.options("one", one, "T")
 		o.Broadcast, o.OffsetDir = true, dir
 		c := w.consume(o)
 		o.Listener, o.ClientOptions.InstanceName = two.listen, "two"
 		w.consume(o)
 		settle(2 * time.Second)
-		require.ElementsMatch(t, want, one.bodies(), "m7 failed and is dropped")
+		require.ElementsMatch(t, want, one.bodies())
 		require.ElementsMatch(t, want, two.bodies())
 		require.Len(t, c.Queues(), 4, "there is no retry topic")
 		settle(10 * time.Second)

@@ -25,9 +25,12 @@
 // # Guarantees
 //
 // Delivery is at least once. A message may be repeated after a crash, a rebalance or a lost send-back response. The
-// stored offset passes only messages that were consumed, sent back or filtered out. There are three exceptions, and each
-// is logged: failed broadcast messages, unreadable messages in a Puller, and failed messages that brokers keep rejecting.
-// A broker error is never mistaken for a missing offset, so a restarting broker causes no skips.
+// stored offset passes only messages that were consumed, sent back or filtered out. A failed message that no broker takes
+// back is retried by its consumer. A new group starts at the oldest message. A broker error is never mistaken for a
+// missing offset, so a restarting broker causes no skips.
+//
+// No listener can get a message whose body is damaged or cannot be decompressed. It goes to the dead letter queue. If there
+// is none, as in a Puller or a broadcast, or if brokers reject the message, the consumer logs an error and passes it.
 //
 // A group may include Java and Go RocketMQ clients, because the sorting and the strategies match Java's.
 //

@@ -60,7 +60,7 @@ func servers() (nameServer string) {
 func ExampleConsumer_Messages() {
 	ctx := context.Background()
 	c, err := consumer.Start(ctx, &consumer.Options{
-		Group: "CG", NameServers: []string{servers()}, Topics: map[string]string{"Orders": "*"}, From: consumer.FromFirst,
+		Group: "CG", NameServers: []string{servers()}, Topics: map[string]string{"Orders": "*"},
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -90,7 +90,7 @@ func ExampleStart() {
 	ctx := context.Background()
 	done := make(chan struct{})
 	c, err := consumer.Start(ctx, &consumer.Options{
-		Group: "CG", NameServers: []string{servers()}, Topics: map[string]string{"Orders": "*"}, From: consumer.FromFirst,
+		Group: "CG", NameServers: []string{servers()}, Topics: map[string]string{"Orders": "*"},
 		Orderly: true,
 		Listener: func(_ context.Context, b *consumer.Batch) error {
 			for _, m := range b.Messages {
@@ -117,7 +117,7 @@ func ExampleStart() {
 
 func ExampleStartPull() {
 	ctx := context.Background()
-	p, err := consumer.StartPull(ctx, &consumer.PullOptions{Group: "CG", NameServers: []string{servers()}, From: consumer.FromFirst})
+	p, err := consumer.StartPull(ctx, &consumer.PullOptions{Group: "CG", NameServers: []string{servers()}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -130,7 +130,10 @@ func ExampleStartPull() {
 	}
 	list, err := p.Poll(ctx)
 	fmt.Println(len(list), string(list[0].Body), err)
-	if err := p.Close(ctx); err != nil { // stores the offsets
+	if err := p.Commit(ctx); err != nil { // as the next Poll would, this acknowledges the messages
+		log.Fatal(err)
+	}
+	if err := p.Close(ctx); err != nil {
 		log.Fatal(err)
 	}
 	// Output:

@@ -113,6 +113,7 @@ func TestAPullerBeginsALaterQueueWhereItWasWhenTheTopicWasAssigned(t *testing.T)
 		b.put(1, "old")
 		p, err := consumer.StartPull(t.Context(), &consumer.PullOptions{
 			NameServers: []string{nameServer}, ClientOptions: consumer.ClientOptions{Dial: w.net.Dial}, Group: "PULL", Fresh: true,
+			From: consumer.FromLast,
 		})
 		require.NoError(t, err)
 		defer func() { require.NoError(t, p.Close(context.Background())) }()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -75,40 +76,56 @@ func (c *Consumer) now() time.Duration { return time.Since(c.started) }
 // consume calls the listener for a claimed batch, and returns the time when it has finished with it.
 func (c *Consumer) consume(b *Batch, number int64, begun time.Duration) time.Duration {
 	ended, err := c.call(b, begun)
-	done := b.consumed(err)
-	c.counters.consumed.Add(int64(done))
-	b.p.markDone(number, done)
-	if done >= len(b.Messages) || c.wasInterrupted(err) { // interrupted messages stay unconsumed
+	finished := c.acknowledge(b, number, err)
+	if finished {
 		return ended
 	}
-	c.sendBackFailed(b, run{number + int64(done), b.Messages[done:]}, err)
+	c.retryFailed(b, number, err)
 	return c.now()
 }
 
-// sendBackFailed sends back the messages of a batch that its listener has not consumed.
-func (c *Consumer) sendBackFailed(b *Batch, failed run, cause error) {
-	p := b.p
-	c.counters.failed.Add(int64(len(failed.messages)))
-	c.opts.Logger.Debug("messages not consumed",
-		"queue", b.Queue.String(), "offset", failed.messages[0].QueueOffset, "count", len(failed.messages), "err", cause)
+// retryFailed sends back the failed messages of a batch. A broadcast consumer retries them itself.
+func (c *Consumer) retryFailed(b *Batch, first int64, cause error) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	slots := make(chan struct{}, sendBacksAtOnce)
-	for i, m := range failed.messages {
-		number := failed.number + int64(i)
-		if p.isDone(number) { // already sent back after ConsumeTimeout
-			continue
-		}
+	for number, m := range c.failed(b, first, cause) {
 		if c.opts.Broadcast {
-			c.opts.Logger.Error("message dropped, broadcast has no retry", "queue", b.Queue.String(), "offset", m.QueueOffset, "err", cause)
-			p.markDone(number, 1)
+			c.opts.Logger.Error("broadcast message failed; it will come again", "queue", b.Queue.String(), "offset", m.QueueOffset, "err", cause)
+			c.retryHere(b.p, number, m)
 			continue
 		}
 		slots <- struct{}{}
 		all.Go(func() {
-			c.sendBackOrKeep(p, number, m, b.DelayLevel)
+			c.sendBackOrKeep(b.p, number, m, b.DelayLevel)
 			<-slots
 		})
+	}
+}
+
+// acknowledge finishes the messages of a batch that its listener has consumed. It returns false if others may need a retry.
+// Interrupted messages need none, and stay unconsumed.
+func (c *Consumer) acknowledge(b *Batch, number int64, err error) bool {
+	done := b.p.markConsumed(number, b.consumed(err))
+	c.counters.consumed.Add(int64(done))
+	return done == len(b.Messages) || c.wasInterrupted(err)
+}
+
+// failed counts and yields the unfinished messages of an acknowledged batch, with their numbers. It leaves out those that were
+// sent back after ConsumeTimeout, or dropped by a reset.
+func (c *Consumer) failed(b *Batch, first int64, cause error) iter.Seq2[int64, *message.Received] {
+	return func(yield func(int64, *message.Received) bool) {
+		for i, m := range b.Messages {
+			number := first + int64(i)
+			if b.p.isDone(number) {
+				continue
+			}
+			c.counters.failed.Add(1)
+			c.opts.Logger.Debug("message not consumed", "queue", b.Queue.String(), "offset", m.QueueOffset, "err", cause)
+			if !yield(number, m) {
+				return
+			}
+		}
 	}
 }
 
@@ -116,10 +133,11 @@ func (c *Consumer) sendBackFailed(b *Batch, failed run, cause error) {
 func (c *Consumer) sendBackOrKeep(p *queueState, number int64, m *message.Received, level int32) {
 	err := grace.Do(c.listen, grace.Unknown, func(ctx context.Context) error { return c.sendBack(ctx, m, level) })
 	if err != nil {
-		c.retryHere(p, number, m, err)
+		c.warnIfRejected(p, m, err)
+		c.retryHere(p, number, m)
 		return
 	}
-	p.markDone(number, 1)
+	p.markDone(number)
 }
 
 // wasInterrupted reports whether a stop may have caused a listener's error. Such an error uses up no retry.
@@ -174,7 +192,8 @@ func (c *Consumer) guard(b *Batch) (err error) {
 	return c.opts.Listener(c.listen, b)
 }
 
-// sendBackOverdue sends back messages that exceeded ConsumeTimeout, so that the queue's offset can advance.
+// sendBackOverdue sends back messages that exceeded ConsumeTimeout, so that the queue's offset can advance. A message that
+// cannot be sent back is set aside, so that later ones go on.
 func (c *Consumer) sendBackOverdue() {
 	for _, p := range c.held() {
 		for range maxOverdue {
@@ -182,28 +201,41 @@ func (c *Consumer) sendBackOverdue() {
 			if m == nil {
 				break
 			}
+			if c.opts.Broadcast {
+				c.opts.Logger.Error("broadcast message is overdue; the offset waits for it", "queue", p.queue.String(), "offset", m.QueueOffset)
+				p.setAside(number, c.now())
+				continue
+			}
 			c.opts.Logger.Warn("listener takes too long", "queue", p.queue.String(), "offset", m.QueueOffset)
-			if !c.opts.Broadcast && c.sendBack(p.ctx, m, timeoutLevel) != nil {
+			if c.sendBack(p.ctx, m, timeoutLevel) != nil {
 				p.setAside(number, c.now()) // the next try is due after another ConsumeTimeout
 				continue
 			}
 			c.counters.overdue.Add(1)
-			p.markDone(number, 1)
+			p.markDone(number)
 		}
 	}
 }
 
 // SendBack schedules a message for redelivery after a delay level. Level 0 lets the broker choose, and -1 sends the
-// message to the dead letter queue. Broadcast messages cannot be sent back.
+// message to the dead letter queue.
 //
-// It works even if ctx has ended, because the loop would otherwise pass the failed message. It then gives up after five seconds.
-// For the same reason it works while [Consumer.Close] waits for the loop.
+// If no broker takes the message, SendBack returns an error. The loop or listener that has the message may still go on: the
+// consumer does not acknowledge it, and treats it as failed. A broadcast consumer always does that, and returns nil.
+//
+// It works even if ctx has ended, and then gives up after five seconds. It also works while [Consumer.Close] waits for the loop.
 func (c *Consumer) SendBack(ctx context.Context, m *message.Received, delayLevel int32) error {
-	switch {
-	case c.drained.Load():
+	if c.drained.Load() {
 		return ErrClosed
-	case c.opts.Broadcast:
-		return errors.New("a broadcast message cannot be sent back")
 	}
-	return grace.Do(ctx, grace.Unknown, func(ctx context.Context) error { return c.trySendBack(ctx, m, delayLevel) })
+	if c.opts.Broadcast {
+		found := c.setKept(m, true)
+		if !found {
+			return errors.New("a broadcast message can be sent back only while its loop or listener has it")
+		}
+		return nil
+	}
+	err := grace.Do(ctx, grace.Unknown, func(ctx context.Context) error { return c.trySendBack(ctx, m, delayLevel) })
+	c.setKept(m, err != nil)
+	return err
 }

@@ -21,13 +21,9 @@ func retryPause(times int) time.Duration {
 	return min(retryLocally<<max(0, min(times, most)-2), maxRetryPause)
 }
 
-// retryHere redelivers a message locally after a failed send-back. Later messages continue, but the stored offset does
-// not pass this one. A message that brokers reject is abandoned after MaxReconsume tries.
-func (c *Consumer) retryHere(p *queueState, number int64, m *message.Received, err error) {
-	if errors.Is(err, errRejected) && m.ReconsumeTimes >= c.opts.MaxReconsume {
-		c.abandon(p, number, m, err)
-		return
-	}
+// retryHere redelivers a failed message that no broker takes back. Later messages continue, but the stored offset does not pass
+// this one.
+func (c *Consumer) retryHere(p *queueState, number int64, m *message.Received) {
 	pause := retryPause(p.setAside(number, c.now()))
 	m.ReconsumeTimes++
 	c.work.Go(func() {
@@ -37,10 +33,17 @@ func (c *Consumer) retryHere(p *queueState, number int64, m *message.Received, e
 	})
 }
 
-// abandon logs and skips a message that can be neither consumed nor sent back. It stays in its queue until it expires.
-func (c *Consumer) abandon(p *queueState, number int64, m *message.Received, err error) {
-	c.opts.Logger.Error("message given up; read it from its queue", "queue", p.queue.String(), "offset", m.QueueOffset, "id", m.ID(), "err", err)
-	p.markDone(number, 1)
+// warnIfRejected logs an error if a failed message can never be sent back, so that only a listener can finish it.
+func (c *Consumer) warnIfRejected(p *queueState, m *message.Received, err error) {
+	if errors.Is(err, errRejected) {
+		c.opts.Logger.Error("failed message cannot be sent back; the offset waits until a listener consumes it",
+			"queue", p.queue.String(), "offset", m.QueueOffset, "id", m.ID(), "err", err)
+	}
+}
+
+// logAbandoned logs that an unreadable message is skipped. It stays in its queue until it expires.
+func (c *Consumer) logAbandoned(p *queueState, m *message.Received, err error) {
+	c.opts.Logger.Error("unreadable message given up; read it from its queue", "queue", p.queue.String(), "offset", m.QueueOffset, "id", m.ID(), "err", err)
 }
 
 // deadLetterUnreadable sends an unreadable message to the dead letter queue. After a failure it retries in the
@@ -50,7 +53,11 @@ func (c *Consumer) deadLetterUnreadable(p *queueState, epoch int64, bad badMessa
 	if errors.Is(bad.err, client.ErrRecord) {
 		send = func() error { return c.sendBackDamaged(p.ctx, bad.m) }
 	}
-	if c.opts.Broadcast || c.active || send() == nil {
+	if c.opts.Broadcast || c.active {
+		c.logAbandoned(p, bad.m, bad.err)
+		return true
+	}
+	if send() == nil {
 		return true
 	}
 	number, ok := p.keepAside(epoch, bad.m)
@@ -61,20 +68,58 @@ func (c *Consumer) deadLetterUnreadable(p *queueState, epoch int64, bad badMessa
 }
 
 // retryDeadLetter repeats send in the background for a message that was set aside, and then marks the message done.
+// It abandons only an unreadable message, which no listener could consume either.
 func (c *Consumer) retryDeadLetter(p *queueState, number int64, m *message.Received, send func() error) {
+	unreadable := number < 0
 	p.work.Go(func() {
 		for times := 1; wait.For(p.ctx, retryPause(times)) && !p.isDone(number); times++ {
 			err := send()
 			switch {
 			case err == nil:
-				p.markDone(number, 1)
+				p.markDone(number)
 				return
-			case errors.Is(err, errRejected) && times >= int(min(c.opts.MaxReconsume, defaultReconsume)):
-				c.abandon(p, number, m, err)
+			case unreadable && errors.Is(err, errRejected) && times >= int(min(c.opts.MaxReconsume, defaultReconsume)):
+				c.logAbandoned(p, m, err)
+				p.markDone(number)
 				return
 			}
 		}
 	})
+}
+
+// setKept sets whether a message stays unfinished when its listener returns. It reports whether a listener has started on it.
+func (c *Consumer) setKept(m *message.Received, kept bool) bool {
+	for _, p := range c.held() {
+		if p.queue.BrokerName != m.BrokerName || p.queue.QueueID != m.QueueID {
+			continue
+		}
+		found := p.setKept(m, kept)
+		if found {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *queueState) setKept(m *message.Received, kept bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	matches := func(e *entry) bool {
+		return e.started && !e.done && e.m.QueueOffset == m.QueueOffset && e.m.PhysicalOffset == m.PhysicalOffset && e.m.Topic == m.Topic
+	}
+	for _, e := range p.aside {
+		if matches(e) {
+			e.kept = kept
+			return true
+		}
+	}
+	for i := p.front; i < len(p.entries); i++ {
+		if e := &p.entries[i]; matches(e) {
+			e.kept = kept
+			return true
+		}
+	}
+	return false
 }
 
 // setAside moves a message from entries to aside, where it no longer counts towards MaxSpan. It returns the message's
@@ -87,11 +132,11 @@ func (p *queueState) setAside(number int64, now time.Duration) (times int) {
 		return 0
 	}
 	if p.aside[number] == nil {
-		kept := *e
-		p.put(number, &kept)
+		moved := *e
+		p.put(number, &moved)
 		e.done = true
 		p.dropDone()
-		e = &kept
+		e = &moved
 	}
 	e.failures++
 	e.started, e.begun = true, now

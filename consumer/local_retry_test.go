@@ -56,7 +56,7 @@ func TestAMessageThatCannotBeSentBackHoldsUpNoOther(t *testing.T) {
 	})
 }
 
-func TestAMessageThatNoBrokerEverTakesIsGivenUpAndLogged(t *testing.T) {
+func TestAMessageThatNoBrokerEverTakesHoldsTheOffsetAndIsLogged(t *testing.T) {
 	for _, orderly := range []bool{false, true} {
 		t.Run("orderly="+strconv.FormatBool(orderly), func(t *testing.T) {
 			inFake(t, 1, func(t *testing.T, w *world, b *fake) {
@@ -70,10 +70,10 @@ func TestAMessageThatNoBrokerEverTakesIsGivenUpAndLogged(t *testing.T) {
 				b.put(0, "bad")
 				b.put(0, "good")
 				settle(10 * time.Minute)
-				require.Equal(t, int64(2), b.committed()[0])
-				require.Equal(t, 4+1, s.count())
+				require.Zero(t, b.committed()[0])
+				require.Contains(t, s.bodies(), "good")
 				require.NoError(t, c.Close(t.Context()))
-				require.Contains(t, log.String(), "message given up")
+				require.Contains(t, log.String(), "cannot be sent back")
 				require.Contains(t, log.String(), "queue=T@fake:0 offset=0")
 			})
 		})

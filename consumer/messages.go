@@ -19,7 +19,7 @@ type offer struct {
 
 // Messages yields the messages of a consumer that has no listener. A message counts as consumed when the loop asks for
 // the next one, so break or return causes a redelivery. To stop without one, cancel ctx and let the loop continue. Pass
-// messages that fail to [Consumer.SendBack].
+// messages that fail to [Consumer.SendBack], and they come again.
 //
 // Several loops may run concurrently, but only a single loop sees each queue in order.
 //

@@ -152,12 +152,12 @@ func noOffset(err error) bool { return errors.Is(err, client.ErrNoOffset) }
 
 // startOffset returns the offset at which to start a newly acquired queue. It stores a computed offset at once.
 // Otherwise, after a crash, the next member would compute a later FromLast offset and skip messages.
-func (c *Consumer) startOffset(ctx context.Context, q Queue) (int64, error) {
-	offset, stored, err := c.initialOffset(ctx, q)
+func (c *Consumer) startOffset(ctx context.Context, q Queue) (offset int64, stored bool, err error) {
+	offset, stored, err = c.initialOffset(ctx, q)
 	if err != nil || stored {
-		return offset, err
+		return offset, stored, err
 	}
-	return offset, c.store.write(ctx, map[Queue]int64{q: offset}, true)
+	return offset, false, c.store.write(ctx, map[Queue]int64{q: offset}, true)
 }
 
 // initialOffset returns the stored offset, or computes one if there is none.

@@ -86,23 +86,23 @@ type Credentials = client.Credentials
 // ParseNameServers reads "host:port;host:port", the form of Java's namesrvAddr.
 func ParseNameServers(list string) []string { return client.ParseNameServers(list) }
 
-// From selects where a group starts in a queue for which it has no stored offset.
+// From selects where a group starts in a queue for which it has no stored offset. The zero value means [FromFirst].
 type From int
 
-// Brokers report offset 0 for a new group if a queue is untrimmed and still in memory. Such a queue is read from its
-// start, whatever From says.
+// The places where a new group can start.
 const (
-	// FromLast starts at the queue's end at the time of [Start] or [Consumer.Subscribe], so every later message is
-	// delivered. For a queue that was new or unreachable then, the broker's store times decide.
-	FromLast From = iota
 	// FromFirst starts at the oldest stored message.
-	FromFirst
-	// FromTime begins with the first message stored at or after Options.Since.
+	FromFirst From = iota + 1
+	// FromTime lets a new group skip the messages that were stored before Options.Since. See FromLast for its limit.
 	FromTime
+	// FromLast lets a new group skip the messages that were stored before [Start] or [Consumer.Subscribe]. Every later
+	// message is delivered. The earlier ones come too if their queue is untrimmed and still in memory, because brokers then
+	// report offset 0 for a new group. That does not affect Options.Broadcast or PullOptions.Fresh.
+	FromLast
 )
 
 func (f From) wire() string {
-	return [...]string{"CONSUME_FROM_LAST_OFFSET", "CONSUME_FROM_FIRST_OFFSET", "CONSUME_FROM_TIMESTAMP"}[f]
+	return [...]string{FromFirst: "CONSUME_FROM_FIRST_OFFSET", FromTime: "CONSUME_FROM_TIMESTAMP", FromLast: "CONSUME_FROM_LAST_OFFSET"}[f]
 }
 
 // Listener consumes up to [Options.BatchSize] messages of one queue. Returning nil acknowledges them. An error or a panic
@@ -114,7 +114,7 @@ type Batch struct {
 	Queue    Queue
 	Messages []*message.Received
 	// DelayLevel sets the retry delay of failed messages, from 1 to 18. With 0 the broker starts at level 3 and adds one per
-	// retry. -1 sends them to the dead letter queue. Orderly consumers ignore it.
+	// retry. -1 sends them to the dead letter queue. Orderly and broadcast consumers ignore it.
 	DelayLevel int32
 	// Suspend is the pause after an orderly listener's error, from 10 ms to 30 s. It defaults to Options.Suspend.
 	Suspend time.Duration
@@ -150,12 +150,16 @@ type Options struct {
 	Group string
 	// Topics maps each topic to its subscription expression: "*", "tag1 || tag2" or a result of [SQL92].
 	Topics map[string]string
-	// Broadcast delivers every message to every member and drops messages that fail. Each member keeps its offsets in its
-	// own file in OffsetDir, by default ~/.rocketmq_offsets. Members that restart together on one machine all resume at
-	// their lowest offsets and may see duplicates. Distinct instance names avoid that. Java: messageModel.
+	// Broadcast delivers every message to every member. There is no retry topic and no dead letter queue, so a member
+	// retries a failed message itself until it is consumed. The pauses grow from 5 s to 5 min, or are Suspend with Orderly.
+	//
+	// Each member keeps its offsets in its own file in OffsetDir, by default ~/.rocketmq_offsets. Members that restart
+	// together on one machine all resume at their lowest offsets and may see duplicates. Distinct instance names avoid that.
+	// Java: messageModel.
 	Broadcast bool
 	OffsetDir string
-	// From is where a new group begins. Since is the time for FromTime, default half an hour ago. Java: consumeFromWhere, consumeTimestamp.
+	// From is where a new group begins, by default at the oldest message. Since is the time for FromTime, by default half an
+	// hour ago. Java: consumeFromWhere, whose default is FromLast, and consumeTimestamp.
 	From  From
 	Since time.Time
 
@@ -173,8 +177,8 @@ type Options struct {
 	// MaxReconsume is the number of retries before a message goes to the dead letter queue. Default 16, or unlimited with
 	// Orderly. Java: maxReconsumeTimes.
 	MaxReconsume int32
-	// ConsumeTimeout is how long a listener may take before its message is sent back as if it had failed. Default 15 min. Java:
-	// consumeTimeout.
+	// ConsumeTimeout is how long a listener may take before its message is sent back as if it had failed. A broadcast
+	// consumer logs an error instead, and waits for the listener. Default 15 min. Java: consumeTimeout.
 	ConsumeTimeout time.Duration
 
 	// PullBatch limits the messages per pull, and PullInterval is the pause between pulls. By default there is no pause,
@@ -242,6 +246,7 @@ func (o *Options) withDefaults() (Options, error) {
 		d = *o
 	}
 	errs := d.check()
+	d.From = cmp.Or(d.From, FromFirst)
 	if d.Since.IsZero() {
 		d.Since = time.Now().Add(-defaultSince)
 	}
@@ -286,7 +291,7 @@ func (o *Options) check() (errs []error) {
 	if len(o.Topics) == 0 {
 		errs = append(errs, errors.New("no topic: Topics is required"))
 	}
-	if o.From < FromLast || o.From > FromTime {
+	if o.From < 0 || o.From > FromLast {
 		errs = append(errs, fmt.Errorf("From is %d", o.From))
 	}
 	for _, v := range []struct {

@@ -42,18 +42,13 @@ func (c *Consumer) consumeFirst(p *queueState, number int64, list []*message.Rec
 	}
 	b := c.fill(new(Batch), p, list)
 	_, err := c.call(b, begun)
-	done := b.consumed(err)
-	c.counters.consumed.Add(int64(done))
-	p.markDone(number, done)
-	failed := list[done:]
-	if len(failed) == 0 || c.wasInterrupted(err) {
+	finished := c.acknowledge(b, number, err)
+	if finished {
 		return 0
 	}
-	c.counters.failed.Add(int64(len(failed)))
-	c.opts.Logger.Debug("messages not consumed", "queue", b.Queue.String(), "offset", failed[0].QueueOffset, "count", len(failed), "err", err)
 	again := false
-	for i, m := range failed {
-		if !c.deadLetterIfExhausted(p, number+int64(done+i), m) {
+	for number, m := range c.failed(b, number, err) {
+		if !c.deadLetterIfExhausted(p, number, m) {
 			again = true
 		}
 	}
@@ -74,11 +69,8 @@ func (c *Consumer) deadLetterIfExhausted(p *queueState, number int64, m *message
 	if err != nil && !errors.Is(err, errNotSynced) { // a broker that rejects a new message may still move its stored copy
 		err = c.trySendBack(c.listen, m, -1)
 	}
-	if errors.Is(err, errRejected) {
-		c.abandon(p, number, m, err)
-		return true
-	}
 	if err != nil {
+		c.warnIfRejected(p, m, err)
 		c.reportError("message not sent to the dead letter queue", err, "queue", p.queue.String(), "offset", m.QueueOffset)
 		p.setAside(number, c.now())
 		c.retryDeadLetter(p, number, m, func() error { return c.sendBack(p.ctx, m, -1) })
@@ -86,6 +78,6 @@ func (c *Consumer) deadLetterIfExhausted(p *queueState, number int64, m *message
 	}
 	c.counters.sentBack.Add(1)
 	c.counters.dead.Add(1)
-	p.markDone(number, 1)
+	p.markDone(number)
 	return true
 }

@@ -114,9 +114,7 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 		}
 		return client.RetryPause(c.net, pullFailed)
 	}
-	now := p.sub.Load()
-	onlyBrokerFilters := sub.SQL || now.SQL
-	if onlyBrokerFilters && sub.Expression != now.Expression {
+	if now := p.sub.Load(); sub.Expression != now.Expression || sub.SQL != now.SQL {
 		return 0 // the broker has used the old filter
 	}
 	answer, err := c.readPull(p, resp)
@@ -128,8 +126,10 @@ func (c *Consumer) pullOnce(p *queueState) time.Duration {
 	}
 	switch answer.code {
 	case remoting.Success:
+		p.isNew = false
 		return c.deliver(p, epoch, offset, answer)
 	case remoting.PullNotFound, remoting.PullRetryImmediately:
+		p.isNew = false
 		p.addPulled(epoch, answer.next, nil)
 		return 0
 	case remoting.PullOffsetMoved:
@@ -282,7 +282,7 @@ func (c *Consumer) deliver(p *queueState, epoch, offset int64, a *pulled) time.D
 		}
 	}
 	for _, b := range a.bad { // before the offset can pass them
-		c.reportError("message given up", b.err, "queue", p.queue.String(), "offset", b.m.QueueOffset)
+		c.reportError("unreadable message", b.err, "queue", p.queue.String(), "offset", b.m.QueueOffset)
 		if !c.deadLetterUnreadable(p, epoch, b) {
 			return 0
 		}
@@ -301,8 +301,10 @@ func (c *Consumer) deliver(p *queueState, epoch, offset int64, a *pulled) time.D
 // correctOffset moves an out-of-range offset to the broker's suggestion. It first waits up to pullMoved for the cache to
 // drain.
 func (c *Consumer) correctOffset(p *queueState, epoch, offset, next int64) {
-	c.opts.Logger.Error("offset out of range", "queue", p.queue.String(), "offset", offset, "next", next)
-	c.counters.moved.Add(1)
+	if seeksOldest := p.isNew && offset == 0; !seeksOldest {
+		c.opts.Logger.Error("offset out of range", "queue", p.queue.String(), "offset", offset, "next", next)
+		c.counters.moved.Add(1)
+	}
 	until := time.Now().Add(pullMoved)
 	for {
 		left := time.Until(until)
@@ -313,6 +315,9 @@ func (c *Consumer) correctOffset(p *queueState, epoch, offset, next int64) {
 		waitFor(p.ctx, room, left)
 	}
 	if p.dropped() || !p.resetIn(epoch, next) {
+		return
+	}
+	if c.active { // a Puller stores offsets by its own rules
 		return
 	}
 	if err := c.store.write(p.ctx, map[Queue]int64{p.queue: next}, true); err != nil {

@@ -27,8 +27,8 @@ type PullOptions struct {
 	Client        *Client
 	// Group is the consumer group that owns the stored offsets.
 	Group string
-	// From selects the start of a queue without a stored offset. FromLast means the end at the topic's first
-	// [Puller.Assign]. Since is the time for FromTime, by default half an hour ago.
+	// From selects the start of a queue without a stored offset, by default the oldest message. FromLast means the end at the
+	// topic's first [Puller.Assign]. Since is the time for FromTime, by default half an hour ago.
 	From  From
 	Since time.Time
 	// Fresh ignores stored offsets and always starts at From. Set it for temporary readers, because brokers may report
@@ -47,7 +47,7 @@ type PullOptions struct {
 }
 
 // Puller is a pull consumer, which unlike a [Consumer] reads only the queues that you assign. It never rebalances, and prefetches
-// within limits. Its methods may be called from many goroutines.
+// within limits. It serves one loop over [Puller.Poll]. Its other methods may be called from many goroutines.
 type Puller struct {
 	c      *Consumer
 	noSave bool
@@ -176,11 +176,11 @@ func (p *Puller) add(ctx context.Context, q Queue, s *Subscription) error {
 	if _, err := c.net.Route(ctx, q.Topic, nil); err != nil { // also caches the broker's address
 		return err
 	}
-	offset, _, err := c.initialOffset(ctx, q)
+	offset, stored, err := c.initialOffset(ctx, q)
 	if err != nil {
 		return err
 	}
-	n := newQueueState(c.ctx, q, s, offset)
+	n := newQueueState(c.ctx, q, s, offset, stored)
 	c.mu.Lock()
 	c.queues[q] = n
 	c.mu.Unlock()
@@ -192,6 +192,7 @@ func (p *Puller) add(ctx context.Context, q Queue, s *Subscription) error {
 // fails with the context's error, [ErrClosed] or a background pull error. Polling may continue after a pull error.
 //
 // Once ctx has ended, Poll still acknowledges the previous messages, but returns no more, not even prefetched ones.
+// If a message fails, leave the loop or [Puller.Seek] back to it.
 func (p *Puller) Poll(ctx context.Context) ([]*message.Received, error) {
 	p.ackLastPoll()
 	c := p.c
@@ -199,7 +200,7 @@ func (p *Puller) Poll(ctx context.Context) ([]*message.Received, error) {
 		if !c.isOpen.Load() {
 			return nil, ErrClosed
 		}
-		if err := ctx.Err(); err != nil { // Close would acknowledge messages that a stopping program no longer handles
+		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 		select {
@@ -229,7 +230,7 @@ func (p *Puller) ackLastPoll() {
 	p.last = nil
 	p.mu.Unlock()
 	if b != nil {
-		n := b.queue.markDone(b.number, len(b.messages))
+		n := b.queue.markConsumed(b.number, len(b.messages))
 		p.c.counters.consumed.Add(int64(n))
 	}
 }
@@ -346,10 +347,12 @@ func (p *Puller) TopicProgress(ctx context.Context, topic string) ([]Progress, e
 // Stats returns the current counters.
 func (p *Puller) Stats() Stats { return p.c.Stats() }
 
-// Close acknowledges the last poll, stores the offsets unless [PullOptions.NoSave] is set, and closes the connections. It does
-// that even if ctx has ended, and returns an error if it cannot store an offset. Further calls return the same result.
+// Close stores the offsets unless [PullOptions.NoSave] is set, and closes the connections. It does that even if ctx has ended,
+// and returns an error if it cannot store an offset. Further calls return the same result.
+//
+// Close acknowledges nothing, because it also runs after a failure. The messages of the last poll come again, unless
+// [Puller.Commit] has acknowledged them.
 func (p *Puller) Close(ctx context.Context) error {
-	p.ackLastPoll()
 	if p.noSave {
 		p.c.mu.Lock()
 		held := slices.Collect(maps.Values(p.c.queues))

@@ -160,6 +160,7 @@ func TestAFreshPullerBeginsWhereItIsTold(t *testing.T) {
 		for _, fresh := range []bool{false, true} {
 			p, err := consumer.StartPull(t.Context(), &consumer.PullOptions{
 				NameServers: []string{nameServer}, ClientOptions: consumer.ClientOptions{Dial: w.net.Dial}, Group: "VIEW", Fresh: fresh, NoSave: true,
+				From: consumer.FromLast,
 			})
 			require.NoError(t, err)
 			all, err := p.Queues(t.Context(), "T")

@@ -14,6 +14,7 @@ type entry struct {
 	m        *message.Received
 	done     bool
 	started  bool
+	kept     bool          // its listener has called SendBack, and no broker has taken it
 	failures int32         // number of failed send-backs
 	begun    time.Duration // when its listener was called, if started; see Consumer.now
 }
@@ -39,6 +40,8 @@ type queueState struct {
 	lockedAt atomic.Int64
 	// badPulls counts the consecutive responses that ended at a damaged record. Only the pull loop uses it.
 	badPulls int
+	// isNew is true from a start without a stored offset until a broker serves a pull. Only the pull loop uses it.
+	isNew bool
 	// size follows the responses. Only the pull loop uses it.
 	size pullSize
 	// reported is when a failed pull was last reported. Only the pull loop uses it.
@@ -70,8 +73,8 @@ type queueState struct {
 	half    int
 }
 
-func newQueueState(ctx context.Context, q Queue, s *Subscription, offset int64) *queueState {
-	p := &queueState{queue: q, next: offset, last: offset - 1, pulled: make(chan struct{}, 1)}
+func newQueueState(ctx context.Context, q Queue, s *Subscription, offset int64, stored bool) *queueState {
+	p := &queueState{queue: q, isNew: !stored, next: offset, last: offset - 1, pulled: make(chan struct{}, 1)}
 	p.sub.Store(s)
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	p.at.Store(offset)
@@ -211,7 +214,7 @@ func (p *queueState) markStartedLocked(r run, now time.Duration) bool {
 		if e == nil {
 			return false
 		}
-		e.started, e.begun = true, now
+		e.started, e.kept, e.begun = true, false, now
 	}
 	return true
 }
@@ -225,25 +228,39 @@ func (p *queueState) entry(number int64) *entry {
 	return p.aside[number]
 }
 
-// markDone finishes n messages, starting at number, and advances the commit offset. It returns how many were not done
-// before.
-func (p *queueState) markDone(number int64, n int) (done int) {
+// markConsumed finishes n messages, starting at number, and advances the commit offset. It leaves out the kept ones. It returns
+// how many it has finished.
+func (p *queueState) markConsumed(number int64, n int) (done int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i := range n {
-		if e := p.entry(number + int64(i)); e != nil {
-			e.done = true
-			delete(p.aside, number+int64(i))
+	for i := range int64(n) {
+		if e := p.entry(number + i); e != nil && !e.kept {
+			p.finish(number+i, e)
 			done++
-			p.count--
-			p.bytes -= int64(len(e.m.Body))
 		}
 	}
-	if done == 0 {
-		return 0
+	if done > 0 {
+		p.dropDone()
 	}
-	p.dropDone()
 	return done
+}
+
+// markDone finishes a message that was sent back or abandoned, and advances the commit offset.
+func (p *queueState) markDone(number int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if e := p.entry(number); e != nil {
+		p.finish(number, e)
+		p.dropDone()
+	}
+}
+
+// finish takes an entry out of the counts. The caller holds mu.
+func (p *queueState) finish(number int64, e *entry) {
+	e.done = true
+	delete(p.aside, number)
+	p.count--
+	p.bytes -= int64(len(e.m.Body))
 }
 
 // dropDone removes the done entries at the head, advances the commit offset and wakes the pull loop. The caller holds mu.

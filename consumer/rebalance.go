@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -210,18 +211,19 @@ func (c *Consumer) acquireQueue(ctx context.Context, q Queue, s *Subscription, l
 	if locked != nil && !got {
 		return false, false
 	}
-	offset, err := c.startOffset(ctx, q)
+	offset, stored, err := c.startOffset(ctx, q)
 	if err != nil {
 		c.reportError("cannot find the queue's start offset", err, "queue", q.String())
 		return false, false
 	}
-	p := newQueueState(c.ctx, q, s, offset)
+	p := newQueueState(c.ctx, q, s, offset, stored)
 	p.pause(c.paused.Load())
 	if got {
 		p.trackLock(asked, true)
 	}
 	c.mu.Lock()
 	c.queues[q] = p
+	p.sub.Store(cmp.Or(c.subs[q.Topic], s)) // Subscribe may have replaced s
 	c.mu.Unlock()
 	c.opts.Logger.Info("queue acquired", "queue", q.String(), "offset", offset)
 	p.work.Go(func() { c.pullLoop(p) })

@@ -177,3 +177,16 @@ func TestConsumeStopsWhenItIsNotPermitted(t *testing.T) {
 		}
 	}
 }
+
+func TestConsumeStartsANewGroupAtTheOldestMessage(t *testing.T) {
+	t.Parallel()
+	mq := rocketstoretest.Start(t, "T")
+	for _, body := range []string{"trimmed", "waiting"} {
+		_, err := mq.Store().Put(t.Context(), &message.Message{Topic: "T", Body: []byte(body)})
+		require.NoError(t, err)
+	}
+	require.NoError(t, mq.Store().Trim(t.Context(), "T", 0, 1))
+	status, out, log := consumeVerb(t, "-n", mq.NameServerAddr(), "-t", "T", "-g", "new", "--count", "1")
+	require.Equal(t, cli.StatusFine, status, log)
+	require.Contains(t, out, "waiting")
+}

@@ -143,6 +143,7 @@ var consumerRows = []row{
 		return does(p.Commit, func() bool { return c.broker.Store().Cursor("T", "g", 0).Offset() == 1 })
 	})},
 	{"consumer.Puller.Close", records, inPuller(func(c *cluster, p *consumer.Puller) trial {
+		c.poll(p) // acknowledges a, and returns b
 		return does(p.Close, func() bool {
 			return errors.Is(errOf(p.Poll(c.t.Context())), consumer.ErrClosed) && c.nextMemberGets("b c")()
 		})

@@ -67,7 +67,8 @@ receives its share of the queues, and marks printed messages as consumed.
 --where filters in this process, and --count counts the matches. With --group, the messages that do not
 match are consumed too: the group never receives them again. To only look, leave out --group.
 
---from sets the start: last, first, or a time such as "2h ago". A group with a stored offset
+--from sets the start: last, first, or a time such as "2h ago". Without it, a new group starts at the
+first message, and a reader without a group at the end. A group with a stored offset
 continues there. Brokers may start a new group at the first message of a queue from which nothing
 has been deleted, regardless of --from.
 
@@ -77,7 +78,12 @@ intervals. Without a group, both are errors. A refusal by the access rules alway
 The lag goes to standard error, periodically and at exit. It counts the unconsumed messages in all
 queues of the topic.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd.Context()) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if c.group != "" && !cmd.Flags().Changed("from") { // a group never returns to what it has passed
+				c.from = "first"
+			}
+			return c.run(cmd.Context())
+		},
 	}
 	c.network.AddTo(cmd)
 	c.choice.AddTo(cmd, "where", "selector")
@@ -87,7 +93,7 @@ queues of the topic.`,
 	f.StringVarP(&c.group, "group", "g", "", "consume as a member of this group")
 	flags.AddSeveral(cmd, &c.tags, "tag", `tags to receive, such as "a || b"`)
 	f.Lookup("tag").DefValue = "*"
-	f.StringVar(&c.from, "from", "last", "where to start: first, last, or a time ("+where.TimeForms+")")
+	f.StringVar(&c.from, "from", "last", "where to start: first, last, or a time ("+where.TimeForms+"); with --group, the default is first")
 	f.IntVar(&c.count, "count", 0, "stop after this many messages (0: no limit)")
 	f.DurationVar(&c.lagEvery, "lag-every", 10*time.Second, "interval between lag reports (0: only at exit)")
 	f.StringVar(&c.logLevel, "log-level", "error", "debug, info, warn or error")
