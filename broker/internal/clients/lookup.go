@@ -65,13 +65,22 @@ func (r *Registry) MemberList(group string, encode func(ids []string) []byte) []
 
 // Subscription returns a group's subscription to a topic, whether the group broadcasts, and whether it is connected.
 func (r *Registry) Subscription(group, topic string) (s *Subscription, broadcast, known bool) {
+	return r.SubscriptionOf(nil, group, topic)
+}
+
+// SubscriptionOf is like [Registry.Subscription], but prefers the subscription of the member on a connection.
+func (r *Registry) SubscriptionOf(c Session, group, topic string) (s *Subscription, broadcast, known bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	g := r.consumers[group]
 	if g == nil {
 		return nil, false, false
 	}
-	return g.subscriptions[topic], g.model == "BROADCASTING", true
+	s = g.subscriptions[topic]
+	if own := g.variantOf[c]; own != nil {
+		s = cmp.Or(own.byTopic[topic], s)
+	}
+	return s, g.model == "BROADCASTING", true
 }
 
 // ConsumerID returns the client id of a group's member on a connection, and whether the group broadcasts.

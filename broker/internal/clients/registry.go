@@ -21,9 +21,9 @@ const MaxGroups = 1 << 12
 type consumerGroup struct {
 	kind, model, from string
 	members           map[Session]*Member
-	subscriptions     map[string]*Subscription // by topic; replaced, never modified
-	size              int64                    // estimated bytes of the subscriptions
-	payer             share.Owner              // whose share they use: the member that has made them larger last
+	variantOf         map[Session]*variant     // of each member
+	variants          []*variant               // in the order of their last heartbeats
+	subscriptions     map[string]*Subscription // the last variant's topics, each with the highest version; replaced, never modified
 	list              atomic.Pointer[[]byte]   // cache of MemberList; nil after the members change
 }
 
@@ -104,12 +104,9 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 	c := m.Session
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	g, size := r.consumers[h.Group], h.size()
+	g := r.consumers[h.Group]
 	if g == nil {
-		g = &consumerGroup{members: map[Session]*Member{}}
-	}
-	if h.Unchanged {
-		size = g.size
+		g = &consumerGroup{members: map[Session]*Member{}, variantOf: map[Session]*variant{}}
 	}
 	before, there := g.members[c]
 	renews := there && before.ID == m.ID && before.Owner == m.Owner
@@ -117,7 +114,8 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 		return false, fmt.Errorf("group %s, client %.80q: %w", h.Group, m.ID, ErrForeignID)
 	}
 	tooManyGroups := !there && r.counted[c] >= MaxGroups
-	if tooManyGroups || !r.resize(g, m.Owner, size) {
+	fits := !tooManyGroups && r.subscribe(g, &m, h)
+	if !fits {
 		return false, fmt.Errorf("group %s: %w", h.Group, errTooManySubscriptions)
 	}
 	if !there {
@@ -125,31 +123,11 @@ func (r *Registry) JoinConsumer(h *Consumer, m Member) (changed bool, err error)
 	}
 	r.consumers[h.Group] = g
 	g.kind, g.model, g.from = h.Kind, h.Model, h.From
-	changed = !there
 	if !there || before.ID != m.ID {
 		g.list.Store(nil)
 	}
 	g.members[c] = &m
-	if h.Unchanged {
-		return changed, nil
-	}
-	next := make(map[string]*Subscription, len(h.Subscriptions))
-	for topic, s := range h.Subscriptions {
-		before := g.subscriptions[topic]
-		if before == nil {
-			changed = true
-		} else if before.Version > s.Version {
-			s = before
-		}
-		next[topic] = s
-	}
-	for topic := range g.subscriptions {
-		if next[topic] == nil {
-			changed = true
-		}
-	}
-	g.subscriptions = next
-	return changed, nil
+	return g.summarize() || !there, nil
 }
 
 // hasRival reports whether another account uses a member's id. The ids of clients that only pop decide nothing.
@@ -161,22 +139,6 @@ func (g *consumerGroup) hasRival(m *Member) bool {
 		}
 	}
 	return false
-}
-
-// resize sets the size of a group's subscriptions for a member, and reports whether there was room.
-func (r *Registry) resize(g *consumerGroup, by share.Owner, size int64) bool {
-	kept := g.size // what stays with its payer
-	if size <= g.size {
-		by = g.payer
-	} else if by != g.payer {
-		kept = 0
-	}
-	if !r.sizes.Take(by, size-kept, maxSubscribed, share.ClientBytes) {
-		return false
-	}
-	r.sizes.Give(g.payer, g.size-kept)
-	g.payer, g.size = by, size
-	return true
 }
 
 // LeaveProducer removes a session from a producer group.
@@ -215,9 +177,11 @@ func (r *Registry) dropConsumer(group string, c Session) bool {
 	r.uncount(c)
 	g.list.Store(nil)
 	delete(g.members, c)
+	r.unsubscribe(g, c)
 	if len(g.members) == 0 {
-		r.sizes.Give(g.payer, g.size)
 		delete(r.consumers, group)
+	} else {
+		g.summarize()
 	}
 	return true
 }

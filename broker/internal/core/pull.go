@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
@@ -35,7 +36,7 @@ type PullRequest struct {
 	Commits      bool // the pull also commits CommitOffset
 	CommitOffset int64
 
-	// Without a filter of its own, a pull uses its group's subscription, which must have at least this Version.
+	// Without a filter of its own, a pull uses its member's or its group's subscription, which must have at least this Version.
 	OwnFilter, SQL bool
 	Expression     string
 	Version        int64
@@ -135,7 +136,7 @@ func (c *state) checkReadable(group string, q names.Queue) (meta.Topic, error) {
 	return c.checkQueue(q)
 }
 
-// setFilter gives a pull its own filter, or else its group's subscription.
+// setFilter gives a pull its own filter, or else a subscription from the heartbeats.
 func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.ConsumerGroup) (err error) {
 	if r.OwnFilter {
 		if r.SQL {
@@ -145,7 +146,7 @@ func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.ConsumerGroup) (err e
 		p.wish.Tags, err = parseTags(r.Expression)
 		return err
 	}
-	s, broadcast, connected := c.clients.Subscription(r.Group, r.Topic)
+	s, broadcast, connected := c.clients.SubscriptionOf(p.session, r.Group, r.Topic)
 	switch {
 	case !connected:
 		return refusal.NoSubscription.Errorf("the consumer's group info not exist, %s", r.Group)
@@ -155,14 +156,36 @@ func (c *Reads) setFilter(p *Pull, r *PullRequest, g *meta.ConsumerGroup) (err e
 		return refusal.NoSubscription.Errorf("the consumer's subscription not exist, group %s topic %s", r.Group, r.Topic)
 	case s.Version < r.Version:
 		return refusal.StaleSubscription.Errorf("the consumer's subscription not latest, group %s topic %s", r.Group, r.Topic)
-	case s.Err != nil:
-		return s.Err
-	case s.SQL:
-		p.selector, err = c.selector(p.owner, s.Expression)
-		return err
 	}
-	p.wish.Tags = s.Filter
+	return p.filterBy(s)
+}
+
+// filterBy gives a pull the filter of a subscription.
+func (p *Pull) filterBy(s *clients.Subscription) (err error) {
+	if s.Err != nil {
+		return s.Err
+	}
+	var selector *filter.Selector
+	if s.SQL {
+		if selector, err = p.reads.selector(p.owner, s.Expression); err != nil {
+			return err
+		}
+	}
+	p.subscription, p.selector, p.wish.Tags = s, selector, s.Filter
 	return nil
+}
+
+// renewFilter follows a subscription that has changed while the pull waited. It returns to what the old filter has passed over.
+func (p *Pull) renewFilter() error {
+	if p.subscription == nil {
+		return nil
+	}
+	s, _, _ := p.reads.clients.SubscriptionOf(p.session, p.group, p.wish.Topic)
+	if s == nil || s.SameFilter(p.subscription) {
+		return nil
+	}
+	p.wish.From, p.passed = p.asked, false
+	return p.filterBy(s)
 }
 
 // parseTags returns the hashes of a request's tags, or nil for all messages.

@@ -28,8 +28,9 @@ type Pull struct {
 	session          clients.Session
 	accessKey, group string
 	wish             waiting.Wish
-	selector         *filter.Selector // nil without an SQL92 filter
-	passed           bool             // wish.From has moved during the wait
+	subscription     *clients.Subscription // nil if the request has its own filter
+	selector         *filter.Selector      // nil without an SQL92 filter
+	passed           bool                  // wish.From has moved during the wait
 	owner            share.Owner
 	count, maxBytes  int
 	enough           int // an answer ends with the message that passes this many bytes

@@ -88,6 +88,9 @@ func (p *Pull) Read(ctx context.Context, buffer []byte) (Pulled, error) {
 		p.granted = 0
 	}()
 	account, to, err := p.check(ctx)
+	if err == nil {
+		err = p.renewFilter()
+	}
 	if err == nil && p.granted == 0 {
 		p.granted, _, err = owner.Throttle.Take(p.group, p.count)
 	}
