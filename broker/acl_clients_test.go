@@ -87,17 +87,19 @@ func TestAReplyGoesToTheAccountThatHasAsked(t *testing.T) {
 		owner.must(requestOf("Wages", "c", "owner's"))
 		first.must(requestOf("Orders", "c", "owner's")) // it has learned the correlation id
 		first.must(requestOf("Orders", "c", "first's"))
+		service.must(replyOf("Replies", "c", "first's"))
 		service.must(requestOf("Orders", "c", "forwarded"))
 		for i := range 5000 { // they displace only the requests of their own account
 			first.must(requestOf("Orders", "c", strconv.Itoa(i)))
 		}
 		first.must(announcement("c"))
-		for _, body := range []string{"owner's", "first's", "forwarded"} {
-			service.must(replyOf("Replies", "c", body))
+		service.must(replyOf("Replies", "c", "owner's"))
+		for _, unknown := range []string{"first's", "forwarded"} {
+			service.mayNot(replyOf("Replies", "c", unknown))
 		}
 		owner.must(replyOf("Replies", "c", "to itself"))
 		require.Equal(t, []string{"owner's", "to itself"}, owner.heard())
-		require.Equal(t, []string{"first's", "forwarded"}, first.heard())
+		require.Equal(t, []string{"first's"}, first.heard())
 
 		owner.must(announcement("other"))
 		require.Contains(t, service.try(replyOf("Replies", "c", "owner's")).Remark, "not found")
@@ -109,16 +111,48 @@ func TestAReplyGoesToTheAccountThatHasAsked(t *testing.T) {
 	})
 }
 
-func TestRepliesNeedNotBeStored(t *testing.T) {
-	o := small("5.3")
-	_, err := o.SetProperties("storeReplyMessageEnable=false")
-	require.NoError(t, err)
-	inWorld(t, o, func(t *testing.T, w *world) {
+func TestRepliesAreNotStored(t *testing.T) {
+	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
 		l := w.listener("any")
 		l.must(announcement("c"))
 		require.Equal(t, "0", l.must(replyOf("Replies", "c", "a")).Fields.Get("msgId"))
 		require.Equal(t, []string{"a"}, l.heard())
 		require.Empty(t, l.must(pullAs("G", "Replies", 0)).Body)
+	})
+}
+
+// RocketMQ and older releases have stored replies too, perhaps under another cluster's name.
+func TestOnlyAnAdministratorReadsStoredReplies(t *testing.T) {
+	withTenants(t, "5.3", func(t *testing.T, w *world) {
+		_, err := w.opts.SetProperties("storeReplyMessageEnable=true\nbrokerClusterName=Next")
+		require.NoError(t, err)
+		w.kill()
+		requester, other, admin := w.listener("member"), w.tenant("stranger"), w.tenant("admin")
+		requester.must(announcement("c"))
+		for _, topic := range []string{"DefaultCluster_REPLY_TOPIC", "Next_REPLY_TOPIC", "shop%Next_REPLY_TOPIC"} {
+			reply := sendOf(topic, "secret", "MSG_TYPE", "reply", "REPLY_TO_CLIENT", "c", "KEYS", "k")
+			reply.Code = remoting.SendReplyMessageV2
+			id := admin.must(reply).Fields.Get("msgId")
+			require.Equal(t, []string{"secret"}, requester.heard())
+			offset, err := strconv.ParseInt(id[len(id)-16:], 16, 64)
+			require.NoError(t, err)
+			at := strconv.FormatInt(offset, 10)
+			for _, read := range []func() *remoting.Command{
+				func() *remoting.Command { return pullAs("G", topic, 0) },
+				func() *remoting.Command { return popWages("consumerGroup=P", "topic="+topic) },
+				func() *remoting.Command { return with(remoting.ViewMessageByID, "offset", at) },
+				func() *remoting.Command {
+					return with(remoting.QueryMessage, "topic", topic, "key", "k", "maxNum", "9", "beginTimestamp", "0", "endTimestamp", "9999999999999")
+				},
+			} {
+				require.Contains(t, other.try(read()).Remark, "only an administrator")
+				require.Contains(t, string(admin.must(read()).Body), "secret")
+			}
+			other.mayNot(with(remoting.ConsumerSendMessageBack, "group", "G", "offset", at, "delayLevel", "-1"))
+		}
+		other.must(sendOf("Orders", "plain"))
+		other.must(sendOf("Orders_REPLY_TOPIC", "plain"))
+		require.Contains(t, string(other.must(pullAs("G", "Orders_REPLY_TOPIC", 0)).Body), "plain", "it is not the topic of a cluster")
 	})
 }
 

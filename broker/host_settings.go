@@ -33,7 +33,7 @@ func (o *Options) forCore() *core.Settings {
 
 		SyncMaster: o.SyncMaster, RejectTransactions: o.RejectTransactions, NoTimers: o.NoTimers, NoRecall: o.NoRecall,
 		RecallNeedsWrite: o.recallNeedsWrite, MaxTimerDelay: o.MaxTimerDelay, MaxGRPCDelay: o.maxGRPCDelay, Stalled: o.Stalled, MaxSends: o.MaxSends,
-		MaxMessageSize: o.Store.MaxMessageSize, ClientTimeout: o.ClientTimeout, NoStoredReplies: o.noStoredReplies,
+		MaxMessageSize: o.Store.MaxMessageSize, ClientTimeout: o.ClientTimeout, StoreReplies: o.storeReplies,
 
 		Light: core.Light{Reads: o.Store.ConsumerOffsetsFile == config.LMQOffsetsFile, Sends: o.MultiDispatch, Limited: o.lightQuota, MaxQueues: o.maxLight},
 

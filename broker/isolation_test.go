@@ -33,8 +33,6 @@ func TestNoAccountReachesTheMessagesOfAnother(t *testing.T) {
 					deny("Topic:Wages", "All")+deny("Topic:Replies", "All")+deny("Group:Clerks", "All")+deny("Group:pay_roll", "All")))
 				w.addAccount("look-alike", policies(allow("Topic:roll", "All")+allow("Group:Clerks_*", "All")+allow("Group:pay", "All")))
 				w.addAccount("service", "topicPerms: [Replies=PUB]")
-				_, err := w.opts.SetProperties("storeReplyMessageEnable=false") // the stranger may read the topic of replies
-				require.NoError(t, err)
 				h.stop()
 				h.start()
 				h.connect()

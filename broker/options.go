@@ -224,7 +224,7 @@ type Options struct {
 	priority           jobs.Priority
 	noBalancing        bool
 	recallNeedsWrite   bool
-	noStoredReplies    bool
+	storeReplies       bool
 	maxGRPCDelay       time.Duration
 	disk               diskSettings
 	logSize, queueSize spellings

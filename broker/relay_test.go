@@ -58,7 +58,10 @@ func TestRequestsAreRelayedToAConsumer(t *testing.T) {
 }
 
 func TestRepliesGoToTheirRequester(t *testing.T) {
-	inWorld(t, small("4.9"), func(t *testing.T, w *world) {
+	o := small("4.9")
+	_, err := o.SetProperties("storeReplyMessageEnable=true")
+	require.NoError(t, err)
+	inWorld(t, o, func(t *testing.T, w *world) {
 		const topic = "DefaultCluster_REPLY_TOPIC"
 		p := w.peer()
 		var pushed []*remoting.Command

@@ -134,7 +134,7 @@ func serviceSettings() []setting {
 		properties.Text("msgTraceTopicName", func(o *Options) *string { return &o.TraceTopicName }),
 		unless("checkTransactionMessageEnable", func(o *Options) *bool { return &o.NoTransactionChecks }),
 		properties.Live(unless("traceOn", func(o *Options) *bool { return &o.NoTrace })),
-		unless("storeReplyMessageEnable", func(o *Options) *bool { return &o.noStoredReplies }),
+		yes("storeReplyMessageEnable", func(o *Options) *bool { return &o.storeReplies }),
 		properties.Live(yes("rejectTransactionMessage", func(o *Options) *bool { return &o.RejectTransactions })),
 		millis("registerNameServerPeriod", func(o *Options) *time.Duration { return &o.RegisterEvery }),
 		millis("registerBrokerTimeoutMills", func(o *Options) *time.Duration { return &o.RegisterTimeout }),

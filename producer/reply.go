@@ -2,6 +2,7 @@ package producer
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strconv"
@@ -50,7 +51,7 @@ func (p *Producer) Request(ctx context.Context, m *message.Message) (*message.Re
 	if m == nil {
 		return nil, fmt.Errorf("%w: no message", ErrInvalidMessage)
 	}
-	id := p.client.UniqueID()
+	id := rand.Text() // an account that could guess it could claim the reply
 	asked := *m
 	for _, pair := range [][2]string{
 		{message.PropertyCorrelationID, id},

@@ -55,6 +55,19 @@ func (n *Needs) Ask(kind access.Kind, name string, r Right) {
 // Spare adds a right that an account has unless a policy denies it.
 func (n *Needs) Spare(kind access.Kind, name string, r Right) { n.add(need{name, kind, r, toAll}) }
 
+// TopicsToRead yields the topics on which the request needs Sub.
+func (n *Needs) TopicsToRead(yield func(topic string) bool) {
+	for _, x := range n.list {
+		if x.readsTopic() && !yield(x.name) {
+			return
+		}
+	}
+}
+
+func (x need) readsTopic() bool {
+	return x.kind == access.Topic && x.granted == byLists && x.right == Sub
+}
+
 func (n *Needs) add(x need) {
 	if x.kind == access.Topic {
 		x.name, _ = names.ParentOfLite(x.name) // a lite topic belongs to its parent

@@ -10,8 +10,7 @@ import (
 
 // readsTraces reports whether a need is that of a reader of traces.
 func (n *Needs) readsTraces(x need) bool {
-	reads := x.kind == access.Topic && x.granted == byLists && x.right == Sub
-	return reads && (x.name == n.Traces || x.name == names.TraceTopic)
+	return x.readsTopic() && (x.name == n.Traces || x.name == names.TraceTopic)
 }
 
 // mayReadTraces decides on an account that has the usual right to the topic of traces. Traces show the keys, tags and ids of all

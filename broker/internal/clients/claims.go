@@ -10,7 +10,8 @@ import (
 // In a consumer group, the first account keeps an id while it is a member; see [Registry.JoinConsumer]. Any account may join any
 // producer group, so there a refusal would let a stranger lock a producer out. All claims stand instead, and each reply finds its
 // account. A reply names only a client id and a correlation id, so the registry remembers whose request had those two. The request
-// may have gone through another broker. Then the replier's own account comes first, and after it the oldest claim.
+// may have gone through another broker. Then the replier's own account comes first. If it has no claim, and
+// several others have, the broker refuses the reply.
 
 // claim is a connection's use of a client id in producer groups.
 type claim struct {

@@ -75,7 +75,10 @@ func (c *state) checkRead(a *acl.Account, topic string, p message.Properties) er
 	}
 	n := acl.Needs{Traces: c.settings().TraceTopicName}
 	c.needOriginal(&n, topic, p, acl.Sub)
-	return a.Allows(&n)
+	if err := a.Allows(&n); err != nil {
+		return err
+	}
+	return c.checkStoredReplies(a, &n)
 }
 
 // recheck returns a consumer's account, unless that has lost a right. The rules may change while a request waits.

@@ -19,6 +19,7 @@ type rule struct {
 	right                      acl.Right      // on topic; 0: none is needed
 	actions                    access.Actions // see as
 	asConsumerGroup, traces    bool
+	pushesReply                bool // the account gets its own reply, and reads no stored one
 	topic, group               string
 	more                       func(*acl.Needs) // adds rights that take work to find
 }
@@ -132,7 +133,10 @@ func (c *state) authorize(a *acl.Account, r rule) error {
 	if r.more != nil {
 		r.more(&n)
 	}
-	return a.For(r.actions).Allows(&n)
+	if err := a.For(r.actions).Allows(&n); err != nil || r.pushesReply {
+		return err
+	}
+	return c.checkStoredReplies(a, &n)
 }
 
 // asReadBy returns the topic whose right a group needs to read a topic. Its own retries of POP have the rights of their original.

@@ -39,7 +39,7 @@ type Settings struct {
 	SyncMaster, RejectTransactions bool
 	NoTimers, NoRecall             bool
 	RecallNeedsWrite               bool
-	NoStoredReplies                bool
+	StoreReplies                   bool
 	MaxTimerDelay, Stalled         time.Duration
 	MaxGRPCDelay                   time.Duration // 0: see GRPCDelay
 	MaxMessageSize                 int32         // of the store; 0: the dialect's

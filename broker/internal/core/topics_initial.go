@@ -123,7 +123,7 @@ func systemTopics(o *Settings, rules *dialect.Dialect) []*config.Topic {
 	if o.TraceTopic {
 		list = append(list, of(o.TraceTopicName, 1, both))
 	}
-	return append(list, of(o.Cluster+"_REPLY_TOPIC", 1, both))
+	return append(list, of(o.Cluster+replySuffix, 1, both))
 }
 
 // addSystemTopics adds the topics that every broker has. It removes TBW102 if automatic creation is off.
