@@ -4,22 +4,97 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
+
+// aclSetting returns aclEnable. It is empty if nobody has decided, so that a printed file does not decide either.
+func aclSetting() setting {
+	s := properties.Bool("aclEnable", false, func(o *Options) *bool { return &o.ACL })
+	return setting{Name: s.Name, Get: func(o *Options) string {
+		if !o.ACL && !o.NoACL {
+			return ""
+		}
+		return s.Get(o)
+	}, Set: func(o *Options, v string) error {
+		err := s.Set(o, v)
+		if err == nil {
+			o.NoACL = !o.ACL
+		}
+		return err
+	}}
+}
+
+// wantsRules reports whether an option asks for access control.
+func (o *Options) wantsRules() bool { return o.ACL || o.ACLFile != "" || o.aclBelowHome != "" }
+
+// checkAccess refuses protections that are set only in part, and open ports that nobody has asked for.
+func (o *Options) checkAccess() (errs []error) {
+	switch {
+	case o.ACL && o.NoACL:
+		errs = append(errs, errors.New("access rules are named (aclFile, ACLFile), but aclEnable=false (NoACL) turns them off: remove one of the two"))
+	case o.ACL && o.ACLFile == "":
+		errs = append(errs, errors.New("ACL (aclEnable) needs ACLFile (aclFile), the path of a plain_acl.yml"))
+	}
+	if _, err := remoting.TLSModeOf(&o.TLS, remoting.TLSDisabled); err != nil {
+		errs = append(errs, err)
+	}
+	hosts := []string{o.BindAddress}
+	if o.GRPC != nil {
+		hosts = append(hosts, o.GRPCBindAddress)
+	}
+	for _, host := range hosts {
+		ip, err := netip.ParseAddr(host)
+		if err != nil {
+			continue // a host name is checked once the port is open
+		}
+		if err := o.checkReach(ip); err != nil {
+			return append(errs, err)
+		}
+	}
+	return errs
+}
+
+// checkReach refuses an address beyond loopback, unless the options say who may use it.
+func (o *Options) checkReach(ip netip.Addr) error {
+	if ip = ip.Unmap(); o.ACL || o.NoACL || ip.IsLoopback() {
+		return nil
+	}
+	return fmt.Errorf(`on %s, other machines could read and delete all messages: add one of these lines to the settings, or pass it with --set
+    aclFile=plain_acl.yml
+    aclEnable=false
+The first names your access rules, and the second serves everybody. In Go, set Options.ACLFile or Options.NoACL`, ip)
+}
+
+// checkListener is checkReach for an open port. Listeners other than TCP, such as Unix sockets, count as local.
+func (o *Options) checkListener(addr net.Addr) error {
+	tcp, ok := addr.(*net.TCPAddr)
+	if !ok {
+		return nil
+	}
+	return optionsError([]error{o.checkReach(tcp.AddrPort().Addr())})
+}
+
+// restrictsClients reports whether the client port has a protection, which the other ports must not bypass.
+func (o *Options) restrictsClients() bool {
+	mode, _ := remoting.TLSModeOf(&o.TLS, remoting.TLSDisabled) // checkAccess reports the error
+	return o.wantsRules() || o.Hooks.Before != nil || mode == remoting.TLSEnforcing
+}
 
 // openRules returns the access rules, or nil.
 func (o *Options) openRules() (rules *acl.File, err error) {
 	if err = o.adoptUsers(); err == nil && o.ACL {
 		rules, err = acl.Open(o.ACLFile)
-	} else if !o.ACL && o.ACLFile != "" {
-		o.Logger.Warn("access rules are not in force, everybody may do everything: aclEnable is not true", "aclFile", o.ACLFile)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: access rules: %w", ErrOptions, err)

@@ -1,8 +1,6 @@
 package broker_test
 
 import (
-	"bytes"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -154,14 +152,6 @@ func TestAQueryByKeySignedByTheJavaClientFindsMessages(t *testing.T) {
 			remoting.String("Signature", "aQcUaBxXrkBy0xi+VPD8CwbdAjo=")) // by AclClientRPCHook of 4.9.7
 		require.Equal(t, []string{"x"}, bodies(t, p.send(req)))
 	})
-}
-
-func TestRulesThatAreNotInForceGetAWarning(t *testing.T) {
-	var log bytes.Buffer
-	o := small("4.9")
-	o.ACLFile, o.Logger = "plain_acl.yml", slog.New(slog.NewTextHandler(&log, nil))
-	inWorld(t, o, func(*testing.T, *world) {})
-	require.Contains(t, log.String(), "aclEnable is not true")
 }
 
 func TestATimedMessageNeedsTheRightToItsRealTopic(t *testing.T) {

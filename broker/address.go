@@ -92,7 +92,7 @@ func machineAddress() netip.Addr {
 func isLocal(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(localAddresses(), ip) }
 
 // warnUnreachable logs each advertised address that does not lead to the listener. A proxy may connect the two, so the
-// broker still starts. It does not listen more widely by itself, because by default it has no access rules.
+// broker still starts. It does not listen more widely by itself.
 func (o *Options) warnUnreachable(bound, advertised netip.Addr) {
 	check := func(name string, ip netip.Addr) {
 		if bound.IsUnspecified() || ip.Unmap() == bound {

@@ -24,8 +24,12 @@ func formerLeader(t *testing.T) (former, leader *broker.Member) {
 	const rules = "globalWhiteRemoteAddresses: [127.0.0.1]\naccounts:\n- {accessKey: producer, secretKey: secret123, defaultTopicPerm: PUB}\n"
 	g := &memberSet{t: t, members: map[string]*broker.Member{}, client: newClient(t)}
 	peers := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
+	secret := newSecret(t)
+	control, err := replicated.NewClient(secret)
+	require.NoError(t, err)
 	for i, more := range []string{"- {accessKey: removed, secretKey: secret123, defaultTopicPerm: PUB}\n", "", ""} {
-		o := withSettings(t, small("4.9"), "haAllowedAddresses=127.0.0.0/8")
+		o := small("4.9")
+		o.HAProtection = secret
 		o.Store.FS, o.Dir, o.Peers, o.Self, o.Stalled, o.ElectionTimeout = nil, t.TempDir(), peers, peers[i], time.Hour, 2*time.Second
 		o.ACL, o.ACLFile = true, filepath.Join(t.TempDir(), "rules.yml")
 		require.NoError(t, os.WriteFile(o.ACLFile, []byte(rules+more), 0o600))
@@ -35,7 +39,7 @@ func formerLeader(t *testing.T) (former, leader *broker.Member) {
 		g.members[o.Self] = m
 	}
 	for _, addr := range peers[:2] {
-		g.await(func() bool { return replicated.Transfer(t.Context(), peers, addr) == nil && g.put("First") == addr })
+		g.await(func() bool { return control.Transfer(t.Context(), peers, addr) == nil && g.put("First") == addr })
 	}
 	g.await(func() bool {
 		resp, err := g.call(peers[0], remoting.NewRequest(remoting.GetBrokerConfig))

@@ -156,8 +156,12 @@ func listenGRPC(ctx context.Context, opts *Options, relay func(context.Context, 
 	if err != nil {
 		return nil, fmt.Errorf("gRPC port (grpcServerPort): %w", err)
 	}
-	public, fixed := o.fixedEndpoint()
 	bound := port.Addr()
+	if err := o.checkListener(bound); err != nil {
+		port.Close()
+		return nil, err
+	}
+	public, fixed := o.fixedEndpoint()
 	if !fixed {
 		public = meta.Endpoint{Host: o.AdvertisedIP, Port: uint16(bound.Port)}
 		if po.Host != o.BindAddress && !bound.IP.IsUnspecified() {
@@ -173,7 +177,9 @@ func listenGRPC(ctx context.Context, opts *Options, relay func(context.Context, 
 // a certificate.
 func (o *Options) setGRPCEncryption(po *plug.PortOptions) error {
 	t := o.TLS
-	t.Mode = cmp.Or(t.Mode, "permissive")
+	if mode, _ := remoting.TLSModeOf(&t, remoting.TLSPermissive); mode == remoting.TLSPermissive { // checkAccess has reported errors
+		t.Mode = "permissive"
+	}
 	if o.TLS == (TLS{}) {
 		po.TLS = sync.OnceValues(func() (*tls.Config, error) { // making a key takes longer than all the rest of a start
 			s, err := t.Server(nil)

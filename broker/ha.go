@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
@@ -81,7 +79,7 @@ func listenHA(ctx context.Context, o *Options) net.Listener {
 	}
 	o.HA = false
 	d, _ := o.filled() // New reports invalid options
-	if d.haBypassesAccess() {
+	if d.restrictsClients() && len(d.HAAllowed) == 0 && d.HAProtection == (Protection{}) {
 		d.Logger.Info("the HA port stays closed, because it has no access rules and no TLS: set haSecretFile, haTLSDir or haAllowedAddresses to open it")
 		return nil
 	}
@@ -92,13 +90,6 @@ func listenHA(ctx context.Context, o *Options) net.Listener {
 	}
 	o.HA, o.HAPort = true, l.Addr().(*net.TCPAddr).Port
 	return l
-}
-
-// haBypassesAccess reports whether the client port has a protection that the HA port would bypass.
-func (o *Options) haBypassesAccess() bool {
-	mode, _ := remoting.ParseTLSMode(cmp.Or(o.TLS.Mode, "permissive")) // New reports an invalid mode
-	restricted := o.ACL || o.Hooks.Before != nil || mode == remoting.TLSEnforcing
-	return restricted && len(o.HAAllowed) == 0 && o.HAProtection == Protection{}
 }
 
 // serveHA feeds the followers that connect to l, until the broker stops.
@@ -172,6 +163,31 @@ func (b *Broker) feed(conn net.Conn) {
 	if b.ctx.Err() == nil && !errors.Is(err, statesync.ErrSent) {
 		b.opts.Logger.Warn("follower disconnected", "peer", f.Addr, "err", err)
 	}
+}
+
+// haSetting returns haEnable. Its false overrides the settings that ask for the port, in any order.
+func haSetting() setting {
+	s := properties.Bool("haEnable", false, func(o *Options) *bool { return &o.HA })
+	return setting{Name: s.Name, Get: s.Get, Set: func(o *Options, v string) error {
+		err := s.Set(o, v)
+		if err == nil {
+			o.noHA = !o.HA
+		}
+		return err
+	}}
+}
+
+// asksForHA makes a setting open the HA port too. So the settings of a RocketMQ master keep its slaves.
+func asksForHA(s setting) setting {
+	set := s.Set
+	s.Set = func(o *Options, v string) error {
+		err := set(o, v)
+		if err == nil && !o.noHA {
+			o.HA = true
+		}
+		return err
+	}
+	return s
 }
 
 // haAllowedSetting returns haAllowedAddresses.

@@ -46,7 +46,7 @@ func TestTheHAPortBypassesNoProtection(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer taken.Close()
-	const closed = "no open HA port"
+	const closed = "no open HA port: start it with haEnable=true"
 	for name, tt := range map[string]struct{ settings, want string }{
 		"open":         {"", ""},
 		"off":          {"haEnable=false", closed},

@@ -122,7 +122,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		}
 	}
 	o := small("4.9")
-	o.BindAddress, o.AdvertisedIP = "0.0.0.0", "192.0.2.7"
+	o.BindAddress, o.AdvertisedIP, o.NoACL = "0.0.0.0", "192.0.2.7", true
 	b, err := broker.New(t.Context(), &o)
 	require.NoError(t, err)
 	require.NoError(t, b.Shutdown(t.Context()))

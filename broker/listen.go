@@ -85,6 +85,9 @@ func listen(ctx context.Context, o *Options) (listeners []net.Listener, err erro
 	if err != nil {
 		return nil, err
 	}
+	if err := d.checkListener(l.Addr()); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
 	if d.VIP && d.Port > vipDistance {
 		vip, err := lc.Listen(ctx, "tcp", joinHostPort(d.BindAddress, d.Port-vipDistance))
 		if err == nil {
@@ -113,8 +116,11 @@ func (b *Broker) Addr() string {
 
 // Serve handles connections on l and returns nil after [Broker.Shutdown]. If ctx ends first, Serve shuts the broker
 // down at once. Serve closes l. It may be called for several listeners; the first call opens the gRPC port, if any,
-// and starts registration and the timers.
+// and starts registration and the timers. Serve refuses a listener beyond loopback as [Options].NoACL describes.
 func (b *Broker) Serve(ctx context.Context, l net.Listener) error {
+	if err := b.opts.checkListener(l.Addr()); err != nil {
+		return errors.Join(err, l.Close())
+	}
 	if !b.serving.Enter() {
 		return errors.Join(ErrClosed, l.Close())
 	}

@@ -19,7 +19,7 @@ import (
 
 // Member is one of three or five brokers that share a name and a replicated store. While it leads, it runs a [Broker].
 // Otherwise it is registered as a slave, answers status requests and reads, passes oneway sends and some changes of
-// administrators to the leader, and refuses other changes.
+// administrators to the leader, and refuses other changes. With access rules, it does so only while a majority confirms them.
 type Member struct {
 	opts        Options // set by StartMember
 	brokerGroup *replicated.Member
@@ -224,13 +224,14 @@ func (m *Member) updateStandby() error {
 	defer m.mu.Unlock()
 	s, store, o := m.Status(), m.brokerGroup.Store(), m.live
 	o.ID = 1 + int64(slices.IndexFunc(s.Peers, func(p replicated.Peer) bool { return p.Addr == s.Addr }))
-	if m.standby != nil && m.standby.opts.ID == o.ID && m.standby.store == store {
+	knowsRules := o.memberParts.link.Current()
+	if knowsRules && m.standby != nil && m.standby.opts.ID == o.ID && m.standby.store == store {
 		return nil
 	}
 	m.stopStandby()
 	listed := o.ID != 0
 	standsBy := s.Role == replicated.Follower || s.Role == replicated.Candidate
-	if !listed || !s.Voter || !standsBy {
+	if !listed || !s.Voter || !standsBy || !knowsRules {
 		return nil
 	}
 	return m.startStandby(o, store)

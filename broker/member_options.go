@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/wire/ownaddr"
+	"github.com/rocketstore/rocketstore/internal/wire/protect"
 )
 
 // forMember returns the options of the Broker that a member runs. The addresses default to its entry in Peers.
@@ -27,8 +28,8 @@ func (o *Options) forMember(ctx context.Context) (Options, error) {
 	if d.Store.LockWait != 0 { // before the ports, which the old process may still have
 		errs = append(errs, storedir.ErrMemberWaits)
 	}
-	if d.haBypassesAccess() {
-		errs = append(errs, errors.New("the group's port has no access rules and no TLS: set haSecretFile or haTLSDir, or list the members in haAllowedAddresses"))
+	if d.restrictsClients() && d.HAProtection == (Protection{}) {
+		errs = append(errs, errors.New("the group's port would bypass the access rules, hook or TLS of the client port: "+protect.Advice))
 	}
 	if len(errs) > 0 {
 		return d, optionsError(errs)

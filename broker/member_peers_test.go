@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"crypto/rand"
 	"io/fs"
-	"net/netip"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,18 +26,20 @@ type guardedSet struct {
 	options map[string]*broker.Options
 }
 
-func startGuardedSet(t *testing.T, protected bool) *guardedSet {
+func newSecret(t *testing.T) broker.Protection {
+	file := filepath.Join(t.TempDir(), "secret")
+	require.NoError(t, os.WriteFile(file, []byte(rand.Text()+rand.Text()), 0o600))
+	return broker.Protection{SecretFile: file}
+}
+
+func startGuardedSet(t *testing.T) *guardedSet {
 	g := &guardedSet{&memberSet{t: t, members: map[string]*broker.Member{}, client: newClient(t)}, map[string]*broker.Options{}}
-	secret, peers := filepath.Join(t.TempDir(), "secret"), []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
-	require.NoError(t, os.WriteFile(secret, []byte(rand.Text()+rand.Text()), 0o600))
+	secret, peers := newSecret(t), []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
 	for _, self := range peers {
 		o, _ := guarded(t)
 		o.Dir, o.Store.FS, o.Peers, o.Self, o.ConfigFile = t.TempDir(), nil, peers, self, filepath.Join(t.TempDir(), "broker.conf")
-		o.HAAllowed, o.ElectionTimeout = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, 300*time.Millisecond
+		o.HAProtection, o.ElectionTimeout = secret, 300*time.Millisecond
 		g.options[self] = &o
-		if protected {
-			o.HAProtection.SecretFile = secret
-		}
 		g.start(self)
 	}
 	for _, addr := range peers {
@@ -73,7 +76,7 @@ func changeOfKey() *remoting.Command {
 }
 
 func TestRulesAndSettingsHoldOnTheNextLeader(t *testing.T) {
-	g := startGuardedSet(t, true)
+	g := startGuardedSet(t)
 	g.administer(withBody(remoting.UpdateBrokerConfig, "fileReservedTime=500\nmaxMessageSize=1000"), "^$")
 	g.administer(creation("T", "+reserve.time=24"), "")
 	first := g.administer(changeOfKey(), "^$")
@@ -115,12 +118,21 @@ func TestRulesAndSettingsHoldOnTheNextLeader(t *testing.T) {
 	}
 }
 
-func TestWithoutProtectionAChangeOfRulesStaysLocalAndIsReported(t *testing.T) {
-	g := startGuardedSet(t, false)
-	g.administer(changeOfKey(), "stays local")
-	for _, m := range g.members {
-		g.await(func() bool { return strings.Contains(m.Status().Differs, "its access rules differ") })
-	}
+func TestAMemberThatWasDownNeverServesADeletedAccount(t *testing.T) {
+	g := startGuardedSet(t)
+	absent := slices.Collect(maps.Keys(g.members))[0]
+	g.kill(absent)
+	g.administer(with(remoting.DeleteUser, "username", "RocketMQ"), "not yet saved on "+absent)
+	g.start(absent)
+	req := with(remoting.GetAllTopicConfig)
+	(&remoting.Credentials{AccessKey: "RocketMQ", SecretKey: "12345678"}).Sign(req)
+	g.await(func() bool {
+		resp, err := g.call(absent, req)
+		if err == nil && resp.Code == remoting.Success {
+			t.Error("the deleted account is served")
+		}
+		return err == nil
+	})
 }
 
 // filesWith returns the files at or below a path that contain a text.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -97,7 +98,9 @@ func TestMemberOptionsAreChecked(t *testing.T) {
 		"Store.LockWait":      {Name: "n", Peers: []string{a}, Store: rocketstore.Options{LockWait: time.Second}},
 		"need one name":       {Peers: []string{a}},
 		"brokerId":            {Name: "n", Peers: []string{a}, ID: 1},
-		"haAllowedAddresses":  {Name: "n", Peers: []string{a}, ACL: true},
+		"bypass the access":   {Name: "n", Peers: []string{a}, ACLFile: "acl.yml", HAAllowed: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}},
+		"TLS of the client":   {Name: "n", Peers: []string{a}, TLS: broker.TLS{ClientAuth: "require"}},
+		"remove members":      {Name: "n", Peers: []string{a}, BindAddress: "0.0.0.0", NoACL: true},
 	} {
 		o.Dir = t.TempDir()
 		_, err := broker.StartMember(t.Context(), &o)

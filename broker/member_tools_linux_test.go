@@ -14,7 +14,7 @@ import (
 // Only Linux has more than one loopback address by default.
 func TestARepeatedChangeFromAnotherAddressNeedsItsRights(t *testing.T) {
 	longtest.Only(t)
-	c := newClusterTool(t, true)
+	c := newClusterTool(t)
 	c.lead(1)
 	deletion, ownPassword := with(remoting.DeleteUser, "username", "RocketMQ"), userChange(remoting.UpdateUser, "admin", "next-secret", "")
 	second, err := remoting.NewClient(&remoting.ClientOptions{Dial: func(ctx context.Context, addr string) (net.Conn, error) {

@@ -24,8 +24,8 @@ type clusterTool struct {
 }
 
 // newClusterTool starts a group in which only signatures give rights.
-func newClusterTool(t *testing.T, protected bool) *clusterTool {
-	g := startGuardedSet(t, protected)
+func newClusterTool(t *testing.T) *clusterTool {
+	g := startGuardedSet(t)
 	return &clusterTool{g, slices.Sorted(maps.Keys(g.members)), remoting.Credentials{AccessKey: "admin", SecretKey: "abc#def"}}
 }
 
@@ -103,19 +103,17 @@ func policyChange(code int32, resource string) *remoting.Command {
 
 func TestEachChangeOfMqadminPassesAllMembersWhicheverLeads(t *testing.T) {
 	longtest.Only(t)
-	for _, protected := range []bool{true, false} {
-		c := newClusterTool(t, protected)
-		for place := range c.order {
-			c.lead(place)
-			c.changeUsers()
-			c.changeAccounts(place)
-			setting := fmt.Sprint("maxMessageSize=", 5000+place)
-			c.changes(withBody(remoting.UpdateBrokerConfig, setting), remoting.GetBrokerConfig, setting, true)
-			for _, code := range []int32{remoting.CleanExpiredQueues, remoting.CleanUnusedTopic, remoting.DeleteExpiredLog} {
-				require.NoError(t, c.run(with(code)))
-			}
-			c.deleteTopic(c.order[place])
+	c := newClusterTool(t)
+	for place := range c.order {
+		c.lead(place)
+		c.changeUsers()
+		c.changeAccounts(place)
+		setting := fmt.Sprint("maxMessageSize=", 5000+place)
+		c.changes(withBody(remoting.UpdateBrokerConfig, setting), remoting.GetBrokerConfig, setting, true)
+		for _, code := range []int32{remoting.CleanExpiredQueues, remoting.CleanUnusedTopic, remoting.DeleteExpiredLog} {
+			require.NoError(t, c.run(with(code)))
 		}
+		c.deleteTopic(c.order[place])
 	}
 }
 
@@ -154,7 +152,7 @@ func (c *clusterTool) deleteTopic(leader string) {
 }
 
 func TestChangesOfRulesThroughAFollower(t *testing.T) {
-	c := newClusterTool(t, true)
+	c := newClusterTool(t)
 	c.lead(2)
 	admin, follower := c.keys, c.order[0]
 	through := func(keys remoting.Credentials, req *remoting.Command) error {
@@ -194,15 +192,4 @@ func TestChangesOfRulesThroughAFollower(t *testing.T) {
 	c.keys.SecretKey = "next-secret"
 	require.NoError(t, c.run(with(remoting.DeleteUser, "username", "admin")))
 	c.requireValid("admin", "next-secret", false)
-}
-
-func TestWithoutProtectionADeletionPassesTheMembersThatLackTheUser(t *testing.T) {
-	longtest.Only(t)
-	c := newClusterTool(t, false)
-	c.lead(2)
-	resp, err := c.ask(c.order[2], c.keys, userChange(remoting.CreateUser, "app", "first-secret", "Normal"))
-	require.NoError(t, err)
-	require.Contains(t, resp.Remark, "stays local")
-	require.NoError(t, c.run(with(remoting.DeleteUser, "username", "app")))
-	c.requireValid("app", "first-secret", false)
 }

@@ -145,7 +145,9 @@ func (o *Options) prepareEmpty(ctx context.Context) error {
 		return nil
 	}
 	d := *o
-	d.ACLFile = cmp.Or(d.ACLFile, layout.AccessRules) // the backup may bring the rules
+	if d.ACL {
+		d.ACLFile = cmp.Or(d.ACLFile, layout.AccessRules) // the backup may bring the rules
+	}
 	d, err := d.withDefaults()
 	if err != nil {
 		return err

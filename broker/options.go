@@ -49,13 +49,15 @@ type Options struct {
 	HAPort                     int
 	knownIP                    netip.Addr // what AdvertisedIP resolved to when a member started
 	// HA makes Start listen on HAPort, where slaves and live copies read the whole log. If the port is taken, Start logs
-	// a warning and continues. ACL, Hooks.Before and enforced TLS do not cover the port. With one of them, it therefore
-	// opens only if HAProtection or HAAllowed is set. Setting: haEnable.
-	HA bool
+	// a warning and continues. With ACL, Hooks.Before or enforced TLS, it opens only if HAProtection or HAAllowed is set.
+	// Setting: haEnable, which defaults to true if brokerRole or haListenPort is set.
+	HA   bool
+	noHA bool // haEnable=false
 	// HAAllowed lists the networks that may connect to the HA port. Default: all. Setting: haAllowedAddresses.
 	HAAllowed []netip.Prefix
 	// HAProtection makes the HA port and the port of a group encrypt, and require credentials. RocketMQ's slaves cannot
-	// use such a port. Settings: haSecretFile, haTLSDir.
+	// use such a port. A member needs it beyond loopback, and with ACL, Hooks.Before or enforced TLS. Settings: haSecretFile,
+	// haTLSDir.
 	HAProtection Protection
 	haKeys       *protect.Keys // loaded from HAProtection
 	// NameServers are the host:port of all name servers to register with. Java: namesrvAddr.
@@ -198,10 +200,13 @@ type Options struct {
 	TLS TLS
 	// NameServerTLS, if not nil, encrypts the connections to name servers.
 	NameServerTLS *tls.Config
-	// ACL turns on access control by ACLFile, a plain_acl.yml. The file is reloaded when it changes. Java: aclEnable.
-	// If the store has users of ACL 2.0, ACLFile defaults to its config/rocketstoreAcl.yml, which is made from them.
+	// ACLFile turns on access control by a plain_acl.yml. The file is reloaded when it changes. ACL alone does so with the
+	// store's config/rocketstoreAcl.yml, which is made from its users of ACL 2.0. Settings: aclFile, aclEnable=true.
 	ACL     bool
 	ACLFile string
+	// NoACL lets everybody who can connect do everything. Without it or access control, a broker refuses to listen beyond
+	// loopback. Setting: aclEnable=false.
+	NoACL bool
 	// Hooks observe requests and may refuse them.
 	Hooks Hooks
 	// Client replaces the connections to name servers in the tests of this module. Other programs cannot make its value, and leave
@@ -234,16 +239,17 @@ type Options struct {
 //
 // Its fields:
 //
-//	// Mode is disabled, permissive (both kinds are accepted) or enforcing. Default: permissive if there is a certificate,
-//	// otherwise disabled. Without a certificate, the other modes generate a self-signed one. Java: tls.server.mode.
+//	// Mode is disabled, permissive (both kinds are accepted) or enforcing. Required client certificates allow only enforcing.
+//	// Default: enforcing with them, permissive with a certificate, otherwise disabled. Without a certificate, the other modes
+//	// generate a self-signed one. Java: tls.server.mode.
 //	Mode string
 //	// CertFile and KeyFile are PEM files. They are loaded again after a change. Java: tls.server.certPath,
 //	// tls.server.keyPath.
 //	CertFile, KeyFile string
-//	// TrustFile has the certificates that may sign clients' certificates. ClientAuth is none, optional or require. Java:
-//	// tls.server.trustCertPath, tls.server.need.client.auth.
+//	// TrustFile has the certificates that may sign clients' certificates. It needs ClientAuth, which is none, optional or
+//	// require. Java: tls.server.trustCertPath, tls.server.need.client.auth.
 //	TrustFile, ClientAuth string
-//	// Config, if not nil, is used instead of the files.
+//	// Config, if not nil, is used instead of the files. With GetConfigForClient, it needs Mode.
 //	Config *tls.Config
 type TLS = remoting.TLSSettings
 
@@ -283,6 +289,7 @@ func (o *Options) filled() (d Options, errs []error) {
 		errs = append(errs, err)
 	}
 	errs = append(errs, d.check()...)
+	errs = append(errs, d.checkAccess()...)
 	errs = append(errs, d.checkGRPC()...)
 	if host, err := d.advertised(); err != nil {
 		errs = append(errs, err)
@@ -313,6 +320,7 @@ func (o *Options) fillIdentity() {
 
 // fillAccess derives ACLFile and NameServerTLS from RocketMQ's settings.
 func (o *Options) fillAccess() (err error) {
+	o.ACL = o.wantsRules()
 	if o.ACL && o.ACLFile+o.aclBelowHome == "" { // the home may have only the sample accounts
 		o.ACLFile = o.storedRules()
 	}
@@ -391,9 +399,6 @@ func (o *Options) check() (errs []error) {
 	}
 	if o.Permission&^(config.PermRead|config.PermWrite) != 0 {
 		errs = append(errs, fmt.Errorf("permission %d: want 2, 4 or 6", o.Permission))
-	}
-	if o.ACL && o.ACLFile == "" {
-		errs = append(errs, errors.New("ACL (aclEnable) needs ACLFile (aclFile), the path of a plain_acl.yml"))
 	}
 	if o.MultiDispatch && o.Store.ConsumerOffsetsFile != config.LMQOffsetsFile {
 		errs = append(errs, errors.New("enableMultiDispatch needs enableLmq=true (Store.ConsumerOffsetsFile), because only light queues take further units"))

@@ -11,13 +11,11 @@ import (
 )
 
 // SetProperties reads the text of a RocketMQ .properties file into o, and returns the names of the properties that have no
-// effect. It refuses those that promise what this broker does not do, such as authenticationEnabled=true.
+// effect. It refuses those that promise what this broker does not do, such as authenticationEnabled=true, and near misses
+// of the settings for safety, such as aclEnabled.
 // Settings that the text omits keep their values. An error names the property, its value and what is allowed.
 func (o *Options) SetProperties(text string) (unknown []string, err error) {
-	if err := settings.Broker().Check(text); err != nil {
-		return nil, err
-	}
-	unknown, err = properties.Apply(o, supportedSettings(), text)
+	unknown, err = settings.Apply(settings.Broker(), o, supportedSettings(), text)
 	if dirs := o.Store.LogDirs; len(dirs) == 1 && filepath.Base(dirs[0]) == recovery.CommitLogDir {
 		switch home := filepath.Dir(dirs[0]); {
 		case o.Dir == "": // a later source may still set the store directory

@@ -54,6 +54,7 @@ func (b *Broker) given() *Options {
 func (b *Broker) inForce() *Options {
 	o, layout, parts := b.given(), b.store.Layout(), inside.Of(b.store)
 	o.HA = o.HA && b.addr != nil // only Start opens the port
+	o.NoACL = !o.ACL             // tools expect true or false
 	o.CountInMemory, o.BytesInMemory = o.forCore().PullLimits(false)
 	o.maxGRPCDelay = o.forCore().GRPCDelay()
 	s := &o.Store

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -28,7 +29,8 @@ const (
 // supportedSettings returns the one table of the settings that a broker applies, under RocketMQ's names where it has one.
 // It serves files, flags, getBrokerConfig and updateBrokerConfig. A live setting must reach forCore or changeStore.
 func supportedSettings() []setting {
-	return slices.Concat(identitySettings(), serviceSettings(), assignmentSettings(), timerSettings(), storeSettings(), memberSettings(), grpcSettings(), tieredSettings(), homeSettings())
+	encryption := remoting.TLSProperties(func(o *Options) *TLS { return &o.TLS })
+	return slices.Concat(identitySettings(), encryption, serviceSettings(), assignmentSettings(), timerSettings(), storeSettings(), memberSettings(), grpcSettings(), tieredSettings(), homeSettings())
 }
 
 // memberSettings returns the settings of replication.
@@ -68,7 +70,7 @@ func identitySettings() []setting {
 		text("brokerClusterName", func(o *Options) *string { return &o.Cluster }),
 		text("brokerName", func(o *Options) *string { return &o.Name }),
 		properties.Number("brokerId", 0, maxInt64, func(o *Options) *int64 { return &o.ID }),
-		roleSetting(),
+		asksForHA(roleSetting()),
 		text("brokerIP1", func(o *Options) *string { return &o.AdvertisedIP }),
 		text("brokerIP2", func(o *Options) *string { return &o.AdvertisedHA }),
 		{Name: "bindAddress", Get: func(o *Options) string { return o.BindAddress }, Set: func(o *Options, v string) error {
@@ -77,23 +79,17 @@ func identitySettings() []setting {
 		}},
 		properties.Port("listenPort", func(o *Options) *int { return &o.Port }),
 		properties.Bool("vipChannelEnable", false, func(o *Options) *bool { return &o.VIP }),
-		properties.Bool("haEnable", false, func(o *Options) *bool { return &o.HA }),
+		haSetting(),
 		haAllowedSetting(),
-		properties.Number("haListenPort", 0, 65535, func(o *Options) *int { return &o.HAPort }),
+		asksForHA(properties.Number("haListenPort", 0, 65535, func(o *Options) *int { return &o.HAPort })),
 		{Name: "namesrvAddr", Get: func(o *Options) string { return strings.Join(o.NameServers, ";") }, Set: func(o *Options, v string) error {
 			o.NameServers = properties.SplitList(v)
 			return nil
 		}},
 		properties.Live(properties.Number("brokerPermission", 2, 6, func(o *Options) *int32 { return &o.Permission })),
 		text("regionId", func(o *Options) *string { return &o.Region }),
-		properties.Bool("aclEnable", false, func(o *Options) *bool { return &o.ACL }),
+		aclSetting(),
 		text("aclFile", func(o *Options) *string { return &o.ACLFile }),
-		text("tls.server.mode", func(o *Options) *string { return &o.TLS.Mode }),
-		text("tls.server.certPath", func(o *Options) *string { return &o.TLS.CertFile }),
-		text("tls.server.keyPath", func(o *Options) *string { return &o.TLS.KeyFile }),
-		properties.Ignored[Options]("tls.server.keyPassword", ""),
-		text("tls.server.trustCertPath", func(o *Options) *string { return &o.TLS.TrustFile }),
-		text("tls.server.need.client.auth", func(o *Options) *string { return &o.TLS.ClientAuth }),
 		properties.Bool("useTLS", false, func(o *Options) *bool { return &o.useTLS }),
 		text("tls.client.trustCertPath", func(o *Options) *string { return &o.clientFiles.TrustFile }),
 		text("tls.client.certPath", func(o *Options) *string { return &o.clientFiles.CertFile }),

@@ -68,16 +68,17 @@ type Options struct {
 //
 // Its fields:
 //
-//	// Mode is disabled, permissive (both kinds are accepted) or enforcing. Default: permissive if there is a certificate,
-//	// otherwise disabled. Without a certificate, the other modes generate a self-signed one. Java: tls.server.mode.
+//	// Mode is disabled, permissive (both kinds are accepted) or enforcing. Required client certificates allow only enforcing.
+//	// Default: enforcing with them, permissive with a certificate, otherwise disabled. Without a certificate, the other modes
+//	// generate a self-signed one. Java: tls.server.mode.
 //	Mode string
 //	// CertFile and KeyFile are PEM files. They are loaded again after a change. Java: tls.server.certPath,
 //	// tls.server.keyPath.
 //	CertFile, KeyFile string
-//	// TrustFile has the certificates that may sign clients' certificates. ClientAuth is none, optional or require. Java:
-//	// tls.server.trustCertPath, tls.server.need.client.auth.
+//	// TrustFile has the certificates that may sign clients' certificates. It needs ClientAuth, which is none, optional or
+//	// require. Java: tls.server.trustCertPath, tls.server.need.client.auth.
 //	TrustFile, ClientAuth string
-//	// Config, if not nil, is used instead of the files.
+//	// Config, if not nil, is used instead of the files. With GetConfigForClient, it needs Mode.
 //	Config *tls.Config
 type TLS = remoting.TLSSettings
 
@@ -110,6 +111,9 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	if d.Port > 65535 {
 		errs = append(errs, fmt.Errorf("port %d is above 65535", d.Port))
+	}
+	if _, err := remoting.TLSModeOf(&d.TLS, remoting.TLSDisabled); err != nil {
+		errs = append(errs, err)
 	}
 	if d.Home != "" {
 		d.KVConfigPath = cmp.Or(d.KVConfigPath, filepath.Join(d.Home, "namesrv", "kvConfig.json"))

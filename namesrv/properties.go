@@ -3,9 +3,11 @@ package namesrv
 import (
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/settings"
 )
@@ -21,7 +23,7 @@ func supportedSettings() []properties.Setting[Options] {
 	live := func(name string, field func(*Options) *bool) properties.Setting[Options] {
 		return properties.Live(properties.Bool(name, false, field))
 	}
-	return []properties.Setting[Options]{
+	return slices.Concat([]properties.Setting[Options]{
 		text("rocketmqHome", func(o *Options) *string { return &o.Home }),
 		text("kvConfigPath", func(o *Options) *string { return &o.KVConfigPath }),
 		text("configStorePath", func(o *Options) *string { return &o.ConfigStorePath }),
@@ -35,28 +37,20 @@ func supportedSettings() []properties.Setting[Options] {
 		properties.Time("waitSecondsForService", time.Second, func(o *Options) *time.Duration { return &o.WaitTime }),
 		properties.Time("scanNotActiveBrokerInterval", time.Millisecond, func(o *Options) *time.Duration { return &o.ScanEvery }),
 		properties.Time("serverChannelMaxIdleTimeSeconds", time.Second, func(o *Options) *time.Duration { return &o.Idle }),
-		text("tls.server.mode", func(o *Options) *string { return &o.TLS.Mode }),
-		text("tls.server.certPath", func(o *Options) *string { return &o.TLS.CertFile }),
-		text("tls.server.keyPath", func(o *Options) *string { return &o.TLS.KeyFile }),
-		properties.Ignored[Options]("tls.server.keyPassword", ""),
-		text("tls.server.trustCertPath", func(o *Options) *string { return &o.TLS.TrustFile }),
-		text("tls.server.need.client.auth", func(o *Options) *string { return &o.TLS.ClientAuth }),
+	}, remoting.TLSProperties(func(o *Options) *TLS { return &o.TLS }), []properties.Setting[Options]{
 		properties.Time("brokerTimeoutMillis", time.Millisecond, func(o *Options) *time.Duration { return &o.BrokerTimeout }),
 		properties.Time("printIntervalMillis", time.Millisecond, func(o *Options) *time.Duration { return &o.PrintEvery }),
 		properties.Number("maxConnections", 1, math.MaxInt32, func(o *Options) *int { return &o.MaxConns }),
 		properties.Number("frameMaxLength", 1, math.MaxInt32, func(o *Options) *int { return &o.MaxFrame }),
-	}
+	})
 }
 
 // SetProperties reads the text of a .properties file with RocketMQ's names into o. Settings that the text does not name
 // stay. It returns the names of the properties that have no effect. It refuses those that promise what this server does
-// not do, such as enableControllerInNamesrv=true. An error names the property, its value and what is allowed, and
-// matches [ErrProperty] or the syntax error.
+// not do, such as enableControllerInNamesrv=true, and near misses of the settings for TLS. An error names the property,
+// its value and what is allowed, and matches [ErrProperty] or the syntax error.
 func (o *Options) SetProperties(text string) (unknown []string, err error) {
-	if err := settings.NameServer().Check(text); err != nil {
-		return nil, err
-	}
-	return properties.Apply(o, supportedSettings(), text)
+	return settings.Apply(settings.NameServer(), o, supportedSettings(), text)
 }
 
 // Properties returns the current settings as the text of a .properties file.

@@ -33,7 +33,9 @@ func TestWrongOptionsAreNamedAndNothingIsLeft(t *testing.T) {
 	_, err := namesrv.New(&namesrv.Options{BrokerTimeout: -1, Port: 70000})
 	require.ErrorContains(t, err, "BrokerTimeout -1")
 	require.ErrorContains(t, err, "70000")
-	for _, tls := range []namesrv.TLS{{Mode: "sometimes"}, {Mode: "enforcing", ClientAuth: "require"}, {CertFile: "absent", KeyFile: "absent"}} {
+	for _, tls := range []namesrv.TLS{
+		{Mode: "sometimes"}, {ClientAuth: "require"}, {Mode: "disabled", ClientAuth: "require"}, {CertFile: "absent", KeyFile: "absent"},
+	} {
 		_, err = namesrv.New(&namesrv.Options{TLS: tls})
 		require.Error(t, err)
 	}

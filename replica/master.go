@@ -103,7 +103,8 @@ func (m *master) settings(ctx context.Context) (remoting.Fields, error) {
 	case all.Get("brokerRole") == "SLAVE":
 		reason = "is a slave; follow its master"
 	case ours && all.Get("haEnable") != "true":
-		reason = "has no open HA port; see its log, and its settings haEnable, haListenPort and haAllowedAddresses"
+		reason = "has no open HA port: start it with haEnable=true; with access rules or enforced TLS, also set haSecretFile, haTLSDir or " +
+			"haAllowedAddresses; its log says if haListenPort is taken"
 	default:
 		m.ours, m.hasModes = ours, all.Get("defaultMessageRequestMode") != ""
 		m.javaTimer = !ours && all.Get("timerWheelEnable") == "true"

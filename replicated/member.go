@@ -85,7 +85,6 @@ func Start(ctx context.Context, o *Options) (*Member, error) {
 		return nil, fmt.Errorf("open the group's port: %w", err)
 	}
 	own := l.Addr().(*net.TCPAddr)
-	m.warnIfExposed(own)
 	m.from = &caller{keys: m.guard.keys, lenient: m.guard.lenient}
 	if !own.IP.IsUnspecified() {
 		m.from.addr = &net.TCPAddr{IP: own.IP, Zone: own.Zone}

@@ -38,7 +38,7 @@ type Options struct {
 	// Allowed lists the networks that may connect. Default: all.
 	Allowed []netip.Prefix
 	// Protection makes the member encrypt its connections and require credentials. A running group gets it by a restart of
-	// one member after the other; see [ProtectionState]. Default: none.
+	// one member after the other; see [ProtectionState]. Without it, a member listens only on loopback.
 	Protection Protection
 	// Store holds the store's options. A new member takes unset sizes, the dialect and the delay levels from the group.
 	// FS, ReadOnly and LockWait are not supported; instead of Tables, use [Term.LoadTable].

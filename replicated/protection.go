@@ -105,12 +105,12 @@ func (m *Member) saveProtected() error {
 	})
 }
 
-// warnIfExposed logs that other machines can reach an unprotected port.
-func (m *Member) warnIfExposed(own *net.TCPAddr) {
-	if m.guard.keys == nil && !own.IP.IsLoopback() {
-		m.opts.Logger.Warn("the group's port is not protected: whoever may connect can read all messages and remove members; "+
-			"set haSecretFile or haTLSDir", "addr", own.String())
+// checkExposure refuses an unprotected port that other machines could reach.
+func (m *Member) checkExposure(ip string) error {
+	if own, _ := netip.ParseAddr(ip); m.guard.keys != nil || own.Unmap().IsLoopback() {
+		return nil
 	}
+	return fmt.Errorf("on %s, other machines could read all messages and remove members: %s", ip, protect.Advice)
 }
 
 // finishSwitching turns the protection on once all members have credentials.

@@ -1,12 +1,9 @@
 package replicated
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"io"
-	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -151,14 +148,15 @@ func TestCredentialsNeverChangeAnUnprotectedGroup(t *testing.T) {
 	require.ErrorContains(t, err, "has none")
 }
 
-func TestOnlyAnUnprotectedPortBeyondLoopbackIsWarnedOf(t *testing.T) {
+func TestAnUnprotectedPortBeyondLoopbackIsRefused(t *testing.T) {
 	for _, p := range []Protection{{}, newSecret(t)} {
 		for ip, exposed := range map[string]bool{"127.0.0.2": false, "::1": false, "0.0.0.0": true, "::": true, "192.0.2.1": true} {
-			var log bytes.Buffer
-			m := newMember(t.Context(), Options{Dir: t.TempDir(), Protection: p, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			m := newMember(t.Context(), Options{Dir: t.TempDir(), Protection: p})
 			require.NoError(t, m.loadProtection())
-			m.warnIfExposed(&net.TCPAddr{IP: net.ParseIP(ip)})
-			require.Equal(t, exposed && p == Protection{}, log.Len() > 0, ip)
+			require.Equal(t, exposed && p == Protection{}, m.checkExposure(ip) != nil, ip)
 		}
 	}
+	const self = "127.0.0.1:1"
+	_, err := Start(t.Context(), &Options{Dir: t.TempDir(), Name: "g", Peers: []string{self}, Self: self, BindAddress: "0.0.0.0"})
+	require.ErrorContains(t, err, "haSecretFile=FILE")
 }

@@ -27,6 +27,9 @@ func (m *Member) listen(ctx context.Context) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := m.checkExposure(ip); err != nil {
+		return nil, err
+	}
 	addr, _ := groupAddr(m.opts.Self, ip)
 	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
 }

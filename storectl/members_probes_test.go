@@ -130,5 +130,6 @@ func TestTheManualsStatefulSetFitsTheBroker(t *testing.T) {
 	require.Contains(t, out, "memberPeers="+strings.Join(peers, ",")+"\n")
 	require.Contains(t, out, "memberSelf="+peers[1]+"\n")
 	require.Contains(t, out, "haSecretFile="+yamlAt(container, "volumeMounts.1.mountPath").(string)+"/secret\n")
+	require.Contains(t, out, "aclEnable=true\naclFile="+yamlAt(container, "volumeMounts.1.mountPath").(string)+"/plain_acl.yml\n")
 	require.Contains(t, out, "storePathRootDir="+yamlAt(container, "volumeMounts.0.mountPath").(string)+"/")
 }

@@ -25,6 +25,8 @@ import (
 func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 	longtest.Only(t)
 	names, peers := rocketstoretest.Start(t).NameServers(), []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
+	secret := broker.Protection{SecretFile: filepath.Join(t.TempDir(), "secret")}
+	require.NoError(t, os.WriteFile(secret.SecretFile, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
 	var members []*broker.Member
 	var addrs, dirs []string
 	for _, self := range peers {
@@ -32,8 +34,7 @@ func TestEveryMemberLeadsToTheLeader(t *testing.T) {
 			Name: "shop", Dir: t.TempDir(), Store: smallStore(), Peers: peers, Self: self, NameServers: names,
 			GRPC: grpcfront.New(), GRPCPort: -1, GRPCAutoTopics: true, ACL: true, ACLFile: rules(t, "127.0.0.1"),
 		}
-		_, err := o.SetProperties("haAllowedAddresses=127.0.0.0/8")
-		require.NoError(t, err)
+		o.HAProtection = secret
 		m, err := broker.StartMember(t.Context(), o)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, m.Shutdown(t.Context())) })

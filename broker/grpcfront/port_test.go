@@ -63,6 +63,16 @@ func TestClientCertificatesAreRequiredIfConfigured(t *testing.T) {
 	addr := start(t, broker.Options{TLS: broker.TLS{Mode: "enforcing", Config: config}}).GRPCAddr()
 	require.Error(t, dial(t, addr, encrypted()).ping())
 	require.NoError(t, dial(t, addr, encrypted(cert)).ping())
+
+	config = &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAnyClientCert}
+	addr = start(t, broker.Options{TLS: broker.TLS{Config: config}}).GRPCAddr()
+	require.Error(t, dial(t, addr).ping(), "without a mode, plain clients are refused too")
+	require.NoError(t, dial(t, addr, encrypted(cert)).ping())
+}
+
+func TestThePortDoesNotListenBeyondLoopbackUnasked(t *testing.T) {
+	_, err := broker.Start(t.Context(), &broker.Options{Dir: t.TempDir(), Port: -1, GRPC: grpcfront.New(), GRPCPort: -1, GRPCBindAddress: "0.0.0.0"})
+	require.ErrorContains(t, err, "aclEnable=false")
 }
 
 func TestOtherProtocolsAndProxyHeadersAreRefused(t *testing.T) {

@@ -88,6 +88,23 @@ func TestTLSModes(t *testing.T) {
 	require.ErrorContains(t, err, `"strict"`)
 }
 
+func TestRequiredCertificatesKeepPlainClientsOut(t *testing.T) {
+	files := writeCertificate(t, t.TempDir(), 1)
+	files.TrustFile = files.CertFile
+	bubble(t, func(t *testing.T) {
+		settings := remoting.TLSSettings{CertFile: files.CertFile, KeyFile: files.KeyFile, TrustFile: files.TrustFile, ClientAuth: "require"}
+		encryption, err := settings.Server(nil)
+		require.NoError(t, err)
+		certified, err := files.ClientConfig()
+		require.NoError(t, err)
+		_, p := serve(t, &remoting.ServerOptions{Handler: echo, TLS: encryption})
+		_, err = newClient(t, p, remoting.ClientOptions{}).Call(within(t, 10*time.Second), "localhost:9876", remoting.NewRequest(1))
+		require.Error(t, err)
+		_, err = newClient(t, p, remoting.ClientOptions{TLS: certified}).Call(within(t, 10*time.Second), "localhost:9876", remoting.NewRequest(1))
+		require.NoError(t, err)
+	})
+}
+
 func TestAHandshakeThatHangsIsClosed(t *testing.T) {
 	files := writeCertificate(t, t.TempDir(), 1)
 	bubble(t, func(t *testing.T) {

@@ -33,9 +33,6 @@ type RulesEdit struct {
 	Change func(*acl.Rules) error
 }
 
-// keepsOwnRules reports whether the broker belongs to a group whose members do not share their access rules.
-func (c *state) keepsOwnRules() bool { return c.peers != nil && !c.peers.SharesRules() }
-
 // rulesRequest is a request to a member of a group that changes the access rules.
 type rulesRequest struct {
 	digest   string
@@ -62,11 +59,7 @@ func (c *Core) IdentifyEditor(s clients.Session, accessKey string, verify func(s
 
 // EditRules saves a change of the access rules and puts it into force. The warning says if members of a group lack it.
 func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warning string, err error) {
-	may := c.managerOfCluster(access.Update)
-	if c.keepsOwnRules() {
-		may = may.readOnly() // the rules are not in the store
-	}
-	if err := c.admit(ctx, who, may); err != nil {
+	if err := c.admit(ctx, who, c.managerOfCluster(access.Update)); err != nil {
 		return "", err
 	}
 	if c.acl == nil {
@@ -87,11 +80,8 @@ func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warnin
 		c.audit(who, "access rules changed", "entry", e.Entry)
 		return nil
 	}
-	switch {
-	case c.peers == nil:
+	if c.peers == nil {
 		return "", edit()
-	case c.follows():
-		return c.peers.ChangeOwnRules(edit)
 	}
 	var id peers.Edit
 	if !request.repeated { // the entry may have changed meanwhile, and a receipt must not vouch for that
@@ -100,12 +90,10 @@ func (c *Admin) EditRules(ctx context.Context, who *Caller, e RulesEdit) (warnin
 	return c.peers.ChangeRules(context.WithoutCancel(ctx), c.term, id, edit)
 }
 
-// DeleteAccount is EditRules that removes an account. Members with their own rules may differ, so one that lacks the account agrees.
-// Otherwise a tool would stop there, and leave the account valid on the next member.
+// DeleteAccount is EditRules that removes an account.
 func (c *Admin) DeleteAccount(ctx context.Context, who *Caller, key string) (warning string, err error) {
-	mayLack := c.keepsOwnRules()
 	return c.EditRules(ctx, who, RulesEdit{Entry: key, Change: func(r *acl.Rules) error {
-		if r.Accounts[key] == nil && !mayLack {
+		if r.Accounts[key] == nil {
 			return fmt.Errorf("account %q does not exist", key)
 		}
 		delete(r.Accounts, key)

@@ -29,7 +29,17 @@ func (l *Link) compare(ctx context.Context) string {
 	if s.Group == "" {
 		return ""
 	}
-	replies := slices.Collect(callOthers(ctx, &s, backgroundTime, l.exchange))
+	var replies []*reply
+	began, needed := time.Now(), othersNeeded(&s)
+	for r := range callOthers(ctx, &s, backgroundTime, l.exchange) {
+		replies = append(replies, r)
+		if l.confirms(r) {
+			needed--
+		}
+		if needed <= 0 {
+			l.confirmed.Store(&began)
+		}
+	}
 	var found []string
 	own, err := l.own()
 	if err != nil {

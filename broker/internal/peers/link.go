@@ -2,8 +2,8 @@
 // where the members differ.
 //
 // Each change of the rules gets a higher version, and succeeds once a majority has saved it. Members compare their versions
-// every second, and take the newest rules. A new leader does so with a majority before it serves. Rules hold secrets, so they
-// travel only between protected members. Without protection, each member changes its own rules.
+// every second, and take the newest rules. A new leader does so with a majority before it serves, and so does a follower.
+// Rules hold secrets, so they travel only between protected members. While a group switches its protection on, they cannot be changed.
 //
 // A change of settings goes once to each running member, which treats it as its own.
 package peers
@@ -40,9 +40,10 @@ type Link struct {
 	// Desk is for the start of the member.
 	Desk peerrpc.Endpoint
 
-	opts    Options
-	differs atomic.Pointer[string]
-	editing sync.Mutex // held by ChangeRules; before mu
+	opts      Options
+	differs   atomic.Pointer[string]
+	confirmed atomic.Pointer[time.Time] // when a majority last had no newer rules
+	editing   sync.Mutex                // held by ChangeRules; before mu
 
 	mu             sync.Mutex // held while the rules change
 	version, saved version    // of the rules in force, and of those in the file

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -121,6 +122,38 @@ func TestRulesDoNotTravelOnceTheProtectionHasEnded(t *testing.T) {
 	require.Equal(t, "its access rules differ from those of 2", g.links[0].compare(t.Context()))
 	require.NotEmpty(t, g.links[2].compare(t.Context()))
 	require.Len(t, g.accounts(2), 1)
+}
+
+func TestRulesCannotChangeWhileTheProtectionIsSwitchedOn(t *testing.T) {
+	g := newTrio(t)
+	g.protection = replicated.ProtectionSwitching
+	_, err := g.add(0, "second")
+	require.ErrorIs(t, err, errSwitching)
+	require.Len(t, g.accounts(0), 1)
+}
+
+func TestAFollowerServesOnlyWhileAMajorityConfirmsItsRules(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newTrio(t)
+		g.down[2] = true
+		_, err := g.add(0, "second")
+		require.NoError(t, err)
+		current := func() bool { g.links[2].compare(t.Context()); return g.links[2].Current() }
+
+		g.down = [3]bool{true, true, false}
+		require.False(t, current(), "it is alone")
+		g.down[1], g.protection = false, replicated.ProtectionSwitching
+		require.False(t, current(), "it cannot fetch the newer rules")
+		require.False(t, g.links[2].meetsMajority(t.Context()))
+		g.protection = replicated.ProtectionOn
+		require.True(t, current())
+		require.Len(t, g.accounts(2), 2)
+
+		g.down[1] = true
+		require.True(t, current())
+		time.Sleep(lease)
+		require.False(t, current(), "it is cut off")
+	})
 }
 
 func TestAMemberThatCannotSaveRulesObeysThemAndSaysSo(t *testing.T) {

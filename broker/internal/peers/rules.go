@@ -85,8 +85,8 @@ func (l *Link) own() (letter, error) { return l.trade(new(letter), false) }
 
 // exchange leaves the newer rules on both sides, and returns the other member's last answer.
 func (l *Link) exchange(ctx context.Context, addr string) (letter, error) {
-	protected := l.SharesRules() // then it opens no other connections
-	own, _ := l.own()            // compare reports the failures of this member
+	protected := l.opts.Status().Protection == replicated.ProtectionOn // then it opens no other connections
+	own, _ := l.own()                                                  // compare reports the failures of this member
 	theirs, err := l.ask(ctx, addr, &letter{Version: own.Version})
 	if err != nil {
 		return theirs, err
@@ -120,11 +120,11 @@ func (l *Link) CatchUp(ctx context.Context) error {
 func (l *Link) meetsMajority(ctx context.Context) bool {
 	s := l.opts.Status()
 	needed := othersNeeded(&s)
-	if l.opts.Rules == nil || s.Protection != replicated.ProtectionOn || needed == 0 {
+	if l.opts.Rules == nil || needed == 0 {
 		return true
 	}
 	for r := range callOthers(ctx, &s, backgroundTime, l.exchange) {
-		if r.Voter && (r.err == nil || errors.Is(r.err, peerrpc.ErrUnknown)) {
+		if l.confirms(r) {
 			needed--
 			if needed == 0 {
 				return true
@@ -134,23 +134,31 @@ func (l *Link) meetsMajority(ctx context.Context) bool {
 	return false
 }
 
+// confirms reports whether a reply comes from a voter that has no newer rules than this member.
+func (l *Link) confirms(r *reply) bool {
+	own, _ := l.own() // compare reports the failures of this member
+	newer := r.Version.Group == own.Version.Group && r.Version.after(own.Version)
+	answered := r.err == nil || errors.Is(r.err, peerrpc.ErrUnknown)
+	return r.Voter && answered && !newer
+}
+
+// lease is how long a follower trusts its rules after a majority has confirmed them. One comparison may take backgroundTime.
+const lease = 3 * backgroundTime
+
+// Current reports whether a follower may serve clients. One that was down or is cut off may still have a deleted account.
+func (l *Link) Current() bool {
+	confirmed := l.confirmed.Load()
+	return l.opts.Rules == nil || confirmed != nil && time.Since(*confirmed) < lease
+}
+
 // Term is a [replicated.Term].
 type Term interface {
 	Number() uint64
 	Verify() error
 }
 
-// SharesRules reports whether the group is protected, so that its members pass rules on.
-func (l *Link) SharesRules() bool { return l.opts.Status().Protection == replicated.ProtectionOn }
-
-// ChangeOwnRules lets edit change the rules of a member that does not share them. The warning says so.
-func (l *Link) ChangeOwnRules(edit func() error) (warning string, err error) {
-	if err := edit(); err != nil || len(l.opts.Status().Peers) < 2 {
-		return "", err
-	}
-	return l.warn("the change stays local to this member, because the group's port is not protected: " +
-		"send it to all members, as mqadmin does with -c, or set haSecretFile or haTLSDir"), nil
-}
+var errSwitching = errors.New("the change could not reach all members, because the group's port is not protected yet: " +
+	"restart the others with the same haSecretFile or haTLSDir, or remove them")
 
 // ChangeRules lets edit change the leader's rules, and passes them on with a receipt for e. The warning says if members lack them.
 func (l *Link) ChangeRules(ctx context.Context, t Term, e Edit, edit func() error) (warning string, err error) {
@@ -158,7 +166,7 @@ func (l *Link) ChangeRules(ctx context.Context, t Term, e Edit, edit func() erro
 	defer l.editing.Unlock()
 	s := l.opts.Status()
 	if s.Protection != replicated.ProtectionOn {
-		return l.ChangeOwnRules(edit)
+		return "", errSwitching
 	}
 	if err := t.Verify(); err != nil {
 		return "", err

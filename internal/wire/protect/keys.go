@@ -25,6 +25,9 @@ type Files struct {
 	TLSDir string
 }
 
+// Advice tells an operator how to protect the port of a group.
+const Advice = "give all members haSecretFile=FILE with one secret from `openssl rand -hex 32`, or haTLSDir=FOLDER; in Go, set a Protection"
+
 // Keys are loaded credentials.
 type Keys struct {
 	files          Files

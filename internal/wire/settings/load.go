@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 )
@@ -73,7 +74,10 @@ func (t Table) Load(from Sources, set func(text string) ([]string, error), log *
 
 // read returns the sources in order, with aliases replaced.
 func (t Table) read(from Sources, log *slog.Logger) ([]source, error) {
-	sources, tlsFile := t.environment(from.Getenv, log)
+	sources, tlsFile, err := t.environment(from.Getenv, log)
+	if err != nil {
+		return nil, err
+	}
 	inEnvironment := map[string]bool{}
 	for _, s := range sources {
 		inEnvironment[t.canonical(s.pairs[0].Name)] = true
@@ -123,7 +127,7 @@ func (t Table) canonical(name string) string {
 const defaultTLSFile = "/etc/rocketmq/tls.properties"
 
 // environment returns one source for each of RocketMQ's variables and -D options, and the file of TLS settings.
-func (t Table) environment(getenv func(string) string, log *slog.Logger) (sources []source, tlsFile string) {
+func (t Table) environment(getenv func(string) string, log *slog.Logger) (sources []source, tlsFile string, err error) {
 	for _, name := range []string{"ROCKETMQ_HOME", "NAMESRV_ADDR", "ROCKETMQ_ZONE", "ROCKETMQ_ZONE_MODE", "ROCKETMQ_SERIALIZE_TYPE"} {
 		if value := strings.TrimSpace(getenv(name)); value != "" {
 			sources = append(sources, single(name, name, value))
@@ -132,14 +136,19 @@ func (t Table) environment(getenv func(string) string, log *slog.Logger) (source
 	for _, variable := range []string{"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "JAVA_OPT", "JAVA_OPT_EXT", "_JAVA_OPTIONS"} {
 		for _, p := range systemProperties(getenv(variable)) {
 			family, _, dotted := strings.Cut(strings.TrimPrefix(p.Name, "com."), ".")
-			switch known := t[p.Name].Kind != Unknown; {
+			known := t[p.Name].Kind != Unknown
+			ours := known || family == "rocketmq" || family == "tls" // all others belong to the JVM or a library
+			read := ours && dotted
+			switch {
 			case p.Name == "tls.config.file":
 				tlsFile = p.Value
+			case !read && t.asksForSafety(p):
+				return nil, "", fmt.Errorf("%s: -D%s would be ignored, as by RocketMQ: move it to --set or the settings file", variable, p.Name)
 			case known && !dotted:
 				log.Warn("option ignored, as by RocketMQ: use --set or the settings file", "variable", variable, "name", p.Name)
 			case p.Name == "user.home": // only a default for other paths
 				sources = slices.Insert(sources, 0, single(variable, p.Name, p.Value))
-			case known || family == "rocketmq" || family == "tls": // all others belong to the JVM or a library
+			case ours:
 				sources = append(sources, single(variable, p.Name, p.Value))
 			}
 		}
@@ -149,7 +158,12 @@ func (t Table) environment(getenv func(string) string, log *slog.Logger) (source
 			tlsFile = defaultTLSFile
 		}
 	}
-	return sources, tlsFile
+	return sources, tlsFile, nil
+}
+
+// asksForSafety reports whether a -D option is a setting for safety or a misspelling of one, and has a value other than false.
+func (t Table) asksForSafety(p properties.Pair) bool {
+	return !strings.EqualFold(p.Value, "false") && t.isForSafety(t.speller().mistyped(p.Name))
 }
 
 // systemProperties returns the -DNAME=VALUE words of Java options. Quotes may enclose a word, a value or all options.
@@ -201,15 +215,20 @@ func (t Table) logHarmless(pairs []properties.Pair, log *slog.Logger) {
 const maxWarnings = 100
 
 func (t Table) logUnknown(pairs []properties.Pair, log *slog.Logger) {
-	count := 0
+	count, spelling := 0, sync.OnceValue(t.speller)
 	for _, p := range pairs {
 		if t[p.Name].Kind != Unknown {
 			continue
 		}
 		count++
-		if count <= maxWarnings {
-			log.Warn("unknown property ignored", "name", p.Name, "nearest", t.Nearest(p.Name))
+		if count > maxWarnings {
+			continue
 		}
+		attrs := []any{"name", p.Name}
+		if meant := spelling().mistyped(p.Name); meant != "" {
+			attrs = append(attrs, "nearest", meant)
+		}
+		log.Warn("unknown property ignored", attrs...)
 	}
 	if count > maxWarnings {
 		log.Warn("more unknown properties ignored: check that this is the right file", "count", count-maxWarnings)

@@ -2,6 +2,7 @@ package settings_test
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -79,7 +80,7 @@ func TestAllDefaultsOfRocketMQStartWithOneLine(t *testing.T) {
 			}
 		}
 	}
-	require.NoError(t, load(t, "broker", nil, "bindAddress=0.0.0.0").err) // without brokerIP1
+	require.NoError(t, load(t, "broker", nil, "bindAddress=0.0.0.0\naclEnable=false").err) // without brokerIP1
 }
 
 func TestTheServersDoWhatTheTableSays(t *testing.T) {
@@ -125,9 +126,9 @@ func TestPromisesStopTheStartAndNameTheWay(t *testing.T) {
 }
 
 func TestOnlyUnknownNamesGetALineOfTheirOwn(t *testing.T) {
-	l := load(t, "broker", nil, "serverWorkerThreads=8\nfilterServerNums=1\ninitAuthenticationUser=secret\nACLEnabled=true")
+	l := load(t, "broker", nil, "serverWorkerThreads=8\nfilterServerNums=1\ninitAuthenticationUser=secret\nBrokerNam=a")
 	require.NoError(t, l.err)
-	require.Regexp(t, `^.*WARN.*count=3 notDefault=filterServerNums,init.*filter by tag.*\n.*name=ACLEnabled nearest=aclEnable\n$`, l.log)
+	require.Regexp(t, `^.*WARN.*count=3 notDefault=filterServerNums,init.*filter by tag.*\n.*name=BrokerNam nearest=brokerName\n$`, l.log)
 	require.NotContains(t, l.log, "secret")
 }
 
@@ -141,7 +142,7 @@ func TestTheEnvironmentCountsAsSettings(t *testing.T) {
 		"broker":  {"namesrvAddr=a:1;b:1", "aclFile=/mq/conf/plain_acl.yml", "storePathRootDir=/opt/store"},
 		"namesrv": {"rocketmqHome=/mq"},
 	} {
-		l := load(t, name, e, "aclEnable=true\ntls.server.mode=")
+		l := load(t, name, e, fmt.Sprintf("aclEnable=%t\ntls.server.mode=", name == "broker"))
 		require.NoError(t, l.err)
 		require.NotContains(t, l.log, "file.encoding")
 		for _, line := range append(lines, "tls.server.mode=enforcing", "tls.server.certPath=c.pem", "frameMaxLength=99") {
@@ -150,7 +151,69 @@ func TestTheEnvironmentCountsAsSettings(t *testing.T) {
 	}
 	require.Contains(t, load(t, "broker", e, "namesrvAddr=c:1").printed, "namesrvAddr=c:1\n")
 	require.Regexp(t, "^JAVA_OPT: .*tls.ciphers", load(t, "namesrv", env{"JAVA_OPT": "-Dtls.ciphers=X"}, "").err)
-	require.Regexp(t, "WARN.*name=aclEnable", load(t, "broker", env{"JAVA_OPT": "-DaclEnable=true"}, "").log)
+	require.Regexp(t, "WARN.*name=brokerName", load(t, "broker", env{"JAVA_OPT": "-DbrokerName=a"}, "").log)
+}
+
+func TestANearMissOfASettingForSafetyStopsTheStart(t *testing.T) {
+	for meant, names := range map[string]string{
+		"aclEnable":                   `aclEnabled ACLEnable acl.enable ACL_ENABLE enableAcl enableACL broker.aclEnable "aclEnable" -DaclEnable aclEnable＝true`,
+		"aclFile":                     "aclfile aclFiles acl-file aclFilePath",
+		"authenticationEnabled":       "authenticationEnable authentificationEnabled",
+		"tls.server.mode":             "tlsServerMode tls.mode tls.sever.mode",
+		"tls.server.need.client.auth": "tls.server.needClientAuth",
+		"haSecretFile":                "haSecret haSecretsFile HASecretFile",
+		"haAllowedAddresses":          "haAllowedAddress",
+		"haEnable":                    "haEnabled enableHA",
+		"flushDiskType":               "flushDiskTyp flushdisktype flushType diskFlushType",
+		"brokerRole":                  "brokerRoles broker_role",
+		"storePathRootDir":            "storePathRootDirs storeRootDir",
+		"enableDLegerCommitLog":       "enableDLedgerCommitLog",
+		"protects nothing":            "aclPath sslEnable tlsCert haAllowedIPs secretKey requireAuth",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			_, err := new(broker.Options).SetProperties("#\n" + name + "=hush")
+			require.ErrorIs(t, err, properties.ErrRefused, name)
+			require.Regexp(t, "line 2: .*no such setting.*"+meant, err)
+			require.NotContains(t, err.Error(), "hush")
+		}
+	}
+	require.ErrorContains(t, load(t, "broker", nil, "aclEnabled=true").err, "write aclEnable,")
+	require.ErrorContains(t, load(t, "namesrv", nil, "", "tls.server.Mode=enforcing").err, "write tls.server.mode,")
+	require.ErrorContains(t, load(t, "namesrv", nil, "aclEnable=true").err, "the name server has no access rules")
+	for _, option := range []string{"-DaclEnable=true", "-Dacl.enabled=true", "-Dtls.server.mod=enforcing", "-Drocketmq.aclEnable=true"} {
+		require.Regexp(t, "^JAVA_OPT: ", load(t, "broker", env{"JAVA_OPT": option}, "").err, option)
+	}
+	require.NoError(t, load(t, "broker", env{"JAVA_OPT": "-Djavax.net.ssl.trustStore=x -Djdk.tls.client.protocols=TLSv1.3"}, "").err)
+}
+
+func TestOnlyACloseNameIsProposed(t *testing.T) {
+	l := load(t, "broker", nil, "abortFile=a\nstoreCheckpoint=c\nstorePathConsumeQueue=q\nstorePathIndex=i\nlockFile=l\nenableDebugMode=true\nauthor=me")
+	require.NoError(t, l.err)
+	require.Contains(t, l.log, "always inside the store")
+	require.Contains(t, l.log, "name=lockFile\n")
+	require.NotContains(t, l.log, "nearest")
+}
+
+func TestOtherNamesOfAProtectionCountToo(t *testing.T) {
+	// RocketMQ's guide to TLS has the first option.
+	e := env{"JAVA_OPT": "-Dorg.apache.rocketmq.remoting.ssl.mode=enforcing -Dtls.server.authClient=true -Dtls.config.file=\"" + writeFile(t, "") + `"`}
+	for _, name := range []string{"broker", "namesrv"} {
+		l := load(t, name, e, "")
+		require.NoError(t, l.err)
+		require.Contains(t, l.printed, "tls.server.mode=enforcing\n")
+		require.Contains(t, l.printed, "tls.server.need.client.auth=require\n")
+	}
+	require.Contains(t, load(t, "broker", env{"JAVA_OPT": "-Drocketmq.acl.plain.file=a.yml"}, "").printed, "aclEnable=true\n")
+	var o broker.Options
+	_, err := o.SetProperties("org.apache.rocketmq.remoting.ssl.mode=enforcing")
+	require.NoError(t, err)
+	require.Equal(t, "enforcing", o.TLS.Mode)
+}
+
+func TestAPrintedFileOpensNothing(t *testing.T) {
+	printed := load(t, "broker", nil, "").printed
+	require.Contains(t, load(t, "broker", nil, printed).printed, "haEnable=false\n")
+	require.ErrorContains(t, load(t, "broker", nil, printed, "bindAddress=0.0.0.0").err, "aclEnable=false")
 }
 
 func FuzzLoad(f *testing.F) {
@@ -158,6 +221,7 @@ func FuzzLoad(f *testing.F) {
 	table := settings.Broker()
 	f.Fuzz(func(t *testing.T, java, pair string) {
 		java = strings.ReplaceAll(java, "tls.", "rocketmq.") // opens no files
+		_, _ = new(broker.Options).SetProperties(pair)
 		_ = table.Load(settings.Sources{Getenv: env{"JAVA_OPT": java}.get, Pairs: []string{pair}}, func(text string) ([]string, error) {
 			_, err := properties.Parse(text)
 			require.NoError(t, err)

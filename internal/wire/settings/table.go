@@ -11,12 +11,11 @@ import (
 	_ "embed" // for the table
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/internal/text/properties"
-	"github.com/rocketstore/rocketstore/internal/text/words"
 )
 
 //go:embed table.txt
@@ -62,11 +61,15 @@ func (t Table) Applying(server interface{ Properties() (string, error) }) Table 
 	text, _ := server.Properties() // the names come with invalid values too
 	pairs, _ := properties.Parse(text)
 	for _, p := range pairs {
-		if t[p.Name].Kind == Unknown {
-			t[p.Name] = Entry{Kind: Applied}
-		}
+		t.addApplied(p.Name)
 	}
 	return t
+}
+
+func (t Table) addApplied(name string) {
+	if t[name].Kind == Unknown {
+		t[name] = Entry{Kind: Applied}
+	}
 }
 
 func tableOf(server string) Table {
@@ -88,9 +91,9 @@ func tableOf(server string) Table {
 	return t
 }
 
-// Check returns an error that names every promise in a .properties text that the server does not keep. Errors match
+// check returns an error that names every promise in a .properties text that the server does not keep. Errors match
 // [properties.ErrRefused] or [properties.ErrSyntax].
-func (t Table) Check(text string) error {
+func (t Table) check(text string) error {
 	pairs, err := properties.Parse(text)
 	errs := []error{err}
 	for _, p := range properties.Effective(pairs) {
@@ -101,9 +104,45 @@ func (t Table) Check(text string) error {
 	return errors.Join(errs...)
 }
 
+// Apply is [properties.Apply] for a server with this table, to which it adds the supported settings. It also reads aliases, and
+// refuses promises that the server does not keep and near misses of the settings for safety.
+func Apply[O any](t Table, o *O, supported []properties.Setting[O], text string) (unapplied []string, err error) {
+	all := slices.Clone(supported)
+	for _, s := range supported {
+		t.addApplied(s.Name)
+	}
+	for name, e := range t {
+		if e.Kind == Alias {
+			s := supported[slices.IndexFunc(supported, func(s properties.Setting[O]) bool { return s.Name == e.Values[0] })]
+			s.Name, s.YieldsTo = name, s.Name
+			all = append(all, s)
+		}
+	}
+	if err := errors.Join(t.check(text), t.checkSpelling(text)); err != nil {
+		return nil, err
+	}
+	return properties.Apply(o, all, text)
+}
+
+// checkSpelling returns an error for the first near miss of a setting for safety.
+func (t Table) checkSpelling(text string) error {
+	pairs, _ := properties.Parse(text) // check reports the error
+	spelling := sync.OnceValue(t.speller)
+	for _, p := range pairs {
+		if t[p.Name].Kind != Unknown {
+			continue
+		}
+		if err := spelling().nearMiss(p.Name); err != nil {
+			p.Value = "…" // it may be a secret
+			return properties.Refuse(p, err)
+		}
+	}
+	return nil
+}
+
 // Change is [properties.Change] for a server with this table. A setting that the server lacks may only have its default.
 func Change[O any](t Table, o *O, supported []properties.Setting[O], text string) error {
-	if err := t.Check(text); err != nil {
+	if err := t.check(text); err != nil {
 		return err
 	}
 	var all []properties.Setting[O]
@@ -119,10 +158,4 @@ func Change[O any](t Table, o *O, supported []properties.Setting[O], text string
 		}})
 	}
 	return properties.Change(o, append(all, supported...), text) // the last setting of a name counts
-}
-
-// Nearest returns the known name that needs the fewest edits to become name.
-func (t Table) Nearest(name string) (nearest string) {
-	nearest, _ = words.Nearest(name, maps.Keys(t))
-	return nearest
 }

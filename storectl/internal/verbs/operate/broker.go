@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"runtime"
@@ -64,9 +65,12 @@ func brokerVerb(a *cli.App) *cobra.Command {
 Settings use RocketMQ's property names. Later sources override earlier ones: the defaults,
 NAMESRV_ADDR, ROCKETMQ_HOME, -D options in JAVA_OPT and JAVA_OPT_EXT, --config, --tls-config,
 --set, the other flags. A setting that promises what this broker does not do stops the start.
+So does a near miss of a setting for safety.
 
-The default address is 127.0.0.1:10911.
+The default address is 127.0.0.1:10911. Beyond loopback, the broker needs access rules
+(--set aclFile=FILE), or --set aclEnable=false to serve everybody.
 With --bind 0.0.0.0, also give the address that clients connect to (--advertise, brokerIP1).
+--set haEnable=true opens the HA port, for "storectl follow" and RocketMQ's slaves.
 Old messages are deleted only if a rule such as fileReservedTime (hours) is set.
 
 --grpc opens a port for the gRPC clients of RocketMQ 5, for TLS and plain connections. Alone, it
@@ -76,6 +80,7 @@ With --peers, three or five brokers of one name keep the same log and elect a le
 accepts writes. A send succeeds once most of them have it on disk. Give each the same --name and
 --peers. They talk to each other on their port plus 3. See also "storectl help members".
 --ha-secret-file (haSecretFile) or --ha-tls-dir (haTLSDir) protects that port and the HA port.
+A member needs one of them beyond loopback, and with access rules or enforced TLS.
 
 --backup copies the store to object storage while the broker runs. Sends never wait for the bucket,
 but retention does. Give all members of a group the same URL. See "storectl help backup".
@@ -172,7 +177,7 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 	if f.trust.File != "" {
 		pairs = append(pairs, "useTLS=true", "tls.client.trustCertPath="+f.trust.File)
 	}
-	o := &broker.Options{ConfigFile: f.config, VIP: true, HA: true}
+	o := &broker.Options{ConfigFile: f.config, VIP: true}
 	if err := settings.Broker().Applying(o).Load(f.sources(pairs...), o.SetProperties, log); err != nil {
 		return nil, err
 	}
@@ -184,6 +189,12 @@ func (f *brokerFlags) options(cmd *cobra.Command, log *slog.Logger) (*broker.Opt
 		return nil, errors.New("--self and --election-timeout go with --peers")
 	}
 	o.HAProtection = cmp.Or(f.protection, o.HAProtection)
+	guardsPort := len(o.HAAllowed) > 0 || o.HAProtection != broker.Protection{}
+	if guardsPort && len(o.Peers) == 0 { // without a group, these settings can only mean the HA port
+		if _, err := o.SetProperties(fmt.Sprint("haListenPort=", o.HAPort)); err != nil { // unlike o.HA, it yields to haEnable=false
+			return nil, err
+		}
+	}
 	o.Dir = cmp.Or(f.dir, o.Dir)
 	if len(f.logDirs) > 0 {
 		o.Store.LogDirs = f.logDirs
@@ -275,8 +286,10 @@ func restoreIfEmpty(ctx context.Context, o *broker.Options, collector *metrics.B
 		return nil
 	}
 	checked := *o
-	checked.ACLFile = cmp.Or(o.ACLFile, layout.AccessRules) // the backup may bring the rules
-	if _, err := checked.Properties(); err != nil {         // a wrong setting must not show only after hours
+	if o.ACL {
+		checked.ACLFile = cmp.Or(o.ACLFile, layout.AccessRules) // the backup may bring the rules
+	}
+	if _, err := checked.Properties(); err != nil { // a wrong setting must not show only after hours
 		return err
 	}
 	return start.Fill(ctx)

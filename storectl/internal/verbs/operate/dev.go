@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
+	"github.com/rocketstore/rocketstore/internal/wire/settings"
 	"github.com/rocketstore/rocketstore/namesrv"
 	"github.com/rocketstore/rocketstore/rocketstoretest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -24,6 +25,7 @@ func devVerb(a *cli.App) *cobra.Command {
 	var o rocketstoretest.Options
 	var logLevel string
 	var grpc grpcFlag
+	var pairs []string
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a name server and a broker in memory, for development and tests",
@@ -33,6 +35,8 @@ language need only the name server's address, which is printed when both are rea
 The gRPC clients of RocketMQ 5 connect to port 8081, and create topics at first use. If that
 port is taken, a free one is used and printed.
 
+In a container, add --bind 0.0.0.0 --advertise HOST --set aclEnable=false, which serves everybody.
+
 Nothing is written to disk. Messages stay in memory until SIGINT or SIGTERM stops the
 program, and are gone then. Go tests can use the package rocketstoretest instead.`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -40,6 +44,10 @@ program, and are gone then. Go tests can use the package rocketstoretest instead
 				return err
 			}
 			o.Broker.GRPCPort = broker.DefaultGRPCPort
+			from := settings.Sources{Getenv: func(string) string { return "" }, Pairs: pairs}
+			if err := settings.Broker().Applying(&o.Broker).Load(from, o.Broker.SetProperties, o.Broker.Logger); err != nil {
+				return err
+			}
 			grpc.apply(&o.Broker)
 			return runDev(cmd.Context(), a, &o, grpc.port == 0 && !grpc.off)
 		},
@@ -52,6 +60,7 @@ program, and are gone then. Go tests can use the package rocketstoretest instead
 	set.StringVar(&o.Broker.AdvertisedIP, "advertise", "", "address at which clients reach the broker (default: the address of --bind)")
 	set.StringSliceVarP(&o.Topics, "topic", "t", nil, "create this topic at the start; may be repeated (other topics are created by their first message)")
 	set.StringVar(&o.Broker.Store.DelayLevels, "delay-levels", "", `delays of the levels, separated by spaces; "1s" makes every retry quick`)
+	set.StringArrayVar(&pairs, "set", nil, "set a property of the broker as NAME=VALUE; may be repeated")
 	set.StringVar(&logLevel, "log-level", "warn", "debug, info, warn or error")
 	return cmd
 }
