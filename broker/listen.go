@@ -118,11 +118,12 @@ func (b *Broker) Addr() string {
 // down at once. Serve closes l. It may be called for several listeners; the first call opens the gRPC port, if any,
 // and starts registration and the timers. Serve refuses a listener beyond loopback as [Options].NoACL describes.
 func (b *Broker) Serve(ctx context.Context, l net.Listener) error {
-	if err := b.opts.checkListener(l.Addr()); err != nil {
-		return errors.Join(err, l.Close())
-	}
 	if !b.serving.Enter() {
 		return errors.Join(ErrClosed, l.Close())
+	}
+	if err := b.opts.checkListener(l.Addr()); err != nil {
+		b.serving.Leave()
+		return errors.Join(err, l.Close())
 	}
 	if tcp, ok := l.Addr().(*net.TCPAddr); ok && b.opts.Port < 0 {
 		b.core.SetPort(int32(tcp.Port))

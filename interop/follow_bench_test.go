@@ -105,7 +105,7 @@ func TestCostOfAFollowerForOurMaster(t *testing.T) {
 	const unsynced = "flushDiskType=ASYNC_FLUSH"
 	p := newReplicaPair(t, wireLines()[1])
 	p.startMaster = func() *javaProcess {
-		return p.startStorectl("broker", "--store", p.masterDir, "--name", "b", "--set", unsynced)
+		return p.startStorectl("broker", "--store", p.masterDir, "--name", "b", "--set", unsynced, "--set", "haEnable=true")
 	}
 	p.bootMaster()
 	alone := p.startStorectl("broker", "--store", t.TempDir(), "--name", "b", "--set", unsynced, "--set", "listenPort=30911")

@@ -70,6 +70,7 @@ func pairWithRealSlave(t *testing.T, l wireLine) *replicaPair {
 	p := newReplicaPair(t, l)
 	p.startMaster = func() *javaProcess {
 		return p.startStorectl("broker", "--store", p.masterDir, "--name", "broker-a", "-n", p.namesrv, "--dialect", l.version[:3],
+			"--set", "haEnable=true",
 			"--set", "mappedFileSizeCommitLog="+strconv.Itoa(pairSegment), "--set", "mappedFileSizeConsumeQueue=60000",
 			"--set", "maxHashSlotNum=1000", "--set", "maxIndexNum="+pairIndexEntries)
 	}

@@ -12,6 +12,7 @@ import (
 func ExampleStart() {
 	m, err := replicated.Start(context.Background(), &replicated.Options{
 		Dir: "store", Name: "shop", Self: "a:10911", Peers: []string{"a:10911", "b:10911", "c:10911"},
+		Protection: replicated.Protection{SecretFile: "secret"},
 		Lead: func(ctx context.Context, t *replicated.Term) error {
 			_, err := t.Store().Put(ctx, &message.Message{Topic: "Events", Body: []byte("a new leader")})
 			return err // without an error, two machines have the message

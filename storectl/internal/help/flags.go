@@ -50,7 +50,7 @@ var commonFlags = map[string]string{
 	"broker":  "store name namesrv config set print http",
 	"consume": "topic namesrv group from count format",
 	"demo":    "dialect",
-	"dev":     "topic port",
+	"dev":     "topic port set",
 	"namesrv": "config set print http",
 	"put":     "topic body key tag header queue",
 	"send":    "topic namesrv key tag file count",

@@ -28,7 +28,8 @@ type followFlags struct {
 
 const followHelp = `Keep a live copy of a running master broker, RocketMQ's or rocketstore's, in DIR.
 HOST:PORT is the address that clients use. For a group of brokers, name any member, or several
-separated by commas: the command follows whichever member leads.
+separated by commas: the command follows whichever member leads. A rocketstore broker needs
+haEnable=true.
 
 The copy has the whole commit log, byte for byte, and the topics, groups, offsets and delay
 progress. Every record is checked. The command reconnects after a break and continues an earlier
