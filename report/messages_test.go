@@ -13,10 +13,11 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
+	"github.com/rocketstore/rocketstore/report"
 )
 
 // shown returns a page that must be complete.
-func shown(t *testing.T, s http.Handler, target string) string {
+func shown(t *testing.T, s *report.Server, target string) string {
 	t.Helper()
 	code, text, _ := get(t, s, target, "localhost")
 	_, text, _ = strings.Cut(text, "<main")

@@ -76,9 +76,9 @@ func TestInvisibleCharactersAreShownEscaped(t *testing.T) {
 }
 
 // get asks a server, with a Host.
-func get(t testing.TB, s http.Handler, target, host string) (int, string, http.Header) {
+func get(t testing.TB, s *report.Server, target, host string) (int, string, http.Header) {
 	t.Helper()
-	r := httptest.NewRequest(http.MethodGet, target, nil)
+	r := httptest.NewRequest(http.MethodGet, reporttest.Address(s, target), nil)
 	r.Host = host
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
@@ -119,8 +119,10 @@ func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
 				require.NotContains(t, text, `role="alert"`, link)
 				require.NotContains(t, text, "<b>")
 				require.Contains(t, head.Get("Content-Security-Policy"), "default-src 'none'")
-				for _, m := range regexp.MustCompile(`href="([^"#]+)"`).FindAllStringSubmatch(text, -1) {
-					todo = append(todo, html.UnescapeString(m[1]))
+				for _, m := range regexp.MustCompile(`(?:href|action)="([^"#]+)"`).FindAllStringSubmatch(text, -1) {
+					next, keepsToken := strings.CutPrefix(html.UnescapeString(m[1]), ".")
+					require.True(t, keepsToken, "%s links to %s", link, next)
+					todo = append(todo, next)
 				}
 			}
 			for _, kind := range []string{"/", "/records", "/record", "/queues", "/queue", "/transactions", "/hex", "/messages", "/topics", "/groups", "/group", "/pending", "/body"} {
@@ -129,6 +131,32 @@ func TestEveryLinkLeadsSomewhereAndAllIsEscaped(t *testing.T) {
 			require.Equal(t, before, golden.Snapshot(t, dir))
 		})
 	}
+}
+
+func TestNoPageIsServedWithoutTheToken(t *testing.T) {
+	dir := reporttest.ShopStore(t)
+	s, other := reporttest.Server(t, dir), reporttest.Server(t, dir)
+	token := strings.Trim(s.Path(), "/")
+	ask := func(address string) *httptest.ResponseRecorder {
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost"+address, nil))
+		return w
+	}
+	for _, page := range strings.Fields(`messages messages.jsonl messages.csv live record?offset=0 body?offset=0 topics groups group?name=g
+		pending pending.jsonl pending.csv records queues queue?topic=Orders transactions hex?file=commitlog/00000000000000000000 nothing ?again=1`) {
+		for _, start := range []string{"/", "//", other.Path(), "/" + token[1:] + "/", "/" + token + "x/"} {
+			w := ask(start + page)
+			require.Equal(t, http.StatusForbidden, w.Code, start+page)
+			require.Contains(t, w.Body.String(), `the address that "storectl serve" printed`)
+			require.NotContains(t, fmt.Sprint(w.Header(), w.Body), token)
+		}
+	}
+	w := ask(s.Path() + "record?offset=0")
+	require.Contains(t, w.Body.String(), "order-0")
+	require.NotRegexp(t, `(href|action)="/`, w.Body.String(), "such a link would lose the token")
+	require.Empty(t, w.Header().Get("Set-Cookie"), "other ports would get it")
+	require.Equal(t, "no-referrer", w.Header().Get("Referrer-Policy"))
+	require.Equal(t, s.Path(), ask("/"+token).Header().Get("Location"))
 }
 
 func TestForeignHostsAndMethodsAreRefused(t *testing.T) {
@@ -141,12 +169,12 @@ func TestForeignHostsAndMethodsAreRefused(t *testing.T) {
 		require.Equal(t, want, code, host)
 	}
 	w := httptest.NewRecorder()
-	r := httptest.NewRequest(http.MethodPost, "/", nil)
+	r := httptest.NewRequest(http.MethodPost, s.Path(), nil)
 	r.Host = "localhost"
 	s.ServeHTTP(w, r)
 	require.Equal(t, http.StatusMethodNotAllowed, w.Code)
 	for dest, want := range map[string]int{"image": 403, "empty": 403, "document": 200} {
-		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://localhost/queues", nil)
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, reporttest.Address(s, "/queues"), nil)
 		r.Header = http.Header{"Sec-Fetch-Site": {"cross-site"}, "Sec-Fetch-Dest": {dest}}
 		s.ServeHTTP(w, r)
 		require.Equal(t, want, w.Code, dest)

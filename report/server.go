@@ -2,11 +2,14 @@ package report
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/rocketstore/rocketstore/inspect"
@@ -14,8 +17,9 @@ import (
 	"github.com/rocketstore/rocketstore/report/internal/browser"
 )
 
-// Server shows a store live: its report, and a message browser. It is an http.Handler.
+// Server shows a store live: its report, and a message browser. It is an http.Handler, and answers only below [Server.Path].
 type Server struct {
+	token string
 	dir   *inspect.Dir
 	name  string
 	pages *browser.Server
@@ -28,11 +32,14 @@ func NewServer(d *inspect.Dir, name string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: d, name: name, pages: pages, data: browser.NewCache[Data]()}
+	s := &Server{token: rand.Text(), dir: d, name: name, pages: pages, data: browser.NewCache[Data]()}
 	pages.Handle("/{$}", s.report)
 	pages.Handle("/transactions", s.transactions)
 	return s, nil
 }
+
+// Path returns the path of the first page, "/TOKEN/". Each server has its own random token, and whoever knows it can read the store.
+func (s *Server) Path() string { return "/" + s.token + "/" }
 
 // BodyOptions tell a [Server] how to read bodies. With the zero value, it guesses.
 type BodyOptions struct {
@@ -55,7 +62,7 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 		isLoopback = ip.IsLoopback()
 	}
 	if !isLoopback {
-		return nil, fmt.Errorf("%s is not a loopback address: the page shows message bodies to everyone who can reach it", addr)
+		return nil, fmt.Errorf("%s is not a loopback address: the pages and their token would cross the network unencrypted", addr)
 	}
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
 	if err != nil {
@@ -78,8 +85,25 @@ func (s *Server) HTTPServer() *http.Server {
 	return &http.Server{Handler: s, ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: 16 << 10}
 }
 
+// noToken answers a request outside of [Server.Path].
+const noToken = `This address lacks the server's token, or has that of an earlier run.
+Open the address that "storectl serve" printed when it started. In a Go program, report.Server.Path returns its path.`
+
 // ServeHTTP implements http.Handler.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.pages.ServeHTTP(w, r) }
+//
+// Every account of the machine can reach a port on loopback, so each request must have the token. It stays in the path. A cookie
+// would not do: browsers send it to all ports of a host, and another account may listen on one.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	token, _, isBelow := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	switch {
+	case subtle.ConstantTimeCompare([]byte(token), []byte(s.token)) != 1:
+		http.Error(w, noToken, http.StatusForbidden)
+	case !isBelow: // relative links need the last slash
+		http.Redirect(w, r, s.Path(), http.StatusFound)
+	default:
+		http.StripPrefix("/"+s.token, s.pages).ServeHTTP(w, r)
+	}
+}
 
 // report shows the page of the store.
 func (s *Server) report(r *http.Request) (*browser.View, error) {

@@ -140,7 +140,7 @@ func requireNewestPages(t *testing.T, name, dir string) {
 	server, markup := reporttest.Server(t, dir), regexp.MustCompile(`(?s)(<style.*?</style>|<script.*?</script>|<[^>]*>|\s)+`)
 	for path, want := range pages {
 		w := httptest.NewRecorder()
-		server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
+		server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, reporttest.Address(server, path), nil))
 		text := markup.ReplaceAllString(w.Body.String(), " ")
 		require.Equal(t, http.StatusOK, w.Code, path)
 		require.Regexp(t, want, text, path)

@@ -371,7 +371,7 @@ func TestServeMarksRemovedMessages(t *testing.T) {
 	require.NoError(t, err)
 	for page, want := range map[string]int{"/records?topic=Cut": 3, "/queue?topic=Cut&id=0": 3, "/record?offset=0": 1} {
 		w := httptest.NewRecorder()
-		server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+page, nil))
+		server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+server.Path()+page[1:], nil))
 		require.Equal(t, want, strings.Count(strings.ToLower(w.Body.String()), ">removed<"), page)
 	}
 }

@@ -29,6 +29,7 @@ func TestServeAnswersUntilItIsStopped(t *testing.T) {
 	}()
 	url, err := bufio.NewReader(out).ReadString('\n')
 	require.NoError(t, err)
+	require.Regexp(t, `^http://127\.0\.0\.1:\d+/\w{26}/\n$`, url)
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSpace(url), nil)
 	require.NoError(t, err)
 	answer, err := http.DefaultClient.Do(r)

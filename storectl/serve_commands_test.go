@@ -37,7 +37,7 @@ func visitStore(t *testing.T, dir string) visitor {
 
 func (v visitor) get(target string) string {
 	w := httptest.NewRecorder()
-	v.server.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost"+target, nil))
+	v.server.ServeHTTP(w, httptest.NewRequest(http.MethodGet, reporttest.Address(v.server, target), nil))
 	require.Equal(v, http.StatusOK, w.Code, target)
 	require.Empty(v, partsOfPage(w.Body.String(), `role="alert">(.*)`), target)
 	return w.Body.String()

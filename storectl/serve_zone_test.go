@@ -15,7 +15,7 @@ import (
 
 // getIn returns a page for a user who has chosen a time zone.
 func (v visitor) getIn(zone, target string) string {
-	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://localhost"+target, nil)
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, reporttest.Address(v.server, target), nil)
 	r.Header.Set("Cookie", "rocketstore-zone="+zone)
 	v.server.ServeHTTP(w, r)
 	require.Equal(v, http.StatusOK, w.Code, target)
@@ -68,5 +68,5 @@ func TestTheBrowsersInputsAreLocalAndItsAddressIsNot(t *testing.T) {
 	page := visitStore(t, reporttest.ShopStore(t)).getIn("Asia/Shanghai", "/messages?since=2027-01-15+17:00")
 	require.Contains(t, page, "Since (Asia/Shanghai)")
 	require.Contains(t, page, `name="since" value="2027-01-15T17:00:00+08:00"`)
-	require.Contains(t, page, `data-address="/messages?since=2027-01-15T09%3A00%3A00Z"`)
+	require.Contains(t, page, `data-address="./messages?since=2027-01-15T09%3A00%3A00Z"`)
 }

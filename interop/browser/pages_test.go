@@ -21,6 +21,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/reporttest"
+	"github.com/rocketstore/rocketstore/report"
 )
 
 var shots = flag.String("shots", "", "folder to put screenshots in")
@@ -90,13 +91,19 @@ const (
 	pageWidth  = `document.documentElement.scrollWidth`
 )
 
+// serve returns the address of a server, with its token and without the last slash.
+func serve(t *testing.T, pages *report.Server) string {
+	s := httptest.NewServer(pages)
+	t.Cleanup(s.Close)
+	t.Cleanup(s.CloseClientConnections)
+	return s.URL + strings.TrimSuffix(pages.Path(), "/")
+}
+
 // One browser for all: it takes seconds to start.
 func TestPagesInABrowser(t *testing.T) {
 	ctx := browser(t)
-	live := httptest.NewServer(reporttest.Server(t, golden.Unpack(t, "rocketmq-3.1.4/rebuilt")))
-	t.Cleanup(live.Close)
-	bad := httptest.NewServer(reporttest.Server(t, reporttest.EvilStore(t)))
-	t.Cleanup(bad.Close)
+	live := serve(t, reporttest.Server(t, golden.Unpack(t, "rocketmq-3.1.4/rebuilt")))
+	bad := serve(t, reporttest.Server(t, reporttest.EvilStore(t)))
 	file := filepath.Join(golden.TempDir(t), "page.html")
 	require.NoError(t, os.WriteFile(file, []byte(reporttest.Page(t, golden.Unpack(t, "rocketmq-4.9.7/clean"))), 0o600))
 	var asked []string
@@ -123,14 +130,14 @@ func TestPagesInABrowser(t *testing.T) {
 	t.Run("a narrow window scrolls no page sideways", func(t *testing.T) {
 		page := tab{t, ctx}
 		for _, target := range []string{"/", "/messages", "/records", "/record?offset=0", "/queues", "/hex?file=commitlog/00000000000000000000&offset=0", "/transactions"} {
-			page.run(chromedp.EmulateViewport(320, 640), chromedp.Navigate(live.URL+target), chromedp.WaitVisible("#main"))
+			page.run(chromedp.EmulateViewport(320, 640), chromedp.Navigate(live+target), chromedp.WaitVisible("#main"))
 			require.LessOrEqual(t, page.value[int](pageWidth), 320, target)
 		}
 	})
 	t.Run("the report of the bench fits a narrow window", func(t *testing.T) { checkBenchPage(tab{t, ctx}) })
 	t.Run("the keyboard alone leads from the report to a record", func(t *testing.T) {
 		page := tab{t, ctx}
-		page.run(chromedp.Navigate(live.URL), chromedp.WaitVisible("#main"), chromedp.KeyEvent(kb.Tab))
+		page.run(chromedp.Navigate(live), chromedp.WaitVisible("#main"), chromedp.KeyEvent(kb.Tab))
 		require.Equal(t, "Skip to content", page.eval(`document.activeElement.textContent`))
 		page.run(chromedp.KeyEvent(strings.Repeat(kb.Tab, 5)))
 		require.Equal(t, "solid", page.eval(`getComputedStyle(document.activeElement).outlineStyle`))
@@ -140,20 +147,18 @@ func TestPagesInABrowser(t *testing.T) {
 		page.load(chromedp.KeyEvent(kb.Enter))
 		require.Contains(t, page.eval(`document.title`), "Record at ")
 	})
-	t.Run("text that looks like HTML stays text", func(t *testing.T) { checkMarkup(tab{t, ctx}, bad.URL) })
-	day := httptest.NewServer(reporttest.Server(t, reporttest.BadDayStore(t)))
-	t.Cleanup(day.Close)
-	t.Run("each page has a command, and fits wide and narrow windows", func(t *testing.T) { checkWidths(tab{t, ctx}, day.URL) })
+	t.Run("text that looks like HTML stays text", func(t *testing.T) { checkMarkup(tab{t, ctx}, bad) })
+	day := serve(t, reporttest.Server(t, reporttest.BadDayStore(t)))
+	t.Run("each page has a command, and fits wide and narrow windows", func(t *testing.T) { checkWidths(tab{t, ctx}, day) })
 	t.Run("the first page of a damaged store", func(t *testing.T) {
-		s := httptest.NewServer(reporttest.Server(t, golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc")))
-		defer s.Close()
+		s := serve(t, reporttest.Server(t, golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc")))
 		page := tab{t, ctx}
-		page.run(chromedp.Navigate(s.URL))
+		page.run(chromedp.Navigate(s))
 		page.fits("damaged")
 		require.Equal(t, "Not healthy: 1 error, 0 warnings.", page.text(".verdict"))
 	})
-	t.Run("columns, open rows and downloads", func(t *testing.T) { checkResults(tab{t, ctx}, day.URL) })
-	t.Run("local time is a choice that is remembered", func(t *testing.T) { checkZone(tab{t, ctx}, day.URL) })
+	t.Run("columns, open rows and downloads", func(t *testing.T) { checkResults(tab{t, ctx}, day) })
+	t.Run("local time is a choice that is remembered", func(t *testing.T) { checkZone(tab{t, ctx}, day) })
 	t.Run("the live page follows a writer", func(t *testing.T) { checkLive(tab{t, ctx}) })
 	shop := reporttest.ShopStore(t)
 	t.Run("search", func(t *testing.T) { checkSearch(tab{t, ctx}, shop) })

@@ -4,7 +4,6 @@ package browser_test
 
 import (
 	"fmt"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,7 +58,7 @@ func checkResults(t tab, address string) {
 
 	dir := t.TempDir()
 	downloads := cdp.SetDownloadBehaviorParams{Behavior: cdp.SetDownloadBehaviorBehaviorAllow, DownloadPath: dir}
-	t.run(command(cdp.SetDownloadBehavior, downloads), click(`a[href^="/messages.csv"]`))
+	t.run(command(cdp.SetDownloadBehavior, downloads), click(`a[href^="./messages.csv"]`))
 	require.Eventually(t, func() bool {
 		b, err := os.ReadFile(filepath.Join(dir, "messages.csv"))
 		return err == nil && strings.Count(string(b), ",张伟\r\n") == 20
@@ -82,10 +81,8 @@ func checkLive(t tab) {
 		t.await(fmt.Sprintf(`[...document.querySelectorAll('#live [data-label="body.n"]')].map(e => e.textContent).join() == %q`, list))
 	}
 	put("A", 1)
-	s := httptest.NewServer(reporttest.Server(t, dir))
-	defer s.Close()
-	defer s.CloseClientConnections()
-	t.run(chromedp.Navigate(s.URL+"/messages?topic=A&column=body.n,body.x"), click("#follow"))
+	address := serve(t.T, reporttest.Server(t, dir))
+	t.run(chromedp.Navigate(address+"/messages?topic=A&column=body.n,body.x"), click("#follow"))
 	shows("1")
 	put("B", 2)
 	put("A", 3)

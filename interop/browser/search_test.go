@@ -22,9 +22,8 @@ import (
 )
 
 func checkSearch(t tab, dir string) {
-	s := httptest.NewServer(reporttest.ShopServer(t, dir))
-	defer s.Close()
-	t.run(chromedp.EmulateViewport(1200, 900), chromedp.Navigate(s.URL+"/messages"))
+	address := serve(t.T, reporttest.ShopServer(t, dir))
+	t.run(chromedp.EmulateViewport(1200, 900), chromedp.Navigate(address+"/messages"))
 	require.Equal(t, "true", t.eval(`[...document.querySelectorAll("input,select")].every(e => e.labels.length)`))
 
 	const chart = `document.querySelector("#overview #chart").getBoundingClientRect()` // of 120 bars
@@ -90,13 +89,14 @@ func (d *slowDisk) Stat(name string) (fs.FileInfo, error) { return fs.Stat(d.FS,
 func checkStop(t tab, dir string) {
 	fast, ended := reporttest.Server(t, dir), make(chan *slowDisk, 2)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/messages" || r.URL.Query().Has("after") {
+		if r.URL.Path != fast.Path()+"messages" || r.URL.Query().Has("after") {
 			fast.ServeHTTP(w, r)
 			return
 		}
 		disk := &slowDisk{FS: os.DirFS(dir), request: r}
 		if d, err := inspect.Open(disk); err == nil {
 			if slow, err := report.NewServer(d, "the store"); err == nil {
+				r.URL.Path = slow.Path() + "messages"
 				slow.ServeHTTP(w, r)
 			}
 		}
@@ -105,7 +105,7 @@ func checkStop(t tab, dir string) {
 	defer s.Close()
 	defer s.CloseClientConnections()
 	begin := func(t tab) {
-		t.run(script(fmt.Sprintf("location.assign(%q)", s.URL+"/messages?q=c39@&whole=1")))
+		t.run(script(fmt.Sprintf("location.assign(%q)", s.URL+fast.Path()+"messages?q=c39@&whole=1")))
 		t.await(`document.querySelector("progress")?.value > 0 && document.querySelectorAll(".key").length == 2`)
 	}
 	end := func() {

@@ -46,6 +46,11 @@ func Server(t testing.TB, dir string) *report.Server {
 	return s
 }
 
+// Address returns the address of a page, such as "/messages", or of a link on a page.
+func Address(s *report.Server, target string) string {
+	return "http://localhost" + s.Path() + strings.TrimPrefix(strings.TrimPrefix(target, "."), "/")
+}
+
 // Evil is markup that a page must show as text.
 const Evil = `<script>alert("x")</script>`
 

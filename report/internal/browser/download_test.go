@@ -58,7 +58,7 @@ func TestALongDownloadNeedsNoMoreMemoryThanAShortOne(t *testing.T) {
 func TestTheDownloadOfAFrequentKeyAvoidsTheIndex(t *testing.T) {
 	f := parseForm("/messages", url.Values{"q": {"hot"}}, nil, time.Now())
 	f.chosen.Keys = []string{"hot"}
-	for matches, want := range map[int64]string{manyHits: "/messages.csv?q=hot", manyHits + 1: "/messages.csv?key=hot"} {
+	for matches, want := range map[int64]string{manyHits: "./messages.csv?q=hot", manyHits + 1: "./messages.csv?key=hot"} {
 		require.Equal(t, want, outcome{Form: f, Result: &Result{Indexed: true, Matches: matches}}.Download(".csv"))
 	}
 }

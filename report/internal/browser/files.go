@@ -71,7 +71,7 @@ func (s *Server) records(r *http.Request) (*View, error) {
 		}
 		if len(list.Rows) == pageRows || rec.PhysicalOffset-begun > pageBytes {
 			list.Next = rec.PhysicalOffset
-			list.NextLink = "/records?" + url.Values{"from": {strconv.FormatInt(list.Next, 10)}, "topic": {list.Topic}}.Encode()
+			list.NextLink = "./records?" + url.Values{"from": {strconv.FormatInt(list.Next, 10)}, "topic": {list.Topic}}.Encode()
 			break
 		}
 		if s.dir.Match(&chosen.Filter, &rec) {

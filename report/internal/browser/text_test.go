@@ -34,7 +34,7 @@ func FuzzForm(f *testing.F) {
 			return parseForm("/messages", values, nil, time.Unix(now, 0))
 		}
 		if first := parse(query, 1.8e9); first.Wrong == "" {
-			require.Equal(t, first.Address, parse(strings.TrimPrefix(first.Address, "/messages?"), 1.9e9).Address)
+			require.Equal(t, first.Address, parse(strings.TrimPrefix(first.Address, "./messages?"), 1.9e9).Address)
 		}
 	})
 }

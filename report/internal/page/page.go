@@ -33,6 +33,7 @@ func New() *template.Template {
 }
 
 // Link returns an address with the parameters that are not empty. If a name repeats, its last value counts.
+// The address is relative, so that it keeps the token of the page.
 func Link(path string, namesAndValues ...any) string {
 	return Changed(path, nil, namesAndValues...)
 }
@@ -48,7 +49,7 @@ func Changed(path string, parameters url.Values, namesAndValues ...any) string {
 			q.Set(name, value)
 		}
 	}
-	return (&url.URL{Path: path, RawQuery: q.Encode()}).String()
+	return (&url.URL{Path: "." + path, RawQuery: q.Encode()}).String()
 }
 
 // HexLink returns the address of the page that explains a byte of a file.

@@ -29,7 +29,10 @@ pending messages, the store's report, queues and annotated bytes.
 
 The first page says whether the store is sound, who is behind and what is stuck. Results can show JSON
 fields as columns, follow the log, and be downloaded. Every view has its own address and command.
-serve changes nothing and can run beside a broker.`,
+serve changes nothing and can run beside a broker.
+
+Open the address that serve prints. It has a random token, which is new for each run, so that other
+accounts of the machine cannot read the store.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return stores.ReadAll(a, &r, args[0], func(d *inspect.Dir) error {
@@ -40,7 +43,7 @@ serve changes nothing and can run beside a broker.`,
 				if err := s.DecodeBodies(report.BodyOptions(bodies.Options)); err != nil {
 					return err
 				}
-				return serveHTTP(cmd.Context(), a, s.HTTPServer(), addr)
+				return serveHTTP(cmd.Context(), a, s, addr)
 			})
 		},
 	}
@@ -51,15 +54,16 @@ serve changes nothing and can run beside a broker.`,
 }
 
 // serveHTTP serves HTTP until ctx ends.
-func serveHTTP(ctx context.Context, a *cli.App, s *http.Server, addr string) error {
+func serveHTTP(ctx context.Context, a *cli.App, pages *report.Server, addr string) error {
 	l, err := report.Listen(ctx, addr)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.Out, "http://%s/\n", l.Addr())
+	fmt.Fprintf(a.Out, "http://%s%s\n", l.Addr(), pages.Path())
 	if err := a.Out.Flush(); err != nil {
 		return errors.Join(err, l.Close())
 	}
+	s := pages.HTTPServer()
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()
 	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
