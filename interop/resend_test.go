@@ -73,10 +73,10 @@ func TestResendReachesTheConsumersOfARealBroker(t *testing.T) {
 		await(1, 1)
 		for i, group := range []string{"puller", "popper"} {
 			s.must(remoting.ConsumerSendMessageBack, fmt.Sprintf("group=%s offset=%d delayLevel=-1 maxReconsumeTimes=16 originTopic=%s", group, at, timedTopic))
-			storectl("resend", s.masterDir, "-n", s.namesrv, "--timeout", "1m", "--group", group, "--to-group", group)
+			storectl("resend", s.masterDir, "-n", s.namesrv, "--timeout", "1m", "--group", group)
 			await(2, 1+i)
 		}
-		storectl("resend", s.masterDir, "-n", s.namesrv, "--timeout", "1m", "--group", "puller")
+		storectl("resend", s.masterDir, "-n", s.namesrv, "--timeout", "1m", "--group", "puller", "--to-topic", timedTopic)
 		await(3, 3)
 		require.Equal(t, 2, strings.Count(storectl("pending", s.masterDir, "--json"), `"kind":"dead","topic":"Timed"`))
 		require.NoError(t, c.Close(t.Context()))

@@ -16,14 +16,17 @@ func TestResendResumesAndRefusesDoubtfulCommands(t *testing.T) {
 	t.Parallel()
 	dir, cursor := golden.Unpack(t, "rocketmq-4.9.7/clean"), filepath.Join(t.TempDir(), "cursor")
 	args := []string{"resend", dir, "--group", "GoldenRetryGroup", "--in-place", "--cursor", cursor, "--json"}
-	before := golden.Snapshot(t, dir)
-	require.Equal(t, 2, strings.Count(succeed(t, append(args, "--dry-run")...), `"to":"GoldenRetry"`))
+	before, logged := golden.Snapshot(t, dir), recordsOf(t, dir)
+	end := itoa(logged[len(logged)-1].PhysicalOffset + 1)
+	require.Equal(t, 2, strings.Count(succeed(t, append(args, "--dry-run")...), `"to":"%RETRY%GoldenRetryGroup"`))
+	require.Equal(t, 2, strings.Count(succeed(t, append(args, "--dry-run", "--to-topic", "GoldenRetry")...), `"to":"GoldenRetry"`))
 	require.Equal(t, before, golden.Snapshot(t, dir))
 	require.NoFileExists(t, cursor)
 	require.Contains(t, succeed(t, append(args, "--limit", "1")...), `"sent":1`)
 	require.Contains(t, succeed(t, args...), `"sent":1`)
 	require.Contains(t, succeed(t, args...), `"sent":0`)
-	require.Equal(t, 2, strings.Count(succeed(t, "cat", dir, "--topic", "GoldenRetry", "--key", "retry3", "--json"), "\n"))
+	require.Equal(t, 1, strings.Count(succeed(t, "cat", dir, "--topic", "GoldenRetry", "--key", "retry3", "--json"), "\n"), "other groups get nothing")
+	require.Equal(t, 2, strings.Count(succeed(t, "pending", dir, "--kind", "retry", "--from", end, "--json"), "\n"))
 	requireNoWarning(t, dir)
 	for want, args := range map[string][]string{
 		"another selection":    append(args, "--group", "Other"),

@@ -26,7 +26,7 @@ func (b *rocketMQ) run(ctx context.Context) ([]Row, error) {
 	case Rate:
 		return nil, errors.New("it cannot limit the rate of a group, because RocketMQ has no request for that; limit the consumers instead")
 	case Redrive:
-		return nil, errors.New(`it cannot redrive, because RocketMQ has no request for that; use "storectl resend --to-group"`)
+		return nil, errors.New(`it cannot redrive, because RocketMQ has no request for that; use "storectl resend --group"`)
 	}
 	resp, err := b.ask(ctx, remoting.GetAllSubscriptionGroups)
 	if err != nil {

@@ -59,7 +59,7 @@ func (b *Brokers) sendAll(ctx context.Context, list []*message.Message, done fun
 // check returns an error unless a message has reached its topic.
 func (b *Brokers) check(ctx context.Context, m *message.Message, sent *pipeline.Outcome) error {
 	if sent.Err != nil && m.Property(reserved.Owner) != "" {
-		return fmt.Errorf("%w; if the broker refuses the retry topics of POP, leave out --to-group, or stop it and use --in-place", sent.Err)
+		return fmt.Errorf("%w; if the broker refuses the retry topics of POP, stop it and use --in-place, or %s", sent.Err, toAllGroups)
 	}
 	if sent.Err != nil {
 		return sent.Err
@@ -75,7 +75,7 @@ func (b *Brokers) check(ctx context.Context, m *message.Message, sent *pipeline.
 		b.Unchecked++
 	} else if topic != m.Topic {
 		return fmt.Errorf("the broker put the message into %s, as it does while a group consumes in order: "+
-			"stop the group's consumers first, or send to the topic, without --to-group", topic)
+			"stop the group's consumers first, or %s", topic, toAllGroups)
 	}
 	return nil
 }

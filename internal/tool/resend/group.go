@@ -17,13 +17,16 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 )
 
-// addressToGroup moves m to the retry topic that ToGroup reads. For POP that is the first form of the name: clients cannot
+// toAllGroups is the way on if one group cannot be reached alone.
+const toAllGroups = "send to all groups, with --to-topic and without --to-group"
+
+// addressToGroup moves m to the retry topic that a group reads. For POP that is the first form of the name: clients cannot
 // send to the second, and brokers serve both.
-func (r *run) addressToGroup(ctx context.Context, m *message.Message, it *pending.Item) error {
-	k, queue := pops.Key{Topic: m.Topic, Name: r.ToGroup}, m.QueueID
+func (r *run) addressToGroup(ctx context.Context, m *message.Message, it *pending.Item, group string) error {
+	k, queue := pops.Key{Topic: m.Topic, Name: group}, m.QueueID
 	g, listed := r.tables.Groups.Table.Get(k.Name)
 	if listed && g.ConsumeMessageOrderly {
-		return fmt.Errorf("group %s consumes in order, so it takes no retries: send to the topic, without --to-group", k.Name)
+		return fmt.Errorf("group %s consumes in order, so it takes no retries: use \"storectl group redrive\", or %s", k.Name, toAllGroups)
 	}
 	popped, err := r.usesPop(ctx, k, it)
 	switch pulled := k.Pulled().Topic; {
@@ -32,24 +35,27 @@ func (r *run) addressToGroup(ctx context.Context, m *message.Message, it *pendin
 	case popped:
 		m.Topic, m.QueueID = k.TopicOf(pops.FromRetry), 0
 		return set(m, reserved.Owner, k.Name+" "+strconv.Itoa(int(queue)))
-	case r.knows(pulled), r.tables.Reads(k.Name, k.Topic):
-		m.Topic, m.QueueID, r.Guessed = pulled, 0, !r.knows(pulled)
+	case r.knows(group, pulled), r.tables.Reads(k.Name, k.Topic), it.Group == group:
+		if !r.knows(group, pulled) {
+			r.Guessed = group
+		}
+		m.Topic, m.QueueID = pulled, 0
 		return set(m, message.PropertyRetryTopic, k.Topic)
 	}
 	return fmt.Errorf("group %s has neither an offset in %s nor a retry topic: check the name with \"storectl group list\", "+
-		"or send to the topic, without --to-group", k.Name, k.Topic)
+		"or %s", k.Name, k.Topic, toAllGroups)
 }
 
-// knows reports whether the store has a retry topic of ToGroup.
-func (r *run) knows(topic string) bool {
+// knows reports whether the store has a retry topic of a group.
+func (r *run) knows(group, topic string) bool {
 	_, listed := r.tables.Topics.Table.Get(topic)
-	return listed || r.tables.Reads(r.ToGroup, topic)
+	return listed || r.tables.Reads(group, topic)
 }
 
 // usesPop reports whether a group takes a topic with POP or as a work queue.
 func (r *run) usesPop(ctx context.Context, k pops.Key, it *pending.Item) (_ bool, err error) {
 	switch {
-	case r.knows(k.TopicOf(pops.FromRetry)), r.knows(k.TopicOf(pops.FromRetryV2)),
+	case r.knows(k.Name, k.TopicOf(pops.FromRetry)), r.knows(k.Name, k.TopicOf(pops.FromRetryV2)),
 		it.Group == k.Name && message.Lookup(it.Record.Properties, reserved.FirstPop) != nil:
 		return true, nil
 	case r.tables.Reads(k.Name, k.Pulled().Topic): // a heartbeat alone lists that topic, also for POP

@@ -61,7 +61,11 @@ func (r *run) renew(ctx context.Context, it *pending.Item) (m *message.Message, 
 		return nil, err
 	}
 	m.QueueID = r.firstQueue(it)
-	if m.Topic != it.Topic || r.ToGroup != "" {
+	group := r.ToGroup
+	if group == "" && r.ToTopic == "" { // the other groups may have finished the message
+		group = it.Group
+	}
+	if m.Topic != it.Topic || group != "" {
 		m.Properties = m.Properties.Delete(message.PropertyMultiDispatch).Delete(message.PropertyLiteTopic)
 	}
 	if m.Property(message.PropertyUniqueKey) == "" && !from.InBatch && from.Archive == "" { // lets consumers recognize a repeat
@@ -69,8 +73,8 @@ func (r *run) renew(ctx context.Context, it *pending.Item) (m *message.Message, 
 			return nil, err
 		}
 	}
-	if r.ToGroup != "" {
-		return m, r.addressToGroup(ctx, m, it)
+	if group != "" {
+		return m, r.addressToGroup(ctx, m, it, group)
 	}
 	if t, ok := r.tables.Topics.Table.Get(m.Topic); ok {
 		m.QueueID %= max(1, t.ReadQueues)

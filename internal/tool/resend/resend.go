@@ -62,7 +62,8 @@ type Job struct {
 	Filter inspect.Filter
 	Range  inspect.LogRange
 	Limit  int64 // of the messages of this call; 0 means none
-	// ToGroup or ToTopic replaces the original topic as the destination.
+	// ToGroup and ToTopic replace the destination. Without them, a retry or a dead letter goes to its group alone, and any other
+	// message to its topic.
 	ToGroup, ToTopic string
 	// InPlace says that Send appends to the store itself, where no broker creates a missing topic.
 	InPlace bool
@@ -87,8 +88,8 @@ type Totals struct {
 	Sent    int64            `json:"sent"`
 	Failed  int64            `json:"failed"`
 	LeftOut map[string]int64 `json:"leftOut"` // by reason
-	// Guessed says that the store does not show how ToGroup consumes. It was taken for a group of push consumers.
-	Guessed bool `json:"-"`
+	// Guessed names a receiving group whose way to consume the store does not show. It was taken for a group of push consumers.
+	Guessed string `json:"-"`
 }
 
 type run struct {

@@ -63,6 +63,9 @@ func TestAConsumerReceivesRealDeadLettersAsNewMessages(t *testing.T) {
 	}
 	require.NoError(t, send("", "retry2"))
 	require.NoError(t, send(group, "retry3"))
+	for _, err := range cluster.Store().Messages(topic, 0, 0) {
+		require.FailNow(t, "other groups must get nothing", err)
+	}
 	require.Zero(t, b.Unchecked)
 	require.ErrorContains(t, send("Typo", ""), "group Typo has neither an offset")
 
@@ -81,18 +84,30 @@ func TestAConsumerReceivesRealDeadLettersAsNewMessages(t *testing.T) {
 	require.NoError(t, c.Close(ctx))
 }
 
-func TestAWorkerReceivesItsDeadLetterAgain(t *testing.T) {
+func TestAWorkerReceivesItsDeadLetterAgainUnlessItKeepsAnOrder(t *testing.T) {
+	for _, o := range []workqueue.Options{{}, {Ordered: true}, {OrderByKey: true}} {
+		o.Invisible = time.Hour
+		resendToWorker(t, &o)
+	}
+}
+
+func resendToWorker(t *testing.T, o *workqueue.Options) {
+	t.Helper()
 	s, dir, put := newStore(t)
 	ctx := t.Context()
 	require.NoError(t, put(ctx, &message.Message{Topic: "T", Body: []byte("job")}))
 	for range 2 {
-		q, err := workqueue.Open(s, "T", "g", &workqueue.Options{Invisible: time.Hour})
+		q, err := workqueue.Open(s, "T", "g", o)
 		require.NoError(t, err)
 		jobs, err := q.Receive(ctx, 1)
 		require.NoError(t, err)
 		require.Equal(t, []any{"T", "job", 1}, []any{jobs[0].Message.Topic, string(jobs[0].Message.Body), jobs[0].Attempt})
 		require.NoError(t, errors.Join(jobs[0].Reject(ctx), q.Close(ctx), s.Checkpoint(ctx)))
-		totals, err := run(t, dir, resend.Job{DeadOf: []string{"g"}, ToGroup: "g"}, &resend.Cursor{}, put)
+		totals, err := run(t, dir, resend.Job{DeadOf: []string{"g"}}, &resend.Cursor{}, put)
+		if o.Ordered {
+			require.ErrorContains(t, err, "group redrive")
+			break
+		}
 		require.NoError(t, err)
 		require.Positive(t, totals.Sent)
 	}
@@ -144,7 +159,8 @@ func TestASelectionSendsOnlyPlainMessages(t *testing.T) {
 	} {
 		require.Equal(t, want, collect(dir, resend.Job{Filter: inspect.Filter{Key: key}}))
 	}
-	require.Equal(t, []string{"GoldenRetry[retry2]", "GoldenRetry[retry3]"}, collect(dir, resend.Job{Filter: inspect.Filter{Topic: "%DLQ%GoldenRetryGroup"}}))
+	require.Equal(t, []string{"%RETRY%GoldenRetryGroup[retry2]", "%RETRY%GoldenRetryGroup[retry3]"},
+		collect(dir, resend.Job{Filter: inspect.Filter{Topic: "%DLQ%GoldenRetryGroup"}}))
 
 	dir = golden.Unpack(t, "rocketmq-5.3.3/batchcq")
 	whole := collect(dir, resend.Job{})
@@ -211,6 +227,6 @@ func TestABrokerTakesTheFirstRetryOfAGroup(t *testing.T) {
 		b := connect(t, cluster, group)
 		totals, err := run(t, dir, resend.Job{Filter: inspect.Filter{Topic: topic}, ToGroup: group, Limit: 3, Brokers: b}, &resend.Cursor{}, nil)
 		require.NoError(t, err)
-		require.Equal(t, []any{int64(3), int64(0), group == "billing"}, []any{totals.Sent, b.Unchecked, totals.Guessed})
+		require.Equal(t, []any{int64(3), int64(0), group == "billing"}, []any{totals.Sent, b.Unchecked, totals.Guessed == group})
 	}
 }

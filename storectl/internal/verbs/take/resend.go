@@ -30,9 +30,11 @@ import (
 const resendHelp = `Send stored messages again. --group selects a group's dead letters, and the filters narrow them.
 Without --group, the filters select among all messages.
 
-The messages go to their original topic, where every group receives them. With --to-group, only
-that group does. They keep their body, keys, tag, unique key and user properties. They arrive at
-once, with a retry count of 0.
+A dead letter or a retry goes to its own group alone, through the group's retry topic. Any other
+message goes to its topic, where every group receives it. --to-group chooses the one group that
+receives the messages. --to-topic sends them to all groups of a topic, which may be the original one.
+They keep their body, keys, tag, unique key and user properties. They arrive at once, with a retry
+count of 0.
 
 --namesrv sends through brokers, and DIR may be in use. --in-place appends to the stopped store in
 DIR. --dry-run only lists the messages.
@@ -92,7 +94,7 @@ func resendVerb(a *cli.App) *cobra.Command {
 	r.reading.AddTo(cmd)
 	r.brokers.sendFlags(cmd)
 	f.StringVar(&r.toGroup, "to-group", "", "deliver to this group alone, through its retry topic")
-	f.StringVar(&r.toTopic, "to-topic", "", "use this topic instead of the original one")
+	f.StringVar(&r.toTopic, "to-topic", "", "send to this topic, where every group receives the messages")
 	f.BoolVar(&r.inPlace, "in-place", false, "append to the stopped store in DIR")
 	f.BoolVar(&r.dryRun, "dry-run", false, "list the messages and their destinations, and send nothing")
 	return cmd
@@ -270,9 +272,9 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j rese
 				a.Remarks(s.Chosen.UnmetKeys())
 			}
 		}
-		if totals.Guessed {
-			a.Remark("the store does not show how group " + r.toGroup + " consumes: push consumers and work queues read " +
-				names.RetryPrefix + r.toGroup + ", but other consumers get nothing from there")
+		if totals.Guessed != "" {
+			a.Remark("the store does not show how group " + totals.Guessed + " consumes: push consumers and work queues read " +
+				names.RetryPrefix + totals.Guessed + ", but other consumers get nothing from there")
 		}
 		if r.dryRun {
 			a.Remark(fmt.Sprintf("messages that would be sent: %d", totals.Sent))
