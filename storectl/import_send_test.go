@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -66,7 +67,8 @@ func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 			require.Len(t, imported, 1)
 			require.Equal(t, before, golden.Snapshot(t, from))
 			require.Equal(t, imported[0].Failed > 0, status == cli.StatusFindings, problems)
-			require.EqualValues(t, imported[0].Failed, strings.Count(problems, "\n")-strings.Count(problems, "--delayed sends them"), problems)
+			open := strings.Count(succeed(t, "pending", from, "--kind", "transaction", "--json"), "\n")
+			require.EqualValues(t, imported[0].Failed, open+strings.Count(problems, "\n")-strings.Count(problems, "open transactions"), problems)
 
 			names := map[string]bool{}
 			for _, r := range recordsOf(t, to) {
@@ -222,25 +224,48 @@ func TestImportSaysWhichFlagsDoNotGoTogether(t *testing.T) {
 	}
 }
 
-// A waiting message is skipped by default. With --delayed it is sent with its delay level.
-func TestAnImportSendsDelayedMessagesOnRequest(t *testing.T) {
+func TestAnImportSendsWaitingMessagesWithTheirTime(t *testing.T) {
 	t.Parallel()
-	dir, to := filepath.Join(golden.TempDir(t), "from"), filepath.Join(golden.TempDir(t), "to")
-	s, err := rocketstore.Open(dir, &rocketstore.Options{SegmentSize: 1 << 20, HoldDelayed: true})
-	require.NoError(t, err)
-	m := &message.Message{Topic: "T", QueueID: 1, Body: []byte("later")}
-	m.SetDelayLevel(18)
-	_, err = s.Put(t.Context(), m)
-	require.NoError(t, err)
-	require.NoError(t, s.Close(t.Context()))
-	ns := startBroker(t, "--store", to)
-	input := exportOf(t, dir)
-	left, _, _ := rows[importedRow](t, "import", "-n", ns, input)
-	require.Equal(t, map[string]int64{"a topic of the broker's own": 1}, left[0].LeftOut)
-	sent, _, _ := rows[importedRow](t, "import", "-n", ns, input, "--delayed")
-	require.EqualValues(t, 1, sent[0].Sent)
-	waits := recordsOf(t, to, recovery.ScheduleTopic)
-	require.Len(t, waits, 1)
-	require.EqualValues(t, 17, waits[0].QueueID)
-	require.Equal(t, "T", string(message.Lookup(waits[0].Properties, message.PropertyRealTopic)))
+	stored := time.Now().Add(-30 * time.Minute).Truncate(time.Second)
+	for levels, wait := range map[string]time.Duration{"": 2 * time.Hour, "1s 5h": 5 * time.Hour} {
+		dir, to := filepath.Join(golden.TempDir(t), "from"), filepath.Join(golden.TempDir(t), "to")
+		s, err := rocketstore.Open(dir, &rocketstore.Options{
+			SegmentSize: 1 << 20, NoIndex: true, HoldDelayed: true, DelayLevels: levels, Now: stored.UnixMilli,
+		})
+		require.NoError(t, err)
+		due := itoa(stored.Add(wait).UnixMilli())
+		for _, property := range []string{"DELAY\x011", "DELAY\x0118", "TIMER_DELIVER_MS\x01" + due} {
+			_, err = s.Put(t.Context(), &message.Message{Topic: "T", QueueID: 1, Body: []byte("later"), Properties: message.Properties(property + "\x02")})
+			require.NoError(t, err)
+		}
+		require.NoError(t, s.Close(t.Context()))
+		ns, input := startBroker(t, "--store", to), exportOf(t, dir)
+		require.Contains(t, succeed(t, "import", "-n", ns, input, "--json"), `"sent":3,"failed":0`)
+		require.Len(t, recordsOf(t, to, "T"), 1, "the overdue one")
+		require.Equal(t, 2, strings.Count(succeed(t, "cat", to, "--property", "TIMER_DELIVER_MS="+due, "--property", "REAL_TOPIC=T", "--json"), "\n"))
+		succeed(t, "import", "-n", ns, input, "--delayed")
+		require.Len(t, recordsOf(t, to, recovery.ScheduleTopic), 2)
+	}
+}
+
+func TestAnImportEndsWithOneIfItCannotSendWhatMatters(t *testing.T) {
+	t.Parallel()
+	ns := startBroker(t)
+	for _, line := range []string{"3.1", "5.3"} {
+		dir := filepath.Join(golden.TempDir(t), "from")
+		s, err := rocketstore.Open(dir, &rocketstore.Options{Dialect: line, SegmentSize: 1 << 20, NoIndex: true, HoldDelayed: true})
+		require.NoError(t, err)
+		_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("open"), Properties: "TRAN_MSG\x01true\x02PGROUP\x01P\x02"})
+		require.NoError(t, err)
+		b := s.NewBatch()
+		b.SetValue("key", []byte("value"))
+		_, err = b.Commit(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, s.Close(t.Context()))
+		imported, problems, status := rows[importedRow](t, "import", "-n", ns, exportOf(t, dir))
+		require.Equal(t, cli.StatusFindings, status, problems)
+		require.EqualValues(t, 2, imported[0].Failed)
+		require.Contains(t, problems, "not sent: 1 of open transactions")
+		require.Contains(t, problems, "not sent: 1 of values")
+	}
 }

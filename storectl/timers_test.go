@@ -166,14 +166,15 @@ func TestImportDeliversOnlyTheWaitingTimers(t *testing.T) {
 	require.Equal(t, 1, waitingTimers(t, imported(lines, succeed(t, "export", from))), "the first part still calls the timer waiting")
 }
 
-func TestImportSendsWaitingTimersWithTheirTime(t *testing.T) {
+func TestImportSendsOnlyWaitingTimers(t *testing.T) {
 	t.Parallel()
 	from, _ := storeWithTimers(t, "4.9")
 	var sent []string
 	for r, err := range transfer.Read(strings.NewReader(succeed(t, "export", from))) {
 		require.NoError(t, err)
-		if m, _, why := transfer.MessageOf(r, false); why == "" {
-			sent = append(sent, fmt.Sprint(m.Topic, " ", string(r.Body), " ", m.Property(message.PropertyTimerDeliverMillis) != ""))
+		if m, _, why := transfer.MessageOf(r); why == "" {
+			_, waits := r.WaitingTimer()
+			sent = append(sent, fmt.Sprint(m.Topic, " ", string(r.Body), " ", waits))
 			require.Empty(t, m.Property(timerindex.PropertyOut))
 		}
 	}

@@ -4,11 +4,18 @@ import (
 	"context"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/state/delays"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
+
+// dueByDefault returns the time of a delayed message under RocketMQ's default levels, in Unix ms.
+func dueByDefault(r *commitlog.Record) int64 {
+	levels, _ := derive.ParseDelayLevels(dialect.V53().DelayLevels) // they are valid
+	return levels.DeliverAt(int(r.QueueID)+1, r.StoreTimestamp)
+}
 
 // findDelivered finds the delayed messages whose copies follow in the input. Raw records and the exports of earlier releases have no
 // marks, and an export cannot mark what is delivered after it.

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -45,6 +46,7 @@ type Exporter struct {
 	deleted       func(context.Context, *commitlog.Record) bool
 	archives      *archived.Set
 	delays        finishedRecords
+	levels        derive.DelayLevels // of the source; nil if they are unknown
 	timers        finishedRecords
 	commits       *removedCommits
 	hasReadDelays bool
@@ -94,6 +96,18 @@ func (x *Exporter) readDelays(ctx context.Context) {
 	var saved config.DelayOffsets
 	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(x.dir.FS()), &saved) // without it, import finds the delivered copies
 	x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
+	if deriver, release, err := x.dir.Deriver("", func(inspect.Finding) {}); err == nil { // else import assumes the default levels
+		x.levels = deriver.Levels
+		release()
+	}
+}
+
+// unusualDue returns the time of a delayed message, or 0 if the default levels give it.
+func (x *Exporter) unusualDue(r *commitlog.Record) int64 {
+	if due := x.levels.DeliverAt(int(r.QueueID)+1, r.StoreTimestamp); x.levels != nil && due != dueByDefault(r) {
+		return due
+	}
+	return 0
 }
 
 // Write exports a selected record, or any record of the catalog. It may return [ErrLeftOut].
@@ -127,7 +141,7 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 	case topic == names.ScheduleTopic:
 		x.readDelays(ctx)
 		if marks.Delay, err = x.stateOf(ctx, r, &x.delays, "delayed messages"); marks.Delay != TimerFinished {
-			marks.Delay = ""
+			marks.Delay, marks.Due = "", x.unusualDue(&r.Record)
 		} else if x.isTargetTrimmed(r) {
 			return ErrLeftOut
 		}

@@ -37,6 +37,8 @@ type Line struct {
 type Marks struct {
 	Timer TimerState `json:"timer,omitempty"`
 	Delay TimerState `json:"delay,omitempty"` // "finished" for a delayed message that was delivered
+	// Due is the time of a waiting delayed message in Unix ms, unless the default levels give it.
+	Due int64 `json:"due,omitempty"`
 	// Archive is "compaction" or "tiered" for a message that the commit log lacks. PhysicalOffset is then -1.
 	Archive   string `json:"archive,omitempty"`
 	Compacted bool   `json:"compacted,omitempty"` // the topic is compacted
@@ -60,7 +62,7 @@ type editedLine struct {
 	Tags, Keys                           *words
 	Tag, Key                             *words // as the flags of storectl spell them
 	Timer, Delay                         TimerState
-	Compacted, State                     json.RawMessage
+	Compacted, State, Due                json.RawMessage
 
 	// Export does not write these parts of a message, and import cannot change them.
 	Body, Properties, Flag, SysFlag, BornTimestamp, BornHost, StoreHost, ReconsumeTimes, MsgID json.RawMessage
@@ -142,6 +144,12 @@ func parseLine(object []byte) (Record, error) {
 	}
 	if !slices.Contains([]TimerState{"", TimerWaiting, TimerFinished}, r.timer) {
 		return r, fmt.Errorf(`%q must be %q or %q, not %.40q`, field, TimerWaiting, TimerFinished, r.timer)
+	}
+	if l.Due != nil {
+		due, err := strconv.ParseFloat(strings.Trim(string(l.Due), `"`), 64) // an editor may have changed its form
+		if r.due = int64(due); err != nil || r.due <= 0 {
+			return r, fmt.Errorf(`"due" must be a time in ms since 1970, not %.40s`, l.Due)
+		}
 	}
 	r.compacted = strings.EqualFold(strings.Trim(string(l.Compacted), `"`), "true")
 	err = errors.Join(

@@ -26,6 +26,7 @@ type Record struct {
 	stillPacked bool // a batch record of 5.x whose body is no list of messages
 
 	timer     TimerState // also of a delayed message
+	due       int64      // of a delayed message, if its line has that
 	compacted bool       // its line says so of its topic
 	inFile    int64      // where a spool has it
 	before    int64      // of an archived record: the physical offset of the next record of the log

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/internal/tool/pipeline"
@@ -25,20 +26,23 @@ type Sender struct {
 	Producer  *producer.Producer
 	Route     Route
 	Rate      float64                 // messages per second; 0 means no limit
-	Delayed   bool                    // also send the records of the schedule topic
 	KeepGoing bool                    // report a record that cannot be sent, instead of stopping
 	Cursor    *SendCursor             // where to resume; the run advances it
 	Save      func(*SendCursor) error // stores the cursor after each chunk
 	Warn      func(error)             // receives skipped and changed records, one call at a time
 	Remark    func(string)            // receives remarks about repeats, never at the same time as Warn
+	// RestartDelays sends a delayed message with its level, instead of its due time.
+	RestartDelays bool
 
 	pipe    *pipeline.Sender
 	began   time.Time
 	paced   atomic.Int64     // sends started
 	skipped map[string]int64 // skipped records, by reason
-	waiting int64            // those of them that are delayed messages and not delivered
 	sent    atomic.Int64     // messages stored
 	unsafe  atomic.Int64     // those stored without a confirmed flush or replication
+
+	transactions openTransactions
+	restarted    int64 // delays
 
 	mu     sync.Mutex // guards failed and the calls of Warn and Remark
 	failed int64
@@ -47,20 +51,37 @@ type Sender struct {
 // SendTotals is the result of a [Sender].
 type SendTotals struct {
 	Sent    int64            `json:"sent"`
-	Failed  int64            `json:"failed"`
+	Failed  int64            `json:"failed"`  // includes what is left out although it matters, such as open transactions
 	LeftOut map[string]int64 `json:"leftOut"` // by reason
 	Unsafe  int64            `json:"unsafe"`  // stored without a confirmed flush or replication
 	Seconds float64          `json:"seconds"`
-	Waiting int64            `json:"-"` // delayed messages among LeftOut that are not known to be delivered
 }
 
 // Run sends the records that the cursor lacks. The totals are valid after an error too.
 func (s *Sender) Run(ctx context.Context, records iter.Seq2[*Record, error]) (SendTotals, error) {
 	s.began, s.skipped = time.Now(), make(map[string]int64)
 	s.pipe = &pipeline.Sender{Producer: s.Producer, Select: s.Route.Select, Pace: s.pace, Repeats: s.remark}
+	s.transactions = openTransactions{halves: halves.NewSet(), prepared: map[int64]bool{}}
 	s.Cursor.resume()
 	err := s.sendChunks(ctx, records)
-	return SendTotals{s.sent.Load(), s.failed, s.skipped, s.unsafe.Load(), time.Since(s.began).Seconds(), s.waiting}, err
+	for _, why := range [...]string{ofValues, ofBatch, ofTimer, ofUnknown} {
+		s.reportUnsent(why, s.skipped[why])
+	}
+	if err == nil { // otherwise the outcomes may follow
+		s.reportUnsent("open transactions, which only import DIR keeps", s.transactions.count())
+	}
+	if s.restarted > 0 && !s.RestartDelays {
+		s.Remark(fmt.Sprintf("delayed messages that begin their delay again, because RocketMQ 3 and 4 have no timers: %d", s.restarted))
+	}
+	return SendTotals{s.sent.Load(), s.failed, s.skipped, s.unsafe.Load(), time.Since(s.began).Seconds()}, err
+}
+
+// reportUnsent counts n records as failed, because the source needs them and no broker can take them.
+func (s *Sender) reportUnsent(what string, n int64) {
+	if n > 0 {
+		s.failed += n
+		s.Warn(fmt.Errorf("not sent: %d of %s", n, what))
+	}
 }
 
 // Records are sent in chunks, limited by count and by bytes. Up to maxSendingQueues queues are sent concurrently.
@@ -87,8 +108,11 @@ func (s *Sender) sendChunks(ctx context.Context, records iter.Seq2[*Record, erro
 		if err == nil && n == 0 {
 			err = s.Cursor.matchFirst(r)
 		}
+		if err == nil {
+			s.transactions.add(&r.Record)
+		}
 		if err == nil && !s.Cursor.has(n) {
-			messages, err = s.prepareAll(n, r)
+			messages, err = s.prepareAll(ctx, n, r)
 		}
 		if err != nil {
 			return errors.Join(s.send(ctx, chunk, n), err)
@@ -112,13 +136,13 @@ func (s *Sender) sendChunks(ctx context.Context, records iter.Seq2[*Record, erro
 }
 
 // prepareAll converts record n to its messages. Only a batch record of 5.x has several.
-func (s *Sender) prepareAll(n int64, r *Record) (messages []outgoing, _ error) {
+func (s *Sender) prepareAll(ctx context.Context, n int64, r *Record) (messages []outgoing, _ error) {
 	parts := []Record{*r}
 	if r.SysFlag.Has(message.FlagInnerBatch) {
 		parts = unpack(r)
 	}
 	for i := range parts {
-		o, err := s.prepare(n, &parts[i])
+		o, err := s.prepare(ctx, n, &parts[i])
 		if err != nil {
 			return nil, err
 		}
@@ -131,15 +155,20 @@ func (s *Sender) prepareAll(n int64, r *Record) (messages []outgoing, _ error) {
 }
 
 // prepare converts record n to a message. It returns nil for a record that is skipped.
-func (s *Sender) prepare(n int64, r *Record) (o *outgoing, err error) {
+func (s *Sender) prepare(ctx context.Context, n int64, r *Record) (o *outgoing, err error) {
 	o = &outgoing{number: n, name: fmt.Sprintf("record %d (%s)", r.Number+1, archived.Describe(&r.Record))}
-	m, queue, why := MessageOf(r, s.Delayed)
+	m, queue, why := MessageOf(r)
 	o.msg, m.QueueID = m, queue
 	if why != "" {
 		s.skipped[why]++
-		if string(r.Topic) == names.ScheduleTopic && r.timer != TimerFinished {
-			s.waiting++
-		}
+		return nil, nil
+	}
+	keeps, err := s.keepWait(ctx, r, m)
+	if err != nil {
+		return nil, s.refuse(o, err)
+	}
+	if !keeps {
+		s.skipped[ofTimer]++
 		return nil, nil
 	}
 	if o.msg.Body, err = plainBody(&r.Record); err != nil {

@@ -3,9 +3,12 @@ package transfer
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/resend"
 	"github.com/rocketstore/rocketstore/message"
@@ -42,31 +45,35 @@ func (r Route) Select(queues []producer.Queue, m *message.Message, arg any) (pro
 // The reasons for skipping a record. They are keys in the JSON output.
 const (
 	ofSystem   = "a topic of the broker's own"
-	ofCatalog  = "values, trims or deleted topics, which only import DIR keeps"
+	ofCatalog  = "trims or deleted topics, which only import DIR keeps"
+	ofValues   = "values, which only import DIR keeps"
+	ofTimer    = "waiting timers, which RocketMQ 3 and 4 would deliver at once"
+	ofUnknown  = "timers or delayed messages that may wait, but lack their topic or, with --stream, their state"
 	ofPrepared = "a transaction that is not committed"
 	ofReply    = "replies"
 	ofBatch    = "batches of 5.x"
 )
 
 // MessageOf returns the message, without its body, and the queue for a record. A non-empty why is the reason to skip it.
-// With delayed, a record of the schedule topic becomes a delayed message again, unless it was delivered.
-func MessageOf(r *Record, delayed bool) (m *message.Message, queue int32, why string) {
+// A timer or a delayed message that still waits gets its real topic, and loses its wait.
+func MessageOf(r *Record) (m *message.Message, queue int32, why string) {
 	m = &message.Message{Topic: string(r.Topic), Flag: r.Flag, BornTimestamp: r.BornTimestamp, Properties: message.Properties(r.Properties)}
 	queue = r.QueueID
-	level := m.Property(message.PropertyDelay)
-	if m.Topic == names.ScheduleTopic && delayed && r.timer != TimerFinished {
+	if m.Topic == names.ScheduleTopic && r.timer != TimerFinished {
 		id, err := strconv.ParseInt(m.Property(message.PropertyRealQueueID), 10, 32)
-		if topic := m.Property(message.PropertyRealTopic); topic != "" && err == nil {
-			m.Topic, queue = topic, int32(id)
+		m.Topic, queue = m.Property(message.PropertyRealTopic), int32(id)
+		if m.Topic == "" || err != nil {
+			return m, queue, ofUnknown
 		}
-	} else {
-		level = ""
 	}
-	timer, waits := r.WaitingTimer()
-	if waits && len(timer.Topic) > 0 {
+	if timer, waits := r.WaitingTimer(); waits && len(timer.Topic) > 0 {
 		m.Topic, queue = string(timer.Topic), timer.QueueID
 	}
 	switch {
+	case m.Topic == names.TimerTopic && r.timer == "":
+		return m, queue, ofUnknown
+	case m.Topic == names.CatalogTopic && hasValues(&r.Record):
+		return m, queue, ofValues
 	case m.Topic == names.CatalogTopic:
 		return m, queue, ofCatalog
 	case names.BrokerOnly(m.Topic), m.Topic == names.AutoCreateTopic, strings.HasPrefix(m.Topic, names.SystemPrefix):
@@ -80,12 +87,6 @@ func MessageOf(r *Record, delayed bool) (m *message.Message, queue int32, why st
 	}
 	m.Properties = resend.WithoutWaits(m.Properties)
 	set := func(name, value string) { m.Properties, _ = m.Properties.Set(name, value) } // these values hold no separators
-	if waits {
-		set(message.PropertyTimerDeliverMillis, strconv.FormatInt(timer.Due, 10))
-	}
-	if level != "" {
-		set(message.PropertyDelay, level)
-	}
 	if m.Property(message.PropertyUniqueKey) == "" && !r.Archived() {
 		set(message.PropertyUniqueKey, r.ID())
 	}
@@ -93,4 +94,9 @@ func MessageOf(r *Record, delayed bool) (m *message.Message, queue int32, why st
 		set(message.PropertyReconsumeTime, strconv.Itoa(int(r.ReconsumeTimes)))
 	}
 	return m, queue, ""
+}
+
+func hasValues(r *commitlog.Record) bool {
+	decoded, _ := catalog.Decode(r) // import DIR could not use such a record either
+	return slices.ContainsFunc(decoded.Entries, func(e catalog.Entry) bool { return e.Kind == catalog.SetValue })
 }

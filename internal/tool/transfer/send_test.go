@@ -3,21 +3,28 @@ package transfer
 import (
 	"bytes"
 	"compress/zlib"
+	"context"
 	"errors"
+	"fmt"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
+	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/test/mqtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/producer"
 )
 
 func prepared(t *testing.T, r *Record) []outgoing {
 	t.Helper()
-	s := &Sender{Delayed: true, skipped: map[string]int64{}, Warn: func(error) {}}
-	messages, err := s.prepareAll(0, r)
+	s := &Sender{skipped: map[string]int64{}, Warn: func(error) {}}
+	messages, err := s.prepareAll(t.Context(), 0, r)
 	require.NoError(t, err)
 	return messages
 }
@@ -50,4 +57,36 @@ func TestOnlyWaitingDelayedMessagesAreSent(t *testing.T) {
 	require.Len(t, prepared(t, r), 1)
 	r.timer = TimerFinished
 	require.Empty(t, prepared(t, r))
+}
+
+func TestNothingArrivesEarlyAtABrokerWithoutTimers(t *testing.T) {
+	for version, want := range map[int32][]string{remoting.Version497: {"DELAY"}, remoting.Version500: {"TIMER_DELIVER_MS", "TIMER_DELIVER_MS"}} {
+		network, got := mqtest.New(t), make(chan string, 2)
+		network.ServeNames("names:1").Set("T", 1, "a", "broker:1")
+		network.Serve("broker:1", func(_ context.Context, _ *remoting.Conn, req *remoting.Command) *remoting.Command {
+			if waits := regexp.MustCompile("DELAY|TIMER_DELIVER_MS").FindString(req.Fields.Get("i")); waits != "" {
+				got <- waits
+			}
+			resp := req.Reply(remoting.Success, remoting.String("msgId", "id"), remoting.Int("queueId", 0), remoting.Int("queueOffset", 0))
+			resp.Version = version
+			return resp
+		})
+		p, err := producer.New(&producer.Options{
+			Group: "P", NameServers: []string{"names:1"}, SendTimeout: time.Minute,
+			ClientOptions: producer.ClientOptions{Dial: network.Dial},
+		})
+		require.NoError(t, err)
+		require.NoError(t, p.Start(t.Context()))
+		delayed, timed := &Record{Record: *sample(0), timer: TimerWaiting}, &Record{Record: *sample(1), timer: TimerWaiting}
+		const target = "REAL_TOPIC\x01T\x02REAL_QID\x010\x02"
+		delayed.Topic, delayed.Properties, delayed.due = []byte(names.ScheduleTopic), []byte(target), time.Now().Add(time.Hour).UnixMilli()
+		timed.Topic, timed.Properties = []byte(names.TimerTopic), fmt.Appendf(nil, "%sTIMER_OUT_MS\x01%d\x02", target, delayed.due)
+		s := &Sender{Producer: p, Cursor: &SendCursor{}, Save: func(*SendCursor) error { return nil }, Warn: func(error) {}, Remark: func(string) {}}
+		totals, err := s.Run(t.Context(), func(yield func(*Record, error) bool) { _ = yield(delayed, nil) && yield(timed, nil) })
+		require.NoError(t, errors.Join(err, p.Shutdown(t.Context())))
+		require.Equal(t, []int64{int64(len(want)), int64(2 - len(want))}, []int64{totals.Sent, totals.Failed})
+		for _, property := range want {
+			require.Equal(t, property, <-got)
+		}
+	}
 }

@@ -44,8 +44,9 @@ type Spool struct {
 	hasTimers      bool           // that the export has not marked as finished
 	finishedTimers map[int64]bool // by Number
 
-	hasDelayed bool           // that the export has not marked as finished
-	delivered  map[int64]bool // by Number
+	hasDelayed bool            // that the export has not marked as finished
+	delivered  map[int64]bool  // by Number
+	due        map[int64]int64 // by Number; see Marks.Due
 
 	hasCatalog bool
 	removals   *catalog.Table
@@ -92,6 +93,7 @@ func NewSpool(ctx context.Context, in io.Reader, dir string) (*Spool, error) {
 	}
 	_ = os.Remove(file.Name()) // so that a kill leaves nothing behind; on Windows, Close removes the file
 	s := &Spool{file: file, first: make(map[names.Queue]int64), archived: map[names.Queue][]run{}, compacted: map[string]bool{}}
+	s.due = map[int64]int64{}
 	if err = s.fill(ctx, in); err == nil {
 		err = s.adoptState()
 	}
@@ -140,6 +142,9 @@ func (s *Spool) fill(ctx context.Context, in io.Reader) error {
 			s.hasTimers = true
 		} else if string(r.Topic) == names.ScheduleTopic {
 			s.hasDelayed = true
+		}
+		if r.due != 0 {
+			s.due[r.Number] = r.due
 		}
 		b = r.AppendTo(b)
 		if _, err := w.Write(b); err != nil {
@@ -289,7 +294,7 @@ func (s *Spool) readAt(offset int64, b []byte, r *Record) ([]byte, error) {
 	}
 	r.inFile = offset
 	r.Number, r.moved = int64(binary.BigEndian.Uint64(head[:])), head[headerSize-1]&flagMoved != 0
-	r.timer = TimerWaiting
+	r.timer, r.due = TimerWaiting, s.due[r.Number]
 	if head[headerSize-1]&flagFinished != 0 || s.finishedTimers[r.Number] || s.delivered[r.Number] {
 		r.timer = TimerFinished
 	}

@@ -42,11 +42,12 @@ its topic, queue id, properties, flag, born time and body. If it has no unique k
 id becomes one. The broker assigns new offsets, hosts and store time, and resets the retry count
 outside %RETRY% topics. Properties of a completed delay or transaction are removed.
 
-A waiting timer keeps its delivery time, and a finished one is left out. RocketMQ 3 and 4 have no
-timers and deliver such a message at once.
+A waiting timer or delayed message keeps its delivery time, and a finished one is left out. RocketMQ
+3 and 4 have no timers, so a delayed message begins its delay again there.
 
 These records are counted but not sent: system topics, prepared and rollback records of 3.1, and
-replies. --delayed also sends the delayed messages that still wait, and restarts their delay.
+replies. Open transactions, values, and timers for RocketMQ 3 and 4 cannot be sent either. They
+also count as failed, and the exit status is 1.
 
 Sending stops at the first record that no broker accepts. --keep-going reports and skips such
 records, with exit status 1. With --cursor FILE, the next call with the same input resumes. After a

@@ -50,7 +50,7 @@ func (s *importSend) flags(cmd *cobra.Command) {
 	f.StringVar((*string)(&s.cursor), "cursor", "", "file that records what was sent, so that the next call can resume")
 	f.BoolVar(&s.stream, "stream", false, "send records as they are read, without sorting them in a temporary file")
 	f.BoolVar(&s.route.AnyQueue, "any-queue", false, "use another queue if the topic lacks a message's queue")
-	f.BoolVar(&s.delayed, "delayed", false, "also send the delayed messages that still wait, restarting their delay")
+	f.BoolVar(&s.delayed, "delayed", false, "restart the delay of delayed messages, for a broker whose timers are turned off")
 	f.Int32Var(&s.queues, "queues", 8, "number of queues for a new topic, up to the broker's limit")
 }
 
@@ -109,7 +109,7 @@ func toBrokers(ctx context.Context, a *cli.App, s *importSend, in io.Reader) (er
 		return err
 	}
 	sender := &transfer.Sender{
-		Producer: p, Route: s.route, Rate: s.rate, Delayed: s.delayed, KeepGoing: s.keepGoing,
+		Producer: p, Route: s.route, Rate: s.rate, RestartDelays: s.delayed, KeepGoing: s.keepGoing,
 		Cursor: &done, Save: func(c *transfer.SendCursor) error { return s.cursor.Save(c) }, Warn: a.Missing, Remark: a.Remark,
 	}
 	totals, err := sender.Run(ctx, records)
@@ -130,9 +130,6 @@ func printSent(a *cli.App, t transfer.SendTotals) error {
 		left += n
 	}
 	a.Unconfirmed(t.Unsafe)
-	if t.Waiting > 0 {
-		a.Remark(fmt.Sprintf("delayed messages that still wait and were not sent: %d (--delayed sends them)", t.Waiting))
-	}
 	err := a.Table(cli.Right("SENT", 9), cli.Right("FAILED", 7), cli.Right("LEFT OUT", 9), cli.Right("SECONDS", 8)).
 		Row(t, t.Sent, t.Failed, left, fmt.Sprintf("%.2f", t.Seconds))
 	if err != nil || a.JSON {
