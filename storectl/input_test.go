@@ -97,8 +97,12 @@ func TestTheKeysThatMatchNothingAreNamed(t *testing.T) {
 	t.Parallel()
 	dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for _, verb := range []string{"cat", "export", "pending", "erase"} {
-		require.Contains(t, printed(t, cli.StatusFine, verb, dir, "--key=retry2", "--key=typo"), `1 of the 2 keys match no chosen message: ["typo"]`, verb)
-		require.NotContains(t, printed(t, cli.StatusFine, verb, dir, "--key=retry2", "--key=retry3"), "match no", verb)
+		status := cli.StatusFine
+		if verb == "erase" { // other bodies have these words
+			status = cli.StatusFindings
+		}
+		require.Contains(t, printed(t, status, verb, dir, "--key=retry2", "--key=typo"), `1 of the 2 keys match no chosen message: ["typo"]`, verb)
+		require.NotContains(t, printed(t, status, verb, dir, "--key=retry2", "--key=retry3"), "match no", verb)
 	}
 	require.NotContains(t, printed(t, cli.StatusFine, "cat", dir, "--key=retry2", "--key=retry3", "--limit=1"), "match no")
 }

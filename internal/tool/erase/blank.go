@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -46,7 +47,9 @@ func (p *Plan) blanked(old *piece) (*piece, error) {
 	}
 	var err error
 	whole := p.isChosenRemains(old)
-	if t := parseTrace(in); t != nil && !whole {
+	if isBookkeeping(r) && !whole {
+		fill(lastErrorOf(r), "")
+	} else if t := parseTrace(in); t != nil && !whole {
 		err = p.blankTraces(r, t)
 	} else if body, items := unpack(r); items != nil && !whole {
 		err = p.blankItems(in, body, items, keep)
@@ -104,7 +107,8 @@ func blankProperties(properties []byte, keep string, keepKeys bool) {
 			if !keepKeys {
 				fill(value, keep+" \x01")
 			}
-		case message.PropertyOrderKey, "TRACE_CONTEXT", message.PropertyBuyerID, message.PropertyCorrelationID, message.PropertyExtendUniqueInfo:
+		case message.PropertyOrderKey, "TRACE_CONTEXT", message.PropertyBuyerID, message.PropertyCorrelationID, message.PropertyExtendUniqueInfo,
+			reserved.LastError:
 			fill(value, keep)
 		default:
 			if !isSystem(name) {

@@ -250,7 +250,7 @@ func TestTextThatGrepCannotSeeIsNamedWhereItStays(t *testing.T) {
 		fsys := storeOf(t, encode(other, later(msg("Orders", `{"customer":"谢伟"}`, ""))))
 		receipt := run(t, fsys, selecting(t, `body.customer == "谢伟"`))
 		require.Empty(t, grep(t, fsys, "谢伟"), name)
-		require.Equal(t, []Leftover{{firstSegment, 0, 1, 1}}, receipt.Leftovers, name)
+		require.Equal(t, []Leftover{{firstSegment, 0, 1, 1, "a body"}}, receipt.Leftovers, name)
 	}
 }
 
@@ -264,7 +264,7 @@ func TestForeignFilesAreNamedAndKept(t *testing.T) {
 	receipt := run(t, fsys, selecting(t, `text == "alice"`))
 	require.Equal(t, []string{firstSegment}, receipt.Files)
 	require.Len(t, receipt.Unreachable, 3)
-	require.Equal(t, []Leftover{{"lost+found/export.txt", 0, 1, 1}}, receipt.Leftovers)
+	require.Equal(t, []Leftover{{"lost+found/export.txt", 0, 1, 1, "the file's content"}}, receipt.Leftovers)
 }
 
 func TestCompactionLogsAndTieredStorage(t *testing.T) {

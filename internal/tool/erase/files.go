@@ -44,7 +44,7 @@ type file struct {
 	raw     bool  // it holds nothing but bytes of a log
 
 	chosen  []span // the pieces to change
-	remains []span // the damaged records and scraps that are not known as copies
+	remains []span // the damaged records and scraps that are not known as copies, and the records with last errors
 }
 
 // isLive reports whether a piece lies at its physical offset.

@@ -33,7 +33,7 @@ func selecting(tb testing.TB, expression string) Options {
 	tb.Helper()
 	e, err := where.Compile(expression, nil)
 	require.NoError(tb, err)
-	return Options{Match: e.Match, Terms: Terms(expression)}
+	return Options{Match: e.Match, Terms: Terms(expression), InWords: InWords(expression)}
 }
 
 func run(t *testing.T, fsys mappedfile.FS, o Options) *Receipt {

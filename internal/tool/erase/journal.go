@@ -22,12 +22,13 @@ const (
 
 // journal is what a second run needs. Its file holds JSON, and then the big-endian CRC-32 of that text.
 type journal struct {
-	Version  int             `json:"version"`
-	Salt     []byte          `json:"salt"`
-	Messages []*identity     `json:"messages"`
-	Pieces   map[uint64]bool `json:"pieces"` // hashes of trace lines, damaged records and scraps
-	Links    []Place         `json:"links"`  // a replaced file no longer shows that it had other names
-	Tiered   string          `json:"tiered,omitempty"`
+	Version   int             `json:"version"`
+	Salt      []byte          `json:"salt"`
+	Messages  []*identity     `json:"messages"`
+	Pieces    map[uint64]bool `json:"pieces"` // hashes of trace lines, damaged records and scraps
+	Links     []Place         `json:"links"`  // a replaced file no longer shows that it had other names
+	Leftovers []Leftover      `json:"leftovers,omitempty"`
+	Tiered    string          `json:"tiered,omitempty"`
 }
 
 // loadJournal reads the journal of an interrupted run, or returns a new one.

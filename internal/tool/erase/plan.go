@@ -43,6 +43,8 @@ type Options struct {
 	IDs map[string]bool
 	// Terms are texts that Match looks for; see [Terms]. They select damaged bytes if no valid record keeps them.
 	Terms []string
+	// InWords says that Match also finds Terms inside longer words. A message that stays then keeps a term that way too.
+	InWords bool
 	// Bodies decodes the bodies that stay, to find Terms in them. Nil guesses.
 	Bodies *body.Decoder
 	// Dir is the path of the store, if it has one. It helps to name snapshots.
@@ -76,8 +78,9 @@ type Plan struct {
 	hasScraps       bool
 	clues           clues
 	keysInUse       map[compactionKey]bool // by messages that stay
-	rekeys          map[int64][]rekey      // by physical offset
-	probe           record                 // the argument of Probe, which would otherwise be allocated
+	erasedJobs      map[jobPlace]bool
+	rekeys          map[int64][]rekey // by physical offset
+	probe           record            // the argument of Probe, which would otherwise be allocated
 }
 
 // Prepare finds what must change. The caller keeps other writers out until it has applied or dropped the plan.
@@ -98,8 +101,10 @@ func Prepare(ctx context.Context, fsys mappedfile.FS, o Options) (_ *Plan, err e
 	if o.Match == nil && !p.Resumed {
 		return nil, ErrNothing
 	}
+	p.erasedJobs = map[jobPlace]bool{}
 	for _, id := range p.journal.Messages {
 		p.chosen.add(id)
+		p.erasedJobs[jobPlace{id.Topic, id.Queue, id.QueueOffset}] = true
 	}
 	p.opts.Tiered = cmp.Or(o.Tiered, p.journal.Tiered)
 	if p.opts.Tiered != "" {
@@ -172,6 +177,8 @@ func (p *Plan) sortPiece(f *file, in *piece) {
 	case in.condition == scrap && !f.raw:
 		p.reportBundle(f, in)
 		p.trackLeftovers(f, in)
+	case in.condition == sound && len(lastErrorOf(&in.rec)) > 0:
+		f.remains = append(f.remains, in.span)
 	case in.condition != scrap && isBookkeeping(&in.rec):
 		p.trackLeftovers(f, in)
 	case in.condition != scrap && p.holdsChosen(in):
@@ -189,7 +196,11 @@ func (p *Plan) holdsChosen(in *piece) (found bool) {
 		return len(chosen) > 0
 	}
 	eachMessage(&in.rec, func(m *record) {
-		if !p.isChosen(in, m) {
+		chosen := p.isChosen(in, m)
+		if chosen || isErased(m) {
+			p.addErasedJob(in, m)
+		}
+		if !chosen {
 			key, ok := p.compactionKeyOf(&in.rec, keysOf)
 			keyErased := ok && isErased(m) && hasBlankKeys(&in.rec)
 			if ok && !keyErased {
@@ -275,11 +286,7 @@ func (p *Plan) planChanges(ctx context.Context) error {
 			}
 		}
 	}
-	for _, t := range p.terms {
-		if t.erased || len(p.Records) == 0 {
-			p.Leftovers = append(p.Leftovers, t.left...)
-		}
-	}
+	p.reportLeftovers()
 	slices.SortStableFunc(p.Records, func(a, b Copy) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Offset, b.Offset)) })
 	return nil
 }
@@ -297,6 +304,8 @@ func (p *Plan) planChange(f *file, old *piece) {
 		f.chosen = append(f.chosen, old.span)
 		p.reportCopy(f, old)
 		p.trackKeys(f, old, fresh)
+	}
+	if !isBookkeeping(&old.rec) {
 		p.trackErased(old, fresh)
 	}
 	p.trackLeftovers(f, fresh)

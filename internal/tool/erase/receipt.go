@@ -50,6 +50,7 @@ type Leftover struct {
 	Offset int64  `json:"offset"` // of one place
 	Places int    `json:"places"`
 	Term   int    `json:"term"` // from 1
+	In     string `json:"in"`   // the kind of place, such as "a tag"
 }
 
 func (p *Plan) cannotReach(name, why string) {
@@ -64,6 +65,8 @@ func (p *Plan) reportCopy(f *file, in *piece) {
 	switch {
 	case in.condition != sound:
 		c.Kind, c.Topic = "damaged", "" // after a wrong length, the topic is a part of the body
+	case isBookkeeping(&in.rec):
+		c.Kind = "last error"
 	case parseTrace(in) != nil:
 		c.Kind = "trace"
 	default:

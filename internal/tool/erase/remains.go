@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/text/encoding/simplifiedchinese"
 
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -42,11 +44,17 @@ func Terms(expression string, others ...string) (terms []string) {
 	return terms
 }
 
+// InWords reports whether an expression may find a text inside a longer word.
+func InWords(expression string) bool {
+	return regexp.MustCompile(`\b(contains|startsWith|endsWith|matches|hasPrefix|hasSuffix|indexOf)\b`).MatchString(expression)
+}
+
 // term is one of [Options.Terms].
 type term struct {
 	text   []byte
 	inGBK  []byte // nil unless it differs; such bytes can be valid UTF-8, and are then not decoded
 	erased bool   // a chosen message loses it
+	names  bool   // it is in a topic or an id of a chosen message, which stay
 	shared bool   // a valid record keeps it as a whole word
 	left   []Leftover
 }
@@ -86,26 +94,86 @@ func (p *Plan) trackLeftovers(f *file, in *piece) {
 		if !t.shared && in.condition == sound {
 			t.shared = in.mentions(t.text)
 		}
+		part := p.partWith(t, f, in, text)
+		if part == "" {
+			continue
+		}
 		k := len(t.left) - 1
-		for k >= 0 && t.left[k].File != f.name {
+		for k >= 0 && (t.left[k].File != f.name || t.left[k].In != part) {
 			k--
 		}
 		if k < 0 {
 			k = len(t.left)
-			t.left = append(t.left, Leftover{File: f.name, Offset: int64(in.at + max(0, at)), Term: i + 1})
+			t.left = append(t.left, Leftover{File: f.name, Offset: int64(in.at + max(0, at)), Term: i + 1, In: part})
 		}
 		t.left[k].Places++
 	}
 }
 
-// trackErased records the terms that a change removes.
+// partWith names the part of a piece that keeps a term. text is its decoded body. The result is "" if the term is only a part of
+// another word, or of the header's numbers.
+func (p *Plan) partWith(t *term, f *file, in *piece, text []byte) string {
+	r := &in.rec
+	has := func(b []byte) bool {
+		if p.opts.InWords {
+			return t.isIn(b)
+		}
+		return hasWord(b, t.text) || t.inGBK != nil && bytes.Contains(b, t.inGBK)
+	}
+	switch {
+	case in.condition == scrap && strings.Contains(f.name, ".json") && !has(in.raw):
+		return ""
+	case in.condition != sound && f.raw:
+		return "damaged bytes"
+	case in.condition != sound:
+		return "the file's content"
+	case string(r.Topic) == names.CatalogTopic && t.isIn(r.Body): // its lengths may look like letters
+		return "a value or its name"
+	case string(r.Topic) == names.BatchTopic && t.isIn(r.Body):
+		return "the id or the offsets of an atomic batch"
+	case has(lastErrorOf(r)), has(message.Lookup(r.Properties, reserved.LastError)):
+		return "a job's last error"
+	case has(message.Lookup(r.Properties, message.PropertyTags)):
+		return "a tag"
+	case has(keysOf(r)):
+		return "a key"
+	case has(r.Properties):
+		return "a property"
+	case has(r.Topic):
+		return "a topic's name"
+	case has(text), has(r.Body), r.SysFlag.Has(message.FlagNeedUnwrap) && t.isIn(plainBody(r)):
+		return "a body"
+	}
+	return ""
+}
+
+// trackErased records what the change of a chosen message does to the terms.
 func (p *Plan) trackErased(old, fresh *piece) {
-	text := p.textOf(old)
+	text, tag := bytes.Clone(p.textOf(old)), message.Lookup(old.rec.Properties, message.PropertyTags)
+	freshText := p.textOf(fresh)
 	for _, i := range p.termIndex.candidates(old.raw, text) {
 		t := &p.terms[i]
-		t.erased = t.erased || bytes.Count(old.raw, t.text) > bytes.Count(fresh.raw, t.text) || t.isIn(text) ||
-			bytes.Contains(message.Lookup(old.rec.Properties, message.PropertyTags), t.text)
+		lost := func(before, after []byte) bool { return bytes.Count(before, t.text) > bytes.Count(after, t.text) }
+		t.erased = t.erased || lost(old.raw, fresh.raw) || lost(text, freshText) || t.isIn(tag)
+		t.names = t.names || t.isIn(fresh.rec.Topic)
+		for _, name := range [...]string{message.PropertyUniqueKey, message.PropertyRealTopic, message.PropertyRetryTopic, message.PropertyOriginMessageID} {
+			t.names = t.names || t.isIn(message.Lookup(fresh.rec.Properties, name))
+		}
 	}
+}
+
+// reportLeftovers lists where the terms stay. It leaves out those that only name a topic or an id.
+func (p *Plan) reportLeftovers() {
+	for _, t := range p.terms {
+		onlyNames := !t.erased && (t.names || p.topics[string(t.text)])
+		if !onlyNames {
+			p.Leftovers = append(p.Leftovers, t.left...)
+		}
+	}
+	if p.opts.Match == nil { // this run does not know the terms
+		p.Leftovers = append(p.Leftovers, p.journal.Leftovers...)
+	}
+	p.journal.Leftovers = p.Leftovers
 }
 
 // mentions reports whether a piece has a text as a whole word.
@@ -142,7 +210,11 @@ func isWord(b []byte, from, to int) bool {
 }
 
 // chooseRemains selects a damaged record or a scrap, to which no expression can be applied, by what it contains.
+// It selects a record with a last error by its job.
 func (p *Plan) chooseRemains(in *piece) bool {
+	if in.condition == sound {
+		return p.concernsErasedJob(&in.rec)
+	}
 	chosen := slices.ContainsFunc(p.termIndex.candidates(in.raw), func(i int) bool { return !p.terms[i].shared && in.mentions(p.terms[i].text) })
 	if in.condition == scrap {
 		chosen = chosen || p.clues.foundIn(in.raw)

@@ -56,14 +56,15 @@ func eraseVerb(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "erase DIR --where EXPR | --key K [--yes]",
 		Short: "Blank chosen messages and all their copies, for good",
-		Long: `Overwrite the body, keys and user properties of the matching messages with asterisks. This cannot be undone.
+		Long: `Overwrite the body, keys, user properties and last errors of the matching messages with asterisks. This cannot be undone.
 Without --yes, it only shows what it would do. It takes the filters of cat.
 
 It covers retries, dead letters, delayed, timed and half messages, traces, compaction logs, tiered storage and lost+found.
 Offsets, ids and tags stay. Each changed file is replaced with a copy, so the disk needs room for one segment.
 After an interruption, run it again; it then needs no filter.
-The exit status is 1 if it names something that it cannot reach, such as a snapshot. It is also 1 if --where
-could not judge some messages, or names a field that no message has.
+The exit status is 1 if it names something that it cannot reach, such as a snapshot, or a place where a key or
+a quoted text of the filters stays, such as a tag, a value or another message. It is also 1 if --where could not judge
+some messages, or names a field that no message has.
 At the end it searches the backups that the store has recorded or --backup names. It does not change them.
 
 ` + eraseRunning + "\n" + eraseMember,
@@ -162,7 +163,7 @@ func checkErasable(a *cli.App, dir string, logDirs []string) error {
 }
 
 func printReceipt(a *cli.App, r *erase.Receipt, done, refused bool) error {
-	if len(r.Unreachable) > 0 {
+	if len(r.Unreachable)+len(r.Leftovers) > 0 {
 		a.Raise(cli.StatusFindings)
 	}
 	kinds := map[string]int{}
@@ -218,7 +219,7 @@ func printNotErased(a *cli.App, r *erase.Receipt) {
 		a.Labeled("cannot reach", "%s: %s", p.File, p.Why)
 	}
 	for _, l := range r.Leftovers[:min(len(r.Leftovers), maxSteps)] {
-		a.Labeled("stays", "%s: offset %d: a key or a quoted text of the filters; places in this file: %d", l.File, l.Offset, l.Places)
+		a.Labeled("stays", "%s: offset %d: a key or a quoted text of the filters, in %s; places in this file: %d", l.File, l.Offset, l.In, l.Places)
 	}
 	if more := len(r.Leftovers) - maxSteps; more > 0 {
 		a.Labeled("stays", "%d more; --json lists all", more)

@@ -51,6 +51,7 @@ func (e *erasing) options(dir string, d *inspect.Dir) erase.Options {
 		texts = append(texts, value)
 	}
 	o := erase.Options{Dir: dir, Match: matcher(s), Probe: matcher(probe), Terms: erase.Terms(s.Where, texts...), Bodies: e.Decoding.Decoder}
+	o.InWords = s.Text != "" || erase.InWords(s.Where)
 	if s.Expr != nil {
 		o.See, o.Unjudged = s.Expr.RecordFields, func() int64 { return s.Expr.Skipped() + probe.Expr.Skipped() }
 	}
