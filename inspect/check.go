@@ -37,7 +37,8 @@ type CheckOptions = check.Options
 //	LogStart     int64
 //	LogEnd       int64 // end of the last record at the time of reading
 //	Records      int64
-//	Damaged      int64 // records with a wrong CRC, included in Records
+//	Damaged      int64 // damaged or lost records; a range whose records cannot be counted is one
+//	WrongCRC     int64 // records with a wrong CRC, included in Records
 //	PassedOver   int64 // damaged ranges of the log that were skipped
 //	Leftover     int64 // stale records past the end, left by an earlier truncation
 //	Queues       int

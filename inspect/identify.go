@@ -58,8 +58,8 @@ type Checkpoint = identify.Checkpoint
 //	// Start is the physical offset of the first segment. End is the end of the last record.
 //	Start   int64
 //	End     int64
-//	Records int64 // damaged ones included
-//	Damaged int64 // records with a wrong CRC
+//	Records int64 // those with a wrong CRC included
+//	Damaged int64 // records with a wrong CRC, and damaged or missing ranges
 //	// FirstStoreTime and LastStoreTime are the store times in ms of the first and last intact record, or 0.
 //	FirstStoreTime int64
 //	LastStoreTime  int64

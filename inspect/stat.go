@@ -43,7 +43,7 @@ type Share = stat.Share
 //	Records int64 // bytes in intact records
 //	Blanks  int64 // padding at the ends of segments
 //	Damaged int64 // bytes in damaged ranges
-//	Zeros   int64 // zeroed ranges between records
+//	Zeros   int64 // the part of Damaged that holds only zeros
 //	Slack   int64 // unused space after the last record
 //	Missing int64 // gaps between segments
 //	// Removed is the part of Records that holds trimmed messages and those of deleted topics.

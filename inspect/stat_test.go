@@ -21,7 +21,7 @@ func TestStatAccountsForEveryByteOfTheLog(t *testing.T) {
 		s, err := d.Stat(t.Context(), inspect.StatOptions{}, func(inspect.Finding) {})
 		require.NoError(t, err)
 		l := s.Log
-		require.Equal(t, l.Bytes, l.Records+l.Blanks+l.Damaged+l.Zeros+l.Slack, name)
+		require.Equal(t, l.Bytes, l.Records+l.Blanks+l.Damaged+l.Slack, name)
 		for _, shares := range [][]inspect.Share{s.Topics, s.ByQueue, s.Hours, s.Sizes, s.Tags} {
 			var all inspect.Share
 			for _, share := range shares {
@@ -54,7 +54,8 @@ func TestStatSaysWhereTheBytesOfADamagedLogAre(t *testing.T) {
 	require.NoError(t, err)
 	end := int64(4096 + recordSize + 1)
 	require.Equal(t, inspect.LogUse{
-		Files: 2, Bytes: 8192, End: end, Records: 4*recordSize + 1, Blanks: 4096 - 4*recordSize, Zeros: recordSize, Slack: 8192 - end,
+		Files: 2, Bytes: 8192, End: end, Records: 4*recordSize + 1, Blanks: 4096 - 4*recordSize, Damaged: recordSize, Zeros: recordSize,
+		Slack: 8192 - end,
 	}, got.Log)
 }
 

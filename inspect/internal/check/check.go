@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
@@ -42,7 +43,8 @@ type Stats struct {
 	LogStart     int64  `json:"logStart"`
 	LogEnd       int64  `json:"logEnd"` // end of the last record at the time of reading
 	Records      int64  `json:"records"`
-	Damaged      int64  `json:"damaged"`    // records with a wrong CRC, included in Records
+	Damaged      int64  `json:"damaged"`    // damaged or lost records; a range whose records cannot be counted is one
+	WrongCRC     int64  `json:"wrongCrc"`   // records with a wrong CRC, included in Records
 	PassedOver   int64  `json:"passedOver"` // damaged ranges of the log that were skipped
 	Leftover     int64  `json:"leftover"`   // stale records past the end, left by an earlier truncation
 	Queues       int    `json:"queues"`
@@ -181,6 +183,14 @@ func (c *checker) sumUpLoss(spans map[names.Queue]queueSpan, settings *configChe
 	l.Groups = c.loss.groups(&settings.Offsets, spans, settings.missed)
 	l.Unknown = c.unknownLosses()
 	l.IndexDamaged = c.out.hasFault(damagedIndex...)
+	var destroyed int64
+	for _, t := range l.Topics {
+		destroyed += t.Destroyed
+	}
+	if slices.ContainsFunc(c.log.damaged, func(f finding.Finding) bool { return f.Severity == finding.Error }) {
+		destroyed = max(destroyed, 1) // such as a missing segment whose units are gone too
+	}
+	c.stats.Damaged = max(c.stats.Damaged, destroyed)
 }
 
 // createParts detects which line wrote the store and sets up the parts with its rules.
@@ -316,6 +326,7 @@ func (c *checker) reportLogFinding(f finding.Finding) {
 	case finding.BadMagic, finding.BadSize, finding.BadPlace, finding.Zeros:
 		if f.Severity == finding.Error {
 			c.stats.PassedOver++
+			c.stats.Damaged++
 		}
 	}
 	if f.To > f.From && len(c.log.damaged) < finding.MaxKept {
@@ -334,6 +345,7 @@ func (c *checker) record(r *read.LogRecord) error {
 	c.stats.LogEnd = r.PhysicalOffset + int64(r.Size)
 	if r.Damaged != "" {
 		c.stats.Damaged++
+		c.stats.WrongCRC++
 		c.queues.suspectDamaged(r)
 		return nil
 	}

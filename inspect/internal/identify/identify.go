@@ -63,8 +63,8 @@ type LogSummary struct {
 	// Start is the physical offset of the first segment. End is the end of the last record.
 	Start   int64 `json:"start"`
 	End     int64 `json:"end"`
-	Records int64 `json:"records"` // damaged ones included
-	Damaged int64 `json:"damaged"` // records with a wrong CRC
+	Records int64 `json:"records"` // those with a wrong CRC included
+	Damaged int64 `json:"damaged"` // records with a wrong CRC, and damaged or missing ranges
 	// FirstStoreTime and LastStoreTime are the store times in ms of the first and last intact record, or 0.
 	FirstStoreTime int64 `json:"firstStoreTime"`
 	LastStoreTime  int64 `json:"lastStoreTime"`
@@ -188,7 +188,13 @@ func (s *survey) log(ctx context.Context) error {
 	if len(segs) > 0 {
 		l.Start, l.End = segs[0].Start, segs[0].Start
 	}
-	for r, err := range s.dir.Log(ctx, read.LogRange{}, s.report) {
+	report := func(f finding.Finding) {
+		if f.Severity == finding.Error && f.From < f.To && f.Kind != finding.BadCRC {
+			l.Damaged++
+		}
+		s.report(f)
+	}
+	for r, err := range s.dir.Log(ctx, read.LogRange{}, report) {
 		if err != nil {
 			if err := s.handleError(ctx, derive.CommitLogDir, err); err != nil {
 				return err

@@ -8,7 +8,7 @@ type Share struct {
 	BodyBytes int64  `json:"bodyBytes"` // as stored
 }
 
-// LogUse breaks down the bytes of the commit log. Records, Blanks, Damaged, Zeros and Slack add up to Bytes.
+// LogUse breaks down the bytes of the commit log. Records, Blanks, Damaged and Slack add up to Bytes.
 type LogUse struct {
 	Files   int   `json:"files"`
 	Bytes   int64 `json:"bytes"`
@@ -17,7 +17,7 @@ type LogUse struct {
 	Records int64 `json:"records"` // bytes in intact records
 	Blanks  int64 `json:"blanks"`  // padding at the ends of segments
 	Damaged int64 `json:"damaged"` // bytes in damaged ranges
-	Zeros   int64 `json:"zeros"`   // zeroed ranges between records
+	Zeros   int64 `json:"zeros"`   // the part of Damaged that holds only zeros
 	Slack   int64 `json:"slack"`   // unused space after the last record
 	Missing int64 `json:"missing"` // gaps between segments
 	// Removed is the part of Records that holds trimmed messages and those of deleted topics.

@@ -173,9 +173,8 @@ func (s *counter) countLog(ctx context.Context) error {
 		n := max(0, min(f.To, use.End)-f.From)
 		if f.Kind == finding.Zeros {
 			use.Zeros += n
-		} else {
-			use.Damaged += n
 		}
+		use.Damaged += n
 	}
 	for _, seg := range segs {
 		switch {
@@ -186,7 +185,7 @@ func (s *counter) countLog(ctx context.Context) error {
 		}
 	}
 	// The remaining bytes are blanks.
-	use.Blanks = max(0, use.Bytes-use.Records-use.Damaged-use.Zeros-use.Slack)
+	use.Blanks = max(0, use.Bytes-use.Records-use.Damaged-use.Slack)
 	return nil
 }
 

@@ -135,8 +135,8 @@ func (o *checkOutput) printChecked(s *inspect.CheckStats) {
 	damaged := fmt.Sprintf("%d damaged", s.Damaged)
 	if s.PassedOver > 0 {
 		damaged = fmt.Sprintf("damaged ranges skipped: %d", s.PassedOver)
-		if s.Damaged > 0 {
-			damaged = fmt.Sprintf("%d damaged, %s", s.Damaged, damaged)
+		if s.WrongCRC > 0 {
+			damaged = fmt.Sprintf("%d damaged, %s", s.WrongCRC, damaged)
 		}
 	}
 	say("commit log", "%d to %d, %d records (%s)", s.LogStart, s.LogEnd, s.Records, damaged)

@@ -44,8 +44,8 @@ func statVerb(a *cli.App) *cobra.Command {
 and hours, and the groups with the most lag. "storectl top" lists each of these in full. stat reads
 the whole log once.
 
-Blanks pad the ends of segments. Slack is the unused space after the last record. Zeros and damaged
-bytes are ranges between records. Lag counts unread messages, open jobs and retries.
+Blanks pad the ends of segments. Slack is the unused space after the last record. Damaged bytes
+are ranges between records, and include zeros. Lag counts unread messages, open jobs and retries.
 
 Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of the whole queue.`,
 		Args: cobra.ExactArgs(1),
@@ -81,7 +81,7 @@ func statText(a *cli.App, s *inspect.Stat) error {
 	}
 	a.Labeled("store", "line %s, %s", s.Line, stopped)
 	a.Labeled("commit log", "%d files, %d bytes, offsets %d to %d; %d records counted", l.Files, l.Bytes, l.Start, l.End, s.Records-s.Archived.Records)
-	a.Labeled("", "%d bytes records, %d blanks, %d slack, %d zeros, %d damaged, %d missing between files", l.Records, l.Blanks, l.Slack, l.Zeros, l.Damaged, l.Missing)
+	a.Labeled("", "%d bytes records, %d blanks, %d slack, %d damaged (%d zeros), %d missing between files", l.Records, l.Blanks, l.Slack, l.Damaged, l.Zeros, l.Missing)
 	if l.Removed > 0 {
 		a.Labeled("", "%d bytes of the records are trimmed or deleted; the tables of space include them", l.Removed)
 	}
