@@ -20,9 +20,8 @@ import (
 // If dir exists, the error matches fs.ErrExist. It appears only when the backup is complete and durable. A kill may leave
 // a folder whose name begins with dir + ".partial".
 //
-// Full files are cloned or hard-linked where possible, so they take no space. This library breaks a link before it writes,
-// but RocketMQ does not: copy the backup before RocketMQ opens it. Compaction logs are copied, and so is tiered storage, which the
-// backup has inside and finds without [Options].TieredDir.
+// Full files are cloned where the file system can do that, and all others are copied, so no later write reaches the backup.
+// No file is more readable than its original. The backup has tiered storage inside, and finds it without [Options].TieredDir.
 //
 // ctx is checked between files. [Store.Truncate] during the call makes it fail with [ErrTruncated], and [Store.Close] with
 // [ErrClosed]. The store must be able to save its offsets: for a read-only store or a full disk, use `storectl snapshot`.
@@ -39,7 +38,7 @@ func (s *Store) Snapshot(ctx context.Context, dir string) error {
 			if s.Truncations() != cuts {
 				return ErrTruncated
 			}
-			return s.syncLog() // a hard link is only as durable as its file
+			return s.syncLog() // a power cut must not leave the backup ahead of the store
 		})
 	}
 	if err != nil {

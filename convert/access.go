@@ -13,9 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
-// secretMode is for files with passwords.
-const secretMode = 0o600
-
 // isAccess reports whether writeAccess takes care of a file.
 func isAccess(f layout.File) bool {
 	return f.Name == layout.UsersDatabase || f.Name == layout.RulesDatabase || f.Name == layout.AccessRules
@@ -52,7 +49,7 @@ func (c *conversion) writeAccess(context.Context) error {
 	if !c.targetIs5() {
 		c.lostf("the users and rules of ACL 2.0, for RocketMQ 4.9: it needs a plain_acl.yml of its own")
 	}
-	return safefile.Replace[mappedfile.File](c.target, layout.AccessRules, text, secretMode)
+	return safefile.Replace[mappedfile.File](c.target, layout.AccessRules, text, fileMode)
 }
 
 func (c *conversion) copyAccessDatabase(dir string) error {
@@ -64,7 +61,7 @@ func (c *conversion) copyAccessDatabase(dir string) error {
 	for _, e := range entries {
 		name := path.Join(dir, e.Name())
 		if err == nil && rocksdb.Owns(e.Name()) {
-			err = safefile.Replace[mappedfile.File](c.target, name, c.readSecret(name), secretMode)
+			err = safefile.Replace[mappedfile.File](c.target, name, c.readSecret(name), fileMode)
 		}
 	}
 	return err

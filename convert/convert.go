@@ -58,7 +58,7 @@ type Report struct {
 }
 
 // Store converts source into the new directory dir and compares the two. Stop the source's broker first. The directory
-// appears only when it is complete and durable; until then its name ends in ".partial".
+// appears only when it is complete and durable; until then its name ends in ".partial". Only its owner can read it.
 func Store(ctx context.Context, source *inspect.Dir, dir string, o *Options) (*Report, error) {
 	c := &conversion{source: source, report: Report{Lost: []string{}, Notes: []string{}}}
 	if o != nil {
@@ -114,9 +114,10 @@ func (c *conversion) run(ctx context.Context, dir string, steps ...step) (*Repor
 	return &c.report, nil
 }
 
+// The result is private, because the source may be, and may hold passwords.
 const (
-	dirMode  = 0o750
-	fileMode = 0o640
+	dirMode  = 0o700
+	fileMode = 0o600
 )
 
 // conversion is one run of Store.

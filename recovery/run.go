@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -282,10 +283,10 @@ func (r *runner) saveCutBytes() error {
 // copyOut copies part of a segment to lost+found without losing an earlier copy. A partial copy of the same bytes is
 // merged; any other file keeps its name, and the new copy gets a numbered one.
 func (r *runner) copyOut(segment, from, to int64, name string) error {
-	return readSegment(r.Log, segment, func(_ string, whole []byte) error {
-		b := whole[from-segment : to-segment]
+	return readSegment(r.Log, segment, func(file string, whole []byte) error {
+		b, perm := whole[from-segment:to-segment], safefile.ModeOfCopy(r.FS, file)
 		for n, free := 1, name; ; n++ {
-			if done, err := r.merge(b, free); done || err != nil {
+			if done, err := r.merge(b, free, perm); done || err != nil {
 				return err
 			}
 			free = fmt.Sprintf("%s.%d", name, n)
@@ -294,8 +295,8 @@ func (r *runner) copyOut(segment, from, to int64, name string) error {
 }
 
 // merge writes b into a file. It returns false and writes nothing if their nonzero bytes differ.
-func (r *runner) merge(b []byte, name string) (done bool, err error) {
-	f, err := r.FS.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
+func (r *runner) merge(b []byte, name string, perm fs.FileMode) (done bool, err error) {
+	f, err := r.FS.OpenFile(name, os.O_RDWR|os.O_CREATE, perm)
 	if err != nil {
 		return false, err
 	}

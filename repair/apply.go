@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
 	"strconv"
@@ -75,7 +76,7 @@ func (j *Journal) stage(fsys mappedfile.FS, i int) error {
 		}
 		if s.content != nil {
 			s.Bytes = fresh
-			return writeFile(fsys, path.Join(j.Dir(), fresh), s.content)
+			return writeFile(fsys, path.Join(j.Dir(), fresh), safefile.ModeOfCopy(fsys, s.File), s.content)
 		}
 	case Place:
 		s.Bytes = fresh
@@ -83,7 +84,7 @@ func (j *Journal) stage(fsys mappedfile.FS, i int) error {
 			return fsys.Rename(s.prepared, path.Join(j.Dir(), fresh))
 		}
 		if s.source == nil {
-			return writeFile(fsys, path.Join(j.Dir(), fresh), s.content)
+			return writeFile(fsys, path.Join(j.Dir(), fresh), filePerm, s.content)
 		}
 		return copyFile(s.source, s.sourceFile, fsys, path.Join(j.Dir(), fresh))
 	case Resize:
@@ -92,9 +93,9 @@ func (j *Journal) stage(fsys mappedfile.FS, i int) error {
 }
 
 // writeFile creates a file with the given content.
-func writeFile(fsys mappedfile.FS, name string, b []byte) error {
+func writeFile(fsys mappedfile.FS, name string, perm fs.FileMode, b []byte) error {
 	size := int64(len(b))
-	return create(fsys, name, size, io.NewSectionReader(bytes.NewReader(b), 0, size))
+	return create(fsys, name, perm, size, io.NewSectionReader(bytes.NewReader(b), 0, size))
 }
 
 // copyFile copies a whole file of source, which may be another directory than fsys.
@@ -118,13 +119,13 @@ func copyRange(source mappedfile.FS, name string, off, n int64, fsys mappedfile.
 		return err
 	}
 	present := min(n, max(size-off, 0))
-	return create(fsys, to, n, io.NewSectionReader(src, off, present))
+	return create(fsys, to, safefile.ModeOfCopy(source, name), n, io.NewSectionReader(src, off, present))
 }
 
 // create writes and syncs a new file of size bytes that begins with src. Zeros become holes where the file system supports
 // them. The caller syncs the folder.
-func create(fsys mappedfile.FS, name string, size int64, src *io.SectionReader) error {
-	return editFile(fsys, name, os.O_CREATE|os.O_TRUNC, func(dst mappedfile.File) error {
+func create(fsys mappedfile.FS, name string, perm fs.FileMode, size int64, src *io.SectionReader) error {
+	return editFile(fsys, name, os.O_CREATE|os.O_TRUNC, perm, func(dst mappedfile.File) error {
 		if err := dst.Truncate(size); err != nil {
 			return err
 		}
@@ -137,8 +138,8 @@ func create(fsys mappedfile.FS, name string, size int64, src *io.SectionReader) 
 }
 
 // editFile opens a file for writing, with further flags. It lets edit change the file, and syncs it.
-func editFile(fsys mappedfile.FS, name string, flag int, edit func(mappedfile.File) error) error {
-	f, err := fsys.OpenFile(name, os.O_RDWR|flag, filePerm)
+func editFile(fsys mappedfile.FS, name string, flag int, perm fs.FileMode, edit func(mappedfile.File) error) error {
+	f, err := fsys.OpenFile(name, os.O_RDWR|flag, perm)
 	if err != nil {
 		return err
 	}
@@ -228,7 +229,7 @@ func overwrite(fsys mappedfile.FS, s *Step, from string) error {
 		src = f
 	}
 	b := make([]byte, min(s.Length, chunk))
-	return editFile(fsys, s.File, 0, func(dst mappedfile.File) error {
+	return editFile(fsys, s.File, 0, 0, func(dst mappedfile.File) error {
 		for at := int64(0); at < s.Length; at += chunk {
 			part := b[:min(chunk, s.Length-at)]
 			if src != nil {
@@ -245,5 +246,5 @@ func overwrite(fsys mappedfile.FS, s *Step, from string) error {
 }
 
 func resize(fsys mappedfile.FS, name string, size int64) error {
-	return editFile(fsys, name, 0, func(f mappedfile.File) error { return f.Truncate(size) })
+	return editFile(fsys, name, 0, 0, func(f mappedfile.File) error { return f.Truncate(size) })
 }

@@ -26,7 +26,7 @@ const (
 )
 
 // Dir returns a bucket whose objects are the files beneath a directory. The first Put creates the directory.
-// Its String method returns its URL.
+// Only the owner can read the objects, which may hold passwords. Its String method returns its URL.
 func Dir(path string) Bucket {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs
@@ -92,7 +92,7 @@ func createDir(path string) error {
 	if err := createDir(parent); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(path, 0o750); err != nil {
+	if err := os.MkdirAll(path, 0o700); err != nil {
 		return err
 	}
 	return safefile.SyncDir(parent)
@@ -101,12 +101,12 @@ func createDir(path string) error {
 // writeWhole gives a file its name after its content is durable. Two writers may put one name, so each has its own file.
 func writeWhole(root *os.Root, name string, data []byte) error {
 	for _, folder := range []string{partialDir, path.Dir(name)} {
-		if err := root.MkdirAll(folder, 0o750); err != nil {
+		if err := root.MkdirAll(folder, 0o700); err != nil {
 			return err
 		}
 	}
 	partial := path.Join(partialDir, rand.Text())
-	f, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
+	f, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,8 @@ import (
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-const filePerm, dirPerm = 0o640, 0o750
+// A backup has no modes, and may hold passwords.
+const filePerm, dirPerm = 0o600, 0o700
 
 // clear removes all that an earlier run has left, except the log. The names of the packs show which parts of that are right.
 func (r *restorer) clear() error {

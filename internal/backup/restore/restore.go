@@ -47,6 +47,7 @@ func Dir(ctx context.Context, l *history.Listing, dir string, at Point, o Option
 	if err != nil {
 		return nil, err
 	}
+	_ = os.Chmod(work.Result(), dirPerm) // some file systems have no modes
 	err = newdir.In(work.Result(), func(to mappedfile.FS) (err error) {
 		res, err = Into(ctx, l, to, at, o)
 		return err

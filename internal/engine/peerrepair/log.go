@@ -174,7 +174,7 @@ func (l Log) Keep(offset int64, b []byte) (name string, err error) {
 	if err := l.FS.MkdirAll(path.Dir(name), dirPerm); err != nil {
 		return name, err
 	}
-	if err := safefile.Replace[mappedfile.File](l.FS, name, b, filePerm); err != nil {
+	if err := safefile.Replace[mappedfile.File](l.FS, name, b, safefile.ModeOfCopy(l.FS, l.FileOf(offset))); err != nil {
 		return name, err
 	}
 	if err := l.FS.SyncDir(dir); err != nil {

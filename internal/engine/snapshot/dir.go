@@ -38,8 +38,10 @@ func (h Home) path(name string) string {
 type Dir struct {
 	From Home   // zero for a store that cannot share its files
 	Path string // until Finish
-	// Sharing is "clone", "link" or "copy". Anything else means the first of these that works, but no link on Windows.
+	// Sharing is "clone", "link" or "copy". Anything else means a clone if that works, and else a copy.
 	Sharing string
+	// Originals has the modes of the store's files. Without it, only the owner can read the snapshot.
+	Originals fs.FS
 	// Withdraw must be set if an earlier run has left files. It is called before one of them is replaced.
 	Withdraw func(name string) error
 	// Unsaved counts the bytes written since the last Sync.
@@ -103,9 +105,7 @@ func (s *Dir) Share(name string) error {
 		if err == nil || errors.Is(err, fs.ErrNotExist) || s.Sharing == "clone" {
 			return err
 		}
-		if runtime.GOOS == "windows" { // while one store maps a linked file, the other could neither replace nor remove it
-			return errors.ErrUnsupported
-		}
+		return errors.ErrUnsupported
 	}
 	err = os.Link(source, p)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -164,6 +164,7 @@ func (s *Dir) Sync() error {
 }
 
 // Finish removes what only earlier runs wanted, syncs the rest, and renames the snapshot to its final name.
+// The snapshot gets the modes of the store only now, so it must grow in a private folder.
 func (s *Dir) Finish(name string) error {
 	err := filepath.WalkDir(s.Path, func(p string, e fs.DirEntry, err error) error {
 		if err == nil && p != s.Path && !s.wanted[p] {
@@ -177,6 +178,9 @@ func (s *Dir) Finish(name string) error {
 		err = volume.GiveCopy(s.From.Dir, s.Path)
 	}
 	if err != nil {
+		return err
+	}
+	if err := volume.KeepModes(s.Originals, s.Path); err != nil {
 		return err
 	}
 	if err := s.Sync(); err != nil {

@@ -40,6 +40,9 @@ func (s *OpenStore) CopyTo(ctx context.Context, dir string, check func() error) 
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
 	to := &Dir{From: s.Home, Path: filepath.Join(work, "store")}
+	if s.Home.Dir != "" {
+		to.Originals = os.DirFS(s.Home.Dir)
+	}
 	s.Options.Root, _ = os.Stat(s.Home.Dir) // nil in memory
 	res, err := Copy(ctx, s, to, s.Options)
 	if err == nil && res.LogEnd == 0 && len(s.Home.Logs) > 0 {

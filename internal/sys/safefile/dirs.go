@@ -3,6 +3,7 @@ package safefile
 import (
 	"io/fs"
 	"path"
+	"slices"
 )
 
 // DirMaker is the part of a store's file layer that [MakeDirs] needs.
@@ -28,4 +29,24 @@ func MakeDirs(fsys DirMaker, perm fs.FileMode, dirs ...string) error {
 		}
 	}
 	return nil
+}
+
+// Lister is the part of a store's file layer that [ModeOfCopy] needs.
+type Lister interface {
+	ReadDir(name string) ([]fs.DirEntry, error)
+}
+
+// ModeOfCopy returns the mode for a copy of a store's file: 0640, or 0600 unless the group can read the file and its folders.
+func ModeOfCopy(fsys Lister, name string) fs.FileMode {
+	for need := fs.FileMode(0o040); name != path.Dir(name); name, need = path.Dir(name), 0o010 {
+		entries, _ := fsys.ReadDir(path.Dir(name)) // an unknown mode counts as private
+		i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == path.Base(name) })
+		if i < 0 {
+			return 0o600
+		}
+		if info, err := entries[i].Info(); err != nil || info.Mode()&need == 0 {
+			return 0o600
+		}
+	}
+	return 0o640
 }

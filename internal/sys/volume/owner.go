@@ -68,7 +68,11 @@ func (a Owner) Give(f *os.File) error {
 	if a == (Owner{}) {
 		return nil
 	}
-	err := f.Chown(a.uid, a.gid)
+	return unlessUnsupported(f.Chown(a.uid, a.gid))
+}
+
+// unlessUnsupported drops the error of a file system that has no owners or modes.
+func unlessUnsupported(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
 		return nil
 	}

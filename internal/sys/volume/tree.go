@@ -16,8 +16,8 @@ func (a Owner) GiveTree(dir, name string) error {
 	return giveTree(dir, name, func(string) Owner { return a })
 }
 
-// GiveCopy gives the copy of a store to the store's account. The copy of a file that a symbolic link has led to
-// gets that file's owner instead, because the store's account may have no right to read it.
+// GiveCopy gives the copy of a store to the store's account. The copy of a file that a symbolic link has led to, or that
+// not everybody may read, gets that file's owner instead. The store's account may have no right to read it.
 func GiveCopy(store, copied string) error {
 	a := OwnerOfStore(store)
 	if a == (Owner{}) {
@@ -31,8 +31,9 @@ func GiveCopy(store, copied string) error {
 	top := filepath.Base(copied)
 	return giveTree(filepath.Dir(copied), top, func(name string) Owner {
 		source := filepath.Join(inside, name[len(top):])
-		if target, err := filepath.EvalSymlinks(source); err == nil && target != source {
-			if info, err := os.Stat(target); err == nil && !info.IsDir() {
+		if info, err := os.Stat(source); err == nil && !info.IsDir() {
+			target, _ := filepath.EvalSymlinks(source) // without it, the file counts as linked
+			if target != source || info.Mode()&0o004 == 0 {
 				return OwnerOf(info)
 			}
 		}

@@ -22,7 +22,7 @@ const (
 )
 
 // Work holds the result of a snapshot, an import or a restore until it is complete. It survives an interruption, and is not
-// itself a store.
+// itself a store. It is private, because the result may get its modes only at the end.
 type Work struct {
 	Path    string
 	Resumed bool // an earlier run left it
@@ -37,7 +37,7 @@ func Open(path, job string) (*Work, error) {
 	if !exists(filepath.Join(path, jobFile)) && slices.ContainsFunc(entries, foreign) {
 		return nil, fmt.Errorf("%s already exists and cannot be resumed: remove it", path)
 	}
-	if err := os.Mkdir(path, 0o750); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
 	fsys, err := mappedfile.OpenDir(path, nil)

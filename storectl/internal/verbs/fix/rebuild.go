@@ -79,7 +79,7 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 
 // rebuildInto runs or resumes a rebuild, and prints its totals.
 func rebuildInto(ctx context.Context, a *cli.App, d *inspect.Dir, to string, account volume.Owner, o inspect.RebuildOptions) error {
-	if err := account.MkdirAll(to, 0o750); err != nil {
+	if err := account.MkdirAll(to, 0o700); err != nil { // the store may be private too
 		return err
 	}
 	fsys, err := mappedfile.OpenDir(to, nil)

@@ -52,7 +52,7 @@ func writePage(a *cli.App, to string, data *report.Data) (err error) {
 	if to == "-" {
 		return report.Write(a.Out, data)
 	}
-	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o640)
+	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

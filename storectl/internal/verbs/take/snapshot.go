@@ -26,15 +26,15 @@ func snapshotVerb(a *cli.App) *cobra.Command {
 		Use:   "snapshot DIR --to NEW",
 		Short: "Back up a store, even while a broker runs on it",
 		Long: `Back up a store into the directory NEW, even while a broker runs on DIR. Full files are cloned if
-the file system supports it, or else hard-linked, so they take no extra space. Files in use are
-copied up to the last record. Opening the backup adds any missing queue units. NEW appears only when
-the backup is complete. Compaction logs and tiered storage are always copied, and NEW holds both.
+the file system supports it, or else copied. Files in use are copied up to the last record. Opening
+the backup adds any missing queue units. NEW appears only when the backup is complete. It also holds
+compaction logs and tiered storage. No file in NEW is more readable than its original.
 
 An interrupted snapshot leaves NEW.partial, and the same command resumes it. Files that have changed
 meanwhile are copied again, so the backup shows the store at the time of the last run.
 
-rocketstore breaks a hard link before it writes to the file, but RocketMQ does not. If RocketMQ will
-open the backup, use --share clone or --share copy.`,
+--share link hard-links the full files, so they take no extra space. rocketstore breaks such a link
+before it writes, but RocketMQ and other programs then change both stores.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains(ways, share) {
@@ -52,7 +52,7 @@ open the backup, use --share clone or --share copy.`,
 				if err != nil {
 					return err
 				}
-				target := snapshot.Dir{From: snapshot.Home{Dir: args[0], Logs: logs}, Sharing: share}
+				target := snapshot.Dir{From: snapshot.Home{Dir: args[0], Logs: logs}, Sharing: share, Originals: d.FS()}
 				s, err := jobdir.Snapshot(cmd.Context(), d, target, to, a.Finding, func(reused int) {
 					a.Remark(fmt.Sprintf("resumed an interrupted snapshot; files already copied: %d", reused))
 				})
@@ -70,7 +70,7 @@ open the backup, use --share clone or --share copy.`,
 	}
 	r.AddTo(cmd)
 	cmd.Flags().StringVar(&to, "to", "", "directory to create")
-	cmd.Flags().StringVar(&share, "share", "auto", "how full files are shared: auto, clone, link or copy")
+	cmd.Flags().StringVar(&share, "share", "auto", "how full files are shared: auto (clone, or else copy), clone, link or copy")
 	_ = cmd.MarkFlagRequired("to")
 	return cmd
 }
