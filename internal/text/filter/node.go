@@ -31,6 +31,7 @@ type node struct {
 	op       operator
 	order    order // of opOrder
 	negated  bool  // NOT before IN or a search
+	standard bool  // see ParseStandard
 	height   int16
 	at       int   // where the node starts in the expression
 	constant value // also a property's name, or the text that is searched
@@ -48,10 +49,19 @@ func (n *node) evaluate(p message.Properties) value {
 		}
 		return value{}
 	case opMinus:
-		return n.operands[0].evaluate(p).negate()
+		return n.numeric(0, p).negate()
 	default:
 		return n.decide(p).value()
 	}
+}
+
+// numeric evaluates an operand that should be a number. RocketMQ leaves its type to the other side of a comparison.
+func (n *node) numeric(operand int, p message.Properties) value {
+	v := n.operands[operand].evaluate(p)
+	if n.standard {
+		return v.number()
+	}
+	return v
 }
 
 func (n *node) decide(p message.Properties) verdict {
@@ -63,9 +73,13 @@ func (n *node) decide(p message.Properties) verdict {
 	case opOr:
 		return n.decideSeries(p, yes)
 	case opEqual:
-		return equal(n.operands[0].evaluate(p), n.operands[1].evaluate(p))
+		a, b := n.operands[0].evaluate(p), n.operands[1].evaluate(p)
+		if n.standard {
+			return standardEqual(a, b)
+		}
+		return equal(a, b)
 	case opOrder:
-		return n.order.holds(n.operands[0].evaluate(p), n.operands[1].evaluate(p))
+		return n.order.holds(n.numeric(0, p), n.numeric(1, p))
 	case opBetween:
 		return n.decideBetween(p)
 	case opIn:
@@ -102,25 +116,28 @@ func (n *node) decideSeries(p message.Properties, decisive verdict) verdict {
 }
 
 func (n *node) decideBetween(p message.Properties) verdict {
-	v := n.operands[0].evaluate(p)
-	low := (greater | same).holds(v, n.operands[1].evaluate(p))
+	v := n.numeric(0, p)
+	low := (greater | same).holds(v, n.numeric(1, p))
 	if low == no || low == failed {
 		return low
 	}
-	if high := (less | same).holds(v, n.operands[2].evaluate(p)); high != yes {
+	if high := (less | same).holds(v, n.numeric(2, p)); high != yes {
 		return high
 	}
 	return low
 }
 
-// search is false for an empty pattern or a missing property, with or without NOT.
+// search is false in RocketMQ for an empty pattern or a missing property, with or without NOT.
 func (n *node) search(p message.Properties, has func(s, part string) bool) verdict {
-	if n.constant.text == "" {
+	if n.constant.text == "" && !n.standard {
 		return no
 	}
 	v := n.operands[0].evaluate(p)
 	if v.kind == failure {
 		return failed
+	}
+	if v.kind != text && n.standard {
+		return unknown
 	}
 	return verdictOf(v.kind == text && has(v.text, n.constant.text) != n.negated)
 }

@@ -10,11 +10,12 @@ import (
 // parser has one method for each rule of the grammar. They return a node even after an error.
 type parser struct {
 	scanner
-	depth int
+	depth    int
+	standard bool // see ParseStandard
 }
 
 func (p *parser) or() *node  { return p.series("OR", opOr, p.and) }
-func (p *parser) and() *node { return p.series("AND", opAnd, p.equality) }
+func (p *parser) and() *node { return p.series("AND", opAnd, p.negation) }
 
 func (p *parser) series(keyword string, op operator, part func() *node) *node {
 	first := part()
@@ -38,6 +39,7 @@ func (p *parser) equality() *node {
 			n = p.apply(opNot, p.equal(n, p.relation()))
 		case p.accept("IS"):
 			n = p.apply(opEqual, n, &node{})
+			n.standard = false // for RocketMQ, NULL equals NULL
 			if p.accept("NOT") {
 				n = p.apply(opNot, n)
 			}
@@ -168,7 +170,9 @@ func (p *parser) literal() value {
 		}
 		p.fail(p.start, "the integer needs more than 64 bits; add a decimal point or quotes")
 	case p.class == floatToken:
-		if f, _ := parseFloat(p.token); f > 0 && f <= math.MaxFloat64 {
+		f, _ := parseFloat(p.token)
+		isLargeEnough := f > 0 || p.standard
+		if isLargeEnough && f <= math.MaxFloat64 {
 			return floatValue(f)
 		}
 		p.fail(p.start, "expected a decimal number from 4.9e-324 to 1.79e308; RocketMQ refuses 0.0 too, so write 0 or 4.9e-324")
@@ -195,6 +199,9 @@ func (p *parser) condition(n *node) *node {
 	if n.op == opMinus || isValueConstant {
 		p.fail(n.at, "expected a condition such as a = 1, found only a value")
 	}
+	if p.standard && n.op == opProperty {
+		return p.apply(opEqual, n, &node{constant: yes.value()})
+	}
 	return n
 }
 
@@ -212,7 +219,7 @@ func (p *parser) numeric(n *node) *node {
 func (n *node) isConstant(k kind) bool { return n.op == opConstant && n.constant.kind == k }
 
 func (p *parser) apply(op operator, operands ...*node) *node {
-	n := &node{op: op, operands: operands, at: operands[0].at}
+	n := &node{op: op, operands: operands, at: operands[0].at, standard: p.standard}
 	for _, o := range operands {
 		n.height = max(n.height, o.height+1)
 	}

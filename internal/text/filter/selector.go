@@ -16,7 +16,8 @@ const (
 
 // Selector is a parsed expression. Many goroutines may use it at once.
 //
-// It decides as RocketMQ 5.3.3 does, also where that differs from SQL, because subscriptions rely on it. The grammar:
+// One from [ParseSelector] decides as RocketMQ 5.3.3 does, also where that differs from SQL, because subscriptions rely on it.
+// The grammar:
 //
 //	or        and {OR and}
 //	and       equality {AND equality}
@@ -34,12 +35,20 @@ type Selector struct {
 
 // ParseSelector parses an expression, and keeps a copy of it. An error names the position and what was expected there.
 func ParseSelector(expression string) (*Selector, error) {
+	return parse(expression, false)
+}
+
+func parse(expression string, standard bool) (*Selector, error) {
 	if len(expression) > MaxSelectorLength {
 		return nil, fmt.Errorf("SQL92 filter of %d bytes, at most %d are allowed", len(expression), MaxSelectorLength)
 	}
-	p := parser{text: strings.Clone(expression)}
+	p := parser{text: strings.Clone(expression), standard: standard}
 	p.next()
 	root := p.condition(p.or())
+	if standard && !isComment(p.text[p.start:]) {
+		p.fail(p.start, "expected AND, OR or the end, found %q; there is no arithmetic, and for LIKE write STARTSWITH, ENDSWITH or CONTAINS",
+			shorten(p.text[p.start:]))
+	}
 	if p.err != nil {
 		return nil, fmt.Errorf("SQL92 filter %q: %w", shorten(expression), p.err)
 	}
@@ -66,13 +75,16 @@ func (s *Selector) Size() int {
 
 // Warning describes the end of the expression that has no effect, such as "LIKE 'a%'". It returns "" if all of it counts.
 func (s *Selector) Warning() string {
-	if s.rest == "" || strings.HasPrefix(s.rest, "--") { // a comment without a line end
+	if isComment(s.rest) {
 		return ""
 	}
 	used := strings.TrimSpace(strings.TrimSuffix(s.expression, s.rest))
 	return fmt.Sprintf("the SQL92 filter ends after %q, and %q is ignored, as in RocketMQ; there is no LIKE and no arithmetic, and conditions need AND or OR between them",
 		shorten(used), shorten(s.rest))
 }
+
+// isComment reports whether the rest of an expression is empty, or a comment without a line end.
+func isComment(rest string) bool { return rest == "" || strings.HasPrefix(rest, "--") }
 
 // shorten cuts a text for a message.
 func shorten(s string) string {

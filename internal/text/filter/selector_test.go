@@ -112,14 +112,15 @@ func TestLimits(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add("a > 1.5 AND NOT (b IN ('x', 'it''s') OR a NOT BETWEEN -1 AND 3L) /* c */", "a\x010x1p3\x02b\x01y")
 	f.Add("b CONTAINS 'a' -- c\n OR a IS NOT NULL LIKE", "a\x01٣")
+	f.Add("NOT a = 1 AND vip OR -a <> TRUE", "a\x011.5\x02vip\x01true")
 	f.Fuzz(func(t *testing.T, expression, properties string) {
-		s, err := filter.ParseSelector(expression)
-		if err != nil {
-			return
-		}
 		p := message.Properties(properties)
-		if s.Matches(p) && s.Warning() == "" {
-			if opposite, err := filter.ParseSelector("NOT (" + expression + ")"); err == nil {
+		for _, parse := range []func(string) (*filter.Selector, error){filter.ParseSelector, filter.ParseStandard} {
+			s, err := parse(expression)
+			if err != nil || !s.Matches(p) || s.Warning() != "" {
+				continue
+			}
+			if opposite, err := parse("NOT (" + expression + ")"); err == nil {
 				require.False(t, opposite.Matches(p))
 			}
 		}
