@@ -36,5 +36,5 @@ var (
 	ErrDiskFull error = syscall.ENOSPC
 )
 
-// ErrNotFound reports that the requested message or queue does not exist.
+// ErrNotFound reports that the requested message, queue, job or group does not exist.
 var ErrNotFound = reader.ErrNotFound

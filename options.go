@@ -107,7 +107,8 @@ type Options struct {
 	// It runs in the dispatch goroutine, so it must not block or call the store.
 	Queued func(u QueuedUnit)
 	// Tables are further files of config/ that the caller owns. Open loads them before recovery changes anything, and
-	// fails if one is damaged and has no backup. [Store.SaveTable] writes them.
+	// fails if one is damaged and has no backup. [Store.SaveTable] writes them. If one is the table of groups, a new order or
+	// limit of attempts of a work queue reaches its file only at Close.
 	Tables []config.Table
 	// ConsumerOffsetsFile selects where the progress of groups is kept: config.ConsumerOffsetsFile or
 	// config.LMQOffsetsFile. Default: the file that the store has; see [config.ConsumerOffsets]. Java: enableLmq.

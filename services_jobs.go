@@ -26,7 +26,7 @@ func (s *Store) createJobs() {
 	s.jobs = jobs.New(jobsStore{store}, s.batches, s.opts.Logger, jobs.Options{
 		FS: s.fsys, Removals: s.removals, Hold: s.opts.HoldDelayed || s.opts.ReadOnly, Tables: s.topicTable, Files: store,
 		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Throttle: s.groups.Throttle, RealClock: s.opts.Now == nil, IsCopy: s.writer.IsCopy,
-		Advancing: s.advancing, Start: s.groups.Start,
+		Advancing: s.advancing, Start: s.groups.Start, EditGroups: s.groups.EditTable,
 	})
 	s.dispatch.Tails.OnGrowth, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackRemoval
 	s.progress.OnChange = func(topic, group string, id int32) {

@@ -132,6 +132,7 @@ func TestTheChangesOfAConsumerGroupOutlastTheirLeader(t *testing.T) {
 	require.NoError(t, err)
 	jobs, err := q.Receive(ctx, 2)
 	require.NoError(t, err)
+	store.SetConsumerOffset("Jobs", "gone", 0, 1)
 	workers, gone := store.ConsumerGroup("workers"), store.ConsumerGroup("gone")
 	require.NoError(t, errors.Join(jobs[0].Reject(ctx), jobs[1].Retry(ctx, time.Hour), workers.Reset(ctx, "Jobs", time.Now().Add(time.Hour)),
 		workers.Pause(ctx), workers.SetRate(ctx, 2.5), gone.Reset(ctx, "Jobs", time.Time{}), gone.Delete(ctx)))
@@ -147,4 +148,23 @@ func TestTheChangesOfAConsumerGroupOutlastTheirLeader(t *testing.T) {
 	g.await("the refusals of a follower", func() bool {
 		return errors.Is(workers.Resume(ctx), ErrNotLeader) && errors.Is(workers.Delete(ctx), ErrNotLeader)
 	})
+}
+
+func TestAQueueThatOpensOnAFollowerLearnsTheOrderFromItsGroup(t *testing.T) {
+	g, ctx := startGroup(t, func(_ int, o *Options) { o.ElectionTimeout = 0 }), t.Context()
+	g.put("Jobs", 3)
+	first := g.leader()
+	next := (first + 1) % 3
+	forgetful, err := workqueue.Open(g.members[next].Store(), "Jobs", "workers", nil)
+	require.NoError(t, err)
+	_, err = workqueue.Open(g.members[first].Store(), "Jobs", "workers", &workqueue.Options{Ordered: true})
+	require.NoError(t, err)
+
+	g.transfer(next)
+	var jobs []*workqueue.Job
+	g.await("a job from the next leader", func() bool {
+		jobs, err = forgetful.Receive(ctx, 3)
+		return err == nil
+	})
+	require.Len(t, jobs, 1)
 }

@@ -2,10 +2,13 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -49,6 +52,9 @@ type Info struct {
 	// LastError and Message are as in [Job].
 	LastError string
 	Message   *message.Message
+	// Stuck reports that the job's handler ignores the end of its context; see [Queue.Run]. LastError then says so. Such a job is
+	// listed as Running even after a cancellation or a reset, but its Message then lacks the body.
+	Stuck bool
 }
 
 // List shows jobs without taking them, unlike [Queue.Jobs]. It yields those that are in a state when the loop begins. Workers
@@ -62,8 +68,25 @@ func (q *Queue) List(ctx context.Context, s State) iter.Seq2[Info, error] {
 			yield(Info{}, fmt.Errorf("list jobs: unknown %v, want Unread, Running, Retrying or Dead", s))
 			return
 		}
+		var stuck []*lateHandler
+		if s == Running {
+			stuck = q.late.stuck()
+		}
 		for listed, err := range q.core.List(ctx, jobs.Standing(s)) {
-			if !yield(infoOf(listed), err) {
+			info := infoOf(listed)
+			if i := slices.IndexFunc(stuck, func(h *lateHandler) bool { return h.id == info.ID }); i >= 0 && err == nil {
+				stuck[i].describe(&info)
+				stuck = slices.Delete(stuck, i, i+1)
+			}
+			isLast := err != nil && !errors.Is(err, rocketstore.ErrCorrupt)
+			if more := yield(info, err); !more || isLast {
+				return
+			}
+		}
+		for _, h := range stuck {
+			info := Info{ID: h.id, Attempt: h.attempt, Message: &message.Message{Topic: q.topic, QueueID: h.queueID, Properties: h.properties}}
+			h.describe(&info)
+			if !yield(info, nil) {
 				return
 			}
 		}

@@ -257,7 +257,8 @@ func TestANewGroupSkipsTheRetriesOfADeletedOne(t *testing.T) {
 			r.ok(errors.Join(a.Retry(r.ctx, 0), b.Retry(r.ctx, time.Hour)))
 			r.deleteGroup("late")
 			for i := range 10 { // each deletion may search for spent groups
-				r.deleteGroup(fmt.Sprint("unknown", i))
+				r.store.SetConsumerOffset(topic, fmt.Sprint("other", i), 0, 0)
+				r.deleteGroup(fmt.Sprint("other", i))
 			}
 			between(r)
 			r.openQueue(topic, "late")

@@ -185,10 +185,10 @@ func TestTheOffsetPassesTheMessagesBehindAKey(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Empty(r, r.bodies(retryTopic), "a closed group copies no waiting message")
 		r.rules.OrderByKey = false
+		r.ok(r.store.ConsumerGroup(group).DropOrder(r.ctx, topic))
 		r.openQueue(topic, group)
 		r.ok(r.expect("a2", 1).Ack(r.ctx))
 		r.ok(r.expect("a3", 1).Ack(r.ctx))
-		require.Contains(r, r.logged(), "opened without OrderByKey")
 	})
 }
 

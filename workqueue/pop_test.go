@@ -372,17 +372,6 @@ func TestARepeatedOrderedRequestGetsItsJobsAgain(t *testing.T) {
 	})
 }
 
-func TestAnUnorderedGroupOnAFIFOTopicIsWarned(t *testing.T) {
-	bubble(t, func(r *rig) {
-		r.openStore()
-		r.ok(r.disk.WriteFile("config/topics.json", []byte(`{"topicConfigTable":{"Orders":{"topicName":"Orders","attributes":{"message.type":"FIFO"}}}}`)))
-		r.restart()
-		r.put(0, "a", "b")
-		require.Len(r, r.receive(2), 2)
-		require.Contains(r, r.logged(), "no order")
-	})
-}
-
 func TestAJobThatIsExtendedAndAcknowledgedNeverComesAgain(t *testing.T) {
 	inBothOrders(t, func(r *rig) {
 		r.start("a")

@@ -14,13 +14,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
-	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -37,12 +35,15 @@ var (
 )
 
 // Options configure a [Queue]. The zero value, and nil, mean the defaults below.
+//
+// The group remembers MaxAttempts, Ordered and OrderByKey for its topic, and an Open without them keeps them. Open refuses options
+// that would weaken an order; see [rocketstore.ConsumerGroup.DropOrder].
 type Options struct {
 	// Invisible is how long a worker has for a job, by the store's clock. Then the job comes again. Default 30 s.
 	// [Queue.Run] extends it while a handler runs; it then only says how long a job waits after a crash.
 	Invisible time.Duration
-	// MaxAttempts is how often a job is handed out before it goes to the topic "%DLQ%" + group. Default 17, as in RocketMQ.
-	// Use math.MaxInt for no limit.
+	// MaxAttempts is how often a job is handed out before it goes to the topic "%DLQ%" + group. Use math.MaxInt for no limit.
+	// Default for a new group: 17, or one more than a retryMaxTimes that a broker has stored for it.
 	MaxAttempts int
 	// FromEnd starts a new group after the messages that the topic has at Open. A group that exists continues where it was.
 	// Shortly after a restore from a backup, a group begins at the restored end, because the backup may have missed it.
@@ -51,11 +52,13 @@ type Options struct {
 	Ordered bool
 	// OrderByKey hands out one job of each key of a queue at a time, in order; see [message.Message.SetOrderKey]. A job that waits for
 	// its retry blocks only its key. Messages without a key are not ordered. It excludes Ordered and Priority.
+	// Default: on if the topic has the attribute message.type=FIFO.
 	OrderByKey bool
 	// Priority empties the queue with the highest id first; see [message.Message.SetPriority]. Retries come last. It excludes
-	// Ordered and OrderByKey. Default: on if the topic has the attribute message.type=PRIORITY at Open, and neither of those is set.
+	// Ordered and OrderByKey. Default: on if the topic has the attribute message.type=PRIORITY at Open, and the group has no order.
 	Priority bool
 	// Filter is a tag expression such as "paid || sent". The group passes over other messages for good. Default: all.
+	// Open refuses what only looks like a list or a pattern, such as "paid, sent" or "order*".
 	Filter string
 	// Selector is an SQL92 condition on properties, such as "region = 'eu' AND price > 30"; see docs/operate/filters.md.
 	// It works like Filter. If both are set, a message must pass both.
@@ -77,10 +80,11 @@ func (o *Options) order() jobs.Order {
 
 // Queue is one consumer group's work on all queues of one topic.
 type Queue struct {
-	core     *jobs.Queue
-	request  jobs.Request
-	attempts int
-	logger   *slog.Logger // names the topic and the group
+	core    *jobs.Queue
+	request jobs.Request
+	topic   string
+	late    lateHandlers
+	logger  *slog.Logger // names the topic and the group
 }
 
 // Open starts or continues the work of a group. A new group starts at the oldest message, and the topic need not exist yet.
@@ -95,7 +99,6 @@ func Open(store *rocketstore.Store, topic, group string, o *Options) (*Queue, er
 }
 
 func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, err error) {
-	tags := slices.Collect(filter.Tags(o.Filter))
 	switch {
 	case store == nil:
 		return nil, errors.New("the store is nil")
@@ -107,40 +110,24 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 		return nil, errors.New("the options Priority and OrderByKey exclude each other: a priority would let a job overtake its key")
 	case o.Ordered && o.OrderByKey:
 		return nil, errors.New("the options Ordered and OrderByKey exclude each other: the first orders whole queues, the second only keys")
-	case len(tags) == 0 && !filter.AllTags(o.Filter):
-		return nil, fmt.Errorf("the Filter %q has no tag", o.Filter)
 	}
 	if err := checkDuration("Invisible", o.Invisible); err != nil {
 		return nil, err
 	}
+	service := inside.Of(store).Jobs
 	q = &Queue{
-		request:  jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second), Resumable: true},
-		attempts: cmp.Or(o.MaxAttempts, 17),
-		logger:   inside.Of(store).Jobs.Logger().With("topic", topic, "group", group),
+		topic:   topic,
+		request: jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second), Resumable: true},
+		logger:  service.Logger().With("topic", topic, "group", group),
 	}
-	if len(tags) > 0 {
-		q.request.Code = filter.ParseTags(o.Filter).Matches
-		q.request.Match = func(m *message.Message) bool { return slices.Contains(tags, m.Tag()) }
+	if err := o.setFilters(&q.request); err != nil {
+		return nil, err
 	}
-	if o.Selector != "" {
-		s, err := filter.ParseSelector(o.Selector)
-		if err != nil {
-			return nil, err
-		}
-		if warning := s.Warning(); warning != "" {
-			q.logger.Warn("a part of a filter has no effect", "reason", warning)
-		}
-		byTag := q.request.Match
-		q.request.Match = func(m *message.Message) bool {
-			tagMatches := byTag == nil || byTag(m)
-			return tagMatches && s.Matches(m.Properties)
-		}
-	}
-	q.core, err = inside.Of(store).Jobs.Open(topic, group, jobs.Config{
-		MaxAttempts: func() int { return q.attempts }, FromEnd: o.FromEnd, Order: o.order(), Cluster: o.Cluster, Broker: o.BrokerName,
+	q.core, err = service.Open(topic, group, jobs.Config{
+		Attempts: o.MaxAttempts, Order: o.order(), ByPriority: o.Priority, FromEnd: o.FromEnd, Cluster: o.Cluster, Broker: o.BrokerName,
 	})
-	if err == nil && o.order() == jobs.Unordered {
-		q.request.Priority = inside.Of(store).Jobs.ListedPriority(topic, group, o.Priority)
+	if err == nil && q.core.Order() == jobs.Unordered {
+		q.request.Priority = service.ListedPriority(topic, group, o.Priority)
 	}
 	return q, err
 }

@@ -35,7 +35,10 @@ type RunOptions struct {
 //
 // A job stays invisible for as long as its handler runs. The handler's context has the values of ctx. It ends after Timeout and after
 // Grace, and when the job is cancelled or lost, for example at a change of leader. In those last cases, [context.Cause] matches
-// [ErrExpired], and the handler's result does not count. Run cannot stop a handler that ignores its context.
+// [ErrExpired], and the handler's result does not count.
+//
+// Run cannot stop a handler that ignores its context. Five seconds after that has ended, the handler counts as stuck: Run logs an error
+// with the job's id, and [Queue.List] shows it. It keeps its worker and its key, and a stop waits for it.
 func (q *Queue) Run(ctx context.Context, o *RunOptions, handler func(ctx context.Context, job *Job) error) error {
 	r, err := newRunner(q, cmp.Or(o, &RunOptions{}), handler)
 	if err != nil {
@@ -93,6 +96,7 @@ func (r *runner) run(ctx context.Context) error {
 	defer endGrace()
 	r.taking, r.handling = ctx, handling
 	unwatch := context.AfterFunc(ctx, func() {
+		r.reportWaits()
 		sleep(handling, r.Grace)
 		endGrace()
 	})
@@ -107,8 +111,18 @@ func (r *runner) run(ctx context.Context) error {
 // stopFor makes Run return an error.
 func (r *runner) stopFor(err error) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
+	first := r.closed == nil
 	r.closed = err
+	r.mu.Unlock()
+	if first {
+		r.reportWaits()
+	}
+}
+
+func (r *runner) isStopping() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.closed != nil || r.taking.Err() != nil
 }
 
 // complain logs trouble that Run outlasts, at most once a minute. Trouble that stays the same is logged once an hour, because a

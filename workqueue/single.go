@@ -38,7 +38,8 @@ func ParseID(text string) (ID, error) {
 // finished one.
 //
 // If a worker has the job, its answer gives [ErrExpired], and the context of a handler of [Queue.Run] ends. The next job of its key
-// waits for that answer, or until the invisible time is over. [Queue.Resume] refuses its receipt, and is no answer.
+// waits until that handler returns. Without Run, it waits for the answer, or until the invisible time is over. [Queue.Resume] refuses
+// its receipt, and is no answer.
 func (q *Queue) Cancel(ctx context.Context, id ID) error {
 	if err := q.core.Cancel(ctx, backlog.ID(id)); err != nil {
 		return fmt.Errorf("cancel job %v: %w", id, err)

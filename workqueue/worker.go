@@ -18,8 +18,11 @@ type worker struct {
 	request jobs.Request
 	room    []jobs.Delivery
 
-	cancelMu sync.Mutex
-	cancel   context.CancelCauseFunc // of the context for its present or next job
+	jobMu   sync.Mutex
+	cancel  context.CancelCauseFunc // of the context for its present or next job
+	running context.Context         // of the handler, while that runs
+	task    task
+	late    *lateHandler // or nil
 }
 
 // troublePause is the time after which a worker asks again for a job that it could not get.
@@ -51,10 +54,59 @@ func (w *worker) work() {
 }
 
 func (w *worker) interrupt(why error) {
-	w.cancelMu.Lock()
-	defer w.cancelMu.Unlock()
+	w.jobMu.Lock()
 	if w.cancel != nil {
 		w.cancel(why)
+	}
+	w.jobMu.Unlock()
+	w.noticeEnd()
+}
+
+// noticeEnd begins to watch the handler if its context has ended.
+func (w *worker) noticeEnd() {
+	w.jobMu.Lock()
+	defer w.jobMu.Unlock()
+	if w.running != nil && w.running.Err() != nil && w.late == nil {
+		w.late = w.queue.late.add(w.runner, w.task, context.Cause(w.running))
+	}
+}
+
+// beginCall reports false if the job is lost already. Its key may then be with another worker.
+func (w *worker) beginCall(ctx context.Context, t task) bool {
+	w.jobMu.Lock()
+	defer w.jobMu.Unlock()
+	w.running, w.task = ctx, t
+	if ctx.Err() == nil {
+		return true
+	}
+	if errors.Is(context.Cause(ctx), ErrExpired) {
+		return false
+	}
+	w.late = w.queue.late.add(w.runner, t, context.Cause(ctx))
+	return true
+}
+
+func (w *worker) endCall() {
+	w.jobMu.Lock()
+	late := w.late
+	w.running, w.task, w.late = nil, task{}, nil
+	w.jobMu.Unlock()
+	if late == nil {
+		return
+	}
+	if wasStuck := w.queue.late.remove(late); wasStuck {
+		w.queue.logger.Warn("a stuck handler has returned", "job", late.id.String())
+	}
+}
+
+// awaitKey waits for a late handler that has the key of a job. It reports false if that handler is stuck.
+func (w *worker) awaitKey(t task) bool {
+	for {
+		holder, stuck := w.queue.late.holderOf(t, w.queue.core.Order())
+		if holder == nil || stuck {
+			return holder == nil
+		}
+		<-holder.over
 	}
 }
 
@@ -62,9 +114,9 @@ func (w *worker) interrupt(why error) {
 func (w *worker) workOnce(parent context.Context) error {
 	ctx, cancel := context.WithCancelCause(parent)
 	defer cancel(nil)
-	w.cancelMu.Lock()
+	w.jobMu.Lock()
 	w.cancel = cancel
-	w.cancelMu.Unlock()
+	w.jobMu.Unlock()
 	got, err := w.queue.core.Receive(w.taking, &w.request, w.room)
 	if err != nil {
 		return err
@@ -73,7 +125,11 @@ func (w *worker) workOnce(parent context.Context) error {
 	job.set(&got[0], string(receipt[:]))
 	clear(got)
 	w.room = got
-	w.handle(ctx, job)
+	if keyIsFree := w.awaitKey(taskOf(job)); keyIsFree {
+		w.handle(ctx, job)
+	} else {
+		w.checkAnswer(job, job.Postpone(w.handling, w.request.Invisible))
+	}
 	return nil
 }
 
@@ -81,10 +137,11 @@ var errGoexit = errors.New("the handler has called runtime.Goexit")
 
 // handle calls the handler and settles the job, however the handler ends.
 func (w *worker) handle(ctx context.Context, job *Job) {
-	attempt := job.Attempt // the handler may change the fields of its job
+	t := taskOf(job)
 	var result error
 	returned := false
 	defer func() {
+		w.endCall()
 		switch value := recover(); {
 		case value != nil:
 			result = fmt.Errorf("panic: %v", value)
@@ -93,14 +150,20 @@ func (w *worker) handle(ctx context.Context, job *Job) {
 			result = errGoexit
 			defer w.startWorker() // this goroutine ends
 		}
-		w.settle(job, attempt, result)
+		w.settle(job, t.attempt, result)
 	}()
 	if w.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, w.Timeout)
 		defer cancel()
+		unwatch := context.AfterFunc(ctx, w.noticeEnd)
+		defer unwatch()
 	}
-	result = w.handler(ctx, job)
+	if held := w.beginCall(ctx, t); held {
+		result = w.handler(ctx, job)
+	} else {
+		result = context.Cause(ctx)
+	}
 	returned = true
 }
 
@@ -114,10 +177,15 @@ func (w *worker) settle(job *Job, attempt int, result error) {
 		err = job.Release(w.handling)
 	default:
 		err = job.Fail(w.handling, result, min(w.Backoff(attempt), maxDuration))
-		if err == nil && attempt >= w.queue.attempts {
+		if err == nil && attempt >= w.queue.core.MaxAttempts() {
 			w.queue.logger.Warn("a job has failed its last attempt, and is a dead letter", "job", job.ID().String(), "err", result)
 		}
 	}
+	w.checkAnswer(job, err)
+}
+
+// checkAnswer lets a job come again whose answer has failed.
+func (w *worker) checkAnswer(job *Job, err error) {
 	if err == nil {
 		return
 	}

@@ -87,7 +87,7 @@ func (s *Service) Delete(ctx context.Context, group string) error {
 	}
 	s.Missed.Forget(func(k pops.Key) bool { return k.Name == group })
 	s.Jobs.UnlistRetries(ctx, group)
-	err := s.editTable(context.WithoutCancel(ctx), func(t *config.SubscriptionGroups) bool {
+	err := s.EditTable(context.WithoutCancel(ctx), func(t *config.SubscriptionGroups) bool {
 		_, known := t.Table.Get(group)
 		_, noted := t.Deleted.Get(group)
 		t.Table.Delete(group)

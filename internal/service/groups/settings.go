@@ -46,16 +46,11 @@ func (s *Service) editGroup(ctx context.Context, group string, create bool, edit
 	if err := cmp.Or(s.CheckGroup(group), ctx.Err()); err != nil {
 		return err
 	}
-	for !s.store.Serves() {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := s.Jobs.AwaitLead(ctx); err != nil {
-			return err
-		}
+	if err := s.AwaitServing(ctx); err != nil {
+		return err
 	}
 	_ = s.Jobs.EnterGroups() // only a work queue knows whether its group is ordered; the next tick reports a failure
-	return s.editTable(ctx, func(t *config.SubscriptionGroups) bool {
+	return s.EditTable(ctx, func(t *config.SubscriptionGroups) bool {
 		if _, known := t.Table.Get(group); !known && create {
 			t.Table.Set(strings.Clone(group), config.NewGroup(strings.Clone(group)))
 		}
@@ -67,9 +62,23 @@ func (s *Service) editGroup(ctx context.Context, group string, create bool, edit
 	})
 }
 
+// AwaitServing returns nil once the store leads, or its reason to refuse changes.
+func (s *Service) AwaitServing(ctx context.Context) error {
+	for !s.store.Serves() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := s.Jobs.AwaitLead(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 var errTableKept = fmt.Errorf("%w: the program keeps %s; change that table, and call SaveTable", errors.ErrUnsupported, layout.Groups)
 
-func (s *Service) editTable(ctx context.Context, edit func(*config.SubscriptionGroups) bool) error {
+// EditTable changes the table of groups, wherever it is kept.
+func (s *Service) EditTable(ctx context.Context, edit func(*config.SubscriptionGroups) bool) error {
 	if k := s.keeper.Load(); k != nil {
 		return (*k).Edit(edit)
 	}

@@ -13,7 +13,7 @@ func (g *group) attach(q *Queue) {
 	defer g.mu.Unlock()
 	g.queue, g.damage, g.worked = q, g.untraced, true
 	g.markChanged()
-	g.beginOrder(q.config.Order)
+	g.beginOrder(q.Order())
 	for id := range g.store.Progress().GroupOffsets(g.Topic, g.Name) {
 		g.groupQueue(pops.QueueKey{From: pops.FromTopic, ID: max(0, id)})
 	}
@@ -32,7 +32,7 @@ func (g *group) beginOrder(o Order) {
 	g.order = o
 	behindKeys := 0
 	for _, j := range g.selectJobs(func(*job) bool { return true }) {
-		if j.inLine() && j.hasPoint() {
+		if j.isBehindKey() {
 			behindKeys++
 		}
 		if o != Unordered {
@@ -44,8 +44,8 @@ func (g *group) beginOrder(o Order) {
 			g.schedule(j, due, 0)
 		}
 	}
-	if behindKeys > 0 && o == Unordered {
-		g.logger.Error("messages wait behind their keys, but the work queue is opened without OrderByKey or Ordered, so they come in any order",
+	if behindKeys > 0 && o == Unordered && !g.queue.remembers() {
+		g.logger.Error("messages wait behind their keys, but a consumer pops without an order, so they come in any order",
 			"topic", g.Topic, "group", g.Name, "messages", behindKeys)
 	}
 }

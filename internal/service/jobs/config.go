@@ -2,8 +2,12 @@ package jobs
 
 // Config holds the rules of an open group.
 type Config struct {
-	// MaxAttempts returns the present limit. The group is locked meanwhile.
+	// MaxAttempts returns the present limit of a broker's consumers. The group is locked meanwhile. If it is nil, the group
+	// remembers Attempts and Order, and their zero values keep what it has; see habits.go.
 	MaxAttempts func() int
+	Attempts    int
+	// ByPriority refuses a group that has an order.
+	ByPriority bool
 	// FromEnd starts a new group at the end of the topic.
 	FromEnd bool
 	Order   Order

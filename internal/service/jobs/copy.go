@@ -267,7 +267,7 @@ func (e *edit) move(j *job, reject bool, lastError string) error {
 }
 
 func (g *group) exhausted(j *job) bool {
-	return g.queue != nil && j.attempt() > 0 && j.attempt() >= g.queue.config.MaxAttempts()
+	return g.queue != nil && j.attempt() > 0 && j.attempt() >= g.queue.MaxAttempts()
 }
 
 // needsDeadLetter reports whether a job has used up its attempts, and is not known to be too large for a dead letter.

@@ -57,6 +57,8 @@
 // A reset, a redrive, a deletion and a move of retries change several groups in one batch; see joint.go. The retries of pull
 // consumers have groups too, which hold nothing but marks.
 //
+// A group remembers its order and its limit of attempts in the table of groups; see habits.go.
+//
 // Damage to a check point or a retry copy lets its jobs come again; see lost_jobs.go.
 //
 // # What is in memory

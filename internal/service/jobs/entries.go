@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"context"
 	"errors"
 	"iter"
 	"slices"
@@ -57,8 +58,11 @@ func (s *Service) lacks(e *entries, l Listing) bool {
 	return !e.groups[l.Name]
 }
 
-// EnterGroups saves the listings that are not urgent.
+// EnterGroups saves the habits and the listings that are not urgent.
 func (s *Service) EnterGroups() error {
+	if err := s.saveHabits(); err != nil {
+		return err
+	}
 	if s.lister.Load() != nil {
 		s.unentered.Clear()
 	}
@@ -77,6 +81,7 @@ func (s *Service) hasUnentered() bool {
 
 // forgetUnentered keeps a deleted group out of the tables. The caller holds the turn.
 func (s *Service) forgetUnentered(name string) {
+	s.newHabits.forget(func(h habit, _ string) bool { return h.group == name })
 	for k := range s.unentered.Range {
 		if k.(pops.Key).Name == name {
 			s.unentered.Delete(k)
@@ -135,7 +140,7 @@ func (s *Service) editTables(files TableFiles, wanted []Listing) (entries, error
 	}
 	wanted = slices.Clone(wanted)
 	for k, q := range s.queues.Range {
-		wanted = append(wanted, s.listingOf(k.(pops.Key), q.(*Queue).config.Order.IsByQueue()))
+		wanted = append(wanted, s.listingOf(k.(pops.Key), q.(*Queue).Order().IsByQueue()))
 	}
 	slices.SortStableFunc(wanted, func(a, b Listing) int { return compareKeys(a.Key, b.Key) })
 	known, newTopics, newGroups := entriesOf(topics, groups), false, false
@@ -162,6 +167,17 @@ func (s *Service) editTables(files TableFiles, wanted []Listing) (entries, error
 		return entries{}, err
 	}
 	return known, nil
+}
+
+// editOwnGroups is a GroupsEditor that works even if the program keeps the table.
+func (s *Service) editOwnGroups(_ context.Context, edit func(*config.SubscriptionGroups) bool) error {
+	s.Tables.Lock()
+	defer s.Tables.Unlock()
+	files, t := ownFiles{s.FS}, &config.SubscriptionGroups{Line: s.store.Encoder().Dialect.Name}
+	if err := files.LoadTable(t); err != nil || !edit(t) {
+		return err
+	}
+	return files.SaveTable(t)
 }
 
 // ownFiles loads and saves the tables directly in the store's directory, even if the program keeps them in memory.

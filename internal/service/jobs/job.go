@@ -139,6 +139,9 @@ func (j *job) isUntouched() bool { return j.logged == notLogged && j.issued == 0
 // inLine is pops.Job.InLine.
 func (j *job) inLine() bool { return j.state == waiting && j.tries == 0 && j.issued == 0 }
 
+// isBehindKey reports whether the log shows that the job has waited for an older one. Only a group with an order has such jobs.
+func (j *job) isBehindKey() bool { return j.inLine() && j.hasPoint() }
+
 // isUnread reports whether the job counts as an unread message or an unread retry. A retry with a check point does not.
 func (j *job) isUnread() bool {
 	isRecordedRetry := j.gq.HasRetries() && j.hasPoint()

@@ -31,6 +31,10 @@ type TableFiles interface {
 	SaveTable(t config.Table) error
 }
 
+// GroupsEditor changes the table of groups, and saves it if edit reports a change. It fails with errors.ErrUnsupported if the
+// program keeps the table.
+type GroupsEditor func(ctx context.Context, edit func(*config.SubscriptionGroups) bool) error
+
 // ListWith replaces Options.Files until undo is called. A broker keeps the tables in memory, and would overwrite other edits.
 // The lister runs while the service may stand still, so it must not call the service.
 func (s *Service) ListWith(l Lister) (undo func()) {
@@ -83,6 +87,9 @@ func (g *group) list(l Listing) {
 		err = (*want.by)(l, first)
 	} else {
 		err = g.enter(l)
+	}
+	if l.Urgent {
+		g.complain(g.saveHabits())
 	}
 	g.mu.Lock()
 	if err == nil {

@@ -52,25 +52,9 @@ func (s *Service) ListedPriority(topic, group string, anyType bool) Priority {
 	if !anyType && found.types[topic] != PriorityType {
 		return Priority{}
 	}
-	factors, err := s.factors.Get()
+	listed, err := s.listedGroups.Get()
 	s.complain(err)
-	if factor, ok := factors[group]; ok {
-		return Priority{Factor: factor}
-	}
-	return Priority{Factor: Always}
-}
-
-// loadFactors returns the factors that differ from the default, by group.
-func (s *Service) loadFactors() (map[string]int32, error) {
-	var groups config.SubscriptionGroups
-	err := s.readTable(&groups)
-	factors := map[string]int32{}
-	for name, g := range groups.Table.All() {
-		if factor := FactorOf(g); factor != Always {
-			factors[name] = factor
-		}
-	}
-	return factors, err
+	return Priority{Factor: FactorOf(listed.special[group])}
 }
 
 // nextLot steps through 0 to 99, so that any percentage is met exactly in 100 answers, and is spread evenly over them.

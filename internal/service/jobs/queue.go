@@ -34,6 +34,10 @@ type Queue struct {
 	woken    chan struct{} // capacity 1; each woken receiver wakes the next
 	wokenAll wait.Bell     // for the picky receivers
 
+	order    atomic.Uint32 // an Order
+	attempts atomic.Int64  // the limit, if the group remembers it
+	returned bool          // from Open; guarded by the turn
+
 	resets    sync.Map // pops.QueueKey to the offset that was set from outside
 	hasResets atomic.Bool
 	changed   atomic.Bool // see TakeChanged
@@ -54,6 +58,7 @@ func (p *groupPointer) Load() *group {
 func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 	q := &Queue{service: s, key: pops.Key{Topic: topic, Name: name}, config: c, woken: make(chan struct{}, 1)}
 	q.read, q.seal = queueTopics(q.key), sealOf(q.key)
+	q.order.Store(uint32(c.Order))
 	ctx := context.Background()
 	err := s.turn.Do(ctx, func() error {
 		if err := s.store.Refusal(); err != nil {
@@ -87,6 +92,7 @@ func (s *Service) Open(topic, name string, c Config) (*Queue, error) {
 			s.unregister(q)
 			return err
 		}
+		q.returned = true
 		return nil
 	})
 	if err == nil {
@@ -103,7 +109,33 @@ func (s *Service) Check(topic, name string, c Config) error {
 	if err := s.checkNames(pops.Key{Topic: topic, Name: name}, c); err != nil {
 		return err
 	}
-	return s.checkTakeover(c)
+	return s.checkTakeover(c.Order)
+}
+
+// remembers reports whether the queue follows the habits of its group.
+func (q *Queue) remembers() bool { return q.config.MaxAttempts == nil }
+
+// Order returns the present order.
+func (q *Queue) Order() Order { return Order(q.order.Load()) }
+
+// MaxAttempts returns the present limit.
+func (q *Queue) MaxAttempts() int {
+	if q.remembers() {
+		return int(q.attempts.Load())
+	}
+	return q.config.MaxAttempts()
+}
+
+// OpenTopics returns the topics in which a group is open, or has been open a moment ago.
+func (s *Service) OpenTopics(name string) (topics []string) {
+	for _, keys := range []*sync.Map{&s.queues, &s.unentered} {
+		for k := range keys.Range {
+			if k.(pops.Key).Name == name {
+				topics = append(topics, k.(pops.Key).Topic)
+			}
+		}
+	}
+	return topics
 }
 
 // Deleted reports whether the deletion of its group has closed the queue.
@@ -221,6 +253,14 @@ func (s *Service) attach(ctx context.Context, q *Queue) error {
 	g, err := s.groupToOpen(ctx, q.key)
 	if err != nil {
 		return err
+	}
+	if q.remembers() {
+		if err := s.recall(q, g); err != nil && !q.returned {
+			return err
+		} else if err != nil { // a new leader's other queues must go on
+			s.logger.Error("a work queue does not follow all of its options", "topic", q.key.Topic, "group", q.key.Name, "err", err)
+		}
+		s.remember(q)
 	}
 	if q.config.FromEnd && q.group.Load() == nil {
 		if err := s.startAtEnd(ctx, q.key); err != nil {

@@ -28,7 +28,7 @@ var (
 
 // Handle returns the attempt's receipt.
 func (d *Delivery) Handle() Receipt {
-	return Receipt{int8(d.source), d.queue.config.Order.IsByQueue(), d.queueID, d.offset, d.since, d.deadline - d.since}
+	return Receipt{int8(d.source), d.queue.Order().IsByQueue(), d.queueID, d.offset, d.since, d.deadline - d.since}
 }
 
 // PhysicalOffset returns the place of the message, or of its retry copy, in the log.

@@ -88,7 +88,8 @@ type Options struct {
 	// Tables is held while the table of topics is edited.
 	Tables sync.Locker
 	// Files holds the tables of topics and groups.
-	Files TableFiles
+	Files      TableFiles
+	EditGroups GroupsEditor
 }
 
 // Service implements [service.Service].
@@ -119,10 +120,12 @@ type Service struct {
 	agenda    agenda
 	audiences audiences
 	setup     lazy.Value[setup]
-	factors   lazy.Value[map[string]int32]
 	orders    lazy.Value[struct{}] // loaded once revive.OrderFile has proved readable
 	entries   lazy.Value[*entries] // used with Tables held
 	unentered sync.Map             // the groups that the tables may lack: pops.Key to a new *bool with Listing.Ordered
+
+	listedGroups lazy.Value[listedGroups]
+	newHabits    newHabits
 
 	// surveying is held to use the fields below.
 	surveying    service.Turn
@@ -160,7 +163,7 @@ func New(store Store, b *batches.Service, logger *slog.Logger, o Options) *Servi
 	s.open, s.stop = context.WithCancelCause(context.Background())
 	s.agenda.reset()
 	s.audiences.byTopic = map[string]*audience{}
-	s.setup.Load, s.factors.Load, s.orders.Load = s.loadSetup, s.loadFactors, s.checkOrders
+	s.setup.Load, s.listedGroups.Load, s.orders.Load = s.loadSetup, s.loadGroups, s.checkOrders
 	s.entries.Load = func() (*entries, error) { return new(entries), nil }
 	_ = s.Restore() // it cannot fail
 	return s
@@ -179,6 +182,7 @@ func (s *Service) Lead(ctx context.Context) {
 			s.leading = nil
 			s.dropTable(errNotLeading)
 			s.unentered.Clear()
+			s.newHabits.forget(func(habit, string) bool { return true }) // an open queue asks for them again
 		})
 	}()
 	for u := (upkeep{Service: s}); ctx.Err() == nil; {
@@ -240,6 +244,7 @@ func (s *Service) Close(ctx context.Context) error {
 		defer s.dropTable(mappedfile.ErrClosed)
 		s.turn.awaitFormer()
 		s.complain(errors.Join(s.unlistLeftovers(ctx), s.EnterGroups(), s.saveOffsets())) // none depends on another
+		s.complain(s.saveKeptHabits())
 		neverUsed := pops.Journal(s.source()).To == 0
 		heldThroughout := s.Hold && s.table.Load() == nil
 		if neverUsed || heldThroughout {

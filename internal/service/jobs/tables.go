@@ -20,8 +20,8 @@ import (
 type pointNames struct{ reviveTopic, broker string }
 
 // checkTakeover refuses a group whose state cannot be read.
-func (s *Service) checkTakeover(c Config) (err error) {
-	if err = pops.CheckTakeover(s.FS); err == nil && c.Order.IsByQueue() {
+func (s *Service) checkTakeover(o Order) (err error) {
+	if err = pops.CheckTakeover(s.FS); err == nil && o.IsByQueue() {
 		_, err = s.orders.Get()
 	}
 	return err
@@ -41,7 +41,7 @@ func (s *Service) ReloadTables() {
 // ReloadGroups is ReloadTables after a change of only the groups.
 func (s *Service) ReloadGroups() {
 	s.entries.Outdate()
-	s.factors.Outdate()
+	s.listedGroups.Outdate()
 }
 
 // setup is what the table of topics says about all work queues. A broker lists a topic for each of its names.
@@ -66,6 +66,26 @@ func (s *Service) loadSetup() (setup, error) {
 	return found, err
 }
 
+// listedGroups is what the table of groups says about work queues.
+type listedGroups struct {
+	count   int
+	special map[string]*config.Group // the attributes and the retries of the groups that differ from a new one
+}
+
+func (s *Service) loadGroups() (listedGroups, error) {
+	var groups config.SubscriptionGroups
+	if err := s.readTable(&groups); err != nil {
+		return listedGroups{}, err
+	}
+	listed, plain := listedGroups{groups.Table.Len(), map[string]*config.Group{}}, config.NewGroup("")
+	for name, g := range groups.Table.All() {
+		if g.Attributes.Len() > 0 || g.RetryMaxTimes != plain.RetryMaxTimes {
+			listed.special[name] = &config.Group{Attributes: g.Attributes, RetryMaxTimes: g.RetryMaxTimes}
+		}
+	}
+	return listed, nil
+}
+
 // readTable loads a table, from its file if the program keeps it in memory.
 func (s *Service) readTable(t config.Table) error {
 	err := s.Files.LoadTable(t)
@@ -79,8 +99,8 @@ func (s *Service) readTable(t config.Table) error {
 func (s *Service) readSetup(q *Queue) pointNames {
 	found, err := s.setup.Get()
 	s.complain(err)
-	if k := q.key; found.types[k.Topic] == "FIFO" && q.config.Order == Unordered {
-		s.logger.Warn("the topic is FIFO, but the work queue has neither Ordered nor OrderByKey, so its jobs have no order", "topic", k.Topic, "group", k.Name)
+	if k := q.key; found.types[k.Topic] == fifoType && q.Order() == Unordered && !q.remembers() {
+		s.logger.Warn("the topic is FIFO, but the group consumes it without an order", "topic", k.Topic, "group", k.Name)
 	}
 	s.warnOfClash(q.key)
 	return s.chooseNames(q.config)

@@ -153,7 +153,7 @@ func (u *upkeep) pause(t *groupTable) time.Duration {
 // needsTick reports whether the service has work for the next tick, apart from that of the active groups.
 func (u *upkeep) needsTick(t *groupTable) bool {
 	unsaved := u.moves > max(u.tickedMoves, u.savedMoves.Load())
-	if u.failed || unsaved || u.hasUnentered() {
+	if u.failed || unsaved || u.hasUnentered() || u.hasUnsavedHabits() {
 		return true
 	}
 	if !u.mayWrite() || t.isEmpty() {

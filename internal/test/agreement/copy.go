@@ -51,7 +51,7 @@ func (x *trial) exportAndImport(state bool) *home {
 	must(transfer.Export(x.ctx, x.dir(), w, report))
 	records := must(transfer.NewSpool(x.ctx, &lines, golden.TempDir(x.t)))
 	defer func() { check(records.Close()) }()
-	to := &home{memory: memfs.New()}
+	to := &home{memory: memfs.New(), lacksSettings: !state}
 	must(transfer.Import(x.ctx, "", x.held(to), records, rocketstore.OpenContext))
 	return to
 }

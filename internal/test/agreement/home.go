@@ -18,6 +18,8 @@ import (
 type home struct {
 	memory mappedfile.FS // or nil
 	dir    string
+
+	lacksSettings bool // it has only the messages of its source
 }
 
 // inMemory returns a copy of the subject.

@@ -290,8 +290,12 @@ func (c *consumer) commitAll() {
 
 func (c *consumer) workOffJobs() {
 	for _, crew := range c.Crews {
+		options := crew.Options
+		if crew.Remembered && !c.home.lacksSettings {
+			options.Ordered, options.OrderByKey, options.MaxAttempts = false, false, 0
+		}
+		q := must(workqueue.Open(c.store, crew.Topic, crew.Group, &options))
 		check(c.store.ConsumerGroup(crew.Group).Resume(c.ctx))
-		q := must(workqueue.Open(c.store, crew.Topic, crew.Group, &crew.Options))
 		var got, levels []string
 		byKey := map[string][]string{}
 		for jobs := receive(c.ctx, q, 64); len(jobs) > 0; jobs = receive(c.ctx, q, 64) {

@@ -69,7 +69,7 @@ func (p *player) steps() map[string]func(a []string) {
 		"redrive TOPIC GROUP": func(a []string) { must(p.store.ConsumerGroup(a[1]).Redrive(p.ctx, a[0])) },
 		"pause GROUP":         func(a []string) { check(p.store.ConsumerGroup(a[0]).Pause(p.ctx)) },
 		"rate GROUP COUNT":    func(a []string) { check(p.store.ConsumerGroup(a[0]).SetRate(p.ctx, float64(number(a[1])))) },
-		"delete-group GROUP":  func(a []string) { check(p.store.ConsumerGroup(a[0]).Delete(p.ctx)); delete(p.queues, a[0]) },
+		"delete-group GROUP":  p.deleteGroup,
 
 		"trim QUEUE OFFSET": func(a []string) { q := p.queue(a[0]); check(p.store.Trim(p.ctx, q.Topic, q.ID, number(a[1]))) },
 		"delete TOPIC":      func(a []string) { check(p.store.DeleteTopic(p.ctx, a[0])) },
@@ -272,7 +272,15 @@ func (p *player) askProducers([]string) {
 
 func (p *player) hire(a []string, o workqueue.Options) {
 	o.Invisible, o.BrokerName = time.Hour, "master"
-	p.Crews = append(p.Crews, Crew{p.queue(a[0]).Topic, a[1], o})
+	p.Crews = append(p.Crews, Crew{p.queue(a[0]).Topic, a[1], o, false})
+}
+
+func (p *player) deleteGroup(a []string) {
+	check(p.store.ConsumerGroup(a[0]).Delete(p.ctx))
+	delete(p.queues, a[0])
+	if c := p.crewOf(a[0]); c != nil {
+		c.Remembered = false
+	}
 }
 
 // receive takes one job, which must be the named one.
@@ -283,6 +291,7 @@ func (p *player) receive(a []string) {
 	}
 	if p.queues[c.Group] == nil {
 		p.queues[c.Group] = must(workqueue.Open(p.store, c.Topic, c.Group, &c.Options))
+		c.Remembered = true
 	}
 	for _, j := range receive(p.ctx, p.queues[c.Group], 1) {
 		p.jobs[c.Group+" "+labelOfJob(j)] = j

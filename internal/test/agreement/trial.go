@@ -45,6 +45,7 @@ type Reader struct {
 type Crew struct {
 	Topic, Group string
 	Options      workqueue.Options
+	Remembered   bool // the store has the order and the attempts of Options
 }
 
 // trial is one run of a way. Its methods panic with a failure, and attempt returns that as an error.

@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/workqueue"
 )
 
 var writeRows = []row{
@@ -209,19 +210,23 @@ var groupRows = []row{
 		})
 	})},
 	{"rocketstore.ConsumerGroup.Reset", refuses, inShop(func(s *shop) trial {
+		s.SetConsumerOffset("T", "g", 0, 0)
 		skip := func(ctx context.Context) error {
 			return s.ConsumerGroup("g").Reset(ctx, "T", time.Now().Add(time.Hour))
 		}
 		return does(skip, func() bool { return s.status().Unread == 0 })
 	})},
 	{"rocketstore.ConsumerGroup.Pause", refuses, inShop(func(s *shop) trial {
+		s.SetConsumerOffset("T", "g", 0, 0)
 		return does(s.ConsumerGroup("g").Pause, func() bool { return s.status().Paused })
 	})},
 	{"rocketstore.ConsumerGroup.Resume", refuses, inShop(func(s *shop) trial {
+		s.SetConsumerOffset("T", "g", 0, 0)
 		s.must(s.ConsumerGroup("g").Pause(s.t.Context()))
 		return does(s.ConsumerGroup("g").Resume, func() bool { return !s.status().Paused })
 	})},
 	{"rocketstore.ConsumerGroup.SetRate", refuses, inShop(func(s *shop) trial {
+		s.SetConsumerOffset("T", "g", 0, 0)
 		return does(func(ctx context.Context) error { return s.ConsumerGroup("g").SetRate(ctx, 5) }, func() bool { return s.status().Rate == 5 })
 	})},
 	{"rocketstore.ConsumerGroup.Redrive", refuses, inShop(func(s *shop) trial {
@@ -229,6 +234,14 @@ var groupRows = []row{
 		s.must(job.Reject(s.t.Context()))
 		redrive := func(ctx context.Context) error { return errOf(s.ConsumerGroup("g").Redrive(ctx, "T")) }
 		return does(redrive, func() bool { return s.status().DeadLetters == 0 })
+	})},
+	{"rocketstore.ConsumerGroup.DropOrder", refuses, inShop(func(s *shop) trial {
+		q, err := workqueue.Open(s.Store, "T", "g", &workqueue.Options{Ordered: true})
+		s.must(err)
+		s.must(q.Close(s.t.Context()))
+		return does(func(ctx context.Context) error { return s.ConsumerGroup("g").DropOrder(ctx, "T") }, func() bool {
+			return errOf(workqueue.Open(s.Store, "T", "g", &workqueue.Options{Priority: true})) == nil
+		})
 	})},
 	{"rocketstore.ConsumerGroup.Delete", refuses, inShop(func(s *shop) trial {
 		s.SetConsumerOffset("T", "g", 0, 1)

@@ -70,7 +70,7 @@ func (w *world) keepForWays(cuts bool) {
 	}
 	for _, crew := range w.model.crews {
 		if crew.jobs != nil {
-			s.Crews = append(s.Crews, agreement.Crew{Topic: jobTopic, Group: crew.name, Options: crew.Options})
+			s.Crews = append(s.Crews, agreement.Crew{Topic: jobTopic, Group: crew.name, Options: crew.Options, Remembered: crew.remembers})
 		}
 	}
 	needsRecord := false

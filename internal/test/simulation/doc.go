@@ -30,6 +30,7 @@
 // key its last value, and all readers must then get just that part. -sim.from=3 -sim.stride=3 runs only those histories.
 //
 // Every seventh seed has an operator who resets, pauses, slows, redrives and deletes groups: -sim.from=4 -sim.stride=7.
+// In all histories, every second opening of a work queue leaves the order and the attempts to the group's memory.
 // In one of three, the calls that record finished work get an ended context: -sim.from=1 -sim.stride=3.
 // Every eleventh changes retention in the open store: -sim.from=6 -sim.stride=11.
 // In every thirteenth, workers go by priority: -sim.from=8 -sim.stride=13.

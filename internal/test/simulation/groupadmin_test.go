@@ -38,13 +38,26 @@ func (w *world) drawCrew() (c *crew, g rocketstore.ConsumerGroup, ok bool) {
 	return c, w.store.ConsumerGroup(c.name), c.jobs != nil && w.healthy()
 }
 
+// okOrUnknown is ok for an operator's call, which must refuse a group or a topic that the store does not know.
+func (w *world) okOrUnknown(what, group string, err error) bool {
+	if !errors.Is(err, rocketstore.ErrNotFound) {
+		return w.ok(what, err)
+	}
+	isOpen := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.name == group && c.queue != nil })
+	if isOpen || slices.Contains(w.store.ConsumedTopics(group), jobTopic) {
+		fail("%s does not know %s, which works on %s: %v", what, group, jobTopic, err)
+	}
+	w.say("%s: %v", what, err)
+	return false
+}
+
 // changeGroup makes a change. The model applies it when its batch appears.
 func (w *world) changeGroup(c *crew, what string, s groupChange, call func() error) bool {
 	w.say("%s: %s %v", c.name, what, s.targets)
 	s.sure, c.asked = w.unharmed(), &s
 	err := call()
 	w.observe()
-	if !w.ok(what, err) {
+	if !w.okOrUnknown(what, c.name, err) {
 		for _, h := range c.held {
 			h.unsure = true
 		}
@@ -113,6 +126,7 @@ func (w *world) deleteGroup() {
 		return
 	}
 	queue := c.queue
+	c.remembers = false
 	deleted := w.changeGroup(c, "Delete", groupChange{kind: popstate.MarkFollowed}, func() error { return g.Delete(w.ctx) })
 	c.queue = nil
 	if queue != nil {
@@ -145,7 +159,7 @@ func (w *world) outlast() {
 func (w *world) pauseGroup() {
 	c := pick(w, w.model.crews...)
 	c.limited = true
-	if !w.ok("Pause", w.store.ConsumerGroup(c.name).Pause(w.ctx)) {
+	if !w.okOrUnknown("Pause", c.name, w.store.ConsumerGroup(c.name).Pause(w.ctx)) {
 		return
 	}
 	w.outlast()
@@ -169,7 +183,7 @@ func (w *world) slowGroup() {
 		return
 	}
 	c.limited = true
-	if !w.ok("SetRate", w.store.ConsumerGroup(c.name).SetRate(w.ctx, rate)) {
+	if !w.okOrUnknown("SetRate", c.name, w.store.ConsumerGroup(c.name).SetRate(w.ctx, rate)) {
 		return
 	}
 	w.outlast()
@@ -188,7 +202,9 @@ func (w *world) slowGroup() {
 func (w *world) liftLimits(c *crew) bool {
 	g := w.store.ConsumerGroup(c.name)
 	if c.limited {
-		c.limited = !w.ok("Resume", g.Resume(w.ctx)) || !w.ok("SetRate", g.SetRate(w.ctx, 0))
+		err := g.Resume(w.ctx)
+		lifted := w.okOrUnknown("Resume", c.name, err) && w.ok("SetRate", g.SetRate(w.ctx, 0))
+		c.limited = !lifted && !errors.Is(err, rocketstore.ErrNotFound)
 	}
 	return !c.limited
 }

@@ -30,11 +30,13 @@ type crew struct {
 	// receiving is set while the model has yet to learn of a handout. Retention may move the job before that.
 	receiving bool
 
-	handles  bool         // see usesHandles
-	resumes  bool         // its workers find their jobs by the text of their receipts
-	releases bool         // its workers use Release
-	limited  bool         // it may have a pause or a rate
-	asked    *groupChange // whose batch has not appeared, or nil
+	handles   bool         // see usesHandles
+	resumes   bool         // its workers find their jobs by the text of their receipts
+	releases  bool         // its workers use Release
+	remembers bool         // the store has its order and its attempts
+	opened    int          // counts the openings of its queue
+	limited   bool         // it may have a pause or a rate
+	asked     *groupChange // whose batch has not appeared, or nil
 }
 
 func newCrews() []*crew {

@@ -35,7 +35,10 @@ func (w *world) openQueue(c *crew) bool {
 	}
 	c.Invisible = pick(w, 300*time.Millisecond, 2*time.Second, 30*time.Second, 30*time.Second, 40*day)
 	w.say("%s opens, invisible for %v", c.name, c.Invisible)
-	return w.ok("workqueue.Open", c.open(w.store))
+	opened := w.ok("workqueue.Open", c.open(w.store))
+	hasSaved := opened && w.unharmed()
+	c.remembers = c.remembers || hasSaved
+	return opened
 }
 
 // closeQueue closes a work queue, which must then repeat nothing.
@@ -54,6 +57,10 @@ func (w *world) closeQueue() {
 	}
 	c.queue = nil
 	c.forget(w.model.end)
+	if c.hasOrder() && !c.pops && c.opened%3 == 0 { // the next opening asks for the order again
+		c.remembers = false
+		w.okOrUnknown("DropOrder", c.name, w.store.ConsumerGroup(c.name).DropOrder(w.ctx, jobTopic))
+	}
 }
 
 // secureJobs records that a store without faults has written all that it knows about jobs.

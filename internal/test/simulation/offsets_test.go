@@ -293,7 +293,7 @@ func (w *world) overtake() {
 		}
 		break
 	}
-	w.ok("Delete", g.Delete(w.ctx))
+	w.okOrUnknown("Delete", overtakenGroup, g.Delete(w.ctx))
 	w.observe()
 }
 

@@ -43,6 +43,10 @@ func (c *crew) open(store *rocketstore.Store) error {
 	}
 	o := c.Options
 	o.Priority = c.ranks
+	c.opened++
+	if c.remembers && c.opened%2 == 0 {
+		o.MaxAttempts, o.Ordered, o.OrderByKey = 0, false, false
+	}
 	q, err := workqueue.Open(store, jobTopic, c.name, &o)
 	switch {
 	case err != nil:

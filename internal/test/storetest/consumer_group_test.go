@@ -116,6 +116,7 @@ func TestALateCommitDoesNotUndoAReset(t *testing.T) {
 func TestAGroupRefusesWhatItCannotDo(t *testing.T) {
 	inDepot(t, func(o *rocketstore.Options) { o.Tables = []config.Table{new(config.SubscriptionGroups)} }, func(d *depot) {
 		ctx, g := d.Context(), d.ConsumerGroup("g")
+		d.SetConsumerOffset("T", "g", 0, 0)
 		require.ErrorIs(d, g.Pause(ctx), errors.ErrUnsupported)
 		require.ErrorContains(d, g.Reset(ctx, "%RETRY%g_T", time.Time{}), "name their topic, T")
 		require.ErrorContains(d, g.Reset(ctx, "a b", time.Time{}), "invalid topic")

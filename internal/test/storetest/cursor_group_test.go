@@ -205,6 +205,7 @@ func TestALoopThatBeginsDuringAResetHandlesEachMessageOnce(t *testing.T) {
 				defer saving.Open()
 				d.putWords("T", "a b")
 				cursor := d.Cursor("T", "g", 0)
+				d.SetConsumerOffset("T", "g", 0, 0)
 				require.NoError(d, d.skip()) // the first reset of a store also saves the offsets before it begins
 				synctest.Wait()
 				saving.Shut()
@@ -367,6 +368,7 @@ func TestPollCursorsObeysEachChangeOfItsGroup(t *testing.T) {
 
 func TestAPausedPollKeepsNoSegmentOnTheDisk(t *testing.T) {
 	inDepot(t, noRules, func(d *depot) {
+		d.SetConsumerOffset("T", "g", 0, 0)
 		require.NoError(d, d.ConsumerGroup("g").Pause(d.Context()))
 		d.putWords("T", "a")
 		d.fill(2)

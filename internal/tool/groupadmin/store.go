@@ -2,12 +2,14 @@ package groupadmin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service/groups"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
@@ -26,22 +28,13 @@ func Run(ctx context.Context, owner *groups.Service, r *Request) (rows []Row, _ 
 		}
 		return rows, addRules(owner, rows)
 	}
-	topics, known := all[r.Group]
-	if err := owner.CheckGroup(r.Group); err != nil || !known {
+	if err := owner.CheckKnown(ctx, pops.Key{Topic: r.Topic, Name: r.Group}); errors.Is(err, reader.ErrNotFound) {
+		return nil, nil
+	} else if err != nil {
 		return nil, err
 	}
+	topics := all[r.Group]
 	if r.Topic != "" {
-		k := pops.Key{Topic: r.Topic, Name: r.Group}
-		if err := owner.Check(k); err != nil {
-			return nil, err
-		}
-		spans, err := owner.Spans(k)
-		if err != nil {
-			return nil, err
-		}
-		if unknownTopic := len(spans) == 0 && !slices.Contains(topics, r.Topic); unknownTopic {
-			return nil, nil
-		}
 		topics = []string{r.Topic}
 	}
 	if rows, err = run(ctx, owner, r, topics); err != nil {

@@ -1,0 +1,75 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+)
+
+// CheckKnown refuses the names of an operator's call if one of them may be mistyped. The topic may be empty.
+// The error then matches reader.ErrNotFound.
+//
+// A group is known from its offsets, settings, jobs, dead letters, open work queues and running loops. A topic is known from its
+// queues, or because the group uses it.
+func (s *Service) CheckKnown(ctx context.Context, k pops.Key) error {
+	check := s.Check(k)
+	if k.Topic == "" {
+		check = s.CheckGroup(k.Name)
+	}
+	if check != nil {
+		return check
+	}
+	hasQueues := k.Topic == ""
+	if !hasQueues {
+		spans, err := s.Spans(k)
+		if err != nil {
+			return err
+		}
+		hasQueues = len(spans) > 0
+	}
+	topics := slices.Concat(s.store.Progress().Topics(k.Name), s.Jobs.OpenTopics(k.Name), s.readers.topicsOf(k.Name))
+	known := len(topics) > 0
+	if !known {
+		if err := s.readTable(func(t *config.SubscriptionGroups) { _, known = t.Table.Get(k.Name) }); err != nil {
+			return err
+		}
+	}
+	topicKnown := func() bool { return hasQueues || slices.Contains(topics, k.Topic) }
+	if !known || !topicKnown() { // only now is it worth a look at all groups
+		all, err := s.List(ctx, k.Name)
+		if err != nil {
+			return err
+		}
+		more, listed := all[k.Name]
+		topics, known = append(topics, more...), known || listed
+	}
+	switch {
+	case !known:
+		return unknownError("the store has no such group; check the name, or create the group first: open its work queue, or set an offset")
+	case !topicKnown():
+		return unknownError(fmt.Sprintf("the store has no topic %q; check the name", k.Topic))
+	}
+	return nil
+}
+
+// unknownError matches reader.ErrNotFound, whose own text speaks of a message.
+type unknownError string
+
+func (e unknownError) Error() string { return string(e) }
+func (unknownError) Unwrap() error   { return reader.ErrNotFound }
+
+// topicsOf returns the topics in which a group has a cursor. They may repeat.
+func (r *readers) topicsOf(group string) (topics []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key := range r.cursors {
+		if key.Name == group {
+			topics = append(topics, key.Topic)
+		}
+	}
+	return topics
+}
