@@ -122,9 +122,10 @@ func TestAGroupRefusesWhatItCannotDo(t *testing.T) {
 		require.ErrorContains(d, g.Reset(ctx, "a b", time.Time{}), "invalid topic")
 		require.ErrorContains(d, d.ConsumerGroup("a b").Delete(ctx), "invalid group")
 		require.ErrorContains(d, d.ConsumerGroup(rocketstore.TransactionGroup).Delete(ctx), "reserved")
-		require.NoError(d, g.Delete(ctx))
+		require.ErrorIs(d, d.ConsumerGroup("h").Delete(ctx), rocketstore.ErrNotFound)
 		_, end := d.Bounds()
 		require.Zero(d, end)
+		require.NoError(d, g.Delete(ctx))
 		require.NoError(d, d.Close(ctx))
 		require.ErrorIs(d, g.Resume(ctx), rocketstore.ErrClosed)
 		d.opts.ReadOnly = true

@@ -54,6 +54,9 @@ func (w *writer) groups(ctx context.Context, round string) {
 	topic := "News" + round
 	w.put(ctx, topic, 0, "first")
 	w.put(ctx, topic, 0, "second")
+	for _, group := range []string{"paused", "slowed"} { // the stores up to v0.5.0 were written without these offsets
+		w.SetConsumerOffset(topic, group+round, 0, 0)
+	}
 	w.keep(w.ConsumerGroup("paused" + round).Pause(ctx))
 	w.keep(w.ConsumerGroup("slowed"+round).SetRate(ctx, 2.5))
 	w.commit(ctx, func(b *rocketstore.Batch) { b.SetOffset(topic, "deleted"+round, 0, 2) })
