@@ -63,7 +63,7 @@ func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 			from, to := golden.Unpack(t, name), filepath.Join(golden.TempDir(t), "to")
 			before := golden.Snapshot(t, from)
 			ns := startBroker(t, "--store", to)
-			imported, problems, status := rows[importedRow](t, "import", "-n", ns, exportOf(t, from), "--keep-going")
+			imported, problems, status := rows[importedRow](t, "import", "-n", ns, exportOf(t, from, "--where", `topic != "`+recovery.ScheduleTopic+`"`), "--keep-going")
 			require.Len(t, imported, 1)
 			require.Equal(t, before, golden.Snapshot(t, from))
 			require.Equal(t, imported[0].Failed > 0, status == cli.StatusFindings, problems)
@@ -80,6 +80,10 @@ func TestImportSendsWhatABrokerCanKeep(t *testing.T) {
 			}
 			require.Equal(t, imported[0].Sent, sent)
 			require.Positive(t, sent)
+
+			lines := succeed(t, "export", from, "--topic", recovery.ScheduleTopic)
+			waiting := strings.Count(lines, "\n") - strings.Count(lines, `"delay":"finished"`)
+			require.Contains(t, succeed(t, "import", "-n", ns, tempFile(t, lines), "--json"), `"sent":`+itoa(int64(waiting))+`,"failed":0`)
 		})
 	}
 }
