@@ -38,6 +38,7 @@ type Decision struct {
 	batch         *unfinishedBatch             // ends the log and is cut, or nil
 	keep          Beyond                       // the cut bytes that go to lost+found
 	keepIfRoom    bool                         // a full disk opens without that copy
+	mayBeSound    bool                         // but not if only their store times speak against the cut records
 	damaged       []damagedRange               // skipped damage
 	cutPlan       *cut.Plan                    // nil unless the saved progress may rest on records that go
 	staleCatalog  bool                         // the cache of the catalog does

@@ -16,7 +16,7 @@ func (p *logPlanner) prepareWalk() {
 	p.w.skip, p.w.unclean = p.opts.OnDamage == Skip, p.Unclean
 	p.w.badBlanks, p.w.zeros = p.badBlanks, p.zeroRules()
 	if p.Hint != nil {
-		p.w.ownEnd = p.Hint.Dispatched
+		p.w.ownEnd, p.w.wroteLast = p.Hint.Dispatched, p.Unclean && p.Hint.LogEnd < 0
 	}
 	if p.d.batch != nil {
 		p.w.limit = p.d.batch.Start

@@ -64,8 +64,9 @@ import (
 //     replace it, or a blank, which is the mark for the unused end of a segment.
 //   - It has told legal zeros in properties from a torn record (zeroRules), and a blank from damage that looks like one (scanAfterBlank).
 //   - It has told good records after the end from stale ones, which an earlier cut has left (countPastEnd). A record is stale if it
-//     repeats a queue offset, or lies past the checkpoint and has an earlier store time than the last good record. A clock that has gone
-//     back can mislead that second test, so the records that only it calls stale are saved (keepOlder). All stale records get a warning.
+//     repeats a queue offset. Where RocketMQ may have written last, an earlier store time than the last good record's counts too, unless
+//     the record continues a damaged one. A clock that has gone back can mislead that test, so the records that only it calls stale are
+//     saved (keepOlder). All stale records get a warning.
 //
 // Later steps cut an unfinished batch (planBatchCut), and deal with missing segments (findLost, refuseSeveralGaps).
 //

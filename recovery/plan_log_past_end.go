@@ -23,10 +23,14 @@ type Beyond struct {
 }
 
 // scanPastEnd searches the rest of the log for whole records. RocketMQ does not zero what it cuts, so a record is stale if
-// an earlier record has its queue offset, or if it is older than the last good record. In the part of the log that we wrote,
-// an older record only means that the clock went back.
+// an earlier record has its queue offset, or if it is older than the last good record. That second test fails when the clock
+// has gone back, so it is left out in the part of the log that we wrote, and from a record on that continues a damaged one.
 func (w *walk) scanPastEnd(ctx context.Context, rest []mappedfile.SegmentInfo) error {
 	w.beyond, w.misnamed, w.olderOnly = Beyond{First: -1, Last: -1, End: w.end}, nil, false
+	w.afterDamaged, w.continued = -1, false
+	if h, err := w.log.Peek(w.end); err == nil { // after a cut, the new end falls somewhere inside an old record
+		w.afterDamaged = w.end + int64(h.Size)
+	}
 	for _, s := range rest {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -89,16 +93,19 @@ func (p *logPlanner) keepMisnamed() {
 }
 
 // keepOlder saves what is cut if only their store times make records look stale, because the clock may have gone back.
-// RocketMQ leaves such records in healthy stores, so a full disk opens without the copy.
+// Only the caller's choice cuts them without a copy.
 func (p *logPlanner) keepOlder() {
-	if p.w.olderOnly && p.d.Refused == nil && p.d.keep.End == 0 {
+	if !p.w.olderOnly || p.d.Refused != nil {
+		return
+	}
+	p.d.mayBeSound = p.opts.OnDamage == Refuse
+	if p.d.keep.End == 0 {
 		p.d.keep.End, p.d.keepIfRoom = p.w.beyond.End, true
 	}
 }
 
 // countPastEnd counts a record past the end as good or stale.
 func (w *walk) countPastEnd(r *commitlog.Record) {
-	older := ages.Earlier(r.StoreTimestamp, w.lastTime) && r.PhysicalOffset >= w.ownEnd
 	repeats := false
 	_ = w.derive.Units(r, func(p Placement) error {
 		if w.repeatsOffset(p) {
@@ -106,6 +113,11 @@ func (w *walk) countPastEnd(r *commitlog.Record) {
 		}
 		return nil
 	})
+	if r.PhysicalOffset == w.afterDamaged && !repeats {
+		w.continued = true
+	}
+	mayBeLeftOver := !w.wroteLast && r.PhysicalOffset >= w.ownEnd && !w.continued
+	older := mayBeLeftOver && ages.Earlier(r.StoreTimestamp, w.lastTime)
 	if !repeats {
 		w.beyond.End = max(w.beyond.End, r.PhysicalOffset+int64(r.Size))
 		w.olderOnly = w.olderOnly || older
@@ -159,9 +171,13 @@ func (w *walk) scanAfterBlank(p *segmentScan, file string, b []byte, start, offs
 	after.CheckTorn = w.unclean
 	after.SeekTo(offset)
 	after.Next()
+	notBefore := p.lastTime
+	if w.wroteLast && offset >= w.ownEnd { // our recovery has left nothing there
+		notBefore = 0
+	}
 	for after.Resume() {
 		for w.zeros.Next(after) {
-			found.Add(after.Record(), p.lastTime)
+			found.Add(after.Record(), notBefore)
 		}
 	}
 	if found.Records == 0 {

@@ -63,6 +63,7 @@ type walk struct {
 	unclean     bool
 	zeros       derive.ZeroRules
 	ownEnd      int64             // the marker shows that this library wrote or recovered the log up to this physical offset
+	wroteLast   bool              // this library has crashed with the log open, so the rest is its own too
 	limit       int64             // physical offset of the record at which the walk stops early
 	badBlanks   map[int64]bool    // physical offsets of blanks that an earlier walk found to be damage
 	deletions   *derive.Deletions // may be nil
@@ -89,6 +90,9 @@ type walk struct {
 	beyond    Beyond
 	olderOnly bool      // a record past the end is stale by its store time alone, so it may be sound
 	misnamed  []Warning // one for each segment past the end whose first record states another place
+
+	afterDamaged int64 // physical offset after the damaged record at end, -1 if its header is unreadable
+	continued    bool  // a record with a new queue offset starts there
 
 	head, headPastEnd int64 // physical offsets of the last batch head before and after end, -1 none
 }

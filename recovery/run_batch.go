@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
 // cutBatch removes an unfinished batch, except for its head. Each step leaves an unfinished batch for the next recovery.
@@ -27,7 +28,7 @@ func (r *runner) cutBatch() error {
 	return r.overwriteLog(Fillers(b.Start, b.headEnd, b.StoreTime), b.Start) // see keepPlaceOfHead
 }
 
-// saveIfRoom is saveCutBytes, but a full disk opens without the copy of an unfinished batch, a damaged last record or stale records.
+// saveIfRoom is saveCutBytes, but a full disk opens without the copy of an unfinished batch or of a damaged last record.
 func (r *runner) saveIfRoom() error {
 	if !r.d.keepIfRoom || len(r.d.damaged) > 0 {
 		return r.saveCutBytes()
@@ -35,7 +36,8 @@ func (r *runner) saveIfRoom() error {
 	dir := path.Join(derive.KeepDir(r.FS), CommitLogDir)
 	before, err := r.FS.ReadDir(dir)
 	listed := err == nil || errors.Is(err, fs.ErrNotExist)
-	if err := r.saveCutBytes(); !errors.Is(err, syscall.ENOSPC) {
+	err = r.saveCutBytes()
+	if !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
 	after, _ := r.FS.ReadDir(dir) // the folder may not have fitted either
@@ -43,6 +45,11 @@ func (r *runner) saveIfRoom() error {
 		if listed && !slices.ContainsFunc(before, func(old fs.DirEntry) bool { return old.Name() == e.Name() }) {
 			_ = r.FS.Remove(path.Join(dir, e.Name())) // a partial copy only takes space
 		}
+	}
+	if r.d.mayBeSound {
+		return remedy.Errorf("the records after offset %d look left over, but are sound if the clock has gone back; "+
+			"make room for a copy of %d bytes, or %v to cut them without one: %w",
+			r.d.LogEnd, r.d.keep.End-r.d.LogEnd, remedy.Reopen{OnDamage: "cut-and-keep"}, err)
 	}
 	for i, w := range r.d.Warnings {
 		if text, kept := strings.CutSuffix(w.Text, keptIn(r.FS)); kept {
