@@ -21,9 +21,6 @@ import (
 func (s *Store) Trim(ctx context.Context, topic string, queueID int32, before int64) error {
 	err := s.remove(ctx, checkPlace(topic, queueID, before), topic, func() error {
 		info, _ := s.Queue(topic, queueID)
-		if err := s.tiered.CheckFound(topic, queueID); err != nil && before <= info.Min { // the trim would pass for done
-			return err
-		}
 		if s.pastEnd(info, before) {
 			return cmp.Or[error](s.removals.Trim(ctx), &OffsetError{info, before}) // only a leader knows the end
 		}

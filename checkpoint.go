@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
@@ -189,5 +190,11 @@ func (s *Store) saveMarker(h *recovery.Hint) error {
 	m.Clean = derive.StopOf(s.fsys, h, recovery.GapsFingerprint(s.log), s.checkpoints.settled)
 	s.checkpoints.markerMu.Lock()
 	defer s.checkpoints.markerMu.Unlock()
-	return s.writeMarker(m)
+	if err := s.writeMarker(m); err != nil {
+		return err
+	}
+	if h.Dispatched > 0 && !s.checkpoints.behind {
+		_ = lostlog.Unmark(s.fsys) // the marker says the same now
+	}
+	return nil
 }

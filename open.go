@@ -54,7 +54,9 @@ import (
 // These errors leave the store unchanged:
 //   - [ErrLocked]: another writer has the directory, and has not closed it within [Options].LockWait;
 //   - [ErrOptions]: an option is invalid, or contradicts the store;
-//   - a [*recovery.RefusedError]: damage needs a decision; see [Options].Recovery;
+//   - a [*recovery.RefusedError]: damage or a missing log needs a decision, see [Options].Recovery; or tiered storage is not
+//     found, see [Options].TieredDir;
+//   - backup.ErrOtherStore: the directory has no record, but [Options].Backup has some;
 //   - a [*mappedfile.CorruptError] for a file of the wrong type or length, or a missing directory of the log.
 func Open(dir string, o *Options) (*Store, error) { return OpenContext(context.Background(), dir, o) }
 
@@ -66,7 +68,7 @@ func OpenContext(ctx context.Context, dir string, o *Options) (*Store, error) {
 		return nil, err
 	}
 	start := offsite.Start{Backup: opts.Backup, Waiter: opts.waiter(dir)}
-	err = start.Fill(ctx)
+	err = start.Prepare(ctx)
 	if err != nil {
 		badnews.Flush(opts.Logger)
 		return nil, err

@@ -155,6 +155,16 @@ func (s *opener) loadConfig() error {
 	return err
 }
 
+// refuseWithoutTiered returns the refusal of a writer whose tiered storage is out of reach, or nil.
+func (s *opener) refuseWithoutTiered() *recovery.RefusedError {
+	start, _ := s.log.Bounds()
+	err := s.tiered.CheckMounted(start)
+	if err == nil || s.restores {
+		return nil
+	}
+	return &recovery.RefusedError{Kind: recovery.KindNotRead, File: tiered.MetadataFile, Err: err, Text: err.Error() + "; nothing was changed, and reading still works"}
+}
+
 // attachTiered adds the queues of tiered storage, before removals are applied to them.
 func (s *opener) attachTiered() error {
 	notices, err := s.tiered.Attach(tiered.Store{Log: s.log, Queues: s.queues, Removals: s.removals, Now: s.now})

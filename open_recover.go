@@ -11,6 +11,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/engine/write"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -59,6 +60,9 @@ func (s *opener) adopt(ctx context.Context) error {
 
 // runRecovery repairs the files and prepares them for writing.
 func (s *opener) runRecovery(ctx context.Context) error {
+	if refused := s.refuseWithoutTiered(); refused != nil {
+		return refused
+	}
 	s.reserve = reserve.Open(s.fsys, s.log.Queue(), reserve.SizeFor(s.shape.segment, s.opts.Sparse), s.opts.Logger)
 	if s.useReserve {
 		s.reserve.GiveUp()
@@ -104,7 +108,9 @@ func (s *opener) createWriter() {
 	s.writer = &write.Writer{
 		Log: s.log, Queues: s.queues, Tx: s.tx, Encoder: s.encoder, Dispatch: s.dispatch, Progress: s.progress,
 		Reserve: s.reserve, Size: &s.retention.Size, Postponed: &s.postponed, Logger: s.opts.Logger, MakesRoom: s.deletesKeys,
+		Begun: func() { lostlog.MarkBegun(s.fsys) },
 	}
+	s.writer.Empty.Store(s.report.LogEnd == s.report.LogStart)
 	s.maxMessageSize.Store(s.opts.MaxMessageSize)
 	s.role.configure(s.writer)
 }

@@ -1,26 +1,14 @@
 package rocketstore
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
 // completeReport adds the warnings that recovery cannot give.
-func (s *opener) completeReport() {
-	s.report.Warnings = append(s.report.Warnings, s.warnings...)
-	explained := s.opts.Recovery.StartAnew || s.warned(recovery.KindEmptyLog) || s.warned(recovery.KindMissing) || s.warned(recovery.KindCut)
-	if lost := s.lostLog(); lost > 0 && !explained {
-		s.report.Warnings = append(s.report.Warnings, recovery.Warning{
-			Kind: recovery.KindMissing, File: recovery.CommitLogDir, To: lost,
-			Text: fmt.Sprintf("the log is empty, but %s shows that it reached offset %d; if that is a surprise, stop and restore %s/",
-				config.MarkerFile, lost, recovery.CommitLogDir),
-		})
-	}
-}
+func (s *opener) completeReport() { s.report.Warnings = append(s.report.Warnings, s.warnings...) }
 
 // lostLog returns where the log ended if all of it is gone, so that the store only looks new. Otherwise it returns 0.
 func (s *opener) lostLog() int64 {

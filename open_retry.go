@@ -17,7 +17,7 @@ import (
 // openInAttempts opens the store, and tries again after the failures that have a way out. The caller holds the lock throughout,
 // so no waiting writer gets between two attempts.
 func openInAttempts(ctx context.Context, next func(*attempt) *opener) (*Store, error) {
-	try := attempt{obeysMarker: inside.ObeysMarker(ctx)}
+	try := attempt{obeysMarker: inside.ObeysMarker(ctx), restores: inside.Restores(ctx)}
 	first := next(&try)
 	s, err := first.openStore(ctx)
 	if try.collected {
@@ -41,6 +41,7 @@ type attempt struct {
 	useReserve      bool // give up the reserve before recovery
 	collected       bool // see collectOldFailures
 	obeysMarker     bool // see inside.ObeyMarker
+	restores        bool // see inside.Restoring
 }
 
 // openStore makes one attempt. After an error, the files in the directory are closed again.

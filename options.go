@@ -32,7 +32,8 @@ type Options struct {
 	// Java: readOnlyCommitLogStorePaths.
 	ReadOnlyLogDirs []string
 	// TieredDir is the folder of RocketMQ's tiered storage, whose messages the store serves. Nothing is uploaded to it or
-	// deleted there. Default: a folder found inside the store. Java: tieredStoreFilePath.
+	// deleted there. Default: a folder found inside the store. A writer is refused while the folder is not found.
+	// Java: tieredStoreFilePath.
 	TieredDir string
 	// ReadOnly opens the store without the lock. Nothing is created, changed or repaired.
 	ReadOnly bool

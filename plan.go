@@ -1,6 +1,7 @@
 package rocketstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -36,6 +37,7 @@ func Plan(ctx context.Context, dir string, o *Options) (*recovery.Decision, []re
 	if err != nil {
 		return nil, nil, err
 	}
+	d.Refused = cmp.Or(s.refuseWithoutTiered(), d.Refused)
 	s.report, s.refused = &d.Report, d.Refused != nil
 	s.completeReport()
 	changes, err := d.Changes(ctx, s.parts)

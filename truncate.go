@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/cut"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/ends"
+	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/state/postponed"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
@@ -321,6 +322,12 @@ func (c *truncation) withdrawCheckpoint() error {
 	c.checkpoints.settled = new(min(c.settledUpTo(c.offset), progress.Recent(c.offset, c.log.SegmentSize())))
 	if err := recovery.WriteCheckpoint(c.fsys, c.checkpoints.last, filePerm); err != nil {
 		return err
+	}
+	if c.offset == 0 {
+		c.writer.Empty.Store(true)
+		if err := lostlog.Unmark(c.fsys); err != nil {
+			return err
+		}
 	}
 	if err := c.saveMarker(&recovery.Hint{LogEnd: -1, LastRecord: -1, Dispatched: min(c.offset, c.dispatch.Live.Offset())}); err != nil {
 		return err

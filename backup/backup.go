@@ -45,7 +45,7 @@ type Options struct {
 	// no record and no sign of expired ones. The start waits for the bucket until its context ends, and the next start continues an
 	// interrupted restore. A bucket without a backup gives a new store.
 	//
-	// Without this option or NewHistory, a broker or a founder refuses such a directory with [ErrOtherStore] if the bucket has records.
+	// Without this option or NewHistory, each of them refuses such a directory with [ErrOtherStore] if the bucket has records.
 	RestoreIfEmpty bool
 	// LogDirs and TieredDir are those of rocketstore.Options, for [Backup.Upload] and [Backup.Follow].
 	LogDirs   []string

@@ -138,7 +138,7 @@ func (o *Options) awaitStore(ctx context.Context) (*Options, error) {
 	return &rest, nil
 }
 
-// prepareEmpty restores the backup into a directory without a record, or refuses to begin a log that could not be uploaded.
+// prepareEmpty restores the backup into a directory without a record, if it has RestoreIfEmpty.
 // Opening the store would restore too late: the broker has read the access rules by then.
 func (o *Options) prepareEmpty(ctx context.Context) error {
 	if o == nil || o.Store.Backup == nil || o.Store.ReadOnly || len(o.Peers) > 0 {
@@ -154,5 +154,5 @@ func (o *Options) prepareEmpty(ctx context.Context) error {
 	}
 	s := &d.Store
 	place := storedir.Place{Dir: d.Dir, FS: s.FS, LogDirs: s.LogDirs, ReadOnlyLogDirs: s.ReadOnlyLogDirs}
-	return offsite.Start{Backup: s.Backup, Place: place, Wait: s.LockWait, Logger: d.Logger}.Prepare(ctx)
+	return offsite.Start{Backup: s.Backup, Place: place, Wait: s.LockWait, Logger: d.Logger}.Fill(ctx)
 }

@@ -50,8 +50,8 @@ func (d *Dir) Log(ctx context.Context, r LogRange, report func(Finding)) iter.Se
 	return d.configured().Log(ctx, r, report)
 }
 
-// MissingLog returns a finding of kind [EmptyLog] if the commit log has no record, although queues or index refer to some. Its
-// text names the folders in the store that look like the log, with the path of Dir.Store, or DIR. MissingLog returns false for a
+// MissingLog returns a finding of kind [EmptyLog] if the commit log has no record, although other files show that it had some.
+// Its text names the folders in the store that look like the log, with the path of Dir.Store, or DIR. MissingLog returns false for a
 // store that never had a message, and for a log that cannot be read. On a sound store it reads only a few bytes.
 func (d *Dir) MissingLog(ctx context.Context) (Finding, bool) { return d.configured().MissingLog(ctx) }
 

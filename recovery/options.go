@@ -24,7 +24,8 @@ const (
 type Options struct {
 	// OnDamage is the choice when the log is damaged in the middle. Default Refuse.
 	OnDamage OnDamage
-	// StartAnew drops the queues and the index of a store whose log is empty. By default such a store is refused.
+	// StartAnew opens a store that has lost all records of its log, and drops its queues and its index. By default such a store
+	// is refused. Set it for one opening only, or the next unmounted volume passes for an empty store.
 	StartAnew bool
 	// VerifyBytes is the least amount at the end of the log that is compared with queues and index, unless this library
 	// stopped the store cleanly. Default 1 GiB, and never less than the last segment.

@@ -45,7 +45,7 @@ import (
 //
 //	What does the log lack?
 //	emptyAfterPowerCut  empty unsynced restarted                         cut all units: no record was known to be durable
-//	newStore            empty !anyUnits                                  nothing
+//	newStore            empty !hadRecords                                nothing
 //	startedAnew         empty startAnew                                  drop the queues and the index: KindEmptyLog
 //	cutFromStart        empty cutAndKeep recordsFollow                   report all units past the end: KindMissing
 //	refusedEmpty        empty                                            refuse: KindEmptyLog
@@ -102,7 +102,7 @@ type observations struct {
 
 	// What points past the end. observeLoss sets only those that can matter.
 	empty          bool // the log has no record before the end
-	anyUnits       bool // a queue has a unit of a message
+	hadRecords     bool // a queue, the index, the marker or the checkpoint shows that there were some
 	writerWentOn   bool // this is a dry run beside a live writer, which has appended what the units past the end point to
 	unitsPastFiles bool // units point even past the last segment
 	lastHasUnit    bool // a unit points to an unreadable record at the end, and CutAndKeep is not cutting good records after it
@@ -112,7 +112,7 @@ type observations struct {
 
 	// The evidence, for warnings and refusals.
 	damage    *mappedfile.CorruptError // of invalid
-	withUnits *consumequeue.Queue      // of anyUnits
+	witness   string                   // of hadRecords: a file or a folder
 	pastFiles *consumequeue.Queue      // of unitsPastFiles
 	expecting []*consumequeue.Queue    // of lastHasUnit
 	whyLonger string                   // of wasLonger
@@ -173,7 +173,7 @@ func (o *observations) decide(q endQuestion) endCase {
 	switch {
 	case o.empty && o.unsynced && o.restarted:
 		return emptyAfterPowerCut
-	case o.empty && !o.anyUnits:
+	case o.empty && !o.hadRecords:
 		return newStore
 	case o.empty && o.startAnew:
 		return startedAnew
@@ -253,8 +253,8 @@ func (p *logPlanner) observeEnd() (o *observations, err error) {
 func (p *logPlanner) observeLoss(o *observations) error {
 	o.empty = p.w.last < 0 && p.w.end == p.d.LogStart
 	if o.empty {
-		o.withUnits = p.queueWithUnits()
-		o.anyUnits = o.withUnits != nil
+		o.witness = p.witnessOfRecords()
+		o.hadRecords = o.witness != ""
 		if o.decide(whatIsLacking) == cutFromStart {
 			return p.queues.findUnitsPastEnd()
 		}

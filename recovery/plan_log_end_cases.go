@@ -23,7 +23,7 @@ func (p *logPlanner) planCase(c endCase, o *observations) {
 		p.refuseDamage(o)
 	case startedAnew:
 		p.d.dropDerived = true
-		p.d.warn(Warning{Kind: KindEmptyLog, File: o.withUnits.Dir(), Text: "the log is empty: all queues and the index are dropped, as asked"})
+		p.d.warn(Warning{Kind: KindEmptyLog, File: o.witness, Text: "the log is empty: all queues and the index are dropped, as asked"})
 	case cutFromStart:
 		p.cutsAll = true // see reportMissing and keepPlaceOfDamage
 	case refusedEmpty:
@@ -91,11 +91,10 @@ func (p *logPlanner) damageText(o *observations) string {
 }
 
 func (p *logPlanner) refuseEmpty(o *observations) {
-	_, units := o.withUnits.Bounds()
 	hint := derive.MisplacedLogHint(p.FS, derive.OpenWithLogDirs, remedy.Textf("; if it lies in another directory, name that with %v", remedy.LogDirs))
 	p.d.Refused = refuse(KindEmptyLog, CommitLogDir, 0,
-		"no record in the log, but %s has %d units; nothing was changed: the log is missing, so bring it back%v; or %v to drop queues and index",
-		o.withUnits.Dir(), units, hint, remedy.Reopen{StartAnew: true})
+		"no record in the log, but %s shows that it had some; nothing was changed: the log is missing, so mount or restore it%v; "+
+			"or %v to go on without its messages", o.witness, hint, remedy.Reopen{StartAnew: true})
 }
 
 func (p *logPlanner) refusePart(o *observations) {

@@ -53,7 +53,7 @@ func TestDecideFollowsTheTableOfTheLogsEnd(t *testing.T) {
 		"unclean": &o.unclean, "unsynced": &o.unsynced, "restarted": &o.restarted,
 		"cutAndKeep": &o.cutAndKeep, "acceptsLoss": &o.acceptsLoss, "startAnew": &o.startAnew,
 		"invalid": &o.invalid, "recordsFollow": &o.recordsFollow, "unwrittenSector": &o.unwrittenSector, "withinBatch": &o.withinBatch,
-		"empty": &o.empty, "anyUnits": &o.anyUnits, "writerWentOn": &o.writerWentOn, "unitsPastFiles": &o.unitsPastFiles,
+		"empty": &o.empty, "hadRecords": &o.hadRecords, "writerWentOn": &o.writerWentOn, "unitsPastFiles": &o.unitsPastFiles,
 		"lastHasUnit": &o.lastHasUnit, "cannotBeTorn": &o.cannotBeTorn, "wasLonger": &o.wasLonger, "sizeUnsure": &o.sizeUnsure,
 	}
 	// A combination has one bit for each observation.

@@ -8,6 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -22,14 +23,23 @@ func (p *logPlanner) endsWithFile() bool {
 	return p.w.beyond.NotZero || (p.w.last+int64(r.Size))%p.Log.SegmentSize() == 0
 }
 
-// queueWithUnits returns the first queue that has a unit of a message, or nil.
-func (p *logPlanner) queueWithUnits() *consumequeue.Queue {
+// witnessOfRecords returns a file or folder that shows that an empty log should have records, or "".
+func (p *logPlanner) witnessOfRecords() string {
 	for q := range p.Queues.All() {
 		if q.MaxPhysical() > 0 {
-			return q
+			return q.Dir()
 		}
 	}
-	return nil
+	log := lostlog.Log{HasSegments: len(p.Log.Queue().Segments()) > 0, Start: p.d.LogStart}
+	if witness := log.Witness(p.FS, p.Checkpoint); witness != "" || p.Index == nil {
+		return witness
+	}
+	for _, f := range p.Index.Files() {
+		if f.Damaged == nil && f.Header.Keys() > 0 && f.Header.EndOffset >= log.Start {
+			return IndexDir
+		}
+	}
+	return ""
 }
 
 // queuePastFiles returns a queue whose units point past the last segment, or nil. The log must not be empty.

@@ -45,7 +45,7 @@ const (
 	KindBatchQueue    = "batch queue"               // refused: batch queues are read-only
 	KindRocksDB       = "RocksDB queues"            // refused: the queues are in RocksDB
 	KindDamage        = "damage in the log"         // refused: good records follow damaged bytes
-	KindEmptyLog      = "empty log"                 // refused: no record in the log, but units in queues
+	KindEmptyLog      = "empty log"                 // refused: no record in the log, but other files show that it had some
 	KindMissing       = "messages missing"          // units past the end of the log; refused after a clean stop
 	KindPartOfLog     = "part of the log"           // refused: other directories hold the rest
 	KindDLedger       = "DLedger log"               // refused: the log is in DLedger format
@@ -64,7 +64,7 @@ const (
 	KindHalfRepaired  = "unfinished repair"         // refused: a repair or its undo stopped halfway
 	KindNoGroup       = "prepared without a group"  // an open transaction has no producer group to ask
 	KindCompaction    = "compaction log"            // the files of a compacted topic were repaired, are damaged, or are left over
-	KindNotRead       = "not read"                  // tiered storage is not found, or some of its messages cannot be served
+	KindNotRead       = "not read"                  // tiered storage is not found (refused), or some of its messages cannot be served
 	KindTiered        = "tiered storage"            // its files are unusual, but no message is missing
 	KindDeletedTopic  = "deleted topic"             // RocketMQ has deleted the topic, so its records get no units; refused: it cannot come back
 	KindOtherEngine   = "transactions not served"   // open transactions of the engine that the store does not use

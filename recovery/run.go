@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -138,6 +139,9 @@ func (r *runner) cut() error {
 	if err := r.saveIfRoom(); err != nil {
 		return err
 	}
+	if err := r.withdrawSignsOfRecords(); err != nil {
+		return err
+	}
 	if err := r.takeBack(); err != nil {
 		return err
 	}
@@ -170,6 +174,18 @@ func (r *runner) cut() error {
 		}
 	}
 	return r.cutTransactions()
+}
+
+// withdrawSignsOfRecords keeps the next opening from missing the records of a log that ends up empty; see package lostlog.
+func (r *runner) withdrawSignsOfRecords() error {
+	if r.d.LogEnd > r.d.LogStart {
+		return nil
+	}
+	if err := r.withdrawCheckpoint(); err != nil {
+		return err
+	}
+	r.Checkpoint.Physic, r.Checkpoint.Logics = 0, 0 // later checkpoints begin with these
+	return lostlog.Unmark(r.FS)
 }
 
 // cutQueues ends the queues where the plan says.

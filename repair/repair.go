@@ -105,7 +105,7 @@ func (r *Repair) checkLog(ctx context.Context) error {
 	}
 	if f, missing := r.dir.MissingLog(ctx); missing {
 		hint := derive.MisplacedLogHint(r.fsys, derive.AddLog, remedy.Textf("; if it is in another directory, name that with %v", remedy.LogDirs))
-		return remedy.Errorf("%s: the log is missing, but queues or index refer to records%v; if it is gone for good, run %v",
+		return remedy.Errorf("%s: the log is missing, but other files refer to its records%v; if it is gone for good, run %v",
 			f.File, hint, remedy.Run("recover", "--start-anew"))
 	}
 	return r.checkTopics(ctx)

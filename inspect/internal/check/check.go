@@ -401,14 +401,10 @@ func (c *checker) checkEmptyLog(ctx context.Context) {
 		})
 	} else if f, missing := c.dir.MissingLog(ctx); missing {
 		c.out.report(f)
-	} else if end := c.dir.LostLog(); end > 0 {
+	} else if lostlog.IsFragment(c.dir.FS) && c.lacksSegments() {
 		c.out.report(finding.Finding{
-			Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir, To: end,
-			Text: fmt.Sprintf("the log is empty, but %s shows that it reached offset %d%s", config.MarkerFile, end, c.dir.MisplacedLogHint("")),
-		})
-	} else if why := lostlog.Evidence(c.dir.FS); why != "" && c.lacksSegments() {
-		c.out.report(finding.Finding{
-			Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir, Text: "the log is empty, but " + why + c.dir.MisplacedLogHint(""),
+			Kind: finding.EmptyLog, Severity: finding.Warning, File: derive.CommitLogDir,
+			Text: "the log is empty, but the other files are only a part of a store" + c.dir.MisplacedLogHint(""),
 		})
 	}
 }

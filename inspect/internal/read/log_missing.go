@@ -10,12 +10,14 @@ import (
 	"github.com/rocketstore/rocketstore/inspect/internal/finding"
 	"github.com/rocketstore/rocketstore/inspect/internal/indexfile"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// MissingLog returns a finding of kind [finding.EmptyLog] if the commit log has no record, although queues or index refer to
-// some.
+// MissingLog returns a finding of kind [finding.EmptyLog] if the commit log has no record, although other files show that it
+// had some.
 // See inspect.Dir.MissingLog for the details.
 func (d *Dir) MissingLog(ctx context.Context) (finding.Finding, bool) {
 	segs, err := d.LogSegments(finding.Ignore)
@@ -27,6 +29,10 @@ func (d *Dir) MissingLog(ctx context.Context) (finding.Finding, bool) {
 		start = segs[0].Start // earlier records have expired
 	}
 	witness := d.refersToLog(ctx, start)
+	if witness == "" {
+		checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
+		witness = lostlog.Log{HasSegments: len(segs) > 0, Start: start}.Witness(d.Mapped(), checkpoint)
+	}
 	if witness == "" {
 		return finding.Finding{}, false
 	}

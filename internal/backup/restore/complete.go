@@ -87,7 +87,7 @@ func (r *restorer) detachMarker() error {
 func (r *restorer) withStore(ctx context.Context, use func(*rocketstore.Store) error) error {
 	o := r.Store
 	o.FS, o.HoldDelayed, o.Recovery.Progress, o.Recovery.ReplayMemory = r.to, true, r.Progress, replayMemory
-	s, err := rocketstore.OpenContext(inside.ObeyMarker(ctx, true), "", &o)
+	s, err := rocketstore.OpenContext(inside.ObeyMarker(inside.Restoring(ctx), true), "", &o)
 	if err != nil {
 		return err
 	}

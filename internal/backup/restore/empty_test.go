@@ -164,6 +164,18 @@ func TestAFolderWithOtherFilesIsNotRestored(t *testing.T) {
 	})
 }
 
+func TestADirectoryWithoutARecordIsRefusedIfItsBackupHasSome(t *testing.T) {
+	withBackup(t, func(t *testing.T, s *site) {
+		dir := newPath(t)
+		_, err := rocketstore.Open(dir, &rocketstore.Options{Backup: backup.New(s.bucket, nil)})
+		require.ErrorIs(t, err, backup.ErrOtherStore)
+		require.Regexp(t, "RestoreIfEmpty.*NewHistory", err.Error())
+		require.NoDirExists(t, dir)
+		anew := &rocketstore.Options{Backup: backup.New(s.bucket, &backup.Options{NewHistory: true})}
+		require.Empty(t, open(t, dir, s.bucket, anew).letters())
+	})
+}
+
 func TestABucketWithoutABackupGivesANewStore(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		require.NoError(t, s.bucket.Put(s.ctx, "log/readme", []byte("x")))

@@ -37,6 +37,10 @@ type Writer struct {
 	// Propose returns once a broker group has stored the change on this member, with AppendRaw. It is nil for a lone store.
 	Propose func(context.Context, *change.Change) error
 
+	// Begun is called once the log has a segment, if Empty is set.
+	Begun func()
+
+	Empty      atomic.Bool       // the log had no segment when it was opened or cut
 	Numbers    commitlog.Counter // for the prepared messages of a state table
 	LeaveFirst atomic.Bool       // the next put follows a gap in queue offsets; see commitlog.Log.LeaveFirstSegment
 	Spanning   sync.RWMutex      // held while a batch of several segments is written
@@ -61,6 +65,7 @@ func (w *Writer) Apply(ctx context.Context, c *change.Change) error {
 		err = w.applyAsMember(ctx, c)
 	} else {
 		err = w.applyAlone(ctx, c)
+		w.noteBeginning()
 	}
 	if c.Moves && len(c.Results) > 0 {
 		w.countMove(c, end)
@@ -95,6 +100,7 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 	var at commitlog.Result
 	host := w.Encoder.StoreHost(m)
 	err = w.Log.Put(ctx, m, w.Encoder.Dialect, host, queue, wait, &at)
+	w.noteBeginning()
 	if at.Size > 0 {
 		res.PhysicalOffset, res.QueueOffset, res.Size, res.StoreTimestamp = at.PhysicalOffset, at.QueueOffset, at.Size, at.StoreTimestamp
 		res.StoreHost = *host
@@ -102,6 +108,16 @@ func (w *Writer) Put(ctx context.Context, m *message.Message, wait bool, res *ch
 		return w.refused(err)
 	}
 	return err
+}
+
+// noteBeginning follows an append, and calls Begun after the first.
+func (w *Writer) noteBeginning() {
+	if !w.Empty.Load() || len(w.Log.Queue().Segments()) == 0 {
+		return
+	}
+	if first := w.Empty.Swap(false); first {
+		w.Begun()
+	}
 }
 
 // ordinary stands for a change without privileges. It is only read.

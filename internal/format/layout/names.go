@@ -95,6 +95,7 @@ const (
 	PartialCopy   = Config + "/rocketstorePartial.txt"
 	TieredFloors  = Config + "/rocketstoreTiered.json"
 	DeletedTopics = Config + "/rocketstoreDeleted.json"
+	Begun         = Config + "/rocketstoreBegun"
 	Skipped       = Config + "/rocketstoreSkipped"
 	Moved         = Config + "/rocketstoreMoved"
 	EraseJournal  = Config + "/rocketstoreErase"

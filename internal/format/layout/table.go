@@ -88,6 +88,7 @@ var table = []File{
 	{Name: Skipped, Owner: Ours, Limit: 1 << 10},
 	{Name: Moved, Owner: Ours, Traits: Offsets},
 	{Name: AccessRules, Owner: Ours, Limit: 16 << 20, What: "accounts and rights from ACL 2.0"},
+	{Name: Begun, Owner: Ours, Traits: Transient},
 	{Name: Backups, Owner: Ours, Traits: Transient, Limit: 1 << 20},
 	{Name: Identity, Owner: Ours, Traits: Transient, Limit: 1 << 20},
 	{Name: EraseJournal, Owner: Ours, Limit: 1 << 30},

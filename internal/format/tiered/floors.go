@@ -48,15 +48,12 @@ func (f *floors) of(n Name) floor {
 	return f.saved[n.String()]
 }
 
-// raise sets a floor unless the one in effect is as high. That is current, or the saved one if current is nil.
+// raise sets a floor unless current, the one in effect, is as high.
 func (f *floors) raise(n Name, to floor, current *atomic.Int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	old := f.saved[n.String()].Offset
-	if current != nil {
-		old = current.Load()
-		current.Store(max(old, to.Offset))
-	}
+	old := current.Load()
+	current.Store(max(old, to.Offset))
 	if f.saved == nil {
 		f.saved = map[string]floor{}
 	}

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"syscall"
-
-	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 const waysOut = "If they go, a returning RocketMQ destroys the queue's tiered copy. Let RocketMQ upload them; or, if it will not " +
@@ -53,9 +51,6 @@ func (s *Storage) SaveFloors() error {
 				f.Time = max(f.Time, q.uploads.firstTime)
 				s.floors.raise(n, f, &q.uploads.floor)
 			}
-		} else if s.notFound != nil && !names.OfStore(n.Topic) {
-			f.Offset, _ = s.store.Removals.ArchiveFloor(local)
-			s.floors.raise(n, f, nil)
 		}
 	}
 	if err := s.floors.save(s.fsys); err != nil && !errors.Is(err, syscall.ENOSPC) {

@@ -41,7 +41,7 @@ type Storage struct {
 }
 
 // Load opens all queues, so that it fails before recovery has changed anything. If the folder is not found, that is an error
-// only if it was named.
+// only if it was named; a writer then asks [Storage.CheckMounted].
 func Load(store mappedfile.FS, named string) (*Storage, error) {
 	d, err := Open(store, Options{Dir: named})
 	if e, ok := errors.AsType[*NotFoundError](err); ok && named == "" {
@@ -63,6 +63,41 @@ func Load(store mappedfile.FS, named string) (*Storage, error) {
 		s.notices = append(s.notices, q.notices...)
 	}
 	return s, nil
+}
+
+// CheckMounted returns an error if the store must not be written, because its groups would pass uploaded messages that are only
+// out of reach. logStart is a physical offset.
+func (s *Storage) CheckMounted(logStart int64) error {
+	switch {
+	case s == nil:
+		return nil
+	case s.notFound == nil:
+		return s.checkQueueFolders()
+	case s.notFound.Queues == nil && !HasMetadata(s.fsys) && logStart == 0: // nothing shows an upload, and the log has all
+		return nil
+	case s.notFound.Queues != nil && !slices.ContainsFunc(s.notFound.Queues, func(n Name) bool { return s.wants(n, s.notFound.ends[n]) }):
+		return nil
+	}
+	return fmt.Errorf("%w, or mount it; if it is gone for good, remove %s, its .bak and %s/ from the store", s.notFound, MetadataFile, IndexDir)
+}
+
+// wants reports whether a queue, whose uploads end at a queue offset, may have some that are not removed.
+func (s *Storage) wants(n Name, end int64) bool { return end == 0 || s.floors.of(n).Offset < end }
+
+// checkQueueFolders looks for a listed queue without its folder of records. RocketMQ deletes only the files.
+func (s *Storage) checkQueueFolders() error {
+	d := s.dir
+	if !d.current {
+		return nil
+	}
+	for _, n := range d.listed.queues() {
+		records := path.Join(d.root, n.String(), string(Records))
+		if !exists(d.fsys, records) && s.wants(n, d.listed.end(folder{n, Units})/unitSize) {
+			return fmt.Errorf("%s is missing, but has the older messages of %s: mount or restore it; if it is gone for good, create it as an empty folder",
+				d.Show(records), n)
+		}
+	}
+	return nil
 }
 
 // Attach joins each queue to its consume queue after recovery. It returns all that is unusual.
@@ -161,14 +196,6 @@ func (s *Storage) Ends() iter.Seq2[*consumequeue.Queue, int64] {
 }
 
 func nameOf(q *consumequeue.Queue) Name { return Name{q.Topic(), q.ID()} }
-
-// CheckFound returns a [*NotFoundError] if a queue may have messages in a folder that is not found.
-func (s *Storage) CheckFound(topic string, id int32) error {
-	if s != nil && s.notFound != nil && s.notFound.Holds(topic, &id) {
-		return s.notFound
-	}
-	return nil
-}
 
 // CheckInLog returns an error if a reader of the commit log would miss messages of a topic. from has the reader's queue offsets.
 func (s *Storage) CheckInLog(topic string, from map[int32]int64) error {

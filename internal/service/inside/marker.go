@@ -12,3 +12,13 @@ func ObeyMarker(ctx context.Context, obey bool) context.Context {
 
 // ObeysMarker returns what [ObeyMarker] has set, or false.
 func ObeysMarker(ctx context.Context) bool { return ctx.Value(obeyKey{}) == true }
+
+type restoreKey struct{}
+
+// Restoring returns a context for the opening that completes a restore. It serves nobody, so it needs no tiered storage.
+func Restoring(ctx context.Context) context.Context {
+	return context.WithValue(ctx, restoreKey{}, true)
+}
+
+// Restores reports whether a context comes from [Restoring].
+func Restores(ctx context.Context) bool { return ctx.Value(restoreKey{}) == true }

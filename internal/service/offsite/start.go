@@ -34,8 +34,8 @@ func (s Start) Restores() bool {
 	return from != nil && from.RestoreIfEmpty
 }
 
-// Prepare is [Start.Fill] for a broker, which must not begin a log by mistake. Without RestoreIfEmpty and NewHistory, it refuses a
-// directory without a record if the bucket answers in time and has records.
+// Prepare keeps a store from beginning a log by mistake. With RestoreIfEmpty it is [Start.Fill]. Without that and NewHistory, it
+// refuses a directory without a record if the bucket answers in time and has records.
 func (s Start) Prepare(ctx context.Context) error {
 	from := sourceOf(s.Backup)
 	switch {
@@ -53,8 +53,8 @@ func (s Start) Prepare(ctx context.Context) error {
 	if !s.Glance(ctx) {
 		return ctx.Err()
 	}
-	return fmt.Errorf("%s has no record, but %w at %s. Restore it with --restore-if-empty (Options.RestoreIfEmpty), "+
-		"or start empty with --new-history (Options.NewHistory), or correct the directory or the URL", s.name(), from.ErrOtherStore, from.URL)
+	return fmt.Errorf("%s has no record, but %w at %s. Restore it with --restore-if-empty (backup.Options.RestoreIfEmpty), "+
+		"or start empty with --new-history (backup.Options.NewHistory), or correct the directory or the URL", s.name(), from.ErrOtherStore, from.URL)
 }
 
 // Fill restores into a directory without a record, if the backup has RestoreIfEmpty. It waits for the bucket until ctx ends.

@@ -71,6 +71,9 @@ type Claim struct {
 // Units and Index, which take time to find.
 func (c *Checkpointer) Positions(dispatched int64) *Positions {
 	h := &Positions{LogEnd: -1, LastRecord: -1, Dispatched: dispatched}
+	if len(c.Log.Queue().Segments()) == 0 { // the next opening finds such a log at 0, and must not miss its records
+		h.Dispatched = 0
+	}
 	if c.Tx != nil {
 		_, h.RedoEnd = c.Tx.Redo.Bounds()
 	}

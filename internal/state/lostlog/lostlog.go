@@ -1,31 +1,73 @@
-// Package lostlog tells a store that has lost its log, its queues and its index from one that never had a message.
+// Package lostlog tells a store that has lost its log from one that never had a message. Recovery and the tools both ask it.
+//
+// Queues and index are the plainest witnesses, but they often lie on the log's volume. So this package reads the small files.
+// The marker and the checkpoint know only of records that a checkpoint has covered. Until the first one, the empty file
+// [layout.Begun] stands in. It is not synced, so it counts only until the system restarts.
+//
+// Whoever empties a log on purpose first withdraws these signs.
 package lostlog
 
 import (
+	"errors"
 	"io/fs"
-	"slices"
+	"os"
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Evidence returns a clause that says why a store without segments should have some, or "". Unreadable files claim nothing.
-func Evidence(fsys fs.FS) string {
-	has := func(name string) bool {
-		_, err := fs.Stat(fsys, name)
-		return err == nil
+// Log describes a commit log that has no record.
+type Log struct {
+	HasSegments bool
+	Start       int64 // physical offset; earlier records have expired
+}
+
+// Witness returns a file that shows that the log should have records, or "". Unreadable files claim nothing.
+func (l Log) Witness(fsys mappedfile.FS, checkpoint derive.Checkpoint) string {
+	marker, err := derive.LoadMarker(fsys)
+	if err == nil && marker.Clean != nil {
+		stop := derive.PositionsOf(fsys, marker.Clean)
+		mayEndInRecord := l.HasSegments && stop.LogEnd >= 0 // a copy may close with a part of its first record
+		if stop.Dispatched > l.Start && !mayEndInRecord {
+			return layout.Marker
+		}
+		if stop.LogEnd > 0 && stop.LastRecord >= l.Start {
+			return layout.Marker
+		}
+		if begun, _ := safefile.Exists(fsys, layout.Begun); begun && stop.SameBoot && !l.HasSegments {
+			return layout.Begun
+		}
 	}
-	files := mappedfile.IOFS(fsys)
-	if marker, err := derive.LoadMarker(files); err == nil && derive.LogEndAt(marker.Clean) > 0 {
-		return layout.Marker + " shows that it had records"
+	if checkpoint.Physic > 0 && !l.HasSegments { // a time does not show whether its record has expired
+		return layout.Checkpoint
 	}
-	if checkpoint, _, _ := recovery.ReadCheckpoint(files); checkpoint.Physic > 0 && !has(layout.Marker) {
-		return "the checkpoint covers records"
+	return ""
+}
+
+// MarkBegun records that the log has got its first segment. After a failure, only the next checkpoint shows that.
+func MarkBegun(fsys mappedfile.FS) {
+	if f, err := fsys.OpenFile(layout.Begun, os.O_RDWR|os.O_CREATE, 0o640); err == nil {
+		_ = f.Close() // it is empty
 	}
-	if slices.ContainsFunc([]string{layout.Checkpoint, layout.Abort, layout.Marker, layout.CommitLog}, has) {
-		return ""
+}
+
+// Unmark takes [MarkBegun] back.
+func Unmark(fsys mappedfile.FS) error {
+	if begun, err := safefile.Exists(fsys, layout.Begun); !begun {
+		return err
 	}
-	return "the other files are only a part of a store"
+	return fsys.Remove(layout.Begun)
+}
+
+// IsFragment reports whether a folder lacks all files that even a store without messages has. A program may prepare a new store
+// in that way, but to a reader it is an incomplete copy.
+func IsFragment(fsys fs.FS) bool {
+	for _, name := range []string{layout.Checkpoint, layout.Abort, layout.Marker, layout.CommitLog} {
+		if _, err := fs.Stat(fsys, name); !errors.Is(err, fs.ErrNotExist) {
+			return false
+		}
+	}
+	return true
 }

@@ -92,7 +92,7 @@ func TestAnExpiredQueueThatIsLostContinuesAfterItsGroups(t *testing.T) {
 	}
 }
 
-// A store that has lost its log and its queues looks new. Its marker, or the option StartAnew, tells that the groups have read something.
+// A store that starts anew without its log and its queues believes that the groups have read something.
 func TestGroupsMissNothingAfterTheLogAndTheQueuesAreLost(t *testing.T) {
 	for _, c := range []struct {
 		name            string
@@ -111,8 +111,8 @@ func TestGroupsMissNothingAfterTheLogAndTheQueuesAreLost(t *testing.T) {
 			remove(t, filepath.Join(dir, "consumequeue"))
 			o := small()
 			o.QueueSegmentSize = 0
+			o.Recovery.StartAnew = true
 			if !c.hasNote {
-				o.Recovery.StartAnew = true
 				remove(t, filepath.Join(dir, "config", "rocketstore.json"))
 			}
 			require.NoError(t, open(t, dir, o).Abandon())

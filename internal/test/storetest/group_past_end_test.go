@@ -104,7 +104,7 @@ func TestAGroupPastTheEndSkipsNoLaterMessage(t *testing.T) {
 				require.NoError(t, s.Close(t.Context()))
 				c.harm(t, stopped{dir, put})
 
-				o.ReadOnly = true
+				o.ReadOnly, o.Recovery.StartAnew = true, c.name == "a lost log"
 				reader := open(t, dir, o)
 				require.Contains(t, textOfWarnings(reader, recovery.KindOffsetPastEnd), c.warning)
 				at, _ := reader.ConsumerOffset("T", "G", 0)
@@ -127,19 +127,6 @@ func TestAGroupPastTheEndSkipsNoLaterMessage(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestOpeningWarnsOfALogThatIsGoneWithItsQueues(t *testing.T) {
-	dir := golden.TempDir(t)
-	s := open(t, dir, small())
-	putFive(t, s)
-	require.NoError(t, s.Close(t.Context()))
-	require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
-	require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue")))
-	s = open(t, dir, nil)
-	require.Contains(t, textOfWarnings(s, recovery.KindMissing), "commitlog: the log is empty, but config/rocketstore.json shows that it reached")
-	require.NoError(t, s.Close(t.Context()))
-	require.Empty(t, open(t, dir, nil).Report().Warnings)
 }
 
 func TestManyGroupsPastTheEndGiveFewWarnings(t *testing.T) {

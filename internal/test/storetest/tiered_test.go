@@ -19,6 +19,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 	"github.com/rocketstore/rocketstore/message"
+	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -157,6 +158,7 @@ func TestAQueueThatRestartedHidesItsTieredPast(t *testing.T) {
 	s := newTieredStore(t)
 	dir := s.moveOut()
 	s.harm.Remove("config")
+	s.harm.Remove(tiered.IndexDir)
 	s.harm.Remove("consumequeue/" + coldTopic)
 	require.Zero(t, s.reopen().put(coldTopic))
 	s.opts.TieredDir = dir
@@ -178,24 +180,62 @@ func TestAQueueThatRestartedHidesItsTieredPast(t *testing.T) {
 	s.has(coldTopic, 2, 3)
 }
 
-func TestTieredStorageThatIsNotFoundIsRespected(t *testing.T) {
+// refuses requires that a writer and its plan are refused, and that a reader is not.
+func (s *tieredStore) refuses(text string) {
+	s.t.Helper()
+	s.close()
+	_, err := rocketstore.Open(s.harm.Dir, &s.opts)
+	var refused *recovery.RefusedError
+	require.ErrorAs(s.t, err, &refused)
+	require.Regexp(s.t, text, refused.Text)
+	plan, _, err := rocketstore.Plan(s.t.Context(), s.harm.Dir, &s.opts)
+	require.NoError(s.t, err)
+	require.Equal(s.t, refused.Text, plan.Refused.Text)
+	s.opts.ReadOnly = true
+	require.Contains(s.t, s.reopen().warnings(), "missing")
+	s.opts.ReadOnly = false
+	s.close()
+}
+
+func TestAWriterIsRefusedWhileTieredStorageIsNotFound(t *testing.T) {
 	s := newTieredStore(t)
 	dir := s.moveOut()
-	s.harm.Remove("consumequeue/" + coldTopic)
-	s.opts.Now = func() int64 { return 1_900_000_000_000 } // after the uploads
-	_, err := rocketstore.Open(s.harm.Dir, &rocketstore.Options{TieredDir: t.TempDir()})
+	s.refuses("AmberAudit, AmberOrders may be missing.*--tiered or Options.TieredDir")
+	require.NoError(t, os.Mkdir(s.harm.Path("tiered"), 0o750)) // a volume that is not mounted
+	s.refuses("is not found")
+	_, err := rocketstore.Open(s.harm.Dir, &rocketstore.Options{TieredDir: s.harm.Path("tiered")})
 	require.ErrorContains(t, err, "tiered storage is not found")
-	require.Contains(t, s.reopen().warnings(), "AmberAudit, AmberOrders may be missing")
-	require.ErrorContains(t, s.Trim(t.Context(), coldTopic, 0, 5), "--tiered")
-	require.NoError(t, s.Trim(t.Context(), warmTopic, 0, 60))
-	require.EqualValues(t, 17, s.put(coldTopic))
-	_, err = s.expireAll(false)
-	require.ErrorContains(t, err, "--tiered")
-	require.ErrorContains(t, s.SetCompacted(coldTopic), "--tiered")
-	_, err = s.expireAll(true)
-	require.NoError(t, err)
 	s.opts.TieredDir = dir
-	s.reopen().has(warmTopic, 60, 74, 78, 78)
+	s.reopen().has(warmTopic, 0, 78)
+}
+
+func TestTieredStorageCanBeGivenUp(t *testing.T) {
+	s := newTieredStore(t)
+	s.moveOut()
+	s.harm.Remove(tiered.MetadataFile)
+	s.refuses("remove config/tieredStoreMetadata.json, its .bak and tiered_index_file/")
+	s.harm.Remove(tiered.MetadataFile + ".bak")
+	s.refuses("is not found")
+	s.harm.Remove(tiered.IndexDir)
+	require.Empty(t, s.reopen().Report().Warnings)
+	require.EqualValues(t, 17, s.put(coldTopic))
+}
+
+func TestAWriterIsRefusedWhileATieredQueueLacksItsFolder(t *testing.T) {
+	const topic = "tiered/1cfb8c9b_GoldenCluster/golden-broker/" + coldTopic
+	s := newTieredStore(t)
+	s.harm.Remove(topic + "/0")
+	s.refuses(topic + "/0/COMMIT_LOG is missing.*create it as an empty folder")
+	require.NoError(t, os.MkdirAll(s.harm.Path(topic+"/0/COMMIT_LOG"), 0o750))
+	require.Contains(t, s.reopen().warnings(), "are missing")
+}
+
+func TestTieredStorageIsNotNeededOnceItsMessagesAreRemoved(t *testing.T) {
+	s := newTieredStore(t).reopen()
+	require.NoError(t, errors.Join(s.DeleteTopic(t.Context(), coldTopic), s.DeleteTopic(t.Context(), warmTopic)))
+	s.close()
+	s.moveOut()
+	require.EqualValues(t, 17, s.reopen().put(coldTopic))
 }
 
 func TestRemovalsFromTieredStorageOutliveTheirRecords(t *testing.T) {

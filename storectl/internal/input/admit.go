@@ -78,7 +78,7 @@ func Admit(a *cli.App, path string, need Need, logDirs []string) error {
 	case need == Put && exists(filepath.Join(path, layout.Restore)):
 		return fmt.Errorf("%s: %w", path, derive.ErrRestoreUnfinished)
 	case need == Put && (in.kind == store || in.kind == otherFolder):
-		return refuseOtherFiles(path, logDirs)
+		return refuseOtherFiles(a.Verb.Context(), path, logDirs)
 	case in.kind == store && need == Open:
 		return requireContent(a.Verb.Context(), path, logDirs)
 	case in.kind == store, in.kind == absent && makesStore:
@@ -174,31 +174,20 @@ func requireContent(ctx context.Context, dir string, logDirs []string) error {
 	if errors.Is(err, mappedfile.ErrCorrupt) {
 		return nil // opening the store reports the damage
 	}
-	if marker, failure := derive.LoadMarker(fsys); failure == nil && derive.LogEndAt(marker.Clean) > 0 {
-		return err // the store has lost its log, and opening says so
-	}
-	if err == nil && id.Empty && !errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) {
-		return fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir)
-	}
-	if err != nil {
+	if err != nil || !id.Empty || errors.Is(recovery.CheckPlaces(fsys), derive.ErrImportUnfinished) || hasLostLog(ctx, fsys) {
 		return err
 	}
-	return refuseLostLog(ctx, dir, fsys)
+	return fmt.Errorf("%s: no store: there is neither a commit log nor a queue", dir)
 }
 
-// refuseLostLog refuses a store whose checkpoint is all that shows a lost log. Opening would take it for new, and overwrite that.
-func refuseLostLog(ctx context.Context, dir string, fsys mappedfile.FS) error {
+// hasLostLog reports whether opening refuses a store for its missing log, and names the ways on.
+func hasLostLog(ctx context.Context, fsys mappedfile.FS) bool {
 	d, err := inspect.Open(readfs.Of(fsys))
 	if err != nil {
-		return nil //nolint:nilerr // opening the store reports it
+		return false
 	}
-	if _, queuesShowIt := d.MissingLog(ctx); queuesShowIt { // opening refuses that, and offers --start-anew
-		return nil
-	}
-	if f, lost := lostWithQueues(d); lost {
-		return fmt.Errorf("%s: %s", dir, f.Text)
-	}
-	return nil
+	_, missing := d.MissingLog(ctx)
+	return missing
 }
 
 // EmptyStoreNames returns the names that a store without messages may have in its root.
@@ -207,7 +196,7 @@ func EmptyStoreNames() []string {
 }
 
 // refuseOtherFiles refuses a folder that has files but no messages, because the path is probably a mistake.
-func refuseOtherFiles(dir string, logDirs []string) error {
+func refuseOtherFiles(ctx context.Context, dir string, logDirs []string) error {
 	entries, err := volume.List(os.ReadDir, dir)
 	if err != nil || len(entries) == 0 {
 		return err
@@ -221,7 +210,7 @@ func refuseOtherFiles(dir string, logDirs []string) error {
 	if errors.Is(err, mappedfile.ErrCorrupt) {
 		return nil // opening the store reports the damage
 	}
-	if err != nil || !id.Empty {
+	if err != nil || !id.Empty || hasLostLog(ctx, fsys) {
 		return err
 	}
 	i := slices.IndexFunc(entries, func(e fs.DirEntry) bool {

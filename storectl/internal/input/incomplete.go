@@ -16,20 +16,10 @@ import (
 
 func ignore(inspect.Finding) {}
 
-// MissingLog is [inspect.Dir.MissingLog] that also knows a store which lacks its queues and its index too. Only a store that never
-// had a message may be without segments.
+// MissingLog is [inspect.Dir.MissingLog] that also knows a folder with only a few files of a store.
 func MissingLog(ctx context.Context, d *inspect.Dir) (inspect.Finding, bool) {
-	if f, missing := d.MissingLog(ctx); missing {
-		return f, true
-	}
-	return lostWithQueues(d)
-}
-
-// lostWithQueues returns a finding for a store without segments whose remaining files show that it had some.
-func lostWithQueues(d *inspect.Dir) (inspect.Finding, bool) {
-	why := lostlog.Evidence(d.FS())
-	if why == "" {
-		return inspect.Finding{}, false
+	if f, missing := d.MissingLog(ctx); missing || !lostlog.IsFragment(d.FS()) {
+		return f, missing
 	}
 	// The log is listed last, because a running broker may store its first message meanwhile.
 	if segments, _, err := d.Segments(ignore); err != nil || len(segments) > 0 {
@@ -37,7 +27,7 @@ func lostWithQueues(d *inspect.Dir) (inspect.Finding, bool) {
 	}
 	return inspect.Finding{
 		Kind: inspect.EmptyLog, Severity: inspect.Warning, File: layout.CommitLog,
-		Text: "the log is missing (it has no segment), but " + why + "; copy it again, or name its directory with --commitlog",
+		Text: "the log is missing (it has no segment), but the other files are only a part of a store; copy it again, or name its directory with --commitlog",
 	}, true
 }
 

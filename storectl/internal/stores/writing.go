@@ -87,7 +87,7 @@ func (w *Writing) AddChoices(cmd *cobra.Command) {
 	f.Var((*onDamage)(&w.Options.Recovery.OnDamage), "on-damage",
 		"what to do about damage inside the log: skip (keep the later records), cut-and-keep (end the log there) or refuse")
 	f.StringSliceVar(&w.Options.Recovery.Undelete, "undelete", nil, "rebuild the queues of these topics, which RocketMQ has deleted")
-	f.BoolVar(&w.Options.Recovery.StartAnew, "start-anew", false, "if the log is empty, discard the remaining queues, index and transactions")
+	f.BoolVar(&w.Options.Recovery.StartAnew, "start-anew", false, "go on without a log that is lost; discard the remaining queues, index and transactions")
 }
 
 // onDamage is the value of --on-damage.
