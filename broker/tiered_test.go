@@ -110,12 +110,13 @@ func TestTheLogSaysWhatBecomesOfTieredStorage(t *testing.T) {
 	require.NotRegexp(t, "does not read.*tiered", log)
 
 	o, _ := tieredTakeover(t)
-	require.Contains(t, openingLog(t, broker.Options{Name: "b", Dir: o.Dir}), "AmberAudit, AmberOrders may be missing")
+	_, err := broker.New(t.Context(), &broker.Options{Name: "b", Dir: o.Dir})
+	require.ErrorContains(t, err, "AmberAudit, AmberOrders may be missing")
 	o.Name = "renamed"
 	require.Contains(t, openingLog(t, o), served)
 	o.Dir = t.TempDir()
 	require.Contains(t, openingLog(t, o), none, "a new broker must not adopt its neighbour's messages")
 
-	_, err := o.SetProperties("tieredBackendServiceProvider=com.example.S3")
+	_, err = o.SetProperties("tieredBackendServiceProvider=com.example.S3")
 	require.ErrorContains(t, err, "other providers are not read")
 }

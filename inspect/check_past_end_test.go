@@ -25,13 +25,19 @@ type tenOrders struct {
 	dir      string
 	last     int64 // physical offset of message 9
 	onDamage recovery.OnDamage
+	logLost  bool
 }
 
 func (s *tenOrders) options() *rocketstore.Options {
 	return &rocketstore.Options{
 		SegmentSize: 4096, QueueSegmentSize: 400, IndexSlots: 16, IndexEntries: 1000,
-		Recovery: recovery.Options{OnDamage: s.onDamage}, Logger: slog.New(slog.DiscardHandler),
+		Recovery: recovery.Options{OnDamage: s.onDamage, StartAnew: s.logLost}, Logger: slog.New(slog.DiscardHandler),
 	}
+}
+
+func (s *tenOrders) loseLog() {
+	s.remove("commitlog", "consumequeue", "index")
+	s.logLost = true
 }
 
 func (s *tenOrders) with(f func(*rocketstore.Store)) {
@@ -96,8 +102,8 @@ func TestCheckLagPlanAndOpeningAgreeOnAGroupPastTheEnd(t *testing.T) {
 		{"cut, and no marker", func(s *tenOrders) { s.cut(s.last + 30); s.remove(config.MarkerFile) }, 15, 10, 15, true},
 		{"whole, and no marker", func(s *tenOrders) { s.remove(config.MarkerFile) }, 15, 10, 10, true},
 		{"whole, and rebuilt", func(s *tenOrders) { s.remove("consumequeue", "index", "checkpoint") }, 15, 10, 10, false},
-		{"lost log", func(s *tenOrders) { s.remove("commitlog", "consumequeue", "index") }, 4, 0, 4, false},
-		{"far offset and lost log", func(s *tenOrders) { s.remove("commitlog", "consumequeue", "index") }, 9_000_000, 0, 0, false},
+		{"lost log", (*tenOrders).loseLog, 4, 0, 4, false},
+		{"far offset and lost log", (*tenOrders).loseLog, 9_000_000, 0, 0, false},
 		{"foreign offsets", func(s *tenOrders) { s.remove("commitlog", "consumequeue", "index", "checkpoint", config.MarkerFile) }, 5, 0, 0, false},
 		{"foreign offsets and a crash", func(s *tenOrders) { s.remove("."); s.with(func(*rocketstore.Store) {}); s.crash() }, 5, 0, 0, false},
 		{"expired queue", (*tenOrders).expire, 15, 10, 15, false},

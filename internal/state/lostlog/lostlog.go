@@ -2,7 +2,7 @@
 //
 // Queues and index are the plainest witnesses, but they often lie on the log's volume. So this package reads the small files.
 // The marker and the checkpoint know only of records that a checkpoint has covered. Until the first one, the empty file
-// [layout.Begun] stands in. It is not synced, so it counts only until the system restarts.
+// [layout.Begun] stands in. Like a queue's unit, it follows the append and may precede the sync, so a power cut can explain it.
 //
 // Whoever empties a log on purpose first withdraws these signs.
 package lostlog
@@ -28,7 +28,7 @@ type Log struct {
 func (l Log) Witness(fsys mappedfile.FS, checkpoint derive.Checkpoint) string {
 	marker, err := derive.LoadMarker(fsys)
 	if err == nil && marker.Clean != nil {
-		stop := derive.PositionsOf(fsys, marker.Clean)
+		stop := marker.Clean
 		mayEndInRecord := l.HasSegments && stop.LogEnd >= 0 // a copy may close with a part of its first record
 		if stop.Dispatched > l.Start && !mayEndInRecord {
 			return layout.Marker
@@ -36,12 +36,15 @@ func (l Log) Witness(fsys mappedfile.FS, checkpoint derive.Checkpoint) string {
 		if stop.LogEnd > 0 && stop.LastRecord >= l.Start {
 			return layout.Marker
 		}
-		if begun, _ := safefile.Exists(fsys, layout.Begun); begun && stop.SameBoot && !l.HasSegments {
-			return layout.Begun
-		}
 	}
-	if checkpoint.Physic > 0 && !l.HasSegments { // a time does not show whether its record has expired
+	if l.HasSegments { // the other signs do not show whether their records have expired
+		return ""
+	}
+	if checkpoint.Physic > 0 {
 		return layout.Checkpoint
+	}
+	if begun, _ := safefile.Exists(fsys, layout.Begun); begun {
+		return layout.Begun
 	}
 	return ""
 }

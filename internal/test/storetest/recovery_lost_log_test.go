@@ -31,7 +31,7 @@ func requireLostLog(t *testing.T, fsys mappedfile.FS, witness string) {
 		require.Regexp(t, witness+" shows.*StartAnew", refused.Text)
 	}
 	reader := open(t, "", &rocketstore.Options{FS: fsys, ReadOnly: true})
-	require.Contains(t, reader.Report().Warnings[0].Text, "the log is missing")
+	require.Contains(t, textOfWarnings(reader, recovery.KindEmptyLog), "the log is missing")
 	require.NoError(t, reader.Close(t.Context()))
 	d, err := inspect.Open(readfs.Of(fsys))
 	require.NoError(t, err)
