@@ -142,7 +142,7 @@ func TestNoPageIsServedWithoutTheToken(t *testing.T) {
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost"+address, nil))
 		return w
 	}
-	for _, page := range strings.Fields(`messages messages.jsonl messages.csv live record?offset=0 body?offset=0 topics groups group?name=g
+	for page := range strings.FieldsSeq(`messages messages.jsonl messages.csv live record?offset=0 body?offset=0 topics groups group?name=g
 		pending pending.jsonl pending.csv records queues queue?topic=Orders transactions hex?file=commitlog/00000000000000000000 nothing ?again=1`) {
 		for _, start := range []string{"/", "//", other.Path(), "/" + token[1:] + "/", "/" + token + "x/"} {
 			w := ask(start + page)
