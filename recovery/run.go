@@ -139,9 +139,6 @@ func (r *runner) cut() error {
 	if err := r.saveIfRoom(); err != nil {
 		return err
 	}
-	if err := r.withdrawSignsOfRecords(); err != nil {
-		return err
-	}
 	if err := r.takeBack(); err != nil {
 		return err
 	}
@@ -149,6 +146,9 @@ func (r *runner) cut() error {
 		return err
 	}
 	if err := r.saveLostEnds(); err != nil {
+		return err
+	}
+	if err := r.withdrawSignsOfRecords(); err != nil {
 		return err
 	}
 	if r.d.batch != nil {
@@ -185,7 +185,13 @@ func (r *runner) withdrawSignsOfRecords() error {
 		return err
 	}
 	r.Checkpoint.Physic, r.Checkpoint.Logics = 0, 0 // later checkpoints begin with these
-	return lostlog.Unmark(r.FS)
+	if err := lostlog.Unmark(r.FS); err != nil || r.d.dropDerived { // StartAnew needs the marker's end for the groups
+		return err
+	}
+	if err := r.cutIndex(); err != nil {
+		return err
+	}
+	return lostlog.WithdrawMarker(r.FS)
 }
 
 // cutQueues ends the queues where the plan says.

@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"sync"
@@ -58,10 +59,13 @@ func TestMemberCopiesWhatItLacks(t *testing.T) {
 	for name, harm := range map[string]func(dir string) error{
 		"away for long": func(string) error { return nil },
 		"wiped":         os.RemoveAll,
-		"log removed":   func(dir string) error { return os.RemoveAll(filepath.Join(dir, "commitlog")) },
-		"end torn":      func(dir string) error { return os.Truncate(segmentFile(dir, 2), 5000) },
-		"middle torn":   func(dir string) error { return os.Truncate(segmentFile(dir, 1), 5000) },
-		"end zeroed":    func(dir string) error { return os.WriteFile(segmentFile(dir, 2), make([]byte, testSegment), 0o600) },
+		"log and queues removed": func(dir string) error {
+			return errors.Join(os.RemoveAll(filepath.Join(dir, "commitlog")), os.RemoveAll(filepath.Join(dir, "consumequeue")))
+		},
+		"log removed": func(dir string) error { return os.RemoveAll(filepath.Join(dir, "commitlog")) },
+		"end torn":    func(dir string) error { return os.Truncate(segmentFile(dir, 2), 5000) },
+		"middle torn": func(dir string) error { return os.Truncate(segmentFile(dir, 1), 5000) },
+		"end zeroed":  func(dir string) error { return os.WriteFile(segmentFile(dir, 2), make([]byte, testSegment), 0o600) },
 		"offsets damaged": func(dir string) error {
 			return os.WriteFile(filepath.Join(dir, "config", "consumerOffset.json"), []byte("{]}"), 0o600)
 		},

@@ -11,7 +11,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"syscall"
 
+	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -62,6 +64,20 @@ func Unmark(fsys mappedfile.FS) error {
 		return err
 	}
 	return fsys.Remove(layout.Begun)
+}
+
+// WithdrawMarker makes the store's marker claim no record. A full disk leaves that to the next marker.
+func WithdrawMarker(fsys mappedfile.FS) error {
+	marker, err := derive.LoadMarker(fsys)
+	if err != nil || derive.LogEndAt(marker.Clean) == 0 {
+		return err
+	}
+	marker.Clean = &config.CleanStop{LogEnd: -1, LastRecord: -1, Boot: marker.Clean.Boot}
+	err = config.SaveMarker[mappedfile.File](fsys, marker)
+	if errors.Is(err, syscall.ENOSPC) {
+		return nil
+	}
+	return err
 }
 
 // IsFragment reports whether a folder lacks all files that even a store without messages has. A program may prepare a new store

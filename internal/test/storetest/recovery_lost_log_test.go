@@ -1,9 +1,11 @@
 package storetest
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,6 +18,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -128,4 +131,25 @@ func TestAStoreThatIsRightlyEmptyOpens(t *testing.T) {
 			require.Empty(t, bodies(t, open(t, "", o), "T", 0))
 		})
 	}
+}
+
+func TestACutOfTheWholeLogMayBeInterrupted(t *testing.T) {
+	o, before := small(), memfs.New()
+	o.FS = before
+	s := open(t, "", o)
+	putFive(t, s)
+	require.NoError(t, errors.Join(s.Checkpoint(t.Context()), s.Abandon()))
+	patchIn(t, before, "commitlog", o.SegmentSize, 88, "X")
+	removeFolders(t, before, layout.Queues)
+
+	disk := crashfs.New(before)
+	disk.Fail(crashfs.OpRemove, "commitlog/"+mappedfile.SegmentName(0), syscall.EIO)
+	o.FS, o.Recovery.OnDamage = disk, recovery.CutAndKeep
+	_, err := rocketstore.Open("", o)
+	require.ErrorIs(t, err, syscall.EIO)
+
+	after := disk.Image(0)
+	removeFolders(t, after, layout.CommitLog) // the step that has failed
+	o.FS, o.Recovery.OnDamage = unrestarted{after}, recovery.Refuse
+	require.Zero(t, open(t, "", o).Report().LogEnd)
 }
