@@ -120,7 +120,7 @@ func TestListsOfArchivesAndBatchesAgreeWithTheirCommands(t *testing.T) {
 		v.compare("/messages")
 		first := v.get("/messages?order=oldest")
 		v.compare("/messages?q=" + url.QueryEscape(partsOfPage(first, `class="key">(.*?)<`)[0]))
-		links := partsOfPage(first, `href="(/record\?`+mark+`[^"]*)"`)
+		links := partsOfPage(first, `href="\.(/record\?`+mark+`[^"]*)"`)
 		require.NotEmpty(t, links, name)
 		page := v.get(links[0])
 		require.Contains(t, v.run(page), `"queueOffset":`+partsOfPage(page, `Queue offset</dt><dd>(\d+)`)[0]+",")
