@@ -93,8 +93,8 @@ func (p *logPlanner) damageText(o *observations) string {
 func (p *logPlanner) refuseEmpty(o *observations) {
 	hint := derive.MisplacedLogHint(p.FS, derive.OpenWithLogDirs, remedy.Textf("; if it lies in another directory, name that with %v", remedy.LogDirs))
 	p.d.Refused = refuse(KindEmptyLog, CommitLogDir, 0,
-		"no record in the log, but %s shows that it had some; nothing was changed: the log is missing, so mount or restore it%v; "+
-			"or %v to go on without its messages", o.witness, hint, remedy.Reopen{StartAnew: true})
+		"no record in the log, but %s shows that it had some; nothing was changed: the log is missing, so bring it back%v; "+
+			"or move the directory aside and restore a backup; or %v to go on without its messages", o.witness, hint, remedy.Reopen{StartAnew: true})
 }
 
 func (p *logPlanner) refusePart(o *observations) {

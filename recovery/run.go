@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -184,7 +185,7 @@ func (r *runner) withdrawSignsOfRecords() error {
 	if err := r.withdrawCheckpoint(); err != nil {
 		return err
 	}
-	r.Checkpoint.Physic, r.Checkpoint.Logics = 0, 0 // later checkpoints begin with these
+	r.Checkpoint.Physic, r.Checkpoint.Logics = 0, 0                 // later checkpoints begin with these
 	if err := lostlog.Unmark(r.FS); err != nil || r.d.dropDerived { // StartAnew needs the marker's end for the groups
 		return err
 	}
@@ -248,6 +249,9 @@ func (r *runner) dropAll() error {
 		}
 	}
 	r.d.queues = nil
+	if err := r.dropTimerFiles(); err != nil {
+		return err
+	}
 	if r.Tx != nil {
 		if err := r.Tx.States.RemoveAll(); err != nil {
 			return err
@@ -261,6 +265,15 @@ func (r *runner) dropAll() error {
 	}
 	_, err := r.Index.RemoveAll()
 	return err
+}
+
+func (r *runner) dropTimerFiles() error {
+	for _, name := range []string{layout.TimerCache, layout.TimerCheckpoint, layout.TimerWheel} {
+		if err := safefile.Remove(r.FS, name); err != nil {
+			return err
+		}
+	}
+	return safefile.RemoveAll(r.FS, layout.TimerLog)
 }
 
 // withdrawCheckpoint zeroes the times in the checkpoint file, so that it vouches for no derived file.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
+	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -87,6 +89,23 @@ func TestAStoreThatHasLostItsLogAndItsQueuesIsRefused(t *testing.T) {
 			requireLostLog(t, o.FS, c.witness)
 		})
 	}
+}
+
+func TestStartingAnewDropsTheTimersOfTheLostLog(t *testing.T) {
+	o, dir := small(), golden.TempDir(t)
+	o.FS = nil
+	s := open(t, dir, o)
+	timed := &message.Message{Topic: "T", Body: []byte("later")}
+	timed.SetDeliverAt(time.Now().Add(time.Hour))
+	_, err := s.Put(t.Context(), timed)
+	require.NoError(t, err)
+	require.NoError(t, s.Close(t.Context()))
+	require.DirExists(t, filepath.Join(dir, layout.TimerLog))
+
+	require.NoError(t, os.RemoveAll(filepath.Join(dir, "commitlog")))
+	o.Recovery.StartAnew = true
+	require.NoError(t, open(t, dir, o).Close(t.Context()))
+	require.NoDirExists(t, filepath.Join(dir, layout.TimerLog))
 }
 
 func TestAStoreOfRocketMQThatHasLostItsLogIsRefused(t *testing.T) {
