@@ -70,6 +70,7 @@ func TestMembersStatusShowsEachMembersProblem(t *testing.T) {
 	leader := replicated.Status{Addr: "a:1", Role: replicated.Leader, Serving: true, Voter: true, Findable: true, Peers: peers}
 	for want, s := range map[string]replicated.Status{
 		"is stuck": {Stuck: "a write"}, "lags": {Behind: "lags"}, "may have lost": {Abstains: true}, "no name server": {Hidden: true},
+		"copy the right file": {Differs: "its access rules differ from those of a:1"},
 	} {
 		s.Addr, s.Role, s.Leader, s.Voter, s.Peers = "b:1", replicated.Follower, "a:1", true, peers
 		rows := survey.Answers{"a:1": {Status: leader}, "b:1": {Status: s}}.Rows()

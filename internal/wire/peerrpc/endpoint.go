@@ -30,3 +30,6 @@ func EndpointOf(ctx context.Context) *Endpoint {
 	e, _ := ctx.Value(endpointKey{}).(*Endpoint)
 	return e
 }
+
+// RulesDiffer is in the text of [Endpoint.Differs] if an account may have other rights on another member.
+const RulesDiffer = "its access rules differ"

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
+	"github.com/rocketstore/rocketstore/internal/wire/peerrpc"
 	"github.com/rocketstore/rocketstore/replicated"
 )
 
@@ -128,6 +130,8 @@ func (s Answers) Rows() (rows []Row) {
 			r.Problem = "does not vote yet"
 		case m.Hidden && slices.ContainsFunc(newest.Peers, func(p replicated.Peer) bool { return s[p.Addr].Findable }):
 			r.Problem = "reaches no name server, although another member does"
+		case strings.Contains(m.Differs, peerrpc.RulesDiffer):
+			r.Problem = peerrpc.RulesDiffer + ": copy the right file to all members"
 		}
 		rows = append(rows, r)
 	}

@@ -23,8 +23,8 @@ func membersStatusVerb(a *cli.App) *cobra.Command {
 		Long: `Show each member's role, vote and lag. LAG is the bytes of the leader's log that a member lacks.
 
 The exit status is 0 if a leader serves clients and all members answer, vote, keep up and have
-a working disk with space. The group needs as many voters as the brokers' own --peers list.
-The status is 2 if no member answers, and 1 otherwise.`,
+a working disk with space and the same access rules. The group needs as many voters as the
+brokers' own --peers list. The status is 2 if no member answers, and 1 otherwise.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := replicated.NewClient(protection)
