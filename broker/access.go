@@ -96,6 +96,9 @@ func (o *Options) openRules() (rules *acl.File, err error) {
 	if err = o.adoptUsers(); err == nil && o.ACL {
 		rules, err = acl.Open(o.ACLFile)
 	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w; correct aclFile, or write that file as docs/operate/access.md shows", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: access rules: %w", ErrOptions, err)
 	}

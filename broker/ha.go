@@ -80,7 +80,7 @@ func listenHA(ctx context.Context, o *Options) net.Listener {
 	o.HA = false
 	d, _ := o.filled() // New reports invalid options
 	if d.restrictsClients() && len(d.HAAllowed) == 0 && d.HAProtection == (Protection{}) {
-		d.Logger.Info("the HA port stays closed, because it has no access rules and no TLS: set haSecretFile, haTLSDir or haAllowedAddresses to open it")
+		d.Logger.Warn("the HA port stays closed, because it would bypass the protection of the client port: set haSecretFile, haTLSDir or haAllowedAddresses to open it")
 		return nil
 	}
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", joinHostPort(d.BindAddress, d.HAPort))

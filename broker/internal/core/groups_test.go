@@ -297,6 +297,7 @@ func TestRetriesAndDeadLettersFollowAGroupBetweenPullAndPop(t *testing.T) {
 func TestPullsKeepToTheRate(t *testing.T) {
 	withPopper(t, func(p *popper) {
 		p.put(0, strings.Repeat("m ", 300))
+		p.store.SetConsumerOffset("T", "G", 0, 0)
 		require.NoError(p, p.store.ConsumerGroup("G").SetRate(p.Context(), 20))
 		at := int64(0)
 		for began := time.Now(); time.Since(began) < 10*time.Second; {

@@ -224,6 +224,9 @@ func printNotErased(a *cli.App, r *erase.Receipt) {
 	if more := len(r.Leftovers) - maxSteps; more > 0 {
 		a.Labeled("stays", "%d more; --json lists all", more)
 	}
+	if len(r.Leftovers) > 0 {
+		a.Labeled("next", "choose such a message in a further run; delete such a value, which \"storectl values\" lists, and let its segment expire")
+	}
 	if r.Skipped > 0 {
 		a.Labeled("skipped", `records that the expression could not judge: %d; search them with text contains "word"`, r.Skipped)
 	}
