@@ -271,7 +271,12 @@ func TestEachLeaderOfAGroupFromARestoreSendsConsumersBack(t *testing.T) {
 	first := leader()
 	require.Eventually(t, func() bool {
 		end := members[first].Status().LogEnd
-		return members[peers[1]].Status().LogEnd == end && members[peers[2]].Status().LogEnd == end
+		for _, m := range members {
+			if s := m.Status(); s.LogEnd != end || !s.Voter { // a member gets the log before its vote
+				return false
+			}
+		}
+		return true
 	}, time.Minute, 10*time.Millisecond)
 	require.NoError(t, members[first].Shutdown(ctx))
 	delete(members, first)
