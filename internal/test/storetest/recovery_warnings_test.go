@@ -159,6 +159,7 @@ func TestEachWarning(t *testing.T) {
 			name: "the original cut and wrote on", kind: recovery.KindStaleRecords, file: log0, left: 6,
 			harm: func(t *testing.T, h *harmed) {
 				// Record 5 was cut and replaced by a shorter record. The old records from 6 on are still intact after it.
+				remove(t, h.path("config/rocketstore.json")) // after a crash of ours, they would count as sound
 				b, err := os.ReadFile(h.log())
 				require.NoError(t, err)
 				r, err := commitlog.Decode(b[h.put[5].PhysicalOffset:])
