@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"bytes"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -69,6 +71,7 @@ func (w *world) keptKey(r *record) bool {
 // blank changes every copy of a message in the model.
 func (m *model) blank(number int32, keepKey bool) {
 	s := m.sent[number]
+	s.erased = true
 	s.Body, s.Properties, s.headers = []byte(stars(string(s.Body))), blankProperties(s.Properties, keepKey), nil
 	all := slices.Clone(m.log)
 	for _, u := range m.keyed.updates {
@@ -76,12 +79,20 @@ func (m *model) blank(number int32, keepKey bool) {
 			all = append(all, u.record)
 		}
 	}
+	lastError := regexp.MustCompile(fmt.Sprintf(`#%d at line \d+`, number)) // marks and check points have it too
+	blankError := func(b []byte) []byte {
+		return lastError.ReplaceAllFunc(b, func(text []byte) []byte { return []byte(stars(string(text))) })
+	}
+	m.eachJob(func(j *job) { j.lastError = string(blankError([]byte(j.lastError))) })
 	for _, r := range all {
-		if r.Flag != number {
+		if r.Flag != number && !lastError.Match(r.Body) && !lastError.Match(r.Properties) {
 			continue
 		}
 		stored, computed, signed := commitlog.PropertyCRC(r.AppendTo(nil))
-		r.Body, r.Properties = bytes.Repeat([]byte("*"), len(r.Body)), []byte(blankProperties(message.Properties(r.Properties), keepKey))
+		r.Body, r.Properties = blankError(r.Body), blankError(r.Properties)
+		if r.Flag == number {
+			r.Body, r.Properties = bytes.Repeat([]byte("*"), len(r.Body)), []byte(blankProperties(message.Properties(r.Properties), keepKey))
+		}
 		r.BodyCRC = message.CRC(r.Body)
 		if signed && stored == computed {
 			*r = must(commitlog.Decode(commitlog.AppendPropertyCRC(r.AppendTo(nil)[:int(r.Size)-commitlog.PropertyCRCSize])))

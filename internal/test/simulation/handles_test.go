@@ -64,10 +64,11 @@ func (w *world) checkHandle(c *crew, j *job, h *receipt, before int64) {
 	}
 	isNew := j.handouts == 1 && !j.mayBeReserved && j.PhysicalOffset < before
 	mayWait := c.hasOrder() || c.releases // for its key, or for a rate
+	isBlanked := w.model.sent[j.Flag].erased && got.LastError == stars(got.LastError)
 	switch {
 	case h.missed && isNew && !mayWait && w.unharmed():
 		fail("TryReceive misses the job #%d of %s", j.Flag, c.name)
-	case got.LastError != "" && !strings.HasPrefix(got.LastError, fmt.Sprintf("#%d ", j.Flag)):
+	case got.LastError != "" && !isBlanked && !strings.HasPrefix(got.LastError, fmt.Sprintf("#%d ", j.Flag)):
 		fail("the job #%d has the error %q", j.Flag, got.LastError)
 	case w.mayLackRoomForHistory(j):
 	case got.ID() != j.id():

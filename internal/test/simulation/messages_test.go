@@ -40,6 +40,7 @@ type sent struct {
 	tight   bool // it is near a limit, so the store may refuse it
 	forged  bool // its body holds a record that fits its place in the log
 	refused bool // as illegal or for lack of room, so it must not appear
+	erased  bool
 	waited  bool // its put waited for a sync
 	ended   bool // its producer has asked for the end of its transaction, or of its timer
 	excused bool // damage or force has taken a record of it, or a cut has said that it is lost

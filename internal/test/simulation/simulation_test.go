@@ -229,6 +229,7 @@ func TestHistoriesWithRareMeetings(t *testing.T) {
 
 // rareMeetings takes the seed of each new finding.
 var rareMeetings = map[uint64]string{
+	91210187:  "erase blanks the last error of a job in its copy and in its marks",
 	610081:    "a cursor passes trimmed messages, and a skip then takes the record of the trim",
 	33000037:  "two large timers fill MaxBytes under back pressure",
 	33001587:  "the room for one new queue decides at MaxDisk",

@@ -8,7 +8,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/rocketstore/rocketstore/internal/format/revive"
+	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -45,6 +47,10 @@ func lastErrorOf(r *record) []byte {
 func (p *Plan) addErasedJob(in *piece, m *record) {
 	p.erasedJobs[jobPlace{xxhash.Sum64(m.Topic), m.QueueID, m.QueueOffset}] = true
 	derive.LightClaims(&in.rec, func(queue []byte, offset int64) { p.erasedJobs[jobPlace{xxhash.Sum64(queue), 0, offset}] = true })
+	if original := backlog.OriginalOf(m); original.Offset >= 0 { // it may have expired before the marks that name it
+		topic := origin.Topic(string(m.Topic), message.Properties(m.Properties))
+		p.erasedJobs[jobPlace{xxhash.Sum64String(topic), original.QueueID, original.Offset}] = true
+	}
 }
 
 // concernsErasedJob reports whether the last error in a record of marks or a check point is that of an erased message.
