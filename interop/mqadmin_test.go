@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/namesrv"
 )
@@ -55,6 +56,7 @@ func compareWithRealServers(t *testing.T, script string, check func(*testing.T, 
 			ns := startOurs(t, namesrv.Options{})
 			opts := broker.Options{Name: "broker-a", Port: 10921, NameServers: []string{ns.addr}, Dir: t.TempDir(), ACL: true, ACLFile: loopbackACL(t)}
 			opts.Store.Dialect, opts.Store.Retention.MaxAge = l.version[:3], 72*time.Hour
+			opts.Store.Sync = rocketstore.SyncInterval // the default of the real broker
 			startOurBroker(t, opts)
 
 			var want, got []toolOutput

@@ -139,6 +139,7 @@ func (s *shifts) drain() {
 	store, err := rocketstore.Open(s.masterDir, &rocketstore.Options{Now: func() int64 { return time.Now().Add(730 * day).UnixMilli() }})
 	require.NoError(s.t, err)
 	eventually(s.t, answerTime, s.master, "no timer waits", func() bool { return store.Stats().Timers == 0 })
+	require.NoError(s.t, store.Checkpoint(s.t.Context())) // readers see a delivery only after its sync
 	for r, err := range store.Messages(timedTopic, 0, s.next) {
 		require.NoError(s.t, err)
 		s.count(&r)
