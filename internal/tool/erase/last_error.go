@@ -48,8 +48,9 @@ func (p *Plan) addErasedJob(in *piece, m *record) {
 	p.erasedJobs[jobPlace{xxhash.Sum64(m.Topic), m.QueueID, m.QueueOffset}] = true
 	derive.LightClaims(&in.rec, func(queue []byte, offset int64) { p.erasedJobs[jobPlace{xxhash.Sum64(queue), 0, offset}] = true })
 	if original := backlog.OriginalOf(m); original.Offset >= 0 { // it may have expired before the marks that name it
-		topic := origin.Topic(string(m.Topic), message.Properties(m.Properties))
-		p.erasedJobs[jobPlace{xxhash.Sum64String(topic), original.QueueID, original.Offset}] = true
+		for _, from := range origin.Of(nil, string(m.Topic), message.Properties(m.Properties)) {
+			p.erasedJobs[jobPlace{xxhash.Sum64String(from.Topic), original.QueueID, original.Offset}] = true
+		}
 	}
 }
 
