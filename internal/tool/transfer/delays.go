@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
@@ -11,10 +12,15 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
+// defaultLevels returns RocketMQ's default levels, which an export and an import need for each delayed message.
+var defaultLevels = sync.OnceValue(func() derive.DelayLevels {
+	levels, _ := derive.ParseDelayLevels(dialect.V53().DelayLevels) // they are valid
+	return levels
+})
+
 // dueByDefault returns the time of a delayed message under RocketMQ's default levels, in Unix ms.
 func dueByDefault(r *commitlog.Record) int64 {
-	levels, _ := derive.ParseDelayLevels(dialect.V53().DelayLevels) // they are valid
-	return levels.DeliverAt(int(r.QueueID)+1, r.StoreTimestamp)
+	return defaultLevels().DeliverAt(int(r.QueueID)+1, r.StoreTimestamp)
 }
 
 // findDelivered finds the delayed messages whose copies follow in the input. Raw records and the exports of earlier releases have no
