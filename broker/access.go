@@ -67,7 +67,8 @@ func (o *Options) checkAccess() (errs []error) {
 
 // checkReach refuses an address beyond loopback, unless the options say who may use it.
 func (o *Options) checkReach(ip netip.Addr) error {
-	if ip = ip.Unmap(); o.ACL || o.NoACL || ip.IsLoopback() {
+	ip = ip.Unmap()
+	if o.ACL || o.NoACL || ip.IsLoopback() {
 		return nil
 	}
 	return fmt.Errorf(`on %s, other machines could read and delete all messages: add one of these lines to the settings, or pass it with --set

@@ -16,20 +16,9 @@ import (
 // A group is known from its offsets, settings, jobs, dead letters, open work queues and running loops. A topic is known from its
 // queues, or because the group uses it.
 func (s *Service) CheckKnown(ctx context.Context, k pops.Key) error {
-	check := s.Check(k)
-	if k.Topic == "" {
-		check = s.CheckGroup(k.Name)
-	}
-	if check != nil {
-		return check
-	}
-	hasQueues := k.Topic == ""
-	if !hasQueues {
-		spans, err := s.Spans(k)
-		if err != nil {
-			return err
-		}
-		hasQueues = len(spans) > 0
+	noQueues, err := s.lacksQueues(k)
+	if err != nil {
+		return err
 	}
 	topics := slices.Concat(s.store.Progress().Topics(k.Name), s.Jobs.OpenTopics(k.Name), s.readers.topicsOf(k.Name))
 	known := len(topics) > 0
@@ -38,7 +27,7 @@ func (s *Service) CheckKnown(ctx context.Context, k pops.Key) error {
 			return err
 		}
 	}
-	topicKnown := func() bool { return hasQueues || slices.Contains(topics, k.Topic) }
+	topicKnown := func() bool { return !noQueues || slices.Contains(topics, k.Topic) }
 	if !known || !topicKnown() { // only now is it worth a look at all groups
 		all, err := s.List(ctx, k.Name)
 		if err != nil {
@@ -54,6 +43,18 @@ func (s *Service) CheckKnown(ctx context.Context, k pops.Key) error {
 		return unknownError(fmt.Sprintf("the store has no topic %q; check the name", k.Topic))
 	}
 	return nil
+}
+
+// lacksQueues refuses invalid names, and reports whether k names a topic without queues.
+func (s *Service) lacksQueues(k pops.Key) (bool, error) {
+	if k.Topic == "" {
+		return false, s.CheckGroup(k.Name)
+	}
+	if err := s.Check(k); err != nil {
+		return false, err
+	}
+	spans, err := s.Spans(k)
+	return len(spans) == 0, err
 }
 
 // unknownError matches reader.ErrNotFound, whose own text speaks of a message.

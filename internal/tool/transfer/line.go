@@ -147,7 +147,8 @@ func parseLine(object []byte) (Record, error) {
 	}
 	if l.Due != nil {
 		due, err := strconv.ParseFloat(strings.Trim(string(l.Due), `"`), 64) // an editor may have changed its form
-		if r.due = int64(due); err != nil || r.due <= 0 {
+		r.due = int64(due)
+		if err != nil || r.due <= 0 {
 			return r, fmt.Errorf(`"due" must be a time in ms since 1970, not %.40s`, l.Due)
 		}
 	}
