@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/bench"
 )
 
 // BenchmarkBare appends records to a new file without a store, and syncs every 500 ms. Writers take turns under a mutex.

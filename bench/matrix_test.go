@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/bench"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/bench"
 	"github.com/rocketstore/rocketstore/message"
 )
 

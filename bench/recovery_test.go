@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/bench"
 )
 
 var recovered = flag.Int64("bench.recover", 256<<20, "bytes of the log to recover")

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/bench/internal/histogram"
+	"github.com/rocketstore/rocketstore/internal/bench/histogram"
 	"github.com/rocketstore/rocketstore/message"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/bench"
 )
 
 // BenchmarkLoneSyncedPut shows what a writer gains by doing the sync itself, which needs [rocketstore.NoTimeout].

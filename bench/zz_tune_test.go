@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/bench"
 )
 
 var (

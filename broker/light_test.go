@@ -11,11 +11,13 @@ import (
 
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/convert"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -35,11 +37,11 @@ func batchWith(topic, name, value string) *remoting.Command {
 func TestLightQueuesOfRocketMQAreTakenOver(t *testing.T) {
 	for _, name := range []string{"lite", "lite-config2"} {
 		dir, served := golden.UnpackNewest(t, name), golden.LoadNewest(t, name).Served
-		source, err := inspect.Open(os.DirFS(dir))
+		source, err := forensics.Open(os.DirFS(dir))
 		require.NoError(t, err)
-		for f, err := range source.Check(t.Context(), inspect.CheckOptions{}) {
+		for f, err := range source.Check(t.Context(), check.Options{}) {
 			require.NoError(t, err)
-			require.Equal(t, inspect.Info, f.Severity, f.String())
+			require.Equal(t, finding.Info, f.Severity, f.String())
 		}
 		if name != "lite" {
 			dir = filepath.Join(golden.TempDir(t), "plain")

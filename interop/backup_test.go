@@ -15,7 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -96,10 +98,10 @@ func TestARealBrokerServesTheBackupOfAKilledAndDeletedOne(t *testing.T) {
 
 // sumsBefore returns the sums of the bodies before a physical offset.
 func sumsBefore(t *testing.T, dir string, end int64) map[queueName]map[int64]string {
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	sums := map[queueName]map[int64]string{}
-	for r, err := range d.Log(t.Context(), inspect.LogRange{To: end}, func(inspect.Finding) {}) {
+	for r, err := range d.Log(t.Context(), read.LogRange{To: end}, func(finding.Finding) {}) {
 		require.NoError(t, err)
 		q := queueName{string(r.Topic), r.QueueID}
 		if sums[q] == nil {

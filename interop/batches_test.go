@@ -13,7 +13,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/torn"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -98,15 +100,15 @@ func serveBatches(t *testing.T, l wireLine) {
 			require.ErrorIs(t, err, want, id)
 		}
 	})
-	d, err := inspect.Open(os.DirFS(s.Dir))
+	d, err := forensics.Open(os.DirFS(s.Dir))
 	require.NoError(t, err)
-	var found []inspect.Finding
-	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	var found []finding.Finding
+	for f, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
-		if f.Severity != inspect.Info {
+		if f.Severity != finding.Info {
 			found = append(found, f)
 		}
 	}
 	require.Len(t, found, 1)
-	require.Equal(t, inspect.BrokenBatch, found[0].Kind)
+	require.Equal(t, finding.BrokenBatch, found[0].Kind)
 }

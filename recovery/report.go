@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -110,7 +109,7 @@ func refuse(kind, file string, offset int64, format string, args ...any) *Refuse
 }
 
 // TextFor returns Text with the ways out as storectl commands for a store.
-func (e *RefusedError) TextFor(s advice.Store) string {
+func (e *RefusedError) TextFor(s remedy.Store) string {
 	if e.advice == nil {
 		return e.Text
 	}

@@ -8,7 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -31,10 +33,10 @@ func TestACopyOfARecreatedTopicHasOnlyItsNewQueuesAndPassesCheck(t *testing.T) {
 		c := m.copyTo(nil)
 		c.Dir = golden.TempDir(t)
 		require.NoError(t, c.Run(t.Context()))
-		findings := func() (kinds []inspect.Kind) {
-			d, err := inspect.Open(os.DirFS(c.Dir))
+		findings := func() (kinds []finding.Kind) {
+			d, err := forensics.Open(os.DirFS(c.Dir))
 			require.NoError(t, err)
-			for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+			for f, err := range d.Check(t.Context(), check.Options{}) {
 				require.NoError(t, err)
 				if !strings.HasPrefix(f.File, "config") {
 					kinds = append(kinds, f.Kind)
@@ -42,10 +44,10 @@ func TestACopyOfARecreatedTopicHasOnlyItsNewQueuesAndPassesCheck(t *testing.T) {
 			}
 			return kinds
 		}
-		require.Equal(t, []inspect.Kind{inspect.DeletedTopic}, findings())
+		require.Equal(t, []finding.Kind{finding.DeletedTopic}, findings())
 		require.NoDirExists(t, c.Dir+"/consumequeue/T/1")
 		require.DirExists(t, c.Dir+"/consumequeue/T/2")
 		require.NoError(t, os.RemoveAll(c.Dir+"/consumequeue/T/3"))
-		require.Contains(t, findings(), inspect.MissingQueue, "a queue of the new topic is lost")
+		require.Contains(t, findings(), finding.MissingQueue, "a queue of the new topic is lost")
 	})
 }

@@ -8,8 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/advice"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 )
 
@@ -23,7 +29,7 @@ const (
 
 // Segment is one file of the commit log and the topics that fill it.
 type Segment struct {
-	inspect.Segment
+	derive.Segment
 	Records     int64
 	Bytes       int64 // of records
 	First, Last int64 // store times in milliseconds; 0 without a record
@@ -40,37 +46,37 @@ type Use struct {
 // Data is the content of a page.
 type Data struct {
 	Dir      string // the name that the user gave
-	Stat     *inspect.Stat
-	Check    inspect.CheckStats
-	Findings []inspect.Finding // the first errors, then the first warnings
+	Stat     *stat.Result
+	Check    check.Stats
+	Findings []finding.Finding // the first errors, then the first warnings
 	Infos    int64
 	Segments []Segment
-	Open     []inspect.Transaction // the first open transactions
-	OpenAll  int64                 // number of all open transactions
-	Errors   []string              // what could not be read
+	Open     []transactions.Transaction // the first open transactions
+	OpenAll  int64                      // number of all open transactions
+	Errors   []string                   // what could not be read
 
-	todo       []inspect.Problem // covers the findings that are not listed too
-	store      advice.Store
+	todo       []finding.Problem // covers the findings that are not listed too
+	store      remedy.Store
 	unfinished *unfinished // nil if the data is not from Collect
 }
 
 // Collect reads a store. Data.Errors lists what could not be read; Collect itself fails only if ctx ends.
-func Collect(ctx context.Context, d *inspect.Dir, name string) (*Data, error) {
+func Collect(ctx context.Context, d *forensics.Dir, name string) (*Data, error) {
 	data := &Data{Dir: name}
-	var warnings []inspect.Finding
-	var all inspect.Summary
-	for f, err := range d.Check(ctx, inspect.CheckOptions{Max: maxFindings, Stats: &data.Check}) {
+	var warnings []finding.Finding
+	var all finding.Summary
+	for f, err := range d.Check(ctx, check.Options{Max: maxFindings, Stats: &data.Check}) {
 		if err == nil {
 			all.Add(f)
 		}
 		switch {
 		case err != nil:
 			data.addError(err)
-		case f.Severity == inspect.Info:
+		case f.Severity == finding.Info:
 			data.Infos++
-		case f.Severity == inspect.Error && len(data.Findings) < maxFindings:
+		case f.Severity == finding.Error && len(data.Findings) < maxFindings:
 			data.Findings = append(data.Findings, f)
-		case f.Severity == inspect.Warning && len(warnings) < maxFindings:
+		case f.Severity == finding.Warning && len(warnings) < maxFindings:
 			warnings = append(warnings, f)
 		}
 	}
@@ -78,18 +84,18 @@ func Collect(ctx context.Context, d *inspect.Dir, name string) (*Data, error) {
 	data.store = d.Store
 	data.store.Dir = cmp.Or(d.Store.Dir, name)
 	data.todo = all.Problems(data.store)
-	stat, err := d.Stat(ctx, inspect.StatOptions{}, func(f inspect.Finding) {
-		if f.Kind == inspect.Unreadable {
+	figures, err := d.Stat(ctx, stat.Options{}, func(f finding.Finding) {
+		if f.Kind == finding.Unreadable {
 			data.addError(errors.New(f.Text))
 		}
 	})
 	if err != nil {
 		data.addError(err)
 	}
-	if stat == nil {
-		stat = &inspect.Stat{}
+	if figures == nil {
+		figures = &stat.Result{}
 	}
-	data.Stat = stat
+	data.Stat = figures
 	data.collectSegments(ctx, d)
 	data.collectTransactions(ctx, d)
 	data.collectUnfinished(ctx, d, time.Now())
@@ -100,11 +106,11 @@ func Collect(ctx context.Context, d *inspect.Dir, name string) (*Data, error) {
 func (data *Data) verdict() *verdict.Verdict {
 	problems, store := data.todo, data.store
 	if problems == nil { // the data is not from Collect
-		var all inspect.Summary
+		var all finding.Summary
 		for _, f := range data.Findings {
 			all.Add(f)
 		}
-		store = advice.Store{Dir: data.Dir}
+		store = remedy.Store{Dir: data.Dir}
 		problems = all.Problems(store)
 	}
 	return verdict.Of(&data.Check, problems, len(data.Errors) > 0, store)
@@ -117,8 +123,8 @@ func (data *Data) addError(err error) {
 }
 
 // collectSegments records when each file was filled, and by which topics.
-func (data *Data) collectSegments(ctx context.Context, d *inspect.Dir) {
-	segs, _, err := d.Segments(func(inspect.Finding) {})
+func (data *Data) collectSegments(ctx context.Context, d *forensics.Dir) {
+	segs, _, err := d.Segments(func(finding.Finding) {})
 	if err != nil {
 		data.addError(err)
 	}
@@ -126,7 +132,7 @@ func (data *Data) collectSegments(ctx context.Context, d *inspect.Dir) {
 		data.Segments = append(data.Segments, Segment{Segment: s, byTopic: make(map[string]int64)})
 	}
 	i := 0
-	for r, err := range d.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range d.Log(ctx, read.LogRange{}, func(finding.Finding) {}) {
 		if err != nil {
 			data.addError(err)
 			continue
@@ -146,7 +152,7 @@ func (data *Data) collectSegments(ctx context.Context, d *inspect.Dir) {
 // maxTopics limits how many topics are counted separately in a segment.
 const maxTopics = 1 << 12
 
-func (s *Segment) add(r *inspect.LogRecord) {
+func (s *Segment) add(r *read.LogRecord) {
 	s.Records++
 	s.Bytes += int64(r.Size)
 	if s.First == 0 || r.StoreTimestamp < s.First {
@@ -156,7 +162,7 @@ func (s *Segment) add(r *inspect.LogRecord) {
 	if _, known := s.byTopic[string(r.Topic)]; known || len(s.byTopic) < maxTopics {
 		s.byTopic[string(r.Topic)] += int64(r.Size)
 	} else {
-		s.byTopic[inspect.Others] += int64(r.Size)
+		s.byTopic[stat.Others] += int64(r.Size)
 	}
 }
 
@@ -168,7 +174,7 @@ func (s *Segment) rank() {
 	s.byTopic = nil
 	slices.SortFunc(s.Topics, func(a, b Use) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Topic, b.Topic)) })
 	if len(s.Topics) > maxFillers {
-		rest := Use{Topic: inspect.Others}
+		rest := Use{Topic: stat.Others}
 		for _, u := range s.Topics[maxFillers-1:] {
 			rest.Bytes += u.Bytes
 		}
@@ -177,9 +183,9 @@ func (s *Segment) rank() {
 }
 
 // collectTransactions records the open transactions of either kind.
-func (data *Data) collectTransactions(ctx context.Context, d *inspect.Dir) {
-	ignore := func(inspect.Finding) {}
-	for _, list := range []iter.Seq2[inspect.Transaction, error]{d.Transactions(ctx, ignore), d.HalfTransactions(ctx, ignore)} {
+func (data *Data) collectTransactions(ctx context.Context, d *forensics.Dir) {
+	ignore := func(finding.Finding) {}
+	for _, list := range []iter.Seq2[transactions.Transaction, error]{d.Transactions(ctx, ignore), d.HalfTransactions(ctx, ignore)} {
 		for t, err := range list {
 			switch {
 			case err != nil:

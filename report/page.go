@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/report/internal/browser"
 	"github.com/rocketstore/rocketstore/report/internal/page"
@@ -36,7 +37,7 @@ type summary struct {
 	ShownSegments  []Segment
 	MoreSegments   int
 	Topics, Hours  []share
-	Lags           []inspect.GroupLag
+	Lags           []stat.GroupLag
 	Behind         []*browser.Group
 	Unfinished     *unfinished
 	Commands       map[string]browser.Command // by question; nil in a file
@@ -50,7 +51,7 @@ type bar struct {
 
 // share is one row of a table of shares.
 type share struct {
-	inspect.Share
+	stat.Share
 	Part  float64
 	Width int // width of a bar in percent
 }
@@ -100,10 +101,10 @@ func (s *summary) Worst() string {
 }
 
 // Errs returns the number of errors.
-func (s *summary) Errs() int64 { return s.Check.Findings[inspect.Error] }
+func (s *summary) Errs() int64 { return s.Check.Findings[finding.Error] }
 
 // Warnings returns the number of warnings.
-func (s *summary) Warnings() int64 { return s.Check.Findings[inspect.Warning] }
+func (s *summary) Warnings() int64 { return s.Check.Findings[finding.Warning] }
 
 // MoreFindings returns how many errors and warnings are not shown.
 func (s *summary) MoreFindings() int64 { return max(0, s.Errs()+s.Warnings()-int64(len(s.Findings))) }
@@ -122,7 +123,7 @@ func (s *summary) moveHours(zone *time.Location) {
 }
 
 // shares returns the first rows of a table.
-func shares(all []inspect.Share) []share {
+func shares(all []stat.Share) []share {
 	var total int64
 	for _, s := range all {
 		total += s.Bytes

@@ -12,7 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/report/internal/browser"
 )
@@ -20,14 +21,14 @@ import (
 // Server shows a store live: its report, and a message browser. It is an http.Handler, and answers only below [Server.Path].
 type Server struct {
 	token string
-	dir   *inspect.Dir
+	dir   *forensics.Dir
 	name  string
 	pages *browser.Server
 	data  *browser.Cache[Data]
 }
 
 // NewServer returns a server for a store. The page shows name as the store's name.
-func NewServer(d *inspect.Dir, name string) (*Server, error) {
+func NewServer(d *forensics.Dir, name string) (*Server, error) {
 	pages, err := browser.New(d, name, pageText)
 	if err != nil {
 		return nil, err
@@ -125,7 +126,7 @@ func (s *Server) report(r *http.Request) (*browser.View, error) {
 func (s *Server) transactions(*http.Request) (*browser.View, error) {
 	return &browser.View{Title: "Open transactions", Doing: "Reading transactions", Rest: func(ctx context.Context, out *browser.Stream) error {
 		out.Show(s.pages.Command("tx", "--open"))
-		data := &Data{Stat: &inspect.Stat{}}
+		data := &Data{Stat: &stat.Result{}}
 		data.collectTransactions(ctx, s.dir)
 		if ctx.Err() == nil {
 			out.Write("transactions", newSummary(data, true))

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
@@ -48,9 +49,9 @@ func (p *pile) Noun() string {
 }
 
 // collectUnfinished counts what "storectl pending" lists.
-func (data *Data) collectUnfinished(ctx context.Context, d *inspect.Dir, now time.Time) {
+func (data *Data) collectUnfinished(ctx context.Context, d *forensics.Dir, now time.Time) {
 	u, piles := &unfinished{}, map[pileKey]*pile{}
-	report := func(f inspect.Finding) { u.Incomplete = u.Incomplete || f.Severity != inspect.Info }
+	report := func(f finding.Finding) { u.Incomplete = u.Incomplete || f.Severity != finding.Info }
 	if f, missing := d.MissingLog(ctx); missing {
 		report(f)
 	}

@@ -16,12 +16,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
@@ -38,19 +41,19 @@ func awkward(t *testing.T, store string) string {
 	return dir
 }
 
-func inspected(t *testing.T, dir string) *inspect.Dir {
+func inspected(t *testing.T, dir string) *forensics.Dir {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	return d
 }
 
 // faultsOf returns the errors and warnings that the library finds.
-func faultsOf(t *testing.T, dir string) (faults []inspect.Finding) {
+func faultsOf(t *testing.T, dir string) (faults []finding.Finding) {
 	t.Helper()
-	for f, err := range inspected(t, dir).Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range inspected(t, dir).Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
-		if f.Severity != inspect.Info {
+		if f.Severity != finding.Info {
 			faults = append(faults, f)
 		}
 	}
@@ -58,12 +61,12 @@ func faultsOf(t *testing.T, dir string) (faults []inspect.Finding) {
 }
 
 // agreedAdvice returns the advice for a store. It must be the same from check, its JSON, the report and the findings.
-func agreedAdvice(t *testing.T, dir string, faults []inspect.Finding) (todo []string) {
+func agreedAdvice(t *testing.T, dir string, faults []finding.Finding) (todo []string) {
 	t.Helper()
 	var own []string
 	for _, f := range faults {
 		_, text := f.Advice()
-		own = append(own, advice.Fill(text, dir))
+		own = append(own, remedy.Store{Dir: dir}.Fill(text))
 	}
 	for _, p := range problemsOfCheck(t, dir) {
 		if !slices.Contains(todo, p.Todo) {
@@ -106,7 +109,7 @@ func heal(t *testing.T, dir, replica string) string {
 				}
 			}
 			for _, f := range faults {
-				if _, own := f.Advice(); advice.Fill(own, dir) == todo {
+				if _, own := f.Advice(); (remedy.Store{Dir: dir}).Fill(own) == todo {
 					doByHand(planted.New(t, dir), planted.New(t, replica), f.File, todo)
 				}
 			}
@@ -136,7 +139,7 @@ func doByHand(h, replica *planted.Harm, file, todo string) {
 func intactMessages(t *testing.T, dir string) map[string]bool {
 	t.Helper()
 	all := map[string]bool{}
-	for r, err := range inspected(t, dir).Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range inspected(t, dir).Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		if err == nil && r.Damaged == "" && r.SysFlag.Queued() {
 			all[messageText(&r.Record)] = true
 		}
@@ -163,9 +166,9 @@ func requireServed(t *testing.T, dir string, want map[string]bool) {
 			delete(want, messageText(&r))
 		}
 	}
-	d, ignore := inspected(t, dir), func(inspect.Finding) {}
+	d, ignore := inspected(t, dir), func(finding.Finding) {}
 	if batches { // only inspect reads batch queues
-		for u, err := range d.Queues(t.Context(), inspect.QueueFilter{}, ignore) {
+		for u, err := range d.Queues(t.Context(), read.QueueFilter{}, ignore) {
 			require.NoError(t, err)
 			r, _, err := d.RecordAt(u.PhysicalOffset, ignore)
 			require.NoError(t, err)
@@ -212,7 +215,7 @@ func TestAllAdviseConvertForADLedgerStore(t *testing.T) {
 	t.Parallel()
 	dir := awkward(t, golden.UnpackMode(t, "dledger-mixed-4.9.7"))
 	good := intactMessages(t, dir)
-	for u, err := range inspected(t, dir).Queues(t.Context(), inspect.QueueFilter{}, func(inspect.Finding) {}) {
+	for u, err := range inspected(t, dir).Queues(t.Context(), read.QueueFilter{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
 		planted.New(t, dir).Put64(u.File, 0, 1<<63)
 		break
@@ -235,8 +238,8 @@ func TestTheAdviceForADamagedLastRecordWorksAfterEveryKindOfStop(t *testing.T) {
 					mustWork(t, "recover", dir)
 					h.Write("abort", "")
 				}
-				var last inspect.LogRecord
-				for r, err := range inspected(t, dir).Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+				var last read.LogRecord
+				for r, err := range inspected(t, dir).Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 					require.NoError(t, err)
 					last = r
 				}

@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/advice"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
@@ -32,7 +32,7 @@ import (
 // commandsIn returns the arguments of the commands that a text recommends, split as a shell would.
 func commandsIn(t *testing.T, text string) (commands [][]string) {
 	t.Helper()
-	for _, command := range advice.Commands(text) {
+	for _, command := range remedy.Commands(text) {
 		require.Contains(t, text, `"`+command+`"`, "a command outside of quotes")
 		commands = append(commands, shell.Split(command)[1:])
 	}
@@ -49,19 +49,19 @@ func mustWork(t *testing.T, args ...string) string {
 }
 
 // adviceOfCheck returns the entries of check's summary that recommend commands, in order.
-func adviceOfCheck(t *testing.T, dir string, flags ...string) []inspect.Problem {
+func adviceOfCheck(t *testing.T, dir string, flags ...string) []finding.Problem {
 	t.Helper()
-	return slices.DeleteFunc(problemsOfCheck(t, dir, flags...), func(p inspect.Problem) bool { return commandsIn(t, p.Todo) == nil })
+	return slices.DeleteFunc(problemsOfCheck(t, dir, flags...), func(p finding.Problem) bool { return commandsIn(t, p.Todo) == nil })
 }
 
 // problemsOfCheck returns the errors and warnings in check's summary.
-func problemsOfCheck(t *testing.T, dir string, flags ...string) []inspect.Problem {
+func problemsOfCheck(t *testing.T, dir string, flags ...string) []finding.Problem {
 	t.Helper()
 	_, out, errOut := call(t, append([]string{"check", dir, "--json"}, flags...)...)
-	var summary struct{ Kinds []inspect.Problem }
+	var summary struct{ Kinds []finding.Problem }
 	out = strings.TrimSpace(out)
 	require.NoError(t, json.Unmarshal([]byte(out[strings.LastIndexByte(out, '\n')+1:]), &summary), errOut)
-	return slices.DeleteFunc(summary.Kinds, func(k inspect.Problem) bool { return k.Severity == inspect.Info })
+	return slices.DeleteFunc(summary.Kinds, func(k finding.Problem) bool { return k.Severity == finding.Info })
 }
 
 // followCheck does what check recommends first, again and again, until it recommends no repair.
@@ -69,7 +69,7 @@ func followCheck(t *testing.T, dir string, flags ...string) {
 	t.Helper()
 	var done []string
 	for {
-		kinds := slices.DeleteFunc(adviceOfCheck(t, dir, flags...), func(k inspect.Problem) bool {
+		kinds := slices.DeleteFunc(adviceOfCheck(t, dir, flags...), func(k finding.Problem) bool {
 			args := commandsIn(t, k.Todo)[0]
 			return args[0] == "explain" && mustWork(t, args...) != ""
 		})
@@ -186,7 +186,7 @@ func TestEveryChoiceInARefusalWorks(t *testing.T) {
 func TestTheCommandsAfterAnInterruptedRebuildWork(t *testing.T) {
 	t.Parallel()
 	dir, made := plantedStore(t, planted.Store49, func(*planted.Harm) {}), golden.TempDir(t)
-	planted.New(t, made).Write(inspect.RebuiltFile, `{"unfinished":true}`)
+	planted.New(t, made).Write(rebuild.SummaryFile, `{"unfinished":true}`)
 	_, _, errOut := call(t, "swap", dir, "--from", made)
 	commands := commandsIn(t, errOut)
 	require.Len(t, commands, 2)

@@ -14,7 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/torn"
@@ -54,9 +55,9 @@ func requireNoFinding(t *testing.T, dir string) {
 
 // editRecord changes a record in place, with a valid CRC.
 func editRecord(t *testing.T, s *torn.Store, at int64, edit func(*commitlog.Record)) {
-	d, err := inspect.Open(os.DirFS(s.Dir))
+	d, err := forensics.Open(os.DirFS(s.Dir))
 	require.NoError(t, err)
-	r, _, err := d.RecordAt(at, func(inspect.Finding) {})
+	r, _, err := d.RecordAt(at, func(finding.Finding) {})
 	require.NoError(t, err)
 	edit(&r.Record)
 	r.BodyCRC = message.CRC(r.Body)

@@ -16,11 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
-	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/opening"
 )
@@ -56,10 +57,10 @@ func consume(t *testing.T, dir string) (all map[place]received) {
 	return all
 }
 
-func statsOfCheck(t *testing.T, dir string) (stats inspect.CheckStats, status int) {
+func statsOfCheck(t *testing.T, dir string) (stats check.Stats, status int) {
 	t.Helper()
 	status, out, errOut := call(t, "check", dir, "--json")
-	var last struct{ Summary inspect.CheckStats }
+	var last struct{ Summary check.Stats }
 	out = strings.TrimSpace(out)
 	require.NoError(t, json.Unmarshal([]byte(out[strings.LastIndexByte(out, '\n')+1:]), &last), errOut)
 	return last.Summary, status
@@ -71,7 +72,7 @@ func addPlaces(to map[place]bool, topic string, queue int32, from, last int64) {
 	}
 }
 
-func destroyedIn(l inspect.Loss) map[place]bool {
+func destroyedIn(l check.Loss) map[place]bool {
 	all := map[place]bool{}
 	for _, topic := range l.Topics {
 		for _, r := range topic.Ranges {
@@ -104,7 +105,7 @@ func lostByTools(t *testing.T, dir string) map[place]bool {
 // repairWithoutACopy follows the commands of check. It returns false if the store still needs work by hand, or a replica.
 func repairWithoutACopy(t *testing.T, dir string) bool {
 	for range 4 {
-		problems := slices.DeleteFunc(adviceOfCheck(t, dir), func(p inspect.Problem) bool { return commandsIn(t, p.Todo)[0][0] == "explain" })
+		problems := slices.DeleteFunc(adviceOfCheck(t, dir), func(p finding.Problem) bool { return commandsIn(t, p.Todo)[0][0] == "explain" })
 		if len(problems) == 0 {
 			break
 		}
@@ -116,7 +117,7 @@ func repairWithoutACopy(t *testing.T, dir string) bool {
 	if status, out, _ := call(t, "recover", dir, "--on-damage", "skip"); status == cli.StatusTrouble || strings.HasPrefix(out, "refused") {
 		return false
 	}
-	return len(slices.DeleteFunc(adviceOfCheck(t, dir), func(p inspect.Problem) bool { return commandsIn(t, p.Todo)[0][0] == "explain" })) == 0
+	return len(slices.DeleteFunc(adviceOfCheck(t, dir), func(p finding.Problem) bool { return commandsIn(t, p.Todo)[0][0] == "explain" })) == 0
 }
 
 // requireLossIsWhatConsumersMiss repairs a damaged store. Before holds what consumers got from it while it was whole.
@@ -284,5 +285,5 @@ func TestAGroupPastTheEndShowsWhatACrashHasTaken(t *testing.T) {
 	s := openTiny(t).add("T", 3, "")
 	s.kill(0).Write("config/consumerOffset.json", `{"offsetTable":{"T@ahead":{0:5},"T@behind":{0:1}}}`)
 	stats, _ := statsOfCheck(t, s.dir)
-	require.Equal(t, []inspect.GroupLoss{{Group: "behind", Topic: "T", Destroyed: 2}}, stats.Loss.Groups)
+	require.Equal(t, []check.GroupLoss{{Group: "behind", Topic: "T", Destroyed: 2}}, stats.Loss.Groups)
 }

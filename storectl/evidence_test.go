@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -206,7 +206,7 @@ func TestCheckAdvisesRenamingAMisnamedSegment(t *testing.T) {
 	t.Parallel()
 	for moved := range 2 {
 		dir := golden.Unpack(t, "rocketmq-4.9.7/clean")
-		segments, _, err := inspected(t, dir).Segments(func(inspect.Finding) {})
+		segments, _, err := inspected(t, dir).Segments(func(finding.Finding) {})
 		require.NoError(t, err)
 		s := segments[moved]
 		wrong := filepath.Join(dir, layout.CommitLog, mappedfile.SegmentName(s.Length*100))

@@ -9,7 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 )
 
@@ -37,9 +39,9 @@ func TestExportAndImportKeepAllButThePlaces(t *testing.T) {
 
 // logOf returns all records of a store, without the fields that depend on physical offsets.
 func logOf(t *testing.T, dir string) (all []commitlog.Record) {
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(f inspect.Finding) { t.Fatal(f) }) {
+	for r, err := range d.Log(t.Context(), read.LogRange{}, func(f finding.Finding) { t.Fatal(f) }) {
 		require.NoError(t, err)
 		r.PhysicalOffset, r.PreparedTransactionOffset = 0, 0
 		r.Body, r.Topic = bytes.Clone(r.Body), bytes.Clone(r.Topic)

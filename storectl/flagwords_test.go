@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 )
 
 // Messages name flags and commands, never the Go options behind them.
@@ -18,10 +18,10 @@ func TestOptionsAreNamedAsFlags(t *testing.T) {
 	bad := golden.Unpack(t, "rocketmq-4.9.7/abort-badcrc")
 	fine := golden.Unpack(t, "rocketmq-4.9.7/clean")
 	for want, args := range map[string][]string{
-		`run "storectl recover ` + advice.Quote(bad) + ` --on-damage cut-and-keep" to end the log`: {"plan", bad},
+		`run "storectl recover ` + remedy.Quote(bad) + ` --on-damage cut-and-keep" to end the log`: {"plan", bad},
 		`--on-damage skip\" to keep`:    {"recover", bad, "--json"},
 		"skipped as requested and kept": {"plan", bad, "--on-damage", "skip"},
-		`changed: run "storectl recover ` + advice.Quote(bad) + ` --on-damage skip"`: {"put", bad, "--topic", "T"},
+		`changed: run "storectl recover ` + remedy.Quote(bad) + ` --on-damage skip"`: {"put", bad, "--topic", "T"},
 		"--segment-size 4096 asked for":                                              {"put", fine, "--topic", "T", "--segment-size", "4096"},
 		"--index-slots 7 asked for":                                                  {"recover", fine, "--index-slots", "7"},
 		"--queue-segment-size is -5":                                                 {"put", fine, "--topic", "T", "--queue-segment-size", "-5"},

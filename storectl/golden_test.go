@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -59,7 +59,7 @@ func TestVerbsPrintWhatGoldenStoresHold(t *testing.T) {
 			t.Run("cat", func(t *testing.T) { compareCat(t, dir, want) })
 			t.Run("queues", func(t *testing.T) { compareQueues(t, dir, want) })
 			t.Run("index", func(t *testing.T) { compareIndex(t, dir, want) })
-			id, _, _ := rows[inspect.Identity](t, "identify", dir)
+			id, _, _ := rows[identify.Identity](t, "identify", dir)
 			require.Equal(t, want.Line(), id[0].Dialect)
 			rows[records.Row](t, "get", dir, "--offset", "0")
 			require.Equal(t, before, golden.Snapshot(t, dir))

@@ -14,7 +14,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -42,9 +44,9 @@ func exportOf(t *testing.T, dir string, more ...string) string {
 // recordsOf reads the queued records of the given topics, or of all topics, from the log.
 func recordsOf(t *testing.T, dir string, topics ...string) (all []commitlog.Record) {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
 		if (len(topics) == 0 || slices.Contains(topics, string(r.Topic))) && r.SysFlag.Queued() {
 			r.Body, r.Topic, r.Properties = bytes.Clone(r.Body), bytes.Clone(r.Topic), bytes.Clone(r.Properties)
@@ -107,9 +109,9 @@ func compareSent(t *testing.T, from, to []commitlog.Record) int64 {
 		for i, w := range records {
 			g := got[queue][i]
 			n++
-			plain, err := inspect.PlainBody(&w)
+			plain, err := forensics.PlainBody(&w)
 			require.NoError(t, err)
-			there, err := inspect.PlainBody(&g)
+			there, err := forensics.PlainBody(&g)
 			require.NoError(t, err)
 			require.Equal(t, plain, there)
 			require.Equal(t, w.Flag, g.Flag)

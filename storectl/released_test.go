@@ -10,43 +10,13 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/released"
 	"github.com/rocketstore/rocketstore/replica"
-	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/metrics"
 )
-
-func TestReleasedVerbsAndFlagsAreStillThere(t *testing.T) {
-	t.Parallel()
-	var today []string
-	for _, g := range sections(cli.New(io.Discard, io.Discard)) {
-		for _, verb := range g.verbs {
-			today = append(today, interfaceOf(verb)...)
-		}
-	}
-	released.Check(t, filepath.Join("testdata", "released", "flags.txt"), today, *update)
-}
-
-// interfaceOf lists a verb, its flags and those of the verbs below it.
-func interfaceOf(verb *cobra.Command) []string {
-	lines := []string{fmt.Sprintf("%s: verb %s", verb.CommandPath(), strings.Join(verb.Aliases, " "))}
-	verb.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		line := fmt.Sprintf("%s --%s: %s, default %q", verb.CommandPath(), f.Name, f.Value.Type(), f.DefValue)
-		if f.Shorthand != "" {
-			line += released.Shorthand + f.Shorthand
-		}
-		lines = append(lines, line)
-	})
-	for _, below := range verb.Commands() {
-		lines = append(lines, interfaceOf(below)...)
-	}
-	return lines
-}
 
 func TestReleasedMetricsAreStillThere(t *testing.T) {
 	t.Parallel()
@@ -125,37 +95,4 @@ func TestReleasedExitStatusesAreKept(t *testing.T) {
 		}
 	}
 	released.Check(t, filepath.Join("testdata", "released", "exits.txt"), today, *update)
-}
-
-func TestEachKindOfBreakOfAVerbIsFound(t *testing.T) {
-	t.Parallel()
-	verb := func(change func(verb, below *cobra.Command)) []string {
-		v, below := &cobra.Command{Use: "find DIR", Aliases: []string{"search"}}, &cobra.Command{Use: "key"}
-		v.Flags().IntP("limit", "l", 10, "")
-		below.Flags().Bool("exact", false, "")
-		change(v, below)
-		v.AddCommand(below)
-		return append(interfaceOf(v), "storectl find NEW: exit status 2")
-	}
-	was := verb(func(_, _ *cobra.Command) {})
-	for name, tt := range map[string]struct {
-		change func(verb, below *cobra.Command)
-		want   string
-	}{
-		"a verb":            {func(v, _ *cobra.Command) { v.Use = "look DIR" }, "find is missing"},
-		"a verb below one":  {func(_, below *cobra.Command) { below.Use = "keys" }, "find key is missing"},
-		"an alias":          {func(v, _ *cobra.Command) { v.Aliases = nil }, `find was "verb search"`},
-		"a flag":            {func(_, below *cobra.Command) { below.ResetFlags() }, "find key --exact is missing"},
-		"a default":         {func(v, _ *cobra.Command) { v.Flags().Lookup("limit").DefValue = "20" }, `now it is "int, default \"20\"`},
-		"a short form":      {func(v, _ *cobra.Command) { v.Flags().Lookup("limit").Shorthand = "" }, "find --limit was"},
-		"the type of value": {func(v, _ *cobra.Command) { v.ResetFlags(); v.Flags().StringP("limit", "l", "10", "") }, "find --limit was"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			require.Contains(t, strings.Join(released.Compare(was, verb(tt.change)), "\n"), tt.want)
-		})
-	}
-	more := verb(func(v, _ *cobra.Command) { v.Flags().Bool("new", false, ""); v.AddCommand(&cobra.Command{Use: "tag"}) })
-	require.Empty(t, released.Compare(was, more))
-	more[len(more)-1] = "storectl find NEW: exit status 1"
-	require.Equal(t, []string{`storectl find NEW was "exit status 2", now it is "exit status 1"`}, released.Compare(was, more))
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -181,7 +182,7 @@ func TestToolsSeeTheRemovalsOfARunningStore(t *testing.T) {
 		require.NoError(t, s.DeleteTopic(t.Context(), "Cut"))
 		exits(t, 1, "get", r.dir, "--topic", "Cut", "--key", "k")
 		requireNoWarning(t, r.dir)
-		waiting, err := inspected(t, r.dir).RebuildTimers(t.Context(), memfs.New(), func(inspect.Finding) {})
+		waiting, err := inspected(t, r.dir).RebuildTimers(t.Context(), memfs.New(), func(finding.Finding) {})
 		require.NoError(t, err)
 		require.Zero(t, waiting)
 	})
@@ -246,7 +247,7 @@ func TestWritingVerbsKeepRemovalsAndValues(t *testing.T) {
 		r := newRemovedStore(t, "5.3")
 		if want == servedExpired {
 			r.expire()
-			require.NotContains(t, succeed(t, "check", r.dir, "--all"), inspect.OffsetBeyond)
+			require.NotContains(t, succeed(t, "check", r.dir, "--all"), finding.OffsetBeyond)
 			require.Regexp(t, `Gone\[\]5 .* map\[a:new b:`, r.imported(succeed(t, "export", r.dir)).served())
 		}
 		converted, rebuilt := &removedStore{t: t, dir: newPath(t)}, newPath(t)
@@ -292,15 +293,15 @@ func TestCheckOfTheCatalog(t *testing.T) {
 	requireNoWarning(t, r.dir)
 
 	first := recordRows(t, "cat", r.dir, "--topic", names.CatalogTopic)[0].PhysicalOffset
-	invalid, _, err := inspected(t, r.dir).RecordAt(first, func(inspect.Finding) {})
+	invalid, _, err := inspected(t, r.dir).RecordAt(first, func(finding.Finding) {})
 	require.NoError(t, err)
 	name := filepath.Join(r.dir, planted.Log0)
 	log, err := os.ReadFile(name)
 	require.NoError(t, err)
 	invalid.Body[0] = 9
-	copy(log[first:], inspect.WithPlainBody(&invalid.Record, invalid.Body))
+	copy(log[first:], forensics.WithPlainBody(&invalid.Record, invalid.Body))
 	require.NoError(t, os.WriteFile(name, log, 0o600))
-	require.Contains(t, exits(t, 1, "check", r.dir), inspect.BadCatalogRecord)
+	require.Contains(t, exits(t, 1, "check", r.dir), finding.BadCatalogRecord)
 	exits(t, 1, "export", r.dir)
 
 	r = newRemovedStore(t, "4.9")
@@ -310,7 +311,7 @@ func TestCheckOfTheCatalog(t *testing.T) {
 		require.Contains(t, succeed(t, "explain", r.dir, file, "3"), "2 values")
 	}
 	require.NoError(t, os.Truncate(filepath.Join(r.dir, catalog.BaseFile), 9))
-	require.Contains(t, exits(t, 1, "check", r.dir), inspect.BadCatalogFile)
+	require.Contains(t, exits(t, 1, "check", r.dir), finding.BadCatalogFile)
 	r.remove(catalog.CacheFile)
 	exits(t, 1, "values", r.dir)
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -114,9 +115,9 @@ func TestSnapshotsOfALiveStoreOpenAndStandAlone(t *testing.T) {
 			}
 			require.Equal(t, original, contents(t, dir))
 			require.Equal(t, untouched, contents(t, made[1]))
-			d, err := inspect.Open(os.DirFS(dir))
+			d, err := forensics.Open(os.DirFS(dir))
 			require.NoError(t, err)
-			for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+			for f, err := range d.Check(t.Context(), check.Options{}) {
 				require.NoError(t, err)
 				t.Fatal(f)
 			}

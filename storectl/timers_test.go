@@ -18,7 +18,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -81,7 +82,7 @@ func deliverUntil(t *testing.T, dir string, now int64, left int) (bodies []strin
 
 func waitingTimers(t *testing.T, dir string) int {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	w, err := d.Waiting(t.Context())
 	require.NoError(t, err)
@@ -209,15 +210,15 @@ func TestCheckFindsDamagedTimerFilesAndRebuildRepairsThem(t *testing.T) {
 	for name, c := range map[string]struct {
 		file string
 		at   int64
-		kind inspect.Kind
+		kind finding.Kind
 	}{
-		"unit size": {file, unit, inspect.BadTimerFile}, "link": {file, unit + 4, inspect.BadTimerFile},
-		"time": {file, unit + 16, inspect.BadTimerFile}, "record": {file, unit + 28, inspect.StrayTimer},
-		"slot": {timerlog.WheelFile, slot + 16, inspect.BadTimerFile}, "short wheel": {timerlog.WheelFile, shorten, inspect.BadTimerFile},
-		"no wheel": {timerlog.WheelFile, remove, inspect.BadTimerFile}, "no log": {timerlog.Dir, remove, inspect.BadTimerFile},
-		"short log": {file, shorten, inspect.BadTimerFile}, "no first file": {firstTimerLog, remove, inspect.WrongTimer},
-		"no checkpoint": {timerlog.CheckpointFile, remove, inspect.NoTimerProgress}, "short checkpoint": {timerlog.CheckpointFile, shorten, inspect.NoTimerProgress},
-		"queue offset": {timerlog.CheckpointFile, 16, inspect.WrongTimer}, "no queue": {"consumequeue/" + names.TimerTopic, remove, inspect.MissingQueue},
+		"unit size": {file, unit, finding.BadTimerFile}, "link": {file, unit + 4, finding.BadTimerFile},
+		"time": {file, unit + 16, finding.BadTimerFile}, "record": {file, unit + 28, finding.StrayTimer},
+		"slot": {timerlog.WheelFile, slot + 16, finding.BadTimerFile}, "short wheel": {timerlog.WheelFile, shorten, finding.BadTimerFile},
+		"no wheel": {timerlog.WheelFile, remove, finding.BadTimerFile}, "no log": {timerlog.Dir, remove, finding.BadTimerFile},
+		"short log": {file, shorten, finding.BadTimerFile}, "no first file": {firstTimerLog, remove, finding.WrongTimer},
+		"no checkpoint": {timerlog.CheckpointFile, remove, finding.NoTimerProgress}, "short checkpoint": {timerlog.CheckpointFile, shorten, finding.NoTimerProgress},
+		"queue offset": {timerlog.CheckpointFile, 16, finding.WrongTimer}, "no queue": {"consumequeue/" + names.TimerTopic, remove, finding.MissingQueue},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, made := golden.UnpackMode(t, realTimers), filepath.Join(golden.TempDir(t), "new")
@@ -233,7 +234,7 @@ func TestCheckFindsDamagedTimerFilesAndRebuildRepairsThem(t *testing.T) {
 			require.Contains(t, out, string(c.kind))
 			require.Contains(t, out, "storectl rebuild")
 			_, out, errOut := call(t, "rebuild", dir, "--to", made)
-			require.Equal(t, c.kind == inspect.NoTimerProgress, strings.Contains(out+errOut, "may repeat"), errOut)
+			require.Equal(t, c.kind == finding.NoTimerProgress, strings.Contains(out+errOut, "may repeat"), errOut)
 			succeed(t, "swap", dir, "--from", made)
 			requireNoWarning(t, dir)
 			require.Equal(t, want, waitingTimers(t, dir))
@@ -287,7 +288,7 @@ func TestRepairsDropTimerUnitsWithoutTheirRecord(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 10, c.QueueOffset)
 	_, out, _ := call(t, "check", dir)
-	require.NotContains(t, out, string(inspect.StrayTimer))
+	require.NotContains(t, out, string(finding.StrayTimer))
 	require.Contains(t, out, "shows no delivery", "the cut took a delivery, and RocketMQ would not repeat it")
 	call(t, "rebuild", dir, "--to", dir+".new", "timers")
 	succeed(t, "swap", dir, "--from", dir+".new")
@@ -384,18 +385,18 @@ func TestImportKeepsOneCopyOfARolledTimer(t *testing.T) {
 func TestCheckFindsAnInvalidDoneList(t *testing.T) {
 	t.Parallel()
 	dir, _ := storeWithTimers(t, "4.9")
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	u, _, err := d.UnitAt(names.TimerDoneTopic, 0, 0)
 	require.NoError(t, err)
-	r, _, err := d.RecordAt(u.PhysicalOffset, func(inspect.Finding) {})
+	r, _, err := d.RecordAt(u.PhysicalOffset, func(finding.Finding) {})
 	require.NoError(t, err)
 	log, err := os.OpenFile(filepath.Join(dir, r.File), os.O_WRONLY, 0)
 	require.NoError(t, err)
-	_, err = log.WriteAt(inspect.WithPlainBody(&r.Record, make([]byte, len(r.Body))), r.PhysicalOffset)
+	_, err = log.WriteAt(forensics.WithPlainBody(&r.Record, make([]byte, len(r.Body))), r.PhysicalOffset)
 	require.NoError(t, errors.Join(err, log.Close()))
 	_, out, _ := call(t, "check", dir)
-	require.Contains(t, out, string(inspect.BadTimerNote))
+	require.Contains(t, out, string(finding.BadTimerNote))
 }
 
 func TestWhyKnowsATimerThatWaitsAgainAfterItsDeliveryWasTrimmed(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -147,7 +147,7 @@ func TestALostTransactionFolderIsToldAndMadeAgain(t *testing.T) {
 	require.NotContains(t, errOut, "not stopped cleanly")
 	status, _, _ = call(t, "check", dir)
 	require.Equal(t, cli.StatusFindings, status)
-	made, _, _ := rows[inspect.Rebuilt](t, "rebuild", dir, "--to", filepath.Join(golden.TempDir(t), "new"))
+	made, _, _ := rows[rebuild.Result](t, "rebuild", dir, "--to", filepath.Join(golden.TempDir(t), "new"))
 	require.Len(t, made, 1)
 	require.Positive(t, made[0].States)
 	require.Positive(t, made[0].RedoUnits)

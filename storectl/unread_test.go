@@ -10,11 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/advice"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -182,7 +182,7 @@ func TestRepairsRefuseAStoreWithoutItsLog(t *testing.T) {
 		status, _, errOut := call(t, "repair", dir, repair)
 		require.NotZero(t, status, repair)
 		require.Contains(t, errOut, "the log is missing")
-		require.Contains(t, errOut, "add --commitlog "+advice.Quote(dir+"/old"))
+		require.Contains(t, errOut, "add --commitlog "+remedy.Quote(dir+"/old"))
 		require.NotContains(t, errOut, "DIR")
 	}
 	require.NoDirExists(t, filepath.Join(dir, "lost+found"))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -65,7 +65,7 @@ func TestWhereSeesEachMessageOfABatch(t *testing.T) {
 	require.Equal(t, "bcq39_3 bcq39_5", csvColumn(t, succeed(t, "tail", dir, some, "-n2", "--format=csv"), "keys"))
 	require.Equal(t, "bcq39_0 bcq39_1", csvColumn(t, succeed(t, "cat", dir, some, "--limit=2", "--format=csv"), "keys"))
 	require.Empty(t, succeed(t, "export", dir, "--where=offset == 37599 && len(keys) == 0"), "the batch itself is not a message")
-	shares, _, _ := rows[inspect.Share](t, "top", dir, some, "--by=key")
+	shares, _, _ := rows[stat.Share](t, "top", dir, some, "--by=key")
 	require.Len(t, shares, 5)
 }
 

@@ -9,7 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
+	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -22,20 +25,20 @@ func (r *rig) onDisk() { r.dir, r.options.FS = golden.TempDir(r), nil }
 // requireListed asks each tool for the jobs of the stopped store.
 func (r *rig) requireListed(want int) {
 	r.Helper()
-	fault := func(f inspect.Finding) { require.NotEqual(r, inspect.Error, f.Severity, f.Text) }
-	dir, err := inspect.Open(os.DirFS(r.dir))
+	fault := func(f finding.Finding) { require.NotEqual(r, finding.Error, f.Severity, f.Text) }
+	dir, err := forensics.Open(os.DirFS(r.dir))
 	r.ok(err)
 	waiting, err := dir.Waiting(r.ctx)
 	r.ok(err)
 	require.Len(r, waiting.Popped, want, "convert")
-	stat, err := dir.Stat(r.ctx, inspect.StatOptions{}, fault)
+	stat, err := dir.Stat(r.ctx, stat.Options{}, fault)
 	r.ok(err)
 	require.EqualValues(r, want, stat.Jobs, "stat")
 	_, err = os.Stat(filepath.Join(r.dir, "consumequeue"))
 	listed, queued := 0, err == nil
 	for it, err := range pending.List(r.ctx, dir, pending.Query{Kinds: []string{pending.Unacknowledged}}, fault) {
 		r.ok(err)
-		at := inspect.WhyRequest{Topic: string(it.Record.Topic), QueueID: it.Record.QueueID, QueueOffset: it.Record.QueueOffset, Group: it.Group}
+		at := why.Request{Topic: string(it.Record.Topic), QueueID: it.Record.QueueID, QueueOffset: it.Record.QueueOffset, Group: it.Group}
 		listed++
 		if !queued {
 			continue // why would stop at the missing unit

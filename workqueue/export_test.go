@@ -14,7 +14,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -23,7 +24,7 @@ import (
 
 // move replaces the stopped store with the import of its export, unless the export lacks something.
 func (r *rig) move() (lacks error) {
-	d, err := inspect.Open(readfs.Of(r.disk))
+	d, err := forensics.Open(readfs.Of(r.disk))
 	r.ok(err)
 	var lines bytes.Buffer
 	out := json.NewEncoder(&lines)
@@ -31,7 +32,7 @@ func (r *rig) move() (lacks error) {
 		Line:  func(l transfer.Line) error { return out.Encode(l) },
 		State: func(l transfer.StateLine) error { return out.Encode(l) },
 		Warn:  func(err error) { lacks = errors.Join(lacks, err) },
-	}, func(inspect.Finding) {})
+	}, func(finding.Finding) {})
 	r.ok(err)
 	if lacks != nil {
 		return lacks

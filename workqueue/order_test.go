@@ -10,7 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
@@ -389,13 +391,13 @@ func TestTheToolsCountAWaitingMessageAsUnreadAndNameItsKey(t *testing.T) {
 		r.ok(r.expect("a1", 1).Retry(r.ctx, time.Hour))
 		require.Empty(r, r.drain())
 		r.ok(r.store.Close(r.ctx))
-		d, err := inspect.Open(readfs.Of(r.disk))
+		d, err := forensics.Open(readfs.Of(r.disk))
 		r.ok(err)
 		waiting, err := d.Waiting(r.ctx)
 		r.ok(err)
 		require.Len(r, waiting.Popped, 1)
 		require.Equal(r, 1, waiting.BehindKeys)
-		why, err := d.Why(r.ctx, inspect.WhyRequest{Topic: topic, QueueOffset: 1, Group: group, Now: r.now()}, func(inspect.Finding) {})
+		why, err := d.Why(r.ctx, why.Request{Topic: topic, QueueOffset: 1, Group: group, Now: r.now()}, func(finding.Finding) {})
 		r.ok(err)
 		require.Contains(r, why.Steps[len(why.Steps)-1].Text, `it is unread, and waits for an older job of its key "a"`)
 	})

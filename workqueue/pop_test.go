@@ -14,7 +14,9 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
@@ -86,14 +88,14 @@ func TestTakesOverThePendingJobsOfARealBroker(t *testing.T) {
 
 func (r *rig) requireHealthyWithPopped(n int) {
 	r.ok(r.store.Close(r.ctx))
-	dir, err := inspect.Open(os.DirFS(r.dir))
+	dir, err := forensics.Open(os.DirFS(r.dir))
 	r.ok(err)
 	waiting, err := dir.Waiting(r.ctx)
 	r.ok(err)
 	require.Len(r, waiting.Popped, n)
-	for finding, err := range dir.Check(r.ctx, inspect.CheckOptions{}) {
+	for f, err := range dir.Check(r.ctx, check.Options{}) {
 		r.ok(err)
-		require.Equal(r, inspect.Info, finding.Severity, finding.Text)
+		require.Equal(r, finding.Info, f.Severity, f.Text)
 	}
 }
 

@@ -13,9 +13,12 @@ import (
 
 	"github.com/rocketstore/rocketstore/backup"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/backup/ask"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/message"
@@ -81,7 +84,7 @@ func backedUp(tb testing.TB, segments, size int64) *buckettest.Bucket {
 	return b
 }
 
-func open(tb testing.TB, b *buckettest.Bucket) *inspect.Dir {
+func open(tb testing.TB, b *buckettest.Bucket) *forensics.Dir {
 	tb.Helper()
 	listing, err := history.List(tb.Context(), b, nil)
 	require.NoError(tb, err)
@@ -89,15 +92,15 @@ func open(tb testing.TB, b *buckettest.Bucket) *inspect.Dir {
 	require.NoError(tb, err)
 	log, err := ask.Open(tb.Context(), h)
 	require.NoError(tb, err)
-	d, err := inspect.Open(log)
+	d, err := forensics.Open(log)
 	require.NoError(tb, err)
 	return d
 }
 
 // matches returns the number and the bytes of the records that match, and the last error.
-func matches(tb testing.TB, d *inspect.Dir, f inspect.Filter) (n, size int, failed error) {
+func matches(tb testing.TB, d *forensics.Dir, f find.Filter) (n, size int, failed error) {
 	tb.Helper()
-	for r, err := range pushdown.Narrow(d, f).Log(tb.Context(), inspect.LogRange{}, func(f inspect.Finding) { tb.Error(f) }) {
+	for r, err := range pushdown.Narrow(d, f).Log(tb.Context(), read.LogRange{}, func(f finding.Finding) { tb.Error(f) }) {
 		if err != nil {
 			failed = err
 		} else if d.Match(&f, &r) {
@@ -109,7 +112,7 @@ func matches(tb testing.TB, d *inspect.Dir, f inspect.Filter) (n, size int, fail
 
 func TestATopicCostsTwoRequestsAPackAndAKeyOneMoreAHit(t *testing.T) {
 	b := backedUp(t, 3, 512<<10)
-	for gets, f := range map[int]inspect.Filter{6: {Topic: "Orders7"}, 7: {Key: "order-900"}, 2: {Topic: "Orders7", Until: 1_790_000_000_050}} {
+	for gets, f := range map[int]find.Filter{6: {Topic: "Orders7"}, 7: {Key: "order-900"}, 2: {Topic: "Orders7", Until: 1_790_000_000_050}} {
 		d := open(t, b)
 		b.Reset()
 		n, _, err := matches(t, d, f)
@@ -118,7 +121,7 @@ func TestATopicCostsTwoRequestsAPackAndAKeyOneMoreAHit(t *testing.T) {
 		require.Equal(t, gets, b.Counts().Gets)
 	}
 	d := open(t, b)
-	require.Less(t, testing.AllocsPerRun(1, func() { _, _, _ = matches(t, d, inspect.Filter{}) }), 900.0, "for 2,000 records")
+	require.Less(t, testing.AllocsPerRun(1, func() { _, _, _ = matches(t, d, find.Filter{}) }), 900.0, "for 2,000 records")
 }
 
 func TestAFailedRequestEndsTheWalk(t *testing.T) {
@@ -128,7 +131,7 @@ func TestAFailedRequestEndsTheWalk(t *testing.T) {
 		b.SetHook(nil)
 		return buckettest.ErrRefused
 	})
-	n, _, err := matches(t, d, inspect.Filter{})
+	n, _, err := matches(t, d, find.Filter{})
 	require.ErrorIs(t, err, buckettest.ErrRefused)
 	require.Zero(t, n)
 }
@@ -143,7 +146,7 @@ func TestATailThatWasMergedAfterTheListingIsStillRead(t *testing.T) {
 	writeSegment(t, dir, 0, log)
 	require.NoError(t, backup.New(b, nil).Upload(t.Context(), dir))
 	require.NoError(t, b.Delete(t.Context(), tail))
-	n, _, err := matches(t, d, inspect.Filter{Key: "order-0"})
+	n, _, err := matches(t, d, find.Filter{Key: "order-0"})
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/backup"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/format/pack"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
@@ -71,7 +71,7 @@ func comparePack(b *testing.B, noise bool, keys *pack.Keys) {
 // BenchmarkFetch counts what a queue, a key and a restore fetch of four full packs.
 func BenchmarkFetch(b *testing.B) {
 	bucket := backedUp(b, 4, pack.FullSize)
-	for name, f := range map[string]inspect.Filter{"queue": {Topic: "Orders7", Queue: new(int32(3))}, "key": {Key: "order-200000"}} {
+	for name, f := range map[string]find.Filter{"queue": {Topic: "Orders7", Queue: new(int32(3))}, "key": {Key: "order-200000"}} {
 		b.Run("ask="+name, func(b *testing.B) {
 			for b.Loop() {
 				d := open(b, bucket)

@@ -14,7 +14,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -118,9 +119,9 @@ func served(t *testing.T, dir string, logs []string) (facts []string, _ error) {
 	add(s.Dialect().Name, end, s.Stats().Timers, s.Stats().Jobs, s.DelayOffsets(), values, err)
 	add(s.ConsumerOffsets())
 	require.NoError(t, s.Close(t.Context()))
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for item, err := range pending.List(t.Context(), d, pending.Query{}, func(inspect.Finding) {}) {
+	for item, err := range pending.List(t.Context(), d, pending.Query{}, func(finding.Finding) {}) {
 		add(item.Kind, item.Group, item.PhysicalOffset, max(0, item.Due-item.Record.StoreTimestamp)/1000, err)
 	}
 	return facts, nil

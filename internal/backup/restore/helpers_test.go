@@ -15,7 +15,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
@@ -142,11 +144,11 @@ func (s *site) refusal(at backup.Point) error {
 
 func errorsIn(t *testing.T, dir string) (found []string) {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
-		if f.Severity == inspect.Error || f.Severity == inspect.Warning && strings.Contains(f.File, "timer") {
+		if f.Severity == finding.Error || f.Severity == finding.Warning && strings.Contains(f.File, "timer") {
 			found = append(found, fmt.Sprint(f))
 		}
 	}

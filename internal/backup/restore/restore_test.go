@@ -11,9 +11,11 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -269,10 +271,10 @@ func TestTheFSOfAPointIsAStoreDirectory(t *testing.T) {
 		fsys, err := s.backup.FS(s.ctx, backup.Point{Until: moment})
 		require.NoError(t, err)
 		require.NoError(t, fstest.TestFS(fsys, "config/rocketstore.json", "commitlog/00000000000000008192"))
-		d, err := inspect.Open(fsys)
+		d, err := forensics.Open(fsys)
 		require.NoError(t, err)
 		var letters []byte
-		for r, err := range d.Log(s.ctx, inspect.LogRange{}, func(f inspect.Finding) { t.Error(f) }) {
+		for r, err := range d.Log(s.ctx, read.LogRange{}, func(f finding.Finding) { t.Error(f) }) {
 			require.NoError(t, err)
 			letters = append(letters, r.Body[0])
 		}

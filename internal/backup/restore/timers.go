@@ -4,7 +4,8 @@ import (
 	"context"
 	"io"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -18,15 +19,15 @@ func (r *restorer) completeTimers(ctx context.Context, waiting bool) error {
 	if err != nil || !rebuild && !waiting {
 		return err
 	}
-	d, err := inspect.Open(readfs.Of(r.to))
+	d, err := forensics.Open(readfs.Of(r.to))
 	if err == nil && rebuild {
-		_, err = d.RebuildTimers(ctx, r.to, func(f inspect.Finding) { r.warnf("%s: %s", f.File, f.Text) })
+		_, err = d.RebuildTimers(ctx, r.to, func(f finding.Finding) { r.warnf("%s: %s", f.File, f.Text) })
 	}
 	if err != nil || !waiting {
 		return err
 	}
 	now := r.now()
-	for timer, err := range pending.List(ctx, d, pending.Query{Kinds: []string{pending.Timer}}, func(inspect.Finding) {}) {
+	for timer, err := range pending.List(ctx, d, pending.Query{Kinds: []string{pending.Timer}}, func(finding.Finding) {}) {
 		if err != nil {
 			return err
 		}

@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -28,7 +29,7 @@ type Dir struct {
 	Path      string // may be empty
 	TieredDir string
 
-	dir    *inspect.Dir // of the current round, as view is
+	dir    *forensics.Dir // of the current round, as view is
 	view   *snapshot.View
 	shown  config.Marker // see identify
 	rested time.Time     // until then, shown will do
@@ -47,9 +48,9 @@ func OpenDir(path string, logDirs []string, tieredDir string) (*Dir, error) {
 		for _, dir := range slices.Concat(log.Dirs, log.ReadOnly) {
 			logs = append(logs, os.DirFS(dir))
 		}
-		d.Files = inspect.WithLog(d.Files, logs...)
+		d.Files = forensics.WithLog(d.Files, logs...)
 	}
-	if _, err := inspect.Open(d.Files); err != nil {
+	if _, err := forensics.Open(d.Files); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return d, nil
@@ -77,7 +78,7 @@ func (d *Dir) SaveIdentity(offsite.Identity) error { return nil }
 
 // Look implements offsite.Store.
 func (d *Dir) Look(ctx context.Context) (_ *snapshot.View, _ config.Marker, err error) {
-	if d.dir, err = inspect.Open(d.Files); err == nil {
+	if d.dir, err = forensics.Open(d.Files); err == nil {
 		d.dir.TieredDir = d.TieredDir
 		d.view, err = snapshot.ViewOf(d.dir)
 	}
@@ -129,7 +130,7 @@ func (d *Dir) identify(marker config.Marker) error {
 	if err != nil {
 		return err
 	}
-	deriver, release, err := d.dir.Deriver("", func(inspect.Finding) {})
+	deriver, release, err := d.dir.Deriver("", func(finding.Finding) {})
 	if err != nil {
 		return err
 	}

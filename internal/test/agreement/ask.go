@@ -9,9 +9,12 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/convert"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
+	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -60,9 +63,9 @@ func (x *trial) askWhy() {
 		waits[kind] = map[string]bool{}
 	}
 	jobs := map[string]int{} // by label. After the loss of a done list, a timer repeats, and a message can have two jobs
-	check(pending.Walk(x.ctx, d, inspect.LogRange{}, report, func(r *inspect.LogRecord) error {
+	check(pending.Walk(x.ctx, d, read.LogRange{}, report, func(r *read.LogRecord) error {
 		for _, group := range x.groupsToAsk(r) {
-			why := must(d.Why(x.ctx, inspect.WhyRequest{ID: r.ID(), Group: group, Now: x.Now}, report))
+			why := must(d.Why(x.ctx, why.Request{ID: r.ID(), Group: group, Now: x.Now}, report))
 			for _, step := range why.Steps {
 				if kind := kindOf(step); kind != "" && (kind == pending.Unacknowledged) == (group != "") {
 					waits[kind][group+labelOf(&r.Record)] = true
@@ -85,7 +88,7 @@ func (x *trial) askWhy() {
 }
 
 // groupsToAsk returns the crews that may work on a record. For a record that waits in the store, it returns the empty name.
-func (x *trial) groupsToAsk(r *inspect.LogRecord) (groups []string) {
+func (x *trial) groupsToAsk(r *read.LogRecord) (groups []string) {
 	topic := string(r.Topic)
 	if topic == names.ScheduleTopic || topic == names.HalfTopic || r.SysFlag.Transaction() == message.FlagPrepared {
 		return []string{""}
@@ -102,9 +105,9 @@ func (x *trial) groupsToAsk(r *inspect.LogRecord) (groups []string) {
 }
 
 // kindOf returns what a step waits for, as a kind of package pending, or "".
-func kindOf(step inspect.WhyStep) string {
+func kindOf(step why.Step) string {
 	switch {
-	case step.State != inspect.StepWaiting:
+	case step.State != why.StepWaiting:
 		return ""
 	case strings.Contains(step.Text, "not acknowledged"):
 		return pending.Unacknowledged
@@ -115,7 +118,7 @@ func kindOf(step inspect.WhyStep) string {
 func (x *trial) askTx() {
 	d := x.dir()
 	var open []string
-	add := func(tx inspect.Transaction, err error) bool {
+	add := func(tx transactions.Transaction, err error) bool {
 		check(err)
 		if tx.Open() && tx.MsgID != "" { // tx warns of a record whose message was deleted by force
 			r, _, err := d.RecordAt(tx.CommitOffset, report)
@@ -134,7 +137,7 @@ func (x *trial) askTx() {
 }
 
 func (x *trial) askStat() {
-	stat := must(x.dir().Stat(x.ctx, inspect.StatOptions{}, report))
+	stat := must(x.dir().Stat(x.ctx, stat.Options{}, report))
 	x.facts.setCount("jobs", stat.Jobs)
 	for _, l := range stat.Lags {
 		x.addOffset(names.Queue{Topic: l.Topic, ID: l.QueueID}, l.Group, l.Offset, l.End)
@@ -148,7 +151,7 @@ func (x *trial) askStat() {
 }
 
 // compareWork holds the jobs and retries that stat shows against a status. stat has its own clock, so only their sum counts.
-func (x *trial) compareWork(stat *inspect.Stat, c Crew, want rocketstore.GroupStatus) {
+func (x *trial) compareWork(stat *stat.Result, c Crew, want rocketstore.GroupStatus) {
 	got, listed := int64(0), false
 	for _, l := range stat.Lags {
 		if l.Group == c.Group && l.Topic == c.Topic {

@@ -7,14 +7,14 @@ import (
 	"io"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/convert"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/convert"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 func (x *trial) snapshotOpen() *home {
@@ -60,8 +60,8 @@ func (x *trial) exportAndImport(state bool) *home {
 func (x *trial) swap() *home {
 	d, h := x.dir(), x.onDisk()
 	made, fsys := x.openDir(golden.TempDir(x.t)), x.openDir(h.dir)
-	all := inspect.Derived{Queues: true, Index: !x.Options.NoIndex, States: d.HasStateTable(), Redo: d.HasStateTable(), Timers: true}
-	must(d.Rebuild(x.ctx, made, inspect.RebuildOptions{Derived: all}, report))
+	all := rebuild.Derived{Queues: true, Index: !x.Options.NoIndex, States: d.HasStateTable(), Redo: d.HasStateTable(), Timers: true}
+	must(d.Rebuild(x.ctx, made, rebuild.Options{Derived: all}, report))
 	r := must(repair.Open(fsys))
 	defer func() { check(r.Close()) }()
 	if _, err := r.Swap(x.ctx, made); !errors.Is(err, repair.ErrNothing) {

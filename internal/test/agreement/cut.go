@@ -8,9 +8,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 func (x *trial) truncate() *home { return x.truncateAt(x.inMemory(), x.Cut) }

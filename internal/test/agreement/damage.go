@@ -12,13 +12,17 @@ import (
 	"testing"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // DamageWays returns the ways to skip the record at [Subject].Damaged. They answer every question, and describe the files too.
@@ -47,7 +51,7 @@ type Victim struct {
 // damage there is cut and not skipped.
 func (s *Subject) Victims(t *testing.T) (victims []Victim, err error) {
 	err = attempt(t, t, s, nil, false, func(x *trial) {
-		for r, err := range x.dir().Log(x.ctx, inspect.LogRange{}, report) {
+		for r, err := range x.dir().Log(x.ctx, read.LogRange{}, report) {
 			check(err)
 			name := fmt.Sprintf("%v %d:%s", names.Queue{Topic: string(r.Topic), ID: r.QueueID}, r.QueueOffset, shortLabel(&r))
 			victims = append(victims, Victim{name, r.PhysicalOffset})
@@ -58,12 +62,12 @@ func (s *Subject) Victims(t *testing.T) (victims []Victim, err error) {
 }
 
 // Loss returns what a check says of the subject with its record at Damaged damaged.
-func (s *Subject) Loss(t *testing.T) (inspect.Loss, error) {
-	var stats inspect.CheckStats
+func (s *Subject) Loss(t *testing.T) (checker.Loss, error) {
+	var stats checker.Stats
 	err := attempt(t, t, s, nil, false, func(x *trial) {
 		h := x.inMemory()
 		x.damage(h.memory, x.Damaged)
-		for _, err := range must(inspect.Open(h.files())).Check(x.ctx, inspect.CheckOptions{Stats: &stats}) {
+		for _, err := range must(forensics.Open(h.files())).Check(x.ctx, checker.Options{Stats: &stats}) {
 			check(err)
 		}
 	})
@@ -71,7 +75,7 @@ func (s *Subject) Loss(t *testing.T) (inspect.Loss, error) {
 }
 
 // shortLabel is labelOf, but it does not show the bodies that the store writes for itself.
-func shortLabel(r *inspect.LogRecord) string {
+func shortLabel(r *read.LogRecord) string {
 	const longest = 12
 	text := labelOf(&r.Record)
 	if len(text) > longest || strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c > '~' }) {
@@ -108,8 +112,8 @@ func (x *trial) recoverSkip(h *home) {
 
 // swapQueues replaces the queues with rebuilt ones. The log may be damaged.
 func (x *trial) swapQueues(h *home) {
-	made, queues := memfs.New(), inspect.RebuildOptions{Queues: true}
-	must(must(inspect.Open(h.files())).Rebuild(x.ctx, made, queues, func(inspect.Finding) {}))
+	made, queues := memfs.New(), rebuild.Options{Queues: true}
+	must(must(forensics.Open(h.files())).Rebuild(x.ctx, made, queues, func(finding.Finding) {}))
 	r := must(repair.Open(h.memory))
 	defer func() { check(r.Close()) }()
 	_, err := r.Swap(x.ctx, made)
@@ -127,7 +131,7 @@ func (x *trial) describe(h *home) *home {
 		}
 	})
 	files := h.files()
-	ends := x.listUnits(must(inspect.Open(files)))
+	ends := x.listUnits(must(forensics.Open(files)))
 	x.listSavedEnds(files, ends)
 	x.sumLog(files)
 	return h
@@ -137,7 +141,7 @@ func (x *trial) describe(h *home) *home {
 // damaged record with a filler, and recovery ends the segment with a blank.
 func (x *trial) sumLog(files fs.FS) {
 	used := map[string]int64{} // bytes, by file
-	for r, err := range must(inspect.Open(files)).Log(x.ctx, inspect.LogRange{}, report) {
+	for r, err := range must(forensics.Open(files)).Log(x.ctx, read.LogRange{}, report) {
 		check(err)
 		if !derive.StandsForLoss(&r.Record) {
 			used[r.File] = r.PhysicalOffset%x.Options.SegmentSize + int64(r.Size)
@@ -150,10 +154,10 @@ func (x *trial) sumLog(files fs.FS) {
 
 // listUnits names the record of each unit that points into the log, and shows a filler as "-". The fact bytes has the units'
 // fields, which differ between dialects. It returns where the units of each queue end.
-func (x *trial) listUnits(d *inspect.Dir) (ends map[string]int64) {
+func (x *trial) listUnits(d *forensics.Dir) (ends map[string]int64) {
 	ends = map[string]int64{}
 	labels := map[int64]string{}
-	for r, err := range d.Log(x.ctx, inspect.LogRange{}, report) {
+	for r, err := range d.Log(x.ctx, read.LogRange{}, report) {
 		check(err)
 		labels[r.PhysicalOffset] = shortLabel(&r)
 	}
@@ -161,7 +165,7 @@ func (x *trial) listUnits(d *inspect.Dir) (ends map[string]int64) {
 	check(err)
 	units, fields := map[names.Queue][]string{}, map[names.Queue][]string{}
 	hasMessage := map[names.Queue]bool{}
-	for u, err := range d.Queues(x.ctx, inspect.QueueFilter{}, report) {
+	for u, err := range d.Queues(x.ctx, read.QueueFilter{}, report) {
 		check(err)
 		q := names.Queue{Topic: u.Topic, ID: u.QueueID}
 		ends[q.String()] = u.Index + 1

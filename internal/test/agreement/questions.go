@@ -13,7 +13,9 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -92,9 +94,9 @@ func hasKeyedFormat(h *home) bool {
 
 // checkFiles adds a fact with a name if a check finds an error.
 func (x *trial) checkFiles(h *home, name string) {
-	for f, err := range must(inspect.Open(h.files())).Check(x.ctx, inspect.CheckOptions{}) {
+	for f, err := range must(forensics.Open(h.files())).Check(x.ctx, checker.Options{}) {
 		check(err)
-		if f.Severity == inspect.Error {
+		if f.Severity == finding.Error {
 			x.facts[name] = f.String()
 		}
 	}

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -130,11 +131,11 @@ func (x *trial) with(h *home, o *rocketstore.Options, use func(*rocketstore.Stor
 }
 
 // dir returns the subject as the tools read it.
-func (x *trial) dir() *inspect.Dir { return must(inspect.Open(x.Files)) }
+func (x *trial) dir() *forensics.Dir { return must(forensics.Open(x.Files)) }
 
 // report fails at an error that a tool finds. A subject has none.
-func report(f inspect.Finding) {
-	if f.Severity == inspect.Error {
+func report(f finding.Finding) {
+	if f.Severity == finding.Error {
 		failf("finding: %v", f)
 	}
 }

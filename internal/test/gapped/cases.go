@@ -14,14 +14,17 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/convert"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/convert"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // Case is one way to get a store with gaps.
@@ -79,8 +82,8 @@ func (s *Store) openDir(dir string) mappedfile.FS {
 }
 
 // Inspect opens the store for reading its files.
-func (s *Store) Inspect() *inspect.Dir {
-	d, err := inspect.Open(os.DirFS(s.Dir))
+func (s *Store) Inspect() *forensics.Dir {
+	d, err := forensics.Open(os.DirFS(s.Dir))
 	require.NoError(s.tb, err)
 	return d
 }
@@ -143,7 +146,7 @@ func (s *Store) Lose(start int64) *Store {
 func (s *Store) Zero(from, length int64) *Store {
 	hit := func(physical int64) bool { return from <= physical && physical < from+length }
 	sizes := make(map[int64]int32)
-	for r, err := range s.Inspect().Log(s.tb.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range s.Inspect().Log(s.tb.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(s.tb, err)
 		if hit(r.PhysicalOffset) {
 			sizes[r.PhysicalOffset] = r.Size
@@ -190,15 +193,15 @@ func (s *Store) WithoutLastFillers() *Store {
 }
 
 // units returns the units of a topic, or of all topics.
-func (s *Store) units(topic string) (units []inspect.QueueUnit) {
-	for u, err := range s.Inspect().Queues(s.tb.Context(), inspect.QueueFilter{Topic: topic}, func(inspect.Finding) {}) {
+func (s *Store) units(topic string) (units []read.QueueUnit) {
+	for u, err := range s.Inspect().Queues(s.tb.Context(), read.QueueFilter{Topic: topic}, func(finding.Finding) {}) {
 		require.NoError(s.tb, err)
 		units = append(units, u)
 	}
 	return units
 }
 
-func (s *Store) setUnit(at inspect.QueueUnit, u consumequeue.Unit) {
+func (s *Store) setUnit(at read.QueueUnit, u consumequeue.Unit) {
 	s.writeFile(filepath.Join(s.Dir, at.File), at.Offset, u.AppendTo(nil))
 }
 
@@ -208,13 +211,13 @@ func (s *Store) Save(t config.Table) {
 }
 
 // Rebuild rebuilds the queues and swaps them in.
-func (s *Store) Rebuild() *Store { return s.RebuildPart(inspect.RebuiltPart{}) }
+func (s *Store) Rebuild() *Store { return s.RebuildPart(rebuild.RebuiltPart{}) }
 
 // RebuildPart is Rebuild for a part of the queues.
-func (s *Store) RebuildPart(part inspect.RebuiltPart) *Store {
-	o := inspect.RebuildOptions{Queues: true, RebuiltPart: part}
+func (s *Store) RebuildPart(part rebuild.RebuiltPart) *Store {
+	o := rebuild.Options{Queues: true, RebuiltPart: part}
 	made := s.openDir(golden.TempDir(s.tb))
-	_, err := s.Inspect().Rebuild(s.tb.Context(), made, o, func(inspect.Finding) {})
+	_, err := s.Inspect().Rebuild(s.tb.Context(), made, o, func(finding.Finding) {})
 	require.NoError(s.tb, err)
 	return s.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Swap(s.tb.Context(), made) })
 }
@@ -226,7 +229,7 @@ func (s *Store) Import() *Store {
 		kept[m.physical] = true
 	}
 	var export []byte
-	for r, err := range s.Inspect().Log(s.tb.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range s.Inspect().Log(s.tb.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(s.tb, err)
 		if kept[r.PhysicalOffset] {
 			export = r.AppendTo(export)

@@ -11,7 +11,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/gapped"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -24,9 +26,9 @@ import (
 // harmful returns the texts of the findings about harmful fillers, by topic.
 func harmful(t *testing.T, s *gapped.Store) map[string]string {
 	found := make(map[string]string)
-	for f, err := range s.Inspect().Check(t.Context(), inspect.CheckOptions{Max: -1}) {
+	for f, err := range s.Inspect().Check(t.Context(), check.Options{Max: -1}) {
 		require.NoError(t, err)
-		if f.Kind == inspect.HarmfulFiller {
+		if f.Kind == finding.HarmfulFiller {
 			found[strings.Split(f.File, "/")[1]] += f.Text
 		}
 	}
@@ -123,7 +125,7 @@ func TestSegmentThatComesBackReplacesItsFillers(t *testing.T) {
 
 func TestRebuildOfARangeMendsItsGaps(t *testing.T) {
 	s := gapped.Whole(t).Damage().Skip().PlainFillers()
-	s.RebuildPart(inspect.RebuiltPart{From: 4000, To: gapped.SegmentSize, Topic: "Middle"})
+	s.RebuildPart(rebuild.RebuiltPart{From: 4000, To: gapped.SegmentSize, Topic: "Middle"})
 	require.Equal(t, gapped.Bodies(s.Of("Middle")), slices.Compact(s.Model().Pull("Middle", "")))
 }
 

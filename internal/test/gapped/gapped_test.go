@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/gapped"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -28,9 +29,9 @@ func TestEveryReaderGetsEveryGoodMessage(t *testing.T) {
 			t.Parallel()
 			s := c.Make(t)
 			checkModel(t, s)
-			for f, err := range s.Inspect().Check(t.Context(), inspect.CheckOptions{Max: -1}) {
+			for f, err := range s.Inspect().Check(t.Context(), check.Options{Max: -1}) {
 				require.NoError(t, err)
-				require.False(t, f.Severity != inspect.Info && strings.HasPrefix(f.File, "consumequeue/"), "%v", f)
+				require.False(t, f.Severity != finding.Info && strings.HasPrefix(f.File, "consumequeue/"), "%v", f)
 			}
 			checkOurReaders(t, s)
 			checkModel(t, s)

@@ -6,7 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -29,13 +30,13 @@ const Garbage = "garbage"
 // Model reads the log of the store as it is now.
 func (s *Store) Model() *Model {
 	m := &Model{store: s, segments: make(map[int64]bool), records: make(map[int64]record)}
-	segments, _, err := s.Inspect().Segments(func(inspect.Finding) {})
+	segments, _, err := s.Inspect().Segments(func(finding.Finding) {})
 	require.NoError(s.tb, err)
 	for _, seg := range segments {
 		m.segments[seg.Start] = true
 	}
 	m.logStart = segments[0].Start
-	for r, err := range s.Inspect().Log(s.tb.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range s.Inspect().Log(s.tb.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(s.tb, err)
 		m.records[r.PhysicalOffset] = record{r.Size, string(r.Body)}
 		m.logEnd = r.PhysicalOffset + int64(r.Size)
@@ -47,7 +48,7 @@ func (s *Store) Model() *Model {
 func (m *Model) Body(physical int64) string { return m.records[physical].body }
 
 // units returns the units of a topic's queue from its minimum on. Java: ConsumeQueue.correctMinOffset.
-func (m *Model) units(topic string) []inspect.QueueUnit {
+func (m *Model) units(topic string) []read.QueueUnit {
 	units := m.store.units(topic)
 	low, high := 0, len(units)-1
 	if high < 0 || units[high].PhysicalOffset < m.logStart {
@@ -63,11 +64,11 @@ func (m *Model) units(topic string) []inspect.QueueUnit {
 			low = mid
 		}
 	}
-	return units[low+slices.IndexFunc(units[low:], func(u inspect.QueueUnit) bool { return u.PhysicalOffset >= m.logStart }):]
+	return units[low+slices.IndexFunc(units[low:], func(u read.QueueUnit) bool { return u.PhysicalOffset >= m.logStart }):]
 }
 
 // read returns the body that a unit leads to, and false if RocketMQ cannot read there.
-func (m *Model) read(u inspect.QueueUnit) (string, bool) {
+func (m *Model) read(u read.QueueUnit) (string, bool) {
 	inSegment := u.PhysicalOffset % SegmentSize
 	if !m.segments[u.PhysicalOffset-inSegment] || inSegment+int64(u.Size) > SegmentSize || u.End() > m.logEnd {
 		return "", false

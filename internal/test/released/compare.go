@@ -11,9 +11,6 @@ import (
 // separator stands between the name of a promise and its value.
 const separator = ": "
 
-// Shorthand joins the value of a flag with its letter. A flag that had none may gain one.
-const Shorthand = ", short -"
-
 // Compare returns a sentence for each line of was that is not in is. Lines have the form "name: value".
 func Compare(was, is []string) (breaks []string) {
 	now := make(map[string]string, len(is))
@@ -26,7 +23,6 @@ func Compare(was, is []string) (breaks []string) {
 		switch today, ok := now[name]; {
 		case !ok:
 			breaks = append(breaks, fmt.Sprintf("%s is missing; it was %q", name, value))
-		case strings.HasPrefix(today, value+Shorthand):
 		case today != value:
 			breaks = append(breaks, fmt.Sprintf("%s was %q, now it is %q", name, value, today))
 		}

@@ -13,16 +13,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/report"
 )
 
 // Open opens a store directory for inspection.
-func Open(t testing.TB, dir string) *inspect.Dir {
+func Open(t testing.TB, dir string) *forensics.Dir {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	return d
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker"
-	"github.com/rocketstore/rocketstore/convert"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/shop"
+	"github.com/rocketstore/rocketstore/internal/tool/convert"
 )
 
 func TestOurBrokerServesWhat55Served(t *testing.T) {
@@ -49,7 +49,7 @@ func TestOurBrokerServesWhat55Served(t *testing.T) {
 }
 
 func converted(t *testing.T, dir string) string {
-	source, err := inspect.Open(os.DirFS(dir))
+	source, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	plain := filepath.Join(t.TempDir(), "plain")
 	report, err := convert.Store(t.Context(), source, plain, nil)

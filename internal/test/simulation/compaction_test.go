@@ -15,9 +15,9 @@ import (
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // keyedTopic is the topic that a history may compact. All other operations use it too.

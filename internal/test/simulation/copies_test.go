@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -151,12 +153,12 @@ func (b *backup) Share(name string) error {
 	return nil
 }
 
-func (b *backup) Create(name string, size int64) (inspect.SnapshotFile, error) {
+func (b *backup) Create(name string, size int64) (snapshot.TargetFile, error) {
 	check(b.WriteFile(name, make([]byte, size)))
 	return b.Open(name)
 }
 
-func (b *backup) Open(name string) (inspect.SnapshotFile, error) {
+func (b *backup) Open(name string) (snapshot.TargetFile, error) {
 	return b.OpenFile(name, os.O_RDWR, 0)
 }
 func (b *backup) Mkdir(name string) error { return b.MkdirAll(name, 0o750) }
@@ -172,7 +174,7 @@ func (w *world) snapshot() {
 		w.snapshotRunning(b)
 		return
 	}
-	_, err := must(inspect.Open(copyFiles(w.disk.power))).Snapshot(w.ctx, b, func(f inspect.Finding) { fail("the snapshot reports %v", f) })
+	_, err := must(forensics.Open(copyFiles(w.disk.power))).Snapshot(w.ctx, b, func(f finding.Finding) { fail("the snapshot reports %v", f) })
 	if err != nil {
 		fail("the snapshot fails: %v", err)
 	}

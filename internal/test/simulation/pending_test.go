@@ -2,15 +2,16 @@ package simulation
 
 import (
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
 // checkPending compares the timers that the verb pending lists in a closed store with those of the model, and its jobs with
 // the other counts.
-func (w *world) checkPending(d *inspect.Dir) {
+func (w *world) checkPending(d *forensics.Dir) {
 	listed, jobs := map[*sent]int{}, 0
-	for it, err := range pending.List(w.ctx, d, pending.Query{}, func(inspect.Finding) {}) {
+	for it, err := range pending.List(w.ctx, d, pending.Query{}, func(finding.Finding) {}) {
 		check(err)
 		if isTimer(&it.Record.Record) { // one for the topic of a group has another kind
 			listed[w.model.sent[it.Record.Flag]]++

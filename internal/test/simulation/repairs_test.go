@@ -12,14 +12,17 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // checkFiles checks that inspect finds no error in a closed store. That includes what would mislead RocketMQ.
@@ -27,11 +30,11 @@ func (w *world) checkFiles() {
 	if !w.model.clean || len(w.model.live()) == 0 {
 		return
 	}
-	d := must(inspect.Open(copyFiles(w.disk.power)))
+	d := must(forensics.Open(copyFiles(w.disk.power)))
 	w.checkPending(d)
-	for f, err := range d.Check(w.ctx, inspect.CheckOptions{}) {
+	for f, err := range d.Check(w.ctx, checker.Options{}) {
 		check(err)
-		if f.Severity == inspect.Error {
+		if f.Severity == finding.Error {
 			fail("check finds "+string(f.Kind)+": %v", f)
 		}
 	}
@@ -202,8 +205,8 @@ func (w *world) rebuild() {
 		return
 	}
 	table := w.shape.Transactions == rocketstore.StateTable
-	made, what := memfs.New(), inspect.Derived{Queues: true, Index: !w.shape.NoIndex, States: table, Redo: table, Checkpoint: true}
-	_, err := must(inspect.Open(copyFiles(w.disk.power))).Rebuild(w.ctx, made, inspect.RebuildOptions{Derived: what}, func(inspect.Finding) {})
+	made, what := memfs.New(), rebuild.Derived{Queues: true, Index: !w.shape.NoIndex, States: table, Redo: table, Checkpoint: true}
+	_, err := must(forensics.Open(copyFiles(w.disk.power))).Rebuild(w.ctx, made, rebuild.Options{Derived: what}, func(finding.Finding) {})
 	if err != nil {
 		fail("rebuild fails: %v", err)
 	}

@@ -15,15 +15,19 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
+	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // asTool opens like storectl, which does not know the program's sizes of compaction files.
@@ -44,10 +48,10 @@ func (w *workshop) files(pattern string) []string {
 }
 
 // errors returns the errors that a check finds.
-func (w *workshop) errors() (found []inspect.Finding) {
-	for f, err := range w.inspect().Check(w.Context(), inspect.CheckOptions{}) {
+func (w *workshop) errors() (found []finding.Finding) {
+	for f, err := range w.inspect().Check(w.Context(), check.Options{}) {
 		require.NoError(w, err)
-		if f.Severity == inspect.Error {
+		if f.Severity == finding.Error {
 			found = append(found, f)
 		}
 	}
@@ -160,7 +164,7 @@ func TestRocketMQMayContinueALogThatARepairHasCut(t *testing.T) {
 				w.cut(first.PhysicalOffset)
 				w.runRocketMQ(first.PhysicalOffset, 1, first.StoreTimestamp+1, c.crashes)
 
-				for _, err := range w.inspect().Log(w.Context(), inspect.LogRange{}, func(f inspect.Finding) { w.Errorf("reading the log: %v", f) }) {
+				for _, err := range w.inspect().Log(w.Context(), read.LogRange{}, func(f finding.Finding) { w.Errorf("reading the log: %v", f) }) {
 					require.NoError(w, err)
 				}
 				require.Empty(w, w.errors())
@@ -192,8 +196,8 @@ func TestACutExcusesNoOtherLossOfTheLogsEnd(t *testing.T) {
 				w.cut(at)
 				after(w)
 				w.zero(at)
-				var found []inspect.Finding
-				for _, err := range w.inspect().Log(w.Context(), inspect.LogRange{}, func(f inspect.Finding) { found = append(found, f) }) {
+				var found []finding.Finding
+				for _, err := range w.inspect().Log(w.Context(), read.LogRange{}, func(f finding.Finding) { found = append(found, f) }) {
 					require.NoError(w, err)
 				}
 				require.Len(w, found, 1)
@@ -288,7 +292,7 @@ func TestDamageAmongTheRecordsOfADroppedQueueIsNoLeftover(t *testing.T) {
 		w.zero(at)
 		found := w.errors()
 		require.NotEmpty(w, found)
-		require.Equal(w, inspect.Zeros, found[0].Kind)
+		require.Equal(w, finding.Zeros, found[0].Kind)
 	})
 }
 
@@ -317,7 +321,7 @@ func TestStatCountsTheFillersInTheLastFileOfAQueue(t *testing.T) {
 		require.NoError(w, table.Lookup("T", 0).AppendAfterGap(149, filler, filler))
 		require.NoError(w, errors.Join(table.Sync(0), table.Close()))
 
-		stat, err := w.inspect().Stat(w.Context(), inspect.StatOptions{}, func(inspect.Finding) {})
+		stat, err := w.inspect().Stat(w.Context(), stat.Options{}, func(finding.Finding) {})
 		require.NoError(w, err)
 		require.Equal(w, int64(150), stat.Lags[0].End)
 	})
@@ -367,10 +371,10 @@ func TestWhyFindsTheDeliveryOfADelayedMessageWithoutAKey(t *testing.T) {
 		w.delay("b")
 		require.Len(w, w.arrived(), 2)
 		w.stop()
-		why, err := w.inspect().Why(w.Context(), inspect.WhyRequest{Topic: names.ScheduleTopic, QueueOffset: 1}, func(inspect.Finding) {})
+		reason, err := w.inspect().Why(w.Context(), why.Request{Topic: names.ScheduleTopic, QueueOffset: 1}, func(finding.Finding) {})
 		require.NoError(w, err)
-		i := slices.IndexFunc(why.Steps, func(s inspect.WhyStep) bool { return s.What == "delivery after the delay" })
-		require.Equal(w, inspect.StepOK, why.Steps[i].State, why.Steps)
-		require.Contains(w, why.Steps[i].Text, "T/0/1 at")
+		i := slices.IndexFunc(reason.Steps, func(s why.Step) bool { return s.What == "delivery after the delay" })
+		require.Equal(w, why.StepOK, reason.Steps[i].State, reason.Steps)
+		require.Contains(w, reason.Steps[i].Text, "T/0/1 at")
 	})
 }

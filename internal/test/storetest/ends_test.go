@@ -15,7 +15,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -126,19 +128,19 @@ func TestEveryWayToAskGivesTheSameEnd(t *testing.T) {
 	}
 }
 
-func lagOfG(t *testing.T, fsys fs.FS) inspect.GroupLag {
+func lagOfG(t *testing.T, fsys fs.FS) stat.GroupLag {
 	t.Helper()
-	d, err := inspect.Open(fsys)
+	d, err := forensics.Open(fsys)
 	require.NoError(t, err)
-	stat, err := d.Stat(t.Context(), inspect.StatOptions{}, func(inspect.Finding) {})
+	figures, err := d.Stat(t.Context(), stat.Options{}, func(finding.Finding) {})
 	require.NoError(t, err)
-	for _, l := range stat.Lags {
+	for _, l := range figures.Lags {
 		if l.Group == "G" {
 			return l
 		}
 	}
 	require.FailNow(t, "stat does not list the group")
-	return inspect.GroupLag{}
+	return stat.GroupLag{}
 }
 
 // withGap returns a store whose queue T/0 has five messages and continues at 8.

@@ -14,7 +14,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -81,9 +83,9 @@ func checkInspectable(t *testing.T, dir string) {
 			require.False(t, unicode.IsControl(c), "%q", e.Name())
 		}
 	}
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for _, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	for _, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
 	}
 	_, err = d.Identify(t.Context())
@@ -103,12 +105,12 @@ func TestAFolderWithoutAReadableNameIsAFinding(t *testing.T) {
 	units, err := os.ReadFile(h.queue())
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(folder, filepath.Base(h.queue())), units, 0o600))
-	d, err := inspect.Open(os.DirFS(h.dir))
+	d, err := forensics.Open(os.DirFS(h.dir))
 	require.NoError(t, err)
 	found := 0
-	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
-		require.Equal(t, inspect.ForeignFile, f.Kind, "%+v", f)
+		require.Equal(t, finding.ForeignFile, f.Kind, "%+v", f)
 		require.Equal(t, "consumequeue/\xd4", f.File)
 		found++
 	}

@@ -19,16 +19,19 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/sys/invariant"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
@@ -289,11 +292,11 @@ func TestAWaitingTwinFromLinuxIsKeptAndLetsOthersPass(t *testing.T) {
 // faultsIn returns the warnings and errors of a check.
 func faultsIn(t *testing.T, fsys mappedfile.FS) (faults []string) {
 	t.Helper()
-	d, err := inspect.Open(readfs.Of(fsys))
+	d, err := forensics.Open(readfs.Of(fsys))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
-		if f.Severity != inspect.Info {
+		if f.Severity != finding.Info {
 			faults = append(faults, fmt.Sprintf("%s: %s: %s", f.Severity, f.Kind, f.File))
 		}
 	}
@@ -355,13 +358,13 @@ func TestGetReusesItsCopiesWhereFilesArePinned(t *testing.T) {
 
 func requireToolsKnowTwins(t *testing.T, fsys mappedfile.FS) {
 	t.Helper()
-	ctx, ignore := t.Context(), func(inspect.Finding) {}
-	d, err := inspect.Open(readfs.Of(fsys))
+	ctx, ignore := t.Context(), func(finding.Finding) {}
+	d, err := forensics.Open(readfs.Of(fsys))
 	require.NoError(t, err)
 	var named []string
-	for f, err := range d.Check(ctx, inspect.CheckOptions{}) {
+	for f, err := range d.Check(ctx, check.Options{}) {
 		require.NoError(t, err)
-		if f.Kind == inspect.NoFolder {
+		if f.Kind == finding.NoFolder {
 			named = append(named, path.Base(f.File))
 		}
 	}
@@ -388,7 +391,7 @@ func requireToolsKnowTwins(t *testing.T, fsys mappedfile.FS) {
 	require.NoError(t, err)
 	requireLinuxTopics(t, open(t, "", heldOn(imported)))
 
-	made, queues := memfs.New(), inspect.RebuildOptions{Queues: true}
+	made, queues := memfs.New(), rebuild.Options{Queues: true}
 	_, err = d.Rebuild(ctx, likeWindows(), queues, ignore)
 	require.ErrorContains(t, err, twinsText)
 	_, err = d.Rebuild(ctx, made, queues, ignore)

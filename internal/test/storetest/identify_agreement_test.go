@@ -10,7 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -28,7 +30,7 @@ func TestOpeningAndIdentifyAgreeOnTheLine(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, s.Close(t.Context()))
 			require.NoError(t, os.MkdirAll(filepath.Join(dir, folder), 0o750))
-			d, err := inspect.Open(os.DirFS(dir))
+			d, err := forensics.Open(os.DirFS(dir))
 			require.NoError(t, err)
 			id, err := d.Identify(t.Context())
 			require.NoError(t, err)
@@ -58,12 +60,12 @@ func TestOpeningAndCheckAgreeOnGapsInQueueOffsets(t *testing.T) {
 		}
 		require.NoError(t, os.WriteFile(h.queue(), units, 0o600))
 
-		d, err := inspect.Open(os.DirFS(h.dir))
+		d, err := forensics.Open(os.DirFS(h.dir))
 		require.NoError(t, err)
 		believed := true
-		for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+		for f, err := range d.Check(t.Context(), check.Options{}) {
 			require.NoError(t, err)
-			believed = believed && f.Kind != inspect.WrongField
+			believed = believed && f.Kind != finding.WrongField
 		}
 		require.Equal(t, tt.believed, believed, "check, %d", tt.offset)
 		s := open(t, h.dir, nil)

@@ -16,14 +16,17 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // The simulation found the faults of this file. Its seeds change with each new operation, so each fault has a test here.
@@ -137,10 +140,10 @@ func TestSwapKeepsAQueueWhoseMessagesHaveExpired(t *testing.T) {
 // nextOffsetAfterSwap rebuilds and swaps the queues of a closed store, and returns the offset of a new message in T/0.
 func nextOffsetAfterSwap(t *testing.T, dir string, o *rocketstore.Options) int64 {
 	t.Helper()
-	d, err := inspect.Open(mappedfile.ReadFS(dir, recovery.QueueDir))
+	d, err := forensics.Open(mappedfile.ReadFS(dir, recovery.QueueDir))
 	require.NoError(t, err)
 	made, fsys := memfs.New(), onHeap(t, dir)
-	_, err = d.Rebuild(t.Context(), made, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
+	_, err = d.Rebuild(t.Context(), made, rebuild.Options{Queues: true}, func(finding.Finding) {})
 	require.NoError(t, err)
 	repaired(t, fsys, func(r *repair.Repair) (*repair.Journal, error) { return r.Swap(t.Context(), made) })
 	o.FS = fsys
@@ -344,11 +347,11 @@ func TestFillerOfAnEmptiedLevelPointsToARecordWhenTheLogEndsWithABlank(t *testin
 	repaired(t, fsys, func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(t.Context(), o.SegmentSize) })
 	require.NoError(t, open(t, dir, o).Close(t.Context()))
 
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
-		require.NotEqual(t, inspect.Error, f.Severity, f.Text)
+		require.NotEqual(t, finding.Error, f.Severity, f.Text)
 	}
 }
 

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/convert"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -127,7 +127,7 @@ func TestTimersOf55ArriveOnce(t *testing.T) {
 
 func TestAStoreOf55KeepsItsTagsAndItsSixthCheckpointField(t *testing.T) {
 	original, converted := golden.UnpackNewest(t, "default"), filepath.Join(t.TempDir(), "new")
-	source, err := inspect.Open(os.DirFS(original))
+	source, err := forensics.Open(os.DirFS(original))
 	require.NoError(t, err)
 	_, err = convert.Store(t.Context(), source, converted, nil)
 	require.NoError(t, err)

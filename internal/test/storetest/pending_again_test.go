@@ -16,14 +16,16 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // workshop is a small store that a test stops, harms and opens again, on the clock of package synctest.
@@ -112,8 +114,8 @@ func (w *workshop) zero(at int64) {
 	require.NoError(w, os.WriteFile(name, b, 0o600))
 }
 
-func (w *workshop) inspect() *inspect.Dir {
-	d, err := inspect.Open(os.DirFS(w.dir))
+func (w *workshop) inspect() *forensics.Dir {
+	d, err := forensics.Open(os.DirFS(w.dir))
 	require.NoError(w, err)
 	return d
 }
@@ -215,7 +217,7 @@ func TestACommitWithoutItsOpMessageHasEndedTheTransaction(t *testing.T) {
 		w.zero(commit.PhysicalOffset + int64(commit.Size))
 
 		for _, mode := range []func(*rocketstore.Options){looking, holding, holding, running} {
-			require.Empty(w, valuesOf(w.T, w.inspect().HalfTransactions(w.Context(), func(inspect.Finding) {})))
+			require.Empty(w, valuesOf(w.T, w.inspect().HalfTransactions(w.Context(), func(finding.Finding) {})))
 			w.reopen(mode)
 			require.Empty(w, valuesOf(w.T, w.OpenTransactions(w.Context())))
 			synctest.Wait()
@@ -457,7 +459,7 @@ func TestASkippedOpMessageReopensNoCommit(t *testing.T) {
 	for way, skip := range map[string]func(w *workshop){
 		"repair": func(w *workshop) {
 			w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Skip(w.Context()) })
-			for open, err := range w.inspect().HalfTransactions(w.Context(), func(inspect.Finding) {}) {
+			for open, err := range w.inspect().HalfTransactions(w.Context(), func(finding.Finding) {}) {
 				require.NoError(w, err)
 				require.Zero(w, open.Number, "only the older one is open for the tools")
 			}
@@ -567,9 +569,9 @@ func TestARepairThatEmptiesACompactionLogDropsItsPosition(t *testing.T) {
 		w.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Cut(w.Context(), at) })
 		w.reopen(running)
 		w.stop()
-		for f, err := range w.inspect().Check(w.Context(), inspect.CheckOptions{}) {
+		for f, err := range w.inspect().Check(w.Context(), check.Options{}) {
 			require.NoError(w, err)
-			require.NotEqual(w, inspect.Error, f.Severity, "%v", f)
+			require.NotEqual(w, finding.Error, f.Severity, "%v", f)
 		}
 	})
 }

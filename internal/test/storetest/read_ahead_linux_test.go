@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/test/largestore"
 )
 
@@ -35,9 +36,9 @@ func TestAShortQueueDoesNotFillThePageCacheWithZeros(t *testing.T) {
 			require.NoError(t, open(t, dir, &rocketstore.Options{ReadOnly: true}).Close(t.Context()))
 		},
 		"check": func(t *testing.T) {
-			d, err := inspect.Open(os.DirFS(dir))
+			d, err := forensics.Open(os.DirFS(dir))
 			require.NoError(t, err)
-			for _, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+			for _, err := range d.Check(t.Context(), check.Options{}) {
 				require.NoError(t, err)
 			}
 		},

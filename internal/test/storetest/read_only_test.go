@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -68,10 +70,10 @@ func TestInspectAndOpeningAgreeOnAScatteredBatch(t *testing.T) {
 			files[name] = &fstest.MapFile{Data: []byte(content)}
 		}
 	}
-	d, err := inspect.Open(files)
+	d, err := forensics.Open(files)
 	require.NoError(t, err)
-	var last inspect.LogRecord
-	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+	var last read.LogRecord
+	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
 		last = r
 	}
@@ -79,6 +81,6 @@ func TestInspectAndOpeningAgreeOnAScatteredBatch(t *testing.T) {
 	defer batches.Close()
 	found, err := batches.Of(&last)
 	require.NoError(t, err)
-	require.Equal(t, inspect.BatchUnfinished, found.State)
+	require.Equal(t, read.BatchUnfinished, found.State)
 	h.requireCut(batch[0])
 }

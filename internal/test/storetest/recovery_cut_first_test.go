@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -90,10 +92,10 @@ func cutAtFirstRecord(t *testing.T, line string, expired, crashed bool) {
 	require.GreaterOrEqual(t, next.PhysicalOffset, start)
 	require.Equal(t, []string{"after"}, bodies(t, s, "T", 0))
 	require.NoError(t, s.Close(t.Context()))
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
-		require.NotEqual(t, inspect.Error, f.Severity, "%v", f)
+		require.NotEqual(t, finding.Error, f.Severity, "%v", f)
 	}
 }

@@ -17,8 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -64,11 +66,11 @@ func checkJournal(t *testing.T, dir string, least int64) {
 		require.Equal(t, fmt.Sprintf("%300d", n), string(r.Body))
 	}
 	require.NoError(t, s.Close(ctx))
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(ctx, inspect.CheckOptions{}) {
+	for f, err := range d.Check(ctx, check.Options{}) {
 		require.NoError(t, err)
-		require.NotEqual(t, inspect.Error, f.Severity, f)
+		require.NotEqual(t, finding.Error, f.Severity, f)
 	}
 }
 
@@ -157,9 +159,9 @@ func TestSnapshotsBesidePutsAndRetention(t *testing.T) {
 		if round%2 == 0 {
 			require.NoError(t, s.Snapshot(ctx, dir))
 		} else { // as storectl does
-			d, err := inspect.Open(os.DirFS(home))
+			d, err := forensics.Open(os.DirFS(home))
 			require.NoError(t, err)
-			_, err = d.Snapshot(ctx, &snapshot.Dir{Path: dir}, func(inspect.Finding) {})
+			_, err = d.Snapshot(ctx, &snapshot.Dir{Path: dir}, func(finding.Finding) {})
 			require.NoError(t, err)
 		}
 		require.NoError(t, <-written)

@@ -9,7 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -27,11 +29,11 @@ func TestWhyShowsATimerThatRetentionHasMovedPastItsDelivery(t *testing.T) {
 		require.Positive(t, expired.LogStart)
 		require.NoError(t, s.Close(t.Context()))
 
-		d, err := inspect.Open(readfs.Of(s.disk))
+		d, err := forensics.Open(readfs.Of(s.disk))
 		require.NoError(t, err)
-		why, err := d.Why(t.Context(), inspect.WhyRequest{ID: "U", Now: s.clock.Load()}, func(inspect.Finding) {})
+		reason, err := d.Why(t.Context(), why.Request{ID: "U", Now: s.clock.Load()}, func(finding.Finding) {})
 		require.NoError(t, err)
-		waits := func(step inspect.WhyStep) bool { return step.What == "timer" && step.State == inspect.StepWaiting }
-		require.True(t, slices.ContainsFunc(why.Steps, waits), "%+v", why.Steps)
+		waits := func(step why.Step) bool { return step.What == "timer" && step.State == why.StepWaiting }
+		require.True(t, slices.ContainsFunc(reason.Steps, waits), "%+v", reason.Steps)
 	})
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -60,11 +62,11 @@ func TestFillersThatAPowerCutHasTakenAreWrittenAgain(t *testing.T) {
 						s := open(t, "", o)
 						require.Len(t, bodies(t, s, "T", 0), messages)
 						require.NoError(t, s.Close(t.Context()))
-						d, err := inspect.Open(readfs.Of(o.FS))
+						d, err := forensics.Open(readfs.Of(o.FS))
 						require.NoError(t, err)
-						for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+						for f, err := range d.Check(t.Context(), check.Options{}) {
 							require.NoError(t, err)
-							require.NotEqual(t, inspect.Error, f.Severity, "%v", f)
+							require.NotEqual(t, finding.Error, f.Severity, "%v", f)
 						}
 					})
 				})

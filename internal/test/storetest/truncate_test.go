@@ -17,7 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -135,10 +137,10 @@ func TestATruncatedStoreEqualsOneThatNeverHadTheTail(t *testing.T) {
 				require.Equal(t, twin.content(), s.content())
 
 				require.NoError(t, s.Close(t.Context()))
-				d, err := inspect.Open(os.DirFS(dir))
+				d, err := forensics.Open(os.DirFS(dir))
 				require.NoError(t, err)
-				for _, f := range valuesOf(t, d.Check(t.Context(), inspect.CheckOptions{})) {
-					require.NotEqual(t, inspect.Error, f.Severity, "%+v", f)
+				for _, f := range valuesOf(t, d.Check(t.Context(), check.Options{})) {
+					require.NotEqual(t, finding.Error, f.Severity, "%+v", f)
 				}
 				s.Store = open(t, dir, o)
 				require.Empty(t, s.Report().Warnings)

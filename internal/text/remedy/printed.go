@@ -8,9 +8,24 @@ import (
 )
 
 // This file reads commands back from advice that exists only as a string, such as that in the journal of a repair.
+//
+// Such a text writes a command as the help does, with DIR for the store directory and NEW for a directory that is not there yet.
+// A command stands in double quotes, or else ends at a semicolon or with the line:
+//
+//	stop the broker, run "storectl rebuild DIR --to NEW", then "storectl swap DIR --from NEW"
 
 // program is how each command begins.
 const program = "storectl "
+
+// Commands returns the commands that a text recommends, without the quotes around them.
+func Commands(text string) []string {
+	var all []string
+	Replace(text, func(command string) string {
+		all = append(all, command)
+		return command
+	})
+	return all
+}
 
 // Replace returns the text with each command replaced by what f returns for it.
 func Replace(text string, f func(command string) string) string {

@@ -21,7 +21,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
@@ -33,8 +37,8 @@ import (
 type store struct {
 	*planted.Harm
 	t        testing.TB
-	dir      *inspect.Dir
-	findings []inspect.Finding
+	dir      *forensics.Dir
+	findings []finding.Finding
 }
 
 func unpack(t testing.TB, name string) *store {
@@ -47,17 +51,17 @@ func unpack(t testing.TB, name string) *store {
 
 func (s *store) open(fsys fs.FS) {
 	var err error
-	s.dir, err = inspect.Open(fsys)
+	s.dir, err = forensics.Open(fsys)
 	require.NoError(s.t, err)
 }
 
-func (s *store) report(f inspect.Finding) { s.findings = append(s.findings, f) }
+func (s *store) report(f finding.Finding) { s.findings = append(s.findings, f) }
 
-func (s *store) walk(o inspect.ArchiveOptions) iter.Seq2[inspect.LogRecord, error] {
+func (s *store) walk(o find.ArchiveOptions) iter.Seq2[read.LogRecord, error] {
 	return s.dir.WithArchived(s.t.Context(), s.dir.Log(s.t.Context(), o.Range, s.report), o, s.report)
 }
 
-func (s *store) collect(records iter.Seq2[inspect.LogRecord, error]) (all []inspect.LogRecord) {
+func (s *store) collect(records iter.Seq2[read.LogRecord, error]) (all []read.LogRecord) {
 	for r, err := range records {
 		require.NoError(s.t, err)
 		r.Record = r.Clone()
@@ -66,18 +70,18 @@ func (s *store) collect(records iter.Seq2[inspect.LogRecord, error]) (all []insp
 	return all
 }
 
-func (s *store) all() []inspect.LogRecord { return s.collect(s.walk(inspect.ArchiveOptions{})) }
+func (s *store) all() []read.LogRecord { return s.collect(s.walk(find.ArchiveOptions{})) }
 
-func (s *store) search(f inspect.Filter) []inspect.LogRecord {
-	return s.collect(s.dir.Search(s.t.Context(), f, inspect.FindOptions{}, s.report))
+func (s *store) search(f find.Filter) []read.LogRecord {
+	return s.collect(s.dir.Search(s.t.Context(), f, find.Options{}, s.report))
 }
 
-func placeOf(r *inspect.LogRecord) inspect.Filter {
-	return inspect.Filter{Topic: string(r.Topic), Queue: &r.QueueID, FromQueueOffset: r.QueueOffset, ToQueueOffset: r.QueueOffset + 1}
+func placeOf(r *read.LogRecord) find.Filter {
+	return find.Filter{Topic: string(r.Topic), Queue: &r.QueueID, FromQueueOffset: r.QueueOffset, ToQueueOffset: r.QueueOffset + 1}
 }
 
 // byQueue lists the offsets and bodies of each queue in the given order.
-func byQueue(records ...[]inspect.LogRecord) map[string][]string {
+func byQueue(records ...[]read.LogRecord) map[string][]string {
 	queues := map[string][]string{}
 	for _, r := range slices.Concat(records...) {
 		name := fmt.Sprintf("%s/%d", r.Topic, r.QueueID)
@@ -115,7 +119,7 @@ var stores = []string{golden.Compacted, golden.Tiered}
 func TestTheListHasWhatRocketMQServesAndTheWholeLog(t *testing.T) {
 	for _, name := range stores {
 		s := unpack(t, name)
-		log, all := s.collect(s.dir.Log(t.Context(), inspect.LogRange{}, s.report)), s.all()
+		log, all := s.collect(s.dir.Log(t.Context(), read.LogRange{}, s.report)), s.all()
 		want, archived := byQueue(log), 0
 		for _, q := range served(t, name) {
 			key := fmt.Sprintf("%s/%d", q.Topic, q.QueueID)
@@ -131,14 +135,14 @@ func TestTheListHasWhatRocketMQServesAndTheWholeLog(t *testing.T) {
 			require.Empty(t, r.ID())
 			require.True(t, strings.HasSuffix(s.Read(r.File)[r.FileOffset:][:r.Size], string(r.Properties)))
 		}
-		older := s.collect(s.walk(inspect.ArchiveOptions{ByTime: true}))
+		older := s.collect(s.walk(find.ArchiveOptions{ByTime: true}))
 		require.Equal(t, want, byQueue(older))
-		require.True(t, slices.IsSortedFunc(older, func(a, b inspect.LogRecord) int { return cmp.Compare(a.StoreTimestamp, b.StoreTimestamp) }))
+		require.True(t, slices.IsSortedFunc(older, func(a, b read.LogRecord) int { return cmp.Compare(a.StoreTimestamp, b.StoreTimestamp) }))
 
 		var b bytes.Buffer
 		w := zip.NewWriter(&b)
 		require.NoError(t, errors.Join(w.AddFS(s.dir.FS()), w.Close()))
-		packed, err := inspect.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
+		packed, err := forensics.OpenArchive(bytes.NewReader(b.Bytes()), int64(b.Len()))
 		require.NoError(t, err)
 		s.open(packed)
 		require.Equal(t, all, s.all())
@@ -154,11 +158,11 @@ func TestSearchesAgreeWithTheList(t *testing.T) {
 		for i := 0; i < len(all); i += 9 {
 			r := &all[i]
 			key, _, _ := strings.Cut(string(message.Lookup(r.Properties, message.PropertyKeys)), " ")
-			for _, f := range []inspect.Filter{placeOf(r), {Topic: string(r.Topic), Key: key}, {ID: string(message.Lookup(r.Properties, message.PropertyUniqueKey))}} {
-				require.Equal(t, slices.DeleteFunc(slices.Clone(all), func(r inspect.LogRecord) bool { return !s.dir.Match(&f, &r) }), s.search(f))
+			for _, f := range []find.Filter{placeOf(r), {Topic: string(r.Topic), Key: key}, {ID: string(message.Lookup(r.Properties, message.PropertyUniqueKey))}} {
+				require.Equal(t, slices.DeleteFunc(slices.Clone(all), func(r read.LogRecord) bool { return !s.dir.Match(&f, &r) }), s.search(f))
 			}
 		}
-		require.Empty(t, s.search(inspect.Filter{ID: message.OffsetID(all[0].StoreHost, all[0].FileOffset)}))
+		require.Empty(t, s.search(find.Filter{ID: message.OffsetID(all[0].StoreHost, all[0].FileOffset)}))
 	}
 }
 
@@ -168,17 +172,17 @@ const (
 )
 
 func TestOneIntactCopyIsEnough(t *testing.T) {
-	for name, harm := range map[string]func(s *store, r *inspect.LogRecord){
-		"body":      func(s *store, r *inspect.LogRecord) { s.Xor(r.File, r.PhysicalOffset-32768+90) },
-		"magic":     func(s *store, r *inspect.LogRecord) { s.Xor(r.File, r.PhysicalOffset-32768+5) },
-		"zeros":     func(s *store, r *inspect.LogRecord) { s.Zero(r.File, 0, r.PhysicalOffset-32768) },
-		"no queues": func(s *store, _ *inspect.LogRecord) { s.Remove("consumequeue") },
-		"body, and no queues": func(s *store, r *inspect.LogRecord) {
+	for name, harm := range map[string]func(s *store, r *read.LogRecord){
+		"body":      func(s *store, r *read.LogRecord) { s.Xor(r.File, r.PhysicalOffset-32768+90) },
+		"magic":     func(s *store, r *read.LogRecord) { s.Xor(r.File, r.PhysicalOffset-32768+5) },
+		"zeros":     func(s *store, r *read.LogRecord) { s.Zero(r.File, 0, r.PhysicalOffset-32768) },
+		"no queues": func(s *store, _ *read.LogRecord) { s.Remove("consumequeue") },
+		"body, and no queues": func(s *store, r *read.LogRecord) {
 			s.Xor(r.File, r.PhysicalOffset-32768+90)
 			s.Remove("consumequeue")
 		},
-		"a unit points before the log": func(s *store, _ *inspect.LogRecord) {
-			log := s.collect(s.dir.Find(t.Context(), inspect.Filter{Topic: "AmberOrders", Queue: new(int32)}, inspect.FindOptions{}, s.report))
+		"a unit points before the log": func(s *store, _ *read.LogRecord) {
+			log := s.collect(s.dir.Find(t.Context(), find.Filter{Topic: "AmberOrders", Queue: new(int32)}, find.Options{}, s.report))
 			u, _, _ := s.dir.UnitAt("AmberOrders", 0, log[0].QueueOffset)
 			s.Put64(u.File, u.Offset, 1)
 		},
@@ -217,7 +221,7 @@ func TestDamageOfTheOnlyCopyIsReported(t *testing.T) {
 		s.Xor(want[1].File, want[1].FileOffset+90)
 		s.Xor(want[3].File, want[3].FileOffset+5)
 		got := s.all()
-		require.Equal(t, inspect.DamagedCRC, got[1].Damaged)
+		require.Equal(t, read.DamagedCRC, got[1].Damaged)
 		require.Equal(t, want[4:], got[3:])
 		require.Len(t, s.findings, 2)
 		require.Equal(t, want[3].File, s.findings[1].File)
@@ -229,11 +233,11 @@ func TestRangesAndProgressSplitTheList(t *testing.T) {
 		s := unpack(t, name)
 		want := byQueue(s.all())
 		for _, at := range []int64{1, 20000, 32768, 40000, 49152, 70000, 1 << 40} {
-			before, after := s.walk(inspect.ArchiveOptions{Range: inspect.LogRange{To: at}}), s.walk(inspect.ArchiveOptions{Range: inspect.LogRange{From: at}})
+			before, after := s.walk(find.ArchiveOptions{Range: read.LogRange{To: at}}), s.walk(find.ArchiveOptions{Range: read.LogRange{From: at}})
 			require.Equal(t, want, byQueue(s.collect(before), s.collect(after)), at)
 		}
-		var got []inspect.LogRecord
-		o := inspect.ArchiveOptions{Progress: inspect.ArchiveProgress{}}
+		var got []read.LogRecord
+		o := find.ArchiveOptions{Progress: find.ArchiveProgress{}}
 		for range 21 {
 			for r, err := range s.walk(o) {
 				require.NoError(t, err)
@@ -253,8 +257,8 @@ func TestRangesAndProgressSplitTheList(t *testing.T) {
 
 func TestRetentionDuringAWalkLosesNoArchivedMessage(t *testing.T) {
 	s := unpack(t, golden.Tiered)
-	var got []inspect.LogRecord
-	for r, err := range s.walk(inspect.ArchiveOptions{}) {
+	var got []read.LogRecord
+	for r, err := range s.walk(find.ArchiveOptions{}) {
 		require.NoError(t, err)
 		r.Record = r.Clone()
 		if got = append(got, r); len(got) == 5 {
@@ -270,7 +274,7 @@ func TestAWalkEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var errs []error
-	for _, err := range s.dir.WithArchived(ctx, s.dir.Log(ctx, inspect.LogRange{}, s.report), inspect.ArchiveOptions{}, s.report) {
+	for _, err := range s.dir.WithArchived(ctx, s.dir.Log(ctx, read.LogRange{}, s.report), find.ArchiveOptions{}, s.report) {
 		errs = append(errs, err)
 		cancel()
 	}
@@ -278,7 +282,7 @@ func TestAWalkEndsWithItsContext(t *testing.T) {
 }
 
 // addCompactionLog writes the records of one queue into a new compaction log. Without a topic table, the topic counts as compacted.
-func (s *store) addCompactionLog(records []inspect.LogRecord) {
+func (s *store) addCompactionLog(records []read.LogRecord) {
 	s.Remove("config/topics.json")
 	fsys, err := mappedfile.OpenDir(s.Path("."), nil)
 	require.NoError(s.t, err)
@@ -307,7 +311,7 @@ func TestStatHasTheBoundsAndLagsThatConsumersSee(t *testing.T) {
 	for _, name := range stores {
 		s := unpack(t, name)
 		s.Write("config/consumerOffset.json", `{"offsetTable":{"AmberPrices@a":{0:0,1:20},"AmberPrices@b":{0:70},"AmberAudit@a":{0:5},"AmberOrders@a":{0:0}}}`)
-		stat, err := s.dir.Stat(t.Context(), inspect.StatOptions{}, s.report)
+		stat, err := s.dir.Stat(t.Context(), stat.Options{}, s.report)
 		require.NoError(t, err)
 		require.Len(t, s.all(), int(stat.Records))
 		require.NotEmpty(t, stat.Archived.Queues)
@@ -335,7 +339,7 @@ func BenchmarkMerge(b *testing.B) {
 	b.ReportAllocs()
 	n := 0
 	for b.Loop() {
-		for _, err := range s.walk(inspect.ArchiveOptions{}) {
+		for _, err := range s.walk(find.ArchiveOptions{}) {
 			n++
 			if err != nil {
 				b.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -79,7 +79,7 @@ func TestARoundDuringAWalkRepeatsAndLosesNothing(t *testing.T) {
 	s := unpack(t, golden.Compacted)
 	engine := run(t, s.Path("."), nil)
 	var got []int64
-	for r, err := range s.walk(inspect.ArchiveOptions{}) {
+	for r, err := range s.walk(find.ArchiveOptions{}) {
 		require.NoError(t, err)
 		if string(r.Topic) != "AmberPrices" || r.QueueID != 0 {
 			continue

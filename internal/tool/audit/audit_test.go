@@ -17,15 +17,17 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/tool/audit"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // store is a directory that a test harms.
@@ -96,8 +98,8 @@ func (s store) remove(names ...string) {
 	}
 }
 
-func (s store) inspect() *inspect.Dir {
-	d, err := inspect.Open(os.DirFS(s.dir))
+func (s store) inspect() *forensics.Dir {
+	d, err := forensics.Open(os.DirFS(s.dir))
 	require.NoError(s, err)
 	d.TieredDir = s.tiered
 	return d
@@ -105,10 +107,10 @@ func (s store) inspect() *inspect.Dir {
 
 // faults returns the sorted kinds of a check's warnings and errors.
 func (s store) faults() (kinds []string) {
-	for f, err := range s.inspect().Check(s.Context(), inspect.CheckOptions{}) {
+	for f, err := range s.inspect().Check(s.Context(), check.Options{}) {
 		require.NoError(s, err)
 		_, todo := f.Advice()
-		if f.Severity != inspect.Info {
+		if f.Severity != finding.Info {
 			s.Log(f)
 			require.NotEmpty(s, todo)
 			kinds = append(kinds, string(f.Kind))
@@ -164,9 +166,9 @@ func keyed(topic string, id int32, key, body string) *message.Message {
 func TestRealStoresHaveNoFinding(t *testing.T) {
 	topics := map[string]string{golden.Compacted: "AmberPrices", golden.Tiered: "AmberOrders"}
 	for name, want := range map[string][2]int64{golden.Compacted: {74, 0}, golden.Tiered: {0, 128}} {
-		s, stats := unpack(t, name), new(inspect.CheckStats)
+		s, stats := unpack(t, name), new(check.Stats)
 		s.replace("config/consumerOffset.json", `"offsetTable":{}`, `"offsetTable":{"`+topics[name]+`@CID_RMQ_SYS_X":{0:1}}`)
-		for f, err := range s.inspect().Check(t.Context(), inspect.CheckOptions{Stats: stats}) {
+		for f, err := range s.inspect().Check(t.Context(), check.Options{Stats: stats}) {
 			require.NoError(t, err)
 			t.Error(f)
 		}
@@ -293,7 +295,7 @@ func BenchmarkCompaction(b *testing.B) {
 		require.NoError(b, err)
 	}
 	require.NoError(b, opened.Close(b.Context()))
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(b, err)
 	s := audit.StoreOf(b.Context(), d)
 	defer s.Close()

@@ -13,14 +13,16 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/convert"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
-	"github.com/rocketstore/rocketstore/repair"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 )
 
 // These tests pass the real stores through the tools that copy or change a store, and audit the result.
@@ -35,9 +37,9 @@ func (s store) outside(folder string) store {
 	return s
 }
 
-func (s store) snapshot(d *inspect.Dir) store {
+func (s store) snapshot(d *forensics.Dir) store {
 	result := s.sibling()
-	_, err := d.Snapshot(s.Context(), &snapshot.Dir{From: snapshot.Home{Dir: s.dir}, Path: result.dir}, func(f inspect.Finding) { s.Error(f) })
+	_, err := d.Snapshot(s.Context(), &snapshot.Dir{From: snapshot.Home{Dir: s.dir}, Path: result.dir}, func(f finding.Finding) { s.Error(f) })
 	require.NoError(s, err)
 	return result
 }
@@ -72,7 +74,7 @@ func TestRepairsOfTheCommitLogKeepTheArchives(t *testing.T) {
 	for name, segment := range map[string]string{golden.Compacted: "commitlog/00000000000000049152", golden.Tiered: "commitlog/00000000000000032768"} {
 		s := unpack(t, name)
 		want, made := s.served(), store{T: t, dir: golden.TempDir(t)}.fs()
-		_, err := s.inspect().Rebuild(t.Context(), made, inspect.RebuildOptions{Queues: true}, func(inspect.Finding) {})
+		_, err := s.inspect().Rebuild(t.Context(), made, rebuild.Options{Queues: true}, func(finding.Finding) {})
 		require.NoError(t, err)
 		s.repair(func(r *repair.Repair) (*repair.Journal, error) { return r.Swap(t.Context(), made) })
 		require.Empty(t, s.faults())

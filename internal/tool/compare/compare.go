@@ -7,7 +7,7 @@ import (
 	"iter"
 	"maps"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 )
 
@@ -28,7 +28,7 @@ type Difference struct {
 	Side int // 0 for the first store, 1 for the second
 	Kind Kind
 	// Message is the message, and Record holds it. The two differ in a batch of 5.x. Neither may be kept.
-	Message, Record *inspect.LogRecord
+	Message, Record *read.LogRecord
 }
 
 // Summary describes one side of a comparison.
@@ -143,7 +143,7 @@ func (c *comparison) match(ctx context.Context, r *round) error {
 }
 
 // remember adds a message to the surplus, and keeps the surplus within its limit.
-func (c *comparison) remember(r *round, side int, m *inspect.LogRecord) {
+func (c *comparison) remember(r *round, side int, m *read.LogRecord) {
 	surveys := !c.sides[side].surveyed
 	if surveys && c.large {
 		return
@@ -168,7 +168,7 @@ func (c *comparison) remember(r *round, side int, m *inspect.LogRecord) {
 	}
 }
 
-func (c *comparison) isOutlier(side int, m *inspect.LogRecord) bool {
+func (c *comparison) isOutlier(side int, m *read.LogRecord) bool {
 	return c.large && !c.sides[1-side].mayHave(m)
 }
 

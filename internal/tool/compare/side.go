@@ -6,7 +6,10 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -16,9 +19,9 @@ import (
 
 // Store is one of the two stores.
 type Store struct {
-	Dir      *inspect.Dir
-	Removals *inspect.Catalog
-	Report   func(inspect.Finding) // receives the damage in its log, once
+	Dir      *forensics.Dir
+	Removals *forensics.Catalog
+	Report   func(finding.Finding) // receives the damage in its log, once
 }
 
 // side walks the log of one store. Its first walk surveys the log, and later walks end where that one has ended.
@@ -45,7 +48,7 @@ type edge struct {
 }
 
 // compare orders the edge against a record of the other log. Within one millisecond, only shared physical offsets can decide.
-func (e edge) compare(r *inspect.LogRecord) int {
+func (e edge) compare(r *read.LogRecord) int {
 	if e.stored == r.StoreTimestamp && e.shared {
 		return cmp.Compare(e.offset, r.PhysicalOffset)
 	}
@@ -53,9 +56,9 @@ func (e edge) compare(r *inspect.LogRecord) int {
 }
 
 // entry is a chosen message with its record. The two differ in a batch of 5.x. Both are valid until the next step of the walk.
-type entry struct{ message, record *inspect.LogRecord }
+type entry struct{ message, record *read.LogRecord }
 
-func ignore(inspect.Finding) {}
+func ignore(finding.Finding) {}
 
 func newSide(s Store, chosen *selection.Selection) (*side, error) {
 	segments, _, err := s.Dir.Segments(ignore) // the walk reports the findings
@@ -68,16 +71,16 @@ func newSide(s Store, chosen *selection.Selection) (*side, error) {
 // walk yields the chosen messages that the store serves. It ends after an error.
 func (s *side) walk(ctx context.Context) iter.Seq2[entry, error] {
 	return func(yield func(entry, error) bool) {
-		filter, limits, report := s.chosen.Bounded(), inspect.LogRange{}, s.Report
+		filter, limits, report := s.chosen.Bounded(), read.LogRange{}, s.Report
 		if s.surveyed { // a clone keeps the counts of --where from growing
-			filter, limits, report = s.chosen.Clone().Bounded(), inspect.LogRange{To: max(s.end, 1)}, ignore
+			filter, limits, report = s.chosen.Clone().Bounded(), read.LogRange{To: max(s.end, 1)}, ignore
 		}
 		batches := s.Dir.BatchFinder()
 		defer batches.Close()
-		var r inspect.LogRecord // declared here, so that it is allocated once
+		var r read.LogRecord // declared here, so that it is allocated once
 		var err error
-		for r, err = range s.Dir.WithArchived(ctx, s.Dir.Log(ctx, limits, report), inspect.ArchiveOptions{ByTime: true}, report) {
-			var batch inspect.Batch
+		for r, err = range s.Dir.WithArchived(ctx, s.Dir.Log(ctx, limits, report), find.ArchiveOptions{ByTime: true}, report) {
+			var batch read.Batch
 			if err == nil {
 				batch, err = batches.Of(&r)
 			}
@@ -85,7 +88,7 @@ func (s *side) walk(ctx context.Context) iter.Seq2[entry, error] {
 				yield(entry{}, err)
 				return
 			}
-			if batch.State == inspect.BatchUnfinished { // it ends the log, and the next opening cuts it
+			if batch.State == read.BatchUnfinished { // it ends the log, and the next opening cuts it
 				return
 			}
 			if r.Damaged == "" && !s.yieldMessages(ctx, &filter, &r, yield) {
@@ -95,7 +98,7 @@ func (s *side) walk(ctx context.Context) iter.Seq2[entry, error] {
 	}
 }
 
-func (s *side) yieldMessages(ctx context.Context, f *inspect.Filter, r *inspect.LogRecord, yield func(entry, error) bool) bool {
+func (s *side) yieldMessages(ctx context.Context, f *find.Filter, r *read.LogRecord, yield func(entry, error) bool) bool {
 	s.surveyRecord(r)
 	isOwn := names.Added(string(r.Topic)) || derive.StandsForLoss(&r.Record)
 	if isOwn || s.deleted(ctx, &r.Record) || transfer.IsGone(s.Removals.RemovalOf, &r.Record, s.chosen.Topics) {
@@ -107,7 +110,7 @@ func (s *side) yieldMessages(ctx context.Context, f *inspect.Filter, r *inspect.
 	inner := s.Dir.Messages(f, r)
 	if len(inner) == 1 && !inner[0].InBatch { // the id of a batch selects all its messages
 		s.chosen.CountKeys(&r.Record)
-		inner = s.Dir.Messages(&inspect.Filter{}, r)
+		inner = s.Dir.Messages(&find.Filter{}, r)
 	}
 	for i := range inner {
 		if !yield(s.surveyMessage(entry{&inner[i], r}), nil) {
@@ -117,7 +120,7 @@ func (s *side) yieldMessages(ctx context.Context, f *inspect.Filter, r *inspect.
 	return true
 }
 
-func (s *side) surveyRecord(r *inspect.LogRecord) {
+func (s *side) surveyRecord(r *read.LogRecord) {
 	if s.surveyed || r.Archive != "" {
 		return
 	}
@@ -144,7 +147,7 @@ func (s *side) surveyMessage(e entry) entry {
 }
 
 // mayHave reports false if the survey shows that the store has no message with the topic and the born time of m.
-func (s *side) mayHave(m *inspect.LogRecord) bool {
+func (s *side) mayHave(m *read.LogRecord) bool {
 	times := s.born[string(m.Topic)]
 	return times != nil && times.from <= m.BornTimestamp && m.BornTimestamp <= times.to
 }
@@ -160,7 +163,7 @@ func (s *side) endSurvey(other *side) {
 }
 
 // absence returns the kind of a message of the other store that this one lacks.
-func (s *side) absence(m *inspect.LogRecord) Kind {
+func (s *side) absence(m *read.LogRecord) Kind {
 	switch {
 	case s.end == 0:
 	case s.beginsLate && s.first.compare(m) > 0:

@@ -13,15 +13,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
-	"github.com/rocketstore/rocketstore/repair"
 )
 
 // firstCopy matches only the copy that is erased first.
@@ -93,7 +93,7 @@ func TestAPowerCutAtEveryStep(t *testing.T) {
 			require.Subset(t, []int{0, 3}, changed(t, before, logOf(t, files)))
 			if journal := files[derive.EraseJournal]; journal != nil {
 				require.NotContains(t, string(journal.Data), "alice")
-				require.Contains(t, findingsOf(t, files), inspect.Kind("unfinished erase"))
+				require.Contains(t, findingsOf(t, files), finding.Kind("unfinished erase"))
 			}
 			opened := disk.Image(seed)
 			reopen(t, opened)

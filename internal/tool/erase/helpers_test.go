@@ -18,7 +18,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
@@ -90,20 +93,20 @@ func grep(t *testing.T, fsys mappedfile.FS, text string) (names []string) {
 
 func logOf(t *testing.T, files fs.FS) (records []record) {
 	t.Helper()
-	d, err := inspect.Open(files)
+	d, err := forensics.Open(files)
 	require.NoError(t, err)
-	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
 		records = append(records, r.Clone())
 	}
 	return records
 }
 
-func findingsOf(t *testing.T, files fs.FS) (kinds []inspect.Kind) {
+func findingsOf(t *testing.T, files fs.FS) (kinds []finding.Kind) {
 	t.Helper()
-	d, err := inspect.Open(files)
+	d, err := forensics.Open(files)
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
 		kinds = append(kinds, f.Kind)
 	}

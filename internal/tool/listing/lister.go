@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -26,12 +27,12 @@ import (
 
 // Lister describes the records of one store. One goroutine at a time may use it.
 type Lister struct {
-	Dir      *inspect.Dir     // nil for records from outside a store
-	Removals *inspect.Catalog // may be nil
-	BodyForm string           // the value of --body; empty omits bodies
-	Bodies   *body.Reader     // for the form "decoded"
-	Columns  *where.Columns   // the value of --column; may be nil
-	Trouble  func(error)      // for the plain forms: receives why a body cannot be decompressed
+	Dir      *forensics.Dir     // nil for records from outside a store
+	Removals *forensics.Catalog // may be nil
+	BodyForm string             // the value of --body; empty omits bodies
+	Bodies   *body.Reader       // for the form "decoded"
+	Columns  *where.Columns     // the value of --column; may be nil
+	Trouble  func(error)        // for the plain forms: receives why a body cannot be decompressed
 
 	undecoded      int64 // bodies that were listed as bytes
 	firstUndecoded error
@@ -54,14 +55,14 @@ func Heads() []string {
 }
 
 // AddCells adds a message to the current row of a sheet. The caller ends the row.
-func (l *Lister) AddCells(w *Sheet, r *inspect.LogRecord, batch inspect.Batch) error {
+func (l *Lister) AddCells(w *Sheet, r *read.LogRecord, batch read.Batch) error {
 	properties := l.Properties(r)
 	l.addHeaderCells(w, r, batch, properties)
 	return l.addContentCells(w, r, properties)
 }
 
 // addHeaderCells adds the cells up to "state".
-func (l *Lister) addHeaderCells(w *Sheet, r *inspect.LogRecord, batch inspect.Batch, properties map[string]string) {
+func (l *Lister) addHeaderCells(w *Sheet, r *read.LogRecord, batch read.Batch, properties map[string]string) {
 	texts := func(cells ...string) {
 		for _, cell := range cells {
 			w.Text([]byte(cell))
@@ -82,7 +83,7 @@ func (l *Lister) addHeaderCells(w *Sheet, r *inspect.LogRecord, batch inspect.Ba
 }
 
 // addContentCells adds the cells from "properties" on. It changes the map.
-func (l *Lister) addContentCells(w *Sheet, r *inspect.LogRecord, properties map[string]string) error {
+func (l *Lister) addContentCells(w *Sheet, r *read.LogRecord, properties map[string]string) error {
 	for _, shown := range []string{message.PropertyUniqueKey, message.PropertyTags, message.PropertyKeys} {
 		delete(properties, shown)
 	}
@@ -102,7 +103,7 @@ func (l *Lister) addContentCells(w *Sheet, r *inspect.LogRecord, properties map[
 }
 
 // Properties parses a record's properties by the rules of the release line that wrote the store, if it is known.
-func (l *Lister) Properties(r *inspect.LogRecord) map[string]string {
+func (l *Lister) Properties(r *read.LogRecord) map[string]string {
 	if l.Dir == nil {
 		return message.Properties(r.Properties).Map()
 	}
@@ -110,7 +111,7 @@ func (l *Lister) Properties(r *inspect.LogRecord) map[string]string {
 }
 
 // States returns all that is special about a record.
-func (l *Lister) States(r *inspect.LogRecord, batch inspect.Batch) string {
+func (l *Lister) States(r *read.LogRecord, batch read.Batch) string {
 	removal := ""
 	if l.Removals != nil {
 		removal = l.Removals.DescribeRemoval(&r.Record)
@@ -123,7 +124,7 @@ func (l *Lister) States(r *inspect.LogRecord, batch inspect.Batch) string {
 }
 
 // state returns a record's STATE column.
-func state(r *inspect.LogRecord) string {
+func state(r *read.LogRecord) string {
 	switch {
 	case r.Damaged != "":
 		return "BAD " + r.Damaged
@@ -142,7 +143,7 @@ func state(r *inspect.LogRecord) string {
 }
 
 // Body returns a record's body in the form chosen by --body. The result is valid until the next call.
-func (l *Lister) Body(r *inspect.LogRecord) []byte {
+func (l *Lister) Body(r *read.LogRecord) []byte {
 	b := r.Body
 	switch l.BodyForm {
 	case "":
@@ -152,14 +153,14 @@ func (l *Lister) Body(r *inspect.LogRecord) []byte {
 			b = l.decode(r.Record)
 		}
 	case "plain", "plain-base64":
-		plain, err := inspect.PlainBody(&r.Record)
+		plain, err := forensics.PlainBody(&r.Record)
 		if err == nil {
 			b = plain
 		} else if r.Damaged == "" {
 			l.Trouble(fmt.Errorf("record at %s, its body is printed as stored: %w", transfer.PlaceOf(&r.Record), err))
 		}
 	case "redacted":
-		b = inspect.RedactedBody(b)
+		b = forensics.RedactedBody(b)
 	}
 	if l.BodyForm == "base64" || l.BodyForm == "plain-base64" {
 		return base64.StdEncoding.AppendEncode(nil, b)

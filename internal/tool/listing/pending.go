@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -97,13 +97,13 @@ func (l *Lister) AddPendingCells(w *Sheet, it *pending.Item) error {
 	w.Number(int64(r.QueueID))
 	sent := AsSent(it)
 	properties := l.Properties(&sent)
-	l.addHeaderCells(w, &sent, inspect.Batch{}, properties)
+	l.addHeaderCells(w, &sent, read.Batch{}, properties)
 	w.Text([]byte(it.LastError))
 	return l.addContentCells(w, &sent, properties)
 }
 
 // AsSent returns a pending message under the topic and the queue that its producer named.
-func AsSent(it *pending.Item) inspect.LogRecord {
+func AsSent(it *pending.Item) read.LogRecord {
 	r := it.Record
 	r.Topic, r.QueueID = []byte(it.Topic), it.QueueID
 	return r

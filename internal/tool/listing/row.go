@@ -7,7 +7,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -39,7 +39,7 @@ type Row struct {
 	Body                      *string           `json:"body,omitempty"`
 	Damaged                   string            `json:"damaged,omitempty"`
 	InBatch                   bool              `json:"inBatch,omitempty"`
-	Batch                     inspect.Batch     `json:"batch,omitzero"`
+	Batch                     read.Batch        `json:"batch,omitzero"`
 	Trailer                   *TrailerRow       `json:"batchNote,omitempty"`
 	Catalog                   string            `json:"catalog,omitempty"`    // the content of a record of the catalog
 	RemovedAt                 int64             `json:"removedAt,omitempty"`  // physical offset of the trim or deletion
@@ -78,7 +78,7 @@ type TrailerOffset struct {
 }
 
 // decodeTrailer decodes the trailer of a batch. It returns nil for any other record.
-func decodeTrailer(r *inspect.LogRecord) *TrailerRow {
+func decodeTrailer(r *read.LogRecord) *TrailerRow {
 	if !batchlog.IsTrailer(&r.Record) {
 		return nil
 	}
@@ -100,7 +100,7 @@ func decodeTrailer(r *inspect.LogRecord) *TrailerRow {
 }
 
 // Row returns a record's JSON row.
-func (l *Lister) Row(r *inspect.LogRecord, batch inspect.Batch) Row {
+func (l *Lister) Row(r *read.LogRecord, batch read.Batch) Row {
 	sum := md5.Sum(r.Body)
 	row := Row{
 		File: r.File, PhysicalOffset: r.PhysicalOffset, StoreSize: r.Size, Magic: fmt.Sprintf("%08x", r.Magic),

@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -22,7 +24,7 @@ type Tables struct {
 }
 
 // LoadTables reads the tables of a store. It reports one that cannot be read, and leaves it empty.
-func LoadTables(d *inspect.Dir, report func(inspect.Finding)) *Tables {
+func LoadTables(d *forensics.Dir, report func(finding.Finding)) *Tables {
 	t := &Tables{}
 	loadTable(d, &t.Offsets, report)
 	loadTable(d, &t.Topics, report)
@@ -30,22 +32,22 @@ func LoadTables(d *inspect.Dir, report func(inspect.Finding)) *Tables {
 	return t
 }
 
-func loadTable(d *inspect.Dir, t config.Table, report func(inspect.Finding)) {
+func loadTable(d *forensics.Dir, t config.Table, report func(finding.Finding)) {
 	notice, err := config.Load[mappedfile.File](mappedfile.IOFS(d.FS()), t)
 	if notice != nil {
-		report(inspect.Finding{Kind: inspect.BackupInUse, Severity: inspect.Warning, File: notice.File, Text: notice.Text})
+		report(finding.Finding{Kind: finding.BackupInUse, Severity: finding.Warning, File: notice.File, Text: notice.Text})
 	}
 	if err != nil {
 		report(unreadable(t.File(), "finished messages may be listed", err))
 	}
 }
 
-func unreadable(file, effect string, err error) inspect.Finding {
-	return inspect.Finding{Kind: inspect.Unreadable, Severity: inspect.Error, File: file, Text: effect + ": " + err.Error()}
+func unreadable(file, effect string, err error) finding.Finding {
+	return finding.Finding{Kind: finding.Unreadable, Severity: finding.Error, File: file, Text: effect + ": " + err.Error()}
 }
 
 // Origin returns an item with the real topic and queue of a record. A retry or a dead letter also gets its kind and group.
-func (t *Tables) Origin(r *inspect.LogRecord) Item {
+func (t *Tables) Origin(r *read.LogRecord) Item {
 	topic, queue, _ := Destination(r)
 	it := Item{Topic: string(topic), QueueID: queue}
 	first := property(r, message.PropertyRetryTopic)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/message"
@@ -65,7 +65,7 @@ func TestEachCopyAppearsOnceUnderItsRealTopic(t *testing.T) {
 }
 
 func TestTheSecondFormOfARetryTopicNeedsNoTables(t *testing.T) {
-	var r inspect.LogRecord
+	var r read.LogRecord
 	r.Topic = []byte("%RETRY%a_b+c_d")
 	require.Equal(t, pending.Item{Kind: pending.Retry, Topic: "c_d", Group: "a_b"}, new(pending.Tables).Origin(&r))
 }

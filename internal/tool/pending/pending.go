@@ -14,7 +14,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -55,7 +58,7 @@ type Item struct {
 	// LastError is the text of the last failure of a job, if its worker has given one.
 	LastError string
 	// Record is the message as stored. Its slices are valid until the next step of the iteration.
-	Record inspect.LogRecord
+	Record read.LogRecord
 }
 
 // Label returns the kind of an item for people.
@@ -69,12 +72,12 @@ func (it *Item) Label() string {
 // Query selects items. The zero value selects all.
 type Query struct {
 	// Filter sees the Topic and QueueID of the item, unless it names the topic that holds the record.
-	Filter        inspect.Filter
+	Filter        find.Filter
 	Groups, Kinds []string
 	// Range bounds the physical offsets of the items.
-	Range inspect.LogRange
+	Range read.LogRange
 	// Archived, if not nil, continues an earlier list among archived retries and dead letters.
-	Archived inspect.ArchiveProgress
+	Archived find.ArchiveProgress
 }
 
 func (q *Query) wants(kinds ...string) bool {
@@ -90,7 +93,7 @@ var errStopped = errors.New("stopped")
 
 // List yields the unfinished messages in log order, archived ones first and those of light queues last. A message appears once for each group that
 // has it open. List reports damage and state that it cannot read, and continues. An error ends the list.
-func List(ctx context.Context, d *inspect.Dir, q Query, report func(inspect.Finding)) iter.Seq2[Item, error] {
+func List(ctx context.Context, d *forensics.Dir, q Query, report func(finding.Finding)) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		l := &lister{dir: d, query: q, report: report, yield: yield}
 		if err := l.run(ctx); err != nil && !errors.Is(err, errStopped) {
@@ -101,11 +104,11 @@ func List(ctx context.Context, d *inspect.Dir, q Query, report func(inspect.Find
 
 // lister is one run of List.
 type lister struct {
-	dir    *inspect.Dir
+	dir    *forensics.Dir
 	query  Query
-	report func(inspect.Finding)
+	report func(finding.Finding)
 	yield  func(Item, error) bool
-	view   inspect.LogRecord // what the filter sees
+	view   read.LogRecord // what the filter sees
 	state
 }
 
@@ -119,7 +122,7 @@ func (l *lister) run(ctx context.Context) error {
 		return err
 	}
 	if l.delayed && l.query.wants(Delay, Retry) {
-		deriver, release, err := l.dir.Deriver("", func(f inspect.Finding) {
+		deriver, release, err := l.dir.Deriver("", func(f finding.Finding) {
 			f.Text = "the queue lacks delivery times, so the due times of this level assume the default messageDelayLevel"
 			l.report(f)
 		})
@@ -136,43 +139,43 @@ func (l *lister) run(ctx context.Context) error {
 }
 
 // records yields the records of the second pass, with the retries and dead letters that only an archive has.
-func (l *lister) records(ctx context.Context) iter.Seq2[inspect.LogRecord, error] {
+func (l *lister) records(ctx context.Context) iter.Seq2[read.LogRecord, error] {
 	set := l.dir.Archives()
 	defer set.Close()
-	var ofGroups []inspect.Filter
+	var ofGroups []find.Filter
 	for _, q := range set.Queues {
 		if names.OfGroup([]byte(q.Topic)) {
-			ofGroups = append(ofGroups, inspect.Filter{Topic: q.Topic})
+			ofGroups = append(ofGroups, find.Filter{Topic: q.Topic})
 		}
 	}
-	log := func(yield func(inspect.LogRecord, error) bool) {
+	log := func(yield func(read.LogRecord, error) bool) {
 		if l.span.To > 0 {
 			l.dir.Log(ctx, l.span, ignore)(yield)
 		}
 	}
-	o := inspect.ArchiveOptions{Filter: inspect.Filter{OneOf: [][]inspect.Filter{ofGroups}}, Range: l.query.Range, Progress: l.query.Archived}
+	o := find.ArchiveOptions{Filter: find.Filter{OneOf: [][]find.Filter{ofGroups}}, Range: l.query.Range, Progress: l.query.Archived}
 	return l.dir.WithArchived(ctx, log, o, l.report)
 }
 
-func ignore(inspect.Finding) {}
+func ignore(finding.Finding) {}
 
 // Walk visits the intact records of a range until visit fails. It stops before an unfinished atomic batch.
-func Walk(ctx context.Context, d *inspect.Dir, span inspect.LogRange, report func(inspect.Finding), visit func(*inspect.LogRecord) error) error {
+func Walk(ctx context.Context, d *forensics.Dir, span read.LogRange, report func(finding.Finding), visit func(*read.LogRecord) error) error {
 	return WalkOver(ctx, d, d.Log(ctx, span, report), visit)
 }
 
 // WalkOver is [Walk] for the given records of d.
-func WalkOver(ctx context.Context, d *inspect.Dir, records iter.Seq2[inspect.LogRecord, error], visit func(*inspect.LogRecord) error) error {
+func WalkOver(ctx context.Context, d *forensics.Dir, records iter.Seq2[read.LogRecord, error], visit func(*read.LogRecord) error) error {
 	batches := d.BatchFinder()
 	defer batches.Close()
-	var r inspect.LogRecord // declared here, so that it is allocated once
+	var r read.LogRecord // declared here, so that it is allocated once
 	var err error
 	for r, err = range records {
 		if err != nil {
 			return err
 		}
 		batch, err := batches.Of(&r)
-		if err != nil || batch.State == inspect.BatchUnfinished {
+		if err != nil || batch.State == read.BatchUnfinished {
 			return err
 		}
 		if r.Damaged != "" {
@@ -186,7 +189,7 @@ func WalkOver(ctx context.Context, d *inspect.Dir, records iter.Seq2[inspect.Log
 }
 
 // emit completes an item and yields it, if the query selects it.
-func (l *lister) emit(it Item, r *inspect.LogRecord) error {
+func (l *lister) emit(it Item, r *read.LogRecord) error {
 	q := &l.query
 	wanted := q.wants(it.Kind, it.Label()) && q.wantsGroup(it.Group)
 	archivedCopy := r.Archive != "" && names.OfGroup(r.Topic) // records has selected those by the range
@@ -220,7 +223,7 @@ func (l *lister) emit(it Item, r *inspect.LogRecord) error {
 }
 
 // NamesTopic reports whether a filter asks for a topic by its name.
-func NamesTopic(f *inspect.Filter, topic []byte) bool {
+func NamesTopic(f *find.Filter, topic []byte) bool {
 	for _, list := range f.OneOf {
 		for i := range list {
 			if NamesTopic(&list[i], topic) {
@@ -231,6 +234,6 @@ func NamesTopic(f *inspect.Filter, topic []byte) bool {
 	return f.Topic == string(topic)
 }
 
-func property(r *inspect.LogRecord, name string) string {
+func property(r *read.LogRecord, name string) string {
 	return string(message.Lookup(r.Properties, name))
 }

@@ -12,7 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -78,7 +80,7 @@ func (l *lister) addPop(group, topic string, at position, j *pops.Job) {
 }
 
 // visitPopped yields a message once for each group that has it open, and forgets these pops.
-func (l *lister) visitPopped(r *inspect.LogRecord) error {
+func (l *lister) visitPopped(r *read.LogRecord) error {
 	open, at := l.popped[string(r.Topic)], position{r.QueueID, r.QueueOffset}
 	groups := open[at]
 	if groups == nil {
@@ -129,14 +131,14 @@ func (l *lister) visitUnseenPops(ctx context.Context) error {
 
 // visitArchivedPops finds the messages of a topic that only a compaction log or tiered storage has.
 func (l *lister) visitArchivedPops(ctx context.Context, topic string) error {
-	f := inspect.Filter{Topic: topic, FromQueueOffset: math.MaxInt64}
+	f := find.Filter{Topic: topic, FromQueueOffset: math.MaxInt64}
 	for at := range l.popped[topic] {
 		f.FromQueueOffset, f.ToQueueOffset = min(f.FromQueueOffset, at.queueOffset), max(f.ToQueueOffset, at.queueOffset+1)
 	}
 	if f.ToQueueOffset == 0 {
 		return nil
 	}
-	for r, err := range l.dir.WithArchived(ctx, nil, inspect.ArchiveOptions{Filter: f, OlderOnly: true}, l.report) {
+	for r, err := range l.dir.WithArchived(ctx, nil, find.ArchiveOptions{Filter: f, OlderOnly: true}, l.report) {
 		if err == nil && r.Damaged == "" {
 			err = l.visitPopped(&r)
 		}
@@ -165,8 +167,8 @@ func (l *lister) visitUnseenPop(topic string, at position) error {
 			return l.visitPopped(&r)
 		}
 	}
-	l.report(inspect.Finding{
-		Kind: inspect.NotRead, Severity: inspect.Warning, File: path.Join(recovery.QueueDir, topic),
+	l.report(finding.Finding{
+		Kind: finding.NotRead, Severity: finding.Warning, File: path.Join(recovery.QueueDir, topic),
 		Text: fmt.Sprintf("%s/%d/%d is not acknowledged by %s, but its record is deleted or damaged", topic, at.queueID, at.queueOffset,
 			strings.Join(slices.Sorted(maps.Keys(l.popped[topic][at])), ", ")),
 	})

@@ -14,18 +14,20 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 )
 
-func listWithFindings(t testing.TB, dir string, q pending.Query) (items []pending.Item, findings []inspect.Finding) {
+func listWithFindings(t testing.TB, dir string, q pending.Query) (items []pending.Item, findings []finding.Finding) {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for it, err := range pending.List(t.Context(), d, q, func(f inspect.Finding) { findings = append(findings, f) }) {
+	for it, err := range pending.List(t.Context(), d, q, func(f finding.Finding) { findings = append(findings, f) }) {
 		require.NoError(t, err)
 		items = append(items, it)
 	}
@@ -146,16 +148,16 @@ func TestDelaysRetriesAndDeadLettersOfRealStores(t *testing.T) {
 		}
 		require.Equal(t, want, got)
 
-		matching := func(f inspect.Filter) []string { return lines(list(t, dir, pending.Query{Filter: f})) }
+		matching := func(f find.Filter) []string { return lines(list(t, dir, pending.Query{Filter: f})) }
 		dead := []string{"dead GoldenRetry GoldenRetryGroup retry2", "dead GoldenRetry GoldenRetryGroup retry3"}
-		require.Equal(t, dead, matching(inspect.Filter{Topic: "GoldenRetry"}))
-		require.Equal(t, dead, matching(inspect.Filter{Topic: "%DLQ%GoldenRetryGroup"}))
-		require.Equal(t, []string{"transaction GoldenTx GoldenTxGroup tx3"}, matching(inspect.Filter{Key: "tx3"}))
+		require.Equal(t, dead, matching(find.Filter{Topic: "GoldenRetry"}))
+		require.Equal(t, dead, matching(find.Filter{Topic: "%DLQ%GoldenRetryGroup"}))
+		require.Equal(t, []string{"transaction GoldenTx GoldenTxGroup tx3"}, matching(find.Filter{Key: "tx3"}))
 
 		// RocketMQ deletes a topic by removing its queues and its entry.
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, "consumequeue", "%DLQ%GoldenRetryGroup")))
-		require.Equal(t, dead, matching(inspect.Filter{Topic: "GoldenRetry"}))
+		require.Equal(t, dead, matching(find.Filter{Topic: "GoldenRetry"}))
 		write(t, dir, "config/topics.json", `{"topicConfigTable":{"SELF_TEST_TOPIC":{}}}`)
-		require.Empty(t, matching(inspect.Filter{Topic: "GoldenRetry"}))
+		require.Empty(t, matching(find.Filter{Topic: "GoldenRetry"}))
 	}
 }

@@ -8,7 +8,8 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -19,13 +20,13 @@ import (
 // state is what the first pass learns.
 type state struct {
 	*Tables
-	removals *inspect.Catalog
+	removals *forensics.Catalog
 	deriver  *derive.Deriver
 	deleted  func(*commitlog.Record) bool // by RocketMQ, with its topic
 
-	span            inspect.LogRange // holds all items
-	end             int64            // physical offset after the last record
-	delayed, halves bool             // the log has waiting delayed messages; it has half messages
+	span            read.LogRange // holds all items
+	end             int64         // physical offset after the last record
+	delayed, halves bool          // the log has waiting delayed messages; it has half messages
 	delayFinished   func(*commitlog.Record) bool
 	timerFinished   func(*commitlog.Record) bool // nil until the first timer
 	transactions    map[int64]bool               // the open ones, by physical offset
@@ -53,7 +54,7 @@ func (l *lister) readState(ctx context.Context) (err error) {
 	if l.removals, err = l.dir.Catalog(ctx, l.report); err != nil {
 		return err
 	}
-	if err := Walk(ctx, l.dir, inspect.LogRange{}, l.report, func(r *inspect.LogRecord) error { l.survey(ctx, r); return nil }); err != nil {
+	if err := Walk(ctx, l.dir, read.LogRange{}, l.report, func(r *read.LogRecord) error { l.survey(ctx, r); return nil }); err != nil {
 		return err
 	}
 	needsRedrives := l.query.wants(Dead) && l.hasJobRecords
@@ -61,7 +62,7 @@ func (l *lister) readState(ctx context.Context) (err error) {
 		l.collectPops(ctx)
 	}
 	if len(l.popped) > 0 {
-		l.span = inspect.LogRange{To: l.end}
+		l.span = read.LogRange{To: l.end}
 	}
 	if !l.query.wants(Transaction) {
 		return ctx.Err()
@@ -82,11 +83,11 @@ func (s *state) include(at int64) {
 	if s.span.To == 0 {
 		s.span.From = at
 	}
-	s.span = inspect.LogRange{From: min(s.span.From, at), To: max(s.span.To, at+1)}
+	s.span = read.LogRange{From: min(s.span.From, at), To: max(s.span.To, at+1)}
 }
 
 // survey takes in one record of the first pass.
-func (l *lister) survey(ctx context.Context, r *inspect.LogRecord) {
+func (l *lister) survey(ctx context.Context, r *read.LogRecord) {
 	l.end = r.PhysicalOffset + int64(r.Size)
 	if event, ok := derive.Event(&r.Record); ok {
 		if at, ends := event.Resolves(); ends {
@@ -113,7 +114,7 @@ func (l *lister) survey(ctx context.Context, r *inspect.LogRecord) {
 	}
 }
 
-func (l *lister) surveyTimer(ctx context.Context, r *inspect.LogRecord) {
+func (l *lister) surveyTimer(ctx context.Context, r *read.LogRecord) {
 	t, valid := timerindex.Parse(&r.Record)
 	if t.IsRevive() {
 		l.hasJobRecords = true
@@ -140,7 +141,7 @@ func (l *lister) surveyTimer(ctx context.Context, r *inspect.LogRecord) {
 }
 
 // check reports a record that could not be decoded. It returns true if there is no error.
-func (l *lister) check(r *inspect.LogRecord, err error) bool {
+func (l *lister) check(r *read.LogRecord, err error) bool {
 	if err != nil {
 		f := unreadable(r.File, "a record of "+string(r.Topic)+" is ignored, so the list may be wrong", err)
 		start, _ := mappedfile.ParseSegmentName(path.Base(r.File))

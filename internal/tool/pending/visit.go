@@ -3,7 +3,8 @@ package pending
 import (
 	"cmp"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -11,7 +12,7 @@ import (
 )
 
 // visit yields the items of one record of the second pass.
-func (l *lister) visit(r *inspect.LogRecord) error {
+func (l *lister) visit(r *read.LogRecord) error {
 	switch {
 	case l.transactions[r.PhysicalOffset]:
 		it := l.Origin(r)
@@ -38,7 +39,7 @@ func (l *lister) visit(r *inspect.LogRecord) error {
 		return l.visitPopped(r)
 	case len(l.popped[string(r.Topic)]) == 0:
 	case r.SysFlag.Has(message.FlagInnerBatch):
-		for _, m := range l.dir.Messages(&inspect.Filter{}, r) {
+		for _, m := range l.dir.Messages(&find.Filter{}, r) {
 			if err := l.visitPopped(&m); err != nil {
 				return err
 			}
@@ -50,7 +51,7 @@ func (l *lister) visit(r *inspect.LogRecord) error {
 }
 
 // emitTimed yields a message with a due time. One that is bound for a group's own topic is a retry or a dead letter.
-func (l *lister) emitTimed(kind string, due int64, r *inspect.LogRecord) error {
+func (l *lister) emitTimed(kind string, due int64, r *read.LogRecord) error {
 	it := l.Origin(r)
 	if it.Kind = cmp.Or(it.Kind, kind); it.Kind != Dead {
 		it.Due = due
@@ -58,7 +59,7 @@ func (l *lister) emitTimed(kind string, due int64, r *inspect.LogRecord) error {
 	return l.emit(it, r)
 }
 
-func (s *state) delayDue(r *inspect.LogRecord) int64 {
+func (s *state) delayDue(r *read.LogRecord) int64 {
 	if s.deriver == nil {
 		return 0
 	}
@@ -69,7 +70,7 @@ func (s *state) delayDue(r *inspect.LogRecord) int64 {
 }
 
 // isRemoved reports whether a trim or the deletion of a topic has ended an item.
-func (l *lister) isRemoved(it *Item, r *inspect.LogRecord) bool {
+func (l *lister) isRemoved(it *Item, r *read.LogRecord) bool {
 	if _, removed := l.removals.RemovalOf(&r.Record); removed {
 		return true
 	}

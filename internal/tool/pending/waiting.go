@@ -5,14 +5,15 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // Destination returns the queue for which a record in one of the [names.HoldingTopics] is bound. topic aliases the record.
-func Destination(r *inspect.LogRecord) (topic []byte, queue int32, held bool) {
+func Destination(r *read.LogRecord) (topic []byte, queue int32, held bool) {
 	if !names.IsHolding(r.Topic) {
 		return r.Topic, r.QueueID, false
 	}
@@ -25,18 +26,18 @@ func Destination(r *inspect.LogRecord) (topic []byte, queue int32, held bool) {
 // Waiting tells whether single records of the [names.HoldingTopics] still wait. Unlike [List], it reads each kind of state only when
 // a record needs it. A record whose state cannot be read counts as waiting; List reports the reason.
 type Waiting struct {
-	dir      *inspect.Dir
-	removals *inspect.Catalog
+	dir      *forensics.Dir
+	removals *forensics.Catalog
 	finished map[string]func(*commitlog.Record) bool // by kind
 }
 
 // NewWaiting returns a Waiting for a store.
-func NewWaiting(d *inspect.Dir) *Waiting {
+func NewWaiting(d *forensics.Dir) *Waiting {
 	return &Waiting{dir: d, finished: map[string]func(*commitlog.Record) bool{}}
 }
 
 // Kind returns [Timer], [Delay] or [Transaction], or "" for a finished record. Timers must come in log order.
-func (w *Waiting) Kind(ctx context.Context, r *inspect.LogRecord) string {
+func (w *Waiting) Kind(ctx context.Context, r *read.LogRecord) string {
 	kind := Transaction
 	switch string(r.Topic) {
 	case names.ScheduleTopic:
@@ -85,7 +86,7 @@ func (w *Waiting) load(ctx context.Context, kind string, from int64) (finished f
 }
 
 // addOpenHalves adds the physical offsets of the half messages that are neither committed nor rolled back.
-func addOpenHalves(ctx context.Context, d *inspect.Dir, open map[int64]bool) error {
+func addOpenHalves(ctx context.Context, d *forensics.Dir, open map[int64]bool) error {
 	for t, err := range d.HalfTransactions(ctx, ignore) {
 		if err != nil {
 			return err

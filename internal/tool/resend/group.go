@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/consumption"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
@@ -76,7 +76,7 @@ func (r *run) findPopping(ctx context.Context) (map[pops.Key]bool, error) {
 	for _, gq := range jobs.Queues {
 		found[gq.Key] = found[gq.Key] || len(gq.Jobs) > 0 || gq.Popped > 0
 	}
-	err = pending.Walk(ctx, r.dir, inspect.LogRange{}, ignore, func(stored *inspect.LogRecord) error {
+	err = pending.Walk(ctx, r.dir, read.LogRange{}, ignore, func(stored *read.LogRecord) error {
 		if k, ok := consumption.ShowsPop(&stored.Record); ok {
 			found[k] = true
 		}

@@ -6,7 +6,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -40,7 +41,7 @@ func without(p message.Properties, names ...string) message.Properties {
 	return p
 }
 
-func isPacked(r *inspect.LogRecord) bool {
+func isPacked(r *read.LogRecord) bool {
 	return r.SysFlag.Has(message.FlagInnerBatch) && r.SysFlag.Has(message.FlagNeedUnwrap) && !r.InBatch
 }
 
@@ -57,7 +58,7 @@ func (r *run) renew(ctx context.Context, it *pending.Item) (m *message.Message, 
 	case r.ToTopic == "" && names.OfGroup([]byte(it.Topic)):
 		return nil, errors.New("the record does not name its original topic: choose one with --to-topic")
 	}
-	if m.Body, err = inspect.PlainBody(&from.Record); err != nil {
+	if m.Body, err = forensics.PlainBody(&from.Record); err != nil {
 		return nil, err
 	}
 	m.QueueID = r.firstQueue(it)

@@ -16,7 +16,11 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -49,7 +53,7 @@ type Cursor struct {
 	Until    int64 `json:"until,omitempty"`
 	Complete bool  `json:"complete,omitempty"`
 	// Archived is the progress in the queues that have a compaction log or tiered storage.
-	Archived inspect.ArchiveProgress `json:"archived,omitempty"`
+	Archived find.ArchiveProgress `json:"archived,omitempty"`
 }
 
 // IsZero reports whether the cursor begins a new run.
@@ -59,8 +63,8 @@ func (c *Cursor) IsZero() bool { return reflect.ValueOf(*c).IsZero() }
 type Job struct {
 	// DeadOf selects the dead letters of groups. If it is empty, Filter and Range select among all messages.
 	DeadOf []string
-	Filter inspect.Filter
-	Range  inspect.LogRange
+	Filter find.Filter
+	Range  read.LogRange
 	Limit  int64 // of the messages of this call; 0 means none
 	// ToGroup and ToTopic replace the destination. Without them, a retry or a dead letter goes to its group alone, and any other
 	// message to its topic.
@@ -80,7 +84,7 @@ type Job struct {
 	Save func(Cursor) error
 	// Skip receives the error of a message, and the run continues without it. If Skip is nil, the run ends there.
 	Skip   func(error)
-	Report func(inspect.Finding)
+	Report func(finding.Finding)
 }
 
 // Totals counts the messages of one call.
@@ -95,7 +99,7 @@ type Totals struct {
 type run struct {
 	Job
 	Totals
-	dir    *inspect.Dir
+	dir    *forensics.Dir
 	tables *pending.Tables
 	cursor Cursor
 	from   int64 // Range.From as the caller gave it
@@ -105,14 +109,14 @@ type run struct {
 
 	// The cursor has not passed the collected messages, which wait for Brokers.
 	collected     []*message.Message
-	origins       []inspect.LogRecord // of collected, without bodies and properties
+	origins       []read.LogRecord // of collected, without bodies and properties
 	collectedSize int
 }
 
 var errLimit = errors.New("the limit is reached")
 
 // Run sends the selected messages that lie after the cursor.
-func Run(ctx context.Context, d *inspect.Dir, j Job, c Cursor) (Totals, error) {
+func Run(ctx context.Context, d *forensics.Dir, j Job, c Cursor) (Totals, error) {
 	r := &run{Job: j, LeftOut: map[string]int64{}, dir: d, tables: pending.LoadTables(d, j.Report), cursor: c, from: j.Range.From}
 	r.created = map[string]bool{}
 	if c.Complete {
@@ -157,7 +161,7 @@ func (r *run) begin(ctx context.Context) error {
 	}
 	*c = Cursor{Last: -1, At: segments[0].Start, Since: r.Filter.Since, Until: r.Filter.Until}
 	for _, s := range slices.Backward(segments) {
-		err := pending.Walk(ctx, r.dir, inspect.LogRange{From: s.Start, To: s.End()}, ignore, func(last *inspect.LogRecord) error {
+		err := pending.Walk(ctx, r.dir, read.LogRange{From: s.Start, To: s.End()}, ignore, func(last *read.LogRecord) error {
 			c.Last, c.LastStored = last.PhysicalOffset, last.StoreTimestamp
 			return nil
 		})
@@ -172,7 +176,7 @@ func (r *run) begin(ctx context.Context) error {
 	return r.Save(*c)
 }
 
-func (r *run) checkCursor(first inspect.Segment) error {
+func (r *run) checkCursor(first derive.Segment) error {
 	c := &r.cursor
 	last, ok, err := r.dir.RecordAt(c.Last, ignore)
 	if err != nil {
@@ -182,15 +186,15 @@ func (r *run) checkCursor(first inspect.Segment) error {
 		return fmt.Errorf("the log lacks the cursor's last record, at offset %d: use the same store, or a new cursor file", c.Last)
 	}
 	if c.At < first.Start {
-		r.Report(inspect.Finding{
-			Kind: inspect.Gap, Severity: inspect.Warning, File: first.File, From: c.At, To: first.Start,
+		r.Report(finding.Finding{
+			Kind: finding.Gap, Severity: finding.Warning, File: first.File, From: c.At, To: first.Start,
 			Text: fmt.Sprintf("the log from %d to %d was deleted since the last call, so its messages are not sent unless an archive has them", c.At, first.Start),
 		})
 	}
 	return nil
 }
 
-func ignore(inspect.Finding) {}
+func ignore(finding.Finding) {}
 
 func (r *run) sendDead(ctx context.Context) error {
 	o := r.archiveOptions()
@@ -211,7 +215,7 @@ func (r *run) sendSelection(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return pending.WalkOver(ctx, r.dir, r.records(ctx), func(stored *inspect.LogRecord) error {
+	return pending.WalkOver(ctx, r.dir, r.records(ctx), func(stored *read.LogRecord) error {
 		if _, removed := removals.RemovalOf(&stored.Record); removed || names.Added(string(stored.Topic)) {
 			return nil
 		}
@@ -234,15 +238,15 @@ func (r *run) sendSelection(ctx context.Context) error {
 }
 
 // records yields the records of the range, wherever they lie.
-func (r *run) records(ctx context.Context) iter.Seq2[inspect.LogRecord, error] {
+func (r *run) records(ctx context.Context) iter.Seq2[read.LogRecord, error] {
 	return r.dir.WithArchived(ctx, r.dir.Log(ctx, r.Range, r.Report), r.archiveOptions(), r.Report)
 }
 
 // archiveOptions continues among the archived messages at the cursor, and lets the walk update it.
-func (r *run) archiveOptions() inspect.ArchiveOptions {
-	progress := inspect.ArchiveProgress{}
+func (r *run) archiveOptions() find.ArchiveOptions {
+	progress := find.ArchiveProgress{}
 	maps.Copy(progress, r.cursor.Archived)
-	o := inspect.ArchiveOptions{Filter: r.Filter, Range: r.Range, Progress: progress}
+	o := find.ArchiveOptions{Filter: r.Filter, Range: r.Range, Progress: progress}
 	r.cursor.Archived = progress
 	if r.cursor.NextInQueue == 0 { // nothing of the log is handled yet
 		o.Range.From = r.from
@@ -251,10 +255,10 @@ func (r *run) archiveOptions() inspect.ArchiveOptions {
 }
 
 // messages returns the selected messages of a record. The id of a batch selects all its messages.
-func (r *run) messages(stored *inspect.LogRecord) []inspect.LogRecord {
+func (r *run) messages(stored *read.LogRecord) []read.LogRecord {
 	list := r.dir.Messages(&r.Filter, stored)
 	if len(list) == 1 && isPacked(&list[0]) {
-		return r.dir.Messages(&inspect.Filter{Where: r.Filter.Where}, stored)
+		return r.dir.Messages(&find.Filter{Where: r.Filter.Where}, stored)
 	}
 	return list
 }
@@ -293,7 +297,7 @@ func (r *run) sendOne(ctx context.Context, it *pending.Item) error {
 }
 
 // record counts the outcome of a message, and moves the cursor past it. If it returns an error, the run ends.
-func (r *run) record(ctx context.Context, from *inspect.LogRecord, err error) error {
+func (r *run) record(ctx context.Context, from *read.LogRecord, err error) error {
 	switch {
 	case err == nil:
 		r.Sent++
@@ -318,7 +322,7 @@ func (r *run) record(ctx context.Context, from *inspect.LogRecord, err error) er
 }
 
 // collect keeps a message for Brokers. It flushes before each save of the cursor, so that a kill repeats at most saveEvery messages.
-func (r *run) collect(ctx context.Context, from *inspect.LogRecord, m *message.Message) error {
+func (r *run) collect(ctx context.Context, from *read.LogRecord, m *message.Message) error {
 	origin := *from
 	origin.Topic, origin.Body, origin.Properties = bytes.Clone(from.Topic), nil, nil
 	m.Body = bytes.Clone(m.Body) // the next record reuses the buffer

@@ -15,7 +15,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumer"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -29,13 +31,13 @@ import (
 // run runs a job from a cursor, which it updates.
 func run(t *testing.T, dir string, j resend.Job, c *resend.Cursor, send func(context.Context, *message.Message) error) (resend.Totals, error) {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	if send != nil {
 		j.Send = func(ctx context.Context, _ *pending.Item, m *message.Message) error { return send(ctx, m) }
 	}
 	j.Save = func(saved resend.Cursor) error { *c = saved; return nil }
-	j.Report = func(inspect.Finding) {}
+	j.Report = func(finding.Finding) {}
 	return resend.Run(t.Context(), d, j, *c)
 }
 
@@ -58,7 +60,7 @@ func TestAConsumerReceivesRealDeadLettersAsNewMessages(t *testing.T) {
 	require.NoError(t, cluster.CreateTopic(ctx, "%RETRY%"+group, 1))
 	b := connect(t, cluster, group)
 	send := func(toGroup, key string) error {
-		_, err := run(t, dir, resend.Job{DeadOf: []string{group}, Filter: inspect.Filter{Key: key}, ToGroup: toGroup, Brokers: b}, &resend.Cursor{}, nil)
+		_, err := run(t, dir, resend.Job{DeadOf: []string{group}, Filter: find.Filter{Key: key}, ToGroup: toGroup, Brokers: b}, &resend.Cursor{}, nil)
 		return err
 	}
 	require.NoError(t, send("", "retry2"))
@@ -124,7 +126,7 @@ func TestAResumedRunSendsEachMessageOnceAndNotItsOwnOutput(t *testing.T) {
 	}
 	require.NoError(t, s.Sync())
 	var c resend.Cursor
-	j := resend.Job{Filter: inspect.Filter{Topic: "T", Since: 1}}
+	j := resend.Job{Filter: find.Filter{Topic: "T", Since: 1}}
 	for calls := 0; !c.Complete; j.Filter.Since = math.MaxInt64 { // the first call's time counts
 		_, err := run(t, dir, j, &c, func(ctx context.Context, m *message.Message) error {
 			calls++
@@ -157,10 +159,10 @@ func TestASelectionSendsOnlyPlainMessages(t *testing.T) {
 	for key, want := range map[string][]string{
 		"retry2": {"GoldenRetry[retry2]"}, "tx0": {"GoldenTx[tx0]"}, "tx1": nil, "delay0": {"GoldenDelay[delay0]"}, "delay5": nil,
 	} {
-		require.Equal(t, want, collect(dir, resend.Job{Filter: inspect.Filter{Key: key}}))
+		require.Equal(t, want, collect(dir, resend.Job{Filter: find.Filter{Key: key}}))
 	}
 	require.Equal(t, []string{"%RETRY%GoldenRetryGroup[retry2]", "%RETRY%GoldenRetryGroup[retry3]"},
-		collect(dir, resend.Job{Filter: inspect.Filter{Topic: "%DLQ%GoldenRetryGroup"}}))
+		collect(dir, resend.Job{Filter: find.Filter{Topic: "%DLQ%GoldenRetryGroup"}}))
 
 	dir = golden.Unpack(t, "rocketmq-5.3.3/batchcq")
 	whole := collect(dir, resend.Job{})
@@ -186,7 +188,7 @@ func connect(t *testing.T, cluster *rocketstoretest.Cluster, group string) *rese
 // The walk is ahead of the brokers, also in the archives.
 func TestARunThatStopsAmongCollectedMessagesResumesAtTheFirstUnsentOne(t *testing.T) {
 	dir, cluster := golden.Unpack(t, golden.Tiered), rocketstoretest.Start(t, "Out")
-	j := resend.Job{Filter: inspect.Filter{Topic: "AmberOrders"}, ToTopic: "Out"}
+	j := resend.Job{Filter: find.Filter{Topic: "AmberOrders"}, ToTopic: "Out"}
 	var want, got []string
 	var whole resend.Cursor
 	_, err := run(t, dir, j, &whole, func(_ context.Context, m *message.Message) error {
@@ -214,7 +216,7 @@ func TestARunThatStopsAmongCollectedMessagesResumesAtTheFirstUnsentOne(t *testin
 	}
 	for r, err := range cluster.Store().Messages("Out", 0, 0) {
 		require.NoError(t, err)
-		body, err := inspect.PlainBody(&r)
+		body, err := forensics.PlainBody(&r)
 		require.NoError(t, err)
 		got = append(got, string(body))
 	}
@@ -225,7 +227,7 @@ func TestABrokerTakesTheFirstRetryOfAGroup(t *testing.T) {
 	dir, cluster := golden.UnpackNewest(t, "default"), rocketstoretest.Start(t, "Jobs", "Orders")
 	for group, topic := range map[string]string{"workers": "Jobs", "billing": "Orders"} {
 		b := connect(t, cluster, group)
-		totals, err := run(t, dir, resend.Job{Filter: inspect.Filter{Topic: topic}, ToGroup: group, Limit: 3, Brokers: b}, &resend.Cursor{}, nil)
+		totals, err := run(t, dir, resend.Job{Filter: find.Filter{Topic: topic}, ToGroup: group, Limit: 3, Brokers: b}, &resend.Cursor{}, nil)
 		require.NoError(t, err)
 		require.Equal(t, []any{int64(3), int64(0), group == "billing"}, []any{totals.Sent, b.Unchecked, totals.Guessed == group})
 	}

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
@@ -16,10 +18,10 @@ import (
 
 // Held counts the messages that a selection misses only because they wait in one of the broker's own topics.
 type Held struct {
-	dir     *inspect.Dir
-	filter  inspect.Filter
+	dir     *forensics.Dir
+	filter  find.Filter
 	waiting *pending.Waiting
-	view    inspect.LogRecord
+	view    read.LogRecord
 	topics  map[string]*heldIn // by the topic that holds them
 }
 
@@ -29,12 +31,12 @@ type heldIn struct {
 }
 
 // Watch returns a counter for a caller that walks the log anyway.
-func (s *Selection) Watch(d *inspect.Dir) *Held {
+func (s *Selection) Watch(d *forensics.Dir) *Held {
 	return &Held{dir: d, filter: s.Clone().Bounded(), waiting: pending.NewWaiting(d), topics: map[string]*heldIn{}}
 }
 
 // Add looks at a record. Records must come in log order within each topic.
-func (h *Held) Add(ctx context.Context, r *inspect.LogRecord) {
+func (h *Held) Add(ctx context.Context, r *read.LogRecord) {
 	topic, queue, held := pending.Destination(r)
 	if !held || r.Damaged != "" || r.Archive != "" {
 		return
@@ -68,15 +70,15 @@ func (h *Held) Remarks() (list []string) {
 
 // Elsewhere returns the remarks of [Held] for a caller that has not walked the log. It looks up a few keys or ids in the index.
 // Otherwise it reads the log, if the store has topics in which messages wait.
-func (s *Selection) Elsewhere(ctx context.Context, d *inspect.Dir) []string {
+func (s *Selection) Elsewhere(ctx context.Context, d *forensics.Dir) []string {
 	if len(s.Topics)+len(s.Queues) == 0 && !strings.Contains(s.Where, "topic") {
 		return nil // the search itself finds them
 	}
 	h, queued := s.Watch(d), queuedTopics(d)
-	var holders []inspect.Filter
+	var holders []find.Filter
 	for _, topic := range names.HoldingTopics() {
 		if queued[topic] || len(queued) == 0 {
-			holders = append(holders, inspect.Filter{Topic: topic})
+			holders = append(holders, find.Filter{Topic: topic})
 		}
 	}
 	if holders == nil {
@@ -93,7 +95,7 @@ func (s *Selection) Elsewhere(ctx context.Context, d *inspect.Dir) []string {
 	}
 	needed := s.Bounded("topic", "queue")
 	needed.OneOf = append(needed.OneOf, holders)
-	var r inspect.LogRecord // declared here, so that it is allocated once
+	var r read.LogRecord // declared here, so that it is allocated once
 	var err error
 	for r, err = range pushdown.Narrow(d, needed).Log(ctx, s.Range, ignore) {
 		if err != nil { // the search itself reports it
@@ -105,9 +107,9 @@ func (s *Selection) Elsewhere(ctx context.Context, d *inspect.Dir) []string {
 }
 
 // lookUp returns the sorted physical offsets of the records in some topics that have one of the keys or ids.
-func (s *Selection) lookUp(ctx context.Context, d *inspect.Dir, topics []inspect.Filter) (offsets []int64) {
-	search := func(f inspect.Filter) {
-		for r, err := range d.Find(ctx, f, inspect.FindOptions{IndexOnly: true}, ignore) {
+func (s *Selection) lookUp(ctx context.Context, d *forensics.Dir, topics []find.Filter) (offsets []int64) {
+	search := func(f find.Filter) {
+		for r, err := range d.Find(ctx, f, find.Options{IndexOnly: true}, ignore) {
 			if err == nil {
 				offsets = append(offsets, r.PhysicalOffset)
 			}
@@ -115,10 +117,10 @@ func (s *Selection) lookUp(ctx context.Context, d *inspect.Dir, topics []inspect
 	}
 	for _, in := range topics {
 		for _, key := range s.AllKeys {
-			search(inspect.Filter{Topic: in.Topic, Key: key})
+			search(find.Filter{Topic: in.Topic, Key: key})
 		}
 		for _, id := range s.IDs {
-			search(inspect.Filter{Topic: in.Topic, ID: id})
+			search(find.Filter{Topic: in.Topic, ID: id})
 		}
 	}
 	slices.Sort(offsets)

@@ -9,7 +9,10 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
@@ -22,8 +25,8 @@ import (
 // Selection is a compiled [Spec]. One goroutine at a time may use it.
 type Selection struct {
 	Spec
-	Filter   inspect.Filter // all conditions but Range
-	Range    inspect.LogRange
+	Filter   find.Filter // all conditions but Range
+	Range    read.LogRange
 	AllKeys  []string    // Keys and the lines of KeyFiles, each once
 	Expr     *where.Expr // nil without Where
 	Warnings []string    // about values that are valid, but probably not meant
@@ -43,12 +46,12 @@ func (s Spec) Compile(bodies *body.Decoder) (*Selection, error) {
 		}
 	}
 	c := &Selection{
-		Spec: s, bodies: bodies, Range: inspect.LogRange{From: s.From, To: s.To},
-		Filter: inspect.Filter{Since: s.Since, Until: s.Until, FromQueueOffset: s.FromQueueOffset, ToQueueOffset: s.ToQueueOffset},
+		Spec: s, bodies: bodies, Range: read.LogRange{From: s.From, To: s.To},
+		Filter: find.Filter{Since: s.Since, Until: s.Until, FromQueueOffset: s.FromQueueOffset, ToQueueOffset: s.ToQueueOffset},
 	}
 	requireOne(c, "topic", s.Topics, ofTopic)
-	requireOne(c, "queue", s.Queues, func(id int32) inspect.Filter { return inspect.Filter{Queue: &id} })
-	requireOne(c, "id", s.IDs, func(id string) inspect.Filter { return inspect.Filter{ID: id} })
+	requireOne(c, "queue", s.Queues, func(id int32) find.Filter { return find.Filter{Queue: &id} })
+	requireOne(c, "id", s.IDs, func(id string) find.Filter { return find.Filter{ID: id} })
 	for _, add := range []func() error{c.addTransactions, c.addKeys, c.addTags, c.addProperties, c.addContent} {
 		if err := add(); err != nil {
 			return nil, err
@@ -58,10 +61,10 @@ func (s Spec) Compile(bodies *body.Decoder) (*Selection, error) {
 }
 
 // Bind lets the expression use the tables of a store to find the real topic of a POP retry.
-func (s *Selection) Bind(d *inspect.Dir, report func(inspect.Finding)) {
+func (s *Selection) Bind(d *forensics.Dir, report func(finding.Finding)) {
 	if s.Expr != nil {
 		tables := sync.OnceValue(func() *pending.Tables { return pending.LoadTables(d, report) })
-		s.Expr.PopTopic = func(r *commitlog.Record) string { return tables().Origin(&inspect.LogRecord{Record: *r}).Topic }
+		s.Expr.PopTopic = func(r *commitlog.Record) string { return tables().Origin(&read.LogRecord{Record: *r}).Topic }
 	}
 }
 
@@ -78,7 +81,7 @@ func (s *Selection) Clone() *Selection {
 
 // Bounded returns Filter with Range as a condition, for a caller that does not walk that range. An archived message lies before
 // the log. The lists of the named flags are left out.
-func (s *Selection) Bounded(without ...string) inspect.Filter {
+func (s *Selection) Bounded(without ...string) find.Filter {
 	f := s.Filter
 	f.OneOf = nil
 	for i, flag := range s.flags {
@@ -95,21 +98,21 @@ func (s *Selection) Bounded(without ...string) inspect.Filter {
 }
 
 // prepend adds a condition that is tested before the Where of f.
-func prepend(f *inspect.Filter, first func(*commitlog.Record) bool) {
+func prepend(f *find.Filter, first func(*commitlog.Record) bool) {
 	rest := f.Where
 	f.Where = func(r *commitlog.Record) bool { return first(r) && (rest == nil || rest(r)) }
 }
 
 // requireOne narrows s to the records that match the filter for one of the values, if there are any.
-func requireOne[T any](s *Selection, flag string, values []T, of func(T) inspect.Filter) {
-	list := make([]inspect.Filter, len(values))
+func requireOne[T any](s *Selection, flag string, values []T, of func(T) find.Filter) {
+	list := make([]find.Filter, len(values))
 	for i, v := range values {
 		list[i] = of(v)
 	}
 	s.require(flag, list...)
 }
 
-func (s *Selection) require(flag string, oneOf ...inspect.Filter) {
+func (s *Selection) require(flag string, oneOf ...find.Filter) {
 	if len(oneOf) > 0 {
 		s.Filter.OneOf, s.flags = append(s.Filter.OneOf, oneOf), append(s.flags, flag)
 	}
@@ -122,7 +125,7 @@ func (s *Selection) addTransactions() error {
 			return &Error{"transaction", fmt.Errorf("%q must be none, prepared, commit or rollback", name)}
 		}
 	}
-	requireOne(s, "transaction", s.Transactions, func(name string) inspect.Filter { return inspect.Filter{Transaction: new(types[name])} })
+	requireOne(s, "transaction", s.Transactions, func(name string) find.Filter { return find.Filter{Transaction: new(types[name])} })
 	return nil
 }
 
@@ -148,9 +151,9 @@ func (s *Selection) addKeys() error {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("the key %q has a space or an invisible character: a key is one word, and --keys-from takes one in each line", keys[i]))
 	}
 	if len(set) > FewKeys {
-		s.require("key", inspect.Filter{AnyKey: set})
+		s.require("key", find.Filter{AnyKey: set})
 	} else {
-		requireOne(s, "key", s.AllKeys, func(key string) inspect.Filter { return inspect.Filter{Key: key} })
+		requireOne(s, "key", s.AllKeys, func(key string) find.Filter { return find.Filter{Key: key} })
 	}
 	return nil
 }
@@ -166,13 +169,13 @@ func (s *Selection) addTags() error {
 	}
 	slices.Sort(tags)
 	if !slices.ContainsFunc(s.Tags, filter.AllTags) {
-		requireOne(s, "tag", slices.Compact(tags), func(tag string) inspect.Filter { return inspect.Filter{Tag: tag} })
+		requireOne(s, "tag", slices.Compact(tags), func(tag string) find.Filter { return find.Filter{Tag: tag} })
 	}
 	return nil
 }
 
 func (s *Selection) addProperties() error {
-	byName := make(map[string][]inspect.Filter)
+	byName := make(map[string][]find.Filter)
 	for _, p := range s.Properties {
 		name, value, hasValue := strings.Cut(p, "=")
 		if name == "" || hasValue && value == "" {
@@ -183,7 +186,7 @@ func (s *Selection) addProperties() error {
 			escaped = ""
 		}
 		byName[name] = append(byName[name],
-			inspect.Filter{Properties: map[string]string{name: value}}, inspect.Filter{Properties: map[string]string{header: escaped}})
+			find.Filter{Properties: map[string]string{name: value}}, find.Filter{Properties: map[string]string{header: escaped}})
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		s.require("property "+name, byName[name]...)
@@ -241,9 +244,9 @@ func hasText(text string, bodies *body.Reader) func(*commitlog.Record) bool {
 }
 
 // ofTopic returns the filter for a stored topic name. It also matches the name as it was typed, which a damaged or foreign record may have.
-func ofTopic(topic string) inspect.Filter {
+func ofTopic(topic string) find.Filter {
 	if typed := message.UnescapeName(topic); typed != "" && names.Parse(typed) == topic && typed != topic {
-		return inspect.Filter{OneOf: [][]inspect.Filter{{{Topic: topic}, {Topic: typed}}}}
+		return find.Filter{OneOf: [][]find.Filter{{{Topic: topic}, {Topic: typed}}}}
 	}
-	return inspect.Filter{Topic: topic}
+	return find.Filter{Topic: topic}
 }

@@ -6,7 +6,10 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
@@ -39,16 +42,16 @@ type survey struct {
 	skipped      bool   // fillers have replaced damage
 }
 
-func ignore(inspect.Finding) {}
+func ignore(finding.Finding) {}
 
 // IsBackup reports whether each read of d is a download.
-func IsBackup(d *inspect.Dir) bool {
+func IsBackup(d *forensics.Dir) bool {
 	_, ok := d.FS().(pushdown.Log)
 	return ok
 }
 
 // queuedTopics returns the topics that have a folder of queues.
-func queuedTopics(d *inspect.Dir) nameSet {
+func queuedTopics(d *forensics.Dir) nameSet {
 	topics := nameSet{}
 	for _, root := range []string{derive.QueueDir, derive.BatchQueueDir} {
 		entries, _ := fs.ReadDir(d.FS(), root) // a store need not have queues
@@ -60,7 +63,7 @@ func queuedTopics(d *inspect.Dir) nameSet {
 }
 
 // listedTopics returns the topics that are known without a look at the log.
-func listedTopics(d *inspect.Dir) nameSet {
+func listedTopics(d *forensics.Dir) nameSet {
 	topics := queuedTopics(d)
 	for name := range pending.LoadTables(d, ignore).Topics.Table.All() {
 		topics[name] = true
@@ -74,12 +77,12 @@ func listedTopics(d *inspect.Dir) nameSet {
 }
 
 // survey reads a small store whole. Of a large one it reads budget bytes and the last segment.
-func (s *Selection) survey(ctx context.Context, d *inspect.Dir, budget int64) *survey {
+func (s *Selection) survey(ctx context.Context, d *forensics.Dir, budget int64) *survey {
 	v := &survey{topics: listedTopics(d), tags: nameSet{}, matched: make([]bool, len(s.flags)), complete: true}
-	var r inspect.LogRecord // declared here, so that it is allocated once
+	var r read.LogRecord // declared here, so that it is allocated once
 	var err error
-	var one inspect.Filter
-	for r, err = range d.WithArchived(ctx, d.Log(ctx, inspect.LogRange{}, v.addFinding), inspect.ArchiveOptions{ByTime: true}, ignore) {
+	var one find.Filter
+	for r, err = range d.WithArchived(ctx, d.Log(ctx, read.LogRange{}, v.addFinding), find.ArchiveOptions{ByTime: true}, ignore) {
 		if err != nil || budget < 0 {
 			v.complete = false
 			v.readEnd(ctx, d)
@@ -98,11 +101,11 @@ func (s *Selection) survey(ctx context.Context, d *inspect.Dir, budget int64) *s
 	return v
 }
 
-func (v *survey) addFinding(f inspect.Finding) {
-	v.damaged = v.damaged || f.Severity == inspect.Error
+func (v *survey) addFinding(f finding.Finding) {
+	v.damaged = v.damaged || f.Severity == finding.Error
 }
 
-func (v *survey) add(r *inspect.LogRecord) {
+func (v *survey) add(r *read.LogRecord) {
 	v.skipped = v.skipped || string(r.Topic) == derive.LostTopic
 	v.topics.add(r.Topic)
 	v.topics.add(message.Lookup(r.Properties, message.PropertyRealTopic))
@@ -117,10 +120,10 @@ func (v *survey) add(r *inspect.LogRecord) {
 }
 
 // readEnd adds the last segment that has records.
-func (v *survey) readEnd(ctx context.Context, d *inspect.Dir) {
+func (v *survey) readEnd(ctx context.Context, d *forensics.Dir) {
 	segments, _, _ := d.Segments(ignore) // the search has reported the error
 	for _, seg := range slices.Backward(segments) {
-		for r, err := range d.Log(ctx, inspect.LogRange{From: max(seg.Start, v.end)}, ignore) {
+		for r, err := range d.Log(ctx, read.LogRange{From: max(seg.Start, v.end)}, ignore) {
 			if err == nil {
 				v.add(&r)
 			}

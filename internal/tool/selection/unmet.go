@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -33,7 +34,7 @@ func (s *Selection) CountKeys(r *commitlog.Record) {
 }
 
 // CountKeysIn is CountKeys for a chosen record of d. It also takes in the chosen messages inside a batch of 5.x.
-func (s *Selection) CountKeysIn(d *inspect.Dir, r *inspect.LogRecord) {
+func (s *Selection) CountKeysIn(d *forensics.Dir, r *read.LogRecord) {
 	s.CountKeys(&r.Record)
 	if len(s.AllKeys) > 1 && r.SysFlag.Has(message.FlagInnerBatch) {
 		for _, m := range d.Messages(&s.Filter, r) {

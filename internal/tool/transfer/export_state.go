@@ -13,7 +13,10 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -29,7 +32,7 @@ import (
 
 // Export writes a whole store, and returns what the export lacks. With w.State, it includes the state: settings, consumer
 // offsets, the ends of queues, open jobs and the ids of atomic batches. report receives the damage that is left out.
-func Export(ctx context.Context, d *inspect.Dir, w *Writer, report func(inspect.Finding)) (Omissions, error) {
+func Export(ctx context.Context, d *forensics.Dir, w *Writer, report func(finding.Finding)) (Omissions, error) {
 	removals, err := d.Catalog(ctx, report)
 	if err != nil {
 		return Omissions{}, err
@@ -42,7 +45,7 @@ func Export(ctx context.Context, d *inspect.Dir, w *Writer, report func(inspect.
 	}
 	s := &stateExporter{Exporter: x, fsys: mappedfile.IOFS(d.FS()), report: report, topics: map[string]bool{}, isDeleted: d.DeletedByRocketMQ(report)}
 	for _, dir := range derive.UnfinishedRepairs(s.fsys) {
-		report(inspect.Finding{Kind: inspect.HalfRepaired, Severity: inspect.Error, File: dir, Text: "the offsets may not match the messages"})
+		report(finding.Finding{Kind: finding.HalfRepaired, Severity: finding.Error, File: dir, Text: "the offsets may not match the messages"})
 	}
 	if err := s.begin(ctx); err != nil {
 		return Omissions{}, err
@@ -57,16 +60,16 @@ func Export(ctx context.Context, d *inspect.Dir, w *Writer, report func(inspect.
 }
 
 // writeAll passes each record before an unfinished batch to write. It returns the physical offset after the last one.
-func (x *Exporter) writeAll(ctx context.Context, report func(inspect.Finding), write func(context.Context, *inspect.LogRecord) error) (end int64, err error) {
+func (x *Exporter) writeAll(ctx context.Context, report func(finding.Finding), write func(context.Context, *read.LogRecord) error) (end int64, err error) {
 	if err := x.Begin(ctx); err != nil {
 		return 0, err
 	}
 	batches := x.dir.BatchFinder()
 	defer batches.Close()
-	var batch inspect.Batch
-	log := func(yield func(inspect.LogRecord, error) bool) {
+	var batch read.Batch
+	log := func(yield func(read.LogRecord, error) bool) {
 		// A running broker may begin a segment that a walk has not listed. It may hold the end of a batch, or the delivery of a marked timer.
-		for limits := (inspect.LogRange{}); ; {
+		for limits := (read.LogRange{}); ; {
 			hadTimers := x.hasReadTimers
 			for r, err := range x.dir.Log(ctx, limits, report) {
 				if !yield(r, err) {
@@ -77,22 +80,22 @@ func (x *Exporter) writeAll(ctx context.Context, report func(inspect.Finding), w
 			case end == limits.From:
 				return
 			case hadTimers != x.hasReadTimers && !x.dir.Clean():
-				limits = inspect.LogRange{From: end}
-			case batch.State == inspect.BatchWhole && end < batch.End:
-				limits = inspect.LogRange{From: end, To: batch.End}
+				limits = read.LogRange{From: end}
+			case batch.State == read.BatchWhole && end < batch.End:
+				limits = read.LogRange{From: end, To: batch.End}
 			default:
 				return
 			}
 		}
 	}
-	for r, err := range x.dir.WithArchived(ctx, log, inspect.ArchiveOptions{}, report) {
+	for r, err := range x.dir.WithArchived(ctx, log, find.ArchiveOptions{}, report) {
 		if err == nil {
 			batch, err = batches.Of(&r)
 		}
-		if err != nil || batch.State == inspect.BatchUnfinished {
+		if err != nil || batch.State == read.BatchUnfinished {
 			return end, err
 		}
-		x.hasSkipped = x.hasSkipped || batch.State == inspect.BatchBroken || derive.StandsForLoss(&r.Record)
+		x.hasSkipped = x.hasSkipped || batch.State == read.BatchBroken || derive.StandsForLoss(&r.Record)
 		if err := write(ctx, &r); err != nil && !errors.Is(err, ErrLeftOut) {
 			return end, err
 		}
@@ -108,7 +111,7 @@ func (x *Exporter) writeAll(ctx context.Context, report func(inspect.Finding), w
 type stateExporter struct {
 	*Exporter
 	fsys    mappedfile.FS
-	report  func(inspect.Finding)
+	report  func(finding.Finding)
 	offsets config.ConsumerOffsets
 	// isDeleted finds the messages of a topic that RocketMQ has deleted. Those of a new topic of that name have the same offsets.
 	isDeleted          func(context.Context, *commitlog.Record) bool
@@ -154,7 +157,7 @@ func (s *stateExporter) load(t config.Table) (string, error) {
 }
 
 // write is [Exporter.Write] that keeps the marks of work queues and the ids of batches.
-func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
+func (s *stateExporter) write(ctx context.Context, r *read.LogRecord) error {
 	if r.Damaged == "" && !s.topics[string(r.Topic)] {
 		s.topics[string(r.Topic)] = true
 	}
@@ -185,11 +188,11 @@ func (s *stateExporter) write(ctx context.Context, r *inspect.LogRecord) error {
 	if len(trailer.IDs) == 0 {
 		return nil
 	}
-	return s.w.writeBytes(&r.Record, inspect.WithPlainBody(&r.Record, trailer.AppendTo(nil)), Marks{})
+	return s.w.writeBytes(&r.Record, forensics.WithPlainBody(&r.Record, trailer.AppendTo(nil)), Marks{})
 }
 
-func (s *stateExporter) reportDamage(f inspect.Finding) {
-	s.hasDamage = s.hasDamage || f.Severity == inspect.Error
+func (s *stateExporter) reportDamage(f finding.Finding) {
+	s.hasDamage = s.hasDamage || f.Severity == finding.Error
 	s.report(f)
 }
 
@@ -298,7 +301,7 @@ func (s *stateExporter) queueEnds(ctx context.Context, logEnd int64) (map[names.
 		raise(q, end)
 	}
 	twinned := s.topicsWithTwins()
-	for u, err := range s.dir.Queues(ctx, inspect.QueueFilter{}, s.report) {
+	for u, err := range s.dir.Queues(ctx, read.QueueFilter{}, s.report) {
 		q := names.Queue{Topic: u.Topic, ID: u.QueueID}
 		switch {
 		case err != nil:

@@ -10,7 +10,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -22,9 +25,9 @@ import (
 
 // ExportOptions describe the selection whose records an [Exporter] receives.
 type ExportOptions struct {
-	Filter      inspect.Filter
+	Filter      find.Filter
 	Topics      []string // the topics that Filter selects; none means all
-	Range       inspect.LogRange
+	Range       read.LogRange
 	Incremental bool // earlier exports may have written the records before Range
 	WithRemoved bool // also write trimmed messages and those of deleted topics
 	// Trouble receives the reason why finished timers or delayed messages are not marked. If it is nil, the export fails instead.
@@ -38,11 +41,11 @@ func (o *ExportOptions) selects(topic string) bool {
 // Exporter decides what an export needs, so that its import serves the same messages as the source. It leaves out removed
 // messages, marks finished timers and rewrites the catalog.
 type Exporter struct {
-	dir *inspect.Dir
+	dir *forensics.Dir
 	w   *Writer
 	o   ExportOptions
 
-	removals      *inspect.Catalog
+	removals      *forensics.Catalog
 	deleted       func(context.Context, *commitlog.Record) bool
 	archives      *archived.Set
 	delays        finishedRecords
@@ -64,8 +67,8 @@ type Exporter struct {
 var ErrLeftOut = errors.New("the record is left out")
 
 // NewExporter returns an exporter for a store and its catalog. The caller closes it.
-func NewExporter(d *inspect.Dir, removals *inspect.Catalog, w *Writer, o ExportOptions) *Exporter {
-	deleted := d.DeletedByRocketMQ(func(f inspect.Finding) { w.Warn(errors.New(f.Text)) })
+func NewExporter(d *forensics.Dir, removals *forensics.Catalog, w *Writer, o ExportOptions) *Exporter {
+	deleted := d.DeletedByRocketMQ(func(f finding.Finding) { w.Warn(errors.New(f.Text)) })
 	return &Exporter{
 		dir: d, w: w, o: o, removals: removals, deleted: deleted, archives: d.Archives(), commits: newRemovedCommits(),
 		written: map[string]bool{}, outlived: map[string]bool{}, marked: map[string]bool{}, hidden: map[string]bool{},
@@ -96,7 +99,7 @@ func (x *Exporter) readDelays(ctx context.Context) {
 	var saved config.DelayOffsets
 	_, _ = config.Load[mappedfile.File](mappedfile.IOFS(x.dir.FS()), &saved) // without it, import finds the delivered copies
 	x.delays.has, x.delays.err = x.dir.ApplyDeliveries(ctx, &saved)
-	if deriver, release, err := x.dir.Deriver("", func(inspect.Finding) {}); err == nil { // else import assumes the default levels
+	if deriver, release, err := x.dir.Deriver("", func(finding.Finding) {}); err == nil { // else import assumes the default levels
 		x.levels = deriver.Levels
 		release()
 	}
@@ -111,7 +114,7 @@ func (x *Exporter) unusualDue(r *commitlog.Record) int64 {
 }
 
 // Write exports a selected record, or any record of the catalog. It may return [ErrLeftOut].
-func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) {
+func (x *Exporter) Write(ctx context.Context, r *read.LogRecord) (err error) {
 	if r.Damaged != "" {
 		return nil
 	}
@@ -166,7 +169,7 @@ func (x *Exporter) Write(ctx context.Context, r *inspect.LogRecord) (err error) 
 func (x *Exporter) leaveOut(r *commitlog.Record) error {
 	x.leftOut++
 	if outcome := *r; RollBack(&outcome) {
-		return x.w.writeBytes(&outcome, inspect.WithPlainBody(&outcome, nil), Marks{})
+		return x.w.writeBytes(&outcome, forensics.WithPlainBody(&outcome, nil), Marks{})
 	}
 	x.commits.add(r)
 	return ErrLeftOut
@@ -179,7 +182,7 @@ type finishedRecords struct {
 }
 
 // stateOf returns the state of a timed or delayed message, or "" if it is not known.
-func (x *Exporter) stateOf(ctx context.Context, r *inspect.LogRecord, f *finishedRecords, what string) (TimerState, error) {
+func (x *Exporter) stateOf(ctx context.Context, r *read.LogRecord, f *finishedRecords, what string) (TimerState, error) {
 	if f.err != nil {
 		if ctx.Err() != nil || x.o.Trouble == nil {
 			return "", cmp.Or(ctx.Err(), f.err)
@@ -198,13 +201,13 @@ func (x *Exporter) stateOf(ctx context.Context, r *inspect.LogRecord, f *finishe
 
 // needsTimerState reports whether the export must know if a timer is finished. A line says so. Raw records have no such mark,
 // but they leave out a finished timer whose queue was trimmed.
-func (x *Exporter) needsTimerState(r *inspect.LogRecord) bool {
+func (x *Exporter) needsTimerState(r *read.LogRecord) bool {
 	return x.w.Raw == nil || x.isTargetTrimmed(r)
 }
 
 // isTargetTrimmed reports whether the queue of a delayed or timed message was trimmed later. Delivering the message once more
 // could then bring back a removed copy.
-func (x *Exporter) isTargetTrimmed(r *inspect.LogRecord) bool {
+func (x *Exporter) isTargetTrimmed(r *read.LogRecord) bool {
 	t, _ := timerindex.Parse(&r.Record)
 	e, removed := x.removals.RemovalOf(&commitlog.Record{Topic: t.Topic, QueueID: t.QueueID, PhysicalOffset: r.PhysicalOffset})
 	return removed && e.Kind == catalog.Trim
@@ -212,7 +215,7 @@ func (x *Exporter) isTargetTrimmed(r *inspect.LogRecord) bool {
 
 // writeEntries writes the chosen entries as the record r of the catalog. In an incremental export, removals pass most filters,
 // because an earlier one may have written their messages.
-func (x *Exporter) writeEntries(r *inspect.LogRecord, entries []catalog.Entry) error {
+func (x *Exporter) writeEntries(r *read.LogRecord, entries []catalog.Entry) error {
 	matches := x.dir.Match(&x.o.Filter, r)
 	var kept []catalog.Entry
 	for _, e := range entries {
@@ -233,7 +236,7 @@ func (x *Exporter) writeEntries(r *inspect.LogRecord, entries []catalog.Entry) e
 	if len(kept) == 0 {
 		return ErrLeftOut
 	}
-	return x.w.writeBytes(&r.Record, inspect.WithPlainBody(&r.Record, catalog.AppendBody(nil, kept)), Marks{})
+	return x.w.writeBytes(&r.Record, forensics.WithPlainBody(&r.Record, catalog.AppendBody(nil, kept)), Marks{})
 }
 
 // queueEnds returns trims that tell import where the queues of a deleted topic continue.
@@ -251,14 +254,14 @@ func (x *Exporter) queueEnds(e catalog.Entry) (trims []catalog.Entry) {
 // writeOutlived makes records for the entries whose own records are gone: retention, damage or a cut has taken them.
 // Import knows such a record by its lack of a store host.
 func (x *Exporter) writeOutlived(ctx context.Context) error {
-	var first inspect.LogRecord
-	for r, err := range x.dir.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
+	var first read.LogRecord
+	for r, err := range x.dir.Log(ctx, read.LogRange{}, func(finding.Finding) {}) {
 		if err == nil && r.Damaged == "" { // the export itself reports the others
 			first = r
 			break
 		}
 	}
-	for r, err := range x.dir.WithArchived(ctx, nil, inspect.ArchiveOptions{ByTime: true, OlderOnly: true}, func(inspect.Finding) {}) {
+	for r, err := range x.dir.WithArchived(ctx, nil, find.ArchiveOptions{ByTime: true, OlderOnly: true}, func(finding.Finding) {}) {
 		if err == nil { // import places archived messages by their time, and these entries do not concern them
 			first.StoreTimestamp = min(first.StoreTimestamp, r.StoreTimestamp)
 			break
@@ -268,7 +271,7 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 	for _, e := range slices.AppendSeq(x.removals.Removals(), x.removals.Values("")) {
 		gone := e.At < first.PhysicalOffset
 		if !gone && !e.IsRemoval() {
-			r, ok, err := x.dir.RecordAt(e.At, func(inspect.Finding) {})
+			r, ok, err := x.dir.RecordAt(e.At, func(finding.Finding) {})
 			if err != nil {
 				return err
 			}
@@ -281,7 +284,7 @@ func (x *Exporter) writeOutlived(ctx context.Context) error {
 		}
 	}
 	for _, at := range slices.Sorted(maps.Keys(byRecord)) {
-		r := inspect.LogRecord{
+		r := read.LogRecord{
 			Magic: commitlog.MagicV1, Topic: []byte(names.CatalogTopic), PhysicalOffset: at,
 			BornTimestamp: first.StoreTimestamp, StoreTimestamp: first.StoreTimestamp,
 		}

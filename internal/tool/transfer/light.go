@@ -12,7 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/message"
@@ -117,7 +117,7 @@ func recordHidden(find removalFinder, r *commitlog.Record, hidden map[string]boo
 
 // writeOrphan exports a record whose topic RocketMQ has deleted, if a selected light queue still has it. The record becomes a
 // message of that queue, because a new topic of the old name may use its queue offset.
-func (x *Exporter) writeOrphan(ctx context.Context, r *inspect.LogRecord) (err error) {
+func (x *Exporter) writeOrphan(ctx context.Context, r *read.LogRecord) (err error) {
 	var heir Record
 	derive.LightClaims(&r.Record, func(queue []byte, offset int64) {
 		claim := derive.AsClaim(&r.Record, queue, offset)

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 )
 
@@ -70,7 +70,7 @@ func (s *stateExporter) writeMarks(k pops.Key, marks []pops.Mark) error {
 	}
 	for part := range slices.Chunk(marks, pops.MarksPerRecord) {
 		r.QueueOffset++
-		b := inspect.WithPlainBody(r, pops.AppendMarks(nil, k, part))
+		b := forensics.WithPlainBody(r, pops.AppendMarks(nil, k, part))
 		if err := s.w.writeBytes(r, b, Marks{}); err != nil {
 			return err
 		}

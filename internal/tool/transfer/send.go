@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/halves"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -172,7 +172,7 @@ func (s *Sender) prepare(ctx context.Context, n int64, r *Record) (o *outgoing, 
 		return nil, nil
 	}
 	if o.msg.Body, err = plainBody(&r.Record); err != nil {
-		return nil, s.refuse(o, fmt.Errorf("%w: %s: %w", inspect.ErrBody, r.SysFlag.Compression(), err))
+		return nil, s.refuse(o, fmt.Errorf("%w: %s: %w", read.ErrBody, r.SysFlag.Compression(), err))
 	}
 	if !utf8.Valid(r.Properties) {
 		s.Warn(fmt.Errorf("%s: its properties are not UTF-8, so the broker gets U+FFFD for those bytes; import into a directory keeps them", o.name))

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
+	"github.com/rocketstore/rocketstore/internal/format/compress"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/mqtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -32,11 +32,11 @@ func prepared(t *testing.T, r *Record) []outgoing {
 func TestABodyThatUnpacksPast16MiBIsSent(t *testing.T) {
 	var packed bytes.Buffer
 	w, _ := zlib.NewWriterLevel(&packed, zlib.BestSpeed)
-	_, err := w.Write(make([]byte, inspect.MaxPlainBody+1))
+	_, err := w.Write(make([]byte, compress.MaxPlain+1))
 	require.NoError(t, errors.Join(err, w.Close()))
 	r := &Record{Record: *sample(0)}
 	r.Body, r.SysFlag = packed.Bytes(), message.FlagCompressed
-	require.Equal(t, inspect.MaxPlainBody+1, len(prepared(t, r)[0].msg.Body)) //nolint:testifylint // Len would print the body
+	require.Equal(t, compress.MaxPlain+1, len(prepared(t, r)[0].msg.Body)) //nolint:testifylint // Len would print the body
 }
 
 func TestABatchRecordIsSentAsItsMessages(t *testing.T) {

@@ -18,7 +18,11 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -67,7 +71,7 @@ func served(t *testing.T, s *rocketstore.Store, topic string) (list []string) {
 
 func exportOf(t *testing.T, dir string, state bool) (lines []string, lacks Omissions) {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	var text bytes.Buffer
 	out := json.NewEncoder(&text)
@@ -75,7 +79,7 @@ func exportOf(t *testing.T, dir string, state bool) (lines []string, lacks Omiss
 	if state {
 		w.State = func(l StateLine) error { return out.Encode(l) }
 	}
-	lacks, err = Export(t.Context(), d, w, func(inspect.Finding) {})
+	lacks, err = Export(t.Context(), d, w, func(finding.Finding) {})
 	require.NoError(t, err)
 	return slices.Collect(strings.Lines(text.String())), lacks
 }
@@ -98,11 +102,11 @@ func imported(t *testing.T, lines []string) string {
 		done, err := importInto(t, dir, lines)
 		require.NoError(t, err)
 		require.Zero(t, done.Renumbered)
-		d, err := inspect.Open(os.DirFS(dir))
+		d, err := forensics.Open(os.DirFS(dir))
 		require.NoError(t, err)
-		for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+		for f, err := range d.Check(t.Context(), check.Options{}) {
 			require.NoError(t, err)
-			require.NotEqual(t, inspect.Error, f.Severity, "%v", f)
+			require.NotEqual(t, finding.Error, f.Severity, "%v", f)
 		}
 	}
 	return dir
@@ -273,12 +277,12 @@ func TestACompactedQueueKeepsItsOffsetsAcrossLargeGaps(t *testing.T) {
 
 func TestBatchRecordsOf5xBecomeOrdinaryMessages(t *testing.T) {
 	from := golden.Unpack(t, "rocketmq-5.3.3/batchcq")
-	d, err := inspect.Open(os.DirFS(from))
+	d, err := forensics.Open(os.DirFS(from))
 	require.NoError(t, err)
 	want, unpacked := map[names.Queue][]string{}, 0
-	for r, err := range d.Log(t.Context(), inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range d.Log(t.Context(), read.LogRange{}, func(finding.Finding) {}) {
 		require.NoError(t, err)
-		for _, m := range d.Messages(&inspect.Filter{}, &r) {
+		for _, m := range d.Messages(&find.Filter{}, &r) {
 			q := names.Queue{Topic: string(m.Topic), ID: m.QueueID}
 			want[q] = append(want[q], fmt.Sprintf("%d %q %q", m.QueueOffset, m.Body, m.Properties))
 			if m.InBatch {
@@ -381,11 +385,11 @@ func TestTheStateOfAHalfRepairedStoreIsReported(t *testing.T) {
 	journal := filepath.Join(dir, derive.LostAndFound, derive.JournalPrefix+"1")
 	require.NoError(t, os.MkdirAll(journal, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(journal, derive.JournalFile), []byte(`{"state": "begun"}`), 0o600))
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	var kinds []inspect.Kind
+	var kinds []finding.Kind
 	w := &Writer{Line: func(Line) error { return nil }, State: func(StateLine) error { return nil }, Warn: func(err error) { t.Error(err) }}
-	_, err = Export(t.Context(), d, w, func(f inspect.Finding) { kinds = append(kinds, f.Kind) })
+	_, err = Export(t.Context(), d, w, func(f finding.Finding) { kinds = append(kinds, f.Kind) })
 	require.NoError(t, err)
-	require.Equal(t, []inspect.Kind{inspect.HalfRepaired}, kinds)
+	require.Equal(t, []finding.Kind{finding.HalfRepaired}, kinds)
 }

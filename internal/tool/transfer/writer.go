@@ -6,7 +6,8 @@ import (
 	"strconv"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
@@ -22,7 +23,7 @@ type Writer struct {
 }
 
 // Write writes one record, unless [IsBookkeeping] reports it. Only a line can mark a timer as finished.
-func (w *Writer) Write(r *inspect.LogRecord, marks Marks) error {
+func (w *Writer) Write(r *read.LogRecord, marks Marks) error {
 	if IsBookkeeping(r) {
 		return nil
 	}
@@ -35,15 +36,15 @@ func (w *Writer) Write(r *inspect.LogRecord, marks Marks) error {
 	}
 	switch w.Body {
 	case "plain":
-		plain, err := inspect.PlainBody(&r.Record)
+		plain, err := forensics.PlainBody(&r.Record)
 		if err != nil {
 			w.Warn(fmt.Errorf("record at %s, exported as stored: %w", PlaceOf(&r.Record), err))
 			break
 		}
-		b = inspect.WithPlainBody(&r.Record, plain)
+		b = forensics.WithPlainBody(&r.Record, plain)
 	case "redacted":
 		if topic := string(r.Topic); topic != names.OpTopic && topic != names.RocksDBOpTopic { // their bodies end transactions
-			b = inspect.WithPlainBody(&r.Record, inspect.RedactedBody(r.Body))
+			b = forensics.WithPlainBody(&r.Record, forensics.RedactedBody(r.Body))
 		}
 	}
 	return w.writeBytes(&r.Record, b, marks)
@@ -70,6 +71,6 @@ func PlaceOf(r *commitlog.Record) string {
 
 // IsBookkeeping reports whether a record is the head or trailer of a batch, a done list, or marks of work queues.
 // Those hold offsets, which are wrong in another store.
-func IsBookkeeping(r *inspect.LogRecord) bool {
+func IsBookkeeping(r *read.LogRecord) bool {
 	return names.Added(string(r.Topic)) && !catalog.Is(&r.Record)
 }

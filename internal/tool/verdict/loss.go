@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 )
@@ -14,7 +15,7 @@ import (
 // Line is one kind of loss.
 type Line struct {
 	Label    string
-	Severity inspect.Severity
+	Severity finding.Severity
 	Text     string
 	Details  []string // by topic and by group
 }
@@ -27,12 +28,12 @@ const (
 
 // totals sums a loss over its topics and groups.
 type totals struct {
-	*inspect.Loss
+	*check.Loss
 	destroyed, notQueued, notIndexed, deleted int64
 	bookkeeping                               int64 // destroyed records of the store itself
 }
 
-func totalsOf(l *inspect.Loss) totals {
+func totalsOf(l *check.Loss) totals {
 	t := totals{Loss: l}
 	for _, topic := range l.Topics {
 		if names.CountsInTotal(topic.Topic) {
@@ -79,30 +80,30 @@ func (t totals) lines() (all []Line) {
 		}
 	}
 	add(t.destroyed > 0, Line{
-		"destroyed", inspect.Error, messages(t.destroyed, len(t.Unknown) > 0) + ", for which this store has no good record",
-		append(t.byTopic(func(l inspect.TopicLoss) int64 { return l.Destroyed }, rangesOf),
-			t.byGroup(func(g inspect.GroupLoss) int64 { return g.Destroyed })...),
+		"destroyed", finding.Error, messages(t.destroyed, len(t.Unknown) > 0) + ", for which this store has no good record",
+		append(t.byTopic(func(l check.TopicLoss) int64 { return l.Destroyed }, rangesOf),
+			t.byGroup(func(g check.GroupLoss) int64 { return g.Destroyed })...),
 	})
 	add(t.bookkeeping > 0, Line{
-		"destroyed", inspect.Error,
+		"destroyed", finding.Error,
 		words.Count(t.bookkeeping, "record") + " of the store's own bookkeeping; batches, jobs, timers, trims or values may be set back", nil,
 	})
 	for _, reason := range t.Unknown {
-		add(true, Line{"unknown", inspect.Warning, reason, nil})
+		add(true, Line{"unknown", finding.Warning, reason, nil})
 	}
 	add(t.notQueued > 0, Line{
-		"not queued", inspect.Warning, are(t.notQueued, false) + " in the log, but not reachable by queue",
-		append(t.byTopic(func(l inspect.TopicLoss) int64 { return l.NotQueued }, nil),
-			t.byGroup(func(g inspect.GroupLoss) int64 { return g.NotQueued })...),
+		"not queued", finding.Warning, are(t.notQueued, false) + " in the log, but not reachable by queue",
+		append(t.byTopic(func(l check.TopicLoss) int64 { return l.NotQueued }, nil),
+			t.byGroup(func(g check.GroupLoss) int64 { return g.NotQueued })...),
 	})
 	add(t.notIndexed > 0, Line{
-		"not indexed", inspect.Warning, are(t.notIndexed, t.IndexDamaged) + " in the log, but not reachable by key",
-		t.byTopic(func(l inspect.TopicLoss) int64 { return l.NotIndexed }, nil),
+		"not indexed", finding.Warning, are(t.notIndexed, t.IndexDamaged) + " in the log, but not reachable by key",
+		t.byTopic(func(l check.TopicLoss) int64 { return l.NotIndexed }, nil),
 	})
-	add(t.notIndexed == 0 && t.IndexDamaged, Line{"not indexed", inspect.Warning, "the index is damaged, so queries by key may miss messages", nil})
+	add(t.notIndexed == 0 && t.IndexDamaged, Line{"not indexed", finding.Warning, "the index is damaged, so queries by key may miss messages", nil})
 	add(t.deleted > 0, Line{
-		"deleted", inspect.Info, "groups have missed " + messages(t.deleted, false) + ", which were deleted before they were read",
-		t.byGroup(func(g inspect.GroupLoss) int64 { return g.Deleted }),
+		"deleted", finding.Info, "groups have missed " + messages(t.deleted, false) + ", which were deleted before they were read",
+		t.byGroup(func(g check.GroupLoss) int64 { return g.Deleted }),
 	})
 	return all
 }
@@ -113,7 +114,7 @@ type detail struct {
 	text  string
 }
 
-func (t totals) byTopic(count func(inspect.TopicLoss) int64, suffix func(inspect.TopicLoss) string) []string {
+func (t totals) byTopic(count func(check.TopicLoss) int64, suffix func(check.TopicLoss) string) []string {
 	var all []detail
 	for _, l := range t.Topics {
 		if names.Added(l.Topic) {
@@ -128,7 +129,7 @@ func (t totals) byTopic(count func(inspect.TopicLoss) int64, suffix func(inspect
 	return largest(all, "more topic")
 }
 
-func (t totals) byGroup(count func(inspect.GroupLoss) int64) []string {
+func (t totals) byGroup(count func(check.GroupLoss) int64) []string {
 	var all []detail
 	for _, g := range t.Groups {
 		all = append(all, detail{count(g), fmt.Sprintf("group %s had not read %d of them in %s", g.Group, count(g), g.Topic)})
@@ -150,7 +151,7 @@ func largest(all []detail, rest string) (texts []string) {
 }
 
 // rangesOf returns the first queue offsets of a topic's destroyed messages.
-func rangesOf(l inspect.TopicLoss) string {
+func rangesOf(l check.TopicLoss) string {
 	var parts []string
 	for _, r := range l.Ranges[:min(len(l.Ranges), maxRanges)] {
 		part := fmt.Sprintf("queue %d: offset %d", r.QueueID, r.From)

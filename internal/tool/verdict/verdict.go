@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/advice"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 )
@@ -35,23 +35,23 @@ type Verdict struct {
 // Step is one thing to do.
 type Step struct {
 	Todo     string
-	Problems []inspect.Problem // that it deals with
+	Problems []finding.Problem // that it deals with
 }
 
 // Of returns the verdict of a check. Unreadable is true if the check has returned errors.
-func Of(s *inspect.CheckStats, problems []inspect.Problem, unreadable bool, store advice.Store) *Verdict {
+func Of(s *check.Stats, problems []finding.Problem, unreadable bool, store remedy.Store) *Verdict {
 	state, remark := stateOf(s, problems, unreadable)
 	sum := totalsOf(&s.Loss)
-	counts := fmt.Sprintf("%s, %s", words.Count(s.Findings[inspect.Error], "error"), words.Count(s.Findings[inspect.Warning], "warning"))
+	counts := fmt.Sprintf("%s, %s", words.Count(s.Findings[finding.Error], "error"), words.Count(s.Findings[finding.Warning], "warning"))
 	worst := sum.worst(state)
-	if slices.ContainsFunc(problems, func(p inspect.Problem) bool { return p.Kind == inspect.EmptyLog }) { // it may be on another disk
+	if slices.ContainsFunc(problems, func(p finding.Problem) bool { return p.Kind == finding.EmptyLog }) { // it may be on another disk
 		worst = "the commit log is missing, and with it all messages"
 	}
 	v := &Verdict{
 		State:    state,
 		Worst:    worst,
 		Headline: fmt.Sprintf("%s%s: %s", state, remark, worst),
-		Tally:    fmt.Sprintf("%s%s: %s, %s", state, remark, counts, words.Count(s.Findings[inspect.Info], "info")),
+		Tally:    fmt.Sprintf("%s%s: %s, %s", state, remark, counts, words.Count(s.Findings[finding.Info], "info")),
 		Losses:   sum.lines(),
 		Steps:    stepsOf(problems),
 	}
@@ -62,13 +62,13 @@ func Of(s *inspect.CheckStats, problems []inspect.Problem, unreadable bool, stor
 }
 
 // stateOf returns the state, and a remark on what was not read.
-func stateOf(s *inspect.CheckStats, problems []inspect.Problem, unreadable bool) (_ State, remark string) {
-	faults, unread := s.Findings[inspect.Warning]+s.Findings[inspect.Error], int64(0)
+func stateOf(s *check.Stats, problems []finding.Problem, unreadable bool) (_ State, remark string) {
+	faults, unread := s.Findings[finding.Warning]+s.Findings[finding.Error], int64(0)
 	for _, p := range problems {
-		if p.Kind == inspect.NotRead && p.Severity == inspect.Warning {
+		if p.Kind == finding.NotRead && p.Severity == finding.Warning {
 			unread += p.Count
 		}
-		unreadable = unreadable || p.Kind == inspect.Unreadable
+		unreadable = unreadable || p.Kind == finding.Unreadable
 	}
 	switch {
 	case faults > unread && unreadable:
@@ -84,9 +84,9 @@ func stateOf(s *inspect.CheckStats, problems []inspect.Problem, unreadable bool)
 }
 
 // stepsOf merges the problems that have the same advice, and keeps their order.
-func stepsOf(problems []inspect.Problem) (steps []Step) {
+func stepsOf(problems []finding.Problem) (steps []Step) {
 	for _, p := range problems {
-		if p.Severity == inspect.Info {
+		if p.Severity == finding.Info {
 			continue
 		}
 		i := slices.IndexFunc(steps, func(s Step) bool { return s.Todo == p.Todo })
@@ -100,7 +100,7 @@ func stepsOf(problems []inspect.Problem) (steps []Step) {
 
 // keepEvidence is the first step after a loss. Units, index entries and the checkpoint may be all that shows it, and a repair or the
 // start of a broker replaces them.
-func keepEvidence(store advice.Store) Step {
+func keepEvidence(store remedy.Store) Step {
 	text := remedy.Textf("keep this result, because a repair or a broker's start removes the traces of the loss; %v prints all of it",
 		remedy.Run("check", "--json"))
 	return Step{Todo: text.TextFor(store)}

@@ -11,7 +11,10 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -19,13 +22,13 @@ import (
 // queue holds the queue offsets [first, end) that are known to be in the log.
 type queue struct {
 	first, end int64
-	segments   []inspect.Segment
+	segments   []derive.Segment
 	searched   bool // the units have widened the bounds of the sampled records
 }
 
 // listQueues adds the queues of the sampled topics that had no record in the sample.
 func (s *sampler) listQueues() {
-	all, err := s.dir.QueueFiles(inspect.QueueFilter{})
+	all, err := s.dir.QueueFiles(read.QueueFilter{})
 	if err != nil {
 		s.notef("some consume queues cannot be listed, so queues and lags may be too low")
 	}
@@ -78,13 +81,13 @@ func (s *sampler) groups(ctx context.Context) []Group {
 }
 
 // readProgress returns as much as it could read, also with an error. After a crash it may have to walk the log.
-func (s *sampler) readProgress(ctx context.Context) (*config.ConsumerOffsets, *inspect.Catalog, error) {
+func (s *sampler) readProgress(ctx context.Context) (*config.ConsumerOffsets, *forensics.Catalog, error) {
 	ctx, cancel := context.WithTimeout(ctx, phaseTime/2)
 	defer cancel()
 	offsets := &config.ConsumerOffsets{}
 	_, loadErr := config.Load[mappedfile.File](mappedfile.IOFS(s.dir.FS()), offsets)
 	batchErr := s.dir.ApplyBatchOffsets(ctx, offsets)
-	removals, err := s.dir.Catalog(ctx, func(inspect.Finding) {})
+	removals, err := s.dir.Catalog(ctx, func(finding.Finding) {})
 	return offsets, removals, errors.Join(loadErr, batchErr, err)
 }
 
@@ -98,7 +101,7 @@ func (s *sampler) searchBounds(ctx context.Context, topic string, id int32, q *q
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return false, false
 		}
-		var u inspect.QueueUnit
+		var u read.QueueUnit
 		u, exists, err = s.dir.UnitAt(topic, id, offset)
 		exists = exists && u.Valid()
 		return exists, exists && !u.IsFiller() && u.PhysicalOffset >= s.segments[0].Start

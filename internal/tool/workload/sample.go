@@ -12,7 +12,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -25,8 +28,8 @@ const (
 
 // sampler is one run of [Sample].
 type sampler struct {
-	dir      *inspect.Dir
-	segments []inspect.Segment
+	dir      *forensics.Dir
+	segments []derive.Segment
 	window   int64 // bytes read at each place
 	counts
 	covered float64 // share of the log that was read
@@ -37,13 +40,13 @@ type sampler struct {
 
 // Sample describes the traffic of a store, and changes nothing in it. It reads about 256 MiB, spread evenly over the log,
 // and stops after about 20 s. Topics and groups get numbers instead of their names. The notes say what was left out.
-func Sample(ctx context.Context, d *inspect.Dir) (p *Profile, notes []string, err error) {
+func Sample(ctx context.Context, d *forensics.Dir) (p *Profile, notes []string, err error) {
 	return sample(ctx, d, windowBytes)
 }
 
-func sample(ctx context.Context, d *inspect.Dir, window int64) (_ *Profile, notes []string, err error) {
+func sample(ctx context.Context, d *forensics.Dir, window int64) (_ *Profile, notes []string, err error) {
 	s := &sampler{dir: d, window: window, topics: map[string]*topicCount{}}
-	if s.segments, _, err = d.Segments(func(inspect.Finding) {}); err != nil {
+	if s.segments, _, err = d.Segments(func(finding.Finding) {}); err != nil {
 		return nil, nil, err
 	}
 	s.readLog(ctx)
@@ -78,7 +81,7 @@ func (s *sampler) readLog(ctx context.Context) {
 		total += seg.Length
 	}
 	if total <= windows*s.window {
-		s.readRange(ctx, inspect.LogRange{})
+		s.readRange(ctx, read.LogRange{})
 		s.covered = 1
 	} else {
 		for i := 0; i < windows && ctx.Err() == nil; i++ {
@@ -94,7 +97,7 @@ func (s *sampler) readLog(ctx context.Context) {
 }
 
 // usedSegments returns the segments up to the last record. The last one is shortened to about its used part.
-func (s *sampler) usedSegments(ctx context.Context) []inspect.Segment {
+func (s *sampler) usedSegments(ctx context.Context) []derive.Segment {
 	used := slices.Clone(s.segments)
 	for ; len(used) > 0 && ctx.Err() == nil; used = used[:len(used)-1] {
 		last, step := &used[len(used)-1], s.window/8
@@ -133,7 +136,7 @@ func (s *sampler) findRecord(file string, start, pos int64) int64 {
 }
 
 // readWindow reads the window at a position, which counts only the bytes of the given segments.
-func (s *sampler) readWindow(ctx context.Context, used []inspect.Segment, pos int64) {
+func (s *sampler) readWindow(ctx context.Context, used []derive.Segment, pos int64) {
 	for _, seg := range used {
 		if pos < seg.Length {
 			from, to := s.findRecord(seg.File, seg.Start, pos), seg.Start+pos+s.window
@@ -141,7 +144,7 @@ func (s *sampler) readWindow(ctx context.Context, used []inspect.Segment, pos in
 				from = seg.End()
 			}
 			if from < to {
-				s.readRange(ctx, inspect.LogRange{From: from, To: to})
+				s.readRange(ctx, read.LogRange{From: from, To: to})
 			}
 			return
 		}
@@ -149,10 +152,10 @@ func (s *sampler) readWindow(ctx context.Context, used []inspect.Segment, pos in
 	}
 }
 
-func (s *sampler) readRange(ctx context.Context, limits inspect.LogRange) {
+func (s *sampler) readRange(ctx context.Context, limits read.LogRange) {
 	var times arrivals
-	report := func(f inspect.Finding) {
-		if f.Severity == inspect.Error {
+	report := func(f finding.Finding) {
+		if f.Severity == finding.Error {
 			s.damage++
 		}
 	}

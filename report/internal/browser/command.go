@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/text/shell"
 )
@@ -85,7 +85,7 @@ func (s *Server) listFlags(f *form) []string {
 }
 
 // messageCommands returns the commands for the parts of a message's page.
-func (s *Server) messageCommands(m *inspect.LogRecord) []Command {
+func (s *Server) messageCommands(m *read.LogRecord) []Command {
 	topic, queue, offset := string(m.Topic), strconv.Itoa(int(m.QueueID)), strconv.FormatInt(m.QueueOffset, 10)
 	get, why := options("--offset", strconv.FormatInt(m.PhysicalOffset, 10)), s.Command("why", m.ID())
 	if !hasOwnID(m) {

@@ -10,7 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -21,7 +23,7 @@ type download struct {
 	listing.Lister
 	sheet   *listing.Sheet // nil for JSON lines
 	lines   *json.Encoder
-	batches *inspect.BatchFinder
+	batches *forensics.BatchFinder
 	fail    context.CancelCauseFunc
 }
 
@@ -62,8 +64,8 @@ func (s *Server) handleDownloads(list string, heads []string, write func(context
 }
 
 // report ends a download that could not read a file. It continues after damage, as the page does.
-func (d *download) report(f inspect.Finding) {
-	if f.Kind == inspect.Unreadable {
+func (d *download) report(f finding.Finding) {
+	if f.Kind == finding.Unreadable {
 		d.fail(errors.New(f.Text))
 	}
 }
@@ -75,7 +77,7 @@ func (s *Server) sendMessages(ctx context.Context, f *form, d *download) error {
 		return err
 	}
 	q := &f.query
-	walker{s.dir, &q.Filter, d.report}.walk(ctx, q.everywhere(ctx, s.dir, d.report), func(_ Place, m *inspect.LogRecord) bool {
+	walker{s.dir, &q.Filter, d.report}.walk(ctx, q.everywhere(ctx, s.dir, d.report), func(_ Place, m *read.LogRecord) bool {
 		if q.matches(m) {
 			err = d.addMessage(m)
 		}
@@ -84,7 +86,7 @@ func (s *Server) sendMessages(ctx context.Context, f *form, d *download) error {
 	return err
 }
 
-func (d *download) addMessage(m *inspect.LogRecord) error {
+func (d *download) addMessage(m *read.LogRecord) error {
 	batch, err := d.batches.Of(m)
 	switch {
 	case err != nil:

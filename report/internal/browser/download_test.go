@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
 
@@ -80,7 +80,7 @@ func TestADownloadThatCannotReadAFileFails(t *testing.T) {
 	whole := hourly(t, 10, 0, 1, 2)
 	segments, _, err := whole.Segments(ignore)
 	require.NoError(t, err)
-	d, err := inspect.Open(failingDisk{whole.FS(), segments[1].File})
+	d, err := forensics.Open(failingDisk{whole.FS(), segments[1].File})
 	require.NoError(t, err)
 	s, err := New(d, "store", "")
 	require.NoError(t, err)

@@ -8,7 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/report/internal/page"
@@ -30,7 +32,7 @@ type recordRow struct {
 	QueueOffset    int64
 	StoreTimestamp int64
 	Damaged        string
-	Batch          inspect.Batch
+	Batch          read.Batch
 	Removed        bool
 }
 
@@ -62,7 +64,7 @@ func (s *Server) records(r *http.Request) (*View, error) {
 	removals := s.removals(r.Context())
 	batches := s.dir.BatchFinder()
 	defer batches.Close()
-	for rec, err := range s.dir.Log(r.Context(), inspect.LogRange{From: from}, ignore) {
+	for rec, err := range s.dir.Log(r.Context(), read.LogRange{From: from}, ignore) {
 		if err != nil {
 			return nil, err
 		}
@@ -90,14 +92,14 @@ func (s *Server) records(r *http.Request) (*View, error) {
 }
 
 // removals returns what can be read of the catalog. The summary page reports the rest.
-func (s *Server) removals(ctx context.Context) *inspect.Catalog {
+func (s *Server) removals(ctx context.Context) *forensics.Catalog {
 	c, _ := s.dir.Catalog(ctx, ignore)
 	return c
 }
 
 // queueRow is one row of the list of queues.
 type queueRow struct {
-	inspect.QueueFiles
+	read.QueueFiles
 	First int64
 }
 
@@ -110,7 +112,7 @@ type queueList struct {
 
 // queues lists the queues.
 func (s *Server) queues(*http.Request) (*View, error) {
-	all, err := s.dir.QueueFiles(inspect.QueueFilter{})
+	all, err := s.dir.QueueFiles(read.QueueFilter{})
 	if err != nil && len(all) == 0 {
 		return nil, err
 	}
@@ -133,7 +135,7 @@ func (s *Server) queues(*http.Request) (*View, error) {
 type unitList struct {
 	Topic string
 	Queue int32
-	Rows  []inspect.QueueUnit
+	Rows  []read.QueueUnit
 	Floor int64 // the messages below it are removed
 	Next  int64
 }
@@ -224,7 +226,7 @@ func (s *Server) hex(r *http.Request) (*View, error) {
 }
 
 // lines adds the bytes of a field, 16 to a line.
-func (v *hexView) lines(x *inspect.Explanation, offset int64, b []byte, name, value string) {
+func (v *hexView) lines(x *explain.Explanation, offset int64, b []byte, name, value string) {
 	for at := 0; at < max(len(b), 1); at += 16 {
 		line := b[at:min(at+16, len(b))]
 		here := offset + int64(at)

@@ -10,14 +10,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/report/internal/page"
 )
 
 // counted is the result of one pass over the log.
 type counted struct {
-	stat   *inspect.Stat
+	stat   *stat.Result
 	damage damage
 }
 
@@ -30,13 +30,13 @@ type statList[T any] struct {
 }
 
 // listView returns a page of the rows that all derives from the statistics. fill, if not nil, completes each row that is shown.
-func listView[T any](s *Server, r *http.Request, title string, all func(*inspect.Stat, string) ([]T, Command), fill func(context.Context, []T)) (*View, error) {
+func listView[T any](s *Server, r *http.Request, title string, all func(*stat.Result, string) ([]T, Command), fill func(context.Context, []T)) (*View, error) {
 	from, err := number(r, "from", 32)
 	name := r.URL.Query().Get("name")
 	return &View{Title: title, Doing: "Counting messages", Rest: func(ctx context.Context, out *Stream) error {
 		c, err := s.stat.Get(ctx, r.URL.Query().Get("again") != "", func() (c *counted, err error) {
 			c = &counted{}
-			o := inspect.StatOptions{LogOnly: true, Progress: func(done, total int64) { out.progress(done, total, "", "") }}
+			o := stat.Options{LogOnly: true, Progress: func(done, total int64) { out.progress(done, total, "", "") }}
 			c.stat, err = s.dir.Stat(ctx, o, c.damage.add)
 			return c, err
 		})
@@ -65,13 +65,13 @@ func nameHas(stored, part string) bool {
 
 // topicRow is a topic with its share of the log.
 type topicRow struct {
-	inspect.Share
+	stat.Share
 	Total int64 // bytes of all topics
 }
 
 // topics lists the topics, the largest first.
 func (s *Server) topics(r *http.Request) (*View, error) {
-	return listView(s, r, "Topics", func(stat *inspect.Stat, part string) (rows []topicRow, _ Command) {
+	return listView(s, r, "Topics", func(stat *stat.Result, part string) (rows []topicRow, _ Command) {
 		for _, t := range stat.Topics {
 			if nameHas(t.Name, part) {
 				rows = append(rows, topicRow{t, stat.RecordBytes()})
@@ -93,7 +93,7 @@ type Group struct {
 }
 
 // Groups sums up each group, the largest lag first.
-func Groups(stat *inspect.Stat) []*Group {
+func Groups(stat *stat.Result) []*Group {
 	groups := map[string]*Group{}
 	group := func(name string) *Group {
 		if groups[name] == nil {
@@ -119,7 +119,7 @@ func Groups(stat *inspect.Stat) []*Group {
 
 // groups lists the groups, the largest lag first.
 func (s *Server) groups(r *http.Request) (*View, error) {
-	return listView(s, r, "Groups", func(stat *inspect.Stat, part string) ([]*Group, Command) {
+	return listView(s, r, "Groups", func(stat *stat.Result, part string) ([]*Group, Command) {
 		rows := slices.DeleteFunc(Groups(stat), func(g *Group) bool { return !nameHas(g.Name, part) })
 		var filter []string
 		if part != "" {
@@ -136,7 +136,7 @@ func (s *Server) groups(r *http.Request) (*View, error) {
 
 // lagRow is a group's place in one queue.
 type lagRow struct {
-	inspect.GroupLag
+	stat.GroupLag
 	Next   string // the address of the first message that the group has not consumed
 	Stored int64  // its store time
 }
@@ -147,7 +147,7 @@ func (s *Server) group(r *http.Request) (*View, error) {
 	if name == "" {
 		return nil, badRequest{"name: the address must name a group, as in /group?name=billing"}
 	}
-	return listView(s, r, "Group "+names.Show(name), func(stat *inspect.Stat, _ string) (rows []lagRow, _ Command) {
+	return listView(s, r, "Group "+names.Show(name), func(stat *stat.Result, _ string) (rows []lagRow, _ Command) {
 		stored := names.Parse(name)
 		for _, l := range stat.Lags {
 			if l.Group == name || l.Group == stored {

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/report/internal/page"
@@ -49,14 +51,14 @@ type feed struct {
 	warned         int // warnings of the expression
 }
 
-func (l *feed) run(ctx context.Context, d *inspect.Dir) (err error) {
+func (l *feed) run(ctx context.Context, d *forensics.Dir) (err error) {
 	q := l.form.query
 	if q.After == nil {
 		if q.After, err = l.begin(ctx, d, q); err != nil {
 			return err
 		}
 	}
-	o := inspect.TailOptions{WholeBatches: true, Wait: func(ctx context.Context) error {
+	o := read.TailOptions{WholeBatches: true, Wait: func(ctx context.Context) error {
 		l.endSecond()
 		l.out.flush()
 		l.rows.batches.Close() // retention may delete its segment
@@ -68,7 +70,7 @@ func (l *feed) run(ctx context.Context, d *inspect.Dir) (err error) {
 	if q.After != nil {
 		o.From = max(0, q.After.PhysicalOffset)
 	}
-	walker{d, &q.Filter, l.report}.walk(ctx, d.Tail(ctx, o, l.report), func(at Place, m *inspect.LogRecord) bool {
+	walker{d, &q.Filter, l.report}.walk(ctx, d.Tail(ctx, o, l.report), func(at Place, m *read.LogRecord) bool {
 		l.endSecond()
 		switch {
 		case !q.isAhead(at):
@@ -84,7 +86,7 @@ func (l *feed) run(ctx context.Context, d *inspect.Dir) (err error) {
 }
 
 // begin writes the last matches. It returns the place up to which the log has been searched.
-func (l *feed) begin(ctx context.Context, d *inspect.Dir, q Query) (*Place, error) {
+func (l *feed) begin(ctx context.Context, d *forensics.Dir, q Query) (*Place, error) {
 	var rows []row
 	q.OldestFirst, q.Rows, q.After = false, liveStart, &Place{PhysicalOffset: math.MaxInt64 - 1}
 	result, err := Search(ctx, d, q, Sink[row]{
@@ -128,7 +130,7 @@ func (l *feed) endSecond() {
 }
 
 // report shows damage at once, because the page has no end.
-func (l *feed) report(f inspect.Finding) {
+func (l *feed) report(f finding.Finding) {
 	known := len(l.out.damage.Findings)
 	l.out.damage.add(f)
 	if len(l.out.damage.Findings) > known {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/report/internal/page"
 )
@@ -40,7 +40,7 @@ func (s *Server) messages(r *http.Request) (*View, error) {
 }
 
 // prepare completes the query of a valid form. It decides whether the search box holds a key, an id or text.
-func (s *Server) prepare(ctx context.Context, f *form, report func(inspect.Finding)) (err error) {
+func (s *Server) prepare(ctx context.Context, f *form, report func(finding.Finding)) (err error) {
 	f.query.use(f.chosen)
 	if !f.Has("text") {
 		if f.chosen, err = f.query.lookUp(ctx, s.dir, f.chosen.Spec).Compile(s.bodies); err != nil {

@@ -5,7 +5,8 @@ import (
 	"iter"
 	"net/http"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
@@ -46,7 +47,7 @@ func (s *Server) pending(r *http.Request) (*View, error) {
 }
 
 // listPending yields the unfinished messages that a form chooses, of some kinds or of all.
-func (s *Server) listPending(ctx context.Context, f *form, kinds []string, report func(inspect.Finding)) iter.Seq2[pending.Item, error] {
+func (s *Server) listPending(ctx context.Context, f *form, kinds []string, report func(finding.Finding)) iter.Seq2[pending.Item, error] {
 	f.chosen.Bind(s.dir, report)
 	return pending.List(ctx, s.dir, pending.Query{Filter: f.chosen.Filter, Range: f.chosen.Range, Groups: f.groups, Kinds: kinds}, report)
 }
@@ -81,7 +82,7 @@ func (s *Server) writePending(ctx context.Context, out *Stream, p *pendingPage) 
 }
 
 // placeOf returns the place of a message, or that of its batch if the batch cannot be read again.
-func (s *Server) placeOf(m *inspect.LogRecord) Place {
+func (s *Server) placeOf(m *read.LogRecord) Place {
 	var at Place
 	at.moveTo(m)
 	if m.InBatch {

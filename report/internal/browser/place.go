@@ -7,7 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/report/internal/page"
 )
 
@@ -58,7 +61,7 @@ func (p Place) String() string {
 func (p Place) inArchive() bool { return p.PhysicalOffset < 0 }
 
 // moveTo sets p to the place of a record. It allocates only for another archived topic.
-func (p *Place) moveTo(r *inspect.LogRecord) {
+func (p *Place) moveTo(r *read.LogRecord) {
 	topic := p.Archived.Topic
 	*p = (Place{PhysicalOffset: r.PhysicalOffset})
 	if r.Archive == "" {
@@ -87,31 +90,31 @@ func (p Place) link(path string) string {
 	return page.Link(path, "offset", p.PhysicalOffset, "item", p.Item)
 }
 
-func ignore(inspect.Finding) {}
+func ignore(finding.Finding) {}
 
 // read returns a copy of the message.
-func (p Place) read(ctx context.Context, d *inspect.Dir) (*inspect.LogRecord, error) {
+func (p Place) read(ctx context.Context, d *forensics.Dir) (*read.LogRecord, error) {
 	rec, err := p.readRecord(ctx, d)
 	if err != nil || p.Item == 0 {
 		return rec, err
 	}
-	inner := d.Messages(&inspect.Filter{}, rec)
+	inner := d.Messages(&find.Filter{}, rec)
 	if p.Item > len(inner) || !inner[0].InBatch {
 		return nil, notFound{fmt.Sprintf("this record is not a batch with a message %d", p.Item)}
 	}
 	return &inner[p.Item-1], nil
 }
 
-func (p Place) readRecord(ctx context.Context, d *inspect.Dir) (*inspect.LogRecord, error) {
+func (p Place) readRecord(ctx context.Context, d *forensics.Dir) (*read.LogRecord, error) {
 	var walk records
 	a := p.Archived
 	if p.inArchive() {
-		f := inspect.Filter{Topic: a.Topic, Queue: &a.QueueID, FromQueueOffset: a.QueueOffset, ToQueueOffset: a.QueueOffset + 1}
-		walk = d.WithArchived(ctx, func(func(inspect.LogRecord, error) bool) {}, inspect.ArchiveOptions{Filter: f}, ignore)
+		f := find.Filter{Topic: a.Topic, Queue: &a.QueueID, FromQueueOffset: a.QueueOffset, ToQueueOffset: a.QueueOffset + 1}
+		walk = d.WithArchived(ctx, func(func(read.LogRecord, error) bool) {}, find.ArchiveOptions{Filter: f}, ignore)
 	} else if rec, ok, err := d.RecordAt(p.PhysicalOffset, ignore); ok || err != nil {
 		return &rec, err
 	} else { // only a walk yields a torn record
-		walk = d.Log(ctx, inspect.LogRange{From: p.PhysicalOffset, To: p.PhysicalOffset + 1}, ignore)
+		walk = d.Log(ctx, read.LogRange{From: p.PhysicalOffset, To: p.PhysicalOffset + 1}, ignore)
 	}
 	for rec, err := range walk {
 		rec.Record = rec.Clone()

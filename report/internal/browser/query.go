@@ -5,23 +5,26 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // records is a walk over a store.
-type records = iter.Seq2[inspect.LogRecord, error]
+type records = iter.Seq2[read.LogRecord, error]
 
 // Query describes one page of a search.
 type Query struct {
-	Filter inspect.Filter
+	Filter find.Filter
 	Topics []string // those that Filter allows, if known; other archives are not read
-	Range  inspect.LogRange
+	Range  read.LogRange
 	// Match, if not nil, must accept the message too. It is called once for each, so it can count those that it skips.
 	Match func(*commitlog.Record) bool
 	// Lookup, if not nil, finds the records through the index.
-	Lookup      *inspect.Filter
+	Lookup      *find.Filter
 	OldestFirst bool
 	// After is where the previous page ended. Only the first page counts the matches.
 	After *Place
@@ -41,18 +44,18 @@ func (q *Query) use(s *selection.Selection) {
 
 // lookUp tries the text of a selection as an id and as a key. If the index has it, q uses the index, and the result names that
 // id or key instead of the text.
-func (q *Query) lookUp(ctx context.Context, d *inspect.Dir, spec selection.Spec) selection.Spec {
-	if spec.Text == "" || q.Whole || len(spec.Keys)+len(spec.IDs) > 0 || q.Range != (inspect.LogRange{}) {
+func (q *Query) lookUp(ctx context.Context, d *forensics.Dir, spec selection.Spec) selection.Spec {
+	if spec.Text == "" || q.Whole || len(spec.Keys)+len(spec.IDs) > 0 || q.Range != (read.LogRange{}) {
 		return spec
 	}
 	byID, byKey := q.Filter, q.Filter
 	byID.ID, byKey.Key = spec.Text, spec.Text
-	filters := []inspect.Filter{byID, byKey}
+	filters := []find.Filter{byID, byKey}
 	if _, _, err := message.ParseOffsetID(spec.Text); err != nil {
 		filters = filters[1:]
 	}
 	for _, f := range filters {
-		for r, err := range d.Find(ctx, f, inspect.FindOptions{IndexOnly: true}, ignore) {
+		for r, err := range d.Find(ctx, f, find.Options{IndexOnly: true}, ignore) {
 			switch {
 			case err != nil:
 				return spec // the scan needs no index
@@ -71,19 +74,19 @@ func (q *Query) lookUp(ctx context.Context, d *inspect.Dir, spec selection.Spec)
 }
 
 // inLog yields the records of the log that may match. Those from the index can lie outside the range.
-func (q *Query) inLog(ctx context.Context, d *inspect.Dir, in inspect.LogRange, report func(inspect.Finding)) records {
+func (q *Query) inLog(ctx context.Context, d *forensics.Dir, in read.LogRange, report func(finding.Finding)) records {
 	if q.Lookup != nil {
-		return d.Find(ctx, *q.Lookup, inspect.FindOptions{IndexOnly: true}, report)
+		return d.Find(ctx, *q.Lookup, find.Options{IndexOnly: true}, report)
 	}
 	return d.Log(ctx, in, report)
 }
 
 // everywhere yields the records that may match, with those of the archives, in the order of "storectl cat".
-func (q *Query) everywhere(ctx context.Context, d *inspect.Dir, report func(inspect.Finding)) records {
-	return d.WithArchived(ctx, q.inLog(ctx, d, q.Range, report), inspect.ArchiveOptions{Filter: q.Filter, Range: q.Range}, report)
+func (q *Query) everywhere(ctx context.Context, d *forensics.Dir, report func(finding.Finding)) records {
+	return d.WithArchived(ctx, q.inLog(ctx, d, q.Range, report), find.ArchiveOptions{Filter: q.Filter, Range: q.Range}, report)
 }
 
-func (q *Query) matches(m *inspect.LogRecord) bool { return q.Match == nil || q.Match(&m.Record) }
+func (q *Query) matches(m *read.LogRecord) bool { return q.Match == nil || q.Match(&m.Record) }
 
 // isAhead reports whether a place belongs to this page or a later one.
 func (q *Query) isAhead(at Place) bool { return q.After == nil || q.order(at, *q.After) > 0 }
@@ -98,14 +101,14 @@ func (q *Query) order(a, b Place) int {
 
 // walker takes the messages that pass a filter out of records.
 type walker struct {
-	dir    *inspect.Dir
-	filter *inspect.Filter
-	report func(inspect.Finding)
+	dir    *forensics.Dir
+	filter *find.Filter
+	report func(finding.Finding)
 }
 
 // walk visits messages until visit returns false. It calls passed, if not nil, after each record.
-func (w walker) walk(ctx context.Context, from records, visit func(Place, *inspect.LogRecord) bool, passed func(Place, int64)) {
-	var r inspect.LogRecord // outside the loop, so that it is allocated once
+func (w walker) walk(ctx context.Context, from records, visit func(Place, *read.LogRecord) bool, passed func(Place, int64)) {
+	var r read.LogRecord // outside the loop, so that it is allocated once
 	var at Place
 	var err error
 	for r, err = range from {
@@ -135,6 +138,6 @@ func (w walker) walk(ctx context.Context, from records, visit func(Place, *inspe
 	}
 }
 
-func unreadable(err error) inspect.Finding {
-	return inspect.Finding{Kind: inspect.Unreadable, Severity: inspect.Error, Text: err.Error()}
+func unreadable(err error) finding.Finding {
+	return finding.Finding{Kind: finding.Unreadable, Severity: finding.Error, Text: err.Error()}
 }

@@ -14,7 +14,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -47,7 +50,7 @@ type recordPage struct {
 }
 
 // messageAt reads the message that a request names.
-func (s *Server) messageAt(r *http.Request) (Place, *inspect.LogRecord, error) {
+func (s *Server) messageAt(r *http.Request) (Place, *read.LogRecord, error) {
 	off, err := number(r, "offset", 64)
 	item, itemErr := number(r, "item", 32)
 	at := Place{PhysicalOffset: off, Item: int(item)}
@@ -90,7 +93,7 @@ func (s *Server) record(r *http.Request) (*View, error) {
 	}
 	if rec.InBatch {
 		v.Title = fmt.Sprintf("Message %d of the batch at %s", at.Item, place)
-	} else if inner := s.dir.Messages(&inspect.Filter{}, rec); inner[0].InBatch {
+	} else if inner := s.dir.Messages(&find.Filter{}, rec); inner[0].InBatch {
 		for i := range min(len(inner), pageRows) {
 			at.Item = i + 1
 			p.Inner = append(p.Inner, rows.row(at, &inner[i]))
@@ -106,7 +109,7 @@ func (p *recordPage) add(name string, value any, link string) {
 	p.Fields = append(p.Fields, named{name, names.EscapeControls(fmt.Sprint(value)), link})
 }
 
-func (p *recordPage) addFields(rec *inspect.LogRecord, zone *time.Location) {
+func (p *recordPage) addFields(rec *read.LogRecord, zone *time.Location) {
 	topic := string(rec.Topic)
 	p.add("Topic", names.Show(topic), page.Link("/messages", "topic", topic))
 	if tag := string(message.Lookup(rec.Properties, message.PropertyTags)); tag != "" {
@@ -145,7 +148,7 @@ func (p *recordPage) addFields(rec *inspect.LogRecord, zone *time.Location) {
 }
 
 // addRelations adds the links to other records.
-func (p *recordPage) addRelations(rec *inspect.LogRecord, rows *rowMaker) error {
+func (p *recordPage) addRelations(rec *read.LogRecord, rows *rowMaker) error {
 	if off := rec.PreparedTransactionOffset; off != 0 {
 		p.add("Prepared message at", off, page.Link("/record", "offset", max(off, 0)))
 	}
@@ -153,7 +156,7 @@ func (p *recordPage) addRelations(rec *inspect.LogRecord, rows *rowMaker) error 
 		p.add("Part of", fmt.Sprintf("batch at %d", rec.PhysicalOffset), page.Link("/record", "offset", rec.PhysicalOffset))
 	}
 	batch, err := rows.batches.Of(rec)
-	if batch != (inspect.Batch{}) {
+	if batch != (read.Batch{}) {
 		p.add("Part of", batch, page.Link("/records", "from", batch.Start))
 	}
 	if e, removed := rows.removals.RemovalOf(&rec.Record); removed {
@@ -184,7 +187,7 @@ func (p *recordPage) addBody(r *commitlog.Record, bodies *body.Decoder) {
 
 // sentBody returns the body as the producer supplied it, or as stored if it cannot be decompressed.
 func sentBody(r *commitlog.Record) []byte {
-	if plain, err := inspect.PlainBody(r); err == nil {
+	if plain, err := forensics.PlainBody(r); err == nil {
 		return plain
 	}
 	return r.Body
@@ -203,10 +206,10 @@ func (s *Server) sendBody(w http.ResponseWriter, r *http.Request) {
 }
 
 // hasOwnID reports whether an offset message id names just this message.
-func hasOwnID(m *inspect.LogRecord) bool { return !m.InBatch && m.Archive == "" }
+func hasOwnID(m *read.LogRecord) bool { return !m.InBatch && m.Archive == "" }
 
 // traceID returns the id under which a message is traced, or "".
-func traceID(m *inspect.LogRecord) string {
+func traceID(m *read.LogRecord) string {
 	if hasOwnID(m) {
 		return m.ID()
 	}
@@ -214,22 +217,22 @@ func traceID(m *inspect.LogRecord) string {
 }
 
 // writeWay writes what the verbs why and trace say about a message.
-func (s *Server) writeWay(ctx context.Context, out *Stream, rec *inspect.LogRecord) error {
-	q := inspect.WhyRequest{ID: rec.ID(), MaxScan: wayScan}
+func (s *Server) writeWay(ctx context.Context, out *Stream, rec *read.LogRecord) error {
+	q := why.Request{ID: rec.ID(), MaxScan: wayScan}
 	if !hasOwnID(rec) {
-		q = inspect.WhyRequest{Topic: string(rec.Topic), QueueID: rec.QueueID, QueueOffset: rec.QueueOffset, MaxScan: wayScan}
+		q = why.Request{Topic: string(rec.Topic), QueueID: rec.QueueID, QueueOffset: rec.QueueOffset, MaxScan: wayScan}
 	}
 	// Damage elsewhere is not about this message. The steps name the damage that is.
-	why, whyErr := s.dir.Why(ctx, q, ignore)
+	reason, whyErr := s.dir.Why(ctx, q, ignore)
 	if whyErr == nil {
-		out.Write("why", why)
+		out.Write("why", reason)
 		out.flush()
 	}
 	id := traceID(rec)
 	if ctx.Err() != nil || id == "" {
 		return cmp.Or(ctx.Err(), whyErr)
 	}
-	o := inspect.TraceOptions{MaxScan: wayScan}
+	o := why.TraceOptions{MaxScan: wayScan}
 	events, err := s.dir.Trace(ctx, id, o, ignore)
 	if err == nil {
 		out.Write("trace", events)

@@ -7,7 +7,8 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
@@ -37,7 +38,7 @@ type row struct {
 	Topic, RealTopic, Tag, Body, Kind string
 	Keys                              []string
 	Damaged, Removed                  bool
-	Batch                             inspect.Batch
+	Batch                             read.Batch
 	Resume                            string // the address of the rows after this one
 	Archive                           string
 	Pending                           *pending.Item // nil in other lists
@@ -67,8 +68,8 @@ type table struct {
 // rowMaker makes the rows of one page. Close batches when done.
 type rowMaker struct {
 	bodies   *body.Reader
-	removals *inspect.Catalog
-	batches  *inspect.BatchFinder
+	removals *forensics.Catalog
+	batches  *forensics.BatchFinder
 	columns  *where.Columns
 	fields   []string // of the bodies so far, unless they are columns
 }
@@ -77,7 +78,7 @@ func (s *Server) newRowMaker(ctx context.Context, columns *where.Columns) *rowMa
 	return &rowMaker{bodies: s.bodies.NewReader(), removals: s.removals(ctx), batches: s.dir.BatchFinder(), columns: columns}
 }
 
-func (m *rowMaker) row(at Place, r *inspect.LogRecord) row {
+func (m *rowMaker) row(at Place, r *read.LogRecord) row {
 	out := row{
 		Place: at, Stored: r.StoreTimestamp, QueueOffset: r.QueueOffset, QueueID: r.QueueID, Topic: string(r.Topic), Damaged: r.Damaged != "",
 		Archive: r.Archive,

@@ -5,7 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 )
 
 const progressEvery = 1 << 20 // bytes of records
@@ -13,12 +15,12 @@ const progressEvery = 1 << 20 // bytes of records
 // Sink receives what a search finds. All fields are required.
 type Sink[T any] struct {
 	// Row copies what the page shows of a message, which is valid only during the call.
-	Row func(Place, *inspect.LogRecord) T
+	Row func(Place, *read.LogRecord) T
 	// Emit receives the rows in the order of the search.
 	Emit     func(T)
 	Progress func(Progress)
 	// Report receives damage and read errors, possibly more than once.
-	Report func(inspect.Finding)
+	Report func(finding.Finding)
 }
 
 // Progress is the state of a running search.
@@ -59,7 +61,7 @@ type run[T any] struct {
 // A search keeps nothing between pages: a page continues after the [Place] of a message. It needs memory for one record,
 // the rows of one page and a list of the segments. The log can only be read forwards. To list the newest messages first,
 // a search takes the segments in reverse, remembers the last matches of each, and reads those again.
-func Search[T any](ctx context.Context, d *inspect.Dir, q Query, sink Sink[T]) (*Result, error) {
+func Search[T any](ctx context.Context, d *forensics.Dir, q Query, sink Sink[T]) (*Result, error) {
 	q.Rows, q.Budget = cmp.Or(q.Rows, 50), cmp.Or(q.Budget, 512<<20)
 	s := &run[T]{Query: q, walker: walker{d, &q.Filter, sink.Report}, sink: sink, progress: Progress{Resume: q.After}}
 	if f, missing := d.MissingLog(ctx); missing {
@@ -84,7 +86,7 @@ func Search[T any](ctx context.Context, d *inspect.Dir, q Query, sink Sink[T]) (
 	return &s.out, ctx.Err()
 }
 
-func (s *run[T]) count(m *inspect.LogRecord) {
+func (s *run[T]) count(m *read.LogRecord) {
 	s.out.Matches++
 	s.out.Times.add(m.StoreTimestamp)
 }
@@ -130,9 +132,9 @@ func (s *run[T]) announce() {
 }
 
 // read counts the matches in a range, and emits those that fit on the page.
-func (s *run[T]) read(ctx context.Context, in inspect.LogRange) {
+func (s *run[T]) read(ctx context.Context, in read.LogRange) {
 	last, n := make([]Place, s.Rows-s.out.Rows), 0 // a ring
-	s.walk(ctx, s.inLog(ctx, s.dir, in, s.report), func(at Place, m *inspect.LogRecord) bool {
+	s.walk(ctx, s.inLog(ctx, s.dir, in, s.report), func(at Place, m *read.LogRecord) bool {
 		if !s.isAhead(at) {
 			return true
 		}
@@ -173,8 +175,8 @@ func (s *run[T]) advance(at Place, size int64) {
 func (s *run[T]) emitBackward(ctx context.Context, places []Place) {
 	slices.SortFunc(places, Place.compare)
 	rows := make(map[Place]T, len(places))
-	in := inspect.LogRange{From: places[0].PhysicalOffset, To: places[len(places)-1].PhysicalOffset + 1}
-	s.walk(ctx, s.inLog(ctx, s.dir, in, s.report), func(at Place, m *inspect.LogRecord) bool {
+	in := read.LogRange{From: places[0].PhysicalOffset, To: places[len(places)-1].PhysicalOffset + 1}
+	s.walk(ctx, s.inLog(ctx, s.dir, in, s.report), func(at Place, m *read.LogRecord) bool {
 		if _, wanted := slices.BinarySearchFunc(places, at, Place.compare); wanted {
 			rows[at] = s.sink.Row(at, m)
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 )
 
 // readArchives counts the matches that only compaction logs or tiered storage have, and emits those that fit on the page.
@@ -15,7 +15,7 @@ func (s *run[T]) readArchives(ctx context.Context) {
 	}
 	room := s.Rows - s.out.Rows
 	first := make([]Place, 0, room+1)
-	s.walk(ctx, s.everywhere(ctx, s.dir, s.report), func(at Place, m *inspect.LogRecord) bool {
+	s.walk(ctx, s.everywhere(ctx, s.dir, s.report), func(at Place, m *read.LogRecord) bool {
 		if at.inArchive() && s.isAhead(at) && s.matches(m) {
 			s.count(m)
 			s.out.Archived++

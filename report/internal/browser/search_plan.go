@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/ages"
 )
 
@@ -16,7 +16,7 @@ const piecesPerBudget = 32
 
 // span is a part of the log that is read in one walk: a segment and the gap after it, or a piece of that.
 type span struct {
-	inspect.LogRange
+	read.LogRange
 	bytes int64
 	piece bool
 }
@@ -47,7 +47,7 @@ func (s *run[T]) plan(ctx context.Context) ([]span, error) {
 		to = min(to, s.After.PhysicalOffset+1)
 	}
 	for i, p := range spans {
-		spans[i].LogRange = inspect.LogRange{From: max(p.From, from), To: min(p.To, to)}
+		spans[i].LogRange = read.LogRange{From: max(p.From, from), To: min(p.To, to)}
 	}
 	if !s.OldestFirst {
 		slices.Reverse(spans)
@@ -67,7 +67,7 @@ func (s *run[T]) split(ctx context.Context, p span) (pieces []span) {
 	p.piece = true
 	for r, err := range s.dir.Log(ctx, p.LogRange, s.report) {
 		if n := r.PhysicalOffset - p.From; err == nil && r.Damaged == "" && n > size {
-			pieces = append(pieces, span{inspect.LogRange{From: p.From, To: r.PhysicalOffset}, n, true})
+			pieces = append(pieces, span{read.LogRange{From: p.From, To: r.PhysicalOffset}, n, true})
 			p.From, p.bytes = r.PhysicalOffset, p.bytes-n
 		}
 	}
@@ -94,7 +94,7 @@ func (s *run[T]) withinTimes(ctx context.Context, spans []span) []span {
 }
 
 // firstTime returns the store time of the first intact record in a range, or 0.
-func (s *run[T]) firstTime(ctx context.Context, in inspect.LogRange) int64 {
+func (s *run[T]) firstTime(ctx context.Context, in read.LogRange) int64 {
 	if ctx.Err() != nil {
 		return 0
 	}
@@ -117,7 +117,7 @@ func (s *run[T]) leaveUnread(ctx context.Context, rest []span) {
 			far = min(far, s.Filter.Until)
 		}
 		s.out.Times.cover(max(far, s.Filter.Since))
-		edge := inspect.LogRange{From: rest[0].To}
+		edge := read.LogRange{From: rest[0].To}
 		if s.OldestFirst {
 			edge.From = rest[0].From
 		}

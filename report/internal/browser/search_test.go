@@ -13,28 +13,30 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/message"
 )
 
-func open(t testing.TB, dir string) *inspect.Dir {
+func open(t testing.TB, dir string) *forensics.Dir {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	return d
 }
 
 func collect(into *[]Place) Sink[Place] {
 	return Sink[Place]{
-		Row: func(at Place, _ *inspect.LogRecord) Place { return at }, Emit: func(at Place) { *into = append(*into, at) },
+		Row: func(at Place, _ *read.LogRecord) Place { return at }, Emit: func(at Place) { *into = append(*into, at) },
 		Progress: func(Progress) {}, Report: ignore,
 	}
 }
 
 // allPages returns the rows of all pages, and the result of the first.
-func allPages(t *testing.T, d *inspect.Dir, q Query) (rows []Place, first *Result) {
+func allPages(t *testing.T, d *forensics.Dir, q Query) (rows []Place, first *Result) {
 	t.Helper()
 	for {
 		r, err := Search(t.Context(), d, q, collect(&rows))
@@ -53,9 +55,9 @@ func TestPagesHoldEachMessageOnceInBothOrders(t *testing.T) {
 		golden.Unpack(t, golden.Compacted), golden.Unpack(t, golden.Tiered),
 	} {
 		d, messages := open(t, dir), 0
-		for r, err := range d.WithArchived(t.Context(), d.Log(t.Context(), inspect.LogRange{}, ignore), inspect.ArchiveOptions{}, ignore) {
+		for r, err := range d.WithArchived(t.Context(), d.Log(t.Context(), read.LogRange{}, ignore), find.ArchiveOptions{}, ignore) {
 			require.NoError(t, err)
-			messages += len(d.Messages(&inspect.Filter{}, &r))
+			messages += len(d.Messages(&find.Filter{}, &r))
 		}
 		forward, first := allPages(t, d, Query{Rows: messages/8 + 1, OldestFirst: true})
 		require.EqualValues(t, messages, first.Matches)
@@ -69,7 +71,7 @@ func TestPagesHoldEachMessageOnceInBothOrders(t *testing.T) {
 	}
 }
 
-func textQuery(t testing.TB, d *inspect.Dir, text string, whole bool) Query {
+func textQuery(t testing.TB, d *forensics.Dir, text string, whole bool) Query {
 	t.Helper()
 	q := Query{Whole: whole}
 	chosen, err := q.lookUp(t.Context(), d, selection.Spec{Text: text}).Compile(nil)
@@ -97,7 +99,7 @@ const (
 )
 
 // hourly returns a log with a segment of n records for each of the hours after dawn.
-func hourly(t testing.TB, n int, hours ...int64) *inspect.Dir {
+func hourly(t testing.TB, n int, hours ...int64) *forensics.Dir {
 	t.Helper()
 	files, offset := fstest.MapFS{}, int64(0)
 	r := commitlog.Record{Magic: 0xdaa320a7, Topic: []byte("T"), Body: bytes.Repeat([]byte("x"), 932)}
@@ -112,13 +114,13 @@ func hourly(t testing.TB, n int, hours ...int64) *inspect.Dir {
 		f.Data = append(f.Data, 0, 0, 0, 8, 0xcb, 0xd4, 0x31, 0x94) // a blank
 		offset += int64(len(f.Data))
 	}
-	d, err := inspect.Open(files)
+	d, err := forensics.Open(files)
 	require.NoError(t, err)
 	return d
 }
 
 func TestATimeRangeSkipsSegmentsUnlessTheClockWentBack(t *testing.T) {
-	q := Query{Filter: inspect.Filter{Since: dawn + 2*hour, Until: dawn + 2*hour + 5}, Budget: 1}
+	q := Query{Filter: find.Filter{Since: dawn + 2*hour, Until: dawn + 2*hour + 5}, Budget: 1}
 	rows, r := allPages(t, hourly(t, 10, 0, 1, 2, 3, 4), q)
 	require.Len(t, rows, 6)
 	require.Equal(t, 3, r.SkippedByTime)

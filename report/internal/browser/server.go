@@ -14,7 +14,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/style"
@@ -30,7 +31,7 @@ var (
 
 // Server serves the pages about one store.
 type Server struct {
-	dir      *inspect.Dir
+	dir      *forensics.Dir
 	name     string
 	bodies   *body.Decoder
 	decoding body.Options       // of bodies
@@ -42,7 +43,7 @@ type Server struct {
 }
 
 // New returns a server that shows name as the store's name. more defines the templates of pages that the caller adds.
-func New(d *inspect.Dir, name, more string) (*Server, error) {
+func New(d *forensics.Dir, name, more string) (*Server, error) {
 	t, err := page.New().Funcs(template.FuncMap{
 		"relative": relative, "evidence": evidenceLink,
 		"times":        func(text string) string { return text },
@@ -152,7 +153,7 @@ func errorView(err error) *View {
 	switch {
 	case errors.As(err, &badRequest{}):
 		status = http.StatusBadRequest
-	case errors.As(err, &notFound{}), errors.Is(err, inspect.ErrNothingThere), errors.Is(err, fs.ErrNotExist):
+	case errors.As(err, &notFound{}), errors.Is(err, explain.ErrNothingThere), errors.Is(err, fs.ErrNotExist):
 		status = http.StatusNotFound
 	}
 	return &View{Title: http.StatusText(status), template: "wrong", content: err.Error(), status: status}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/report/internal/page"
 )
 
@@ -118,14 +118,14 @@ func (out *Stream) progress(done, total int64, remark, resume string) {
 
 // damage holds the first findings that a page has met.
 type damage struct {
-	Findings []inspect.Finding
+	Findings []finding.Finding
 	More     bool
 }
 
-func (d *damage) add(f inspect.Finding) {
-	same := func(o inspect.Finding) bool { return o.Kind == f.Kind && o.File == f.File && o.Offset == f.Offset }
+func (d *damage) add(f finding.Finding) {
+	same := func(o finding.Finding) bool { return o.Kind == f.Kind && o.File == f.File && o.Offset == f.Offset }
 	switch {
-	case f.Severity == inspect.Info, slices.ContainsFunc(d.Findings, same):
+	case f.Severity == finding.Info, slices.ContainsFunc(d.Findings, same):
 	case len(d.Findings) == maxFindings:
 		d.More = true
 	default:

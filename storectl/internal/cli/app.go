@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 )
 
 // The exit statuses.
@@ -31,7 +31,7 @@ type App struct {
 	Verb        *cobra.Command // the running command
 
 	status  int // the highest exit status so far
-	shown   map[inspect.Finding]bool
+	shown   map[finding.Finding]bool
 	notUTF8 sync.Once      // guards the remark about bytes that JSON cannot hold
 	outlets []*outputQueue // the streams of a server
 }

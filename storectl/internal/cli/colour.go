@@ -4,18 +4,18 @@ import (
 	"os"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 )
 
 // Good is the severity of a verdict that finds nothing wrong. No finding has it.
-const Good inspect.Severity = "good"
+const Good finding.Severity = "good"
 
 // Colour returns text in the colour of a severity, for standard output. The text stays plain unless that is a terminal which
 // takes colour. Escape and pad the text first: [Printable] would escape the colour, and fmt would count it as width.
-func (a *App) Colour(s inspect.Severity, text string) string { return a.paint(a.OutTerminal, s, text) }
+func (a *App) Colour(s finding.Severity, text string) string { return a.paint(a.OutTerminal, s, text) }
 
 // FindingLine returns a finding for standard output. It is escaped, and its severity has a colour.
-func (a *App) FindingLine(f inspect.Finding) string {
+func (a *App) FindingLine(f finding.Finding) string {
 	return a.paintLead(a.OutTerminal, Printable(f.String()))
 }
 
@@ -29,19 +29,19 @@ func (a *App) paintLead(terminal bool, line string) string {
 }
 
 // severityOf returns the severity of the lines that begin with a word, or "".
-func severityOf(word string) inspect.Severity {
+func severityOf(word string) finding.Severity {
 	switch word {
 	case "error", "lost", "refused":
-		return inspect.Error
+		return finding.Error
 	case "warning":
-		return inspect.Warning
+		return finding.Warning
 	case "info":
-		return inspect.Info
+		return finding.Info
 	}
 	return ""
 }
 
-func (a *App) paint(terminal bool, s inspect.Severity, text string) string {
+func (a *App) paint(terminal bool, s finding.Severity, text string) string {
 	if !terminal || a.JSON || !colourIsWanted() {
 		return text
 	}
@@ -49,11 +49,11 @@ func (a *App) paint(terminal bool, s inspect.Severity, text string) string {
 	switch s {
 	case Good:
 		code = "1;32"
-	case inspect.Info:
+	case finding.Info:
 		code = "36"
-	case inspect.Warning:
+	case finding.Warning:
 		code = "1;33"
-	case inspect.Error:
+	case finding.Error:
 		code = "1;31"
 	default:
 		return text

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 )
 
 // terminal returns a console whose streams count as terminals that take colour.
@@ -29,12 +29,12 @@ func terminal(t *testing.T) (a *App, out, errOut *bytes.Buffer) {
 // printAllColours prints one line of each form that can have a colour.
 func printAllColours(t *testing.T, a *App) {
 	t.Helper()
-	f := inspect.Finding{Kind: "gap", Severity: inspect.Error, File: "commitlog", Text: "a gap \x1b[5m"}
+	f := finding.Finding{Kind: "gap", Severity: finding.Error, File: "commitlog", Text: "a gap \x1b[5m"}
 	fmt.Fprintln(a.Out, a.Colour(Good, "healthy"))
 	fmt.Fprintln(a.Out, a.FindingLine(f))
 	a.Labeled("lost", "3 records")
 	a.Labeled("queues", "warning: 4")
-	f.Severity = inspect.Info
+	f.Severity = finding.Info
 	a.Show(f)
 	a.Remark("warning: slow")
 	a.Remark("a hint")

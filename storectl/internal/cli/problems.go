@@ -7,16 +7,16 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Finding prints a finding once and raises the exit status.
-func (a *App) Finding(f inspect.Finding) {
+func (a *App) Finding(f finding.Finding) {
 	a.Found(f)
 	if a.shown == nil {
-		a.shown = make(map[inspect.Finding]bool)
+		a.shown = make(map[finding.Finding]bool)
 	}
 	if a.shown[f] {
 		return // a verb may read the same file twice
@@ -31,10 +31,10 @@ func (a *App) Finding(f inspect.Finding) {
 const maxShown = 1 << 12
 
 // Show prints a finding without changing the exit status.
-func (a *App) Show(f inspect.Finding) {
+func (a *App) Show(f finding.Finding) {
 	if a.JSON {
 		a.RemarkJSON(struct {
-			Finding inspect.Finding `json:"finding"`
+			Finding finding.Finding `json:"finding"`
 		}{f})
 		return
 	}
@@ -42,8 +42,8 @@ func (a *App) Show(f inspect.Finding) {
 }
 
 // Found raises the exit status for a finding: to 2 for an unreadable file, otherwise to 1.
-func (a *App) Found(f inspect.Finding) {
-	if f.Kind == inspect.Unreadable {
+func (a *App) Found(f finding.Finding) {
+	if f.Kind == finding.Unreadable {
 		a.status = StatusTrouble
 	}
 	a.Raise(StatusFindings)
@@ -120,6 +120,6 @@ func (a *App) Complain(err error) {
 		return
 	}
 	for line := range strings.SplitSeq(p.Text, "\n") {
-		fmt.Fprintln(a.Err, a.paint(a.ErrTerminal, inspect.Error, "storectl:"), Printable(line))
+		fmt.Fprintln(a.Err, a.paint(a.ErrTerminal, finding.Error, "storectl:"), Printable(line))
 	}
 }

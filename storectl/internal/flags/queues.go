@@ -1,7 +1,7 @@
 package flags
 
 import (
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 )
 
 // Queues holds --topic and --queue.
@@ -11,13 +11,13 @@ type Queues struct {
 }
 
 // Places returns each combination of a chosen topic and a chosen queue. They do not overlap.
-func (c *Queues) Places() (all []inspect.QueueFilter) {
+func (c *Queues) Places() (all []read.QueueFilter) {
 	for _, topic := range c.Topics.OrZero() {
 		if len(c.QueueIDs) == 0 {
-			all = append(all, inspect.QueueFilter{Topic: topic})
+			all = append(all, read.QueueFilter{Topic: topic})
 		}
 		for _, id := range c.QueueIDs {
-			all = append(all, inspect.QueueFilter{Topic: topic, Queue: &id})
+			all = append(all, read.QueueFilter{Topic: topic, Queue: &id})
 		}
 	}
 	return all

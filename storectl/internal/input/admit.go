@@ -13,7 +13,8 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
@@ -134,7 +135,7 @@ func (in recognised) refusal(path string, need Need) error {
 		return err
 	}
 	if in.kind == absent {
-		return fmt.Errorf("%s: %w; the folder is empty, so its disk may not be mounted", path, inspect.ErrNoStore)
+		return fmt.Errorf("%s: %w; the folder is empty, so its disk may not be mounted", path, read.ErrNoStore)
 	}
 	return fmt.Errorf("%s is not a store directory: it has no commit log, and no other file of a store; %s", path, hint)
 }
@@ -182,7 +183,7 @@ func requireContent(ctx context.Context, dir string, logDirs []string) error {
 
 // hasLostLog reports whether opening refuses a store for its missing log, and names the ways on.
 func hasLostLog(ctx context.Context, fsys mappedfile.FS) bool {
-	d, err := inspect.Open(readfs.Of(fsys))
+	d, err := forensics.Open(readfs.Of(fsys))
 	if err != nil {
 		return false
 	}

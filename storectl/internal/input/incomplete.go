@@ -5,8 +5,11 @@ import (
 	"io"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/state/lostlog"
 	"github.com/rocketstore/rocketstore/internal/sys/sparse"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -14,32 +17,32 @@ import (
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
-func ignore(inspect.Finding) {}
+func ignore(finding.Finding) {}
 
-// MissingLog is [inspect.Dir.MissingLog] that also knows a folder with only a few files of a store.
-func MissingLog(ctx context.Context, d *inspect.Dir) (inspect.Finding, bool) {
+// MissingLog is [forensics.Dir.MissingLog] that also knows a folder with only a few files of a store.
+func MissingLog(ctx context.Context, d *forensics.Dir) (finding.Finding, bool) {
 	if f, missing := d.MissingLog(ctx); missing || !lostlog.IsFragment(d.FS()) {
 		return f, missing
 	}
 	// The log is listed last, because a running broker may store its first message meanwhile.
 	if segments, _, err := d.Segments(ignore); err != nil || len(segments) > 0 {
-		return inspect.Finding{}, false
+		return finding.Finding{}, false
 	}
-	return inspect.Finding{
-		Kind: inspect.EmptyLog, Severity: inspect.Warning, File: layout.CommitLog,
+	return finding.Finding{
+		Kind: finding.EmptyLog, Severity: finding.Warning, File: layout.CommitLog,
 		Text: "the log is missing (it has no segment), but the other files are only a part of a store; copy it again, or name its directory with --commitlog",
 	}, true
 }
 
 // ReportIncomplete reports the parts that the log lacks after a physical offset, for a verb that does not walk all of it.
 // A walk reports the same findings. It reads the last segment only if that is full or short, as it is after an interrupted copy.
-func ReportIncomplete(a *cli.App, d *inspect.Dir, from int64) {
+func ReportIncomplete(a *cli.App, d *forensics.Dir, from int64) {
 	if selection.IsBackup(d) { // each read is a download, and "backup verify" finds its gaps
 		return
 	}
-	report := func(f inspect.Finding) {
-		cutShort := f.Kind == inspect.ShortSegment && d.Clean() // a running broker may still be allocating the file
-		if cutShort || f.Kind == inspect.Gap && f.To > from || f.Kind == recovery.KindMissing {
+	report := func(f finding.Finding) {
+		cutShort := f.Kind == finding.ShortSegment && d.Clean() // a running broker may still be allocating the file
+		if cutShort || f.Kind == finding.Gap && f.To > from || f.Kind == recovery.KindMissing {
 			a.Finding(f)
 		}
 	}
@@ -50,7 +53,7 @@ func ReportIncomplete(a *cli.App, d *inspect.Dir, from int64) {
 		}
 		if last.Length < size || hasData(d, last, max(0, last.Length-fullSegmentSlack), last.Length) {
 			ctx := context.WithoutCancel(a.Verb.Context()) // the verb may have done its work, and must not end as if the log were whole
-			for _, err := range d.Log(ctx, inspect.LogRange{From: last.Start}, report) {
+			for _, err := range d.Log(ctx, read.LogRange{From: last.Start}, report) {
 				if err != nil {
 					break
 				}
@@ -64,7 +67,7 @@ func ReportIncomplete(a *cli.App, d *inspect.Dir, from int64) {
 const fullSegmentSlack = 8 << 20
 
 // hasData reports whether a segment has other bytes than zeros between two offsets. It reports true if it cannot tell.
-func hasData(d *inspect.Dir, s inspect.Segment, from, to int64) bool {
+func hasData(d *forensics.Dir, s derive.Segment, from, to int64) bool {
 	f, err := d.FS().Open(s.File)
 	if err != nil {
 		return true

@@ -8,7 +8,8 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -58,12 +59,12 @@ func resolved(name string) string {
 // fitsQueues reports whether the first records of a log are those that the store's queues expect there.
 func fitsQueues(ctx context.Context, dir string, logs []string) bool {
 	const enough = 16
-	d, err := inspect.Open(WithLogs(os.DirFS(dir), logs))
+	d, err := forensics.Open(WithLogs(os.DirFS(dir), logs))
 	if err != nil {
 		return false
 	}
 	fitting := 0
-	for r, err := range d.Log(ctx, inspect.LogRange{}, ignore) {
+	for r, err := range d.Log(ctx, read.LogRange{}, ignore) {
 		if err != nil || fitting == enough {
 			break
 		}
@@ -101,5 +102,5 @@ func WithLogs(fsys fs.FS, dirs []string) fs.FS {
 	for i, dir := range dirs {
 		logs[i] = os.DirFS(dir)
 	}
-	return inspect.WithLog(fsys, logs...)
+	return forensics.WithLog(fsys, logs...)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -47,7 +47,7 @@ func (p *Printer) makeTable(columns []cli.Column) {
 }
 
 // withContent appends the cells of --column and the body.
-func (p *Printer) withContent(cells []any, r *inspect.LogRecord) []any {
+func (p *Printer) withContent(cells []any, r *read.LogRecord) []any {
 	for _, cell := range p.Columns.Of(&r.Record) {
 		cells = append(cells, string(cell.Text))
 	}

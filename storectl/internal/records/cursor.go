@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -23,8 +24,8 @@ const (
 
 // logPosition is a place in the log and the archives.
 type logPosition struct {
-	Next     int64                   `json:"next"` // physical offset of the first unread byte
-	Archived inspect.ArchiveProgress `json:"archived,omitempty"`
+	Next     int64                `json:"next"` // physical offset of the first unread byte
+	Archived find.ArchiveProgress `json:"archived,omitempty"`
 }
 
 // logCursor is the cursor of cat, export and tail. Its position moves only at the end of a run, because the next one may write
@@ -81,7 +82,7 @@ func fingerprint(chosen *selection.Selection) string {
 }
 
 func (s *Selection) moveTo(p logPosition) {
-	s.archived = (inspect.ArchiveProgress{})
+	s.archived = (find.ArchiveProgress{})
 	if p.Next > 0 {
 		s.Range.From = max(s.Range.From, p.Next)
 	}
@@ -90,8 +91,8 @@ func (s *Selection) moveTo(p logPosition) {
 
 // Resuming wraps a function that prints in a format with [Selection.Each]. With a cursor and a file as the output, it then continues
 // a killed run in that file.
-func (s *Selection) Resuming(a *cli.App, format string, list func(*inspect.Dir) error) func(*inspect.Dir) error {
-	return func(d *inspect.Dir) error {
+func (s *Selection) Resuming(a *cli.App, format string, list func(*forensics.Dir) error) func(*forensics.Dir) error {
+	return func(d *forensics.Dir) error {
 		var out *jobdir.Output
 		printsTable := format == "table" && !a.JSON
 		if s.Cursor != "" && a.OutFile != nil && !printsTable {

@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
@@ -45,7 +46,7 @@ func chooseFormat(a *cli.App, format, form string, d *flags.Decoding) (string, e
 }
 
 // NewPrinter is [NewTable] for a verb with --format. The caller ends with [Printer.Warn].
-func NewPrinter(a *cli.App, dir *inspect.Dir, format, form string, d *flags.Decoding) (*Printer, error) {
+func NewPrinter(a *cli.App, dir *forensics.Dir, format, form string, d *flags.Decoding) (*Printer, error) {
 	form, err := chooseFormat(a, format, form, d)
 	if err != nil {
 		return nil, err
@@ -74,7 +75,7 @@ func (p *Printer) begin(format string, d *flags.Decoding, columns []cli.Column, 
 func (p *Printer) Unpacks() bool { return ListsMessages(p.format) || p.BodyForm == "decoded" }
 
 // PrintAll prints several messages of the same atomic batch, or of none.
-func (p *Printer) PrintAll(messages []inspect.LogRecord, batch inspect.Batch) error {
+func (p *Printer) PrintAll(messages []read.LogRecord, batch read.Batch) error {
 	for i := range messages {
 		if err := p.Print(&messages[i], batch); err != nil {
 			return err
@@ -84,7 +85,7 @@ func (p *Printer) PrintAll(messages []inspect.LogRecord, batch inspect.Batch) er
 }
 
 // printBody writes a body and a line feed. It escapes the body only for a terminal.
-func (p *Printer) printBody(r *inspect.LogRecord) error {
+func (p *Printer) printBody(r *read.LogRecord) error {
 	b := p.Body(r)
 	if p.app.OutTerminal {
 		lines := strings.Split(string(b), "\n")
@@ -97,7 +98,7 @@ func (p *Printer) printBody(r *inspect.LogRecord) error {
 	return p.app.Out.WriteByte('\n')
 }
 
-func (p *Printer) printCSV(r *inspect.LogRecord, batch inspect.Batch) error {
+func (p *Printer) printCSV(r *read.LogRecord, batch read.Batch) error {
 	if err := p.AddCells(p.sheet, r, batch); err != nil {
 		return err
 	}

@@ -6,7 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/body"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/message"
@@ -42,13 +43,13 @@ func recordColumns() []cli.Column {
 }
 
 // NewTable returns a printer for a verb without --format. form is the value of --body. d is nil for records from outside a store.
-func NewTable(a *cli.App, d *inspect.Dir, form string, leading ...cli.Column) (*Printer, error) {
+func NewTable(a *cli.App, d *forensics.Dir, form string, leading ...cli.Column) (*Printer, error) {
 	switch form {
 	case "", "text", "base64", "plain", "plain-base64", "decoded", "redacted":
 	default:
 		return nil, errBody
 	}
-	var removals *inspect.Catalog
+	var removals *forensics.Catalog
 	if d != nil {
 		removals = stores.Catalog(a.Verb.Context(), a, d)
 	}
@@ -59,7 +60,7 @@ func NewTable(a *cli.App, d *inspect.Dir, form string, leading ...cli.Column) (*
 }
 
 // Print prints a record in the chosen format.
-func (p *Printer) Print(r *inspect.LogRecord, batch inspect.Batch) error {
+func (p *Printer) Print(r *read.LogRecord, batch read.Batch) error {
 	switch {
 	case p.format == "body":
 		return p.printBody(r)
@@ -72,13 +73,13 @@ func (p *Printer) Print(r *inspect.LogRecord, batch inspect.Batch) error {
 }
 
 // PrintCells prints a record as a row of the table, after the cells of the leading columns.
-func (p *Printer) PrintCells(r *inspect.LogRecord, batch inspect.Batch, leading ...any) error {
+func (p *Printer) PrintCells(r *read.LogRecord, batch read.Batch, leading ...any) error {
 	cells := p.cells(r, batch)
 	return p.table.Row(nil, slices.Insert(cells, 0, leading...)...)
 }
 
 // cells returns a record's table row.
-func (p *Printer) cells(r *inspect.LogRecord, batch inspect.Batch) []any {
+func (p *Printer) cells(r *read.LogRecord, batch read.Batch) []any {
 	properties := p.Properties(r)
 	keys := properties[message.PropertyKeys]
 	if keys == "" {
@@ -92,7 +93,7 @@ func (p *Printer) cells(r *inspect.LogRecord, batch inspect.Batch) []any {
 }
 
 // BatchOf returns the atomic batch of a record, and reports a read error.
-func BatchOf(a *cli.App, batches *inspect.BatchFinder, r *inspect.LogRecord) inspect.Batch {
+func BatchOf(a *cli.App, batches *forensics.BatchFinder, r *read.LogRecord) read.Batch {
 	batch, err := batches.Of(r)
 	if err != nil {
 		a.Trouble(err)
@@ -101,7 +102,7 @@ func BatchOf(a *cli.App, batches *inspect.BatchFinder, r *inspect.LogRecord) ins
 }
 
 // OffsetCell returns a record's physical offset, or a dash if it has none.
-func OffsetCell(r *inspect.LogRecord) any {
+func OffsetCell(r *read.LogRecord) any {
 	if r.Archive != "" {
 		return "-"
 	}

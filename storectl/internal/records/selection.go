@@ -6,7 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -21,20 +23,20 @@ import (
 // Selection walks the log for the verbs that list the chosen records.
 type Selection struct {
 	flags.Choice
-	Filter       inspect.Filter   // set by Prepare
-	Range        inspect.LogRange // set by Prepare; begins at the cursor
+	Filter       find.Filter   // set by Prepare
+	Range        read.LogRange // set by Prepare; begins at the cursor
 	Limit        int64
 	Cursor       jobdir.Cursor
-	archived     inspect.ArchiveProgress // of the cursor
-	MessagesOnly bool                    // leaves out heads, trailers and an unfinished batch; passes all records of the catalog
-	HasCatalog   bool                    // with MessagesOnly: the store has such records
+	archived     find.ArchiveProgress // of the cursor
+	MessagesOnly bool                 // leaves out heads, trailers and an unfinished batch; passes all records of the catalog
+	HasCatalog   bool                 // with MessagesOnly: the store has such records
 
 	saved   logCursor      // as it was loaded
 	filters string         // their fingerprint, for the cursor
 	output  *trackedOutput // nil unless Resuming follows a file
 
-	printer *Printer            // for Print; nil if the verb has its own output
-	inner   []inspect.LogRecord // the selected messages of the current record, if it is a batch that is printed in parts
+	printer *Printer         // for Print; nil if the verb has its own output
+	inner   []read.LogRecord // the selected messages of the current record, if it is a batch that is printed in parts
 }
 
 // AddTo adds the flags to a verb.
@@ -55,36 +57,36 @@ func (s *Selection) Prepare(a *cli.App) error {
 }
 
 // NewPrinter makes the printer that [Selection.Print] and [Selection.Tail] use, from the values of --format and --body.
-func (s *Selection) NewPrinter(a *cli.App, d *inspect.Dir, format, form string) (_ *Printer, err error) {
+func (s *Selection) NewPrinter(a *cli.App, d *forensics.Dir, format, form string) (_ *Printer, err error) {
 	s.printer, err = NewPrinter(a, d, format, form, &s.Decoding)
 	return s.printer, err
 }
 
 // Each calls f for each selected record. It advances the cursor only after the output has been flushed. A record for which f
 // returns [transfer.ErrLeftOut] does not count toward --limit.
-func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func(*inspect.LogRecord, inspect.Batch) error) error {
+func (s *Selection) Each(ctx context.Context, a *cli.App, d *forensics.Dir, f func(*read.LogRecord, read.Batch) error) error {
 	stores.ReportOmitted(ctx, a, d, &s.Queues, s.Range.From, s.Filter.Since)
 	next, n := s.Range.From, int64(0)
 	var failed error
 	held := s.Chosen.Watch(d)
 	batches := d.BatchFinder()
 	defer batches.Close()
-	var batch inspect.Batch
+	var batch read.Batch
 	needed := pushdown.Narrow(d, s.needed())
-	records := func(yield func(inspect.LogRecord, error) bool) {
-		for limits := s.Range; ; limits = (inspect.LogRange{From: next, To: batch.End}) {
+	records := func(yield func(read.LogRecord, error) bool) {
+		for limits := s.Range; ; limits = (read.LogRange{From: next, To: batch.End}) {
 			for r, err := range needed.Log(ctx, limits, a.Finding) {
 				if s.isBeyond(&r) || !yield(r, err) {
 					return
 				}
 			}
 			// A writer may have finished the last batch in a segment that the walk had not listed.
-			if batch.State != inspect.BatchWhole || next >= batch.End || next == limits.From {
+			if batch.State != read.BatchWhole || next >= batch.End || next == limits.From {
 				return
 			}
 		}
 	}
-	for r, err := range d.WithArchived(ctx, records, inspect.ArchiveOptions{Filter: s.Filter, Range: s.Range, Progress: s.archived}, a.Finding) {
+	for r, err := range d.WithArchived(ctx, records, find.ArchiveOptions{Filter: s.Filter, Range: s.Range, Progress: s.archived}, a.Finding) {
 		if ctx.Err() != nil {
 			failed = s.Cursor.Resumable(ctx.Err())
 			break
@@ -97,7 +99,7 @@ func (s *Selection) Each(ctx context.Context, a *cli.App, d *inspect.Dir, f func
 			break
 		}
 		batch = BatchOf(a, batches, &r)
-		if batch.State == inspect.BatchUnfinished && (s.MessagesOnly || s.Cursor != "") { // other records may take its place
+		if batch.State == read.BatchUnfinished && (s.MessagesOnly || s.Cursor != "") { // other records may take its place
 			a.Remark("stopped before the " + batch.String())
 			break
 		}
@@ -141,7 +143,7 @@ func (s *Selection) remarkOnKeys(a *cli.App, n int64) {
 }
 
 // conclude ends a walk. A call that continues at a cursor needs no reason for finding nothing new.
-func (s *Selection) conclude(ctx context.Context, a *cli.App, d *inspect.Dir, found bool, held *selection.Held) {
+func (s *Selection) conclude(ctx context.Context, a *cli.App, d *forensics.Dir, found bool, held *selection.Held) {
 	switch {
 	case s.Range != s.Chosen.Range:
 		a.Remarks(held.Remarks())
@@ -153,8 +155,8 @@ func (s *Selection) conclude(ctx context.Context, a *cli.App, d *inspect.Dir, fo
 }
 
 // Count returns the number of rows that [Selection.Print] would print.
-func (s *Selection) Count(ctx context.Context, a *cli.App, d *inspect.Dir) (n int64, err error) {
-	err = s.Each(ctx, a, d, func(*inspect.LogRecord, inspect.Batch) error {
+func (s *Selection) Count(ctx context.Context, a *cli.App, d *forensics.Dir) (n int64, err error) {
+	err = s.Each(ctx, a, d, func(*read.LogRecord, read.Batch) error {
 		n += s.rows()
 		return nil
 	})
@@ -162,14 +164,14 @@ func (s *Selection) Count(ctx context.Context, a *cli.App, d *inspect.Dir) (n in
 }
 
 // needed returns a filter for all records that selects may accept.
-func (s *Selection) needed() inspect.Filter {
+func (s *Selection) needed() find.Filter {
 	if s.HasCatalog {
-		return inspect.Filter{OneOf: [][]inspect.Filter{{s.Filter, {Topic: names.CatalogTopic}}}}
+		return find.Filter{OneOf: [][]find.Filter{{s.Filter, {Topic: names.CatalogTopic}}}}
 	}
 	return s.Filter
 }
 
-func (s *Selection) selects(d *inspect.Dir, r *inspect.LogRecord) bool {
+func (s *Selection) selects(d *forensics.Dir, r *read.LogRecord) bool {
 	if p := s.printer; p != nil {
 		s.inner = nil
 		if ListsMessages(p.format) && names.Added(string(r.Topic)) {
@@ -187,7 +189,7 @@ func (s *Selection) selects(d *inspect.Dir, r *inspect.LogRecord) bool {
 }
 
 // Print prints the record that [Selection.Each] has just passed on.
-func (s *Selection) Print(r *inspect.LogRecord, batch inspect.Batch) error {
+func (s *Selection) Print(r *read.LogRecord, batch read.Batch) error {
 	if s.inner != nil {
 		return s.printer.PrintAll(s.inner, batch)
 	}

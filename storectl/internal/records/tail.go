@@ -7,7 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
@@ -19,8 +22,8 @@ import (
 var errTailEnd = errors.New("the end of the log")
 
 // Tail prints the last matches, or those after --from or the cursor. With follow, it goes on with new records until ctx ends.
-func (s *Selection) Tail(ctx context.Context, a *cli.App, d *inspect.Dir, last int64, follow bool) (err error) {
-	o := inspect.TailOptions{From: s.Range.From}
+func (s *Selection) Tail(ctx context.Context, a *cli.App, d *forensics.Dir, last int64, follow bool) (err error) {
+	o := read.TailOptions{From: s.Range.From}
 	var at lastMatches
 	if o.From == 0 {
 		if at, err = s.findLast(ctx, d, last); err != nil {
@@ -64,19 +67,19 @@ type lastMatches struct {
 }
 
 // findLast reads one segment after another, from the last.
-func (s *Selection) findLast(ctx context.Context, d *inspect.Dir, n int64) (lastMatches, error) {
-	segs, _, err := d.Segments(func(inspect.Finding) {})
+func (s *Selection) findLast(ctx context.Context, d *forensics.Dir, n int64) (lastMatches, error) {
+	segs, _, err := d.Segments(func(finding.Finding) {})
 	if err != nil || n <= 0 {
 		return lastMatches{from: -1}, err
 	}
 	type match struct{ physicalOffset, rows int64 }
-	var limits inspect.LogRange
+	var limits read.LogRange
 	var end int64
 	from, surplus := int64(-1), -n
 	for i := len(segs) - 1; i >= 0 && surplus < 0; i-- {
 		var matches []match
-		limits = inspect.LogRange{From: segs[i].Start, To: limits.From}
-		for r, err := range d.Log(ctx, limits, func(inspect.Finding) {}) {
+		limits = read.LogRange{From: segs[i].Start, To: limits.From}
+		for r, err := range d.Log(ctx, limits, func(finding.Finding) {}) {
 			if err != nil {
 				return lastMatches{}, err
 			}
@@ -98,14 +101,14 @@ func (s *Selection) findLast(ctx context.Context, d *inspect.Dir, n int64) (last
 }
 
 // rewindArchives makes the tail begin with the last n matches that are older than the log, and reports whether there are any.
-func (s *Selection) rewindArchives(ctx context.Context, a *cli.App, d *inspect.Dir, n int64) bool {
+func (s *Selection) rewindArchives(ctx context.Context, a *cli.App, d *forensics.Dir, n int64) bool {
 	type place struct {
 		queue  names.Queue
 		offset int64
 	}
 	var last []place
 	f := s.Chosen.Clone().Filter
-	for r, err := range d.WithArchived(ctx, nil, inspect.ArchiveOptions{Filter: f, Range: s.Range, ByTime: true, OlderOnly: true, Progress: s.archived}, a.Finding) {
+	for r, err := range d.WithArchived(ctx, nil, find.ArchiveOptions{Filter: f, Range: s.Range, ByTime: true, OlderOnly: true, Progress: s.archived}, a.Finding) {
 		if err != nil {
 			a.Trouble(err)
 		} else if d.Match(&f, &r) {
@@ -119,17 +122,17 @@ func (s *Selection) rewindArchives(ctx context.Context, a *cli.App, d *inspect.D
 }
 
 // tailRecords yields the records of a tail, with the archived messages from the same place on.
-func (s *Selection) tailRecords(ctx context.Context, a *cli.App, d *inspect.Dir, o inspect.TailOptions) iter.Seq2[inspect.LogRecord, error] {
+func (s *Selection) tailRecords(ctx context.Context, a *cli.App, d *forensics.Dir, o read.TailOptions) iter.Seq2[read.LogRecord, error] {
 	log := d.Tail(ctx, o, a.Finding)
 	if o.From < 0 {
 		return log
 	}
-	in := inspect.LogRange{From: o.From, To: s.Range.To}
-	return d.WithArchived(ctx, log, inspect.ArchiveOptions{Filter: s.Filter, Range: in, ByTime: true, Progress: s.archived}, a.Finding)
+	in := read.LogRange{From: o.From, To: s.Range.To}
+	return d.WithArchived(ctx, log, find.ArchiveOptions{Filter: s.Filter, Range: in, ByTime: true, Progress: s.archived}, a.Finding)
 }
 
 // isBeyond reports whether a record lies at or after --to.
-func (s *Selection) isBeyond(r *inspect.LogRecord) bool {
+func (s *Selection) isBeyond(r *read.LogRecord) bool {
 	return s.Range.To > 0 && r.PhysicalOffset >= s.Range.To
 }
 
@@ -138,7 +141,7 @@ const tailInterval = 200 * time.Millisecond
 
 // printTail prints records until the tail ends. Saving the cursor syncs the disk, so it is not done for every record.
 // It leaves out the first surplus messages of a batch at o.From.
-func (s *Selection) printTail(ctx context.Context, a *cli.App, d *inspect.Dir, o inspect.TailOptions, surplus int64, held *selection.Held) (n int64, err error) {
+func (s *Selection) printTail(ctx context.Context, a *cli.App, d *forensics.Dir, o read.TailOptions, surplus int64, held *selection.Held) (n int64, err error) {
 	next, moved := o.From, false
 	var savedAt time.Time
 	save := func() error {

@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/recovery"
-	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
@@ -40,7 +40,7 @@ func WithRepairAdvice(err error) error {
 	switch {
 	case errors.Is(err, repair.ErrUnfinished):
 		return remedy.Errorf("%w, with %v", err, remedy.FinishOrUndo())
-	case errors.Is(err, inspect.ErrInterrupted):
+	case errors.Is(err, rebuild.ErrInterrupted):
 		return remedy.Errorf("%w: repeat that rebuild to resume it; or %v", err, remedy.Remedy{Action: remedy.Rebuild})
 	}
 	return err

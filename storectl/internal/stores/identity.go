@@ -4,12 +4,12 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/identify"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 
 // PrintIdentity prints what identify has found as text. The lines of moreSettings follow the sizes for broker.conf.
-func PrintIdentity(a *cli.App, id *inspect.Identity, moreSettings ...string) {
+func PrintIdentity(a *cli.App, id *identify.Identity, moreSettings ...string) {
 	a.Labeled("line", "%s: %s", id.Line, id.Why)
 	if id.Clean {
 		a.Labeled("stopped", "cleanly (there is no abort file)")

@@ -14,8 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -29,7 +30,7 @@ import (
 // Reading holds the flags that the read-only verbs share: the log's directories and the expected file sizes.
 type Reading struct {
 	LogDirs []string
-	Sizes   inspect.Sizes
+	Sizes   read.Sizes
 }
 
 // AddTo adds the flags to a verb.
@@ -44,7 +45,7 @@ func (r *Reading) AddTo(cmd *cobra.Command) {
 }
 
 // PrintReadTime prints when a store was read, if a broker may be running on it. Later changes are not in the output.
-func PrintReadTime(a *cli.App, d *inspect.Dir, at time.Time) {
+func PrintReadTime(a *cli.App, d *forensics.Dir, at time.Time) {
 	switch {
 	case d.Clean(), buckets.IsURL(a.Verb.Flags().Arg(0)):
 	case a.JSON:
@@ -55,24 +56,24 @@ func PrintReadTime(a *cli.App, d *inspect.Dir, at time.Time) {
 }
 
 // Read is [WithDir] that first reports a missing commit log. The verb still runs, and shows what is left.
-func Read(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) error {
-	return WithDir(a, r, name, func(d *inspect.Dir) error {
+func Read(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) error {
+	return WithDir(a, r, name, func(d *forensics.Dir) error {
 		reportMissingLog(a, d, name)
 		return f(d)
 	})
 }
 
 // ReadAll is [Read] for a verb that describes the whole store. It also warns of the parts that are not read.
-func ReadAll(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) error {
-	return Read(a, r, name, func(d *inspect.Dir) error {
+func ReadAll(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) error {
+	return Read(a, r, name, func(d *forensics.Dir) error {
 		WarnOfUnread(a, d, "", nil)
 		return f(d)
 	})
 }
 
 // ReadDerived is [Read] for a verb that can work on the result of a rebuild, which has no log.
-func ReadDerived(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) error {
-	return WithDir(a, r, name, func(d *inspect.Dir) error {
+func ReadDerived(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) error {
+	return WithDir(a, r, name, func(d *forensics.Dir) error {
 		if !IsRebuilt(d) {
 			reportMissingLog(a, d, name)
 		}
@@ -81,7 +82,7 @@ func ReadDerived(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error
 }
 
 // WithDir opens a store directory, or an archive of one, and calls f with it.
-func WithDir(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) error {
+func WithDir(a *cli.App, r *Reading, name string, f func(*forensics.Dir) error) error {
 	info, err := os.Stat(name)
 	if err != nil {
 		return err
@@ -102,7 +103,7 @@ func WithDir(a *cli.App, r *Reading, name string, f func(*inspect.Dir) error) er
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	use := func(fsys fs.FS) error {
-		d, err := inspect.Open(input.WithLogs(fsys, logs))
+		d, err := forensics.Open(input.WithLogs(fsys, logs))
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -141,7 +142,7 @@ func (r *Reading) Logs(name string) ([]string, error) {
 }
 
 // Catalog reads the trims, deleted topics and values of a store, and reports what it cannot read.
-func Catalog(ctx context.Context, a *cli.App, d *inspect.Dir) *inspect.Catalog {
+func Catalog(ctx context.Context, a *cli.App, d *forensics.Dir) *forensics.Catalog {
 	c, err := d.Catalog(ctx, a.Finding)
 	if err != nil && ctx.Err() == nil {
 		a.Trouble(fmt.Errorf("removed messages may look as if they were still served: %w", err))
@@ -150,7 +151,7 @@ func Catalog(ctx context.Context, a *cli.App, d *inspect.Dir) *inspect.Catalog {
 }
 
 // resolveRetriesIn lets --where use the tables of a store to find the real topic of a POP retry.
-func resolveRetriesIn(a *cli.App, d *inspect.Dir) {
+func resolveRetriesIn(a *cli.App, d *forensics.Dir) {
 	if s := flags.Running(a); s != nil {
 		s.Bind(d, a.Finding)
 	}

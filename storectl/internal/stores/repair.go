@@ -7,9 +7,9 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
 )
@@ -39,7 +39,7 @@ func Repair(a *cli.App, dir string, o *rocketstore.Options, dry bool, f func(*re
 
 // reportNothing prints why a repair had nothing to do. It reports an incomplete log first, so that the store does not look sound.
 func reportNothing(a *cli.App, dir string, o *rocketstore.Options, why error) error {
-	return WithDir(a, &Reading{LogDirs: o.LogDirs}, dir, func(d *inspect.Dir) error {
+	return WithDir(a, &Reading{LogDirs: o.LogDirs}, dir, func(d *forensics.Dir) error {
 		if f, missing := input.MissingLog(a.Verb.Context(), d); missing {
 			a.Finding(f)
 			return nil

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -17,7 +19,7 @@ import (
 )
 
 // IsRebuilt reports whether a directory holds nothing but files that rebuild writes.
-func IsRebuilt(d *inspect.Dir) bool {
+func IsRebuilt(d *forensics.Dir) bool {
 	written := []string{recovery.QueueDir, recovery.IndexDir, derive.TransactionDir, recovery.CheckpointFile}
 	entries, err := volume.ReadDir(d.FS(), ".")
 	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
@@ -25,7 +27,7 @@ func IsRebuilt(d *inspect.Dir) bool {
 	})
 }
 
-func reportMissingLog(a *cli.App, d *inspect.Dir, name string) {
+func reportMissingLog(a *cli.App, d *forensics.Dir, name string) {
 	if f, missing := input.MissingLog(a.Verb.Context(), d); missing {
 		if a.Verb.Name() == "diff" {
 			f.Text = name + ": " + f.Text
@@ -35,8 +37,8 @@ func reportMissingLog(a *cli.App, d *inspect.Dir, name string) {
 }
 
 // WithLog is [WithDir] for a verb that changes a store. It refuses one whose log is missing.
-func WithLog(a *cli.App, logDirs []string, dir string, f func(*inspect.Dir) error) error {
-	return WithDir(a, &Reading{LogDirs: logDirs}, dir, func(d *inspect.Dir) error {
+func WithLog(a *cli.App, logDirs []string, dir string, f func(*forensics.Dir) error) error {
+	return WithDir(a, &Reading{LogDirs: logDirs}, dir, func(d *forensics.Dir) error {
 		if lack, missing := input.MissingLog(a.Verb.Context(), d); missing {
 			return fmt.Errorf("%s: %s", dir, lack.Text)
 		}
@@ -46,7 +48,7 @@ func WithLog(a *cli.App, logDirs []string, dir string, f func(*inspect.Dir) erro
 
 // WarnOfUnread warns of the unread parts that concern a topic and queue, and reports whether a broker may serve such messages from
 // them. "" means any topic, and nil any queue.
-func WarnOfUnread(a *cli.App, d *inspect.Dir, topic string, queue *int32) (holds bool) {
+func WarnOfUnread(a *cli.App, d *forensics.Dir, topic string, queue *int32) (holds bool) {
 	set := d.Archives()
 	defer set.Close()
 	for _, p := range set.Unread {
@@ -60,7 +62,7 @@ func WarnOfUnread(a *cli.App, d *inspect.Dir, topic string, queue *int32) (holds
 
 // RemarkOnArchives names the archives of the chosen queues, for a verb that leaves them out. format has one %s. It reports whether
 // there are any.
-func RemarkOnArchives(a *cli.App, d *inspect.Dir, c *flags.Queues, format string) (found bool) {
+func RemarkOnArchives(a *cli.App, d *forensics.Dir, c *flags.Queues, format string) (found bool) {
 	set := d.Archives()
 	defer set.Close()
 	for _, p := range c.Places() {
@@ -73,7 +75,7 @@ func RemarkOnArchives(a *cli.App, d *inspect.Dir, c *flags.Queues, format string
 }
 
 // WarnOfChosen is WarnOfUnread for all chosen queues.
-func WarnOfChosen(a *cli.App, d *inspect.Dir, c *flags.Queues) (holds bool) {
+func WarnOfChosen(a *cli.App, d *forensics.Dir, c *flags.Queues) (holds bool) {
 	for _, p := range c.Places() {
 		holds = WarnOfUnread(a, d, p.Topic, p.Queue) || holds
 	}
@@ -82,23 +84,23 @@ func WarnOfChosen(a *cli.App, d *inspect.Dir, c *flags.Queues) (holds bool) {
 
 // WarnOfPart prints a warning without changing the exit status.
 func WarnOfPart(a *cli.App, file, text string) {
-	a.Show(inspect.Finding{Kind: inspect.NotRead, Severity: inspect.Warning, File: file, Text: text})
+	a.Show(finding.Finding{Kind: finding.NotRead, Severity: finding.Warning, File: file, Text: text})
 }
 
 // ReportOmitted warns of unread parts that may hold messages of the chosen queues from a physical offset and time on. It raises the exit
 // status unless the selection begins inside the log, which has every message from its first record on.
-func ReportOmitted(ctx context.Context, a *cli.App, d *inspect.Dir, c *flags.Queues, from, since int64) {
+func ReportOmitted(ctx context.Context, a *cli.App, d *forensics.Dir, c *flags.Queues, from, since int64) {
 	if WarnOfChosen(a, d, c) && !beginsInLog(ctx, d, from, since) {
 		a.Raise(cli.StatusFindings)
 	}
 }
 
 // beginsInLog reports whether the log reaches back to a physical offset, or to before a store time in ms. 0 means no bound.
-func beginsInLog(ctx context.Context, d *inspect.Dir, from, since int64) bool {
+func beginsInLog(ctx context.Context, d *forensics.Dir, from, since int64) bool {
 	if from <= 0 && since <= 0 {
 		return false
 	}
-	for r, err := range d.Log(ctx, inspect.LogRange{}, func(inspect.Finding) {}) {
+	for r, err := range d.Log(ctx, read.LogRange{}, func(finding.Finding) {}) {
 		if err != nil || r.Damaged != "" {
 			return false
 		}
@@ -121,9 +123,9 @@ func warnOfOpened(a *cli.App, r *recovery.Report, readOnly bool) {
 		case w.Kind == recovery.KindNotRead && !recovers:
 			WarnOfPart(a, w.File, w.Text)
 		case w.Kind == recovery.KindMissing && readOnly && !r.Unclean:
-			a.Finding(inspect.Finding{Kind: recovery.KindMissing, Severity: inspect.Error, File: w.File, Text: text})
+			a.Finding(finding.Finding{Kind: recovery.KindMissing, Severity: finding.Error, File: w.File, Text: text})
 		case w.Kind == recovery.KindEmptyLog && readOnly:
-			a.Finding(inspect.Finding{Kind: inspect.EmptyLog, Severity: inspect.Error, File: w.File, Text: text})
+			a.Finding(finding.Finding{Kind: finding.EmptyLog, Severity: finding.Error, File: w.File, Text: text})
 		case readOnly || recovers:
 		case w.Kind == recovery.KindOffsetPastEnd, w.Kind == recovery.KindMissing: // the next opening may find no trace of these
 			a.Remark("warning: " + text)

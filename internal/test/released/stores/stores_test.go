@@ -15,7 +15,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
@@ -152,11 +154,11 @@ func requireAccount(t *testing.T, want *account, s *rocketstore.Store) {
 
 func requireHealthy(t *testing.T, dir string) {
 	t.Helper()
-	d, err := inspect.Open(os.DirFS(dir))
+	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
-	for f, err := range d.Check(t.Context(), inspect.CheckOptions{}) {
+	for f, err := range d.Check(t.Context(), check.Options{}) {
 		require.NoError(t, err)
-		require.NotEqual(t, inspect.Error, f.Severity, f.String())
+		require.NotEqual(t, finding.Error, f.Severity, f.String())
 	}
 }
 

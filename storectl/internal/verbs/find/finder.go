@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/pending"
 	"github.com/rocketstore/rocketstore/internal/tool/pushdown"
@@ -25,19 +27,19 @@ var errNoRecord = errors.New("no such record")
 // defaultScan bounds the bytes of the log that are searched when the index has no match.
 const defaultScan = 8 << 30
 
-type matches = iter.Seq2[inspect.LogRecord, error]
+type matches = iter.Seq2[read.LogRecord, error]
 
 // finder finds the chosen messages for get, why and trace. It uses the index or a queue where a flag allows that, and tests the
 // other flags on what those lead to.
 type finder struct {
 	flags.Choice
-	named                 *inspect.Filter // the message that the arguments name
+	named                 *find.Filter // the message that the arguments name
 	offsets, queueOffsets flags.Several[int64]
 	byTime                bool
 	time                  int64
 	maxScan               int64
 
-	looked inspect.Looked // the last scan
+	looked find.Looked // the last scan
 }
 
 // lookup holds the searches for one value of a flag.
@@ -66,12 +68,12 @@ func (f *finder) way() string {
 }
 
 // lookups returns one lookup for each value of the leading flag.
-func (f *finder) lookups(ctx context.Context, a *cli.App, d *inspect.Dir) (all []lookup) {
-	way, o := f.way(), inspect.FindOptions{MaxScan: f.maxScan, Looked: &f.looked, Unpack: true}
+func (f *finder) lookups(ctx context.Context, a *cli.App, d *forensics.Dir) (all []lookup) {
+	way, o := f.way(), find.Options{MaxScan: f.maxScan, Looked: &f.looked, Unpack: true}
 	add := func(value any, searches ...matches) {
 		all = append(all, lookup{fmt.Sprintf("--%s %v", way, value), searches})
 	}
-	inPlaces := func(want inspect.Filter) (searches []matches) {
+	inPlaces := func(want find.Filter) (searches []matches) {
 		for _, p := range f.Places() {
 			want.Topic, want.Queue = p.Topic, p.Queue
 			searches = append(searches, d.Search(ctx, want, o, a.Finding))
@@ -89,33 +91,33 @@ func (f *finder) lookups(ctx context.Context, a *cli.App, d *inspect.Dir) (all [
 		}
 	case "queue-offset":
 		for _, offset := range f.queueOffsets {
-			add(offset, inPlaces(inspect.Filter{FromQueueOffset: offset, ToQueueOffset: offset + 1})...)
+			add(offset, inPlaces(find.Filter{FromQueueOffset: offset, ToQueueOffset: offset + 1})...)
 		}
 	case "id":
 		for _, id := range f.Spec.IDs {
-			add(id, inPlaces(inspect.Filter{ID: id})...)
+			add(id, inPlaces(find.Filter{ID: id})...)
 		}
 	case "key":
 		for _, key := range f.Chosen.AllKeys {
-			add(key, inPlaces(inspect.Filter{Key: key})...)
+			add(key, inPlaces(find.Filter{Key: key})...)
 		}
 	case "time":
 		fields.Since = f.time
-		add("", d.WithArchived(ctx, d.FromTime(ctx, f.time, fields, a.Finding), inspect.ArchiveOptions{Filter: fields, ByTime: true}, a.Finding))
+		add("", d.WithArchived(ctx, d.FromTime(ctx, f.time, fields, a.Finding), find.ArchiveOptions{Filter: fields, ByTime: true}, a.Finding))
 	default:
 		log := pushdown.Narrow(d, fields).Log(ctx, f.Chosen.Range, a.Finding)
-		add("", d.WithArchived(ctx, log, inspect.ArchiveOptions{Filter: fields, Range: f.Chosen.Range}, a.Finding))
+		add("", d.WithArchived(ctx, log, find.ArchiveOptions{Filter: fields, Range: f.Chosen.Range}, a.Finding))
 	}
 	return all
 }
 
 // narrow yields the results of a search that pass the other flags. Only --offset, --time and its own id find a batch as a whole.
-func (f *finder) narrow(d *inspect.Dir, found matches) matches {
+func (f *finder) narrow(d *forensics.Dir, found matches) matches {
 	way := f.way()
 	rest := f.Chosen.Bounded(way)
 	ofMessages := slices.ContainsFunc(f.Given(), func(flag string) bool { return flag != "topic" && flag != "queue" && flag != way })
 	unpacks := way == "" || ofMessages
-	return func(yield func(inspect.LogRecord, error) bool) {
+	return func(yield func(read.LogRecord, error) bool) {
 		for r, err := range found {
 			if err == nil && unpacks && r.SysFlag.Has(message.FlagInnerBatch) {
 				for _, m := range d.Messages(&rest, &r) {
@@ -134,8 +136,8 @@ func (f *finder) narrow(d *inspect.Dir, found matches) matches {
 }
 
 // search yields each match once, if keep accepts it. Among several keys, ids or offsets, it names those without a match.
-func (f *finder) search(ctx context.Context, a *cli.App, d *inspect.Dir, keep func(*inspect.LogRecord) bool) matches {
-	return func(yield func(inspect.LogRecord, error) bool) {
+func (f *finder) search(ctx context.Context, a *cli.App, d *forensics.Dir, keep func(*read.LogRecord) bool) matches {
+	return func(yield func(read.LogRecord, error) bool) {
 		type place struct {
 			file                        string
 			physicalOffset, queueOffset int64
@@ -190,8 +192,8 @@ func (f *finder) reportUnmetKeys(a *cli.App) {
 }
 
 // each visits up to limit matches that keep accepts; 0 means all. It then says what was searched, and explains an empty answer.
-func (f *finder) each(ctx context.Context, a *cli.App, d *inspect.Dir, limit int64,
-	keep func(*inspect.LogRecord) bool, visit func(*inspect.LogRecord) error,
+func (f *finder) each(ctx context.Context, a *cli.App, d *forensics.Dir, limit int64,
+	keep func(*read.LogRecord) bool, visit func(*read.LogRecord) error,
 ) error {
 	n := int64(0)
 	for r, err := range f.search(ctx, a, d, keep) {
@@ -213,7 +215,7 @@ func (f *finder) each(ctx context.Context, a *cli.App, d *inspect.Dir, limit int
 		}
 	}
 	if l := &f.looked; l.Scanned() && a.JSON {
-		a.RemarkJSON(map[string]*inspect.Looked{"looked": l})
+		a.RemarkJSON(map[string]*find.Looked{"looked": l})
 	} else if l.Scanned() {
 		fmt.Fprintln(a.Err, "looked:", l)
 	}
@@ -223,7 +225,7 @@ func (f *finder) each(ctx context.Context, a *cli.App, d *inspect.Dir, limit int
 	return ctx.Err()
 }
 
-func (f *finder) conclude(ctx context.Context, a *cli.App, d *inspect.Dir, found, enough bool) {
+func (f *finder) conclude(ctx context.Context, a *cli.App, d *forensics.Dir, found, enough bool) {
 	if !found && a.Status() < cli.StatusTrouble { // after a read error, the record may still exist
 		a.Missing(errNoRecord)
 	}
@@ -244,12 +246,12 @@ func (f *finder) conclude(ctx context.Context, a *cli.App, d *inspect.Dir, found
 
 // eachMessage visits one record of each chosen message, for a verb that follows a message through its copies by itself.
 // It prints a heading before each.
-func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *inspect.Dir, limit int64, tell func(*inspect.LogRecord) error) error {
+func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *forensics.Dir, limit int64, tell func(*read.LogRecord) error) error {
 	onlyCopies := map[string]bool{} // by unique key; the messages of a batch may share one
-	return f.each(ctx, a, d, limit, func(r *inspect.LogRecord) bool {
+	return f.each(ctx, a, d, limit, func(r *read.LogRecord) bool {
 		topic, _, _ := pending.Destination(r)
 		return f.named != nil || len(f.Topics) > 0 || !names.IsSystem(string(topic)) || string(topic) == names.BenchmarkTopic
-	}, func(r *inspect.LogRecord) error {
+	}, func(r *read.LogRecord) error {
 		if id := uniqueKey(r); id != "" {
 			_, _, held := pending.Destination(r)
 			isCopy := held || names.OfGroup(r.Topic) || !r.SysFlag.Queued()
@@ -267,13 +269,13 @@ func (f *finder) eachMessage(ctx context.Context, a *cli.App, d *inspect.Dir, li
 	})
 }
 
-func uniqueKey(r *inspect.LogRecord) string {
+func uniqueKey(r *read.LogRecord) string {
 	return string(message.Lookup(r.Properties, message.PropertyUniqueKey))
 }
 
 // recordAt yields the record at a physical offset, if there is one.
-func recordAt(a *cli.App, d *inspect.Dir, offset int64) matches {
-	return func(yield func(inspect.LogRecord, error) bool) {
+func recordAt(a *cli.App, d *forensics.Dir, offset int64) matches {
+	return func(yield func(read.LogRecord, error) bool) {
 		if r, ok, err := d.RecordAt(offset, a.Finding); ok || err != nil {
 			yield(r, err)
 		}

@@ -10,7 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -56,7 +58,7 @@ The exit status is 1 if no record matches, or none for one of several keys, ids 
 			if err != nil {
 				return err
 			}
-			return stores.Ask(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.Ask(a, &r, args[0], func(d *forensics.Dir) error {
 				input.ReportIncomplete(a, d, 0)
 				p, err := records.NewPrinter(a, d, format, body, &g.Decoding)
 				if err != nil {
@@ -109,7 +111,7 @@ func printMatches(ctx context.Context, a *cli.App, p *records.Printer, g *finder
 	batches := p.Dir.BatchFinder()
 	defer batches.Close()
 	named := false
-	served := func(r *inspect.LogRecord) bool {
+	served := func(r *read.LogRecord) bool {
 		gone := transfer.IsGone(p.Removals.RemovalOf, &r.Record, g.Topics)
 		if gone && !named {
 			named = true
@@ -118,9 +120,9 @@ func printMatches(ctx context.Context, a *cli.App, p *records.Printer, g *finder
 		}
 		return !gone
 	}
-	return g.each(ctx, a, p.Dir, limit, served, func(r *inspect.LogRecord) error {
+	return g.each(ctx, a, p.Dir, limit, served, func(r *read.LogRecord) error {
 		if p.Unpacks() {
-			return p.PrintAll(p.Dir.Messages(&inspect.Filter{}, r), records.BatchOf(a, batches, r))
+			return p.PrintAll(p.Dir.Messages(&find.Filter{}, r), records.BatchOf(a, batches, r))
 		}
 		return p.Print(r, records.BatchOf(a, batches, r))
 	})

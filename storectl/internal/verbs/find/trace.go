@@ -10,7 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -152,17 +155,17 @@ func traceStore(a *cli.App, r *stores.Reading, chosen *finder, args []string, to
 		return err
 	}
 	if len(args) == 2 {
-		chosen.named = &inspect.Filter{ID: args[1]}
+		chosen.named = &find.Filter{ID: args[1]}
 	}
 	ctx := a.Verb.Context()
-	return stores.Read(a, r, args[0], func(d *inspect.Dir) error {
+	return stores.Read(a, r, args[0], func(d *forensics.Dir) error {
 		input.ReportIncomplete(a, d, 0)
 		defer stores.PrintReadTime(a, d, time.Now())
 		if chosen.Given() == nil {
 			stores.WarnOfUnread(a, d, "", nil)
 			return printEvents(ctx, a, d, args[1], topic)
 		}
-		return chosen.eachMessage(ctx, a, d, limit, func(m *inspect.LogRecord) error {
+		return chosen.eachMessage(ctx, a, d, limit, func(m *read.LogRecord) error {
 			id := m.ID()
 			if m.InBatch || id == "" {
 				id = cmp.Or(uniqueKey(m), id)
@@ -171,14 +174,14 @@ func traceStore(a *cli.App, r *stores.Reading, chosen *finder, args []string, to
 				return printEvents(ctx, a, d, id, topic)
 			}
 			// An archived message without an id has neither copies nor traces that could be found.
-			return eventTable(a, inspect.Event{Time: m.StoreTimestamp, What: "stored", Text: archived.Describe(&m.Record), File: m.File, Offset: m.FileOffset})
+			return eventTable(a, why.Event{Time: m.StoreTimestamp, What: "stored", Text: archived.Describe(&m.Record), File: m.File, Offset: m.FileOffset})
 		})
 	})
 }
 
 // printEvents prints the history of one message.
-func printEvents(ctx context.Context, a *cli.App, d *inspect.Dir, id, topic string) error {
-	events, err := d.Trace(ctx, id, inspect.TraceOptions{Topic: topic, MaxScan: defaultScan}, a.Finding)
+func printEvents(ctx context.Context, a *cli.App, d *forensics.Dir, id, topic string) error {
+	events, err := d.Trace(ctx, id, why.TraceOptions{Topic: topic, MaxScan: defaultScan}, a.Finding)
 	if err != nil {
 		return err
 	}
@@ -189,7 +192,7 @@ func printEvents(ctx context.Context, a *cli.App, d *inspect.Dir, id, topic stri
 	return eventTable(a, events...)
 }
 
-func eventTable(a *cli.App, events ...inspect.Event) error {
+func eventTable(a *cli.App, events ...why.Event) error {
 	t := a.Table(cli.Left("TIME", 24), cli.Left("EVENT", 20), cli.Left("WHAT", 0))
 	for _, e := range events {
 		if err := t.Row(e, cli.Clock(e.Time), e.What, fmt.Sprintf("%s (%s, offset %d)", e.Text, e.File, e.Offset)); err != nil {

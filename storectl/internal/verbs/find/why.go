@@ -11,7 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/why"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -24,7 +27,7 @@ var errWhy = errors.New("name the message after DIR: either TOPIC QUEUE OFFSET, 
 
 func whyVerb(a *cli.App) *cobra.Command {
 	var r stores.Reading
-	var q inspect.WhyRequest
+	var q why.Request
 	var groups flags.Several[string]
 	var chosen finder
 	var limit int64
@@ -54,7 +57,7 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 			if err := chosen.Compile(a); err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
 				input.ReportIncomplete(a, d, 0)
 				ctx := cmd.Context()
 				if chosen.Given() == nil {
@@ -62,7 +65,7 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 					return answerGroups(ctx, a, d, q, groups)
 				}
 				chosen.maxScan = q.MaxScan
-				return chosen.eachMessage(ctx, a, d, limit, func(m *inspect.LogRecord) error {
+				return chosen.eachMessage(ctx, a, d, limit, func(m *read.LogRecord) error {
 					return answerGroups(ctx, a, d, requestFor(m, q, chosen.Topics), groups)
 				})
 			})
@@ -80,21 +83,21 @@ status is 0 if every known group has received the message, and 1 otherwise.`,
 }
 
 // namedMessage puts the message that the arguments after DIR name into q, and returns its filter. It returns nil without any.
-func namedMessage(args []string, q *inspect.WhyRequest) (*inspect.Filter, error) {
+func namedMessage(args []string, q *why.Request) (*find.Filter, error) {
 	switch len(args) {
 	case 1:
 		return nil, nil
 	case 2:
 		q.ID = args[1]
-		return &inspect.Filter{ID: q.ID}, nil
+		return &find.Filter{ID: q.ID}, nil
 	}
 	err := placeArgs(args[1:], q)
 	q.Topic = flags.ParseTopic(args[0], q.Topic)
-	return &inspect.Filter{Topic: q.Topic, Queue: new(q.QueueID), FromQueueOffset: q.QueueOffset, ToQueueOffset: q.QueueOffset + 1}, err
+	return &find.Filter{Topic: q.Topic, Queue: new(q.QueueID), FromQueueOffset: q.QueueOffset, ToQueueOffset: q.QueueOffset + 1}, err
 }
 
 // requestFor makes q name a chosen record, unless the arguments have named it. A chosen light queue has its own consumers.
-func requestFor(r *inspect.LogRecord, q inspect.WhyRequest, topics []string) inspect.WhyRequest {
+func requestFor(r *read.LogRecord, q why.Request, topics []string) why.Request {
 	if q.ID != "" || q.Topic != "" {
 		return q
 	}
@@ -111,7 +114,7 @@ func requestFor(r *inspect.LogRecord, q inspect.WhyRequest, topics []string) ins
 }
 
 // explainAbsence explains why the store lacks the message that the arguments name. topic may be empty.
-func explainAbsence(ctx context.Context, a *cli.App, d *inspect.Dir, topic string) {
+func explainAbsence(ctx context.Context, a *cli.App, d *forensics.Dir, topic string) {
 	var spec selection.Spec
 	if topic != "" {
 		spec.Topics = []string{topic}
@@ -122,7 +125,7 @@ func explainAbsence(ctx context.Context, a *cli.App, d *inspect.Dir, topic strin
 }
 
 // answerGroups prints one answer for each group.
-func answerGroups(ctx context.Context, a *cli.App, d *inspect.Dir, q inspect.WhyRequest, groups flags.Several[string]) error {
+func answerGroups(ctx context.Context, a *cli.App, d *forensics.Dir, q why.Request, groups flags.Several[string]) error {
 	for _, q.Group = range groups.OrZero() {
 		if len(groups) > 1 && !a.JSON {
 			fmt.Fprintf(a.Out, "group %s:\n", cli.Printable(q.Group))
@@ -135,7 +138,7 @@ func answerGroups(ctx context.Context, a *cli.App, d *inspect.Dir, q inspect.Why
 }
 
 // answerWhy prints the answer to one request.
-func answerWhy(ctx context.Context, a *cli.App, d *inspect.Dir, q inspect.WhyRequest) error {
+func answerWhy(ctx context.Context, a *cli.App, d *forensics.Dir, q why.Request) error {
 	w, err := d.Why(ctx, q, a.Finding)
 	if err != nil {
 		return err
@@ -162,7 +165,7 @@ func looksLikeID(s string) bool {
 }
 
 // placeArgs reads TOPIC QUEUE OFFSET.
-func placeArgs(args []string, q *inspect.WhyRequest) error {
+func placeArgs(args []string, q *why.Request) error {
 	queue, err := strconv.ParseInt(args[1], 10, 32)
 	if err != nil || queue < 0 {
 		return fmt.Errorf("QUEUE %s must be a number, 0 or more", args[1])
@@ -176,7 +179,7 @@ func placeArgs(args []string, q *inspect.WhyRequest) error {
 }
 
 // whyText prints the steps.
-func whyText(a *cli.App, w *inspect.Why) {
+func whyText(a *cli.App, w *why.Result) {
 	for i, s := range w.Steps {
 		mark := "  "
 		if i == w.Break {

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
-	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/replicated"
 	"github.com/rocketstore/rocketstore/storectl/internal/buckets"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -97,14 +97,14 @@ func runErase(ctx context.Context, a *cli.App, dir string, e *erasing) error {
 	if err := checkErasable(a, dir, e.logDirs); err != nil {
 		return err
 	}
-	return stores.WithLog(a, e.logDirs, dir, func(d *inspect.Dir) error {
+	return stores.WithLog(a, e.logDirs, dir, func(d *forensics.Dir) error {
 		input.ReportIncomplete(a, d, 0)
 		return eraseIn(ctx, a, dir, d, e)
 	})
 }
 
 // eraseIn erases in the store d, which lies in dir, and prints the receipt.
-func eraseIn(ctx context.Context, a *cli.App, dir string, d *inspect.Dir, e *erasing) error {
+func eraseIn(ctx context.Context, a *cli.App, dir string, d *forensics.Dir, e *erasing) error {
 	urls, err := e.knownBackups(dir)
 	if err != nil {
 		return err

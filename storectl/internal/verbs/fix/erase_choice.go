@@ -7,7 +7,8 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/tool/erase"
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
@@ -29,12 +30,12 @@ func (e *erasing) compile(a *cli.App) error {
 }
 
 // options returns the condition of the flags for the store d in dir. Without a flag, an erase only finishes an interrupted one.
-func (e *erasing) options(dir string, d *inspect.Dir) erase.Options {
+func (e *erasing) options(dir string, d *forensics.Dir) erase.Options {
 	if len(e.Spec.Args()) == 0 { // also for --from 0 alone
 		return erase.Options{Dir: dir}
 	}
 	matcher := func(s *selection.Selection) func(*commitlog.Record) bool {
-		f, m := s.Bounded(), inspect.LogRecord{InBatch: true} // erase unpacks batches itself
+		f, m := s.Bounded(), read.LogRecord{InBatch: true} // erase unpacks batches itself
 		return func(r *commitlog.Record) bool {
 			m.Record = *r
 			matches := d.Match(&f, &m)
@@ -81,7 +82,7 @@ func (e *erasing) checkLack(p *erase.Plan) error {
 //
 // An earlier erase may have blanked every message that had a field. So in a store with erased messages, an absent field is a
 // mistake only if other messages have one that is spelled almost alike.
-func (e *erasing) reportDoubts(ctx context.Context, a *cli.App, d *inspect.Dir, p *erase.Plan) {
+func (e *erasing) reportDoubts(ctx context.Context, a *cli.App, d *forensics.Dir, p *erase.Plan) {
 	if p.Skipped > 0 {
 		a.Missing(fmt.Errorf("records that --where could not judge, and that stay: %d; leave out other topics with --topic, or use --text", p.Skipped))
 	}

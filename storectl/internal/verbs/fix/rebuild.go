@@ -11,7 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -22,7 +23,7 @@ import (
 func rebuildVerb(a *cli.App) *cobra.Command {
 	var r stores.Reading
 	var to string
-	var o inspect.RebuildOptions
+	var o rebuild.Options
 	kinds := []string{"queues", "index", "states", "redo", "checkpoint", "all", "timers"}
 	var queue *int32
 	cmd := &cobra.Command{
@@ -53,10 +54,10 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 				return err
 			}
 			o.Sizes = r.Sizes
-			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
 				all := what == "all"
 				withTransactions := all && d.HasStateTable()
-				o.Derived = inspect.Derived{
+				o.Derived = rebuild.Derived{
 					Queues: all || what == "queues", Index: all || what == "index",
 					States: withTransactions || what == "states", Redo: withTransactions || what == "redo",
 					Timers: all || what == "timers", Checkpoint: what == "checkpoint",
@@ -78,7 +79,7 @@ Compare the result with "storectl diff DIR NEW" and install it with "storectl sw
 }
 
 // rebuildInto runs or resumes a rebuild, and prints its totals.
-func rebuildInto(ctx context.Context, a *cli.App, d *inspect.Dir, to string, account volume.Owner, o inspect.RebuildOptions) error {
+func rebuildInto(ctx context.Context, a *cli.App, d *forensics.Dir, to string, account volume.Owner, o rebuild.Options) error {
 	if err := account.MkdirAll(to, 0o700); err != nil { // the store may be private too
 		return err
 	}
@@ -121,7 +122,7 @@ func giveEntries(account volume.Owner, dir string) error {
 }
 
 // partFlags adds the flags that bound a rebuild.
-func partFlags(cmd *cobra.Command, p *inspect.RebuiltPart) *int32 {
+func partFlags(cmd *cobra.Command, p *rebuild.RebuiltPart) *int32 {
 	f := cmd.Flags()
 	f.Int64Var(&p.From, "from", 0, "rebuild only the queue units of records from this physical offset on")
 	f.Int64Var(&p.To, "until", 0, "rebuild only the queue units of records before this physical offset (0: to the end)")

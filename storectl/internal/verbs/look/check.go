@@ -5,7 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -13,7 +14,7 @@ import (
 
 func checkVerb(a *cli.App) *cobra.Command {
 	var r stores.Reading
-	var o inspect.CheckOptions
+	var o check.Options
 	var all bool
 	var cursor string
 	cmd := &cobra.Command{
@@ -33,8 +34,8 @@ printed as they come, and only once. FILE is removed when the check completes. A
 transactions or batch queues is always checked from the start.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
-				stats := &inspect.CheckStats{}
+			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
+				stats := &check.Stats{}
 				o.Stats = stats
 				bar := a.Progress()
 				o.Progress = bar.Update

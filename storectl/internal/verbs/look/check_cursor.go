@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 )
 
@@ -18,13 +18,13 @@ type checkCursor struct {
 }
 
 // open makes the check resume from the file and save its progress there.
-func (c *checkCursor) open(o *inspect.CheckOptions) error {
+func (c *checkCursor) open(o *check.Options) error {
 	if c.file == "" {
 		return nil
 	}
 	// Each save is complete in itself, so it is worth trying after a failed one.
-	o.Save = func(s *inspect.CheckState) { c.err = cmp.Or(c.err, c.file.Save(s)) }
-	var state inspect.CheckState
+	o.Save = func(s *check.State) { c.err = cmp.Or(c.err, c.file.Save(s)) }
+	var state check.State
 	found, err := c.file.Load(&state)
 	if found {
 		o.Resume = &state

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/check"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/tool/verdict"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
@@ -16,24 +18,24 @@ type checkOutput struct {
 	a       *cli.App
 	all     bool // it prints the findings of severity info too
 	hold    int  // the most findings that may wait
-	held    []inspect.Finding
-	summary inspect.Summary
+	held    []finding.Finding
+	summary finding.Summary
 }
 
 // maxHeld bounds the memory of the findings that wait.
 const maxHeld = 100_000
 
 // add counts a finding, and prints it now or later.
-func (o *checkOutput) add(f inspect.Finding) error {
+func (o *checkOutput) add(f finding.Finding) error {
 	o.summary.Add(f)
-	if f.Severity != inspect.Info {
+	if f.Severity != finding.Info {
 		o.a.Found(f)
 	} else if !o.all {
 		return nil
 	}
 	if o.a.JSON {
 		return o.a.Line(struct {
-			Finding inspect.Finding `json:"finding"`
+			Finding finding.Finding `json:"finding"`
 		}{f})
 	}
 	o.held = append(o.held, f)
@@ -45,7 +47,7 @@ func (o *checkOutput) add(f inspect.Finding) error {
 
 // printFindings prints the findings that wait, the worst first.
 func (o *checkOutput) printFindings() {
-	slices.SortStableFunc(o.held, func(x, y inspect.Finding) int { return worstFirst(x.Severity, y.Severity) })
+	slices.SortStableFunc(o.held, func(x, y finding.Finding) int { return worstFirst(x.Severity, y.Severity) })
 	for _, f := range o.held {
 		fmt.Fprintln(o.a.Out, o.a.FindingLine(f))
 		if f.Expected != "" || f.Found != "" {
@@ -55,21 +57,21 @@ func (o *checkOutput) printFindings() {
 	o.held = o.held[:0]
 }
 
-func worstFirst(x, y inspect.Severity) int {
-	order := []inspect.Severity{inspect.Error, inspect.Warning, inspect.Info}
+func worstFirst(x, y finding.Severity) int {
+	order := []finding.Severity{finding.Error, finding.Warning, finding.Info}
 	return cmp.Compare(slices.Index(order, x), slices.Index(order, y))
 }
 
 // finish prints the verdict, the loss, the advice, the findings, and what was checked.
-func (o *checkOutput) finish(d *inspect.Dir, s *inspect.CheckStats, began time.Time) error {
+func (o *checkOutput) finish(d *forensics.Dir, s *check.Stats, began time.Time) error {
 	problems := o.summary.Problems(d.Store)
 	v := verdict.Of(s, problems, o.a.Status() == cli.StatusTrouble, d.Store)
 	if o.a.JSON {
 		return o.a.Line(struct {
-			Summary *inspect.CheckStats `json:"summary"`
-			Kinds   []inspect.Problem   `json:"kinds"`
-			Verdict verdict.State       `json:"verdict"`
-			At      int64               `json:"at"` // when the check began, ms
+			Summary *check.Stats      `json:"summary"`
+			Kinds   []finding.Problem `json:"kinds"`
+			Verdict verdict.State     `json:"verdict"`
+			At      int64             `json:"at"` // when the check began, ms
 		}{s, problems, v.State, began.UnixMilli()})
 	}
 	fmt.Fprintln(o.a.Out, o.a.Colour(severityOf(v.State), v.Headline))
@@ -87,17 +89,17 @@ func (o *checkOutput) finish(d *inspect.Dir, s *inspect.CheckStats, began time.T
 	return nil
 }
 
-func severityOf(s verdict.State) inspect.Severity {
+func severityOf(s verdict.State) finding.Severity {
 	switch s {
 	case verdict.Healthy:
 		return cli.Good
 	case verdict.Unknown:
-		return inspect.Warning
+		return finding.Warning
 	}
-	return inspect.Error
+	return finding.Error
 }
 
-func (o *checkOutput) say(s inspect.Severity, label, format string, args ...any) {
+func (o *checkOutput) say(s finding.Severity, label, format string, args ...any) {
 	fmt.Fprintln(o.a.Out, o.a.Colour(s, fmt.Sprintf("%-13s", label)), cli.Printable(fmt.Sprintf(format, args...)))
 }
 
@@ -114,10 +116,10 @@ func (o *checkOutput) printSteps(steps []verdict.Step) {
 const maxKinds = 8
 
 // printKinds prints what each kind of finding means, the worst first.
-func (o *checkOutput) printKinds(problems []inspect.Problem) {
-	slices.SortStableFunc(problems, func(x, y inspect.Problem) int { return worstFirst(x.Severity, y.Severity) })
+func (o *checkOutput) printKinds(problems []finding.Problem) {
+	slices.SortStableFunc(problems, func(x, y finding.Problem) int { return worstFirst(x.Severity, y.Severity) })
 	for i, p := range problems {
-		if i >= maxKinds && p.Severity == inspect.Info {
+		if i >= maxKinds && p.Severity == finding.Info {
 			o.say("", "", "and %d more kinds", len(problems)-i)
 			return
 		}
@@ -125,7 +127,7 @@ func (o *checkOutput) printKinds(problems []inspect.Problem) {
 	}
 }
 
-func (o *checkOutput) printChecked(s *inspect.CheckStats) {
+func (o *checkOutput) printChecked(s *check.Stats) {
 	say := func(label, format string, args ...any) { o.say("", label, format, args...) }
 	stopped := "stopped cleanly"
 	if !s.Clean {

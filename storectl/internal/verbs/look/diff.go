@@ -11,7 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/diff"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
@@ -53,12 +55,12 @@ type comparing struct {
 	max     int
 	export  string // "first", "second" or ""
 	details bool
-	dirs    [2]*inspect.Dir
+	dirs    [2]*forensics.Dir
 }
 
 // diffLine is the result of diff in JSON.
 type diffLine struct {
-	*inspect.DiffResult
+	*diff.Result
 	Messages *messagesDiff `json:"messages,omitempty"` // nil if the fingerprints show no difference, or a store has no log
 }
 
@@ -75,9 +77,9 @@ func diffVerb(a *cli.App) *cobra.Command {
 				return err
 			}
 			second.LogDirs = input.UseMovedLog(a, args[1]) // --commitlog refers to the first
-			return stores.ReadDerived(a, &first, args[0], func(d1 *inspect.Dir) error {
-				return stores.ReadDerived(a, &second, args[1], func(d2 *inspect.Dir) error {
-					c.dirs = [2]*inspect.Dir{d1, d2}
+			return stores.ReadDerived(a, &first, args[0], func(d1 *forensics.Dir) error {
+				return stores.ReadDerived(a, &second, args[1], func(d2 *forensics.Dir) error {
+					c.dirs = [2]*forensics.Dir{d1, d2}
 					preferOwnTiered(d1)
 					preferOwnTiered(d2)
 					reportNotCompared(a, args, d1, d2)
@@ -130,8 +132,8 @@ func (c *comparing) runOnMessages(ctx context.Context, paths []string) error {
 	case c.export != "":
 		a.Remarks(summary)
 	case a.JSON:
-		return a.Line(diffLine{&inspect.DiffResult{
-			At: began.UnixMilli(), Compared: []string{"messages"}, Findings: m.count(), Different: [][2]inspect.Fingerprint{}, Files: []inspect.FileDiff{},
+		return a.Line(diffLine{&diff.Result{
+			At: began.UnixMilli(), Compared: []string{"messages"}, Findings: m.count(), Different: [][2]diff.Fingerprint{}, Files: []diff.File{},
 		}, m})
 	default:
 		fmt.Fprintln(a.Out, strings.Join(summary, "\n"))
@@ -143,8 +145,8 @@ func (c *comparing) runOnMessages(ctx context.Context, paths []string) error {
 func (c *comparing) runOnAll(ctx context.Context) (err error) {
 	a, line := c.app, diffLine{}
 	c.details = c.details || a.JSON || slices.ContainsFunc(c.dirs[:], stores.IsRebuilt)
-	o := inspect.DiffOptions{Max: cmp.Or(c.max, defaultOfZeroMax), FingerprintsOnly: !c.details}
-	if line.DiffResult, err = inspect.Diff(ctx, c.dirs[0], c.dirs[1], o, func(f inspect.Finding) { printDifference(a, f) }); err != nil {
+	o := diff.Options{Max: cmp.Or(c.max, defaultOfZeroMax), FingerprintsOnly: !c.details}
+	if line.Result, err = forensics.Diff(ctx, c.dirs[0], c.dirs[1], o, func(f finding.Finding) { printDifference(a, f) }); err != nil {
 		return err
 	}
 	if line.differs() {
@@ -164,7 +166,7 @@ func (c *comparing) runOnAll(ctx context.Context) (err error) {
 func (l diffLine) differs() bool { return l.Findings > 0 || len(l.Different) > 0 }
 
 // preferOwnTiered drops --tiered for a store that has no tiered storage, or has it inside.
-func preferOwnTiered(d *inspect.Dir) {
+func preferOwnTiered(d *forensics.Dir) {
 	named := d.TieredDir
 	d.TieredDir = ""
 	t, err := d.Tiered()
@@ -174,8 +176,8 @@ func preferOwnTiered(d *inspect.Dir) {
 }
 
 // printDifference prints a finding. Severity info does not change the exit status.
-func printDifference(a *cli.App, f inspect.Finding) {
-	if f.Severity != inspect.Info {
+func printDifference(a *cli.App, f finding.Finding) {
+	if f.Severity != finding.Info {
 		a.Found(f)
 	}
 	a.Show(f)
@@ -206,7 +208,7 @@ func (c *comparing) printText(l diffLine) error {
 	return nil
 }
 
-func printFingerprints(a *cli.App, different [][2]inspect.Fingerprint, most int) error {
+func printFingerprints(a *cli.App, different [][2]diff.Fingerprint, most int) error {
 	t := a.Table(cli.Left("DIFFERENT", 36), cli.Right("COUNT", 10), cli.Right("FIRST", 10), cli.Right("END", 10), cli.Left("FINGERPRINT", 16))
 	for pair := range firstRows(a, different, most) {
 		for i, f := range pair {
@@ -223,7 +225,7 @@ func printFingerprints(a *cli.App, different [][2]inspect.Fingerprint, most int)
 }
 
 // describeFileDiff describes how a file differs.
-func describeFileDiff(f inspect.FileDiff) string {
+func describeFileDiff(f diff.File) string {
 	switch {
 	case f.Only != "":
 		return "only in the " + f.Only
@@ -236,7 +238,7 @@ func describeFileDiff(f inspect.FileDiff) string {
 }
 
 // reportNotCompared warns of the unread parts of two stores. If messages are compared, those parts make the result incomplete.
-func reportNotCompared(a *cli.App, names []string, dirs ...*inspect.Dir) {
+func reportNotCompared(a *cli.App, names []string, dirs ...*forensics.Dir) {
 	for i, d := range dirs {
 		set := d.Archives()
 		for _, p := range set.Unread {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/text/words"
 	"github.com/rocketstore/rocketstore/internal/tool/compare"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -90,7 +90,7 @@ func (m *messagesDiff) count() (n int64) {
 func (c *comparing) compareMessages(ctx context.Context, reportsDamage bool) (*messagesDiff, error) {
 	var sides [2]compare.Store
 	for i, d := range c.dirs {
-		sides[i] = compare.Store{Dir: d, Removals: stores.Catalog(ctx, c.app, d), Report: func(f inspect.Finding) {
+		sides[i] = compare.Store{Dir: d, Removals: stores.Catalog(ctx, c.app, d), Report: func(f finding.Finding) {
 			if reportsDamage {
 				f.Text = fmt.Sprintf("in the %s: %s", sideNames()[i], f.Text)
 				c.app.Finding(f)

@@ -9,7 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/explain"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
@@ -32,7 +33,7 @@ With --tiered, FILE may also lie in that folder.`,
 			if err != nil {
 				return fmt.Errorf("OFFSET %s is not a number", args[2])
 			}
-			return stores.ReadDerived(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.ReadDerived(a, &r, args[0], func(d *forensics.Dir) error {
 				x, err := d.Explain(filepath.ToSlash(args[1]), offset)
 				if err != nil {
 					return err
@@ -52,7 +53,7 @@ With --tiered, FILE may also lie in that folder.`,
 const bytesPerLine = 16
 
 // printExplanation prints an explanation as text.
-func printExplanation(a *cli.App, x *inspect.Explanation) {
+func printExplanation(a *cli.App, x *explain.Explanation) {
 	fmt.Fprintf(a.Out, "%s, offset %d: %s, bytes %d to %d\n", cli.Printable(x.File), x.Offset, cli.Printable(x.What), x.Start, x.Start+x.Size-1)
 	for _, note := range x.Notes {
 		fmt.Fprintln(a.Out, "  "+cli.Printable(note))
@@ -72,7 +73,7 @@ func printExplanation(a *cli.App, x *inspect.Explanation) {
 }
 
 // printField prints the first bytes of a field, with its name and value.
-func printField(a *cli.App, x *inspect.Explanation, i int) {
+func printField(a *cli.App, x *explain.Explanation, i int) {
 	f := x.Fields[i]
 	if len(f.Bytes) == 0 {
 		fmt.Fprintf(a.Out, "  %10d  %-*s  %-30s %s\n", f.Offset, 3*bytesPerLine-1, "", cli.Printable(f.Name), cli.Printable(f.Value))
@@ -81,7 +82,7 @@ func printField(a *cli.App, x *inspect.Explanation, i int) {
 }
 
 // hexLines prints the bytes at an offset of the file and marks the line with the requested byte.
-func hexLines(a *cli.App, x *inspect.Explanation, offset int64, b []byte, name, value string) {
+func hexLines(a *cli.App, x *explain.Explanation, offset int64, b []byte, name, value string) {
 	for at := 0; at < len(b); at += bytesPerLine {
 		line := b[at:min(at+bytesPerLine, len(b))]
 		here := offset + int64(at)

@@ -8,7 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -46,7 +47,7 @@ With --json, the header has "slots", the used slots as [slot, newest entry]. Eac
 its number.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadDerived(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.ReadDerived(a, &r, args[0], func(d *forensics.Dir) error {
 				stores.RemarkOnArchives(a, d, &flags.Queues{}, "this index leads into the commit log; get --key also searches %s")
 				for x := range readable(a, d.IndexFiles(cmd.Context(), a.Finding)) {
 					if err := indexFile(a, x); err != nil {
@@ -61,7 +62,7 @@ its number.`,
 	return cmd
 }
 
-func indexFile(a *cli.App, x *inspect.IndexFile) error {
+func indexFile(a *cli.App, x *indexfile.File) error {
 	head := indexHeading
 	if a.JSON {
 		head = indexHeader
@@ -84,7 +85,7 @@ func indexFile(a *cli.App, x *inspect.IndexFile) error {
 }
 
 // indexHeader prints the header's row in JSON.
-func indexHeader(a *cli.App, x *inspect.IndexFile) error {
+func indexHeader(a *cli.App, x *indexfile.File) error {
 	row, err := json.Marshal(indexRow{
 		x.File, x.BeginTimestamp, x.EndTimestamp, x.BeginOffset, x.EndOffset, x.SlotCount, x.IndexCount,
 	})
@@ -108,7 +109,7 @@ func indexHeader(a *cli.App, x *inspect.IndexFile) error {
 }
 
 // indexHeading prints the header as lines of text.
-func indexHeading(a *cli.App, x *inspect.IndexFile) error {
+func indexHeading(a *cli.App, x *indexfile.File) error {
 	used := 0
 	for _, err := range x.Slots() {
 		if err != nil {

@@ -9,7 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -70,7 +72,7 @@ messages and deleted topics are marked "removed".
 code -9223372036854775808 + extOffset.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadDerived(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.ReadDerived(a, &r, args[0], func(d *forensics.Dir) error {
 				stores.WarnOfChosen(a, d, &chosen)
 				stores.RemarkOnArchives(a, d, &chosen, "the units of %s are not listed; stat shows their bounds")
 				if ext {
@@ -88,7 +90,7 @@ code -9223372036854775808 + extOffset.`,
 	return cmd
 }
 
-func printUnits(a *cli.App, cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFilter) error {
+func printUnits(a *cli.App, cmd *cobra.Command, d *forensics.Dir, places []read.QueueFilter) error {
 	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("INDEX", 9), cli.Right("OFFSET", 14),
 		cli.Right("SIZE", 10), cli.Right("TAGSCODE", 20), cli.Left("", 0))
 	empty, removals := true, stores.Catalog(cmd.Context(), a, d)
@@ -113,14 +115,14 @@ func printUnits(a *cli.App, cmd *cobra.Command, d *inspect.Dir, places []inspect
 			return err
 		}
 	}
-	if empty && places[0] != (inspect.QueueFilter{}) {
+	if empty && places[0] != (read.QueueFilter{}) {
 		a.Remark("no unit matches; check --topic and --queue, or omit them to list all queues")
 	}
 	return nil
 }
 
 // describeUnit returns the table's note for a special unit.
-func describeUnit(u *inspect.QueueUnit, removed bool) string {
+func describeUnit(u *read.QueueUnit, removed bool) string {
 	switch {
 	case removed:
 		return "removed"
@@ -136,7 +138,7 @@ func describeUnit(u *inspect.QueueUnit, removed bool) string {
 	return ""
 }
 
-func printExtensions(a *cli.App, cmd *cobra.Command, d *inspect.Dir, places []inspect.QueueFilter) error {
+func printExtensions(a *cli.App, cmd *cobra.Command, d *forensics.Dir, places []read.QueueFilter) error {
 	t := a.Table(cli.Left("TOPIC", 28), cli.Right("QUEUE", 5), cli.Right("EXTOFFSET", 10), cli.Right("SIZE", 5),
 		cli.Right("TAGSCODE", 12), cli.Left("STORED", 24), cli.Left("BITMAP", 0))
 	for u := range readable(a, inPlaces(cmd.Context(), d.Extensions, places, a.Finding)) {
@@ -152,11 +154,11 @@ func printExtensions(a *cli.App, cmd *cobra.Command, d *inspect.Dir, places []in
 	return nil
 }
 
-// queueWalk is a method of [inspect.Dir] that yields the units of some queues.
-type queueWalk[U any] func(context.Context, inspect.QueueFilter, func(inspect.Finding)) iter.Seq2[U, error]
+// queueWalk is a method of [forensics.Dir] that yields the units of some queues.
+type queueWalk[U any] func(context.Context, read.QueueFilter, func(finding.Finding)) iter.Seq2[U, error]
 
 // inPlaces runs walk for each place in turn.
-func inPlaces[U any](ctx context.Context, walk queueWalk[U], places []inspect.QueueFilter, report func(inspect.Finding)) iter.Seq2[U, error] {
+func inPlaces[U any](ctx context.Context, walk queueWalk[U], places []read.QueueFilter, report func(finding.Finding)) iter.Seq2[U, error] {
 	return func(yield func(U, error) bool) {
 		for _, p := range places {
 			for u, err := range walk(ctx, p, report) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/report"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -25,7 +25,7 @@ lag, index usage and open transactions. The page contains the names of topics, g
 no message bodies. The exit status is the same as for check.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadAll(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.ReadAll(a, &r, args[0], func(d *forensics.Dir) error {
 				data, err := report.Collect(cmd.Context(), d, filepath.ToSlash(args[0]))
 				if err != nil {
 					return err

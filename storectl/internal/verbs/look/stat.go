@@ -8,7 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/tool/archived"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -16,13 +19,13 @@ import (
 )
 
 // readStat reads the store.
-func readStat(a *cli.App, cmd *cobra.Command, d *inspect.Dir, c *flags.Choice, o inspect.StatOptions) (*inspect.Stat, error) {
+func readStat(a *cli.App, cmd *cobra.Command, d *forensics.Dir, c *flags.Choice, o stat.Options) (*stat.Result, error) {
 	bar := a.Progress()
 	o.Filter, o.Progress = c.Chosen.Bounded(), bar.Update
 	if len(c.Chosen.AllKeys) > 1 {
-		o.Visit = func(r *inspect.LogRecord) { c.Chosen.CountKeysIn(d, r) }
+		o.Visit = func(r *read.LogRecord) { c.Chosen.CountKeysIn(d, r) }
 	}
-	s, err := d.Stat(cmd.Context(), o, func(f inspect.Finding) {
+	s, err := d.Stat(cmd.Context(), o, func(f finding.Finding) {
 		bar.Clear()
 		a.Finding(f)
 	})
@@ -53,8 +56,8 @@ Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of
 			if err := c.Compile(a); err != nil {
 				return err
 			}
-			return stores.ReadAll(a, &r, args[0], func(d *inspect.Dir) error {
-				s, err := readStat(a, cmd, d, &c, inspect.StatOptions{})
+			return stores.ReadAll(a, &r, args[0], func(d *forensics.Dir) error {
+				s, err := readStat(a, cmd, d, &c, stat.Options{})
 				if err != nil {
 					return err
 				}
@@ -73,7 +76,7 @@ Compaction logs and tiered storage are listed too. MIN and MAX are the bounds of
 // statTop is the number of rows in each table of stat.
 const statTop = 5
 
-func statText(a *cli.App, s *inspect.Stat) error {
+func statText(a *cli.App, s *stat.Result) error {
 	l, q := s.Log, s.Queues
 	stopped := "stopped cleanly"
 	if !s.Clean {
@@ -97,7 +100,7 @@ func statText(a *cli.App, s *inspect.Stat) error {
 	}
 	for _, part := range []struct {
 		head   string
-		shares []inspect.Share
+		shares []stat.Share
 	}{{"TOPIC", s.Topics}, {"TAG", s.Tags}, {"HOUR", bySize(s.Hours)}, {"BODY BYTES", s.Sizes}} {
 		fmt.Fprintln(a.Out)
 		if err := printShares(a, part.head, part.shares, statTop, s.RecordBytes()); err != nil {
@@ -112,12 +115,12 @@ func statText(a *cli.App, s *inspect.Stat) error {
 }
 
 // archivesText prints the totals of the compaction logs and of tiered storage, and their largest queues.
-func archivesText(a *cli.App, s *inspect.Archived) error {
+func archivesText(a *cli.App, s *stat.Archived) error {
 	if len(s.Queues) == 0 {
 		return nil
 	}
 	for _, kind := range []string{archived.Compaction, archived.Tiered} {
-		var sum inspect.ArchiveUse
+		var sum stat.ArchiveUse
 		queues := 0
 		for _, q := range s.Queues {
 			if q.Kind == kind {
@@ -137,10 +140,10 @@ func archivesText(a *cli.App, s *inspect.Archived) error {
 }
 
 // archiveTable prints the n largest archives, or all if n is 0.
-func archiveTable(a *cli.App, queues []inspect.ArchiveUse, n int) error {
+func archiveTable(a *cli.App, queues []stat.ArchiveUse, n int) error {
 	t := a.Table(cli.Left("ARCHIVE", 10), cli.Left("TOPIC", 25), cli.Right("QUEUE", 5), cli.Right("RECORDS", 10),
 		cli.Right("BYTES", 14), cli.Right("MIN", 10), cli.Right("MAX", 10))
-	for q := range firstRows(a, slices.SortedStableFunc(slices.Values(queues), func(x, y inspect.ArchiveUse) int { return cmp.Compare(y.Bytes, x.Bytes) }), n) {
+	for q := range firstRows(a, slices.SortedStableFunc(slices.Values(queues), func(x, y stat.ArchiveUse) int { return cmp.Compare(y.Bytes, x.Bytes) }), n) {
 		if err := t.Row(q, q.Kind, q.Topic, q.QueueID, q.Records, q.Bytes, q.MinOffset, q.MaxOffset); err != nil {
 			return err
 		}
@@ -149,20 +152,20 @@ func archiveTable(a *cli.App, queues []inspect.ArchiveUse, n int) error {
 }
 
 // bySize orders shares by bytes, the largest first.
-func bySize(shares []inspect.Share) []inspect.Share {
+func bySize(shares []stat.Share) []stat.Share {
 	sorted := slices.Clone(shares)
-	slices.SortStableFunc(sorted, func(x, y inspect.Share) int { return cmp.Compare(y.Bytes, x.Bytes) })
+	slices.SortStableFunc(sorted, func(x, y stat.Share) int { return cmp.Compare(y.Bytes, x.Bytes) })
 	return sorted
 }
 
 // keyShare is a share whose name is a user's key, and never an escaped topic.
-type keyShare inspect.Share
+type keyShare stat.Share
 
 // ExactBytes implements [cli.UserData].
 func (keyShare) ExactBytes() string { return "" }
 
 // printShares prints the first n shares, or all if n is 0.
-func printShares(a *cli.App, head string, shares []inspect.Share, n int, all int64) error {
+func printShares(a *cli.App, head string, shares []stat.Share, n int, all int64) error {
 	t := a.Table(cli.Left(head, 36), cli.Right("RECORDS", 10), cli.Right("BYTES", 14), cli.Right("BODIES", 14), cli.Right("%", 5))
 	for s := range firstRows(a, shares, n) {
 		var row any = s
@@ -178,11 +181,11 @@ func printShares(a *cli.App, head string, shares []inspect.Share, n int, all int
 }
 
 // printLags prints the first n lags, or all if n is 0.
-func printLags(a *cli.App, lags []inspect.GroupLag, n int) error {
+func printLags(a *cli.App, lags []stat.GroupLag, n int) error {
 	columns := []cli.Column{
 		cli.Left("GROUP", 28), cli.Left("TOPIC", 32), cli.Right("QUEUE", 5), cli.Right("OFFSET", 10), cli.Right("END", 10), cli.Right("LAG", 10),
 	}
-	if slices.ContainsFunc(lags, func(l inspect.GroupLag) bool { return l.Missed > 0 }) {
+	if slices.ContainsFunc(lags, func(l stat.GroupLag) bool { return l.Missed > 0 }) {
 		columns = append(columns, cli.Right("MISSED", 10))
 	}
 	t := a.Table(columns...)

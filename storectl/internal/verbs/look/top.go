@@ -8,7 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -16,7 +17,7 @@ import (
 
 func topVerb(a *cli.App) *cobra.Command {
 	var r stores.Reading
-	var o inspect.StatOptions
+	var o stat.Options
 	var c flags.Choice
 	var by string
 	var n int
@@ -50,7 +51,7 @@ than 65536 keys, top keeps the largest, and says how many bytes their figures ma
 				return err
 			}
 			o.LogOnly, o.Producers, o.Keys = by != "index", by == "producer", by == "key"
-			return stores.ReadAll(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.ReadAll(a, &r, args[0], func(d *forensics.Dir) error {
 				s, err := readStat(a, cmd, d, &c, o)
 				if err != nil {
 					return err
@@ -69,16 +70,16 @@ than 65536 keys, top keeps the largest, and says how many bytes their figures ma
 }
 
 // keepGroups drops the lags of other groups, if any are named.
-func keepGroups(a *cli.App, s *inspect.Stat, groups []string) {
-	s.Lags = slices.DeleteFunc(s.Lags, func(l inspect.GroupLag) bool { return len(groups) > 0 && !slices.Contains(groups, l.Group) })
+func keepGroups(a *cli.App, s *stat.Result, groups []string) {
+	s.Lags = slices.DeleteFunc(s.Lags, func(l stat.GroupLag) bool { return len(groups) > 0 && !slices.Contains(groups, l.Group) })
 	for _, group := range groups {
-		if !slices.ContainsFunc(s.Lags, func(l inspect.GroupLag) bool { return l.Group == group }) {
+		if !slices.ContainsFunc(s.Lags, func(l stat.GroupLag) bool { return l.Group == group }) {
 			a.Remark(fmt.Sprintf("the group %q has no stored offset; without --group, all groups are listed", group))
 		}
 	}
 }
 
-func topText(a *cli.App, s *inspect.Stat, by string, n int) error {
+func topText(a *cli.App, s *stat.Result, by string, n int) error {
 	if a.JSON {
 		n = 0
 	}

@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -59,7 +60,7 @@ A 3.1 store that lost its "transaction" folder is recognized by config/rocketsto
 or its records.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return stores.ReadDerived(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.ReadDerived(a, &r, args[0], func(d *forensics.Dir) error {
 				began := time.Now()
 				list := func() error { return printTransactions(a, cmd, d, open) }
 				if redo {
@@ -79,13 +80,13 @@ or its records.`,
 	return cmd
 }
 
-func printTransactions(a *cli.App, cmd *cobra.Command, d *inspect.Dir, onlyOpen bool) error {
+func printTransactions(a *cli.App, cmd *cobra.Command, d *forensics.Dir, onlyOpen bool) error {
 	now := time.Now()
 	both := d.HasStateTable() && d.HasHalfTopic()
 	t := a.Table(cli.Right("INDEX", 8), cli.Right("OFFSET", 14), cli.Right("SIZE", 7), cli.Left("STORED", 24),
 		cli.Left("STATE", 11), cli.Left("GROUP", 20),
 		cli.Left("TOPIC", 20), cli.Left("MSGID", 32), cli.Left("AGE", 0))
-	row := func(tx inspect.Transaction, half bool) error {
+	row := func(tx transactions.Transaction, half bool) error {
 		if onlyOpen && !tx.Open() {
 			return nil
 		}
@@ -114,7 +115,7 @@ func printTransactions(a *cli.App, cmd *cobra.Command, d *inspect.Dir, onlyOpen 
 }
 
 // eachTransaction prints a list of transactions.
-func eachTransaction(a *cli.App, list iter.Seq2[inspect.Transaction, error], half bool, row func(inspect.Transaction, bool) error) error {
+func eachTransaction(a *cli.App, list iter.Seq2[transactions.Transaction, error], half bool, row func(transactions.Transaction, bool) error) error {
 	for tx := range readable(a, list) {
 		if err := row(tx, half); err != nil {
 			return err
@@ -123,7 +124,7 @@ func eachTransaction(a *cli.App, list iter.Seq2[inspect.Transaction, error], hal
 	return nil
 }
 
-func printRedoUnits(a *cli.App, cmd *cobra.Command, d *inspect.Dir) error {
+func printRedoUnits(a *cli.App, cmd *cobra.Command, d *forensics.Dir) error {
 	t := a.Table(cli.Right("INDEX", 9), cli.Right("OFFSET", 14), cli.Right("SIZE", 7), cli.Right("TAGSCODE", 14), cli.Left("", 0))
 	for u := range readable(a, d.RedoUnits(cmd.Context(), a.Finding)) {
 		what := "prepared"

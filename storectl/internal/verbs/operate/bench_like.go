@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/bench"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/bench"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
@@ -117,7 +117,7 @@ func readWorkload(ctx context.Context, a *cli.App, f *trafficFlags) (p *workload
 		p, err = workload.Load(f.options.Workload)
 		return p, nil, err
 	}
-	err = stores.WithDir(a, &f.reading, f.like, func(d *inspect.Dir) (err error) {
+	err = stores.WithDir(a, &f.reading, f.like, func(d *forensics.Dir) (err error) {
 		if missing, ok := input.MissingLog(ctx, d); ok {
 			return fmt.Errorf("--like %s: %s", f.like, missing.Text)
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore/bench"
+	"github.com/rocketstore/rocketstore/internal/bench"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 )
 

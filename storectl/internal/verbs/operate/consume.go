@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/consumer"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
@@ -337,8 +337,8 @@ type consumed struct {
 func (consumed) ExactBytes() string { return "propertiesBase64 keeps them" }
 
 // recordOf returns a received message as a record. The consumer has already undone the client's compression.
-func recordOf(m *message.Received) *inspect.LogRecord {
-	return &inspect.LogRecord{
+func recordOf(m *message.Received) *read.LogRecord {
+	return &read.LogRecord{
 		Size: m.StoreSize, QueueID: m.QueueID, Flag: m.Flag, QueueOffset: m.QueueOffset, PhysicalOffset: m.PhysicalOffset,
 		SysFlag: m.SysFlag.Transaction(), ReconsumeTimes: m.ReconsumeTimes,
 		BornTimestamp: m.BornTimestamp, BornHost: m.BornHost, StoreTimestamp: m.StoreTimestamp, StoreHost: m.StoreHost,
@@ -356,7 +356,7 @@ func (c *consuming) print(m *message.Received) error {
 	}
 	c.seen++
 	if records.ListsMessages(c.format) {
-		return cli.JoinOnce(c.printer.Print(r, inspect.Batch{}), c.app.Out.Flush())
+		return cli.JoinOnce(c.printer.Print(r, read.Batch{}), c.app.Out.Flush())
 	}
 	if c.printer.BodyForm != "" {
 		body = c.printer.Body(r)

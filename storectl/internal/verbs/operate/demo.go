@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/text/shell"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -208,7 +208,7 @@ func (d *demo) commit(ctx context.Context, s *rocketstore.Store) error {
 // showIdentity prints the output of the identify verb.
 func (d *demo) showIdentity(ctx context.Context) error {
 	d.title("The directory, as storectl identify shows it")
-	dir, err := inspect.Open(os.DirFS(d.dir))
+	dir, err := forensics.Open(os.DirFS(d.dir))
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/carve"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
@@ -28,7 +30,7 @@ type carvedRow struct {
 }
 
 func carveVerb(a *cli.App) *cobra.Command {
-	var o inspect.CarveOptions
+	var o carve.Options
 	var topics flags.Several[string]
 	var body, export string
 	cmd := &cobra.Command{
@@ -80,10 +82,10 @@ The exit status is 1 if no record was found, or if some were damaged.`,
 type carving struct {
 	app    *cli.App
 	table  *records.Printer
-	o      inspect.CarveOptions
+	o      carve.Options
 	topics []string         // "" means any
 	export *transfer.Writer // nil without --export
-	total  inspect.CarveStats
+	total  carve.Stats
 	span   batchlog.Span // of the latest head
 }
 
@@ -103,10 +105,10 @@ func (c *carving) file(cmd *cobra.Command, name string) error {
 		return err
 	}
 	bar := c.app.Progress()
-	stats := &inspect.CarveStats{}
+	stats := &carve.Stats{}
 	o := c.o
 	o.Stats, o.Progress = stats, func(done int64) { bar.Update(done, size) }
-	for r, err := range inspect.Carve(cmd.Context(), name, f, size, o) {
+	for r, err := range forensics.Carve(cmd.Context(), name, f, size, o) {
 		bar.Clear()
 		if err != nil {
 			return err
@@ -128,17 +130,17 @@ func (c *carving) file(cmd *cobra.Command, name string) error {
 }
 
 // BatchOf returns the batch of the next record. Loose files do not show whether a batch is whole, so it has no state.
-func (c *carving) batchOf(r *inspect.Carved) inspect.Batch {
+func (c *carving) batchOf(r *carve.Carved) read.Batch {
 	if span, ok := batchlog.Begin(&r.Record); ok {
 		c.span = span
 	} else if !c.span.Add(&r.Record) {
-		return inspect.Batch{}
+		return read.Batch{}
 	}
-	return inspect.Batch{Start: c.span.Start, Records: c.span.Records}
+	return read.Batch{Start: c.span.Start, Records: c.span.Records}
 }
 
-func (c *carving) print(r *inspect.Carved, batch inspect.Batch) error {
-	rec := inspect.LogRecord{Record: r.Record, Damaged: r.Damaged}
+func (c *carving) print(r *carve.Carved, batch read.Batch) error {
+	rec := read.LogRecord{Record: r.Record, Damaged: r.Damaged}
 	switch {
 	case c.export != nil && r.Damaged != "":
 		return nil
@@ -161,7 +163,7 @@ func (c *carving) printTotals() error {
 	}
 	if a.JSON {
 		a.RemarkJSON(struct {
-			Carved inspect.CarveStats `json:"carved"`
+			Carved carve.Stats `json:"carved"`
 		}{t})
 		return nil
 	}

@@ -5,9 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/convert"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
+	"github.com/rocketstore/rocketstore/internal/tool/convert"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
@@ -44,7 +45,7 @@ func convertVerb(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
 				report, err := convert.Store(cmd.Context(), d, to, &o)
 				if err == nil {
 					err = volume.GiveCopy(args[0], to)
@@ -72,7 +73,7 @@ func printConversion(a *cli.App, dir string, report *convert.Report) error {
 	verdict := a.Colour(cli.Good, "compared with the source, nothing is missing")
 	if len(report.Lost) > 0 {
 		a.Raise(cli.StatusFindings)
-		verdict = a.Colour(inspect.Error, "incomplete, keep the source")
+		verdict = a.Colour(finding.Error, "incomplete, keep the source")
 	}
 	if a.JSON {
 		return a.Line(report)
@@ -81,7 +82,7 @@ func printConversion(a *cli.App, dir string, report *convert.Report) error {
 		fmt.Fprintln(a.Out, "note:", cli.Printable(text))
 	}
 	for _, text := range report.Lost {
-		fmt.Fprintln(a.Out, a.Colour(inspect.Error, "lost")+":", cli.Printable(text))
+		fmt.Fprintln(a.Out, a.Colour(finding.Error, "lost")+":", cli.Printable(text))
 	}
 	_, err := fmt.Fprintf(a.Out, "%s: a plain %s store with %d records in %d queues; %s\n",
 		cli.Printable(dir), report.Dialect, report.Records, report.Queues, verdict)

@@ -11,7 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -78,7 +79,7 @@ func exportVerb(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			write := s.Resuming(a, format, func(d *inspect.Dir) error {
+			write := s.Resuming(a, format, func(d *forensics.Dir) error {
 				began := time.Now()
 				x := exporting{app: a, dir: d, chosen: &s, body: body, format: format, withRemoved: removed}
 				defer stores.PrintReadTime(a, d, began)
@@ -122,7 +123,7 @@ func checkStateFlags(cmd *cobra.Command, selecting []string, body, format string
 // exporting is one run of export.
 type exporting struct {
 	app          *cli.App
-	dir          *inspect.Dir
+	dir          *forensics.Dir
 	chosen       *records.Selection
 	body, format string
 	withRemoved  bool
@@ -140,7 +141,7 @@ func (x *exporting) run(ctx context.Context) error {
 	if err := e.Begin(ctx); err != nil {
 		return err
 	}
-	err := s.Each(ctx, a, x.dir, func(r *inspect.LogRecord, _ inspect.Batch) error {
+	err := s.Each(ctx, a, x.dir, func(r *read.LogRecord, _ read.Batch) error {
 		err := e.Write(ctx, r)
 		if err != nil && errors.Is(err, ctx.Err()) {
 			return s.Cursor.Resumable(err)
@@ -198,7 +199,7 @@ func (x *exporting) list(ctx context.Context, hasBodyFlag bool) error {
 	defer p.Warn()
 	var leftOut int64
 	defer func() { x.reportRemoved(leftOut) }()
-	return x.chosen.Each(ctx, x.app, x.dir, func(r *inspect.LogRecord, batch inspect.Batch) error {
+	return x.chosen.Each(ctx, x.app, x.dir, func(r *read.LogRecord, batch read.Batch) error {
 		if r.Damaged != "" {
 			return transfer.ErrLeftOut
 		}

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
+	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
-	"github.com/rocketstore/rocketstore/repair"
 	"github.com/rocketstore/rocketstore/replica"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
@@ -95,7 +95,7 @@ func exportTail(a *cli.App, s *rocketstore.Store, file string, account volume.Ow
 		if err != nil {
 			return err
 		}
-		if err := w.Write(&inspect.LogRecord{Record: *r}, transfer.Marks{}); err != nil {
+		if err := w.Write(&read.LogRecord{Record: *r}, transfer.Marks{}); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore/backup"
-	"github.com/rocketstore/rocketstore/inspect"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
@@ -25,7 +25,7 @@ resumes it. The exit status is 1 if NEW needs a repair, because the original sto
 
 func restoreVerb(a *cli.App) *cobra.Command {
 	var at backup.Point
-	var times inspect.Filter
+	var times find.Filter
 	cmd := &cobra.Command{
 		Use:   "restore URL NEW [--until TIME | --to OFFSET]",
 		Short: "Make a store from a backup in object storage, as it was at any moment",

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/inspect"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
+	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
 	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
@@ -40,7 +40,7 @@ before it writes, but RocketMQ and other programs then change both stores.`,
 			if !slices.Contains(ways, share) {
 				return fmt.Errorf("--share %s: must be auto, clone, link or copy", share)
 			}
-			return stores.Read(a, &r, args[0], func(d *inspect.Dir) error {
+			return stores.Read(a, &r, args[0], func(d *forensics.Dir) error {
 				to, err := r.Target(args[0], to)
 				if err != nil {
 					return err

@@ -1,0 +1,344 @@
+package identify
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/forensics/transactions"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/recovery"
+	"github.com/rocketstore/rocketstore/txstate"
+)
+
+// Identity summarizes a store: which line of RocketMQ wrote it, whether it stopped cleanly, and what its files hold.
+type Identity struct {
+	// Line is "3.1", "4.x" or "5.x".
+	Line string `json:"line"`
+	// Dialect is the line's dialect: "3.1", "4.9" or "5.3".
+	Dialect string `json:"dialect"`
+	// Why is the evidence for the line.
+	Why string `json:"why"`
+	// Clean is false if the abort file exists, which means that a broker is running or was killed.
+	Clean bool       `json:"clean"`
+	Sizes read.Sizes `json:"sizes"`
+	// BrokerConf holds the sizes that RocketMQ needs to open the store, under the names of its settings.
+	BrokerConf map[string]int64 `json:"brokerConf"`
+	// Checkpoint is nil if the file is missing or damaged.
+	Checkpoint *Checkpoint    `json:"checkpoint"`
+	CommitLog  LogSummary     `json:"commitLog"`
+	Queues     []QueueSummary `json:"queues"`
+	Index      IndexSummary   `json:"index"`
+	// Transactions is nil unless the store has 3.1 transaction files.
+	Transactions *TransactionSummary `json:"transactions"`
+	// Modes lists the parts that are in another form or place than usual, such as a DLedger log.
+	Modes []read.Recognised `json:"modes,omitempty"`
+	// Recognised lists data of known kinds that is not summarized here.
+	Recognised []read.Recognised `json:"recognised"`
+	// Other lists the top-level names that no RocketMQ version uses.
+	Other    []string          `json:"other"`
+	Findings []finding.Finding `json:"findings"`
+}
+
+// Checkpoint is the checkpoint file: store times in ms, then two fields of 5.x.
+type Checkpoint struct {
+	Physic        int64 `json:"physicTimestamp"`
+	Logics        int64 `json:"logicsTimestamp"`
+	Index         int64 `json:"indexTimestamp"`
+	MasterFlushed int64 `json:"masterFlushedOffset"`
+	ConfirmOffset int64 `json:"confirmOffset"`
+}
+
+// LogSummary summarizes the commit log.
+type LogSummary struct {
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"` // of all files
+	// Start is the physical offset of the first segment. End is the end of the last record.
+	Start   int64 `json:"start"`
+	End     int64 `json:"end"`
+	Records int64 `json:"records"` // those with a wrong CRC included
+	Damaged int64 `json:"damaged"` // records with a wrong CRC, and damaged or missing ranges
+	// FirstStoreTime and LastStoreTime are the store times in ms of the first and last intact record, or 0.
+	FirstStoreTime int64 `json:"firstStoreTime"`
+	LastStoreTime  int64 `json:"lastStoreTime"`
+}
+
+// QueueSummary summarizes the records and units of one queue.
+type QueueSummary struct {
+	Topic   string `json:"topic"`
+	QueueID int32  `json:"queueId"`
+	// Records counts the queue's intact records, including prepared and rolled-back 3.1 records, which have no unit.
+	Records int64 `json:"records"`
+	Batch   bool  `json:"batch,omitempty"` // true for a batch queue
+	Units   int64 `json:"units"`           // on disk, without fillers
+	// The queue offsets on disk are [Min, Max), without those below [removal.Catalog.Floors].
+	Min int64 `json:"min"`
+	Max int64 `json:"max"`
+	// Deleted is true if the queue has had no message since its topic was deleted.
+	Deleted bool `json:"deleted,omitempty"`
+}
+
+// IndexSummary summarizes the index files.
+type IndexSummary struct {
+	Files   int   `json:"files"`
+	Bytes   int64 `json:"bytes"`
+	Entries int64 `json:"entries"` // as the headers count them
+	// FirstStoreTime and LastStoreTime are the bounds that the headers state, in ms; 0 without an entry.
+	FirstStoreTime int64 `json:"firstStoreTime"`
+	LastStoreTime  int64 `json:"lastStoreTime"`
+}
+
+// TransactionSummary summarizes the 3.1 transaction files.
+type TransactionSummary struct {
+	Records   int64 `json:"records"`  // of the state table
+	Prepared  int64 `json:"prepared"` // records of open transactions
+	RedoUnits int64 `json:"redoUnits"`
+}
+
+// Run reads the commit log, the queues and the index headers, and summarizes them. Damage and read errors
+// become findings in the result. Run fails only if ctx ends or the directory cannot be listed.
+func Run(ctx context.Context, d *read.Dir) (*Identity, error) {
+	s := &survey{dir: d, id: &Identity{Recognised: []read.Recognised{}, Other: []string{}, Findings: []finding.Finding{}}, queues: make(map[string]map[int32]*QueueSummary), seen: make(map[finding.Finding]bool)}
+	if err := finding.RunSteps(ctx, s.root, s.log, s.units, s.removals, s.index, s.transactions, s.line); err != nil {
+		return nil, err
+	}
+	s.sort()
+	s.id.Sizes, _ = d.Sizes() // read errors are already findings
+	s.id.BrokerConf = s.brokerConf()
+	return s.id, nil
+}
+
+// survey builds an Identity.
+type survey struct {
+	dir    *read.Dir
+	id     *Identity
+	queues map[string]map[int32]*QueueSummary
+	seen   map[finding.Finding]bool // findings already recorded
+}
+
+func (s *survey) report(f finding.Finding) {
+	if s.seen[f] {
+		return // several steps read the same file
+	}
+	switch n := len(s.id.Findings); {
+	case n < finding.MaxKept:
+		s.id.Findings = append(s.id.Findings, f)
+		s.seen[f] = true
+	case n == finding.MaxKept:
+		f = finding.Finding{Kind: finding.More, Severity: finding.Error, File: f.File, Text: "there are more findings than are kept here"}
+		s.id.Findings = append(s.id.Findings, f)
+	}
+}
+
+// handleError records a read error as a finding. It returns only the error of ctx.
+func (s *survey) handleError(ctx context.Context, where string, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	for _, f := range finding.OfReadError(where, err) {
+		s.report(f)
+	}
+	return nil
+}
+
+// queue returns the summary of a queue, creating it if needed.
+func (s *survey) queue(topic []byte, id int32) *QueueSummary {
+	ids := s.queues[string(topic)]
+	if ids == nil {
+		ids = make(map[int32]*QueueSummary)
+		s.queues[string(topic)] = ids
+	}
+	q := ids[id]
+	if q == nil {
+		q = &QueueSummary{Topic: string(topic), QueueID: id}
+		ids[id] = q
+	}
+	return q
+}
+
+// sort puts the queues into the result, by topic and id.
+func (s *survey) sort() {
+	s.id.Queues = []QueueSummary{}
+	for _, topic := range slices.Sorted(maps.Keys(s.queues)) {
+		ids := s.queues[topic]
+		for _, id := range slices.Sorted(maps.Keys(ids)) {
+			s.id.Queues = append(s.id.Queues, *ids[id])
+		}
+	}
+}
+
+// log reads the commit log.
+func (s *survey) log(ctx context.Context) error {
+	segs, _, err := s.dir.Segments(finding.Ignore)
+	if err != nil {
+		return s.handleError(ctx, derive.CommitLogDir, err)
+	}
+	l := &s.id.CommitLog
+	l.Files = len(segs)
+	for _, seg := range segs {
+		l.Bytes += seg.Length
+	}
+	if len(segs) > 0 {
+		l.Start, l.End = segs[0].Start, segs[0].Start
+	}
+	report := func(f finding.Finding) {
+		if f.Severity == finding.Error && f.From < f.To && f.Kind != finding.BadCRC {
+			l.Damaged++
+		}
+		s.report(f)
+	}
+	for r, err := range s.dir.Log(ctx, read.LogRange{}, report) {
+		if err != nil {
+			if err := s.handleError(ctx, derive.CommitLogDir, err); err != nil {
+				return err
+			}
+			continue
+		}
+		s.record(&r)
+	}
+	return nil
+}
+
+func (s *survey) record(r *read.LogRecord) {
+	l := &s.id.CommitLog
+	l.Records++
+	l.End = r.PhysicalOffset + int64(r.Size)
+	if r.Damaged != "" {
+		l.Damaged++
+		return
+	}
+	if l.FirstStoreTime == 0 {
+		l.FirstStoreTime = r.StoreTimestamp
+	}
+	l.LastStoreTime = r.StoreTimestamp
+	s.queue(r.Topic, r.QueueID).Records++
+}
+
+// units reads the queues.
+func (s *survey) units(ctx context.Context) error {
+	for u, err := range s.dir.Queues(ctx, read.QueueFilter{}, s.report) {
+		if err != nil {
+			if err := s.handleError(ctx, derive.QueueDir, err); err != nil {
+				return err
+			}
+			continue
+		}
+		s.unit(&u)
+	}
+	for _, err := range s.dir.Extensions(ctx, read.QueueFilter{}, s.report) {
+		if err != nil {
+			if err := s.handleError(ctx, derive.ExtensionDir, err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *survey) unit(u *read.QueueUnit) {
+	if u.IsFiller() {
+		return
+	}
+	q := s.queue([]byte(u.Topic), u.QueueID)
+	first, end := u.Index, u.Index+1
+	if u.Batch != nil {
+		q.Batch = true
+		first, end = u.Batch.BaseOffset, u.Batch.BaseOffset+int64(u.Batch.BatchSize)
+	}
+	if q.Units == 0 {
+		q.Min = first
+	}
+	q.Units++
+	q.Max = end
+}
+
+// removals takes the removed messages out of the queues' bounds.
+func (s *survey) removals(ctx context.Context) error {
+	c, err := removal.ReadCatalog(ctx, s.dir, s.report)
+	for topic, ids := range s.queues {
+		for id, q := range ids {
+			q.Min = max(q.Min, min(q.Max, c.Floors(topic)[id]))
+			if at := c.DeletedAt(topic); at > 0 && q.Min == q.Max {
+				last, ok, _ := s.dir.UnitAt(topic, id, q.Max-1)
+				q.Deleted = ok && last.PhysicalOffset < at
+			}
+		}
+	}
+	if err != nil {
+		return s.handleError(ctx, derive.CommitLogDir, err)
+	}
+	return nil
+}
+
+// index reads the headers of the index files.
+func (s *survey) index(ctx context.Context) error {
+	x := &s.id.Index
+	for f, err := range indexfile.All(ctx, s.dir.Tree, s.report) {
+		if err != nil {
+			if err := s.handleError(ctx, derive.IndexDir, err); err != nil {
+				return err
+			}
+			continue
+		}
+		x.Files++
+		x.Bytes += f.Size
+		if n := int64(f.Keys()); n > 0 {
+			x.Entries += min(n, f.Size/index.EntrySize)
+			x.FirstStoreTime = cmp.Or(x.FirstStoreTime, f.BeginTimestamp)
+			x.LastStoreTime = f.EndTimestamp
+		}
+	}
+	return nil
+}
+
+// transactions reads the state table and the redo log.
+func (s *survey) transactions(ctx context.Context) error {
+	if !s.dir.Exists(derive.TransactionDir) {
+		return nil
+	}
+	t := &TransactionSummary{}
+	s.id.Transactions = t
+	for r, err := range transactions.StateTable(ctx, s.dir, s.report) {
+		if err != nil {
+			if err := s.handleError(ctx, derive.TransactionDir, err); err != nil {
+				return err
+			}
+			continue
+		}
+		t.Records++
+		if r.State == txstate.Prepared {
+			t.Prepared++
+		}
+	}
+	for _, err := range transactions.RedoLog(ctx, s.dir, s.report) {
+		if err != nil {
+			if err := s.handleError(ctx, derive.TransactionDir, err); err != nil {
+				return err
+			}
+			continue
+		}
+		t.RedoUnits++
+	}
+	return nil
+}
+
+// line sets the line that wrote the store.
+func (s *survey) line(ctx context.Context) error {
+	id, err := s.dir.Line()
+	if err != nil {
+		id = &recovery.Identity{Line: dialect.V49().Name, Why: "the evidence could not be read"}
+		if err := s.handleError(ctx, ".", err); err != nil {
+			return err
+		}
+	}
+	s.id.Dialect, s.id.Why = id.Line, id.Why
+	s.id.Line = read.LineName(s.id.Dialect)
+	return nil
+}

@@ -1,0 +1,46 @@
+package read
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/state/delays"
+	"github.com/rocketstore/rocketstore/internal/state/progress"
+	"github.com/rocketstore/rocketstore/recovery"
+)
+
+// Unsettled returns the physical offset from which the next opening reviews the log for deliveries and commits, or progress.All.
+func (d *Dir) Unsettled(ctx context.Context) (int64, error) {
+	checkpoint, _, _ := recovery.ReadCheckpoint(d.Mapped()) // an unreadable one claims nothing
+	next := progress.Opening{Stop: d.Marker().Clean, Unclean: !d.Clean(), NoCheckpoint: checkpoint == recovery.Checkpoint{}}
+	if next.Unsettled(0, 1) == progress.All {
+		return progress.All, nil
+	}
+	segs, size, err := d.Segments(finding.Ignore)
+	if err != nil || len(segs) == 0 || size <= 0 {
+		return progress.All, err
+	}
+	end, err := d.DataEnd(ctx, segs)
+	return next.Unsettled(end, size), err
+}
+
+// ApplyDeliveries brings the progress of the delay levels up to date like opening does.
+// See inspect.Dir.ApplyDeliveries for the details.
+func (d *Dir) ApplyDeliveries(ctx context.Context, saved *config.DelayOffsets) (finished func(*commitlog.Record) bool, err error) {
+	from, err := d.Unsettled(ctx)
+	if err != nil {
+		return nil, err
+	}
+	src, tables := d.Source(), progress.Of(nil, saved)
+	defer src.Close()
+	if from != progress.All {
+		walk := func(from, _ int64, visit func(*commitlog.Record)) error {
+			return d.EachServed(ctx, from, func(r *LogRecord) { visit(&r.Record) })
+		}
+		_, err = delays.CatchUp(src, walk, from, progress.All, tables)
+	}
+	return delays.Finished(src, tables), cmp.Or(err, src.Err())
+}

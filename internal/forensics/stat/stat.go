@@ -1,0 +1,408 @@
+package stat
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/bits"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/rocketstore/rocketstore/index"
+	"github.com/rocketstore/rocketstore/internal/forensics/find"
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/indexfile"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/forensics/removal"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/message"
+)
+
+// Options configure [Run].
+type Options struct {
+	// Filter selects the records to count. The zero value selects all.
+	Filter find.Filter
+	// LogOnly skips the queue files and the index.
+	LogOnly bool
+	// Producers and Keys ask for those fields of [Result].
+	Producers, Keys bool
+	// Visit, if not nil, receives each record that Filter selects. It must not keep or change the record.
+	Visit func(*read.LogRecord)
+	// Progress, if not nil, is called periodically with the read and total bytes of the commit log.
+	Progress func(done, total int64)
+}
+
+// maxShares limits the names counted separately in each category. The rest count as Others.
+const maxShares = 1 << 16
+
+// Run reads the log, the archives, the queues and the index once and summarizes them.
+// See inspect.Dir.Stat for the details.
+func Run(ctx context.Context, d *read.Dir, o Options, report func(finding.Finding)) (*Result, error) {
+	id, unread := d.LineBestEffort()
+	s := &counter{
+		dir: d, o: o, report: report, groups: map[pops.Key]groupRows{},
+		out: &Result{
+			Line: read.LineName(id.Line), Clean: d.Clean(), At: time.Now().UnixMilli(),
+			Index: []IndexUse{}, Lags: []GroupLag{},
+		},
+		topics: make(map[string]*topicShare), hours: make(map[int64]*Share), tags: make(map[string]*Share), seen: make(map[finding.Finding]bool),
+	}
+	if err := s.handleError(ctx, ".", unread); err != nil {
+		return nil, err
+	}
+	s.removals, unread = removal.ReadCatalog(ctx, d, report)
+	if err := s.handleError(ctx, derive.CommitLogDir, unread); err != nil {
+		return nil, err
+	}
+	if err := finding.RunSteps(ctx, s.countLog, s.countUnits, s.countIndex, s.computeLags, s.countArchives, s.countWork); err != nil {
+		return nil, err
+	}
+	s.sort()
+	return s.out, nil
+}
+
+// counter is the state of one call of Run.
+type counter struct {
+	batches *read.BatchFinder
+	batch   read.Batch // of the current record
+
+	dir      *read.Dir
+	o        Options
+	report   func(finding.Finding)
+	out      *Result
+	removals *removal.Catalog
+	ends     *read.Outlook
+	topics   map[string]*topicShare
+	groups   map[pops.Key]groupRows
+	queues   int
+	hours    map[int64]*Share
+	tags     map[string]*Share
+	sizes    [33]Share
+	seen     map[finding.Finding]bool // read errors already reported, at most finding.MaxKept
+
+	producers, keys ranking
+	keyed           int64 // messages counted in keys
+}
+
+// handleError reports each distinct read error once. It returns only the error of ctx.
+func (s *counter) handleError(ctx context.Context, where string, err error) error {
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	for _, f := range finding.OfReadError(where, err) {
+		if !s.seen[f] {
+			if len(s.seen) < finding.MaxKept {
+				s.seen[f] = true
+			}
+			s.report(f)
+		}
+	}
+	return nil
+}
+
+type topicShare struct {
+	Share
+	queues map[int32]*queueShare
+}
+
+// queueShare is a queue's share and the range of its queue offsets.
+type queueShare struct {
+	Share
+	count, first, end int64
+	floor             int64 // after the last removed record, which may have no unit yet
+}
+
+func (s *Share) add(r *read.LogRecord) {
+	s.Records++
+	s.Bytes += int64(r.Size)
+	s.BodyBytes += int64(len(r.Body))
+}
+
+// countLog reads the commit log.
+func (s *counter) countLog(ctx context.Context) error {
+	segs, _, err := s.dir.Segments(finding.Ignore)
+	if err != nil {
+		return s.handleError(ctx, derive.CommitLogDir, err)
+	}
+	use := &s.out.Log
+	use.Files = len(segs)
+	for i, seg := range segs {
+		use.Bytes += seg.Length
+		if i > 0 && seg.Start > segs[i-1].End() {
+			use.Missing += seg.Start - segs[i-1].End()
+		}
+	}
+	if len(segs) > 0 {
+		use.Start, use.End = segs[0].Start, segs[0].Start
+	}
+	var lost []finding.Finding // ranges without a record, at most finding.MaxKept
+	inLog := func(f finding.Finding) {
+		if f.From < f.To && f.Kind != finding.Gap && len(lost) < finding.MaxKept {
+			lost = append(lost, f)
+		}
+		s.report(f)
+	}
+	s.batches = s.dir.BatchFinder()
+	defer s.batches.Close()
+	n, done := 0, int64(0)
+	for r, err := range find.WithArchived(ctx, s.dir, s.dir.Log(ctx, read.LogRange{}, inLog), find.ArchiveOptions{Filter: s.o.Filter}, s.report) {
+		if err == nil {
+			s.batch, err = s.batches.OfWalk(&r)
+		}
+		if err != nil {
+			if err := s.handleError(ctx, derive.CommitLogDir, err); err != nil {
+				return err
+			}
+			continue
+		}
+		if r.Archive == "" {
+			use.End, done = r.PhysicalOffset+int64(r.Size), done+int64(r.Size)
+		}
+		n++
+		if n%4096 == 0 && s.o.Progress != nil {
+			s.o.Progress(done, use.Bytes)
+		}
+		if r.Damaged != "" {
+			continue
+		}
+		s.countRecord(&r)
+	}
+	for _, f := range lost {
+		n := max(0, min(f.To, use.End)-f.From)
+		if f.Kind == finding.Zeros {
+			use.Zeros += n
+		}
+		use.Damaged += n
+	}
+	for _, seg := range segs {
+		switch {
+		case seg.Start >= use.End:
+			use.Slack += seg.Length
+		case seg.End() > use.End:
+			use.Slack += seg.End() - use.End
+		}
+	}
+	// The remaining bytes are blanks.
+	use.Blanks = max(0, use.Bytes-use.Records-use.Damaged-use.Slack)
+	return nil
+}
+
+// countRecord counts an intact record.
+func (s *counter) countRecord(r *read.LogRecord) {
+	_, removed := s.removals.RemovalOf(&r.Record)
+	if r.Archive == "" {
+		s.out.Log.Records += int64(r.Size)
+		if removed {
+			s.out.Log.Removed += int64(r.Size)
+		}
+	}
+	if !s.rank(r) {
+		return
+	}
+	s.out.Records++
+	if r.Archive != "" {
+		s.out.Archived.Records++
+		s.out.Archived.Bytes += int64(r.Size)
+	}
+	s.countTopic(r, removed)
+	hour := r.StoreTimestamp / time.Hour.Milliseconds()
+	h := s.hours[hour]
+	if h == nil {
+		if len(s.hours) >= maxShares {
+			hour = -1
+		}
+		if h = s.hours[hour]; h == nil {
+			h = &Share{Name: hourName(hour)}
+			s.hours[hour] = h
+		}
+	}
+	h.add(r)
+	s.sizes[bits.Len32(uint32(len(r.Body)))].add(r)
+	s.countTag(r)
+}
+
+func hourName(hour int64) string {
+	if hour < 0 || hour > 253402300799/3600 {
+		return Others
+	}
+	return time.Unix(hour*3600, 0).UTC().Format("2006-01-02T15Z")
+}
+
+func (s *counter) countTag(r *read.LogRecord) {
+	name := message.Lookup(r.Properties, message.PropertyTags)
+	if len(name) == 0 {
+		name = []byte(NoTag)
+	}
+	t := s.tags[string(name)]
+	if t == nil {
+		if len(s.tags) >= maxShares {
+			name = []byte(Others)
+		}
+		if t = s.tags[string(name)]; t == nil {
+			t = &Share{Name: string(name)}
+			s.tags[t.Name] = t
+		}
+	}
+	t.add(r)
+}
+
+// countTopic counts a record for its topic and queue.
+func (s *counter) countTopic(r *read.LogRecord, removed bool) {
+	t := s.topics[string(r.Topic)]
+	if t == nil {
+		name := string(r.Topic)
+		if len(s.topics) >= maxShares {
+			name = Others
+		}
+		if t = s.topics[name]; t == nil {
+			t = &topicShare{Name: name, queues: make(map[int32]*queueShare)}
+			s.topics[name] = t
+		}
+	}
+	t.add(r)
+	q := t.queues[r.QueueID]
+	if q == nil {
+		s.queues++
+		if s.queues > maxShares {
+			return
+		}
+		q = &queueShare{Name: t.Name + "/" + strconv.Itoa(int(r.QueueID))}
+		t.queues[r.QueueID] = q
+	}
+	q.add(r)
+	if r.SysFlag.Queued() && s.batch.State != read.BatchUnfinished && r.Archive == "" {
+		if q.count == 0 {
+			q.first = r.QueueOffset
+		}
+		n := int64(1)
+		if r.SysFlag.Has(message.FlagInnerBatch) {
+			n = int64(read.BatchUnitOf(r, 0).BatchSize)
+		}
+		q.count += n
+		if removed {
+			q.floor = r.QueueOffset + n
+		}
+		q.first, q.end = min(q.first, r.QueueOffset), max(q.end, r.QueueOffset+n)
+	}
+}
+
+// countUnits reads the files of the consume queues.
+func (s *counter) countUnits(ctx context.Context) error {
+	if s.o.LogOnly {
+		return nil
+	}
+	queues, _, err := s.dir.QueueTree(derive.QueueDir, read.QueueFilter{}, s.report)
+	if err := s.handleError(ctx, derive.QueueDir, err); err != nil {
+		return err
+	}
+	use := &s.out.Queues
+	use.Queues = len(queues)
+	for _, q := range queues {
+		use.Files += len(q.Segments)
+		for _, seg := range q.Segments {
+			use.Bytes += seg.Length
+		}
+	}
+	used := int64(0)
+	for u, err := range s.dir.Queues(ctx, read.QueueFilter{}, finding.Ignore) {
+		switch {
+		case err != nil:
+			if err := s.handleError(ctx, derive.QueueDir, err); err != nil {
+				return err
+			}
+		case u.Batch != nil:
+		case u.IsFiller():
+			use.Fillers++
+			used += 20
+		default:
+			use.Units++
+			used += 20
+		}
+	}
+	use.Slack = use.Bytes - used
+	for _, t := range s.topics {
+		for _, q := range t.queues {
+			if n := q.end - q.first - q.count; n > 0 && s.o.Filter.Since == 0 && s.o.Filter.Until == 0 && s.o.Filter.Where == nil {
+				use.Holes += n
+			}
+		}
+	}
+	return nil
+}
+
+// countIndex reads the index files.
+func (s *counter) countIndex(ctx context.Context) error {
+	if s.o.LogOnly {
+		return nil
+	}
+	for x, err := range indexfile.All(ctx, s.dir.Tree, s.report) {
+		if err != nil {
+			if err := s.handleError(ctx, derive.IndexDir, err); err != nil {
+				return err
+			}
+			continue
+		}
+		use := IndexUse{File: x.File, Slots: x.Shape.Slots, Room: max(x.Shape.Entries-1, 0), Keys: x.Keys()}
+		if use.Room > 0 {
+			use.Fill = float64(use.Keys) / float64(use.Room)
+		}
+		if x.Shape.Slots > 0 {
+			chains := make([]int32, x.Shape.Slots) // bounded by the file's size
+			for e, err := range x.Entries() {
+				if err != nil {
+					if err := s.handleError(ctx, x.File, err); err != nil {
+						return err
+					}
+					break
+				}
+				slot := index.Slot(e.KeyHash, x.Shape.Slots)
+				chains[slot]++
+				if chains[slot] == 1 {
+					use.UsedSlots++
+				}
+				use.LongestChain = max(use.LongestChain, chains[slot])
+			}
+		}
+		s.out.Index = append(s.out.Index, use)
+	}
+	return ctx.Err()
+}
+
+// sort puts the shares into the result.
+func (s *counter) sort() {
+	s.out.Topics, s.out.ByQueue, s.out.Hours, s.out.Sizes, s.out.Tags = []Share{}, []Share{}, []Share{}, []Share{}, []Share{}
+	for _, t := range s.topics {
+		s.out.Topics = append(s.out.Topics, t.Share)
+		for _, q := range t.queues {
+			s.out.ByQueue = append(s.out.ByQueue, q.Share)
+		}
+	}
+	for _, h := range s.hours {
+		s.out.Hours = append(s.out.Hours, *h)
+	}
+	for i, size := range s.sizes {
+		if size.Records > 0 {
+			size.Name = sizeName(i)
+			s.out.Sizes = append(s.out.Sizes, size)
+		}
+	}
+	for _, t := range s.tags {
+		s.out.Tags = append(s.out.Tags, *t)
+	}
+	s.out.Producers, s.out.Keys, s.out.Uncounted = s.producers.sorted(), s.keys.sorted(), max(s.producers.floor, s.keys.floor)
+	for _, shares := range [][]Share{s.out.Topics, s.out.ByQueue, s.out.Tags} {
+		slices.SortFunc(shares, byBytes)
+	}
+	slices.SortStableFunc(s.out.Lags, func(a, b GroupLag) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(b.Missed, a.Missed)) })
+	slices.SortFunc(s.out.Hours, func(a, b Share) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// sizeName names the size class of bodies whose length has n bits.
+func sizeName(n int) string {
+	if n == 0 {
+		return "0"
+	}
+	return fmt.Sprintf("%d-%d", int64(1)<<(n-1), int64(1)<<n-1)
+}

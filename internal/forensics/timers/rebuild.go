@@ -1,0 +1,93 @@
+package timers
+
+import (
+	"context"
+	"time"
+
+	"github.com/rocketstore/rocketstore/internal/forensics/finding"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/sys/safefile"
+	"github.com/rocketstore/rocketstore/mappedfile"
+	"github.com/rocketstore/rocketstore/timerlog"
+)
+
+// Rebuild derives the timer log, the wheel and their checkpoint from the commit log, and replaces those in another
+// directory. It keeps RocketMQ's progress. It returns the number of waiting timers, with those of work queues.
+func Rebuild(ctx context.Context, d *read.Dir, to mappedfile.FS, report func(finding.Finding)) (waiting int64, err error) {
+	return rebuildTimers(ctx, d, to, useLog(ctx, 0), report)
+}
+
+// RebuildFrom is Rebuild as the last step of a full rebuild, which knows the physical offset of the first timer, if any.
+// A store that never had a timer gets no files, and keeps sound ones.
+func RebuildFrom(ctx context.Context, d *read.Dir, to mappedfile.FS, first *int64, report func(finding.Finding)) (waiting int64, err error) {
+	var t state
+	if err := t.readProgress(d); err != nil || t.inRocksDB { // a wheel beside RocksDB would deliver each timer twice
+		if err != nil {
+			report(finding.Finding{
+				Kind: finding.Unreadable, Severity: finding.Warning, File: timerlog.CheckpointFile,
+				Text: "the timer files were not rebuilt: " + err.Error(),
+			})
+		}
+		return 0, nil
+	}
+	locate := func(*read.Source) error { return nil }
+	if first != nil {
+		locate = useLog(ctx, *first)
+	} else {
+		sound := true
+		err := Check(ctx, d, func(f finding.Finding) { sound = sound && f.Severity == finding.Info })
+		if sound || err != nil {
+			return 0, ctx.Err() // unreadable files do not stop a rebuild
+		}
+	}
+	waiting, err = rebuildTimers(ctx, d, to, locate, report)
+	if err != nil {
+		return waiting, err
+	}
+	return waiting, safefile.Replace(to, derive.TimerSourceFile, t.checkpoint.Append(nil), 0o640)
+}
+
+func rebuildTimers(ctx context.Context, d *read.Dir, to mappedfile.FS, locate func(*read.Source) error, report func(finding.Finding)) (waiting int64, err error) {
+	err = withState(ctx, d, locate, func(t *state) error {
+		if t.inferred {
+			report(finding.Finding{
+				Kind: finding.NoTimerProgress, Severity: finding.Warning, File: timerlog.CheckpointFile,
+				Text: "the file is missing or wrong; the log shows that all timers before " + finding.Time(t.progress.ReadTime) + " were delivered, and later deliveries may repeat",
+			})
+		}
+		shape, err := timerlog.ReadShape(d.Lenient())
+		if err != nil {
+			return err
+		}
+		wheel := t.index.State(ctx, t, time.Now().UnixMilli())
+		if t.progress.Enqueued > 0 {
+			wheel = carry(wheel, t.progress)
+		}
+		seed := t.checkpoint // Write keeps the shape and the data version that it finds
+		seed.Shape, seed.Carried = shape, !seed.Own
+		if err := timerlog.WriteCheckpoint(to, seed); err != nil {
+			return err
+		}
+		waiting = t.index.Waiting(timerindex.Any).Len()
+		return timerlog.Write(to, wheel)
+	})
+	return waiting, err
+}
+
+// carry returns the state as of RocketMQ's progress, so that the new checkpoint ends the same timers as the old one.
+func carry(s timerlog.State, p timerindex.Progress) timerlog.State {
+	all, end := s.Waiting, min(s.End, p.Enqueued)
+	s.Carried, s.Now, s.Earliest, s.First, s.End = true, p.ReadTime, p.ReadTime, min(s.First, end), end
+	s.Waiting = func(yield func(timerlog.Timer, error) bool) {
+		for t, err := range all {
+			t.Out = max(t.Out, p.ReadTime)
+			pastEnd := err == nil && t.QueueOffset >= end
+			if pastEnd || !yield(t, err) {
+				return
+			}
+		}
+	}
+	return s
+}

@@ -1,0 +1,56 @@
+package convert
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"os"
+
+	"github.com/rocketstore/rocketstore/internal/forensics"
+	"github.com/rocketstore/rocketstore/internal/forensics/read"
+)
+
+// compareCatalogs lists the values and removals that have another effect in the result.
+func (c *conversion) compareCatalogs(ctx context.Context) error {
+	source, err := c.source.Catalog(ctx, ignore)
+	if err != nil || source.Last.Next == 0 {
+		return err
+	}
+	dir, err := forensics.Open(os.DirFS(c.dir))
+	if err != nil {
+		return err
+	}
+	result, err := dir.Catalog(ctx, ignore)
+	if err != nil {
+		return err
+	}
+	for _, key := range source.ChangedValues(result.Table) {
+		c.lostf(`the last change of the value "%s"`, key)
+	}
+	if len(source.Removals()) == 0 {
+		return nil
+	}
+	c.notef("RocketMQ ignores trims and deleted topics, and serves their messages while the log has them; export and import leave them out")
+	if !c.report.Moved {
+		return nil
+	}
+	next, stop := iter.Pull2(dir.Log(ctx, read.LogRange{}, ignore))
+	defer stop()
+	for old, err := range c.source.Log(ctx, read.LogRange{}, ignore) {
+		if err == nil && !c.keeps(&old) {
+			continue
+		}
+		now, failed, _ := next()
+		if err = cmp.Or(err, failed); err != nil {
+			return err
+		}
+		removal, was := source.RemovalOf(&old.Record)
+		switch deletion, is := result.RemovalOf(&now.Record); {
+		case was && !is:
+			c.lostf("%v: its messages are served again", removal)
+		case is && !was: // a timer that was written again names its first record by the old physical offset
+			c.lostf("the timer at %d now counts as older than the deletion of %s; export and import keep it", old.PhysicalOffset, deletion.Name)
+		}
+	}
+	return nil
+}
