@@ -54,9 +54,6 @@ linters:
       - path: examples/pubsub/driver\.go$ # Go CDK and examples/README.md describe its methods
         linters: [revive]
         text: exported method
-      - path: ^internal/test/(storetest|simulation)/ # deprecated methods must keep working
-        linters: [staticcheck]
-        text: 'SA1019: .*\.(PutNow|DiskUse) is deprecated'
       - path: _test\.go$|^internal/test/golden/
         linters: [errcheck]
         source: 'defer .*\.Close\(\)'

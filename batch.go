@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/engine/reserve"
 	"github.com/rocketstore/rocketstore/internal/service/batches"
@@ -15,7 +16,6 @@ import (
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -27,20 +27,18 @@ var (
 	ErrDuplicate = batches.ErrDuplicate
 )
 
-// ConflictError names the queue of a failed [Batch.IfEnd] in its fields Topic and QueueID. Next is the queue's next offset,
-// and Want the one that the batch expected.
-//
-// Its fields:
-//
-//	Topic      string
-//	QueueID    int32
-//	Next, Want int64
-//
-// Its methods:
-//
-//	Error() string
-//	Is(target error) bool
-type ConflictError = change.ConflictError
+// ConflictError names the queue of a failed [Batch.IfEnd]. It matches [ErrConflict].
+type ConflictError struct {
+	Topic   string
+	QueueID int32
+	Next    int64 // the queue's next offset
+	Want    int64 // the one that the batch expected
+}
+
+func (e *ConflictError) Error() string { return (*change.ConflictError)(e).Error() }
+
+// Is makes the error match [ErrConflict].
+func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
 
 var errBatchUsed = errors.New("a batch can be committed only once; get a new one from Store.NewBatch")
 
@@ -70,7 +68,7 @@ type jobAcks = jobs.Acks
 
 // NewBatch returns an empty [Batch], which is atomic, unlike [Store.PutBatch].
 func (s *Store) NewBatch() *Batch {
-	return &Batch{store: s, draft: s.batches.NewDraft(), rules: s.encoder.Compacted.Version()}
+	return &Batch{store: s, draft: s.core().Batches().NewDraft(), rules: s.core().Encoder().Compacted.Version()}
 }
 
 func (b *Batch) usable() bool { return b.err == nil && b.draft != nil }
@@ -91,35 +89,9 @@ func (b *Batch) put(m *message.Message) error {
 	if m == nil {
 		return &commitlog.LimitError{What: "batch", Text: "the message is nil"}
 	}
-	s := b.store
-	var a putProperties
-	if err := s.admitTimed(m, &a); err != nil {
-		return err
-	}
-	if a.prepares(m) {
-		return &commitlog.LimitError{What: "batch", Text: "the message begins a transaction; put it alone"}
-	}
-	if a.mayWait() {
-		if err := s.encoder.ReserveFolders(m.Topic, a.light); err != nil {
-			return err
-		}
-	}
-	if a.wish.Due > 0 {
-		waiting, err := s.timers.Schedule(m, a.wish)
-		if err != nil {
-			return err
-		}
-		defer waiting.Release()
-		m = &waiting.Message
-	} else if level := s.delays.LevelOf(m.Topic, a.delay); level > 0 {
-		waiting, err := s.delays.Schedule(m, level)
-		if err != nil {
-			return err
-		}
-		m = &waiting
-	}
-	b.waits = b.waits || a.waits()
-	return b.draft.Add(s.encoder.WithoutTransaction(m))
+	waits, err := b.store.core().AddTo(b.draft, m)
+	b.waits = b.waits || waits
+	return err
 }
 
 // SetOffset sets the queue offset that a group reads next. The last call for a queue counts.
@@ -141,7 +113,7 @@ func (b *Batch) SetOffset(topic, group string, queueID int32, offset int64) {
 			o.Offset = info.Min
 		}
 	}
-	if err := errors.Join(checkPlace(topic, queueID, o.Offset), b.store.progress.CheckGroup(group)); err != nil {
+	if err := errors.Join(assembly.CheckPlace(topic, queueID, o.Offset), b.store.core().Progress().CheckGroup(group)); err != nil {
 		b.err = fmt.Errorf("SetOffset of the batch: %w", err)
 	}
 	b.seeks = slices.DeleteFunc(b.seeks, func(earlier batchlog.Offset) bool {
@@ -183,7 +155,7 @@ func (b *Batch) IfEnd(topic string, queueID int32, next int64) {
 	if !b.usable() {
 		return
 	}
-	if err := checkPlace(topic, queueID, next); err != nil {
+	if err := assembly.CheckPlace(topic, queueID, next); err != nil {
 		b.err = fmt.Errorf("IfEnd of the batch: %w", err)
 	}
 	b.draft.IfEnd(change.End{Topic: topic, QueueID: queueID, Next: next})
@@ -223,7 +195,7 @@ func (b *Batch) Commit(ctx context.Context) (results []PutResult, err error) {
 	if len(d.Offsets)+len(b.seeks) == 0 && !jobs.HasAcks(b.jobAcks) {
 		return b.commit(ctx, d)
 	}
-	err = grace.Do(ctx, s.advancing, func(ctx context.Context) (err error) {
+	err = grace.Do(ctx, s.core().Advancing(), func(ctx context.Context) (err error) {
 		results, err = b.commitProgress(ctx, d)
 		return err
 	})
@@ -233,11 +205,11 @@ func (b *Batch) Commit(ctx context.Context) (results []PutResult, err error) {
 // commitProgress is commit for a batch that may have stale offsets.
 func (b *Batch) commitProgress(ctx context.Context, d *batches.Draft) ([]PutResult, error) {
 	if len(d.Offsets) > 0 {
-		fresh, admission, err := b.store.groups.AdmitOffsets(ctx, d.Offsets)
+		fresh, admission, err := b.store.core().Groups().AdmitOffsets(ctx, d.Offsets)
 		if err != nil {
 			return nil, err
 		}
-		defer b.store.groups.EndAdmission(admission)
+		defer b.store.core().Groups().EndAdmission(admission)
 		d.Offsets = fresh
 	}
 	d.Offsets = append(d.Offsets, b.seeks...)
@@ -246,25 +218,28 @@ func (b *Batch) commitProgress(ctx context.Context, d *batches.Draft) ([]PutResu
 
 func (b *Batch) commit(ctx context.Context, d *batches.Draft) ([]PutResult, error) {
 	s := b.store
-	defer s.encoder.Compacted.BeginPut().End()
+	defer s.core().Encoder().Compacted.BeginPut().End()
 	if err := d.CheckAgain(b.rules); err != nil {
 		return nil, fmt.Errorf("a message of the batch: %w", err)
 	}
 	claim, err := b.admit(ctx, d)
-	defer s.retention.Size.Release(claim)
+	defer s.core().Retention().Size.Release(claim)
 	if err != nil {
 		return nil, err
 	}
 	d.Change().Promise = b.promise(d)
-	err = s.removals.WithValues(ctx, d, b.values, func() error { return s.jobs.Commit(ctx, d, b.jobAcks) })
+	err = s.core().Removals().WithValues(ctx, d, b.values, func() error { return s.core().Jobs().Commit(ctx, d, b.jobAcks) })
 	stored, ok := d.Stored()
+	if conflict, failed := errors.AsType[*change.ConflictError](err); failed {
+		return nil, (*ConflictError)(conflict)
+	}
 	if !ok {
 		return nil, err
 	}
 	if err == nil && jobs.HasAcks(b.jobAcks) {
-		err = s.writer.AwaitSync(ctx, d.End())
+		err = s.core().Writer().AwaitSync(ctx, d.End())
 	}
-	if d.End() <= s.dispatch.Live.Limit() {
+	if d.End() <= s.core().Dispatch().Live.Limit() {
 		d.ShowOffsets(ctx, err != nil)
 	}
 	results := make([]PutResult, b.puts) // the records of values and finished jobs follow the puts
@@ -286,21 +261,21 @@ func (b *Batch) promise(d *batches.Draft) change.Promise {
 // admit lets a batch that only acknowledges or deletes pass where a put is refused for lack of room. It returns the room that it
 // has claimed, also with an error.
 func (b *Batch) admit(ctx context.Context, d *batches.Draft) (claim int64, err error) {
-	s, check := b.store, (*Store).checkAcceptsPuts
+	s, check := b.store, (*assembly.Store).CheckAcceptsPuts
 	adds := b.puts+len(d.IDs) > 0 || slices.ContainsFunc(b.values, func(e catalog.Entry) bool { return e.Kind == catalog.SetValue })
 	if !adds {
-		check = (*Store).checkWritable
+		check = (*assembly.Store).CheckWritable
 		d.MayUse(reserve.Completing)
 	}
-	err = check(s)
+	err = check(s.core())
 	if err == nil && adds {
 		claim, err = b.awaitRoom(ctx, d)
 	}
 	if err != nil {
 		return claim, err
 	}
-	if ctx.Err() == nil && len(d.IDs) > 0 && s.writer.Uncounted() {
-		return claim, s.waitReadable(ctx) // the ids in another log's records are known only from dispatch
+	if ctx.Err() == nil && len(d.IDs) > 0 && s.core().Writer().Uncounted() {
+		return claim, s.core().WaitReadable(ctx) // the ids in another log's records are known only from dispatch
 	}
 	return claim, ctx.Err()
 }
@@ -310,7 +285,7 @@ func (b *Batch) admit(ctx context.Context, d *batches.Draft) (claim int64, err e
 func (b *Batch) awaitRoom(ctx context.Context, d *batches.Draft) (claim int64, err error) {
 	if len(b.values)+len(d.Offsets) == 0 && !jobs.HasAcks(b.jobAcks) {
 		if len(d.IDs) > 0 { // another batch may wait for these ids while it has room. A refusal comes later, because ErrDuplicate outranks it
-			claim, _ = b.store.writer.AwaitRoom(ctx, d.Change(), 0)
+			claim, _ = b.store.core().Writer().AwaitRoom(ctx, d.Change(), 0)
 		}
 		return claim, nil
 	}
@@ -319,7 +294,7 @@ func (b *Batch) awaitRoom(ctx context.Context, d *batches.Draft) (claim int64, e
 		for i := range b.values {
 			values += b.values[i].Size()
 		}
-		claim, err = b.store.writer.AwaitRoom(ctx, d.Change(), values)
+		claim, err = b.store.core().Writer().AwaitRoom(ctx, d.Change(), values)
 	}
 	if err != nil && !b.advancesHolder(d) {
 		return 0, err
@@ -330,24 +305,34 @@ func (b *Batch) awaitRoom(ctx context.Context, d *batches.Draft) (claim int64, e
 
 // advancesHolder reports whether the batch finishes a message of a group for which puts are refused.
 func (b *Batch) advancesHolder(d *batches.Draft) bool {
-	size := &b.store.retention.Size
+	size := &b.store.core().Retention().Size
 	if size.Err() == nil {
 		return false
 	}
 	advances := func(o batchlog.Offset) bool {
-		at, _ := b.store.progress.Offset(o.Topic, o.Group, o.QueueID)
+		at, _ := b.store.core().Progress().Offset(o.Topic, o.Group, o.QueueID)
 		return o.Offset > at && size.IsHeldBy(o.Topic+"@"+o.Group)
 	}
 	return slices.ContainsFunc(d.Offsets, advances) || jobs.Finishes(b.jobAcks, size.IsHeldBy)
 }
 
-// checkPlace refuses a queue offset that no message can have.
-func checkPlace(topic string, queueID int32, offset int64) error {
-	switch {
-	case !names.Readable(topic):
-		return fmt.Errorf("invalid topic %q: %s", topic, names.Want)
-	case queueID < 0 || offset < 0:
-		return fmt.Errorf("queue id %d, offset %d: want 0 or more for both", queueID, offset)
-	}
-	return nil
+// Value returns a copy of the value that [Batch.SetValue] has stored under a key, and whether there is one.
+func (s *Store) Value(ctx context.Context, key string) (value []byte, ok bool, err error) {
+	err = s.core().Removals().View(ctx, func(t *catalog.Table) {
+		if e, found := t.Value(key); found {
+			value, ok = []byte(e.Value), true
+		}
+	})
+	return value, ok, err
+}
+
+// Values returns copies of the values whose keys begin with prefix, by their whole keys. It never shows a part of a batch.
+func (s *Store) Values(ctx context.Context, prefix string) (values map[string][]byte, err error) {
+	err = s.core().Removals().View(ctx, func(t *catalog.Table) {
+		values = map[string][]byte{}
+		for e := range t.Values(prefix) {
+			values[e.Name] = []byte(e.Value)
+		}
+	})
+	return values, err
 }

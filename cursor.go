@@ -60,15 +60,15 @@ func (c Cursor) messages(ctx context.Context) iter.Seq2[commitlog.Record, error]
 			}
 			next = max(next, outside.Min)
 		}
-		for e, err := range c.store.entries(c.queue, next) {
-			if e.offset > next { // deletion may have overtaken the loop
+		for e, err := range c.store.core().Entries(c.queue, next) {
+			if e.Offset > next { // deletion may have overtaken the loop
 				if outside := c.outside(next); outside != nil && !yield(commitlog.Record{}, outside) {
 					return
 				}
 			}
-			next = max(next, e.offset+1)
-			e.record.QueueOffset = e.offset // a light queue has offsets of its own
-			if !yield(e.record, err) {
+			next = max(next, e.Offset+1)
+			e.Record.QueueOffset = e.Offset // a light queue has offsets of its own
+			if !yield(e.Record, err) {
 				return
 			}
 		}
@@ -81,9 +81,9 @@ func (c Cursor) messages(ctx context.Context) iter.Seq2[commitlog.Record, error]
 // outside returns the error for a reader at a queue offset who has missed messages or would miss the next one, or nil.
 func (c Cursor) outside(at int64) *OffsetError {
 	s, info := c.store, QueueInfo{Topic: c.queue.Topic, QueueID: c.queue.ID}
-	q := s.queues.Lookup(info.Topic, info.QueueID)
-	info.Min, info.Max = s.visible(q)
-	info.Min = s.firstFor(q, at, info.Min)
+	q := s.core().Queues().Lookup(info.Topic, info.QueueID)
+	info.Min, info.Max = s.core().Visible(q)
+	info.Min = s.core().FirstFor(q, at, info.Min)
 	missed := at != FromOldest && s.misses(info, at)
 	if missed || s.pastEnd(info, at) {
 		return &OffsetError{info, at}
@@ -103,7 +103,7 @@ func (c Cursor) tail(ctx context.Context) iter.Seq2[commitlog.Record, error] {
 // loop yields what read finds as the group allows, and calls it again after each reset.
 func (c Cursor) loop(ctx context.Context, read func(context.Context) iter.Seq2[commitlog.Record, error], patient bool) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		err := c.store.progress.CheckGroup(c.group) // it could never commit, so each loop would repeat the first record
+		err := c.store.core().Progress().CheckGroup(c.group) // it could never commit, so each loop would repeat the first record
 		if err == nil {
 			err = followResets(ctx, func(ctx context.Context, interrupt context.CancelCauseFunc) error {
 				loop := c.beginLoop(interrupt, yield)
@@ -123,10 +123,10 @@ func (c Cursor) loop(ctx context.Context, read func(context.Context) iter.Seq2[c
 // Commit does not wait for the disk. The position is saved every 10 seconds, by [Store.Close] and by
 // [Store.SaveConsumerOffsets]. After a crash the group reads again from the last saved position.
 func (c Cursor) Commit(r commitlog.Record) error {
-	if err := c.store.checkOpenForWriting(); err != nil {
+	if err := c.store.core().CheckOpenForWriting(); err != nil {
 		return err
 	}
-	if err := c.store.progress.CheckGroup(c.group); err != nil {
+	if err := c.store.core().Progress().CheckGroup(c.group); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
 	light := strings.HasPrefix(c.queue.Topic, names.LightQueuePrefix) // holds records of other topics
@@ -136,8 +136,8 @@ func (c Cursor) Commit(r commitlog.Record) error {
 		return fmt.Errorf("commit: the record belongs to topic %q, queue %d, but the cursor reads topic %q, queue %d",
 			r.Topic, r.QueueID, c.queue.Topic, c.queue.ID)
 	}
-	c.store.groups.Raise(c.queueKey(), r.QueueOffset+1)
-	return c.store.checkOpenForWriting() // a concurrent Close may have saved the offsets already
+	c.store.core().Groups().Raise(c.queueKey(), r.QueueOffset+1)
+	return c.store.core().CheckOpenForWriting() // a concurrent Close may have saved the offsets already
 }
 
 // Lag returns how many queue offsets the group has yet to commit, plus its open jobs and their retries. Deleted messages do not
@@ -146,7 +146,7 @@ func (c Cursor) Lag(ctx context.Context) (int64, error) {
 	if _, err := c.store.queueInfo(ctx, c.queue); err != nil {
 		return 0, err
 	}
-	return c.store.groups.Lag(ctx, c.queueKey().Key, c.queue.ID)
+	return c.store.core().Groups().Lag(ctx, c.queueKey().Key, c.queue.ID)
 }
 
 func (c Cursor) queueKey() pops.GroupQueueKey {

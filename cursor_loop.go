@@ -49,7 +49,7 @@ type cursorLoop struct {
 // beginLoop returns a loop that the caller must end. Read the cursor's offset afterwards.
 func (c Cursor) beginLoop(interrupt context.CancelCauseFunc, yield func(commitlog.Record, error) bool) *cursorLoop {
 	key := c.queueKey()
-	return &cursorLoop{Cursor: c, Loop: c.store.groups.BeginLoop(key, interrupt), yield: yield, readsRetries: key.Key == key.Pulled()}
+	return &cursorLoop{Cursor: c, Loop: c.store.core().Groups().BeginLoop(key, interrupt), yield: yield, readsRetries: key.Key == key.Pulled()}
 }
 
 // pass hands on what a reader finds. During a pause it waits if it is patient, and ends otherwise.
@@ -77,7 +77,7 @@ func (c *cursorLoop) offer(ctx context.Context, r *commitlog.Record, patient boo
 		return nil
 	}
 	if c.readsRetries {
-		ended, err := c.store.jobs.HasEnded(ctx, pops.Place{GroupQueueKey: c.queueKey(), Offset: r.QueueOffset})
+		ended, err := c.store.core().Jobs().HasEnded(ctx, pops.Place{GroupQueueKey: c.queueKey(), Offset: r.QueueOffset})
 		if ended || err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (c *cursorLoop) offer(ctx context.Context, r *commitlog.Record, patient boo
 	if err != nil {
 		return err
 	}
-	if waited && r.QueueOffset < c.store.removals.FloorOf(c.queue.Topic, c.queue.ID) {
+	if waited && r.QueueOffset < c.store.core().Removals().FloorOf(c.queue.Topic, c.queue.ID) {
 		return c.report(ctx, c.gapFrom(r.QueueOffset))
 	}
 	if waited && c.isCut(ctx, r) {
@@ -115,8 +115,8 @@ func (c *cursorLoop) report(ctx context.Context, failure error) error {
 	}
 	c.gapEnd = gap.Min
 	// Tiered storage may still have the group's uncommitted messages before the gap.
-	if at := c.Offset(); at != FromOldest && c.store.misses(gap.QueueInfo, at) && c.store.checkOpenForWriting() == nil {
-		c.store.groups.Raise(c.queueKey(), gap.Min)
+	if at := c.Offset(); at != FromOldest && c.store.misses(gap.QueueInfo, at) && c.store.core().CheckOpenForWriting() == nil {
+		c.store.core().Groups().Raise(c.queueKey(), gap.Min)
 	}
 	return c.hand(commitlog.Record{}, failure)
 }
@@ -148,10 +148,10 @@ func (c *cursorLoop) hand(r commitlog.Record, err error) error {
 func (c Cursor) awaitTurn(ctx context.Context, patient bool) (waited bool, _ error) {
 	s := c.store
 	for ; ; waited = true {
-		changed := s.groups.Throttle.Changed()
-		granted, delay, err := s.groups.Throttle.Take(c.group, 1)
+		changed := s.core().Groups().Throttle.Changed()
+		granted, delay, err := s.core().Groups().Throttle.Take(c.group, 1)
 		switch {
-		case s.closed.Load():
+		case s.core().IsClosed():
 			return waited, ErrClosed
 		case err != nil, granted > 0:
 			return waited, err

@@ -50,7 +50,7 @@ func (s *Store) checkCursors(cursors []Cursor) error {
 			return fmt.Errorf("poll: the cursors belong to the groups %q and %q; give each group a loop of its own", cursors[0].group, c.group)
 		}
 	}
-	return s.progress.CheckGroup(cursors[0].group)
+	return s.core().Progress().CheckGroup(cursors[0].group)
 }
 
 // cursorPoll is a loop over [Store.PollCursors], up to the next reset. It has one request and one loop for each cursor.
@@ -60,7 +60,7 @@ type cursorPoll struct {
 }
 
 func (s *Store) beginCursorPoll(cursors []Cursor, interrupt context.CancelCauseFunc, yield func(Polled, error) bool) *cursorPoll {
-	p := &cursorPoll{store: s, cuts: s.Truncations()}
+	p := &cursorPoll{store: s, cuts: s.core().Truncations()}
 	for _, c := range cursors {
 		p.loops = append(p.loops, c.beginLoop(interrupt, func(r commitlog.Record, err error) bool { return yield(Polled{c, r}, err) }))
 		p.requests = append(p.requests, GetRequest{Topic: c.queue.Topic, QueueID: c.queue.ID, Offset: c.Offset()})
@@ -88,7 +88,6 @@ func (p *cursorPoll) run(ctx context.Context) error {
 
 // round offers what one poll finds. It does not wait for the end of a pause, because lent records keep deleted segments on the disk.
 func (p *cursorPoll) round(ctx context.Context) error {
-	p.results = p.results[:0]
 	if err := p.poll(ctx); err != nil {
 		return err
 	}
@@ -137,6 +136,6 @@ func (p *cursorPoll) awaitResume(ctx context.Context) error {
 	if _, err := c.awaitTurn(ctx, true); err != nil {
 		return err
 	}
-	p.store.groups.Throttle.Return(c.group, 1)
+	p.store.core().Groups().Throttle.Return(c.group, 1)
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -52,7 +53,7 @@ func killedOnFullDisk(t *testing.T, dialect string, records int, ahead bool) {
 	synctest.Wait()
 	fsys.Limit(fsys.Used())
 	if !ahead {
-		_, err := s.DropAhead()
+		_, err := (*assembly.Store)(s).Log().Queue().DropAhead()
 		require.NoError(t, err)
 		fsys.Limit(fsys.Used())
 	}

@@ -35,7 +35,7 @@ func openInMemory(t *testing.T, queued func(QueuedUnit)) *Store {
 
 // queueEnd returns the end of the queue without waking dispatch.
 func queueEnd(s *Store) int64 {
-	_, end := bounds(s.queues.Lookup("T", 0))
+	_, end := s.core().Stored(s.core().Queues().Lookup("T", 0))
 	return end
 }
 
@@ -62,7 +62,7 @@ func TestNoReaderWaitsForTheRestBehindBriskPuts(t *testing.T) {
 			}
 			s := openInMemory(t, hook)
 			putBriskly(t, s, func(int64) {})
-			require.NoError(t, s.waitReadable(t.Context()))
+			require.NoError(t, s.core().WaitReadable(t.Context()))
 			synctest.Wait() // the reader comes during a rest
 			if reader == "Tail" {
 				go func() {
@@ -87,16 +87,4 @@ func TestNoReaderWaitsForTheRestBehindBriskPuts(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Retention waits like this, and stopping waits for retention.
-func TestStoppingEndsAWaitForDispatch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := openInMemory(t, nil)
-		var err error
-		s.background.Go(func() { err = s.dispatch.Wait(context.Background(), 1) })
-		synctest.Wait()
-		require.NoError(t, s.Abandon())
-		require.ErrorIs(t, err, ErrClosed)
-	})
 }

@@ -1,10 +1,10 @@
 package rocketstore
 
 import (
-	"errors"
 	"syscall"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -30,9 +30,10 @@ var (
 	// ErrLocked reports that another writer has the directory. [Options].LockWait makes Open wait for it.
 	ErrLocked = mappedfile.ErrLocked
 	// ErrMember reports that a directory cannot be written alone, because it belongs to a group.
-	ErrMember = errors.New("the directory belongs to a member of a broker group (" + MemberFile +
-		"): start it with its peers, or take it out of the group with `storectl members recover`")
-	// ErrDiskFull matches the operating system's errors for a full disk, and [*DiskFullError].
+	ErrMember = assembly.ErrMember
+	// ErrTruncated ends a loop over records that [Store.Truncate] may have removed.
+	ErrTruncated = assembly.ErrTruncated
+	// ErrDiskFull matches the operating system's errors for a full disk, and the refusals of [Retention].
 	ErrDiskFull error = syscall.ENOSPC
 )
 

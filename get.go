@@ -129,11 +129,11 @@ const maxScan = 800
 //
 // While a full disk keeps messages out of the queues, a read at the end returns [ErrDiskFull] with the bounds so far.
 func (s *Store) Get(ctx context.Context, req GetRequest) (GetResult, error) {
-	if s.closed.Load() {
+	if s.core().IsClosed() {
 		return GetResult{}, ErrClosed
 	}
-	s.cuts.RLock()
-	defer s.cuts.RUnlock()
+	s.core().Cuts().RLock()
+	defer s.core().Cuts().RUnlock()
 	return s.get(ctx, req)
 }
 
@@ -145,31 +145,31 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	if req.MaxBytes <= 0 {
 		req.MaxBytes = 256 << 10
 	}
-	q := s.queues.Lookup(req.Topic, req.QueueID)
-	if _, end := s.stored(q); req.Offset >= end && !s.opts.ReadOnly {
-		if err := s.waitQueue(ctx, names.Queue{Topic: req.Topic, ID: req.QueueID}); err != nil {
+	q := s.core().Queues().Lookup(req.Topic, req.QueueID)
+	if _, end := s.core().Stored(q); req.Offset >= end && !s.core().Mode().OnlyReads() {
+		if err := s.core().WaitQueue(ctx, names.Queue{Topic: req.Topic, ID: req.QueueID}); err != nil {
 			res := GetResult{Next: req.Offset}
-			res.Min, res.Max = s.stored(q)
+			res.Min, res.Max = s.core().Stored(q)
 			return res, err
 		}
-		q = s.queues.Lookup(req.Topic, req.QueueID)
+		q = s.core().Queues().Lookup(req.Topic, req.QueueID)
 	}
 	res := GetResult{Next: req.Offset}
-	first, end := s.stored(q)
+	first, end := s.core().Stored(q)
 	if req.Offset < first {
-		if err := s.reader.RepairMin(q); err != nil {
-			res.Min, res.Max = s.withGap(q, first, end)
+		if err := s.core().Reader().RepairMin(q); err != nil {
+			res.Min, res.Max = s.core().WithGap(q, first, end)
 			return res, err
 		}
-		first, end = s.stored(q)
+		first, end = s.core().Stored(q)
 	}
-	res.Min, res.Max = s.withGap(q, first, end)
-	res.Min = s.firstFor(q, req.Offset, res.Min)
-	old := s.archiveAt(q, req.Offset)
+	res.Min, res.Max = s.core().WithGap(q, first, end)
+	res.Min = s.core().FirstFor(q, req.Offset, res.Min)
+	old := s.core().ArchiveAt(q, req.Offset)
 	switch {
 	case q == nil:
 		res.Status, res.Next = NoMatchedLogicQueue, 0
-		return res, s.checkName(req.Topic, req.QueueID)
+		return res, s.core().CheckName(req.Topic, req.QueueID)
 	case res.Max == 0:
 		res.Status, res.Next = NoMessageInQueue, 0
 	case req.Offset < res.Min && old == nil:
@@ -179,7 +179,7 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	case req.Offset > res.Max:
 		res.Status, res.Next = OffsetOverflowBadly, res.Max
 	case req.Offset >= end: // the gap at the end of the queue
-		res.Status, res.Next = NoMatchedMessage, s.skipGap(q, req.Offset)
+		res.Status, res.Next = NoMatchedMessage, s.core().SkipGap(q, req.Offset)
 		if res.Next == req.Offset {
 			res.Status = OffsetOverflowOne
 		}
@@ -191,11 +191,11 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 			err = res.collectArchived(old, &req, end)
 		} else {
 			err = s.collect(q, &req, &res, end)
-			if s.inTiered(q, req.Offset) { // retention has overtaken the read
+			if s.core().InTiered(q, req.Offset) { // retention has overtaken the read
 				res.Release()
 				return s.get(ctx, req)
 			} else if res.Status == MessageWasRemoving {
-				res.Min = max(res.Min, min(res.Next, s.firstKept(q)))
+				res.Min = max(res.Min, min(res.Next, s.core().FirstKept(q)))
 			}
 		}
 		if len(res.Records) == 0 { // an empty result needs no Release
@@ -207,35 +207,9 @@ func (s *Store) get(ctx context.Context, req GetRequest) (GetResult, error) {
 	return res, nil
 }
 
-// firstKept returns the first queue offset that retention has left. It deletes the log before it raises the minimum of a queue.
-func (s *Store) firstKept(q *consumequeue.Queue) int64 {
-	if s.archiveOf(q) == nil {
-		start, _ := s.log.Bounds()
-		if first, err := q.MinFor(start); err == nil {
-			return first
-		}
-	}
-	first, _ := s.stored(q)
-	return first
-}
-
 // misses reports whether a reader at a queue offset has missed messages. Those that compaction has dropped do not count.
 func (s *Store) misses(q QueueInfo, at int64) bool {
-	return at < q.Min && s.archiveAt(s.queues.Lookup(q.Topic, q.QueueID), at) == nil
-}
-
-// inLog returns the bounds of a queue without its archive, without removed messages, and without a batch that is only partly
-// dispatched. The queue may be nil.
-func (s *Store) inLog(q *consumequeue.Queue) (first, end int64) {
-	first, end = s.dispatch.Visibility.Bounds(q)
-	return max(first, min(end, s.removals.Floor(q))), end
-}
-
-func bounds(q *consumequeue.Queue) (first, end int64) {
-	if q == nil {
-		return 0, 0
-	}
-	return q.Bounds()
+	return at < q.Min && s.core().ArchiveAt(s.core().Queues().Lookup(q.Topic, q.QueueID), at) == nil
 }
 
 // unitBatch is how many units are read at a time.
@@ -288,7 +262,7 @@ func (s *Store) addRecords(q *consumequeue.Queue, req *GetRequest, res *GetResul
 	for i := range units {
 		at := res.Next
 		if !c.wants(i) {
-			if s.reader.CanRepair() && !units[i].Valid() { // the filter has seen a damaged tags code
+			if s.core().Reader().CanRepair() && !units[i].Valid() { // the filter has seen a damaged tags code
 				return false, s.repairFiltered(q, res)
 			}
 			res.Next++
@@ -327,7 +301,7 @@ func (s *Store) repairFiltered(q *consumequeue.Queue, res *GetResult) error {
 	if len(res.Offsets) > 0 {
 		return nil // the next Get starts here
 	}
-	_, v, err := s.reader.RecordOf(q, res.Next, &consumequeue.Unit{})
+	_, v, err := s.core().Reader().RecordOf(q, res.Next, &consumequeue.Unit{})
 	v.Release()
 	if errors.Is(err, ErrCorrupt) {
 		res.Next++
@@ -341,12 +315,12 @@ func (s *Store) verifyNext(q *consumequeue.Queue, at int64, u *consumequeue.Unit
 		if trust == commitlog.TrustAll {
 			return nil
 		}
-		if r := &res.Records[n]; s.reader.CheckUnit(q, at, u, r) == nil && !s.reader.Doubts(q, at, r) {
+		if r := &res.Records[n]; s.core().Reader().CheckUnit(q, at, u, r) == nil && !s.core().Reader().Doubts(q, at, r) {
 			return nil
 		}
 		res.dropAhead()
 	}
-	r, v, err := s.reader.RecordOf(q, at, u)
+	r, v, err := s.core().Reader().RecordOf(q, at, u)
 	if err == nil {
 		res.Records, res.views = append(res.Records, r), append(res.views, v)
 	}
@@ -368,10 +342,10 @@ func (s *Store) readAhead(q *consumequeue.Queue, c *selection, i int, req *GetRe
 		n++
 		size += int(u.Size)
 	}
-	if cold := s.reader.LastCold(c.places[:n]); cold >= 0 {
-		s.reader.ReadAhead(q, res.Next, cold, c.wantedTags())
+	if cold := s.core().Reader().LastCold(c.places[:n]); cold >= 0 {
+		s.core().Reader().ReadAhead(q, res.Next, cold, c.wantedTags())
 	}
-	res.Records, res.views = s.log.ReadMany(c.places[:n], req.Trust, res.Records, res.views)
+	res.Records, res.views = s.core().Log().ReadMany(c.places[:n], req.Trust, res.Records, res.views)
 }
 
 // dropAhead releases the records that were read ahead but not used.
@@ -439,4 +413,20 @@ func (r *GetResult) handleDeleted(q *consumequeue.Queue, err error) error {
 	}
 	r.Status, r.Next, r.Min = OffsetTooSmall, first, first
 	return nil
+}
+
+// collectArchived is collect for an archive.
+func (r *GetResult) collectArchived(a archive.Queue, req *GetRequest, end int64) (err error) {
+	b := &r.spare.archived
+	b.Reset(req.Max, req.MaxBytes, req.Filter)
+	r.Status = NoMatchedMessage
+	r.Next, err = a.Read(req.Offset, end, b)
+	if len(b.Records) > 0 { // the next Get returns the error
+		r.Status, r.Records, r.Offsets = Found, append(r.Records, b.Records...), append(r.Offsets, b.Offsets...)
+		return nil
+	}
+	if errors.Is(err, ErrCorrupt) {
+		r.Next++
+	}
+	return err
 }

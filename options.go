@@ -1,20 +1,15 @@
 package rocketstore
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
 	"log/slog"
-	"net/netip"
 	"time"
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
-	"github.com/rocketstore/rocketstore/internal/sys/badnews"
-	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -86,7 +81,7 @@ type Options struct {
 	Checks Checks
 
 	// Sync decides when a put is acknowledged. Default [SyncGroup]: when it is on the disk. A store on a memfs.FS never waits.
-	Sync commitlog.SyncPolicy
+	Sync SyncPolicy
 	// SyncTimeout bounds the wait of a put under SyncGroup, which then fails with ErrSyncTimeout. Default 5 s.
 	// [NoTimeout] makes a lone writer faster. Java: syncFlushTimeout.
 	SyncTimeout time.Duration
@@ -132,6 +127,31 @@ type Options struct {
 	//
 	// Default: only errors are logged, to [slog.Default] and outside all locks. For silence, use slog.New(slog.DiscardHandler).
 	Logger *slog.Logger
+
+	// Wiring is for this module's own packages, such as [github.com/rocketstore/rocketstore/replicated.Member]. Leave it alone.
+	Wiring assembly.Wiring
+}
+
+// internal returns the options as the store's parts take them.
+func (o *Options) internal() *assembly.Options {
+	if o == nil {
+		return &assembly.Options{}
+	}
+	c := &assembly.Options{
+		Wiring: o.Wiring, Mode: assembly.ModeOf(o.ReadOnly, o.HoldDelayed),
+		FS: o.FS, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs, TieredDir: o.TieredDir, LockWait: o.LockWait,
+		Dialect: o.Dialect, Transactions: assembly.Engine(o.Transactions), SegmentSize: o.SegmentSize, QueueSegmentSize: o.QueueSegmentSize,
+		StateSegmentSize: o.StateSegmentSize, RedoSegmentSize: o.RedoSegmentSize, IndexSlots: o.IndexSlots, IndexEntries: o.IndexEntries,
+		NoIndex: o.NoIndex, RecordCRC: o.RecordCRC, MaxMessageSize: o.MaxMessageSize, StoreHost: o.StoreHost, DelayLevels: o.DelayLevels,
+		Sync: o.Sync, Write: o.Write, SyncTimeout: o.SyncTimeout, FlushEvery: o.FlushEvery, CheckpointEvery: o.CheckpointEvery,
+		Sparse: o.Sparse, MaxMapped: o.MaxMapped, DedupWindow: o.DedupWindow, Checks: o.Checks.options(), Tables: o.Tables,
+		ConsumerOffsetsFile: o.ConsumerOffsetsFile, Retention: retention.Rules(o.Retention), Backup: o.Backup,
+		Compaction: assembly.Compaction(o.Compaction), Recovery: o.Recovery, Now: o.Now, Logger: o.Logger,
+	}
+	if queued := o.Queued; queued != nil {
+		c.Queued = func(p derive.Placement) { queued(QueuedUnit{p.Topic, p.QueueID, p.QueueOffset, p.Unit.TagsCode}) }
+	}
+	return c
 }
 
 // SyncPolicy decides when a put is acknowledged.
@@ -149,85 +169,6 @@ const (
 // NoTimeout as [Options].SyncTimeout lets a put wait for the disk without limit. A lone writer whose context cannot end,
 // such as context.Background, then does the sync itself. That is faster on a fast disk, and blocks for good on a hung one.
 const NoTimeout = commitlog.NoTimeout
-
-func (o *Options) withDefaults() (Options, error) {
-	var c Options
-	if o != nil {
-		c = *o
-	}
-	if c.StoreHost.IsZero() {
-		c.StoreHost = message.HostFrom(netip.MustParseAddrPort("127.0.0.1:10911"))
-	}
-	c.CheckpointEvery = cmp.Or(c.CheckpointEvery, time.Minute)
-	c.Sync = c.Sync.On(c.FS, c.Write)
-	if c.Sync == commitlog.SyncGroup && c.Write == mappedfile.Mapped {
-		c.Write = mappedfile.Pwrite
-	}
-	c.MaxMapped = cmp.Or(c.MaxMapped, 24576)
-	c.Logger = badnews.Or(c.Logger)
-	c.Recovery.Logger = cmp.Or(c.Recovery.Logger, c.Logger)
-	rules, errs := (*retention.Rules)(&c.Retention).WithDefaults()
-	if c.FS != nil && len(c.LogDirs)+len(c.ReadOnlyLogDirs) > 0 {
-		errs = append(errs, errors.New("rocketstore: LogDirs need a directory, not an FS"))
-	}
-	if c.Backup != nil && c.ReadOnly {
-		errs = append(errs, errors.New("rocketstore: Backup needs a store that is not ReadOnly; use its method Upload or Follow"))
-	}
-	if f := c.ConsumerOffsetsFile; f != "" && f != config.ConsumerOffsetsFile && f != config.LMQOffsetsFile {
-		errs = append(errs, fmt.Errorf("rocketstore: ConsumerOffsetsFile is %q, want %s or %s", f, config.ConsumerOffsetsFile, config.LMQOffsetsFile))
-	}
-	if _, err := c.Compaction.sizes(); err != nil {
-		errs = append(errs, fmt.Errorf("rocketstore: %w", compactor.WrongSizes(err)))
-	}
-	c.Retention = Retention(rules)
-	errs = append(errs, c.checkNumbers()...)
-	return c, remedy.WrongOptions(errors.Join(errs...))
-}
-
-// checkNumbers refuses negative amounts, and numbers that are none of their type's constants.
-func (o *Options) checkNumbers() (errs []error) {
-	for _, s := range []struct {
-		name  string
-		value int64
-	}{
-		{"SegmentSize", o.SegmentSize},
-		{"QueueSegmentSize", o.QueueSegmentSize},
-		{"IndexSlots", int64(o.IndexSlots)},
-		{"IndexEntries", int64(o.IndexEntries)},
-		{"StateSegmentSize", o.StateSegmentSize},
-		{"RedoSegmentSize", o.RedoSegmentSize},
-		{"MaxMessageSize", int64(o.MaxMessageSize)},
-		{"MaxMapped", int64(o.MaxMapped)},
-		{"DedupWindow", int64(o.DedupWindow)},
-		{"Compaction.Every", int64(o.Compaction.Every)},
-		{"LockWait", int64(o.LockWait)},
-		{"SyncTimeout", int64(o.SyncTimeout)},
-		{"FlushEvery", int64(o.FlushEvery)},
-		{"CheckpointEvery", int64(o.CheckpointEvery)},
-		{"Checks.Every", int64(o.Checks.Every)},
-		{"Checks.MinAge", int64(o.Checks.MinAge)},
-		{"Checks.MaxAge", int64(o.Checks.MaxAge)},
-		{"Checks.InFlight", int64(o.Checks.InFlight)},
-	} {
-		if s.value < 0 {
-			errs = append(errs, remedy.Errorf("rocketstore: %v is %d, want 0 or more", remedy.Option(s.name), s.value))
-		}
-	}
-	for _, s := range []struct {
-		name        remedy.Option
-		value, last int
-	}{
-		{"Transactions", int(o.Transactions), int(HalfTopic)},
-		{"Sync", int(o.Sync), int(SyncInterval)},
-		{"Write", int(o.Write), int(mappedfile.Staged)},
-		{"Recovery.OnDamage", int(o.Recovery.OnDamage), int(recovery.Skip)},
-	} {
-		if s.value < 0 || s.value > s.last {
-			errs = append(errs, remedy.Errorf("rocketstore: %v is %d, want one of its type's constants", s.name, s.value))
-		}
-	}
-	return errs
-}
 
 // QueuedUnit is a message in a queue, for [Options].Queued.
 type QueuedUnit struct {

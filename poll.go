@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/watch"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -39,12 +40,12 @@ type PollResult struct {
 //
 // Poll knows no consumer groups. To read for one, and to follow its resets and pauses, use [Store.PollCursors].
 func (s *Store) Poll(ctx context.Context, requests []GetRequest) ([]PollResult, error) {
-	p := poller{store: s, requests: requests, cuts: s.Truncations()}
+	p := poller{store: s, requests: requests, cuts: s.core().Truncations()}
 	err := p.poll(ctx)
 	return p.results, err
 }
 
-// poller is the state of one call of [Store.Poll].
+// poller is the one loop that waits for messages. [Store.Poll], [Store.PollCursors] and [Store.Tail] run it.
 type poller struct {
 	store    *Store
 	requests []GetRequest
@@ -55,25 +56,30 @@ type poller struct {
 
 // poll waits for results, or returns an error instead.
 func (p *poller) poll(ctx context.Context) error {
-	s := p.store
-	p.sleeper = nil
 	if err := p.checkRequests(ctx); err != nil {
 		return err
 	}
+	return p.await(ctx)
+}
+
+// await is poll for requests that are checked.
+func (p *poller) await(ctx context.Context) error {
+	s := p.store
+	p.results, p.sleeper = p.results[:0], nil
 	for ctx.Err() == nil {
-		if s.closed.Load() {
+		if s.core().IsClosed() {
 			return ErrClosed
 		}
 		switch more := p.readQueues(ctx); {
 		case len(p.results) > 0:
 			return nil
 		case more:
-		case s.opts.ReadOnly:
+		case s.core().Mode().OnlyReads():
 			return fmt.Errorf("wait for new messages: %w", mappedfile.ErrReadOnly)
 		case p.sleeper == nil: // the next round finds what has arrived before this
-			p.sleeper = s.dispatch.Tails.Add(len(p.requests), p.place)
+			p.sleeper = s.core().Dispatch().Tails.Add(len(p.requests), p.place)
 			defer p.sleeper.Remove()
-			defer s.dispatch.Follow()()
+			defer s.core().Dispatch().Follow()()
 		default:
 			p.sleeper.Sleep(ctx)
 		}
@@ -117,22 +123,22 @@ func (p *poller) checkRequests(ctx context.Context) error {
 // awaitPuts is [Store.waitQueue] for all requests.
 func (p *poller) awaitPuts(ctx context.Context) error {
 	s := p.store
-	if s.opts.Write == mappedfile.Staged && slices.ContainsFunc(p.requests, func(r GetRequest) bool { return r.Offset == FromEnd }) {
-		return s.waitWritten(ctx)
+	if s.core().IsStaged() && slices.ContainsFunc(p.requests, func(r GetRequest) bool { return r.Offset == FromEnd }) {
+		return s.core().WaitWritten(ctx)
 	}
-	lacksPuts := func(r GetRequest) bool { return !s.hasAllPuts(s.queues.Lookup(r.Topic, r.QueueID)) }
-	if s.maySkipWait() && !slices.ContainsFunc(p.requests, lacksPuts) {
+	lacksPuts := func(r GetRequest) bool { return !s.core().HasAllPuts(s.core().Queues().Lookup(r.Topic, r.QueueID)) }
+	if s.core().MaySkipWait() && !slices.ContainsFunc(p.requests, lacksPuts) {
 		return nil
 	}
-	return s.waitReadable(ctx)
+	return s.core().WaitReadable(ctx)
 }
 
 // readQueues reads once from each queue that may have news. It reports whether one has more to scan.
 func (p *poller) readQueues(ctx context.Context) (more bool) {
-	history := &p.store.cuts
+	history := p.store.core().Cuts()
 	history.RLock()
 	defer history.RUnlock()
-	cuts := history.list[p.cuts:]
+	cuts := history.List[p.cuts:]
 	p.cuts += len(cuts)
 	for i := range p.requests {
 		mayHaveNews := p.sleeper == nil || p.sleeper.Unmark(i)
@@ -154,7 +160,7 @@ func (p *poller) readQueues(ctx context.Context) (more bool) {
 }
 
 // rewind moves request i back if a truncation has ended its queue before it, and reports whether it did.
-func (p *poller) rewind(i int, cuts []queueEnds) (moved bool) {
+func (p *poller) rewind(i int, cuts []assembly.QueueEnds) (moved bool) {
 	r := &p.requests[i]
 	for _, ends := range cuts {
 		if end, ok := ends[names.Queue{Topic: r.Topic, ID: r.QueueID}]; ok && end < r.Offset {
@@ -163,7 +169,7 @@ func (p *poller) rewind(i int, cuts []queueEnds) (moved bool) {
 	}
 	if moved {
 		res := GetResult{Status: OffsetOverflowBadly, Next: r.Offset}
-		res.Min, res.Max = p.store.visible(p.store.queues.Lookup(r.Topic, r.QueueID))
+		res.Min, res.Max = p.store.core().Visible(p.store.core().Queues().Lookup(r.Topic, r.QueueID))
 		p.results = append(p.results, PollResult{res, i, ErrTruncated})
 	}
 	return moved
@@ -172,9 +178,9 @@ func (p *poller) rewind(i int, cuts []queueEnds) (moved bool) {
 // read adds the result of request i, if it has one. Otherwise it reports whether the queue has more to scan.
 func (p *poller) read(ctx context.Context, i int) (more bool) {
 	s, r := p.store, &p.requests[i]
-	q := s.queues.Lookup(r.Topic, r.QueueID)
-	if first, end := s.stored(q); r.Offset >= end {
-		first, end = s.withGap(q, first, end)
+	q := s.core().Queues().Lookup(r.Topic, r.QueueID)
+	if first, end := s.core().Stored(q); r.Offset >= end {
+		first, end = s.core().WithGap(q, first, end)
 		if info := (QueueInfo{r.Topic, r.QueueID, first, end}); s.pastEnd(info, r.Offset) {
 			res := GetResult{Status: OffsetOverflowBadly, Next: end, Min: first, Max: end}
 			p.results = append(p.results, PollResult{res, i, &OffsetError{info, r.Offset}})
@@ -183,7 +189,7 @@ func (p *poller) read(ctx context.Context, i int) (more bool) {
 		return false
 	}
 	res, err := s.get(ctx, *r)
-	if errors.Is(err, ErrClosed) && s.closed.Load() {
+	if errors.Is(err, ErrClosed) && s.core().IsClosed() {
 		return true // Poll reports it, and Offset stays
 	}
 	if err == nil {

@@ -1,14 +1,12 @@
 package rocketstore
 
 import (
-	"cmp"
 	"context"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/message"
 )
-
-// A put begins here and in put_admit.go. The comment of internal/engine/write follows it from there to the log and the reader.
 
 // PutResult describes where a message was stored.
 type PutResult struct {
@@ -35,9 +33,9 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 // A message with a future time of delivery, up to ten years ahead, waits in rmq_sys_wheel_timer, and the result describes that
 // record. See [message.Message.SetDeliverAt] and [Store.CancelTimer]. A delay level replaces the time.
 //
-// The store reads three topics itself: SCHEDULE_TOPIC_XXXX, [HalfTopicName] and [OpTopicName]. A put to one of them acts
-// like the store's own record there, and may end a transaction. [GiveUpTopicName] and rmq_sys_wheel_timer belong to the
-// store too. Do not let your clients choose these names.
+// The store reads three topics itself: SCHEDULE_TOPIC_XXXX, RMQ_SYS_TRANS_HALF_TOPIC and RMQ_SYS_TRANS_OP_HALF_TOPIC. A put to one
+// of them acts like the store's own record there, and may end a transaction. TRANS_CHECK_MAX_TIME_TOPIC and rmq_sys_wheel_timer belong
+// to the store too. Do not let your clients choose these names.
 //
 // A message also enters the light queues of [message.Message.SetLightQueues] when it arrives in its own queue. Retries and dead
 // letters do not. The store assigns those offsets, and replaces the property INNER_MULTI_QUEUE_OFFSET.
@@ -49,13 +47,9 @@ func (r PutResult) MessageID() string { return message.OffsetID(r.StoreHost, r.P
 //
 // Put stores the message even if ctx has ended, and then waits for the disk for up to five more seconds. If it gives up, the
 // error matches both ErrSyncTimeout and that of ctx.
-func (s *Store) Put(ctx context.Context, m *message.Message) (res PutResult, err error) {
-	defer s.encoder.Compacted.BeginPut().End()
-	var a putProperties
-	if err = s.admitTimed(m, &a); err == nil {
-		err = s.put(ctx, m, &a, &res)
-	}
-	return res, err
+func (s *Store) Put(ctx context.Context, m *message.Message) (PutResult, error) {
+	res, err := s.core().Put(ctx, m, assembly.Fresh)
+	return PutResult(res), err
 }
 
 // CancelTimer keeps a timed message from being delivered. offset is the PhysicalOffset that its put returned, even if retention
@@ -64,88 +58,50 @@ func (s *Store) Put(ctx context.Context, m *message.Message) (res PutResult, err
 // After nil the message never arrives. The error matches [ErrNotFound] if no such message waits, for example because it is
 // delivered or cancelled already.
 func (s *Store) CancelTimer(ctx context.Context, offset int64) error {
-	if err := cmp.Or(s.checkWritable(), ctx.Err()); err != nil {
-		return err
-	}
-	return s.timers.Cancel(ctx, offset)
-}
-
-// PutAgain is Put for a copy of a message that the store accepted before, such as a retry or a dead letter.
-// [Options.MaxMessageSize] does not apply to it, and its timer properties are ignored.
-func (s *Store) PutAgain(ctx context.Context, m *message.Message) (res PutResult, err error) {
-	defer s.encoder.Compacted.BeginPut().End()
-	var a putProperties
-	a.read(m.Properties)
-	if err := s.admit(m); err != nil {
-		return res, err
-	}
-	if err := s.encoder.CheckLight(m, a.light); err != nil {
-		return res, err
-	}
-	if change.HasZeros(m.Properties) { // without the checksum, recovery could take the record for a torn one
-		if err := s.encoder.CheckRoomForCRC(m); err != nil {
-			return res, err
-		}
-	}
-	err = s.put(ctx, m, &a, &res)
-	return res, err
-}
-
-// PutNow is Put that ignores the DELAY and timer properties.
-//
-// Deprecated: The store delivers and commits messages itself. Delete the properties and use [Store.Put].
-func (s *Store) PutNow(ctx context.Context, m *message.Message) (res PutResult, err error) {
-	defer s.encoder.Compacted.BeginPut().End()
-	var a putProperties
-	if err = s.admitNew(m, &a); err == nil {
-		err = s.writer.Put(ctx, m, a.waits(), (*change.Result)(&res))
-	}
-	return res, err
+	return s.core().CancelTimer(ctx, offset)
 }
 
 // PutLoose is Put without waiting for a sync. Readers may see the message before it is durable. [Store.Sync] or
 // [Store.WaitDurable] waits for it later.
-func (s *Store) PutLoose(ctx context.Context, m *message.Message) (res PutResult, err error) {
-	defer s.encoder.Compacted.BeginPut().End()
-	var a putProperties
-	if err = s.admitTimed(m, &a); err == nil {
-		a.loose = true
-		err = s.put(ctx, m, &a, &res)
-	}
-	return res, err
+func (s *Store) PutLoose(ctx context.Context, m *message.Message) (PutResult, error) {
+	res, err := s.core().Put(ctx, m, assembly.Loose)
+	return PutResult(res), err
 }
 
-// put stores an admitted message.
-func (s *Store) put(ctx context.Context, m *message.Message, a *putProperties, res *PutResult) error {
-	if a.prepares(m) || a.mayWait() {
-		return s.putForLater(ctx, m, a, res)
-	}
-	return s.writer.Put(ctx, m, a.waits(), (*change.Result)(res))
+// PutBatch appends consecutive messages to one queue, but unlike a [Batch] it is not atomic in a crash. If one message is refused,
+// none is stored. Delayed, timed and prepared messages are refused. The results are in the order of the messages, and the errors
+// are those of Put.
+//
+// The records are those of RocketMQ's batch request, which has no mark for its end. So a kill during the call, or a power
+// cut before the sync, may keep only the first messages: each one whole, in order and without a gap. Readers may also see
+// the first ones before the rest. For all or none, use [Store.NewBatch].
+func (s *Store) PutBatch(ctx context.Context, batch []*message.Message) ([]PutResult, error) {
+	var results []PutResult
+	err := s.core().PutRun(ctx, batch, func(res change.Result) {
+		if results == nil {
+			results = make([]PutResult, 0, len(batch))
+		}
+		results = append(results, PutResult(res))
+	})
+	return results, err
 }
 
-// putForLater lets a service turn the message into one that waits for a commit, a time or a delay.
-func (s *Store) putForLater(ctx context.Context, m *message.Message, a *putProperties, res *PutResult) error {
-	if err := s.encoder.ReserveFolders(m.Topic, a.light); err != nil {
-		return err
-	}
-	if a.prepares(m) {
-		prepared, err := s.engine.Prepare(ctx, *m, change.PromiseTo(a.waits()))
-		*res = PutResult(prepared)
-		return err
-	}
-	if a.wish.Due > 0 {
-		waiting, err := s.timers.Schedule(m, a.wish)
-		if err != nil {
-			return err
-		}
-		defer waiting.Release()
-		m = &waiting.Message
-	} else if level := s.delays.LevelOf(m.Topic, a.delay); level > 0 {
-		waiting, err := s.delays.Schedule(m, level)
-		if err != nil {
-			return err
-		}
-		m = &waiting
-	}
-	return s.writer.Put(ctx, m, a.waits(), (*change.Result)(res))
+// WaitDurable blocks until the record at a physical offset is on the disk, with its whole [Batch] and all earlier
+// records. So a program can put with [Store.PutLoose], and answer its client after WaitDurable(ctx, result.PhysicalOffset).
+//
+// WaitDurable starts a sync at once, under every policy, and concurrent callers share it. It returns nil without a sync
+// if the record is durable already, even if retention has deleted it. In a group, every stored record is durable.
+//
+// Only ctx limits the wait, not [Options].SyncTimeout. After the error of ctx or of a failed sync, the record may survive
+// or not. An offset at or past the end of the log returns mappedfile.ErrOutOfRange, and so does a record or batch that a
+// replica has only partly received. After [Store.Truncate], an offset stands for the record that is there now. A closed
+// store returns [ErrClosed], and a read-only one mappedfile.ErrReadOnly.
+func (s *Store) WaitDurable(ctx context.Context, physicalOffset int64) error {
+	return s.core().WaitDurable(ctx, physicalOffset)
 }
+
+// Sync makes every earlier put durable, and no job that was acknowledged before it comes again. It syncs the log, while
+// [Store.Checkpoint] also syncs the derived files and saves consumer offsets.
+//
+// The error matches [ErrDiskFull] if there is no room to record those jobs. The puts are durable even then.
+func (s *Store) Sync() error { return s.core().Sync() }

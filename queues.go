@@ -1,15 +1,13 @@
 package rocketstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 
+	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/state/ages"
-	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -19,13 +17,13 @@ import (
 // Max is the queue offset of the next message, which [Batch.IfEnd] expects. The offsets before it may have lost their messages.
 func (s *Store) Queue(topic string, queueID int32) (QueueInfo, bool) {
 	info := QueueInfo{Topic: topic, QueueID: queueID}
-	_ = s.waitQueueWritten(context.Background(), names.Queue{Topic: topic, ID: queueID}) // a stalled store has bounds too
-	if s.closed.Load() {
+	_ = s.core().WaitQueueWritten(context.Background(), names.Queue{Topic: topic, ID: queueID}) // a stalled store has bounds too
+	if s.core().IsClosed() {
 		return info, false
 	}
-	q := s.queues.Lookup(topic, queueID)
-	info.Min, info.Max = s.visible(q)
-	return info, info.Max > 0 && !s.removals.IsDeleted(q)
+	q := s.core().Queues().Lookup(topic, queueID)
+	info.Min, info.Max = s.core().Visible(q)
+	return info, info.Max > 0 && !s.core().Removals().IsDeleted(q)
 }
 
 // QueueInfo holds the name and bounds of a queue, where Max is the next queue offset and not the last one. The queue is empty if
@@ -42,20 +40,20 @@ type QueueInfo struct {
 // While a full disk keeps messages out of the queues, [ErrDiskFull] comes first, and the queues follow without them.
 func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 	return func(yield func(QueueInfo, error) bool) {
-		if err := s.waitReadable(ctx); err != nil {
+		if err := s.core().WaitReadable(ctx); err != nil {
 			goOn := yield(QueueInfo{}, err)
 			if !goOn || !errors.Is(err, ErrDiskFull) {
 				return
 			}
 		}
-		horizon := s.dispatch.Visibility.Horizon()
-		for q := range s.queues.All() {
-			first, end := s.dispatch.Visibility.BoundsAt(q, horizon)
-			first, end = s.widen(q, max(first, min(end, s.removals.Floor(q))), end)
-			if first == end && s.removals.IsDeleted(q) {
+		horizon := s.core().Dispatch().Visibility.Horizon()
+		for q := range s.core().Queues().All() {
+			first, end := s.core().Dispatch().Visibility.BoundsAt(q, horizon)
+			first, end = s.core().Widen(q, max(first, min(end, s.core().Removals().Floor(q))), end)
+			if first == end && s.core().Removals().IsDeleted(q) {
 				continue
 			}
-			first, end = s.withGap(q, first, end)
+			first, end = s.core().WithGap(q, first, end)
 			if !yield(QueueInfo{q.Topic(), q.ID(), first, end}, nil) {
 				return
 			}
@@ -71,47 +69,13 @@ func (s *Store) Queues(ctx context.Context) iter.Seq2[QueueInfo, error] {
 // Store times need not be sorted. A message that is dated in the future counts with the time of the next record that is not,
 // unless the time that you ask for is in the future too.
 func (s *Store) OffsetAt(ctx context.Context, topic string, queueID int32, time int64) (int64, error) {
-	stalled := s.waitQueue(ctx, names.Queue{Topic: topic, ID: queueID})
-	if stalled != nil && !errors.Is(stalled, ErrDiskFull) {
-		return 0, stalled
-	}
-	q := s.queues.Lookup(topic, queueID)
-	if q == nil {
-		return 0, cmp.Or(stalled, s.unknownQueue(topic, queueID))
-	}
-	s.cuts.RLock()
-	defer s.cuts.RUnlock()
-	first, end := s.stored(q)
-	at, err := s.offsetAt(q, ages.Since(time, s.now()), first, end)
-	if err == nil && at >= end {
-		at, err = s.skipGap(q, end), stalled
-	}
-	return at, err
-}
-
-// offsetAt searches a queue with its archive, between two queue offsets.
-func (s *Store) offsetAt(q *consumequeue.Queue, search ages.Search, from, to int64) (int64, error) {
-	logged, a := s.reader.Times(q, search.Clock), s.archiveOf(q)
-	if a == nil {
-		return search.First(logged, from, to)
-	}
-	archived := a.End()
-	_, end := s.stored(q)
-	both := func(from, to int64) (int64, int64, error) {
-		if before := min(to, archived); from < before {
-			if at, time, err := a.StoreTime(from, before); at < before || err != nil {
-				return at, time, err
-			}
-		}
-		return logged(max(from, archived), to)
-	}
-	return search.First(search.Believed(both, end), from, to)
+	return s.core().OffsetAt(ctx, topic, queueID, time)
 }
 
 // queueInfo returns the bounds of a queue, including every earlier put. A queue that may still be created is empty.
 func (s *Store) queueInfo(ctx context.Context, k names.Queue) (QueueInfo, error) {
 	// A full disk stalls dispatch only for a while, and what is in the queues stays readable.
-	if err := s.waitQueue(ctx, k); err != nil && !errors.Is(err, ErrDiskFull) {
+	if err := s.core().WaitQueue(ctx, k); err != nil && !errors.Is(err, ErrDiskFull) {
 		return QueueInfo{}, err
 	}
 	return s.dispatchedInfo(k)
@@ -119,90 +83,77 @@ func (s *Store) queueInfo(ctx context.Context, k names.Queue) (QueueInfo, error)
 
 // dispatchedInfo is queueInfo without waiting for dispatch.
 func (s *Store) dispatchedInfo(k names.Queue) (QueueInfo, error) {
-	q := s.queues.Lookup(k.Topic, k.ID)
+	q := s.core().Queues().Lookup(k.Topic, k.ID)
 	if q == nil {
-		if err := s.checkName(k.Topic, k.ID); err != nil {
+		if err := s.core().CheckName(k.Topic, k.ID); err != nil {
 			return QueueInfo{}, err
 		}
 	}
-	first, end := s.visible(q)
+	first, end := s.core().Visible(q)
 	return QueueInfo{k.Topic, k.ID, first, end}, nil
-}
-
-// checkName returns an error that matches consumequeue.ErrName if no message can have a topic or queue id. Readers call it so
-// that such a name does not pass for an empty queue. A topic that the store has is valid, because RocketMQ has stored names
-// that a put refuses.
-func (s *Store) checkName(topic string, queueID int32) error {
-	if !names.Readable(topic) && !s.hasQueues(topic) {
-		return fmt.Errorf("%w: topic %q: %s", consumequeue.ErrName, topic, names.Want)
-	}
-	return consumequeue.CheckName(topic, queueID)
-}
-
-func (s *Store) hasQueues(topic string) bool {
-	for range s.queues.Queues(topic) {
-		return true
-	}
-	return false
-}
-
-// unknownQueue returns the error for a queue that does not exist. It matches [ErrNotFound].
-func (s *Store) unknownQueue(topic string, queueID int32) error {
-	if err := s.checkName(topic, queueID); err != nil {
-		return fmt.Errorf("%w: %w", ErrNotFound, err)
-	}
-	return ErrNotFound
 }
 
 // pastEnd reports whether a reader at the offset would miss the next put.
 func (s *Store) pastEnd(q QueueInfo, offset int64) bool {
-	return offset > q.Max && offset > s.nextOffset(names.Queue{Topic: q.Topic, ID: q.QueueID})
-}
-
-// nextOffset returns the queue offset of the next put, even if earlier puts are not dispatched yet.
-func (s *Store) nextOffset(k names.Queue) (next int64) {
-	if q := s.queues.Lookup(k.Topic, k.ID); q != nil {
-		s.log.Hold(func() { next = ends.Assigned(q) })
-	}
-	return next
-}
-
-// visible returns the bounds of a queue as consumers see them. The queue may be nil.
-func (s *Store) visible(q *consumequeue.Queue) (first, end int64) {
-	first, end = s.stored(q)
-	return s.withGap(q, first, end)
-}
-
-// stored is visible without the gap at the end of the queue.
-func (s *Store) stored(q *consumequeue.Queue) (first, end int64) {
-	first, end = s.inLog(q)
-	return s.widen(q, first, end)
-}
-
-// withGap adds the gap at the end of a queue to its bounds. An empty queue stays empty.
-func (s *Store) withGap(q *consumequeue.Queue, first, end int64) (int64, int64) {
-	if first == end {
-		first = s.skipGap(q, end)
-	}
-	return first, ends.Of(q, end)
-}
-
-// skipGap returns where a reader continues who has reached the end of a queue's messages. The reader stays there while
-// messages can still fill the gap: those that a replica fetches again, or those of a replay that a full disk has postponed.
-func (s *Store) skipGap(q *consumequeue.Queue, at int64) int64 {
-	next := ends.Of(q, at)
-	if next == at || s.writer.IsCopy() {
-		return at
-	}
-	if _, end := s.log.Bounds(); !s.opts.ReadOnly && s.dispatch.Offset.Load() < min(end, s.report.LogEnd) {
-		return at
-	}
-	return next
+	return offset > q.Max && offset > s.core().NextOffset(names.Queue{Topic: q.Topic, ID: q.QueueID})
 }
 
 // endToFollow returns the queue offset for [FromEnd].
 func (s *Store) endToFollow(k names.Queue) int64 {
-	q := s.queues.Lookup(k.Topic, k.ID)
-	_, end := s.stored(q)
-	return s.skipGap(q, end)
+	q := s.core().Queues().Lookup(k.Topic, k.ID)
+	_, end := s.core().Stored(q)
+	return s.core().SkipGap(q, end)
+}
+
+// Message returns the record at a queue offset, while [Store.MessageAt] takes a physical offset. The record is a copy that stays
+// valid. Message sees every earlier put, and does not wait for later ones.
+//
+// The error matches [ErrNotFound] if the queue has no message there. If the offset is outside the queue, it also matches an
+// [*OffsetError] with the bounds. A queue that does not exist is empty. If no message can have the topic or queue id, the error
+// matches ErrNotFound and consumequeue.ErrName. Other errors are those of [Store.Get].
+func (s *Store) Message(ctx context.Context, topic string, queueID int32, offset int64) (r commitlog.Record, err error) {
+	req := GetRequest{Topic: topic, QueueID: queueID, Offset: offset, Max: 1}
+	res, err := s.Get(ctx, req)
+	if err == nil && offset >= res.Max && s.core().IsStaged() {
+		_ = s.core().WaitQueueWritten(ctx, names.Queue{Topic: topic, ID: queueID}) // Get reports a failure
+		res, err = s.Get(ctx, req)
+	}
+	defer res.Release()
+	switch {
+	case len(res.Offsets) > 0 && res.Offsets[0] == offset:
+		var room [1]commitlog.Record
+		copies, _, err := s.copyResult(names.Queue{Topic: topic, ID: queueID}, &res, room[:0])
+		if len(copies) > 0 || err != nil {
+			return room[0], err
+		}
+	case errors.Is(err, consumequeue.ErrName):
+		return r, fmt.Errorf("%w: %w", ErrNotFound, err)
+	case err != nil && res.Next-1 <= max(offset, 0): // otherwise it concerns a record after a gap
+		return r, err
+	case offset < res.Min || offset >= res.Max:
+		return r, fmt.Errorf("%w: %w", ErrNotFound, &OffsetError{QueueInfo{topic, queueID, res.Min, res.Max}, offset})
+	}
+	return r, fmt.Errorf("%w: topic %q, queue %d: the message at offset %d is deleted or lost", ErrNotFound, topic, queueID, offset)
+}
+
+// Messages yields the records of a queue, from a queue offset to the current end. They are copies that stay valid;
+// [Store.Get] lends records without copying. An unknown queue is empty, and deleted records are skipped. A damaged record
+// yields its error, and the rest follows. [Store.Tail] also waits for new records.
+//
+// [FromEnd] starts at the end, as in Tail, so it yields nothing. So does an offset past the end. [FromOldest] and every
+// other offset before the first message start at that message. Unlike Tail, Messages yields no [*OffsetError].
+// While a full disk keeps newer messages out of the queues, the last value is [ErrDiskFull].
+// In a group, [ErrNotMended] is a last value too. If no message can have the topic or queue id, the only value is
+// consumequeue.ErrName, as in Tail.
+func (s *Store) Messages(topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
+	return func(yield func(commitlog.Record, error) bool) {
+		for e, err := range s.core().Entries(names.Queue{Topic: topic, ID: queueID}, from) {
+			if names.IsLight(topic) {
+				e.Record.QueueOffset = e.Offset
+			}
+			if !yield(e.Record, err) {
+				return
+			}
+		}
+	}
 }

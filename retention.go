@@ -1,14 +1,11 @@
 package rocketstore
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/rocketstore/rocketstore/internal/service/retention"
-	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -68,7 +65,7 @@ type Retention struct {
 	DiskRatio float64
 	// Above ForceRatio, segments are deleted whatever their age, even with pending messages. Java: 0.85.
 	ForceRatio float64
-	// Above RefuseRatio, puts fail with a [*DiskFullError]. Java: 0.90.
+	// Above RefuseRatio, puts fail with [ErrDiskFull]. Java: 0.90.
 	RefuseRatio float64
 	// Usage returns how full the log's disk is. Default: mappedfile.FolderUsage. It runs under locks, so it must not call the store.
 	Usage func() (mappedfile.Usage, error)
@@ -101,7 +98,7 @@ func EveryHour() []int {
 
 // Retention returns the rules in force.
 func (s *Store) Retention() Retention {
-	r := Retention(*s.retention.Rules())
+	r := Retention(*s.core().Retention().Rules())
 	r.Hours = slices.Clone(r.Hours)
 	return r
 }
@@ -113,26 +110,5 @@ func (s *Store) Retention() Retention {
 // The store keeps the sizes of its files, and refuses a MaxDisk that they cannot meet. A member of a broker group changes only
 // its own rules, and keeps its Usage.
 func (s *Store) SetRetention(ctx context.Context, r Retention) error {
-	rules, errs := (*retention.Rules)(&r).WithDefaults()
-	if err := cmp.Or(s.checkOpenForWriting(), ctx.Err(), remedy.WrongOptions(errors.Join(errs...)), checkMaxDisk(r.MaxDisk, s.sizes())); err != nil {
-		return err
-	}
-	if s.writer.Propose != nil {
-		rules.Usage = s.retention.Rules().Usage // it knows the disks of all members
-	}
-	return s.retention.Change(ctx, &rules, func(old *retention.Rules) error {
-		if s.closed.Load() {
-			return ErrClosed
-		}
-		if rules.KeepUnconsumed != old.KeepUnconsumed || rules.RefuseWhenFull != old.RefuseWhenFull {
-			if err := s.jobs.SubscribeAll(ctx); err != nil {
-				return err
-			}
-			if err := s.rewriteMarker(); err != nil {
-				return err
-			}
-		}
-		s.compactor.SetGarbage(rules.Garbage())
-		return nil
-	})
+	return s.core().SetRetention(ctx, retention.Rules(r))
 }

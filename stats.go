@@ -2,10 +2,8 @@ package rocketstore
 
 import (
 	"context"
-	"sync"
 	"time"
 
-	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -27,7 +25,7 @@ type Stats struct {
 	// Messages counts the readable messages in those queues, consumed or not. It is the sum of their Max minus Min, so it
 	// includes offsets whose messages were lost.
 	Messages int64
-	// Disk is the result of [Store.DiskSpace], or zero where that is unknown.
+	// Disk is the used and total bytes of the log's file system, or zero where they are unknown.
 	Disk mappedfile.Usage
 	// Stale reports that the fields above could not be read in time. They are then those of an earlier call, or zero.
 	// The fields below are always current.
@@ -73,101 +71,33 @@ type BackupStats struct {
 	Warning string
 }
 
-const (
-	statsPatience = time.Second     // how long Stats waits for the dispatch of earlier puts
-	statsTimeout  = 2 * time.Second // how long it then waits for the figures that may need the disk
-)
+// statsPatience is how long Stats waits for the dispatch of earlier puts.
+const statsPatience = time.Second
 
 // Stats returns the present figures, or zeros after Close. It logs what it cannot read. It does not hold up puts, and
 // its cost grows with the number of queues and jobs. On a hung disk it returns after about three seconds; see [Stats].Stale.
 func (s *Store) Stats() Stats {
 	ctx, cancel := context.WithTimeout(context.Background(), statsPatience)
 	defer cancel()
-	_ = s.waitReadable(ctx)
-	if s.closed.Load() { // a stalled store has figures too
+	_ = s.core().WaitReadable(ctx)
+	if s.core().IsClosed() { // a stalled store has figures too
 		return Stats{}
 	}
-	stats := s.census.run(s.countContents)
-	files := s.log.Queue().Stats()
-	start, _ := s.log.Bounds()
-	end := max(start, s.log.Queue().Written())
+	c := s.core().Contents()
+	stats := Stats{
+		Timers: c.Timers, OldestTimer: c.OldestTimer, TimerLag: c.TimerLag, Jobs: c.Jobs, OldestJob: c.OldestJob,
+		Queues: c.Queues, Messages: c.Messages, Disk: c.Disk, Stale: c.Stale,
+	}
+	files := s.core().Log().Queue().Stats()
+	start, _ := s.core().Log().Bounds()
+	end := max(start, s.core().Log().Queue().Written())
 	stats.LogBytes, stats.LogEnd, stats.Segments, stats.Syncs = end-start, end, int64(files.Segments), files.Syncs
-	stats.Unsynced, stats.Undispatched = max(0, end-s.log.Flushed()), max(0, end-s.dispatch.Offset.Load())
-	stats.Records = s.dispatch.Records.Load()
-	if s.backup != nil {
-		if stats.Backup = BackupStats(s.backup.Status()); stats.Backup.Active {
+	stats.Unsynced, stats.Undispatched = max(0, end-s.core().Log().Flushed()), max(0, end-s.core().Dispatch().Offset.Load())
+	stats.Records = s.core().Dispatch().Records.Load()
+	if s.core().Backup() != nil {
+		if stats.Backup = BackupStats(s.core().Backup().Status()); stats.Backup.Active {
 			stats.Backup.Behind = max(0, end-max(start, stats.Backup.Uploaded))
 		}
 	}
 	return stats
-}
-
-// countContents returns the figures that may need the disk, or a lock whose holder does.
-func (s *Store) countContents() (stats Stats) {
-	if usage, err := s.DiskSpace(); err == nil {
-		stats.Disk = usage
-	}
-	s.cuts.RLock()
-	defer s.cuts.RUnlock()
-	if s.closed.Load() {
-		return stats
-	}
-	timers, err := s.timers.Stats()
-	if err != nil && !s.closed.Load() {
-		s.opts.Logger.Warn("timers not counted", "err", err)
-	}
-	stats.Timers, stats.OldestTimer, stats.TimerLag = timers.Waiting, timers.Age, timers.Lag
-	stats.Jobs, stats.OldestJob = s.jobs.Stats()
-	for q := range s.queues.All() {
-		first, end := s.visible(q)
-		if !names.OfStore(q.Topic()) && !s.removals.IsDeleted(q) {
-			stats.Queues, stats.Messages = stats.Queues+1, stats.Messages+end-first
-		}
-	}
-	return stats
-}
-
-// census runs one count at a time in a goroutine, so that a hung disk blocks that goroutine and no caller.
-type census struct {
-	mu      sync.Mutex
-	running chan struct{} // closed when the count has ended; nil between counts
-	last    Stats
-}
-
-// run returns the result of a count that began during the call, or else the last result, marked as stale.
-func (c *census) run(count func() Stats) Stats {
-	timeout := time.After(statsTimeout)
-	stale := false
-	for round, own := 0, false; round < 2 && !own && !stale; round++ {
-		var ended <-chan struct{}
-		ended, own = c.start(count)
-		select {
-		case <-ended:
-		case <-timeout:
-			stale = true
-		}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	stats := c.last
-	stats.Stale = stale
-	return stats
-}
-
-// start begins a count unless one is running, and reports whether it did.
-func (c *census) start(count func() Stats) (ended <-chan struct{}, own bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.running != nil {
-		return c.running, false
-	}
-	c.running = make(chan struct{})
-	go func() {
-		stats := count()
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		close(c.running)
-		c.last, c.running = stats, nil
-	}()
-	return c.running, true
 }

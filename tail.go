@@ -7,11 +7,11 @@ import (
 	"iter"
 
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/engine/watch"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/engine/reader"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/state/ends"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // Starting points that [Store.Tail] and [Store.Messages] accept instead of a queue offset.
@@ -19,7 +19,7 @@ const (
 	// FromOldest starts at the oldest message that the queue still holds.
 	FromOldest int64 = -1
 	// FromEnd starts with the first message that is put after the loop begins.
-	FromEnd int64 = -2
+	FromEnd int64 = assembly.FromEnd
 )
 
 // OffsetError reports a queue offset outside its queue.
@@ -54,113 +54,109 @@ func (e *OffsetError) Error() string {
 //   - mappedfile.ErrReadOnly after the last message of a read-only store, which never sees new ones.
 func (s *Store) Tail(ctx context.Context, topic string, queueID int32, from int64) iter.Seq2[commitlog.Record, error] {
 	return func(yield func(commitlog.Record, error) bool) {
-		t := tailer{store: s, queue: names.Queue{Topic: topic, ID: queueID}, yield: yield, cuts: s.Truncations()}
-		if err := t.run(ctx, from); err != nil {
+		if err := s.tail(ctx, names.Queue{Topic: topic, ID: queueID}, from, yield); err != nil {
 			yield(commitlog.Record{}, err)
 		}
 	}
 }
 
-// tailer is the state of one loop over [Store.Tail].
-type tailer struct {
-	store *Store
-	queue names.Queue
-	yield func(commitlog.Record, error) bool
-	cuts  int // truncations that the reader has checked
-	ahead readAhead
-}
-
-// run yields records until the loop breaks, and then returns nil. Otherwise it returns the final error.
-func (t *tailer) run(ctx context.Context, from int64) error {
-	s := t.store
-	leave := s.dispatch.Follow()
-	defer leave()
-	at, err := t.startOffset(ctx, from)
-	reportGap := from != FromOldest
+// tail polls one queue until the loop breaks, and then returns nil. Otherwise it returns the final error.
+func (s *Store) tail(ctx context.Context, k names.Queue, from int64, yield func(commitlog.Record, error) bool) error {
+	defer s.core().Dispatch().Follow()()
+	p := poller{store: s, requests: []GetRequest{{Topic: k.Topic, QueueID: k.ID}}, cuts: s.core().Truncations()}
+	next := &p.requests[0].Offset
+	var err error
+	if *next, err = s.startOffset(ctx, k, from); err != nil {
+		return err
+	}
 	var loop compactor.Loop
 	defer loop.End()
-	for ; err == nil; err = ctx.Err() {
-		if s.closed.Load() {
-			return ErrClosed
+	var copies []commitlog.Record
+	for reportGap := from != FromOldest; ; {
+		loop.Move(s.core().Compactor(), s.core().Queues().Lookup(k.Topic, k.ID), *next)
+		if err := p.await(ctx); err != nil {
+			return err
 		}
-		q := s.queues.Lookup(t.queue.Topic, t.queue.ID)
-		loop.Move(s.compactor, q, at)
-		first, end := s.stored(q)
-		if at >= end {
-			if t.passedCut(at) {
-				return ErrTruncated
-			}
-			if s.opts.ReadOnly {
-				return fmt.Errorf("wait for new messages: %w", mappedfile.ErrReadOnly)
-			}
-			t.sleep(ctx, at)
+		res := &p.results[0]
+		err := res.Err
+		if err == nil {
+			copies, *next, err = s.copyResult(k, &res.GetResult, copies[:0])
+		}
+		_, isGap := asGap(err)
+		switch {
+		case isGap && !reportGap:
 			continue
-		}
-		first = s.firstFor(q, at, first)
-		if at >= first || s.archiveAt(q, at) != nil {
-			cuts := t.cuts
-			e, found, err := s.copyNext(q, at, end, &t.ahead)
-			if t.passedCut(at) {
-				return ErrTruncated
-			} else if t.cuts != cuts {
-				t.ahead = readAhead{}
-				continue // the record may be gone
+		case isGap, errors.Is(err, ErrCorrupt):
+			var failed commitlog.Record
+			if !isGap {
+				failed.QueueOffset = *next - 1
 			}
-			if !errors.Is(err, mappedfile.ErrOutOfRange) {
-				if err != nil && !errors.Is(err, ErrCorrupt) {
-					return err
-				}
-				e.record.QueueOffset = e.offset // a light queue has offsets of its own
-				hasNews := found || err != nil
-				if hasNews && !t.yield(e.record, err) {
-					return nil
-				}
-				at, reportGap = e.offset+1, true
-				continue
+			if !yield(failed, err) {
+				return nil
 			}
-			first = max(s.firstKept(q), at+1)
+			reportGap = true
+			continue
+		case err != nil:
+			return err
 		}
-		if reportGap && !t.yield(commitlog.Record{}, &OffsetError{QueueInfo{t.queue.Topic, t.queue.ID, first, ends.Of(q, end)}, at}) {
-			return nil
+		q := s.core().Queues().Lookup(k.Topic, k.ID)
+		for i := range copies {
+			at := copies[i].QueueOffset
+			if i > 0 && !p.isCurrent(ctx, q, at) {
+				*next = copies[i-1].QueueOffset + 1
+				break
+			}
+			loop.Move(s.core().Compactor(), q, at)
+			if !yield(copies[i], nil) {
+				return nil
+			}
+			reportGap = true
 		}
-		at = first
 	}
-	return err
-}
-
-// sleep blocks until the queue may hold a queue offset, or something else needs the reader's attention.
-func (t *tailer) sleep(ctx context.Context, at int64) {
-	s, k := t.store, t.queue
-	sleeper := s.dispatch.Tails.Add(1, func(int) watch.Place { return watch.Place{Topic: k.Topic, QueueID: k.ID, Offset: at} })
-	defer sleeper.Remove()
-	if _, end := s.stored(s.queues.Lookup(k.Topic, k.ID)); end <= at && s.Truncations() == t.cuts {
-		sleeper.Sleep(ctx)
-	}
-}
-
-// passedCut reports whether a truncation since the last call has ended the queue before a queue offset.
-func (t *tailer) passedCut(at int64) bool {
-	for _, cut := range t.store.cuts.all()[t.cuts:] {
-		if end, ok := cut[t.queue]; ok && end < at {
-			return true
-		}
-		t.cuts++
-	}
-	return false
 }
 
 // startOffset checks the arguments of Tail and returns the first queue offset to read.
-func (t *tailer) startOffset(ctx context.Context, from int64) (int64, error) {
-	info, err := t.store.queueInfo(ctx, t.queue)
+func (s *Store) startOffset(ctx context.Context, k names.Queue, from int64) (int64, error) {
+	info, err := s.queueInfo(ctx, k)
 	switch {
 	case err != nil:
 		return 0, err
 	case from == FromOldest:
-		return info.Min, ctx.Err()
+		return info.Min, nil
 	case from == FromEnd:
-		return t.store.endToFollow(t.queue), ctx.Err()
-	case t.store.pastEnd(info, from):
-		return 0, &OffsetError{info, from}
+		return s.endToFollow(k), nil
 	}
-	return from, ctx.Err()
+	return from, nil
+}
+
+// copyResult appends copies of lent records and releases them, so that a slow reader keeps no deleted segment on the disk.
+// next is the queue offset to read on from. With an error there are no copies, and next follows the record that has failed.
+func (s *Store) copyResult(k names.Queue, res *GetResult, copies []commitlog.Record) (_ []commitlog.Record, next int64, err error) {
+	defer res.Release()
+	for i, at := range res.Offsets {
+		r, whole := reader.CloneLent(&res.Records[i])
+		if !whole && i > 0 {
+			return copies, at, nil
+		}
+		if !whole { // another program has cut the file, and only a read that copies can tell what is left
+			e, found, err := s.core().CopyNext(s.core().Queues().Lookup(k.Topic, k.ID), at, at+1, &assembly.ReadAhead{})
+			if !found {
+				return copies, at + 1, err
+			}
+			r = e.Record
+		}
+		r.QueueOffset = at // a light queue has offsets of its own
+		copies = append(copies, r)
+	}
+	return copies, res.Next, nil
+}
+
+// isCurrent reports whether a copy from the last poll may still be yielded. The loop's body may have run for long since.
+func (p *poller) isCurrent(ctx context.Context, q *consumequeue.Queue, at int64) bool {
+	s := p.store.core()
+	if ctx.Err() != nil || s.IsClosed() || s.Truncations() != p.cuts {
+		return false
+	}
+	first, _ := s.Stored(q)
+	return at >= s.FirstFor(q, at, first) || s.ArchiveAt(q, at) != nil
 }

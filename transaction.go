@@ -1,17 +1,13 @@
 package rocketstore
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"iter"
+	"time"
 
-	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
-	"github.com/rocketstore/rocketstore/internal/state/progress"
-	"github.com/rocketstore/rocketstore/internal/sys/grace"
-	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // Engine is the way in which a store keeps its transactions.
@@ -27,18 +23,7 @@ const (
 )
 
 // String names the engine as config/rocketstore.json does.
-func (e Engine) String() string { return [...]string{"by directory", "stateTable", "halfTopic"}[e] }
-
-const (
-	// HalfTopicName is the topic in which half messages wait for their commit or rollback.
-	HalfTopicName = names.HalfTopic
-	// OpTopicName is the topic whose messages mark half messages as ended.
-	OpTopicName = names.OpTopic
-	// GiveUpTopicName is the topic for half messages that reached [Checks].Max or MaxAge.
-	GiveUpTopicName = names.GiveUpTopic
-	// TransactionGroup is the consumer group under which the store saves its progress in the half and op topics.
-	TransactionGroup = names.TransactionGroup
-)
+func (e Engine) String() string { return assembly.Engine(e).String() }
 
 // Errors of [Store.EndTransaction]. The first three have the texts of RocketMQ's replies.
 var (
@@ -78,35 +63,18 @@ type OpenTransaction struct {
 //
 // The end is stored even if ctx has ended. The call then gives up after five seconds without progress.
 func (s *Store) EndTransaction(ctx context.Context, e TransactionEnd) (PutResult, error) {
-	if err := s.checkWritable(); err != nil {
-		return PutResult{}, err
-	}
-	if err := s.reader.Unstage(e.PreparedOffset); err != nil {
-		return PutResult{}, err
-	}
-	var res change.Result
-	err := grace.Do(ctx, s.advancing, func(ctx context.Context) (err error) {
-		res, err = s.engine.End(ctx, transaction.End(e))
-		return err
-	})
-	if err == nil || errors.Is(err, ErrAlreadyEnded) {
-		err = cmp.Or(s.writer.AwaitSync(ctx, service.AllChanges), err)
-	}
+	res, err := s.core().EndTransaction(ctx, transaction.End(e))
 	return PutResult(res), err
 }
 
 // OpenTransactions yields the open transactions in the order they were prepared. It reflects every earlier end.
 func (s *Store) OpenTransactions(ctx context.Context) iter.Seq2[OpenTransaction, error] {
 	return func(yield func(OpenTransaction, error) bool) {
-		err := s.waitReadable(ctx)
-		if err == nil {
-			err = s.reviewCopied(ctx)
-		}
-		if err != nil {
+		if err := s.core().ReviewTransactions(ctx); err != nil {
 			yield(OpenTransaction{}, err)
 			return
 		}
-		for t, err := range s.openTransactions() {
+		for t, err := range s.core().OpenTransactions() {
 			if !yield(OpenTransaction(t), err) {
 				return
 			}
@@ -114,35 +82,73 @@ func (s *Store) OpenTransactions(ctx context.Context) iter.Seq2[OpenTransaction,
 	}
 }
 
-// reviewCopied finds the outcomes in a copy whose op messages the master has yet to write.
-func (s *Store) reviewCopied(ctx context.Context) error {
-	if !s.writer.IsCopy() || s.closed.Load() {
-		return nil
+// ErrNoProducer is what a [Checker] returns when no producer of the group can be asked now.
+var ErrNoProducer = transaction.ErrNoProducer
+
+// Checker asks producers for the outcome of their open transactions.
+type Checker interface {
+	// Check sends one question without waiting for the answer. Pass the answer to [Store.EndTransaction] with the
+	// request's offset and number, at any time, even from inside Check.
+	//
+	// One goroutine makes all calls, so a slow call delays other questions and [Store.Close]. ctx ends after 3 s or when
+	// the store closes. Return [ErrNoProducer] if no producer is connected. After an error or a panic, a later round
+	// asks again.
+	Check(ctx context.Context, r CheckRequest) error
+}
+
+// CheckRequest is a question about one open transaction.
+type CheckRequest struct {
+	Group          string // producer group of the message
+	GroupHash      int32  // Java String.hashCode of the group, as stored in the state table
+	Number         int64  // in the state table, or queue offset in the half topic. Wire: tranStateTableOffset
+	PhysicalOffset int64  // of the prepared or half message. Wire: commitLogOffset
+	Size           int32  // bytes of its record in the log
+	// Record is the message with its real topic and queue, valid until Check returns. With the state table, its
+	// AppendTo reproduces the stored bytes.
+	Record *commitlog.Record
+}
+
+// Checks configure the check-back service, which asks producers about their open transactions in rounds.
+// The zero value turns it off.
+type Checks struct {
+	// Checker sends the questions. Nil turns the service off.
+	Checker Checker
+	// Every is the interval between rounds. The first round comes one interval after Open, or after the first transaction
+	// in a new state table file. Default 60 s, or 30 s for 5.3. Java: checkTransactionMessageTimerInterval,
+	// transactionCheckInterval. A member of a group starts its rounds when it first leads.
+	Every time.Duration
+	// MinAge is the age at which a transaction is first checked. Default 60 s for the state table and 6 s for the half
+	// topic, where CHECK_IMMUNITY_TIME_IN_SECONDS overrides it. Java: checkTransactionMessageAtleastInterval,
+	// transactionTimeOut.
+	MinAge time.Duration
+	// Max limits the checks of one transaction; negative means no limit. The half topic defaults to 15 and then moves the
+	// message to TRANS_CHECK_MAX_TIME_TOPIC. The state table has no limit by default; it counts only since Open and
+	// leaves the transaction open. Java: transactionCheckMax.
+	Max int
+	// MaxAge also moves a half message whose born time is this long ago. Default 72 h. Java: fileReservedTime.
+	MaxAge time.Duration
+	// InFlight limits the questions of one round, per state table file. The next round continues where it stopped.
+	// Default 1000.
+	InFlight int
+	// Enabled and Slave are called before each round. The round is skipped if Enabled returns false or Slave returns
+	// true. Either may be nil. Java: checkTransactionMessageEnable, brokerRole.
+	Enabled, Slave func() bool
+	// CanAsk reports whether a producer of the group is connected. Rounds skip the half messages of other groups.
+	// One goroutine calls it often, and it must not block. If it is nil, only ErrNoProducer shows an absent group.
+	CanAsk func(group string) bool
+}
+
+// options returns the checks as the engines take them.
+func (c *Checks) options() transaction.CheckOptions {
+	o := transaction.CheckOptions{
+		Every: c.Every, MinAge: c.MinAge,
+		Limits:   transaction.Limits{Max: c.Max, MaxAge: c.MaxAge},
+		InFlight: c.InFlight, Enabled: c.Enabled, Slave: c.Slave, CanAsk: c.CanAsk,
 	}
-	s.cuts.RLock()
-	defer s.cuts.RUnlock()
-	_, end := s.log.Bounds()
-	return s.engine.Review(ctx, progress.Recent(end, s.log.SegmentSize()))
-}
-
-func (s *Store) openTransactions() iter.Seq2[transaction.Open, error] {
-	s.cuts.RLock()
-	defer s.cuts.RUnlock()
-	return s.engine.Open()
-}
-
-// StateTableInfo describes the state table and the redo log.
-type StateTableInfo struct {
-	First, Next int64 // numbers of the first record and of the next prepared message
-	RedoUnits   int64 // units in the redo log
-}
-
-// StateTableInfo returns the bounds of the state table, or false if the engine is not [StateTable].
-func (s *Store) StateTableInfo() (StateTableInfo, bool) {
-	if s.tx == nil {
-		return StateTableInfo{}, false
+	if c.Checker != nil {
+		o.Check = func(ctx context.Context, r transaction.CheckRequest) error {
+			return c.Checker.Check(ctx, CheckRequest(r))
+		}
 	}
-	first, next := s.tx.States.Bounds()
-	from, end := s.tx.Redo.Bounds()
-	return StateTableInfo{first, next, end - from}, true
+	return o
 }

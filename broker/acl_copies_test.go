@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -114,7 +115,7 @@ func TestEverySendObeysTheTableOfReservedNames(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * time.Second)
-		for r, err := range w.broker.Store().Records(0) {
+		for r, err := range (*assembly.Store)(w.broker.Store()).Records(0) {
 			require.NoError(t, err)
 			require.NotContains(t, string(r.Properties), "forged")
 		}

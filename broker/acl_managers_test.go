@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -115,7 +116,7 @@ func TestRequestsNeedNoMoreRightsThanInRocketMQ(t *testing.T) {
 
 		owner.must(with(remoting.UpdateConsumerOffset, "topic", "Wages", "consumerGroup", "Clerks", "queueId", "0", "commitOffset", "0"))
 		w.addAccount("cloner", policies(allow("Group:copy", "Update"))).must(with(remoting.CloneGroupOffset, "srcGroup", "Clerks", "destGroup", "copy"))
-		require.Equal(t, []string{"Wages"}, w.broker.Store().ConsumedTopics("copy"))
+		require.Equal(t, []string{"Wages"}, (*assembly.Store)(w.broker.Store()).ConsumedTopics("copy"))
 		w.tenant("admin").must(withBody(remoting.CreateSubscriptionGroup, `{"groupName":"new_roll"}`))
 		w.addAccount("remover", policies(allow("Topic:roll", "Delete"))).must(deletion("roll"))
 		janitor := w.addAccount("janitor", policies(allow("Group:Clerks", "Delete")+allow("Topic:%DLQ%*", "Delete")+deny("Topic:Orders", "All")))

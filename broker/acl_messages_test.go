@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -105,7 +106,7 @@ func TestMessagesNeedTheRightToTheirTopic(t *testing.T) {
 		} {
 			require.Contains(t, limited(req).Remark, "not permitted", req.Code)
 		}
-		require.Empty(t, w.broker.Store().GroupOffsets("%RETRY%CG", "CG"))
+		require.Empty(t, (*assembly.Store)(w.broker.Store()).GroupOffsets("%RETRY%CG", "CG"))
 		require.Equal(t, remoting.PullNotFound, limited(pulling{topic: "%RETRY%CG", offset: 2, commit: 1, flags: subscribes | 1}.request()).Code)
 		require.Equal(t, []string{"s"}, bodies(t, admin(retries.request())))
 		require.Equal(t, []string{"o"}, bodies(t, limited(remoting.NewRequest(remoting.QueryMessage, keyFields("%RETRY%CG", "k", 64, 0, 1<<62)...))))

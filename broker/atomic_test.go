@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -41,7 +42,7 @@ func TestNoRequestChangesTheProgressInBatchTrailers(t *testing.T) {
 			with(remoting.DeleteTopicInBroker, "topic", topic),
 		} {
 			p.send(req)
-			require.Equal(t, map[int32]int64{1: 1}, s.GroupOffsets(topic, group), req.Code)
+			require.Equal(t, map[int32]int64{1: 1}, (*assembly.Store)(s).GroupOffsets(topic, group), req.Code)
 			require.Equal(t, []string{group}, s.ConsumerGroups(topic), req.Code)
 		}
 		require.NotContains(t, p.call(remoting.Success, remoting.QueryTopicConsumeByWho, "topic", topic), group)
@@ -85,6 +86,6 @@ func TestAResetOutlastsTheTrailerOfAnEarlierBatch(t *testing.T) {
 		p.call(remoting.Success, remoting.InvokeResetOffset, "topic", "T", "group", "CG", "timestamp", "0", "queueId", "0", "offset", "0")
 		time.Sleep(11 * time.Second)
 		w.kill()
-		require.Equal(t, map[int32]int64{0: 0}, w.broker.Store().GroupOffsets("T", "CG"))
+		require.Equal(t, map[int32]int64{0: 0}, (*assembly.Store)(w.broker.Store()).GroupOffsets("T", "CG"))
 	})
 }

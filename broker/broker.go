@@ -68,7 +68,7 @@ func New(ctx context.Context, o *Options) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.store, err = rocketstore.OpenContext(b.opts.forOpening(ctx), b.opts.Dir, b.storeOptions()); err != nil {
+	if b.store, err = rocketstore.OpenContext(ctx, b.opts.Dir, b.storeOptions()); err != nil {
 		return nil, nameSizeSetting(err)
 	}
 	tiered := b.logOpening()
@@ -123,6 +123,7 @@ func (b *Broker) storeOptions() *rocketstore.Options {
 	store.TieredDir = b.opts.tieredDir()
 	store.Retention, store.Checks.MaxAge = b.opts.retention(), b.opts.limits().Checks.MaxAge
 	store.Queued = b.opts.Hooks.Queued
+	store.Wiring.Guest = store.Wiring.Guest && !b.opts.keepNamed // with keepUnconsumed, the broker decides the rule as any program does
 	b.core.Wire(&store)
 	return &store
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -151,7 +151,7 @@ func TestTheCleanupPolicyOfATopicCannotChange(t *testing.T) {
 		}
 		p.expect(remoting.Success, creation("T", compaction))
 		p.expect(remoting.Success, creation("T", ""))
-		require.Equal(t, []string{"T"}, inside.Of(w.broker.Store()).Compactor.Topics())
+		require.Equal(t, []string{"T"}, (*assembly.Store)(w.broker.Store()).Compactor().Topics())
 		w.stop()
 		_, err = w.opts.SetProperties("enableCompaction=false")
 		require.NoError(t, err)

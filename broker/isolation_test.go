@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -76,7 +77,7 @@ func (h *tenancy) round(n int) {
 	body := fmt.Sprint("secret", n)
 	way := [][]string{{"TRAN_MSG", "true"}, {"RETRY_TOPIC", "Orders"}, {"DELAY", "1"}, {"TIMER_DELAY_MS", "900"}}[n%4]
 	number, offset := placeOf(h.owner.must(sendOf("Wages", body, append(way, "PGROUP", "PG", "KEYS", "k", "UNIQ_KEY", strconv.Itoa(n))...)))
-	for r, err := range h.broker.Store().Records(h.offsets[len(h.offsets)-1]) {
+	for r, err := range (*assembly.Store)(h.broker.Store()).Records(h.offsets[len(h.offsets)-1]) {
 		require.NoError(h.t, err)
 		h.offsets = append(h.offsets, r.PhysicalOffset)
 	}

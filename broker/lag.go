@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -62,7 +62,7 @@ func (b *Broker) DeadLetters(ctx context.Context) (map[string]int64, error) {
 			counts[group] += queue.Max - queue.Min
 		}
 	}
-	redriven, err := inside.Of(b.store).Groups.Redriven(ctx)
+	redriven, err := (*assembly.Store)(b.store).Groups().Redriven(ctx)
 	for group, n := range counts {
 		counts[group] = max(0, n-redriven[group])
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 )
 
@@ -32,7 +33,7 @@ func TestADeletedGroupHasNoLagEvenIfItsOffsetsStay(t *testing.T) {
 		w.stop()
 		w.start()
 		require.Equal(t, []string{"Unlisted"}, lagging())
-		require.Equal(t, map[int32]int64{0: 1}, w.broker.Store().GroupOffsets("T", "Gone"))
+		require.Equal(t, map[int32]int64{0: 1}, (*assembly.Store)(w.broker.Store()).GroupOffsets("T", "Gone"))
 		p = w.peer()
 		p.beat(heartbeat("c", "Gone", "CLUSTERING", 1, "T", "*"))
 		require.Contains(t, lagging(), "Gone")

@@ -64,7 +64,7 @@ func StartMember(ctx context.Context, o *Options) (*Member, error) {
 	link := &peerrpc.Link{Serves: func() bool { return m.Broker() != nil }, Adopt: m.adopt, Plain: opts.TLS == TLS{} || opts.TLS.Mode == "disabled"}
 	m.mu.Lock() // a term must not begin before group is set
 	defer m.mu.Unlock()
-	linked := peerrpc.WithLink(peerrpc.WithEndpoint(opts.forOpening(ctx), &m.opts.memberParts.link.Desk), link)
+	linked := peerrpc.WithLink(peerrpc.WithEndpoint(ctx, &m.opts.memberParts.link.Desk), link)
 	m.brokerGroup, err = replicated.Start(linked, &replicated.Options{
 		Dir: opts.Dir, Name: opts.Name, Peers: o.Peers, Self: opts.Self, BindAddress: opts.BindAddress, Allowed: opts.HAAllowed,
 		Protection: opts.HAProtection,

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 )
 
 func queueFields(topic string, queue int64, more ...remoting.Field) []remoting.Field {
@@ -151,7 +151,7 @@ func TestOffsetsNeedAValidOrAnExistingGroup(t *testing.T) {
 	inWorld(t, small("5.3"), func(t *testing.T, w *world) {
 		p := w.peer()
 		p.puts("T", "a")
-		inside.Of(w.broker.Store()).SetOffset("T", "old.name", 0, 0)
+		(*assembly.Store)(w.broker.Store()).SetOffset("T", "old.name", 0, 0)
 		for group, want := range map[string]string{
 			"old.name": "", strings.Repeat("g", 120): "",
 			"new.name": "invalid group", strings.Repeat("g", 121): "the limit is 120", "CID_RMQ_SYS_TRANS": "reserved",

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
@@ -85,7 +85,7 @@ func (b *Broker) logUnreadFiles(fsys mappedfile.FS, uploads string) error {
 // namedEntries returns a test of whether an entry of the store directory is, or holds, a directory of the log or a file that a
 // setting names. It compares files instead of paths, which may be relative or lead through links.
 func (o *Options) namedEntries() func(name string) bool {
-	logDirs, _ := rocketstore.FindLog(o.Dir, &o.Store) // the store is open, so it has found them
+	logDirs, _ := logdirs.List(o.Dir, o.Store.LogDirs, o.Store.ReadOnlyLogDirs) // the store is open, so it has found them
 	paths := slices.Concat(logDirs, []string{
 		filepath.Join(o.Dir, recovery.CommitLogDir), o.ConfigFile, o.ACLFile, o.TLS.CertFile, o.TLS.KeyFile, o.TLS.TrustFile,
 		o.HAProtection.SecretFile, o.HAProtection.TLSDir,

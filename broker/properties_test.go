@@ -9,7 +9,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -95,7 +94,8 @@ func TestOnlyTheSettingChangesTheRecordedKeepUnconsumedUnderStorectl(t *testing.
 		o := base
 		_, err := o.SetProperties(step.text)
 		require.NoError(t, err)
-		b, err := broker.New(inside.ObeyMarker(t.Context(), true), &o)
+		o.Store.Wiring.Guest = true
+		b, err := broker.New(t.Context(), &o)
 		require.NoError(t, err)
 		require.NoError(t, b.Shutdown(t.Context()))
 		marker, err := config.LoadMarker[mappedfile.File](o.Store.FS)

@@ -2,12 +2,10 @@ package broker
 
 import (
 	"cmp"
-	"context"
 	"strconv"
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 )
 
@@ -82,11 +80,6 @@ func keepUnconsumedSetting() setting {
 		}
 		return err
 	}}
-}
-
-// forOpening returns the context for opening the store. With keepUnconsumed, the broker decides the rule as any program does.
-func (o *Options) forOpening(ctx context.Context) context.Context {
-	return inside.ObeyMarker(ctx, inside.ObeysMarker(ctx) && !o.keepNamed)
 }
 
 // diskSettings holds the settings that adjust the disk ratios. Unlike the store, RocketMQ accepts ratios in any order.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/service/transaction"
 )
@@ -28,7 +28,7 @@ func (b *Broker) changeStore(ctx context.Context, was, now *Options) error {
 		}
 	}
 	if was.limits() != now.limits() {
-		inside.Of(b.store).SetLimits(ctx, now.limits())
+		(*assembly.Store)(b.store).SetLimits(ctx, now.limits())
 	}
 	return nil
 }
@@ -38,9 +38,9 @@ func ratios(r *rocketstore.Retention) [3]float64 {
 }
 
 // limits returns the limits for the store. As in RocketMQ, a transaction is checked for as long as the log keeps messages.
-func (o *Options) limits() inside.Limits {
+func (o *Options) limits() assembly.Limits {
 	s := &o.Store
-	return inside.Limits{MessageSize: s.MaxMessageSize, Checks: transaction.Limits{Max: s.Checks.Max, MaxAge: cmp.Or(s.Checks.MaxAge, s.Retention.MaxAge)}}
+	return assembly.Limits{MessageSize: s.MaxMessageSize, Checks: transaction.Limits{Max: s.Checks.Max, MaxAge: cmp.Or(s.Checks.MaxAge, s.Retention.MaxAge)}}
 }
 
 // given returns the current options, without the defaults of the store.
@@ -52,7 +52,7 @@ func (b *Broker) given() *Options {
 
 // inForce returns the current options with the values that the store chose. A follower needs them for its copy.
 func (b *Broker) inForce() *Options {
-	o, layout, parts := b.given(), b.store.Layout(), inside.Of(b.store)
+	o, layout, parts := b.given(), b.store.Layout(), (*assembly.Store)(b.store)
 	o.HA = o.HA && b.addr != nil // only Start opens the port
 	o.NoACL = !o.ACL             // tools expect true or false
 	o.CountInMemory, o.BytesInMemory = o.forCore().PullLimits(false)
@@ -65,7 +65,7 @@ func (b *Broker) inForce() *Options {
 	s.MaxMessageSize = cmp.Or(s.MaxMessageSize, b.store.Dialect().MaxMessageSize)
 	s.FlushEvery = cmp.Or(s.FlushEvery, time.Duration(b.store.Dialect().AsyncFlushMillis)*time.Millisecond)
 	s.Compaction = b.effectiveCompaction(s.Compaction)
-	checks := parts.Checks()
+	checks := parts.Transactions().CheckOptions()
 	s.Checks.Every, s.Checks.MinAge, s.Checks.Max = checks.Every, checks.MinAge, checks.Limits.Max
 	rules := b.store.Retention()
 	rules.FilesPerRound, rules.Interval = (*retention.Rules)(&rules).Pace()
@@ -77,7 +77,7 @@ func (b *Broker) inForce() *Options {
 // effectiveCompaction returns settings that lead to the sizes of the store's files.
 func (b *Broker) effectiveCompaction(c rocketstore.Compaction) rocketstore.Compaction {
 	c.Every, c.SegmentSize, c.QueueSegmentSize = cmp.Or(c.Every, 15*time.Minute), cmp.Or(c.SegmentSize, 100<<20), cmp.Or(c.QueueSegmentSize, 10<<20)
-	have := inside.Of(b.store).Compactor.Sizes()
+	have := (*assembly.Store)(b.store).Compactor().Sizes()
 	if set, _ := compactlog.SizesFor(c.SegmentSize, c.QueueSegmentSize); set != have {
 		c.SegmentSize, c.QueueSegmentSize = have.Log-have.Units, have.Units // an exact multiple is rounded up
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -167,7 +168,7 @@ var syncCounts = []struct {
 		b.fill(preparedProperties)
 		time.Sleep(checksEvery - 2*time.Second)
 		return func() {
-			b.until(func() bool { stats, _ := b.store.CheckStats(); return stats.Asked >= int64(b.n) })
+			b.until(func() bool { return (*assembly.Store)(b.store).Transactions().CheckStats().Asked >= int64(b.n) })
 		}
 	}},
 

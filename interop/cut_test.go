@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -40,7 +41,7 @@ func TestARealBrokerDeliversWhatACutTookBack(t *testing.T) {
 		s.end(true)
 		store, err := rocketstore.Open(s.masterDir, &rocketstore.Options{HoldDelayed: true})
 		require.NoError(t, err)
-		require.EqualValues(t, 1, store.DelayOffsets()[1], "it does not arrive again")
+		require.EqualValues(t, 1, (*assembly.Store)(store).DelayOffsets()[1], "it does not arrive again")
 		require.NoError(t, store.Close(t.Context()))
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -51,7 +52,7 @@ func eraseAndServe(t *testing.T, l wireLine, store string) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "abort"), nil, 0o600))
 	}
 	want, keys := sumsAfterErase(t, dir)
-	fsys, err := rocketstore.OpenDir(dir, nil)
+	fsys, err := storedir.Place{Dir: dir}.OpenFS(false)
 	require.NoError(t, err)
 	p, err := erase.Prepare(t.Context(), fsys, erase.Options{Match: func(r *commitlog.Record) bool {
 		return isErased(string(message.Lookup(r.Properties, message.PropertyKeys)))

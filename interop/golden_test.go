@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -69,7 +70,7 @@ func continueAndReturn(t *testing.T, l line, name string) {
 	view := lookAt(t, s)
 	if strings.Contains(name, "torn") || strings.Contains(name, "badcrc") {
 		view.readTo = map[queueName]int64{}
-		for _, p := range s.ConsumerOffsets() {
+		for _, p := range (*assembly.Store)(s).ConsumerOffsets() {
 			q := queueName{p.Topic, p.QueueID}
 			view.readTo[q] = max(view.readTo[q], p.Offset)
 		}
@@ -114,7 +115,7 @@ func lookAt(t *testing.T, s *rocketstore.Store) ourView {
 	t.Helper()
 	v := ourView{queues: make(map[queueName]map[int64]int64), max: make(map[queueName]int64)}
 	_, v.end = s.Bounds()
-	for r, err := range s.Records(0) {
+	for r, err := range (*assembly.Store)(s).Records(0) {
 		require.NoError(t, err)
 		v.records = append(v.records, commitlog.Record{
 			PhysicalOffset: r.PhysicalOffset, Size: r.Size, Topic: append([]byte(nil), r.Topic...), QueueID: r.QueueID, QueueOffset: r.QueueOffset,

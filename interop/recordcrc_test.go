@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -39,7 +40,7 @@ func TestTheRealStoreInsistsOnACRCAndKeepsOurRecords(t *testing.T) {
 	s = openOurs(t, l, dir, small)
 	require.EqualValues(t, -1, s.Report().TruncatedAt)
 	n := 0
-	for _, err := range s.Records(0) {
+	for _, err := range (*assembly.Store)(s).Records(0) {
 		require.NoError(t, err)
 		n++
 	}
@@ -73,7 +74,7 @@ func TestZerosInPropertiesGoBothWays(t *testing.T) {
 			j.halt(t)
 
 			var got []string
-			for r, err := range openOurs(t, l, dir, small).Records(0) {
+			for r, err := range (*assembly.Store)(openOurs(t, l, dir, small)).Records(0) {
 				require.NoError(t, err)
 				got = append(got, r.Message().Property("bitmap"))
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -136,7 +137,7 @@ func (r *removals) reopen(delivered []string) {
 		}
 		require.Equal(t, want, bodies)
 	}
-	require.Empty(t, s.GroupOffsets("Gone", "Readers"))
+	require.Empty(t, (*assembly.Store)(s).GroupOffsets("Gone", "Readers"))
 	values, err := s.Values(t.Context(), "")
 	require.NoError(t, err)
 	require.Equal(t, map[string][]byte{"k": {0, 1}}, values)

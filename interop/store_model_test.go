@@ -15,6 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -193,7 +194,7 @@ func checkHits(t *testing.T, who string, key topicKey, want, hits []int64, keep 
 func (b *book) checkOurs(t *testing.T, s *rocketstore.Store, keep keeps) {
 	t.Helper()
 	i := 0
-	for r, err := range s.Records(0) {
+	for r, err := range (*assembly.Store)(s).Records(0) {
 		require.NoError(t, err)
 		require.Less(t, i, len(b.sent), "a record too many at %d", r.PhysicalOffset)
 		b.checkOwn(t, b.sent[i], *r)

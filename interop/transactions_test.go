@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -115,7 +116,7 @@ func endAll(ctx context.Context, s *rocketstore.Store, offsets []int64) error {
 		numbers[tx.PhysicalOffset] = tx.Number
 	}
 	for _, o := range offsets {
-		m, err := s.MessageAt(o)
+		m, err := (*assembly.Store)(s).MessageAt(o)
 		if err != nil {
 			return err
 		}

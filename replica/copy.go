@@ -14,8 +14,9 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/wire/protect"
@@ -172,18 +173,19 @@ func (c *Copy) prepareStore(ctx context.Context, m *master) (opener, error) {
 	}
 	keeps := settings.Get("keepUnconsumed") // RocketMQ has no such rule
 	o.Retention.KeepUnconsumed = o.Retention.KeepUnconsumed || keeps == "true"
+	o.Wiring.Guest = keeps == ""
 	return func() (*rocketstore.Store, error) {
 		o := o
 		if err := c.adoptCompaction(&o.Compaction, settings); err != nil {
 			return nil, err
 		}
-		s, err := rocketstore.OpenContext(inside.ObeyMarker(ctx, keeps == ""), c.Dir, &o)
+		s, err := rocketstore.OpenContext(ctx, c.Dir, &o)
 		if wrong, ok := errors.AsType[*remedy.ContradictionError](err); ok && wrong.Option == "SegmentSize" { // the caller cannot change it
 			return nil, &remedy.ContradictionError{Option: wrong.Option, File: wrong.File, Err: fmt.Errorf(
 				"the master has segments of %d bytes, but this copy was made with another size; copy into an empty directory", o.SegmentSize)}
 		}
 		if err == nil {
-			inside.Of(s).Compactor.KnowUpTo(0)
+			(*assembly.Store)(s).Compactor().KnowUpTo(0)
 		}
 		return s, err
 	}, nil
@@ -194,7 +196,7 @@ func (c *Copy) isNew() (bool, error) {
 	fsys := c.Store.FS
 	if fsys == nil {
 		var err error
-		fsys, err = rocketstore.OpenDir(c.Dir, &rocketstore.Options{ReadOnly: true, LogDirs: c.Store.LogDirs})
+		fsys, err = storedir.Place{Dir: c.Dir, LogDirs: c.Store.LogDirs}.OpenFS(true)
 		if errors.Is(err, fs.ErrNotExist) {
 			return true, nil
 		} else if err != nil {
@@ -227,7 +229,7 @@ func (c *Copy) followMaster(ctx context.Context, writer *tableWriter, reopen ope
 		writer.fsys = fsys
 	}
 	if last := writer.store.Report().LastRecord; last >= 0 {
-		for r, err := range writer.store.Records(last) {
+		for r, err := range (*assembly.Store)(writer.store).Records(last) {
 			if err != nil {
 				return err
 			}

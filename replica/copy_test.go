@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
@@ -85,7 +86,7 @@ func (m *javaMaster) handle(_ context.Context, _ *remoting.Conn, req *remoting.C
 		resp.Body = fmt.Appendf(nil, `{"table":{"commitLogMinOffset":"%d","commitLogMaxOffset":"%d","bootTimestamp":"%d","brokerVersionDesc":"V4_9_7"}}`,
 			start, end, m.boot)
 	case remoting.ViewMessageByID:
-		if resp.Body, _ = m.store.RawAt(req.Fields.Reader().Int64("offset")); resp.Body == nil {
+		if resp.Body, _ = (*assembly.Store)(m.store).RawAt(req.Fields.Reader().Int64("offset")); resp.Body == nil {
 			resp.Code = remoting.SystemError
 		}
 	case remoting.GetMaxOffset:

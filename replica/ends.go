@@ -7,7 +7,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -35,7 +35,7 @@ func (l *link) copyEnds(ctx context.Context, t *tables) error {
 		}
 	}
 	if len(next) > 0 {
-		err = inside.Of(l.store).ContinueQueues(ctx, next, derive.ReadOffsets(&t.offsets))
+		err = (*assembly.Store)(l.store).ContinueQueues(ctx, next, derive.ReadOffsets(&t.offsets))
 	}
 	l.tables.hasEnds = err == nil
 	return err
@@ -74,13 +74,13 @@ func (l *link) askEnds(ctx context.Context, t *tables) (map[names.Queue]int64, e
 // deletedQueues returns the copy's queues of deleted topics. The master lists them nowhere, but continues them at their old ends.
 func (l *link) deletedQueues() (deleted []names.Queue) {
 	l.store.Queue(names.CatalogTopic, 0) // waits until the received deletions have taken effect
-	parts := inside.Of(l.store)
-	for q := range parts.Reader.AllQueues() {
-		if parts.Removals.IsDeleted(q) {
+	parts := (*assembly.Store)(l.store)
+	for q := range parts.Reader().AllQueues() {
+		if parts.Removals().IsDeleted(q) {
 			deleted = append(deleted, names.Queue{Topic: q.Topic(), ID: q.ID()})
 		}
 	}
-	parts.Reader.VisitShelved(func(topic string, id int32, _ int64) { deleted = append(deleted, names.Queue{Topic: topic, ID: id}) })
+	parts.Reader().VisitShelved(func(topic string, id int32, _ int64) { deleted = append(deleted, names.Queue{Topic: topic, ID: id}) })
 	return deleted
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -29,7 +29,7 @@ func TestACopyContinuesTheQueuesWhoseMessagesHaveExpired(t *testing.T) {
 		expire(t, m.store)
 		disk := memfs.New()
 		require.NoError(t, m.copyTo(disk).Run(t.Context()))
-		require.NoError(t, m.store.DropQueue(t.Context(), "Anew", 0, endOf(m.store)))
+		require.NoError(t, (*assembly.Store)(m.store).DropQueue(t.Context(), "Anew", 0, endOf(m.store)))
 		for _, topic := range []string{"Woken", "Anew"} {
 			_, err := m.store.Put(t.Context(), &message.Message{Topic: topic, Body: []byte("y")})
 			require.NoError(t, err)
@@ -71,7 +71,7 @@ func followerAhead(t *testing.T, stop func(*rocketstore.Store) error) (master *r
 	follower := open(t, "", small(disk))
 	require.NoError(t, connect(t, master, follower, nil))
 	put(t, master, "b", 5)
-	inside.Of(follower).SetOffset("T", "G", 0, 15)
+	(*assembly.Store)(follower).SetOffset("T", "G", 0, 15)
 	require.NoError(t, follower.SaveConsumerOffsets())
 	require.NoError(t, stop(follower))
 	return master, disk

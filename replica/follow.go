@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
@@ -38,7 +39,7 @@ func Follow(ctx context.Context, s *rocketstore.Store, conn net.Conn, o *FollowO
 	if o == nil {
 		o = &FollowOptions{}
 	}
-	last, err := s.LastRecord(ctx)
+	last, err := (*assembly.Store)(s).LastRecord(ctx)
 	if err != nil {
 		_ = conn.Close() // nothing was sent
 		return err
@@ -71,7 +72,7 @@ func newFollower(s *rocketstore.Store, conn net.Conn, from int64, onSynced func(
 	_, end := s.Bounds()
 	f := &follower{conn: timedConn{conn}, request: from, onSynced: onSynced, grown: make(chan struct{}, 1)}
 	f.log = logWriter{
-		store: s, segmentSize: s.Layout().SegmentSize, offset: from, ownEnd: end, masterEnd: math.MaxInt64, common: -1,
+		store: s, segmentSize: (*assembly.Store)(s).Log().SegmentSize(), offset: from, ownEnd: end, masterEnd: math.MaxInt64, common: -1,
 		pending: make([]byte, 0, chunkSize),
 	}
 	f.matched.Store(-1)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -190,7 +191,7 @@ func TestARecreatedTopicServesOnlyItsNewMessages(t *testing.T) {
 			t.Run(fmt.Sprint(stop, fresh), func(t *testing.T) {
 				master, disk := newStore(t), memfs.New()
 				put(t, master, "a", 21)
-				require.NoError(t, master.DropQueue(t.Context(), "T", 0, endOf(master)))
+				require.NoError(t, (*assembly.Store)(master).DropQueue(t.Context(), "T", 0, endOf(master)))
 				put(t, master, "b", fresh)
 				requireNew := func(s *rocketstore.Store, n int) {
 					t.Helper()
@@ -240,7 +241,7 @@ func FuzzFollow(f *testing.F) {
 		s := newStore(t)
 		require.Error(t, replay(t, s, stream))
 		start, _ := s.Bounds()
-		for _, err := range s.Records(start) {
+		for _, err := range (*assembly.Store)(s).Records(start) {
 			require.NoError(t, err)
 		}
 	})
@@ -249,7 +250,7 @@ func FuzzFollow(f *testing.F) {
 func TestFeedPassesTheDispatchLimitAndStopsAtATruncation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		master, backup := newStore(t), newStore(t)
-		require.NoError(t, master.LimitDispatch(0))
+		require.NoError(t, (*assembly.Store)(master).LimitDispatch(0))
 		near, far := net.Pipe()
 		fed := make(chan error, 1)
 		go func() { fed <- replica.Feed(t.Context(), master, far, nil) }()
@@ -260,7 +261,7 @@ func TestFeedPassesTheDispatchLimitAndStopsAtATruncation(t *testing.T) {
 		requireSameLog(t, master, backup)
 
 		require.NoError(t, master.Truncate(t.Context(), last))
-		require.NoError(t, master.LimitDispatch(rocketstore.NoDispatchLimit))
+		require.NoError(t, (*assembly.Store)(master).LimitDispatch(assembly.NoDispatchLimit))
 		put(t, master, "b", 2)
 		require.ErrorIs(t, <-fed, rocketstore.ErrTruncated)
 		var diverged *replica.DivergedError

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
@@ -81,12 +81,12 @@ func (l *link) findStart(ctx context.Context) (int64, error) {
 	case start >= l.initial.end:
 		return 0, &DivergedError{End: end}
 	}
-	at, err := l.store.LastRecord(ctx)
+	at, err := (*assembly.Store)(l.store).LastRecord(ctx)
 	if err != nil {
 		return 0, err
 	}
 	// After the last record, try the first of each segment. Those are record boundaries in every log.
-	size := l.store.Layout().SegmentSize
+	size := (*assembly.Store)(l.store).Log().SegmentSize()
 	for ; at > l.initial.start && at >= start; at = (at - 1) / size * size {
 		if at >= l.initial.end {
 			continue
@@ -143,7 +143,7 @@ func (l *link) copyTables(ctx context.Context) error {
 			return err
 		}
 		if !staged {
-			inside.Of(l.store).Compactor.KnowUpTo(t.state.end)
+			(*assembly.Store)(l.store).Compactor().KnowUpTo(t.state.end)
 		}
 		if err := l.awaitSynced(ctx, t.state.end); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -85,7 +86,7 @@ func (w *logWriter) restartQueue(ctx context.Context, q names.Queue, at int64) e
 	if w.restarts != nil {
 		w.restarts.add(q, at)
 	}
-	return w.store.DropQueue(ctx, q.Topic, q.ID, at)
+	return (*assembly.Store)(w.store).DropQueue(ctx, q.Topic, q.ID, at)
 }
 
 // startsQueue reports whether r is the first message of a queue.
@@ -163,13 +164,13 @@ func (w *logWriter) appendRange(ctx context.Context, from, to int) error {
 	if first >= int64(to) {
 		return nil
 	}
-	return w.store.AppendRaw(ctx, w.offset+first, w.pending[first:to])
+	return (*assembly.Store)(w.store).AppendRaw(ctx, w.offset+first, w.pending[first:to])
 }
 
 func (w *logWriter) diverged() error {
 	e := &DivergedError{End: w.ownEnd}
 	if w.common >= 0 {
-		for r, err := range w.store.Records(w.common) {
+		for r, err := range (*assembly.Store)(w.store).Records(w.common) {
 			if err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/text/properties"
 	"github.com/rocketstore/rocketstore/internal/wire/route"
@@ -126,7 +127,7 @@ func (m *master) haAddr(settings remoting.Fields) (string, error) {
 
 // hasRecord reports whether the master confirms that it has the record of s at a physical offset.
 func (m *master) hasRecord(ctx context.Context, s *rocketstore.Store, offset int64) (bool, error) {
-	own, err := s.RawAt(offset)
+	own, err := (*assembly.Store)(s).RawAt(offset)
 	if err != nil {
 		return false, nil // a blank or damage; the comparison starts earlier
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -27,7 +28,7 @@ func TestACopyOfARecreatedTopicHasOnlyItsNewQueuesAndPassesCheck(t *testing.T) {
 		}
 		putInto(0, 0, 0, 1, 1)
 		for id := range int32(2) {
-			require.NoError(t, m.store.DropQueue(t.Context(), "T", id, endOf(m.store)))
+			require.NoError(t, (*assembly.Store)(m.store).DropQueue(t.Context(), "T", id, endOf(m.store)))
 		}
 		putInto(2, 0, 3)
 		c := m.copyTo(nil)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -49,7 +50,7 @@ func TestACopyFollowsATopicThroughItsDeletion(t *testing.T) {
 			s := open(t, "", small(disk))
 			defer func() { require.NoError(t, s.Close(t.Context())) }()
 			requireSameCatalog(t, m.store, s)
-			return s.GroupOffsets("T", "G")
+			return (*assembly.Store)(s).GroupOffsets("T", "G")
 		}
 		setValue(t, m.store, "v")
 		put(t, m.store, "a", 4)

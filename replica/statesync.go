@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
@@ -50,18 +50,18 @@ func (f *feeder) sendState(ctx context.Context, request int64) (err error) {
 	if _, end := f.store.Bounds(); logStart < 0 || logStart > end {
 		return fmt.Errorf("%w: the follower's log starts at offset %d, but this one ends at %d", ErrInvalid, logStart, end)
 	}
-	parts := inside.Of(f.store)
+	parts := (*assembly.Store)(f.store)
 	if request == requestCatalog {
-		err = statesync.SendCatalog(ctx, parts, f.conn, logStart)
+		err = statesync.SendCatalog(ctx, parts.Removals(), f.conn, logStart)
 	} else {
-		err = parts.Compactor.Share(ctx, f.conn, logStart)
+		err = parts.Compactor().Share(ctx, f.conn, logStart)
 	}
 	return cmp.Or(err, statesync.ErrSent)
 }
 
 // fetchState gets what a late copy lacks, if that is due. It reports whether compaction logs are staged.
 func (l *link) fetchState(ctx context.Context) (staged bool, err error) {
-	service, w := inside.Of(l.store).Compactor, l.tables
+	service, w := (*assembly.Store)(l.store).Compactor(), l.tables
 	if !l.master.ours || time.Since(w.fetchedAt) < fetchEvery || l.olderMaster || !service.IsPartial() {
 		return false, nil
 	}
@@ -143,7 +143,7 @@ func (l *link) adoptCatalog(from io.Reader) error {
 		return fmt.Errorf("%w: the copy has deleted segments meanwhile", compactor.ErrTransfer)
 	}
 	table.Revert(catalog.Record{Entries: later}, own)
-	return inside.Of(l.store).AdoptCatalog(table.AppendTo(nil))
+	return (*assembly.Store)(l.store).AdoptCatalog(table.AppendTo(nil))
 }
 
 // install replaces the store by one with the staged compaction logs.
@@ -161,5 +161,5 @@ func (w *tableWriter) install(ctx context.Context, reopen opener) error {
 		return err
 	}
 	w.store, w.hasEnds = s, false
-	return inside.Of(s).Compactor.Anchor(ctx)
+	return (*assembly.Store)(s).Compactor().Anchor(ctx)
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/remoting"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -121,7 +121,7 @@ func (w *tableWriter) save(ctx context.Context, t *tables) error {
 
 // setDelays adopts the progress of the delay levels. A master of ours also tells what it has delivered ahead of a waiting message.
 func (w *tableWriter) setDelays(t *tables, ends map[names.Queue]int64) {
-	own, master := inside.Of(w.store).Progress, progress.Of(&t.offsets, &t.delays)
+	own, master := (*assembly.Store)(w.store).Progress(), progress.Of(&t.offsets, &t.delays)
 	for _, d := range append(own.Delays(), master.Delays()...) {
 		d = master.Delay(d.Level)
 		d.Offset = min(d.Offset, ends[names.Queue{Topic: names.ScheduleTopic, ID: int32(d.Level - 1)}])
@@ -164,7 +164,7 @@ func (w *tableWriter) pruneQueues(ctx context.Context, t *tables) (map[names.Que
 		if deleted, _ := w.master.lacksQueue(ctx, q); !deleted {
 			continue // the master may still have the queue
 		}
-		if err := w.store.DropQueue(ctx, q.Topic, q.ID, before); err != nil {
+		if err := (*assembly.Store)(w.store).DropQueue(ctx, q.Topic, q.ID, before); err != nil {
 			return nil, err
 		}
 		delete(ends, q)
@@ -193,7 +193,7 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 			if offset < own && !names.ReadByStore(topic) && w.wasLost(t, q, offset) {
 				offset, ahead[q] = own, true
 			}
-			inside.Of(w.store).SetOffset(topic, group, id, min(offset, w.endOf(q.Queue, ends)))
+			(*assembly.Store)(w.store).SetOffset(topic, group, id, min(offset, w.endOf(q.Queue, ends)))
 		}
 	}
 	w.ahead = ahead
@@ -207,7 +207,7 @@ func (w *tableWriter) setOffsets(t *tables, ends map[names.Queue]int64) {
 
 // removeOffsets removes the offsets that the master has removed. The copy may have them from an earlier batch.
 func (w *tableWriter) removeOffsets(t *tables) {
-	progress := inside.Of(w.store).Progress
+	progress := (*assembly.Store)(w.store).Progress()
 	for _, o := range progress.List() {
 		_, has := t.offsets.At(o.Topic, o.Group, o.QueueID)
 		q := groupQueue{names.Queue{Topic: o.Topic, ID: o.QueueID}, o.Group}

@@ -1,8 +1,8 @@
 package replicated
 
 import (
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -12,7 +12,7 @@ const kindBatches = "atomic batches"
 
 // proposeBatch returns once the store has the batch's consumer offsets. Until then replicateOffsets must wait, because it
 // would send the older ones.
-func (t *Term) proposeBatch(c *rocketstore.Change, e *edit) error {
+func (t *Term) proposeBatch(c *assembly.Change, e *edit) error {
 	t.sending.RLock()
 	defer t.sending.RUnlock()
 	if err := t.proposer.propose(c, e); err != nil {
@@ -24,14 +24,14 @@ func (t *Term) proposeBatch(c *rocketstore.Change, e *edit) error {
 }
 
 // appendBatchOffsets appends the consumer offsets that the trailer of a batch sets, and last the one that marks the trailer as applied.
-func appendBatchOffsets(list []rocketstore.ConsumerProgress, r *commitlog.Record) ([]rocketstore.ConsumerProgress, error) {
+func appendBatchOffsets(list []assembly.ConsumerProgress, r *commitlog.Record) ([]assembly.ConsumerProgress, error) {
 	trailer, err := batchlog.DecodeTrailer(r.Body)
 	for _, o := range trailer.Offsets {
-		list = append(list, rocketstore.ConsumerProgress{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID, Offset: o.Offset})
+		list = append(list, assembly.ConsumerProgress{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID, Offset: o.Offset})
 	}
-	mark := rocketstore.ConsumerProgress{Topic: names.BatchTopic, Group: names.BatchGroup, QueueID: r.QueueID, Offset: r.QueueOffset + 1}
+	mark := assembly.ConsumerProgress{Topic: names.BatchTopic, Group: names.BatchGroup, QueueID: r.QueueID, Offset: r.QueueOffset + 1}
 	return append(list, mark), err
 }
 
 // isRemoval reports whether a trailer removes an offset, as the deletion of a topic does.
-func isRemoval(p rocketstore.ConsumerProgress) bool { return p.Offset < 0 }
+func isRemoval(p assembly.ConsumerProgress) bool { return p.Offset < 0 }

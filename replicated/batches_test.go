@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -29,7 +30,7 @@ func (g *group) requireMoved(steps int64, which ...int) {
 	g.requireEqual(which...)
 	for _, i := range which {
 		s := g.members[i].Store()
-		require.Equal(g, map[int32]int64{0: steps}, s.GroupOffsets("In", "mover"))
+		require.Equal(g, map[int32]int64{0: steps}, (*assembly.Store)(s).GroupOffsets("In", "mover"))
 		for _, topic := range []string{"A", "B"} {
 			n := int64(0)
 			for r, err := range s.Messages(topic, 0, 0) {

@@ -8,10 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -31,7 +30,7 @@ const (
 )
 
 // onlyRemoves reports whether a change is empty, or only trims queues and deletes topics. A full group needs those to get room.
-func onlyRemoves(c *rocketstore.Change) bool {
+func onlyRemoves(c *assembly.Change) bool {
 	from, removes := 0, len(c.Ends) == 0
 	for _, to := range c.Ends {
 		r, err := commitlog.Decode(c.Records[from:to])
@@ -97,7 +96,7 @@ func (m *Member) receiveCatalog(from io.Reader) error {
 	if err != nil {
 		return err
 	}
-	return inside.Of(m.Store()).AdoptCatalog(table.AppendTo(nil))
+	return m.machine.Load().AdoptCatalog(table.AppendTo(nil))
 }
 
 // serveCatalog sends the catalog, or nothing if it is incomplete. The other member reports a break.
@@ -106,7 +105,7 @@ func (m *Member) serveCatalog(conn net.Conn, logStart int64) {
 	if _, end := store.Bounds(); end < logStart || m.wantsCatalog() {
 		return
 	}
-	if err := statesync.SendCatalog(m.ctx, inside.Of(store), compareConn{conn, callTimeout}, logStart); err != nil {
+	if err := statesync.SendCatalog(m.ctx, (*assembly.Store)(store).Removals(), compareConn{conn, callTimeout}, logStart); err != nil {
 		m.opts.Logger.Warn("the catalog was not sent to another member", "err", err)
 	}
 }

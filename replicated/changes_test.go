@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -128,7 +129,7 @@ func TestDelayedMessagesArriveOnceAcrossLeaders(t *testing.T) {
 		want := g.queueEnd(names.ScheduleTopic)
 		g.await("the delivery", func() bool {
 			now.Add(1000)
-			return g.members[g.leader()].Store().DelayOffsets()[1] == want
+			return (*assembly.Store)(g.members[g.leader()].Store()).DelayOffsets()[1] == want
 		})
 		require.Equal(t, want, g.queueEnd("T"))
 	}
@@ -150,7 +151,7 @@ func TestOffsetsAndTablesReachAllMembers(t *testing.T) {
 			s.ForgetConsumerOffsets(func(_, group string) bool { return group == "gone" })
 			s.SetConsumerOffset("T", "G", 0, 7)
 			text, _ := os.ReadFile(filepath.Join(g.opts[i].Dir, topics.File()))
-			all := m.Store().ConsumerOffsets()
+			all := m.machine.Load().ConsumerOffsets()
 			return strings.Contains(string(text), "Orders") && len(all) == 1 && all[0].Offset == 7
 		})
 	}
@@ -161,7 +162,7 @@ func TestOffsetsAndTablesReachAllMembers(t *testing.T) {
 	loaded := &config.Topics{}
 	require.NoError(t, term.LoadTable(loaded))
 	require.Equal(t, 1, loaded.Table.Len())
-	require.Equal(t, []rocketstore.ConsumerProgress{{Topic: "T", Group: "G", Offset: 7}}, term.Store().ConsumerOffsets())
+	require.Equal(t, []assembly.ConsumerProgress{{Topic: "T", Group: "G", Offset: 7}}, (*assembly.Store)(term.Store()).ConsumerOffsets())
 }
 
 func TestRoomGoesByTheMajorityAndRetentionByTheFullest(t *testing.T) {
@@ -175,7 +176,7 @@ func TestRoomGoesByTheMajorityAndRetentionByTheFullest(t *testing.T) {
 	put := func() error { return g.try(func(term *Term) error { return g.putTo(term.Store(), "T", 1) }) }
 	used[2].Store(total)
 	g.await("the fullest disk", func() bool {
-		space, _ := g.members[g.leader()].Store().DiskSpace()
+		space, _ := (*assembly.Store)(g.members[g.leader()].Store()).Retention().Usage()
 		use := space.Ratio()
 		return use == 1 && put() == nil
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -36,7 +37,7 @@ const foundingSums = 1 << 30
 // sumsOf returns the checksums of a store's newest segments.
 func sumsOf(s *rocketstore.Store) (sums segmentSums, err error) {
 	start, end := s.Bounds()
-	size, from := s.Layout().SegmentSize, max(start, end-foundingSums)
+	size, from := (*assembly.Store)(s).Log().SegmentSize(), max(start, end-foundingSums)
 	sums = segmentSums{}
 	for at := from - from%size; at < end && err == nil; at += size {
 		sums[at], err = sumSegment(s, at, end)
@@ -46,7 +47,7 @@ func sumsOf(s *rocketstore.Store) (sums segmentSums, err error) {
 
 // sumSegment returns the checksum of a segment, or of its part before the physical offset end.
 func sumSegment(s *rocketstore.Store, start, end int64) (sum uint32, err error) {
-	err = s.ReadRaw(start, int(min(end-start, s.Layout().SegmentSize)), func(b []byte) error {
+	err = s.ReadRaw(start, int(min(end-start, (*assembly.Store)(s).Log().SegmentSize())), func(b []byte) error {
 		sum = checksum(b)
 		return nil
 	})
@@ -56,7 +57,7 @@ func sumSegment(s *rocketstore.Store, start, end int64) (sum uint32, err error) 
 // firstWrong returns the first segment between two physical offsets that has another checksum in the store, or -1. The
 // offset to is the start of a segment, or the end of the summed bytes. Deleted segments are skipped.
 func (sums segmentSums) firstWrong(s *rocketstore.Store, from, to int64) (int64, error) {
-	from -= from % s.Layout().SegmentSize
+	from -= from % (*assembly.Store)(s).Log().SegmentSize()
 	for _, start := range slices.Sorted(maps.Keys(sums)) {
 		if start < from || start >= to {
 			continue

@@ -10,9 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/statesync"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -24,7 +23,7 @@ import (
 // verbCompaction requests the compaction logs. They follow the response, as compactor.Service.Share writes them.
 const verbCompaction = "compaction"
 
-func (m *Member) compaction() *compactor.Service { return inside.Of(m.Store()).Compactor }
+func (m *Member) compaction() *compactor.Service { return m.machine.Load().Compactor() }
 
 func (s *state) usesCompaction() bool {
 	return len(s.Compaction.Topics) > 0 || slices.Contains(s.Kinds, kindCompaction)
@@ -162,8 +161,8 @@ func (m *Member) repairPart(service *compactor.Service, part compactor.Part) boo
 
 // mayExpire reports whether compaction allows the deletion of segments. Wanted files must reach up to the log. And a store that was
 // opened again may lack queues until it is restored, so a removal could expire without effect.
-func (m *Member) mayExpire(machine *rocketstore.StateMachine) bool {
-	if inside.Of(machine.Store()).Compactor.Wants() {
+func (m *Member) mayExpire(machine *assembly.Store) bool {
+	if machine.Compactor().Wants() {
 		return false
 	}
 	return m.restored.Load() == machine || len(m.current().Compaction.Topics) == 0

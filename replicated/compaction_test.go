@@ -16,9 +16,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -87,8 +87,8 @@ func TestCompactedTopicsOutliveLeadersAndReplayedTables(t *testing.T) {
 	g.transfer((g.leader() + 1) % 3)
 	g.putKeys("K", "b=2 c=")
 	g.expireAll()
-	sizes := inside.Of(g.members[0].Store()).Compactor.Sizes()
-	g.onAll(func(s *rocketstore.Store) { require.Equal(t, sizes, inside.Of(s).Compactor.Sizes()) })
+	sizes := (*assembly.Store)(g.members[0].Store()).Compactor().Sizes()
+	g.onAll(func(s *rocketstore.Store) { require.Equal(t, sizes, (*assembly.Store)(s).Compactor().Sizes()) })
 	g.onAll(g.hasKeys("K", "a=1 b=2"))
 
 	g.kill(0, 1, 2)
@@ -159,7 +159,7 @@ func TestMembersThatMissedExpiredRecordsGetTheCompactionLogs(t *testing.T) {
 
 // compactedRecords lists the messages of a store's compacted topics.
 func (g *group) compactedRecords(s *rocketstore.Store) (list []string) {
-	for of := range inside.Of(s).Compactor.Ends() {
+	for of := range (*assembly.Store)(s).Compactor().Ends() {
 		for r, err := range s.Messages(of.Topic(), of.ID(), 0) {
 			require.NoError(g, err)
 			list = append(list, fmt.Sprint(r.QueueID, r.QueueOffset, r.BodyCRC, string(r.Properties)))

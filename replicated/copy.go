@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -296,7 +297,7 @@ func (m *Member) dropDeletedQueues(s *state) error {
 	if start, _ := store.Bounds(); start >= s.End {
 		return nil
 	}
-	for topic, queues := range store.State().Next {
+	for topic, queues := range (*assembly.Store)(store).State().Next {
 		for id := range queues {
 			if s.Next[topic][id] > 0 || topic == "" || names.IsSystem(topic) || names.IsLight(topic) {
 				continue
@@ -304,7 +305,7 @@ func (m *Member) dropDeletedQueues(s *state) error {
 			if q, _ := store.Queue(topic, id); q.Min == q.Max {
 				continue
 			}
-			if err := store.DropQueue(m.ctx, topic, id, s.End); err != nil { // it spares a queue that is younger than the snapshot
+			if err := (*assembly.Store)(store).DropQueue(m.ctx, topic, id, s.End); err != nil { // it spares a queue that is younger than the snapshot
 				return err
 			}
 		}

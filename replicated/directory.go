@@ -10,8 +10,8 @@ import (
 	"maps"
 	"path/filepath"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/format/tiered"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -47,10 +47,10 @@ func (id *identity) sum() uint32 {
 }
 
 // IsMember reports whether a store directory belongs to a member of a group.
-func IsMember(dir string) bool { return exists(filepath.Join(dir, rocketstore.MemberFile)) }
+func IsMember(dir string) bool { return exists(filepath.Join(dir, layout.MemberIdentity)) }
 
 func readIdentity(dir string) (id identity, err error) {
-	name := filepath.Join(dir, rocketstore.MemberFile)
+	name := filepath.Join(dir, layout.MemberIdentity)
 	text, err := safefile.ReadFile(name, layout.Limit(layout.MemberIdentity))
 	if err != nil {
 		return id, err
@@ -80,7 +80,7 @@ func (m *Member) saveIdentity(id identity) error {
 	}
 	text, _ := json.MarshalIndent(summedIdentity{id, new(id.sum())}, "", "\t") // plain data cannot fail
 	err := m.withFiles(func(fsys mappedfile.FS) error {
-		if err := safefile.Replace(fsys, rocketstore.MemberFile, text, filePerm); err != nil {
+		if err := safefile.Replace(fsys, layout.MemberIdentity, text, filePerm); err != nil {
 			return err
 		}
 		return fsys.SyncDir(".")
@@ -95,7 +95,7 @@ func (m *Member) saveIdentity(id identity) error {
 
 // withFiles calls f with the files of the store directory.
 func (m *Member) withFiles(f func(mappedfile.FS) error) error {
-	fsys, err := rocketstore.OpenDir(m.opts.Dir, &m.opts.Store)
+	fsys, err := storedir.Place{Dir: m.opts.Dir, LogDirs: m.opts.Store.LogDirs, ReadOnlyLogDirs: m.opts.Store.ReadOnlyLogDirs}.OpenFS(m.opts.Store.ReadOnly)
 	if err != nil {
 		return err
 	}

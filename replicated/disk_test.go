@@ -23,9 +23,9 @@ func inMemory(t *testing.T, disk *memfs.FS) (fsm, func() any) {
 	m := newMember(t.Context(), *newGroup(t).opts[0])
 	o := m.opts.Store
 	o.FS, o.FlushEvery = disk, time.Hour
-	machine, err := rocketstore.OpenStateMachine(t.Context(), "", &o, replicator{m})
+	machine, err := m.openMember(t.Context(), "", &o)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = machine.Store().Abandon() })
+	t.Cleanup(func() { _ = machine.Abandon() })
 	m.machine.Store(machine)
 	run, err := commitlog.AppendMessage(nil, &message.Message{Topic: "T", Body: make([]byte, 10_000)}, m.Store().Dialect(), 0)
 	require.NoError(t, err)
@@ -52,12 +52,12 @@ func TestFullMemberStopsAndSaysWhy(t *testing.T) {
 func TestSnapshotSyncsTheStore(t *testing.T) {
 	f, apply := inMemory(t, memfs.New())
 	require.Nil(t, apply())
-	unsynced, _ := f.Store().Backlog()
+	unsynced, _ := f.machine.Load().Backlog()
 	require.Positive(t, unsynced)
 	s, err := f.Snapshot()
 	require.NoError(t, err)
 	require.NoError(t, s.Persist(new(raft.DiscardSnapshotSink)))
-	unsynced, _ = f.Store().Backlog()
+	unsynced, _ = f.machine.Load().Backlog()
 	require.Zero(t, unsynced)
 }
 

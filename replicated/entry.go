@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
 
@@ -40,14 +40,14 @@ const (
 
 // edit is a change of anything but the log's bytes.
 type edit struct {
-	Kind    string                         `json:"kind,omitempty"` // see knownKinds
-	Delay   *rocketstore.DelayProgress     `json:"delay,omitempty"`
-	Offsets []rocketstore.ConsumerProgress `json:"offsets,omitempty"`
-	Dropped []rocketstore.ConsumerProgress `json:"dropped,omitempty"`
-	Tables  map[string][]byte              `json:"tables,omitempty"`
-	Start   int64                          `json:"start,omitempty"` // retention deletes the log before it
-	Peers   []string                       `json:"peers,omitempty"`
-	Sizes   compactlog.Sizes               `json:"sizes,omitzero" kind:"compacted topics"`
+	Kind    string                      `json:"kind,omitempty"` // see knownKinds
+	Delay   *assembly.DelayProgress     `json:"delay,omitempty"`
+	Offsets []assembly.ConsumerProgress `json:"offsets,omitempty"`
+	Dropped []assembly.ConsumerProgress `json:"dropped,omitempty"`
+	Tables  map[string][]byte           `json:"tables,omitempty"`
+	Start   int64                       `json:"start,omitempty"` // retention deletes the log before it
+	Peers   []string                    `json:"peers,omitempty"`
+	Sizes   compactlog.Sizes            `json:"sizes,omitzero" kind:"compacted topics"`
 }
 
 func (e *entry) encode() []byte {

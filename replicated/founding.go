@@ -14,7 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -132,7 +132,8 @@ func (m *Member) found() (err error) {
 		}
 		return nil
 	})
-	store, err := rocketstore.OpenContext(inside.ObeyMarker(m.ctx, true), m.opts.Dir, &o)
+	o.Wiring.Guest = true
+	store, err := rocketstore.OpenContext(m.ctx, m.opts.Dir, &o)
 	if err != nil {
 		return err
 	}
@@ -145,7 +146,7 @@ func (m *Member) found() (err error) {
 		return err
 	}
 	id := identity{format, m.opts.Name, rand.Text(), rand.Text(), m.opts.Self, layoutOf(store.Layout())}
-	id.Layout.DelayLevels = store.DelayLevels()
+	id.Layout.DelayLevels = (*assembly.Store)(store).DelayLevels()
 	files, err := m.createRaftFiles(&id.Layout)
 	if err != nil {
 		return err
@@ -175,7 +176,7 @@ func (s seed) Snapshot() (raft.FSMSnapshot, error) { return s.first, nil }
 
 // firstState returns the state of a plain store.
 func (m *Member) firstState(store *rocketstore.Store, tables []config.Table) (*state, error) {
-	s, own := newState(), store.State()
+	s, own := newState(), (*assembly.Store)(store).State()
 	s.Index, s.Peers, s.Next = firstSnapshot, m.opts.Peers, own.Next
 	s.Start, s.End = store.Bounds()
 	s.Offsets.setAll(own.Offsets)
@@ -221,8 +222,8 @@ func exists(name string) bool {
 
 // lastStoreTime returns the store time of the last record, or 0 if it is unknown.
 func lastStoreTime(ctx context.Context, s *rocketstore.Store) int64 {
-	if last, err := s.LastRecord(ctx); err == nil && last >= 0 {
-		for r, err := range s.Records(last) {
+	if last, err := (*assembly.Store)(s).LastRecord(ctx); err == nil && last >= 0 {
+		for r, err := range (*assembly.Store)(s).Records(last) {
 			if err == nil {
 				return r.StoreTimestamp
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -139,13 +139,13 @@ func (f fsm) advance(l *raft.Log, e *entry) error {
 		f.state.edit(e.edit)
 		f.editStore(machine, e.edit)
 	}
-	err := f.state.advance(e.log, machine.Store().Layout().SegmentSize)
+	err := f.state.advance(e.log, machine.Log().SegmentSize())
 	f.editStore(machine, &edit{Offsets: f.state.batchOffsets}) // dispatch could be too late for the next edit
 	return err
 }
 
 // editStore passes an edit on to the store. Tables and deletions follow in the background. The caller holds mu.
-func (f fsm) editStore(machine *rocketstore.StateMachine, e *edit) {
+func (f fsm) editStore(machine *assembly.Store, e *edit) {
 	if e.Delay != nil {
 		machine.SetDelay(*e.Delay)
 	}
@@ -155,7 +155,7 @@ func (f fsm) editStore(machine *rocketstore.StateMachine, e *edit) {
 		machine.SetOffsets(f.state.Offsets.list())
 	default:
 		for _, p := range e.Offsets {
-			inside.Of(machine.Store()).SetOffset(p.Topic, p.Group, p.QueueID, p.Offset)
+			machine.SetOffset(p.Topic, p.Group, p.QueueID, p.Offset)
 		}
 	}
 }
@@ -185,7 +185,7 @@ func (f fsm) writeLog(at int64, b []byte) error {
 	if have == int64(len(b)) {
 		return nil
 	}
-	return f.Store().AppendRaw(f.ctx, at+have, b[have:])
+	return f.machine.Load().AppendRaw(f.ctx, at+have, b[have:])
 }
 
 // readLog returns the log's bytes between two physical offsets, without the front part that retention has deleted.

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -144,7 +145,7 @@ func TestTheChangesOfAConsumerGroupOutlastTheirLeader(t *testing.T) {
 	s, err := store.ConsumerGroup("workers").Status(ctx, "Jobs")
 	require.NoError(t, err)
 	require.Equal(t, rocketstore.GroupStatus{Retrying: 1, Paused: true, Rate: 2.5, Oldest: s.Oldest, Queues: s.Queues}, s)
-	require.Empty(t, store.ConsumedTopics("gone"))
+	require.Empty(t, (*assembly.Store)(store).ConsumedTopics("gone"))
 	g.await("the refusals of a follower", func() bool {
 		return errors.Is(workers.Resume(ctx), ErrNotLeader) && errors.Is(workers.Delete(ctx), ErrNotLeader)
 	})

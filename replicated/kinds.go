@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
 )
@@ -32,7 +32,7 @@ func knownKinds() []string {
 const kindTimers = "timers and work queues"
 
 // kindOf returns the newest kind in a change, which may be nil, and reports whether the change is an atomic batch.
-func kindOf(c *rocketstore.Change) (kind string, batch bool) {
+func kindOf(c *assembly.Change) (kind string, batch bool) {
 	if c == nil {
 		return "", false
 	}

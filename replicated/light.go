@@ -3,8 +3,8 @@ package replicated
 import (
 	"bytes"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -14,7 +14,7 @@ import (
 const kindLight = "light queues"
 
 // namesLightQueues reports whether a record of a change names a light queue. The record may still wait for its delivery.
-func namesLightQueues(c *rocketstore.Change) (found bool) {
+func namesLightQueues(c *assembly.Change) (found bool) {
 	visitRecords(c.Records, func(r commitlog.Record) {
 		if found || !bytes.Contains(r.Properties, []byte(names.LightQueuePrefix)) { // cheaper than the lookup
 			return

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
@@ -35,14 +36,14 @@ type Member struct {
 	done     chan struct{}
 	closeErr error // set before done is closed
 
-	machine atomic.Pointer[rocketstore.StateMachine] // nil until the store is open
-	raft    atomic.Pointer[raft.Raft]                // nil until raft runs
-	term    atomic.Pointer[Term]                     // nil unless the member leads
-	files   *raftdir.Dir                             // set before raft
-	newest  atomic.Pointer[raftdir.Position]         // of all members; see findGoal
+	machine atomic.Pointer[assembly.Store]   // nil until the store is open
+	raft    atomic.Pointer[raft.Raft]        // nil until raft runs
+	term    atomic.Pointer[Term]             // nil unless the member leads
+	files   *raftdir.Dir                     // set before raft
+	newest  atomic.Pointer[raftdir.Position] // of all members; see findGoal
 
-	appliedBytes atomic.Int64                             // size of the entries since the last snapshot
-	restored     atomic.Pointer[rocketstore.StateMachine] // the last one whose queues have got the group's offsets
+	appliedBytes atomic.Int64                   // size of the entries since the last snapshot
+	restored     atomic.Pointer[assembly.Store] // the last one whose queues have got the group's offsets
 
 	writing sync.Mutex                      // held while the tables' files change; taken before mu
 	written map[string][]byte               // their content
@@ -115,7 +116,7 @@ func newMember(ctx context.Context, opts Options) *Member {
 // opens a new one.
 func (m *Member) Store() *rocketstore.Store {
 	if machine := m.machine.Load(); machine != nil {
-		return machine.Store()
+		return (*rocketstore.Store)(machine)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/testport"
@@ -43,7 +44,7 @@ func TestMemberWithDataFoundsOnceAllHaveAnswered(t *testing.T) {
 	g.put("T", 1)
 	g.requireEqual(0, 1, 2)
 	require.Equal(t, g.members[1].Store().Layout(), g.members[0].Store().Layout())
-	require.Equal(t, []rocketstore.ConsumerProgress{{Topic: "T", Group: "G", Offset: 5}}, g.members[0].Store().ConsumerOffsets())
+	require.Equal(t, []assembly.ConsumerProgress{{Topic: "T", Group: "G", Offset: 5}}, (*assembly.Store)(g.members[0].Store()).ConsumerOffsets())
 }
 
 func TestConflictsAreExplained(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -124,7 +124,7 @@ func (m *Member) savePolicy(p *compacted.Saved, table []byte) error {
 
 // foundPolicy adds the compacted topics of a plain store to the first state of its group.
 func (m *Member) foundPolicy(s *state, store *rocketstore.Store, topics *config.Topics) error {
-	changed, err := inside.Of(store).Compactor.Found(m.ctx, topics)
+	changed, err := (*assembly.Store)(store).Compactor().Found(m.ctx, topics)
 	if err == nil && changed {
 		s.Tables[topicsFile()], err = config.Text(topics)
 	}
@@ -133,7 +133,7 @@ func (m *Member) foundPolicy(s *state, store *rocketstore.Store, topics *config.
 	}
 	var used bool
 	if s.Compaction, used, err = s.Compaction.After(s.Tables[topicsFile()], 0); used {
-		s.Compaction.Sizes = inside.Of(store).Compactor.Sizes()
+		s.Compaction.Sizes = (*assembly.Store)(store).Compactor().Sizes()
 		s.useKind(kindCompaction)
 	}
 	return err

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 )
 
@@ -32,12 +32,8 @@ const (
 // replicator passes the store's changes to the current term.
 type replicator struct{ member *Member }
 
-func (r replicator) Append(c *rocketstore.Change) error {
-	return r.AppendInOrder(context.Background(), c)
-}
-
-// AppendInOrder is Append for a caller whose ctx may hold a turn of package sequencer. The end of ctx has no effect.
-func (r replicator) AppendInOrder(ctx context.Context, c *rocketstore.Change) error {
+// Append proposes a change. ctx may hold a turn of package sequencer, and its end has no effect.
+func (r replicator) Append(ctx context.Context, c *assembly.Change) error {
 	if c.Delay == nil {
 		return r.propose(ctx, c, nil)
 	}
@@ -82,7 +78,7 @@ func (r replicator) SaveTable(t config.Table) error {
 	return r.propose(context.Background(), nil, e)
 }
 
-func (r replicator) propose(ctx context.Context, c *rocketstore.Change, e *edit) error {
+func (r replicator) propose(ctx context.Context, c *assembly.Change, e *edit) error {
 	t := r.member.term.Load()
 	if t == nil || !t.serving.Load() {
 		return ErrNotLeader
@@ -100,7 +96,7 @@ func (r replicator) propose(ctx context.Context, c *rocketstore.Change, e *edit)
 
 // proposal is a change that waits for the group. Either part may be nil.
 type proposal struct {
-	change *rocketstore.Change
+	change *assembly.Change
 	edit   *edit
 	done   chan error
 }
@@ -138,12 +134,12 @@ func newProposer(t *Term, s *state) *proposer {
 }
 
 // propose returns once the change is applied or the term has ended.
-func (p *proposer) propose(c *rocketstore.Change, e *edit) error {
+func (p *proposer) propose(c *assembly.Change, e *edit) error {
 	return p.proposeInOrder(context.Background(), c, e)
 }
 
 // proposeInOrder passes the turn in ctx on once no later proposal can overtake this one.
-func (p *proposer) proposeInOrder(ctx context.Context, c *rocketstore.Change, e *edit) error {
+func (p *proposer) proposeInOrder(ctx context.Context, c *assembly.Change, e *edit) error {
 	if err := p.term.admit(e); err != nil {
 		return err
 	}
@@ -230,7 +226,7 @@ func (p *proposer) gather(batch []*proposal, w *proposal) []*proposal {
 }
 
 // place adds the records of a change to the entry, with their offsets and store time.
-func (p *proposer) place(c *rocketstore.Change) {
+func (p *proposer) place(c *assembly.Change) {
 	e, from := &p.entry, 0
 	for _, to := range c.Ends {
 		run := c.Records[from:to]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
@@ -57,7 +58,7 @@ func Recover(ctx context.Context, dir string, o *RecoverOptions) (Recovered, err
 		return out, err
 	}
 	err = m.withFiles(func(fsys mappedfile.FS) error {
-		if err := fsys.Remove(rocketstore.MemberFile); err != nil {
+		if err := fsys.Remove(layout.MemberIdentity); err != nil {
 			return err
 		}
 		if err := fsys.SyncDir(raftdir.Name); err != nil {
@@ -91,7 +92,7 @@ func openSurvivor(ctx context.Context, dir string, o *RecoverOptions) (*Member, 
 		return nil, err
 	}
 	if !IsMember(dir) {
-		return nil, fmt.Errorf("%s is not the directory of a member: it has no %s", dir, rocketstore.MemberFile)
+		return nil, fmt.Errorf("%s is not the directory of a member: it has no %s", dir, layout.MemberIdentity)
 	}
 	id, err := readIdentity(dir)
 	if err != nil && !o.Plain {

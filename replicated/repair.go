@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
@@ -156,7 +155,7 @@ func (m *Member) scrub() {
 			continue
 		}
 		if begins {
-			if err := inside.Of(m.Store()).Removals.Restore(); err != nil {
+			if err := m.machine.Load().Removals().Restore(); err != nil {
 				m.opts.Logger.Warn("the catalog is not mended; the next pass tries again", "err", err)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
@@ -32,7 +33,7 @@ func (m *Member) needsRepair(s *rocketstore.Store) bool {
 		return false // startRaft reports it
 	}
 	whole := min(agreed.End, r.LogEnd)
-	wrong, _ := agreed.Sums.firstWrong(s, r.Start, whole-whole%s.Layout().SegmentSize)
+	wrong, _ := agreed.Sums.firstWrong(s, r.Start, whole-whole%(*assembly.Store)(s).Log().SegmentSize())
 	return wrong >= 0
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -133,7 +134,7 @@ func TestEachWayToReadRepairs(t *testing.T) {
 		"Query": func() error {
 			return firstError(s.Query(t.Context(), rocketstore.QueryRequest{Topic: "K", Key: "key"}))
 		},
-		"Records": func() error { return firstError(s.Records(put.PhysicalOffset)) },
+		"Records": func() error { return firstError((*assembly.Store)(s).Records(put.PhysicalOffset)) },
 		"Lookup":  func() error { _, _, err := s.Lookup(put.MessageID()); return err },
 	} {
 		for _, at := range []int64{5, inBody} {
@@ -141,7 +142,7 @@ func TestEachWayToReadRepairs(t *testing.T) {
 			require.NoError(t, read(), name)
 		}
 	}
-	_, err := s.MessageAt(put.PhysicalOffset + 1)
+	_, err := (*assembly.Store)(s).MessageAt(put.PhysicalOffset + 1)
 	require.ErrorIs(t, err, rocketstore.ErrNotFound)
 
 	g.harmFile(g.queueFile(1, "K"), put.QueueOffset*consumequeue.UnitSize, consumequeue.UnitSize, zeroBytes)
@@ -262,20 +263,20 @@ func TestBackgroundPassBringsNoDeletedTopicBack(t *testing.T) {
 	g := newGroup(t)
 	g.plain(0, func(s *rocketstore.Store) {
 		require.NoError(t, g.putTo(s, "T", 5))
-		require.NoError(t, s.DropQueue(t.Context(), "T", 0, testSegment))
+		require.NoError(t, (*assembly.Store)(s).DropQueue(t.Context(), "T", 0, testSegment))
 		g.acked = nil
 		require.NoError(t, g.putTo(s, "T", 2))
 	})
 	m := newMember(t.Context(), *g.opts[0])
-	machine, err := rocketstore.OpenStateMachine(t.Context(), m.opts.Dir, &m.opts.Store, replicator{m})
+	machine, err := m.openMember(t.Context(), m.opts.Dir, &m.opts.Store)
 	require.NoError(t, err)
-	defer func() { require.NoError(t, machine.Store().Abandon()) }()
-	_, end := machine.Store().Bounds()
+	defer func() { require.NoError(t, machine.Abandon()) }()
+	_, end := machine.Bounds()
 	files := m.peerRepairs.store.Load()
 	_, err = files.CheckUnits(files.Log, peerrepair.Segment{End: end}.Span())
 	require.NoError(t, err)
 	require.Zero(t, m.peerRepairs.count.Load())
-	g.requireAcked(machine.Store())
+	g.requireAcked((*rocketstore.Store)(machine))
 }
 
 type countingProducer struct{ asked *atomic.Int64 }

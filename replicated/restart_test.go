@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/replicated/internal/raftdir"
@@ -194,7 +195,7 @@ func TestStateTableMemberRepairsATornLog(t *testing.T) {
 
 // writeAlone appends to a member's store as a program does that knows no groups.
 func (g *group) writeAlone(i int) {
-	file := filepath.Join(g.opts[i].Dir, rocketstore.MemberFile)
+	file := filepath.Join(g.opts[i].Dir, layout.MemberIdentity)
 	require.NoError(g, os.Rename(file, file+".away"))
 	g.plain(i, func(s *rocketstore.Store) { require.NoError(g, g.putTo(s, "Foreign", 1)) })
 	g.acked = g.acked[:len(g.acked)-1]

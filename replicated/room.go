@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -20,7 +21,7 @@ func (m *Member) ownDisk() (mappedfile.Usage, error) {
 		return usage()
 	}
 	if machine := m.machine.Load(); machine != nil {
-		return machine.DiskSpace()
+		return machine.MeasureDisk()
 	}
 	return mappedfile.Usage{}, nil
 }
@@ -64,7 +65,7 @@ type spending struct {
 
 // affords reports whether a group without room takes a change all the same. Pending work, such as deliveries, may fill half
 // a segment for each deletion, because a member counts as short while it still has about one.
-func (t *Term) affords(c *rocketstore.Change) bool {
+func (t *Term) affords(c *assembly.Change) bool {
 	now, segment := t.member.current(), t.member.Status().Layout.SegmentSize
 	t.spent.Lock()
 	defer t.spent.Unlock()

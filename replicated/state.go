@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
 	"github.com/rocketstore/rocketstore/message"
@@ -24,23 +24,23 @@ type state struct {
 	End    int64  `json:"end"`
 	Time   int64  `json:"time"` // store time of the last record
 
-	Sums    segmentSums                       `json:"sums"`
-	Peers   []string                          `json:"peers"`           // addresses that may be members
-	Next    queueOffsets                      `json:"next"`            // by topic
-	Offsets queueOffsets                      `json:"offsets"`         // by topic@group
-	Delays  map[int]rocketstore.DelayProgress `json:"delays"`          // by level
-	Tables  map[string][]byte                 `json:"tables"`          // by file name
-	Kinds   []string                          `json:"kinds,omitempty"` // that the group has used
+	Sums    segmentSums                    `json:"sums"`
+	Peers   []string                       `json:"peers"`           // addresses that may be members
+	Next    queueOffsets                   `json:"next"`            // by topic
+	Offsets queueOffsets                   `json:"offsets"`         // by topic@group
+	Delays  map[int]assembly.DelayProgress `json:"delays"`          // by level
+	Tables  map[string][]byte              `json:"tables"`          // by file name
+	Kinds   []string                       `json:"kinds,omitempty"` // that the group has used
 
 	Compaction compacted.Policy `json:"compaction,omitzero"`
 
-	batchOffsets []rocketstore.ConsumerProgress // by the batches of the last entry
+	batchOffsets []assembly.ConsumerProgress // by the batches of the last entry
 }
 
 func newState() *state {
 	return &state{
 		Format: format, Sums: segmentSums{}, Next: queueOffsets{}, Offsets: queueOffsets{},
-		Delays: map[int]rocketstore.DelayProgress{}, Tables: map[string][]byte{},
+		Delays: map[int]assembly.DelayProgress{}, Tables: map[string][]byte{},
 	}
 }
 
@@ -126,8 +126,8 @@ func (s *state) edit(e *edit) {
 }
 
 // forStore returns the store's part of the state. It shares Next with s.
-func (s *state) forStore() rocketstore.State {
-	out := rocketstore.State{Next: s.Next, Offsets: s.Offsets.list()}
+func (s *state) forStore() assembly.State {
+	out := assembly.State{Next: s.Next, Offsets: s.Offsets.list()}
 	for _, level := range slices.Sorted(maps.Keys(s.Delays)) {
 		out.Delays = append(out.Delays, s.Delays[level])
 	}
@@ -167,9 +167,9 @@ func (o queueOffsets) of(topic []byte) map[int32]int64 {
 	return queues
 }
 
-func offsetKey(p rocketstore.ConsumerProgress) string { return p.Topic + "@" + p.Group }
+func offsetKey(p assembly.ConsumerProgress) string { return p.Topic + "@" + p.Group }
 
-func (o queueOffsets) setAll(list []rocketstore.ConsumerProgress) {
+func (o queueOffsets) setAll(list []assembly.ConsumerProgress) {
 	for _, p := range list {
 		key := offsetKey(p)
 		if o[key] == nil {
@@ -179,7 +179,7 @@ func (o queueOffsets) setAll(list []rocketstore.ConsumerProgress) {
 	}
 }
 
-func (o queueOffsets) drop(p rocketstore.ConsumerProgress) {
+func (o queueOffsets) drop(p assembly.ConsumerProgress) {
 	key := offsetKey(p)
 	delete(o[key], p.QueueID)
 	if len(o[key]) == 0 {
@@ -188,18 +188,18 @@ func (o queueOffsets) drop(p rocketstore.ConsumerProgress) {
 }
 
 // list returns consumer offsets in order.
-func (o queueOffsets) list() (all []rocketstore.ConsumerProgress) {
+func (o queueOffsets) list() (all []assembly.ConsumerProgress) {
 	for _, key := range slices.Sorted(maps.Keys(o)) {
 		topic, group := config.SplitKey(key)
 		for _, id := range slices.Sorted(maps.Keys(o[key])) {
-			all = append(all, rocketstore.ConsumerProgress{Topic: topic, Group: group, QueueID: id, Offset: o[key][id]})
+			all = append(all, assembly.ConsumerProgress{Topic: topic, Group: group, QueueID: id, Offset: o[key][id]})
 		}
 	}
 	return all
 }
 
 // changesTo returns the edit that turns the consumer offsets o into list. It consumes o.
-func (o queueOffsets) changesTo(list []rocketstore.ConsumerProgress) *edit {
+func (o queueOffsets) changesTo(list []assembly.ConsumerProgress) *edit {
 	e := &edit{}
 	for _, p := range list {
 		queues := o[offsetKey(p)]

@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -34,23 +36,31 @@ func (m *Member) openStore() error {
 		return err
 	}
 	o.Retention.Usage, o.Recovery.OnDamage = m.fullestDisk, recovery.Refuse
-	machine, err := rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
-	openedDamaged := err == nil && m.needsRepair(machine.Store())
+	machine, err := m.openMember(m.ctx, m.opts.Dir, &o)
+	openedDamaged := err == nil && m.needsRepair((*rocketstore.Store)(machine))
 	if openedDamaged || m.isDamage(err, o) {
 		m.opts.Logger.Warn("the store is damaged; keeping its sound part, the rest comes from the group", "err", cmp.Or(err, rocketstore.ErrCorrupt))
 		if err == nil {
-			_ = machine.Store().Abandon() // what it wrote is removed next
+			_ = machine.Abandon() // what it wrote is removed next
 		}
 		if err := m.repairFiles(); err != nil {
 			return err
 		}
 		o.Recovery.OnDamage, o.Recovery.StartAnew = recovery.CutAndKeep, true
-		machine, err = rocketstore.OpenStateMachine(m.ctx, m.opts.Dir, &o, replicator{m})
+		machine, err = m.openMember(m.ctx, m.opts.Dir, &o)
 	}
 	if err == nil {
 		m.machine.Store(machine)
 	}
 	return err
+}
+
+// openMember opens a store that passes its changes to this member's group.
+func (m *Member) openMember(ctx context.Context, dir string, o *rocketstore.Options) (*assembly.Store, error) {
+	wired := *o
+	wired.Wiring.Group = replicator{m}
+	s, err := rocketstore.OpenContext(ctx, dir, &wired)
+	return (*assembly.Store)(s), err
 }
 
 // repairFiles prepares a closed, damaged store for a recovery that may cut its log. The derived files go first: once the
@@ -126,7 +136,7 @@ func (m *Member) cutDamage(at, end int64) error {
 // cutStore replaces the store by one whose log ends at a record boundary. The queues are built again, because a damaged
 // record may have entered the wrong one.
 func (m *Member) cutStore(at int64) error {
-	size := m.Store().Layout().SegmentSize
+	size := m.machine.Load().Log().SegmentSize()
 	if err := m.dropStore(); err != nil {
 		return err
 	}

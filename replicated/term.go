@@ -13,7 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
 
@@ -27,7 +27,7 @@ const offsetsEvery = time.Second
 type Term struct {
 	member    *Member
 	raft      *raft.Raft
-	machine   *rocketstore.StateMachine
+	machine   *assembly.Store
 	number    uint64
 	proposer  *proposer
 	kept      context.Context     // ends when the member gives the term up, because its disk hangs
@@ -45,7 +45,7 @@ type Term struct {
 func (t *Term) Number() uint64 { return t.number }
 
 // Store returns the store. Its changes return once a majority has them, whatever their context does meanwhile.
-func (t *Term) Store() *rocketstore.Store { return t.machine.Store() }
+func (t *Term) Store() *rocketstore.Store { return (*rocketstore.Store)(t.machine) }
 
 // LoadTable fills an empty table with what a leader last passed to [rocketstore.Store.SaveTable].
 func (t *Term) LoadTable(table config.Table) error { return replicator{t.member}.LoadTable(table) }
@@ -160,7 +160,7 @@ func (t *Term) serve(ctx, term context.Context) error {
 	}
 	<-ctx.Done()
 	if working.Err() == nil && t.handsOver() {
-		_ = inside.Of(t.Store()).Jobs.CloseAllQueues(working) // it logs a failure
+		_ = t.machine.Jobs().CloseAllQueues(working) // it logs a failure
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func (t *Term) replicateOffsets() error {
 	agreed := t.member.state.Offsets.clone()
 	t.member.mu.Unlock()
 	began := time.Now()
-	all := agreed.changesTo(t.Store().ConsumerOffsets())
+	all := agreed.changesTo(t.machine.ConsumerOffsets())
 	var errs []error
 	for part := range slices.Chunk(all.Offsets, maxOffsets) {
 		errs = append(errs, t.proposer.propose(nil, &edit{Offsets: part}))

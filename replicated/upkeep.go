@@ -55,10 +55,10 @@ func (m *Member) compact() error {
 func (m *Member) updateFiles() {
 	for wait.For(m.ctx, m.pollEvery()) {
 		machine, agreed := m.machine.Load(), m.current().Start
-		start, end := machine.Store().Bounds()
-		err := machine.Store().WaitDispatched(m.ctx, end)
+		start, end := machine.Bounds()
+		err := machine.WaitDispatched(m.ctx, end)
 		if err == nil && start < agreed && m.mayExpire(machine) {
-			if err = machine.Expire(m.ctx, agreed); errors.Is(err, rocketstore.ErrNotMended) { // a copy waits for a silent member
+			if err = machine.ExpireAgreed(m.ctx, agreed); errors.Is(err, rocketstore.ErrNotMended) { // a copy waits for a silent member
 				m.warnOnce(err)
 				err = nil
 			}

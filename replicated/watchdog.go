@@ -68,11 +68,11 @@ func (m *Member) watchDisk() {
 		return r
 	})
 	w.Add(workSync, func() stall.Reading {
-		synced, _ := m.machine.Load().Progress()
+		synced, _ := m.machine.Load().Positions()
 		return m.readBacklog(synced, m.opts.Store.FlushEvery)
 	})
 	w.Add(workDispatch, func() stall.Reading {
-		_, dispatched := m.machine.Load().Progress()
+		_, dispatched := m.machine.Load().Positions()
 		return m.readBacklog(dispatched, 0)
 	})
 	for wait.For(m.ctx, m.sampleEvery()) {

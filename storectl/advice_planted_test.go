@@ -21,6 +21,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
@@ -255,7 +256,7 @@ func TestTheAdviceForADamagedLastRecordWorksAfterEveryKindOfStop(t *testing.T) {
 // Every verb that writes refuses a member's directory.
 func TestAMemberIsAdvisedToRejoin(t *testing.T) {
 	t.Parallel()
-	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { flipBody(h); h.Write(rocketstore.MemberFile, "{}") })
+	dir := plantedStore(t, planted.Store49, func(h *planted.Harm) { flipBody(h); h.Write(layout.MemberIdentity, "{}") })
 	todo := strings.Join(agreedAdvice(t, dir, faultsOf(t, dir)), "\n")
 	require.Contains(t, todo, "start it on an empty directory")
 	require.Empty(t, commandsIn(t, todo))

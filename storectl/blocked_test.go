@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
@@ -49,7 +49,7 @@ func TestGroupStatusNamesBlockedKeys(t *testing.T) {
 	t.Parallel()
 	const want = `"blockedKeys":[{"key":"b","queueId":0,"waiting":2},{"key":"a","queueId":0,"waiting":1}]`
 	s, dir := openBlocked(t, true)
-	live, err := groupadmin.Run(t.Context(), inside.Of(s).Groups, &groupadmin.Request{Verb: groupadmin.Status, Group: "g"}) // as a broker does
+	live, err := groupadmin.Run(t.Context(), (*assembly.Store)(s).Groups(), &groupadmin.Request{Verb: groupadmin.Status, Group: "g"}) // as a broker does
 	require.NoError(t, err)
 	require.Equal(t, []groupadmin.BlockedKey{{Key: "b", Waiting: 2}, {Key: "a", Waiting: 1}}, live[0].BlockedKeys)
 	require.NoError(t, s.Close(t.Context()))

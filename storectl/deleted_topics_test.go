@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -307,7 +308,9 @@ func TestADeletedTopicBeginsAgainAtZeroForItsGroups(t *testing.T) {
 		require.NoError(t, err)
 		require.Zero(t, res.QueueOffset)
 	})
-	afterOurRun(t, dir, func(s *rocketstore.Store) { require.Equal(t, map[int32]int64{0: 0}, s.GroupOffsets("Gone", "Readers")) })
+	afterOurRun(t, dir, func(s *rocketstore.Store) {
+		require.Equal(t, map[int32]int64{0: 0}, (*assembly.Store)(s).GroupOffsets("Gone", "Readers"))
+	})
 }
 
 func TestACutKeepsNewMessagesOutOfADeletion(t *testing.T) {
@@ -327,7 +330,7 @@ func TestADroppedQueueStaysDropped(t *testing.T) {
 	dir := withDeletions(t, "4.9.7-clean")
 	afterOurRun(t, dir, func(s *rocketstore.Store) {
 		_, end := s.Bounds()
-		require.NoError(t, s.DropQueue(t.Context(), "Kept", 0, end))
+		require.NoError(t, (*assembly.Store)(s).DropQueue(t.Context(), "Kept", 0, end))
 	})
 	requireServes(t, dir, strings.Replace(afterDeletions, "Kept/0:first Kept/0:last ", "", 1))
 }

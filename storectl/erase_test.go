@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -46,7 +47,7 @@ func TestEraseChangesNothingUnlessItMay(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "raft"), 0o750))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, rocketstore.MemberFile), nil, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, layout.MemberIdentity), nil, 0o600))
 	refused(dir, "members recover DIR --plain", "--where=true")
 	refused(golden.UnpackMode(t, "dledger-4.9.7"), "convert DIR", "--where=true")
 }

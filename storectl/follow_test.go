@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/message"
@@ -57,7 +58,7 @@ func divergedCopy(t *testing.T) (b *broker.Broker, masterDir, dir string, common
 	putFollowed(t, s, "T", "DELAY\x011\x02", 2)
 	s.SetConsumerOffset("T", "G", 0, 35)
 	s.SetConsumerOffset("U", "G", 0, 3)
-	require.NoError(t, s.SetDelayOffset(1, 2))
+	(*assembly.Store)(s).SetDelay(assembly.DelayProgress{Level: 1, Offset: 2})
 	mustWork(t, "follow", b.Addr(), dir, "--until-caught-up")
 	return startFollowed(t, masterDir), masterDir, dir, common
 }
@@ -98,7 +99,7 @@ func TestACutSurvivesAKillAndLowersOffsets(t *testing.T) {
 	s = startFollowed(t, dir).Store()
 	_, end := s.Bounds()
 	require.Equal(t, at, end)
-	require.Zero(t, s.DelayOffsets()[1])
+	require.Zero(t, (*assembly.Store)(s).DelayOffsets()[1])
 	for topic, want := range map[string]int64{"T": 20, "U": 0} {
 		offset, _ := s.ConsumerOffset(topic, "G", 0)
 		require.Equal(t, want, offset)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
 	"github.com/rocketstore/rocketstore/storectl/internal/help"
@@ -90,7 +89,7 @@ that file.`,
 		return a.Status()
 	}
 	root.SetArgs(args)
-	verb, err := root.ExecuteContextC(inside.ObeyMarker(ctx, true))
+	verb, err := root.ExecuteContextC(ctx)
 	if err != nil && verb == root {
 		err = suggestVerb(err)
 	}

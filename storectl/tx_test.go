@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/rebuild"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -111,7 +112,7 @@ func commitExported(t *testing.T, out string, moved []transfer.CopiedTransaction
 			ProducerGroup: r.Group, PreparedOffset: r.HalfOffset, Number: r.HalfQueue, Commit: true,
 		})
 		require.NoError(t, err)
-		m, err := s.MessageAt(res.PhysicalOffset)
+		m, err := (*assembly.Store)(s).MessageAt(res.PhysicalOffset)
 		require.NoError(t, err)
 		for _, w := range want.Records() {
 			if w.PhysicalOffset != r.PhysicalOffset {

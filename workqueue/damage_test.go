@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -28,7 +29,7 @@ import (
 // records returns the records of the log that a test selects.
 func (r *rig) records(match func(*commitlog.Record) bool) (all []commitlog.Record) {
 	start, _ := r.store.Bounds()
-	for record, err := range r.store.Records(start) {
+	for record, err := range (*assembly.Store)(r.store).Records(start) {
 		r.ok(err)
 		if match(record) {
 			all = append(all, record.Clone())

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -107,12 +108,12 @@ func TestAWorkQueueShowsNoOffsetsThatTheDispatchLimitHolds(t *testing.T) {
 		r.ok(r.commit(r.resultOf(r.expect("a", 1))))
 		r.ok(r.expect("b", 1).Ack(r.ctx))
 		_, end := r.store.Bounds()
-		r.ok(r.store.LimitDispatch(end))
+		r.ok((*assembly.Store)(r.store).LimitDispatch(end))
 		b := r.store.NewBatch()
 		b.SetOffset(topic, "other", 0, 1)
 		r.ok(r.commit(b))
 		time.Sleep(2 * time.Second)
-		require.Empty(r, r.store.GroupOffsets(topic, "other"))
+		require.Empty(r, (*assembly.Store)(r.store).GroupOffsets(topic, "other"))
 		r.finished()
 	})
 }

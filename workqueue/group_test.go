@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -204,7 +205,7 @@ func TestTheMarksOfChangesOutlastTheCompactionOfTheJournal(t *testing.T) {
 			r.ok(job.Extend(r.ctx, time.Hour))
 		}
 		time.Sleep(time.Second)
-		require.NotEmpty(r, r.store.ConsumedTopics("CID_RMQ_SYS_WORK_QUEUE"))
+		require.NotEmpty(r, (*assembly.Store)(r.store).ConsumedTopics("CID_RMQ_SYS_WORK_QUEUE"))
 		r.restart()
 		r.status(6, 0, 0, 0)
 	})
@@ -323,7 +324,7 @@ func TestAForgottenGroupGetsNoOffsetFromRetention(t *testing.T) {
 		r.store.ForgetConsumerOffsets(func(_, name string) bool { return name == group })
 		r.expire()
 		require.Empty(r, r.store.ConsumerGroups(topic))
-		require.Empty(r, r.store.ConsumedTopics(group))
+		require.Empty(r, (*assembly.Store)(r.store).ConsumedTopics(group))
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -218,7 +219,7 @@ func TestAMistypedNameInAnOperatorsCallCreatesNothing(t *testing.T) {
 		}
 		r.restart()
 		require.Equal(r, []string{group}, r.store.ConsumerGroups(topic))
-		require.Equal(r, []string{topic}, r.store.ConsumedTopics(group))
+		require.Equal(r, []string{topic}, (*assembly.Store)(r.store).ConsumedTopics(group))
 		var table config.SubscriptionGroups
 		_, err := config.Load[mappedfile.File](r.disk, &table)
 		r.ok(err)

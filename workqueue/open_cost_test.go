@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -105,7 +105,7 @@ func (r *rig) listedRetryTopics() (all []string) {
 
 // groupsInMemory returns the size of the group table.
 func (r *rig) groupsInMemory() (n int) {
-	r.ok(inside.Of(r.store).Jobs.Survey(r.ctx, func(s *jobs.Survey) error {
+	r.ok((*assembly.Store)(r.store).Jobs().Survey(r.ctx, func(s *jobs.Survey) error {
 		n = len(s.Marked())
 		return nil
 	}))
@@ -313,7 +313,7 @@ func TestTheLogKeepsTheOffsetsOfAGroupAmongMany(t *testing.T) {
 				if killed {
 					r.ok(r.store.Abandon())
 					r.openStore()
-					require.Equal(r, map[int32]int64{0: tt.want}, r.store.GroupOffsets(topic, group), name)
+					require.Equal(r, map[int32]int64{0: tt.want}, (*assembly.Store)(r.store).GroupOffsets(topic, group), name)
 					return
 				}
 				time.Sleep(time.Second) // RocketMQ reads only the file

@@ -10,10 +10,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/tool/readfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -181,7 +181,7 @@ func TestTheOffsetPassesTheMessagesBehindAKey(t *testing.T) {
 		r.ok(r.expect("a1", 1).Retry(r.ctx, time.Hour))
 		require.Empty(r, r.drain())
 		time.Sleep(time.Second)
-		require.Equal(r, map[int32]int64{0: 3}, r.store.GroupOffsets(topic, group))
+		require.Equal(r, map[int32]int64{0: 3}, (*assembly.Store)(r.store).GroupOffsets(topic, group))
 
 		r.ok(r.queue.Close(r.ctx))
 		time.Sleep(time.Minute)
@@ -437,7 +437,7 @@ func TestAnOrderedPopWaitsForAJobThatRetentionHasGivenACheckPoint(t *testing.T) 
 		popper.pop("a1")
 		r.ok(popper.Close(r.ctx))
 		_, end := r.store.Bounds()
-		inside.Of(r.store).Jobs.PassBlocked(r.ctx, end+segment)
+		(*assembly.Store)(r.store).Jobs().PassBlocked(r.ctx, end+segment)
 		require.Len(r, r.records(isCheckPoint), 1)
 		r.ok(r.store.Close(r.ctx))
 		popper = r.startRemote("a2")

@@ -14,11 +14,11 @@ import (
 	"github.com/rocketstore/rocketstore/broker"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/format/revive"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -175,7 +175,7 @@ func TestTheSecondFormOfRetryTopicsIsRead(t *testing.T) {
 			Magic: commitlog.MagicV1, Topic: []byte("%RETRY%kitchen+Orders"), ReconsumeTimes: 2, StoreTimestamp: r.now(),
 			Body: []byte("a"), BodyCRC: message.CRC([]byte("a")),
 		}
-		r.ok(r.store.AppendRaw(r.ctx, 0, record.AppendTo(nil)))
+		r.ok((*assembly.Store)(r.store).AppendRaw(r.ctx, 0, record.AppendTo(nil)))
 		r.restart()
 		r.expect("a", 3)
 		r.restart()
@@ -359,7 +359,7 @@ func TestARepeatedOrderedRequestGetsItsJobsAgain(t *testing.T) {
 	bubble(t, func(r *rig) {
 		r.openStore()
 		r.put(0, "a", "b")
-		q, err := inside.Of(r.store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 3 }, Order: jobs.InRuns})
+		q, err := (*assembly.Store)(r.store).Jobs().Open(topic, group, jobs.Config{MaxAttempts: func() int { return 3 }, Order: jobs.InRuns})
 		r.ok(err)
 		request := &jobs.Request{Max: 8, Invisible: time.Minute, AttemptID: "one"}
 		lost, err := q.Receive(r.ctx, request, nil)

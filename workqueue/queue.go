@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -114,7 +114,7 @@ func open(store *rocketstore.Store, topic, group string, o *Options) (q *Queue, 
 	if err := checkDuration("Invisible", o.Invisible); err != nil {
 		return nil, err
 	}
-	service := inside.Of(store).Jobs
+	service := (*assembly.Store)(store).Jobs()
 	q = &Queue{
 		topic:   topic,
 		request: jobs.Request{Invisible: cmp.Or(o.Invisible, 30*time.Second), Resumable: true},

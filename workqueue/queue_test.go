@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -204,7 +205,7 @@ func TestPromptJobsCostAlmostNoRecords(t *testing.T) {
 			}
 			r.ok(r.queue.Close(r.ctx))
 			records := 0
-			for _, err := range r.store.Records(0) {
+			for _, err := range (*assembly.Store)(r.store).Records(0) {
 				r.ok(err)
 				records++
 			}
@@ -226,7 +227,7 @@ func TestAJobThatWaitsInPlaceDoesNotHoldTheOffsetBack(t *testing.T) {
 		r.kill()
 		r.expect("", 1)
 		time.Sleep(2 * time.Second)
-		require.Equal(r, map[int32]int64{0: 1}, r.store.GroupOffsets(topic, group))
+		require.Equal(r, map[int32]int64{0: 1}, (*assembly.Store)(r.store).GroupOffsets(topic, group))
 		r.expect("", 2)
 	})
 }

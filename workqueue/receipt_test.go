@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -27,7 +27,7 @@ func (r *rig) startRemote(bodies ...string) remote {
 	if r.rules.Ordered {
 		order = jobs.InRuns
 	}
-	q, err := inside.Of(r.store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }, Order: order})
+	q, err := (*assembly.Store)(r.store).Jobs().Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }, Order: order})
 	r.ok(err)
 	r.put(0, bodies...)
 	return remote{r, q}
@@ -138,7 +138,7 @@ func TestAMessageThatArrivesDuringAnEmptyRoundWakesItsReceiver(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	store := fill(t, 0, 0, nil)
-	q, err := inside.Of(store).Jobs.Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }})
+	q, err := (*assembly.Store)(store).Jobs().Open(topic, group, jobs.Config{MaxAttempts: func() int { return 9 }})
 	require.NoError(t, err)
 	put := func(body string) {
 		_, err := store.Put(ctx, &message.Message{Topic: topic, Body: []byte(body)})

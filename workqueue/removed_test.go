@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -37,7 +38,7 @@ func TestDeleteTopicEndsItsJobs(t *testing.T) {
 				then(r)
 				require.Empty(r, r.drain())
 				time.Sleep(time.Second)
-				require.Empty(r, r.store.ConsumedTopics(group))
+				require.Empty(r, (*assembly.Store)(r.store).ConsumedTopics(group))
 				require.Empty(r, r.bodies(retryTopic))
 				r.put(0, "new")
 				r.ok(r.expect("new", 1).Retry(r.ctx, 0))

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -134,7 +135,7 @@ func TestAQueueThatRetentionHasRemovedContinues(t *testing.T) {
 		r.expire()
 		r.restart()
 		time.Sleep(time.Second)
-		require.Equal(r, map[int32]int64{0: 2}, r.store.GroupOffsets(topic, group))
+		require.Equal(r, map[int32]int64{0: 2}, (*assembly.Store)(r.store).GroupOffsets(topic, group))
 		r.put(0, "c")
 		require.Equal(r, []string{"c"}, r.drain())
 	})

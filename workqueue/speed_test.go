@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -195,7 +196,7 @@ func TestAWaitingMessageTakesLittleMemoryAndAFinishedOneNone(t *testing.T) {
 	blocker, err := q.Receive(ctx, 1)
 	require.NoError(t, err)
 	finish(t, q, others, 1)
-	isPassed := func() bool { return store.GroupOffsets(topic, group)[0] > others+blockedMessages-10 }
+	isPassed := func() bool { return (*assembly.Store)(store).GroupOffsets(topic, group)[0] > others+blockedMessages-10 }
 	require.Eventually(t, isPassed, time.Minute, 100*time.Millisecond)
 	require.NoError(t, store.Checkpoint(ctx))
 	each := (heap() - before) / blockedMessages

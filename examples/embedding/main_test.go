@@ -38,7 +38,7 @@ func TestPublishSyncsOnceForAllItsMessages(t *testing.T) {
 		before := store.Stats().Syncs
 		require.NoError(t, publish(t.Context(), store, slices.Repeat([]*message.Message{tea}, n)...))
 		require.EqualValues(t, 1, store.Stats().Syncs-before, "%d messages", n)
-		unsynced, _ := store.Backlog()
+		unsynced := store.Stats().Unsynced
 		require.Zero(t, unsynced, "%d messages", n)
 	}
 	require.NoError(t, store.Close(t.Context()))

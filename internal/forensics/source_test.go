@@ -17,10 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
@@ -113,7 +113,7 @@ func requireSameAnswers(t *testing.T, fsys mappedfile.FS, about string) []string
 	defer before.Close()
 	s := openSmall(t, fsys)
 	require.NoError(t, s.Checkpoint(t.Context()))
-	after := inside.Of(s).Reader.Source()
+	after := (*assembly.Store)(s).Reader().Source()
 	want := answersOf(t, after)
 	after.Release()
 	require.Equal(t, want, answersOf(t, before), about)
@@ -212,7 +212,7 @@ func TestATimerWaitsAgainIfDamageTakesTheDeletionOfItsTopic(t *testing.T) {
 	s := openSmall(t, fsys)
 	putMixed(t, s, 2)
 	require.NoError(t, s.DeleteTopic(t.Context(), "A"))
-	deletion := inside.Of(s).Removals.DeletedAt("A")
+	deletion := (*assembly.Store)(s).Removals().DeletedAt("A")
 	putMixed(t, s, 1)
 	require.EqualValues(t, 1, s.Stats().Timers)
 	require.NoError(t, s.Close(t.Context()))

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -87,7 +88,7 @@ func drainOurs(b *testing.B, batch int) {
 	}, func() {}) // Ack returns when it is processed
 	require.NoError(b, q.Close(b.Context()))
 	records := 0
-	for _, err := range store.Records(filled) {
+	for _, err := range (*assembly.Store)(store).Records(filled) {
 		require.NoError(b, err)
 		records++
 	}

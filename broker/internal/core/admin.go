@@ -6,7 +6,6 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/format/access"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 )
 
 // Admin holds the operations on the broker as a whole.
@@ -17,7 +16,7 @@ func (c *Admin) View(ctx context.Context, who *Caller, about Subject) (*View, er
 	if err := c.admit(ctx, who, c.observerOf(about).readOnly()); err != nil {
 		return nil, err
 	}
-	return &View{c.state, c.store, c.clients, inside.Of(c.store).Progress.Delays}, nil
+	return &View{c.state, c.parts(), c.clients, c.parts().Progress().Delays}, nil
 }
 
 // Configure applies the text of some properties, all or none. The warning names the members of a group that lack the change.

@@ -18,9 +18,9 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/waiting"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service"
 	"github.com/rocketstore/rocketstore/internal/service/groups"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -84,6 +84,9 @@ type state struct {
 	tiered  map[string]bool
 }
 
+// parts returns the store's machinery.
+func (c *state) parts() *assembly.Store { return (*assembly.Store)(c.store) }
+
 // New returns a core without a store. The end of ctx releases the sends that wait for a worker.
 func New(ctx context.Context, o *Config) *Core {
 	s := &state{
@@ -127,7 +130,7 @@ func (c *Core) Wire(o *rocketstore.Options) {
 // Open connects the core to its store. Operations may be called after that.
 func (c *Core) Open(ctx context.Context, s Storage) error {
 	c.store, c.dialect, c.member, c.term, c.tiered = s.Store, s.Store.Dialect(), s.Member, s.Term, s.Tiered
-	c.owner = inside.Of(c.store).Groups
+	c.owner = c.parts().Groups()
 	if err := c.Topics.prepareTables(ctx); err != nil {
 		return err
 	}
@@ -136,12 +139,12 @@ func (c *Core) Open(ctx context.Context, s Storage) error {
 			return err
 		}
 	}
-	c.popping = pop.NewTable(inside.Of(c.store).Jobs, c.settings().Cluster, c.settings().Name, c.maxAttempts, c.log)
+	c.popping = pop.NewTable(c.parts().Jobs(), c.settings().Cluster, c.settings().Name, c.maxAttempts, c.log)
 	c.locks.Restore(time.Now())
 	c.Sends.restoreLight()
 	c.Sends.stamp = newStamp(c.settings(), c.dialect, c.Address().Addr)
 	if !c.follows() {
-		policies, listings := inside.Of(c.store).Compactor.EditWith(c.Topics.editPolicies), inside.Of(c.store).Jobs.ListWith(c.listJobs)
+		policies, listings := c.parts().Compactor().EditWith(c.Topics.editPolicies), c.parts().Jobs().ListWith(c.listJobs)
 		rules := c.owner.KeepWith(c.groups)
 		c.disown = func() { policies(); listings(); rules() }
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -31,7 +30,7 @@ func (c *state) originsOf(list []origin.Pair, topic string, p message.Properties
 
 // isReal reports whether the topic of an origin exists, or has existed.
 func (c *state) isReal(o origin.Pair) bool {
-	return !c.topics.Lacks(o.Topic) || inside.Of(c.store).Removals.DeletedAt(o.Topic) > 0
+	return !c.topics.Lacks(o.Topic) || c.parts().Removals().DeletedAt(o.Topic) > 0
 }
 
 // needOriginal adds a right on the original topic of a stored message.
@@ -48,7 +47,7 @@ func (c *state) needOriginal(n *acl.Needs, topic string, p message.Properties, r
 // room for the name and those topics are unknown, only administrators may read it.
 func (c *state) needUnnamed(n *acl.Needs, group string, p message.Properties, right acl.Right) {
 	const roomForName = 512 // bytes
-	consumed := slices.DeleteFunc(c.store.ConsumedTopics(group), origin.OfGroup)
+	consumed := slices.DeleteFunc(c.parts().ConsumedTopics(group), origin.OfGroup)
 	for _, topic := range consumed {
 		n.Topic(topic, right)
 	}
@@ -62,7 +61,7 @@ func (c *state) needUnnamed(n *acl.Needs, group string, p message.Properties, ri
 // also checks what it has read.
 func (c *state) toRead(offset int64) func(*acl.Needs) {
 	return func(n *acl.Needs) {
-		if m, err := c.store.MessageAt(offset); err == nil {
+		if m, err := c.parts().MessageAt(offset); err == nil {
 			c.needOriginal(n, m.Topic, m.Properties, acl.Sub)
 		}
 	}

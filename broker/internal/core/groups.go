@@ -158,7 +158,7 @@ func (c *Groups) Topics(ctx context.Context, who *Caller, name string) ([]string
 	if err := c.admit(ctx, who, memberOf(name).as(access.Get).readOnly()); err != nil {
 		return nil, err
 	}
-	return c.store.ConsumedTopics(name), nil
+	return c.parts().ConsumedTopics(name), nil
 }
 
 // MayPull reports whether a group may read a topic. Unless set is nil, it changes that first.
@@ -182,7 +182,7 @@ func (c *state) checkGroup(name string) error {
 		return nil
 	}
 	if !names.StoreGroup(name) {
-		exists := !c.groups.Lacks(name) || len(c.store.ConsumedTopics(name)) > 0
+		exists := !c.groups.Lacks(name) || len(c.parts().ConsumedTopics(name)) > 0
 		if exists {
 			return nil
 		}

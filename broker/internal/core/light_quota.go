@@ -138,7 +138,7 @@ func (c *Sends) entersBy(flag message.SysFlag, p message.Properties) int64 {
 	delay, _ := p.Get(message.PropertyDelay)
 	level, _ := strconv.Atoi(delay) // checkProperties refuses an invalid level or time
 	if level > 0 {
-		levels, _ := derive.ParseDelayLevels(c.store.DelayLevels()) // the store has checked them
+		levels, _ := derive.ParseDelayLevels(c.parts().DelayLevels()) // the store has checked them
 		return levels.DeliverAt(level, now) + deliverySlack.Milliseconds()
 	}
 	if wish, _ := timer.WishOf(p, now); wish.Due > 0 {

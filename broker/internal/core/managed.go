@@ -37,7 +37,7 @@ func (c *state) admitManager(ctx context.Context, who *Caller, kind access.Kind,
 	}
 	var topics []string
 	for _, group := range list {
-		topics = append(topics, c.store.ConsumedTopics(group)...)
+		topics = append(topics, c.parts().ConsumedTopics(group)...)
 		topics = append(topics, names.RetryPrefix+group)
 	}
 	return c.spareTopics(ctx, who, action, topics...)
@@ -82,7 +82,7 @@ func (c *state) needSharers(n *acl.Needs, topic string) {
 	})
 	for _, name := range sharers {
 		popper := pops.Key{Topic: topic, Name: strings.TrimSuffix(name, "_"+topic)}
-		if c.owner.Jobs.MayKnow(popper) && len(c.store.ConsumedTopics(name)) == 0 {
+		if c.owner.Jobs.MayKnow(popper) && len(c.parts().ConsumedTopics(name)) == 0 {
 			n.Manage(access.Group, name, access.Delete)
 		}
 	}
@@ -120,7 +120,7 @@ func (c *state) originalsIn(ctx context.Context, topic string) (map[string]bool,
 	}
 	if origin.OfGroup(topic) {
 		_, group, _ := strings.Cut(topic[1:], "%")
-		for _, consumed := range c.store.ConsumedTopics(group) {
+		for _, consumed := range c.parts().ConsumedTopics(group) {
 			found[consumed] = true
 		}
 	}

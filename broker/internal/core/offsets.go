@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/service/groups"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -29,7 +28,7 @@ func (c *Offsets) Committed(ctx context.Context, who *Caller, group string, q na
 	if offset, ok = c.store.ConsumerOffset(q.Topic, group, q.ID); ok || strict {
 		return offset, ok, nil
 	}
-	if offset, err = inside.Of(c.store).Removals.Origin(q.Topic, q.ID); err != nil { // RocketMQ restarts a deleted topic at 0
+	if offset, err = c.parts().Removals().Origin(q.Topic, q.ID); err != nil { // RocketMQ restarts a deleted topic at 0
 		return 0, false, err
 	}
 	ok, err = c.wholeQueueInMemory(ctx, q.Topic, q.ID, offset)
@@ -56,7 +55,7 @@ func (c *Offsets) wholeQueueInMemory(ctx context.Context, topic string, id int32
 		_, end := c.store.Bounds()
 		first, whole := res.Records[0].PhysicalOffset, res.Min == origin
 		if c.isArchived(topic) { // as in RocketMQ, the commit log decides
-			first, whole = inside.Of(c.store).Compactor.Original(topic, id, origin)
+			first, whole = c.parts().Compactor().Original(topic, id, origin)
 		}
 		return whole && end-first <= c.settings().Memory/100*int64(c.settings().MemoryRatio), nil
 	}
@@ -89,7 +88,7 @@ func (c *Offsets) Commit(ctx context.Context, who *Caller, r CommitRequest) erro
 		return err
 	}
 	if c.groups.Lacks(group) {
-		if err := c.groups.CountUnlisted(who.Owner(), group, len(c.store.ConsumedTopics(group)) > 0); err != nil {
+		if err := c.groups.CountUnlisted(who.Owner(), group, len(c.parts().ConsumedTopics(group)) > 0); err != nil {
 			return err
 		}
 	}
@@ -136,7 +135,7 @@ func (c *state) secureOffsets() error {
 func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string) error {
 	moved, r := []string{topic}, c.managerOfProgress(topic, to)
 	if topic == "" {
-		moved, r = c.store.ConsumedTopics(from), c.managerOf(access.Group, access.Update, to)
+		moved, r = c.parts().ConsumedTopics(from), c.managerOf(access.Group, access.Update, to)
 	}
 	if err := c.admit(ctx, who, r); err != nil {
 		return err
@@ -152,9 +151,9 @@ func (c *Offsets) Clone(ctx context.Context, who *Caller, from, to, topic string
 		if !c.topics.Serves(name) {
 			continue
 		}
-		offsets := c.store.GroupOffsets(name, from)
+		offsets := c.parts().GroupOffsets(name, from)
 		for _, id := range slices.Sorted(maps.Keys(offsets)) {
-			inside.Of(c.store).SetOffset(name, to, id, offsets[id])
+			c.parts().SetOffset(name, to, id, offsets[id])
 			cloned++
 		}
 	}
@@ -173,7 +172,7 @@ func (c *Offsets) Lowest(ctx context.Context, who *Caller, topic, compare string
 		if slices.Contains(ignored, group) {
 			continue
 		}
-		for id, offset := range c.store.GroupOffsets(topic, group) {
+		for id, offset := range c.parts().GroupOffsets(topic, group) {
 			first, _, err := c.bounds(ctx, topic, id)
 			if err != nil {
 				return nil, err

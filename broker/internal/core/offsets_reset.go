@@ -13,7 +13,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/format/access"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/backlog"
 	"github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -111,7 +110,7 @@ func (c *Offsets) checkOnline(ctx context.Context, r *ResetRequest, targets *bac
 	if !c.groups.Lacks(r.Group) && (r.Store || c.pops(r.Group, r.Topic)) {
 		return nil
 	}
-	if len(c.store.GroupOffsets(r.Topic, r.Group)) == 0 {
+	if len(c.parts().GroupOffsets(r.Topic, r.Group)) == 0 {
 		return refusal.Invalid.Errorf("THe consumer group <%s> not exist", r.Group)
 	}
 	if _, _, online := c.clients.Subscription(r.Group, r.Topic); online {
@@ -164,7 +163,7 @@ func (c *Offsets) move(ctx context.Context, k pops.Key, targets *backlog.Reset) 
 		}
 	}
 	for _, m := range targets.Moves {
-		inside.Of(c.store).SetOffset(k.Topic, k.Name, m.ID, m.To)
+		c.parts().SetOffset(k.Topic, k.Name, m.ID, m.To)
 	}
 	return c.secureOffsets()
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/pop"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
@@ -34,7 +33,7 @@ func (c *Pops) queueOf(by share.Owner, k pop.Key, r Receipt) (*pop.Queue, error)
 	}
 	defer c.uses.enter(k.Topic).RUnlock()
 	return c.popping.Open(by, k, r.Ordered, func(k pop.Key) error {
-		if c.groups.Lacks(k.Group) || len(c.store.GroupOffsets(k.Topic, k.Group)) == 0 {
+		if c.groups.Lacks(k.Group) || len(c.parts().GroupOffsets(k.Topic, k.Group)) == 0 {
 			return refusal.Expired.Errorf("the receipt is not valid: group %s has popped nothing from topic %s", k.Group, k.Topic)
 		}
 		return nil
@@ -50,7 +49,7 @@ func (c *Pops) begin(ctx context.Context, k pop.Key, fromStart bool) (err error)
 		return noTopic(k.Topic)
 	case c.groups.Lacks(k.Group):
 		return noGroup(k.Group)
-	case len(c.store.GroupOffsets(k.Topic, k.Group)) > 0:
+	case len(c.parts().GroupOffsets(k.Topic, k.Group)) > 0:
 		return nil
 	}
 	offsets := make([]int64, t.ReadQueues)
@@ -63,7 +62,7 @@ func (c *Pops) begin(ctx context.Context, k pop.Key, fromStart bool) (err error)
 		}
 	}
 	for id := range t.ReadQueues {
-		inside.Of(c.store).SetOffset(k.Topic, k.Group, id, offsets[id])
+		c.parts().SetOffset(k.Topic, k.Group, id, offsets[id])
 	}
 	return c.secureOffsets()
 }
@@ -74,11 +73,11 @@ func (c *Pops) beginning(ctx context.Context, topic string, id int32, fromStart 
 	if err != nil || fromStart {
 		return first, err
 	}
-	origin, err := inside.Of(c.store).Removals.Origin(topic, id)
+	origin, err := c.parts().Removals().Origin(topic, id)
 	if err != nil {
 		return 0, err
 	}
-	if origin == 0 && inside.Of(c.store).Removals.DeletedAt(topic) > 0 { // its new start is no longer known, so skip nothing recent
+	if origin == 0 && c.parts().Removals().DeletedAt(topic) > 0 { // its new start is no longer known, so skip nothing recent
 		origin = first
 	}
 	young, err := (&Offsets{c.state}).wholeQueueInMemory(ctx, topic, id, origin)

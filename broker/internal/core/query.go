@@ -43,7 +43,7 @@ func (c *Reads) Query(ctx context.Context, who *Caller, q rocketstore.QueryReque
 		found.Records, err = c.queryRecords(ctx, q, who.account)
 	}
 	if len(found.Records) > 0 {
-		found.IndexTime, found.IndexOffset = c.store.IndexEnd()
+		found.IndexTime, found.IndexOffset = c.parts().IndexEnd()
 	}
 	return found, err
 }

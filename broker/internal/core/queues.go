@@ -7,7 +7,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
@@ -40,14 +39,16 @@ func (c *state) storeTime(ctx context.Context, q names.Queue, offset int64) int6
 	return res.Records[0].StoreTimestamp
 }
 
-func (c *state) isCompacted(topic string) bool { return inside.Of(c.store).Compactor.Has(topic) }
+func (c *state) isCompacted(topic string) bool {
+	return c.parts().Compactor().Has(topic)
+}
 
 // isArchived reports whether the records of a topic may carry positions in an archive as their physical offsets.
 func (c *state) isArchived(topic string) bool { return c.tiered[topic] || c.isCompacted(topic) }
 
 // rawOf returns the record at a physical offset if the caller may read it. If the topic is archived, the record must be of that topic.
 func (c *state) rawOf(who *Caller, topic string, offset int64) ([]byte, error) {
-	raw, err := c.store.RawAt(offset)
+	raw, err := c.parts().RawAt(offset)
 	if err != nil {
 		return nil, err
 	}

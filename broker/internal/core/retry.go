@@ -14,7 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/text/reserved"
@@ -102,7 +102,7 @@ func (c *Retries) retry(ctx context.Context, who *Caller, s *RetryRequest) error
 
 // failed returns a copy of the message that a request means, or nil if that needs no retry.
 func (c *Retries) failed(ctx context.Context, s *RetryRequest) (*message.Message, error) {
-	deleted := inside.Of(c.store).Removals.DeletedAt(s.Topic) > 0
+	deleted := c.parts().Removals().DeletedAt(s.Topic) > 0
 	if topics := c.archivesOf(s.Group, s.Topic); len(topics) > 0 {
 		m, err := c.identify(ctx, s, topics)
 		if err == nil {
@@ -141,7 +141,7 @@ func restoreTopic(m *message.Message, group string) {
 
 // wasRemoved reports whether a message is known to be trimmed, or deleted with its topic.
 func (c *Retries) wasRemoved(s *RetryRequest) bool {
-	k := inside.Of(c.store).Removals
+	k := c.parts().Removals()
 	if k.HidesAt(s.Offset) {
 		return true
 	}
@@ -154,7 +154,7 @@ func (c *Retries) storeRetry(ctx context.Context, s *RetryRequest, m message.Mes
 	if err := c.convertToRetry(&m, names.RetryPrefix+s.Group, queue, s.delay(&m)); err != nil {
 		return err
 	}
-	_, err := c.store.PutAgain(ctx, &m)
+	_, err := c.parts().Put(ctx, &m, assembly.Again)
 	return err
 }
 
@@ -168,10 +168,10 @@ func (c *Retries) storeDead(ctx context.Context, s *RetryRequest, m message.Mess
 		return err
 	}
 	m.Properties = terminated(c.dialect, trimToFit(m.Properties))
-	_, err := c.store.PutAgain(ctx, &m)
+	_, err := c.parts().Put(ctx, &m, assembly.Again)
 	if errors.Is(err, rocketstore.ErrMessageIllegal) { // the put has left room only for the name of the topic
 		m.Properties = terminated(c.dialect, m.Properties.Delete(message.PropertyWait).Delete(propertyOriginID).Delete(reserved.Original))
-		_, err = c.store.PutAgain(ctx, &m)
+		_, err = c.parts().Put(ctx, &m, assembly.Again)
 	}
 	return err
 }
@@ -197,7 +197,7 @@ func (s *RetryRequest) delay(m *message.Message) int64 {
 
 // consumed returns a copy of the message at a physical offset, unless consumers cannot see that message.
 func (c *Retries) consumed(offset int64) (*message.Message, error) {
-	m, err := c.store.MessageAt(offset)
+	m, err := c.parts().MessageAt(offset)
 	if errors.Is(err, rocketstore.ErrNotFound) || errors.Is(err, rocketstore.ErrCorrupt) {
 		return nil, refusal.Invalid.Errorf("look message by offset failed, %d", offset)
 	}

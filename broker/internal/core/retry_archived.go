@@ -8,7 +8,6 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -22,7 +21,7 @@ func (c *Retries) archivesOf(group, topic string) []string {
 	if topic != "" {
 		return slices.DeleteFunc([]string{topic, retry}, func(name string) bool { return !c.isArchived(name) })
 	}
-	return slices.DeleteFunc(slices.AppendSeq(inside.Of(c.store).Compactor.Topics(), maps.Keys(c.tiered)), func(name string) bool {
+	return slices.DeleteFunc(slices.AppendSeq(c.parts().Compactor().Topics(), maps.Keys(c.tiered)), func(name string) bool {
 		return !c.reads(group, name)
 	})
 }
@@ -63,7 +62,7 @@ func (c *Retries) identify(ctx context.Context, s *RetryRequest, topics []string
 			found[place{names.Queue{Topic: m.Topic, ID: m.QueueID}, r.QueueOffset}] = m
 		}
 	}
-	raw, _ := c.store.RawAt(s.Offset) // usually no record starts there
+	raw, _ := c.parts().RawAt(s.Offset) // usually no record starts there
 	if r, err := commitlog.Decode(raw); err == nil {
 		add(&r)
 	}
@@ -96,7 +95,7 @@ func (c *Retries) identify(ctx context.Context, s *RetryRequest, topics []string
 func (c *Retries) visitPosition(ctx context.Context, q names.Queue, position int64, visit func(*commitlog.Record)) error {
 	from, to, err := c.bounds(ctx, q.Topic, q.ID)
 	if c.isCompacted(q.Topic) {
-		to = inside.Of(c.store).Compactor.Copied(q.Topic, q.ID)
+		to = c.parts().Compactor().Copied(q.Topic, q.ID)
 	}
 	for from < to && err == nil {
 		var res rocketstore.GetResult

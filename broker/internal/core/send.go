@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/admission"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
@@ -217,16 +218,17 @@ func (c *Sends) messageOf(s *SendRequest, from message.Host) message.Message {
 }
 
 func (c *Sends) sendOne(ctx context.Context, s *SendRequest, userQueue int32, m *message.Message) (Sent, error) {
-	put, lacking := c.store.Put, c.lacksSlave(m)
+	how, lacking := assembly.Fresh, c.lacksSlave(m)
 	switch loose, err := c.complete(s, m); {
 	case err != nil:
 		return Sent{}, err
 	case s.again:
-		put = c.store.PutAgain
+		how = assembly.Again
 	case loose:
-		put = c.store.PutLoose
+		how = assembly.Loose
 	}
-	res, err := put(ctx, m)
+	stored, err := c.parts().Put(ctx, m, how)
+	res := rocketstore.PutResult(stored)
 	sent, err := c.countOne(m, userQueue, res, err, lacking)
 	if err == nil && s.timed {
 		sent.RecallHandle = c.recallHandle(s.Topic, &res)

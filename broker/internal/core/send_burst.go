@@ -9,7 +9,6 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/sequencer"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -115,7 +114,7 @@ func (b *Burst) put(ticket *sequencer.Ticket, now time.Time) {
 		b.requests[i].err = b.check(&b.requests[i])
 	}
 	b.outcomes = slices.Grow(b.outcomes[:0], len(b.messages))[:len(b.messages)]
-	inside.Of(c.store).PutEach(ctx, b.messages, b.outcomes)
+	c.parts().PutEach(ctx, b.messages, b.outcomes)
 }
 
 // check adds the message of a send, unless it is refused.

@@ -58,7 +58,7 @@ func (c *state) pairsOf(topic string) []origin.Pair {
 	for o := range origin.Splits(topic) {
 		switch {
 		case c.groups.Lacks(o.Group) || c.topics.Lacks(o.Topic):
-		case len(c.store.GroupOffsets(o.Topic, o.Group)) > 0:
+		case len(c.parts().GroupOffsets(o.Topic, o.Group)) > 0:
 			active = append(active, o)
 		case c.groups.Lacks(topic[len(names.RetryPrefix):]):
 			idle = append(idle, o)
@@ -73,7 +73,7 @@ func (c *state) pairsOf(topic string) []origin.Pair {
 // reads reports whether a group is known to consume a topic.
 func (c *state) reads(group, topic string) bool {
 	s, _, _ := c.clients.Subscription(group, topic)
-	return s != nil || c.traffic.Find(rates.Key{Topic: topic, Group: group}) != nil || len(c.store.GroupOffsets(topic, group)) > 0
+	return s != nil || c.traffic.Find(rates.Key{Topic: topic, Group: group}) != nil || len(c.parts().GroupOffsets(topic, group)) > 0
 }
 
 // ruleAt returns who may send to an address. A reader of a topic may also send its messages back.

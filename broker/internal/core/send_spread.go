@@ -8,7 +8,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/batchbody"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -55,7 +54,7 @@ func (c *Sends) putSpread(ctx context.Context, s *SendRequest, u *unpacked) (Sen
 		w.sorted = append(w.sorted, u.messages[uint32(key)])
 	}
 	w.outcomes = append(w.outcomes[:0], make([]change.Outcome, len(w.sorted))...)
-	inside.Of(c.store).PutEach(ctx, w.sorted, w.outcomes)
+	c.parts().PutEach(ctx, w.sorted, w.outcomes)
 	c.countSpread(s.Topic, w, &sent)
 	clear(w.sorted)
 	return sent, nil

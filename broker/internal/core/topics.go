@@ -10,7 +10,6 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/access"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -64,7 +63,7 @@ func (c *Topics) saveValid(ctx context.Context, list []meta.TopicSpec) error {
 
 // claimFolder refuses a topic for which the store's directory can have no folder.
 func (c *state) claimFolder(topic string) error {
-	if refused, ok := errors.AsType[*commitlog.LimitError](inside.Of(c.store).ClaimFolder(topic)); ok {
+	if refused, ok := errors.AsType[*commitlog.LimitError](c.parts().Encoder().ClaimFolder(topic)); ok {
 		return refusal.BadName.Errorf("%s", refused.Text)
 	}
 	return nil // after a failed read, the first put asks again

@@ -12,14 +12,13 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
 
 // restorePolicies gives the table the compacted topics that the store has found. It must precede every save, which would end them.
 func (c *Topics) restorePolicies() error {
-	service := inside.Of(c.store).Compactor
+	service := c.parts().Compactor()
 	if names := service.Topics(); c.settings().NoCompaction && c.member == nil && len(names) > 0 {
 		return refusal.Invalid.Errorf("enableCompaction=false would lose the old messages of %s: remove the setting", strings.Join(names, ", "))
 	}
@@ -68,7 +67,7 @@ func (c *Topics) putWithPolicies(ctx context.Context, list []meta.TopicSpec) err
 		return err
 	}
 	maps.DeleteFunc(fresh, func(_ string, compacted bool) bool { return !compacted })
-	return inside.Of(c.store).Compactor.Admit(ctx, slices.Collect(maps.Keys(fresh)), func() error { return c.editPolicies(meta.Set(list)) })
+	return c.parts().Compactor().Admit(ctx, slices.Collect(maps.Keys(fresh)), func() error { return c.editPolicies(meta.Set(list)) })
 }
 
 func (c *Topics) checkNewCompacted(ctx context.Context, topics map[string]bool) error {

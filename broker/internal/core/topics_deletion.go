@@ -11,7 +11,6 @@ import (
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/internal/format/access"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -57,7 +56,7 @@ func (c *Topics) deleteStored(ctx context.Context, name string) error {
 		return err
 	}
 	c.popping.Drop(func(k pop.Key) bool { return k.Topic == name || jobs.RetryTopic(k.Topic, k.Group) == name })
-	removals := inside.Of(c.store).Removals
+	removals := c.parts().Removals()
 	marks := map[string]int64{name: removals.DeletedAt(name)}
 	for _, group := range c.store.ConsumerGroups(name) {
 		retries := jobs.RetryTopic(name, group)
@@ -104,7 +103,7 @@ func (c *Topics) resolveMarks(ctx context.Context, marks map[string]int64) error
 		}
 	}
 	for name, previous := range marks {
-		if at := inside.Of(c.store).Removals.DeletedAt(name); at <= previous {
+		if at := c.parts().Removals().DeletedAt(name); at <= previous {
 			stays[name] = true
 		} else if err := c.store.WaitDurable(ctx, at); err != nil { // or a new topic of that name could get the old messages
 			return err

@@ -52,7 +52,7 @@ func (c *Topics) applyQuota() {
 	meta.SetQuota(c.topics, c.groups, c.creators, func() meta.Quota {
 		return meta.Quota{Topics: c.settings().MaxTopics, Groups: c.settings().MaxGroups, SystemTopics: system}
 	})
-	for _, o := range c.store.ConsumerOffsets() {
+	for _, o := range c.parts().ConsumerOffsets() {
 		_ = c.groups.CountUnlisted(share.Owner{}, o.Group, true) // such a group is never refused
 	}
 	c.creators.Prune(c.topics, c.groups)

@@ -10,6 +10,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/acl"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/access"
 	"github.com/rocketstore/rocketstore/internal/state/origin"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -66,7 +67,7 @@ func (c *Transactions) End(ctx context.Context, who *Caller, end EndRequest) err
 
 // checkPrepared refuses a request whose offset leads to another message than the one that it names.
 func (c *Transactions) checkPrepared(end *EndRequest) error {
-	m, err := c.store.MessageAt(end.PreparedOffset)
+	m, err := c.parts().MessageAt(end.PreparedOffset)
 	if err != nil && !errors.Is(err, rocketstore.ErrNotFound) {
 		return err
 	}
@@ -83,7 +84,7 @@ func (c *Transactions) topicOf(ctx context.Context, end *EndRequest) (string, er
 	if start, _ := c.store.Bounds(); 0 <= end.PreparedOffset && end.PreparedOffset < start {
 		return c.topicOfCopy(ctx, end.Number)
 	}
-	m, err := c.store.MessageAt(end.PreparedOffset)
+	m, err := c.parts().MessageAt(end.PreparedOffset)
 	if errors.Is(err, rocketstore.ErrNotFound) || errors.Is(err, rocketstore.ErrCorrupt) {
 		return "", errNoPrepared
 	}
@@ -102,7 +103,7 @@ func (c *Transactions) topicOfCopy(ctx context.Context, number int64) (topic str
 		if err != nil {
 			return "", err
 		}
-		if m, err := c.store.MessageAt(t.PhysicalOffset); err == nil && m.Property(message.PropertyPreparedQueueOffset) == strconv.FormatInt(number, 10) {
+		if m, err := c.parts().MessageAt(t.PhysicalOffset); err == nil && m.Property(message.PropertyPreparedQueueOffset) == strconv.FormatInt(number, 10) {
 			topic = origin.Topic(m.Topic, m.Properties) // the last copy counts
 		}
 	}
@@ -118,7 +119,7 @@ func (c *Transactions) Resume(ctx context.Context, who *Caller, id string) error
 	r := administrator()
 	if err == nil {
 		r = anyAccount().as(access.Update).and(func(n *acl.Needs) {
-			m, err := c.store.MessageAt(offset)
+			m, err := c.parts().MessageAt(offset)
 			n.Admin = err != nil
 			if err == nil {
 				n.Manage(access.Topic, origin.Topic(m.Topic, m.Properties), access.Update)
@@ -129,7 +130,7 @@ func (c *Transactions) Resume(ctx context.Context, who *Caller, id string) error
 	if err := cmp.Or(c.admit(ctx, who, r), err); err != nil {
 		return err
 	}
-	m, err := c.store.MessageAt(offset)
+	m, err := c.parts().MessageAt(offset)
 	if err != nil {
 		return err
 	}
@@ -140,7 +141,7 @@ func (c *Transactions) Resume(ctx context.Context, who *Caller, id string) error
 	}
 	m.Topic, m.QueueID, m.SysFlag = origin.Topic(m.Topic, m.Properties), int32(queue), m.SysFlag.WithTransaction(message.FlagPrepared)
 	m.Properties = m.Properties.Delete(message.PropertyTransactionCheckTimes).Delete(message.PropertyPreparedQueueOffset)
-	if _, err := c.store.PutAgain(ctx, m); err != nil {
+	if _, err := c.parts().Put(ctx, m, assembly.Again); err != nil {
 		return err
 	}
 	c.audit(who, "transaction reopened", "topic", m.Topic, "offset", offset)

@@ -3,14 +3,14 @@ package core
 import (
 	"slices"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/broker/internal/meta"
 	"github.com/rocketstore/rocketstore/broker/internal/refusal"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/state/progress"
 	"github.com/rocketstore/rocketstore/internal/text/names"
-	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
 // View reads a broker's status. It changes nothing, and shows no message and no secret. [Admin.View] returns it.
@@ -27,8 +27,8 @@ type View struct {
 type storeStatus interface {
 	Bounds() (start, end int64)
 	Backlog() (unsynced, undispatched int64)
-	DiskSpace() (mappedfile.Usage, error)
-	ConsumerOffsets() []rocketstore.ConsumerProgress
+	Retention() *retention.Retainer
+	ConsumerOffsets() []assembly.ConsumerProgress
 	DelayOffsets() map[int32]int64
 }
 
@@ -107,7 +107,7 @@ func (c *View) Deposed() bool { return c.term != nil && c.term.Verify() != nil }
 // FirstStoreTime returns the store time of the log's first message in Unix milliseconds, or -1.
 func (c *View) FirstStoreTime() int64 {
 	start, _ := c.store.Bounds()
-	for r, err := range c.store.Records(start) {
+	for r, err := range c.parts().Records(start) {
 		if err != nil {
 			break
 		}

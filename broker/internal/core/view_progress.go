@@ -26,7 +26,7 @@ type Consumption struct {
 // Consumption returns a group's progress in some topics, or else in all in which it has offsets.
 func (c *View) Consumption(ctx context.Context, group string, topics []string) (sum Consumption, err error) {
 	if len(topics) == 0 {
-		topics = c.store.ConsumedTopics(group)
+		topics = c.parts().ConsumedTopics(group)
 	}
 	for _, topic := range topics {
 		if t, ok := c.topics.Get(topic); ok && c.clients.MaySubscribe(group, topic) {
@@ -48,7 +48,7 @@ type GroupConsumption struct {
 func (c *View) AllConsumption(ctx context.Context, ordered bool) (all []GroupConsumption, err error) {
 	for _, group := range c.groups.Names() {
 		g := GroupConsumption{Group: group}
-		for _, topic := range c.store.ConsumedTopics(group) {
+		for _, topic := range c.parts().ConsumedTopics(group) {
 			t, known := c.topics.Get(topic)
 			if !known {
 				continue

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/broker/internal/messaging/pb"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	table "github.com/rocketstore/rocketstore/internal/text/reserved"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -30,7 +31,7 @@ func TestSendsObeyTheTableOfReservedNames(t *testing.T) {
 			}
 		}
 		stored := 0
-		for r, err := range b.store.Records(0) {
+		for r, err := range (*assembly.Store)(b.store).Records(0) {
 			require.NoError(t, err)
 			require.EqualValues(t, r.Properties, table.Client.Keep(message.Properties(r.Properties)))
 			stored++

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/wire/share"
 )
@@ -254,7 +254,7 @@ func (t *Topics) EditPolicies(edit func(*config.Topics) bool) error {
 	_, _ = t.update(func() bool { // the periodic save tries again
 		var added []string
 		for name, c := range t.entries.All() {
-			if compactlog.IsCompacted(c) && !inside.Of(t.store).Compactor.Has(name) {
+			if compactlog.IsCompacted(c) && !(*assembly.Store)(t.store).Compactor().Has(name) {
 				c.Attributes.Delete(compactlog.PolicyAttribute)
 				if !listed[name] {
 					added = append(added, name)

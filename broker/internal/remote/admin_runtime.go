@@ -20,7 +20,7 @@ func runtimeInfo(ctx context.Context, x *call, v *core.View) (*remoting.Command,
 	t := x.core.Traffic()
 	sent, puts := t.Sent.Totals(), t.Puts.Load()
 	unsynced, undispatched := v.Backlog()
-	disk, _ := v.DiskSpace() // zeros where the system does not report it: the exporter requires the keys
+	disk, _ := v.Retention().Usage() // zeros where the system does not report it: the exporter requires the keys
 	ratio := diskRatioText(disk)
 	table := map[string]string{
 		"runtime":                  uptimeText(time.Since(x.core.Census().Since)),

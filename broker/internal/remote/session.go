@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/broker/internal/clients"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -27,7 +27,7 @@ func (s session) CheckTransaction(ctx context.Context, r *clients.Check) error {
 	}
 	req.Fields = append(req.Fields, remoting.String("offsetMsgId", message.OffsetID(r.Record.StoreHost, r.PhysicalOffset)))
 	if r.Broker != "" {
-		req.Fields = append(req.Fields, remoting.String("topic", rocketstore.HalfTopicName), remoting.String("bname", r.Broker))
+		req.Fields = append(req.Fields, remoting.String("topic", names.HalfTopic), remoting.String("bname", r.Broker))
 	}
 	req.Body = r.Record.AppendTo(make([]byte, 0, r.Record.EncodedSize()))
 	return s.Oneway(ctx, req)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -87,7 +87,8 @@ func (r *restorer) detachMarker() error {
 func (r *restorer) withStore(ctx context.Context, use func(*rocketstore.Store) error) error {
 	o := r.Store
 	o.FS, o.HoldDelayed, o.Recovery.Progress, o.Recovery.ReplayMemory = r.to, true, r.Progress, replayMemory
-	s, err := rocketstore.OpenContext(inside.ObeyMarker(inside.Restoring(ctx), true), "", &o)
+	o.Wiring = assembly.Wiring{Guest: true, Restores: true}
+	s, err := rocketstore.OpenContext(ctx, "", &o)
 	if err != nil {
 		return err
 	}
@@ -132,7 +133,7 @@ func (r *restorer) describe(s *rocketstore.Store) error {
 	if last < 0 {
 		return nil
 	}
-	head, err := inside.Of(s).Reader.Peek(last)
+	head, err := (*assembly.Store)(s).Reader().Peek(last)
 	r.result.Time = time.UnixMilli(head.StoreTimestamp)
 	return err
 }

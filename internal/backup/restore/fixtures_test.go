@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
@@ -116,8 +117,8 @@ func served(t *testing.T, dir string, logs []string) (facts []string, _ error) {
 	}
 	values, err := s.Values(t.Context(), "")
 	_, end := s.Bounds()
-	add(s.Dialect().Name, end, s.Stats().Timers, s.Stats().Jobs, s.DelayOffsets(), values, err)
-	add(s.ConsumerOffsets())
+	add(s.Dialect().Name, end, s.Stats().Timers, s.Stats().Jobs, (*assembly.Store)(s).DelayOffsets(), values, err)
+	add((*assembly.Store)(s).ConsumerOffsets())
 	require.NoError(t, s.Close(t.Context()))
 	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)

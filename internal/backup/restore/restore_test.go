@@ -145,7 +145,7 @@ func TestAnEmptyStoreComesBackWithItsSettings(t *testing.T) {
 		s.upload()
 		require.Empty(t, s.problems())
 		require.Empty(t, s.prune(time.Nanosecond, false).Deleted)
-		require.EqualValues(t, segmentSize, s.restore(backup.Point{}).Layout().SegmentSize)
+		require.EqualValues(t, segmentSize, s.restore(backup.Point{}).Store.Layout().SegmentSize)
 		_, err := s.backup.Restore(s.ctx, s.dir, backup.Point{}, nil)
 		require.ErrorIs(t, err, fs.ErrExist)
 	})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/backup/history"
 	"github.com/rocketstore/rocketstore/internal/backup/restore"
 	"github.com/rocketstore/rocketstore/internal/backup/upload"
@@ -175,7 +176,7 @@ func (r *rig) requireRestorable() {
 	r.Helper()
 	s := r.restore()
 	require.Equal(r, queuesOf(r.T, r.store), queuesOf(r.T, s))
-	require.ElementsMatch(r, r.store.ConsumerOffsets(), s.ConsumerOffsets())
+	require.ElementsMatch(r, (*assembly.Store)(r.store).ConsumerOffsets(), (*assembly.Store)(s).ConsumerOffsets())
 }
 
 func queuesOf(t *testing.T, s *rocketstore.Store) (queues []rocketstore.QueueInfo) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/backup/bucket"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/offsite"
@@ -68,7 +69,7 @@ func TestACopyUploadsNoPartOfARecord(t *testing.T) {
 		whole, end := master.put("T", 1), master.put("T", 1)
 		r, log := newRig(master.T, master.bucket), master.log()
 		r.openWithBackup(nil)
-		require.NoError(r, r.store.AppendRaw(r.Context(), 0, []byte(log[:end-5])))
+		require.NoError(r, (*assembly.Store)(r.store).AppendRaw(r.Context(), 0, []byte(log[:end-5])))
 		r.flush(r.backup)
 		r.requireHistories(log[:whole])
 	})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/backup"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/buckettest"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -116,7 +117,7 @@ func TestAStoreOfRocketMQKeepsItsShapeAndQueues(t *testing.T) {
 				r.open()
 				s := r.restore()
 				want := r.store.Layout()
-				want.DelayLevels = r.store.DelayLevels()
+				want.DelayLevels = (*assembly.Store)(r.store).DelayLevels()
 				require.Equal(r, want, s.Layout())
 				// Only the queue files show that a topic which was made again has not used one of its old queues.
 				unused := func(q rocketstore.QueueInfo) bool { return q.Topic == "Reborn" && q.QueueID == 1 }

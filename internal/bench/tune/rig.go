@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -204,7 +205,7 @@ func (r *rig) putter(ctx context.Context, s *rocketstore.Store, endless bool) fu
 	return func(writer int) error {
 		res, err := s.Put(ctx, r.sources[writer].Next())
 		if newMiB := res.PhysicalOffset>>20 != (res.PhysicalOffset+int64(res.Size))>>20; err == nil && newMiB {
-			if unsynced, _ := s.Backlog(); unsynced > r.maxUnsynced {
+			if unsynced, _ := (*assembly.Store)(s).Backlog(); unsynced > r.maxUnsynced {
 				return s.Sync()
 			}
 		}

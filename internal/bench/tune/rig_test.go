@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 )
@@ -70,7 +71,7 @@ func TestPutsWaitForADiskThatIsFarBehind(t *testing.T) {
 	for range 5000 {
 		require.NoError(t, put(0))
 	}
-	unsynced, _ := s.Backlog()
+	unsynced, _ := (*assembly.Store)(s).Backlog()
 	require.Less(t, unsynced, int64(3<<20))
 	require.NoError(t, s.Abandon())
 }

@@ -64,6 +64,16 @@ func Find(dir string, writable, readOnly []string) (*mappedfile.Folder, error) {
 	return log, checkLog(log, marker, own)
 }
 
+// List returns the directories that Find locates. It returns nil if the log is in the store's own folder, even if that is a mount or
+// a symbolic link.
+func List(dir string, writable, readOnly []string) ([]string, error) {
+	log, err := Find(dir, writable, readOnly)
+	if err != nil || Places(dir, log) == nil {
+		return nil, err
+	}
+	return slices.Concat(log.Dirs, log.ReadOnly), nil
+}
+
 // Places describes a result of Find for the store's marker. It returns nil if the log is in the store's own folder, even if
 // that is a mount or a symbolic link.
 func Places(dir string, log *mappedfile.Folder) *config.LogPlaces {

@@ -49,6 +49,16 @@ func (p Place) Open(readOnly bool) (*Dir, error) {
 	return &Dir{FS: fsys, Log: log, OwnFS: fsys.(io.Closer), missing: missing}, nil
 }
 
+// OpenFS is Open for a tool that needs only the files. The log appears under commitlog, wherever it is kept. The result is also an
+// io.Closer.
+func (p Place) OpenFS(readOnly bool) (mappedfile.FS, error) {
+	d, err := p.Open(readOnly)
+	if err != nil {
+		return nil, err
+	}
+	return d.FS, nil
+}
+
 // Close releases the lock, and closes the file layer unless the place has provided it.
 func (d *Dir) Close() error {
 	var errs []error

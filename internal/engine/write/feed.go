@@ -16,7 +16,6 @@ import (
 // feed counts what a replica has received, so that its own next put gets the right queue offset.
 type feed struct {
 	received atomic.Int64 // calls of Recount
-	copied   atomic.Bool
 	counted  atomic.Int64 // value of received when continueFeed last finished
 	mu       sync.Mutex   // held by continueFeed
 }
@@ -30,13 +29,9 @@ func (w *Writer) Uncounted() bool { return w.feed.received.Load() != w.feed.coun
 // EverUncounted reports whether Uncounted has been true since the store was opened.
 func (w *Writer) EverUncounted() bool { return w.feed.received.Load() > 0 }
 
-// IsCopy reports whether AppendRaw was called, and not by a broker group.
-func (w *Writer) IsCopy() bool { return w.feed.copied.Load() }
-
 // AppendRaw appends bytes of another log at their physical offset.
 func (w *Writer) AppendRaw(ctx context.Context, offset int64, b []byte) error {
 	if w.Propose == nil { // a member must not wait for deletion, because deletion waits for these bytes
-		w.feed.copied.Store(true)
 		w.Postponed.Add(postponed.Groups)                   // their offsets may arrive before their messages
 		if _, err := w.AwaitRoom(ctx, nil, 0); err != nil { // the master has decided what one write may hold
 			return err

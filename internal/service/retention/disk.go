@@ -3,16 +3,25 @@ package retention
 import (
 	"context"
 	"errors"
+	"fmt"
+	"syscall"
 
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
-// Full is the root package's DiskFullError.
+// Full reports that puts are refused because too much of the disk is in use. It matches syscall.ENOSPC.
 type Full struct {
 	Usage mappedfile.Usage
 	Limit float64
 }
+
+func (e *Full) Error() string {
+	return fmt.Sprintf("disk full: puts are refused: %.1f %% of it is in use, the limit is %.1f %%", 100*e.Usage.Ratio(), 100*e.Limit)
+}
+
+// Unwrap makes the error match that of a full disk.
+func (e *Full) Unwrap() error { return syscall.ENOSPC }
 
 // Full returns nil unless RefuseRatio refuses puts.
 func (r *Retainer) Full() *Full { return r.full.Load() }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/service/removals"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/wait"
 )
@@ -70,8 +70,8 @@ func (f *Fetch) ask(s Source) error {
 }
 
 // SendCatalog writes the catalog for a store whose log starts at a physical offset. The end of the connection ends it.
-func SendCatalog(ctx context.Context, store *inside.Parts, w io.Writer, logStart int64) error {
-	shared, err := store.Removals.Share(ctx, logStart)
+func SendCatalog(ctx context.Context, k *removals.Service, w io.Writer, logStart int64) error {
+	shared, err := k.Share(ctx, logStart)
 	for part := range slices.Chunk(shared, 64<<10) { // each write has a deadline
 		if _, err := w.Write(part); err != nil {
 			return err

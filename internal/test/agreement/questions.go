@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	checker "github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -125,7 +126,7 @@ func labelOf(r *commitlog.Record) string { return label(r.Flag, r.Properties, r.
 func openTransactions(ctx context.Context, s *rocketstore.Store) (open []commitlog.Record) {
 	for tx, err := range s.OpenTransactions(ctx) {
 		check(err)
-		r := must(commitlog.Decode(must(s.RawAt(tx.PhysicalOffset))))
+		r := must(commitlog.Decode(must((*assembly.Store)(s).RawAt(tx.PhysicalOffset))))
 		r.QueueOffset = tx.Number
 		open = append(open, r)
 	}
@@ -208,7 +209,7 @@ func (c *consumer) messages(q names.Queue) (list []string) {
 }
 
 func (c *consumer) readOffsets() {
-	for _, p := range c.store.ConsumerOffsets() {
+	for _, p := range (*assembly.Store)(c.store).ConsumerOffsets() {
 		info, _ := c.store.Queue(p.Topic, p.QueueID)
 		c.addOffset(names.Queue{Topic: p.Topic, ID: p.QueueID}, p.Group, p.Offset, info.Max)
 	}
@@ -375,7 +376,7 @@ func (c *consumer) readArrivals() {
 
 // cameFromSchedule reports whether a record is the delivery of a message with a delay level.
 func (c *consumer) cameFromSchedule(r *commitlog.Record) bool {
-	for level := range int32(len(strings.Fields(c.store.DelayLevels()))) {
+	for level := range int32(len(strings.Fields((*assembly.Store)(c.store).DelayLevels()))) {
 		for _, waited := range c.read(names.Queue{Topic: names.ScheduleTopic, ID: level}, rocketstore.FromOldest) {
 			if labelOf(&waited) == labelOf(r) {
 				return true

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -218,7 +219,7 @@ func (p *player) sendBack(a []string) {
 }
 
 func (p *player) putDelayed(m *message.Message, delay string) {
-	levels := strings.Fields(p.store.DelayLevels())
+	levels := strings.Fields((*assembly.Store)(p.store).DelayLevels())
 	if !slices.Contains(levels, delay) {
 		failf("want one of the delays %v", levels)
 	}

@@ -23,11 +23,12 @@ func TestEachMethodWithAContextHasARow(t *testing.T) {
 			methods = append(methods, name)
 		}
 	}
+	internal := methodsWithContext(t, "internal/assembly") // those that replication relies on have rows too
 	var named []string
 	for _, r := range allRows() {
 		name, _, _ := strings.Cut(r.name, " ")
 		named = append(named, name)
-		if !slices.Contains(methods, name) {
+		if !slices.Contains(methods, name) && !slices.Contains(internal, name) {
 			t.Errorf("the row %q names no exported method or function with a context", r.name)
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"testing/synctest"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumer"
 	"github.com/rocketstore/rocketstore/internal/remoting"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/trace"
@@ -140,7 +140,7 @@ var producerRows = []row{
 func sends(send func(context.Context, *producer.Producer, *message.Message) error) subject {
 	return inCluster(func(c *cluster) trial {
 		p := c.startProducer(producer.Options{Listener: committer{}})
-		stored := func() bool { return c.bodies("T") != "a b c" || c.bodies(rocketstore.HalfTopicName) != "" }
+		stored := func() bool { return c.bodies("T") != "a b c" || c.bodies(names.HalfTopic) != "" }
 		return does(func(ctx context.Context) error { return send(ctx, p, newMessage("T", "d")) }, stored)
 	})
 }

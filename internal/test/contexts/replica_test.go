@@ -8,42 +8,44 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 )
 
 var replicaRows = []row{
-	{"rocketstore.Store.AppendRaw", waits, inShop(func(s *shop) trial {
+	{"assembly.Store.AppendRaw", waits, inShop(func(s *shop) trial {
 		replica := openShop(s.t, holdDelayed)
 		feed := func(ctx context.Context) error {
-			return s.ReadRaw(0, int(s.end()), func(b []byte) error { return replica.AppendRaw(ctx, 0, b) })
+			return s.ReadRaw(0, int(s.end()), func(b []byte) error { return (*assembly.Store)(replica.Store).AppendRaw(ctx, 0, b) })
 		}
 		return does(feed, replica.has("T", "a b c"))
 	})},
-	{"rocketstore.Store.DropQueue", refuses, inShop(func(s *shop) trial {
-		return does(func(ctx context.Context) error { return s.DropQueue(ctx, "T", 0, s.end()) }, s.has("T", ""))
+	{"assembly.Store.DropQueue", refuses, inShop(func(s *shop) trial {
+		return does(func(ctx context.Context) error { return (*assembly.Store)(s.Store).DropQueue(ctx, "T", 0, s.end()) }, s.has("T", ""))
 	}, holdDelayed)},
-	{"rocketstore.OpenStateMachine", refuses, inShop(func(s *shop) trial {
+	{"rocketstore.OpenContext for a member", refuses, inShop(func(s *shop) trial {
 		s.must(s.Abandon())
 		return reads(func(ctx context.Context) (bool, error) {
-			machine, err := rocketstore.OpenStateMachine(ctx, "", &s.opts, new(deafGroup))
+			machine, err := grouptest.Open(ctx, "", &s.opts, new(deafGroup))
 			if err != nil {
 				return false, err
 			}
-			s.Store = machine.Store()
+			s.Store = (*rocketstore.Store)(machine)
 			return true, nil
 		})
 	})},
-	{"rocketstore.StateMachine.Restore", refuses, inShop(func(s *shop) trial {
+	{"assembly.Store.Restore", refuses, inShop(func(s *shop) trial {
 		machine, _ := s.becomeMember()
-		state := s.State()
-		state.Offsets = []rocketstore.ConsumerProgress{{Topic: "T", Group: "g", Offset: 2}}
+		state := (*assembly.Store)(s.Store).State()
+		state.Offsets = []assembly.ConsumerProgress{{Topic: "T", Group: "g", Offset: 2}}
 		return does(func(ctx context.Context) error { return machine.Restore(ctx, state) }, func() bool { return s.Cursor("T", "g", 0).Offset() == 2 })
 	})},
-	{"rocketstore.StateMachine.Expire", refuses, inShop(func(s *shop) trial {
+	{"assembly.Store.ExpireAgreed", refuses, inShop(func(s *shop) trial {
 		s.fillSegments()
 		machine, _ := s.becomeMember()
-		return does(func(ctx context.Context) error { return machine.Expire(ctx, segmentSize) }, s.has("T", ""))
+		return does(func(ctx context.Context) error { return machine.ExpireAgreed(ctx, segmentSize) }, s.has("T", ""))
 	})},
-	{"rocketstore.StateMachine.Lead", ends, inShop(func(s *shop) trial {
+	{"assembly.Store.Lead", ends, inShop(func(s *shop) trial {
 		m := newMessage("T", "d")
 		m.SetDeliverAt(time.Now().Add(time.Second))
 		s.put(m)
@@ -60,20 +62,23 @@ var replicaRows = []row{
 }
 
 // becomeMember opens the store again as a state machine.
-func (s *shop) becomeMember() (*rocketstore.StateMachine, *deafGroup) {
+func (s *shop) becomeMember() (*assembly.Store, *deafGroup) {
 	s.close()
 	group := new(deafGroup)
-	machine, err := rocketstore.OpenStateMachine(s.t.Context(), "", &s.opts, group)
+	machine, err := grouptest.Open(s.t.Context(), "", &s.opts, group)
 	s.must(err)
-	s.Store = machine.Store()
-	s.must(machine.Restore(s.t.Context(), s.State()))
+	s.Store = (*rocketstore.Store)(machine)
+	s.must(machine.Restore(s.t.Context(), (*assembly.Store)(s.Store).State()))
 	return machine, group
 }
 
 // deafGroup is a [rocketstore.Replicator] that agrees on nothing.
-type deafGroup struct{ asked atomic.Bool }
+type deafGroup struct {
+	grouptest.SharesOnlyTheLog
+	asked atomic.Bool
+}
 
-func (g *deafGroup) Append(*rocketstore.Change) error {
+func (g *deafGroup) Append(context.Context, *assembly.Change) error {
 	g.asked.Store(true)
 	return errors.ErrUnsupported
 }

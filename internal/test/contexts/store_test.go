@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -17,9 +18,11 @@ import (
 var writeRows = []row{
 	{"rocketstore.Store.Put", waits, inShop(putsWith((*rocketstore.Store).Put))},
 	{"rocketstore.Store.Put on a disk", records, inShop(putsWith((*rocketstore.Store).Put), syncEachPut)},
-	{"rocketstore.Store.PutAgain", waits, inShop(putsWith((*rocketstore.Store).PutAgain))},
+	{"assembly.Store.Put again", waits, inShop(putsWith(func(s *rocketstore.Store, ctx context.Context, m *message.Message) (rocketstore.PutResult, error) {
+		res, err := (*assembly.Store)(s).Put(ctx, m, assembly.Again)
+		return rocketstore.PutResult(res), err
+	}))},
 	{"rocketstore.Store.PutLoose", waits, inShop(putsWith((*rocketstore.Store).PutLoose))},
-	{"rocketstore.Store.PutNow", waits, inShop(putsWith((*rocketstore.Store).PutNow))}, //nolint:staticcheck // it is still exported
 	{"rocketstore.Store.PutBatch", waits, inShop(func(s *shop) trial {
 		batch := []*message.Message{newMessage("T", "d"), newMessage("T", "e")}
 		return does(func(ctx context.Context) error { return errOf(s.PutBatch(ctx, batch)) }, s.has("T", "a b c d e"))
@@ -123,10 +126,10 @@ var readRows = []row{
 			return string(r.Body) == "c", err
 		})
 	})},
-	{"rocketstore.Store.LastRecord", refuses, inShop(func(s *shop) trial {
+	{"assembly.Store.LastRecord", refuses, inShop(func(s *shop) trial {
 		last := s.put(newMessage("T", "d"))
 		return reads(func(ctx context.Context) (bool, error) {
-			at, err := s.LastRecord(ctx)
+			at, err := (*assembly.Store)(s.Store).LastRecord(ctx)
 			return at == last.PhysicalOffset, err
 		})
 	})},
@@ -174,7 +177,9 @@ var readRows = []row{
 		}
 		return does(poll, func() bool { return requests[0].Offset > 0 })
 	})},
-	{"rocketstore.Store.WaitAppended", waits, inShop(waitsWith((*rocketstore.Store).WaitAppended))},
+	{"assembly.Store.WaitAppended", waits, inShop(waitsWith(func(s *rocketstore.Store, ctx context.Context, upTo int64) error {
+		return (*assembly.Store)(s).WaitAppended(ctx, upTo)
+	}))},
 	{"rocketstore.Store.WaitDispatched", waits, inShop(waitsWith((*rocketstore.Store).WaitDispatched))},
 	{"rocketstore.Store.WaitDurable", waits, inShop(func(s *shop) trial {
 		s.must(s.Sync())
@@ -245,7 +250,7 @@ var groupRows = []row{
 	})},
 	{"rocketstore.ConsumerGroup.Delete", refuses, inShop(func(s *shop) trial {
 		s.SetConsumerOffset("T", "g", 0, 1)
-		return does(s.ConsumerGroup("g").Delete, func() bool { return len(s.ConsumedTopics("g")) == 0 })
+		return does(s.ConsumerGroup("g").Delete, func() bool { return len((*assembly.Store)(s.Store).ConsumedTopics("g")) == 0 })
 	})},
 }
 

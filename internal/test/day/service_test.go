@@ -15,6 +15,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumer"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -202,7 +203,7 @@ func (s *service) command(ctx context.Context, verb string, n int) (answer int64
 	case "release":
 		s.release()
 	case "topics":
-		answer = int64(len(s.store.ConsumedTopics(group)))
+		answer = int64(len((*assembly.Store)(s.store).ConsumedTopics(group)))
 	case "results":
 		info, _ := s.store.Queue(resultTopic, 0)
 		answer = info.Max

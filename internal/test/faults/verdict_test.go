@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/faults"
 )
 
@@ -78,7 +79,7 @@ func (l *load) stopAndCheckStores() {
 	if l.uses("overtake") { // other runs may delete only the aged store
 		l.history.LogStart = start
 	}
-	for r, err := range s.Records(start) {
+	for r, err := range (*assembly.Store)(s).Records(start) {
 		if err != nil {
 			l.failf("the log of %v: %v", order[0], err)
 		} else if topic := string(r.Topic); slices.Contains(topics(), topic) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/test/gapped"
@@ -135,7 +136,7 @@ func TestWaitingMessagesNextToAGapAreDeliveredOnce(t *testing.T) {
 			}
 			require.Equal(t, []int64{3, 5, 6}, open, "the rollback of 3 is lost")
 
-			require.Eventually(t, func() bool { return store.DelayOffsets()[1] >= 7 }, time.Minute, time.Millisecond)
+			require.Eventually(t, func() bool { return (*assembly.Store)(store).DelayOffsets()[1] >= 7 }, time.Minute, time.Millisecond)
 			require.NoError(t, store.Sync())
 			require.Equal(t, gapped.Bodies(s.Of(names.ScheduleTopic)), getAll(t, store, gapped.Delayed))
 		})

@@ -1,7 +1,12 @@
 package layers_test
 
 import (
+	"go/ast"
 	"go/doc"
+	"go/parser"
+	"go/token"
+	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -52,4 +57,29 @@ func TestTheExampleOfLayersUsesEachFormatPackageAndNoStore(t *testing.T) {
 	for pkg := range strings.FieldsSeq(formatPackages) {
 		require.Contains(t, imports, module+"/"+pkg)
 	}
+}
+
+func isInternal(pkg string) bool { return strings.Contains("/"+pkg, "/internal/") }
+
+// readDoc returns what go doc shows of a package.
+func readDoc(t *testing.T, pkg string) *doc.Package {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join(root, pkg, "*.go"))
+	require.NoError(t, err)
+	set, files := token.NewFileSet(), []*ast.File{}
+	for _, name := range names {
+		f, err := parser.ParseFile(set, name, nil, parser.ParseComments)
+		require.NoError(t, err)
+		files = append(files, f)
+	}
+	p, err := doc.NewFromFiles(set, files, path.Join(module, pkg))
+	require.NoError(t, err)
+	return p
+}
+
+func typeIn(p *doc.Package, name string) *doc.Type {
+	if i := slices.IndexFunc(p.Types, func(t *doc.Type) bool { return t.Name == name }); i >= 0 {
+		return p.Types[i]
+	}
+	return nil
 }

@@ -15,15 +15,16 @@ import (
 // import any. "." is the root package; any other name includes the packages beneath it.
 var layers = []string{
 	"internal/sys internal/format/layout",
-	"internal/text message dialect advice trace",
+	"internal/text message dialect trace",
 	"mappedfile config",
 	"internal/format commitlog consumequeue index txstate redolog timerlog compactlog",
 	"internal/state recovery",
 	"internal/engine",
 	"internal/service",
+	"internal/assembly",
 	". workqueue",
 	"internal/wire internal/remoting internal/client producer consumer namesrv",
-	"internal/tool inspect repair convert report bench internal/backup backup",
+	"internal/tool internal/forensics inspect report internal/bench bench internal/backup backup",
 	"replica replicated broker rocketstoretest",
 	"storectl examples",
 	"internal/test",
@@ -38,9 +39,9 @@ var apart = []string{
 // libraries says which folders may import each library. "_test" stands for all test files.
 var libraries = map[string]string{
 	"github.com/edsrzf/mmap-go":           "mappedfile/internal/osfs",
-	"golang.org/x/sys":                    "mappedfile/internal/osfs internal/sys internal/text/shell replicated bench internal/test _test",
-	"github.com/google/btree":             ". internal consumequeue txstate",
-	"github.com/cespare/xxhash/v2":        ". internal index recovery inspect _test",
+	"golang.org/x/sys":                    "mappedfile/internal/osfs internal/sys internal/text/shell replicated internal/bench bench internal/test _test",
+	"github.com/google/btree":             "internal consumequeue txstate",
+	"github.com/cespare/xxhash/v2":        "internal index recovery _test",
 	"github.com/klauspost/compress":       "internal/format internal/tool producer broker _test",
 	"github.com/pierrec/lz4/v4":           "internal/format producer _test",
 	"github.com/ulikunitz/xz":             "internal/tool/tarball _test",
@@ -79,13 +80,13 @@ func TestPackagesDoNotBringAlongWhatTheirUsersNeverAskedFor(t *testing.T) {
 		}
 	}
 	for pkg, unwanted := range map[string]string{
-		"inspect":         ". internal/service internal/remoting",
-		"repair":          ".",
-		"convert":         ".",
-		"producer":        "commitlog",
-		"consumer":        "commitlog",
-		"namesrv":         "commitlog",
-		"rocketstoretest": "google.golang.org/grpc inspect",
+		"internal/forensics":    ". internal/service internal/remoting",
+		"internal/tool/repair":  ".",
+		"internal/tool/convert": ".",
+		"producer":              "commitlog",
+		"consumer":              "commitlog",
+		"namesrv":               "commitlog",
+		"rocketstoretest":       "google.golang.org/grpc internal/forensics",
 	} {
 		reached := []string{pkg}
 		for i := 0; i < len(reached); i++ {
@@ -173,7 +174,7 @@ func check(c imported) error {
 		return errors.New("the two stay apart")
 	case within(c.pkg, "broker/internal storectl") && !within(c.pkg, fronts) && within(target, protocol):
 		return errors.New("only clients and the broker's fronts know the protocol")
-	case within(c.pkg, "examples internal/test/released/stores internal/test/headline") && within(target, "internal"):
+	case within(c.pkg, "examples internal/test/headline") && within(target, "internal"):
 		return errors.New("it may use only public packages")
 	}
 	return nil

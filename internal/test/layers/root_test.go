@@ -1,9 +1,6 @@
 package layers_test
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -21,22 +18,6 @@ func rootSources(t *testing.T) []string {
 	require.NoError(t, err)
 	require.NotEmpty(t, names)
 	return slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
-}
-
-func TestOnlyTheRolesKnowOfBrokerGroups(t *testing.T) {
-	telling := []string{"loneRole", "memberRole", "Replicator", "StateMachine"}
-	knowing, seen := map[string]bool{}, map[string]bool{}
-	for _, name := range rootSources(t) {
-		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
-		require.NoError(t, err)
-		for node := range ast.Preorder(f) {
-			if id, ok := node.(*ast.Ident); ok && slices.Contains(telling, id.Name) {
-				knowing[filepath.Base(name)], seen[id.Name] = true, true
-			}
-		}
-	}
-	require.Len(t, seen, len(telling), "a type was renamed")
-	require.Equal(t, map[string]bool{"role_lone.go": true, "role_member.go": true, "statemachine.go": true}, knowing, "put the difference into the interface role")
 }
 
 func TestTheRootCompilesOnlyFourOutsideModules(t *testing.T) {

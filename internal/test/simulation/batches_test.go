@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -251,17 +252,17 @@ func (w *world) raceBatches() {
 // limitBatch moves the dispatch limit through a batch. Readers must get nothing of it until the limit is at its end.
 func (w *world) limitBatch() {
 	w.sync()
-	if w.group != nil || !w.healthy() || !w.ok("LimitDispatch", w.store.LimitDispatch(w.model.end)) {
+	if w.group != nil || !w.healthy() || !w.ok("LimitDispatch", (*assembly.Store)(w.store).LimitDispatch(w.model.end)) {
 		return
 	}
-	defer func() { w.ok("LimitDispatch", w.store.LimitDispatch(rocketstore.NoDispatchLimit)) }()
+	defer func() { w.ok("LimitDispatch", (*assembly.Store)(w.store).LimitDispatch(assembly.NoDispatchLimit)) }()
 	b := w.drawBatch()
 	results, err := w.commit(w.store, b)
 	w.answeredBatch(b, results, err)
 	w.ok("Sync", w.store.Sync())
 	w.settle()
 	for _, r := range b.records {
-		w.ok("LimitDispatch", w.store.LimitDispatch(endOf(r)))
+		w.ok("LimitDispatch", (*assembly.Store)(w.store).LimitDispatch(endOf(r)))
 		w.settle()
 		w.readWhole(w.store, w.model.view(endOf(r)))
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
@@ -187,12 +187,12 @@ func (w *world) keepLetters(f func()) {
 
 // countMissed runs f, which moves no offset. Each unread message that retention takes meanwhile must count as missed.
 func (w *world) countMissed(f func()) {
-	parts, m := inside.Of(w.store), w.model
-	table := parts.Groups.Missed
+	parts, m := (*assembly.Store)(w.store), w.model
+	table := parts.Groups().Missed
 	unread, before := map[popstate.Key][]*record{}, map[popstate.Key]int64{}
 	for _, r := range m.readable() {
 		k := popstate.Key{Topic: string(r.Topic), Name: batchGroup}
-		offsets := w.store.GroupOffsets(k.Topic, k.Name)
+		offsets := (*assembly.Store)(w.store).GroupOffsets(k.Topic, k.Name)
 		if isMessage(r) && k.Topic != keyedTopic && !m.drops.has(r) && len(offsets) > 0 && offsets[r.QueueID] <= r.QueueOffset {
 			unread[k], before[k] = append(unread[k], r), table.Of(k)
 		}
@@ -200,8 +200,8 @@ func (w *world) countMissed(f func()) {
 	start, _ := w.store.Bounds()
 	for k := range unread { // the model may have yet to see what is counted already
 		unread[k] = slices.DeleteFunc(unread[k], func(r *record) bool {
-			q := parts.Reader.Queue(k.Topic, r.QueueID)
-			return r.PhysicalOffset < start || r.QueueOffset < parts.Removals.Floor(q)
+			q := parts.Reader().Queue(k.Topic, r.QueueID)
+			return r.PhysicalOffset < start || r.QueueOffset < parts.Removals().Floor(q)
 		})
 	}
 	wasDeleting := w.inDeletion() || len(m.asked) > 0
@@ -224,7 +224,7 @@ func (w *world) keepUnconsumed(f func()) {
 	if w.opts.Retention.KeepUnconsumed && !w.overridesGroups() && len(w.model.asked) == 0 && !w.inDeletion() {
 		unread = slices.DeleteFunc(w.model.readable(), func(r *record) bool {
 			return !isMessage(r) || w.model.compacts(queueOf(r)) || !slices.ContainsFunc([]string{consumerGroup, batchGroup}, func(group string) bool {
-				offsets := w.store.GroupOffsets(string(r.Topic), group)
+				offsets := (*assembly.Store)(w.store).GroupOffsets(string(r.Topic), group)
 				return len(offsets) > 0 && offsets[r.QueueID] <= r.QueueOffset
 			})
 		})

@@ -12,8 +12,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -58,7 +58,7 @@ func (w *world) drawKey(m *sent) {
 	m.set(message.PropertyKeys, updateKeys[w.rng.IntN(1+w.rng.IntN(len(updateKeys)))])
 }
 
-func isCompacted(s *rocketstore.Store) bool { return inside.Of(s).Compactor.Has(keyedTopic) }
+func isCompacted(s *rocketstore.Store) bool { return (*assembly.Store)(s).Compactor().Has(keyedTopic) }
 
 // changePolicy runs a call that durably decides whether the topic is compacted, if it succeeds.
 func (w *world) changePolicy(on bool, call func() bool) {

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -88,7 +88,7 @@ func (w *world) feedReplica() {
 		}
 		if at == w.model.start+int64(len(log)) { // a sync must be on its way
 			ctx, cancel := context.WithTimeout(w.ctx, time.Millisecond)
-			err := w.store.WaitAppended(ctx, w.model.end)
+			err := (*assembly.Store)(w.store).WaitAppended(ctx, w.model.end)
 			cancel()
 			if !w.ok("WaitAppended", err) {
 				return
@@ -124,13 +124,13 @@ func (w *world) feedReplica() {
 				w.readWhole(s, m.view(at))
 			}
 		}
-		for level, offset := range w.store.DelayOffsets() {
-			check(s.SetDelayOffset(level, offset))
+		for level, offset := range (*assembly.Store)(w.store).DelayOffsets() {
+			(*assembly.Store)(s).SetDelay(assembly.DelayProgress{Level: int(level), Offset: offset})
 		}
 		if w.oneIn(2) { // a new member of a group also gets the values that the log lacks
-			if shared, err := inside.Of(w.store).Removals.Share(w.ctx, m.start); w.ok("Share", err) && w.healthy() {
+			if shared, err := (*assembly.Store)(w.store).Removals().Share(w.ctx, m.start); w.ok("Share", err) && w.healthy() {
 				w.catchUp()
-				check(inside.Of(s).Removals.Adopt(shared))
+				check((*assembly.Store)(s).Removals().Adopt(shared))
 				m.values = w.model.values
 			}
 		}
@@ -225,7 +225,7 @@ func (w *world) limitDispatch() {
 	}
 	w.sync()
 	end := w.model.end
-	if !w.healthy() || !w.ok("LimitDispatch", w.store.LimitDispatch(end)) {
+	if !w.healthy() || !w.ok("LimitDispatch", (*assembly.Store)(w.store).LimitDispatch(end)) {
 		return
 	}
 	m := w.drawMessage(plain)
@@ -235,5 +235,5 @@ func (w *world) limitDispatch() {
 	q, shown := queue{m.Topic, m.QueueID}, w.model.view(end)
 	shown.end, shown.partial = w.model.end, w.model.partial // a hidden record is wrong even after a fault
 	reading{w, w.store, shown}.queue(q, shown.queued()[q])
-	w.ok("LimitDispatch", w.store.LimitDispatch(rocketstore.NoDispatchLimit))
+	w.ok("LimitDispatch", (*assembly.Store)(w.store).LimitDispatch(assembly.NoDispatchLimit))
 }

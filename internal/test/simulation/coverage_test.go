@@ -13,18 +13,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
 
 // notDrawn lists the methods and options that the simulation leaves out, by reason.
 var notDrawn = map[string][]string{
-	"they only report figures": {
-		"Store.Backlog", "Store.CheckStats", "Store.DelayLevels", "Store.IndexEnd", "Store.StateTableInfo", "StateMachine.DiskSpace", "StateMachine.Progress",
-	},
 	"they need real directories":          {"Options.LogDirs", "Options.ReadOnlyLogDirs"},
 	"it has one writer at a time":         {"Options.LockWait"},
 	"only RocketMQ writes tiered storage": {"Options.TieredDir", "Retention.IgnoreUploads"},
-	"only a follower in a group calls it": {"StateMachine.Expire", "StateMachine.SetOffsets"},
+	"package grouptest sets it":           {"Options.Wiring"},
 }
 
 func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
@@ -51,11 +49,14 @@ func TestEveryMethodAndOptionIsDrawn(t *testing.T) {
 		}
 	}
 	for _, v := range []any{
-		new(rocketstore.Store), new(rocketstore.StateMachine), new(rocketstore.Cursor), new(rocketstore.Batch), new(rocketstore.ConsumerGroup),
+		new(rocketstore.Store), new(rocketstore.Cursor), new(rocketstore.Batch), new(rocketstore.ConsumerGroup),
 	} {
 		for m := range reflect.TypeOf(v).Methods() {
 			look(reflect.TypeOf(v).Elem(), m.Name, `\b(store|s|machine|c|g|draft|\))\.`+m.Name+`\b`)
 		}
+	}
+	for name := range strings.FieldsSeq("AppendRaw LimitDispatch DropQueue PutEach Lead Restore SetDelay Records MessageAt RawAt") {
+		look(reflect.TypeFor[assembly.Store](), name, `\.`+name+`\b`)
 	}
 	for _, v := range []any{rocketstore.Options{}, rocketstore.Retention{}, rocketstore.Checks{}, rocketstore.Compaction{}, rocketstore.ExpireOptions{}} {
 		for f := range reflect.TypeOf(v).Fields() {

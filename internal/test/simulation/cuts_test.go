@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
@@ -55,7 +56,7 @@ func (w *world) truncate() {
 	}
 	uncut, began := maps.Clone(m.offsets), w.now()
 	w.offsite.emptied = w.offsite.emptied || at == 0
-	before, err := w.store.Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
+	before, err := (*assembly.Store)(w.store).Truncations(), w.store.Truncate(w.ctx, r.PhysicalOffset)
 	if errors.Is(err, mappedfile.ErrOutOfRange) || m.mayRefuseCut(at, err) {
 		w.say("refused: %v", err) // or retention came first
 		return
@@ -75,7 +76,7 @@ func (w *world) truncate() {
 	m.offsets.lower(w.store)
 	m.offsets.loaded(w.store)
 	m.checkBatchOffsets(w.store)
-	if _, end := w.store.Bounds(); end > at && !w.hasTrimmedAt(at, began) || w.store.Truncations() != before+1 {
+	if _, end := w.store.Bounds(); end > at && !w.hasTrimmedAt(at, began) || (*assembly.Store)(w.store).Truncations() != before+1 {
 		fail("after Truncate at %d the log ends at %d", at, end)
 	}
 	if w.oneIn(2) {

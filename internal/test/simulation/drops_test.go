@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -52,7 +53,7 @@ func (w *world) dropQueue() {
 		return
 	}
 	last := records[len(records)-1]
-	w.ok("DropQueue", w.store.DropQueue(w.ctx, q.topic, q.id, last.PhysicalOffset)) // it must spare a queue with a later record
+	w.ok("DropQueue", (*assembly.Store)(w.store).DropQueue(w.ctx, q.topic, q.id, last.PhysicalOffset)) // it must spare a queue with a later record
 	w.settle()
 	reading{w, w.store, m}.queue(q, m.queued()[q])
 	w.store.SetConsumerOffset(q.topic, consumerGroup, q.id, last.QueueOffset+1)
@@ -62,7 +63,7 @@ func (w *world) dropQueue() {
 	end := m.end
 	w.say("%v is dropped before %d", q, end)
 	m.drops.at, m.drops.underWay = append(m.drops.at, end), true
-	for tries := 1; !w.ok("DropQueue", w.store.DropQueue(w.ctx, q.topic, q.id, end)); tries++ {
+	for tries := 1; !w.ok("DropQueue", (*assembly.Store)(w.store).DropQueue(w.ctx, q.topic, q.id, end)); tries++ {
 		if tries == 20 {
 			fail("DropQueue keeps failing")
 		} else if tries == 10 && w.disk.space().size > 0 { // it needs a checkpoint, and so room for the copies of compacted topics
@@ -132,12 +133,12 @@ func (w *world) refusesUndelete() bool {
 func (w *world) feed(s *rocketstore.Store, at int64, piece []byte) {
 	for _, drop := range w.model.drops.at {
 		if n := drop - at; n > 0 && n <= int64(len(piece)) {
-			check(s.AppendRaw(w.ctx, at, piece[:n]))
-			check(s.DropQueue(w.ctx, droppedQueue.topic, droppedQueue.id, drop))
+			check((*assembly.Store)(s).AppendRaw(w.ctx, at, piece[:n]))
+			check((*assembly.Store)(s).DropQueue(w.ctx, droppedQueue.topic, droppedQueue.id, drop))
 			at, piece = drop, piece[n:]
 		}
 	}
 	if len(piece) > 0 {
-		check(s.AppendRaw(w.ctx, at, piece))
+		check((*assembly.Store)(s).AppendRaw(w.ctx, at, piece))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 )
@@ -23,7 +24,7 @@ type shownUnit struct {
 // durableEndOf returns the physical offset up to which a store says that its log is synced.
 func durableEndOf(s *rocketstore.Store) int64 {
 	_, end := s.Bounds()
-	unsynced, _ := s.Backlog()
+	unsynced, _ := (*assembly.Store)(s).Backlog()
 	return end - unsynced
 }
 

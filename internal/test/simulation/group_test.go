@@ -11,7 +11,9 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/peerrepair"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -21,8 +23,9 @@ var errNotLeading = errors.New("the member does not lead")
 // group is a group of one member that agrees to every change at once. It has no log of its own, so it keeps only what
 // its store keeps. The methods for the simulation accept a nil group.
 type group struct {
+	grouptest.SharesOnlyTheLog
 	world     *world
-	machine   *rocketstore.StateMachine
+	machine   *assembly.Store
 	stop      func() // ends the term, or nil
 	files     *peerrepair.Store
 	sound     atomic.Pointer[peerrepair.Patch] // a peer's copy of the damaged segment, or nil
@@ -46,7 +49,7 @@ func (g *group) lead() {
 		g.halt()
 		return
 	}
-	state := w.store.State()
+	state := (*assembly.Store)(w.store).State()
 	raise := func(q queue, next int64) {
 		if state.Next[q.topic] == nil {
 			state.Next[q.topic] = map[int32]int64{}
@@ -112,14 +115,14 @@ func sequenceOf(r *record) (q queue, numbered bool) {
 	return q, r.SysFlag.Transaction() != message.FlagRollback
 }
 
-func (g *group) Append(c *rocketstore.Change) error {
+func (g *group) Append(_ context.Context, c *assembly.Change) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.next == nil {
 		g.world.disk.locked(func() { g.world.disk.lasting = true })
 		return errNotLeading
 	}
-	s := g.machine.Store()
+	s := (*rocketstore.Store)(g.machine)
 	_, end := s.Bounds()
 	var b []byte
 	from, now := 0, g.world.now()
@@ -142,7 +145,7 @@ func (g *group) Append(c *rocketstore.Change) error {
 		}
 		c.Results, from = append(c.Results, res), to
 	}
-	if err := s.AppendRaw(g.world.ctx, end, b); err != nil {
+	if err := (*assembly.Store)(s).AppendRaw(g.world.ctx, end, b); err != nil {
 		g.world.disk.locked(func() { g.world.disk.recent = g.world.disk.recent || errors.Is(err, rocketstore.ErrDiskFull) })
 		g.halt()
 		return err
@@ -235,7 +238,7 @@ func (w *world) damageMember() {
 	w.offsite.edited, w.clock.blotted = true, r
 	defer func() { w.clock.blotted = nil }()
 	g.away.Store(true)
-	if _, err := w.store.RawAt(r.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotMended) && w.healthy() {
+	if _, err := (*assembly.Store)(w.store).RawAt(r.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotMended) && w.healthy() {
 		fail("a damaged record without its peer gives %v", err)
 	}
 	g.away.Store(false)
@@ -243,7 +246,7 @@ func (w *world) damageMember() {
 	w.settle()
 	if w.disk.state().death == alive {
 		w.read(w.store, w.model) // a filter may pass over the damage
-		if _, err := w.store.RawAt(r.PhysicalOffset); r.PhysicalOffset >= w.model.start && (!w.model.hides(r) || !errors.Is(err, rocketstore.ErrNotFound)) {
+		if _, err := (*assembly.Store)(w.store).RawAt(r.PhysicalOffset); r.PhysicalOffset >= w.model.start && (!w.model.hides(r) || !errors.Is(err, rocketstore.ErrNotFound)) {
 			w.ok("RawAt", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	popstate "github.com/rocketstore/rocketstore/internal/state/pops"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -44,7 +45,7 @@ func (w *world) okOrUnknown(what, group string, err error) bool {
 		return w.ok(what, err)
 	}
 	isOpen := slices.ContainsFunc(w.model.crews, func(c *crew) bool { return c.name == group && c.queue != nil })
-	if isOpen || slices.Contains(w.store.ConsumedTopics(group), jobTopic) {
+	if isOpen || slices.Contains((*assembly.Store)(w.store).ConsumedTopics(group), jobTopic) {
 		fail("%s does not know %s, which works on %s: %v", what, group, jobTopic, err)
 	}
 	w.say("%s: %v", what, err)
@@ -134,7 +135,7 @@ func (w *world) deleteGroup() {
 		w.observe()
 		c.forget(w.model.end)
 	}
-	if left := w.store.ConsumedTopics(c.name); deleted && len(left) > 0 {
+	if left := (*assembly.Store)(w.store).ConsumedTopics(c.name); deleted && len(left) > 0 {
 		fail("the deleted group %s has offsets in %v", c.name, left)
 	}
 	if deleted && !c.pops && w.unharmed() && w.oneIn(2) {

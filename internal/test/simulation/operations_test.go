@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -110,9 +110,14 @@ func (w *world) put(m *sent) {
 	way := w.rng.IntN(4)
 	w.say("%s %v", [...]string{"Put", "Put", "PutAgain", "PutLoose"}[way], m)
 	m.waited = w.waits(m) && way != 3
-	put := [...]func(context.Context, *message.Message) (rocketstore.PutResult, error){w.store.Put, w.store.Put, w.store.PutAgain, w.store.PutLoose}[way]
+	put := [...]func(context.Context, *message.Message) (rocketstore.PutResult, error){w.store.Put, w.store.Put, w.putAgain, w.store.PutLoose}[way]
 	res, err := put(w.ctx, m.Message)
 	w.answered(m, res, err)
+}
+
+func (w *world) putAgain(ctx context.Context, m *message.Message) (rocketstore.PutResult, error) {
+	res, err := (*assembly.Store)(w.store).Put(ctx, m, assembly.Again)
+	return rocketstore.PutResult(res), err
 }
 
 // waits reports whether the put of a message promises that it is on the disk.
@@ -159,9 +164,10 @@ func (w *world) putCopy() {
 	}
 	m := w.drawMessageTo(plain, pick(w, queues...))
 	m.Properties = message.Properties(pick(w, received...).Properties).Delete(message.PropertyUniqueKey)
+	m.Properties = m.Properties.Delete(message.PropertyDelay).Delete(message.PropertyTransactionPrepared) // it must not wait again
 	m.tight, m.waited, m.headers = true, w.waits(m), nil
-	w.say("PutNow %v", m)
-	res, err := w.store.PutNow(w.ctx, m.Message)
+	w.say("a copy: PutAgain %v", m)
+	res, err := w.putAgain(w.ctx, m.Message)
 	w.answered(m, res, err)
 }
 
@@ -197,7 +203,7 @@ func (w *world) putBurst() {
 		w.say("%v", m)
 	}
 	outcomes := make([]change.Outcome, len(burst))
-	inside.Of(w.store).PutEach(w.ctx, messages, outcomes)
+	(*assembly.Store)(w.store).PutEach(w.ctx, messages, outcomes)
 	for i, m := range burst {
 		w.answered(m, rocketstore.PutResult(outcomes[i].Result), outcomes[i].Err)
 	}
@@ -303,7 +309,7 @@ func (w *world) sync() {
 	}
 	w.model.synced(end)
 	w.secureAcks()
-	w.ok("WaitAppended", w.store.WaitAppended(w.ctx, end))
+	w.ok("WaitAppended", (*assembly.Store)(w.store).WaitAppended(w.ctx, end))
 	w.ok("WaitDispatched", w.store.WaitDispatched(w.ctx, end))
 	w.settle()
 	if w.model.end < end {
@@ -380,9 +386,6 @@ func (w *world) wait() {
 func (w *world) changeDiskUse() {
 	w.used.Store(pick[int64](w, 0, 0, 60, 85, 95))
 	w.say("to %d %%", w.used.Load())
-	if use, err := w.store.DiskUse(); err == nil && w.opts.Retention.Usage != nil && use != must(w.store.DiskSpace()).Ratio() {
-		fail("DiskUse and DiskSpace disagree")
-	}
 }
 
 // arm sets the fault that a later call of the file layer meets.

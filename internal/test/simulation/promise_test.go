@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -153,7 +153,7 @@ func (w *world) optionsPromiseRoom() bool {
 
 // hasGroups reports whether a consumer group has an offset.
 func (w *world) hasGroups() bool {
-	return slices.ContainsFunc(w.store.ConsumerOffsets(), func(o rocketstore.ConsumerProgress) bool {
+	return slices.ContainsFunc((*assembly.Store)(w.store).ConsumerOffsets(), func(o assembly.ConsumerProgress) bool {
 		return !names.StoreGroup(o.Group) && !strings.HasPrefix(o.Topic, names.RevivePrefix)
 	})
 }

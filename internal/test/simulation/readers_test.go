@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -269,7 +270,7 @@ func (r reading) log() {
 	live = live[r.rng.IntN(len(live)):]
 	first := live[0]
 	r.expect("Records", queue{}, func(yield func(record, error) bool) {
-		for rec, err := range r.store.Records(first.PhysicalOffset) {
+		for rec, err := range (*assembly.Store)(r.store).Records(first.PhysicalOffset) {
 			if err != nil {
 				yield(record{}, err)
 			} else if !replacesDamage(rec) {
@@ -278,22 +279,22 @@ func (r reading) log() {
 		}
 	}, live)
 	if r.model.hides(first) {
-		if _, err := r.store.MessageAt(first.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotFound) && r.ok("MessageAt", err) && r.healthy() {
+		if _, err := (*assembly.Store)(r.store).MessageAt(first.PhysicalOffset); !errors.Is(err, rocketstore.ErrNotFound) && r.ok("MessageAt", err) && r.healthy() {
 			fail("MessageAt %d returns a removed message", first.PhysicalOffset)
 		}
 		return
 	}
-	if raw, err := r.store.RawAt(first.PhysicalOffset); r.ok("RawAt", err) && !bytes.Equal(raw, first.AppendTo(nil)) {
+	if raw, err := (*assembly.Store)(r.store).RawAt(first.PhysicalOffset); r.ok("RawAt", err) && !bytes.Equal(raw, first.AppendTo(nil)) {
 		fail("RawAt %d returns other bytes", first.PhysicalOffset)
 	}
-	if m, err := r.store.MessageAt(first.PhysicalOffset); r.ok("MessageAt", err) && !bytes.Equal(m.Body, first.Body) {
+	if m, err := (*assembly.Store)(r.store).MessageAt(first.PhysicalOffset); r.ok("MessageAt", err) && !bytes.Equal(m.Body, first.Body) {
 		fail("MessageAt %d returns another body", first.PhysicalOffset)
 	}
 	if m, at, err := r.store.Lookup(first.ID()); r.ok("Lookup", err) && (at != first.PhysicalOffset || m.Flag != first.Flag) {
 		fail("Lookup of the record at %d returns #%d", first.PhysicalOffset, m.Flag)
 	}
 	last := live[len(live)-1].PhysicalOffset
-	if at, err := r.store.LastRecord(r.ctx); r.ok("LastRecord", err) && r.healthy() && at >= 0 && at < last {
+	if at, err := (*assembly.Store)(r.store).LastRecord(r.ctx); r.ok("LastRecord", err) && r.healthy() && at >= 0 && at < last {
 		fail("LastRecord returns %d, want %d", at, last)
 	}
 }

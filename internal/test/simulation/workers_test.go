@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/jobs"
 	"github.com/rocketstore/rocketstore/internal/text/filter"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -35,7 +35,7 @@ func (c *crew) open(store *rocketstore.Store) error {
 		if c.Ordered {
 			order = jobs.InRuns
 		}
-		q, err := inside.Of(store).Jobs.Open(jobTopic, c.name, jobs.Config{MaxAttempts: func() int { return c.MaxAttempts }, Order: order, Cluster: c.Cluster, Broker: c.BrokerName})
+		q, err := (*assembly.Store)(store).Jobs().Open(jobTopic, c.name, jobs.Config{MaxAttempts: func() int { return c.MaxAttempts }, Order: order, Cluster: c.Cluster, Broker: c.BrokerName})
 		if err == nil {
 			c.queue = popQueue{q, c}
 		}

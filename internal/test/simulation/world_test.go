@@ -16,6 +16,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -158,7 +161,7 @@ func (w *world) ok(what string, err error) bool {
 	if err == nil {
 		return true
 	}
-	if _, full := errors.AsType[*rocketstore.DiskFullError](err); w.healthy() && (!full || !w.refusing) && !w.lacksRoom(what, err) {
+	if _, full := errors.AsType[*retention.Full](err); w.healthy() && (!full || !w.refusing) && !w.lacksRoom(what, err) {
 		fail(what+" fails without a fault: %v", err)
 	}
 	w.say("%s: %.200v", what, err)
@@ -236,7 +239,7 @@ func (w *world) stop(how death) {
 	if w.store != nil && w.disk.state().death == alive {
 		w.group.resign()
 		if w.group == nil {
-			w.founding = w.store.State().Next
+			w.founding = (*assembly.Store)(w.store).State().Next
 		}
 		if w.ok("Close", w.store.Close(w.stopping)) {
 			w.say("closed")
@@ -360,8 +363,8 @@ func (w *world) openStore() (err error) {
 	w.say("as the only member of a group")
 	w.opts.Sync, w.opts.Write = rocketstore.SyncInterval, 0
 	g := &group{world: w}
-	if g.machine, err = rocketstore.OpenStateMachine(w.ctx, "", &w.opts, g); err == nil {
-		w.store, w.group = g.machine.Store(), g
+	if g.machine, err = grouptest.Open(w.ctx, "", &w.opts, g); err == nil {
+		w.store, w.group = (*rocketstore.Store)(g.machine), g
 	}
 	return err
 }

@@ -15,12 +15,12 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/forensics/why"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -77,7 +77,7 @@ func TestToolsCreateCompactionFilesOfTheProgramsSizes(t *testing.T) {
 			inWorkshop(t, func(w *workshop) {
 				require.NoError(w, w.SetCompacted("T"))
 				w.putKey("stays")
-				want := inside.Of(w.Store).Compactor.Sizes()
+				want := (*assembly.Store)(w.Store).Compactor().Sizes()
 				loseFiles(w)
 				require.Empty(w, w.files(compactlog.LogRoot+"/T/0/*"))
 				w.reopen(asTool)
@@ -96,7 +96,7 @@ func TestToolsCreateCompactionFilesOfTheProgramsSizes(t *testing.T) {
 // An import makes such a store.
 func TestCompactionFilesOfTheDefaultSizesOpenWithAnySizes(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
-		chosen := inside.Of(w.Store).Compactor.Sizes()
+		chosen := (*assembly.Store)(w.Store).Compactor().Sizes()
 		w.stop()
 		require.NoError(w, os.RemoveAll(w.dir))
 		w.reopen(asTool)
@@ -117,7 +117,7 @@ func TestCompactionFilesOfTheDefaultSizesOpenWithAnySizes(t *testing.T) {
 		w.stop()
 		require.Empty(w, w.errors())
 		w.reopen(asTool)
-		require.Equal(w, chosen, inside.Of(w.Store).Compactor.Sizes(), "the program's sizes apply once the files are gone")
+		require.Equal(w, chosen, (*assembly.Store)(w.Store).Compactor().Sizes(), "the program's sizes apply once the files are gone")
 	})
 }
 
@@ -252,7 +252,7 @@ func TestACutOfAllMessagesOfAQueueLeavesNoFileOfZeros(t *testing.T) {
 					if c.expired {
 						w.expire()
 					}
-					require.NoError(w, inside.Of(w.Store).ContinueQueues(w.Context(), map[string]map[int32]int64{"T": {0: c.first}}, nil))
+					require.NoError(w, (*assembly.Store)(w.Store).ContinueQueues(w.Context(), map[string]map[int32]int64{"T": {0: c.first}}, nil))
 					at := w.put(&message.Message{Topic: "Other"}).PhysicalOffset
 					require.Equal(w, c.first, w.put(&message.Message{Topic: "T"}).QueueOffset)
 					w.stop()
@@ -287,7 +287,7 @@ func TestDamageAmongTheRecordsOfADroppedQueueIsNoLeftover(t *testing.T) {
 		w.put(&message.Message{Topic: "Other"})
 		at := w.put(&message.Message{Topic: "T"}).PhysicalOffset
 		w.put(&message.Message{Topic: "T"})
-		require.NoError(w, w.DropQueue(w.Context(), "T", 0, w.end()))
+		require.NoError(w, (*assembly.Store)(w.Store).DropQueue(w.Context(), "T", 0, w.end()))
 		w.stop()
 		w.zero(at)
 		found := w.errors()

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -121,8 +122,8 @@ func TestAForgottenGroupKeepsNothingInItsRetryTopics(t *testing.T) {
 		d.SetConsumerOffset("%RETRY%g", "g", 0, 0)
 		d.SetConsumerOffset("Other", "kept", 0, 0)
 		d.ForgetConsumerOffsets(func(topic, _ string) bool { return topic == "Jobs" })
-		require.Empty(d, d.ConsumedTopics("g"))
-		require.NotEmpty(d, d.ConsumedTopics("kept"))
+		require.Empty(d, (*assembly.Store)(d.Store).ConsumedTopics("g"))
+		require.NotEmpty(d, (*assembly.Store)(d.Store).ConsumedTopics("kept"))
 		d.flow(2 * limit)
 	})
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -209,9 +212,9 @@ func TestCopyShowsABatchWhoseFirstPieceEndsInARecordsHeader(t *testing.T) {
 		for extra := range int64(10) {
 			o.FS = memfs.New()
 			s, cut := open(t, "", o), results[1].PhysicalOffset+extra
-			require.NoError(t, s.AppendRaw(t.Context(), 0, log[:cut]))
+			require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), 0, log[:cut]))
 			synctest.Wait()
-			require.NoError(t, s.AppendRaw(t.Context(), cut, log[cut:]))
+			require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), cut, log[cut:]))
 			synctest.Wait()
 			require.Equal(t, []string{"one", "two"}, bodies(t, s, "T", 0), "%d bytes of the header", extra)
 		}
@@ -313,12 +316,12 @@ func TestTheLogKeepsItsPlaceWhenRecoveryCutsItsOnlyBatch(t *testing.T) {
 
 func TestAMemberKeepsNoByteOfItsOnlyBatch(t *testing.T) {
 	o, _ := onlyADamagedBatch(t)
-	require.NoError(t, o.FS.MkdirAll(path.Dir(rocketstore.MemberFile), 0o750))
-	require.NoError(t, o.FS.(*memfs.FS).WriteFile(rocketstore.MemberFile, []byte("{}")))
-	machine, err := rocketstore.OpenStateMachine(t.Context(), "", o, &agreeingGroup{})
+	require.NoError(t, o.FS.MkdirAll(path.Dir(layout.MemberIdentity), 0o750))
+	require.NoError(t, o.FS.(*memfs.FS).WriteFile(layout.MemberIdentity, []byte("{}")))
+	machine, err := grouptest.Open(t.Context(), "", o, &agreeingGroup{})
 	require.NoError(t, err)
-	start, end := machine.Store().Bounds()
-	require.NoError(t, machine.Store().Abandon())
+	start, end := (*rocketstore.Store)(machine).Bounds()
+	require.NoError(t, (*rocketstore.Store)(machine).Abandon())
 	require.Equal(t, start, end)
 }
 

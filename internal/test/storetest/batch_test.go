@@ -17,6 +17,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -153,7 +154,7 @@ func TestARefusedBatchLeavesNothing(t *testing.T) {
 	require.NoError(t, s.try(s.NewBatch()))
 	_, end := s.Bounds()
 	require.Zero(t, end)
-	require.Empty(t, s.ConsumerOffsets())
+	require.Empty(t, (*assembly.Store)(s.Store).ConsumerOffsets())
 	require.Empty(t, maps.Collect(s.Queues(t.Context())))
 	require.NoError(t, s.try(s.step(1, 1)))
 
@@ -301,9 +302,9 @@ func TestABatchStaysHiddenWhileAFullDiskStallsItsDispatch(t *testing.T) {
 	s := newBatcher(t, func(o *rocketstore.Options) { o.SegmentSize, o.QueueSegmentSize, o.NoIndex = 64<<10, 2000, true })
 	require.NoError(t, s.try(s.step(1, 1)))
 	_, end := s.Bounds()
-	require.NoError(t, errors.Join(s.WaitDispatched(t.Context(), end), s.LimitDispatch(end), s.try(s.step(2, 150))))
+	require.NoError(t, errors.Join(s.WaitDispatched(t.Context(), end), (*assembly.Store)(s.Store).LimitDispatch(end), s.try(s.step(2, 150))))
 	s.disk.Limit(1)
-	require.NoError(t, s.LimitDispatch(rocketstore.NoDispatchLimit))
+	require.NoError(t, (*assembly.Store)(s.Store).LimitDispatch(assembly.NoDispatchLimit))
 	require.ErrorIs(t, s.WaitDispatched(t.Context(), end+1), rocketstore.ErrDiskFull)
 	require.Equal(t, [3]int64{1, 1, 1}, s.state())
 	res, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "A"})
@@ -327,13 +328,13 @@ func TestACopyShowsOnlyWholeBatches(t *testing.T) {
 		_, end := master.Bounds()
 		for at := start; at < end; _, at = copied.Bounds() {
 			require.Equal(t, before, copied.state())
-			_, err := copied.MessageAt(results[0].PhysicalOffset)
+			_, err := (*assembly.Store)(copied.Store).MessageAt(results[0].PhysicalOffset)
 			require.ErrorIs(t, err, rocketstore.ErrNotFound)
-			for r, err := range copied.Records(start) {
+			for r, err := range (*assembly.Store)(copied.Store).Records(start) {
 				require.NoError(t, err)
 				require.Nil(t, r)
 			}
-			require.NoError(t, master.ReadRaw(at, 97, func(b []byte) error { return copied.AppendRaw(t.Context(), at, b) }))
+			require.NoError(t, master.ReadRaw(at, 97, func(b []byte) error { return (*assembly.Store)(copied.Store).AppendRaw(t.Context(), at, b) }))
 		}
 		require.Equal(t, master.state(), copied.state())
 	}
@@ -346,7 +347,7 @@ func TestTruncateTakesABatchBackWhole(t *testing.T) {
 		require.NoError(t, s.try(s.step(1, 5)))
 		_, end := s.Bounds()
 		if limited {
-			require.NoError(t, s.LimitDispatch(end+10_000))
+			require.NoError(t, (*assembly.Store)(s.Store).LimitDispatch(end+10_000))
 		}
 		results, err := s.step(2, 100).Commit(t.Context())
 		require.NoError(t, err)

@@ -52,7 +52,7 @@ func (d *depot) end() int64 {
 
 // flow puts some bytes of plain messages. None may be refused, and the directory must stay within a segment of its limit.
 func (d *depot) flow(bytes int64) {
-	most := d.opts.Retention.MaxDisk + d.Layout().SegmentSize
+	most := d.opts.Retention.MaxDisk + d.Store.Layout().SegmentSize
 	for range bytes / 4000 {
 		require.NoError(d, d.tryPut())
 		require.LessOrEqual(d, d.disk.Used(), most)
@@ -200,11 +200,11 @@ func TestABatchIsKeptOrRefused(t *testing.T) {
 		kept := 0
 		for n := 200; n < 2200; n += 200 {
 			start, err := d.start(), commit(n)
-			require.LessOrEqual(d, d.disk.Used(), limit+d.Layout().SegmentSize)
+			require.LessOrEqual(d, d.disk.Used(), limit+d.Store.Layout().SegmentSize)
 			time.Sleep(3 * time.Second)
 			if err != nil {
 				require.ErrorIs(d, err, rocketstore.ErrDiskFull)
-				require.LessOrEqual(d, d.start(), start+d.Layout().SegmentSize, "no room was made for it")
+				require.LessOrEqual(d, d.start(), start+d.Store.Layout().SegmentSize, "no room was made for it")
 				continue
 			}
 			info, _ := d.Queue("Import", 0)
@@ -229,7 +229,7 @@ func TestABurstGetsNoMoreRoomThanOnePutAfterTheOther(t *testing.T) {
 		burst.Wait()
 		synctest.Wait()
 		require.ErrorIs(d, errors.Join(errs...), rocketstore.ErrDiskFull)
-		require.LessOrEqual(d, d.disk.Used(), limit+d.Layout().SegmentSize)
+		require.LessOrEqual(d, d.disk.Used(), limit+d.Store.Layout().SegmentSize)
 		require.Greater(d, d.end(), int64(limit/2))
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/coldstore"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -102,7 +103,7 @@ func TestColdReadsTakeFewBytesAndWaitInNoPageFault(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, s.ReadRaw(2*coldSegment, 1<<20, func(b []byte) error { runtime.KeepAlive(string(b)); return nil }))
 		n := 0
-		for _, err := range s.Records(0) {
+		for _, err := range (*assembly.Store)(s).Records(0) {
 			require.NoError(t, err)
 			n++
 		}

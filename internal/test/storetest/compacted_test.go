@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/planted"
 	"github.com/rocketstore/rocketstore/message"
@@ -67,8 +68,7 @@ func TestEveryKindOfPutToACompactedTopicNeedsAKey(t *testing.T) {
 			for _, p := range []message.Properties{"", "KEYS\x01 \t\x02", "DELAY\x012\x02", "TRAN_MSG\x01true\x02PGROUP\x01G\x02"} {
 				m := &message.Message{Topic: "AmberPrices", QueueID: 2, Body: []byte("x"), Properties: p}
 				refused(s.Put(ctx, m))
-				refused(s.PutAgain(ctx, m))
-				refused(s.PutNow(ctx, m))
+				refused((*assembly.Store)(s).Put(ctx, m, assembly.Again))
 				refused(s.PutLoose(ctx, m))
 			}
 			m := &message.Message{Topic: "AmberPrices", Body: []byte("x")}

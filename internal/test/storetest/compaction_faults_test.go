@@ -22,6 +22,8 @@ import (
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -148,7 +150,7 @@ func TestAnErasedCopyLosesTheChecksumOfItsText(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, plan.Apply(ctx))
 	p.kill()
-	original, err := p.RawAt(res.PhysicalOffset)
+	original, err := (*assembly.Store)(p.Store).RawAt(res.PhysicalOffset)
 	require.NoError(t, err)
 	copied, err := p.Message(ctx, "Prices", 0, res.QueueOffset)
 	require.NoError(t, err)
@@ -187,7 +189,7 @@ func TestAnInterruptedDeletionLeavesNoPositionOfLostMessages(t *testing.T) {
 
 func TestThePositionOfTrimmedMessagesIsNotALoss(t *testing.T) {
 	dir := golden.TempDir(t)
-	disk, err := rocketstore.OpenDir(dir, nil)
+	disk, err := storedir.Place{Dir: dir}.OpenFS(false)
 	require.NoError(t, err)
 	defer disk.(io.Closer).Close()
 	p := newPrices(t, func(o *rocketstore.Options) { o.FS = disk })

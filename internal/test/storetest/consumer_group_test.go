@@ -11,6 +11,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -81,7 +83,7 @@ func TestAWaitingCursorObeysEachChangeOfItsGroup(t *testing.T) {
 		require.Equal(d, "gap c", news())
 		require.NoError(d, errors.Join(g.Pause(ctx), g.Delete(ctx)))
 		require.Equal(d, "closed", news())
-		require.Empty(d, d.ConsumedTopics("g"))
+		require.Empty(d, (*assembly.Store)(d.Store).ConsumedTopics("g"))
 
 		news = d.follow(c)
 		require.Equal(d, "c", news())
@@ -121,7 +123,7 @@ func TestAGroupRefusesWhatItCannotDo(t *testing.T) {
 		require.ErrorContains(d, g.Reset(ctx, "%RETRY%g_T", time.Time{}), "name their topic, T")
 		require.ErrorContains(d, g.Reset(ctx, "a b", time.Time{}), "invalid topic")
 		require.ErrorContains(d, d.ConsumerGroup("a b").Delete(ctx), "invalid group")
-		require.ErrorContains(d, d.ConsumerGroup(rocketstore.TransactionGroup).Delete(ctx), "reserved")
+		require.ErrorContains(d, d.ConsumerGroup(names.TransactionGroup).Delete(ctx), "reserved")
 		require.ErrorIs(d, d.ConsumerGroup("h").Delete(ctx), rocketstore.ErrNotFound)
 		_, end := d.Bounds()
 		require.Zero(d, end)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -318,7 +319,7 @@ func checkContinues(o *rocketstore.Options, m *model) (err error) {
 	ctx := context.Background()
 	queues := m.queues()
 	for _, k := range slices.SortedFunc(maps.Keys(queues), func(a, b queueKey) int { return int(a.id-b.id)*2 + len(a.topic) - len(b.topic) }) {
-		if k.topic == rocketstore.HalfTopicName || k.topic == rocketstore.OpTopicName {
+		if k.topic == names.HalfTopic || k.topic == names.OpTopic {
 			continue
 		}
 		p, _ := message.NewProperties(message.PropertyKeys, "afterwards key"+strconv.Itoa(int(k.id)))
@@ -339,7 +340,7 @@ func checkContinues(o *rocketstore.Options, m *model) (err error) {
 	if err != nil || res.QueueOffset != next {
 		return fmt.Errorf("put prepared afterwards: number %d, want %d, %w", res.QueueOffset, next, err)
 	}
-	m.doing = append(m.doing, wanted{topic: map[bool]string{true: "TopicA", false: rocketstore.HalfTopicName}[m.table], loose: true})
+	m.doing = append(m.doing, wanted{topic: map[bool]string{true: "TopicA", false: names.HalfTopic}[m.table], loose: true})
 	for i, tx := range open {
 		commit := i%2 == 0
 		m.doing = append(m.doing, m.ending(tx, commit)...)

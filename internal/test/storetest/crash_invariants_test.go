@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -124,7 +125,7 @@ func (m *model) checkTransactions(s *rocketstore.Store) error {
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("open transactions %v, the log says %v", got, want)
 	}
-	info, ok := s.StateTableInfo()
+	info, ok := (*assembly.Store)(s).StateTableInfo()
 	if !ok {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -251,7 +250,7 @@ func (m *model) open() (open []transaction, next int64) {
 		switch {
 		case tx == message.FlagCommit, m.table && tx == message.FlagRollback:
 			endedAt[r.PreparedTransactionOffset] = true
-		case !m.table && string(r.Topic) == rocketstore.OpTopicName:
+		case !m.table && string(r.Topic) == names.OpTopic:
 			for word := range bytes.SplitSeq(r.Body, []byte{','}) {
 				if n, err := strconv.ParseInt(string(word), 10, 64); err == nil {
 					listed[n] = true
@@ -277,5 +276,5 @@ func (m *model) begins(r *commitlog.Record) bool {
 	if m.table {
 		return r.SysFlag.Transaction() == message.FlagPrepared
 	}
-	return string(r.Topic) == rocketstore.HalfTopicName
+	return string(r.Topic) == names.HalfTopic
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/dialect"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -225,7 +227,7 @@ func (h *history) do(name string, doing []wanted, f func() (durable bool, err er
 // readLog copies the records from a physical offset on.
 func readLog(s *rocketstore.Store, from int64) ([]commitlog.Record, error) {
 	var log []commitlog.Record
-	for r, err := range s.Records(from) {
+	for r, err := range (*assembly.Store)(s).Records(from) {
 		if err != nil {
 			return nil, fmt.Errorf("reading the log: %w", err)
 		}
@@ -393,7 +395,7 @@ func (h *history) prepare() error {
 		if unique := w.props[message.PropertyUniqueKey]; unique != "" && h.model.dialect.NamesTransaction {
 			w.props[message.PropertyTransactionID] = unique
 		}
-		w.topic, w.queue = rocketstore.HalfTopicName, 0
+		w.topic, w.queue = names.HalfTopic, 0
 	}
 	return h.do("prepare", []wanted{w}, func() (bool, error) {
 		_, err := h.store.Put(context.Background(), m)
@@ -436,7 +438,7 @@ func (m *model) ending(tx transaction, commit bool) []wanted {
 	if m.table {
 		return []wanted{w}
 	}
-	op := wanted{topic: rocketstore.OpTopicName, loose: true}
+	op := wanted{topic: names.OpTopic, loose: true}
 	if !commit {
 		return []wanted{op}
 	}

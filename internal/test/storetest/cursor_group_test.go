@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -362,7 +363,7 @@ func TestPollCursorsObeysEachChangeOfItsGroup(t *testing.T) {
 
 		require.NoError(d, d.deleteGroup())
 		require.Equal(d, "closed", news())
-		require.Empty(d, d.ConsumedTopics("g"))
+		require.Empty(d, (*assembly.Store)(d.Store).ConsumedTopics("g"))
 	})
 }
 

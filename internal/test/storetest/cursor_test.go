@@ -11,6 +11,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
 
@@ -46,7 +48,7 @@ func TestCursorResumesAfterTheLastSavedCommit(t *testing.T) {
 					require.NoError(t, save(s, t.Context()))
 					require.NoError(t, s.Abandon())
 					s = open(t, "", o)
-					require.Equal(t, []rocketstore.ConsumerProgress{{Topic: "T", Group: "G", Offset: 2}}, s.ConsumerOffsets())
+					require.Equal(t, []assembly.ConsumerProgress{{Topic: "T", Group: "G", Offset: 2}}, (*assembly.Store)(s).ConsumerOffsets())
 					c = s.Cursor("T", "G", 0)
 					require.Equal(t, span(2, 5), follow(c.Messages()).numbers)
 					require.Equal(t, span(2, 5), follow(c.Tail(t.Context())).numbers)
@@ -68,8 +70,8 @@ func TestCursorCommitsOnlyForwardAndInItsOwnQueue(t *testing.T) {
 		require.ErrorContains(t, s.Cursor("T", "G", 1).Commit(r), "the cursor reads")
 		require.ErrorContains(t, s.Cursor("T", "a@b", 0).Commit(r), "invalid group")
 		require.ErrorContains(t, s.Cursor("T", "", 0).Commit(r), "invalid group")
-		require.ErrorContains(t, s.Cursor("T", rocketstore.TransactionGroup, 0).Commit(r), "reserved")
-		require.Equal(t, []rocketstore.ConsumerProgress{{Topic: "T", Group: "G", Offset: 5}}, s.ConsumerOffsets())
+		require.ErrorContains(t, s.Cursor("T", names.TransactionGroup, 0).Commit(r), "reserved")
+		require.Equal(t, []assembly.ConsumerProgress{{Topic: "T", Group: "G", Offset: 5}}, (*assembly.Store)(s).ConsumerOffsets())
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -41,7 +42,7 @@ func TestADelayedMessageThatFailsHoldsUpNoOther(t *testing.T) {
 		pass(time.Minute)
 		require.Len(t, bodies(t, s, "T", 3), 3)
 		require.Equal(t, 2, strings.Count(log.String(), "delayed message not delivered"), log.String())
-		require.EqualValues(t, 1, s.DelayOffsets()[2], "a program that knows no exceptions begins with the first that waits")
+		require.EqualValues(t, 1, (*assembly.Store)(s).DelayOffsets()[2], "a program that knows no exceptions begins with the first that waits")
 
 		for _, stop := range []func() error{func() error { return s.Close(t.Context()) }, func() error { return s.Abandon() }} {
 			require.NoError(t, stop())
@@ -58,7 +59,7 @@ func TestADelayedMessageThatFailsHoldsUpNoOther(t *testing.T) {
 		pass(time.Minute)
 		require.Len(t, bodies(t, s, "Blocked", 3), 2)
 		require.Len(t, bodies(t, s, "T", 3), 5)
-		require.EqualValues(t, 7, s.DelayOffsets()[2])
+		require.EqualValues(t, 7, (*assembly.Store)(s).DelayOffsets()[2])
 		require.NoError(t, s.Close(t.Context()))
 		var saved config.DelayOffsets
 		_, err = config.Load[mappedfile.File](fsys, &saved)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -135,7 +136,7 @@ func TestWaitingRecordsAreTheRealOnes(t *testing.T) {
 // lastByte is the end of a record's property list.
 func lastByte(t *testing.T, s *rocketstore.Store, offset int64) byte {
 	t.Helper()
-	for r, err := range s.Records(offset) {
+	for r, err := range (*assembly.Store)(s).Records(offset) {
 		require.NoError(t, err)
 		return r.Properties[len(r.Properties)-1]
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -72,7 +72,7 @@ func (s alarms) traces() (folders, queues int) {
 		}
 	}
 	walk(".")
-	for q := range inside.Of(s.Store).Reader.AllQueues() {
+	for q := range (*assembly.Store)(s.Store).Reader().AllQueues() {
 		queues += strings.Count(q.Topic(), "Inbox")
 	}
 	return folders, queues
@@ -123,7 +123,7 @@ func TestADeletedTopicLeavesOnlyItsEndsOnceItsRecordsAreGone(t *testing.T) {
 			pass(2 * time.Minute)
 			folders, queues := s.traces()
 			require.Equal(t, []int{0, 0}, []int{folders, queues})
-			require.EqualValues(t, 1, s.State().Next["Inbox2"][0])
+			require.EqualValues(t, 1, (*assembly.Store)(s.Store).State().Next["Inbox2"][0])
 			info, ok := s.Queue("Inbox1", 0)
 			require.False(t, ok)
 			require.Equal(t, rocketstore.QueueInfo{Topic: "Inbox1", Min: 1, Max: 1}, info)

@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -39,7 +40,7 @@ func withExpiredQueue(t *testing.T, dir string, next int64) *rocketstore.Store {
 	// The store continues a log that had room for all the messages.
 	start := (next*commitlog.MinRecordSize/o.SegmentSize + 1) * o.SegmentSize
 	last := commitlog.Record{Magic: commitlog.MagicV1, Topic: []byte("T"), PhysicalOffset: start, QueueOffset: next - 1, StoreTimestamp: 1}
-	require.NoError(t, s.AppendRaw(t.Context(), start, last.AppendTo(nil)))
+	require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), start, last.AppendTo(nil)))
 	for range 2 {
 		_, err := s.Put(t.Context(), msg("Other", 0, stepBody(0, 7000), "", ""))
 		require.NoError(t, err)

@@ -15,10 +15,12 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
 	"github.com/rocketstore/rocketstore/internal/forensics/stat"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -188,9 +190,9 @@ func TestAReaderOfAReplicaWaitsInTheGap(t *testing.T) {
 	master := open(t, "", o)
 	putFive(t, master)
 	for i, r := range putFive(t, master)[:2] {
-		raw, err := master.RawAt(r.PhysicalOffset)
+		raw, err := (*assembly.Store)(master).RawAt(r.PhysicalOffset)
 		require.NoError(t, err)
-		require.NoError(t, s.AppendRaw(t.Context(), r.PhysicalOffset, raw))
+		require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), r.PhysicalOffset, raw))
 		res, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "T", Offset: r.QueueOffset + 1})
 		require.NoError(t, err)
 		require.Equal(t, r.QueueOffset+1, res.Next)
@@ -206,11 +208,11 @@ func TestAMemberEndsAQueueWhereItsGroupDoes(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 	g := &agreeingGroup{next: map[string]int64{"T": 8}, changes: make(chan string, 10)}
 	var err error
-	g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", o, g)
+	g.machine, err = grouptest.Open(t.Context(), "", o, g)
 	require.NoError(t, err)
-	s = g.machine.Store()
+	s = (*rocketstore.Store)(g.machine)
 	defer func() { require.NoError(t, s.Close(t.Context())) }()
-	require.NoError(t, g.machine.Restore(t.Context(), rocketstore.State{Next: map[string]map[int32]int64{"T": {0: 8}}}))
+	require.NoError(t, g.machine.Restore(t.Context(), assembly.State{Next: map[string]map[int32]int64{"T": {0: 8}}}))
 	requireReadersEnd(t, s, 5, 8)
 	b := s.NewBatch()
 	b.IfEnd("T", 0, 5)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -70,7 +71,7 @@ func TestASegmentIsAsOldAsItsLastRecord(t *testing.T) {
 				s := open(t, "", o)
 				putNumbered(t, s, 0, 6)
 				time.Sleep(time.Hour)
-				raw, err := s.RawAt(0)
+				raw, err := (*assembly.Store)(s).RawAt(0)
 				require.NoError(t, err)
 				last, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: raw, SysFlag: tt.flag})
 				require.NoError(t, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -117,7 +118,7 @@ func checkKeys(t *testing.T, s *rocketstore.Store, n int) {
 	t.Helper()
 	start, _ := s.Bounds()
 	have := make(map[string]int64)
-	for r, err := range s.Records(start) {
+	for r, err := range (*assembly.Store)(s).Records(start) {
 		require.NoError(t, err)
 		if key := message.Lookup(r.Properties, message.PropertyKeys); key != nil {
 			have[string(r.Topic)+"#"+string(key)] = r.PhysicalOffset
@@ -329,7 +330,7 @@ func expireTransactions(t *testing.T, keep int64) {
 			}
 		}
 		require.Equal(t, want, got)
-		info, ok := s.StateTableInfo()
+		info, ok := (*assembly.Store)(s).StateTableInfo()
 		require.True(t, ok)
 		require.EqualValues(t, len(prepared), info.Next)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -81,6 +82,6 @@ func TestADropQueueThatFailsKeepsTheCompactedMessages(t *testing.T) {
 	p.set("new", "in the commit log")
 
 	broken.Store(true)
-	require.ErrorIs(t, p.DropQueue(t.Context(), "Prices", 0, math.MaxInt64), syscall.EIO)
+	require.ErrorIs(t, (*assembly.Store)(p.Store).DropQueue(t.Context(), "Prices", 0, math.MaxInt64), syscall.EIO)
 	require.Len(t, bodies(t, p.Store, "Prices", 0), 2)
 }

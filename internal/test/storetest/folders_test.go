@@ -19,6 +19,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -166,7 +167,7 @@ func (c composingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 func TestALightQueueInAnotherUnicodeFormIsRefused(t *testing.T) {
 	s := open(t, "", heldOn(composingFS{memfs.WithRules(memfs.New(), memfs.Rules{IgnoreCase: true})}))
 	use := usesOfAName(t)["light queue"]
-	require.NoError(t, s.LimitDispatch(0))
+	require.NoError(t, (*assembly.Store)(s).LimitDispatch(0))
 	require.NoError(t, use(s, "café"))
 	require.ErrorContains(t, use(s, "cafÉ"), twinsText)
 	require.ErrorContains(t, use(s, "cafe\u0301"), "Unicode form")
@@ -414,7 +415,7 @@ func requireToolsKnowTwins(t *testing.T, fsys mappedfile.FS) {
 func TestAReplicaStopsAtATwin(t *testing.T) {
 	master, _ := storeFromLinux(t)
 	s := open(t, "", heldOn(likeWindows()))
-	require.NoError(t, master.ReadRaw(0, 8192, func(b []byte) error { return s.AppendRaw(t.Context(), 0, b) }))
+	require.NoError(t, master.ReadRaw(0, 8192, func(b []byte) error { return (*assembly.Store)(s).AppendRaw(t.Context(), 0, b) }))
 	_, end := s.Bounds()
 	require.ErrorContains(t, s.WaitDispatched(t.Context(), end), twinsText)
 	require.ErrorContains(t, s.Err(), twinsText)
@@ -429,7 +430,7 @@ func TestAStoreAndItsSnapshotChangeSideBySide(t *testing.T) {
 	offsets := fillSegmentsOf(t, s)
 	require.NoError(t, s.Snapshot(t.Context(), dir))
 	for _, store := range []*rocketstore.Store{s, open(t, dir, heldOn(nil))} {
-		_, err := store.MessageAt(offsets[50])
+		_, err := (*assembly.Store)(store).MessageAt(offsets[50])
 		require.NoError(t, err)
 		require.NoError(t, store.Truncate(t.Context(), offsets[50]))
 		_, err = store.Expire(t.Context(), rocketstore.ExpireOptions{MaxBytes: 1})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -140,7 +141,7 @@ func TestManyGroupsPastTheEndGiveFewWarnings(t *testing.T) {
 	s = open(t, "", o)
 	require.Len(t, s.Report().Warnings, 20)
 	require.Contains(t, s.Report().Warnings[19].Text, "480 more offsets")
-	for _, p := range s.ConsumerOffsets() {
+	for _, p := range (*assembly.Store)(s).ConsumerOffsets() {
 		require.Zero(t, p.Offset)
 	}
 }
@@ -202,7 +203,7 @@ func followBehindGroup(t *testing.T, received int, stop string, promoted bool) {
 	s := open(t, "", o)
 	feed := func(to int64) {
 		_, from := s.Bounds()
-		require.NoError(t, master.ReadRaw(from, int(to-from), func(b []byte) error { return s.AppendRaw(t.Context(), from, b) }))
+		require.NoError(t, master.ReadRaw(from, int(to-from), func(b []byte) error { return (*assembly.Store)(s).AppendRaw(t.Context(), from, b) }))
 		require.NoError(t, s.WaitDispatched(t.Context(), to))
 	}
 	feed(put[received].PhysicalOffset)

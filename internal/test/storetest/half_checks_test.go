@@ -10,7 +10,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	engines "github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -60,8 +62,8 @@ func TestHalfTopicRoundStoresAgainAndAsks(t *testing.T) {
 				require.Equal(t, []golden.OpenTransaction{
 					{PhysicalOffset: young.PhysicalOffset, Number: 1}, {PhysicalOffset: q.physical, Number: 2},
 				}, openSet(t, s))
-				require.Equal(t, rocketstore.CheckRun{
-					File: rocketstore.HalfTopicName, Began: time.Now().UnixMilli(), Open: 2, Walked: 1, Total: 2, Asked: 1, Young: true,
+				require.Equal(t, engines.CheckRun{
+					File: names.HalfTopic, Began: time.Now().UnixMilli(), Open: 2, Walked: 1, Total: 2, Asked: 1, Young: true,
 				}, stats(t, s).Last[0])
 				// The late answer for the older copy ends the newer one.
 				commit(t, s, old)
@@ -85,7 +87,7 @@ func TestCopiesAreTheRealOnes(t *testing.T) {
 			copies := make(map[string][]*golden.Record) // by unique key, in order
 			for i := range records {
 				r := &records[i]
-				if r.Topic == rocketstore.HalfTopicName && r.Properties[message.PropertyCheckImmunityTime] == "" {
+				if r.Topic == names.HalfTopic && r.Properties[message.PropertyCheckImmunityTime] == "" {
 					copies[r.Properties[message.PropertyUniqueKey]] = append(copies[r.Properties[message.PropertyUniqueKey]], r)
 				}
 			}
@@ -138,15 +140,15 @@ func TestHalfMessageIsGivenUpAfterFifteenQuestions(t *testing.T) {
 				require.Equal(t, i+1, tx.Checks)
 			}
 		}
-		require.Empty(t, bodies(t, s, rocketstore.GiveUpTopicName, 0))
+		require.Empty(t, bodies(t, s, names.GiveUpTopic, 0))
 		pass(2 * time.Minute)
 		require.Empty(t, n.take())
 		require.Empty(t, openSet(t, s))
-		require.Equal(t, []string{"forgotten"}, bodies(t, s, rocketstore.GiveUpTopicName, 0))
+		require.Equal(t, []string{"forgotten"}, bodies(t, s, names.GiveUpTopic, 0))
 		require.EqualValues(t, 1, stats(t, s).GaveUp)
 		_, err = s.EndTransaction(t.Context(), endOf(put, true))
 		require.ErrorIs(t, err, rocketstore.ErrAlreadyEnded)
-		for r, err := range s.Messages(rocketstore.GiveUpTopicName, 0, 0) {
+		for r, err := range s.Messages(names.GiveUpTopic, 0, 0) {
 			require.NoError(t, err)
 			require.EqualValues(t, 7, r.Flag)
 			require.EqualValues(t, 2, r.ReconsumeTimes)
@@ -155,7 +157,7 @@ func TestHalfMessageIsGivenUpAfterFifteenQuestions(t *testing.T) {
 		require.NoError(t, s.Close(t.Context()))
 		s = checked(t, fsys, "", rocketstore.Checks{Checker: n})
 		pass(2 * time.Minute)
-		require.Len(t, bodies(t, s, rocketstore.GiveUpTopicName, 0), 1)
+		require.Len(t, bodies(t, s, names.GiveUpTopic, 0), 1)
 		require.NoError(t, s.Close(t.Context()))
 	})
 }
@@ -171,7 +173,7 @@ func TestHalfMessageIsGivenUpWhenTooOld(t *testing.T) {
 		require.NoError(t, err)
 		pass(time.Minute)
 		require.Empty(t, n.take())
-		require.Equal(t, []string{"old"}, bodies(t, s, rocketstore.GiveUpTopicName, 0))
+		require.Equal(t, []string{"old"}, bodies(t, s, names.GiveUpTopic, 0))
 		require.NoError(t, s.Close(t.Context()))
 	})
 }

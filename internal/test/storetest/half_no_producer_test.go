@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -86,7 +88,7 @@ func TestTransactionsOfAnAbsentGroupHoldUpNoOther(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, openSet(t, s), 6)
 		for _, tx := range openSet(t, s) {
-			_, err := s.MessageAt(tx.PhysicalOffset)
+			_, err := (*assembly.Store)(s).MessageAt(tx.PhysicalOffset)
 			require.NoError(t, err)
 		}
 		require.NoError(t, s.Close(t.Context()))
@@ -115,7 +117,7 @@ func TestAHalfMessageThatCannotBeCopiedHoldsUpNoOther(t *testing.T) {
 		}
 		pass(time.Minute)
 		require.Empty(t, openSet(t, s))
-		require.Len(t, bodies(t, s, rocketstore.GiveUpTopicName, 0), 2)
+		require.Len(t, bodies(t, s, names.GiveUpTopic, 0), 2)
 		require.NoError(t, s.Close(t.Context()))
 	})
 }

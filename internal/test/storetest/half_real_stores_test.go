@@ -18,8 +18,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -81,25 +83,25 @@ func storedProgress(t *testing.T, fsys *memfs.FS, topic string) int64 {
 // progress.
 func halfModel(t *testing.T, fsys *memfs.FS, dir string, records []golden.Record) []golden.OpenTransaction {
 	t.Helper()
-	halvesFrom, opsFrom := storedProgress(t, fsys, rocketstore.HalfTopicName), storedProgress(t, fsys, rocketstore.OpTopicName)
+	halvesFrom, opsFrom := storedProgress(t, fsys, names.HalfTopic), storedProgress(t, fsys, names.OpTopic)
 	named, newest := map[string]bool{}, map[string]int64{}
 	key := func(r *golden.Record) string {
 		return r.Properties[message.PropertyUniqueKey] + " " + r.Properties[message.PropertyProducerGroup]
 	}
 	for i := range records {
 		switch r := &records[i]; {
-		case r.Topic == rocketstore.OpTopicName && r.QueueOffset >= opsFrom:
+		case r.Topic == names.OpTopic && r.QueueOffset >= opsFrom:
 			for n := range strings.SplitSeq(string(bodyOf(t, dir, r)), ",") {
 				named[n] = true
 			}
-		case r.Topic == rocketstore.HalfTopicName:
+		case r.Topic == names.HalfTopic:
 			newest[key(r)] = r.QueueOffset
 		}
 	}
 	open := []golden.OpenTransaction{}
 	for i := range records {
 		r := &records[i]
-		if r.Topic != rocketstore.HalfTopicName || r.QueueOffset < halvesFrom || newest[key(r)] != r.QueueOffset ||
+		if r.Topic != names.HalfTopic || r.QueueOffset < halvesFrom || newest[key(r)] != r.QueueOffset ||
 			named[strconv.FormatInt(r.QueueOffset, 10)] || named[r.Properties[message.PropertyPreparedQueueOffset]] {
 			continue
 		}
@@ -114,7 +116,7 @@ func TestGoldenHalfTopicsHaveTheirOpenTransactions(t *testing.T) {
 	stores := 0
 	for _, name := range golden.Names("4.9.7", "5.3.3") {
 		exp := golden.Load(t, name)
-		if !slices.ContainsFunc(exp.Records(), func(r golden.Record) bool { return r.Topic == rocketstore.HalfTopicName }) {
+		if !slices.ContainsFunc(exp.Records(), func(r golden.Record) bool { return r.Topic == names.HalfTopic }) {
 			continue
 		}
 		if filepath.Base(name) == "abort-badcrc" {
@@ -141,7 +143,7 @@ func TestGoldenHalfTopicsHaveTheirOpenTransactions(t *testing.T) {
 				require.Equal(t, want, openSet(t, s))
 				require.NoError(t, s.Close(t.Context()))
 			}
-			require.Equal(t, want[0].Number, storedProgress(t, fsys, rocketstore.HalfTopicName))
+			require.Equal(t, want[0].Number, storedProgress(t, fsys, names.HalfTopic))
 			s := open(t, "", o)
 			require.Equal(t, want, openSet(t, s))
 			for i, tx := range want {
@@ -198,7 +200,7 @@ func goldenMessage(t *testing.T, dir string, r *golden.Record) *message.Message 
 
 func recordAt(t *testing.T, s *rocketstore.Store, offset int64) stored {
 	t.Helper()
-	for r, err := range s.Records(offset) {
+	for r, err := range (*assembly.Store)(s).Records(offset) {
 		require.NoError(t, err)
 		return compared(r)
 	}
@@ -217,7 +219,7 @@ func TestHalfOpAndCommitRecordsAreTheRealOnes(t *testing.T) {
 			halves := make(map[int64]*golden.Record)
 			for i := range records {
 				r := &records[i]
-				if r.Topic == rocketstore.HalfTopicName && r.Properties[message.PropertyTransactionCheckTimes] == "" {
+				if r.Topic == names.HalfTopic && r.Properties[message.PropertyTransactionCheckTimes] == "" {
 					halves[r.PhysicalOffset] = r
 				}
 				half := halves[r.PreparedTransactionOffset]
@@ -232,20 +234,20 @@ func TestHalfOpAndCommitRecordsAreTheRealOnes(t *testing.T) {
 				})
 				require.NoError(t, err)
 				require.Equal(t, recordAt(t, theirs, r.PhysicalOffset), recordAt(t, ours, end.PhysicalOffset))
-				m, err := ours.MessageAt(end.PhysicalOffset)
+				m, err := (*assembly.Store)(ours).MessageAt(end.PhysicalOffset)
 				require.NoError(t, err)
 				require.Equal(t, put.PhysicalOffset, m.PreparedTransactionOffset)
 				commits++
 			}
 			require.GreaterOrEqual(t, commits, 3)
 			var op, realOp *stored
-			for r, err := range ours.Messages(rocketstore.OpTopicName, 0, 0) {
+			for r, err := range ours.Messages(names.OpTopic, 0, 0) {
 				require.NoError(t, err)
 				require.Equal(t, strconv.FormatInt(r.QueueOffset, 10), string(r.Body)) // the halves were ended in order
 				c := compared(&r)
 				op = &c
 			}
-			for r, err := range theirs.Messages(rocketstore.OpTopicName, 0, 0) {
+			for r, err := range theirs.Messages(names.OpTopic, 0, 0) {
 				require.NoError(t, err)
 				c := compared(&r)
 				realOp = &c

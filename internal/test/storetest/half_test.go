@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -102,7 +104,7 @@ func TestTransactionsEndOnce(t *testing.T) {
 		require.NoError(t, s.Close(t.Context()))
 		s = inMemory(t, fsys, "")
 		again(s)
-		m, err := s.MessageAt(r.PhysicalOffset)
+		m, err := (*assembly.Store)(s).MessageAt(r.PhysicalOffset)
 		require.NoError(t, err)
 		require.EqualValues(t, 7, m.Flag)
 		require.EqualValues(t, 2, m.ReconsumeTimes)
@@ -151,8 +153,8 @@ func TestDelayOfATransactionIsIgnored(t *testing.T) {
 func foreignHalf(t *testing.T, s *rocketstore.Store, body string, more ...string) rocketstore.PutResult {
 	t.Helper()
 	m := transactional(t, body, append([]string{message.PropertyRealTopic, "T", message.PropertyRealQueueID, "3"}, more...)...)
-	m.Topic, m.QueueID, m.SysFlag = rocketstore.HalfTopicName, 0, 0
-	r, err := s.PutNow(t.Context(), m)
+	m.Topic, m.QueueID, m.SysFlag = names.HalfTopic, 0, 0
+	r, err := putAsIs(t.Context(), s, m)
 	require.NoError(t, err)
 	return r
 }
@@ -161,13 +163,13 @@ func foreignOp(t *testing.T, s *rocketstore.Store, tag, body string) {
 	t.Helper()
 	p, err := message.NewProperties(message.PropertyTags, tag)
 	require.NoError(t, err)
-	_, err = s.PutNow(t.Context(), &message.Message{Topic: rocketstore.OpTopicName, Body: []byte(body), Properties: p})
+	_, err = putAsIs(t.Context(), s, &message.Message{Topic: names.OpTopic, Body: []byte(body), Properties: p})
 	require.NoError(t, err)
 }
 
 func opBodies(t *testing.T, s *rocketstore.Store) []string {
 	t.Helper()
-	return bodies(t, s, rocketstore.OpTopicName, 0)
+	return bodies(t, s, names.OpTopic, 0)
 }
 
 // An answer for an older copy ends the newest one, and the message is delivered once; RocketMQ leaves the newest open
@@ -274,8 +276,8 @@ func TestHalfMessageWithoutAUniqueKey(t *testing.T) {
 
 func offsetsOf(t *testing.T, s *rocketstore.Store) []int64 {
 	t.Helper()
-	h, ok := s.ConsumerOffset(rocketstore.HalfTopicName, rocketstore.TransactionGroup, 0)
-	o, ok2 := s.ConsumerOffset(rocketstore.OpTopicName, rocketstore.TransactionGroup, 0)
+	h, ok := s.ConsumerOffset(names.HalfTopic, names.TransactionGroup, 0)
+	o, ok2 := s.ConsumerOffset(names.OpTopic, names.TransactionGroup, 0)
 	require.Equal(t, ok, ok2)
 	if !ok {
 		return nil

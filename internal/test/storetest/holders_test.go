@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -193,7 +195,9 @@ func leaveOffset(d *depot) {
 	require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.SetOffset("T", "g", 0, 1) }))
 }
 
-func settleOffset(d *depot) { require.Equal(d, map[int32]int64{0: 1}, d.GroupOffsets("T", "g")) }
+func settleOffset(d *depot) {
+	require.Equal(d, map[int32]int64{0: 1}, (*assembly.Store)(d.Store).GroupOffsets("T", "g"))
+}
 
 func leaveJob(d *depot) {
 	d.put(&message.Message{Topic: "Jobs", Body: []byte("pending")})
@@ -305,7 +309,7 @@ func TestNoServiceOutlastsRefuseRatio(t *testing.T) {
 		d.opts.Retention = rocketstore.Retention{RefuseRatio: 0.9, Usage: fullUntilDeletion(d)}
 		d.restart()
 		synctest.Wait()
-		require.ErrorAs(d, d.tryPut(), new(*rocketstore.DiskFullError))
+		require.ErrorAs(d, d.tryPut(), new(*retention.Full))
 		c.settle(d)
 		d.expire(rocketstore.ExpireOptions{})
 		require.NoError(d, d.tryPut())

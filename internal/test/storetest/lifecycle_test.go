@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -38,7 +39,7 @@ func TestBacklogCountsBytesUntilTheyAreSynced(t *testing.T) {
 		synctest.Wait()
 		_, end := s.Bounds()
 		for _, want := range []int64{end, 0} {
-			unsynced, undispatched := s.Backlog()
+			unsynced, undispatched := (*assembly.Store)(s).Backlog()
 			require.Equal(t, want, unsynced)
 			require.Zero(t, undispatched)
 			require.NoError(t, s.Sync())

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -43,7 +44,7 @@ func TestOnlyAnArrivalEntersLightQueues(t *testing.T) {
 	withAlarms(t, func(t *testing.T, s alarms) {
 		s.put(inLight("delayed", "%LMQ%a", "DELAY", "1"))
 		s.put(inLight("prepared", "%LMQ%a", "TRAN_MSG", "true", "PGROUP", "g"))
-		received, err := s.MessageAt(s.put(inLight("first", "%LMQ%a")))
+		received, err := (*assembly.Store)(s.Store).MessageAt(s.put(inLight("first", "%LMQ%a")))
 		require.NoError(t, err)
 		for _, topic := range []string{"%RETRY%g", "%DLQ%g", "Forwarded"} {
 			received.Topic, received.Body = topic, []byte(topic)
@@ -65,7 +66,7 @@ func TestAPutRefusesLightQueuesThatItCannotKeep(t *testing.T) {
 		for _, list := range []string{"%LMQ%", "%LMQ%a/b", "%LMQ%a,%LMQ%a@b", "%LMQ%" + strings.Repeat("x", 251), strings.Repeat("%LMQ%a,", 700)} {
 			_, err := s.Put(t.Context(), inLight("x", list, "DELAY", "1"))
 			require.ErrorIs(t, err, rocketstore.ErrMessageIllegal)
-			_, err = s.PutAgain(t.Context(), inLight("x", list))
+			_, err = putAgain(t.Context(), s.Store, inLight("x", list))
 			require.ErrorContains(t, err, "light queue")
 		}
 	})

@@ -19,6 +19,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/engine/storedir"
+	"github.com/rocketstore/rocketstore/internal/format/layout"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -107,8 +108,8 @@ func TestReadersDoNotWaitForTheLock(t *testing.T) {
 func TestARefusalDoesNotCountWhileAnotherWriterHasTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := memfs.New()
-		require.NoError(t, disk.MkdirAll(filepath.Dir(rocketstore.MemberFile), 0o750))
-		member, err := disk.OpenFile(rocketstore.MemberFile, os.O_CREATE|os.O_RDWR, 0o640)
+		require.NoError(t, disk.MkdirAll(filepath.Dir(layout.MemberIdentity), 0o750))
+		member, err := disk.OpenFile(layout.MemberIdentity, os.O_CREATE|os.O_RDWR, 0o640)
 		require.NoError(t, err)
 		require.NoError(t, member.Close())
 		_, err = rocketstore.Open("", waitingFor(disk, time.Minute))
@@ -117,7 +118,7 @@ func TestARefusalDoesNotCountWhileAnotherWriterHasTheStore(t *testing.T) {
 		lock, err := disk.Lock(recovery.LockFile)
 		require.NoError(t, err)
 		time.AfterFunc(time.Second, func() {
-			require.NoError(t, disk.Remove(rocketstore.MemberFile))
+			require.NoError(t, disk.Remove(layout.MemberIdentity))
 			require.NoError(t, lock.Close())
 		})
 		open(t, "", waitingFor(disk, time.Minute))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/fence"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -84,7 +85,7 @@ func TestARecordThatIsCutAnywhereIsAFault(t *testing.T) {
 			for size := range slices.Backward(bytes.TrimRight(whole, "\x00")) {
 				require.NoError(t, os.Truncate(segment, int64(size)))
 				readEveryWay(t, s, put, func(err error) { t.Helper(); require.ErrorIs(t, err, mappedfile.ErrFault, "cut at %d", size) })
-				for r, err := range s.Records(0) {
+				for r, err := range (*assembly.Store)(s).Records(0) {
 					require.Error(t, err)
 					require.Nil(t, r, "cut at %d", size)
 				}
@@ -180,7 +181,7 @@ func useEveryFeature(t *testing.T, dir string, engine rocketstore.Engine, check 
 	check(retryAndFinishJob(ctx, s, strconv.FormatInt(plain.PhysicalOffset, 10)))
 	check(s.Checkpoint(ctx))
 	time.Sleep(2 * time.Second)
-	for _, err := range s.Records(plain.PhysicalOffset) {
+	for _, err := range (*assembly.Store)(s).Records(plain.PhysicalOffset) {
 		check(err)
 	}
 	_, err = s.OffsetAt(ctx, "Plain", 0, plain.StoreTimestamp)
@@ -222,9 +223,9 @@ func readEveryWay(t *testing.T, s *rocketstore.Store, put rocketstore.PutResult,
 	}
 	_, err := s.Message(t.Context(), "Plain", 0, put.QueueOffset)
 	check(err)
-	_, err = s.MessageAt(put.PhysicalOffset)
+	_, err = (*assembly.Store)(s).MessageAt(put.PhysicalOffset)
 	check(err)
-	_, err = s.RawAt(put.PhysicalOffset)
+	_, err = (*assembly.Store)(s).RawAt(put.PhysicalOffset)
 	check(err)
 	_, _, err = s.Lookup(put.MessageID())
 	check(err)

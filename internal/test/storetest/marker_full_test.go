@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -67,7 +68,7 @@ func TestPutsWaitForAMarkerThatClaimsTooMuch(t *testing.T) {
 	require.Len(t, bodies(t, s.Store, "T", 0), 1)
 	_, err = s.Put(t.Context(), msg("T", 0, "new", "", ""))
 	require.ErrorIs(t, err, rocketstore.ErrDiskFull)
-	require.ErrorIs(t, s.AppendRaw(t.Context(), damaged.PhysicalOffset, []byte{0}), rocketstore.ErrDiskFull)
+	require.ErrorIs(t, (*assembly.Store)(s.Store).AppendRaw(t.Context(), damaged.PhysicalOffset, []byte{0}), rocketstore.ErrDiskFull)
 
 	full.Store(false)
 	s.fill("T", 0, 1)

@@ -64,7 +64,7 @@ func TestMaxDiskRefusesPutsRatherThanDeleteWhatIsPending(t *testing.T) {
 			err = d.tryPut()
 		}
 		require.ErrorIs(d, err, rocketstore.ErrDiskFull)
-		require.LessOrEqual(d, d.disk.Used(), limit+d.Layout().SegmentSize)
+		require.LessOrEqual(d, d.disk.Used(), limit+d.Store.Layout().SegmentSize)
 		require.ErrorContains(d, d.Err(), "MaxDisk")
 		require.ErrorContains(d, d.Err(), "delayed or timed messages: 1")
 		require.NoError(d, d.commit(func(b *rocketstore.Batch) { b.SetOffset("Busy", "g", 0, 1) }))
@@ -213,7 +213,7 @@ func TestABurstOfNewTopicsStaysWithinMaxDisk(t *testing.T) {
 		for _, round := range []string{"new", "removed"} {
 			for i := range 1000 {
 				d.put(&message.Message{Topic: "T" + strconv.Itoa(i)})
-				require.LessOrEqual(d, d.disk.Used(), limit+d.Layout().SegmentSize, "%s queue %d", round, i)
+				require.LessOrEqual(d, d.disk.Used(), limit+d.Store.Layout().SegmentSize, "%s queue %d", round, i)
 			}
 		}
 	})

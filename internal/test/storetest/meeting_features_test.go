@@ -16,6 +16,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -231,19 +233,19 @@ func TestReaderGoesOnWhenTheRestOfARecordArrives(t *testing.T) {
 	for range 2 {
 		res, err := s.Put(t.Context(), msg("T", 0, strings.Repeat("x", 300), "tag", "key"))
 		require.NoError(t, err)
-		b, err := s.RawAt(res.PhysicalOffset)
+		b, err := (*assembly.Store)(s).RawAt(res.PhysicalOffset)
 		require.NoError(t, err)
 		raw = append(raw, b...)
 	}
 	o.FS = memfs.New()
 	replica, cut := open(t, "", o), len(raw)-100
-	require.NoError(t, replica.AppendRaw(t.Context(), 0, raw[:cut]))
+	require.NoError(t, (*assembly.Store)(replica).AppendRaw(t.Context(), 0, raw[:cut]))
 	read := 0
-	for _, err := range replica.Records(0) {
+	for _, err := range (*assembly.Store)(replica).Records(0) {
 		require.NoError(t, err)
 		read++
 		if read == 1 {
-			require.NoError(t, replica.AppendRaw(t.Context(), int64(cut), raw[cut:]))
+			require.NoError(t, (*assembly.Store)(replica).AppendRaw(t.Context(), int64(cut), raw[cut:]))
 		}
 	}
 	require.Equal(t, 2, read)
@@ -305,10 +307,10 @@ func TestPutAgainRefusesZerosThatLeaveNoRoomForTheirChecksum(t *testing.T) {
 	o, _ := smallStoreOptions("4.9")
 	m := &message.Message{Topic: "T", Body: make([]byte, 7000), Properties: message.Properties("blob\x01" + zeros(1080))}
 	s := open(t, "", o)
-	_, err := s.PutAgain(t.Context(), m)
+	_, err := putAgain(t.Context(), s, m)
 	require.ErrorIs(t, err, rocketstore.ErrMessageIllegal)
 	m.Properties = message.Properties("blob\x01" + strings.Repeat("v", 1080))
-	_, err = s.PutAgain(t.Context(), m)
+	_, err = putAgain(t.Context(), s, m)
 	require.NoError(t, err)
 }
 
@@ -338,7 +340,7 @@ func TestFillerOfAnEmptiedLevelPointsToARecordWhenTheLogEndsWithABlank(t *testin
 	require.NoError(t, err)
 	noise(t, s, 1)
 	require.NoError(t, s.Close(t.Context()))
-	fsys, err := rocketstore.OpenDir(dir, nil)
+	fsys, err := storedir.Place{Dir: dir}.OpenFS(false)
 	require.NoError(t, err)
 	defer fsys.(io.Closer).Close()
 	flipBit(t, fsys, "commitlog/"+mappedfile.SegmentName(8192), res.PhysicalOffset-8192+88)

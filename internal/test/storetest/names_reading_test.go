@@ -12,6 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -98,7 +99,7 @@ func TestAStoredTopicKeepsItsInvalidName(t *testing.T) {
 	put, err := source.Put(t.Context(), msg("odd_topic", 0, "body", "tag", "k"))
 	require.NoError(t, err)
 	require.NoError(t, source.ReadRaw(0, put.Size, func(b []byte) error {
-		return s.AppendRaw(t.Context(), 0, bytes.Replace(b, []byte("odd_topic"), []byte("odd.topic"), 1))
+		return (*assembly.Store)(s).AppendRaw(t.Context(), 0, bytes.Replace(b, []byte("odd_topic"), []byte("odd.topic"), 1))
 	}))
 	for way, err := range readEachWay(t, s, "odd.topic", 0) {
 		require.NoError(t, err, way)

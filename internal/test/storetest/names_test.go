@@ -12,7 +12,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
@@ -38,7 +39,7 @@ func commitEachWay(ctx context.Context, s *rocketstore.Store, topic, group strin
 func TestAllCallsAgreeOnGroupNames(t *testing.T) {
 	s, topic := openForNames(t, memfs.New(), "5.3"), strings.Repeat("t", 127)
 	for group, want := range map[string]string{
-		"a|b%c": "", strings.Repeat("g", 120): "", message.EscapeName(""): "", message.EscapeName(rocketstore.TransactionGroup): "",
+		"a|b%c": "", strings.Repeat("g", 120): "", message.EscapeName(""): "", message.EscapeName(names.TransactionGroup): "",
 		"": "invalid group", "a.b": "EscapeName", "a@b": "EscapeName", strings.Repeat("g", 121): "the limit is 120",
 		message.EscapeName(strings.Repeat(".", 74)): `..." has 121 bytes after escaping`,
 	} {
@@ -59,7 +60,7 @@ func TestStoredGroupKeepsItsInvalidName(t *testing.T) {
 	for _, group := range []string{"a.b", strings.Repeat("g", 200)} {
 		fsys := memfs.New()
 		s := openForNames(t, fsys, "")
-		inside.Of(s).SetOffset("T", group, 0, 0)
+		(*assembly.Store)(s).SetOffset("T", group, 0, 0)
 		require.NoError(t, s.Close(t.Context()))
 		s = openForNames(t, fsys, "")
 		require.Equal(t, make([]error, 3), commitEachWay(t.Context(), s, "U", group))

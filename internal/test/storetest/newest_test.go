@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -51,7 +52,7 @@ func TestTransactionsInRocksDBSurviveAnInterruptedTakeover(t *testing.T) {
 			pass(time.Second)
 			require.Equal(t, []string{"open0", "open1"}, keysInQueue(t, s, names.HalfTopic))
 			var written []int64
-			for r, err := range s.Records(0) {
+			for r, err := range (*assembly.Store)(s).Records(0) {
 				require.NoError(t, err)
 				if topic := string(r.Topic); topic == names.HalfTopic || written != nil && topic == names.RocksDBOpTopic {
 					written = append(written, r.PhysicalOffset)

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -164,7 +165,7 @@ func TestAKillRepeatsNoDelayedMessage(t *testing.T) {
 				w.kill()
 
 				w.reopen(looking)
-				require.Equal(w, map[int32]int64{1: 2}, w.DelayOffsets())
+				require.Equal(w, map[int32]int64{1: 2}, (*assembly.Store)(w.Store).DelayOffsets())
 				w.stop()
 				var saved config.DelayOffsets
 				_, err := w.inspect().ApplyDeliveries(w.Context(), &saved)
@@ -188,7 +189,7 @@ func TestADeliveryThatTheProgressHasDoesNotFinishItsTwin(t *testing.T) {
 		w.put(twin)
 		time.Sleep(200 * time.Millisecond)
 		require.NoError(w, w.SaveConsumerOffsets())
-		require.Equal(w, map[int32]int64{1: 1}, w.DelayOffsets())
+		require.Equal(w, map[int32]int64{1: 1}, (*assembly.Store)(w.Store).DelayOffsets())
 		w.kill()
 		w.reopen(running)
 		require.Equal(w, []string{"x", "x"}, w.arrived())
@@ -201,7 +202,7 @@ func TestProgressThatWasSetBackAfterACleanStopCounts(t *testing.T) {
 		w.arrived()
 		w.stop()
 		w.reopen(holding)
-		require.NoError(w, w.SetDelayOffset(1, 0))
+		(*assembly.Store)(w.Store).SetDelay(assembly.DelayProgress{Level: 1, Offset: 0})
 		w.stop()
 		w.reopen(running)
 		require.Equal(w, []string{"a", "a"}, w.arrived())
@@ -301,7 +302,7 @@ func TestACutReopensWhatItsDamagedRecordHasEnded(t *testing.T) {
 				}
 				w.setOffset(1)
 				w.setOffset(2)
-				last, err := w.LastRecord(w.Context())
+				last, err := (*assembly.Store)(w.Store).LastRecord(w.Context())
 				require.NoError(w, err)
 				w.setOffset(3)
 				w.stop()
@@ -391,16 +392,16 @@ func TestTruncateRecognizesTheDeliveriesOfRocketMQ(t *testing.T) {
 			s := open(t, golden.Unpack(t, name), &rocketstore.Options{HoldDelayed: true})
 			var last int64
 			var level int32
-			for r, err := range s.Records(0) {
+			for r, err := range (*assembly.Store)(s).Records(0) {
 				require.NoError(t, err)
 				if n, err := strconv.ParseInt(r.Message().Property(message.PropertyDelay), 10, 32); err == nil && n > 0 && string(r.Topic) != names.ScheduleTopic {
 					last, level = r.PhysicalOffset, int32(n)
 				}
 			}
 			require.NotZero(t, last)
-			before := s.DelayOffsets()[level]
+			before := (*assembly.Store)(s).DelayOffsets()[level]
 			require.NoError(t, s.Truncate(t.Context(), last))
-			require.Equal(t, before-1, s.DelayOffsets()[level])
+			require.Equal(t, before-1, (*assembly.Store)(s).DelayOffsets()[level])
 		})
 	}
 }
@@ -415,7 +416,7 @@ func TestACutAtADamagedDeletionBringsBackThePolicyAndTheOffsets(t *testing.T) {
 					w.setOffset(1)
 					deletion, last := w.end(), int64(0)
 					require.NoError(w, w.DeleteTopic(w.Context(), "T"))
-					for r, err := range w.Records(deletion) {
+					for r, err := range (*assembly.Store)(w.Store).Records(deletion) {
 						require.NoError(w, err)
 						if string(r.Topic) == damaged {
 							last = r.PhysicalOffset

@@ -15,7 +15,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -69,7 +71,7 @@ func TestPendingMessagesArriveOnceTheyAreReadableAgain(t *testing.T) {
 	segment := "commitlog/" + mappedfile.SegmentName(8192)
 	for name, toggle := range map[string]func(*testing.T, mappedfile.FS, []rocketstore.PutResult){
 		"damaged unit": func(t *testing.T, fsys mappedfile.FS, _ []rocketstore.PutResult) {
-			for _, topic := range []string{"SCHEDULE_TOPIC_XXXX", rocketstore.HalfTopicName} {
+			for _, topic := range []string{"SCHEDULE_TOPIC_XXXX", names.HalfTopic} {
 				flipBit(t, fsys, "consumequeue/"+topic+"/0/"+mappedfile.SegmentName(0), 27)
 			}
 		},
@@ -116,9 +118,9 @@ func TestDamagedPendingMessagesDoNotStopRetention(t *testing.T) {
 		require.NoError(t, err)
 		require.Zero(t, gone.Kept)
 		pass(time.Minute)
-		halves, _ := s.ConsumerOffset(rocketstore.HalfTopicName, rocketstore.TransactionGroup, 0)
+		halves, _ := s.ConsumerOffset(names.HalfTopic, names.TransactionGroup, 0)
 		require.EqualValues(t, 3, halves)
-		require.EqualValues(t, 3, s.DelayOffsets()[1])
+		require.EqualValues(t, 3, (*assembly.Store)(s).DelayOffsets()[1])
 		require.NoError(t, s.Close(t.Context()))
 	})
 }
@@ -126,7 +128,7 @@ func TestDamagedPendingMessagesDoNotStopRetention(t *testing.T) {
 // replaceUnits overwrites a unit in the queues of delayed and of half messages.
 func replaceUnits(t *testing.T, fsys mappedfile.FS, at int64, harm func(*consumequeue.Unit)) {
 	t.Helper()
-	for _, topic := range []string{"SCHEDULE_TOPIC_XXXX", rocketstore.HalfTopicName} {
+	for _, topic := range []string{"SCHEDULE_TOPIC_XXXX", names.HalfTopic} {
 		f, err := fsys.OpenFile("consumequeue/"+topic+"/0/"+mappedfile.SegmentName(0), os.O_RDWR, 0)
 		require.NoError(t, err)
 		b := make([]byte, consumequeue.UnitSize)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/inuse"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -41,7 +42,7 @@ func TestHeldRecordsStopNeitherTruncateNorRetention(t *testing.T) {
 		res, err := s.Get(t.Context(), rocketstore.GetRequest{Topic: "T", Max: 100})
 		require.NoError(t, err)
 		defer res.Release()
-		next, stop := iter.Pull2(s.Records(offsets[70]))
+		next, stop := iter.Pull2((*assembly.Store)(s).Records(offsets[70]))
 		defer stop()
 		_, err, _ = next()
 		require.NoError(t, err)

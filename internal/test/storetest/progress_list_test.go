@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 )
@@ -18,15 +20,15 @@ func TestConsumersProgressIsListedAndForgotten(t *testing.T) {
 	s.SetConsumerOffset("T", "G", 1, 5)
 	s.SetConsumerOffset("T", "G", 0, 7)
 	s.SetConsumerOffset("U", "G", 0, 9)
-	s.SetConsumerOffset("U", rocketstore.TransactionGroup, 0, 3)
-	require.Equal(t, []rocketstore.ConsumerProgress{
+	s.SetConsumerOffset("U", names.TransactionGroup, 0, 3)
+	require.Equal(t, []assembly.ConsumerProgress{
 		{Topic: "T", Group: "G", QueueID: 1, Offset: 5},
 		{Topic: "T", Group: "G", QueueID: 0, Offset: 7},
 		{Topic: "U", Group: "G", QueueID: 0, Offset: 9},
-		{Topic: "U", Group: rocketstore.TransactionGroup, QueueID: 0, Offset: 3},
-	}, s.ConsumerOffsets())
+		{Topic: "U", Group: names.TransactionGroup, QueueID: 0, Offset: 3},
+	}, (*assembly.Store)(s).ConsumerOffsets())
 	s.ForgetConsumerOffsets(func(topic, _ string) bool { return topic == "U" })
-	require.Empty(t, s.DelayOffsets())
+	require.Empty(t, (*assembly.Store)(s).DelayOffsets())
 	require.NoError(t, s.Close(t.Context()))
 
 	again, err := rocketstore.Open("", o)
@@ -34,7 +36,7 @@ func TestConsumersProgressIsListedAndForgotten(t *testing.T) {
 	defer func() { require.NoError(t, again.Close(t.Context())) }()
 	_, there := again.ConsumerOffset("U", "G", 0)
 	require.False(t, there)
-	_, there = again.ConsumerOffset("U", rocketstore.TransactionGroup, 0) // recovery of transactions depends on it
+	_, there = again.ConsumerOffset("U", names.TransactionGroup, 0) // recovery of transactions depends on it
 	require.True(t, there)
 }
 
@@ -44,7 +46,6 @@ func TestDiskUseIsThatOfTheFileSystem(t *testing.T) { // the broker reports it a
 	s, err := rocketstore.Open("", o)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close(t.Context())) }()
-	use, err := s.DiskUse()
-	require.NoError(t, err)
+	use := s.Stats().Disk.Ratio()
 	require.InDelta(t, 0.75, use, 1e-9)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -22,13 +23,13 @@ func TestAMessageWithoutBirthIsBornWhenItIsStored(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, put.StoreTimestamp, before)
 	require.LessOrEqual(t, put.StoreTimestamp, after)
-	got, err := s.MessageAt(put.PhysicalOffset)
+	got, err := (*assembly.Store)(s).MessageAt(put.PhysicalOffset)
 	require.NoError(t, err)
 	require.Equal(t, put.StoreTimestamp, got.BornTimestamp)
 
 	put, err = s.Put(context.Background(), &message.Message{Topic: "T", Body: []byte("b"), BornTimestamp: 7})
 	require.NoError(t, err)
-	got, err = s.MessageAt(put.PhysicalOffset)
+	got, err = (*assembly.Store)(s).MessageAt(put.PhysicalOffset)
 	require.NoError(t, err)
 	require.Equal(t, int64(7), got.BornTimestamp)
 	require.NoError(t, s.Close(context.Background()))

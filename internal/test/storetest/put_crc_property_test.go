@@ -10,6 +10,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -33,9 +34,9 @@ func TestNewRecordsEndWithACRCWhereThoseOfTheStoreDo(t *testing.T) {
 		pass(3 * time.Second)
 		require.Equal(t, []string{"plain", "", "", "paid", "later"}, bodies(t, s, "T", 3))
 		n := 0
-		for r, err := range s.Records(before) {
+		for r, err := range (*assembly.Store)(s).Records(before) {
 			require.NoError(t, err)
-			raw, err := s.RawAt(r.PhysicalOffset)
+			raw, err := (*assembly.Store)(s).RawAt(r.PhysicalOffset)
 			require.NoError(t, err)
 			stored, computed, ok := commitlog.PropertyCRC(raw)
 			require.True(t, ok, "%s at %d", r.Topic, r.PhysicalOffset)

@@ -60,9 +60,7 @@ func TestPutRefusesATimeOfDeliveryThatItWouldNotKeep(t *testing.T) {
 			require.ErrorContains(t, err, tt.refused)
 			require.Empty(t, bodies(t, s, "T", 0))
 		}
-		_, err := s.PutAgain(t.Context(), m)
-		require.NoError(t, err)
-		_, err = s.PutNow(t.Context(), m)
+		_, err := putAgain(t.Context(), s, m)
 		require.NoError(t, err)
 	}
 }

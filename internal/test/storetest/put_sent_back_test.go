@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -29,7 +32,7 @@ func TestMarksOfATransactionHideNothingThatIsSentBack(t *testing.T) {
 						return s.Put(t.Context(), &message.Message{Topic: topic, SysFlag: message.FlagPrepared, Properties: marks})
 					},
 					func() (rocketstore.PutResult, error) {
-						return s.PutNow(t.Context(), &message.Message{Topic: topic, SysFlag: message.FlagPrepared, Properties: marks})
+						return putAsIs(t.Context(), s, &message.Message{Topic: topic, SysFlag: message.FlagPrepared, Properties: marks})
 					},
 					func() (rocketstore.PutResult, error) {
 						return s.PutLoose(t.Context(), &message.Message{Topic: topic, SysFlag: message.FlagPrepared, Properties: marks})
@@ -56,28 +59,45 @@ func TestARecordIsReadAsStored(t *testing.T) {
 	o.FS = memfs.New()
 	s, err := rocketstore.Open("", o)
 	require.NoError(t, err)
-	at, offset := s.IndexEnd()
+	at, offset := (*assembly.Store)(s).IndexEnd()
 	require.Zero(t, at)
 	require.Zero(t, offset)
 	_, err = s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("no key")})
 	require.NoError(t, err)
 	put, err := s.Put(t.Context(), &message.Message{Topic: "T", Body: []byte("keyed"), Properties: "KEYS\x01k\x02"})
 	require.NoError(t, err)
-	raw, err := s.RawAt(put.PhysicalOffset)
+	raw, err := (*assembly.Store)(s).RawAt(put.PhysicalOffset)
 	require.NoError(t, err)
 	require.Len(t, raw, put.Size)
 	r, err := commitlog.Decode(raw)
 	require.NoError(t, err)
 	require.Equal(t, "keyed", string(r.Body))
 	for _, wrong := range []int64{-1, 1, put.PhysicalOffset + 4, put.PhysicalOffset + int64(put.Size), 1 << 60} {
-		_, err := s.RawAt(wrong)
+		_, err := (*assembly.Store)(s).RawAt(wrong)
 		require.ErrorIs(t, err, rocketstore.ErrNotFound, "%d", wrong)
 	}
 	require.NoError(t, s.WaitDispatched(t.Context(), put.PhysicalOffset+int64(put.Size)))
-	at, offset = s.IndexEnd()
+	at, offset = (*assembly.Store)(s).IndexEnd()
 	require.Equal(t, put.StoreTimestamp, at)
 	require.Equal(t, put.PhysicalOffset, offset)
 	require.NoError(t, s.Close(t.Context()))
-	_, err = s.RawAt(0)
+	_, err = (*assembly.Store)(s).RawAt(0)
 	require.ErrorIs(t, err, rocketstore.ErrClosed)
+}
+
+// putAgain stores a message as the broker stores a retry.
+func putAgain(ctx context.Context, s *rocketstore.Store, m *message.Message) (rocketstore.PutResult, error) {
+	res, err := (*assembly.Store)(s).Put(ctx, m, assembly.Again)
+	return rocketstore.PutResult(res), err
+}
+
+// putAsIs stores a message whatever its properties ask for, as another program may have.
+func putAsIs(ctx context.Context, s *rocketstore.Store, m *message.Message) (rocketstore.PutResult, error) {
+	var res change.Result
+	parts := (*assembly.Store)(s)
+	if err := parts.Encoder().Check(m); err != nil {
+		return rocketstore.PutResult{}, err
+	}
+	err := parts.Writer().Put(ctx, m, true, &res)
+	return rocketstore.PutResult(res), err
 }

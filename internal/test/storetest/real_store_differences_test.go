@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -81,7 +82,7 @@ func differences(t *testing.T, name string) (rows []string) {
 	if exp.Line() != "3.1" {
 		return rows
 	}
-	info, _ := s.StateTableInfo()
+	info, _ := (*assembly.Store)(s).StateTableInfo()
 	if theirs.NextStateNumber != info.Next {
 		add("next transaction number", theirs.NextStateNumber, info.Next)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 )
@@ -31,7 +32,7 @@ func TestKeptRecordsOutliveTheStore(t *testing.T) {
 		kept["Query"] = append([]commitlog.Record{r}, kept["Query"]...) // the newest comes first
 	}
 	pointers := []*commitlog.Record{}
-	for r, err := range s.Records(0) {
+	for r, err := range (*assembly.Store)(s).Records(0) {
 		require.NoError(t, err)
 		pointers = append(pointers, r)
 	}

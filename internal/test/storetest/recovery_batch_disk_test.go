@@ -13,6 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -194,7 +195,7 @@ func (h *handLog) shown(s *rocketstore.Store, topics string) (n [3]int) {
 		}
 	}
 	start, _ := s.Bounds()
-	for r, err := range s.Records(start) {
+	for r, err := range (*assembly.Store)(s).Records(start) {
 		require.NoError(h.t, err)
 		if strings.Contains(topics, string(r.Topic)) {
 			n[2]++

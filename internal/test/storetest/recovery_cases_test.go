@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -134,7 +135,7 @@ func runCase(t *testing.T, c *golden.Case, want *expectation) {
 		require.Equal(t, want.ToCheck, open)
 	}
 	if want.NextStateTableIndex != nil {
-		info, ok := s.StateTableInfo()
+		info, ok := (*assembly.Store)(s).StateTableInfo()
 		require.True(t, ok)
 		require.Equal(t, *want.NextStateTableIndex, info.Next)
 	}
@@ -201,7 +202,7 @@ func checkContent(t *testing.T, s *rocketstore.Store, want *expectation) {
 		require.Contains(t, want.MaxPhysicalOneOf, end)
 	}
 	n := 0
-	for r, err := range s.Records(start) {
+	for r, err := range (*assembly.Store)(s).Records(start) {
 		require.NoError(t, err)
 		if n < len(want.Records) {
 			w := want.Records[n]
@@ -281,7 +282,7 @@ func TestCasePropertiesTooLong(t *testing.T) {
 	require.NoError(t, s.Close(t.Context()))
 	s = open(t, dir, nil)
 	n := 0
-	for _, err := range s.Records(0) {
+	for _, err := range (*assembly.Store)(s).Records(0) {
 		require.NoError(t, err)
 		n++
 	}

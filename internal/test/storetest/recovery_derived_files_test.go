@@ -17,6 +17,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -355,7 +356,7 @@ func TestWhatIsNoLongerInTheLogLeavesNoUnitAndNoKey(t *testing.T) {
 				s := open(t, dir, nil)
 				last := map[int64]int64{} // of each segment
 				start, _ := s.Bounds()
-				for r, err := range s.Records(start) {
+				for r, err := range (*assembly.Store)(s).Records(start) {
 					require.NoError(t, err)
 					last[r.PhysicalOffset/4096] = r.PhysicalOffset
 				}

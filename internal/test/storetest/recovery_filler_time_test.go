@@ -9,6 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/recovery"
 )
@@ -38,7 +39,7 @@ func TestAFillerAtTheStartOfTheWalkHasTheTimeOfTheRecordBefore(t *testing.T) {
 
 	o.Recovery = recovery.Options{OnDamage: recovery.Skip, VerifyBytes: 1}
 	s = open(t, "", o)
-	raw, err := s.RawAt(damaged)
+	raw, err := (*assembly.Store)(s).RawAt(damaged)
 	require.NoError(t, err)
 	filler, err := commitlog.Decode(raw)
 	require.NoError(t, err)

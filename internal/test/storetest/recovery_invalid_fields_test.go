@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -169,7 +170,7 @@ func TestEndsOfNoMessageAndWildNumbersDoNoHarm(t *testing.T) {
 	remove(t, h.path("config/rocketstore.json"))
 	s := open(t, h.dir, &h.opts)
 	require.Len(t, openSet(t, s), 3)
-	info, ok := s.StateTableInfo()
+	info, ok := (*assembly.Store)(s).StateTableInfo()
 	require.True(t, ok)
 	require.EqualValues(t, 4, info.Next)
 	require.NoError(t, s.Close(t.Context()))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/message"
@@ -42,7 +43,7 @@ func TestAWrongQueueOffsetHidesNoOtherMessage(t *testing.T) {
 				r.Body = fmt.Append(nil, "message ", i)
 				r.BodyCRC = message.CRC(r.Body)
 				b := r.AppendTo(nil)
-				require.NoError(t, s.AppendRaw(t.Context(), at, b))
+				require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), at, b))
 				if i == c.record {
 					damaged = at
 				} else if r.QueueOffset != c.claims {

@@ -14,6 +14,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -137,11 +138,11 @@ func TestProgressPastTheEndOfTheHalfTopicIsSetBack(t *testing.T) {
 	fsys := memfs.New()
 	s := inMemory(t, fsys, "4.9")
 	prepare(t, s, 2)
-	s.SetConsumerOffset(rocketstore.HalfTopicName, rocketstore.TransactionGroup, 0, 50)
+	s.SetConsumerOffset(names.HalfTopic, names.TransactionGroup, 0, 50)
 	require.NoError(t, s.SaveConsumerOffsets())
 	require.NoError(t, s.Abandon())
 	s = inMemory(t, fsys, "4.9")
-	at, ok := s.ConsumerOffset(rocketstore.HalfTopicName, rocketstore.TransactionGroup, 0)
+	at, ok := s.ConsumerOffset(names.HalfTopic, names.TransactionGroup, 0)
 	require.True(t, ok)
 	require.EqualValues(t, 2, at)
 	put := prepare(t, s, 1)

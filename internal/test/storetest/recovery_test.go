@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/internal/test/ostest"
@@ -261,7 +262,7 @@ func TestDamageCanBeSkipped(t *testing.T) {
 				s = open(t, dir, nil)
 				require.Len(t, bodies(t, s, "Busy", 0), left)
 				start, _ := s.Bounds()
-				for _, err := range s.Records(start) {
+				for _, err := range (*assembly.Store)(s).Records(start) {
 					require.NoError(t, err)
 				}
 				require.NoError(t, s.Close(t.Context()))

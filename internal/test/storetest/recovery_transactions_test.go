@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"os"
 	"path"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -127,7 +129,7 @@ func TestDamagedNumberInAReplicasFeedDoesNotStopTheDispatch(t *testing.T) {
 	from := inMemory(t, memfs.New(), "3.1")
 	put := prepare(t, from, 3)
 	var log []byte
-	for r, err := range from.Records(0) {
+	for r, err := range (*assembly.Store)(from).Records(0) {
 		require.NoError(t, err)
 		log = r.AppendTo(log)
 	}
@@ -135,7 +137,7 @@ func TestDamagedNumberInAReplicasFeedDoesNotStopTheDispatch(t *testing.T) {
 	binary.BigEndian.PutUint64(log[put[2].PhysicalOffset+20:], 1<<62)
 	fsys := memfs.New()
 	s := inMemory(t, fsys, "3.1")
-	require.NoError(t, s.AppendRaw(t.Context(), 0, log))
+	require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), 0, log))
 	require.NoError(t, s.WaitDispatched(t.Context(), int64(len(log))))
 	require.Len(t, openSet(t, s), 1)
 	_, err := s.Put(t.Context(), msg("T", 0, "goes on", "tag", "key"))
@@ -193,11 +195,13 @@ func TestOrdinaryPutsLeaveTransactionsAlone(t *testing.T) {
 					m.Topic, m.SysFlag, m.PreparedTransactionOffset = topic, flag, first.PhysicalOffset
 					put := s.Put
 					if flag == message.FlagPrepared && topic == "T" {
-						put = s.PutNow // Put would begin a transaction
+						put = func(ctx context.Context, m *message.Message) (rocketstore.PutResult, error) {
+							return putAsIs(ctx, s, m) // Put would begin a transaction
+						}
 					}
 					_, err := put(t.Context(), m)
 					require.NoError(t, err)
-					_, err = s.PutNow(t.Context(), m)
+					_, err = putAsIs(t.Context(), s, m)
 					require.NoError(t, err)
 					stored++
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -85,7 +86,7 @@ func (h *harmed) feed(t *testing.T, s *rocketstore.Store, r commitlog.Record) {
 	_, end := s.Bounds()
 	r.Magic, r.PhysicalOffset, r.StoreTimestamp, r.BornTimestamp = commitlog.MagicV1, end, h.put[0].StoreTimestamp+1000, 1
 	r.BodyCRC = message.CRC(r.Body)
-	require.NoError(t, s.AppendRaw(t.Context(), end, r.AppendTo(nil)))
+	require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), end, r.AppendTo(nil)))
 	_, end = s.Bounds()
 	require.NoError(t, s.WaitDispatched(t.Context(), end))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -119,7 +120,7 @@ func TestTrimHidesMessagesFromEveryRead(t *testing.T) {
 			require.Len(t, bodies(t, s.Store, "T", 1), 2)
 			_, _, err := s.Lookup(put[11].MessageID())
 			require.ErrorIs(t, err, rocketstore.ErrNotFound)
-			_, err = s.MessageAt(put[12].PhysicalOffset)
+			_, err = (*assembly.Store)(s.Store).MessageAt(put[12].PhysicalOffset)
 			require.NoError(t, err)
 		})
 		s.trim("T", 0, 20)
@@ -283,7 +284,7 @@ func TestTruncateTakesRemovalsBack(t *testing.T) {
 	s.fill("T", 0, 1)
 	s.eachOpening(func() {
 		s.requireServes("T", 1, 6)
-		require.Equal(t, map[int32]int64{0: 3}, s.GroupOffsets("T", "group"))
+		require.Equal(t, map[int32]int64{0: 3}, (*assembly.Store)(s.Store).GroupOffsets("T", "group"))
 	})
 }
 
@@ -291,7 +292,7 @@ func TestTrimSparesAQueueThatStartsAgain(t *testing.T) {
 	s := newBatcher(t)
 	s.fill("T", 0, 5)
 	s.trim("T", 0, 4)
-	require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+	require.NoError(t, (*assembly.Store)(s.Store).DropQueue(t.Context(), "T", 0, math.MaxInt64))
 	s.fill("T", 0, 2)
 	require.Len(t, bodies(t, s.Store, "T", 0), 2)
 	s.offline(func() {})
@@ -303,7 +304,7 @@ func TestUndeleteTakesBackOnlyTheLastDeletion(t *testing.T) {
 		s := newBatcher(t)
 		for _, n := range []int{3, last} {
 			s.fill("T", 0, n)
-			require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+			require.NoError(t, (*assembly.Store)(s.Store).DropQueue(t.Context(), "T", 0, math.MaxInt64))
 		}
 		s.offline(func() { s.opts.Recovery.Undelete = []string{"T"} })
 		s.opts.Recovery.Undelete = nil
@@ -319,7 +320,7 @@ func TestAQueueStaysDroppedAfterTheClockHasGoneBack(t *testing.T) {
 		s.clock.Add(jump)
 		s.fill("T", 0, 1)
 	}
-	require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+	require.NoError(t, (*assembly.Store)(s.Store).DropQueue(t.Context(), "T", 0, math.MaxInt64))
 	s.kill()
 	require.Empty(t, bodies(t, s.Store, "T", 0))
 }
@@ -335,7 +336,7 @@ func TestAQueueStaysDroppedAfterAFailedTruncate(t *testing.T) {
 		})
 	})
 	stored := s.fill("T", 0, 3)
-	require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+	require.NoError(t, (*assembly.Store)(s.Store).DropQueue(t.Context(), "T", 0, math.MaxInt64))
 	broken.Store(true)
 	require.ErrorIs(t, s.Truncate(t.Context(), stored[1].PhysicalOffset), syscall.EIO)
 	broken.Store(false)
@@ -368,9 +369,9 @@ func dropWithFirstSegmentUnreadable(t *testing.T, later int) {
 	require.NoError(t, s.Checkpoint(t.Context()))
 	require.Len(t, bodies(t, s.Store, "Other", 0), 100) // the first segment is no longer mapped
 	broken.Store(true)
-	require.ErrorIs(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64), syscall.EIO)
+	require.ErrorIs(t, (*assembly.Store)(s.Store).DropQueue(t.Context(), "T", 0, math.MaxInt64), syscall.EIO)
 	s.kill()
-	require.NoError(t, s.DropQueue(t.Context(), "T", 0, math.MaxInt64))
+	require.NoError(t, (*assembly.Store)(s.Store).DropQueue(t.Context(), "T", 0, math.MaxInt64))
 	s.kill()
 	require.Empty(t, bodies(t, s.Store, "T", 0))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -27,7 +28,7 @@ func TestAReplicaBeginsWhereItsSourceDoes(t *testing.T) {
 	for i := range 100 {
 		r, err := source.Put(t.Context(), msg("T", 0, fmt.Sprintf("%0400d", i), "tag", "key"))
 		require.NoError(t, err)
-		raw, err := source.RawAt(r.PhysicalOffset)
+		raw, err := (*assembly.Store)(source).RawAt(r.PhysicalOffset)
 		require.NoError(t, err)
 		records, offsets = append(records, raw), append(offsets, r.PhysicalOffset)
 	}
@@ -42,7 +43,7 @@ func TestAReplicaBeginsWhereItsSourceDoes(t *testing.T) {
 				o.FS = memfs.New()
 				s := open(t, "", o)
 				for i := first; i < first+5 && offsets[i]/segment == offsets[first]/segment; i++ {
-					require.NoError(t, s.AppendRaw(t.Context(), offsets[i], records[i]))
+					require.NoError(t, (*assembly.Store)(s).AppendRaw(t.Context(), offsets[i], records[i]))
 				}
 				before := bodies(t, s, "T", 0)
 				require.NotEmpty(t, before)
@@ -77,9 +78,9 @@ func TestAFeedThatEndsInsideARecordHoldsUpNobody(t *testing.T) {
 	require.NoError(t, err)
 	second, err := source.Put(t.Context(), msg("T", 0, "second", "tag", "key"))
 	require.NoError(t, err)
-	a, err := source.RawAt(first.PhysicalOffset)
+	a, err := (*assembly.Store)(source).RawAt(first.PhysicalOffset)
 	require.NoError(t, err)
-	b, err := source.RawAt(second.PhysicalOffset)
+	b, err := (*assembly.Store)(source).RawAt(second.PhysicalOffset)
 	require.NoError(t, err)
 
 	synctest.Test(t, func(t *testing.T) {
@@ -89,7 +90,7 @@ func TestAFeedThatEndsInsideARecordHoldsUpNobody(t *testing.T) {
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		require.NoError(t, s.AppendRaw(ctx, 0, append(slices.Clone(a), b[:50]...)))
+		require.NoError(t, (*assembly.Store)(s).AppendRaw(ctx, 0, append(slices.Clone(a), b[:50]...)))
 		got, err := s.Get(ctx, rocketstore.GetRequest{Topic: "T", Offset: 1})
 		require.NoError(t, err)
 		require.Equal(t, rocketstore.OffsetOverflowOne, got.Status)
@@ -102,8 +103,8 @@ func TestAFeedThatEndsInsideARecordHoldsUpNobody(t *testing.T) {
 		require.Empty(t, s.Report().Warnings)
 		_, end := s.Bounds()
 		require.Equal(t, int64(len(a)), end)
-		require.NoError(t, s.AppendRaw(ctx, end, b[:50]))
-		require.NoError(t, s.AppendRaw(ctx, end+50, b[50:]))
+		require.NoError(t, (*assembly.Store)(s).AppendRaw(ctx, end, b[:50]))
+		require.NoError(t, (*assembly.Store)(s).AppendRaw(ctx, end+50, b[50:]))
 		_, err = s.Put(ctx, msg("T", 0, "own", "tag", "key"))
 		require.NoError(t, err)
 		require.Equal(t, []string{"first", "second", "own"}, bodies(t, s, "T", 0))
@@ -124,12 +125,12 @@ func TestAFeedThatEndsInsideARecordIsClosedAndOpened(t *testing.T) {
 	b, err := os.ReadFile(filepath.Join(source, "commitlog", mappedfile.SegmentName(0)))
 	require.NoError(t, err)
 	r := open(t, dir, small())
-	require.NoError(t, r.AppendRaw(t.Context(), 0, b[:end-20]))
+	require.NoError(t, (*assembly.Store)(r).AppendRaw(t.Context(), 0, b[:end-20]))
 	require.NoError(t, r.Close(t.Context()))
 	r = open(t, dir, small())
 	require.Len(t, bodies(t, r, "T", 0), 4)
 	_, at := r.Bounds()
-	require.NoError(t, r.AppendRaw(t.Context(), at, b[at:end]))
+	require.NoError(t, (*assembly.Store)(r).AppendRaw(t.Context(), at, b[at:end]))
 	require.NoError(t, r.WaitDispatched(t.Context(), end))
 	require.Len(t, bodies(t, r, "T", 0), 5)
 	require.NoError(t, r.Close(t.Context()))

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/workqueue"
 )
@@ -135,7 +136,7 @@ func TestDropQueueWorksOnAFullDisk(t *testing.T) {
 		require.NoError(d, d.Checkpoint(d.Context()))
 		d.disk.Limit(d.disk.Used())
 		_, end := d.Bounds()
-		require.NoError(d, d.DropQueue(d.Context(), "T", 0, end))
+		require.NoError(d, (*assembly.Store)(d.Store).DropQueue(d.Context(), "T", 0, end))
 		require.Empty(d, d.arrived("T"))
 	})
 }

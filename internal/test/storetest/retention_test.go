@@ -16,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -177,7 +179,7 @@ func TestDeletionStopsAtAFileThatIsNotDue(t *testing.T) {
 		require.NoError(t, err)
 		const storeTimeAt = 56
 		last := int64(0)
-		for r, err := range a.Records(0) {
+		for r, err := range (*assembly.Store)(a.Store).Records(0) {
 			require.NoError(t, err)
 			if r.PhysicalOffset < 3*segmentSize {
 				last = r.PhysicalOffset % segmentSize
@@ -279,7 +281,7 @@ func TestDiskRules(t *testing.T) {
 						require.NoError(t, err)
 						continue
 					}
-					full, ok := errors.AsType[*rocketstore.DiskFullError](err)
+					full, ok := errors.AsType[*retention.Full](err)
 					require.True(t, ok, "%v", err)
 					require.InDelta(t, 0.9, full.Limit, 1e-9)
 					require.ErrorIs(t, err, rocketstore.ErrDiskFull)
@@ -317,7 +319,7 @@ func TestQueuesWithoutMessagesAreRemovedHourly(t *testing.T) {
 			delayed.Properties, _ = delayed.Properties.Set("DELAY", "18")
 			_, err := a.Put(t.Context(), delayed)
 			require.NoError(t, err)
-			require.NoError(t, a.SetDelayOffset(18, 1)) // as if it were delivered
+			(*assembly.Store)(a.Store).SetDelay(assembly.DelayProgress{Level: 18, Offset: 1}) // as if it were delivered
 			for range 5 {
 				a.segment(t)
 				time.Sleep(20 * time.Minute)

@@ -108,7 +108,7 @@ func runService(t *testing.T, length time.Duration, limit, waiting int64) (log w
 	n := len(samples)
 	all, third, last := peakOf(samples), peakOf(samples[n/2:n*3/4]), peakOf(samples[n*3/4:])
 	t.Logf("%d jobs; peaks %+v; in the third quarter %+v, in the last %+v", len(s.handled), all, third, last)
-	require.LessOrEqual(t, all.blocks, limit+s.Layout().SegmentSize)
+	require.LessOrEqual(t, all.blocks, limit+s.Store.Layout().SegmentSize)
 	require.LessOrEqual(t, last.descriptors, third.descriptors+third.descriptors/5+10)
 	require.LessOrEqual(t, last.heap, third.heap+third.heap/10+1<<20)
 	return log

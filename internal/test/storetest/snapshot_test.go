@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/snapshot"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
@@ -101,7 +102,7 @@ func TestSnapshotHoldsEverythingBeforeIt(t *testing.T) {
 			require.Len(t, bodies(t, backup, "T", 0), 27)
 			require.Empty(t, bodies(t, backup, "Gone", 0))
 			require.Equal(t, []string{"b"}, bodies(t, backup, "Last", 0))
-			require.Equal(t, map[int32]int64{0: 1}, backup.GroupOffsets("Last", "G"))
+			require.Equal(t, map[int32]int64{0: 1}, (*assembly.Store)(backup).GroupOffsets("Last", "G"))
 		})
 	}
 }

@@ -12,13 +12,17 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
 
 // agreeingGroup applies every change at once, and records what each held.
 type agreeingGroup struct {
-	machine *rocketstore.StateMachine
+	grouptest.SharesOnlyTheLog
+	machine *assembly.Store
 	next    map[string]int64
 	changes chan string
 	full    bool // a change fails after its first record
@@ -31,13 +35,13 @@ func (g *agreeingGroup) Expire(int64) error {
 	return nil
 }
 
-func (g *agreeingGroup) Append(c *rocketstore.Change) error {
-	s, from, held := g.machine.Store(), 0, ""
+func (g *agreeingGroup) Append(_ context.Context, c *assembly.Change) error {
+	s, from, held := (*rocketstore.Store)(g.machine), 0, ""
 	for _, to := range c.Ends {
 		r, _ := commitlog.Decode(c.Records[from:])
 		_, end := s.Bounds()
 		b, res := commitlog.AppendPlaced(nil, c.Records[from:to], end, s.Layout().SegmentSize, time.Now().UnixMilli(), g.next[string(r.Topic)])
-		if err := s.AppendRaw(context.Background(), end, b); err != nil {
+		if err := (*assembly.Store)(s).AppendRaw(context.Background(), end, b); err != nil {
 			return err
 		}
 		if g.full {
@@ -58,11 +62,11 @@ func TestStateMachineChangesOnlyThroughItsGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}
 		var err error
-		g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", &rocketstore.Options{
+		g.machine, err = grouptest.Open(t.Context(), "", &rocketstore.Options{
 			FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true, Retention: rocketstore.Retention{MaxBytes: 1},
 		}, g)
 		require.NoError(t, err)
-		s := g.machine.Store()
+		s := (*rocketstore.Store)(g.machine)
 		defer func() { require.NoError(t, s.Close(context.Background())) }()
 		put := func(properties ...string) rocketstore.PutResult {
 			p, err := message.NewProperties(properties...)
@@ -75,7 +79,7 @@ func TestStateMachineChangesOnlyThroughItsGroup(t *testing.T) {
 		half := put(message.PropertyTransactionPrepared, "true", message.PropertyProducerGroup, "P")
 		_, err = s.EndTransaction(t.Context(), rocketstore.TransactionEnd{ProducerGroup: "P", PreparedOffset: half.PhysicalOffset, Commit: true})
 		require.NoError(t, err)
-		require.Equal(t, "T "+rocketstore.OpTopicName, <-g.changes)
+		require.Equal(t, "T "+names.OpTopic, <-g.changes)
 		put(message.PropertyDelay, "1")
 		put(message.PropertyDelay, "1")
 		time.Sleep(2*time.Minute + time.Second)
@@ -97,10 +101,10 @@ func TestRestoredOffsetAfterAGapOutlastsTheGroup(t *testing.T) {
 		return res.QueueOffset
 	}
 	require.Zero(t, putAlone())
-	m, err := rocketstore.OpenStateMachine(t.Context(), "", opts, &agreeingGroup{})
+	m, err := grouptest.Open(t.Context(), "", opts, &agreeingGroup{})
 	require.NoError(t, err)
-	require.NoError(t, m.Restore(t.Context(), rocketstore.State{Next: map[string]map[int32]int64{"T": {0: 5}}}))
-	require.NoError(t, m.Store().Close(t.Context()))
+	require.NoError(t, m.Restore(t.Context(), assembly.State{Next: map[string]map[int32]int64{"T": {0: 5}}}))
+	require.NoError(t, (*rocketstore.Store)(m).Close(t.Context()))
 	require.EqualValues(t, 5, putAlone())
 }
 
@@ -114,9 +118,9 @@ func TestAMemberThatStopsWithinAChangeRepeatsNothingAlone(t *testing.T) {
 				opts := &rocketstore.Options{FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true}
 				g := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}
 				var err error
-				g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", opts, g)
+				g.machine, err = grouptest.Open(t.Context(), "", opts, g)
 				require.NoError(t, err)
-				s := g.machine.Store()
+				s := (*rocketstore.Store)(g.machine)
 				res, err := s.Put(t.Context(), &m)
 				require.NoError(t, err)
 				g.full = true
@@ -157,11 +161,11 @@ func TestAMemberChecksOnlyWhileItLeadsAndIsOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, asked := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}, make(blockingChecker, 100)
 		var err error
-		g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", &rocketstore.Options{
+		g.machine, err = grouptest.Open(t.Context(), "", &rocketstore.Options{
 			FS: memfs.New(), SegmentSize: 4096, QueueSegmentSize: 200, NoIndex: true, Checks: rocketstore.Checks{Checker: asked},
 		}, g)
 		require.NoError(t, err)
-		_, err = g.machine.Store().Put(t.Context(), &message.Message{Topic: "T", SysFlag: message.FlagPrepared, Properties: "PGROUP\x01P"})
+		_, err = (*rocketstore.Store)(g.machine).Put(t.Context(), &message.Message{Topic: "T", SysFlag: message.FlagPrepared, Properties: "PGROUP\x01P"})
 		require.NoError(t, err)
 		for range 2 {
 			time.Sleep(5 * time.Minute)
@@ -174,7 +178,7 @@ func TestAMemberChecksOnlyWhileItLeadsAndIsOpen(t *testing.T) {
 		}
 		go g.machine.Lead(t.Context())
 		require.NoError(t, <-asked)
-		require.NoError(t, g.machine.Store().Close(t.Context()))
+		require.NoError(t, (*rocketstore.Store)(g.machine).Close(t.Context()))
 		require.Len(t, asked, 1, "Close waits for the question")
 	})
 }

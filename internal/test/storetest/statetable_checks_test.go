@@ -15,6 +15,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	engines "github.com/rocketstore/rocketstore/internal/service/transaction"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
 )
@@ -108,11 +110,9 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-func stats(t *testing.T, s *rocketstore.Store) rocketstore.CheckStats {
+func stats(t *testing.T, s *rocketstore.Store) engines.CheckStats {
 	t.Helper()
-	st, ok := s.CheckStats()
-	require.True(t, ok)
-	return st
+	return (*assembly.Store)(s).Transactions().CheckStats()
 }
 
 // Each state table file is checked every 60 s, counted from when it is first seen. A question carries the group,
@@ -137,7 +137,7 @@ func TestStateTableIsCheckedEveryMinute(t *testing.T) {
 			require.Equal(t, r.PhysicalOffset, list[i].physical)
 			require.EqualValues(t, r.Size, list[i].size)
 			require.Equal(t, fmt.Sprintf("tx %d of 3", i), list[i].body)
-			for rec, err := range s.Records(r.PhysicalOffset) {
+			for rec, err := range (*assembly.Store)(s).Records(r.PhysicalOffset) {
 				require.NoError(t, err)
 				require.Equal(t, rec.AppendTo(nil), list[i].bytes)
 				break
@@ -151,10 +151,10 @@ func TestStateTableIsCheckedEveryMinute(t *testing.T) {
 		pass(time.Second)
 		require.Equal(t, []int64{10, 11}, numbersOf(n.take())) // at 160 s
 		st := stats(t, s)
-		require.Equal(t, 2, st.Files)
+		require.Equal(t, 2, len(st.Last))
 		require.EqualValues(t, 4, st.Rounds)
 		require.EqualValues(t, 24, st.Asked)
-		require.Equal(t, rocketstore.CheckRun{
+		require.Equal(t, engines.CheckRun{
 			File: "transaction/statetable/00000000000000000240", Began: time.Now().UnixMilli(), Open: 2, Walked: 3, Total: 3, Asked: 2,
 		}, st.Last[1])
 		require.NoError(t, s.Close(t.Context()))
@@ -170,8 +170,6 @@ func TestReopenedStoreChecksEachTransactionOnce(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fsys, n := memfs.New(), newNotebook()
 			s := checked(t, fsys, "3.1", rocketstore.Checks{})
-			_, ok := s.CheckStats()
-			require.False(t, ok)
 			put := prepare(t, s, 20) // the last file is full
 			commit(t, s, put[:10]...)
 			if kill {
@@ -263,13 +261,13 @@ func TestFinishedFileLosesItsSchedule(t *testing.T) {
 		put := prepare(t, s, 25)
 		commit(t, s, put[10:]...)
 		pass(2 * time.Minute)
-		require.Equal(t, 2, stats(t, s).Files) // the first has open ones, the third is not full
+		require.Equal(t, 2, len(stats(t, s).Last)) // the first has open ones, the third is not full
 		commit(t, s, put[:10]...)
 		n.take()
 		pass(2 * time.Minute)
 		require.Empty(t, n.take())
 		st := stats(t, s)
-		require.Equal(t, 1, st.Files)
+		require.Equal(t, 1, len(st.Last))
 		require.Equal(t, "transaction/statetable/00000000000000000480", st.Last[0].File)
 		rounds := st.Rounds
 		pass(time.Minute)

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/timerindex"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
@@ -301,7 +302,7 @@ func TestTakeoverDeliversEachTimerOfRocketMQOnce(t *testing.T) {
 
 // timerKeys returns the unique keys of the timers that are not recalled, and those of the delivered copies.
 func timerKeys(t *testing.T, s *rocketstore.Store) (sent, arrived []string) {
-	for r, err := range s.Records(0) {
+	for r, err := range (*assembly.Store)(s).Records(0) {
 		require.NoError(t, err)
 		m := r.Message()
 		switch key := m.Property("UNIQ_KEY"); {
@@ -321,7 +322,7 @@ func TestAHalfMessageWithATimeWaitsAfterItsCommit(t *testing.T) {
 	withAlarms(t, func(t *testing.T, s alarms) {
 		m := transactional(t, "a")
 		m.SetDeliverAt(time.UnixMilli(s.clock.Load()).Add(time.Hour))
-		prepared, err := s.PutAgain(t.Context(), m)
+		prepared, err := putAgain(t.Context(), s.Store, m)
 		require.NoError(t, err)
 		commit(t, s.Store, prepared)
 		s.kill()

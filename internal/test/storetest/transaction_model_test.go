@@ -21,7 +21,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -37,19 +39,19 @@ func foldLog(s *rocketstore.Store) (open []string, delivered map[string]int, err
 	prepared, delivered := make(map[int64]string), make(map[string]int)
 	byNumber := make(map[string]int64) // of half messages
 	key := func(body string) string { return "body " + body }
-	for r, err := range s.Records(start) {
+	for r, err := range (*assembly.Store)(s).Records(start) {
 		if err != nil {
 			return nil, nil, err
 		}
 		body := string(r.Body)
 		switch {
-		case string(r.Topic) == rocketstore.HalfTopicName:
+		case string(r.Topic) == names.HalfTopic:
 			if older, ok := byNumber[key(body)]; ok {
 				delete(prepared, older)
 			}
 			prepared[r.PhysicalOffset] = body
 			byNumber[key(body)], byNumber[strconv.FormatInt(r.QueueOffset, 10)] = r.PhysicalOffset, r.PhysicalOffset
-		case string(r.Topic) == rocketstore.OpTopicName:
+		case string(r.Topic) == names.OpTopic:
 			if string(message.Lookup(r.Properties, message.PropertyTags)) == "d" { // no CRC covers properties, and they may be torn
 				delete(prepared, byNumber[body])
 			}
@@ -72,7 +74,7 @@ func openBodies(ctx context.Context, s *rocketstore.Store) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		m, err := s.MessageAt(tx.PhysicalOffset)
+		m, err := (*assembly.Store)(s).MessageAt(tx.PhysicalOffset)
 		if err != nil {
 			return nil, err
 		}
@@ -271,7 +273,7 @@ func TestProgressIsNotStoredAheadOfTheLog(t *testing.T) {
 		}
 		if planted {
 			fsys.Ignore(crashfs.OpSyncRange, "")
-			s.SetConsumerOffset(rocketstore.HalfTopicName, rocketstore.TransactionGroup, 0, 3)
+			s.SetConsumerOffset(names.HalfTopic, names.TransactionGroup, 0, 3)
 		}
 		require.NoError(t, s.SaveConsumerOffsets())
 		fsys.Crash()
@@ -422,7 +424,7 @@ func TestEndsChecksAndDeletionMayMeet(t *testing.T) {
 		for tx, err := range s.OpenTransactions(t.Context()) {
 			require.NoError(t, err)
 			if tx.PhysicalOffset >= start { // a state table may still have others
-				m, err := s.MessageAt(tx.PhysicalOffset)
+				m, err := (*assembly.Store)(s).MessageAt(tx.PhysicalOffset)
 				require.NoError(t, err)
 				got = append(got, string(m.Body))
 			}
@@ -438,8 +440,8 @@ func FuzzForeignHalfTopic(f *testing.F) {
 	f.Add(",,-1,9223372036854775808", "d", "-1", "x", "99999999999999999999", "")
 	f.Fuzz(func(t *testing.T, op, tag, first, times, immunity, unique string) {
 		s := inMemory(t, memfs.New(), "4.9")
-		foreign := &message.Message{Topic: rocketstore.HalfTopicName, Body: []byte("x")}
-		named := &message.Message{Topic: rocketstore.OpTopicName, Body: []byte(op)}
+		foreign := &message.Message{Topic: names.HalfTopic, Body: []byte("x")}
+		named := &message.Message{Topic: names.OpTopic, Body: []byte(op)}
 		for _, p := range []struct {
 			m           *message.Message
 			name, value string
@@ -455,7 +457,7 @@ func FuzzForeignHalfTopic(f *testing.F) {
 			}
 		}
 		for _, m := range []*message.Message{foreign, named} {
-			if _, err := s.PutNow(t.Context(), m); err != nil {
+			if _, err := putAsIs(t.Context(), s, m); err != nil {
 				require.ErrorIs(t, err, commitlog.ErrMessageIllegal)
 			}
 		}

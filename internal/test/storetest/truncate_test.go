@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/finding"
@@ -105,14 +106,14 @@ func (s cuttable) addTail() {
 	s.content()
 	n := int64(len(valuesOf(s.t, s.Messages("T", 0, 0))))
 	s.SetConsumerOffset("T", "G", 0, n)
-	require.NoError(s.t, s.SetDelayOffset(1, n))
+	(*assembly.Store)(s.Store).SetDelay(assembly.DelayProgress{Level: 1, Offset: n})
 	require.NoError(s.t, s.Checkpoint(s.t.Context()))
 }
 
 func (s cuttable) requireProgress(want int) {
 	at, _ := s.ConsumerOffset("T", "G", 0)
 	require.EqualValues(s.t, want, at)
-	require.EqualValues(s.t, want, s.DelayOffsets()[1])
+	require.EqualValues(s.t, want, (*assembly.Store)(s.Store).DelayOffsets()[1])
 }
 
 func TestATruncatedStoreEqualsOneThatNeverHadTheTail(t *testing.T) {
@@ -198,7 +199,7 @@ func TestTruncateAcceptsExactlyTheRecordBoundaries(t *testing.T) {
 		require.NoError(t, s.Truncate(t.Context(), end))
 		require.NoError(t, s.Truncate(t.Context(), start))
 		require.Equal(t, start, s.end())
-		require.Len(t, valuesOf(t, s.Records(0)), i)
+		require.Len(t, valuesOf(t, (*assembly.Store)(s.Store).Records(0)), i)
 	}
 	require.ErrorContains(t, open(t, golden.TempDir(t), small()).Truncate(t.Context(), 0), "HoldDelayed")
 }
@@ -224,7 +225,7 @@ func TestASyncedPutAfterTruncateIsDurable(t *testing.T) {
 	require.NoError(t, s.Truncate(t.Context(), s.put("T", "lost").PhysicalOffset))
 	s.put("T", "new")
 	want := s.content()
-	require.Len(t, valuesOf(t, s.Records(0)), 2)
+	require.Len(t, valuesOf(t, (*assembly.Store)(s.Store).Records(0)), 2)
 	require.Equal(t, want, openCuttable(t, disk.Image(0), "4.9").content())
 }
 
@@ -282,7 +283,7 @@ func TestLoopsThatPassedTheCutEndWithAnError(t *testing.T) {
 		}()
 		slow, stop := iter.Pull2(s.Tail(t.Context(), "T", 0, 0))
 		defer stop()
-		records, stopRecords := iter.Pull2(s.Records(0))
+		records, stopRecords := iter.Pull2((*assembly.Store)(s.Store).Records(0))
 		defer stopRecords()
 		_, _, _ = slow()
 		_, _, _ = records()
@@ -307,23 +308,23 @@ func TestTheDispatchLimitHidesLaterRecords(t *testing.T) {
 		require.Len(t, valuesOf(t, s.Messages("T", 0, 0)), n)
 		require.Len(t, valuesOf(t, s.Query(t.Context(), rocketstore.QueryRequest{Topic: "T", Key: "k"})), n)
 	}
-	require.Error(t, s.LimitDispatch(-1))
-	require.NoError(t, s.LimitDispatch(0))
+	require.Error(t, (*assembly.Store)(s.Store).LimitDispatch(-1))
+	require.NoError(t, (*assembly.Store)(s.Store).LimitDispatch(0))
 	var ends []int64
 	for range 80 { // more segments than dispatch may lag
 		s.put("T", "word")
 		ends = append(ends, s.end())
 	}
 	for i, end := range ends[:40] {
-		require.NoError(t, s.LimitDispatch(end-1))
+		require.NoError(t, (*assembly.Store)(s.Store).LimitDispatch(end-1))
 		requireVisible(i)
-		require.NoError(t, s.LimitDispatch(end))
+		require.NoError(t, (*assembly.Store)(s.Store).LimitDispatch(end))
 		requireVisible(i + 1)
 	}
 	require.NoError(t, s.Truncate(t.Context(), ends[41]))
 	_, err := s.Put(t.Context(), &message.Message{Topic: "T"})
 	require.ErrorContains(t, err, "dispatch limit")
-	require.NoError(t, s.LimitDispatch(s.end()))
+	require.NoError(t, (*assembly.Store)(s.Store).LimitDispatch(s.end()))
 	require.EqualValues(t, 42, s.put("T", "new").QueueOffset)
 	requireVisible(42)
 	require.NoError(t, s.Close(t.Context()))

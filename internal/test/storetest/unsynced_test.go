@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/sys/grace"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
@@ -138,7 +138,7 @@ func TestReadersSeeTheStoresOwnDeliveriesOnlyAfterTheirSync(t *testing.T) {
 				records, err := readLog(s.Store, durable)
 				require.NoError(t, err)
 				require.Empty(t, records)
-				_, err = s.MessageAt(durable)
+				_, err = (*assembly.Store)(s.Store).MessageAt(durable)
 				require.ErrorIs(t, err, rocketstore.ErrNotFound)
 				require.NoError(t, s.ReadRaw(durable, 1000, func(b []byte) error { require.Empty(t, b); return nil }))
 
@@ -220,7 +220,7 @@ func TestNoTrimGoesBackBeforeTheSyncOfAnother(t *testing.T) {
 		answers := make(chan error, 2)
 		for _, before := range []int64{2, 1} {
 			go func() {
-				answers <- inside.Of(s.Store).Removals.Trim(t.Context(), catalog.Entry{Kind: catalog.Trim, Name: "T", Before: before})
+				answers <- (*assembly.Store)(s.Store).Removals().Trim(t.Context(), catalog.Entry{Kind: catalog.Trim, Name: "T", Before: before})
 			}()
 			synctest.Wait()
 		}
@@ -251,6 +251,6 @@ func TestAPutThatGetsNoNewSegmentHoldsNoReaderBack(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, end := s.Bounds()
-		require.NoError(t, s.WaitAppended(ctx, end))
+		require.NoError(t, (*assembly.Store)(s.Store).WaitAppended(ctx, end))
 	})
 }

@@ -16,7 +16,9 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -146,7 +148,7 @@ func TestPutLooseNeverWaitsForASync(t *testing.T) {
 		require.NoError(t, err)
 		res, err := s.PutLoose(t.Context(), &message.Message{Topic: "T", Properties: p})
 		require.NoError(t, err)
-		unsynced, _ := s.Backlog()
+		unsynced, _ := (*assembly.Store)(s).Backlog()
 		require.EqualValues(t, res.Size, unsynced, properties)
 	}
 }
@@ -176,13 +178,13 @@ func TestWaitDurableRefuses(t *testing.T) {
 func TestWaitDurableOnAReplicaNeedsTheWholeBatch(t *testing.T) {
 	master := open(t, "", neverSyncing(memfs.New()))
 	first := commitUnawaited(t, master, 15)
-	for _, limit := range []int64{0, rocketstore.NoDispatchLimit} {
+	for _, limit := range []int64{0, assembly.NoDispatchLimit} {
 		disk := crashfs.New(memfs.New())
 		s := open(t, "", neverSyncing(disk))
-		require.NoError(t, s.LimitDispatch(limit))
+		require.NoError(t, (*assembly.Store)(s).LimitDispatch(limit))
 		for at, end := master.Bounds(); at < end; _, at = s.Bounds() {
 			require.ErrorIs(t, s.WaitDurable(t.Context(), first), mappedfile.ErrOutOfRange, at)
-			require.NoError(t, master.ReadRaw(at, 97, func(b []byte) error { return s.AppendRaw(t.Context(), at, b) }))
+			require.NoError(t, master.ReadRaw(at, 97, func(b []byte) error { return (*assembly.Store)(s).AppendRaw(t.Context(), at, b) }))
 		}
 		require.NoError(t, s.WaitDurable(t.Context(), first))
 		require.Equal(t, 15, keptByPowerCut(t, disk))
@@ -192,12 +194,12 @@ func TestWaitDurableOnAReplicaNeedsTheWholeBatch(t *testing.T) {
 func TestWaitDurableInAGroupNeedsNoSync(t *testing.T) {
 	g := &agreeingGroup{next: map[string]int64{}, changes: make(chan string, 100)}
 	var err error
-	g.machine, err = rocketstore.OpenStateMachine(t.Context(), "", neverSyncing(memfs.New()), g)
+	g.machine, err = grouptest.Open(t.Context(), "", neverSyncing(memfs.New()), g)
 	require.NoError(t, err)
-	s := g.machine.Store()
+	s := (*rocketstore.Store)(g.machine)
 	require.ErrorIs(t, s.WaitDurable(t.Context(), 0), mappedfile.ErrOutOfRange)
 	require.NoError(t, s.WaitDurable(t.Context(), putUnawaited(t, s)))
-	unsynced, _ := s.Backlog()
+	unsynced, _ := (*assembly.Store)(s).Backlog()
 	require.Positive(t, unsynced)
 	require.NoError(t, s.Close(t.Context()))
 }
@@ -221,7 +223,7 @@ func TestWaitDurableBesideOtherWaiters(t *testing.T) {
 		putUnawaited(t, s)
 		at := commitUnawaited(t, s, 25)
 		require.NoError(t, s.WaitDurable(ctx, at))
-		unsynced, _ := s.Backlog()
+		unsynced, _ := (*assembly.Store)(s).Backlog()
 		require.Zero(t, unsynced)
 		putUnawaited(t, s)
 		require.NoError(t, s.Truncate(ctx, at))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/recovery"
 )
 
@@ -264,7 +265,7 @@ func TestAnIDFromAClockThatWasADayBehindIsAsYoungAsThoseBeforeIt(t *testing.T) {
 
 func TestAWrongClockFreesNoIDThatWaitsForDispatch(t *testing.T) {
 	s := newBatcher(t)
-	require.NoError(t, s.LimitDispatch(0))
+	require.NoError(t, (*assembly.Store)(s.Store).LimitDispatch(0))
 	require.NoError(t, s.try(s.step(1, 0)))
 	s.skewed(yearMs, func() { require.NoError(t, s.try(s.step(2, 0))) })
 	require.ErrorIs(t, s.try(s.step(1, 0)), rocketstore.ErrDuplicate)

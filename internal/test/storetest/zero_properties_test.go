@@ -14,6 +14,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
@@ -26,7 +27,7 @@ func zeros(n int) string { return strings.Repeat("\x00", n) }
 
 func hasRecordCRC(t *testing.T, s *rocketstore.Store, offset int64) bool {
 	t.Helper()
-	raw, err := s.RawAt(offset)
+	raw, err := (*assembly.Store)(s).RawAt(offset)
 	require.NoError(t, err)
 	stored, computed, ok := commitlog.PropertyCRC(raw)
 	require.Equal(t, computed, stored)
@@ -148,7 +149,7 @@ func TestRecordCRCFindsAChangedProperty(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.Put(t.Context(), msg("T", 0, "body", "200", "key"))
 	require.NoError(t, err)
-	raw, err := s.RawAt(first.PhysicalOffset)
+	raw, err := (*assembly.Store)(s).RawAt(first.PhysicalOffset)
 	require.NoError(t, err)
 	require.NoError(t, s.Close(t.Context()))
 	patchSegment(t, o.FS, int64(bytes.Index(raw, []byte("\x01100"))+1), "9")
@@ -157,12 +158,12 @@ func TestRecordCRCFindsAChangedProperty(t *testing.T) {
 		_, err = s.Get(t.Context(), rocketstore.GetRequest{Topic: "T"})
 		require.ErrorIs(t, err, rocketstore.ErrCorrupt)
 		require.ErrorContains(t, err, "does not match its property")
-		_, err = s.MessageAt(first.PhysicalOffset)
+		_, err = (*assembly.Store)(s).MessageAt(first.PhysicalOffset)
 		require.ErrorIs(t, err, commitlog.ErrCRC)
-		for _, err = range s.Records(0) {
+		for _, err = range (*assembly.Store)(s).Records(0) {
 			require.ErrorIs(t, err, rocketstore.ErrCorrupt)
 		}
-		for _, err = range s.Records(int64(first.Size)) {
+		for _, err = range (*assembly.Store)(s).Records(int64(first.Size)) {
 			require.NoError(t, err)
 		}
 	}
@@ -187,7 +188,7 @@ func TestCopyDoesNotKeepTheChecksumOfItsOriginal(t *testing.T) {
 	s := open(t, "", o)
 	res, err := s.Put(t.Context(), msg("T", 0, "body", zeros(1), "key"))
 	require.NoError(t, err)
-	m, err := s.MessageAt(res.PhysicalOffset)
+	m, err := (*assembly.Store)(s).MessageAt(res.PhysicalOffset)
 	require.NoError(t, err)
 	res, err = s.Put(t.Context(), m)
 	require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
@@ -50,7 +51,7 @@ func TestTheReplacedFileLosesTheTextToo(t *testing.T) {
 func TestAKillBetweenTwoDirectoriesOfTheLog(t *testing.T) {
 	const variable = "ERASE_AND_DIE"
 	if dir := os.Getenv(variable); dir != "" {
-		fsys, err := rocketstore.OpenDir(dir, nil)
+		fsys, err := storedir.Place{Dir: dir}.OpenFS(false)
 		require.NoError(t, err)
 		o := selecting(t, firstCopy)
 		o.Progress = func(_, _ int64) {
@@ -64,7 +65,7 @@ func TestAKillBetweenTwoDirectoriesOfTheLog(t *testing.T) {
 	top := golden.TempDir(t)
 	dir := filepath.Join(top, "store")
 	fillStore(t, dir, rocketstore.Options{LogDirs: []string{filepath.Join(top, "a"), filepath.Join(top, "b")}})
-	fsys, err := rocketstore.OpenDir(dir, nil)
+	fsys, err := storedir.Place{Dir: dir}.OpenFS(false)
 	require.NoError(t, err)
 	before := logOf(t, filesOf(t, fsys))
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
@@ -98,7 +99,7 @@ func TestNoStepPutsAFileAmongTheSegments(t *testing.T) {
 	top := golden.TempDir(t)
 	dir, log := filepath.Join(top, "store"), filepath.Join(top, "log")
 	fillStore(t, dir, rocketstore.Options{LogDirs: []string{log}})
-	fsys, err := rocketstore.OpenDir(dir, nil)
+	fsys, err := storedir.Place{Dir: dir}.OpenFS(false)
 	require.NoError(t, err)
 	others := func() (folders int) {
 		entries, err := os.ReadDir(log)

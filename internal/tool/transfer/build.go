@@ -11,6 +11,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/batchlog"
 	"github.com/rocketstore/rocketstore/internal/state/catalog"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -316,5 +317,5 @@ func (b *builder) flush(ctx context.Context) error {
 	if len(rest) == 0 {
 		return nil
 	}
-	return b.store.AppendRaw(ctx, at, rest)
+	return (*assembly.Store)(b.store).AppendRaw(ctx, at, rest)
 }

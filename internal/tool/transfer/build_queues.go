@@ -9,7 +9,7 @@ import (
 
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/consumequeue"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
@@ -120,7 +120,7 @@ func (b *builder) continueQueues(ctx context.Context, next derive.NextOffsets) e
 	if err := b.store.Sync(); err != nil {
 		return err
 	}
-	return inside.Of(b.store).ContinueQueues(ctx, next, derive.ReadOffsets(&b.state.offsets))
+	return (*assembly.Store)(b.store).ContinueQueues(ctx, next, derive.ReadOffsets(&b.state.offsets))
 }
 
 // laterEnds returns the ends of the queues whose last messages are expired, removed or lost.
@@ -199,7 +199,7 @@ func (b *builder) fillCompactionLogs(ctx context.Context, records *Spool) error 
 	if err := b.findLargeGaps(ctx, records); err != nil || len(b.logFrom) == 0 {
 		return err
 	}
-	compactor := inside.Of(b.store).Compactor
+	compactor := (*assembly.Store)(b.store).Compactor()
 	var raw []byte
 	for r, err := range records.messages() {
 		if err = cmp.Or(ctx.Err(), err); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/text/names"
@@ -30,7 +31,7 @@ func Import(ctx context.Context, dir string, o *rocketstore.Options, records *Sp
 	}
 	f := finisher{state: &records.state, line: store.Dialect().Name, offsetsFile: o.ConsumerOffsetsFile}
 	_, f.hasHalves = records.first[names.Queue{Topic: names.HalfTopic}]
-	f.done, err = Build(ctx, store, store.Layout().SegmentSize, records)
+	f.done, err = Build(ctx, store, (*assembly.Store)(store).Log().SegmentSize(), records)
 	if err = errors.Join(err, store.Close(context.WithoutCancel(ctx))); err != nil {
 		return f.done, err
 	}

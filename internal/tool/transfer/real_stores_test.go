@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
@@ -25,7 +26,7 @@ func consumerView(t *testing.T, dir string) (view []string) {
 	for q, err := range s.Queues(t.Context()) {
 		require.NoError(t, err)
 		if q.Topic == names.ScheduleTopic {
-			delayed += q.Max - max(q.Min, s.DelayOffsets()[q.QueueID+1])
+			delayed += q.Max - max(q.Min, (*assembly.Store)(s).DelayOffsets()[q.QueueID+1])
 		}
 		if names.OfStore(q.Topic) || q.Max == 0 {
 			continue
@@ -39,7 +40,7 @@ func consumerView(t *testing.T, dir string) (view []string) {
 			view = append(view, fmt.Sprintf("%s/%d %d: %x", q.Topic, q.QueueID, r.QueueOffset, r.BodyCRC))
 		}
 	}
-	for _, o := range s.ConsumerOffsets() {
+	for _, o := range (*assembly.Store)(s).ConsumerOffsets() {
 		if !names.StoreGroup(o.Group) {
 			view = append(view, fmt.Sprint(o))
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/internal/forensics/find"
@@ -192,7 +193,7 @@ func TestTheStateKeepsPoliciesOffsetsIDsAndTheEndsOfQueues(t *testing.T) {
 	using(t, to, func(s *rocketstore.Store) {
 		_, _, err := s.Last(t.Context(), "Prices", 0, "EUR")
 		require.NoError(t, err)
-		require.Subset(t, s.ConsumerOffsets(), []rocketstore.ConsumerProgress{
+		require.Subset(t, (*assembly.Store)(s).ConsumerOffsets(), []assembly.ConsumerProgress{
 			{Topic: "Read", Group: "g", Offset: 3}, {Topic: "Live", Group: "batch", Offset: 1},
 		})
 		require.ErrorIs(t, commit(s), rocketstore.ErrDuplicate)
@@ -369,7 +370,7 @@ func TestTheStateLeavesOutATopicThatRocketMQHasDeleted(t *testing.T) {
 		for _, topic := range []string{"Gone", "Anew"} {
 			put(t, s, topic, "old", "old")
 			_, end := s.Bounds()
-			require.NoError(t, s.DropQueue(t.Context(), topic, 0, end))
+			require.NoError(t, (*assembly.Store)(s).DropQueue(t.Context(), topic, 0, end))
 		}
 		put(t, s, "Anew", "new")
 	})

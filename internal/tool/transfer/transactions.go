@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
+	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -36,7 +38,7 @@ func OpenTransactions(ctx context.Context, s *rocketstore.Store) ([]int64, error
 	open := make(map[int64]struct{})
 	start, _ := s.Bounds()
 	n := 0
-	for r, err := range s.Records(start) {
+	for r, err := range (*assembly.Store)(s).Records(start) {
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +82,7 @@ func copyEach(ctx context.Context, source, target *rocketstore.Store, open []int
 
 // copyTransaction puts one transaction into the target, unless the target already has it.
 func copyTransaction(ctx context.Context, source, target *rocketstore.Store, offset int64, dryRun bool) (CopiedTransaction, error) {
-	m, err := source.MessageAt(offset)
+	m, err := (*assembly.Store)(source).MessageAt(offset)
 	if err != nil {
 		return CopiedTransaction{}, err
 	}
@@ -100,7 +102,7 @@ func copyTransaction(ctx context.Context, source, target *rocketstore.Store, off
 		}
 	}
 	if target != nil {
-		for r, err := range target.Query(ctx, rocketstore.QueryRequest{Topic: rocketstore.HalfTopicName, Key: unique}) {
+		for r, err := range target.Query(ctx, rocketstore.QueryRequest{Topic: names.HalfTopic, Key: unique}) {
 			if err != nil {
 				return row, err
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/crashfs"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
@@ -36,7 +37,7 @@ func TestTheTransactionsListedBeforeAFailureSurviveAPowerCut(t *testing.T) {
 	require.Error(t, err)
 	require.Len(t, rows, len(prepared))
 	for seed := range uint64(4) {
-		_, err := open(disk.Snapshot().Image(seed), "4.9").MessageAt(rows[len(rows)-1].HalfOffset)
+		_, err := (*assembly.Store)(open(disk.Snapshot().Image(seed), "4.9")).MessageAt(rows[len(rows)-1].HalfOffset)
 		require.NoError(t, err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -42,7 +42,7 @@ func TestTableMovesARowWhoseCellIsTooWide(t *testing.T) {
 func TestAFullDiskIsNamedAndTheNextStepToo(t *testing.T) {
 	for _, err := range []error{
 		fmt.Errorf("reserve blocks of commitlog/0: %w", syscall.ENOSPC),
-		&rocketstore.DiskFullError{Usage: mappedfile.Usage{Used: 96, Total: 100}, Limit: 0.9},
+		&retention.Full{Usage: mappedfile.Usage{Used: 96, Total: 100}, Limit: 0.9},
 	} {
 		var stderr strings.Builder
 		New(io.Discard, &stderr).Trouble(err)

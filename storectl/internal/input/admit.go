@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/format/layout"
@@ -162,7 +162,7 @@ func fileRefusal(path string, need Need) error {
 
 // requireContent returns an error for a store that has neither a log nor a queue, unless opening it reports their loss.
 func requireContent(ctx context.Context, dir string, logDirs []string) error {
-	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: logDirs})
+	fsys, err := storedir.Place{Dir: dir, LogDirs: logDirs}.OpenFS(true)
 	_, contradicts := errors.AsType[*remedy.ContradictionError](err)
 	if errors.Is(err, mappedfile.ErrCorrupt) || contradicts {
 		return nil // opening the store reports the missing log
@@ -202,7 +202,7 @@ func refuseOtherFiles(ctx context.Context, dir string, logDirs []string) error {
 	if err != nil || len(entries) == 0 {
 		return err
 	}
-	fsys, err := rocketstore.OpenDir(dir, &rocketstore.Options{ReadOnly: true, LogDirs: logDirs})
+	fsys, err := storedir.Place{Dir: dir, LogDirs: logDirs}.OpenFS(true)
 	if err != nil {
 		return err
 	}

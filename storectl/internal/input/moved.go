@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/state/derive"
@@ -19,7 +19,7 @@ import (
 // findMovedLog returns the log directories of a store that was moved or copied together with them, or nil. They lie where they
 // did before, as seen from the store. It never returns the directories of the original, or a log that the queues contradict.
 func findMovedLog(ctx context.Context, dir string) []string {
-	if _, err := rocketstore.FindLog(dir, nil); err == nil {
+	if _, err := logdirs.List(dir, nil, nil); err == nil {
 		return nil
 	}
 	marker, err := derive.LoadMarker(mappedfile.IOFS(os.DirFS(dir)))

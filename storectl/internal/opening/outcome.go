@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/recovery"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -100,14 +101,14 @@ func (out *Outcome) content(ctx context.Context, s *rocketstore.Store, count boo
 		}
 		out.OpenTransactions = append(out.OpenTransactions, t.PhysicalOffset)
 	}
-	if info, ok := s.StateTableInfo(); ok {
+	if info, ok := (*assembly.Store)(s).StateTableInfo(); ok {
 		out.NextStateTableIndex, out.RedoLogUnits = &info.Next, &info.RedoUnits
 	}
 	if !count {
 		return nil
 	}
 	out.Messages = new(int64)
-	for _, err := range s.Records(out.LogStart) {
+	for _, err := range (*assembly.Store)(s).Records(out.LogStart) {
 		if err != nil {
 			return err
 		}

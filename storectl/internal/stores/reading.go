@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/engine/newdir"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
@@ -138,7 +138,7 @@ func (r *Reading) Logs(name string) ([]string, error) {
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // an archive
 		return r.LogDirs, nil
 	}
-	return rocketstore.FindLog(name, &rocketstore.Options{LogDirs: r.LogDirs})
+	return logdirs.List(name, r.LogDirs, nil)
 }
 
 // Catalog reads the trims, deleted topics and values of a store, and reports what it cannot read.

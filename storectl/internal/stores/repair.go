@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/storedir"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -52,7 +53,7 @@ func reportNothing(a *cli.App, dir string, o *rocketstore.Options, why error) er
 
 // Lock opens the files of a store for a repair, or for its dry run. The caller closes the repair, and then the files.
 func Lock(dir string, o *rocketstore.Options, dry bool) (mappedfile.FS, *repair.Repair, error) {
-	fsys, err := rocketstore.OpenDir(dir, o)
+	fsys, err := storedir.Place{Dir: dir, LogDirs: o.LogDirs, ReadOnlyLogDirs: o.ReadOnlyLogDirs}.OpenFS(o.ReadOnly)
 	if err != nil {
 		return nil, nil, err
 	}

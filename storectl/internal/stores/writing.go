@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/engine/logdirs"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/mappedfile"
@@ -52,7 +53,7 @@ func CheckUnused(a *cli.App, dir string, o *rocketstore.Options) error {
 
 // CheckNoWriter returns an error if another process writes to the store. It prints a hint if it cannot be sure.
 func CheckNoWriter(a *cli.App, dir string, o *rocketstore.Options) error {
-	logs, err := rocketstore.FindLog(dir, o)
+	logs, err := logdirs.List(dir, o.LogDirs, o.ReadOnlyLogDirs)
 	if err != nil {
 		return err
 	}
@@ -70,6 +71,7 @@ func Open(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options) (
 			return nil, err
 		}
 	}
+	o.Wiring.Guest = true
 	o.TieredDir = cmp.Or(o.TieredDir, a.Tiered)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) // the verbs report in their own words
 	bar := cli.WatchRecovery(a, o)

@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
 	"github.com/rocketstore/rocketstore/internal/sys/safefile"
 	"github.com/rocketstore/rocketstore/internal/test/faultfs"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 )
 
@@ -25,7 +25,7 @@ func (m *member) failToOpen(op faultfs.Op, prefix string) {
 		}
 		return c.Do()
 	})
-	_, err := rocketstore.OpenStateMachine(m.t.Context(), "", small(fsys), m)
+	_, err := grouptest.Open(m.t.Context(), "", small(fsys), m)
 	require.ErrorIs(m.t, err, syscall.EIO)
 }
 

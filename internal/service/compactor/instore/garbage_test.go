@@ -14,8 +14,8 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -57,7 +57,7 @@ func newKeyed(t *testing.T, garbage int64) *keyed {
 	k.Store, err = rocketstore.Open("", o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, k.Abandon()) })
-	k.service = inside.Of(k.Store).Compactor
+	k.service = (*assembly.Store)(k.Store).Compactor()
 	k.service.SetGarbage(garbage)
 	require.NoError(t, k.SetCompacted("K"))
 	return k

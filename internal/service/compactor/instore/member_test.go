@@ -14,9 +14,10 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/compactlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/service/compactor"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/state/compacted"
+	"github.com/rocketstore/rocketstore/internal/test/grouptest"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/mappedfile/memfs"
 	"github.com/rocketstore/rocketstore/message"
@@ -26,11 +27,11 @@ const segment = 4096
 
 // member follows the log of a lone store, and compacts its topic K.
 type member struct {
-	rocketstore.Replicator
+	assembly.Replicator
 	*compactor.Service
 	t       *testing.T
 	leader  *rocketstore.Store
-	machine *rocketstore.StateMachine
+	machine *assembly.Store
 	fsys    mappedfile.FS
 	policy  compacted.Policy
 }
@@ -49,7 +50,7 @@ func newMember(t *testing.T, from int64) *member {
 	m.policy = compacted.Policy{Topics: map[string]int64{"K": from}, Sizes: compactlog.Sizes{Log: 2300, Units: 460}}
 	require.NoError(t, m.fsys.MkdirAll("raft", 0o750))
 	m.open()
-	t.Cleanup(func() { require.NoError(t, errors.Join(leader.Abandon(), m.machine.Store().Abandon())) })
+	t.Cleanup(func() { require.NoError(t, errors.Join(leader.Abandon(), (*rocketstore.Store)(m.machine).Abandon())) })
 	for i := range 40 {
 		_, err := leader.Put(t.Context(), &message.Message{Topic: "K", Body: make([]byte, 200), Properties: message.Properties(fmt.Sprintf("KEYS\x01%d\x02", i%20))})
 		require.NoError(t, err)
@@ -60,23 +61,23 @@ func newMember(t *testing.T, from int64) *member {
 
 func (m *member) open() {
 	var err error
-	m.machine, err = rocketstore.OpenStateMachine(m.t.Context(), "", small(m.fsys), m)
+	m.machine, err = grouptest.Open(m.t.Context(), "", small(m.fsys), m)
 	require.NoError(m.t, err)
-	m.Service = inside.Of(m.machine.Store()).Compactor
+	m.Service = m.machine.Compactor()
 }
 
-func (m *member) kill() { require.NoError(m.t, m.machine.Store().Abandon()) }
+func (m *member) kill() { require.NoError(m.t, (*rocketstore.Store)(m.machine).Abandon()) }
 
 func (m *member) catchUp() {
-	s, ctx := m.machine.Store(), m.t.Context()
+	s, ctx := (*rocketstore.Store)(m.machine), m.t.Context()
 	_, end := m.leader.Bounds()
 	for _, at := s.Bounds(); at < end; _, at = s.Bounds() {
-		require.NoError(m.t, m.leader.ReadRaw(at, segment, func(b []byte) error { return s.AppendRaw(ctx, at, b) }))
+		require.NoError(m.t, m.leader.ReadRaw(at, segment, func(b []byte) error { return (*assembly.Store)(s).AppendRaw(ctx, at, b) }))
 	}
 	require.NoError(m.t, s.WaitDispatched(ctx, end))
 }
 
-func (m *member) expire() { require.NoError(m.t, m.machine.Expire(m.t.Context(), 3*segment)) }
+func (m *member) expire() { require.NoError(m.t, m.machine.ExpireAgreed(m.t.Context(), 3*segment)) }
 
 func (m *member) trim(before int64) {
 	require.NoError(m.t, m.leader.Trim(m.t.Context(), "K", 0, before))
@@ -125,9 +126,9 @@ func TestAMemberNoticesEachLostFile(t *testing.T) {
 			harm(m, logOf(t, m.fsys).Files()[i])
 			for range 2 {
 				m.open()
-				_, _, err := m.machine.Store().Last(t.Context(), "K", 0, "1")
+				_, _, err := (*rocketstore.Store)(m.machine).Last(t.Context(), "K", 0, "1")
 				require.ErrorIs(t, err, rocketstore.ErrNotMended, "%s %d", name, i)
-				_, err = m.machine.Store().Get(t.Context(), rocketstore.GetRequest{Topic: "K"})
+				_, err = (*rocketstore.Store)(m.machine).Get(t.Context(), rocketstore.GetRequest{Topic: "K"})
 				require.ErrorIs(t, err, rocketstore.ErrNotMended)
 				require.ErrorIs(t, m.Share(t.Context(), io.Discard, 0), rocketstore.ErrNotMended)
 				m.kill()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/commitlog"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/message"
 )
 
@@ -18,7 +19,7 @@ type account struct {
 	Keys      map[string][]int64 // physical offsets of the messages of topic Orders with a key, newest first
 	Open      []transaction
 	Delivered map[int32]int64 // by delay level, up to which queue offset messages were delivered
-	Consumers []rocketstore.ConsumerProgress
+	Consumers []assembly.ConsumerProgress
 }
 
 // stored is one message in its queue.
@@ -40,7 +41,7 @@ type transaction struct {
 
 // describe reads the whole store.
 func describe(ctx context.Context, s *rocketstore.Store) (*account, error) {
-	a := &account{Dialect: s.Dialect().Name, Keys: make(map[string][]int64), Delivered: s.DelayOffsets(), Consumers: s.ConsumerOffsets()}
+	a := &account{Dialect: s.Dialect().Name, Keys: make(map[string][]int64), Delivered: (*assembly.Store)(s).DelayOffsets(), Consumers: (*assembly.Store)(s).ConsumerOffsets()}
 	for q, err := range s.Queues(ctx) {
 		if err != nil {
 			return nil, err

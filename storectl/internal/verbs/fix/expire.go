@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
 	"github.com/rocketstore/rocketstore/recovery"
@@ -110,9 +110,9 @@ func expireStore(ctx context.Context, a *cli.App, dir string, opts *rocketstore.
 		return done, err
 	}
 	unread, consumer := int64(0), ""
-	parts := inside.Of(s)
+	parts := (*assembly.Store)(s)
 	if s.Retention().KeepUnconsumed {
-		unread, consumer = parts.Removals.FirstUnconsumed()
+		unread, consumer = parts.Removals().FirstUnconsumed()
 	}
 	if done, err = s.Expire(ctx, o); consumer != "" && unread < done.LogStart {
 		a.Remark("despite KeepUnconsumed, this deletion includes messages that " + consumer + " has not consumed")

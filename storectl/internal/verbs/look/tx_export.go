@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
@@ -66,7 +67,7 @@ func moveTransactions(ctx context.Context, a *cli.App, from, to string, w *store
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, source.Close(ctx)) }()
-	if _, ok := source.StateTableInfo(); !ok {
+	if _, ok := (*assembly.Store)(source).StateTableInfo(); !ok {
 		return nil, fmt.Errorf("%s is not a 3.1 store: it has no transaction state table", from)
 	}
 	open, err := transfer.OpenTransactions(ctx, source)
@@ -112,7 +113,7 @@ func openTarget(ctx context.Context, a *cli.App, dir string, w *stores.Writing, 
 }
 
 func refuseStateTable(dir string, s *rocketstore.Store) error {
-	if _, ok := s.StateTableInfo(); ok {
+	if _, ok := (*assembly.Store)(s).StateTableInfo(); ok {
 		return fmt.Errorf("%s: its transactions are kept in a state table, not as half messages", dir)
 	}
 	return nil

@@ -267,6 +267,7 @@ func startBrokerService(ctx context.Context, o *broker.Options, limit time.Durat
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	o.Store.Wiring.Guest = true
 	if len(o.Peers) > 0 {
 		m, err := broker.StartMember(ctx, o)
 		collector.SetMember(m)

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/client"
-	"github.com/rocketstore/rocketstore/internal/service/inside"
 	"github.com/rocketstore/rocketstore/internal/service/throttle"
 	"github.com/rocketstore/rocketstore/internal/tool/groupadmin"
 	"github.com/rocketstore/rocketstore/internal/tool/where"
@@ -148,7 +148,7 @@ func (s *groupFlags) onStore(ctx context.Context, dir string) ([]groupadmin.Row,
 	if err != nil {
 		return nil, err
 	}
-	rows, err := groupadmin.Run(ctx, inside.Of(store).Groups, &s.request)
+	rows, err := groupadmin.Run(ctx, (*assembly.Store)(store).Groups(), &s.request)
 	if closeErr := store.Close(context.WithoutCancel(ctx)); closeErr != nil {
 		return nil, errors.Join(err, closeErr) // the rows may describe changes that are not durable
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics/read"
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/tool/repair"
@@ -91,7 +92,7 @@ func exportTail(a *cli.App, s *rocketstore.Store, file string, account volume.Ow
 	defer func() { err = errors.Join(err, f.Close()) }()
 	to := cli.New(f, a.Err)
 	w := records.ExportWriter(to, "stored", "lines")
-	for r, err := range s.Records(from) {
+	for r, err := range (*assembly.Store)(s).Records(from) {
 		if err != nil {
 			return err
 		}

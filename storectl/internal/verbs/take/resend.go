@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rocketstore/rocketstore"
+	"github.com/rocketstore/rocketstore/internal/assembly"
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/text/names"
 	"github.com/rocketstore/rocketstore/internal/tool/listing"
@@ -189,7 +190,7 @@ func resendInPlace(ctx context.Context, a *cli.App, r *resending, dir string) er
 			if err := pace(ctx); err != nil {
 				return err
 			}
-			_, err := s.PutAgain(context.WithoutCancel(ctx), m)
+			_, err := (*assembly.Store)(s).Put(context.WithoutCancel(ctx), m, assembly.Again)
 			return err
 		},
 		Save: func(c resend.Cursor) error {

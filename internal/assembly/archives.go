@@ -1,0 +1,46 @@
+package assembly
+
+import (
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/format/archive"
+)
+
+// ArchiveOf returns what keeps the messages of a queue beyond the log, or nil. The queue may be nil.
+func (s *Store) ArchiveOf(q *consumequeue.Queue) archive.Queue {
+	if q != nil && s.encoder.Compacted.Has(q.Topic()) {
+		return s.compactor.Archive(q)
+	}
+	return s.tiered.Archive(q)
+}
+
+// InTiered reports whether tiered storage serves a queue offset.
+func (s *Store) InTiered(q *consumequeue.Queue, at int64) bool {
+	a := s.tiered.Archive(q)
+	return a != nil && s.ArchiveAt(q, at) == a
+}
+
+// FirstFor returns the minimum of a queue for a reader at a queue offset. That is first, unless the reader is in a gap between
+// tiered storage and the log.
+func (s *Store) FirstFor(q *consumequeue.Queue, at, first int64) int64 {
+	if _, end := s.tiered.Bounds(q); end > 0 && at >= end && !s.encoder.Compacted.Has(q.Topic()) {
+		if local, _ := s.InLog(q); at < local {
+			return local
+		}
+	}
+	return first
+}
+
+// ArchiveAt returns the archive that serves a queue offset, or nil.
+func (s *Store) ArchiveAt(q *consumequeue.Queue, at int64) archive.Queue {
+	if a := s.ArchiveOf(q); a != nil && a.Serves(at) {
+		return a
+	}
+	return nil
+}
+
+func (s *Store) Widen(q *consumequeue.Queue, first, end int64) (int64, int64) {
+	if a := s.ArchiveOf(q); a != nil {
+		return a.Widen(first, end)
+	}
+	return first, end
+}

@@ -1,0 +1,99 @@
+package assembly
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"syscall"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/internal/service/compactor"
+	"github.com/rocketstore/rocketstore/internal/state/catalog"
+	"github.com/rocketstore/rocketstore/internal/state/pops"
+	"github.com/rocketstore/rocketstore/internal/state/postponed"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// formatVersion returns the version that a reader of the store must know.
+func (s *Store) formatVersion() int {
+	if _, end := bounds(s.queues.Lookup(pops.VersionQueue.Topic, pops.VersionQueue.ID)); end > 0 {
+		return pops.FormatVersion
+	}
+	if s.encoder.Compacted.Any() {
+		return compactor.FormatVersion
+	}
+	if _, end := bounds(s.queues.Lookup(names.CatalogTopic, 0)); end > 0 { // a refused change leaves an empty queue
+		return catalog.FormatVersion
+	}
+	return 0
+}
+
+// writeMarker saves the marker. On a full disk it overwrites the file in place. If that fails too, the old marker stays, because the
+// other files do not always show the dialect. If the old marker claims too much of the log, the save of m is postponed: no record
+// is appended until it succeeds. The caller holds checkpointer.markerMu.
+func (s *Store) writeMarker(m *config.Marker) error {
+	s.checkpoints.latest, s.checkpoints.behind = m, true
+	rules := s.retention.Rules()
+	m.KeepUnconsumed, m.RefuseWhenFull = rules.KeepUnconsumed, rules.RefuseWhenFull
+	s.boundLogStart(m)
+	err := s.saveState(func() error { return config.SaveMarker[mappedfile.File](s.fsys, m) })
+	if errors.Is(err, syscall.ENOSPC) {
+		if second := config.OverwriteMarker[mappedfile.File](s.fsys, m); !errors.Is(second, fs.ErrNotExist) { // a new store has no marker
+			err = second
+		}
+		if err != nil && len(s.log.Queue().Segments()) > 0 {
+			s.keepOldMarker(m, err)
+			return nil
+		}
+	}
+	if err == nil {
+		s.checkpoints.behind = false
+		s.postponed.Done(postponed.Marker)
+	}
+	return err
+}
+
+// rewriteMarker saves the last marker again, with the present rules.
+func (s *Store) rewriteMarker() error {
+	c := s.checkpoints
+	c.markerMu.Lock()
+	defer c.markerMu.Unlock()
+	return s.writeMarker(c.latest)
+}
+
+// saveVersion raises the format version in the marker without waiting for the next checkpoint.
+func (s *Store) saveVersion() error {
+	c := s.checkpoints
+	c.markerMu.Lock()
+	defer c.markerMu.Unlock()
+	m := *c.latest
+	m.FormatVersion = s.formatVersion()
+	if m.FormatVersion <= c.latest.FormatVersion {
+		return nil
+	}
+	return s.writeMarker(&m)
+}
+
+// keepOldMarker goes on without saving m.
+func (s *Store) keepOldMarker(m *config.Marker, cause error) {
+	if !s.postponed.Has(postponed.Marker) {
+		s.opts.Logger.Warn("the disk is full; the store's note is not saved", "file", config.MarkerFile, "err", cause)
+	}
+	old, err := config.LoadMarker[mappedfile.File](s.fsys)
+	harmless := errors.Is(err, fs.ErrNotExist)
+	if err == nil {
+		harmless = old.Clean == nil || old.Clean.Dispatched <= m.Clean.Dispatched
+	}
+	if !harmless {
+		s.postponed.Add(postponed.Marker)
+	}
+}
+
+// savePostponedMarker is the step [postponed.Marker]. It returns an error while the marker in the file claims too much of the log.
+func (s *Store) savePostponedMarker() error {
+	if err := s.rewriteMarker(); err != nil || !s.postponed.Has(postponed.Marker) {
+		return err
+	}
+	return fmt.Errorf("%s is out of date, and must be saved first; make room: %w", config.MarkerFile, syscall.ENOSPC)
+}

@@ -1,0 +1,123 @@
+package assembly
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/rocketstore/rocketstore/config"
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/change"
+	"github.com/rocketstore/rocketstore/internal/engine/dispatch"
+	"github.com/rocketstore/rocketstore/internal/service/batches"
+	"github.com/rocketstore/rocketstore/internal/service/groups"
+	"github.com/rocketstore/rocketstore/internal/service/jobs"
+	"github.com/rocketstore/rocketstore/internal/state/batchlog"
+	"github.com/rocketstore/rocketstore/internal/state/timerindex"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+)
+
+// createJobs creates the services behind work queues and consumer groups.
+func (s *Store) createJobs() {
+	store := serviceStore{s.writer, s}
+	s.groups = groups.New(groupsStore{store}, s.topicTable, s.opts.Logger)
+	s.jobs = jobs.New(jobsStore{store}, s.batches, s.opts.Logger, jobs.Options{
+		FS: s.fsys, Removals: s.removals, Hold: s.Mode().Holds() || s.Mode().OnlyReads(), Tables: s.topicTable, Files: store,
+		CheckInLog: s.tiered.CheckInLog, Reserve: s.reserve, Throttle: s.groups.Throttle, RealClock: s.opts.Now == nil, IsCopy: s.isFollower,
+		Advancing: s.advancing, Start: s.groups.Start, EditGroups: s.groups.EditTable,
+	})
+	s.dispatch.Tails.OnGrowth, s.removals.OnRemoval = s.jobs.TrackGrowth, s.jobs.TrackRemoval
+	s.progress.OnChange = func(topic, group string, id int32) {
+		s.jobs.TrackOffset(topic, group, id)
+		s.retention.Size.Doubt()
+	}
+	s.groups.Jobs, s.groups.Missed = s.jobs, s.loadMissed()
+	if s.sharesTables() { // the consumers of any other store can read all queues
+		s.encoder.Reroute = s.groups.ReadQueue
+	}
+}
+
+// LoadTable loads one of the tables that a store saves for RocketMQ. Those of a member pass through its broker group.
+func (s serviceStore) LoadTable(table config.Table) error {
+	if slices.ContainsFunc(s.store.opts.Tables, func(kept config.Table) bool { return kept.File() == table.File() }) {
+		return errors.ErrUnsupported
+	}
+	return s.store.loadTable(table)
+}
+
+func (s serviceStore) SaveTable(table config.Table) error { return s.store.writeTable(table) }
+
+// jobsStore is a store as work queues see it.
+type jobsStore struct{ serviceStore }
+
+func (s jobsStore) Topics(prefix string) iter.Seq[string] {
+	return s.store.queues.TopicsWithPrefix(prefix)
+}
+
+func (s jobsStore) QueuesBackward(topic string) iter.Seq[*consumequeue.Queue] {
+	return s.store.queues.QueuesBackward(topic)
+}
+
+func (s jobsStore) Refusal() error { return s.store.CheckOpenForWriting() }
+
+func (s jobsStore) SaveOffsets() error { return s.store.saveOffsets() }
+
+func (s jobsStore) ShareOffsets() error { return s.store.shareOffsets() }
+
+func (s jobsStore) KeepsUnconsumed() bool { return s.store.retention.Rules().KeepUnconsumed }
+
+func (s jobsStore) Durably(ctx context.Context, write func() error) error {
+	return s.store.durably(ctx, write)
+}
+
+func (s jobsStore) SaveVersion() error { return s.store.saveVersion() }
+
+func (s jobsStore) AwaitRoom(ctx context.Context, short *change.RoomError) error {
+	return s.store.retention.Size.AwaitRoomFor(ctx, short)
+}
+
+func (s jobsStore) KeepsLetters() (keeps bool, maxAge time.Duration) {
+	rules := s.store.retention.Rules()
+	return rules.RefuseWhenFull, rules.MaxAge
+}
+
+func (s jobsStore) SyncLog() error { return s.store.syncLog() }
+
+func (s jobsStore) Visible(q *consumequeue.Queue) (first, end int64) { return s.store.InLog(q) }
+
+func (s jobsStore) NextOffset(topic string, id int32) int64 {
+	return s.store.NextOffset(names.Queue{Topic: topic, ID: id})
+}
+
+func (s jobsStore) WithTimers(ctx context.Context, f func(*timerindex.Index) error) error {
+	return s.store.timers.WithIndex(ctx, f)
+}
+
+func (s jobsStore) PauseDelays(ctx context.Context, f func() error) error {
+	return s.store.delays.Pause(ctx, f)
+}
+
+func (s jobsStore) EndTimers(ctx context.Context, sets [][]int64) error {
+	return s.store.timers.EndTogether(ctx, sets)
+}
+
+func (s jobsStore) Commit(ctx context.Context, d *batches.Draft) error {
+	if err := s.store.CheckWritable(); err != nil {
+		return err
+	}
+	if _, end := s.store.log.Bounds(); len(d.Offsets) > 0 && end > s.store.dispatch.Live.Limit() &&
+		s.NextOffset(names.BatchTopic, batchlog.TrailerQueue) > s.store.progress.NextTrailer() {
+		return dispatch.ErrHeldBack // showing these offsets would also show those of the earlier batches
+	}
+	err := d.Commit(ctx)
+	if _, stored := d.Stored(); !stored {
+		return err
+	}
+	// A batch that the limit holds back may have come between the check and the commit. Both then wait for dispatch.
+	if len(d.Offsets) == 0 || d.End() <= s.store.dispatch.Live.Limit() || d.TrailerNumber() <= s.store.progress.NextTrailer() {
+		d.ShowOffsets(ctx, err != nil)
+	}
+	return err
+}

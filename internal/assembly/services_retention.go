@@ -1,0 +1,200 @@
+package assembly
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"sync"
+
+	"github.com/rocketstore/rocketstore/consumequeue"
+	"github.com/rocketstore/rocketstore/internal/engine/reserve"
+	"github.com/rocketstore/rocketstore/internal/format/tiered"
+	"github.com/rocketstore/rocketstore/internal/service"
+	"github.com/rocketstore/rocketstore/internal/service/retention"
+	"github.com/rocketstore/rocketstore/internal/text/names"
+	"github.com/rocketstore/rocketstore/internal/text/remedy"
+	"github.com/rocketstore/rocketstore/mappedfile"
+)
+
+// createRetention creates the retainer, before recovery.
+func (s *Store) createRetention() {
+	rules := &s.opts.Retention
+	files := retention.Files{FS: s.fsys, Log: s.log, Queues: s.queues, Ends: s.ends, Index: s.index, Tx: s.tx}
+	s.retention = retention.New(retainedStore{s}, files, rules, s.opts.Logger)
+	s.retention.Reclaims.Store(!s.Mode().Holds() || rules.Automatic())
+}
+
+// attachRetention tells the retainer who needs the log.
+func (s *Store) attachRetention() {
+	var holders []service.Holder
+	for _, h := range s.services {
+		holders = append(holders, h)
+	}
+	holders = append(holders, tieredHolder{storage: s.tiered, retention: s.retention}, boundsHolder{store: s}, &missedHolder{store: s})
+	s.retention.Attach(retention.Engine{Dispatch: s.dispatch, Reader: s.reader, Writer: s.writer, Reserve: s.reserve, Holders: holders})
+}
+
+// retainedStore is a store as retention sees it.
+type retainedStore struct{ store *Store }
+
+func (r retainedStore) Now() int64               { return r.store.Now() }
+func (r retainedStore) Leads() bool              { return r.store.leads() }
+func (r retainedStore) Agree(before int64) error { return r.store.allowExpiry(before) }
+func (r retainedStore) Removed() <-chan struct{} { return r.store.removals.Removed() }
+
+func (r retainedStore) Tidy()             { r.store.compactor.Hurry() }
+func (r retainedStore) IsTidying() bool   { return r.store.compactor.HasGarbage() }
+func (r retainedStore) StaleBytes() int64 { return r.store.removals.StaleBytes() }
+
+func (r retainedStore) LeaveSegment(ctx context.Context, start int64) error {
+	s := r.store
+	if s.Mode() != Writer { // a group stops earlier, while it still has room
+		return nil
+	}
+	if err := s.reserve.Do(reserve.Removal, func() error { return s.log.LeaveSegment(start) }); err != nil {
+		return err
+	}
+	if err := s.batches.Touch(ctx); err != nil {
+		return err
+	}
+	return s.WaitWritten(ctx)
+}
+
+func (r retainedStore) DeadEnd() int64 { return r.store.removals.DeadEnd(r.store.jobs.IsParking) }
+
+func (r retainedStore) SpentEnd() int64 { return r.store.removals.SpentEnd(r.store.jobs.IsParking) }
+
+func (r retainedStore) FirstUnconsumed() (int64, string) { return r.store.removals.FirstUnconsumed() }
+
+func (r retainedStore) Laggards(before int64) []string { return r.store.removals.Laggards(before) }
+
+func (r retainedStore) PublishOffsets(ctx context.Context) { r.store.jobs.PublishOffsets(ctx) }
+
+func (r retainedStore) PassBlocked(ctx context.Context, before int64) {
+	r.store.jobs.PassBlocked(ctx, before)
+}
+
+func (r retainedStore) TrimAged(ctx context.Context) error {
+	s, rules := r.store, r.store.retention.Rules()
+	if rules.TopicAge == nil || s.followsMaster() || s.dispatch.HoldsBack() { // a copy gets its master's trims
+		return nil
+	}
+	if err := s.CheckWritable(); err != nil {
+		return err
+	}
+	unread := sync.OnceValue(s.removals.Unconsumed)
+	firstPending, err := s.jobs.FirstPending(ctx)
+	if err != nil {
+		return err
+	}
+	return s.removals.TrimAged(ctx, rules.TopicAge, func(q *consumequeue.Queue) int64 {
+		limit, ok := firstPending[q]
+		if !ok {
+			limit = math.MaxInt64
+		}
+		if u, ok := unread()[q]; ok && rules.KeepUnconsumed {
+			limit = min(limit, u.Offset)
+		}
+		return limit
+	}, s.countTrims)
+}
+
+func (r retainedStore) InLog(q *consumequeue.Queue) (first, end int64) { return r.store.InLog(q) }
+
+func (r retainedStore) Unarchived(q *consumequeue.Queue, from, to int64) int64 {
+	if r.store.compactor.Has(q.Topic()) || names.IsLight(q.Topic()) { // its messages count in their own queues
+		return 0
+	}
+	first, end := r.store.tiered.Bounds(q)
+	return max(0, to-from) - max(0, min(to, end)-max(from, first))
+}
+
+func (r retainedStore) NeedsFiles(q *consumequeue.Queue) bool {
+	return names.ReadByStore(q.Topic()) || q.Topic() == names.TimerTopic || r.store.tiered != nil || r.store.encoder.Compacted.Has(q.Topic())
+}
+
+func (r retainedStore) HasDeletedTopics() bool { return r.store.removals.LastDeletion() > 0 }
+
+func (r retainedStore) DeletedAt(topic string) int64 { return r.store.removals.DeletedAt(topic) }
+
+func (r retainedStore) IsDeleted(q *consumequeue.Queue) bool { return r.store.removals.IsDeleted(q) }
+
+func (r retainedStore) Shelve(ctx context.Context, topics []string) error {
+	s := r.store
+	defer s.removals.ForgetShelved()
+	if err := s.compactor.Forget(ctx, topics); err != nil { // first, because retention does not list a shelved topic again
+		return err
+	}
+	return s.dispatch.RunJob(ctx, func() error {
+		s.log.Hold(func() {
+			for _, topic := range topics {
+				s.queues.Shelve(topic)
+			}
+		})
+		return nil
+	})
+}
+
+// tieredHolder keeps what RocketMQ has yet to upload, and lets removals outlive their records.
+type tieredHolder struct {
+	service.NeedsNothing
+	storage   *tiered.Storage
+	retention *retention.Retainer
+}
+
+func (t tieredHolder) Keeps(d service.Deletion) error {
+	if t.retention.Rules().IgnoreUploads {
+		return nil
+	}
+	return t.storage.CheckUploaded(d.Before)
+}
+
+func (t tieredHolder) Secure(context.Context, service.Deletion) error { return t.storage.SaveFloors() }
+
+func (t tieredHolder) Outlive(_ service.Deletion, drop func() error) error {
+	return errors.Join(drop(), t.storage.SaveFloors()) // even a partial deletion gives a full disk room for the save
+}
+
+// boundsHolder saves the start of the log and the ends of queues before each deletion.
+type boundsHolder struct {
+	service.NeedsNothing
+	store *Store
+}
+
+// Outlive deletes even if a save fails, because a full disk needs that room. The two saves do not depend on each other.
+func (h boundsHolder) Outlive(d service.Deletion, drop func() error) error {
+	save := func() error { return errors.Join(h.store.saveLogStart(d.Before), h.store.saveExpiringEnds(d.Before)) }
+	_ = save() // the second call tries again
+	err := drop()
+	if failure := save(); failure != nil {
+		h.store.opts.Logger.Warn("the start of the log or the ends of expired queues are not saved", "err", failure)
+	}
+	return err
+}
+
+// SetRetention is rocketstore.Store.SetRetention.
+func (s *Store) SetRetention(ctx context.Context, r retention.Rules) error {
+	rules, errs := r.WithDefaults()
+	if err := cmp.Or(s.CheckOpenForWriting(), ctx.Err(), remedy.WrongOptions(errors.Join(errs...)), checkMaxDisk(r.MaxDisk, s.sizes())); err != nil {
+		return err
+	}
+	if s.Mode() == Member {
+		rules.Usage = s.retention.Rules().Usage // it knows the disks of all members
+	}
+	return s.retention.Change(ctx, &rules, func(old *retention.Rules) error {
+		if s.closed.Load() {
+			return mappedfile.ErrClosed
+		}
+		if rules.KeepUnconsumed != old.KeepUnconsumed || rules.RefuseWhenFull != old.RefuseWhenFull {
+			if err := s.jobs.SubscribeAll(ctx); err != nil {
+				return err
+			}
+			if err := s.rewriteMarker(); err != nil {
+				return err
+			}
+		}
+		s.compactor.SetGarbage(rules.Garbage())
+		return nil
+	})
+}
