@@ -76,7 +76,7 @@ func New(to Bucket, o *Options) *Backup {
 	return b
 }
 
-// persistent returns the bucket for one job that waits out an outage.
+// persistent returns the bucket for one task that waits out an outage.
 func (b *Backup) persistent() Bucket {
 	var tell func(string)
 	if logger := b.opts.Logger; logger != nil {

@@ -16,13 +16,13 @@ func (x *Index) Sync() error {
 	if err := x.beforeSync(); err != nil || x.opts.ReadOnly {
 		return err
 	}
-	for _, job := range x.syncJobs() {
-		err := job.run()
+	for _, task := range x.syncTasks() {
+		err := task.run()
 		x.mu.Lock()
 		if err == nil {
-			job.f.durable = job.full
+			task.f.durable = task.full
 		} else {
-			err = x.fail(fmt.Errorf("sync %s: %w", job.f.path, err))
+			err = x.fail(fmt.Errorf("sync %s: %w", task.f.path, err))
 		}
 		x.mu.Unlock()
 		if err != nil {
@@ -66,45 +66,45 @@ func (x *Index) beforeSync() error {
 	})
 }
 
-// syncJob is the work that makes one file durable.
-type syncJob struct {
+// syncTask is the work that makes one file durable.
+type syncTask struct {
 	f        *file
 	from, to int64 // bytes of entries
 	written  bool  // written through this index
 	full     bool  // nothing will be written to the file any more
 }
 
-// syncJobs returns the work for all files that need a sync, oldest first. Later puts are left to the next sync.
-func (x *Index) syncJobs() (jobs []syncJob) {
+// syncTasks returns the work for all files that need a sync, oldest first. Later puts are left to the next sync.
+func (x *Index) syncTasks() (tasks []syncTask) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, f := range x.files {
-		job := syncJob{f, f.dirtyFrom, f.dirtyTo, f.dirty, f.full()}
-		fullButNotDurable := job.full && !f.durable
-		needsSync := job.written || fullButNotDurable
+		task := syncTask{f, f.dirtyFrom, f.dirtyTo, f.dirty, f.full()}
+		fullButNotDurable := task.full && !f.durable
+		needsSync := task.written || fullButNotDurable
 		if f.damaged == nil && needsSync {
 			f.dirty, f.dirtyFrom, f.dirtyTo = false, 0, 0
-			jobs = append(jobs, job)
+			tasks = append(tasks, task)
 		}
 	}
-	return jobs
+	return tasks
 }
 
 // run syncs entries before the slots that point at them. It syncs a full file as a whole, because an earlier process may
 // have been killed before it synced its entries.
-func (j syncJob) run() error {
-	if j.to > j.from {
-		if err := j.f.m.SyncRange(int(j.from), int(j.to-j.from)); err != nil {
+func (t syncTask) run() error {
+	if t.to > t.from {
+		if err := t.f.m.SyncRange(int(t.from), int(t.to-t.from)); err != nil {
 			return err
 		}
 	}
-	if j.written {
-		if err := j.f.m.SyncRange(0, int(j.f.shape.entryPos(0))); err != nil {
+	if t.written {
+		if err := t.f.m.SyncRange(0, int(t.f.shape.entryPos(0))); err != nil {
 			return err
 		}
 	}
-	if j.full {
-		return j.f.h.Sync()
+	if t.full {
+		return t.f.h.Sync()
 	}
 	return nil
 }

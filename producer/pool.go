@@ -9,10 +9,10 @@ import (
 // task is a piece of work for a pool.
 type task interface{ run() }
 
-// job adapts a function to task.
-type job func()
+// taskFunc adapts a function to task.
+type taskFunc func()
 
-func (j job) run() { j() }
+func (f taskFunc) run() { f() }
 
 // pool runs tasks on goroutines that exit when idle. Like a Java thread pool, it starts up to core goroutines, then
 // queues tasks, and grows to limit only when the queue is full.

@@ -293,7 +293,7 @@ func (d *AsyncDispatcher) gather(c *trace.Context) {
 // submit closes a batch and passes it to the pool.
 func (d *AsyncDispatcher) submit(batch *traceBatch) {
 	delete(d.batches, batch.topic)
-	if !d.pool.submit(job(func() { d.send(batch) })) {
+	if !d.pool.submit(taskFunc(func() { d.send(batch) })) {
 		d.discard(batch.count, "the pool is full")
 	}
 }

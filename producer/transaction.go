@@ -162,7 +162,7 @@ func (p *Producer) CheckTransaction(addr string, req *remoting.Command, m *messa
 			p.answerCheck(addr, req, m)
 		}
 	}
-	if !p.checks.submit(job(work)) {
+	if !p.checks.submit(taskFunc(work)) {
 		p.opts.Logger.Warn("transaction check dropped", "id", m.ID(), "limit", p.opts.CheckQueue) // the broker asks again
 	}
 }

@@ -28,7 +28,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/text/remedy"
 	"github.com/rocketstore/rocketstore/mappedfile"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 )
 
 // awkward moves a store to a path that needs quoting, and that has the words of placeholders and options.
@@ -277,7 +277,7 @@ func TestTheCommandThatResumesAnImportNamesItsLogs(t *testing.T) {
 	var parsed []string
 	verb := &cobra.Command{}
 	flags.AddLogDirs(verb, &parsed)
-	require.NoError(t, verb.ParseFlags(commandsIn(t, `"storectl `+jobdir.ImportJob(&rocketstore.Options{}, logs)+`"`)[0]))
+	require.NoError(t, verb.ParseFlags(commandsIn(t, `"storectl `+resume.ImportCommand(&rocketstore.Options{}, logs)+`"`)[0]))
 	require.Equal(t, logs, parsed)
 }
 

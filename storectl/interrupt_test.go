@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/test/golden"
 	"github.com/rocketstore/rocketstore/internal/test/longtest"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/verbs/take"
 )
 
@@ -148,7 +148,7 @@ func TestAStoppedImportCanSimplyBeRepeated(t *testing.T) {
 	}
 	err = importFrom(ctx, &stopAfter{f, 200_000, stop})
 	require.ErrorIs(t, err, context.Canceled)
-	require.ErrorIs(t, err, jobdir.ErrNothingImported)
+	require.ErrorIs(t, err, resume.ErrNothingImported)
 	require.NoDirExists(t, to)
 	require.NoError(t, importFrom(t.Context(), strings.NewReader(out)))
 	status, verdict, errOut := call(t, "check", to)

@@ -97,8 +97,8 @@ func requireSameFiles(t *testing.T, wantDir, gotDir string) {
 
 func TestAResumedVerbEqualsAnUnbrokenRun(t *testing.T) {
 	longtest.Only(t)
-	if job := os.Getenv(killedVerb); job != "" {
-		runUntilKilled(t, strings.Split(job, "\n"))
+	if command := os.Getenv(killedVerb); command != "" {
+		runUntilKilled(t, strings.Split(command, "\n"))
 		return
 	}
 	dir := idleStore(t)
@@ -204,12 +204,12 @@ func TestAnImportResumesWhileItsFilesMove(t *testing.T) {
 
 func TestAWorkDirectoryHasOneUser(t *testing.T) {
 	t.Parallel()
-	w, err := workdir.Open(newPath(t), "job")
+	w, err := workdir.Open(newPath(t), "command")
 	require.NoError(t, err)
-	_, err = workdir.Open(w.Path, "job")
+	_, err = workdir.Open(w.Path, "command")
 	require.ErrorIs(t, err, rocketstore.ErrLocked)
 	require.NoError(t, w.Remove())
-	_, err = workdir.Open(idleStore(t), "job")
+	_, err = workdir.Open(idleStore(t), "command")
 	require.ErrorContains(t, err, "cannot be resumed")
 }
 

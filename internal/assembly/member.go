@@ -132,7 +132,7 @@ func (s *Store) brokerGroup() offsite.BrokerGroup {
 // startMember starts the goroutine that runs the terms.
 func (s *Store) startMember(ctx context.Context) {
 	if group, ok := s.opts.Group.(peerrepair.BrokerGroup); ok {
-		s.reader.RepairFrom(reader.Repairs{BrokerGroup: group, RunJob: s.dispatch.RunJob, Deleting: s.retention.Held, Logger: s.opts.Logger})
+		s.reader.RepairFrom(reader.Repairs{BrokerGroup: group, RunTask: s.dispatch.RunTask, Deleting: s.retention.Held, Logger: s.opts.Logger})
 	}
 	s.background.Go(func() {
 		for {

@@ -125,7 +125,7 @@ func (s *Store) DropQueue(ctx context.Context, topic string, queueID int32, befo
 		s.removals.Restart(q)
 		return q.Resume(0)
 	}
-	return s.compactor.Pause(ctx, func() error { return s.dispatch.RunJob(ctx, drop) })
+	return s.compactor.Pause(ctx, func() error { return s.dispatch.RunTask(ctx, drop) })
 }
 
 // ContinueQueues makes the queues of a copy continue at offsets that its log does not show. readTo holds what groups have read.
@@ -142,7 +142,7 @@ func (s *Store) ContinueQueues(ctx context.Context, next, readTo derive.NextOffs
 	if err := s.resumeQueues(ctx, next); err != nil {
 		return err
 	}
-	return s.dispatch.RunJob(ctx, func() error {
+	return s.dispatch.RunTask(ctx, func() error {
 		log := s.deriver.Shape()
 		for topic, queues := range next {
 			filler, _ := ends.FillerRun{Topic: topic}.Filler(log)
@@ -214,7 +214,7 @@ func (s *Store) LastRecord(ctx context.Context) (offset int64, err error) {
 	if s.Mode().OnlyReads() {
 		return s.report.LastRecord, nil
 	}
-	err = s.dispatch.RunJob(ctx, func() error {
+	err = s.dispatch.RunTask(ctx, func() error {
 		offset = s.lastRecord()
 		return nil
 	})

@@ -126,7 +126,7 @@ func (r retainedStore) Shelve(ctx context.Context, topics []string) error {
 	if err := s.compactor.Forget(ctx, topics); err != nil { // first, because retention does not list a shelved topic again
 		return err
 	}
-	return s.dispatch.RunJob(ctx, func() error {
+	return s.dispatch.RunTask(ctx, func() error {
 		s.log.Hold(func() {
 			for _, topic := range topics {
 				s.queues.Shelve(topic)

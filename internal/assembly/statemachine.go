@@ -95,7 +95,7 @@ func (s *Store) hasSavedEnd(q *consumequeue.Queue, next int64) bool {
 func (s *Store) resumeQueues(ctx context.Context, next map[string]map[int32]int64) error {
 	s.retention.Lock()
 	defer s.retention.Unlock()
-	return s.dispatch.RunJob(ctx, func() error {
+	return s.dispatch.RunTask(ctx, func() error {
 		for topic, queues := range next {
 			for id, at := range queues {
 				if topic == "" || at == 0 {

@@ -178,7 +178,7 @@ func (c *truncation) apply(ctx context.Context) error {
 func (c *truncation) applyAlone(ctx context.Context) error {
 	c.cuts.Lock()
 	defer c.cuts.Unlock()
-	err := c.dispatch.RunIdleJob(ctx, func() error {
+	err := c.dispatch.RunIdleTask(ctx, func() error {
 		if err := c.recordPostponedGaps(); err != nil {
 			return err
 		}

@@ -15,8 +15,8 @@ import (
 
 const errNoDirect = refusal("O_DIRECT needs Linux and a file system that offers it in blocks of 4096 bytes")
 
-// directJob is what fio calls a job.
-type directJob struct {
+// directLoad is one pattern of requests to a device.
+type directLoad struct {
 	op    string // as fio's --rw; "syncwrite" adds a sync to each write
 	block int64
 	depth int // requests in flight; 0 means one at a time, by pread or pwrite
@@ -27,32 +27,32 @@ type nextRequest func(slot int) (buffer []byte, offset int64)
 
 // directCases bypass the page cache. They use blocks that were written before.
 func directCases(o *Options) []Case {
-	jobs := []directJob{{"syncwrite", 4 << 10, 0}, {"syncwrite", 64 << 10, 0}, {"write", 1 << 20, 0}, {"read", 1 << 20, 0}, {"randread", 4 << 10, 0}}
+	loads := []directLoad{{"syncwrite", 4 << 10, 0}, {"syncwrite", 64 << 10, 0}, {"write", 1 << 20, 0}, {"read", 1 << 20, 0}, {"randread", 4 << 10, 0}}
 	for _, depth := range o.Depths {
-		jobs = append(jobs, directJob{"randread", 4 << 10, depth}, directJob{"randwrite", 4 << 10, depth})
+		loads = append(loads, directLoad{"randread", 4 << 10, depth}, directLoad{"randwrite", 4 << 10, depth})
 		if !o.Quick {
-			jobs = append(jobs, directJob{"read", 128 << 10, depth}, directJob{"write", 128 << 10, depth})
+			loads = append(loads, directLoad{"read", 128 << 10, depth}, directLoad{"write", 128 << 10, depth})
 		}
 	}
 	var cases []Case
-	for _, job := range jobs {
-		name := fmt.Sprintf("device/how=direct/op=%s/size=%d", job.op, job.block)
-		if job.depth != 0 {
-			name = fmt.Sprintf("device/how=aio/op=%s/size=%d/iodepth=%d", job.op, job.block, job.depth)
+	for _, load := range loads {
+		name := fmt.Sprintf("device/how=direct/op=%s/size=%d", load.op, load.block)
+		if load.depth != 0 {
+			name = fmt.Sprintf("device/how=aio/op=%s/size=%d/iodepth=%d", load.op, load.block, load.depth)
 		}
 		cases = append(cases, Case{
-			Name: name, Ops: 1, Bytes: job.block,
-			open: onFiles(func(_ context.Context, dir folder) (*Run, error) { return openDirectCase(dir, job, *o, openDirect) }),
+			Name: name, Ops: 1, Bytes: load.block,
+			open: onFiles(func(_ context.Context, dir folder) (*Run, error) { return openDirectCase(dir, load, *o, openDirect) }),
 		})
 	}
 	return cases
 }
 
-func openDirectCase(dir folder, job directJob, o Options, open func(string) (*os.File, error)) (*Run, error) {
-	if job.depth < 0 {
-		return nil, fmt.Errorf("the number of requests in flight is %d, want at least 1", job.depth)
+func openDirectCase(dir folder, load directLoad, o Options, open func(string) (*os.File, error)) (*Run, error) {
+	if load.depth < 0 {
+		return nil, fmt.Errorf("the number of requests in flight is %d, want at least 1", load.depth)
 	}
-	o.SegmentSize = max(o.SegmentSize, job.block)
+	o.SegmentSize = max(o.SegmentSize, load.block)
 	cached, size, err := makeFile(dir.fsys, "direct", "random", &o)
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func openDirectCase(dir folder, job directJob, o Options, open func(string) (*os
 		return nil, errors.Join(directError(err), cached.Close())
 	}
 	closeFiles := func() error { return errors.Join(f.Close(), cached.Close()) }
-	next := job.requests(size)
+	next := load.requests(size)
 	// Some file systems refuse only the first request.
 	_, err = f.ReadAt(next(0))
 	if err == nil {
@@ -73,8 +73,8 @@ func openDirectCase(dir folder, job directJob, o Options, open func(string) (*os
 	}
 	syncs := int64(0)
 	countSyncs := func() int64 { return syncs }
-	if job.depth > 0 {
-		run, err := openAIO(f, job.writes(), job.depth, next)
+	if load.depth > 0 {
+		run, err := openAIO(f, load.writes(), load.depth, next)
 		if err != nil {
 			return nil, errors.Join(err, closeFiles())
 		}
@@ -83,12 +83,12 @@ func openDirectCase(dir folder, job directJob, o Options, open func(string) (*os
 		return run, nil
 	}
 	transfer := f.ReadAt
-	if job.writes() {
+	if load.writes() {
 		transfer = f.WriteAt
 	}
 	step := func(int) error {
 		_, err := transfer(next(0))
-		if err != nil || job.op != "syncwrite" {
+		if err != nil || load.op != "syncwrite" {
 			return err
 		}
 		syncs++
@@ -97,23 +97,23 @@ func openDirectCase(dir folder, job directJob, o Options, open func(string) (*os
 	return &Run{Step: step, Syncs: countSyncs, Close: closeFiles}, nil
 }
 
-func (j directJob) writes() bool { return strings.HasSuffix(j.op, "write") }
+func (l directLoad) writes() bool { return strings.HasSuffix(l.op, "write") }
 
-// requests returns the job's requests in a file of that size.
-func (j directJob) requests(size int64) nextRequest {
-	noises := workload.Noises(int(j.block), max(j.depth, 1))
+// requests returns the load's requests in a file of that size.
+func (l directLoad) requests(size int64) nextRequest {
+	noises := workload.Noises(int(l.block), max(l.depth, 1))
 	buffers := make([][]byte, len(noises))
-	random, writes := strings.HasPrefix(j.op, "rand"), j.writes()
-	blocks, at := size/j.block, int64(-1)
+	random, writes := strings.HasPrefix(l.op, "rand"), l.writes()
+	blocks, at := size/l.block, int64(-1)
 	return func(slot int) ([]byte, int64) {
 		if writes || buffers[slot] == nil {
-			buffers[slot] = noises[slot].Next(int(j.block))
+			buffers[slot] = noises[slot].Next(int(l.block))
 		}
 		at = (at + 1) % blocks
 		if random {
 			at = rand.Int64N(blocks)
 		}
-		return buffers[slot], at * j.block
+		return buffers[slot], at * l.block
 	}
 }
 

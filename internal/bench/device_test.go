@@ -48,7 +48,7 @@ func TestSyncsTooFastToBeRealGetAWarning(t *testing.T) {
 func TestMissingDirectIOIsRefusedByName(t *testing.T) {
 	for cause, refused := range map[error]bool{syscall.EINVAL: true, errors.ErrUnsupported: true, syscall.EIO: false} {
 		c := Case{Name: "device/how=direct", open: onFiles(func(_ context.Context, dir folder) (*Run, error) {
-			return openDirectCase(dir, directJob{op: "read", block: 4096}, Options{}, func(string) (*os.File, error) { return nil, cause })
+			return openDirectCase(dir, directLoad{op: "read", block: 4096}, Options{}, func(string) (*os.File, error) { return nil, cause })
 		})}
 		res, err := c.Measure(t.Context(), golden.TempDir(t), 0)
 		if !refused {

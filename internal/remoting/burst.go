@@ -75,7 +75,7 @@ func (b *burst) own() {
 func (c *Conn) routeBurst(b *burst) error {
 	if c.placeOf(b.requests[0]) == Apart {
 		b.own()
-		if !c.dispatch(job{conn: c, burst: b}) {
+		if !c.dispatch(task{conn: c, burst: b}) {
 			return c.ctx.Err()
 		}
 		return nil

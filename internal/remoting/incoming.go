@@ -94,7 +94,7 @@ func (c *Conn) routeCommand(cmd *Command, lent bool, held int64) error {
 	case c.opts.sequential:
 		c.serve(cmd)
 		c.release(held)
-	case !c.dispatch(job{conn: c, req: cmd, held: held}):
+	case !c.dispatch(task{conn: c, req: cmd, held: held}):
 		return c.ctx.Err()
 	}
 	return nil
@@ -164,29 +164,29 @@ func (c *Conn) flush() {
 	}
 }
 
-// dispatch passes a job to a worker. It returns false if the connection has ended.
-func (c *Conn) dispatch(j job) bool {
-	n := j.size()
+// dispatch passes a task to a worker. It returns false if the connection has ended.
+func (c *Conn) dispatch(t task) bool {
+	n := t.size()
 	for range n {
 		select {
 		case c.slots <- struct{}{}: // a peer at its limit is not read any more
 		case <-c.ctx.Done():
-			c.release(j.held)
+			c.release(t.held)
 			return false
 		}
 	}
 	if !c.limits.requests.Take(c.owner, int64(n), c.limits.maxRequests, share.Requests) {
-		j.refuse()
-		j.free(n)
+		t.refuse()
+		t.free(n)
 		return true
 	}
-	if j.burst == nil {
-		c.assignTicket(j.req)
+	if t.burst == nil {
+		c.assignTicket(t.req)
 	} else {
-		c.assignTicket(j.burst.requests...)
+		c.assignTicket(t.burst.requests...)
 	}
 	c.handlers.Add(1)
-	c.opts.workers.do(j)
+	c.opts.workers.do(t)
 	return true
 }
 

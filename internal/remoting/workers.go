@@ -8,15 +8,15 @@ import (
 // workers run the handlers of a server's requests. A goroutine that has finished one request waits for the next. Its stack
 // has grown by then; growing the stack of a new goroutine costs more than handling a small request.
 type workers struct {
-	jobs chan job
-	idle atomic.Int32 // about how many are waiting
-	stop chan struct{}
-	once sync.Once
-	all  sync.WaitGroup
+	tasks chan task
+	idle  atomic.Int32 // about how many are waiting
+	stop  chan struct{}
+	once  sync.Once
+	all   sync.WaitGroup
 }
 
-// job is one request or one burst to handle.
-type job struct {
+// task is one request or one burst to handle.
+type task struct {
 	conn  *Conn
 	req   *Command
 	burst *burst
@@ -26,33 +26,33 @@ type job struct {
 // maxIdleWorkers is the largest number of waiting workers.
 const maxIdleWorkers = 128
 
-func newWorkers() *workers { return &workers{jobs: make(chan job), stop: make(chan struct{})} }
+func newWorkers() *workers { return &workers{tasks: make(chan task), stop: make(chan struct{})} }
 
 // do handles a request on another goroutine. It never waits.
-func (w *workers) do(j job) {
+func (w *workers) do(t task) {
 	if w == nil {
-		first := j
+		first := t
 		go first.run()
 		return
 	}
 	select {
-	case w.jobs <- j:
+	case w.tasks <- t:
 	default:
-		first := j // a copy, so that a request for a waiting worker allocates nothing
+		first := t // a copy, so that a request for a waiting worker allocates nothing
 		w.all.Go(func() { w.work(first) })
 	}
 }
 
-func (w *workers) work(j job) {
+func (w *workers) work(t task) {
 	for {
-		j.run()
-		j = job{} // an idle worker must not keep the memory of a request
+		t.run()
+		t = task{} // an idle worker must not keep the memory of a request
 		if w.idle.Add(1) > maxIdleWorkers {
 			w.idle.Add(-1)
 			return
 		}
 		select {
-		case j = <-w.jobs:
+		case t = <-w.tasks:
 			w.idle.Add(-1)
 		case <-w.stop:
 			return
@@ -60,40 +60,40 @@ func (w *workers) work(j job) {
 	}
 }
 
-func (j *job) run() {
-	c, n := j.conn, j.size() // answering releases a burst
+func (t *task) run() {
+	c, n := t.conn, t.size() // answering releases a burst
 	defer c.handlers.Done()
-	if j.burst == nil {
-		c.serve(j.req)
+	if t.burst == nil {
+		c.serve(t.req)
 	} else {
-		c.handleBurst(j.burst)
-		c.answerBurst(j.burst, true)
+		c.handleBurst(t.burst)
+		c.answerBurst(t.burst, true)
 	}
 	c.limits.requests.Give(c.owner, int64(n))
-	j.free(n)
+	t.free(n)
 }
 
 // size returns the number of requests.
-func (j *job) size() int {
-	if j.burst == nil {
+func (t *task) size() int {
+	if t.burst == nil {
 		return 1
 	}
-	return len(j.burst.requests)
+	return len(t.burst.requests)
 }
 
-// free releases the job's bytes, and its n slots in the connection.
-func (j *job) free(n int) {
-	j.conn.release(j.held)
+// free releases the task's bytes, and its n slots in the connection.
+func (t *task) free(n int) {
+	t.conn.release(t.held)
 	for range n {
-		<-j.conn.slots
+		<-t.conn.slots
 	}
 }
 
 // refuse answers that the server has too many requests.
-func (j *job) refuse() {
-	c, requests := j.conn, []*Command{j.req}
-	if j.burst != nil {
-		requests = j.burst.requests
+func (t *task) refuse() {
+	c, requests := t.conn, []*Command{t.req}
+	if t.burst != nil {
+		requests = t.burst.requests
 	}
 	for _, req := range requests {
 		busy := req.Refuse(SystemBusy, "[OVERLOAD]more than %d requests at once", c.limits.maxRequests)

@@ -17,9 +17,9 @@ const (
 // an uploader, which has a next round and must warn soon. A listing yields nothing until it is complete.
 func Patient(b Bucket) Bucket { return patient{b: unwrap(b).b} }
 
-// Persistent is [Patient] for a job that has no next round, such as a restore. It tries each request for minutes.
+// Persistent is [Patient] for a task that has no next round, such as a restore. It tries each request for minutes.
 // Now and then it passes a sentence about that to tell, from any goroutine. A nil tell keeps that of a persistent b.
-// Each job takes its own, because one request that runs out of patience shortens the next ones.
+// Each task takes its own, because one request that runs out of patience shortens the next ones.
 func Persistent(b Bucket, tell func(text string)) Bucket {
 	p := unwrap(b)
 	if _, local := p.b.(*dir); local { // a failing disk does not recover by waiting

@@ -87,17 +87,17 @@ func isFinal(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrInvalid) || errors.Is(err, ErrShort)
 }
 
-// WhileBusy repeats a job whose requests have only the quick tries, while it fails with a [BusyError]. It waits and tells
-// as b does, which comes from [Persistent]. A job that has advanced gets new patience; done returns how far it is.
-func WhileBusy(ctx context.Context, b Bucket, done func() int64, job func() error) error {
+// WhileBusy repeats a task whose requests have only the quick tries, while it fails with a [BusyError]. It waits and tells
+// as b does, which comes from [Persistent]. A task that has advanced gets new patience; done returns how far it is.
+func WhileBusy(ctx context.Context, b Bucket, done func() int64, task func() error) error {
 	o := unwrap(b).outage
 	if o == nil {
-		return job()
+		return task()
 	}
 	var failures series
 	furthest := done()
 	for {
-		err := job()
+		err := task()
 		if !errors.As(err, new(*BusyError)) {
 			return err
 		}
@@ -161,7 +161,7 @@ func (s *series) backOff(failure error) time.Duration {
 // outage is what the requests of a persistent bucket share.
 type outage struct {
 	// hopeless is set from when a request has used up its patience until another succeeds. Meanwhile each has one try.
-	// Otherwise a job that goes on after a failure would wait minutes for each of its objects.
+	// Otherwise a task that goes on after a failure would wait minutes for each of its objects.
 	hopeless atomic.Bool
 
 	mu   sync.Mutex

@@ -35,13 +35,13 @@ type Dispatcher struct {
 	Visibility *batchlog.Visibility
 	Reserve    *reserve.Reserve // set before Run
 	logger     *slog.Logger
-	jobs       chan func()           // run by the goroutine between two records
+	tasks      chan func()           // run by the goroutine between two records
 	done       chan struct{}         // closed when the goroutine has ended, or if there is none
 	failure    atomic.Pointer[error] // why dispatch is stalled; puts are refused meanwhile
 	tornEnd    atomic.Int64          // a log end or limit inside a record or batch; all earlier records are dispatched
 
-	idleJobs chan func()   // run by the goroutine when it has caught up, so they may move it back
-	nudged   chan struct{} // capacity 1
+	idleTasks chan func()   // run by the goroutine when it has caught up, so they may move it back
+	nudged    chan struct{} // capacity 1
 
 	_       [64]byte     // keeps the fields that change often off the cache line above
 	Offset  atomic.Int64 // all records before it are dispatched; the goroutine raises it
@@ -55,8 +55,8 @@ type Dispatcher struct {
 
 // New returns a dispatcher that continues at a physical offset. live is nil for a read-only store.
 func New(p *recovery.Parts, live *recovery.Dispatcher, offset int64, logger *slog.Logger) *Dispatcher {
-	d := &Dispatcher{log: p.Log, Live: live, logger: logger, jobs: make(chan func()), done: make(chan struct{})}
-	d.idleJobs, d.nudged = make(chan func()), make(chan struct{}, 1)
+	d := &Dispatcher{log: p.Log, Live: live, logger: logger, tasks: make(chan func()), done: make(chan struct{})}
+	d.idleTasks, d.nudged = make(chan func()), make(chan struct{}, 1)
 	d.changed.L = &d.mu
 	d.pace = newPacer(p.Log.Queue().Populate)
 	d.Visibility = batchlog.NewVisibility(p.Log, offset)
@@ -76,7 +76,7 @@ func (d *Dispatcher) Connect(queued func(derive.Placement)) {
 		d.Records.Store(d.Live.Count())
 		d.Offset.Store(d.Visibility.Settled(d.Live.Offset()))
 		d.wake()
-		d.serveJobs()
+		d.serveTasks()
 	})
 	if queued == nil {
 		return
@@ -126,10 +126,10 @@ func (d *Dispatcher) Run(ctx context.Context) {
 		case <-d.log.Grown():
 		case <-retry.C:
 		case <-d.nudged:
-		case job := <-d.idleJobs:
-			job()
-		case job := <-d.jobs:
-			job()
+		case task := <-d.idleTasks:
+			task()
+		case task := <-d.tasks:
+			task()
 		}
 	}
 }
@@ -232,23 +232,23 @@ func (d *Dispatcher) broadcast() {
 	d.changed.Broadcast()
 }
 
-// RunJob runs a job in the dispatch goroutine and returns its error.
-func (d *Dispatcher) RunJob(ctx context.Context, job func() error) error {
-	return d.submit(ctx, d.jobs, job)
+// RunTask runs a task in the dispatch goroutine and returns its error.
+func (d *Dispatcher) RunTask(ctx context.Context, task func() error) error {
+	return d.submit(ctx, d.tasks, task)
 }
 
-// RunIdleJob is RunJob once dispatch has caught up. Such a job may call Rewind.
-func (d *Dispatcher) RunIdleJob(ctx context.Context, job func() error) error {
-	return d.submit(ctx, d.idleJobs, job)
+// RunIdleTask is RunTask once dispatch has caught up. Such a task may call Rewind.
+func (d *Dispatcher) RunIdleTask(ctx context.Context, task func() error) error {
+	return d.submit(ctx, d.idleTasks, task)
 }
 
-func (d *Dispatcher) submit(ctx context.Context, jobs chan<- func(), job func() error) error {
+func (d *Dispatcher) submit(ctx context.Context, tasks chan<- func(), task func() error) error {
 	if err := ctx.Err(); err != nil { // the select would choose at random
 		return err
 	}
 	result := make(chan error, 1)
 	select {
-	case jobs <- func() { result <- job() }:
+	case tasks <- func() { result <- task() }:
 		return <-result
 	case <-d.done:
 		return mappedfile.ErrClosed
@@ -257,12 +257,12 @@ func (d *Dispatcher) submit(ctx context.Context, jobs chan<- func(), job func() 
 	}
 }
 
-// serveJobs runs the waiting jobs, so that a busy dispatch does not starve them.
-func (d *Dispatcher) serveJobs() {
+// serveTasks runs the waiting tasks, so that a busy dispatch does not starve them.
+func (d *Dispatcher) serveTasks() {
 	for {
 		select {
-		case job := <-d.jobs:
-			job()
+		case task := <-d.tasks:
+			task()
 		default:
 			return
 		}
@@ -279,8 +279,8 @@ func (d *Dispatcher) StillStalled() error {
 	if cause != nil && lacksDescriptors(*cause) {
 		ctx, cancel := context.WithTimeout(context.Background(), dispatchRetry)
 		defer cancel()
-		for range 2 { // a whole round of dispatch runs between two jobs
-			_ = d.RunIdleJob(ctx, func() error { return nil }) // after a timeout, the old cause stands
+		for range 2 { // a whole round of dispatch runs between two tasks
+			_ = d.RunIdleTask(ctx, func() error { return nil }) // after a timeout, the old cause stands
 		}
 		cause = d.failure.Load()
 	}

@@ -6,14 +6,14 @@
 //
 // # Invariants
 //
-//   - Only this goroutine changes the derived files. Others hand it a function to run, here called a job.
+//   - Only this goroutine changes the derived files. Others hand it a function to run, here called a task.
 //   - All records before Dispatcher.Offset are dispatched. That offset never lies inside an atomic batch, and only a cut lowers it.
 //   - Dispatch never skips a record that it has failed to write. It tries again, so writing a record twice must be harmless.
 //   - Dispatched does not mean durable. A checkpoint syncs the derived files, and recovery replays the log from there.
 //
 // # A round
 //
-// Run sleeps until the log grows, a caller waits, or a job arrives. A round then dispatches all that it may, up to 64 records at a
+// Run sleeps until the log grows, a caller waits, or a task arrives. A round then dispatches all that it may, up to 64 records at a
 // time. It publishes Offset and wakes the readers at its end, and after every 1,024 records. Three things end a round early:
 //
 //   - a record that is held until its sync, because a power cut could take back what a consumer has seen;
@@ -47,16 +47,16 @@
 // So [Dispatcher.Throttle] makes a put wait while dispatch is more than two segments behind. It does not wait for records that
 // the limit holds back.
 //
-// # Jobs
+// # Tasks
 //
-// Retention, repairs and cuts change the derived files too. [Dispatcher.RunJob] runs such work in the goroutine, between two rounds or
-// after the next 1,024 records. So a job needs no lock against dispatch, but dispatch stands still until it ends: a job must never wait
-// for dispatch. [Dispatcher.RunIdleJob] runs a job only between two rounds, where it may call [Dispatcher.Rewind].
+// Retention, repairs and cuts change the derived files too. [Dispatcher.RunTask] runs such work in the goroutine, between two rounds or
+// after the next 1,024 records. So a task needs no lock against dispatch, but dispatch stands still until it ends: a task must never wait
+// for dispatch. [Dispatcher.RunIdleTask] runs a task only between two rounds, where it may call [Dispatcher.Rewind].
 //
 // # Failure
 //
 // On a full disk a round may use the whole reserve; see package reserve. If it still fails, or fails for another reason, dispatch is
-// stalled. The store then refuses puts, and those who wait for dispatch get the error. Jobs still run, so retention can make room.
+// stalled. The store then refuses puts, and those who wait for dispatch get the error. Tasks still run, so retention can make room.
 // Run tries again at least every 100 ms, and the first round that succeeds ends the stall. The records are safe in the log meanwhile.
 //
 // # The simpler design that fails

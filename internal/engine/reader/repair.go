@@ -22,8 +22,8 @@ import (
 type Repairs struct {
 	// BrokerGroup has the other copies of the log.
 	BrokerGroup peerrepair.BrokerGroup
-	// RunJob runs a job in the goroutine that may change queues.
-	RunJob func(ctx context.Context, job func() error) error
+	// RunTask runs a task in the goroutine that may change queues.
+	RunTask func(ctx context.Context, task func() error) error
 	// Deleting reports whether retention is at work.
 	Deleting func() bool
 	Logger   *slog.Logger
@@ -333,7 +333,7 @@ func (w *unitWalk) visit(r *commitlog.Record) {
 func (w *unitWalk) write() error {
 	defer clear(w.wrong)
 	for q, list := range w.wrong {
-		if err := w.RunJob(context.Background(), func() error { return w.setUnits(q, list) }); err != nil {
+		if err := w.RunTask(context.Background(), func() error { return w.setUnits(q, list) }); err != nil {
 			return err
 		}
 		w.Logger.Warn("damaged units mended from the log", "topic", q.Topic(), "queue", q.ID(), "from", list[0].QueueOffset, "units", len(list))
@@ -357,7 +357,7 @@ func (m *repairer) dropUnits(q *consumequeue.Queue, from, to int64) error {
 			return nil
 		}
 		m.Logger.Error("a queue has lost messages of which no member had a sound copy", "topic", q.Topic(), "queue", q.ID(), "from", at)
-		return m.RunJob(context.Background(), func() error { return m.deriver.MendGaps(q, at, at, lost) })
+		return m.RunTask(context.Background(), func() error { return m.deriver.MendGaps(q, at, at, lost) })
 	})
 }
 

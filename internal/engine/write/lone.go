@@ -68,7 +68,7 @@ func (w *Writer) appendWhole(ctx context.Context, c *change.Change) error {
 		return w.appendAll(c)
 	}
 	// A failure takes segments back, so neither dispatch nor a copy may read them meanwhile.
-	return w.Dispatch.RunJob(ctx, func() error {
+	return w.Dispatch.RunTask(ctx, func() error {
 		w.Spanning.Lock()
 		defer w.Spanning.Unlock()
 		return w.appendAll(c)

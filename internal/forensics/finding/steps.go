@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// ErrStop ends a job early, for example because the caller stopped an iteration. It is no failure, and no job returns it.
+// ErrStop ends a task early, for example because the caller stopped an iteration. It is no failure, and no task returns it.
 var ErrStop = errors.New("stop")
 
 // RunSteps calls the steps in order and stops at the first error.

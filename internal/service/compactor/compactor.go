@@ -50,8 +50,8 @@ type Options struct {
 	Bounds func(*consumequeue.Queue) (first, end int64)
 	// Sync makes the commit log durable.
 	Sync func() error
-	// RunJob calls a function while dispatch pauses.
-	RunJob func(context.Context, func() error) error
+	// RunTask calls a function while dispatch pauses.
+	RunTask func(context.Context, func() error) error
 	// EditTopics lets edit change the table of topics. If it reports a change, the table is saved and passed to Follow.
 	EditTopics func(edit func(*config.Topics) bool) error
 	// SharedTables reports that others write that table too.

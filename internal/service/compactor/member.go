@@ -126,7 +126,7 @@ func (s *Service) Anchor(ctx context.Context) error {
 		if of == nil || start == 0 || len(of.Segments()) > 0 {
 			return nil
 		}
-		return s.opts.RunJob(ctx, func() error {
+		return s.opts.RunTask(ctx, func() error {
 			_, end := of.Bounds()
 			if end == 0 || len(of.Segments()) > 0 {
 				return nil

@@ -133,7 +133,7 @@ func (s *Service) Undelete(was compacted.Deleted) error {
 	})
 }
 
-// listQueues enters new queues into the table, unless that is the job of a broker.
+// listQueues enters new queues into the table, unless a broker does that.
 func (s *Service) listQueues() error {
 	fresh := slices.DeleteFunc(s.compacted(), func(q *queue) bool { return q.listed.Load() })
 	if len(fresh) == 0 || s.opts.SharedTables {

@@ -19,7 +19,7 @@ func (r *Retainer) trimDerived(ctx context.Context, run *expiry) error {
 	start := run.LogStart
 	for batch := range slices.Chunk(slices.Collect(r.files.Queues.All()), queueBatch) {
 		var names []string
-		err := r.engine.Dispatch.RunJob(ctx, func() error {
+		err := r.engine.Dispatch.RunTask(ctx, func() error {
 			for _, q := range batch {
 				gone, lost, err := r.trimQueue(q, start)
 				names, run.Messages = append(names, gone...), run.Messages+lost
@@ -50,7 +50,7 @@ func (r *Retainer) trimDerived(ctx context.Context, run *expiry) error {
 	}
 	for _, do := range steps {
 		var names []string
-		err := r.engine.Dispatch.RunJob(ctx, func() (err error) {
+		err := r.engine.Dispatch.RunTask(ctx, func() (err error) {
 			names, err = do.delete(start)
 			return err
 		})

@@ -99,7 +99,7 @@ func (r *Retainer) removeEmptied(ctx context.Context, run *expiry) error {
 	}
 	for _, q := range found {
 		var files []mappedfile.SegmentInfo
-		err := r.engine.Dispatch.RunJob(ctx, func() error {
+		err := r.engine.Dispatch.RunTask(ctx, func() error {
 			_, end := q.Bounds()
 			if !r.isEmptied(q, run.LogStart) || r.files.Ends.Next(q.Topic(), q.ID()) != end {
 				return nil // there are messages again

@@ -69,7 +69,7 @@ func open(r *Repair, lock bool) (_ *Repair, err error) {
 	return r, nil
 }
 
-// ignore drops a finding. Reporting is the job of a check.
+// ignore drops a finding. A check reports it.
 func ignore(finding.Finding) {}
 
 // Close releases the lock.

@@ -59,8 +59,8 @@ type Cursor struct {
 // IsZero reports whether the cursor begins a new run.
 func (c *Cursor) IsZero() bool { return reflect.ValueOf(*c).IsZero() }
 
-// Job is one run. It needs Save, Report, and either Send or Brokers.
-type Job struct {
+// Request describes one run. It needs Save, Report, and either Send or Brokers.
+type Request struct {
 	// DeadOf selects the dead letters of groups. If it is empty, Filter and Range select among all messages.
 	DeadOf []string
 	Filter find.Filter
@@ -97,7 +97,7 @@ type Totals struct {
 }
 
 type run struct {
-	Job
+	Request
 	Totals
 	dir    *forensics.Dir
 	tables *pending.Tables
@@ -116,8 +116,8 @@ type run struct {
 var errLimit = errors.New("the limit is reached")
 
 // Run sends the selected messages that lie after the cursor.
-func Run(ctx context.Context, d *forensics.Dir, j Job, c Cursor) (Totals, error) {
-	r := &run{Job: j, LeftOut: map[string]int64{}, dir: d, tables: pending.LoadTables(d, j.Report), cursor: c, from: j.Range.From}
+func Run(ctx context.Context, d *forensics.Dir, req Request, c Cursor) (Totals, error) {
+	r := &run{Request: req, LeftOut: map[string]int64{}, dir: d, tables: pending.LoadTables(d, req.Report), cursor: c, from: req.Range.From}
 	r.created = map[string]bool{}
 	if c.Complete {
 		return r.Totals, nil

@@ -28,17 +28,17 @@ import (
 	"github.com/rocketstore/rocketstore/workqueue"
 )
 
-// run runs a job from a cursor, which it updates.
-func run(t *testing.T, dir string, j resend.Job, c *resend.Cursor, send func(context.Context, *message.Message) error) (resend.Totals, error) {
+// run runs a request from a cursor, which it updates.
+func run(t *testing.T, dir string, req resend.Request, c *resend.Cursor, send func(context.Context, *message.Message) error) (resend.Totals, error) {
 	t.Helper()
 	d, err := forensics.Open(os.DirFS(dir))
 	require.NoError(t, err)
 	if send != nil {
-		j.Send = func(ctx context.Context, _ *pending.Item, m *message.Message) error { return send(ctx, m) }
+		req.Send = func(ctx context.Context, _ *pending.Item, m *message.Message) error { return send(ctx, m) }
 	}
-	j.Save = func(saved resend.Cursor) error { *c = saved; return nil }
-	j.Report = func(finding.Finding) {}
-	return resend.Run(t.Context(), d, j, *c)
+	req.Save = func(saved resend.Cursor) error { *c = saved; return nil }
+	req.Report = func(finding.Finding) {}
+	return resend.Run(t.Context(), d, req, *c)
 }
 
 func newStore(t *testing.T) (s *rocketstore.Store, dir string, put func(context.Context, *message.Message) error) {
@@ -60,7 +60,7 @@ func TestAConsumerReceivesRealDeadLettersAsNewMessages(t *testing.T) {
 	require.NoError(t, cluster.CreateTopic(ctx, "%RETRY%"+group, 1))
 	b := connect(t, cluster, group)
 	send := func(toGroup, key string) error {
-		_, err := run(t, dir, resend.Job{DeadOf: []string{group}, Filter: find.Filter{Key: key}, ToGroup: toGroup, Brokers: b}, &resend.Cursor{}, nil)
+		_, err := run(t, dir, resend.Request{DeadOf: []string{group}, Filter: find.Filter{Key: key}, ToGroup: toGroup, Brokers: b}, &resend.Cursor{}, nil)
 		return err
 	}
 	require.NoError(t, send("", "retry2"))
@@ -105,7 +105,7 @@ func resendToWorker(t *testing.T, o *workqueue.Options) {
 		require.NoError(t, err)
 		require.Equal(t, []any{"T", "job", 1}, []any{jobs[0].Message.Topic, string(jobs[0].Message.Body), jobs[0].Attempt})
 		require.NoError(t, errors.Join(jobs[0].Reject(ctx), q.Close(ctx), s.Checkpoint(ctx)))
-		totals, err := run(t, dir, resend.Job{DeadOf: []string{"g"}}, &resend.Cursor{}, put)
+		totals, err := run(t, dir, resend.Request{DeadOf: []string{"g"}}, &resend.Cursor{}, put)
 		if o.Ordered {
 			require.ErrorContains(t, err, "group redrive")
 			break
@@ -126,9 +126,9 @@ func TestAResumedRunSendsEachMessageOnceAndNotItsOwnOutput(t *testing.T) {
 	}
 	require.NoError(t, s.Sync())
 	var c resend.Cursor
-	j := resend.Job{Filter: find.Filter{Topic: "T", Since: 1}}
-	for calls := 0; !c.Complete; j.Filter.Since = math.MaxInt64 { // the first call's time counts
-		_, err := run(t, dir, j, &c, func(ctx context.Context, m *message.Message) error {
+	req := resend.Request{Filter: find.Filter{Topic: "T", Since: 1}}
+	for calls := 0; !c.Complete; req.Filter.Since = math.MaxInt64 { // the first call's time counts
+		_, err := run(t, dir, req, &c, func(ctx context.Context, m *message.Message) error {
 			calls++
 			if calls%300 == 1 {
 				return io.ErrClosedPipe
@@ -139,14 +139,14 @@ func TestAResumedRunSendsEachMessageOnceAndNotItsOwnOutput(t *testing.T) {
 		require.True(t, c.Complete || errors.Is(err, io.ErrClosedPipe), err)
 	}
 	require.Equal(t, want, got)
-	_, err := run(t, dir, j, &resend.Cursor{Last: c.Last, LastStored: 5}, put)
+	_, err := run(t, dir, req, &resend.Cursor{Last: c.Last, LastStored: 5}, put)
 	require.ErrorContains(t, err, "use the same store")
 }
 
 func TestASelectionSendsOnlyPlainMessages(t *testing.T) {
-	collect := func(dir string, j resend.Job) (all []string) {
+	collect := func(dir string, req resend.Request) (all []string) {
 		for c := (resend.Cursor{}); !c.Complete; {
-			_, err := run(t, dir, j, &c, func(_ context.Context, m *message.Message) error {
+			_, err := run(t, dir, req, &c, func(_ context.Context, m *message.Message) error {
 				require.NotRegexp(t, "DELAY|TRAN_MSG|INNER_NUM", string(m.Properties))
 				all = append(all, fmt.Sprint(m.Topic, m.Keys()))
 				return nil
@@ -159,15 +159,15 @@ func TestASelectionSendsOnlyPlainMessages(t *testing.T) {
 	for key, want := range map[string][]string{
 		"retry2": {"GoldenRetry[retry2]"}, "tx0": {"GoldenTx[tx0]"}, "tx1": nil, "delay0": {"GoldenDelay[delay0]"}, "delay5": nil,
 	} {
-		require.Equal(t, want, collect(dir, resend.Job{Filter: find.Filter{Key: key}}))
+		require.Equal(t, want, collect(dir, resend.Request{Filter: find.Filter{Key: key}}))
 	}
 	require.Equal(t, []string{"%RETRY%GoldenRetryGroup[retry2]", "%RETRY%GoldenRetryGroup[retry3]"},
-		collect(dir, resend.Job{Filter: find.Filter{Topic: "%DLQ%GoldenRetryGroup"}}))
+		collect(dir, resend.Request{Filter: find.Filter{Topic: "%DLQ%GoldenRetryGroup"}}))
 
 	dir = golden.Unpack(t, "rocketmq-5.3.3/batchcq")
-	whole := collect(dir, resend.Job{})
+	whole := collect(dir, resend.Request{})
 	require.Greater(t, len(whole), len(golden.Load(t, "rocketmq-5.3.3/batchcq").Records()))
-	require.Equal(t, whole, collect(dir, resend.Job{Limit: 2}), "a run resumes inside a batch")
+	require.Equal(t, whole, collect(dir, resend.Request{Limit: 2}), "a run resumes inside a batch")
 }
 
 // connect also creates a group.
@@ -188,22 +188,22 @@ func connect(t *testing.T, cluster *rocketstoretest.Cluster, group string) *rese
 // The walk is ahead of the brokers, also in the archives.
 func TestARunThatStopsAmongCollectedMessagesResumesAtTheFirstUnsentOne(t *testing.T) {
 	dir, cluster := golden.Unpack(t, golden.Tiered), rocketstoretest.Start(t, "Out")
-	j := resend.Job{Filter: find.Filter{Topic: "AmberOrders"}, ToTopic: "Out"}
+	req := resend.Request{Filter: find.Filter{Topic: "AmberOrders"}, ToTopic: "Out"}
 	var want, got []string
 	var whole resend.Cursor
-	_, err := run(t, dir, j, &whole, func(_ context.Context, m *message.Message) error {
+	_, err := run(t, dir, req, &whole, func(_ context.Context, m *message.Message) error {
 		want = append(want, string(m.Body))
 		return nil
 	})
 	require.NoError(t, err)
 	require.NotEmpty(t, whole.Archived)
 
-	j.Brokers = connect(t, cluster, "g")
-	j.Brokers.Select = func(queues []producer.Queue, _ *message.Message, _ any) (producer.Queue, error) {
+	req.Brokers = connect(t, cluster, "g")
+	req.Brokers.Select = func(queues []producer.Queue, _ *message.Message, _ any) (producer.Queue, error) {
 		return queues[0], nil
 	}
 	started := 0
-	j.Brokers.Pace = func(context.Context) error {
+	req.Brokers.Pace = func(context.Context) error {
 		started++
 		if started%(len(want)/8) == 0 {
 			return io.ErrClosedPipe
@@ -211,7 +211,7 @@ func TestARunThatStopsAmongCollectedMessagesResumesAtTheFirstUnsentOne(t *testin
 		return nil
 	}
 	for c := (resend.Cursor{}); !c.Complete; {
-		_, err := run(t, dir, j, &c, nil)
+		_, err := run(t, dir, req, &c, nil)
 		require.True(t, c.Complete || errors.Is(err, io.ErrClosedPipe), err)
 	}
 	for r, err := range cluster.Store().Messages("Out", 0, 0) {
@@ -227,7 +227,7 @@ func TestABrokerTakesTheFirstRetryOfAGroup(t *testing.T) {
 	dir, cluster := golden.UnpackNewest(t, "default"), rocketstoretest.Start(t, "Jobs", "Orders")
 	for group, topic := range map[string]string{"workers": "Jobs", "billing": "Orders"} {
 		b := connect(t, cluster, group)
-		totals, err := run(t, dir, resend.Job{Filter: find.Filter{Topic: topic}, ToGroup: group, Limit: 3, Brokers: b}, &resend.Cursor{}, nil)
+		totals, err := run(t, dir, resend.Request{Filter: find.Filter{Topic: topic}, ToGroup: group, Limit: 3, Brokers: b}, &resend.Cursor{}, nil)
 		require.NoError(t, err)
 		require.Equal(t, []any{int64(3), int64(0), group == "billing"}, []any{totals.Sent, b.Unchecked, totals.Guessed == group})
 	}

@@ -16,8 +16,8 @@ import (
 
 // Names inside a Work.
 const (
-	jobFile      = "job" // describes the command, so that no other command resumes its work
-	jobLockFile  = "job.lock"
+	commandFile  = "job" // describes the command, so that no other command resumes its work
+	lockFile     = "job.lock"
 	ResultFolder = "incomplete"
 )
 
@@ -30,11 +30,11 @@ type Work struct {
 	lock    io.Closer
 }
 
-// Open creates and locks a work directory, or reopens that of the same job.
-func Open(path, job string) (*Work, error) {
+// Open creates and locks a work directory, or reopens that of the same command.
+func Open(path, command string) (*Work, error) {
 	entries, _ := os.ReadDir(path) // creating the directory reports an error
-	foreign := func(e fs.DirEntry) bool { return e.Name() != jobLockFile && e.Name() != jobFile+".tmp" }
-	if !exists(filepath.Join(path, jobFile)) && slices.ContainsFunc(entries, foreign) {
+	foreign := func(e fs.DirEntry) bool { return e.Name() != lockFile && e.Name() != commandFile+".tmp" }
+	if !exists(filepath.Join(path, commandFile)) && slices.ContainsFunc(entries, foreign) {
 		return nil, fmt.Errorf("%s already exists and cannot be resumed: remove it", path)
 	}
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -45,27 +45,27 @@ func Open(path, job string) (*Work, error) {
 		return nil, err
 	}
 	w := &Work{Path: path, fsys: fsys}
-	if err := w.claim(job); err != nil {
+	if err := w.claim(command); err != nil {
 		return nil, errors.Join(err, w.Close())
 	}
 	return w, nil
 }
 
-// maxJobFile bounds the bytes of the file that names the unfinished command.
-const maxJobFile = 1 << 20
+// maxCommandFile bounds the bytes of the file that names the unfinished command.
+const maxCommandFile = 1 << 20
 
-func (w *Work) claim(job string) error {
-	lock, err := w.fsys.Lock(jobLockFile)
+func (w *Work) claim(command string) error {
+	lock, err := w.fsys.Lock(lockFile)
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.Path, err)
 	}
 	w.lock = lock
-	saved, err := safefile.ReadFile(w.File(jobFile), maxJobFile)
+	saved, err := safefile.ReadFile(w.File(commandFile), maxCommandFile)
 	w.Resumed = err == nil
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = safefile.WriteFile(w.File(jobFile), []byte(job), 0o640)
-	case w.Resumed && string(saved) != job:
+		err = safefile.WriteFile(w.File(commandFile), []byte(command), 0o640)
+	case w.Resumed && string(saved) != command:
 		err = fmt.Errorf("%s holds an unfinished %s: repeat that command, or remove the folder", w.Path, saved)
 	}
 	if err != nil {
@@ -109,10 +109,10 @@ func Resumable(err error, dir string) error {
 	return fmt.Errorf("%w; run the same command to resume, or remove %s", err, dir)
 }
 
-// Unfinished returns the job of the work directory at path, if there is one.
-func Unfinished(path string) (job string, ok bool) {
-	text, err := safefile.ReadFile(filepath.Join(path, jobFile), maxJobFile)
-	return string(text), err == nil && exists(filepath.Join(path, jobLockFile))
+// Unfinished returns the command of the work directory at path, if there is one.
+func Unfinished(path string) (command string, ok bool) {
+	text, err := safefile.ReadFile(filepath.Join(path, commandFile), maxCommandFile)
+	return string(text), err == nil && exists(filepath.Join(path, lockFile))
 }
 
 func exists(file string) bool {

@@ -118,8 +118,8 @@ func (in recognised) refusal(path string, need Need) error {
 		return &NearStoreError{in.places, path, "inside"}
 	case aboveStore:
 		return &NearStoreError{in.places, path, "above"}
-	case unfinishedJob:
-		return fmt.Errorf("%s holds an unfinished %s: repeat that command to complete it", path, in.job)
+	case unfinishedCommand:
+		return fmt.Errorf("%s holds an unfinished %s: repeat that command to complete it", path, in.command)
 	case segment:
 		return fmt.Errorf("%s is one file of a commit log, not a store: %s; put it into a folder of that name, "+
 			"under its name of 20 digits, or read it with: storectl carve %s", path, hint, remedy.Quote(path))

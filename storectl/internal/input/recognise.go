@@ -21,23 +21,23 @@ import (
 type kind int
 
 const (
-	store         kind = iota // a folder with files of a store; also a path that cannot be read, which the verb then reports
-	absent                    // nothing, or an empty folder
-	archive                   // zip or tar
-	insideStore               // a path in one of a store's own folders, even if it does not exist
-	aboveStore                // a folder that has stores below it
-	segment                   // one file of a commit log
-	segmentFolder             // a folder that has such files, itself or below it
-	unfinishedJob             // the work directory of an interrupted command
+	store             kind = iota // a folder with files of a store; also a path that cannot be read, which the verb then reports
+	absent                        // nothing, or an empty folder
+	archive                       // zip or tar
+	insideStore                   // a path in one of a store's own folders, even if it does not exist
+	aboveStore                    // a folder that has stores below it
+	segment                       // one file of a commit log
+	segmentFolder                 // a folder that has such files, itself or below it
+	unfinishedCommand             // the work directory of an interrupted command
 	otherFile
 	otherFolder
 )
 
 // recognised describes a path.
 type recognised struct {
-	kind   kind
-	places []string // the stores that it is inside or above, or the folders with segments
-	job    string   // the command of an unfinishedJob
+	kind    kind
+	places  []string // the stores that it is inside or above, or the folders with segments
+	command string   // the command of an unfinishedCommand
 }
 
 func recognise(name string) recognised {
@@ -70,8 +70,8 @@ func recogniseFolder(dir string) recognised {
 	if err != nil {
 		return recognised{kind: store}
 	}
-	if job, ok := workdir.Unfinished(dir); ok {
-		return recognised{kind: unfinishedJob, job: job}
+	if command, ok := workdir.Unfinished(dir); ok {
+		return recognised{kind: unfinishedCommand, command: command}
 	}
 	switch stores, logs := searchBelow(dir); {
 	case stores != nil:

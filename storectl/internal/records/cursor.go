@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/selection"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 )
 
 // A run saves its progress after this much output or time. It looks at the clock once for clockEvery records.
@@ -38,13 +38,13 @@ type logCursor struct {
 
 // unfinishedRun is the progress of a run that writes to a file.
 type unfinishedRun struct {
-	Output  jobdir.Mark  `json:"output"`
+	Output  resume.Mark  `json:"output"`
 	Reached *logPosition `json:"reached,omitempty"` // at that mark; nil at the beginning
 }
 
 // trackedOutput is standard output while a cursor follows it.
 type trackedOutput struct {
-	*jobdir.Output
+	*resume.Output
 	muted          bool // the file already has what precedes the first record
 	bytes, records int  // since savedAt
 	savedAt        time.Time
@@ -93,10 +93,10 @@ func (s *Selection) moveTo(p logPosition) {
 // a killed run in that file.
 func (s *Selection) Resuming(a *cli.App, format string, list func(*forensics.Dir) error) func(*forensics.Dir) error {
 	return func(d *forensics.Dir) error {
-		var out *jobdir.Output
+		var out *resume.Output
 		printsTable := format == "table" && !a.JSON
 		if s.Cursor != "" && a.OutFile != nil && !printsTable {
-			out = jobdir.OpenOutput(a.OutFile, s.Cursor)
+			out = resume.OpenOutput(a.OutFile, s.Cursor)
 		}
 		if u := s.saved.Unfinished; u != nil && (out == nil || !out.Rewind(u.Output)) {
 			a.Remark("the last run did not finish, and this output does not continue " + u.Output.Path + ": all records of that run come again")
@@ -119,7 +119,7 @@ func (s *Selection) Resuming(a *cli.App, format string, list func(*forensics.Dir
 	}
 }
 
-func (s *Selection) track(a *cli.App, out *jobdir.Output, format string) error {
+func (s *Selection) track(a *cli.App, out *resume.Output, format string) error {
 	var reached *logPosition
 	if u := s.saved.Unfinished; u != nil && u.Reached != nil {
 		reached = u.Reached

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -26,7 +26,7 @@ type Selection struct {
 	Filter       find.Filter   // set by Prepare
 	Range        read.LogRange // set by Prepare; begins at the cursor
 	Limit        int64
-	Cursor       jobdir.Cursor
+	Cursor       resume.Cursor
 	archived     find.ArchiveProgress // of the cursor
 	MessagesOnly bool                 // leaves out heads, trailers and an unfinished batch; passes all records of the catalog
 	HasCatalog   bool                 // with MessagesOnly: the store has such records

@@ -8,7 +8,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -39,7 +39,7 @@ transactions or batch queues is always checked from the start.`,
 				o.Stats = stats
 				bar := a.Progress()
 				o.Progress = bar.Update
-				place := &checkCursor{file: jobdir.Cursor(cursor)}
+				place := &checkCursor{file: resume.Cursor(cursor)}
 				if err := place.open(&o); err != nil {
 					return err
 				}

@@ -8,12 +8,12 @@ import (
 	"os"
 
 	"github.com/rocketstore/rocketstore/internal/forensics/check"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 )
 
 // checkCursor connects a check to its cursor file.
 type checkCursor struct {
-	file jobdir.Cursor
+	file resume.Cursor
 	err  error // the first error from saving
 }
 

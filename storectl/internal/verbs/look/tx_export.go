@@ -13,7 +13,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/sys/volume"
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -75,7 +75,7 @@ func moveTransactions(ctx context.Context, a *cli.App, from, to string, w *store
 		return nil, err
 	}
 	if !dryRun {
-		if err := jobdir.MakeStoreDir(volume.OwnerOfStore(from), to); err != nil {
+		if err := resume.MakeStoreDir(volume.OwnerOfStore(from), to); err != nil {
 			return nil, err
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/workload"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -77,7 +77,7 @@ func liesIn(dir, root string) bool {
 			return false
 		}
 	}
-	return jobdir.IsBelow(paths[1], paths[0])
+	return resume.IsBelow(paths[1], paths[0])
 }
 
 // runWorkload saves the workload, or measures with it.

@@ -9,7 +9,7 @@ import (
 	"github.com/rocketstore/rocketstore"
 	"github.com/rocketstore/rocketstore/message"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -64,7 +64,7 @@ other files is refused.`,
 
 // putOne puts a message. On failure it removes the store if it created one.
 func putOne(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options, m *message.Message) (r rocketstore.PutResult, err error) {
-	fresh, err := jobdir.FreshAt(dir, o.LogDirs)
+	fresh, err := resume.FreshAt(dir, o.LogDirs)
 	if err != nil {
 		return r, err
 	}

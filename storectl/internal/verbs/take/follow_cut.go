@@ -16,8 +16,8 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/replica"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/records"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -53,7 +53,7 @@ func moveCopyAside(a *cli.App, dir string) error {
 		return fmt.Errorf("%w; move the copy away yourself, or use an empty directory", err)
 	}
 	a.Remark("the old copy is now " + dir + ".old")
-	return jobdir.MakeStoreDir(account, dir)
+	return resume.MakeStoreDir(account, dir)
 }
 
 // CutCopyBack exports the records from a physical offset on, and then cuts them off with a journal.

@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/tool/transfer"
 	"github.com/rocketstore/rocketstore/internal/tool/workdir"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -106,7 +106,7 @@ func importVerb(a *cli.App) *cobra.Command {
 // newStore creates a store from an export. A failed import leaves nothing behind; an interrupted one can be resumed.
 func newStore(ctx context.Context, a *cli.App, dir string, o *rocketstore.Options, in io.Reader) error {
 	o.SegmentSize = cmp.Or(o.SegmentSize, 1<<30)
-	t, err := jobdir.OpenImport(dir, o)
+	t, err := resume.OpenImport(dir, o)
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func printImported(a *cli.App, done transfer.Result, o *rocketstore.Options) err
 }
 
 // fillStore writes what the store in the work directory lacks.
-func fillStore(ctx context.Context, a *cli.App, t *jobdir.Import, o *rocketstore.Options, records *transfer.Spool) (transfer.Result, error) {
+func fillStore(ctx context.Context, a *cli.App, t *resume.Import, o *rocketstore.Options, records *transfer.Spool) (transfer.Result, error) {
 	return transfer.Import(ctx, t.Result(), o, records, func(ctx context.Context, dir string, o *rocketstore.Options) (*rocketstore.Store, error) {
 		s, err := stores.Open(ctx, a, dir, o)
 		if err != nil {

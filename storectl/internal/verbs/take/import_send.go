@@ -16,7 +16,7 @@ import (
 	"github.com/rocketstore/rocketstore/producer"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/flags"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 )
 
 // importSend holds the flags of an import into brokers.
@@ -24,7 +24,7 @@ type importSend struct {
 	flags.Network
 	route                      transfer.Route
 	group                      string
-	cursor                     jobdir.Cursor
+	cursor                     resume.Cursor
 	rate                       float64
 	timeout                    time.Duration
 	keepGoing, delayed, stream bool
@@ -89,11 +89,11 @@ func toBrokers(ctx context.Context, a *cli.App, s *importSend, in io.Reader) (er
 	if done.NeedsSorting(s.stream) {
 		spool, spoolErr := transfer.NewSpool(ctx, in, "")
 		if spoolErr != nil {
-			return errors.Join(spoolErr, jobdir.ErrNothingImported)
+			return errors.Join(spoolErr, resume.ErrNothingImported)
 		}
 		defer func() { err = errors.Join(err, spool.Close()) }()
 		if spool.HasState() {
-			return errors.Join(transfer.ErrHasState, jobdir.ErrNothingImported)
+			return errors.Join(transfer.ErrHasState, resume.ErrNothingImported)
 		}
 		if err := done.MatchSorted(spool); err != nil {
 			return err

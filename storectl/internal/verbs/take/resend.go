@@ -166,7 +166,7 @@ func (r *resending) describeFilters(f *pflag.FlagSet) (list []string, err error)
 
 func resendDry(ctx context.Context, a *cli.App, r *resending, dir string) error {
 	t := a.Table(cli.Right("OFFSET", 12), cli.Left("STORED", 24), cli.Left("TOPIC", 24), cli.Left("TO", 24), cli.Left("KEYS", 20))
-	return runResend(ctx, a, r, dir, resend.Job{
+	return runResend(ctx, a, r, dir, resend.Request{
 		Send: func(_ context.Context, from *pending.Item, m *message.Message) error {
 			row := listing.PendingRowOf(from)
 			row.To = names.Show(m.Topic)
@@ -184,7 +184,7 @@ func resendInPlace(ctx context.Context, a *cli.App, r *resending, dir string) er
 	if err != nil {
 		return err
 	}
-	err = runResend(ctx, a, r, dir, resend.Job{
+	err = runResend(ctx, a, r, dir, resend.Request{
 		SaveTable: s.SaveTable,
 		Send: func(ctx context.Context, _ *pending.Item, m *message.Message) error {
 			if err := pace(ctx); err != nil {
@@ -209,7 +209,7 @@ func resendToBrokers(ctx context.Context, a *cli.App, r *resending, dir string) 
 		return err
 	}
 	b := &resend.Brokers{Producer: p, Select: r.brokers.route.Select, Timeout: r.brokers.timeout, Pace: r.pacer(), Repeats: a.Remark}
-	err = runResend(ctx, a, r, dir, resend.Job{Brokers: b, Save: r.save})
+	err = runResend(ctx, a, r, dir, resend.Request{Brokers: b, Save: r.save})
 	a.Unconfirmed(b.Unsafe)
 	if b.Unchecked > 0 {
 		a.Missing(fmt.Errorf("%d messages were sent, but could not be read back: if the group consumes in order, they are dead letters again", b.Unchecked))
@@ -231,14 +231,14 @@ func (r *resending) save(c resend.Cursor) error {
 	return r.brokers.cursor.Save(resendCursor{r.cursor.Command, c})
 }
 
-// runResend completes a job from the flags, runs it and prints the totals.
-func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j resend.Job) error {
+// runResend completes a request from the flags, runs it and prints the totals.
+func runResend(ctx context.Context, a *cli.App, r *resending, dir string, req resend.Request) error {
 	s, c := &r.selection, r.cursor.Cursor
-	j.DeadOf, j.Filter, j.Range, j.Limit, j.InPlace = r.groups, s.Filter, s.Range, s.Limit, r.inPlace
-	j.ToGroup, j.ToTopic, j.Report = r.toGroup, r.toTopic, a.Finding
-	j.Meet = func(from *pending.Item) { s.Chosen.CountKeys(&from.Record.Record) }
+	req.DeadOf, req.Filter, req.Range, req.Limit, req.InPlace = r.groups, s.Filter, s.Range, s.Limit, r.inPlace
+	req.ToGroup, req.ToTopic, req.Report = r.toGroup, r.toTopic, a.Finding
+	req.Meet = func(from *pending.Item) { s.Chosen.CountKeys(&from.Record.Record) }
 	if r.brokers.keepGoing {
-		j.Skip = a.Missing
+		req.Skip = a.Missing
 	}
 	if c.Complete {
 		a.Remark(fmt.Sprintf("the run of %s is complete: name a new cursor file to begin another", r.brokers.cursor))
@@ -252,7 +252,7 @@ func runResend(ctx context.Context, a *cli.App, r *resending, dir string, j rese
 		} else {
 			stores.WarnOfUnread(a, d, "", nil)
 		}
-		totals, err := resend.Run(ctx, d, j, c)
+		totals, err := resend.Run(ctx, d, req, c)
 		worthResuming := totals.Failed > 0 || ctx.Err() != nil
 		if err != nil && !r.dryRun && worthResuming {
 			err = r.brokers.cursor.Resumable(err)

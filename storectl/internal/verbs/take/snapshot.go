@@ -12,7 +12,7 @@ import (
 	"github.com/rocketstore/rocketstore/internal/forensics"
 	"github.com/rocketstore/rocketstore/storectl/internal/cli"
 	"github.com/rocketstore/rocketstore/storectl/internal/input"
-	"github.com/rocketstore/rocketstore/storectl/internal/jobdir"
+	"github.com/rocketstore/rocketstore/storectl/internal/resume"
 	"github.com/rocketstore/rocketstore/storectl/internal/stores"
 )
 
@@ -53,7 +53,7 @@ before it writes, but RocketMQ and other programs then change both stores.`,
 					return err
 				}
 				target := snapshot.Dir{From: snapshot.Home{Dir: args[0], Logs: logs}, Sharing: share, Originals: d.FS()}
-				s, err := jobdir.Snapshot(cmd.Context(), d, target, to, a.Finding, func(reused int) {
+				s, err := resume.Snapshot(cmd.Context(), d, target, to, a.Finding, func(reused int) {
 					a.Remark(fmt.Sprintf("resumed an interrupted snapshot; files already copied: %d", reused))
 				})
 				if err != nil {

@@ -1,4 +1,4 @@
-package jobdir
+package resume
 
 import (
 	"errors"
@@ -55,7 +55,7 @@ func OpenImport(dir string, o *rocketstore.Options) (t *Import, err error) {
 	for _, log := range o.LogDirs {
 		t.logs = append(t.logs, absolutePath(log))
 	}
-	if t.Work, err = workdir.Open(work, ImportJob(o, t.logs)); err != nil {
+	if t.Work, err = workdir.Open(work, ImportCommand(o, t.logs)); err != nil {
 		return nil, err
 	}
 	if err := t.takeBack(); err != nil {
@@ -64,8 +64,8 @@ func OpenImport(dir string, o *rocketstore.Options) (t *Import, err error) {
 	return t, nil
 }
 
-// ImportJob describes an import by the flags that shape its result.
-func ImportJob(o *rocketstore.Options, logs []string) string {
+// ImportCommand describes an import by the flags that shape its result.
+func ImportCommand(o *rocketstore.Options, logs []string) string {
 	words := []string{"import"}
 	for flag, value := range map[string]any{
 		"segment-size": o.SegmentSize, "queue-segment-size": o.QueueSegmentSize, "state-segment-size": o.StateSegmentSize,

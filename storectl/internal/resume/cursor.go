@@ -1,4 +1,4 @@
-package jobdir
+package resume
 
 import (
 	"bytes"
